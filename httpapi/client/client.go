@@ -34,6 +34,9 @@ const maxResponseBytes = 256 << 20
 //
 // An address is host:port, an http or https URL, or unix:///PATH for the admin socket. A URL may
 // include a route prefix, and user:password@ for basic authentication.
+//
+// Calls that act on one node, such as Reload, need a single address. As an exception, they use the
+// first of several addresses if it is an admin socket.
 func New(address string, o Options) (*Client, error) {
 	c := &Client{}
 	for addr := range strings.SplitSeq(address, ",") {

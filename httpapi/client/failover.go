@@ -22,7 +22,7 @@ const pingTimeout = time.Second
 
 // errSingleAddress is returned if a call must go to one specific node, but the client has several
 // addresses.
-var errSingleAddress = errors.New("this command acts on one node, but several addresses were given\nHint: pass a single --address")
+var errSingleAddress = errors.New("this command acts on one node, but several addresses were given\nHint: pass a single --address, which overrides TOCSIN_ADDRESS")
 
 func (f *failover) current() *node { return f.nodes[f.index.Load()] }
 
@@ -30,7 +30,7 @@ func (f *failover) current() *node { return f.nodes[f.index.Load()] }
 // another node: the outcome of an interrupted write is unknown, and repeating it could create a
 // second silence.
 func (f *failover) send(ctx context.Context, r request) (*http.Response, error) {
-	if len(f.nodes) == 1 {
+	if len(f.nodes) == 1 || r.singleNode && strings.HasPrefix(f.nodes[0].displayAddress, socketScheme) {
 		return f.nodes[0].send(ctx, r)
 	}
 	if r.singleNode {

@@ -76,6 +76,9 @@ func (r *remote) runDoctor(cmd *cobra.Command, addresses []string, f *doctorFlag
 	return nil
 }
 
+// checkAccess names the check that fails if a node denies the request for its facts.
+const checkAccess = "access"
+
 // doctorResponses holds the results of querying nodes.
 type doctorResponses struct {
 	nodes []doctor.Response
@@ -102,9 +105,14 @@ func (r *remote) queryDoctor(cmd *cobra.Command, addresses []string) (doctorResp
 		case errors.Is(err, errUsage):
 			return out, err
 		case err != nil:
-			out.checks = append(out.checks, doctor.Check{
-				Name: doctor.CheckNode, Node: address, Result: doctor.Fail, Finding: withoutHint(err), Fix: fixForRequestError(err),
-			})
+			check := doctor.Check{Name: doctor.CheckNode, Node: address, Result: doctor.Fail, Finding: withoutHint(err), Fix: fixForRequestError(err)}
+			if errors.As(err, &apiErr) && isDenied(apiErr) {
+				check.Name = checkAccess
+				if r.usesVariableAnonymously(cmd) {
+					check.Fix = apiErr.Hint
+				}
+			}
+			out.checks = append(out.checks, check)
 		}
 	}
 	return out, nil

@@ -79,7 +79,7 @@ func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest)
 			if latest = result; result.Import != nil {
 				latest.Message = fmt.Sprintf("this node is a member of cluster %s now", result.Import.Cluster)
 			}
-		case responded && (apiErr.Status == http.StatusUnauthorized || apiErr.Status == http.StatusForbidden):
+		case responded && isDenied(apiErr):
 			return latest, errors.New("the node has joined, and the cluster's access policy denies this request\n" +
 				"Hint: to see what was imported, repeat this command with --token-file and an admin token of the cluster")
 		case responded && apiErr.Status < http.StatusInternalServerError:

@@ -1,21 +1,16 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"tocsin/cmd/internal/app"
-	"tocsin/cmd/internal/install"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
@@ -29,13 +24,11 @@ type remote struct {
 	tokenFile string
 }
 
-const defaultAddress = "http://127.0.0.1:9093"
-
 // withRemoteFlags adds --address, --token-file and related flags to cmd and its subcommands. It
 // returns cmd and the remote that holds the flags' values.
 func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	r := &remote{con: newConsole(s)}
-	address := os.Getenv("TOCSIN_ADDRESS")
+	address := os.Getenv(addressVariable)
 	if address == "" {
 		address = defaultAddress
 	}
@@ -59,7 +52,7 @@ func (r *remote) call(cmd *cobra.Command, fn func(context.Context, *client.Clien
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), r.timeout)
 	defer cancel()
-	return addQuorumHint(ctx, c, fn(ctx, c))
+	return r.addAddressHint(cmd, c, addQuorumHint(ctx, c, fn(ctx, c)))
 }
 
 // client returns a client for the nodes selected by the flags.
@@ -75,40 +68,13 @@ func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 	return c, nil
 }
 
-// resolveAddress returns the address set by flag or environment variable. If neither is set, it
-// returns the admin socket of a local node if one is reachable, and the default address otherwise.
-func (r *remote) resolveAddress(cmd *cobra.Command) string {
-	explicit := os.Getenv("TOCSIN_ADDRESS") != "" || r.address != defaultAddress
-	if f := cmd.Flag("address"); f != nil {
-		explicit = explicit || f.Changed
+// author returns the author of a change: the given name, or else the user's. With a token, the
+// default is "" instead, so that the node fills in the token's name.
+func (r *remote) author(name string) string {
+	if name == "" && r.tokenFile == "" {
+		return username()
 	}
-	if explicit {
-		return r.address
-	}
-	return cmp.Or(findAdminSocket(isSocketReachable), r.address)
-}
-
-// findAdminSocket returns the address of the first reachable admin socket in one of the usual data
-// directories, or "" if there is none.
-func findAdminSocket(isReachable func(path string) bool) string {
-	const ansibleDir, imageDir = "/var/lib/alertmanager", "/alertmanager"
-	for _, dir := range []string{install.DataDir, app.DefaultSettings().DataDir, ansibleDir, imageDir} {
-		path, err := filepath.Abs(filepath.Join(dir, app.DefaultAdminSocket))
-		if err == nil && isReachable(path) {
-			return "unix://" + path
-		}
-	}
-	return ""
-}
-
-// isSocketReachable reports whether the current user can connect to the Unix socket at path.
-func isSocketReachable(path string) bool {
-	c, err := net.DialTimeout("unix", path, time.Second)
-	if err != nil {
-		return false
-	}
-	_ = c.Close()
-	return true
+	return name
 }
 
 // addQuorumHint adds a hint to err if err reports a lost quorum. The hint names the nodes to start.

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -126,5 +127,54 @@ func TestAdminSocketIsDefault(t *testing.T) {
 	<-done
 	if r := run("", "access", "show", "--address", "unix://"+path); r.code != 1 || !strings.Contains(r.err, path) {
 		t.Errorf("a dead socket: got %+v, want an error that names the socket", r)
+	}
+}
+
+// On a node, TOCSIN_ADDRESS leads to the admin socket only if it lists that node.
+func TestAddressVariableOnNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("TOCSIN_TOKEN_FILE", "")
+	if err := errors.Join(os.Mkdir("data", 0o700), os.WriteFile("token", []byte("tocsin_x_y"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	deny := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/-/quorum" {
+			http.Error(w, "denied", http.StatusForbidden)
+		}
+	})
+	local, other := httptest.NewServer(deny), httptest.NewServer(deny)
+	defer local.Close()
+	defer other.Close()
+	socket := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"peers":[{"api_address":%q},{"self":true,"api_address":%q}]}`, other.Listener.Addr(), local.Listener.Addr())
+	}))
+	socket.Listener.Close()
+	var err error
+	if socket.Listener, err = net.Listen("unix", "data/admin.sock"); err != nil {
+		t.Fatal(err)
+	}
+	socket.Start()
+	defer socket.Close()
+
+	both := other.URL + "," + local.Listener.Addr().String()
+	for _, c := range []struct {
+		variable, args string
+		want           string // in the output of a failed command, or "" for success
+	}{
+		{both, "access show", ""},
+		{both, "config reload", ""},
+		{local.URL, "doctor", ""},
+		{other.URL, "access show", "Hint: TOCSIN_ADDRESS sent this command to " + other.URL},
+		{other.URL, "doctor", "access: TOCSIN_ADDRESS sent this command to " + other.URL},
+		{other.URL + ",127.0.0.1:1", "config reload", "overrides TOCSIN_ADDRESS"},
+		{both, "access show --token-file token", "denied"},
+		{both, "access show --address " + both, "denied"},
+		{"http://ann:secret@" + local.Listener.Addr().String(), "access show", "denied"},
+	} {
+		t.Setenv("TOCSIN_ADDRESS", c.variable)
+		got := run("", strings.Fields(c.args)...)
+		if (got.code == 0) != (c.want == "") || !strings.Contains(got.out+got.err, c.want) {
+			t.Errorf("TOCSIN_ADDRESS=%s tocsin %s: got %+v, want %q", c.variable, c.args, got, c.want)
+		}
 	}
 }
