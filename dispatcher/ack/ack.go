@@ -50,9 +50,18 @@ func New(author, comment string, alerts []*alert.Alert, duration time.Duration, 
 	return a, nil
 }
 
-// newID returns a random ID that is short enough to type.
+// idBytes keeps an ID short enough to type.
+const idBytes = 5
+
+// IsID reports whether text has the form of an acknowledgement's ID.
+func IsID(text string) bool {
+	b, err := hex.DecodeString(text)
+	return err == nil && len(b) == idBytes
+}
+
+// newID returns a random ID.
 func newID() string {
-	var b [5]byte
+	var b [idBytes]byte
 	rand.Read(b[:]) // never fails
 	return hex.EncodeToString(b[:])
 }

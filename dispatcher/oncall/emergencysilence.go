@@ -19,6 +19,9 @@ const maxEmergencyTTL = time.Hour
 // comment.
 const emergencyNote = "(emergency silence: made without a quorum, so it lasts an hour at most, and nodes that were not reached did not know of it)"
 
+// IsEmergencyComment reports whether a comment is that of a silence written without a quorum.
+func IsEmergencyComment(comment string) bool { return strings.HasSuffix(comment, emergencyNote) }
+
 // writeEmergency applies a change on the reachable nodes, and returns the change as it was applied.
 func (s *Store) writeEmergency(ctx context.Context, actor model.Actor, change silence.Change) (silence.Change, error) {
 	if change.Put.ID != "" {
@@ -75,7 +78,7 @@ func (s *Store) limitDuration(put *model.Silence) error {
 		return model.Errorf(model.ErrUnavailable, "without a quorum a silence lasts an hour at most, and this one would begin later; nothing was written")
 	}
 	put.EndsAt = min(put.EndsAt, latest)
-	if !strings.HasSuffix(put.Comment, emergencyNote) {
+	if !IsEmergencyComment(put.Comment) {
 		put.Comment = strings.TrimSpace(put.Comment + " " + emergencyNote)
 	}
 	return nil

@@ -29,7 +29,14 @@ func (a *API) getAcks(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	active := a.svc.Acks.List(a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}), a.now())
+	matchers, err := match.Parse(c.QueryParams()["filter"])
+	if err != nil {
+		return badRequest("invalid filter: "+err.Error(), `a matcher looks like alertname="DiskFull"`)
+	}
+	filter := match.NewFilter(matchers)
+	active := slices.DeleteFunc(a.svc.Acks.List(a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}), a.now()), func(x oncall.ActiveAck) bool {
+		return !slices.ContainsFunc(x.Alerts, func(acked *alert.Alert) bool { return filter.Match(acked.Labels) })
+	})
 	acks := []apitypes.Ack{}
 	for _, x := range active[:min(len(active), limit)] {
 		acks = append(acks, newAck(x.Ack, x.Alerts))
@@ -79,7 +86,7 @@ func (a *API) addAck(c echo.Context) error {
 func (a *API) endAck(c echo.Context) error {
 	err := a.svc.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
-		return &apiError{http.StatusNotFound, errorBody{Error: "no such acknowledgement: " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: "no such acknowledgement: " + c.Param("id"), Hint: "it may have ended with its alerts; `tocsin ack list` lists the acknowledgements"}}
 	}
 	if err != nil {
 		return err

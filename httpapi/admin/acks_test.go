@@ -104,3 +104,16 @@ func TestInvalidAcks(t *testing.T) {
 		t.Errorf("without a quorum: got %d %s, want 503", w.Code, w.Body)
 	}
 }
+
+func TestAcksFilter(t *testing.T) {
+	n := newNode(t)
+	n.addAlert("DiskFull", "db1", dispatcher.StateActive)
+	n.addAlert("NodeDown", "db2", dispatcher.StateActive)
+	disk, other := n.ack(t, `{"matchers":["alertname=DiskFull"],"by":"ann"}`), n.ack(t, `{"matchers":["alertname=NodeDown"],"by":"ben"}`)
+	if got := n.do("GET", "/acks?filter=instance%3Ddb1", "").Body.String(); !strings.Contains(got, disk.ID) || strings.Contains(got, other.ID) {
+		t.Errorf("got %s, want only the acknowledgement of db1", got)
+	}
+	if w := n.do("GET", "/acks?filter=a%3D~(", ""); w.Code != http.StatusBadRequest {
+		t.Errorf("invalid filter: got status %d, want 400", w.Code)
+	}
+}

@@ -13,9 +13,13 @@ type ackList struct {
 }
 
 // Acks returns the acknowledgements, newest first.
-func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) {
+func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) { return c.MatchingAcks(ctx, nil) }
+
+// MatchingAcks returns the acknowledgements that cover an alert that matches all matchers, newest
+// first.
+func (c *Client) MatchingAcks(ctx context.Context, matchers []string) ([]apitypes.Ack, error) {
 	var out ackList
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}}, &out)
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}, query: url.Values{"filter": matchers}}, &out)
 	return out.Acks, err
 }
 

@@ -115,6 +115,9 @@ func (a *API) postSilence(c echo.Context) error {
 	if err := silence.ValidateTimes(&want, a.now()); err != nil {
 		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	}
+	if want.ID == "" && want.CreatedBy == "" {
+		want.CreatedBy = access.SignedIn(access.Actor(c.Request().Context()))
+	}
 	id, err := a.svc.Silences.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, body.MatcherSets == nil)
 	if err != nil {
 		return a.silenceError(c, err)

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/ack"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -26,7 +29,8 @@ func newAckCmd(s Streams) *cobra.Command {
 			"--duration.\n\n" + matcherHelp,
 		Example: `  tocsin ack DiskFull -c "deleting old logs"
   tocsin ack DiskFull instance=db1 -d 2h
-  tocsin ack list`,
+  tocsin ack list
+  tocsin ack end DiskFull`,
 		Args: argsBetween(1, -1, "at least one matcher"),
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
@@ -43,9 +47,7 @@ func newAckCmd(s Streams) *cobra.Command {
 			return err
 		}
 		req.TTL, req.Matchers = int64(time.Duration(d).Seconds()), withAlertname(args)
-		if req.By == "" && r.tokenFile == "" {
-			req.By = username()
-		}
+		req.By = r.author(req.By)
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, req) })
 	}
 	cmd.AddCommand(newAckListCmd(r), newAckEndCmd(r))
@@ -76,14 +78,16 @@ func newAckListCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return r.con.printTruncated(acks, func(t *table) {
-					t.row("ID", "BY", "SINCE", "UNTIL", "FIRING", "ALERTS", "COMMENT")
-					for _, a := range acks {
-						t.row(a.ID, a.By, r.con.formatTime(a.At), r.con.formatTime(a.Until), strconv.Itoa(a.Firing), formatAckedAlerts(&a), a.Comment)
-					}
-				})
+				return r.con.printTruncated(acks, func(t *table) { r.con.writeAckRows(t, acks) })
 			})
 		},
+	}
+}
+
+func (con *console) writeAckRows(t *table, acks []apitypes.Ack) {
+	t.row("ID", "BY", "SINCE", "UNTIL", "FIRING", "ALERTS", "COMMENT")
+	for _, a := range acks {
+		t.row(a.ID, a.By, con.formatTime(a.At), con.formatTime(a.Until), strconv.Itoa(a.Firing), formatAckedAlerts(&a), a.Comment)
 	}
 }
 
@@ -100,20 +104,65 @@ func formatAckedAlerts(a *apitypes.Ack) string {
 }
 
 func newAckEndCmd(r *remote) *cobra.Command {
-	return &cobra.Command{
-		Use:   "end ID...",
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "end MATCHER... | ID...",
 		Short: "End acknowledgements",
-		Args:  argsBetween(1, -1, "at least one ID from `tocsin ack list`"),
-		RunE: func(cmd *cobra.Command, ids []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				var errs []error
-				for _, id := range ids {
-					if err := c.EndAck(ctx, id); err != nil {
-						errs = append(errs, err)
-					}
-				}
-				return errors.Join(errs...)
-			})
+		Long: "End the acknowledgements of the alerts that match all matchers, or those with the given\n" +
+			"IDs. An acknowledgement ends for all of its alerts. If the matchers select several\n" +
+			"acknowledgements, the command lists them and asks for confirmation.\n\n" + matcherHelp,
+		Example:           "  tocsin ack end DiskFull\n  tocsin ack end 5a1b2c3d4e",
+		Args:              argsBetween(1, -1, "at least one matcher, or an ID from `tocsin ack list`"),
+		ValidArgsFunction: r.completeAlerts(),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			acks, err := r.selectAcks(cmd, args, yes)
+			if err != nil {
+				return err
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.endAcks(ctx, c, acks) })
 		},
 	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "Do not prompt for confirmation if the matchers select several acknowledgements.")
+	return cmd
+}
+
+// selectAcks returns the acknowledgements that the arguments of `ack end` select. If the arguments
+// are IDs, only the ID of each result is set.
+func (r *remote) selectAcks(cmd *cobra.Command, args []string, confirmed bool) (acks []apitypes.Ack, err error) {
+	if !slices.ContainsFunc(args, func(arg string) bool { return !ack.IsID(arg) }) {
+		for _, id := range args {
+			acks = append(acks, apitypes.Ack{ID: id})
+		}
+		return acks, nil
+	}
+	if _, err := parseMatchers(args); err != nil {
+		return nil, err
+	}
+	err = r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		acks, err = c.MatchingAcks(ctx, withAlertname(args))
+		return err
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(acks) == 0:
+		return nil, fmt.Errorf("no acknowledged alert matches %s\nHint: `tocsin ack list` lists the acknowledgements", strings.Join(withAlertname(args), " "))
+	case len(acks) == 1 || confirmed:
+		return acks, nil
+	}
+	return acks, r.con.confirmSeveral(len(acks), "acknowledgement", func(t *table) { r.con.writeAckRows(t, acks) })
+}
+
+// endAcks ends the acknowledgements. It continues after a failure, because an acknowledgement may
+// have ended by itself.
+func (r *remote) endAcks(ctx context.Context, c *client.Client, acks []apitypes.Ack) error {
+	var errs []error
+	for _, a := range acks {
+		if err := c.EndAck(ctx, a.ID); err != nil {
+			errs = append(errs, err)
+		} else if a.Firing > 0 {
+			fmt.Fprintf(r.con.stderr, "Ended the acknowledgement by %s of %s: %s\n", a.By, pluralize(a.Firing, "alert"), formatAckedAlerts(&a))
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -42,10 +42,29 @@ func TestAckListAndEnd(t *testing.T) {
 	n := newFakeNode(t, map[string]response{
 		"GET /api/tocsin/v1/acks":               {body: `{"acks":[` + ackJSON + `]}`},
 		"DELETE /api/tocsin/v1/acks/5a1b2c3d4e": {body: `{"acks":[]}`},
-		"DELETE /api/tocsin/v1/acks/nope":       {code: 404, body: `{"error":"no such acknowledgement: nope"}`},
+		"DELETE /api/tocsin/v1/acks/0000000000": {code: 404, body: `{"error":"no such acknowledgement: 0000000000"}`},
 	})
 	golden(t, "ack_list.txt", n.run("ack", "list", "--utc").out)
-	if got := n.run("ack", "end", "nope", "5a1b2c3d4e"); got.code != 1 || !strings.Contains(got.err, "no such acknowledgement: nope") || len(n.requests) != 3 {
+	if got := n.run("ack", "end", "0000000000", "5a1b2c3d4e"); got.code != 1 || !strings.Contains(got.err, "no such acknowledgement: 0000000000") || len(n.requests) != 3 {
 		t.Errorf("got %+v, want an error for the unknown ID, and both IDs sent", got)
+	}
+}
+
+func TestAckEndByMatchers(t *testing.T) {
+	for _, c := range []struct {
+		acks, flags  string
+		code, writes int
+		stderr       string
+	}{
+		{"", "", 1, 0, `no acknowledged alert matches alertname="DiskFull"`},
+		{ackJSON, "", 0, 1, "Ended the acknowledgement by ann of 2 alerts"},
+		{ackJSON + "," + ackJSON, "", 1, 0, "select 2 acknowledgements"},
+		{ackJSON + "," + ackJSON, "--yes", 0, 2, "Ended"},
+	} {
+		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/acks": {body: `{"acks":[` + c.acks + `]}`}, "DELETE /api/tocsin/v1/acks/5a1b2c3d4e": {}})
+		got := n.run(strings.Fields("ack end DiskFull " + c.flags)...)
+		if got.code != c.code || n.writes() != c.writes || !strings.Contains(got.err, c.stderr) || !strings.HasSuffix(n.requests[0].line, "?filter=alertname%3D%22DiskFull%22") {
+			t.Errorf("got %+v after %v, want exit code %d, %d writes and %q", got, n.requests, c.code, c.writes, c.stderr)
+		}
 	}
 }

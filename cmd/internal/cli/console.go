@@ -54,6 +54,22 @@ func (con *console) confirm() error {
 	return nil
 }
 
+// confirmSeveral lists the items that a command's matchers select, and asks whether to change all of
+// them. It does not wait for input from a pipe or a file, so that a script fails instead of hanging.
+func (con *console) confirmSeveral(count int, noun string, writeRows func(*table)) error {
+	fmt.Fprintf(con.stderr, "The matchers select %s:\n", pluralize(count, noun))
+	t := newTable(con.stderr)
+	writeRows(t)
+	if err := t.flush(); err != nil {
+		return err
+	}
+	if _, isFile := con.stdin.(*os.File); isFile && !isTerminal(con.stdin) {
+		return errors.New("nothing was changed: confirmation required\nHint: pass IDs instead of matchers, or --yes to change all of them")
+	}
+	fmt.Fprintln(con.stderr, "This changes all of them. To change only some, pass their IDs instead.")
+	return con.confirm()
+}
+
 // print writes v as JSON if the output format is JSON. Otherwise, it calls writeRows to fill a
 // table.
 func (con *console) print(v any, writeRows func(*table)) error {

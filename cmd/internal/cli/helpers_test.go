@@ -88,6 +88,16 @@ func (n *fakeNode) run(args ...string) result {
 	return run("", append(args, "--address", n.URL)...)
 }
 
+// writes returns the number of requests other than GET that the node has received.
+func (n *fakeNode) writes() (count int) {
+	for _, r := range n.requests {
+		if !strings.HasPrefix(r.line, "GET ") {
+			count++
+		}
+	}
+	return count
+}
+
 // golden compares got with testdata/name.
 func golden(t *testing.T, name, got string) {
 	t.Helper()

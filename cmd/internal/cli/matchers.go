@@ -63,21 +63,24 @@ func toAPIMatchers(ms []*labels.Matcher) []client.Matcher {
 }
 
 // formatMatchers formats a silence's matchers, separated by spaces.
-func formatMatchers(ms []client.Matcher) string {
+func formatMatchers(ms []client.Matcher) string { return strings.Join(matcherStrings(ms), " ") }
+
+// matcherStrings formats each of a silence's matchers in the syntax of the API's filters.
+func matcherStrings(ms []client.Matcher) []string {
 	var out []string
 	for _, m := range ms {
-		op := "="
+		op := labels.MatchEqual
 		switch equal := m.IsEqual == nil || *m.IsEqual; {
 		case equal && m.IsRegex:
-			op = "=~"
+			op = labels.MatchRegexp
 		case !equal && m.IsRegex:
-			op = "!~"
+			op = labels.MatchNotRegexp
 		case !equal:
-			op = "!="
+			op = labels.MatchNotEqual
 		}
-		out = append(out, m.Name+op+strconv.Quote(m.Value))
+		out = append(out, (&labels.Matcher{Type: op, Name: m.Name, Value: m.Value}).String())
 	}
-	return strings.Join(out, " ")
+	return out
 }
 
 // formatLabelArgs formats labels as matchers that can be pasted into a shell command. They are

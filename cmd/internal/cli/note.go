@@ -38,9 +38,7 @@ func newNoteAddCmd(r *remote) *cobra.Command {
 			return err
 		}
 		req.Matchers = withAlertname(args)
-		if req.By == "" && r.tokenFile == "" {
-			req.By = username()
-		}
+		req.By = r.author(req.By)
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			note, err := c.AddNote(ctx, req)
 			if err != nil {

@@ -35,7 +35,7 @@ func newSilenceAddCmd(r *remote) *cobra.Command {
 	fs := cmd.Flags()
 	flags.rule.register(fs, &flags.times.duration)
 	fs.BoolVar(&flags.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
-	fs.StringVarP(&flags.author, "author", "a", username(), "Author of the silence.")
+	fs.StringVarP(&flags.author, "author", "a", "", "Author of the silence. Defaults to the token's name, or to your user name.")
 	fs.StringVarP(&flags.comment, "comment", "c", "", "Reason for the silence.")
 	fs.StringArrayVar(&flags.annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
 	return cmd
@@ -58,7 +58,7 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 		return usageErrorf("a comment is required\nHint: give the reason with -c")
 	}
 	now := r.con.now().UTC()
-	s := client.Silence{CreatedBy: flags.author, Comment: flags.comment, StartsAt: now, Matchers: toAPIMatchers(ms)}
+	s := client.Silence{CreatedBy: r.author(flags.author), Comment: flags.comment, StartsAt: now, Matchers: toAPIMatchers(ms)}
 	if err := flags.times.apply(&s, now); err != nil {
 		return err
 	}
@@ -69,19 +69,25 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 		if err := r.putSilence(ctx, c, &s); err != nil {
 			return err
 		}
-		r.printSilenceEffect(ctx, c, &s, withAlertname(args))
+		r.printSilenceEffect(ctx, c, &s, len(ms))
 		return nil
 	})
 }
 
 // printSilenceEffect prints when a new silence is active and how many alerts it matches, which
-// helps to catch typos. It returns no error, because the silence already exists.
-func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *client.Silence, filter []string) {
+// helps to catch typos. requested is the number of matchers that the user gave; the node adds those
+// of the token's team. It returns no error, because the silence already exists.
+func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *client.Silence, requested int) {
+	if len(s.Matchers) > requested {
+		fmt.Fprintf(r.con.stderr, "Restricted to your team: %s\n", formatMatchers(s.Matchers))
+	}
 	active := r.con.formatActivePeriod(s)
-	alerts, err := c.Alerts(ctx, queryAllStates(filter))
+	alerts, err := c.Alerts(ctx, queryAllStates(matcherStrings(s.Matchers)))
 	switch {
 	case err != nil:
 		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)
+	case len(alerts) == 0 && s.Status != nil && s.Status.State == "pending":
+		fmt.Fprintf(r.con.stderr, "%s.\n", active)
 	case len(alerts) == 0:
 		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
 	case len(alerts) == 1:

@@ -17,7 +17,7 @@ func newSilenceExpireCmd(r *remote) *cobra.Command {
 		Long:    "Expire silences now. A recurring silence does not recur again.\n\n" + silenceArgsHelp,
 		Example: "  tocsin silence expire 2080\n  tocsin silence expire cluster=eu-west-1",
 		RunE: func(cmd *cobra.Command, selectors []string) error {
-			return r.forEachSilence(cmd, selectors, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+			return r.changeSilences(cmd, selectors, silenceChange{write: func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				if err := c.ExpireSilence(ctx, s.ID); err != nil {
 					return err
 				}
@@ -26,7 +26,7 @@ func newSilenceExpireCmd(r *remote) *cobra.Command {
 					fmt.Fprintf(r.con.stderr, "To undo: tocsin silence update %s --start %s --end %s\n", s.ID, s.StartsAt.Format(time.RFC3339), s.EndsAt.Format(time.RFC3339))
 				}
 				return nil
-			})
+			}})
 		},
 	})
 }

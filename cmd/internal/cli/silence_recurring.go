@@ -146,20 +146,16 @@ func newSilenceSkipCmd(r *remote) *cobra.Command {
 	return r.withSilenceArgs(&cobra.Command{
 		Use:   "skip ID...",
 		Short: "Skip one window of recurring silences",
-		Long:  "End the active window, or skip the next one. Later windows are not affected.\n\n" + silenceArgsHelp,
+		Long:  "End the active window, or skip the next one. Later windows are not affected. Matchers\nselect only recurring silences.\n\n" + silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, selectors []string) error {
-			return r.forEachSilence(cmd, selectors, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+			return r.changeSilences(cmd, selectors, silenceChange{recurringOnly: true, write: r.rescheduleSilence, edit: func(s *client.Silence) error {
 				next, err := silence.Skip(*toModelSilence(s), r.con.now())
 				if err != nil {
 					return err
 				}
 				s.StartsAt, s.EndsAt = model.AtMillis(next.StartsAt).Time, model.AtMillis(next.EndsAt).Time
-				if err := r.putSilence(ctx, c, s); err != nil {
-					return err
-				}
-				fmt.Fprintln(r.con.stderr, r.con.formatActivePeriod(s))
 				return nil
-			})
+			}})
 		},
 	})
 }

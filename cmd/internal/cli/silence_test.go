@@ -54,7 +54,7 @@ func TestSilenceAdd(t *testing.T) {
 	if got.code != 0 || got.out != "abc\n" || got.err != "Active from 2126-11-20 08:00:00 UTC until 2126-11-22 08:00:00 UTC. Matches 2 firing alerts.\n" {
 		t.Fatalf("got %+v, want the ID, the active period and 2 matches", got)
 	}
-	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~db.%2A&inhibited=true&silenced=true&unprocessed=true"; n.requests[2].line != want {
+	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~%22db.%2A%22&inhibited=true&silenced=true&unprocessed=true"; n.requests[2].line != want {
 		t.Errorf("got request %s, want %s", n.requests[2].line, want)
 	}
 	assertJSON(t, n.requests[0].body, `{"matchers":[{"name":"alertname","value":"DiskFull","isRegex":false,"isEqual":true},
@@ -163,8 +163,8 @@ func TestSilenceExpire(t *testing.T) {
 		}
 	}
 	n := newSilenceNode(t)
-	if got := n.run("silence", "expire", "nope", "1111"); got.code != 1 || n.requests[len(n.requests)-1].line != "DELETE /api/v2/silence/"+activeID {
-		t.Errorf("stopped at an unknown ID: %+v", got)
+	if got := n.run("silence", "expire", "nope", "1111"); got.code != 1 || n.writes() != 0 {
+		t.Errorf("with an unknown ID: got %+v, want nothing changed", got)
 	}
 }
 
@@ -216,5 +216,60 @@ func TestSilenceAddReports(t *testing.T) {
 		if !strings.Contains(got.err, want) {
 			t.Errorf("got %q, want %q", got.err, want)
 		}
+	}
+}
+
+// Matchers can select a colleague's silence as well.
+func TestSilenceMatchersSelectSeveral(t *testing.T) {
+	const both = `[
+ {"id":"window","status":{"state":"pending"},"createdBy":"ada","startsAt":"2126-11-19T22:00:00Z","endsAt":"2126-11-19T23:00:00Z",
+  "matchers":[{"name":"cluster","value":"db"}],"annotations":{"tocsin_repeat":"day 22:00","tocsin_zone":"UTC","tocsin_length":"1h","tocsin_since":"2126-11-19T00:00:00Z"}},
+ {"id":"other","status":{"state":"active"},"createdBy":"bob","startsAt":"2020-11-20T08:00:00Z","endsAt":"2126-11-21T09:00:00Z",
+  "matchers":[{"name":"cluster","value":"db"},{"name":"instance","value":"db7"}]}]`
+	for _, c := range []struct {
+		args, typed  string
+		code, writes int
+		stderr       string
+	}{
+		{"expire cluster=db", "", 1, 0, `cluster="db" instance="db7"  bob`},
+		{"extend cluster=db +1h", "no\n", 1, 0, "select 2 silences"},
+		{"update cluster=db -c x", "", 1, 0, "--yes"},
+		{"expire cluster=db", "yes\n", 0, 2, "select 2 silences"},
+		{"extend cluster=db +1h --yes", "", 0, 2, ""},
+		{"extend window win +1h", "", 0, 1, ""},
+		{"expire window other", "", 0, 2, ""},
+		{"skip cluster=db", "", 0, 1, "Active from 2126-11-20 22:00:00"},
+		{"skip window other", "", 1, 0, "nothing was changed: silence other"},
+		{"update other window --end 2100-01-01T00:00:00Z", "", 2, 0, "nothing was changed: silence window"},
+	} {
+		n := newFakeNode(t, map[string]response{
+			"GET /api/v2/silences": {body: both}, "POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500},
+			"DELETE /api/v2/silence/window": {}, "DELETE /api/v2/silence/other": {},
+		})
+		got := run(c.typed, strings.Fields("silence "+c.args+" --address "+n.URL)...)
+		if got.code != c.code || n.writes() != c.writes || !strings.Contains(got.err, c.stderr) {
+			t.Errorf("%s: got %+v and %d writes, want exit code %d, %d writes and %q", c.args, got, n.writes(), c.code, c.writes, c.stderr)
+		}
+	}
+}
+
+// The node may restrict a new silence to a team, shorten it, or move it to a later window.
+func TestSilenceAddExplainsStoredSilence(t *testing.T) {
+	token := filepath.Join(writeFiles(t, "token", "tocsin_x_y"), "token")
+	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/alerts": {body: "[]"}})
+	add := func(stored string) result {
+		n.requests, n.responses["GET /api/v2/silence/abc"] = nil, response{body: stored}
+		return n.run("silence", "add", "a=b", "-c", "x", "--end", "2126-11-20T12:00:00Z", "--token-file", token)
+	}
+	got := add(`{"matchers":[{"name":"a","value":"b"},{"name":"team","value":"db"}]}`)
+	if !strings.Contains(got.err, `your team: a="b" team="db"`) || !strings.Contains(n.requests[2].line, "filter=team%3D%22db%22") || !strings.Contains(n.requests[0].body, `"createdBy":""`) {
+		t.Errorf("team: got %+v after %+v, want no author, and the team's alerts counted", got, n.requests)
+	}
+	got = add(`{"endsAt":"2126-11-20T09:00:00Z","comment":"x (emergency silence: made without a quorum, so it lasts an hour at most, and nodes that were not reached did not know of it)"}`)
+	if !strings.Contains(got.err, "shortened, because without a quorum") || !strings.Contains(got.err, "silence update abc --end 2126-11-20T12:00:00Z") {
+		t.Errorf("no quorum: got %+v, want the reason and the fix", got)
+	}
+	if got := add(`{"status":{"state":"pending"},"startsAt":"2126-11-20T08:00:00Z","endsAt":"2126-11-20T09:00:00Z"}`); got.code != 0 || strings.Contains(got.err, "Warning") {
+		t.Errorf("future window: got %+v, want no warning", got)
 	}
 }

@@ -1,8 +1,7 @@
 package cli
 
 import (
-	"context"
-	"fmt"
+	"cmp"
 	"strings"
 	"time"
 
@@ -20,15 +19,10 @@ func newSilenceUpdateCmd(r *remote) *cobra.Command {
 		Short: "Update the start, end or comment of silences",
 		Long:  "Update the start, end or comment of silences.\n\n" + silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, selectors []string) error {
-			return r.forEachSilence(cmd, selectors, func(ctx context.Context, c *client.Client, s *client.Silence) error {
-				if comment != "" {
-					s.Comment = comment
-				}
-				if err := times.apply(s, r.con.now()); err != nil {
-					return err
-				}
-				return r.putSilence(ctx, c, s)
-			})
+			return r.changeSilences(cmd, selectors, silenceChange{write: r.putSilence, edit: func(s *client.Silence) error {
+				s.Comment = cmp.Or(comment, s.Comment)
+				return times.apply(s, r.con.now())
+			}})
 		},
 	}
 	times.register(cmd, "")
@@ -48,14 +42,10 @@ func newSilenceExtendCmd(r *remote) *cobra.Command {
 			if err != nil || extension <= 0 || last == 0 {
 				return usageErrorf("expected silences followed by a duration, such as: tocsin silence extend 2080 +2h")
 			}
-			return r.forEachSilence(cmd, args[:last], func(ctx context.Context, c *client.Client, s *client.Silence) error {
+			return r.changeSilences(cmd, args[:last], silenceChange{write: r.rescheduleSilence, edit: func(s *client.Silence) error {
 				s.EndsAt = s.EndsAt.Add(time.Duration(extension))
-				if err := r.putSilence(ctx, c, s); err != nil {
-					return err
-				}
-				fmt.Fprintln(r.con.stderr, r.con.formatActivePeriod(s))
 				return nil
-			})
+			}})
 		},
 	})
 }
