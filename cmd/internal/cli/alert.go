@@ -30,6 +30,10 @@ func newAlertAddCmd(r *remote) *cobra.Command {
 				return err
 			}
 			a.GeneratorURL = generator
+			// As in Alertmanager, a node would take the end as the start.
+			if now := r.con.now().UTC(); a.StartsAt.IsZero() && a.EndsAt.After(now) {
+				a.StartsAt = now
+			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				return c.PostAlerts(ctx, a)
 			})
@@ -37,7 +41,7 @@ func newAlertAddCmd(r *remote) *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.StringArrayVar(&annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
-	fs.StringVar(&start, "start", "", "Start time of the alert, such as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&start, "start", "", "Start time of the alert, such as 2006-01-02T15:04:05Z. Defaults to now.")
 	fs.StringVar(&end, "end", "", "End time of the alert, such as 2006-01-02T15:04:05Z.")
 	fs.StringVar(&generator, "generator-url", "", "URL of the alert's source.")
 	return cmd

@@ -136,3 +136,12 @@ func TestAlertAdd(t *testing.T) {
 		t.Errorf("a label with != was accepted: %+v", got)
 	}
 }
+
+func TestAlertAddWithEnd(t *testing.T) {
+	for end, wantStart := range map[string]bool{"2126-11-20T08:00:00Z": true, "2020-11-20T08:00:00Z": false} {
+		n := newFakeNode(t, map[string]response{"POST /api/v2/alerts": {}})
+		if got := n.run("alert", "add", "DiskFull", "--end", end); got.code != 0 || strings.Contains(n.requests[0].body, "startsAt") != wantStart {
+			t.Errorf("got %+v, sent %s; want a start only with an end in the future", got, n.requests[0].body)
+		}
+	}
+}

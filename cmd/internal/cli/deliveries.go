@@ -35,7 +35,7 @@ func newDeliveriesCmd(s Streams) *cobra.Command {
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
 	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Filter by receiver.")
-	fs.StringVar(&q.Group, "group", "", "Filter by group key, as shown in the GROUP column.")
+	fs.StringVar(&q.Group, "group", "", "Filter by group key, as shown with -o wide.")
 	fs.StringVar(&q.Integration, "integration", "", "Filter by integration.")
 	fs.StringVar(&q.Outcome, "outcome", "", "Filter by outcome: sent, failed or expired.")
 	fs.StringVar(&since, "since", "", "Start of the time range: an RFC 3339 time, or an age such as 24h or 7d.")
@@ -111,10 +111,22 @@ func (con *console) writeDeliveryRows(t *table, rows []apitypes.Delivery) {
 			seq = strconv.FormatUint(d.Seq, 10)
 		}
 		took := (time.Duration(d.TookMillis) * time.Millisecond).String()
-		t.row(seq, con.formatTime(d.At), d.Outcome, d.Receiver, d.Integration, d.Group,
+		t.row(seq, con.formatTime(d.At), d.Outcome, d.Receiver, d.Integration, con.formatGroup(d.Group),
 			strconv.FormatUint(uint64(d.Firing), 10), strconv.FormatUint(uint64(d.Resolved), 10), d.Reason,
 			cmp.Or(d.NodeName, string(d.Node)), took, formatDeliveryNotes(d))
 	}
+}
+
+// formatGroup returns the labels in a group key, starting with the alert name. The wide format shows
+// the whole key.
+func (con *console) formatGroup(key string) string {
+	groupLabels := route.ParseKeyLabels(key)
+	if groupLabels == nil || con.output == formatWide {
+		return key
+	}
+	name := groupLabels["alertname"]
+	delete(groupLabels, "alertname")
+	return cmp.Or(strings.TrimSpace(name+" "+formatLabelArgs(groupLabels)), "(no labels)")
 }
 
 func formatDeliveryNotes(d *apitypes.Delivery) string {
