@@ -40,6 +40,8 @@ type Plan struct {
 	Changed  int // number of silences to revert
 	Expired  int // number of silences to expire because the backup lacks them
 	Doubted  int // number of ledger entries to put in doubt
+	// Ended holds the IDs of the silences that end, by expiry or by reverting to an ended state.
+	Ended []string
 	// Settings describes each changed setting. Tokens names the restored API tokens.
 	Settings []string
 	Tokens   []string
@@ -88,6 +90,9 @@ func (p *Plan) planSilences(live, backup *fsm.View, now model.Millis) {
 		case exists:
 			p.putSilence(s, current.Rev)
 			p.Changed++
+			if s.IsOver(now) {
+				p.Ended = append(p.Ended, s.ID)
+			}
 		case !s.IsOver(now):
 			p.putSilence(s, 0)
 			p.Created++
@@ -97,6 +102,7 @@ func (p *Plan) planSilences(live, backup *fsm.View, now model.Millis) {
 		if _, exists := backup.Silence(s.ID); !exists && !s.IsOver(now) {
 			p.Commands = append(p.Commands, command.ExpireSilence{ID: s.ID, At: now})
 			p.Expired++
+			p.Ended = append(p.Ended, s.ID)
 		}
 	}
 }

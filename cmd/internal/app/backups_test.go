@@ -75,7 +75,7 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 		}
 
 		got := tc.nodes[2].mustDo(t, "POST", adminPath+"/snapshot/restore", backup)
-		if !strings.Contains(got, `"config_from":1,"config_rev":3`) || !strings.Contains(got, `"silences_changed":1,"silences_expired":1,"doubted":0`) {
+		if !strings.Contains(got, `"config_from":1,"config_rev":3`) || !strings.Contains(got, `"silences_changed":1,"silences_expired":1,"ended_silences":["`) || !strings.Contains(got, `"doubted":0`) {
 			t.Errorf("restore = %s, want version 1 restored as 3, one silence changed and one expired", got)
 		}
 		time.Sleep(time.Second)

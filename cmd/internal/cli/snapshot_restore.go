@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -65,7 +67,10 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return r.con.printRestored(&result)
+			if err := r.con.printRestored(&result); err != nil || !o.DryRun || r.con.output == formatJSON {
+				return err
+			}
+			return printEndingSilences(ctx, c, r.con.stdout, result.EndedSilences)
 		})
 	}
 	return cmd
@@ -77,17 +82,50 @@ func (r *remote) confirmRestore(cmd *cobra.Command, src *backupSource, o model.R
 	o.DryRun = true
 	var preview model.RestoreResult
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
-		preview, err = r.uploadBackup(ctx, c, src, o)
-		return err
+		if preview, err = r.uploadBackup(ctx, c, src, o); err != nil || preview.Changes == 0 {
+			return err
+		}
+		fmt.Fprint(r.con.stderr, formatRestoreResult(&preview))
+		return printEndingSilences(ctx, c, r.con.stderr, preview.EndedSilences)
 	})
 	if err != nil || preview.Changes == 0 {
 		return err
 	}
-	fmt.Fprint(r.con.stderr, formatRestoreResult(&preview))
 	if preview.SilencesExpired > 0 {
 		fmt.Fprintf(r.con.stderr, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n", pluralize(preview.SilencesExpired, "silence"))
 	}
 	return r.con.confirm()
+}
+
+// printEndingSilences lists the silences with the given IDs, starting with those that mute the most
+// alerts.
+func printEndingSilences(ctx context.Context, c *client.Client, w io.Writer, ids []string) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	silences, err := c.Silences(ctx, nil)
+	if err != nil {
+		return fmt.Errorf("list the silences that would end: %w", err)
+	}
+	alerts, err := c.Alerts(ctx, queryAllStates(nil))
+	if err != nil {
+		return fmt.Errorf("count the silenced alerts: %w", err)
+	}
+	muted := make(map[string]int)
+	for i := range alerts {
+		for _, id := range alerts[i].Status.SilencedBy {
+			muted[id]++
+		}
+	}
+	silences = slices.DeleteFunc(silences, func(s client.Silence) bool { return !slices.Contains(ids, s.ID) })
+	slices.SortStableFunc(silences, func(a, b client.Silence) int { return muted[b.ID] - muted[a.ID] })
+	fmt.Fprint(w, "\nThese silences would end:\n")
+	t := newTable(w)
+	t.row("ID", "SILENCED ALERTS", "MATCHERS", "CREATED BY", "COMMENT")
+	for _, s := range silences {
+		t.row(s.ID, strconv.Itoa(muted[s.ID]), formatMatchers(s.Matchers), s.CreatedBy, commentWithRule(&s))
+	}
+	return t.flush()
 }
 
 // uploadBackup decrypts the backup and sends it to a node, which restores it.

@@ -107,3 +107,20 @@ func TestRestoreConfirmation(t *testing.T) {
 		t.Errorf("nothing to change: got %+v, want success without a prompt", got)
 	}
 }
+
+func TestRestorePreviewNamesEndedSilences(t *testing.T) {
+	const silenced = `{"status":{"silencedBy":["` + activeID + `"]}}`
+	n := newFakeNode(t, map[string]response{
+		"POST /api/tocsin/v1/snapshot/restore": {body: `{"dry_run":true,"silences_expired":1,"ended_silences":["` + activeID + `"],"changes":1}`},
+		"GET /api/v2/silences":                 {body: twoSilences},
+		"GET /api/v2/alerts":                   {body: "[" + silenced + "," + silenced + ",{}]"},
+	})
+	file := filepath.Join(writeFiles(t, "b", string(newBackup(t))), "b")
+	for _, flag := range []string{"--dry-run", "--yes=false"} {
+		got := n.run("snapshot", "restore", file, flag)
+		text := strings.Join(strings.Fields(got.out+got.err), " ")
+		if !strings.Contains(text, activeID+` 2 alertname="DiskFull" instance!~"db.*" ada new disk`) || strings.Contains(text, "bob") {
+			t.Errorf("%s: got %+v, want the one silence with its 2 alerts", flag, got)
+		}
+	}
+}
