@@ -115,3 +115,18 @@ func TestSeedDoesNotReplaceAVersion(t *testing.T) {
 		}
 	})
 }
+
+func TestFileStatusRecognizesOldVersions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.applyElsewhere(secondYAML)
+		if got := n.manager.FileStatus(); got.OldRev != 1 || got.RolledBack {
+			t.Errorf("after a change elsewhere: got %+v, want version 1, not rolled back", got)
+		}
+		n.write(secondYAML)
+		n.applyElsewhere(firstYAML)
+		if got := n.manager.FileStatus(); got.OldRev != 2 || !got.RolledBack {
+			t.Errorf("after a rollback: got %+v, want version 2, rolled back", got)
+		}
+	})
+}

@@ -20,6 +20,12 @@ func checkConfigFile(rep *report, n *Facts) {
 		rep.warn(CheckConfigFile, name, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct or restore the file, but "+maskedAdvice)
 	case c.Invalid:
 		rep.warn(CheckConfigFile, name, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
+	case c.RolledBack:
+		rep.warn(CheckConfigFile, name, fmt.Sprintf("%s holds version %d, which was rolled back", c.Path, c.OldRev),
+			fmt.Sprintf("undo that change in the file, or its next edit and reload brings the change back; `tocsin config diff %d` shows what to change; %s", c.OldRev, maskedAdvice))
+	case c.OldRev != 0:
+		rep.warn(CheckConfigFile, name, fmt.Sprintf("%s differs from the cluster's configuration: it holds version %d, which a newer version has replaced", c.Path, c.OldRev),
+			fmt.Sprintf("copy the newer file to this node; `tocsin config diff %d` shows what changed; %s", c.OldRev, maskedAdvice))
 	case c.Differs:
 		rep.warn(CheckConfigFile, name, c.Path+" differs from the cluster's configuration", "`tocsin config plan "+c.Path+"` shows the difference; then run `tocsin config apply "+c.Path+"`, or edit the file by hand; "+maskedAdvice)
 	default:

@@ -197,6 +197,8 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"large clock skew":                   {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
 		"clock unknown":                      {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not been compared", "try again"},
 		"file is invalid":                    {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckConfigFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
+		"file was rolled back":               {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.OldRev, a.Config.RolledBack = true, 2, true }, doctor.CheckConfigFile, "a", doctor.Warn, "version 2, which was rolled back", "tocsin config diff 2"},
+		"file is outdated":                   {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.OldRev = true, 2 }, doctor.CheckConfigFile, "a", doctor.Warn, "a newer version has replaced", "copy the newer file"},
 		"file differs":                       {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckConfigFile, "a", doctor.Warn, "differs from the cluster's configuration", "tocsin config apply"},
 		"versions differ":                    {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
 		"replication lag":                    {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "8900 log entries behind", "ports and disk"},

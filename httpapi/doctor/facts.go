@@ -177,6 +177,10 @@ type ConfigFile struct {
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Differs is set if the file differs from the active version.
 	Differs bool `json:"differs"`
+	// OldRev is the earlier version that the differing file holds, or 0.
+	OldRev uint64 `json:"old_rev,omitempty"`
+	// RolledBack is set if OldRev was rolled back.
+	RolledBack bool `json:"rolled_back,omitempty"`
 	// Invalid is set if the file differs and a reload would reject it.
 	Invalid bool   `json:"invalid,omitempty"`
 	Error   string `json:"error,omitempty"`

@@ -219,6 +219,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	f.OwnAddresses = doctor.OwnAddresses()
 	file := r.opts.Configs.FileStatus()
 	f.Config = doctor.ConfigFile{Path: file.Path, LeftOut: r.opts.Configs.Teams().SkippedFiles(), Differs: file.Differs, Invalid: file.Invalid}
+	f.Config.OldRev, f.Config.RolledBack = file.OldRev, file.RolledBack
 	if file.Err != nil {
 		f.Config.Error = file.Err.Error()
 	}
