@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"tocsin/dispatcher/config"
@@ -38,6 +39,20 @@ func DescribeChange(records Records, before, after *config.Access) []string {
 		}
 	}
 	return effects
+}
+
+// DescribeFileChange is like DescribeChange for two texts of tocsin.yml, and uses the current stored
+// policy. It fails if an access block is invalid.
+func (s *Store) DescribeFileChange(ctx context.Context, before, after []byte) ([]string, error) {
+	old, err := config.ParseAccess(ctx, before, s.baseDir)
+	if err != nil {
+		return nil, err
+	}
+	next, err := config.ParseAccess(ctx, after, s.baseDir)
+	if err != nil {
+		return nil, err
+	}
+	return DescribeChange(s.records(), old, next), nil
 }
 
 // HasBlock reports whether tocsin.yml defines tokens or the role of anonymous requests.

@@ -116,7 +116,11 @@ func (a *API) getDiff(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusOK, apitypes.ConfigDiff{From: revOf(from), To: revOf(to), ConfigDiff: diff})
+	out := apitypes.ConfigDiff{From: revOf(from), To: revOf(to), ConfigDiff: diff}
+	if to.Rev == revOf(a.svc.Versions.Active()) { // the stored access policy of earlier times is unknown
+		out.ConfigEffects = a.changeEffects(c.Request().Context(), from, to)
+	}
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 

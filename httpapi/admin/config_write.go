@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -88,9 +89,28 @@ func (a *API) applyConfig(c echo.Context) error {
 	out.Active, out.Unchanged, out.FileWarnings = true, !changed, proposalWarnings(&p, v)
 	if changed {
 		a.logger.Info("Applied configuration", "rev", v.Rev, "author", v.Author, "from", c.RealIP())
+		previous, _, err := a.svc.Versions.Version(v.Rev - 1)
+		if err != nil {
+			a.logger.Warn("Failed to read the previous configuration version", "err", err)
+		}
+		out.ConfigEffects = a.changeEffects(ctx, previous, v)
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
+}
+
+// changeEffects describes the change from one version, which may be nil, to another. It only logs
+// errors, because the change has been made.
+func (a *API) changeEffects(ctx context.Context, from, to *model.ConfigVersion) apitypes.ConfigEffects {
+	if from == nil {
+		return apitypes.ConfigEffects{}
+	}
+	removed, removedErr := config.Removed(from, to)
+	warnings, accessErr := a.svc.Access.DescribeFileChange(ctx, from.Tocsin, to.Tocsin)
+	if err := errors.Join(removedErr, accessErr); err != nil {
+		a.logger.Warn("Failed to describe a configuration change", "rev", to.Rev, "err", err)
+	}
+	return apitypes.ConfigEffects{Removed: removed, AccessWarnings: warnings}
 }
 
 // proposalWarnings returns the warnings for the main files of v. For a team's proposal it returns

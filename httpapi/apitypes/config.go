@@ -15,6 +15,8 @@ type ConfigVersion struct {
 	// FileWarnings lists settings that are valid but cannot work, such as an undeliverable email
 	// address. Only POST /config sets it.
 	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
+	// ConfigEffects compares the version with its predecessor. Only POST /config sets it.
+	ConfigEffects
 	// DifferingFile is set if the responding node's configuration file differs from the active
 	// version. It holds the file's path. Only GET /config sets it.
 	DifferingFile string `json:"differing_file,omitempty"`
@@ -25,6 +27,14 @@ type ConfigVersion struct {
 	Tocsin string `json:"tocsin,omitempty"`
 	// Teams holds the team files. Each file's Name is the name of its team.
 	Teams []File `json:"teams,omitempty"`
+}
+
+// ConfigEffects lists the effects of a change that are easy to overlook.
+type ConfigEffects struct {
+	// Removed names the files and settings that the change removed.
+	Removed []string `json:"removed,omitempty"`
+	// AccessWarnings describes how the change opens the API or rejects alerts.
+	AccessWarnings []string `json:"access_warnings,omitempty"`
 }
 
 // File is a template or team file.
@@ -38,6 +48,8 @@ type ConfigDiff struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
 	model.ConfigDiff
+	// ConfigEffects is set only if To is the active version.
+	ConfigEffects
 }
 
 // ConfigProposal is the body of POST /config, /config/check and /config/plan. Omitted files keep

@@ -44,5 +44,11 @@ func TestEmptyingAccessBlockWarns(t *testing.T) {
 		if text, err := os.ReadFile(log.Name()); err != nil || strings.Count(string(text), "This change") != 1 || !strings.Contains(string(text), want) {
 			t.Errorf("got error %v, want a log with the one effect %q:\n%s", err, want, text)
 		}
+		if got := n.do(http.MethodGet, "/api/tocsin/v1/config/diff", "").Body.String(); !strings.Contains(got, want) || !strings.Contains(got, `"tocsin.yml: access.anonymous"`) {
+			t.Errorf("diff = %s, want the removed key and %q", got, want)
+		}
+		if got := n.do(http.MethodPost, "/api/tocsin/v1/config", `{"from_rev":1}`).Body.String(); !strings.Contains(got, "This change rejects the alerts") {
+			t.Errorf("apply = %s, want a warning about rejected alerts", got)
+		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,8 @@ func newConfigApplyCmd(r *remote) *cobra.Command {
 		Short: "Apply a configuration file and its templates to all nodes",
 		Long: "Apply a configuration file and its templates to all nodes at once, or reapply an\n" +
 			"older version with --from-rev. If nothing differs from the active version, no new\n" +
-			"version is created.\n\n" +
+			"version is created. Each file replaces its previous version as a whole, and the command\n" +
+			"lists the settings that this removes.\n\n" +
 			"A tocsin.yml in the same directory is applied too. You can also pass one explicitly,\n" +
 			"alone or as the second file. A file that you omit stays unchanged. To remove\n" +
 			"tocsin.yml, apply an empty one.",
@@ -106,11 +108,29 @@ func (r *remote) applyConfig(cmd *cobra.Command, p apitypes.ConfigProposal, path
 			}
 			t.row(fmt.Sprintf("version %d is active", v.Rev))
 		})
+		r.con.printEffects(v.ConfigEffects, v.Rev-1, p.Team)
 		if p.FromRev != 0 && p.Team == "" && !v.Unchanged {
 			fmt.Fprintln(r.con.stderr, rollbackWarning)
 		}
 		return err
 	})
+}
+
+// printEffects prints what a change removed, and how it affects access to the API. previous is the
+// version that was active before. team is set if the change was limited to that team's file.
+func (con *console) printEffects(e apitypes.ConfigEffects, previous uint64, team string) {
+	if len(e.Removed) > 0 {
+		fmt.Fprintf(con.stderr, "Removed:\n  %s\n", strings.Join(e.Removed, "\n  "))
+	}
+	for _, w := range e.AccessWarnings {
+		fmt.Fprintf(con.stderr, "Warning: %s.\n", w)
+	}
+	if team != "" {
+		team = " --team " + team
+	}
+	if len(e.Removed)+len(e.AccessWarnings) > 0 {
+		fmt.Fprintf(con.stderr, "To undo: tocsin config rollback %d%s\n", previous, team)
+	}
 }
 
 // sourcePaths maps the file names within a configuration version to the paths that the user passed.

@@ -106,3 +106,13 @@ func TestConfigApplyShowsProgress(t *testing.T) {
 		t.Errorf("got exit code %d, stdout %q, stderr %q; want success after a progress message", code, out.String(), errs.String())
 	}
 }
+
+func TestConfigApplyPrintsEffects(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {
+		body: `{"rev":4,"removed":["tocsin.yml: receivers.oncall.escalate","tocsin.yml: access.anonymous"],"access_warnings":["This change opens the API"]}`,
+	}})
+	const want = "Removed:\n  tocsin.yml: receivers.oncall.escalate\n  tocsin.yml: access.anonymous\nWarning: This change opens the API.\nTo undo: tocsin config rollback 3\n"
+	if got := n.run("config", "apply", filepath.Join(writeFiles(t, "tocsin.yml", ""), "tocsin.yml")); got.code != 0 || got.err != want {
+		t.Errorf("got %+v, want %q", got, want)
+	}
+}

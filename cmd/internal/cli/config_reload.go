@@ -28,6 +28,7 @@ func newConfigReloadCmd(r *remote) *cobra.Command {
 					return err
 				}
 				after := latestRev(ctx, c)
+				defer r.printReloadEffects(ctx, c, before, after)
 				return r.con.print(struct {
 					Reloaded bool   `json:"reloaded"`
 					Rev      uint64 `json:"rev,omitempty"`
@@ -35,6 +36,20 @@ func newConfigReloadCmd(r *remote) *cobra.Command {
 			})
 		},
 	}
+}
+
+// printReloadEffects prints the effects of a reload, given the newest version before and after it.
+// It returns no error, because the reload has succeeded.
+func (r *remote) printReloadEffects(ctx context.Context, c *client.Client, before, after uint64) {
+	if before == 0 || before == after {
+		return
+	}
+	diff, err := c.DiffConfig(ctx, before, after)
+	if err != nil {
+		fmt.Fprintf(r.con.stderr, "Warning: cannot show what the reload changed: %s\nHint: run `tocsin config diff %d` on a node\n", withoutHint(err), before)
+		return
+	}
+	r.con.printEffects(diff.ConfigEffects, before, "")
 }
 
 // latestRev returns the node's newest version, or 0 if that is unknown. An error must not fail the

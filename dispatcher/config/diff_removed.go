@@ -1,0 +1,124 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"tocsin/fsm/model"
+)
+
+// maxRemoved limits the result of Removed.
+const maxRemoved = 50
+
+// Removed names the files and settings that from has and to lacks, such as
+// "tocsin.yml: receivers.oncall.escalate". A last entry counts those beyond the first 50. Either
+// version may be nil. Like Compare, Removed never reveals secrets, and it returns the same errors.
+func Removed(from, to *model.ConfigVersion) ([]string, error) {
+	if from == nil || to == nil {
+		return nil, nil
+	}
+	from, to = withoutSharedTeams(from, to), withoutSharedTeams(to, from)
+	before, err := MaskedFiles(from)
+	if err != nil {
+		return nil, err
+	}
+	after, err := MaskedFiles(to)
+	if err != nil {
+		return nil, err
+	}
+	var all []string
+	files := []string{MainFile, ExtensionsFile}
+	for _, f := range from.Teams {
+		files = append(files, TeamFile(f.Name))
+	}
+	for _, name := range files {
+		if before[name] == after[name] {
+			continue
+		}
+		for _, path := range removedPaths("", 0, parseMasked(before[name]), parseMasked(after[name])) {
+			all = append(all, name+": "+path)
+		}
+	}
+	for _, t := range from.Templates {
+		if _, kept := after[t.Name]; !kept {
+			all = append(all, t.Name)
+		}
+	}
+	if len(all) > maxRemoved {
+		all = append(all[:maxRemoved], fmt.Sprintf("and %d more", len(all)-maxRemoved))
+	}
+	return all, nil
+}
+
+// parseMasked returns the root of a masked file, or an empty mapping if the file has none.
+func parseMasked(text string) *yaml.Node {
+	var doc yaml.Node
+	if err := yaml.Unmarshal([]byte(text), &doc); err != nil || len(doc.Content) == 0 {
+		return &yaml.Node{Kind: yaml.MappingNode}
+	}
+	return doc.Content[0]
+}
+
+// removedPaths returns the paths of the parts of before that after lacks. after is nil if the whole
+// node is gone. depth is the number of steps in path.
+func removedPaths(path string, depth int, before, after *yaml.Node) (removed []string) {
+	// Of a top-level section that is gone, name the entries, and of each receiver the features.
+	if after == nil && (depth > 2 || len(before.Content) == 0 || depth == 2 && !isReceiverPolicy(path)) {
+		return []string{path}
+	}
+	if before.Kind == yaml.SequenceNode {
+		return removedElements(path, depth, before.Content, elements(after))
+	}
+	if depth > 0 {
+		path += "."
+	}
+	for i := 0; i+1 < len(before.Content); i += 2 {
+		key := before.Content[i].Value
+		removed = append(removed, removedPaths(path+key, depth+1, before.Content[i+1], lookup(after, key))...)
+	}
+	return removed
+}
+
+func isReceiverPolicy(path string) bool { return strings.HasPrefix(path, "receivers.") }
+
+// removedElements is removedPaths for a list. It pairs the elements by name, and counts those that
+// have no unique name.
+func removedElements(path string, depth int, before, after []*yaml.Node) (removed []string) {
+	names, old := groupByName(before)
+	_, kept := groupByName(after)
+	for _, name := range names {
+		was, is, named := old[name], kept[name], path
+		if name != "" {
+			named += "[" + name + "]"
+		}
+		switch {
+		case len(is) == 0 && (name != "" || len(after) == 0):
+			removed = append(removed, named)
+		case len(is) < len(was):
+			removed = append(removed, fmt.Sprintf("%s (%d of %d)", named, len(was)-len(is), len(was)))
+		case len(is) == 1 && len(was) == 1:
+			removed = append(removed, removedPaths(named, depth+1, was[0], is[0])...)
+		}
+	}
+	return removed
+}
+
+// groupByName groups a list's elements by the value that identifies them, which is "" if they have
+// none. It also returns the names in the list's order.
+func groupByName(list []*yaml.Node) (names []string, byName map[string][]*yaml.Node) {
+	byName = make(map[string][]*yaml.Node)
+	for _, n := range list {
+		name := ""
+		if id := cmp.Or(lookup(n, "name"), lookup(n, "receiver"), lookup(n, "to")); id != nil {
+			name = id.Value
+		}
+		if byName[name] == nil {
+			names = append(names, name)
+		}
+		byName[name] = append(byName[name], n)
+	}
+	return names, byName
+}
