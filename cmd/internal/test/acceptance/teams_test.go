@@ -146,6 +146,9 @@ func (d teamCluster) checkSilences() {
 	if err != nil || len(own) != 2 {
 		d.Fatalf("the team's silences = %v, %v; want two", own, err)
 	}
+	if out := checkCommand(d.T, d.n, true, "silence query -q --created-by ann alertname=Down"+ann); out == "" {
+		d.Error("the author of a silence is not the name of the token")
+	}
 	d.requestAs("ann", 303, "POST /silence-extend?by=1h&id="+own[0].ID, "")
 	d.requestAs("ann", 200, "DELETE /api/v2/silence/"+own[0].ID, "")
 	foreign := d.n.MustSilence(d, testkit.NewSilence("alertname", "Other", time.Hour))
