@@ -79,7 +79,7 @@ func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Write
 	values := make([][2][]float64, len(m.rows))
 	for turn := range p.repeats * len(programs) {
 		s, which := p.setup, turn%len(programs)
-		s.program, s.nodes = programs[which], m.nodes
+		s.program, s.nodes, s.notify = programs[which], m.nodes, s.notify || m.notify
 		var got []float64
 		if err := s.run(ctx, func(tb *testbed) { got = m.measure(tb) }); err != nil {
 			return fmt.Errorf("measure %s of %s: %w", m.name, s.program.Name, err)

@@ -18,11 +18,13 @@ type row struct {
 }
 
 // limits holds the goals that are absolute values rather than ratios, by row title.
-var limits = map[string]float64{changeCost: 2, listingAfterChanges: 2}
+var limits = map[string]float64{changeCost: 2, listingAfterChanges: 2, historyTime: 100, historySize: 60}
 
 const (
 	changeCost          = "changing one of 30k silences with 50k alerts, CPU-ms"
 	listingAfterChanges = "… CPU of a listing after 200 changes, relative to before"
+	historyTime         = "History view, 300 groups, ms"
+	historySize         = "… History view compressed, kB"
 )
 
 // measurement is a set of rows that come from one run of the servers.
@@ -32,6 +34,8 @@ type measurement struct {
 	// tocsinOnly is set if the measurement skips Alertmanager, which would need many gigabytes of
 	// memory and many minutes.
 	tocsinOnly bool
+	// notify is set if the measurement needs notifications for its bulk alerts, even without -notify.
+	notify bool
 	// measure returns a value for each row.
 	measure func(*testbed) []float64
 	rows    []row
@@ -59,6 +63,7 @@ var measurements = []measurement{
 	{name: "silence", measure: measureSilence, rows: []row{{"making a silence, p50, ms", 3}}},
 	{name: "idle", nodes: 3, measure: measureIdle, rows: []row{{"idle, three nodes, millicores per node", 3}}},
 	{name: "silences", tocsinOnly: true, measure: measureSilenceChanges, rows: []row{{changeCost, 0}, {listingAfterChanges, 0}}},
+	{name: "history", tocsinOnly: true, notify: true, measure: measureHistory, rows: []row{{historyTime, 0}, {historySize, 0}}},
 	{name: "million", tocsinOnly: true, measure: measureMillion, rows: []row{
 		{"1,000,000 alerts: resident, GiB", 0},
 		{"… refresh, CPU-s per 100k", 0},
@@ -166,6 +171,23 @@ func measureSilenceChanges(tb *testbed) []float64 {
 		after = append(after, list())
 	}
 	return []float64{cost * 1000 / (rounds * changes), median(after) / median(before)}
+}
+
+// measureHistory measures the History view with 5,000 alerts in 200 notified groups, and 100 further
+// groups with one alert each.
+func measureHistory(tb *testbed) []float64 {
+	tb.post(load.Pods(0, 5000, time.Now()), load.Lifetime)
+	tb.probe(100 - tb.probed)
+	tb.pause(settleDelay)
+	var size int64
+	took := medianMillis(21, func(int) time.Duration {
+		began := time.Now()
+		n, err := tb.client.GetCompressed(tb.ctx, tb.node().URL+"/history")
+		tb.check(err)
+		size = n
+		return time.Since(began)
+	})
+	return []float64{took, float64(size) / 1000}
 }
 
 func measureMillion(tb *testbed) []float64 {

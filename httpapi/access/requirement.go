@@ -19,11 +19,8 @@ type requirement struct {
 	reload bool
 }
 
-// These API routes are also passed to MayCall, to decide what a page or a report may include.
-const (
-	ReadAudit    = "GET " + adminPath + "/audit"
-	TestReceiver = "POST " + adminPath + "/receivers/:name/test"
-)
+// TestReceiver is an API route that is also passed to MayCall, to decide whether a view offers it.
+const TestReceiver = "POST " + adminPath + "/receivers/:name/test"
 
 // formRoutes maps each form of the web UI to the API route for the same action, so that both have
 // the same requirement.

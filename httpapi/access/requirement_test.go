@@ -27,7 +27,7 @@ func TestFormsRequireSameRoleAsAPI(t *testing.T) {
 func TestMayCall(t *testing.T) {
 	for name, want := range map[string]bool{Anonymous: false, "token:ann": true} {
 		ctx := caller{actor: model.Actor{Name: name}, grants: []grant{{role: Operator}}}.attach(t.Context())
-		for _, route := range []string{ReadAudit, TestReceiver} {
+		for _, route := range []string{"GET " + adminPath + "/audit", TestReceiver} {
 			if got := MayCall(ctx, route); got != want {
 				t.Errorf("MayCall(%s, %s) = %v, want %v", name, route, got, want)
 			}

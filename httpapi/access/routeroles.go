@@ -36,6 +36,7 @@ var routeTable = [...]Route{
 	{"GET", "/favicon.svg", None},
 	{"GET", "/favicon-critical.svg", None},
 	{"GET", "/app.css", None},
+	{"GET", "/history.css", None},
 	{"GET", "/app.js", None},
 
 	// The web UI.
@@ -60,7 +61,7 @@ var routeTable = [...]Route{
 	{"POST", "/silence-skip", Operator},
 	{"POST", "/silence-renew", Operator},
 	{"GET", "/notifications", Viewer},
-	{"GET", "/report", Viewer},
+	{"GET", "/history", Viewer},
 	{"POST", "/receiver-test", Operator},
 	{"GET", "/routing", Viewer},
 	{"GET", "/config", Viewer},

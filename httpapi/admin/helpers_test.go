@@ -17,6 +17,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
@@ -61,6 +62,8 @@ func newNode(t *testing.T) *node {
 		Records: func() access.Records { return &n.records }, Writer: &n.records, Now: func() time.Time { return now },
 	})
 	api := admin.New(&backend.Services{
+		History: history.NewReader(history.Options{Deliveries: n.fake.Deliveries, Groups: fakeDispatcher{groups: &n.groups}.Groups, Now: func() time.Time { return now }}),
+
 		Audit: n.fake, Receivers: n.fake, Access: keys,
 		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.joining, Admit: n.joining.Admit, Join: n.joining.Join, Ledger: n.fake, Backups: n.fake,
 		Silences: oncall.NewSilences(noSilences{}, nil, 0, nil), Dispatcher: fakeDispatcher{groups: &n.groups},

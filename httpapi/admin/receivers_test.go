@@ -62,9 +62,13 @@ func TestReceiverTest(t *testing.T) {
 
 func TestReport(t *testing.T) {
 	n := newNode(t)
-	n.expect(t, "GET", "/report", "", 200, `{"since":"2026-11-20T14:03:04.567Z","until":"2026-11-21T02:03:04.567Z","firing":0,"resolved":0,"groups":0,`+
-		`"noisiest":[],"failed":[],"silences":[],"changes":[]}`)
-	if w := n.do("GET", "/report?since=2026-11-22T00:00:00Z", ""); w.Code != 400 {
-		t.Errorf("since in the future: got %d %s, want 400", w.Code, w.Body)
+	const none = `{"runs":0,"entries":[]}`
+	n.expect(t, "GET", "/report?zone=Europe/Berlin", "", 200, `{"since":"2026-11-20T14:03:04.567Z","until":"2026-11-21T02:03:04.567Z","groups":0,"notifications":0,`+
+		`"incidents":{"total":0,"at_night":0,"acknowledged":0,"escalated":0,"failed":0,"median_ack_ms":0,"slowest_ack_ms":0},`+
+		`"firing":`+none+`,"past":`+none+`,"other":`+none+`,"events":[],"noisiest":[],"silences":[]}`)
+	for _, query := range []string{"since=2026-11-22T00:00:00Z", "zone=Mars/Olympus"} {
+		if w := n.do("GET", "/report?"+query, ""); w.Code != 400 {
+			t.Errorf("%s: got %d %s, want 400", query, w.Code, w.Body)
+		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/history"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
 	"tocsin/httpapi/report"
 	"tocsin/httpapi/respond"
 )
@@ -15,8 +15,7 @@ import (
 // defaultReportPeriod is the period of a report if the request sets no start.
 const defaultReportPeriod = 12 * time.Hour
 
-// getReport summarizes a period. It includes audit entries only if the caller may read the audit
-// log.
+// getReport summarizes a period.
 func (a *API) getReport(c echo.Context) error {
 	since, err := timeParam(c, "since")
 	if err != nil {
@@ -35,14 +34,14 @@ func (a *API) getReport(c echo.Context) error {
 	if since >= until {
 		return badRequest("since must be before until", "")
 	}
-	sources := report.Sources{Deliveries: a.svc.Ledger.Deliveries, Silences: a.svc.Silences.Silences()}
-	if access.MayCall(c.Request().Context(), access.ReadAudit) {
-		sources.Audit = a.svc.Audit.Audit
+	zone, err := time.LoadLocation(c.QueryParam("zone"))
+	if err != nil {
+		return badRequest("zone is not a known time zone", "pass a name such as Europe/Berlin")
 	}
-	r, err := report.Build(sources, since.Time(), until.Time())
+	s, err := report.Read(a.svc, history.Query{From: since.Time(), Until: until.Time()}, a.now().In(zone))
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusOK, r)
+	respond.JSON(c.Response(), http.StatusOK, s.Report)
 	return nil
 }

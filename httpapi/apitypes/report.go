@@ -3,49 +3,113 @@ package apitypes
 import "tocsin/fsm/model"
 
 // Report is the response of GET /report. It summarizes the time from Since to Until.
+//
+// A run is one group, from its first alert until its last alert ended. An incident is a critical run
+// for which a notification was attempted.
 type Report struct {
 	Since model.Time `json:"since"`
 	Until model.Time `json:"until"`
-	// Firing and Resolved count the firing and resolved notifications that were sent.
-	Firing   int `json:"firing"`
-	Resolved int `json:"resolved"`
-	// Groups counts the groups with at least one firing notification.
+	// URL opens the period in the web UI.
+	URL string `json:"url,omitempty"`
+	// Groups counts the groups that fired.
 	Groups int `json:"groups"`
-	// Noisiest lists the groups with the most notifications.
-	Noisiest []ReportGroup `json:"noisiest"`
-	// Failed lists the integrations with at least one failed notification.
-	Failed []ReportFailure `json:"failed"`
-	// Silences lists the silences that are active at Until, ordered by expiry.
-	Silences []ReportSilence `json:"silences"`
-	// MoreSilences counts the active silences that are not listed.
-	MoreSilences int `json:"more_silences,omitempty"`
-	// Changes lists audit log entries, newest first.
-	Changes []ReportChange `json:"changes"`
-	// MoreChanges is set if Changes is incomplete.
-	MoreChanges bool `json:"more_changes,omitempty"`
-	// Truncated is set if there were too many notifications, so the oldest are not counted.
-	Truncated bool `json:"truncated,omitempty"`
+	// Notifications counts the notifications of firing alerts. A notification that went to several
+	// integrations of a receiver counts once.
+	Notifications int             `json:"notifications"`
+	Incidents     ReportIncidents `json:"incidents"`
+	// Firing lists the runs that have not ended, most urgent first. Past lists the incidents that
+	// have ended, oldest first. Other lists the remaining runs, noisiest first.
+	Firing ReportSection `json:"firing"`
+	Past   ReportSection `json:"past"`
+	Other  ReportSection `json:"other"`
+	// Events lists configuration changes, quorum losses and outages of integrations, oldest first.
+	// MoreEvents counts the older ones that are not listed.
+	Events     []ReportEvent `json:"events"`
+	MoreEvents int           `json:"more_events,omitempty"`
+	// Noisiest lists the rules with the most notifications.
+	Noisiest []ReportRule `json:"noisiest"`
+	// Silences lists the silences that are active at Until, ordered by expiry. MoreSilences counts
+	// those that are not listed.
+	Silences     []ReportSilence `json:"silences"`
+	MoreSilences int             `json:"more_silences,omitempty"`
 }
 
-// ReportGroup counts the firing notifications of one group to one receiver.
-type ReportGroup struct {
-	Group    string `json:"group"`
-	Receiver string `json:"receiver"`
-	// Times is the number of notifications. A notification that went to several integrations counts
-	// once.
-	Times int        `json:"times"`
-	Last  model.Time `json:"last"`
+// ReportIncidents counts the incidents whose first notification was attempted in the period.
+type ReportIncidents struct {
+	Total int `json:"total"`
+	// AtNight counts the incidents that began to notify between 22:00 and 07:00.
+	AtNight      int `json:"at_night"`
+	Acknowledged int `json:"acknowledged"`
+	Escalated    int `json:"escalated"`
+	// Failed counts the incidents with at least one failed notification.
+	Failed int `json:"failed"`
+	// MedianAckMillis and SlowestAckMillis measure from the first attempt to notify until the first
+	// acknowledgement.
+	MedianAckMillis  int64 `json:"median_ack_ms"`
+	SlowestAckMillis int64 `json:"slowest_ack_ms"`
 }
 
-// ReportFailure counts the failed notifications of one integration.
-type ReportFailure struct {
-	Receiver    string     `json:"receiver"`
-	Integration string     `json:"integration"`
-	Times       int        `json:"times"`
-	Last        model.Time `json:"last"`
-	Error       string     `json:"error,omitempty"`
-	// Works is set if a later notification succeeded.
-	Works bool `json:"works"`
+// ReportSection is a list of runs.
+type ReportSection struct {
+	// Runs counts all runs of the section, and Unlisted those that no entry covers.
+	Runs     int           `json:"runs"`
+	Unlisted int           `json:"unlisted,omitempty"`
+	Entries  []ReportEntry `json:"entries"`
+}
+
+// ReportEntry describes one run, or several runs of one rule.
+type ReportEntry struct {
+	// Group is the group's ID. It is empty if the runs belong to several groups.
+	Group    string   `json:"group,omitempty"`
+	Rule     string   `json:"rule"`
+	Severity string   `json:"severity"`
+	Title    string   `json:"title"`
+	Where    []string `json:"where,omitempty"`
+	Runs     int      `json:"runs"`
+	Groups   int      `json:"groups"`
+	// Start is the earliest start. End is the latest end, and zero for runs that still fire. If
+	// EndUnknown is set, the real end may be later.
+	Start      model.Time `json:"start"`
+	End        model.Time `json:"end,omitzero"`
+	EndUnknown bool       `json:"end_unknown,omitempty"`
+	// Notifications counts the notifications in the period.
+	Notifications int `json:"notifications"`
+	// AcknowledgedBy lists the author of each run's first acknowledgement, without duplicates.
+	AcknowledgedBy []string `json:"acknowledged_by,omitempty"`
+	// EscalatedTo lists the receivers that the runs were escalated to.
+	EscalatedTo []string `json:"escalated_to,omitempty"`
+	// Outcome says who acted or who was notified, and Detail what else happened. Both are for people
+	// to read. Comment is that of the acknowledgement or silence.
+	Outcome string `json:"outcome"`
+	Detail  string `json:"detail,omitempty"`
+	Comment string `json:"comment,omitempty"`
+	// NeedsAttention is set for an incident that fires unacknowledged, or that reached no one.
+	NeedsAttention bool `json:"needs_attention,omitempty"`
+}
+
+// The kinds of ReportEvent.
+const (
+	EventVersion    = "version"
+	EventQuorumLoss = "quorum_loss"
+	EventOutage     = "outage"
+)
+
+// ReportEvent is a configuration change, a quorum loss, or an outage of an integration.
+type ReportEvent struct {
+	Kind string     `json:"kind"`
+	At   model.Time `json:"at"`
+	// Until is zero for a version.
+	Until   model.Time `json:"until,omitzero"`
+	Version uint64     `json:"version,omitempty"`
+	Text    string     `json:"text"`
+}
+
+// ReportRule counts the notifications, groups and runs of one alerting rule.
+type ReportRule struct {
+	Rule          string `json:"rule"`
+	Notifications int    `json:"notifications"`
+	Groups        int    `json:"groups"`
+	Runs          int    `json:"runs"`
 }
 
 // ReportSilence summarizes an active silence.
@@ -55,14 +119,4 @@ type ReportSilence struct {
 	CreatedBy string     `json:"created_by"`
 	Comment   string     `json:"comment"`
 	EndsAt    model.Time `json:"ends_at"`
-}
-
-// ReportChange summarizes an [AuditEntry].
-type ReportChange struct {
-	At      model.Time `json:"at"`
-	Who     string     `json:"who"`
-	Action  string     `json:"action"`
-	Target  string     `json:"target,omitempty"`
-	Outcome string     `json:"outcome"`
-	Detail  string     `json:"detail,omitempty"`
 }

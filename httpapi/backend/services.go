@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"net/url"
 	"reflect"
 	"time"
 
@@ -48,6 +49,8 @@ type Services struct {
 
 	// The node and its cluster.
 
+	// ExternalURL is the base URL of links to the web UI.
+	ExternalURL *url.URL `backend:"optional"`
 	// Status returns the current state of the node and its cluster. It must be cheap.
 	Status func() model.Status
 	// Ready returns the reason why the node cannot accept alerts, or nil.

@@ -12,8 +12,9 @@ import (
 )
 
 // Report summarizes the period between two times. If until is zero, the period ends now.
-func (c *Client) Report(ctx context.Context, since, until time.Time) (apitypes.Report, error) {
-	query := url.Values{"since": {since.UTC().Format(time.RFC3339)}}
+// zone is the name of a time zone, such as Europe/Berlin.
+func (c *Client) Report(ctx context.Context, since, until time.Time, zone string) (apitypes.Report, error) {
+	query := url.Values{"since": {since.UTC().Format(time.RFC3339)}, "zone": {zone}}
 	if !until.IsZero() {
 		query.Set("until", until.UTC().Format(time.RFC3339))
 	}

@@ -1,5 +1,6 @@
-// Package report summarizes a period of time for an on-call handover.
+// Package report summarizes a period of the history for an on-call handover.
 //
-// A report lists the noisiest groups, failed integrations, active silences and audited changes.
-// The admin API and the web UI both show it.
+// [Summarize] sorts the runs of package history into sections, folds the runs of one rule, and says
+// what became of each. The History view draws that summary, the API serves it as JSON, and [Markdown]
+// formats it for "tocsin report".
 package report

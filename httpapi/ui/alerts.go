@@ -34,8 +34,6 @@ type alertsBody struct {
 	Held []row
 	// MoreHeld counts the suppressed entries that are not shown.
 	MoreHeld int
-	// Resolved lists the groups that resolved in the last 24 hours.
-	Resolved []resolvedGroup
 	Silences int
 	NoConfig bool
 	// Silence is the URL of the form that silences the selected alerts, and SilenceCount is the
@@ -86,9 +84,6 @@ func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 			b.Held = append(b.Held, vb.row(e))
 		}
 		b.MoreHeld = len(held) - len(b.Held)
-		if !a.IsFiltered() {
-			b.Resolved = vb.resolvedGroups()
-		}
 	}
 	return b
 }

@@ -15,12 +15,14 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/labstack/echo/v4/middleware"
 
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/backend"
+	"tocsin/httpapi/report"
 )
 
-// web holds the templates, the style sheet and the script.
+// web holds the templates, the style sheets and the script.
 //
 //go:embed web
 var web embed.FS
@@ -40,6 +42,8 @@ type UI struct {
 	// browsers can cache them safely.
 	assetHash string
 	cache     pageCache
+	// summarize reads a part of the history at the given time.
+	summarize func(history.Query, time.Time) (*report.Summary, error)
 }
 
 // tab is an entry of the navigation bar.
@@ -47,6 +51,7 @@ type tab struct{ Name, URL string }
 
 var tabs = []tab{
 	{"Alerts", "./"},
+	{"History", "history"},
 	{"Silences", "silences"},
 	{"Notifications", "notifications"},
 	{"Routing", "routing"},
@@ -59,8 +64,9 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 	u := &UI{
 		svc: svc, sessions: sessions, prefix: prefix, logger: logger, now: now,
 		templates: make(map[string]func() *template.Template),
+		summarize: func(q history.Query, now time.Time) (*report.Summary, error) { return report.Read(svc, q, now) },
 	}
-	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "notifications", "report", "routing", "config", "cluster", "sign-in", "wall"} {
+	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "notifications", "history", "routing", "config", "cluster", "sign-in", "wall"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // the wall board uses its row templates
@@ -72,7 +78,7 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		})
 	}
 	sum := fnv.New64a()
-	for _, name := range []string{"app.css", "app.js"} {
+	for _, name := range []string{"app.css", "history.css", "app.js"} {
 		b, err := fs.ReadFile(web, "web/"+name)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)
@@ -108,7 +114,7 @@ func (u *UI) Register(g *echo.Group) {
 	g.POST("/silence-skip", u.skipWindow)
 	g.POST("/silence-renew", u.renewSilence)
 	g.GET("/notifications", u.getNotifications, gzip)
-	g.GET("/report", u.getReport, gzip)
+	g.GET("/history", u.getHistory, gzip)
 	g.POST("/receiver-test", u.testReceiver)
 	g.GET("/routing", u.getRouting, gzip)
 	g.GET("/config", u.getConfig, gzip)
@@ -121,6 +127,7 @@ func (u *UI) Register(g *echo.Group) {
 	g.GET(access.CallbackPath, u.finishSignIn)
 	g.POST("/sign-out", u.signOut)
 	g.GET("/app.css", asset("app.css", "text/css; charset=utf-8"), gzip)
+	g.GET("/history.css", asset("history.css", "text/css; charset=utf-8"), gzip)
 	g.GET("/app.js", asset("app.js", "text/javascript; charset=utf-8"), gzip)
 	g.GET("/favicon.ico", asset("favicon.svg", "image/svg+xml"))
 	g.GET("/favicon.svg", asset("favicon.svg", "image/svg+xml"))

@@ -83,6 +83,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Decoder: n.newDecoder(), Dispatcher: n.dispatcher, ResolveTimeout: svc.ResolveTimeout, Changes: n.changes, Losses: n.losses,
 		Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
+	svc.ExternalURL = n.externalURL
 	svc.History = history.NewReader(history.Options{
 		Deliveries: svc.Ledger.Deliveries, Groups: n.dispatcher.Groups, Acks: n.acks.All, Silences: n.silences.Silences,
 		Records:  func(k model.RecordKind) iter.Seq[model.Record] { return n.machine.View().Records(k) },

@@ -52,7 +52,7 @@ func TestAddressFailover(t *testing.T) {
 	if err != nil || time.Until(s.EndsAt) < 90*time.Minute {
 		t.Errorf("extended silence = %+v, %v; want it to end in two hours", s, err)
 	}
-	if out := mustRunTocsin(t, "report", "--address", addresses); !strings.Contains(out, `alertname="y"`) || !strings.Contains(out, "silence.expire") {
-		t.Errorf("the report lacks the active silence or the expiry:\n%s", out)
+	if out := mustRunTocsin(t, "report", "--address", addresses); !strings.Contains(out, `alertname="y"`) || strings.Contains(out, `alertname="x"`) {
+		t.Errorf("the report lacks the active silence, or lists the expired one:\n%s", out)
 	}
 }

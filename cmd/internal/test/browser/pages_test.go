@@ -38,7 +38,7 @@ func TestPages(t *testing.T) {
 	group := p.eval(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, page := range []string{
 		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
-		"config", "cluster", "wall", "report", "sign-in", "ack?q=disk",
+		"config", "cluster", "wall", "history", "history?q=nothing-matches", "history?group=" + group[strings.LastIndexByte(group, '=')+1:], "sign-in", "ack?q=disk",
 	} {
 		p.do(chromedp.Navigate(siteURL(t, n) + "/" + page))
 		p.eval(string(checker) + "; ''")

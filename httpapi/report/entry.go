@@ -1,0 +1,232 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
+)
+
+// Describe returns the entry for one run, or for runs that share an entry.
+func (s *Summary) Describe(runs []*Run) apitypes.ReportEntry {
+	first := runs[0]
+	e := apitypes.ReportEntry{
+		Rule: first.Name, Severity: first.Severity.String(), Title: cmp.Or(first.Title, first.Name, "Unnamed alert"), Where: where(runs),
+		Runs: len(runs), Groups: countGroups(runs), Start: model.At(first.Start),
+		Notifications: countNotifications(runs), NeedsAttention: first.needsAttention(),
+		EscalatedTo: receivers(runs, history.Escalated),
+	}
+	if e.Groups == 1 {
+		e.Group = first.ID
+	}
+	for _, r := range runs {
+		if r.Title != first.Title {
+			e.Title = cmp.Or(first.Name, e.Title)
+		}
+		if r.End.After(e.End.Time) {
+			e.End = model.At(r.End)
+		}
+		e.EndUnknown = e.EndUnknown || r.EndUnknown
+		if ack := r.First(history.Acknowledged); ack != nil {
+			e.AcknowledgedBy = appendNew(e.AcknowledgedBy, ack.Ack.By)
+		}
+	}
+	if len(runs) == 1 {
+		s.describeRun(&e, first)
+	} else {
+		s.describeFold(&e, runs)
+	}
+	return e
+}
+
+// describeRun sets the outcome, detail and comment of an entry with one run.
+func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
+	runs := []*Run{r}
+	details := troubles(runs)
+	ack, silenced := r.First(history.Acknowledged), r.First(history.Silenced)
+	switch wait, _ := r.timeToAck(); {
+	case ack != nil && r.Open && r.State() == Unacknowledged:
+		e.Outcome = "No longer acknowledged"
+		details = append(details, ack.Ack.By+" acknowledged at "+s.Clock(ack.At))
+	case ack != nil:
+		e.Outcome, e.Comment = ack.Ack.By+" acknowledged after "+Length(wait), ack.Ack.Comment
+		if silenced != nil {
+			details = append(details, "silenced at "+s.Clock(silenced.At))
+		}
+	case r.IsHeld():
+		mute := r.Muted[len(r.Muted)-1]
+		e.Outcome, details = "No one was notified", []string{MuteText(&mute)}
+		if mute.Silence != nil {
+			e.Comment = mute.Silence.Comment
+		}
+	case silenced != nil && (!r.Open || r.State() == Muted):
+		e.Outcome, e.Comment = silenced.Silence.CreatedBy+" silenced it at "+s.Clock(silenced.At), silenced.Silence.Comment
+	case r.isIncident() && r.Reached():
+		e.Outcome = "Not acknowledged"
+	default:
+		e.Outcome = notifiedText(runs)
+		if n := len(r.Notifications); n > 1 && len(details) == 0 {
+			details = append(details, "the last at "+s.Clock(r.Notifications[n-1].At))
+		}
+	}
+	if r.Open && r.State() == Muted && !r.IsHeld() && silenced == nil {
+		details = append(details, MuteText(&r.Muted[len(r.Muted)-1]))
+	}
+	if r.Open && s.Next != nil && (e.NeedsAttention || r.firstAttempt.IsZero() && r.State() == Unacknowledged) {
+		if next := s.Next(r.ID); next != "" {
+			details = append(details, next)
+		}
+	}
+	if to := receivers(runs, history.Notified); len(details) == 0 && e.Comment == "" && r.isIncident() && len(to) > 0 {
+		details = append(details, "sent to "+list(to))
+	}
+	e.Detail = strings.Join(details, ", ")
+}
+
+// describeFold sets the outcome and detail of an entry with several runs.
+func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
+	var waits, lengths []time.Duration
+	for _, r := range runs {
+		if wait, acked := r.timeToAck(); acked {
+			waits = append(waits, wait)
+		}
+		if !r.Open && !r.EndUnknown {
+			lengths = append(lengths, r.End.Sub(r.Start))
+		}
+	}
+	first, details := runs[0], troubles(runs)
+	switch {
+	case len(waits) > 0 && !e.NeedsAttention:
+		share := "all"
+		if len(waits) < len(runs) {
+			share = fmt.Sprintf("%d of %d", len(waits), len(runs))
+		}
+		e.Outcome = list(e.AcknowledgedBy) + " acknowledged " + share
+		details = slices.Insert(details, 0, "after "+Length(median(waits))+" (median)")
+	case first.IsHeld():
+		e.Outcome, details = "No one was notified", nil
+		for _, r := range runs {
+			details = appendNew(details, MuteText(&r.Muted[len(r.Muted)-1]))
+		}
+	case first.isIncident() && slices.ContainsFunc(runs, (*Run).Reached):
+		e.Outcome = "Not acknowledged"
+	default:
+		e.Outcome = notifiedText(runs)
+	}
+	if len(details) == 0 && len(lengths) == len(runs) {
+		details = append(details, "typically lasted "+Length(median(lengths)))
+	}
+	e.Detail = list(details)
+}
+
+// troubles describes the failures, fallbacks and escalations of runs.
+func troubles(runs []*Run) (texts []string) {
+	var failed []string
+	for _, r := range runs {
+		for i := range r.Events {
+			if e := &r.Events[i]; IsFailure(e) {
+				failed = appendNew(failed, why.IntegrationName(e.Delivery.Key.Integration))
+			}
+		}
+	}
+	if len(failed) > 0 {
+		texts = append(texts, list(failed)+" failed")
+	}
+	if to := receivers(runs, history.Escalated); len(to) > 0 {
+		texts = append(texts, "escalated to "+list(to))
+	}
+	if to := receivers(runs, history.FellBack); len(to) > 0 {
+		texts = append(texts, "fell back to "+list(to))
+	}
+	return texts
+}
+
+// notifiedText says who was notified of runs.
+func notifiedText(runs []*Run) string {
+	var to []string
+	for _, r := range runs {
+		for _, e := range r.Notifications {
+			to = appendNew(to, e.Delivery.Key.Receiver)
+		}
+	}
+	switch forwarded := receivers(runs, history.Forwarded); {
+	case len(to) > 0:
+		return count(countNotifications(runs), "notification") + " to " + list(to)
+	case slices.ContainsFunc(runs, (*Run).Reached):
+		return "Notified outside this period"
+	case len(forwarded) > 0:
+		return "Forwarded to " + list(forwarded)
+	case slices.ContainsFunc(runs, (*Run).hasFailure):
+		return "No one was reached"
+	default:
+		// Another cluster may have notified, or the record may be older than the retention.
+		return "No notification on record"
+	}
+}
+
+// MuteText says why a group was muted, as in "inhibited by NodeDown".
+func MuteText(m *history.Mute) string {
+	switch m.Kind {
+	case history.BySilence:
+		return strings.TrimSuffix("silenced by "+m.By, " by ")
+	case history.ByInhibition:
+		return "inhibited by " + cmp.Or(m.By, "another alert")
+	default:
+		return "muted by " + cmp.Or(m.By, "a time interval")
+	}
+}
+
+// receivers returns the receivers of the events of one kind, without duplicates.
+func receivers(runs []*Run, kind history.Kind) (names []string) {
+	for _, r := range runs {
+		for i := range r.Events {
+			if e := &r.Events[i]; e.Kind == kind {
+				names = appendNew(names, e.Delivery.Key.Receiver)
+			}
+		}
+	}
+	return names
+}
+
+// where returns the location of runs. It counts pods or hosts only if the labels of all alerts are
+// known, and otherwise names just their places.
+func where(runs []*Run) alert.Location {
+	if !slices.ContainsFunc(runs, func(r *Run) bool { return !slices.Equal(r.Where, runs[0].Where) }) {
+		return runs[0].Where
+	}
+	var alerts, places []*alert.Alert
+	complete := true
+	for _, r := range runs {
+		known := r.Alerts
+		if len(known) == 0 {
+			known = []alert.Labels{r.Labels}
+		}
+		complete = complete && len(known) >= r.Count
+		for _, ls := range known {
+			alerts = append(alerts, &alert.Alert{Labels: ls})
+		}
+		places = append(places, &alert.Alert{Labels: r.Labels.Select(isPlaceLabel)})
+	}
+	if complete {
+		return alert.Where(alerts)
+	}
+	return alert.Where(places)
+}
+
+func isPlaceLabel(name string) bool {
+	return name == "namespace" || name == "rack" || name == "zone" || name == "cluster"
+}
+
+func appendNew(names []string, name string) []string {
+	if slices.Contains(names, name) {
+		return names
+	}
+	return append(names, name)
+}

@@ -1,0 +1,159 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/httpapi/apitypes"
+)
+
+// Markdown formats r for pasting into a chat. The location of now is the time zone, which should be
+// the one that r was requested with.
+func Markdown(r *apitypes.Report, now time.Time) string {
+	m := markdown{now: now}
+	const layout = "Mon 2 Jan 15:04"
+	m.line("# On call, %s to %s\n", r.Since.In(now.Location()).Format(layout), r.Until.In(now.Location()).Format(layout+" MST"))
+	m.figures(r)
+	m.section("Still firing", &r.Firing)
+	m.section("Past incidents", &r.Past)
+	if m.heading("Cluster and configuration", len(r.Events)); r.MoreEvents > 0 {
+		m.line("- Not listed: %s.", count(r.MoreEvents, "earlier event"))
+	}
+	for _, e := range r.Events {
+		m.line("- %s %s", DayClock(e.At.Time, now), escape(e.Text))
+	}
+	m.heading("Active silences", len(r.Silences))
+	for _, s := range r.Silences {
+		m.line("- %s until %s, by %s.%s", code(s.Matchers), DayClock(s.EndsAt.Time, now), escape(s.CreatedBy), quote(s.Comment))
+	}
+	if r.MoreSilences > 0 {
+		m.line("- and %d more", r.MoreSilences)
+	}
+	m.heading("Noisiest rules ("+count(r.Notifications, "notification")+" in all)", len(r.Noisiest))
+	for _, rule := range r.Noisiest {
+		groups := count(rule.Groups, "group")
+		if rule.Runs > rule.Groups {
+			groups += fmt.Sprintf(" that fired %d times", rule.Runs)
+		}
+		m.line("- %s: %s, %s", code(rule.Rule), count(rule.Notifications, "notification"), groups)
+	}
+	if r.URL != "" {
+		m.line("\nTimeline: %s", r.URL)
+	}
+	return m.text.String()
+}
+
+type markdown struct {
+	text strings.Builder
+	now  time.Time
+}
+
+func (m *markdown) line(format string, args ...any) { fmt.Fprintf(&m.text, format+"\n", args...) }
+
+// heading writes the heading of a list, unless the list is empty.
+func (m *markdown) heading(title string, items int) {
+	if items > 0 {
+		m.line("\n## %s\n", title)
+	}
+}
+
+func (m *markdown) figures(r *apitypes.Report) {
+	n, firing := &r.Incidents, "nothing is still firing"
+	if r.Firing.Runs > 0 {
+		firing = count(r.Firing.Runs, "group") + " still firing"
+	}
+	if n.Total == 0 {
+		m.line("**No new incidents; %s.** %s for %s.", firing, count(r.Notifications, "notification"), count(r.Groups, "group"))
+		return
+	}
+	acks := "None was acknowledged."
+	if n.Acknowledged > 0 {
+		acks = fmt.Sprintf("%d acknowledged, after %s (median) and %s at worst.", n.Acknowledged,
+			Length(time.Duration(n.MedianAckMillis)*time.Millisecond), Length(time.Duration(n.SlowestAckMillis)*time.Millisecond))
+	}
+	m.line("**%s, %d at night; %s.** %s", count(n.Total, "incident"), n.AtNight, firing, acks)
+	m.line("%d escalated, %d had a failed notification.", n.Escalated, n.Failed)
+}
+
+func (m *markdown) section(title string, s *apitypes.ReportSection) {
+	m.heading(title, len(s.Entries))
+	for i := range s.Entries {
+		m.entry(&s.Entries[i])
+	}
+	if s.Unlisted > 0 {
+		m.line("- and %d more", s.Unlisted)
+	}
+}
+
+func (m *markdown) entry(e *apitypes.ReportEntry) {
+	start, where := DayClock(e.Start.Time, m.now), strings.TrimRight(" "+escape(alert.Location(e.Where).String()), " ")
+	var facts []string
+	if e.Rule != "" {
+		facts = append(facts, code(e.Rule))
+	}
+	if e.Groups > 1 {
+		facts = append(facts, count(e.Groups, "group"))
+	} else if e.Runs > 1 {
+		facts = append(facts, count(e.Runs, "time"))
+	}
+	switch {
+	case e.End.IsZero():
+		m.line("- **%s: %s**%s", capitalize(e.Severity), escape(e.Title), where)
+		facts = append(facts, fmt.Sprintf("since %s (%s)", start, Length(m.now.Sub(e.Start.Time))))
+	case e.Runs > 1:
+		m.line("- %s to %s: **%s**%s", start, DayClock(e.End.Time, m.now), escape(e.Title), where)
+	case e.EndUnknown:
+		m.line("- %s, for at least %s: **%s**%s", start, Length(e.End.Sub(e.Start.Time)), escape(e.Title), where)
+	default:
+		m.line("- %s, for %s: **%s**%s", start, Length(e.End.Sub(e.Start.Time)), escape(e.Title), where)
+	}
+	story := escape(e.Outcome) + "."
+	if e.NeedsAttention {
+		story = "**" + story + "**"
+	}
+	if len(facts) > 0 {
+		story = strings.Join(facts, ", ") + ": " + story
+	}
+	if e.Detail != "" {
+		story += " " + escape(capitalize(e.Detail)) + "."
+	}
+	m.line("  %s%s", story, quote(e.Comment))
+}
+
+// capitalize changes the first letter of text to upper case, if it is an ASCII letter.
+func capitalize(text string) string {
+	if text == "" || text[0] > unicode.MaxASCII {
+		return text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}
+
+// oneLine truncates untrusted text, and replaces its control characters with spaces.
+func oneLine(text string) string {
+	const maxText = 500
+	return strings.TrimSpace(strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+			return ' '
+		}
+		return r
+	}, shorten(text, maxText)))
+}
+
+var markup = strings.NewReplacer(`\`, `\\`, "*", `\*`, "`", "\\`", "[", `\[`, "<", `\<`)
+
+// escape keeps untrusted text from adding links, HTML or lines.
+func escape(text string) string { return markup.Replace(oneLine(text)) }
+
+// code formats untrusted text as inline code.
+func code(text string) string { return "`" + strings.ReplaceAll(oneLine(text), "`", "'") + "`" }
+
+// quote returns a space and the quoted comment, or "" if there is no comment.
+func quote(comment string) string {
+	if comment == "" {
+		return ""
+	}
+	return " “" + escape(comment) + "”"
+}

@@ -1,0 +1,103 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"math"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
+	"tocsin/httpapi/backend"
+)
+
+// maxSilences limits the silences in a report.
+const maxSilences = 50
+
+// Read summarizes the part of a node's history that q selects. q.Until is required. If q.From is zero,
+// the period is the shortest usual one that contains the selected runs. The location of now decides
+// what counts as night.
+func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, error) {
+	h, err := svc.History.Read(q)
+	if err != nil {
+		return nil, fmt.Errorf("read the history: %w", err)
+	}
+	if q.From.IsZero() {
+		q.From = fittingStart(h.Runs, q.Until)
+	}
+	s := Summarize(h, Options{Since: q.From, Until: q.Until, Now: now, Unfolded: q.Group != "", Next: nextStep(svc, now)})
+	s.Report.URL = viewURL(svc.ExternalURL, q)
+	s.Report.Silences = activeSilences(svc.Silences.Silences(), model.MillisOf(q.Until))
+	s.Report.MoreSilences = max(0, len(s.Report.Silences)-maxSilences)
+	s.Report.Silences = s.Report.Silences[:len(s.Report.Silences)-s.Report.MoreSilences]
+	return s, nil
+}
+
+// MaxHours is the longest period of the History view.
+const MaxHours = 31 * 24
+
+func fittingStart(runs []*history.Run, until time.Time) (since time.Time) {
+	for _, hours := range []time.Duration{1, 3, 12, 24, 5 * 24, MaxHours} {
+		if since = until.Add(-hours * time.Hour); len(runs) > 0 && runs[0].Start.After(since) {
+			break
+		}
+	}
+	return since
+}
+
+// nextStep returns a function that says what is due next for a firing group.
+func nextStep(svc *backend.Services, now time.Time) func(groupID string) string {
+	groups := sync.OnceValue(func() map[string]*dispatcher.GroupView {
+		views := svc.Dispatcher.Groups(dispatcher.GroupFilter{})
+		byID := make(map[string]*dispatcher.GroupView, len(views))
+		for i := range views {
+			byID[why.GroupID(views[i].Receiver, views[i].LedgerKey)] = &views[i]
+		}
+		return byID
+	})
+	return func(id string) string {
+		view := groups()[id]
+		if view == nil || len(view.Alerts) == 0 {
+			return ""
+		}
+		g := why.NewGroup(view)
+		if v := svc.Why.Verdict(&g); v.At.After(now) && strings.HasSuffix(v.Then, " in") {
+			return v.Then + " " + timeline.Span(v.At.Sub(now))
+		}
+		return ""
+	}
+}
+
+// viewURL returns the URL of the History view for q, or "" if base is nil.
+func viewURL(base *url.URL, q history.Query) string {
+	if base == nil {
+		return ""
+	}
+	hours := min(MaxHours, max(1, int(math.Ceil(q.Until.Sub(q.From).Round(time.Minute).Hours()))))
+	u := base.JoinPath("history")
+	u.User, u.RawQuery = nil, "until="+q.Until.UTC().Format(time.RFC3339)+"&hours="+strconv.Itoa(hours)
+	return u.String()
+}
+
+func activeSilences(all iter.Seq[*model.Silence], at model.Millis) []apitypes.ReportSilence {
+	active := []apitypes.ReportSilence{}
+	for s := range all {
+		if s.State(at) == model.SilenceActive {
+			active = append(active, apitypes.ReportSilence{ID: s.ID, Matchers: s.MatcherText(), CreatedBy: s.CreatedBy, Comment: s.Comment, EndsAt: model.AtMillis(s.EndsAt)})
+		}
+	}
+	slices.SortFunc(active, func(a, b apitypes.ReportSilence) int {
+		return cmp.Or(a.EndsAt.Compare(b.EndsAt.Time), cmp.Compare(a.ID, b.ID))
+	})
+	return active
+}

@@ -1,0 +1,154 @@
+package report
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/history"
+)
+
+// Run is a run of the history, with the facts that a summary derives from its events.
+type Run struct {
+	*history.Run
+	// Until is the run's end, or the current time if the run is open.
+	Until time.Time
+	// Notifications holds the first delivery of each notification of firing alerts in the period.
+	Notifications []*history.Event
+	// firstAttempt is when the first notification was attempted, or zero.
+	firstAttempt time.Time
+}
+
+func newRun(h *history.Run, o *Options) *Run {
+	r := &Run{Run: h, Until: h.End}
+	if h.Open {
+		r.Until = o.Now
+	}
+	// The integrations of a receiver share a notification. The next one begins when an integration
+	// appears for the second time.
+	reached := make(map[string][]string)
+	for i := range h.Events {
+		e := &h.Events[i]
+		if r.firstAttempt.IsZero() && (isSent(e) || IsFailure(e)) {
+			r.firstAttempt = e.At.Add(-time.Duration(e.Delivery.Took) * time.Millisecond)
+		}
+		if !isSent(e) {
+			continue
+		}
+		key := e.Delivery.Key
+		integrations := reached[key.Receiver]
+		if len(integrations) == 0 || slices.Contains(integrations, key.Integration) {
+			if integrations = integrations[:0]; o.contains(e.At) {
+				r.Notifications = append(r.Notifications, e)
+			}
+		}
+		reached[key.Receiver] = append(integrations, key.Integration)
+	}
+	return r
+}
+
+// isSent reports whether a receiver accepted a notification of firing alerts.
+func isSent(e *history.Event) bool {
+	return e.Kind == history.Notified || e.Kind == history.Escalated || e.Kind == history.FellBack
+}
+
+// IsFailure reports whether e is a failed notification, other than one about resolved alerts only.
+func IsFailure(e *history.Event) bool {
+	return e.Kind == history.Failed && (e.Delivery.Firing > 0 || e.Delivery.Resolved == 0)
+}
+
+func (r *Run) isIncident() bool { return r.Severity == alert.Critical && !r.firstAttempt.IsZero() }
+
+func (r *Run) hasFailure() bool {
+	return slices.ContainsFunc(r.Events, func(e history.Event) bool { return IsFailure(&e) })
+}
+
+// timeToAck returns the time from the first attempt to notify until the first acknowledgement.
+func (r *Run) timeToAck() (_ time.Duration, acked bool) {
+	ack := r.First(history.Acknowledged)
+	if ack == nil {
+		return 0, false
+	}
+	from := r.firstAttempt
+	if from.IsZero() || from.After(ack.At) {
+		from = r.Start
+	}
+	return max(0, ack.At.Sub(from)), true
+}
+
+// State is the state of a run at some time.
+type State uint8
+
+// The states, in order of urgency. A run that is both acknowledged and muted is Muted.
+const (
+	Unacknowledged State = iota
+	Acknowledged
+	Muted
+)
+
+// Phase is a period in which a run had one state.
+type Phase struct {
+	State       State
+	From, Until time.Time
+}
+
+// Phases divides the run into at least one phase, oldest first.
+func (r *Run) Phases() []Phase {
+	type change struct {
+		at          time.Time
+		acks, mutes int
+	}
+	var changes []change
+	for i := range r.Events {
+		switch e := &r.Events[i]; e.Kind {
+		case history.Acknowledged:
+			changes = append(changes, change{at: e.At, acks: 1})
+		case history.AckEnded:
+			changes = append(changes, change{at: e.At, acks: -1})
+		}
+	}
+	for _, m := range r.Muted {
+		if changes = append(changes, change{at: m.From, mutes: 1}); !m.Until.IsZero() {
+			changes = append(changes, change{at: m.Until, mutes: -1})
+		}
+	}
+	slices.SortStableFunc(changes, func(a, b change) int { return a.at.Compare(b.at) })
+	phases, acks, mutes := []Phase{{Unacknowledged, r.Start, r.Until}}, 0, 0
+	for _, c := range changes {
+		if !r.Open && !c.at.Before(r.Until) {
+			break
+		}
+		acks, mutes = acks+c.acks, mutes+c.mutes
+		state := Unacknowledged
+		if mutes > 0 {
+			state = Muted
+		} else if acks > 0 {
+			state = Acknowledged
+		}
+		if last := &phases[len(phases)-1]; !c.at.After(last.From) {
+			last.State = state
+		} else if state != last.State {
+			last.Until = c.at
+			phases = append(phases, Phase{state, c.at, r.Until})
+		}
+	}
+	return phases
+}
+
+// State returns the run's last state.
+func (r *Run) State() State {
+	phases := r.Phases()
+	return phases[len(phases)-1].State
+}
+
+// IsHeld reports whether the run was muted, and no notification was attempted.
+func (r *Run) IsHeld() bool { return r.firstAttempt.IsZero() && r.State() == Muted }
+
+// needsAttention reports whether r is an incident that still waits for an acknowledgement, or that
+// ended without anyone knowing.
+func (r *Run) needsAttention() bool {
+	if r.Open {
+		return r.isIncident() && r.State() == Unacknowledged
+	}
+	return r.isIncident() && !r.Reached() && r.First(history.Acknowledged, history.Silenced) == nil
+}

@@ -1,0 +1,193 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/history"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
+)
+
+// Night lasts from the hour NightStart to the hour NightEnd, in local time.
+const (
+	NightStart = 22
+	NightEnd   = 7
+)
+
+// Limits of a summary.
+const (
+	maxEntries  = 40 // per section
+	maxNoisiest = 5
+)
+
+// The number of runs of one rule from which they share an entry.
+const (
+	foldUrgent = 3 // firing runs and incidents
+	foldOther  = 2
+)
+
+// Options configures Summarize.
+type Options struct {
+	// Since and Until are the period. It includes both.
+	Since, Until time.Time
+	// Now is the current time. Its location is the time zone of the summary.
+	Now time.Time
+	// Unfolded gives each run its own entry.
+	Unfolded bool
+	// Next describes what is due next for a firing group, or returns "". It may be nil.
+	Next func(groupID string) string
+}
+
+func (o *Options) contains(t time.Time) bool { return !t.Before(o.Since) && !t.After(o.Until) }
+
+// Summary is a report, together with the runs behind it.
+type Summary struct {
+	Options
+	Report apitypes.Report
+	// Runs holds all runs, oldest first.
+	Runs []*Run
+	// Firing, Past and Other hold the runs of each entry of the report's section with the same name.
+	Firing, Past, Other [][]*Run
+}
+
+// Summarize summarizes h, whose runs must overlap the period. It leaves out the report's URL and
+// silences.
+func Summarize(h *history.History, o Options) *Summary {
+	s := &Summary{Options: o, Report: apitypes.Report{Since: model.At(o.Since), Until: model.At(o.Until)}}
+	var firing, past, other []*Run
+	for _, run := range h.Runs {
+		r := newRun(run, &o)
+		switch s.Runs = append(s.Runs, r); {
+		case r.Open:
+			firing = append(firing, r)
+		case r.isIncident():
+			past = append(past, r)
+		default:
+			other = append(other, r)
+		}
+	}
+	s.Firing, s.Past, s.Other = s.fold(firing, foldUrgent), s.fold(past, foldUrgent), s.fold(other, foldOther)
+	slices.SortStableFunc(s.Firing, func(a, b []*Run) int {
+		return cmp.Or(cmp.Compare(urgency(a[0]), urgency(b[0])), b[0].Start.Compare(a[0].Start))
+	})
+	slices.SortStableFunc(s.Other, func(a, b []*Run) int { return countNotifications(b) - countNotifications(a) })
+	s.Firing, s.Past, s.Other = s.Firing[:min(len(s.Firing), maxEntries)], s.Past[max(0, len(s.Past)-maxEntries):], s.Other[:min(len(s.Other), maxEntries)]
+
+	r := &s.Report
+	r.Firing, r.Past, r.Other = s.section(s.Firing, len(firing)), s.section(s.Past, len(past)), s.section(s.Other, len(other))
+	r.Groups, r.Notifications = countGroups(s.Runs), countNotifications(s.Runs)
+	r.Incidents, r.Noisiest = s.countIncidents(), noisiestRules(s.Runs)
+	r.Events, r.MoreEvents = s.clusterEvents(h)
+	return s
+}
+
+// urgency ranks a firing run. Muted runs come last, and the others by severity and state.
+func urgency(r *Run) int {
+	rank, state := 2*int(r.Severity), r.State()
+	if state == Muted {
+		return rank + 2*int(alert.Info+1)
+	}
+	return rank + int(state)
+}
+
+// fold divides runs into entries, oldest first. The runs of a rule share an entry if there are at least
+// threshold of them. Runs that need attention never share one with runs that do not.
+func (s *Summary) fold(runs []*Run, threshold int) (entries [][]*Run) {
+	type key struct {
+		rule            string
+		severity        alert.Severity
+		state           State
+		held, attention bool
+	}
+	keys, alike := make([]key, len(runs)), make(map[key][]*Run)
+	for i, r := range runs {
+		keys[i] = key{rule: cmp.Or(r.Name, r.Title), severity: r.Severity, held: r.IsHeld(), attention: r.needsAttention()}
+		if r.Open {
+			keys[i].state = r.State()
+		}
+		alike[keys[i]] = append(alike[keys[i]], r)
+	}
+	for i, r := range runs {
+		if same := alike[keys[i]]; s.Unfolded || len(same) < threshold {
+			entries = append(entries, []*Run{r})
+		} else if same[0] == r {
+			entries = append(entries, same)
+		}
+	}
+	return entries
+}
+
+func (s *Summary) section(entries [][]*Run, runs int) apitypes.ReportSection {
+	out := apitypes.ReportSection{Runs: runs, Unlisted: runs, Entries: []apitypes.ReportEntry{}}
+	for _, e := range entries {
+		out.Entries, out.Unlisted = append(out.Entries, s.Describe(e)), out.Unlisted-len(e)
+	}
+	return out
+}
+
+func (s *Summary) countIncidents() (n apitypes.ReportIncidents) {
+	var waits []time.Duration
+	for _, r := range s.Runs {
+		if !r.isIncident() || !s.contains(r.firstAttempt) {
+			continue
+		}
+		n.Total++
+		if hour := r.firstAttempt.In(s.Now.Location()).Hour(); hour >= NightStart || hour < NightEnd {
+			n.AtNight++
+		}
+		if wait, acked := r.timeToAck(); acked {
+			waits = append(waits, wait)
+		}
+		if r.First(history.Escalated) != nil {
+			n.Escalated++
+		}
+		if r.hasFailure() {
+			n.Failed++
+		}
+	}
+	if n.Acknowledged = len(waits); len(waits) > 0 {
+		n.MedianAckMillis, n.SlowestAckMillis = median(waits).Milliseconds(), slices.Max(waits).Milliseconds()
+	}
+	return n
+}
+
+func noisiestRules(runs []*Run) []apitypes.ReportRule {
+	byRule := make(map[string][]*Run)
+	for _, r := range runs {
+		if len(r.Notifications) > 0 && r.Name != "" {
+			byRule[r.Name] = append(byRule[r.Name], r)
+		}
+	}
+	rules := []apitypes.ReportRule{}
+	for name, same := range byRule {
+		rules = append(rules, apitypes.ReportRule{Rule: name, Notifications: countNotifications(same), Groups: countGroups(same), Runs: len(same)})
+	}
+	slices.SortFunc(rules, func(a, b apitypes.ReportRule) int {
+		return cmp.Or(b.Notifications-a.Notifications, cmp.Compare(a.Rule, b.Rule))
+	})
+	return rules[:min(len(rules), maxNoisiest)]
+}
+
+func countNotifications(runs []*Run) (n int) {
+	for _, r := range runs {
+		n += len(r.Notifications)
+	}
+	return n
+}
+
+func countGroups(runs []*Run) int {
+	ids := make(map[string]bool)
+	for _, r := range runs {
+		ids[r.ID] = true
+	}
+	return len(ids)
+}
+
+// median sorts values, which must not be empty, and returns their median.
+func median(values []time.Duration) time.Duration {
+	slices.Sort(values)
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+}

@@ -1,0 +1,253 @@
+package ui
+
+import (
+	"context"
+	"fmt"
+	"html/template"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/why/timeline"
+	"tocsin/httpapi/apitypes"
+	"tocsin/httpapi/report"
+)
+
+// zoneCookie holds the name of the browser's time zone. app.js sets it.
+const zoneCookie = "tocsin_zone"
+
+const defaultHistoryHours = 24
+
+// historyQuery holds the query parameters of the History view.
+type historyQuery struct {
+	*alertQuery
+	Group string
+	// Hours is the length of the period. It is 0 if the period should fit the runs of Group.
+	Hours int
+	// Until is the end of the period in RFC 3339 format, or empty for the current time.
+	Until string
+}
+
+// parseHistoryQuery ignores invalid parameters.
+func parseHistoryQuery(ctx context.Context, params url.Values, now time.Time) (*historyQuery, history.Query) {
+	q := &historyQuery{alertQuery: parseAlertQuery(url.Values{"q": {params.Get("q")}}), Group: params.Get("group")}
+	selected := history.Query{Until: now, Group: q.Group}
+	if until, err := time.Parse(time.RFC3339, params.Get("until")); err == nil && until.Before(now) && until.Unix() > 0 {
+		q.Until, selected.Until = until.UTC().Format(time.RFC3339), until
+	}
+	if hours, err := strconv.Atoi(params.Get("hours")); err == nil && hours > 0 && hours <= report.MaxHours {
+		q.Hours = hours
+	} else if q.Group == "" {
+		q.Hours = defaultHistoryHours
+	}
+	if q.Hours > 0 {
+		selected.From = selected.Until.Add(-time.Duration(q.Hours) * time.Hour)
+	}
+	if q.Text != "" {
+		selected.Match = func(r *history.Run) bool { return ctx.Err() == nil && q.matchesRun(r) }
+	}
+	return q, selected
+}
+
+// matchesRun reports whether one of the run's known alerts has the matchers' labels and all words.
+func (q *historyQuery) matchesRun(r *history.Run) bool {
+	described := strings.ToLower(r.Name + " " + r.Title + " " + r.Where.String())
+	return r.Matches(func(ls alert.Labels) bool {
+		return q.matchers.Match(ls) && !slices.ContainsFunc(q.words, func(word string) bool {
+			for _, v := range ls.All() {
+				if strings.Contains(strings.ToLower(v), word) {
+					return false
+				}
+			}
+			return !strings.Contains(described, word)
+		})
+	})
+}
+
+// URL returns the URL of the same query with one parameter replaced. An empty value removes the
+// parameter.
+func (q *historyQuery) URL(name, value string) string {
+	params := url.Values{"q": {q.Text}, "group": {q.Group}, "until": {q.Until}, "hours": {strconv.Itoa(q.Hours)}}
+	params.Set(name, value)
+	for n, v := range params {
+		if v[0] == "" || n == "hours" && v[0] == "0" {
+			delete(params, n)
+		}
+	}
+	return strings.TrimSuffix("history?"+params.Encode(), "?")
+}
+
+// ruleURL returns the URL of the period, restricted to one rule.
+func (q *historyQuery) ruleURL(rule string) string {
+	if text := matcherText("alertname", rule); rule != "" && len(text) <= maxURLBytes {
+		return q.URL("q", text)
+	}
+	return ""
+}
+
+// historyBody holds the data for history.html.
+type historyBody struct {
+	Query *historyQuery
+	// Heading names the period, and Scope says what the view covers.
+	Heading, Scope string
+	// Zone is the name of the time zone. app.js reloads the view if the browser has another one.
+	Zone    string
+	Periods []periodLink
+	// Longer is the URL of a longer period, or empty.
+	Longer  string
+	Empty   bool
+	Figures []figure
+	// Grid, Histogram, Axis and Cluster are drawings. Busiest and Quorum are their captions.
+	Grid, Histogram, Axis, Cluster template.HTML
+	Busiest, Quorum                string
+	Sections                       []laneSection
+	Events                         []logLine
+	MoreEvents                     int
+	Noisiest                       []noisyRule
+	// Stories holds the events of each run, if the view shows one group.
+	Stories []runStory
+}
+
+type periodLink struct {
+	Text, URL string
+	Selected  bool
+}
+
+// figure is a large number with a label, and a note below the label.
+type figure struct{ Value, Unit, Label, Note string }
+
+type logLine struct{ When, Text string }
+
+// noisyRule is a bar of the ranking. Percent is relative to the noisiest rule.
+type noisyRule struct {
+	Name, URL              string
+	Notifications, Percent int
+}
+
+func (u *UI) getHistory(c echo.Context) error {
+	now := u.now().In(browserZone(c.Request()))
+	q, selected := parseHistoryQuery(c.Request().Context(), c.QueryParams(), now)
+	s, err := u.summarize(selected, now)
+	if err != nil {
+		return err
+	}
+	if c.QueryParam("format") == "text" {
+		c.Response().Header().Set("Cache-Control", "no-store")
+		c.Response().Header().Set("X-Content-Type-Options", "nosniff")
+		return c.String(http.StatusOK, report.Markdown(&s.Report, now))
+	}
+	return u.show(c, "history", frame{Title: "History", Tab: "History", Body: newHistoryBody(s, q)})
+}
+
+// browserZone returns the browser's time zone, or else the node's.
+func browserZone(r *http.Request) *time.Location {
+	if cookie, err := r.Cookie(zoneCookie); err == nil && cookie.Value != "" {
+		if zone, err := time.LoadLocation(cookie.Value); err == nil {
+			return zone
+		}
+	}
+	return time.Local
+}
+
+// zoneText names the time zone of t, as in "Berlin time" or "UTC".
+func zoneText(t time.Time) string {
+	name := t.Location().String()
+	if i := strings.LastIndexByte(name, '/'); i > 0 && !strings.HasPrefix(name, "Etc/") {
+		return strings.ReplaceAll(name[i+1:], "_", " ") + " time"
+	}
+	return t.Format("MST")
+}
+
+func newHistoryBody(s *report.Summary, q *historyQuery) *historyBody {
+	r, p := &s.Report, newPlot(s)
+	b := &historyBody{
+		Query: q, Zone: s.Now.Location().String(), Empty: len(s.Runs) == 0, Figures: historyFigures(r), MoreEvents: r.MoreEvents,
+		Grid: p.grid(), Axis: p.axis(), Cluster: p.clusterEvents(r.Events), Quorum: quorumText(r.Events), Sections: laneSections(s, p, q),
+	}
+	b.Histogram, b.Busiest = p.histogram(s)
+	b.describePeriod(s)
+	for _, e := range r.Events {
+		b.Events = append(b.Events, logLine{report.DayClock(e.At.Time, s.Now), clip(e.Text)})
+	}
+	for _, rule := range r.Noisiest {
+		b.Noisiest = append(b.Noisiest, noisyRule{clip(rule.Rule), q.ruleURL(rule.Rule), rule.Notifications, max(1, 100*rule.Notifications/r.Noisiest[0].Notifications)})
+	}
+	if q.Group != "" {
+		b.Stories = runStories(s)
+	}
+	return b
+}
+
+func (b *historyBody) describePeriod(s *report.Summary) {
+	q, hours := b.Query, int(s.Until.Sub(s.Since).Hours())
+	length := count(hours, "hour")
+	if hours > 24 && hours%24 == 0 {
+		length = count(hours/24, "day")
+	}
+	if b.Heading = "Last " + strings.TrimPrefix(length, "1 "); q.Until != "" {
+		b.Heading = length + " until " + report.DayClock(s.Until, s.Now)
+	}
+	b.Scope = count(s.Report.Groups, "group")
+	if q.Group != "" {
+		b.Scope = count(len(s.Runs), "run") + " of one group"
+	}
+	b.Scope += " since " + report.DayClock(s.Since, s.Now) + ", " + zoneText(s.Now)
+	for _, period := range []struct {
+		text  string
+		hours int
+	}{{"12 h", 12}, {"24 h", 24}, {"5 d", 5 * 24}} {
+		link := periodLink{period.text, q.URL("hours", strconv.Itoa(period.hours)), period.hours == hours}
+		if b.Periods = append(b.Periods, link); period.hours > hours {
+			b.Longer = link.URL
+		}
+	}
+}
+
+func historyFigures(r *apitypes.Report) []figure {
+	n := &r.Incidents
+	incidents := figure{Value: thousands(n.Total), Label: "incidents", Note: "critical and notified"}
+	wait := figure{Value: "–", Label: "to acknowledge", Note: "no acknowledgements"}
+	escalated := figure{Value: thousands(n.Escalated), Label: "escalated", Note: "none had a failed notification"}
+	noisiest := figure{Value: "0", Label: "from the noisiest rule", Note: "no notifications"}
+	if n.Total == 1 {
+		incidents.Label = "incident"
+	}
+	if n.Total > n.Acknowledged {
+		incidents.Note = fmt.Sprintf("%s acknowledged, %s not", thousands(n.Acknowledged), thousands(n.Total-n.Acknowledged))
+	} else if n.Total > 0 {
+		incidents.Note = "all acknowledged"
+	}
+	if n.Acknowledged > 0 {
+		wait.Value, wait.Unit, _ = strings.Cut(timeline.Span(time.Duration(n.MedianAckMillis)*time.Millisecond), " ")
+		wait.Note = "median; slowest " + report.Length(time.Duration(n.SlowestAckMillis)*time.Millisecond)
+	}
+	if n.Failed > 0 {
+		escalated.Note = thousands(n.Failed) + " had a failed notification"
+	}
+	if len(r.Noisiest) > 0 {
+		noisiest.Value, noisiest.Note = thousands(r.Noisiest[0].Notifications), clip(r.Noisiest[0].Rule)
+	}
+	night := figure{Value: thousands(n.AtNight), Label: "at night", Note: fmt.Sprintf("%02d:00 to %02d:00", report.NightStart, report.NightEnd)}
+	return []figure{incidents, night, wait, escalated, noisiest}
+}
+
+// quorumText sums up the quorum losses. A loss is recorded only once it is over.
+func quorumText(events []apitypes.ReportEvent) string {
+	var total time.Duration
+	for _, e := range events {
+		if e.Kind == apitypes.EventQuorumLoss {
+			total += e.Until.Sub(e.At.Time)
+		}
+	}
+	if total == 0 {
+		return "no quorum loss on record"
+	}
+	return "no quorum for " + report.Length(total)
+}

@@ -1,0 +1,136 @@
+package ui_test
+
+import (
+	"log/slog"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/history"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/access/accesstest"
+	"tocsin/httpapi/backend"
+	"tocsin/httpapi/report"
+	"tocsin/httpapi/report/reporttest"
+	"tocsin/httpapi/ui"
+)
+
+// historyHandler serves the History view of the given source to a viewer.
+func historyHandler(t *testing.T, read func(history.Query) *history.History) http.Handler {
+	t.Helper()
+	n := newNode()
+	svc := &backend.Services{Status: func() model.Status { return n.status }, Heartbeats: noHeartbeats{}}
+	u, err := ui.New(svc, n, "", slog.New(slog.DiscardHandler), func() time.Time { return reporttest.Now })
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.SetSummarize(func(q history.Query, now time.Time) (*report.Summary, error) {
+		next := func(string) string { return "escalates to leads in 4 min" }
+		return report.Summarize(read(q), report.Options{Since: q.From, Until: q.Until, Now: now, Unfolded: q.Group != "", Next: next}), nil
+	})
+	e := echo.New()
+	e.Use(func(next echo.HandlerFunc) echo.HandlerFunc {
+		return func(c echo.Context) error {
+			c.SetRequest(c.Request().WithContext(accesstest.WithRole(c.Request().Context(), access.Viewer)))
+			return next(c)
+		}
+	})
+	u.Register(e.Group(""))
+	return e
+}
+
+func nightHandler(t *testing.T, furtherGroups int) http.Handler {
+	return historyHandler(t, func(q history.Query) *history.History { return reporttest.Night(q, furtherGroups) })
+}
+
+// historyPage requests the view from Berlin. If TOCSIN_PICTURES is set, it saves the HTML there.
+func historyPage(t *testing.T, h http.Handler, query string) page {
+	t.Helper()
+	p := parsePage(t, get(h, "/history?"+query, "Cookie", "tocsin_zone=Europe/Berlin"))
+	if dir := os.Getenv("TOCSIN_PICTURES"); dir != "" {
+		os.WriteFile(filepath.Join(dir, t.Name()+"-"+url.PathEscape(query)+".html"), []byte(p.body), 0o600)
+	}
+	expectSafeHTML(t, p.body)
+	return p
+}
+
+func TestHistory(t *testing.T) {
+	p := historyPage(t, nightHandler(t, 16), "")
+	p.expectText("head", "Last 24 hours 28 groups since Thu 08:40, Berlin time")
+	p.expectText("#figures", "incidents 7 5 acknowledged, 2 not", "at night 4", "to acknowledge 4min median; slowest 17 min", "escalated 1 2 had a failed notification")
+	p.expectText("#firing", "08:29 11 min Critical: The service is burning too much error budget. search-api · search · prod-eu1 Not acknowledged escalates to leads in 4 min")
+	p.expectText("#past", "12 hosts · rack r0 · prod-eu1 cem acknowledged after 17 min PagerDuty failed, escalated to leads")
+	p.expectText("#other", "13 times", "20 pods · 10 namespaces", "10 at once", "No one was notified inhibited by NodeDown", "≥ 2 h 45 min")
+	p.expectText("#events", "Fri 02:41 No quorum for 12 min.", "Fri 07:50 ann applied version 42")
+	p.expectText("#noisiest", "CPUThrottlingHigh 13 notifications")
+	// Each count includes the legend. The two failures of NodeDown share a mark.
+	for class, want := range map[string]int{"m-failed": 3, "m-escalated": 2, "m-acked": 6, "m-silenced": 3, "dark-hours": 1} {
+		if got := len(p.all(class)); got != want {
+			t.Errorf("got %d elements of class %s, want %d", got, class, want)
+		}
+	}
+}
+
+func TestHistoryQueries(t *testing.T) {
+	h := nightHandler(t, 16)
+	for query, want := range map[string]string{
+		"hours=12":                           "Last 12 hours",
+		"hours=120":                          "Last 5 days",
+		"hours=-1&until=junk":                "Last 24 hours 28 groups",
+		"hours=3&until=2027-01-15T03:00:00Z": "3 hours until Fri 04:00",
+		"q=NODE-07":                          "1 group since",
+		"q=unreachable+rack%3Dr0":            "1 group since",
+	} {
+		historyPage(t, h, query).expectText("head", want)
+	}
+	historyPage(t, h, "q=nowhere").expectText("#empty", "No alerts match", "Show the last 5 days")
+	historyPage(t, h, "q=a%3D~%22(%22").expectText("notice", "Invalid matcher")
+	historyPage(t, h, "group=unknown&hours=24").expectText("#empty", "This group has no history")
+	parsePage(t, get(h, "/history", "Cookie", "tocsin_zone=Asia/Kolkata")).expectText("axis", "Fri 15", "03:00")
+	parsePage(t, get(h, "/history", "Cookie", "tocsin_zone=../etc")).expectText("head", "Last 24 hours")
+	if w := get(h, "/history?format=text"); !strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") || !strings.HasPrefix(w.Body.String(), "# On call") {
+		t.Errorf("format=text: got %v %s, want the report as plain text", w.Header(), w.Body)
+	}
+}
+
+func TestHistoryOfGroup(t *testing.T) {
+	h := nightHandler(t, 0)
+	link, err := url.Parse(attr(historyPage(t, h, "q=rack%3Dr0").all("what")[0], "href"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	historyPage(t, h, link.RawQuery+"&hours=12").expectText("#stories", "Fri 02:14 to Fri 04:12", "Failed to notify PagerDuty of oncall (2 times) 503",
+		"02:19 Fell back to SNS of sms", "02:29 Escalated to Pushover of leads", "02:31 cem acknowledged switch of r0 is dead", "04:12 Resolved")
+}
+
+func TestHistoryFoldsManyGroups(t *testing.T) {
+	h := nightHandler(t, 290)
+	if lanes := len(historyPage(t, h, "hours=12").all("meta")); lanes > 15 {
+		t.Errorf("300 groups take %d lanes, want at most 15", lanes)
+	}
+	if size := get(h, "/history", "Accept-Encoding", "gzip").Body.Len(); size > 60_000 {
+		t.Errorf("the view has %d bytes compressed, want at most 60,000", size)
+	}
+	if lanes := len(historyPage(t, h, "q=alertname%3DKubeDeploymentReplicasMismatch").all("sub")); lanes != 97 {
+		t.Errorf("a search for the rule lists %d runs, want all 97", lanes)
+	}
+}
+
+func TestHistoryEscapes(t *testing.T) {
+	const hostile = `"><script>alert(1)</script>`
+	r := reporttest.NewRun(alert.Critical, hostile, hostile, reporttest.At(3, 0), 10, "job="+hostile).Deliver(0, history.Notified, hostile).Ack(1, hostile, hostile)
+	h := historyHandler(t, func(q history.Query) *history.History { return reporttest.HistoryOf(q, r) })
+	for _, query := range []string{"", "hours=12&group=" + r.ID} {
+		if strings.Contains(historyPage(t, h, query).body, "<script>alert") {
+			t.Errorf("%q: the view contains unescaped text", query)
+		}
+	}
+}
