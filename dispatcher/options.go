@@ -25,6 +25,10 @@ type Options struct {
 	Store *alert.Store
 	// AckRecorder is required for a Setup that has AckSources.
 	AckRecorder AckRecorder
+	// Notes returns the notes of the group with this model.GroupID, oldest first. AckHistory is
+	// notify.Background.Acks. Only templates use them, and both may be nil.
+	Notes      func(group string) []*model.Note
+	AckHistory func(*alert.Alert) []*model.Ack
 	// Partner is required for a Setup that names a partner cluster.
 	Partner Partner
 	// Node is this node's ID.

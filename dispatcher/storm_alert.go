@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 )
 
@@ -43,6 +45,9 @@ func (l *rateLimiter) raiseStormAlert(held []*delivery, now time.Time) {
 		"summary": fmt.Sprintf("Alert storm: %s is at its limit of %d messages in %s. Groups that wait: %d",
 			l.key.Receiver, l.limit.Messages, prommodel.Duration(l.limit.Per), len(held)),
 		"description": "They are sent later, the oldest first. Those with the most alerts: " + strings.Join(largest, ", "),
+
+		notify.StormWaitingAnnotation: strconv.Itoa(len(held)),
+		notify.StormLimitAnnotation:   fmt.Sprintf("%d per %s", l.limit.Messages, prommodel.Duration(l.limit.Per)),
 	})
 	if t := l.run.setup.Template; t != nil {
 		a.GeneratorURL = t.ExternalURL.String()

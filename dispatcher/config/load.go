@@ -62,7 +62,16 @@ func (l *loader) prepare() error {
 			return fmt.Errorf("template %s: %w", f.Name, err)
 		}
 	}
-	c.Template = t.set
+	if l.checker.extensions.Messages == messagesTocsin {
+		if err := t.useLayouts(); err != nil {
+			return fmt.Errorf("use Tocsin's templates: %w", err)
+		}
+	}
+	t.findSummaryUsers()
+	if c.zone, err = time.LoadLocation(l.checker.extensions.TimeZone); err != nil {
+		return fmt.Errorf("load time_zone: %w", err)
+	}
+	c.Template, c.templates = t.set, t
 	if c.Template.ExternalURL = l.options.ExternalURL; c.Template.ExternalURL == nil {
 		c.Template.ExternalURL = &url.URL{}
 	}
@@ -112,6 +121,8 @@ func (l *loader) buildOptions(receiver string) notify.Options {
 	ids := newIdentities(receiverNode(l.checker.walker.doc.root, receiver))
 	return notify.Options{
 		Template:   l.config.Template,
+		Templates:  l.config.templates,
+		Zone:       l.config.zone,
 		Identities: ids.lookup,
 		Logger:     l.options.Logger,
 		Dial:       l.options.Dial,

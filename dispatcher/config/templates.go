@@ -29,6 +29,12 @@ type templates struct {
 	html *htmltemplate.Template
 	// sandbox runs template texts, which may call the templates in the set.
 	sandbox *sandbox.Sandbox
+	// builtin has the templates as they were before any file was added. replaced names those that
+	// useLayouts has replaced.
+	builtin  map[string]*parse.Tree
+	replaced map[string]bool
+	// summaryUsers is set by findSummaryUsers.
+	summaryUsers []string
 }
 
 // newTemplates returns a set with only the default templates.
@@ -45,11 +51,14 @@ func newTemplates() (*templates, error) {
 	}
 	t.set = set
 	t.sandbox = notify.AddFuncs(t.text, t.html)
-	if err := t.markDegradedSubject(); err != nil {
+	if err := t.markSubject(); err != nil {
 		return nil, fmt.Errorf("mark Alertmanager's subject: %w", err)
 	}
 	if err := t.addWorstAlerts(); err != nil {
 		return nil, fmt.Errorf("add the worst alerts: %w", err)
+	}
+	if err := t.addLayouts(); err != nil {
+		return nil, fmt.Errorf("read Tocsin's templates: %w", err)
 	}
 	return t, nil
 }

@@ -5,6 +5,7 @@ import (
 	htmltemplate "html/template"
 	"sync"
 	texttemplate "text/template"
+	"text/template/parse"
 
 	"github.com/prometheus/alertmanager/template"
 
@@ -13,16 +14,18 @@ import (
 
 // Nearly all of Alertmanager's default titles, from an email's subject to an incident's summary,
 // use the template __subject. Tocsin appends a note to it for messages sent without a quorum,
-// because those may be duplicates or may ignore a silence. A template file can still redefine
-// __subject.
+// because those may be duplicates or may ignore a silence, and for escalations and fallbacks. A
+// template file can still redefine __subject.
 const (
 	subjectTemplate         = "__subject"
 	upstreamSubjectTemplate = "__subject_of_alertmanager"
-	degradedSubject         = `{{ template "` + upstreamSubjectTemplate + `" . }}{{ if .RouteLabels.` + notify.LabelDegraded + ` }} (sent without a quorum){{ end }}`
+	markedSubject           = `{{ template "` + upstreamSubjectTemplate + `" . }}` +
+		`{{ with .RouteLabels.` + notify.LabelEscalationText + ` }} ({{ . }}){{ end }}` +
+		`{{ if .RouteLabels.` + notify.LabelDegraded + ` }} (sent without a quorum){{ end }}`
 )
 
-// markDegradedSubject replaces Alertmanager's subject template with degradedSubject.
-func (t *templates) markDegradedSubject() error {
+// markSubject replaces Alertmanager's subject template with markedSubject.
+func (t *templates) markSubject() error {
 	text, html := t.text.Lookup(subjectTemplate), t.html.Lookup(subjectTemplate)
 	if text == nil || html == nil {
 		return fmt.Errorf("BUG: Alertmanager has no template %q any more", subjectTemplate)
@@ -33,10 +36,10 @@ func (t *templates) markDegradedSubject() error {
 	if _, err := t.html.AddParseTree(upstreamSubjectTemplate, html.Tree.Copy()); err != nil {
 		return err
 	}
-	if _, err := t.text.New(subjectTemplate).Parse(degradedSubject); err != nil {
+	if _, err := t.text.New(subjectTemplate).Parse(markedSubject); err != nil {
 		return err
 	}
-	_, err := t.html.New(subjectTemplate).Parse(degradedSubject)
+	_, err := t.html.New(subjectTemplate).Parse(markedSubject)
 	return err
 }
 
@@ -73,12 +76,18 @@ func (t *templates) addDefaults() error {
 		return err
 	}
 	for _, d := range defaults {
-		if _, err := t.text.AddParseTree(d.Name(), d.Tree); err != nil {
-			return err
-		}
-		if _, err := t.html.AddParseTree(d.Name(), d.Tree); err != nil {
+		if err := t.addTree(d.Name(), d.Tree); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// addTree defines a template in both halves of the set.
+func (t *templates) addTree(name string, tree *parse.Tree) error {
+	if _, err := t.text.AddParseTree(name, tree); err != nil {
+		return err
+	}
+	_, err := t.html.AddParseTree(name, tree)
+	return err
 }

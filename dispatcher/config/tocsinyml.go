@@ -22,6 +22,10 @@ const ExtensionsFile = "tocsin.yml"
 // there is no such file. All receivers and heartbeats that they name exist, and all durations are
 // at least one second. The yaml tags define the valid keys.
 type Extensions struct {
+	// Messages selects the default templates: "tocsin", or "alertmanager" or "" for Alertmanager's.
+	Messages string `yaml:"messages"`
+	// TimeZone is the IANA name of the zone for the times in Tocsin's templates. "" means UTC.
+	TimeZone string `yaml:"time_zone"`
 	// Receivers maps receiver names to policies. Fallbacks and escalations never form a cycle.
 	Receivers  map[string]Policy `yaml:"receivers"`
 	Heartbeats []Heartbeat       `yaml:"heartbeats"`

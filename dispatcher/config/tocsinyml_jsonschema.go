@@ -19,6 +19,7 @@ func ExtensionsSchema() *jsonschema.Schema {
 	s.Schema = "http://json-schema.org/draft-07/schema#" // the draft that most editors support
 	s.Title = ExtensionsFile
 	s.Description = "Tocsin's own settings. See `tocsin help tocsin-yml`."
+	s.Properties["messages"] = &jsonschema.Schema{Enum: []any{messagesTocsin, messagesAlertmanager, nil}}
 	constrainAccess(s.Properties["access"].Properties)
 	for _, api := range s.Properties["receivers"].AdditionalProperties.Properties["acks_from"].Properties {
 		api.Required = []string{"api_key_file"}

@@ -70,6 +70,7 @@ func (c *checker) readExtensionsAs(name string, text []byte) {
 func (r *extensionsReader) readAll(root *yaml.Node) Extensions {
 	r.teams = r.readTeams(root)
 	e := Extensions{Receivers: make(map[string]Policy), Teams: r.teams, Access: r.access(root)}
+	e.Messages, e.TimeZone = r.messages(root), r.timeZone(root)
 	for name, n := range r.pairs(root, "receivers", maxEntries) {
 		if r.teams.byPrefix(name.Value) == nil {
 			r.receiver(name)

@@ -13,6 +13,12 @@
 // Message-Id unless the configuration sets one. A webhook sent without a quorum also has the
 // field degraded.
 //
+// # Summaries and layouts
+//
+// If a template of an integration asks for it, Send computes a summary of the message for a human
+// reader (summary.go), and passes it to the templates as route labels. [Layouts] are Tocsin's own
+// templates, which arrange and escape that summary for each service.
+//
 // # Long and rejected messages
 //
 // A text that exceeds the service's limit (length_limit_table.go) is shortened (shorten.go). A list

@@ -26,3 +26,33 @@ func EscalationText(e *model.Escalation) string {
 		return fmt.Sprintf("Nobody at %s acknowledged this within %s.", e.From, after)
 	}
 }
+
+// The route labels of an escalation or a fallback. Other messages do not have them.
+const (
+	// LabelEscalation is "escalated" or "fallback".
+	LabelEscalation = "tocsin_escalation"
+	// LabelEscalationText is the note for a title, as in "escalated: no ack from oncall in 15m".
+	LabelEscalationText = "tocsin_escalation_text"
+)
+
+func escalationKind(e *model.Escalation) string {
+	if e.Fallback {
+		return "fallback"
+	}
+	return "escalated"
+}
+
+// escalationMark returns the value of LabelEscalationText.
+func escalationMark(e *model.Escalation) string {
+	after := prommodel.Duration(e.After.Duration())
+	switch {
+	case e.Fallback:
+		return fmt.Sprintf("fallback: %s failing for %s", e.From, after)
+	case e.PartlyAcked:
+		return fmt.Sprintf("escalated: not all acked by %s in %s", e.From, after)
+	case e.ExpiredAckBy != "":
+		return fmt.Sprintf("escalated: no new ack from %s in %s", e.From, after)
+	default:
+		return fmt.Sprintf("escalated: no ack from %s in %s", e.From, after)
+	}
+}

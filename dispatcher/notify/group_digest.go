@@ -77,6 +77,9 @@ func (d *digest) state() string {
 	if n := len(d.data.Alerts.Firing()); n > 0 {
 		state = fmt.Sprintf("[FIRING:%d]", n+d.count(labelOmittedFiring))
 	}
+	if mark := d.data.RouteLabels[LabelEscalationText]; mark != "" {
+		state += " (" + mark + ")"
+	}
 	if d.data.RouteLabels[LabelDegraded] != "" {
 		state += " (sent without a quorum)"
 	}
@@ -106,6 +109,9 @@ func (d *digest) omittedNote(n int) string {
 	}
 	if critical > 0 {
 		text += fmt.Sprintf(", %d of them critical", critical)
+	}
+	if link := d.data.RouteLabels[labelURL]; link != "" {
+		return text + ": " + link
 	}
 	if d.data.ExternalURL == "" {
 		return text

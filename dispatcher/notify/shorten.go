@@ -3,6 +3,7 @@ package notify
 import (
 	"encoding/json"
 	htmltemplate "html/template"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -32,9 +33,11 @@ const maxPlainLen = 1000
 // AddFuncs adds the functions that Build requires to the text and HTML halves of a template set. It
 // returns the sandbox in which the set's templates run.
 func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox.Sandbox {
-	box := sandbox.New(text, html, texttemplate.FuncMap{WorstFunc: func(service string, data *template.Data) string {
+	funcs := maps.Clone(layoutFuncs)
+	funcs[WorstFunc] = func(service string, data *template.Data) string {
 		return limits[service]["Text"].escaped(newDigest(data).worst())
-	}})
+	}
+	box := sandbox.New(text, html, funcs)
 	text.Funcs(texttemplate.FuncMap{fitFunc: func(service, path, text string, data *template.Data) (string, error) {
 		out, err := box.Render(text, false, data, func(render renderer) (string, error) { return limits[service][path].fit(data, render) })
 		if err != nil {

@@ -30,6 +30,9 @@ func readFiles(files config.Paths, active *model.ConfigVersion, load config.Opti
 	if err != nil {
 		return nil, err
 	}
+	if active != nil {
+		v = config.WithoutStarter(v)
+	}
 	if err := files.Check(v.Over(active), load).Err(); err != nil {
 		return nil, err
 	}

@@ -52,6 +52,7 @@ type localFile struct {
 
 // split separates onDisk into the main file and tocsin.yml.
 func (l localFiles) split(active, onDisk *model.ConfigVersion) []localFile {
+	onDisk = config.WithoutStarter(onDisk)
 	sums := sumsOf(onDisk)
 	main := localFile{
 		name: config.MainFile, path: l.paths.Main, sum: sums.Main, rev: cmp.Or(active.MainRev, active.Rev),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
@@ -217,5 +218,24 @@ func TestReloadAfterDeletingTheLastTemplate(t *testing.T) {
 			t.Error(err)
 		}
 		n.expectActive(3, templates+secondYAML)
+	})
+}
+
+// A machine that is added to a cluster has the tocsin.yml from `tocsin install`, which must neither
+// replace the cluster's nor count as stale.
+func TestStarterFileIsIgnoredInACluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		if err := os.WriteFile(filepath.Join(filepath.Dir(n.file), config.ExtensionsFile), []byte(config.StarterExtensions), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n.write(secondYAML)
+		if err := n.reload(); err != nil {
+			t.Fatal(err)
+		}
+		n.expectActive(2, secondYAML)
+		if got := n.manager.active().Tocsin; len(got) > 0 || n.manager.DifferingFile() != "" {
+			t.Errorf("the cluster has tocsin.yml %q, and the differing file is %q; want neither", got, n.manager.DifferingFile())
+		}
 	})
 }

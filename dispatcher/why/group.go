@@ -2,11 +2,10 @@ package why
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
 )
 
 // Group is a group of alerts, together with the derived fields that lists are sorted by.
@@ -73,12 +72,8 @@ func StateOf(a *dispatcher.GroupedAlert) string {
 // Name returns the group's alertname label, or "" if it is not grouped by alertname.
 func (g *Group) Name() string { return g.View.Labels.Get("alertname") }
 
-// GroupID returns the ID of a group for use in URLs. The ID is a cryptographic hash, because
-// acknowledgement links use it: a sender of alerts must not be able to craft a group that has
-// another group's ID.
-func GroupID(receiver, ledgerKey string) string {
-	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(receiver+"\xff"+ledgerKey)))
-}
+// GroupID is model.GroupID.
+func GroupID(receiver, ledgerKey string) string { return model.GroupID(receiver, ledgerKey) }
 
 // ID returns the group's GroupID.
 func (g *Group) ID() string { return GroupID(g.View.Receiver, g.View.LedgerKey) }

@@ -2,6 +2,8 @@ package model
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -48,6 +50,13 @@ func (k DeliveryKey) Routed() (receiver, group string) {
 		}
 	}
 	return k.Receiver, k.Group
+}
+
+// GroupID returns the ID of a group for use in URLs. The ID is a cryptographic hash, because
+// acknowledgement links use it: a sender of alerts must not be able to craft a group that has
+// another group's ID.
+func GroupID(receiver, ledgerKey string) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(receiver+"\xff"+ledgerKey)))
 }
 
 // Compare orders keys by group, receiver, integration.

@@ -41,6 +41,7 @@ func (n *Node) startDispatcher() error {
 		Now:               n.cluster.Now,
 	})
 	n.acks = ack.NewIndex(n.silences.AckView, n.opts.Logger)
+	n.notes = oncall.NewNotes(func() ack.RecordView { return n.machine.View() }, n.silences, n.cluster.Now)
 	n.changes = event.NewHistory(n.cluster.Now, n.opts.Registerer)
 	n.dispatcher = dispatcher.New(n.dispatcherOptions())
 	n.trackSenders()
@@ -76,6 +77,12 @@ func (n *Node) startDispatcher() error {
 	return nil
 }
 
+// ackHistory implements dispatcher.Options.AckHistory.
+func (n *Node) ackHistory(a *alert.Alert) []*model.Ack {
+	now := n.cluster.Now()
+	return append(n.acks.Of(a, now), n.acks.Past(a, now)...)
+}
+
 // dispatcherOptions connects the dispatcher to the rest of the node.
 func (n *Node) dispatcherOptions() dispatcher.Options {
 	s := &n.opts.Settings
@@ -87,6 +94,8 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Silences:          silencer.WithLogger(n.opts.Logger).Register(n.opts.Registerer),
 		Acks:              n.acks,
 		AckRecorder:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
+		Notes:             n.notes.Of,
+		AckHistory:        n.ackHistory,
 		Partner:           n.partner,
 		Store:             n.alerts,
 		Node:              n.cluster.ID(),

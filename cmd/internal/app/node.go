@@ -87,6 +87,7 @@ type Node struct {
 	exchange   *exchange.Exchange
 	silences   *oncall.Store
 	acks       *ack.Index
+	notes      *oncall.Notes
 	dispatcher *dispatcher.Dispatcher
 	partner    *partner.Link
 

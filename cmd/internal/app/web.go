@@ -14,7 +14,6 @@ import (
 
 	"tocsin/cluster/ledgerview"
 	"tocsin/cluster/members"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/oncall"
@@ -55,7 +54,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Dispatcher: n.dispatcher,
 		Silences:   oncall.NewSilences(n.silences, n.proposer.CatchUp, n.opts.Settings.Silences.MaxSizeBytes, n.cluster.Now),
 		Acks:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
-		Notes:      oncall.NewNotes(func() ack.RecordView { return n.machine.View() }, n.silences, n.cluster.Now),
+		Notes:      n.notes,
 		Config:     n.apiConfig.Load,
 		Status:     n.reporter.Status,
 		Versions:   n.rollout,

@@ -207,6 +207,7 @@ func readMainFile(p *apitypes.ConfigProposal, paths sourcePaths) error {
 			paths[t.Name] = filepath.Join(filepath.Dir(file), filepath.FromSlash(t.Name))
 		}
 	}
+	v = config.WithoutStarter(v)
 	if text := string(v.Tocsin); v.Tocsin != nil && p.Tocsin == nil {
 		p.Tocsin, paths[config.ExtensionsFile] = &text, config.Paths{Main: file}.ExtensionsPath()
 	}

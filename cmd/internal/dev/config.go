@@ -39,6 +39,7 @@ inhibit_rules:
 
 // extensionsConfig is the demo's tocsin.yml.
 const extensionsConfig = `# Tocsin's own features. See "tocsin help tocsin-yml".
+messages: tocsin
 receivers:
   oncall:
     escalate: [{after: 1m, to: leads}]  # if nobody acknowledges

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"time"
 )
 
@@ -25,6 +24,10 @@ type Facts struct {
 	DefaultConfig bool
 	// HasData is set if DataDir holds a node's data. Files left by Alertmanager do not count.
 	HasData bool
+	// HasExtensions is set if ExtensionsFile exists.
+	HasExtensions bool
+	// Migrating is set if DataDir holds files of Alertmanager.
+	Migrating bool
 	// HasSystemd is set if systemd is running, which is required to start the service.
 	HasSystemd bool
 	Firewall   Firewall
@@ -62,7 +65,15 @@ func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Fa
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
-	f.HasData = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "silences" && e.Name() != "nflog" })
+	for _, e := range entries {
+		if e.Name() == "silences" || e.Name() == "nflog" {
+			f.Migrating = true
+		} else {
+			f.HasData = true
+		}
+	}
+	_, err = os.Lstat(m.hostPath(ExtensionsFile))
+	f.HasExtensions = !errors.Is(err, fs.ErrNotExist)
 	if m.Root != "" {
 		return f, nil // the remaining facts would describe the host, not the image
 	}

@@ -3,6 +3,8 @@ package install_test
 import (
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +23,7 @@ func plan(t *testing.T, fake *fakeMachine, o install.Options, change func(*insta
 		t.Fatal(err)
 	}
 	facts.Env, facts.HasData, facts.DefaultConfig = inspected.Env, inspected.HasData, inspected.DefaultConfig
+	facts.HasExtensions, facts.Migrating = inspected.HasExtensions, inspected.Migrating
 	if change != nil {
 		change(&facts)
 	}
@@ -39,7 +42,8 @@ func TestInstallIsIdempotent(t *testing.T) {
 	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, second.report); err != nil {
 		t.Fatal(err)
 	}
-	if first.count(install.Applied) != len(first) || second.count(install.Unchanged) != len(second) || len(second) != len(first) {
+	// Only the first run has a step for tocsin.yml.
+	if first.count(install.Applied) != len(first) || second.count(install.Unchanged) != len(second) || len(second) != len(first)-1 {
 		t.Errorf("outcomes of the first run = %v, want all done\noutcomes of the second run = %v, want all unchanged", first, second)
 	}
 	if !maps.Equal(before, fake.tree()) {
@@ -149,6 +153,31 @@ func TestDefaultConfigWarning(t *testing.T) {
 	fake.write(install.ConfigFile, "theirs\n")
 	if warns() {
 		t.Error("unexpected warning for a custom configuration")
+	}
+}
+
+func TestInstallTurnsOnTemplatesOnlyForNewClusters(t *testing.T) {
+	for _, c := range []struct {
+		existing, wantNote string
+		wantOn             bool
+	}{
+		{install.EnvFile, "", true},
+		{install.ConfigFile, "to keep Alertmanager's", true},
+		{install.DataDir + "/nflog", "keep Alertmanager's templates", false},
+		{install.DataDir + "/state.db", "", false},
+		{install.ExtensionsFile, "", false},
+	} {
+		fake := newFakeMachine(t)
+		fake.write(c.existing, "# theirs\n")
+		p := plan(t, fake, threeNodes, nil)
+		if err := install.Run(t.Context(), &fake.machine, p.Steps, new(outcomes).report); err != nil {
+			t.Fatal(err)
+		}
+		text, _ := os.ReadFile(filepath.Join(fake.machine.Root, install.ExtensionsFile))
+		notes := strings.Join(p.Notes, "\n")
+		if on := strings.Contains(string(text), "\nmessages: tocsin\n"); on != c.wantOn || !strings.Contains(notes, c.wantNote) {
+			t.Errorf("with %s: tocsin.yml = %q, notes = %q; want templates on = %v and the note %q", c.existing, text, notes, c.wantOn, c.wantNote)
+		}
 	}
 }
 

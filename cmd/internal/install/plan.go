@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"tocsin/dispatcher/config"
 )
 
 // Plan is the list of steps that installs or removes Tocsin.
@@ -33,6 +35,7 @@ func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 		}
 	}
 	p.addFiles(files, f, o)
+	p.addExtensions(f, o)
 	if f.Firewall != NoFirewall && !o.NoFirewall {
 		p.addFirewall(env, f)
 	}
@@ -76,6 +79,25 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 		p.Steps = append(p.Steps, fileStep{File{
 			Path: TokenFile, Description: "join token", Mode: 0o640, Group: accountName, Text: []byte(o.Token),
 		}})
+	}
+}
+
+// addExtensions adds the step that creates tocsin.yml, which turns on Tocsin's templates. It does so
+// only on a new machine, because an upgrade or a migration must not change notifications.
+func (p *Plan) addExtensions(f Facts, o Options) {
+	if f.HasExtensions || f.HasData || o.Token != "" {
+		return
+	}
+	if f.Migrating {
+		p.Notes = append(p.Notes, "notifications keep Alertmanager's templates; to use Tocsin's, see `tocsin help templates`")
+		return
+	}
+	p.Steps = append(p.Steps, fileStep{File{
+		Path: ExtensionsFile, Description: "Tocsin's own settings", Mode: 0o640, Group: accountName, Text: []byte(config.StarterExtensions), Preserve: true,
+	}})
+	if !f.DefaultConfig {
+		p.Notes = append(p.Notes, "a new cluster uses Tocsin's templates where you have none; to keep Alertmanager's, write `messages: alertmanager` in "+
+			ExtensionsFile+" and run `tocsin config apply "+ExtensionsFile+"`")
 	}
 }
 

@@ -1,0 +1,446 @@
+package notify
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
+	"tocsin/fsm/model"
+)
+
+// Background is what the cluster knows about a message's group, beyond its alerts.
+type Background struct {
+	// GroupID is the model.GroupID of the group, or "" if the web UI does not show the group.
+	GroupID string
+	// Note is the group's newest note, or nil.
+	Note *model.Note
+	// Acks returns the acknowledgements since an alert began to fire: the active ones, then those
+	// that have ended, each newest first. It may be nil.
+	Acks func(*alert.Alert) []*model.Ack
+}
+
+// The annotations with the figures of a storm alert.
+const (
+	// StormWaitingAnnotation is the number of groups that a rate limit holds back.
+	StormWaitingAnnotation = "tocsin_waiting"
+	// StormLimitAnnotation is the rate limit, as in "30 per 10m".
+	StormLimitAnnotation = "tocsin_limit"
+)
+
+// The limits of a summary's values, in characters. Together they fit in a Telegram message.
+const (
+	maxTitleLen   = 120
+	maxWhereLen   = 200
+	maxTextLen    = 400
+	maxNameLen    = 63
+	maxRestLen    = 80
+	maxRunbookLen = 500
+	// maxListed is the number of alerts that a summary lists.
+	maxListed = 10
+)
+
+// summary describes a notification for the person who gets it. Each value is plain text of limited
+// length. It is not escaped, because that depends on the service.
+type summary struct {
+	// severity is "critical", "warning", "info" or "resolved". state is the same for a reader, as
+	// in "Critical, escalated".
+	severity, state    string
+	title, where, when string
+	// since is the short form of when.
+	since                         string
+	why, description, note        string
+	ackBy, ack                    string
+	rule, receiver, group, zone   string
+	url, ackURL, silence, runbook string
+	// links and list are tables for the template function rowsFunc. more counts the alerts that
+	// list omits.
+	links, list, more string
+	sms, format       string
+}
+
+// labels returns the summary as route labels, the only part of Alertmanager's template data that
+// can carry it.
+func (s *summary) labels() map[string]string {
+	return map[string]string{
+		"tocsin_severity": s.severity, "tocsin_state": s.state, "tocsin_title": s.title, "tocsin_where": s.where,
+		"tocsin_when": s.when, "tocsin_why": s.why, "tocsin_description": s.description, "tocsin_note": s.note,
+		"tocsin_ack_by": s.ackBy, "tocsin_ack": s.ack, "tocsin_rule": s.rule, "tocsin_receiver": s.receiver,
+		"tocsin_group": s.group, "tocsin_zone": s.zone, labelURL: s.url, "tocsin_ack_url": s.ackURL,
+		"tocsin_silence_url": s.silence, "tocsin_runbook_url": s.runbook, "tocsin_links": s.links,
+		"tocsin_list": s.list, "tocsin_more": s.more, "tocsin_sms": s.sms, "tocsin_format": s.format,
+	}
+}
+
+// labelURL is the route label with the link to the group.
+const labelURL = "tocsin_url"
+
+var summaryLabels = new(summary).labels()
+
+// MentionsSummary reports whether the text of a template names a route label of the summary.
+func MentionsSummary(text string) bool {
+	if !strings.Contains(text, "tocsin_") {
+		return false
+	}
+	for name := range summaryLabels {
+		if strings.Contains(text, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// summarizer computes the summaries for one integration.
+type summarizer struct {
+	zone        *time.Location
+	externalURL string
+	// format is the integration's key in the limits table, or "telegram.HTML".
+	format       string
+	sendResolved bool
+}
+
+// summarize returns the summary of m as route labels, or nil if m has no alert to send.
+func (z *summarizer) summarize(m *Message) map[string]string {
+	all := m.alertsToSend(z.sendResolved)
+	if len(all) == 0 {
+		return nil
+	}
+	sortAlerts(all)
+	over := !slices.ContainsFunc(all, func(t MessageAlert) bool { return !t.Resolved })
+	// alerts are those that the notification is about, most urgent first.
+	var alerts []*alert.Alert
+	for _, t := range all {
+		if t.Resolved == over {
+			alerts = append(alerts, t.Alert)
+		}
+	}
+	slices.SortStableFunc(alerts, func(a, b *alert.Alert) int { return cmp.Compare(severityOf(a), severityOf(b)) })
+	var b Background
+	if m.Background != nil {
+		b = m.Background()
+	}
+	where := alert.Where(alerts)
+	for i := range where {
+		if i == 0 {
+			where[i], _ = where.Subject() // the list of alerts replaces the examples
+		}
+		where[i] = clean(where[i], maxRestLen)
+	}
+	s := &summary{
+		where: clean(where.String(), maxWhereLen), receiver: clean(m.Receiver, maxWhereLen),
+		group: b.GroupID, zone: z.zone.String(), format: z.format,
+	}
+	s.setTitle(alerts)
+	z.setTimes(s, alerts, over, m.Now)
+	z.setAck(s, alerts, b, over, m.Now)
+	z.setURLs(s, alerts[0], over)
+	if over {
+		s.severity, s.state = "resolved", "Resolved"
+	} else {
+		s.severity, s.state, s.why = severityOf(alerts[0]).String(), stateOf(alerts[0]), whyOf(m)
+		z.setDetails(s, alerts, b.Note, m.Now)
+		if n := len(all) - len(alerts); n > 0 {
+			s.when += fmt.Sprintf(" · %d resolved", n)
+		}
+	}
+	if route.IsStorm(alerts[0].Labels) {
+		z.setStorm(s, alerts[0], over)
+	}
+	if e := m.Escalation; e != nil && !over {
+		s.state += ", " + escalationKind(e)
+	}
+	s.sms = s.shortText(m.Degraded)
+	return s.labels()
+}
+
+func severityOf(a *alert.Alert) alert.Severity {
+	return alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel))
+}
+
+// stateOf returns the first word of a firing notification. An unknown severity such as "P1" sorts
+// as info, but calling it that would tell the reader to ignore it.
+func stateOf(a *alert.Alert) string {
+	word := severityOf(a).String()
+	if severityOf(a) == alert.Info {
+		word = clean(a.Labels.Get(alert.SeverityLabel), 20)
+	}
+	if word == "" || strings.EqualFold(word, "none") {
+		return "Alert"
+	}
+	letters := []rune(word)
+	letters[0] = unicode.ToUpper(letters[0])
+	return string(letters)
+}
+
+// setTitle sets the title, without the period of a summary, and the rule of the most urgent alert.
+func (s *summary) setTitle(alerts []*alert.Alert) {
+	s.title = strings.Replace(strings.TrimSuffix(alert.Title(alerts), "."), ". (+", " (+", 1)
+	s.title, s.rule = clean(s.title, maxTitleLen), clean(alerts[0].Name(), maxTitleLen)
+	if slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Name() != alerts[0].Name() }) {
+		s.rule += " and others"
+	}
+}
+
+func (z *summarizer) setTimes(s *summary, alerts []*alert.Alert, over bool, now time.Time) {
+	from, to := alerts[0].StartsAt, alerts[0].EndsAt
+	for _, a := range alerts {
+		from, to = min(from, a.StartsAt), max(to, a.EndsAt)
+	}
+	start := alert.Time(from)
+	if !over {
+		s.when, s.since = "since "+z.dayAndTime(start, now), "since "+z.shortTime(start, now)+start.In(z.zone).Format(" MST")
+		return
+	}
+	end := resolvedEnd(alert.Time(to), now)
+	after := ""
+	if !start.IsZero() && start.Before(end) {
+		after = " after " + roughly(end.Sub(start))
+	}
+	s.when, s.since = "ended "+z.dayAndTime(end, now)+after, "ended "+z.shortTime(end, now)+end.In(z.zone).Format(" MST")+after
+}
+
+// dayAndTime formats t with its weekday, or with its date if a weekday would be ambiguous.
+func (z *summarizer) dayAndTime(t, now time.Time) string {
+	if now.Sub(t) >= 6*24*time.Hour {
+		return t.In(z.zone).Format("2 Jan 15:04 MST")
+	}
+	return t.In(z.zone).Format("Mon 15:04 MST")
+}
+
+// shortTime formats t without the zone, and without the day if t is recent.
+func (z *summarizer) shortTime(t, now time.Time) string {
+	if now.Sub(t) >= 12*time.Hour {
+		return t.In(z.zone).Format("2 Jan 15:04")
+	}
+	return t.In(z.zone).Format("15:04")
+}
+
+// roughly formats a duration with one unit.
+func roughly(d time.Duration) string {
+	switch {
+	case d < 90*time.Second:
+		return fmt.Sprintf("%.0f s", max(d, 0).Seconds())
+	case d < 120*time.Minute:
+		return fmt.Sprintf("%.0f min", d.Minutes())
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%.0f h", d.Hours())
+	default:
+		return fmt.Sprintf("%.0f days", d.Hours()/24)
+	}
+}
+
+// setAck describes the newest acknowledgement of any of the alerts.
+func (z *summarizer) setAck(s *summary, alerts []*alert.Alert, b Background, over bool, now time.Time) {
+	if b.Acks == nil {
+		return
+	}
+	var newest *model.Ack
+	covered := 0
+	for _, a := range alerts {
+		switch acks := b.Acks(a); {
+		case len(acks) == 0:
+		case newest == nil || acks[0].At > newest.At:
+			newest, covered = acks[0], 1
+		case acks[0].ID == newest.ID:
+			covered++
+		}
+	}
+	if newest == nil {
+		return
+	}
+	s.ackBy = clean(newest.By, maxNameLen)
+	s.ack = "Acknowledged by " + s.ackBy
+	if covered < len(alerts) {
+		s.ack = fmt.Sprintf("%d of %d alerts acknowledged by %s", covered, len(alerts), s.ackBy)
+	}
+	at, until := model.AtMillis(newest.At).Time, model.AtMillis(newest.Until).Time
+	if !over && !until.After(now) {
+		s.ack += " from " + z.shortTime(at, now) + " to " + z.shortTime(until, now)
+	} else {
+		s.ack += " at " + z.shortTime(at, now)
+	}
+	if comment := clean(newest.Comment, maxTitleLen); comment != "" {
+		s.ack += ": " + comment
+	} else {
+		s.ack += "."
+	}
+}
+
+// whyOf returns why a firing notification is sent, or "" for the first one to a route's receiver.
+func whyOf(m *Message) string {
+	var why string
+	switch m.Reason {
+	case model.ReasonNewAlerts:
+		why = "The group has new alerts."
+	case model.ReasonRepeat:
+		why = "Reminder: this is still firing."
+	case model.ReasonDoubt:
+		why = "Sent again, because the last notification may not have arrived."
+	case model.ReasonAckExpired:
+		why = "Sent again, because the acknowledgement has ended."
+	case model.ReasonUnmuted:
+		why = "Sent again, because this is no longer muted."
+	default:
+	}
+	if m.Escalation != nil {
+		why = clean(EscalationText(m.Escalation), maxWhereLen) + " " + why
+	}
+	return strings.TrimSpace(why)
+}
+
+func (z *summarizer) setURLs(s *summary, worst *alert.Alert, over bool) {
+	if !over {
+		s.runbook = runbookURL(cmp.Or(worst.Annotations.Get("runbook_url"), worst.Annotations.Get("runbook")))
+	}
+	if z.externalURL != "" {
+		s.url = z.externalURL + "/"
+	}
+	if s.url != "" && s.group != "" {
+		s.url += "?group=" + s.group
+		if !over {
+			s.ackURL, s.silence = z.externalURL+"/ack?group="+s.group, z.externalURL+"/silence-new?group="+s.group
+		}
+	}
+	s.links = linkRow("Acknowledge", s.ackURL) + linkRow("Silence", s.silence) + linkRow("Runbook", s.runbook)
+}
+
+func linkRow(text, url string) string {
+	if url == "" {
+		return ""
+	}
+	return row(text, url)
+}
+
+// unsafeInLink matches the characters that could end a link in some service's markup, and all that
+// are not printable ASCII.
+var unsafeInLink = regexp.MustCompile("[^!-~]|[<>|()\"'`*\\\\{}]")
+
+// runbookURL returns text as a link that is safe in any markup, or "" if it is not an HTTP URL.
+func runbookURL(text string) string {
+	text = strings.TrimSpace(text)
+	if len(text) > maxRunbookLen {
+		return ""
+	}
+	u, err := url.Parse(text)
+	// A user name can disguise the host, as in https://wiki.example.com@evil.example.
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+		return ""
+	}
+	return unsafeInLink.ReplaceAllStringFunc(text, func(c string) string {
+		return "%" + strings.ReplaceAll(fmt.Sprintf("% X", c), " ", "%")
+	})
+}
+
+// setDetails adds the description, the note and the list of the most urgent alerts.
+func (z *summarizer) setDetails(s *summary, alerts []*alert.Alert, note *model.Note, now time.Time) {
+	text := alerts[0].Annotations.Get("description")
+	if !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Annotations.Get("description") != text }) {
+		s.description = clean(text, maxTextLen)
+	}
+	if note != nil {
+		s.note = fmt.Sprintf("%s (%s, %s ago)", clean(note.Text, maxTextLen), clean(note.By, maxNameLen), roughly(now.Sub(model.AtMillis(note.At).Time)))
+	}
+	if len(alerts) == 1 {
+		return
+	}
+	shared := alert.SharedLabels(alerts)
+	for _, a := range alerts[:min(len(alerts), maxListed)] {
+		name := a.Name()
+		if where := alert.Where([]*alert.Alert{a}); len(where) > 0 {
+			name = where[0]
+		}
+		var rest []string
+		for label, value := range a.Labels.All() {
+			if len(rest) < maxListed && !isNoise(a, label, value) && alert.ShortHost(value) != name && value != name && shared.Get(label) == "" {
+				rest = append(rest, clean(value, maxRestLen))
+			}
+		}
+		s.list += row(clean(name, maxNameLen), clean(strings.Join(rest, " · "), maxRestLen), z.shortTime(alert.Time(a.StartsAt), now))
+	}
+	if len(alerts) > maxListed {
+		s.more = strconv.Itoa(len(alerts) - maxListed)
+	}
+}
+
+// isNoise reports whether a label describes how a metric was collected, and not what is broken.
+func isNoise(a *alert.Alert, label, value string) bool {
+	switch label {
+	case "uid", "instance", "endpoint", "job", "id", "image", "fstype", "prometheus", "prometheus_replica":
+		return true
+	case "pod":
+		job := a.Labels.Get("job")
+		return job != "" && strings.HasPrefix(value, job)
+	default:
+		return false
+	}
+}
+
+// setStorm rewrites the summary for the alert that reports a rate limit.
+func (z *summarizer) setStorm(s *summary, a *alert.Alert, over bool) {
+	waiting, err := strconv.Atoi(a.Annotations.Get(StormWaitingAnnotation))
+	if err != nil {
+		return
+	}
+	receiver := clean(a.Labels.Get("receiver"), maxNameLen)
+	if z.externalURL != "" {
+		s.url = z.externalURL + "/"
+	}
+	if over {
+		s.title, s.where = "The alert storm is over", "receiver "+receiver
+		return
+	}
+	s.state, s.title = "Alert storm", fmt.Sprintf("%d groups are waiting to be sent", waiting)
+	if waiting == 1 {
+		s.title = "1 group is waiting to be sent"
+	}
+	s.where = receiver + " is at its limit of " + clean(a.Annotations.Get(StormLimitAnnotation), maxNameLen)
+	s.links = linkRow("See all alerts", s.url) + linkRow("Acknowledge", s.ackURL)
+}
+
+// maxSMSLen is the length of one SMS.
+const maxSMSLen = 160
+
+// notGSM matches the characters outside GSM's basic set, any of which turns one SMS into three.
+var notGSM = regexp.MustCompile(`[^A-Za-z0-9 .,:;/%()+=?!'"#&*@<>$_-]`)
+
+// shortText returns the summary as one SMS. If space runs out, it omits the link first, and then
+// shortens the title.
+func (s *summary) shortText(degraded bool) string {
+	gsm := func(text string) string { return notGSM.ReplaceAllString(asciiPunctuation(text), "?") }
+	head, title, tail := strings.ToUpper(s.state), asciiPunctuation(s.title), s.since
+	if degraded {
+		head += ", NO QUORUM"
+	}
+	if notGSM.MatchString(title) && s.rule != "" && !notGSM.MatchString(s.rule) {
+		title = s.rule
+	}
+	if s.where != "" {
+		tail = truncateValue(gsm(s.where), 56) + ", " + tail
+	}
+	head, tail = gsm(head)+": ", ". "+gsm(tail)
+	text := truncateValue(head+truncateValue(gsm(title), max(20, maxSMSLen-len(head)-len(tail)))+tail, maxSMSLen)
+	if s.ackURL != "" && len(text)+1+len(s.ackURL) <= maxSMSLen {
+		text += " " + s.ackURL
+	}
+	return text
+}
+
+// clean returns text as one line of at most width characters. Without line breaks and directional
+// controls, the text of an alert cannot imitate another part of the notification.
+func clean(text string, width int) string {
+	const maxBytesPerChar = 16 // generous, because white space collapses
+	text = strings.ToValidUTF8(text[:min(len(text), maxBytesPerChar*width)], "")
+	return truncateValue(oneLine(strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+			return ' '
+		}
+		return r
+	}, text)), width)
+}
