@@ -30,7 +30,8 @@ type ledger struct {
 
 // ledgerStats holds the counters and the history of a ledger.
 type ledgerStats struct {
-	history                  []model.Delivery
+	// ends holds the entries with model.OutcomeEnded, and history all others.
+	history, ends            []model.Delivery
 	grants, silent, expiries int
 }
 
@@ -38,7 +39,7 @@ func (l *ledger) stats() ledgerStats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.counted
-	t.history = slices.Clone(t.history)
+	t.history, t.ends = slices.Clone(t.history), slices.Clone(t.ends)
 	return t
 }
 
@@ -127,6 +128,9 @@ func (l *ledger) settle(s model.Settlement) error {
 	}
 	l.finish(s.Token)
 	l.put(e)
+	if end, ok := s.Delivery.EndOfGroup(s.Key); ok {
+		l.counted.ends = append(l.counted.ends, end)
+	}
 	if s.Delivery.Outcome == 0 {
 		l.counted.silent++
 	} else {

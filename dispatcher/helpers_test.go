@@ -86,7 +86,8 @@ func (t notification) String() string {
 
 type node struct {
 	// losses holds the dropped alerts that `tocsin why` reports.
-	losses []model.Loss
+	losses   []model.Loss
+	versions versionList
 
 	*dispatcher.Dispatcher
 	cluster  *testCluster
@@ -202,6 +203,7 @@ const teamSeparator = "\n# db.yml\n"
 // apply applies a configuration. A receiver gets one integration for each of its webhooks.
 func (n *node) apply(rev uint64, yaml string) {
 	n.cluster.t.Helper()
+	n.versions.add(rev, time.Now())
 	yaml, tocsin, hasTocsin := strings.Cut(yaml, tocsinSeparator)
 	c, err := amconfig.Load(yaml)
 	if err != nil {

@@ -1,7 +1,9 @@
 package dispatcher_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"tocsin/dispatcher/alert"
@@ -10,6 +12,14 @@ import (
 )
 
 const minute = time.Minute
+
+// routeToShop applies version 2 of whyConf, whose default route leads to another receiver.
+func (tc *testCluster) routeToShop() {
+	tc.ledger.mu.Lock()
+	tc.ledger.config = 2
+	tc.ledger.mu.Unlock()
+	tc.nodes[0].apply(2, strings.Replace(whyConf, "receiver: team", "receiver: shop", 1))
+}
 
 var whyCases = []whyCase{
 	{
@@ -254,6 +264,103 @@ var whyCases = []whyCase{
 			tc.resolve("DiskFull instance=db1")
 			tc.sleepUntil(20 * minute)
 			tc.nodes[0].changes = event.NewHistory(tc.nodes[0].now, nil)
+		},
+	},
+	{
+		name: "resolved before the node started, and not on record", matchers: []string{`alertname="w"`, `instance="db99"`},
+		scenario: func(tc *testCluster) {
+			var specs []string
+			for i := range 40 {
+				specs = append(specs, fmt.Sprintf("w instance=db%d", i))
+			}
+			tc.fire(specs...)
+			tc.sleepUntil(10 * minute)
+			tc.resolve(specs...)
+			tc.sleepUntil(20 * minute)
+			tc.nodes[0].changes = event.NewHistory(tc.nodes[0].now, nil)
+		},
+	},
+	{
+		name: "silenced and resolved before the node started", matchers: []string{`instance="db1"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull instance=db1")
+			tc.sleepUntil(2 * minute)
+			tc.silences.put("s1", "DiskFull", tc.t0.Add(2*minute), tc.t0.Add(4*time.Hour))
+			tc.sleepUntil(10 * minute)
+			tc.resolve("DiskFull instance=db1")
+			tc.sleepUntil(20 * minute)
+			tc.nodes[0].changes = event.NewHistory(tc.nodes[0].now, nil)
+		},
+	},
+	{
+		name: "resolved while its group still fires", matchers: []string{`instance="db1"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull instance=db1 team=often", "DiskFull instance=db2 team=often")
+			tc.sleepUntil(2 * minute)
+			tc.resolve("DiskFull instance=db1 team=often")
+			tc.sleepUntil(30 * minute)
+		},
+	},
+	{
+		name: "the route changes after the end", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull")
+			tc.sleepUntil(10 * minute)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(20 * minute)
+			tc.routeToShop()
+			tc.sleepUntil(30 * minute)
+		},
+	},
+	{
+		name: "the route changes while it fires", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull")
+			tc.sleepUntil(10 * minute)
+			tc.routeToShop()
+			tc.sleepUntil(20 * minute)
+		},
+	},
+	{
+		name: "the route changes before the end", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull")
+			tc.sleepUntil(10 * minute)
+			tc.routeToShop()
+			tc.sleepUntil(20 * minute)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(30 * minute)
+		},
+	},
+	{
+		name: "only the resolved notification arrives", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.breakReceiver("team", 0, 8*minute, failsWith("503"))
+			tc.fire("DiskFull")
+			tc.sleepUntil(2 * minute)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(20 * minute)
+		},
+	},
+	{
+		name: "escalated, acknowledged and resolved", conf: escalationConfig, matchers: []string{`alertname="DiskFull"`},
+		withAcks: func(tc *testCluster, k *acks) {
+			tc.fire("DiskFull")
+			tc.sleepUntil(17 * minute)
+			k.set(k.recordFor(tc, 5*minute, "DiskFull"))
+			tc.sleepUntil(25 * minute)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(40 * minute)
+		},
+	},
+	{
+		name: "forwarded", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull")
+			n := tc.nodes[0]
+			n.changes = event.NewHistory(n.now, nil)
+			n.changes.AddPost(event.Forwarder("eu", "10.1.0.7"), &alert.PutResult{Confirmed: slices.Collect(n.store.All())})
+			tc.sleepUntil(2 * minute)
 		},
 	},
 	{

@@ -6,18 +6,18 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"iter"
 	"log/slog"
-	"maps"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/why"
@@ -45,14 +45,9 @@ func (n *node) explain(acknowledged *acks, matchers ...string) string {
 func (n *node) explainer(acknowledged *acks) *why.Explainer {
 	index := ack.NewIndex(func() ack.RecordView { return acknowledged }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
-		Acks:   index.Of,
-		Losses: func() []model.Loss { return n.losses },
-		Notes:  func(string) []*model.Note { return nil },
-		Entries: func() iter.Seq[*model.Entry] {
-			n.cluster.ledger.mu.Lock()
-			defer n.cluster.ledger.mu.Unlock()
-			return maps.Values(maps.Clone(n.cluster.ledger.entries))
-		},
+		Acks:       index.Of,
+		Losses:     func() []model.Loss { return n.losses },
+		Notes:      func(string) []*model.Note { return nil },
 		Dispatcher: n.Dispatcher, Changes: n.changes, Status: n.status, Now: n.now, Logger: slog.New(slog.DiscardHandler),
 		Silence: func(id string) (*model.Silence, bool) {
 			for s := range n.cluster.silences.view().Silences() {
@@ -62,20 +57,58 @@ func (n *node) explainer(acknowledged *acks) *why.Explainer {
 			}
 			return nil, false
 		},
-		History: func(q model.HistoryQuery) ([]model.Delivery, error) {
-			entries := n.cluster.ledger.stats().history
-			for _, integration := range []string{"webhook/0", "webhook/1"} {
-				for _, o := range n.overlays.Overlays(model.DeliveryKey{Group: q.Group, Receiver: q.Receiver, Integration: integration}) {
-					entries = append(entries, o.Delivery)
-				}
-			}
-			entries = slices.DeleteFunc(entries, func(d model.Delivery) bool { return d.Outcome == 0 || !q.Matches(&d) })
-			slices.SortStableFunc(entries, func(a, b model.Delivery) int {
-				return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Key.Integration, a.Key.Integration))
-			})
-			return entries[:min(len(entries), q.Limit)], nil
-		},
+		History: history.NewReader(history.Options{
+			Deliveries: n.deliveries, Groups: n.Groups, Acks: index.All, Silences: n.cluster.silences.view().Silences,
+			Versions: &n.versions, Changes: n.changes, Now: n.now,
+		}),
 	})
+}
+
+// deliveries returns the whole delivery history, including what this node sent without a quorum.
+func (n *node) deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
+	if q.Before != 0 {
+		return nil, nil
+	}
+	stats := n.cluster.ledger.stats()
+	entries := append(stats.history, stats.ends...)
+	for _, g := range n.Groups(dispatcher.GroupFilter{Resolved: true}) {
+		for _, integration := range []string{"webhook/0", "webhook/1"} {
+			for _, o := range n.overlays.Overlays(model.DeliveryKey{Group: g.LedgerKey, Receiver: g.Receiver, Integration: integration}) {
+				entries = append(entries, o.Delivery)
+			}
+		}
+	}
+	entries = slices.DeleteFunc(entries, func(d model.Delivery) bool { return d.Outcome == 0 })
+	slices.SortStableFunc(entries, func(a, b model.Delivery) int {
+		return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Key.Integration, a.Key.Integration))
+	})
+	for i := range entries {
+		entries[i].Seq = uint64(len(entries) - i)
+	}
+	return entries, nil
+}
+
+// versionList holds the configuration versions that a node has applied, newest first.
+type versionList struct {
+	mu  sync.Mutex
+	all []*model.ConfigVersion
+}
+
+func (l *versionList) add(rev uint64, at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = append([]*model.ConfigVersion{{Rev: rev, Stamp: model.MillisOf(at)}}, l.all...)
+}
+
+func (l *versionList) Active() *model.ConfigVersion {
+	all, _ := l.History(0)
+	return all[0]
+}
+
+func (l *versionList) History(int) ([]*model.ConfigVersion, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.all, nil
 }
 
 // status returns the parts of the node's status that a story needs.
@@ -155,7 +188,11 @@ func TestWhy(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			acknowledged := &acks{}
 			withCluster(t, max(1, c.nodes), cmp.Or(c.conf, whyConf), func(tc *testCluster) {
-				c.scenario(tc)
+				if c.withAcks != nil {
+					c.withAcks(tc, acknowledged)
+				} else {
+					c.scenario(tc)
+				}
 				if c.acked != "" {
 					acknowledged.set(acknowledged.recordFor(tc, 8*time.Hour, c.acked))
 				}
@@ -179,6 +216,8 @@ type whyCase struct {
 	nodes    int
 	conf     string
 	scenario func(*testCluster)
+	// withAcks replaces scenario in a case that acknowledges alerts along the way.
+	withAcks func(*testCluster, *acks)
 	// acked is an alert that is acknowledged at the time of the query.
 	acked    string
 	matchers []string

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"tocsin/fsm/command"
@@ -90,5 +91,41 @@ func TestSilenceBetweenWindows(t *testing.T) {
 		if s, ok := r.View().Silence("s"); ok {
 			t.Errorf("after ExpireSilence at %d, GC kept %+v, want it deleted", at, s)
 		}
+	}
+}
+
+// Ended acknowledgements make room for new ones, oldest first. Active ones never do.
+func TestEndedAcksMakeRoom(t *testing.T) {
+	r := newReplica(t)
+	put := func(id string, until model.Millis, alerts int) command.PutRecord {
+		a := model.Ack{ID: id, Until: until}
+		for h := range alerts {
+			a.Alerts = append(a.Alerts, model.AlertHash(h))
+		}
+		return command.PutRecord{Record: model.RecordAck, Name: id, Body: a.Record().Body}
+	}
+	has := func(id string) bool {
+		_, ok := r.View().Record(model.RecordAck, id)
+		return ok
+	}
+	for i := range 50 {
+		r.mustApply(1, put(fmt.Sprint("large", i), model.Millis(10+i), model.MaxAckAlerts))
+	}
+	r.mustApply(100, command.GC{HistoryBefore: 1})
+	if has("large0") || !has("large49") {
+		t.Error("GC must delete the oldest ended acknowledgements beyond the size limit, and keep the newest")
+	}
+
+	r.mustApply(100, command.GC{HistoryBefore: 100})
+	all := []command.Command{put("ended", 150, 1)}
+	for i := range model.MaxRecords - 1 {
+		all = append(all, put(fmt.Sprint(i), 1000, 1))
+	}
+	for batch := range slices.Chunk(all, 512) {
+		r.applyCommands(100, batch...)
+	}
+	r.mustApply(200, put("new", 1000, 1))
+	if got := r.applyCommands(200, put("surplus", 1000, 1))[0]; got.Code != command.CodeLimit || has("ended") || !has("0") {
+		t.Errorf("with only active acknowledgements left, the result is %v, want CodeLimit", got.Code)
 	}
 }

@@ -39,6 +39,9 @@ func (s *stage) settle(q model.Settlement) command.Result {
 		d.Firing, d.Resolved = uint32(len(q.Firing)), uint32(len(q.Resolved))
 		s.addDelivery(d)
 	}
+	if end, ok := q.Delivery.EndOfGroup(q.Key); ok && verdict == ledger.Accepted {
+		s.addDelivery(end)
+	}
 	return resultOf(after.Rev, verdict, command.CodeConflict)
 }
 
@@ -87,6 +90,9 @@ func (s *stage) mergeOverlay(o model.Overlay) command.Result {
 		d.Key, d.Node = o.Key, o.Origin
 		d.Degraded = d.Degraded || d.Token.IsZero()
 		s.addDelivery(d)
+	}
+	if end, ok := o.Delivery.EndOfGroup(o.Key); ok && verdict == ledger.Accepted {
+		s.addDelivery(end)
 	}
 	return resultOf(after.Rev, verdict, command.CodeConflict)
 }

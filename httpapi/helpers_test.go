@@ -87,7 +87,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	svc.History = history.NewReader(history.Options{Deliveries: f.Deliveries, Groups: f.Groups, Now: time.Now})
 	svc.Why = why.New(why.Options{
 		Dispatcher: f, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
-		History: f.Deliveries, Entries: f.Entries, Losses: n.losses.Recent, Status: svc.Status, Logger: logger, Now: time.Now,
+		History: svc.History, Losses: n.losses.Recent, Status: svc.Status, Logger: logger, Now: time.Now,
 	})
 	n.opts = httpapi.Options{Services: svc, Gatherer: n.registry, Registerer: n.registry}
 	if change != nil {

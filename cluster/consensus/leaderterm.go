@@ -8,6 +8,7 @@ import (
 
 	"tocsin/cluster/clock"
 	"tocsin/fsm/command"
+	"tocsin/fsm/model"
 )
 
 // Term represents one period of this node's leadership. Changes made through it are never
@@ -80,6 +81,7 @@ func (t *Term) stop() {
 }
 
 func (t *Term) run() {
+	began, outage := t.r.opts.Now(), t.r.withoutLeaderFor(t.e)
 	// Register the observer before the barrier, so that every claim granted in the meantime gets a
 	// timer.
 	stop := t.r.opts.Machine.Observe(t.lessor.observe)
@@ -102,6 +104,11 @@ func (t *Term) run() {
 	var wg sync.WaitGroup
 	wg.Go(func() { t.lessor.run(t.ctx) })
 	wg.Go(t.runGC)
+	if outage >= minQuorumLoss {
+		wg.Go(func() {
+			t.recordQuorumLoss(model.QuorumLoss{From: model.MillisOf(began.Add(-outage)), Until: model.MillisOf(began)})
+		})
+	}
 	for _, task := range t.r.opts.LeaderTasks {
 		wg.Go(func() { task(t) })
 	}

@@ -17,7 +17,10 @@ type quorum struct {
 	// checkedAt is the time of the last check that found a quorum. confirmedAt is the latest time
 	// at which the quorum is known to have existed.
 	checkedAt, confirmedAt time.Time
-	lostAt                 time.Time // start of the current outage
+	lostAt                 time.Time // start of the current or last outage
+	// regainedAt is the end of the last outage. lostBefore is set if a quorum preceded that outage.
+	regainedAt time.Time
+	lostBefore bool
 }
 
 // QuorumInterval is how long to Pause between two calls of CheckQuorum.
@@ -35,18 +38,29 @@ func (q *quorum) update(held bool, confirmed time.Time) (changed bool) {
 	q.held = held
 	switch {
 	case held && !wasHeld:
-		q.checkedAt, q.confirmedAt = now, now
+		q.checkedAt, q.confirmedAt, q.regainedAt = now, now, now
 	case held:
 		q.checkedAt = now
 		if confirmed.After(q.confirmedAt) {
 			q.confirmedAt = confirmed
 		}
 	case wasHeld && now.Sub(q.checkedAt) < suspendedGap:
-		q.lostAt = q.confirmedAt
+		q.lostAt, q.lostBefore = q.confirmedAt, true
 	case wasHeld:
-		q.lostAt = now
+		q.lostAt, q.lostBefore = now, true
 	}
 	return held != wasHeld
+}
+
+// lastOutage returns the duration of the outage that is in progress or has only just ended, and
+// otherwise 0. hadQuorum is false if that outage began with the start of the process.
+func (q *quorum) lastOutage() (d time.Duration, hadQuorum bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.held && time.Since(q.regainedAt) > suspendedGap {
+		return 0, true
+	}
+	return time.Since(q.lostAt), q.lostBefore
 }
 
 // HasQuorum reports whether the last CheckQuorum found a reachable leader.

@@ -2,6 +2,7 @@ package ledgerview
 
 import (
 	"iter"
+	"slices"
 
 	"tocsin/fsm"
 	"tocsin/fsm/model"
@@ -40,13 +41,24 @@ func (h *History) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 func (h *History) unmergedDeliveries(q model.HistoryQuery) []model.Delivery {
 	var out []model.Delivery
 	for _, o := range h.unmerged() {
-		if len(out) == q.Limit {
-			break
+		all := []model.Delivery{o.Delivery}
+		if q.Complete {
+			if end, ok := o.Delivery.EndOfGroup(o.Key); ok {
+				all[0] = end
+			}
+			for _, e := range slices.Backward(o.Earlier) {
+				e.Delivery.Key, e.Delivery.Node = o.Key, o.Origin
+				all = append(all, e.Delivery)
+			}
 		}
-		d := o.Delivery
-		d.Seq, d.Degraded = 0, true
-		if d.Outcome != 0 && q.Matches(&d) {
-			out = append(out, d)
+		for _, d := range all {
+			if len(out) == q.Limit {
+				return out
+			}
+			d.Seq, d.Degraded = 0, true
+			if d.Outcome != 0 && q.Matches(&d) {
+				out = append(out, d)
+			}
 		}
 	}
 	return out

@@ -2,6 +2,7 @@ package event
 
 import (
 	"iter"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,7 +18,8 @@ type Kind uint8
 
 // The kinds of changes.
 const (
-	// Received means that the alert was posted. Change.By is the sender's address.
+	// Received means that the alert was posted. Change.By is the sender's address, or the result
+	// of Forwarder.
 	Received Kind = iota + 1
 	// Resolved means that the sender resolved the alert.
 	Resolved
@@ -33,6 +35,20 @@ const (
 	// Unmuted means that nothing mutes the alert any longer.
 	Unmuted
 )
+
+const forwarderSeparator = " at "
+
+// Forwarder returns the Change.By for alerts that the named cluster forwarded from an address.
+func Forwarder(cluster, address string) string { return cluster + forwarderSeparator + address }
+
+// CutForwarder is the inverse of Forwarder. ok is false if by is a plain address.
+func CutForwarder(by string) (cluster, address string, ok bool) {
+	i := strings.LastIndex(by, forwarderSeparator)
+	if i < 0 {
+		return "", by, false
+	}
+	return by[:i], by[i+len(forwarderSeparator):], true
+}
 
 // Change is one state change of an alert.
 type Change struct {

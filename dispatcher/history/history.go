@@ -40,8 +40,8 @@ type Version struct {
 // Outage is a period in which every notification to an integration failed.
 type Outage struct {
 	Receiver, Integration string
-	// From is the first failure. Until is the next success if Recovered is set, and otherwise the
-	// last failure.
+	// From is the first failure. Until is the next success if that followed within half an hour, and
+	// otherwise the last failure. Recovered is set if the next attempt succeeded.
 	From, Until time.Time
 	Recovered   bool
 	// Failures is the number of failed deliveries, and Error the error of the last one.
@@ -75,6 +75,10 @@ type Run struct {
 	// Alerts holds the labels of some of the alerts, to search by. It has all firing alerts of an
 	// open run. Use Matches instead of reading it.
 	Alerts []alert.Labels
+	// Hashes identifies the alerts in Alerts. Partial is set if the run is known to have had other
+	// alerts, or if labels are missing.
+	Hashes  model.AlertSet
+	Partial bool
 	// Count is the largest number of alerts that are known to have fired at once.
 	Count int
 

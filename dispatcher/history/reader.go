@@ -1,11 +1,17 @@
 package history
 
 import (
+	"cmp"
+	"fmt"
 	"iter"
+	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -37,12 +43,160 @@ type Options struct {
 }
 
 // Reader builds the history from the state of a node. It is safe for concurrent use.
+//
+// Decoding five days of deliveries takes far longer than building the model. So a Reader keeps them
+// in memory from its first use on, and afterwards reads only the new ones.
 type Reader struct {
 	opts Options
+
+	mu sync.Mutex // guards the fields below
+	// deliveries is sorted by Seq. Elements are only appended, so a copy of the slice stays valid.
+	deliveries []*model.Delivery
+	// newest is the last entry that was read, even if it is not in deliveries.
+	newest model.Delivery
+	// versions was read while active was the active version.
+	versions []Version
+	active   *model.ConfigVersion
 }
 
 // NewReader returns a Reader.
 func NewReader(o Options) *Reader { return &Reader{opts: o} }
 
 // Read returns the part of the past that q selects. It fails only if the state cannot be read.
-func (r *Reader) Read(Query) (*History, error) { return &History{}, nil }
+func (r *Reader) Read(q Query) (*History, error) {
+	src := Sources{Now: r.opts.Now(), Groups: r.opts.Groups(dispatcher.GroupFilter{Resolved: true}), Changes: r.opts.Changes.All()}
+	if err := r.readStored(&src); err != nil {
+		return nil, fmt.Errorf("read the history: %w", err)
+	}
+	if r.opts.Acks != nil {
+		src.Acks = r.opts.Acks()
+	}
+	if r.opts.Silences != nil {
+		src.Silences = slices.Collect(r.opts.Silences())
+	}
+	if r.opts.Records != nil {
+		for record := range r.opts.Records(model.RecordQuorumLoss) {
+			if loss, err := model.QuorumLossOf(record); err == nil {
+				src.QuorumLosses = append(src.QuorumLosses, loss)
+			}
+		}
+	}
+	return Build(&src, q), nil
+}
+
+// readStored fills in the sources that come from the state file.
+func (r *Reader) readStored(src *Sources) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	unmerged, err := r.readDeliveries()
+	if err != nil {
+		return err
+	}
+	if r.opts.Retention > 0 {
+		cutoff := model.MillisOf(src.Now.Add(-r.opts.Retention))
+		for len(r.deliveries) > 0 && r.deliveries[0].Stamp < cutoff {
+			r.deliveries = r.deliveries[1:]
+		}
+	}
+	r.deliveries = r.deliveries[max(0, len(r.deliveries)-maxDeliveries):]
+	src.Deliveries = append(slices.Clip(r.deliveries), unmerged...)
+	err = r.readVersions()
+	src.Versions = r.versions
+	return err
+}
+
+const (
+	// maxDeliveries limits the deliveries in memory, to about 60 MB. The newest are kept.
+	maxDeliveries = 100_000
+	// The first page is short, because few deliveries are new at most reads.
+	firstPage = 64
+	fullPage  = 5000
+)
+
+// readDeliveries adds the new stored deliveries to r.deliveries, and returns the unmerged ones. If
+// the stored history no longer has r.newest, as after a restore, it replaces r.deliveries.
+func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
+	var added []*model.Delivery
+	var newest model.Delivery
+	keys := make(map[model.DeliveryKey]model.DeliveryKey) // shares the strings of equal keys
+	joined := false
+	for q := (model.HistoryQuery{Limit: firstPage, Complete: true}); ; {
+		page, err := r.opts.Deliveries(q)
+		if err != nil {
+			return nil, err
+		}
+		if len(page) == firstPage && q.Limit == firstPage && page[firstPage-1].Seq == 0 {
+			q.Limit = fullPage // only the first page has unmerged deliveries
+			continue
+		}
+		for i := range page {
+			d := &page[i]
+			if joined = d.Seq != 0 && d.Seq == r.newest.Seq && d.Stamp == r.newest.Stamp && d.Key == r.newest.Key; joined {
+				break
+			}
+			if newest.Seq == 0 && d.Seq != 0 {
+				newest = *d
+			}
+			if isRoutine(d) {
+				continue
+			}
+			kept := *d
+			if kept.Key = cmp.Or(keys[d.Key], d.Key); d.Seq == 0 {
+				unmerged = append(unmerged, &kept)
+			} else {
+				keys[d.Key], added = kept.Key, append(added, &kept)
+			}
+		}
+		if joined || len(page) < q.Limit || len(added) >= maxDeliveries {
+			break
+		}
+		before := cmp.Or(page[len(page)-1].Seq, math.MaxUint64)
+		if before == q.Before {
+			break
+		}
+		q.Before, q.Limit = before, fullPage
+	}
+	if !joined {
+		r.deliveries, r.newest = nil, model.Delivery{}
+	}
+	if newest.Seq != 0 {
+		r.newest = newest
+	}
+	slices.Reverse(added)
+	slices.Reverse(unmerged)
+	r.deliveries = append(r.deliveries, added...)
+	return unmerged, nil
+}
+
+// isRoutine reports whether the model has no use for d, because it is a ping, or a refresh of
+// forwarded alerts that does not describe them.
+func isRoutine(d *model.Delivery) bool {
+	return d.Key.Group == model.PingGroup || isRefresh(d) && d.Subject == nil
+}
+
+func isRefresh(d *model.Delivery) bool {
+	return d.Reason == model.ReasonRepeat && d.Outcome == model.OutcomeSent && notify.IsForward(d.Key.Integration)
+}
+
+// maxVersions is more than the state retains.
+const maxVersions = 1000
+
+// readVersions updates r.versions if the active version has changed.
+func (r *Reader) readVersions() error {
+	if r.opts.Versions == nil {
+		return nil
+	}
+	active := r.opts.Versions.Active()
+	if active == r.active {
+		return nil
+	}
+	all, err := r.opts.Versions.History(maxVersions)
+	if err != nil {
+		return err
+	}
+	r.versions, r.active = nil, active
+	for _, v := range slices.Backward(all) {
+		r.versions = append(r.versions, Version{Rev: v.Rev, At: v.Stamp.Time(), Author: v.Author, Comment: v.Comment})
+	}
+	return nil
+}

@@ -214,6 +214,15 @@ func (f *forwarder) postSmaller(ctx context.Context, target *url.URL, m *Message
 	return f.postBatches(ctx, target, m, batch, (len(batch)+1)/2)
 }
 
+// clusterName returns what the target calls this cluster: the values of the labels that it adds.
+func (f *forwarder) clusterName() string {
+	var values []string
+	for _, value := range alert.NewLabels(f.conf.Labels).All() {
+		values = append(values, value)
+	}
+	return cmp.Or(strings.Join(values, " "), "another cluster")
+}
+
 // post makes one request. It returns the time in the target's Date header, or the zero time if
 // there is none.
 func (f *forwarder) post(ctx context.Context, target *url.URL, alerts []postableAlert) (date time.Time, retry bool, err error) {
@@ -221,7 +230,14 @@ func (f *forwarder) post(ctx context.Context, target *url.URL, alerts []postable
 	if err != nil {
 		return date, false, fmt.Errorf("encode alerts: %w", err)
 	}
-	resp, err := upstream.PostJSON(ctx, attemptFrom(ctx).notifier.client, target.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
+	if err != nil {
+		return date, false, fmt.Errorf("build request: %w", err)
+	}
+	req.Header.Set("User-Agent", upstream.UserAgentHeader)
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set(alert.ForwarderHeader, url.QueryEscape(f.clusterName()))
+	resp, err := attemptFrom(ctx).notifier.client.Do(req) //nolint:bodyclose // Drain closes it
 	if err != nil {
 		return date, true, err
 	}

@@ -22,6 +22,10 @@ type RecordWriter interface {
 
 // Acks creates, lists and ends acknowledgements. It is safe for concurrent use.
 type Acks struct {
+	// Groups returns the node's groups. If it is set, a new acknowledgement records the groups of its
+	// alerts for the history. It must be set before the first use.
+	Groups func(dispatcher.GroupFilter) []dispatcher.GroupView
+
 	index   *ack.Index
 	writer  RecordWriter
 	catchUp CatchUpFunc
@@ -91,7 +95,7 @@ func (s *Acks) Add(ctx context.Context, caller Caller, by, comment string, alert
 	if err != nil {
 		return nil, err
 	}
-	a.Teams = teams
+	a.Teams, a.Groups = teams, s.groupIDs(a.Alerts)
 	detail := fmt.Sprintf("alerts: %d, until %s, by %s", len(a.Alerts), model.AtMillis(a.Until).UTC().Format(time.RFC3339), by)
 	if comment != "" {
 		detail += ": " + comment
@@ -118,6 +122,18 @@ func (s *Acks) AddExternal(ctx context.Context, a *model.Ack) error {
 
 // externalAckActor is the actor of AddExternal in the audit log.
 const externalAckActor = "acks-from"
+
+// groupIDs returns the IDs of at most model.MaxAckGroups groups that contain one of the alerts.
+func (s *Acks) groupIDs(alerts model.AlertSet) (ids []string) {
+	if s.Groups == nil {
+		return nil
+	}
+	groups := s.Groups(dispatcher.GroupFilter{Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return alerts.Has(a.Hash) }})
+	for i := range groups[:min(len(groups), model.MaxAckGroups)] {
+		ids = append(ids, model.GroupID(groups[i].Receiver, groups[i].LedgerKey))
+	}
+	return ids
+}
 
 // End ends an acknowledgement now, so that notifications for its alerts repeat again. It returns
 // model.ErrNotFound if no such acknowledgement is active. Without a quorum it can end only

@@ -38,18 +38,20 @@ func (ex *Explainer) Ask(ms []*labels.Matcher) timeline.Answer {
 	if len(groups) > 0 {
 		return answer
 	}
-	ended := ex.matchingEnded(filter, selects)
-	for i := range ended[:min(len(ended), MaxStories)] {
-		answer.Stories = append(answer.Stories, ex.explainEnded(&ended[i]))
+	ended, p := ex.findEnded(filter.Match, "")
+	certain := len(ended) > 0
+	if !certain {
+		ended, p = ex.possibleMatches(ms)
+		answer.Nothing = ex.explainNoMatch(ms, len(ended) == 0)
+	}
+	for _, e := range ended[:min(len(ended), MaxStories)] {
+		story := ex.explainEnded(e, p)
+		if !certain {
+			story.Verdict.Then = "not all alerts of this group are on record, so it may have had one like this"
+		}
+		answer.Stories = append(answer.Stories, story)
 	}
 	answer.More = len(ended) - len(answer.Stories)
-	if len(ended) > 0 {
-		return answer
-	}
-	recorded := ex.recordedMatches(ms)
-	answer.Nothing = ex.explainNoMatch(ms, len(recorded) == 0)
-	answer.Stories = append(answer.Stories, recorded[:min(len(recorded), MaxStories)]...)
-	answer.More = len(recorded) - len(answer.Stories)
 	return answer
 }
 
@@ -62,32 +64,6 @@ func (ex *Explainer) explain(g *Group) timeline.Explanation {
 		out.Verdict = ex.mutedVerdict(g)
 	default:
 		out.Verdict = ex.withEscalation(g, outlookVerdict(g.View.Receiver, ex.leadOutlook(g), ex.opts.Now()))
-	}
-	return out
-}
-
-func (ex *Explainer) explainEnded(e *Ended) timeline.Explanation {
-	out := timeline.Explanation{Story: ex.EndedStory(e), Verdict: timeline.Verdict{First: "Over", Then: "no one was notified"}}
-	if out.Notified {
-		out.Verdict.Then = "receiver " + e.Receiver + " was notified"
-	}
-	return out
-}
-
-// matchingEnded returns the groups whose matching alerts have ended. Groups that are still in the
-// dispatcher come first, followed by groups from this node's history.
-func (ex *Explainer) matchingEnded(filter alert.Filter, selects func(*alert.Alert, dispatcher.AlertStatus) bool) []Ended {
-	var out []Ended
-	seen := make(map[string]bool)
-	views := ex.opts.Dispatcher.Groups(dispatcher.GroupFilter{Alert: selects, Resolved: true})
-	for i := range views {
-		out = append(out, endedFromView(&views[i], ex.opts.Now()))
-		seen[GroupID(views[i].Receiver, views[i].LedgerKey)] = true
-	}
-	for _, e := range ex.Ended(filter.Match) {
-		if !seen[GroupID(e.Receiver, e.Group)] {
-			out = append(out, e)
-		}
 	}
 	return out
 }

@@ -2,6 +2,7 @@
 // the API and "tocsin why" all show.
 //
 // It makes no decisions of its own, but combines three sources. The dispatcher reports what mutes
-// an alert and what will be sent next. The delivery history records the notifications that were
-// sent. event.History records all other state changes.
+// an alert and what will be sent next. Package history records what was sent, acknowledged and
+// rerouted. event.History records when this node received and muted an alert. A statement about the
+// past uses the running configuration only if no version has changed it since.
 package why

@@ -2,9 +2,8 @@ package why
 
 import (
 	"cmp"
-	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -12,95 +11,76 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/route"
-	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
-// Ended is a group whose alerts have ended. It is represented by the alert that ended last.
-type Ended struct {
-	Receiver, Group string
-	// More is the number of alerts in the group besides the one that represents it.
-	More int
-
-	last  *event.Change
-	route *route.Route
-	// view is set while the dispatcher still has the group.
+// ended is a group whose selected alerts have ended. It is represented by the alert that ended last.
+type ended struct {
+	// receiver and group are empty if it is unknown where the alert was routed.
+	receiver, group string
+	// more is the number of selected alerts besides the one that represents the group.
+	more int
+	last *event.Change
+	// seen is set if this node saw the alert end. Otherwise last has the times of the whole run.
+	seen bool
+	// run is nil if the history has nothing about the group.
+	run *history.Run
+	// view is set while the dispatcher still has the alert.
 	view *dispatcher.GroupView
 }
 
-// Ended returns the groups of the selected alerts that ended in the last 24 hours, most recent
-// first. It finds the alerts in this node's history, and routes them with the current
-// configuration.
-func (ex *Explainer) Ended(selects func(alert.Labels) bool) []Ended {
-	routes := ex.opts.Dispatcher.RunningConfig().Routes
-	if routes == nil {
-		return nil
+// maxEnds limits the ended alerts that one query looks up in the history. The newest are used.
+const maxEnds = 1000
+
+// findEnded returns the groups of the selected alerts that have ended, most recent first. If id is
+// not empty, the history is searched only for that group.
+func (ex *Explainer) findEnded(selects func(alert.Labels) bool, id string) ([]*ended, *past) {
+	views := ex.opts.Dispatcher.Groups(dispatcher.GroupFilter{Resolved: true, Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool {
+		return a.Resolved(ex.opts.Now()) && selects(a.Labels)
+	}})
+	ends := ex.lastEnds(selects, views)
+	earliest := ex.opts.Now()
+	for _, c := range ends {
+		if c.StartsAt.Before(earliest) {
+			earliest = c.StartsAt
+		}
 	}
-	type place struct{ receiver, group string }
-	at := make(map[place]int)
-	var out []Ended
-	changes := ex.lastEnds(selects)
-	keys := ex.ledgerKeys(changes)
-	for _, c := range changes {
-		for _, rt := range routes.Match(c.Labels) {
-			key := place{rt.Receiver, keys.groupKey(routes, rt, c)}
-			i, found := at[key]
-			if !found {
-				at[key] = len(out)
-				out = append(out, Ended{Receiver: key.receiver, Group: key.group, last: c, route: rt})
+	p := ex.readPast(history.Query{Group: id, Match: func(r *history.Run) bool {
+		return r.Open || r.EndUnknown || !r.End.Before(earliest) || r.Matches(selects)
+	}})
+
+	var out []*ended
+	byID := make(map[string]*ended)
+	for _, c := range ends {
+		for _, e := range ex.groupsOf(c, p) {
+			if known := byID[GroupID(e.receiver, e.group)]; known != nil {
+				known.more++
 				continue
 			}
-			out[i].More++
-			if c.At.After(out[i].last.At) {
-				out[i].last = c
-			}
+			byID[GroupID(e.receiver, e.group)], out = e, append(out, e)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Ended) int { return b.last.At.Compare(a.last.At) })
-	return out
-}
-
-// ledgerKeys maps each alert to the ledger entries that mention it.
-type ledgerKeys map[model.AlertHash][]*model.Entry
-
-func (ex *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
-	keys := make(ledgerKeys, len(changes))
-	for _, c := range changes {
-		keys[c.Hash] = nil
-	}
-	for e := range ex.opts.Entries() {
-		for _, h := range slices.Concat(e.Must, e.Maybe, e.Resolved) {
-			if entries, wanted := keys[h]; wanted {
-				keys[h] = append(entries, e)
-			}
+	for _, r := range slices.Backward(p.Runs) {
+		if known := byID[r.ID]; (known == nil || known.run != r && r.Start.After(known.last.At)) && r.Matches(selects) {
+			e := endedFromRun(r, selects)
+			out = slices.DeleteFunc(out, func(x *ended) bool { return x == known })
+			byID[r.ID], out = e, append(out, e)
 		}
 	}
-	return keys
-}
-
-// groupKey returns the ledger key of an alert's group on a route. Editing a route changes its keys.
-// If the alert was notified only before such an edit, groupKey returns the old key, under which the
-// notifications are recorded.
-func (k ledgerKeys) groupKey(routes *route.Tree, rt *route.Route, c *event.Change) string {
-	ownKey := rt.LedgerKey(rt.GroupLabels(c.Labels))
-	key, to := ownKey, dispatcher.Audience{Receiver: rt.Receiver, Labels: rt.GroupHash(c.Labels)}
-	for _, e := range k[c.Hash] {
-		switch receiver, group := e.Key.Routed(); {
-		case receiver != rt.Receiver || e.Stamp < model.MillisOf(c.StartsAt):
-		case group == ownKey:
-			return ownKey
-		case dispatcher.AudienceOf(e.Key) == to && dispatcher.HasLeft(routes, c.Labels, e.Key):
-			key = group
+	for i := range views {
+		if e := byID[GroupID(views[i].Receiver, views[i].LedgerKey)]; e != nil {
+			e.view = &views[i]
 		}
 	}
-	return key
+	slices.SortStableFunc(out, func(a, b *ended) int { return b.last.At.Compare(a.last.At) })
+	return out, p
 }
 
-// lastEnds returns the changes that ended the selected alerts, oldest first. It omits alerts that
-// have started firing again.
-func (ex *Explainer) lastEnds(selects func(alert.Labels) bool) []*event.Change {
+// lastEnds returns how the selected alerts ended, newest first. It omits alerts that have started
+// firing again. views holds the ended alerts that the dispatcher still has.
+func (ex *Explainer) lastEnds(selects func(alert.Labels) bool, views []dispatcher.GroupView) []*event.Change {
 	last := make(map[model.AlertHash]*event.Change)
 	for c := range ex.opts.Changes.All() {
 		previous, found := last[c.Hash]
@@ -113,158 +93,113 @@ func (ex *Explainer) lastEnds(selects func(alert.Labels) bool) []*event.Change {
 			last[c.Hash] = new(c)
 		}
 	}
-	var out []*event.Change
-	for _, c := range last {
-		if c != nil && isEnd(c) {
-			out = append(out, c)
+	for i := range views {
+		for _, grouped := range views[i].Alerts {
+			a := grouped.Alert
+			at, _ := a.ExpiresAt()
+			last[a.Hash] = &event.Change{Kind: event.Resolved, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
+			if a.TimedOut(ex.opts.Now()) {
+				last[a.Hash].Kind = event.TimedOut
+			}
 		}
 	}
-	slices.SortFunc(out, func(a, b *event.Change) int { return a.At.Compare(b.At) })
+	out := slices.DeleteFunc(slices.Collect(maps.Values(last)), func(c *event.Change) bool { return c == nil || !isEnd(c) })
+	slices.SortFunc(out, func(a, b *event.Change) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Hash, b.Hash)) })
+	return out[:min(len(out), maxEnds)]
+}
+
+// groupsOf returns the groups that an ended alert was in. It consults the routes only if they have
+// not changed since the alert began to fire.
+func (ex *Explainer) groupsOf(c *event.Change, p *past) (out []*ended) {
+	add := func(receiver, group string, r *history.Run) {
+		if !slices.ContainsFunc(out, func(e *ended) bool { return e.receiver == receiver && e.group == group }) {
+			out = append(out, &ended{receiver: receiver, group: group, last: c, seen: true, run: r})
+		}
+	}
+	var during []*history.Run
+	for _, r := range slices.Backward(p.Runs) {
+		if !r.Start.After(c.At) && (r.Open || !r.End.Before(c.StartsAt.Truncate(time.Millisecond))) {
+			during = append(during, r)
+		}
+	}
+	for _, r := range during {
+		if r.Hashes.Has(c.Hash) {
+			add(r.Receiver, r.Group, r)
+		}
+	}
+	if routes := ex.opts.Dispatcher.RunningConfig().Routes; routes != nil && p.lastEdit().Before(c.StartsAt) {
+		for _, rt := range routes.Match(c.Labels) {
+			key := rt.LedgerKey(rt.GroupLabels(c.Labels))
+			var run *history.Run
+			if i := slices.IndexFunc(during, func(r *history.Run) bool { return r.Receiver == rt.Receiver && r.Group == key }); i >= 0 {
+				run = during[i]
+			}
+			// A group can keep the key of an earlier route while it fires.
+			if run != nil || !slices.ContainsFunc(out, func(e *ended) bool { return e.run != nil && e.receiver == rt.Receiver }) {
+				add(rt.Receiver, key, run)
+			}
+		}
+		return out
+	}
+	for _, r := range during {
+		if r.Partial && hasAll(c.Labels, r.Labels) {
+			add(r.Receiver, r.Group, r)
+		}
+	}
+	if len(out) == 0 {
+		add("", "", nil)
+	}
 	return out
 }
 
-// EndedStory returns the story of a group whose alerts have ended.
-func (ex *Explainer) EndedStory(e *Ended) timeline.Story {
-	c := e.last
-	running := ex.opts.Dispatcher.RunningConfig()
-	ids := running.Integrations[e.Receiver]
-	names := displayNames(ids)
-	s := timeline.Story{Labels: c.Labels.Map(), More: e.More, State: stateOver, Receiver: e.Receiver, Group: e.Group}
-	changes := ex.lastFiringChanges(c.Hash, e.Receiver, e.Group)
-	muteSteps := ex.muteSteps(changes, e.route)
-	s.Steps = append(receivedSteps(c.StartsAt, changes), ex.routeStep(e.route, c.Labels, e.Receiver, names))
-	s.Steps[0].Note = ex.Recent().Again(c.Hash, c.StartsAt)
-	s.Steps = append(s.Steps, muteSteps...)
-	q := &sentQuery{receiver: e.Receiver, group: e.Group, since: c.StartsAt, muteSteps: muteSteps, names: make(map[string]string)}
-	for i, id := range ids {
-		q.names[id] = names[i]
-		if running.ResolvesMuted[e.Receiver+"/"+id] {
-			q.resolvedAt = c.At
+// hasAll reports whether ls includes all the wanted labels.
+func hasAll(ls, wanted alert.Labels) bool {
+	for name, value := range wanted.All() {
+		if ls.Get(name) != value {
+			return false
 		}
 	}
-	sent := ex.sentSteps(q)
-	s.Steps = append(s.Steps, sent...)
-	s.Notified = slices.ContainsFunc(sent, func(s timeline.Step) bool {
-		return s.Kind == timeline.Sent && (s.At.Before(c.At) || !isMutedAt(muteSteps, c.At))
-	})
-	if len(ids) == 0 {
-		s.Steps = append(s.Steps, noIntegrationsStep(e.Receiver))
-	}
-	s.Steps = append(s.Steps, endStep(c, s.Notified, e.unnotifiedReason(muteSteps, ids)))
-	for i, id := range ids {
-		if s.Notified && running.NoResolved[e.Receiver+"/"+id] {
-			s.Steps = append(s.Steps, timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: names[i] + " is not notified of that", Note: "It has send_resolved: false."})
-		} else if s.Notified && isMutedAt(muteSteps, c.At) && !running.ResolvesMuted[e.Receiver+"/"+id] {
-			s.Steps = append(s.Steps, timeline.Step{
-				At: model.At(c.At), Kind: timeline.Over, Text: names[i] + " gets no resolved notification",
-				Note: "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true.",
-			})
-		}
-	}
-	s.Steps = sortSteps(s.Steps, c.StartsAt)
-	ex.addNotes(&s)
-	if e.view != nil {
-		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{View: e.view}, nil, ex.opts.Dispatcher.Outlook(e.view))...)
-	}
-	return s
+	return true
 }
 
-// stateOver is the state of an alert that no longer fires.
-const stateOver = "over"
-
-// endStep describes the end of an alert. If no one was notified of the alert, the step includes
-// unnotifiedReason.
-func endStep(c *event.Change, notified bool, unnotifiedReason string) timeline.Step {
-	s := timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: "Resolved"}
-	if c.Kind == event.TimedOut {
-		s.Text, s.Note = "Over, because its source stopped sending it", "The source did not report it as resolved."
-	}
-	if !notified {
-		s.Note = strings.TrimSpace(s.Note + " " + unnotifiedReason)
-	}
-	return s
-}
-
-// unnotifiedReason explains why no one was notified while the alert fired. It returns "" if the
-// receiver has no integrations, because a separate step says so.
-func (e *Ended) unnotifiedReason(muteSteps []timeline.Step, integrations []string) string {
-	lasted := e.last.At.Sub(e.last.StartsAt)
-	switch {
-	case len(integrations) == 0:
-		return ""
-	case len(muteSteps) > 0 && muteSteps[len(muteSteps)-1].Kind == timeline.Held:
-		by := muteSteps[len(muteSteps)-1].Text
-		return "No one was notified: it was " + strings.ToLower(by[:1]) + by[1:] + " until then."
-	case lasted < e.route.GroupWait:
-		return fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", timeline.Span(lasted), timeline.Span(e.route.GroupWait))
-	default:
-		return "No one was notified."
-	}
-}
-
-// endedFromView converts a dispatcher's group whose alerts have all ended. The dispatcher keeps
-// such a group until all of its integrations have been notified.
-func endedFromView(v *dispatcher.GroupView, now time.Time) Ended {
-	e := Ended{Receiver: v.Receiver, Group: v.LedgerKey, More: len(v.Alerts) - 1, route: v.Route, view: v}
-	for i := range v.Alerts {
-		a := v.Alerts[i].Alert
-		at, _ := a.ExpiresAt()
-		c := event.Change{Kind: event.Resolved, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
-		if a.TimedOut(now) {
-			c.Kind = event.TimedOut
+// endedFromRun represents a run by the first of its known alerts that is selected.
+func endedFromRun(r *history.Run, selects func(alert.Labels) bool) *ended {
+	e := &ended{receiver: r.Receiver, group: r.Group, run: r, last: &event.Change{Kind: event.Resolved, At: r.End, StartsAt: r.Start, Labels: r.Labels}}
+	found := 0
+	for _, ls := range r.Alerts {
+		if selects(ls) {
+			if found++; found == 1 {
+				e.last.Labels = ls
+			}
 		}
-		if e.last == nil || at.After(e.last.At) {
-			e.last = &c
-		}
+	}
+	if e.more = max(0, found-1); selects(r.Labels) {
+		e.more = r.Count - 1
 	}
 	return e
 }
 
-// Recorded explains a group from the delivery history alone. It is for groups whose alerts ended
-// before this node started.
-func (ex *Explainer) Recorded(receiver, group string) timeline.Explanation {
-	s := timeline.Story{Labels: route.ParseKeyLabels(group), State: stateOver, Receiver: receiver, Group: group}
-	s.Steps = ex.sentSteps(&sentQuery{receiver: receiver, group: group})
-	s.Notified = slices.ContainsFunc(s.Steps, func(s timeline.Step) bool { return s.Kind == timeline.Sent })
-	ex.addNotes(&s)
-	return timeline.Explanation{Story: s, Verdict: timeline.Verdict{First: "Over", Then: "only the notifications of its group are known"}}
-}
-
-// recordedMatches explains the closed groups in the ledger that may have contained a matching
-// alert, most recently notified first. The result has one element per group, but only the first
-// MaxStories elements are filled in; the rest serve as a count.
-func (ex *Explainer) recordedMatches(ms []*labels.Matcher) []timeline.Explanation {
-	last := make(map[model.DeliveryKey]time.Time)
-	for e := range ex.opts.Entries() {
-		var key model.DeliveryKey
-		key.Receiver, key.Group = e.Key.Routed()
-		if at := model.AtMillis(e.Stamp).Time; !e.IsOpen() && at.After(last[key]) && mayContain(route.ParseKeyLabels(key.Group), ms) {
-			last[key] = at
+// possibleMatches returns the latest run of each group that may have contained a matching alert,
+// although the history does not list one. The most recent run comes first.
+func (ex *Explainer) possibleMatches(ms []*labels.Matcher) ([]*ended, *past) {
+	p := ex.readPast(history.Query{Match: func(r *history.Run) bool { return !r.Open && r.Partial && mayContain(r.Labels, ms) }})
+	var out []*ended
+	seen := make(map[string]bool)
+	for _, r := range slices.Backward(p.Runs) {
+		if !seen[r.ID] {
+			seen[r.ID], out = true, append(out, endedFromRun(r, func(alert.Labels) bool { return false }))
 		}
 	}
-	var keys []model.DeliveryKey
-	for key := range last {
-		keys = append(keys, key)
-	}
-	slices.SortFunc(keys, func(a, b model.DeliveryKey) int {
-		return cmp.Or(last[b].Compare(last[a]), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Receiver, b.Receiver))
-	})
-	out := make([]timeline.Explanation, len(keys))
-	for i, key := range keys {
-		if i < MaxStories {
-			out[i] = ex.Recorded(key.Receiver, key.Group)
-		}
-	}
-	return out
+	return out, p
 }
 
-// mayContain reports whether a group with these labels may have contained an alert that matches all
-// matchers. Only matchers on the group's labels can be checked. There must be at least one such
+// mayContain reports whether alerts that share these labels may include one that matches all
+// matchers. Only matchers on the shared labels can be checked. There must be at least one such
 // matcher, and all of them must match.
-func mayContain(groupLabels map[string]string, ms []*labels.Matcher) bool {
+func mayContain(shared alert.Labels, ms []*labels.Matcher) bool {
 	anyMatched := false
 	for _, m := range ms {
-		if value, has := groupLabels[m.Name]; has {
+		if value, has := shared.Lookup(m.Name); has {
 			if !match.MatchesValue(m, value) {
 				return false
 			}

@@ -1,7 +1,6 @@
 package why
 
 import (
-	"iter"
 	"log/slog"
 	"time"
 
@@ -9,6 +8,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -37,11 +37,8 @@ type Options struct {
 	// Notes returns the notes of the group with this GroupID, oldest first.
 	Notes func(group string) []*model.Note
 	// Teams returns the teams of the running configuration.
-	Teams func() config.Teams
-	// History returns notifications, newest first.
-	History func(model.HistoryQuery) ([]model.Delivery, error)
-	// Entries returns the entries of the ledger.
-	Entries func() iter.Seq[*model.Entry]
+	Teams   func() config.Teams
+	History *history.Reader
 	Changes *event.History
 	// Losses returns the posted alerts that this node recently dropped or repaired.
 	Losses func() []model.Loss

@@ -34,6 +34,16 @@ func IntegrationNames(all []dispatcher.Outlook) []string {
 	return displayNames(ids)
 }
 
+// integrationNames maps the identities of a receiver's current integrations to their display names.
+func (ex *Explainer) integrationNames(receiver string) map[string]string {
+	ids := ex.opts.Dispatcher.RunningConfig().Integrations[receiver]
+	byID := make(map[string]string, len(ids))
+	for i, name := range displayNames(ids) {
+		byID[ids[i]] = name
+	}
+	return byID
+}
+
 func displayNames(identities []string) []string {
 	seen := make(map[string]int)
 	names := make([]string, len(identities))

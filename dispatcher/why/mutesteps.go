@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
@@ -16,11 +17,14 @@ import (
 )
 
 // lastFiringChanges returns an alert's state changes since it last started firing, as seen by one
-// of its groups.
-func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string) []*event.Change {
+// of its groups, including the groups that the run has left after a route edit. run may be nil.
+func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string, run *history.Run) []*event.Change {
+	isOwn := func(c *event.Change) bool {
+		return c.Group == "" || c.Group == group && c.Receiver == receiver || run != nil && slices.Contains(run.FormerIDs, GroupID(c.Receiver, c.Group))
+	}
 	var changes []*event.Change
 	for c := range ex.opts.Changes.All() {
-		if c.Hash != hash || c.Group != "" && (c.Group != group || c.Receiver != receiver) {
+		if c.Hash != hash || !isOwn(&c) {
 			continue
 		}
 		if n := len(changes); n > 0 && isEnd(changes[n-1]) {

@@ -3,62 +3,105 @@ package why
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
-// A story reads at most maxHistory notifications. Of a long list, it shows only the first few
-// (oldestShown) and the last few (newestShown).
+// Of a long list of notifications, a story shows only the first few (oldestShown) and the last few
+// (newestShown).
 const (
-	maxHistory  = 50
 	oldestShown = 2
 	newestShown = 5
 )
 
-// sentQuery selects the notifications of a group.
+// sentQuery selects the events of a run that concern one of its alerts.
 type sentQuery struct {
-	receiver, group string
-	since           time.Time
-	// muteSteps describes when the alert was muted. Messages sent during those periods are left
+	// run may be nil. receiver is the receiver of its route.
+	run      *history.Run
+	receiver string
+	// alert is 0 if the story is about the whole run. It fired from since to until, which is zero
+	// if it still fires or its end is unknown.
+	alert        model.AlertHash
+	since, until time.Time
+	firing       bool
+	// muteSteps describes when the alert was muted. Notifications sent during those periods are left
 	// out, because they were about other alerts of the group.
 	muteSteps []timeline.Step
-	// resolvedAt is when the alert resolved. A resolved notification sent after that time is shown
-	// even if the alert was muted. resolvedAt is set only if the receiver gets resolved
-	// notifications for muted alerts.
-	resolvedAt time.Time
-	// names maps the identities of integrations to their display names.
+	// names maps the identities of the receiver's integrations to their display names.
 	names map[string]string
+}
+
+// events yields the selected events, oldest first.
+func (q *sentQuery) events() iter.Seq[*history.Event] {
+	return func(yield func(*history.Event) bool) {
+		if q.run == nil {
+			return
+		}
+		since := q.since.Truncate(time.Millisecond)
+		resolvedAt := make(map[model.DeliveryKey]bool) // the integrations that know of the end
+		for i := range q.run.Events {
+			e := &q.run.Events[i]
+			switch d := e.Delivery; {
+			case e.At.Before(since):
+				continue
+			case e.Ack != nil && q.alert != 0:
+				if !e.Ack.Alerts.Has(q.alert) || e.Ack.At.Time().Before(since) || e.Kind == history.AckEnded && !q.until.IsZero() && e.At.After(q.until) {
+					continue
+				}
+			case d == nil:
+			case q.isAfterEnd(d):
+				if d.Resolved == 0 || resolvedAt[d.Key] || d.Firing > 0 && isMutedAt(q.muteSteps, e.At) {
+					continue
+				}
+				resolvedAt[d.Key] = e.Kind != history.Failed
+			case isMutedAt(q.muteSteps, e.At):
+				continue
+			}
+			if !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// isAfterEnd reports whether a notification cannot have had the alert as firing, because the alert
+// had ended. A notification shows the group as it was at a tick, so one that names the alert counts.
+func (q *sentQuery) isAfterEnd(d *model.Delivery) bool {
+	if q.until.IsZero() || d.Firing > 0 && d.At-model.Millis(d.Took) <= model.MillisOf(q.until) {
+		return false
+	}
+	if d.Firing == 0 {
+		return d.At >= model.MillisOf(q.until) || d.Ended != 0
+	}
+	return d.Subject == nil || !slices.ContainsFunc(d.Subject.Alerts, func(a model.SubjectAlert) bool { return a.Hash == q.alert })
 }
 
 // sentSteps describes the selected notifications. Consecutive failures of an integration are merged
 // into one step.
 func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
-	deliveries, err := ex.opts.History(model.HistoryQuery{Receiver: q.receiver, Group: q.group, Limit: maxHistory})
-	if err != nil {
-		ex.opts.Logger.Error("Failed to read notification history", "err", err)
-		return []timeline.Step{{At: model.At(ex.opts.Now()), Kind: timeline.Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
-	}
 	var out []timeline.Step
 	tries := make(map[string]int)       // number of consecutive failures, by integration
 	failureStep := make(map[string]int) // index of the step that describes those failures
 	firstErr := make(map[string]string) // error of the first of those failures
-	for _, d := range slices.Backward(deliveries) {
-		at, id := model.AtMillis(d.At).Time, d.Key.Integration
-		isResolution := !q.resolvedAt.IsZero() && !at.Before(q.resolvedAt) && d.Firing == 0
-		if at.Before(q.since) || isMutedAt(q.muteSteps, at) && !isResolution {
+	for e := range q.events() {
+		d := e.Delivery
+		if d == nil {
 			continue
 		}
+		at, id := e.At, d.Key.Integration
 		name := cmp.Or(q.names[id], IntegrationName(id))
 		if d.Key.Receiver != q.receiver {
 			id, name = d.Key.String(), IntegrationName(id)+" of receiver "+d.Key.Receiver
 		}
-		s := deliveryStep(&d, name)
+		s := deliveryStep(d, name)
 		if s.Kind != timeline.Failed {
 			delete(tries, id)
 			out = append(out, s)

@@ -9,6 +9,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
@@ -22,12 +23,21 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 		Labels: a.Labels.Map(), More: len(g.View.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.View.Receiver, Group: g.View.LedgerKey,
 		Notified: slices.ContainsFunc(outlooks, func(o dispatcher.Outlook) bool { return o.Notified }),
 	}
-	changes := ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey)
+	startsAt := alert.Time(a.StartsAt)
+	p := ex.readPast(history.Query{From: startsAt, Group: g.ID(), Match: func(r *history.Run) bool { return r.Open }})
+	q := &sentQuery{receiver: g.View.Receiver, alert: a.Hash, since: startsAt, firing: true, names: make(map[string]string)}
+	if i := slices.IndexFunc(p.Runs, func(r *history.Run) bool { return r.ID == g.ID() }); i >= 0 {
+		q.run = p.Runs[i]
+	}
+	changes := ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey, q.run)
 	if n := len(changes); n > 0 && isEnd(changes[n-1]) {
 		changes = nil // these belong to the previous firing; this node did not see the current one start
 	}
-	startsAt := alert.Time(a.StartsAt)
-	s.Steps = append(receivedSteps(startsAt, changes), ex.routeStep(g.View.Route, a.Labels, g.View.Receiver, IntegrationNames(outlooks)))
+	routed := ex.routeStep(g.View.Route, a.Labels, g.View.Receiver, IntegrationNames(outlooks))
+	if edit := p.lastEdit(); edit.After(startsAt) && !wasRoutedBefore(q.run, edit) {
+		routed.At = model.At(edit) // it is unknown where earlier versions routed the alert
+	}
+	s.Steps = append(receivedSteps(startsAt, changes), rerouteSteps(q.run, startsAt, routed)...)
 	s.Steps[0].Note = ex.Recent().Again(a.Hash, startsAt)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
@@ -39,26 +49,31 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	if g.Held {
 		currentMute = new(ex.currentMuteStep(g))
 	}
-	muteSteps := withCurrentMute(ex.muteSteps(changes, g.View.Route), currentMute, now)
-	s.Steps = append(s.Steps, muteSteps...)
-	if len(outlooks) > 0 {
-		q := &sentQuery{receiver: g.View.Receiver, group: g.View.LedgerKey, since: startsAt, muteSteps: muteSteps, names: make(map[string]string)}
-		for i, name := range IntegrationNames(outlooks) {
-			q.names[outlooks[i].Integration] = name
-		}
-		s.Steps = append(s.Steps, ex.sentSteps(q)...)
-		s.Steps = append(s.Steps, partnerSentSteps(outlooks)...)
+	q.muteSteps = withCurrentMute(ex.muteSteps(changes, g.View.Route), currentMute, now)
+	muteSteps := q.muteSteps
+	if len(muteSteps) == 0 {
+		muteSteps = ex.recordedMuteSteps(q.run, startsAt, now)
 	}
+	for i, name := range IntegrationNames(outlooks) {
+		q.names[outlooks[i].Integration] = name
+	}
+	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p), partnerSentSteps(outlooks))
+	s.Notified = s.Notified || len(q.outcome().reached) > 0
 	ack := ex.Ack(g)
-	if ack != nil {
-		s.Steps = append(s.Steps, ackStep(ack))
-	}
 	s.Steps = sortSteps(s.Steps, startsAt)
 	ex.addNotes(&s)
 	upcoming := append(ex.upcomingSteps(g, ack, outlooks), ex.escalationSteps(g)...)
 	slices.SortStableFunc(upcoming, byTime)
 	s.Steps = append(s.Steps, upcoming...)
 	return s
+}
+
+// wasRoutedBefore reports whether the history knows the route that a run, which may be nil, took
+// before a time.
+func wasRoutedBefore(r *history.Run, t time.Time) bool {
+	return r != nil && slices.ContainsFunc(r.Events, func(e history.Event) bool {
+		return e.Kind == history.Rerouted || e.Delivery != nil && e.At.Before(t)
+	})
 }
 
 // sortSteps sorts steps by time. The first step must be the alert's arrival at this node. Any step
@@ -112,6 +127,9 @@ func receivedSteps(startsAt time.Time, changes []*event.Change) []timeline.Step 
 		from = "this machine"
 	}
 	s := timeline.Step{At: model.At(changes[i].At), Kind: timeline.Received, Text: "Received from " + from}
+	if cluster, address, ok := event.CutForwarder(from); ok {
+		s.Text = "Forwarded by " + cluster + " (" + address + ")"
+	}
 	if changes[i].At.Sub(startsAt) > usualReceiveDelay {
 		return []timeline.Step{{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing"}, s}
 	}
@@ -185,11 +203,6 @@ func (ex *Explainer) Ack(g *Group) *model.Ack {
 		return all[0]
 	}
 	return nil
-}
-
-// ackStep describes an acknowledgement.
-func ackStep(a *model.Ack) timeline.Step {
-	return timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Acked, Text: a.By + " is on it", Note: a.Comment}
 }
 
 // addNotes adds the group's notes to the steps of s. Notes from an earlier firing come first.

@@ -89,8 +89,8 @@ type Grant struct {
 // the notification contained. They are subsets of the claim's Firing and Resolved.
 //
 // A settlement whose Delivery has no Outcome is called quiet: nothing was sent, but the entry's
-// alert sets are updated. The entry's Stamp and Data are unchanged, and nothing is added to the
-// history.
+// alert sets are updated. The entry's Stamp and Data are unchanged, and the history gets only
+// the end of the group, if Delivery.Ended is set.
 type Settlement struct {
 	Key      DeliveryKey `cbor:"1,keyasint"`
 	Token    Token       `cbor:"2,keyasint,omitzero"`

@@ -9,6 +9,9 @@ type HistoryQuery struct {
 	// NoPings omits successful pings, which would crowd out everything else. It has no effect if
 	// Group or Receiver is set.
 	NoPings bool
+	// Complete includes the entries with OutcomeEnded, and all unmerged notifications instead of each
+	// sender's last.
+	Complete bool
 	// Before selects entries with a lower Seq. Pass the last Seq of one page to get the next.
 	Before uint64
 	// Limit is the maximum number of entries.
@@ -18,6 +21,9 @@ type HistoryQuery struct {
 // Matches reports whether d matches q, ignoring Before and Limit.
 func (q *HistoryQuery) Matches(d *Delivery) bool {
 	if d.Key.Group == PingGroup && d.Outcome == OutcomeSent && q.Group == "" && q.Receiver == "" && q.NoPings {
+		return false
+	}
+	if d.Outcome == OutcomeEnded && !q.Complete {
 		return false
 	}
 	receiver, group := d.Key.Receiver, d.Key.Group

@@ -8,8 +8,8 @@ import (
 
 // QuorumLoss is a period in which the cluster had no leader. The next leader records it.
 type QuorumLoss struct {
-	// From is the last time at which the quorum is known to have existed. Until is when the next
-	// leader took over.
+	// From is the start. If the next leader was not running then, the loss may have begun up to a
+	// minute earlier. Until is when that leader took over.
 	From  Millis `cbor:"1,keyasint,omitempty"`
 	Until Millis `cbor:"2,keyasint,omitempty"`
 }

@@ -5,7 +5,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -160,7 +163,7 @@ func (in *Ingester) post(r *http.Request, buf *requestBuffers) (alert.Batch, err
 	in.throttle.shed.Add(float64(batch.Shed))
 	if len(batch.Alerts) > 0 {
 		res := in.opts.Dispatcher.Post(batch.Alerts)
-		in.opts.Changes.AddPost(host(r.RemoteAddr), &res)
+		in.opts.Changes.AddPost(sender(r), &res)
 		in.recordDrops(r, res.Dropped, &batch)
 	}
 	return batch, err
@@ -185,4 +188,16 @@ func FormatErrors(b *alert.Batch) string {
 	default:
 		return b.Err().Error()
 	}
+}
+
+// maxForwarderBytes limits the name that a forwarding cluster gives itself.
+const maxForwarderBytes = 128
+
+// sender describes the sender of a post for the history of changes.
+func sender(r *http.Request) string {
+	name, err := url.QueryUnescape(r.Header.Get(alert.ForwarderHeader))
+	if err != nil || name == "" || len(name) > maxForwarderBytes || strings.ContainsFunc(name, unicode.IsControl) {
+		return host(r.RemoteAddr)
+	}
+	return event.Forwarder(name, host(r.RemoteAddr))
 }

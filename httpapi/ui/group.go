@@ -81,24 +81,12 @@ func (vb *viewBuilder) group(id string) (groupBody, bool) {
 	return vb.resolvedGroupBody(id)
 }
 
-// resolvedGroupBody returns the view of a resolved group: from this node's history if possible, and
-// otherwise from the ledger.
+// resolvedGroupBody returns the view of a resolved group.
 func (vb *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
 	b := groupBody{Row: row{ID: id}, CanWrite: vb.canWrite, Gone: true, Why: "What happened"}
-	for _, e := range vb.ui.svc.Why.Ended(func(alert.Labels) bool { return true }) {
-		if why.GroupID(e.Receiver, e.Group) == id {
-			b.Receiver, b.Row.Title, b.story = clip(e.Receiver), groupTitle(e.Group), vb.ui.svc.Why.EndedStory(&e)
-			return b, true
-		}
-	}
-	for e := range vb.ui.svc.Ledger.Entries() {
-		if why.GroupID(e.Key.Receiver, e.Key.Group) == id {
-			recorded := vb.ui.svc.Why.Recorded(e.Key.Receiver, e.Key.Group)
-			b.Receiver, b.Row.Title, b.story = clip(e.Key.Receiver), groupTitle(e.Key.Group), recorded.Story
-			return b, true
-		}
-	}
-	return b, false
+	story, ok := vb.ui.svc.Why.EndedStory(id)
+	b.Receiver, b.Row.Title, b.story = clip(story.Receiver), groupTitle(story.Group), story
+	return b, ok
 }
 
 // storyLine is a step of the timeline, with an optional link.

@@ -22,6 +22,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
@@ -261,13 +262,16 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	clock := func() time.Time { return now }
 	acks := ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
 	notes := oncall.NewNotes(func() ack.RecordView { return &n.records }, &n.records, clock)
+	past := history.NewReader(history.Options{
+		Deliveries: n.Deliveries, Groups: n.Groups, Acks: acks.All, Silences: n.Silences, Records: n.records.Records, Versions: n, Changes: n.changes, Now: clock,
+	})
 	explainer := why.New(why.Options{
 		Notes: notes.Of,
-		Acks:  acks.Of, Entries: n.Entries, Dispatcher: n, Silence: n.Silence, History: n.Deliveries, Changes: n.changes, Status: func() model.Status { return n.status },
+		Acks:  acks.Of, Dispatcher: n, Silence: n.Silence, History: past, Changes: n.changes, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	p, err := ui.New(&backend.Services{
-		Why: explainer, Notes: notes, Dispatcher: n, Versions: n, Planner: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: noHeartbeats{},
+		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Planner: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: noHeartbeats{},
 		Silences: oncall.NewSilences(n, func(context.Context) error { return nil }, 0, clock),
 		Acks:     oncall.NewAcks(acks, &n.records, func(context.Context) error { return nil }, clock),
 		Revision: n.revision.Load, Status: func() model.Status { return n.status },

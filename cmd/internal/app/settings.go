@@ -19,7 +19,8 @@ type Settings struct {
 	ExtensionsFile string
 	// DataDir is created with mode 0700 if it does not exist.
 	DataDir string
-	// Retention is how long to keep expired silences, ledger entries and the notification history.
+	// Retention is how long to keep expired silences, ended acknowledgements, ledger entries and the
+	// notification history.
 	Retention time.Duration
 	// MaintenanceInterval is validated but unused.
 	MaintenanceInterval time.Duration

@@ -83,6 +83,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
 	svc.ExternalURL = n.externalURL
+	svc.Acks.Groups = n.dispatcher.Groups
 	svc.History = history.NewReader(history.Options{
 		Deliveries: svc.Ledger.Deliveries, Groups: n.dispatcher.Groups, Acks: n.acks.All, Silences: n.silences.Silences,
 		Records:  func(k model.RecordKind) iter.Seq[model.Record] { return n.machine.View().Records(k) },
@@ -90,7 +91,7 @@ func (n *Node) webOptions() httpapi.Options {
 	})
 	svc.Why = why.New(why.Options{
 		Dispatcher: n.dispatcher, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
-		History: svc.Ledger.Deliveries, Entries: svc.Ledger.Entries, Changes: n.changes, Losses: n.losses.Recent,
+		History: svc.History, Changes: n.changes, Losses: n.losses.Recent,
 		Status: svc.Status, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
 	return httpapi.Options{

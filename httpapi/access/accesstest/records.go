@@ -65,7 +65,7 @@ func (r *Records) PutRecord(_ context.Context, actor model.Actor, rec model.Reco
 		return r.Fail
 	}
 	i := r.index(rec.Kind, rec.Name)
-	if i < 0 && rec.Rev != 0 || i >= 0 && r.all[i].Rev != rec.Rev {
+	if rec.Rev != model.AnyRev && (i < 0 && rec.Rev != 0 || i >= 0 && r.all[i].Rev != rec.Rev) {
 		return model.ErrConflict
 	}
 	r.rev++

@@ -1,0 +1,182 @@
+package dispatcher
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// This file adds to a delivery's record what package history needs once the alerts are gone: what
+// they were, and when the last one ended.
+
+// recordSubject describes the alerts of a message in its record. To keep the history small, it does
+// so only if the receiver does not know them yet, and for the first repeat of each day. The repeat
+// keeps a long run described after its first delivery has been deleted.
+func (d *delivery) recordSubject(v *view, dec *decision, alerts []notify.MessageAlert, out *outgoing) {
+	const day = model.Millis(24 * time.Hour / time.Millisecond)
+	known := dec.base.Must
+	sameDay := dec.base.Stamp/day == out.record.At/day
+	// The entry itself is empty if the alerts were inherited after a route edit.
+	if len(known) > 0 && len(dec.entry.Must) > 0 && out.firing.SubsetOf(known) && (sameDay || len(out.firing) == 0) {
+		return
+	}
+	var described []*alert.Alert
+	for _, a := range alerts {
+		if !a.Resolved || len(out.firing) == 0 {
+			described = append(described, a.Alert)
+		}
+	}
+	if len(described) == 0 {
+		return
+	}
+	s := NewSubject(d.group.labels, described, known)
+	s.First = d.stage == nil && len(known) == 0
+	for _, h := range v.muted {
+		s.Start = min(s.Start, millis(alert.Time(v.find(h).alert.StartsAt)))
+	}
+	out.record.Subject = s
+}
+
+// describedFailures is how many consecutive failed attempts keep their subject. It is more than one
+// because an attempt whose claim expires records none.
+const describedFailures = 2
+
+// withoutRepeatedSubject returns the record of a failed attempt, without a subject if earlier
+// attempts have recorded the same run. e is the ledger's entry before the attempt.
+func withoutRepeatedSubject(record model.Delivery, e *model.Entry) model.Delivery {
+	if s := record.Subject; s != nil && e.Attempt >= describedFailures && s.Start <= e.Failing {
+		record.Subject = nil
+	}
+	return record
+}
+
+// endedAt returns when the view's last alert ended, or 0 if the group may still be firing.
+func (v *view) endedAt(ignoreTimeouts bool) (last model.Millis) {
+	if len(v.firing)+len(v.muted) > 0 || ignoreTimeouts && len(v.timedOut) > 0 {
+		return 0
+	}
+	for i := range v.alerts {
+		if at, ok := v.alerts[i].alert.ExpiresAt(); ok {
+			last = max(last, millis(at))
+		}
+	}
+	return min(last, millis(v.now))
+}
+
+// Limits within model.MaxSubjectBytes. The rest is left for labels.
+const (
+	maxSubjectTitle = 72
+	maxSubjectWhere = 64
+	maxSubjectValue = 64
+	// maxSubjectAlerts is more than would fit.
+	maxSubjectAlerts = model.MaxSubjectBytes / model.SubjectAlertBytes
+)
+
+// NewSubject describes one or more alerts of a group within model.MaxSubjectBytes. It prefers severe
+// alerts, and then those that are not in known.
+func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.AlertSet) *model.Subject {
+	s := &model.Subject{Start: millis(alert.Time(alerts[0].StartsAt))}
+	for _, a := range alerts {
+		s.Start = min(s.Start, millis(alert.Time(a.StartsAt)))
+	}
+	samples := sampleAlerts(alerts, known)
+	if title := alert.Title(alerts); title != samples[0].Name() {
+		s.Title = shorten(title, maxSubjectTitle)
+	}
+	where, room := alert.Where(alerts), maxSubjectWhere
+	for i, part := range where {
+		if i > 0 && len(part) >= room {
+			break
+		}
+		s.Where = append(s.Where, shorten(part, room-1))
+		room -= 1 + len(s.Where[i])
+	}
+
+	shared := alert.SharedLabels(alerts)
+	s.Alerts = []model.SubjectAlert{{Hash: samples[0].Hash}}
+	room = model.MaxSubjectBytes - s.Size()
+	var omitted []string
+	for _, l := range labelsByValue(samples[0].Labels, groupLabels, where.String()) {
+		size := len(l.Name) + len(l.Value) + 2
+		switch _, isShared := shared.Lookup(l.Name); {
+		case size > room || len(l.Value) > maxSubjectValue && l.Name != "alertname":
+			s.Cut, omitted = true, append(omitted, l.Name)
+			continue
+		case isShared:
+			s.Shared = append(s.Shared, l.Name, l.Value)
+		default:
+			s.Alerts[0].Labels = append(s.Alerts[0].Labels, l.Name, l.Value)
+		}
+		room -= size
+	}
+	if len(alerts) == 1 {
+		kept := alerts[0].Labels.Select(func(name string) bool { return !slices.Contains(omitted, name) })
+		if !s.Cut || slices.Equal(where, alert.Where([]*alert.Alert{{Labels: kept}})) {
+			s.Where = nil
+		}
+	}
+	for _, a := range samples[1:] {
+		next := model.SubjectAlert{Hash: a.Hash}
+		for name, value := range a.Labels.All() {
+			if _, isShared := shared.Lookup(name); !isShared {
+				next.Labels = append(next.Labels, name, value)
+			}
+		}
+		if s.Alerts = append(s.Alerts, next); s.Size() > model.MaxSubjectBytes {
+			s.Alerts = s.Alerts[:len(s.Alerts)-1]
+			break
+		}
+	}
+	return s
+}
+
+// sampleAlerts returns the alerts that a subject should name, best first.
+func sampleAlerts(alerts []*alert.Alert, known model.AlertSet) []*alert.Alert {
+	var byRank [2 * (alert.Info + 1)][]*alert.Alert
+	for _, a := range alerts {
+		rank := 2 * alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel))
+		if known.Has(a.Hash) {
+			rank++
+		}
+		if len(byRank[rank]) < maxSubjectAlerts {
+			byRank[rank] = append(byRank[rank], a)
+		}
+	}
+	return slices.Concat(byRank[:]...)
+}
+
+// labelsByValue returns the labels that are not group labels, the most useful first: the name and
+// the severity, then those that say where the alert is, and then the shortest.
+func labelsByValue(ls, groupLabels alert.Labels, where string) (out []model.Pair) {
+	for name, value := range ls.All() {
+		if _, inKey := groupLabels.Lookup(name); !inKey {
+			out = append(out, model.Pair{Name: name, Value: value})
+		}
+	}
+	rank := func(l model.Pair) int {
+		switch {
+		case alert.IsGenericLabel(l.Name):
+			return 0
+		case l.Name == "instance" || strings.Contains(where, l.Value):
+			return 1
+		default:
+			return len(l.Name) + len(l.Value)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b model.Pair) int { return cmp.Compare(rank(a), rank(b)) })
+	return out
+}
+
+// shorten returns valid UTF-8 of at most n bytes, which ends in an ellipsis if text was cut.
+func shorten(text string, n int) string {
+	const ellipsis = "…"
+	if len(text) <= n {
+		return strings.ToValidUTF8(text, "")
+	}
+	return strings.ToValidUTF8(text[:n-len(ellipsis)], "") + ellipsis
+}

@@ -1,0 +1,247 @@
+package history_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history"
+	"tocsin/fsm/model"
+)
+
+var t0 = time.Date(2027, 1, 14, 0, 0, 0, 0, time.UTC)
+
+// at returns the time that is some minutes after t0.
+func at(minutes int) time.Time    { return t0.Add(time.Duration(minutes) * time.Minute) }
+func ms(minutes int) model.Millis { return model.MillisOf(at(minutes)) }
+
+const groupKey = `{}:{alertname="Down"}`
+
+var groupLabels = alert.NewLabels(map[string]string{"alertname": "Down"})
+
+// down returns an alert of the group that starts some minutes after t0.
+func down(host string, start int) *alert.Alert {
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "Down", "severity": "critical", "instance": host}))
+	a.StartsAt, a.Annotations = alert.Nanos(at(start)), alert.NewAnnotations(map[string]string{"summary": "Node is unreachable."})
+	return &a
+}
+
+// past builds the sources of a test.
+type past struct {
+	history.Sources
+	changes []event.Change
+}
+
+func (p *past) add(receiver string, minute int, d model.Delivery) *model.Delivery {
+	d.Key, d.At = model.DeliveryKey{Group: groupKey, Receiver: receiver, Integration: "pagerduty/1"}, ms(minute)
+	p.Deliveries = append(p.Deliveries, &d)
+	return &d
+}
+
+// first adds the first notification of alerts.
+func (p *past) first(receiver string, minute int, alerts ...*alert.Alert) *model.Delivery {
+	s := dispatcher.NewSubject(groupLabels, alerts, nil)
+	s.First = true
+	return p.add(receiver, minute, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonFirst, Firing: uint32(len(alerts)), Subject: s})
+}
+
+func (p *past) resolved(receiver string, minute, end int) {
+	p.add(receiver, minute, model.Delivery{Outcome: model.OutcomeSent, Resolved: 1, Ended: ms(end)})
+}
+
+func (p *past) live(receiver string, a *alert.Alert) {
+	p.Groups = append(p.Groups, dispatcher.GroupView{
+		Receiver: receiver, LedgerKey: groupKey, Alerts: []dispatcher.GroupedAlert{{Alert: a, Status: &dispatcher.AlertStatus{}}},
+	})
+}
+
+func (p *past) change(kind event.Kind, minute int, a *alert.Alert) {
+	c := event.Change{Kind: kind, At: at(minute), StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
+	if kind != event.Resolved {
+		c.Receiver, c.Group, c.Source = "oncall", groupKey, alert.NewLabels(map[string]string{"alertname": "RackDown"})
+	}
+	p.changes = append(p.changes, c)
+}
+
+var kindNames = [...]string{"", "notified", "escalated", "fell-back", "resolved", "forwarded", "failed", "acked", "ack-ended", "silenced", "rerouted", "ended"}
+
+// summarize formats the runs with times in minutes, as in "oncall 0-9: notified@1 ended@9".
+func summarize(h *history.History) string {
+	minute := func(t time.Time) string {
+		if t.IsZero() {
+			return ""
+		}
+		return fmt.Sprint(t.Sub(t0).Minutes())
+	}
+	var lines []string
+	for _, r := range h.Runs {
+		line := r.Receiver + " " + minute(r.Start) + "-" + minute(r.End)
+		if r.EndUnknown {
+			line += "?"
+		}
+		line += ":"
+		for _, e := range r.Events {
+			line += " " + kindNames[e.Kind] + "@" + minute(e.At)
+		}
+		for _, m := range r.Muted {
+			line += fmt.Sprintf(" [%s %s-%s]", m.By, minute(m.From), minute(m.Until))
+		}
+		lines = append(lines, line)
+	}
+	for _, o := range h.Outages {
+		lines = append(lines, fmt.Sprintf("outage %s-%s %d %v", minute(o.From), minute(o.Until), o.Failures, o.FallbackTo))
+	}
+	return strings.Join(lines, "; ")
+}
+
+func TestBuild(t *testing.T) {
+	a, again := down("db1", 0), down("db1", 20)
+	version := func(p *past, rev uint64, minute int) {
+		p.Versions = append(p.Versions, history.Version{Rev: rev, At: at(minute)})
+	}
+	for _, c := range []struct {
+		name  string
+		setup func(*past)
+		want  string
+	}{
+		{"two runs", func(p *past) {
+			p.first("oncall", 1, a)
+			p.resolved("oncall", 10, 9)
+			p.first("oncall", 21, again)
+			p.live("oncall", again)
+		}, "oncall 0-9: notified@1 ended@9 resolved@10; oncall 20-: notified@21"},
+		{"no resolved notification", func(p *past) {
+			p.first("oncall", 1, a)
+			p.add("oncall", 10, model.Delivery{Outcome: model.OutcomeEnded, Ended: ms(9)})
+		}, "oncall 0-9: notified@1 ended@9"},
+		{"unknown end", func(p *past) {
+			p.first("oncall", 1, a)
+			p.first("oncall", 21, again)
+		}, "oncall 0-1?: notified@1; oncall 20-21?: notified@21"},
+		{"only this node saw the end", func(p *past) {
+			p.first("oncall", 1, a).Outcome = model.OutcomeFailed
+			p.change(event.Resolved, 5, a)
+		}, "oncall 0-5: failed@1 ended@5; outage 1-1 1 []"},
+		{"the first delivery was deleted", func(p *past) {
+			p.add("oncall", 5, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonRepeat, Firing: 1})
+			p.resolved("oncall", 10, 9)
+		}, "oncall 5-9: notified@5 ended@9 resolved@10"},
+		{"replaced alerts", func(p *past) {
+			p.first("oncall", 1, a)
+			p.first("oncall", 21, down("db2", 20)).Subject.First = false
+			p.live("oncall", down("db3", 30))
+		}, "oncall 0-: notified@1 notified@21"},
+		{"fallback and escalation", func(p *past) {
+			p.first("oncall", 1, a).Outcome = model.OutcomeFailed
+			p.add("oncall", 2, model.Delivery{Outcome: model.OutcomeFailed, Firing: 1})
+			for minute, to := range map[int]string{3: "sms", 15: "leads", 40: "leads"} {
+				d := p.add("oncall", minute, model.Delivery{Outcome: model.OutcomeSent, Firing: 1, Escalation: &model.Escalation{From: "oncall", Fallback: to == "sms"}})
+				d.Key = d.Key.Via(to)
+			}
+			p.first("oncall", 6, a)
+			p.live("oncall", a)
+		}, "oncall 0-: failed@1 failed@2 fell-back@3 notified@6 escalated@15 notified@40; outage 1-6 2 [sms]"},
+		{"acknowledgements", func(p *past) {
+			p.first("oncall", 1, a)
+			p.resolved("oncall", 10, 9)
+			p.first("oncall", 21, again)
+			p.live("oncall", again)
+			p.Acks = []*model.Ack{
+				{At: ms(30), Until: ms(500), Alerts: model.AlertSet{1}},
+				{At: ms(22), Until: ms(25), EndedBy: "user:bob", Groups: []string{model.GroupID("oncall", groupKey)}},
+				{At: ms(2), Until: ms(50), Alerts: model.AlertSet{a.Hash}},
+			}
+		}, "oncall 0-9: notified@1 acked@2 ended@9 resolved@10; oncall 20-: notified@21 acked@22 ack-ended@25"},
+		{"silences", func(p *past) {
+			p.first("oncall", 1, a, down("db2", 0))
+			p.resolved("oncall", 10, 9)
+			for name, value := range map[string]string{"alertname": "Down", "instance": "db1"} {
+				p.Silences = append(p.Silences, &model.Silence{
+					CreatedBy: name, StartsAt: ms(len(name) - 4), EndsAt: ms(60), MatcherSets: [][]model.Matcher{{{Name: name, Value: value}}},
+				})
+			}
+		}, "oncall 0-9: notified@1 silenced@5 ended@9 resolved@10 [alertname 5-9]"},
+		{"never notified", func(p *past) {
+			p.change(event.Inhibited, 1, a)
+			p.change(event.Resolved, 9, a)
+			p.change(event.Inhibited, 21, again)
+			p.change(event.Resolved, 29, again)
+		}, "oncall 0-9: ended@9 [RackDown 1-9]; oncall 20-29: ended@29 [RackDown 21-29]"},
+		{"route edit", func(p *past) {
+			p.first("oncall", 1, a)
+			version(p, 2, 5)
+			p.first("chat", 5, a)
+			p.live("chat", a)
+		}, "chat 0-: notified@1 rerouted@5 notified@5"},
+		{"route edit and rollback", func(p *past) {
+			p.first("oncall", 1, a)
+			version(p, 2, 5)
+			p.first("chat", 6, a)
+			version(p, 3, 7)
+			p.live("oncall", a)
+		}, "oncall 0-: notified@1 rerouted@5 notified@6 rerouted@7"},
+		{"two routes and an unrelated edit", func(p *past) {
+			p.first("oncall", 1, a)
+			p.first("chat", 2, down("db1", 0), down("db2", -1))
+			version(p, 2, 5)
+			p.resolved("oncall", 10, 9)
+			p.resolved("chat", 10, 9)
+		}, "chat -1-9: notified@2 ended@9 resolved@10; oncall 0-9: notified@1 ended@9 resolved@10"},
+		{"pings and refreshes", func(p *past) {
+			p.first("global", 1, a).Key.Integration = "forward/1"
+			p.add("global", 4, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonRepeat, Firing: 1}).Key.Integration = "forward/1"
+			p.first("switch", 1, a).Key.Group = model.PingGroup
+			p.live("global", a)
+		}, "global 0-: forwarded@1"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := &past{Sources: history.Sources{Now: at(100)}}
+			c.setup(p)
+			p.Changes = slices.Values(p.changes)
+			if got := summarize(history.Build(&p.Sources, history.Query{})); got != c.want {
+				t.Errorf("got  %s\nwant %s", got, c.want)
+			}
+		})
+	}
+}
+
+func TestRunIsDescribedAndFound(t *testing.T) {
+	p := &past{Sources: history.Sources{Now: at(100)}}
+	p.first("oncall", 1, down("db1", 0), down("db2", 0))
+	p.resolved("oncall", 10, 9)
+	onHost := func(r *history.Run) bool {
+		return r.Matches(func(ls alert.Labels) bool { return ls.Get("instance") == "db2" })
+	}
+	h := history.Build(&p.Sources, history.Query{From: at(5), Group: model.GroupID("oncall", groupKey), Match: onHost})
+	if len(h.Runs) != 1 {
+		t.Fatalf("got %d runs, want 1", len(h.Runs))
+	}
+	r := h.Runs[0]
+	if r.Title != "Node is unreachable." || r.Name != "Down" || r.Severity != alert.Critical || r.Count != 2 || r.Partial || !strings.Contains(r.Where.String(), "db2") {
+		t.Errorf("got %+v", r)
+	}
+	for _, q := range []history.Query{{From: at(11)}, {Until: at(-1)}, {Group: "other"}} {
+		if got := summarize(history.Build(&p.Sources, q)); got != "" {
+			t.Errorf("%+v selects %s, want nothing", q, got)
+		}
+	}
+}
+
+func TestSubjectIsBounded(t *testing.T) {
+	var alerts []*alert.Alert
+	for i := range 50 {
+		long := strings.Repeat("ü", 500)
+		a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": long, "severity": "page", "pod": fmt.Sprint(long, i), "cluster": long, long: "x"}))
+		alerts = append(alerts, &a)
+	}
+	for _, n := range []int{1, 2, 50} {
+		if s := dispatcher.NewSubject(alert.Labels{}, alerts[:n], nil); s.Size() > model.MaxSubjectBytes || !s.Cut || !slices.Contains(s.Shared, "page") {
+			t.Errorf("the subject of %d alerts has %d bytes: %+v", n, s.Size(), s)
+		}
+	}
+}

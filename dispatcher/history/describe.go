@@ -1,0 +1,172 @@
+package history
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
+	"tocsin/fsm/model"
+)
+
+// parts returns the span and those that were joined to it, oldest first.
+func (s *span) parts() []*span { return append(slices.Clip(s.former), s) }
+
+func (g *group) groupLabels() alert.Labels {
+	if !g.hasLabels {
+		g.labels, g.hasLabels = alert.NewLabels(route.ParseKeyLabels(g.key)), true
+	}
+	return g.labels
+}
+
+// maxStoredAlerts limits the alerts that a run takes from its deliveries.
+const maxStoredAlerts = 100
+
+// description collects what the sources say about the alerts of a run.
+type description struct {
+	run    *Run
+	hashes []model.AlertHash
+	// count is the number of alerts behind the run's title, or 0 if there is no title yet.
+	count int
+}
+
+// describe returns the run of a span, without its events.
+func (b *builder) describe(s *span) *Run {
+	r := &Run{
+		ID: s.group.groupID(), Receiver: s.group.receiver, Group: s.group.key, Start: s.start.Time(),
+		Open: s.open, EndUnknown: !s.open && !s.ended,
+	}
+	if !s.open {
+		r.End = max(s.start, s.end).Time()
+	}
+	d := description{run: r}
+	if s.live != nil {
+		d.addAlerts(b.liveAlerts(s))
+	}
+	for _, part := range s.parts() {
+		if id := part.group.groupID(); id != r.ID && !slices.Contains(r.FormerIDs, id) {
+			r.FormerIDs = append(r.FormerIDs, id)
+		}
+		r.Count = max(r.Count, part.maxFiring())
+		for _, delivery := range part.deliveries {
+			if delivery.Subject != nil {
+				d.addSubject(part.group.groupLabels(), delivery)
+			}
+		}
+		if len(part.muted) > 0 && part.live == nil {
+			d.addAlerts(mutedAlerts(part))
+		}
+	}
+	if d.count == 0 { // the deliveries that described the run have been deleted
+		labels := s.group.groupLabels()
+		only := []*alert.Alert{{Labels: labels}}
+		d.offer(labels, labels, alert.Title(only), alert.Where(only), 1)
+		r.Partial = true
+	}
+	r.Hashes = model.NewAlertSet(d.hashes...)
+	r.Count = max(r.Count, 1)
+	r.Partial = r.Partial || len(r.Hashes) < r.Count
+	return r
+}
+
+// liveAlerts returns the alerts in the dispatcher's group: only the firing ones, if there are any.
+func (b *builder) liveAlerts(s *span) []*alert.Alert {
+	alerts := make([]*alert.Alert, 0, len(s.live.Alerts))
+	for i := range s.live.Alerts {
+		if a := s.live.Alerts[i].Alert; !s.open || !a.Resolved(b.src.Now) {
+			alerts = append(alerts, a)
+		}
+	}
+	return alerts
+}
+
+// mutedAlerts returns the distinct muted alerts of a span. Only their labels are known.
+func mutedAlerts(s *span) (alerts []*alert.Alert) {
+	seen := make(map[model.AlertHash]bool, len(s.muted))
+	for _, a := range s.muted {
+		if c := &a.changes[0]; !seen[c.Hash] {
+			seen[c.Hash], alerts = true, append(alerts, &alert.Alert{Labels: c.Labels, Hash: c.Hash})
+		}
+	}
+	return alerts
+}
+
+func severityOf(ls alert.Labels) alert.Severity {
+	return alert.ParseSeverity(ls.Get(alert.SeverityLabel))
+}
+
+// addAlerts adds alerts whose labels are complete.
+func (d *description) addAlerts(alerts []*alert.Alert) {
+	lead := slices.MinFunc(alerts, func(a, b *alert.Alert) int { return cmp.Compare(severityOf(a.Labels), severityOf(b.Labels)) })
+	known := model.NewAlertSet(d.hashes...)
+	for _, a := range alerts {
+		if !known.Has(a.Hash) {
+			d.hashes, d.run.Alerts = append(d.hashes, a.Hash), append(d.run.Alerts, a.Labels)
+		}
+	}
+	if d.count > 0 { // a delivery has described the run better, with the summary
+		d.share(alert.SharedLabels(alerts))
+		return
+	}
+	d.run.Count = max(d.run.Count, len(alerts))
+	d.offer(lead.Labels, alert.SharedLabels(alerts), alert.Title(alerts), alert.Where(alerts), len(alerts))
+}
+
+func (d *description) addSubject(groupLabels alert.Labels, delivery *model.Delivery) {
+	s, count := delivery.Subject, int(max(cmp.Or(delivery.Firing, delivery.Resolved), 1))
+	isNew := func(a model.SubjectAlert) bool {
+		return len(d.hashes) < maxStoredAlerts && !slices.Contains(d.hashes, a.Hash)
+	}
+	if len(s.Alerts) == 0 || d.count >= count && !slices.ContainsFunc(s.Alerts, isNew) {
+		return // another attempt, integration or receiver
+	}
+	shared := withLabels(groupLabels, s.Shared)
+	for _, a := range s.Alerts {
+		if isNew(a) {
+			d.hashes, d.run.Alerts = append(d.hashes, a.Hash), append(d.run.Alerts, withLabels(shared, a.Labels))
+			d.run.Partial = d.run.Partial || s.Cut
+		}
+	}
+	if d.run.Open {
+		return // an open run is described by what fires now
+	}
+	lead := withLabels(shared, s.Alerts[0].Labels)
+	where := s.Where
+	if len(where) == 0 && count == 1 {
+		where = alert.Where([]*alert.Alert{{Labels: lead}})
+	}
+	d.offer(lead, shared, cmp.Or(s.Title, lead.Get("alertname")), where, count)
+}
+
+// offer makes a description the run's, if it is the most severe so far, or else the largest.
+func (d *description) offer(lead, shared alert.Labels, title string, where alert.Location, count int) {
+	r, severity := d.run, severityOf(lead)
+	if d.count == 0 {
+		r.Labels = shared
+	}
+	d.share(shared)
+	if d.count == 0 || severity < r.Severity || severity == r.Severity && count > d.count {
+		r.Severity, r.Name, r.Title, r.Where, d.count = severity, lead.Get("alertname"), title, where, count
+	}
+}
+
+// share reduces the run's labels to those that are also in shared.
+func (d *description) share(shared alert.Labels) {
+	if own := d.run.Labels; own != shared {
+		d.run.Labels = own.Select(func(name string) bool { return shared.Get(name) == own.Get(name) })
+	}
+}
+
+// withLabels returns ls with more labels, whose names and values alternate.
+func withLabels(ls alert.Labels, more []string) alert.Labels {
+	if len(more) == 0 {
+		return ls
+	}
+	all := make(map[string]string, ls.Len()+len(more)/2)
+	maps.Insert(all, ls.All())
+	for i := 0; i+1 < len(more); i += 2 {
+		all[more[i]] = more[i+1]
+	}
+	return alert.NewLabels(all)
+}

@@ -1,0 +1,82 @@
+package history
+
+import (
+	"slices"
+	"sort"
+
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// addEvents fills in the events and the muted periods of a run.
+func (b *builder) addEvents(r *Run, s *span) {
+	r.Events = make([]Event, 0, len(s.deliveries)+1)
+	for _, part := range s.parts() {
+		r.addDeliveries(part)
+		r.Events = append(r.Events, part.reroutes...)
+	}
+	b.addAcks(r, s)
+	r.Muted = b.mutedPeriods(r, s)
+	for _, m := range r.Muted {
+		if m.Silence != nil {
+			r.Events = append(r.Events, Event{Kind: Silenced, At: m.From, Silence: m.Silence})
+		}
+	}
+	if s.ended {
+		r.Events = append(r.Events, Event{Kind: Ended, At: r.End})
+	}
+	slices.SortStableFunc(r.Events, func(a, b Event) int { return a.At.Compare(b.At) })
+}
+
+func (r *Run) addDeliveries(s *span) {
+	var escalatedAt map[string]model.Millis // by receiver
+	for _, d := range s.deliveries {
+		kind := Notified
+		switch last, again := escalatedAt[d.Key.Receiver]; {
+		case d.Outcome == model.OutcomeEnded || isRefresh(d):
+			continue
+		case d.Outcome != model.OutcomeSent:
+			kind = Failed
+		case notify.IsForward(d.Key.Integration):
+			kind = Forwarded
+		case d.Firing == 0:
+			kind = NotifiedResolved
+		// The receiver's other integrations follow within moments, and are no further escalation.
+		case d.Escalation != nil && (!again || d.Reason == model.ReasonEscalatedAgain && d.At-last > minute):
+			if kind = Escalated; d.Escalation.Fallback {
+				kind = FellBack
+			}
+			if escalatedAt == nil {
+				escalatedAt = make(map[string]model.Millis)
+			}
+			escalatedAt[d.Key.Receiver] = d.At
+		}
+		r.Events = append(r.Events, Event{Kind: kind, At: d.At.Time(), Delivery: d})
+	}
+}
+
+// addAcks adds the acknowledgements that were made during the run, and that name its group or one of
+// its known alerts.
+func (b *builder) addAcks(r *Run, s *span) {
+	// The source reports an end some time after it. An unknown end may be much later.
+	latest := s.end + minute
+	if r.EndUnknown {
+		latest = s.end + maxGap
+	}
+	acks := b.src.Acks
+	for _, a := range acks[sort.Search(len(acks), func(i int) bool { return acks[i].At <= latest }):] {
+		if a.At < s.start {
+			return
+		}
+		if a.At > s.end && a.Newest > s.end || !slices.ContainsFunc(a.Groups, s.hasID) && !a.Alerts.Intersects(r.Hashes) {
+			continue
+		}
+		r.Events = append(r.Events, Event{Kind: Acknowledged, At: a.At.Time(), Ack: a})
+		if r.EndUnknown && a.At.Time().After(r.End) {
+			r.End = a.At.Time()
+		}
+		if !a.IsActive(b.now) && (s.open || a.Until < s.end) {
+			r.Events = append(r.Events, Event{Kind: AckEnded, At: a.Until.Time(), Ack: a})
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package history
+
+import (
+	"slices"
+
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// maxOutageGap is the longest time between two attempts for which an outage is assumed to last.
+const maxOutageGap = 30 * minute
+
+type integrationKey struct{ receiver, integration string }
+
+// outages returns the outages in a period that hit one of the selected spans. Forwarding is left
+// out, because its successful refreshes are not part of the model.
+func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
+	failed := make(map[*model.Delivery]bool)
+	var fallbacks [][]*model.Delivery // by run
+	for _, s := range selected {
+		var own []*model.Delivery
+		for _, part := range s.parts() {
+			for _, d := range part.deliveries {
+				if d.Outcome == model.OutcomeFailed && !notify.IsForward(d.Key.Integration) {
+					failed[d] = true
+				} else if d.Outcome == model.OutcomeSent && d.Escalation != nil && d.Escalation.Fallback {
+					own = append(own, d)
+				}
+			}
+		}
+		if own != nil {
+			fallbacks = append(fallbacks, own)
+		}
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	var all []*Outage
+	current, hit := make(map[integrationKey]*Outage), make(map[*Outage]bool)
+	for _, d := range b.src.Deliveries {
+		key := integrationKey{d.Key.Receiver, d.Key.Integration}
+		o := current[key]
+		continues := o != nil && d.At-model.MillisOf(o.Until) <= maxOutageGap
+		switch {
+		case d.Outcome == model.OutcomeSent && o != nil && !d.At.Time().Before(o.Until):
+			if o.Recovered = true; continues {
+				o.Until = d.At.Time()
+			}
+			delete(current, key)
+		case d.Outcome == model.OutcomeFailed:
+			if !continues {
+				o = &Outage{Receiver: key.receiver, Integration: key.integration, From: d.At.Time()}
+				current[key], all = o, append(all, o)
+			}
+			o.Until, o.Failures, o.Error, hit[o] = d.At.Time(), o.Failures+1, d.Error, hit[o] || failed[d]
+		}
+	}
+	var out []Outage
+	for _, o := range all {
+		if hit[o] && model.MillisOf(o.From) <= until && from <= model.MillisOf(o.Until) {
+			o.countFallbacks(fallbacks)
+			out = append(out, *o)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Outage) int { return a.From.Compare(b.From) })
+	return out
+}
+
+func (o *Outage) countFallbacks(byRun [][]*model.Delivery) {
+	from, until := model.MillisOf(o.From), model.MillisOf(o.Until)
+	if !o.Recovered {
+		until += maxOutageGap // a fallback may follow the last attempt
+	}
+	for _, deliveries := range byRun {
+		i := slices.IndexFunc(deliveries, func(d *model.Delivery) bool {
+			return d.Escalation.From == o.Receiver && from <= d.At && d.At <= until
+		})
+		if i < 0 {
+			continue
+		}
+		o.FellBack++
+		if to := deliveries[i].Key.Receiver; !slices.Contains(o.FallbackTo, to) {
+			o.FallbackTo = append(o.FallbackTo, to)
+		}
+	}
+}

@@ -1,0 +1,305 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/event"
+	"tocsin/fsm/model"
+)
+
+// groupKey identifies a group by the receiver of its route and its ledger key.
+type groupKey struct{ receiver, key string }
+
+// group holds the evidence about one group.
+type group struct {
+	groupKey
+	deliveries []*model.Delivery
+	spans      []*span
+	// id and labels are computed on demand.
+	id        string
+	labels    alert.Labels
+	hasLabels bool
+}
+
+func (g *group) groupID() string {
+	if g.id == "" {
+		g.id = model.GroupID(g.receiver, g.key)
+	}
+	return g.id
+}
+
+// span holds the evidence about one run. Spans are cheap, so they are built for the whole past, and
+// only the selected ones become runs.
+type span struct {
+	group *group
+	// end is the last time at which the group is known to have fired. It is the real end if ended
+	// is set.
+	start, end  model.Millis
+	ended, open bool
+	deliveries  []*model.Delivery
+	// live is the dispatcher's group, if it still has alerts of this run.
+	live *dispatcher.GroupView
+	// muted holds the alerts that this node has seen muted.
+	muted []*mutedAlert
+	// former holds the spans that route edits have joined to this one, oldest first. They have
+	// joined set. reroutes holds the edits that moved the run away from this span.
+	former   []*span
+	joined   bool
+	reroutes []Event
+}
+
+func (b *builder) group(receiver, key string) *group {
+	k := groupKey{receiver, key}
+	g := b.groups[k]
+	if g == nil {
+		g = &group{groupKey: k}
+		b.groups[k] = g
+	}
+	return g
+}
+
+func (b *builder) newSpan(g *group, start model.Millis) *span {
+	s := &span{group: g, start: start, end: start}
+	g.spans, b.spans = append(g.spans, s), append(b.spans, s)
+	return s
+}
+
+// addDeliveries divides the deliveries of each group into spans.
+func (b *builder) addDeliveries() {
+	var groups []*group
+	for _, d := range b.src.Deliveries {
+		if isRoutine(d) {
+			continue
+		}
+		g := b.group(d.Key.Routed())
+		if g.deliveries == nil {
+			groups = append(groups, g)
+		}
+		g.deliveries = append(g.deliveries, d)
+	}
+	for _, g := range groups {
+		// Deliveries without a quorum are recorded late, and are briefly both merged and unmerged.
+		slices.SortStableFunc(g.deliveries, byTime)
+		g.deliveries = slices.CompactFunc(g.deliveries, func(a, b *model.Delivery) bool {
+			return a.ID != "" && a.At == b.At && a.ID == b.ID && (a.Seq == 0 || b.Seq == 0)
+		})
+		var s *span
+		first := 0
+		for i, d := range g.deliveries {
+			if s == nil || s.precedes(d) {
+				s, first = b.newSpan(g, d.At), i
+			}
+			s.deliveries = g.deliveries[first : i+1 : i+1]
+			s.add(d)
+		}
+	}
+}
+
+func byTime(a, b *model.Delivery) int { return cmp.Compare(a.At, b.At) }
+
+// maxGap is the longest time without evidence that a run is assumed to outlast, if all of its alerts
+// have changed meanwhile. It is longer than an acknowledgement can suppress repeats.
+const maxGap = 12 * hour
+
+// precedes reports whether d belongs to a later run than s.
+func (s *span) precedes(d *model.Delivery) bool {
+	if d.Subject == nil {
+		// An expired claim has no subject. A late failure may still be about the ended run.
+		return s.ended && d.Firing > 0 && d.Outcome == model.OutcomeExpired && d.Reason == model.ReasonFirst
+	}
+	gap := d.Subject.Start - s.end
+	return gap > 0 && (s.ended || d.Subject.First || gap > maxGap) || gap == 0 && s.ended && d.Firing > 0
+}
+
+// add extends s by a delivery.
+func (s *span) add(d *model.Delivery) {
+	if d.Subject != nil {
+		s.start = min(s.start, d.Subject.Start)
+	}
+	switch {
+	case d.Ended != 0:
+		s.start, s.end, s.ended = min(s.start, d.Ended), d.Ended, true
+	case d.Firing > 0 && (!s.ended || d.Outcome == model.OutcomeSent):
+		s.end, s.ended = d.At, false // an alert that timed out can return with the same start
+	}
+}
+
+func (s *span) lastDelivery() model.Millis {
+	if len(s.deliveries) == 0 {
+		return 0
+	}
+	return s.deliveries[len(s.deliveries)-1].At
+}
+
+// isOpenAtReceiver reports whether the last notification that arrived had firing alerts. The end of
+// such a run would have been recorded.
+func (s *span) isOpenAtReceiver() bool {
+	for _, d := range slices.Backward(s.deliveries) {
+		if d.Outcome == model.OutcomeSent {
+			return !s.ended && d.Firing > 0
+		}
+	}
+	return false
+}
+
+// addLiveGroups adds the dispatcher's groups to their last spans, or begins new ones.
+func (b *builder) addLiveGroups() {
+	for i := range b.src.Groups {
+		v := &b.src.Groups[i]
+		if v.LedgerKey == model.PingGroup || len(v.Alerts) == 0 {
+			continue
+		}
+		g := b.group(v.Receiver, v.LedgerKey)
+		var s *span
+		if n := len(g.spans); n > 0 {
+			s = g.spans[n-1]
+		}
+		start, end, open := b.extent(v, s)
+		if s == nil || start > s.end && (!s.isOpenAtReceiver() || start-s.end > maxGap) {
+			s = b.newSpan(g, start)
+		}
+		s.live, s.start, s.end, s.open, s.ended = v, min(s.start, start), end, open, !open
+	}
+}
+
+// extent returns when the alerts of a group began and ended. While alerts fire, it ignores the
+// resolved ones that belong to the previous run, which may be nil.
+func (b *builder) extent(v *dispatcher.GroupView, previous *span) (start, end model.Millis, open bool) {
+	start = b.now
+	resolvedStart := b.now
+	for i := range v.Alerts {
+		a := v.Alerts[i].Alert
+		began := model.MillisOf(alert.Time(a.StartsAt))
+		if !a.Resolved(b.src.Now) {
+			start, open = min(start, began), true
+			continue
+		}
+		at, _ := a.ExpiresAt()
+		end = max(end, model.MillisOf(at))
+		if previous == nil || !previous.ended || began > previous.end {
+			resolvedStart = min(resolvedStart, began)
+		}
+	}
+	if open {
+		return min(start, resolvedStart), b.now, true
+	}
+	return min(resolvedStart, end), min(end, b.now), false
+}
+
+// mutedAlert is one firing of an alert in one group, which this node has seen muted.
+type mutedAlert struct {
+	group *group
+	// changes holds the mute changes, oldest first.
+	changes []event.Change
+	// end is 0 if the node has not seen the alert end.
+	end model.Millis
+}
+
+// addChanges adds what only this node knows: muted alerts, which may form runs that were never
+// notified, and the ends of runs that no delivery has recorded.
+func (b *builder) addChanges() {
+	if b.src.Changes == nil {
+		return
+	}
+	unfinished := make(map[model.AlertHash][]*span)
+	for _, s := range b.spans {
+		if !s.ended && !s.open {
+			for _, h := range s.hashes() {
+				unfinished[h] = append(unfinished[h], s)
+			}
+		}
+	}
+	var all []*mutedAlert
+	firing := make(map[model.AlertHash][]*mutedAlert)
+	ends := make(map[*span]model.AlertSet)
+	for c := range b.src.Changes {
+		switch at := model.MillisOf(c.At); {
+		case c.Kind == event.Resolved || c.Kind == event.TimedOut:
+			for _, a := range firing[c.Hash] {
+				a.end = at
+			}
+			delete(firing, c.Hash)
+			for _, s := range unfinished[c.Hash] {
+				if model.MillisOf(c.StartsAt) <= s.lastDelivery() && at >= s.start {
+					s.end, ends[s] = max(s.end, at), ends[s].Union(model.AlertSet{c.Hash})
+				}
+			}
+		case c.Group != "":
+			g := b.group(c.Receiver, c.Group)
+			i := slices.IndexFunc(firing[c.Hash], func(a *mutedAlert) bool { return a.group == g })
+			if i < 0 {
+				all = append(all, &mutedAlert{group: g})
+				i, firing[c.Hash] = len(firing[c.Hash]), append(firing[c.Hash], all[len(all)-1])
+			}
+			firing[c.Hash][i].changes = append(firing[c.Hash][i].changes, c)
+		}
+	}
+	for s, ended := range ends {
+		s.ended = len(ended) == len(s.hashes()) && len(ended) >= s.maxFiring()
+	}
+	slices.SortStableFunc(all, func(x, y *mutedAlert) int { return x.changes[0].StartsAt.Compare(y.changes[0].StartsAt) })
+	for _, a := range all {
+		b.addMuted(a)
+	}
+}
+
+// addMuted adds a muted alert to the span that it overlaps, or begins a new one.
+func (b *builder) addMuted(a *mutedAlert) {
+	start := model.MillisOf(a.changes[0].StartsAt)
+	seen := model.MillisOf(a.changes[0].At)
+	end := cmp.Or(a.end, model.MillisOf(a.changes[len(a.changes)-1].At))
+	i := slices.IndexFunc(a.group.spans, func(s *span) bool { return start <= s.end && s.start <= max(end, seen) })
+	var s *span
+	if i >= 0 {
+		s = a.group.spans[i]
+	} else {
+		s = b.newSpan(a.group, min(start, seen))
+		s.ended = true
+	}
+	s.muted = append(s.muted, a)
+	if s.live == nil && (len(s.deliveries) == 0 || !s.ended) {
+		s.end, s.ended = max(s.end, end), s.ended && a.end != 0
+	}
+}
+
+// hashes returns the alerts that are known to have been in the span.
+func (s *span) hashes() model.AlertSet {
+	var all []model.AlertHash
+	for _, d := range s.deliveries {
+		if d.Subject != nil {
+			for _, a := range d.Subject.Alerts {
+				all = append(all, a.Hash)
+			}
+		}
+	}
+	if s.live != nil {
+		for i := range s.live.Alerts {
+			all = append(all, s.live.Alerts[i].Alert.Hash)
+		}
+	}
+	for _, a := range s.muted {
+		all = append(all, a.changes[0].Hash)
+	}
+	return model.NewAlertSet(all...)
+}
+
+// maxFiring returns the largest number of firing alerts in one delivery.
+func (s *span) maxFiring() (n int) {
+	for _, d := range s.deliveries {
+		n = max(n, int(d.Firing))
+	}
+	return n
+}
+
+// isBlank reports whether nothing but the end of the span is known.
+func (s *span) isBlank() bool {
+	return s.live == nil && len(s.muted) == 0 && len(s.former) == 0 &&
+		!slices.ContainsFunc(s.deliveries, func(d *model.Delivery) bool { return d.Outcome != model.OutcomeEnded || d.Subject != nil })
+}
+
+func (s *span) hasID(id string) bool {
+	return s.group.groupID() == id || slices.ContainsFunc(s.former, func(f *span) bool { return f.group.groupID() == id })
+}

@@ -1,0 +1,163 @@
+package why
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/why/timeline"
+	"tocsin/fsm/model"
+)
+
+// stateOver is the state of an alert that no longer fires.
+const stateOver = "over"
+
+// EndedStory returns the story of the last run of a group that no longer fires. ok is false if
+// nothing is known about a group with this ID.
+func (ex *Explainer) EndedStory(id string) (s timeline.Story, ok bool) {
+	all, p := ex.findEnded(func(alert.Labels) bool { return true }, id)
+	for _, e := range all {
+		if GroupID(e.receiver, e.group) == id || e.run != nil && slices.Contains(e.run.FormerIDs, id) {
+			return ex.explainEnded(e, p).Story, true
+		}
+	}
+	return s, false
+}
+
+// explainEnded tells the story of a group whose selected alerts have ended.
+func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
+	c := e.last
+	s := timeline.Story{Labels: c.Labels.Map(), More: e.more, State: stateOver, Receiver: e.receiver, Group: e.group}
+	// The route is nil unless the running configuration is the one that routed the alert.
+	var rt *route.Route
+	var ids []string
+	if p.lastEdit().Before(c.StartsAt) {
+		rt, ids = ex.findRoute(e), ex.opts.Dispatcher.RunningConfig().Integrations[e.receiver]
+	}
+	q := &sentQuery{run: e.run, receiver: e.receiver, since: c.StartsAt, names: ex.integrationNames(e.receiver)}
+	var changes []*event.Change
+	if e.seen {
+		changes = ex.lastFiringChanges(c.Hash, e.receiver, e.group, e.run)
+		q.alert, q.until, q.muteSteps = c.Hash, c.At, ex.muteSteps(changes, rt)
+	}
+	s.Steps = receivedSteps(c.StartsAt, changes)
+	s.Steps[0].Note = ex.Recent().Again(c.Hash, c.StartsAt)
+	switch {
+	case rt != nil:
+		s.Steps = append(s.Steps, ex.routeStep(rt, c.Labels, e.receiver, displayNames(ids)))
+		if len(ids) == 0 {
+			s.Steps = append(s.Steps, noIntegrationsStep(e.receiver))
+		}
+	case e.receiver != "":
+		s.Steps = append(s.Steps, rerouteSteps(e.run, c.StartsAt, routedStep(e.receiver))...)
+	}
+	muteSteps := q.muteSteps
+	if len(muteSteps) == 0 {
+		muteSteps = ex.recordedMuteSteps(e.run, c.StartsAt, c.At)
+	}
+	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p))
+	outcome := q.outcome()
+	s.Notified = len(outcome.reached) > 0
+	if e.seen || !e.run.Open {
+		s.Steps = append(s.Steps, e.endStep(outcome, muteSteps, rt, ids))
+	}
+	if s.Notified && rt != nil {
+		s.Steps = append(s.Steps, ex.unreportedEndSteps(e, ids, isMutedAt(muteSteps, c.At))...)
+	}
+	s.Steps = sortSteps(s.Steps, c.StartsAt)
+	ex.addNotes(&s)
+	if e.view != nil {
+		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{View: e.view}, nil, ex.opts.Dispatcher.Outlook(e.view))...)
+	}
+	verdict := timeline.Verdict{First: "Over", Then: outcome.text()}
+	if e.receiver == "" || p.err != nil {
+		verdict.Then = "no notification of it is on record"
+	}
+	return timeline.Explanation{Story: s, Verdict: verdict}
+}
+
+// findRoute returns the route of the running configuration that leads to the group, or nil.
+func (ex *Explainer) findRoute(e *ended) *route.Route {
+	if routes := ex.opts.Dispatcher.RunningConfig().Routes; routes != nil {
+		for _, rt := range routes.Match(e.last.Labels) {
+			if rt.Receiver == e.receiver && rt.LedgerKey(rt.GroupLabels(e.last.Labels)) == e.group {
+				return rt
+			}
+		}
+	}
+	return nil
+}
+
+// endStep describes the end of the alert, and says why if no one was notified of it.
+func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, integrations []string) timeline.Step {
+	c := e.last
+	s := timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: "Resolved"}
+	switch {
+	case c.Kind == event.TimedOut:
+		s.Text, s.Note = "Over, because its source stopped sending it", "The source did not report it as resolved."
+	case e.seen:
+	case e.run.EndUnknown:
+		s.Text = "Ended at this time or later"
+	case e.run.Count > 1 || len(e.run.Alerts) > 1:
+		s.Text = "The last alert of its group ended"
+	default:
+		s.Text = "Ended"
+	}
+	var reason string
+	switch lasted := c.At.Sub(c.StartsAt); {
+	case len(o.reached) > 0 || e.receiver == "" || rt != nil && len(integrations) == 0: // other steps explain these
+	case o.failed:
+		reason = "No one was reached while it fired."
+	case len(muteSteps) > 0 && muteSteps[len(muteSteps)-1].Kind == timeline.Held:
+		by := muteSteps[len(muteSteps)-1].Text
+		reason = "No one was notified: it was " + strings.ToLower(by[:1]) + by[1:] + " until then."
+	case rt != nil && lasted < rt.GroupWait:
+		reason = fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", timeline.Span(lasted), timeline.Span(rt.GroupWait))
+	default:
+		reason = "No one was notified."
+	}
+	s.Note = strings.TrimSpace(s.Note + " " + reason)
+	return s
+}
+
+// unreportedEndSteps names the integrations that get no resolved notification.
+func (ex *Explainer) unreportedEndSteps(e *ended, ids []string, wasMuted bool) (steps []timeline.Step) {
+	running := ex.opts.Dispatcher.RunningConfig()
+	for i, name := range displayNames(ids) {
+		s := timeline.Step{At: model.At(e.last.At), Kind: timeline.Over}
+		switch key := e.receiver + "/" + ids[i]; {
+		case running.NoResolved[key]:
+			s.Text, s.Note = name+" is not notified of that", "It has send_resolved: false."
+		case wasMuted && !running.ResolvesMuted[key]:
+			s.Text, s.Note = name+" gets no resolved notification", "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true."
+		default:
+			continue
+		}
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+// recordedMuteSteps describes the silences of a run, which may be nil, between two times. It is for
+// an alert that this node has not seen muted, as after a restart.
+func (ex *Explainer) recordedMuteSteps(r *history.Run, from, until time.Time) (steps []timeline.Step) {
+	if r == nil {
+		return nil
+	}
+	for _, m := range r.Muted {
+		if m.Silence == nil || m.Until.IsZero() || m.Until.Before(from) || m.From.After(until) {
+			continue
+		}
+		s := ex.silencedStep(m.Silence.ID)
+		s.At = model.At(m.From)
+		if steps = append(steps, s); m.Until.Before(until) {
+			steps = append(steps, unmutedStep(&s, m.Until))
+		}
+	}
+	return steps
+}
