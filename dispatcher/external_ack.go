@@ -212,6 +212,7 @@ func (g *group) newExternalAck(q ackQuestion, found *notify.ExternalAck) (*model
 	// after somebody has ended it in Tocsin.
 	sum := sha256.Sum256(fmt.Appendln(nil, service, q.receiver, g.ledgerKey, found.At.UnixMilli()))
 	a.ID = fmt.Sprintf("%x", sum[:5])
+	a.Groups = []string{model.GroupID(g.route.Receiver, g.ledgerKey)}
 	a.Teams = a.Teams.With(g.run.setup.Extensions.TeamOf(q.receiver))
 	return a, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/doctor"
 )
@@ -240,6 +241,12 @@ func TestExternalAckStopsEscalation(t *testing.T) {
 				}
 				if got := s.service.lookupCount(); got != 2 {
 					s.t.Errorf("%d lookups, want one for each group", got)
+				}
+
+				if r, ok := s.nodes[0].Machine().View().Record(model.RecordAck, s.wantAck(by).ID); !ok {
+					s.t.Error("the acknowledgement is not in the replicated state")
+				} else if a, err := model.AckOf(r); err != nil || len(a.Groups) != 1 {
+					s.t.Errorf("got %+v, %v; want an acknowledgement that names its group for the history", a, err)
 				}
 
 				// The service still reports the acknowledgement, but that must not bring it back.
