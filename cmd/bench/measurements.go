@@ -63,7 +63,7 @@ var measurements = []measurement{
 	{name: "silence", measure: measureSilence, rows: []row{{"making a silence, p50, ms", 3}}},
 	{name: "idle", nodes: 3, measure: measureIdle, rows: []row{{"idle, three nodes, millicores per node", 3}}},
 	{name: "silences", tocsinOnly: true, measure: measureSilenceChanges, rows: []row{{changeCost, 0}, {listingAfterChanges, 0}}},
-	{name: "history", tocsinOnly: true, notify: true, measure: measureHistory, rows: []row{{historyTime, 0}, {historySize, 0}}},
+	{name: "history", tocsinOnly: true, notify: true, measure: measureHistory, rows: []row{{historyTime, 0}, {"… CPU-ms", 0}, {historySize, 0}}},
 	{name: "million", tocsinOnly: true, measure: measureMillion, rows: []row{
 		{"1,000,000 alerts: resident, GiB", 0},
 		{"… refresh, CPU-s per 100k", 0},
@@ -179,15 +179,19 @@ func measureHistory(tb *testbed) []float64 {
 	tb.post(load.Pods(0, 5000, time.Now()), load.Lifetime)
 	tb.probe(100 - tb.probed)
 	tb.pause(settleDelay)
+	const requests = 21
 	var size int64
-	took := medianMillis(21, func(int) time.Duration {
-		began := time.Now()
-		n, err := tb.client.GetCompressed(tb.ctx, tb.node().URL+"/history")
-		tb.check(err)
-		size = n
-		return time.Since(began)
+	var took float64
+	cpu := tb.cpu(func() {
+		took = medianMillis(requests, func(int) time.Duration {
+			began := time.Now()
+			n, err := tb.client.GetCompressed(tb.ctx, tb.node().URL+"/history")
+			tb.check(err)
+			size = n
+			return time.Since(began)
+		})
 	})
-	return []float64{took, float64(size) / 1000}
+	return []float64{took, cpu * 1000 / requests, float64(size) / 1000}
 }
 
 func measureMillion(tb *testbed) []float64 {

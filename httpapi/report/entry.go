@@ -208,7 +208,7 @@ func where(runs []*Run) alert.Location {
 		if len(known) == 0 {
 			known = []alert.Labels{r.Labels}
 		}
-		complete = complete && len(known) >= r.Count
+		complete = complete && !r.Partial && len(known) >= r.Count
 		for _, ls := range known {
 			alerts = append(alerts, &alert.Alert{Labels: ls})
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/why"
@@ -62,13 +63,14 @@ func versionText(v *history.Version) string {
 
 func outageText(o *history.Outage) string {
 	text := why.IntegrationName(o.Integration) + " of " + o.Receiver + " failed"
-	if o.Recovered {
-		text += " for " + Length(o.Until.Sub(o.From))
-	} else {
-		text += ", and has not succeeded since"
+	if length := o.Until.Sub(o.From); length >= time.Second {
+		text += " for " + Length(length)
 	}
 	if o.Error != "" {
 		text += " (" + shorten(o.Error, 120) + ")"
+	}
+	if !o.Recovered {
+		text += ", with no recovery on record"
 	}
 	if o.FellBack > 0 {
 		text += ". " + count(o.FellBack, "group") + " fell back to " + list(o.FallbackTo)
@@ -126,6 +128,6 @@ func EventDetail(e *history.Event) string {
 	case d.Escalation.Fallback:
 		return "Notifications to " + d.Escalation.From + " had failed for " + Length(d.Escalation.After.Duration())
 	default:
-		return "Unacknowledged for " + Length(d.Escalation.After.Duration()) + " after " + d.Escalation.From + " was notified"
+		return "Unacknowledged for " + Length(d.Escalation.After.Duration())
 	}
 }

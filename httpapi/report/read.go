@@ -2,7 +2,6 @@ package report
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"math"
 	"net/url"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
@@ -26,11 +26,15 @@ const maxSilences = 50
 
 // Read summarizes the part of a node's history that q selects. q.Until is required. If q.From is zero,
 // the period is the shortest usual one that contains the selected runs. The location of now decides
-// what counts as night.
+// what counts as night. Unless q has a group or a Match function, Watchdog is left out, because it
+// always fires.
 func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, error) {
+	if q.Match == nil && q.Group == "" {
+		q.Match = func(r *history.Run) bool { return r.Severity != alert.Info || r.Name != "Watchdog" }
+	}
 	h, err := svc.History.Read(q)
 	if err != nil {
-		return nil, fmt.Errorf("read the history: %w", err)
+		return nil, err
 	}
 	if q.From.IsZero() {
 		q.From = fittingStart(h.Runs, q.Until)
