@@ -80,7 +80,7 @@ func newConfigRun(d *Dispatcher, s Setup, ih *inhibit.Inhibitor, old *configRun)
 
 // populate groups the alerts of the store and then schedules the groups. All inhibition sources are
 // indexed before the first tick. timers holds the escalation timers of the previous run.
-func (run *configRun) populate(store *alert.Store, timers map[model.DeliveryKey]*unacked) {
+func (run *configRun) populate(store *alert.Store, timers map[model.DeliveryKey]*timer) {
 	for r := range store.All() {
 		run.inhibitor.Observe(r)
 	}
@@ -92,7 +92,7 @@ func (run *configRun) populate(store *alert.Store, timers map[model.DeliveryKey]
 	for _, g := range run.groups {
 		g.rebuilt = true
 		if len(g.stages) > 0 {
-			g.unacked.Store(timers[g.baseKey()])
+			g.timer.Store(timers[g.baseKey()])
 		}
 	}
 	run.scheduling = true
@@ -294,7 +294,7 @@ func (run *configRun) listGroups() []*group {
 
 // close ends the run. Its deliveries stop waiting, its slots leave the schedule, and its groups
 // release their alerts. It returns the escalation timers of the groups.
-func (run *configRun) close() map[model.DeliveryKey]*unacked {
+func (run *configRun) close() map[model.DeliveryKey]*timer {
 	run.cancel()
 	run.mu.Lock()
 	run.closed = true
@@ -304,10 +304,10 @@ func (run *configRun) close() map[model.DeliveryKey]*unacked {
 	for _, g := range run.closers {
 		g.close()
 	}
-	timers := make(map[model.DeliveryKey]*unacked)
+	timers := make(map[model.DeliveryKey]*timer)
 	for _, g := range append(run.listGroups(), run.pings...) {
 		if len(g.stages) > 0 {
-			timers[g.baseKey()] = g.unacked.Load()
+			timers[g.baseKey()] = g.timer.Load()
 		}
 		g.close()
 		run.removeGroup(g)

@@ -42,6 +42,8 @@ type decision struct {
 	// notified even though they are muted.
 	reason                   model.Reason
 	firing, resolved, exempt model.AlertSet
+	// reminds is set if the message restarts the escalation timer or opens a stage.
+	reminds bool
 
 	// These fields are the inputs of the decision. now is on the monotonic clock.
 	now  time.Time
@@ -169,6 +171,7 @@ func (d *delivery) findMessage(v *view, dec *decision) bool {
 		return false
 	}
 	dec.reason, dec.firing, dec.resolved, dec.exempt = reason, s.Firing, s.Resolved, s.exempt
+	dec.reminds = s.Reminder != model.ReasonNone
 	return true
 }
 

@@ -70,17 +70,25 @@ type Acks interface {
 	// Until returns the time at which the alert's acknowledgement ends, or the zero time if the
 	// alert is not acknowledged at the given time.
 	Until(a *alert.Alert, now time.Time) time.Time
+	// Last returns the author and the end of the alert's acknowledgement that ends last, even if it
+	// has ended. The end is zero if there is none.
+	Last(a *alert.Alert) (by string, end time.Time)
 }
 
 type noAcks struct{}
 
 func (noAcks) Until(*alert.Alert, time.Time) (none time.Time) { return none }
 
+func (noAcks) Last(*alert.Alert) (by string, end time.Time) { return by, end }
+
 // Silences looks up the silences that mute an alert.
 type Silences interface {
 	// Mutes returns the sorted IDs of the silences that match the alert and are active at the given
 	// time, or nil.
 	Mutes(a *alert.Alert, now time.Time) []string
+	// Ended reports whether a silence that muted the alert ended after one time, and no later than
+	// another.
+	Ended(a *alert.Alert, after, until time.Time) bool
 	// EndsAt returns the end of the silence with this ID, or the zero time if there is no such
 	// silence.
 	EndsAt(id string) time.Time

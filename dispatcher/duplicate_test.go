@@ -257,3 +257,33 @@ func TestDegradedMessageIsMarked(t *testing.T) {
 		}
 	}, log.use)
 }
+
+// I3: a retry after a plain error response is not in doubt, unless an earlier attempt was.
+func TestRetryAfterRejection(t *testing.T) {
+	for _, c := range []struct {
+		statuses []int
+		want     model.Reason
+	}{
+		{[]int{503}, model.ReasonRetry},
+		{[]int{503, 503, 503}, model.ReasonRetry},
+		{[]int{504}, model.ReasonDoubt},
+		{[]int{0, 503, 503, 503}, model.ReasonDoubt},
+		{[]int{503, 503, 0}, model.ReasonDoubt},
+	} {
+		withCluster(t, 1, simpleConfig("10s", "1m", "4h"), func(tc *testCluster) {
+			statuses := c.statuses
+			tc.breakReceiver("hook", 0, time.Hour, func(context.Context, int, *notify.Message) (res notify.Result) {
+				if len(statuses) > 0 {
+					res, statuses = notify.Result{Err: errRefused, Retryable: true, Status: statuses[0]}, statuses[1:]
+				}
+				return res
+			})
+			tc.fire("a")
+			tc.sleepUntil(5 * minute)
+			history := tc.ledger.stats().history
+			if last := history[len(history)-1]; last.Outcome != model.OutcomeSent || last.Reason != c.want {
+				t.Errorf("after the statuses %v, the history says %v because of %v, want sent because of %v", c.statuses, last.Outcome, last.Reason, c.want)
+			}
+		})
+	}
+}

@@ -1,7 +1,6 @@
 package dispatcher
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -20,20 +19,18 @@ type Stage struct {
 
 // Trigger is a condition for notifying a stage.
 type Trigger struct {
-	// Fallback selects the condition. If it is true, the trigger holds once messages to From have
-	// been undeliverable for the duration After. If it is false, the trigger holds once an alert
-	// has stayed unacknowledged for that duration since From was notified.
+	// Fallback selects the condition. If it is true, the trigger holds once messages to an
+	// integration of From have been undeliverable for the duration After. If it is false, the
+	// trigger holds once the group's escalation timer has run for that duration.
 	Fallback bool
 	From     string
 	After    time.Duration
+	// Integrations lists the types of integration that count for a fallback. If it is empty, all
+	// of them count.
+	Integrations []string
 }
 
-// String returns the explanation that the stage's receiver gets.
-func (t Trigger) String() string {
-	return notify.EscalationText(t.escalation())
-}
-
-func (t Trigger) escalation() *model.Escalation {
+func (t *Trigger) escalation() *model.Escalation {
 	return &model.Escalation{Fallback: t.Fallback, From: t.From, After: model.Seconds(t.After.Seconds())}
 }
 
@@ -59,111 +56,54 @@ func Stages(policies map[string]config.Policy, routeReceiver string) []Stage {
 	}
 	for i := 0; i < len(all); i++ {
 		if from := all[i].Receiver; policies[from].Fallback != nil {
-			s := stageOf(policies[from].Fallback.To)
-			s.Triggers = append(s.Triggers, Trigger{Fallback: true, From: from, After: policies[from].Fallback.After})
+			f := policies[from].Fallback
+			s := stageOf(f.To)
+			s.Triggers = append(s.Triggers, Trigger{Fallback: true, From: from, After: f.After, Integrations: f.Integrations})
 		}
 	}
 	return all[1:]
 }
 
-// unacked holds the escalation timers of a group: the monotonic time since which each alert has
-// waited for an acknowledgement. The time is zero while the alert's first message waits for a rate
-// limit. The map is immutable.
-type unacked map[model.AlertHash]time.Time
-
-// anyRunning reports whether the timer of any alert is running.
-func (u unacked) anyRunning() bool {
-	for _, since := range u {
-		if !since.IsZero() {
-			return true
-		}
-	}
-	return false
+// opening says when and why a stage opens.
+type opening struct {
+	// at is on the monotonic clock. It is zero if the stage stays closed.
+	at      time.Time
+	trigger Trigger
 }
 
-// unackedAt returns the escalation timers as of the tick of v. A timer starts at the first tick at
-// which the alert is not muted, acknowledged or rate-limited, so it restarts when a silence or an
-// acknowledgement ends. Each node keeps its own timers, and initializes them from the ledger.
-func (g *group) unackedAt(v *view) unacked {
-	if len(g.stages) == 0 {
-		return nil
-	}
-	before, timers := g.unacked.Load(), make(unacked)
-	entries, limited := make([]model.Entry, len(g.direct)), len(g.direct) > 0
-	for i, d := range g.direct {
-		entries[i], limited = d.withInherited(v, g.withoutImported(d.knownEntry())), limited && d.limited.Load()
-	}
-	for _, h := range v.firing {
-		notified := FirstNotified(entries, v.find(h).alert)
-		switch {
-		case v.isAcked(h), notified.IsZero() && v.kept.Has(h):
-		case notified.IsZero() && limited:
-			timers[h] = time.Time{}
-		case before != nil:
-			timers[h] = cmp.Or(g.unackedSince(*before, h), v.tick)
-		default:
-			timers[h] = v.tick.Add(min(0, cmp.Or(notified, v.now).Sub(v.now)))
-		}
-	}
-	return timers
-}
+func (o *opening) isOpenAt(v *view) bool { return !o.at.IsZero() && !o.at.After(v.tick) }
 
-// unackedSince returns the start of an alert's timer according to the previous tick, or the zero
-// time. A rate-limited message is sent between two ticks, and the timers of its alerts start then.
-func (g *group) unackedSince(before unacked, h model.AlertHash) time.Time {
-	since, had := before[h]
-	last := g.lastView.Load()
-	if !had || last == nil || !since.IsZero() && since.Before(last.tick) {
-		return since
+// opening returns when the stage opens for the firing alerts, given the group's timer. It reads
+// the current acknowledgements, not those at the tick (I22).
+func (s *Stage) opening(v *view, t *timer, firing model.AlertSet) (first opening) {
+	if !slices.ContainsFunc(firing, func(h model.AlertHash) bool { return !v.isAcked(h) }) {
+		return first
 	}
-	since = last.tick
-	for _, d := range g.direct {
-		if at := d.limitEnded.Load(); at != nil {
-			since = later(since, *at)
+	for _, trigger := range s.Triggers {
+		since := t.start
+		if trigger.Fallback {
+			since = v.group.unreachedSince(&trigger)
 		}
-	}
-	return since
-}
-
-// FirstNotified returns the time of the first notification of an alert, given the entries of a
-// receiver's integrations. A failed attempt counts as a notification. It returns the zero time if
-// there was none.
-//
-// The ledger records this time only for the first alerts of a group. For an alert that joined
-// later, FirstNotified returns the alert's start time, which precedes its first notification.
-func FirstNotified(entries []model.Entry, a *alert.Alert) (first time.Time) {
-	for i := range entries {
-		if e := &entries[i]; e.Must.Has(a.Hash) || e.Attempt > 0 && e.Maybe.Has(a.Hash) {
-			first = soonest(first, later(alert.Time(a.StartsAt), model.AtMillis(cmp.Or(e.Opened, e.Stamp)).Time))
+		if due := since.Add(trigger.After); !since.IsZero() && (first.at.IsZero() || due.Before(first.at)) {
+			first = opening{due, trigger}
 		}
 	}
 	return first
 }
 
-// opensAt returns the monotonic time at which the stage opens for the firing alerts, and the
-// trigger that opens it. The time is zero if the stage stays closed. opensAt reads the current
-// acknowledgements, not those at the tick (I22).
-func (s *Stage) opensAt(v *view, firing model.AlertSet) (at time.Time, trigger Trigger) {
-	var oldest time.Time
-	allAcked := true
-	for _, h := range firing {
-		if !v.isAcked(h) {
-			allAcked, oldest = false, soonest(oldest, v.unacked[h])
+// causedAt returns the wall-clock time at which the wait or the failure behind an opening began. A
+// stage that was last notified before that time is notified again.
+func (o *opening) causedAt(v *view) model.Millis {
+	if !o.trigger.Fallback {
+		return v.timer.since
+	}
+	since := v.wall(o.at.Add(-o.trigger.After))
+	for _, d := range v.group.countedBy(&o.trigger) {
+		if failing := d.knownEntry().Failing; failing > 0 {
+			since = min(since, failing) // other nodes may have seen the failure earlier
 		}
 	}
-	if allAcked {
-		return at, trigger
-	}
-	for _, t := range s.Triggers {
-		since := oldest
-		if t.Fallback {
-			since = v.group.unreachedSince(t.From)
-		}
-		if due := since.Add(t.After); !since.IsZero() && (at.IsZero() || due.Before(at)) {
-			at, trigger = due, t
-		}
-	}
-	return at, trigger
+	return max(since, v.timer.since)
 }
 
 // scheduleStages makes the group tick at the moment when its next stage opens.
@@ -173,9 +113,10 @@ func (g *group) scheduleStages() {
 		return
 	}
 	var next time.Time
+	t := g.timerAt(v, v.timer)
 	for i := range g.stages {
-		if at, _ := g.stages[i].opensAt(v, v.firing); at.After(v.tick) {
-			next = soonest(next, at)
+		if o := g.stages[i].opening(v, &t, v.firing); o.at.After(v.tick) {
+			next = soonest(next, o.at)
 		}
 	}
 	switch schedule := g.dispatcher.schedule; {
@@ -188,14 +129,19 @@ func (g *group) scheduleStages() {
 }
 
 // gateStage is the filter of a stage. While the stage is closed, it gets no new alerts or repeats.
-// Whether open or closed, it gets resolved notifications only for alerts that it knows.
+// Each time that it opens, it is notified, even if it knows all alerts. Whether open or closed, it
+// gets resolved notifications only for alerts that it knows.
 func (d *delivery) gateStage(v *view, s Situation, base *model.Entry) Situation {
 	if d.stage == nil {
 		return s
 	}
 	s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
-	if at, _ := d.stage.opensAt(v, s.Firing); at.IsZero() || at.After(v.tick) {
+	o := d.stage.opening(v, &v.timer, s.Firing)
+	if !o.isOpenAt(v) {
 		return s.withoutNewOrRepeated(base)
+	}
+	if len(base.Must) == 0 || timeIn(base.Data, escalatedDatum, base.Stamp) < o.causedAt(v) {
+		s.Reminder = model.ReasonEscalatedAgain
 	}
 	return s
 }
@@ -203,18 +149,43 @@ func (d *delivery) gateStage(v *view, s Situation, base *model.Entry) Situation 
 // escalationAnnotation is the annotation that tells a stage's receiver why it is notified.
 const escalationAnnotation = "escalation"
 
-// annotate adds escalationAnnotation to the alerts of a message, if the stage is open.
-func (s *Stage) annotate(v *view, firing model.AlertSet, alerts []notify.MessageAlert) *model.Escalation {
-	at, trigger := s.opensAt(v, firing)
-	if at.IsZero() || at.After(v.tick) {
-		return nil
+// recordEscalation prepares a message to a stage. If the stage is open, it says why in the message
+// and in the history.
+func (d *delivery) recordEscalation(v *view, s *Situation, out *outgoing) {
+	o := d.stage.opening(v, &v.timer, out.firing)
+	if !o.isOpenAt(v) {
+		return
 	}
+	e := o.trigger.escalation()
+	if e.Fallback {
+		e.Failing = v.group.failingTypes(&o.trigger, v.tick)
+	} else {
+		e.PartlyAcked, e.ExpiredAckBy = slices.ContainsFunc(out.firing, v.isAcked), v.expiredAckBy(out.firing)
+	}
+	out.record.Escalation, out.message.Escalation, out.opensStage = e, e, s.Reminder != model.ReasonNone
+	out.timerData = model.Data{timeDatum(escalatedDatum, max(millis(v.now), o.causedAt(v)))}
+	annotate(out.message.Alerts, escalationAnnotation, notify.EscalationText(e))
+}
+
+// expiredAckBy returns the author of the acknowledgement of these alerts that expired last, or "".
+func (v *view) expiredAckBy(firing model.AlertSet) (author string) {
+	var last time.Time
+	for _, h := range firing {
+		a := v.find(h).alert
+		if by, end := v.group.opts.Acks.Last(a); end.After(later(last, alert.Time(a.StartsAt))) && !end.After(v.now) {
+			author, last = by, end
+		}
+	}
+	return author
+}
+
+// annotate replaces the alerts by copies that have one more annotation.
+func annotate(alerts []notify.MessageAlert, name, text string) {
 	for i := range alerts {
 		a := *alerts[i].Alert
 		annotations := a.Annotations.Map()
-		annotations[escalationAnnotation] = trigger.String()
+		annotations[name] = text
 		a.Annotations = alert.NewAnnotations(annotations)
 		alerts[i].Alert = &a
 	}
-	return trigger.escalation()
 }

@@ -3,6 +3,8 @@ package dispatcher_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
 )
 
 // withTocsinYAML returns a configuration with this tocsin.yml. All routes lead to the receiver
@@ -28,12 +31,12 @@ var (
 )
 
 // restartAll replaces all nodes by new processes that have the same alerts.
-func (tc *testCluster) restartAll(yaml string) {
+func (tc *testCluster) restartAll(yaml string, options ...option) {
 	old := tc.nodes
 	tc.nodes = nil
 	for i, oldNode := range old {
 		oldNode.stop()
-		n := tc.addNode(i, len(old))
+		n := tc.addNode(i, len(old), options...)
 		for record := range oldNode.store.All() {
 			n.Merge([]alert.Alert{*record.Load()})
 		}
@@ -136,6 +139,160 @@ func TestEscalationTimer(t *testing.T) {
 	}
 }
 
+// I22: the timer belongs to the group, so it outlasts the alerts that started it.
+func TestEscalatesWhileAlertsAreReplaced(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		withCluster(t, 3, escalationConfig, func(tc *testCluster) {
+			tc.fire("p0")
+			for i := range 4 {
+				tc.sleepUntil(time.Duration(i+1)*4*minute - minute)
+				if restarts && i == 2 {
+					tc.restartAll(escalationConfig)
+				}
+				tc.resolve(fmt.Sprint("p", i))
+				tc.fire(fmt.Sprint("p", i+1))
+			}
+			tc.sleepUntil(16 * minute)
+			if got := fmt.Sprint(tc.sentTo("leads")); got != "[15m10s leads firing p4]" {
+				t.Errorf("with restarts %v, leads got %s, want p4 at 15m10s", restarts, got)
+			}
+		})
+	}
+}
+
+// pausesConfig escalates after 15 minutes. The alert "down" inhibits "a", and a time interval mutes
+// the group from 00:20 to 00:30.
+var pausesConfig = replaceOnce(
+	replaceOnce(withTocsinYAML("receivers: {hook: {escalate: [{after: 15m, to: leads}]}}"),
+		"  group_wait", "  routes: [{matchers: [alertname=down], receiver: sms}, {mute_time_intervals: [night]}]\n  group_wait"),
+	"\nreceivers:\n", `
+inhibit_rules: [{source_matchers: [alertname=down], target_matchers: [alertname=a]}]
+time_intervals: [{name: night, time_intervals: [{times: [{start_time: '00:20', end_time: '00:30'}]}]}]
+receivers:
+`)
+
+// I22: after an escalated group was acknowledged or muted, the first receiver is notified again,
+// and the second escalation follows a full step later. Restarts change nothing.
+func TestEscalationStartsOver(t *testing.T) {
+	const (
+		unmuted = "This is no longer silenced, inhibited or muted."
+		nobody  = "Nobody at hook acknowledged this within 15m."
+	)
+	for name, c := range map[string]struct {
+		// pause is called at 20m. The pause ends at 30m.
+		pause               func(*testCluster, *acks)
+		reason              model.Reason
+		reminder, escalated string
+	}{
+		"acknowledgement": {
+			func(tc *testCluster, k *acks) { k.set(k.recordFor(tc, 10*minute, "a")) },
+			model.ReasonAckExpired, "ann's acknowledgement expired.", "ann's acknowledgement expired, and nobody at hook acknowledged this again within 15m.",
+		},
+		"silence": {
+			func(tc *testCluster, _ *acks) { tc.silences.put("s", "a", time.Now(), time.Now().Add(10*minute)) },
+			model.ReasonUnmuted, unmuted, nobody,
+		},
+		"inhibition": {
+			func(tc *testCluster, _ *acks) { tc.fire("down"); tc.sleepUntil(30 * minute); tc.resolve("down") },
+			model.ReasonUnmuted, unmuted, nobody,
+		},
+		"time interval": {func(*testCluster, *acks) {}, model.ReasonUnmuted, unmuted, nobody},
+	} {
+		for _, restartAt := range []time.Duration{0, 30*minute + sec, 35 * minute} {
+			t.Run(fmt.Sprint(name, "/restart=", restartAt), func(t *testing.T) {
+				yaml, k := pausesConfig, &acks{}
+				if name != "time interval" {
+					yaml = replaceOnce(yaml, "'00:20', end_time: '00:30'", "'11:00', end_time: '11:30'")
+				}
+				withCluster(t, 3, yaml, func(tc *testCluster) {
+					tc.fire("a")
+					tc.sleepUntil(20 * minute)
+					tc.expect("10s hook firing a", "15m10s leads firing a")
+					c.pause(tc, k)
+					if restartAt > 0 {
+						tc.sleepUntil(restartAt)
+						tc.restartAll(yaml, k.use)
+					}
+					tc.sleepUntil(50 * minute)
+					got := slices.DeleteFunc(tc.notifications(), func(n notification) bool { return n.receiver == "sms" })
+					if len(got) != 2 || got[0].receiver != "hook" || got[0].at < 30*minute || got[0].at > 32*minute || got[1].at != got[0].at+15*minute {
+						tc.t.Fatalf("got %v, want hook soon after 30m, and leads 15m later", got)
+					}
+					if text := got[0].alerts[0].Alert.Annotations.Get("reminder"); got[0].reason != c.reason || text != c.reminder {
+						tc.t.Errorf("hook got %q because of %v, want %q because of %v", text, got[0].reason, c.reminder, c.reason)
+					}
+					if text := got[1].alerts[0].Alert.Annotations.Get("escalation"); got[1].reason != model.ReasonEscalatedAgain || text != c.escalated {
+						tc.t.Errorf("leads got %q because of %v, want %q", text, got[1].reason, c.escalated)
+					}
+				}, k.use)
+			})
+		}
+	}
+}
+
+// As in Alertmanager, the end of a silence causes no notification of known alerts. Only escalation
+// changes that.
+func TestNoReminderWithoutEscalation(t *testing.T) {
+	withCluster(t, 1, fallbackConfig, func(tc *testCluster) {
+		tc.fire("a")
+		tc.silences.put("s", "a", tc.t0.Add(minute), tc.t0.Add(20*minute))
+		tc.sleepUntil(30 * minute)
+		tc.expect("10s hook firing a")
+	})
+}
+
+// The next notification to each receiver comes exactly when the outlook says, whatever happened to
+// the group before.
+func TestEscalationOutlookComesTrue(t *testing.T) {
+	yaml := replaceOnce(withTocsinYAML("receivers: {hook: {escalate: [{after: 100s, to: leads}, {after: 4m, to: boss}]}}"), "2m", "45s")
+	for seed := range uint64(30) {
+		k, rng := &acks{}, rand.New(rand.NewPCG(seed, 0))
+		withCluster(t, 1, yaml, func(tc *testCluster) {
+			random := func(limit int) time.Duration { return time.Duration(1+rng.IntN(limit)) * sec }
+			n, names := tc.nodes[0], []string{"a0"}
+			var records []model.Record
+			var steps []string
+			n.post(24*time.Hour, "a0")
+			tc.sleepUntil(minute)
+			for i := range rng.IntN(5) {
+				tc.sleepUntil(time.Since(tc.t0) + random(200))
+				duration, kind := random(300), rng.IntN(4)
+				steps = append(steps, fmt.Sprint(time.Since(tc.t0), " ", []string{"ack", "ack one", "silence", "fire"}[kind], " ", duration))
+				switch kind {
+				case 0:
+					records = append(records, k.recordFor(tc, duration, names...))
+				case 1:
+					records = append(records, k.recordFor(tc, duration, names[rng.IntN(len(names))]))
+				case 2:
+					for _, name := range names {
+						tc.silences.put(fmt.Sprint(name, i), name, time.Now(), time.Now().Add(duration))
+					}
+				default:
+					names = append(names, fmt.Sprint("a", len(names)))
+					n.post(24*time.Hour, names[len(names)-1])
+				}
+				k.set(slices.Clone(records)...)
+			}
+			tc.sleepUntil(time.Since(tc.t0) + random(60) + sec/2)
+			g := &n.Groups(dispatcher.GroupFilter{})[0]
+			outlooks := n.Outlook(g)
+			for _, e := range n.Escalations(g) {
+				outlooks = append(outlooks, e.Outlooks...)
+			}
+			tc.clearNotifications()
+			now := time.Since(tc.t0)
+			tc.sleepUntil(now + 15*minute)
+			for _, o := range outlooks {
+				got := slices.DeleteFunc(tc.notifications(), func(n notification) bool { return n.receiver != o.Key.Receiver })
+				at := o.Next.Sub(tc.t0)
+				if predicted := !o.Next.IsZero() && at < now+15*minute; predicted != (len(got) > 0) || predicted && (got[0].at != at || got[0].reason != o.Reason) {
+					t.Errorf("seed %d, %q: at %v, %s was to be notified at %v because of %v, but got %v", seed, steps, now, o.Key.Receiver, at, o.Reason, got)
+				}
+			}
+		}, k.use)
+	}
+}
+
 // I22: acknowledgements are checked again after the grant.
 func TestAcknowledgedWhileEscalationIsClaimed(t *testing.T) {
 	k := &acks{}
@@ -173,12 +330,11 @@ func TestAcknowledgedAfterEscalation(t *testing.T) {
 
 func TestStages(t *testing.T) {
 	got := dispatcher.Stages(map[string]config.Policy{
-		"a": {Escalate: []config.Step{{After: minute, To: "b"}, {After: time.Hour, To: "c"}}, Fallback: &config.Step{After: sec, To: "b"}},
-		"b": {Escalate: []config.Step{{After: minute, To: "c"}}, Fallback: &config.Step{After: sec, To: "d"}},
-		"d": {Fallback: &config.Step{After: sec, To: "e"}},
+		"a": {Escalate: []config.Step{{After: minute, To: "b"}, {After: time.Hour, To: "c"}}, Fallback: &config.Fallback{After: sec, To: "b"}},
+		"b": {Escalate: []config.Step{{After: minute, To: "c"}}, Fallback: &config.Fallback{After: sec, To: "d"}},
+		"d": {Fallback: &config.Fallback{After: sec, To: "e"}},
 	}, "a")
-	const want = "[{b [Nobody at a acknowledged this within 1m. Nothing got through to a for 1s.]} {c [Nobody at a acknowledged this within 2m.]}" +
-		" {d [Nothing got through to b for 1s.]} {e [Nothing got through to d for 1s.]}]"
+	const want = "[{b [{false a 1m0s []} {true a 1s []}]} {c [{false a 2m0s []}]} {d [{true b 1s []}]} {e [{true d 1s []}]}]"
 	if fmt.Sprint(got) != want {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}

@@ -1,6 +1,8 @@
 package dispatcher
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"tocsin/fsm/model"
@@ -33,19 +35,58 @@ func (d *delivery) startFallbackTimer(v *view, dec *decision) {
 	d.group.scheduleStages()
 }
 
-// unreachedSince returns the monotonic time at which the last of the receiver's integrations
-// started failing to deliver the group's message. It returns the zero time if any of them has
-// delivered the message, or has no message due.
-func (g *group) unreachedSince(receiver string) (since time.Time) {
-	for _, d := range g.deliveries {
-		if d.key.Receiver != receiver {
-			continue
-		}
-		u := d.undelivered.Load()
-		if u == nil || u.prevStamp != d.knownEntry().Stamp {
-			return time.Time{}
-		}
-		since = later(since, u.since)
+// failingSince returns the monotonic time since which the delivery's message has been
+// undeliverable. It returns the zero time if the message was delivered, or if none is due.
+func (d *delivery) failingSince() time.Time {
+	if u := d.undelivered.Load(); u != nil && u.prevStamp == d.knownEntry().Stamp {
+		return u.since
+	}
+	return time.Time{}
+}
+
+func (d *delivery) integrationType() string {
+	kind, _, _ := strings.Cut(d.key.Integration, "/")
+	return kind
+}
+
+// deliveriesTo returns the group's deliveries to a receiver, in a new slice.
+func (g *group) deliveriesTo(receiver string) []*delivery {
+	return slices.DeleteFunc(slices.Clone(g.deliveries), func(d *delivery) bool { return d.key.Receiver != receiver })
+}
+
+// countedBy returns the deliveries whose failure triggers a fallback. A team can remove the named
+// integrations from its own file. All integrations count then, so that the fallback still works.
+func (g *group) countedBy(t *Trigger) []*delivery {
+	all := g.deliveriesTo(t.From)
+	isNamed := func(d *delivery) bool { return slices.Contains(t.Integrations, d.integrationType()) }
+	if !slices.ContainsFunc(all, isNamed) {
+		return all
+	}
+	return slices.DeleteFunc(all, func(d *delivery) bool { return !isNamed(d) })
+}
+
+// unreachedSince returns the monotonic time at which the first of the integrations that count for
+// a fallback started failing, or the zero time if none is failing.
+func (g *group) unreachedSince(t *Trigger) (since time.Time) {
+	for _, d := range g.countedBy(t) {
+		since = soonest(since, d.failingSince())
 	}
 	return since
+}
+
+// failingTypes returns the types of the integrations that have failed for long enough to trigger
+// the fallback at the given time. It returns nil if all integrations of the receiver have.
+func (g *group) failingTypes(t *Trigger, at time.Time) (types []string) {
+	all := g.deliveriesTo(t.From)
+	for _, d := range all {
+		// Integrations that fail together start their timers a few turns apart.
+		if since := d.failingSince(); !since.IsZero() && at.Sub(since) >= t.After-t.After/10 {
+			types = append(types, d.integrationType())
+		}
+	}
+	if len(types) == len(all) {
+		return nil
+	}
+	slices.Sort(types)
+	return slices.Compact(types)
 }

@@ -97,3 +97,26 @@ func TestNoFallbackWhileItIsTooEarly(t *testing.T) {
 		tc.expect("10s hook firing a", "2m0s hook firing a,b")
 	})
 }
+
+// A fallback fires when any integration that counts keeps failing, even if another one works.
+func TestFallbackForOneIntegration(t *testing.T) {
+	for integrations, want := range map[string]string{
+		"":                            "[5m10s sms firing a]",
+		", integrations: [pagerduty]": "[5m10s sms firing a]",
+		", integrations: [webhook]":   "[]",
+	} {
+		yaml := withTocsinYAML("receivers: {hook: {fallback: {after: 5m, to: sms" + integrations + "}}}")
+		yaml = replaceOnce(yaml, "- name: hook\n", "- name: hook\n  pagerduty_configs: [{routing_key: failing}]\n")
+		withCluster(t, 3, yaml, func(tc *testCluster) {
+			tc.fire("a")
+			tc.sleepUntil(20 * minute)
+			if got := fmt.Sprint(tc.sentTo("sms")); got != want {
+				tc.t.Fatalf("with %q, sms got %s, want %s", integrations, got, want)
+			}
+			const text = "Nothing got through to hook via pagerduty for 5m."
+			if last := tc.lastNotification(); last.receiver == "sms" && last.alerts[0].Alert.Annotations.Get("escalation") != text {
+				tc.t.Errorf("sms got the annotations %v, want %q", last.alerts[0].Alert.Annotations, text)
+			}
+		})
+	}
+}

@@ -41,8 +41,8 @@ type view struct {
 	// (see alert.Restore). Those in v.kept still count as firing, and those in v.outlived as
 	// resolved.
 	kept, outlived model.AlertSet
-	// unacked is nil in a group without stages.
-	unacked unacked
+	// timer is the escalation timer. It is stopped in a group that does not escalate.
+	timer timer
 	// keepTimedOut is set if the timed-out alerts were withheld from an integration, so the group
 	// must not drop them.
 	keepTimedOut *atomic.Bool

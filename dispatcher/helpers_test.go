@@ -240,6 +240,9 @@ func (n *node) apply(rev uint64, yaml string) {
 		for i, w := range rc.WebhookConfigs {
 			s.Receivers[rc.Name] = append(s.Receivers[rc.Name], &webhook{node: n, receiver: rc.Name, index: i, twin: w.URL == twinURL, failing: w.URL == failingURL, sendResolved: w.SendResolved()})
 		}
+		if len(rc.PagerdutyConfigs) > 0 && rc.PagerdutyConfigs[0].RoutingKey == "failing" {
+			s.Receivers[rc.Name] = append(s.Receivers[rc.Name], failingPager{&webhook{node: n, receiver: rc.Name, failing: true}})
+		}
 	}
 	if err := n.ApplySetup(s); err != nil {
 		n.cluster.t.Fatal(err)
@@ -255,6 +258,11 @@ type webhook struct {
 	failing      bool
 	sendResolved bool
 }
+
+// failingPager is the integration for a PagerDuty configuration with the routing key "failing".
+type failingPager struct{ *webhook }
+
+func (failingPager) Identity() string { return "pagerduty/0" }
 
 // twinURL gives a webhook the identity of a twin of the receiver's first webhook.
 const twinURL = "http://localhost/twin"

@@ -166,8 +166,8 @@ func (x extensionCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	waiting, held := make(map[string]float64), make(map[string]float64)
 	for _, g := range run.listGroups() {
-		counts := g.unacked.Load()
-		waiting[g.route.Receiver] += boolToFloat(counts != nil && counts.anyRunning())
+		t := g.lastTimer()
+		waiting[g.route.Receiver] += boolToFloat(t.running())
 		for _, d := range g.deliveries {
 			held[d.key.Receiver] += boolToFloat(d.limited.Load())
 		}

@@ -48,6 +48,22 @@ func (run *configRun) nextUnmuted(rt *route.Route, at time.Time, horizon time.Du
 	return time.Time{}, false
 }
 
+// wasMuted reports whether a time interval muted rt at some time from one time until another. It
+// looks back for at most a day.
+func (run *configRun) wasMuted(rt *route.Route, from, until time.Time) bool {
+	if len(rt.MuteTimeIntervals)+len(rt.ActiveTimeIntervals) == 0 || !from.Before(until) {
+		return false
+	}
+	from = later(from, until.Add(-24*time.Hour))
+	for hour := from.Truncate(time.Hour); hour.Before(until); hour = hour.Add(time.Hour) {
+		first, last := max(0, from.Sub(hour)/time.Minute), min(59, until.Sub(hour)/time.Minute)
+		if span := uint64(1)<<(last+1) - uint64(1)<<first; span&^run.unmutedMinutes(rt, hour) != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // unmutedMinutes returns a bit for each minute of the hour in which no time interval mutes rt.
 func (run *configRun) unmutedMinutes(rt *route.Route, hour time.Time) uint64 {
 	entry, ok := run.calendars.Load(rt)

@@ -22,6 +22,9 @@ type Situation struct {
 	SendResolved bool
 	// Acked is set if all alerts in Firing are acknowledged.
 	Acked bool
+	// Reminder is the reason to notify the firing alerts even if the receiver knows them, or
+	// ReasonNone.
+	Reminder model.Reason
 	// Unfinished is set if the last message missed some of the receiver's recipients.
 	Unfinished bool
 	// Repeat is the repeat interval. Tick is the time of the group's last tick, and Now is the
@@ -29,6 +32,8 @@ type Situation struct {
 	Repeat    time.Duration
 	Tick, Now model.Millis
 
+	// expiredAckBy is the author of the acknowledgement, if Reminder is ReasonAckExpired.
+	expiredAckBy string
 	// exempt holds the resolved alerts that are notified even though they are muted.
 	exempt model.AlertSet
 	// retain tells the group which resolved alerts it must keep for a later tick.
@@ -49,6 +54,7 @@ const maxClockSkew = model.Millis(60_000)
 //   - Muted alerts that still fire do not count as resolved. So the receiver gets no "all
 //     resolved" notification while the group has such an alert.
 //   - Acknowledged alerts are not repeated.
+//   - Escalation can ask for a reminder.
 //   - An entry more than a repeat interval in the future counts as old, so a wrong clock cannot
 //     delay a repeat forever.
 //
@@ -63,6 +69,9 @@ func NeedsUpdate(e *model.Entry, s Situation) model.Reason {
 	}
 	if len(s.Firing) == 0 {
 		return reasonForEmpty(e, s)
+	}
+	if s.Reminder != model.ReasonNone {
+		return s.Reminder
 	}
 	if s.SendResolved && (s.Resolved.Intersects(e.Maybe) || !s.Resolved.SubsetOf(e.Resolved)) {
 		return model.ReasonSomeResolved

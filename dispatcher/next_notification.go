@@ -37,6 +37,8 @@ type Outlook struct {
 	// sent.
 	Next   time.Time
 	Reason model.Reason
+	// Opens is set if the next message is an escalation or a fallback, and not a sequel to one.
+	Opens bool
 	// Limit is set while a message waits for the receiver's rate limit. Next is then unknown.
 	Limit *config.Limit
 }
@@ -64,17 +66,13 @@ func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 		return nil
 	}
 	f := d.newForecast(v)
-	next := f.viewAt(f.tick)
-	f.unacked = v.group.unackedAt(next)
-	next.unacked = f.unacked
 	all := make([]Escalation, len(v.group.stages))
 	for i := range all {
 		s := &v.group.stages[i]
-		all[i].Stage, f.stageOpens = *s, time.Time{}
-		if at, trigger := s.opensAt(next, next.firing); !at.IsZero() {
-			all[i].Trigger, f.stageOpens = &trigger, f.now.Add(max(0, at.Sub(f.monoNow)))
+		all[i].Stage, all[i].Outlooks = *s, f.stageOutlooks(s)
+		if o := f.openings[s]; !o.at.IsZero() {
+			all[i].Trigger = &o.trigger
 		}
-		all[i].Outlooks = f.stageOutlooks(s)
 	}
 	return all
 }
@@ -86,8 +84,49 @@ func (d *Dispatcher) newForecast(v *GroupView) *forecast {
 	if at, ok := d.schedule.due(&g.tickSlot); ok {
 		f.tick = later(f.now, f.now.Add(time.Until(at)))
 	}
+	if len(g.stages) > 0 {
+		f.predictOpenings()
+	}
 	return f
 }
+
+// predictOpenings finds when the escalation timer starts, and when each stage opens.
+func (f *forecast) predictOpenings() {
+	g := f.group
+	f.timer = g.lastTimer()
+	v := f.viewAt(f.tick)
+	f.timer = v.timer
+	if g.escalates && !f.timer.running() {
+		if resumed := f.firstWithTimer(); resumed != nil {
+			v, f.timer = resumed, resumed.timer
+		}
+	}
+	f.openings = make(map[*Stage]opening)
+	for i := range g.stages {
+		o := g.stages[i].opening(v, &f.timer, v.firing)
+		if f.openings[&g.stages[i]] = o; o.at.After(f.monoNow) {
+			f.extraTicks = append(f.extraTicks, f.wall(o.at))
+		}
+	}
+	slices.SortFunc(f.extraTicks, time.Time.Compare)
+}
+
+// firstWithTimer returns the view of the first tick at which the escalation timer runs, or nil.
+func (f *forecast) firstWithTimer() *view {
+	for _, at := range f.candidateTimes(&model.Entry{}) {
+		isDue := func(d *delivery) bool {
+			reason, _ := f.messageAt(d, new(f.baseOf(d)), at, false)
+			return reason != model.ReasonNone
+		}
+		if v := f.viewAt(at); v.timer.running() && (f.isTick(at) || slices.ContainsFunc(f.group.direct, isDue)) {
+			return v
+		}
+	}
+	return nil
+}
+
+// wall converts a monotonic time to the wall clock.
+func (f *forecast) wall(at time.Time) time.Time { return f.now.Add(at.Sub(f.monoNow)) }
 
 // stageOutlooks returns the outlooks of stage s, or those of the route's receiver if s is nil.
 func (f *forecast) stageOutlooks(s *Stage) (all []Outlook) {
@@ -116,21 +155,29 @@ type forecast struct {
 	now, tick time.Time
 	// monoNow is the time of the forecast on the monotonic clock.
 	monoNow time.Time
-	// unacked holds the escalation timers at the next tick. stageOpens is the opening time of the
-	// stage that is being forecast.
-	unacked    unacked
-	stageOpens time.Time
+	// timer is the escalation timer, which may start in the future. openings says when each stage
+	// opens. extraTicks lists the future openings on the wall clock, in ascending order. The group
+	// ticks at each of them, and counts its interval from there.
+	timer      timer
+	openings   map[*Stage]opening
+	extraTicks []time.Time
 	// asOf is the time at which timeouts and inhibition are evaluated.
 	asOf time.Time
 	// views caches the results of viewAt.
 	views []*view
 }
 
-func (f *forecast) outlook(d *delivery) Outlook {
+// baseOf returns what the receiver of d knows.
+func (f *forecast) baseOf(d *delivery) model.Entry {
 	base := d.group.withoutImported(d.knownEntry())
 	if len(d.group.formerKeys()) > 0 {
 		base = d.withInherited(f.viewAt(f.now), base)
 	}
+	return base
+}
+
+func (f *forecast) outlook(d *delivery) Outlook {
+	base := f.baseOf(d)
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0,
 		Known: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, ForwardTTL: d.forwardTTL(), Partner: d.partnerOutlook(&base),
@@ -148,13 +195,18 @@ func (f *forecast) outlook(d *delivery) Outlook {
 		return o
 	}
 	if d.pending.Load() || o.Partner.Due {
-		if o.Reason = f.reasonAt(d, &base, f.now); o.Reason != model.ReasonNone {
+		if o.Reason, o.Opens = f.messageAt(d, &base, f.now, true); o.Reason != model.ReasonNone {
 			o.Next = later(f.now, time.UnixMilli(int64(base.NotBefore)))
 			return o
 		}
 	}
-	for _, at := range f.candidateTimes(&base) {
-		if o.Reason = f.reasonAt(d, &base, at); o.Reason != model.ReasonNone {
+	times := f.candidateTimes(&base)
+	if opens := f.openings[d.stage].at; !opens.IsZero() && (len(base.Must) == 0 || opens.After(f.monoNow)) {
+		times = append(times, later(f.now, f.wall(opens)))
+		slices.SortFunc(times, time.Time.Compare)
+	}
+	for _, at := range times {
+		if o.Reason, o.Opens = f.messageAt(d, &base, at, f.isTick(at)); o.Reason != model.ReasonNone {
 			o.Next = at
 			return o
 		}
@@ -162,29 +214,31 @@ func (f *forecast) outlook(d *delivery) Outlook {
 	return o
 }
 
-// reasonAt returns why a message would be due at a tick at the given time.
-func (f *forecast) reasonAt(d *delivery, base *model.Entry, at time.Time) model.Reason {
+// messageAt returns why a message would be due at the given time, and whether it would open a
+// stage. If ticks is false, the group ticks then only for an alert that was never notified.
+func (f *forecast) messageAt(d *delivery, base *model.Entry, at time.Time, ticks bool) (reason model.Reason, opens bool) {
 	v := f.viewAt(at)
 	s := d.situation(v, base, false, nil)
 	s.Now = millis(at)
 	if len(s.Firing) == 0 && !s.SendResolved {
-		return model.ReasonNone // only the ledger is updated
+		return model.ReasonNone, false // only the ledger is updated
 	}
-	return NeedsUpdate(base, s)
+	if !ticks && !v.hasNeverNotified(s.Firing, base) {
+		return model.ReasonNone, false
+	}
+	return NeedsUpdate(base, s), d.stage != nil && s.Reminder != model.ReasonNone
 }
 
 // viewAt returns the view that a tick at the given time would take.
 func (f *forecast) viewAt(at time.Time) *view {
-	for _, v := range f.views {
-		if v.now.Equal(at) {
-			return v
-		}
+	i := slices.IndexFunc(f.views, func(v *view) bool { return v.now.Equal(at) })
+	if i < 0 {
+		m := f.group.run.newMuterAsOf(f.group.route, at, f.asOf)
+		m.dryRun = true
+		i, f.views = len(f.views), append(f.views, f.group.newView(f.records, f.monoNow.Add(at.Sub(f.now)), m))
 	}
-	m := f.group.run.newMuterAsOf(f.group.route, at, f.asOf)
-	m.dryRun = true
-	v := f.group.newView(f.records, f.monoNow.Add(at.Sub(f.now)), m)
-	v.unacked = f.unacked
-	f.views = append(f.views, v)
+	v := f.views[i]
+	v.timer = f.group.timerAt(v, f.timer)
 	return v
 }
 
@@ -193,9 +247,6 @@ func (f *forecast) candidateTimes(base *model.Entry) []time.Time {
 	rt := f.group.route
 	repeat := time.UnixMilli(int64(base.Stamp)).Add(rt.RepeatInterval + time.Millisecond)
 	all := []time.Time{f.unmutedFrom(f.tick), f.unmutedFrom(f.tickFrom(repeat))}
-	if len(base.Must) == 0 {
-		all = append(all, f.stageOpens)
-	}
 	v := f.viewAt(f.now)
 	if end := v.ackedUntil(v.firing); !end.IsZero() {
 		all = append(all, f.unmutedFrom(f.tickFrom(later(end, repeat))))
@@ -207,19 +258,39 @@ func (f *forecast) candidateTimes(base *model.Entry) []time.Time {
 			all = append(all, f.unmutedFrom(earlier(end.Add(rt.GroupWait), f.tickFrom(end))))
 		}
 	}
+	if f.group.escalates { // the end of any acknowledgement may cause a reminder
+		ends := make(map[model.Millis]bool)
+		for i := range v.alerts {
+			if end := f.group.opts.Acks.Until(v.alerts[i].alert, f.now); !end.IsZero() && !ends[millis(end)] {
+				ends[millis(end)], all = true, append(all, f.unmutedFrom(f.tickFrom(end)))
+			}
+		}
+	}
 	all = slices.DeleteFunc(all, time.Time.IsZero)
+	for _, at := range all { // what does not cause an early tick waits for the next regular one
+		all = append(all, f.tickFrom(at))
+	}
 	slices.SortFunc(all, time.Time.Compare)
-	return all
+	return slices.CompactFunc(all, time.Time.Equal)
 }
 
-// tickFrom returns the group's first regular tick at or after the given time.
+// isTick reports whether the group ticks at the given time, even if nothing else happens.
+func (f *forecast) isTick(at time.Time) bool { return f.tickFrom(at).Equal(at) }
+
+// tickFrom returns the group's first tick at or after the given time, not counting the early ticks
+// for unmuted alerts.
 func (f *forecast) tickFrom(at time.Time) time.Time {
-	wait := at.Sub(f.tick)
-	if wait <= 0 {
-		return f.tick
-	}
 	every := f.group.route.GroupInterval
-	return f.tick.Add((wait + every - 1) / every * every)
+	regular := func(first time.Time) time.Time {
+		return first.Add((max(0, at.Sub(first)) + every - 1) / every * every)
+	}
+	tick := regular(f.tick)
+	for _, extra := range f.extraTicks {
+		if extra.Before(tick) {
+			tick = regular(extra)
+		}
+	}
+	return tick
 }
 
 // unmutedFrom returns the earliest time, starting at the given one, at which no time interval mutes

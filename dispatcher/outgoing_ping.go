@@ -59,7 +59,7 @@ func (run *configRun) pingHoldReason(p *config.Ping) string {
 	groups := run.listGroups()
 	for _, receiver := range p.Delivers {
 		if slices.ContainsFunc(groups, func(g *group) bool {
-			since := g.unreachedSince(receiver)
+			since := g.allFailingSince(receiver)
 			return !since.IsZero() && time.Since(since) >= pingFailures*p.Every
 		}) {
 			return fmt.Sprintf("a notification does not get through to %s", receiver)
@@ -84,4 +84,20 @@ func (d *Dispatcher) Pings() []model.Ping {
 		all = append(all, p)
 	}
 	return all
+}
+
+// allFailingSince returns the monotonic time at which the last of the receiver's integrations
+// started failing to deliver the group's message, or the zero time if any of them is not failing.
+func (g *group) allFailingSince(receiver string) (since time.Time) {
+	for _, d := range g.deliveries {
+		if d.key.Receiver != receiver {
+			continue
+		}
+		at := d.failingSince()
+		if at.IsZero() {
+			return at
+		}
+		since = later(since, at)
+	}
+	return since
 }

@@ -28,7 +28,10 @@ func (g *group) tick() {
 	v := g.inspect(began)
 	g.dispatcher.metrics.countSuppressed(v.alerts)
 	v.span = g.traceTick(began, len(v.alerts))
-	v.unacked = g.unackedAt(v)
+	if g.escalates {
+		prev := g.lastTimer()
+		v.timer = g.timerAt(v, prev.withMuted(v))
+	}
 	g.publish(v)
 	g.scheduleStages()
 	for _, d := range g.deliveries {
@@ -126,6 +129,7 @@ func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, re
 		s = d.withRechecked(v, s, recheck) // recheck_before_send.go
 	}
 	s = d.gateStage(v, s, base)  // escalation.go
+	s = d.remind(v, s, base)     // escalation_timer.go
 	s = d.gatePing(s, base)      // outgoing_ping.go
 	s = d.gateCloser(v, s, base) // incident_closer.go
 	s = d.keepIncidentOpen(s)    // resolve_muted.go

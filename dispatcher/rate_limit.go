@@ -158,7 +158,7 @@ func (l *rateLimiter) update(d *delivery, u *limitUpdate) {
 }
 
 // applies reports whether the limit applies to a message about the firing alerts. knownAlerts holds
-// the alerts that the receiver already knows. An alert is exempt if it matches limit.Always. A
+// the alerts that the receiver already knows. Limit.Exempts decides which alerts are exempt. A
 // message with new alerts bypasses the limit if one of the new alerts is exempt. A repeat bypasses
 // it if any of its alerts is exempt.
 func (l *rateLimiter) applies(v *view, firing, knownAlerts model.AlertSet) bool {
@@ -167,7 +167,7 @@ func (l *rateLimiter) applies(v *view, firing, knownAlerts model.AlertSet) bool 
 	}
 	return len(firing) > 0 && !slices.ContainsFunc(firing, func(h model.AlertHash) bool {
 		s := v.find(h)
-		return s != nil && l.limit.Always.Match(s.alert.Labels)
+		return s != nil && l.limit.Exempts(s.alert.Labels)
 	})
 }
 
@@ -181,10 +181,14 @@ func (l *rateLimiter) isExemptRepeatDue(v *view, dec *decision) bool {
 }
 
 // dueSince returns the time that orders a message in the queue. It is the start of the oldest new
-// alert, or the time at which the repeat became due. Both are the same on all nodes.
+// alert, or the time at which the repeat became due, or that of the last message for a reminder.
+// All are the same on all nodes.
 func dueSince(v *view, dec *decision) int64 {
 	last := model.AtMillis(dec.base.Stamp).Time
 	added := dec.firing.Minus(dec.base.Must)
+	if len(added) == 0 && dec.reminds {
+		return last.UnixNano()
+	}
 	if len(added) == 0 {
 		return last.Add(v.group.route.RepeatInterval).UnixNano()
 	}

@@ -217,7 +217,7 @@ func (g *group) rekey(key string) {
 	next := newGroupWithKey(run, g.route, g.labels, key)
 	next.previousKey, next.rebuilt, next.scheduled = g.ledgerKey, true, true
 	next.continuesKey = key != g.route.LedgerKey(g.labels)
-	next.unacked.Store(g.unacked.Load())
+	next.timer.Store(g.timer.Load())
 	g.mu.Lock()
 	run.mu.Lock()
 	replaced := !g.dead && !run.closed
@@ -261,7 +261,7 @@ func Inherit(e model.Entry, formerEntry *model.Entry, routes *route.Tree, alerts
 		}
 	}
 	if len(inherited) > 0 && len(e.Must) == 0 {
-		e.Stamp, e.Opened = formerEntry.Stamp, formerEntry.Opened
+		e.Stamp, e.Opened, e.Data = formerEntry.Stamp, formerEntry.Opened, withTimerData(e.Data, formerEntry.Data)
 	}
 	e.Must = e.Must.Union(model.NewAlertSet(inherited...))
 	return e

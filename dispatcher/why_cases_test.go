@@ -497,6 +497,14 @@ var whyCases = []whyCase{
 		scenario: func(tc *testCluster) { tc.fire("DiskFull"); tc.sleepUntil(9 * minute) },
 	},
 	{
+		name: "will be escalated again after a silence", conf: escalationConfig, matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull")
+			tc.silences.put("s1", "DiskFull", tc.t0.Add(20*minute), tc.t0.Add(time.Hour))
+			tc.sleepUntil(25 * minute)
+		},
+	},
+	{
 		name: "will fall back", conf: fallbackConfig, matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.breakReceiver("hook", 0, time.Hour, failsWith("503"))

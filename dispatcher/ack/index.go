@@ -85,6 +85,22 @@ func (ix *Index) Past(a *alert.Alert, now time.Time) []*model.Ack {
 // modified.
 func (ix *Index) All() []*model.Ack { return ix.current().all }
 
+// Last returns the author and the end of the alert's acknowledgement that ends last, even if it has
+// ended. An acknowledgement ends early if the alert fires again. The end is zero if there is none.
+func (ix *Index) Last(a *alert.Alert) (by string, end time.Time) {
+	var last model.Millis
+	for _, x := range ix.current().byAlert[a.Hash] {
+		until := x.Until
+		if startMillis(a) > x.Newest {
+			until = min(until, startMillis(a))
+		}
+		if until > last {
+			by, last = x.By, until
+		}
+	}
+	return by, model.AtMillis(last).Time
+}
+
 // Get returns the acknowledgement with this ID, which may have ended, or nil.
 func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
 

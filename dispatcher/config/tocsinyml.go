@@ -39,7 +39,7 @@ type Extensions struct {
 // Policy has the additional settings for one receiver.
 type Policy struct {
 	// Fallback is notified if notifications to the receiver keep failing.
-	Fallback *Step `yaml:"fallback"`
+	Fallback *Fallback `yaml:"fallback"`
 	// Escalate lists the receivers to notify if the alerts remain unacknowledged. The steps are in
 	// ascending order of their delays, and no receiver appears twice.
 	Escalate []Step   `yaml:"escalate"`
@@ -72,15 +72,31 @@ type Step struct {
 	To    string        `yaml:"to"`
 }
 
+// Fallback names the receiver to notify when an integration has failed for the duration After.
+type Fallback struct {
+	After time.Duration `yaml:"after"`
+	To    string        `yaml:"to"`
+	// Integrations lists the types of integration whose failure counts, such as "pagerduty". If it
+	// is empty, all of them count.
+	Integrations []string `yaml:"integrations"`
+}
+
 // Limit is a rate limit for the notifications of a receiver.
 type Limit struct {
 	// Messages is the number of notifications allowed in each period. It is at least 1.
 	Messages int `yaml:"messages"`
 	// Per is the length of the period.
 	Per time.Duration `yaml:"per"`
-	// Always selects the alerts that bypass the limit. It has at least one matcher; the default is
-	// severity="critical".
+	// Always selects the alerts that bypass the limit. If it is empty, critical alerts do.
 	Always Matchers `yaml:"always"`
+}
+
+// Exempts reports whether an alert with these labels bypasses the limit.
+func (l *Limit) Exempts(ls alert.Labels) bool {
+	if l.Always.Empty() {
+		return alert.ParseSeverity(ls.Get(alert.SeverityLabel)) == alert.Critical
+	}
+	return l.Always.Match(ls)
 }
 
 // Forward posts a receiver's alerts to another cluster.

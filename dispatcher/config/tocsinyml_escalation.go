@@ -1,9 +1,11 @@
 package config
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
+	amconfig "github.com/prometheus/alertmanager/config"
 	"gopkg.in/yaml.v3"
 )
 
@@ -30,6 +32,27 @@ func (r *extensionsReader) step(from string, n *yaml.Node) Step {
 		}
 	}
 	return s
+}
+
+func (r *extensionsReader) fallback(from string, n *yaml.Node) *Fallback {
+	step := r.step(from, n)
+	f := &Fallback{After: step.After, To: step.To}
+	if list := r.optional(n, "integrations"); list != nil && len(list.Content) == 0 {
+		r.w.report(list, "integrations is empty; name a type such as pagerduty, or remove the key so that all integrations count")
+	}
+	names := r.items(n, "integrations", maxLabels)
+	r.checkUnique(names)
+	receiver := receiverNode(r.mainRoot, from)
+	for _, name := range names {
+		f.Integrations = append(f.Integrations, name.Value)
+		key := name.Value + "_configs"
+		if _, ok := schemaOf(reflect.TypeFor[amconfig.Receiver]()).keys[key]; !ok {
+			r.w.report(name, "%q is not a type of integration; write a type such as pagerduty or email", name.Value)
+		} else if receiver != r.mainRoot && len(elements(lookup(receiver, key))) == 0 {
+			r.w.report(name, "the receiver %q has no %s; name one of its integrations", from, key)
+		}
+	}
+	return f
 }
 
 // checkCycles reports each step that closes a cycle.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/prometheus/alertmanager/pkg/labels"
 	"gopkg.in/yaml.v3"
 )
 
@@ -100,8 +99,7 @@ func (r *extensionsReader) readAll(root *yaml.Node) Extensions {
 func (r *extensionsReader) policy(name string, n *yaml.Node) Policy {
 	p := Policy{Escalate: r.escalation(name, r.items(n, "escalate", maxSteps))}
 	if n := r.optional(n, "fallback"); n != nil {
-		step := r.step(name, n)
-		p.Fallback = &step
+		p.Fallback = r.fallback(name, n)
 	}
 	p.AcksFrom = r.acksFrom(name, r.optional(n, "acks_from"))
 	p.ResolveMuted = valueOf[*bool](r.optional(n, "resolve_muted"))
@@ -118,10 +116,7 @@ func (r *extensionsReader) policy(name string, n *yaml.Node) Policy {
 }
 
 func (r *extensionsReader) limit(n *yaml.Node) *Limit {
-	l := &Limit{
-		Per:    r.duration(r.required(n, "per", "10m"), 0),
-		Always: newMatchers(&labels.Matcher{Type: labels.MatchEqual, Name: "severity", Value: "critical"}),
-	}
+	l := &Limit{Per: r.duration(r.required(n, "per", "10m"), 0)}
 	if at := r.required(n, "messages", "30"); at != nil {
 		if l.Messages = valueOf[int](at); l.Messages < 1 || l.Messages > maxMessages {
 			r.w.report(at, "messages: write a number from 1 to %d", maxMessages)

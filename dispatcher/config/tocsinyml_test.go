@@ -34,7 +34,7 @@ func TestExtensionsGetTheirDefaults(t *testing.T) {
 	c, err := config.Load(withExtensions(`
 receivers:
   oncall:
-    fallback: {after: 1s, to: sms}
+    fallback: {after: 1s, to: sms, integrations: [webhook]}
     escalate: [{after: 1d, to: leads}]
     limit: {messages: 30, per: 10m}
   global:
@@ -49,11 +49,11 @@ partner: {name: us, to: ["http://b"], home: [region="eu"]}
 	e := c.Extensions
 	oncall, forward := e.Receivers["oncall"], e.Receivers["global"].Forward
 	for i, pair := range [][2]any{
-		{*oncall.Fallback, config.Step{After: time.Second, To: "sms"}},
+		{*oncall.Fallback, config.Fallback{After: time.Second, To: "sms", Integrations: []string{"webhook"}}},
 		{oncall.Escalate, []config.Step{{After: 24 * time.Hour, To: "leads"}}},
 		{oncall.Limit.Messages, 30},
-		{oncall.Limit.Always.Match(alert.NewLabels(map[string]string{"severity": "critical"})), true},
-		{oncall.Limit.Always.Match(alert.Labels{}), false},
+		{oncall.Limit.Exempts(alert.NewLabels(map[string]string{"severity": "Page"})), true},
+		{oncall.Limit.Exempts(alert.Labels{}), false},
 		{forward.To, []string{"https://a:9093"}},
 		{forward.Valid, 15 * time.Minute},
 		{forward.HTTPConfig.Authorization.CredentialsFile, filepath.Join(dir, "token")},
@@ -166,6 +166,20 @@ func TestExtensionsOfAnyShape(t *testing.T) {
 			if text := strings.ReplaceAll(pattern, "X", x); len(config.CheckVersion("a.yml", withExtensions(text), config.Options{})) == 0 {
 				t.Errorf("%s was accepted", text)
 			}
+		}
+	}
+}
+
+func TestInvalidFallbackIntegrations(t *testing.T) {
+	for list, want := range map[string]string{
+		"[]":                 "1:67: integrations is empty",
+		"[pager]":            `1:68: "pager" is not a type of integration`,
+		"[pagerduty]":        `1:68: the receiver "oncall" has no pagerduty_configs`,
+		"[webhook, webhook]": "1:77: webhook already appears",
+	} {
+		v := withExtensions("receivers: {oncall: {fallback: {after: 1m, to: sms, integrations: " + list + "}}}")
+		if err := config.CheckVersion(config.MainFile, v, config.Options{}).Err(); err == nil || !strings.Contains(err.Error(), "tocsin.yml:"+want) {
+			t.Errorf("%s\n got %v\nwant %s", list, err, want)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
 )
 
 // payloadEncoder encodes Alertmanager's default webhook payload.
@@ -59,6 +60,11 @@ func (enc payloadEncoder) encode(m *Message, alerts, included []MessageAlert) []
 		Data: data, Version: enc.version, GroupKey: boundedGroupKey(m.GroupKey), TruncatedAlerts: uint64(m.omitted + len(alerts) - len(included)),
 	}}
 	if enc.extended && m.DeliveryID != "" {
+		switch m.Reason {
+		case model.ReasonAckExpired, model.ReasonUnmuted, model.ReasonEscalatedAgain:
+			data.NotificationReason = m.Reason.String() // Alertmanager has no such reasons
+		default:
+		}
 		if body.DeliveryID, body.Degraded = m.DeliveryID, m.Degraded; m.Degraded {
 			data.NotificationReason += " (sent without a quorum)"
 		}

@@ -69,12 +69,11 @@ func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
 			entries = append(entries, *e)
 		}
 	}
-	var waited time.Duration
-	for _, h := range g.firing {
-		if since := dispatcher.FirstNotified(entries, ev.alerts[h]); !since.IsZero() && !in.Acked(ev.alerts[h], in.Now) {
-			waited = max(waited, in.Now.Sub(since))
-		}
+	since := dispatcher.TimerStart(entries)
+	if since.IsZero() || !g.unacked {
+		return nil
 	}
+	waited := in.Now.Sub(since)
 	for _, s := range stages {
 		if slices.ContainsFunc(s.Triggers, func(t dispatcher.Trigger) bool { return !t.Fallback && t.After <= waited }) {
 			to = append(to, s.Receiver)

@@ -3,6 +3,7 @@ package silence
 import (
 	"iter"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -63,6 +64,19 @@ func (sr *Silencer) Mutes(a *alert.Alert, now time.Time) []string {
 	}
 	t := model.Millis(now.UnixMilli())
 	return activeIDs(sr.matching(snap, a, t), t)
+}
+
+// Ended reports whether a silence that muted the alert ended after one time, and no later than
+// another. A silence that was expired before it started doesn't count.
+func (sr *Silencer) Ended(a *alert.Alert, after, until time.Time) bool {
+	snap := sr.current()
+	if !snap.mayMatch(a.Labels) {
+		return false
+	}
+	found, _ := snap.matching(a.Labels, model.MillisOf(after))
+	return slices.ContainsFunc(found, func(c *compiled) bool {
+		return c.silence.StartsAt < c.silence.EndsAt && c.silence.EndsAt <= model.MillisOf(until)
+	})
 }
 
 // EndsAt returns the end of the silence with this ID, or the zero time if there is no such silence.

@@ -13,7 +13,7 @@ import (
 type stageStatus struct {
 	escalation *dispatcher.Escalation
 	// lastSent is when the stage was last notified. firstDue is when an integration of the stage is
-	// due for its first notification. Either may be zero.
+	// due to be escalated to or to be the fallback. Either may be zero.
 	lastSent, firstDue time.Time
 	failed             bool
 }
@@ -26,7 +26,8 @@ func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
 			stage.failed = stage.failed || o.Failures > 0 && !o.Next.IsZero()
 			if o.Notified {
 				stage.lastSent = later(stage.lastSent, o.Last)
-			} else if e.Trigger != nil {
+			}
+			if o.Opens && e.Trigger != nil {
 				stage.firstDue = later(stage.firstDue, o.Next)
 			}
 		}
@@ -45,9 +46,12 @@ func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
 		case stage.failed:
 			s.Text = "Receiver " + stage.escalation.Stage.Receiver + " is tried again"
 		case stage.escalation.Trigger.Fallback:
-			s.Text, s.Note = "Falls back to receiver "+stage.escalation.Stage.Receiver, "Unless a message gets through to "+stage.escalation.Trigger.From+", or somebody acknowledges."
+			s.Text, s.Note = "Falls back to receiver "+stage.escalation.Stage.Receiver, "Unless the failing notifications get through to "+stage.escalation.Trigger.From+", or somebody acknowledges."
 		default:
 			s.Text, s.Note = "Escalates to receiver "+stage.escalation.Stage.Receiver, "Unless somebody acknowledges."
+		}
+		if !stage.failed && !stage.lastSent.IsZero() {
+			s.Text += " again"
 		}
 		steps = append(steps, s)
 	}

@@ -74,6 +74,10 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 		s.Text += " of resolved alerts"
 	case o.Notified && o.Reason == model.ReasonRepeat:
 		s.Text, s.Note = name+" is notified again", "If it still fires."
+	case o.Reason == model.ReasonAckExpired:
+		s.Text, s.Note = name+" is notified again", "If it still fires after the acknowledgement has expired."
+	case o.Reason == model.ReasonUnmuted:
+		s.Text, s.Note = name+" is notified again", "If it still fires once it is no longer muted."
 	case g.Held:
 		s.Note = "If it still fires, and nothing else mutes it."
 	case g.View.Route == nil:
@@ -114,8 +118,12 @@ func limitText(l *config.Limit) string {
 
 // rateLimitStep describes a message that waits for the rate limit of its receiver.
 func rateLimitStep(name string, o *dispatcher.Outlook, now time.Time) timeline.Step {
+	exempt := "Critical alerts"
+	if !o.Limit.Always.Empty() {
+		exempt = "Alerts that match `" + o.Limit.Always.String() + "`"
+	}
 	return timeline.Step{
 		At: model.At(now), Kind: timeline.Paused, Text: name + " waits: " + o.Key.Receiver + " is at " + limitText(o.Limit),
-		Note: "The oldest messages go first. Alerts that match `" + o.Limit.Always.String() + "` never wait.",
+		Note: "The oldest messages go first. " + exempt + " never wait.",
 	}
 }

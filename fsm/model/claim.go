@@ -113,7 +113,9 @@ type Release struct {
 	Failed bool `cbor:"4,keyasint,omitempty"`
 	// Unsent is set if the attempt failed before anything was transmitted, for example because the
 	// connection was refused. Such a failure causes no doubt.
-	Unsent    bool     `cbor:"7,keyasint,omitempty"`
+	Unsent bool `cbor:"7,keyasint,omitempty"`
+	// Rejected is set if the receiver responded to every request with an error.
+	Rejected  bool     `cbor:"8,keyasint,omitempty"`
 	NotBefore Millis   `cbor:"5,keyasint,omitempty"`
 	Delivery  Delivery `cbor:"6,keyasint"`
 }

@@ -11,10 +11,14 @@ type Doubt struct {
 	Alerts AlertSet `cbor:"2,keyasint,omitempty"`
 }
 
-// With returns a copy of d that also lists the given alerts, with c as the cause.
+// With returns a copy of d that also lists the given alerts, with c as the cause. A rejection
+// does not replace an earlier cause, because it does not remove that doubt.
 func (d Doubt) With(c Cause, alerts AlertSet) Doubt {
 	if len(alerts) == 0 {
 		return d
+	}
+	if c == CauseRejected && len(d.Alerts) > 0 {
+		c = d.Cause
 	}
 	return Doubt{c, d.Alerts.Union(alerts)}
 }
@@ -56,6 +60,8 @@ const (
 	CausePartition
 	// CauseRestored means that the ledger was restored from a backup.
 	CauseRestored
+	// CauseRejected means that the receiver responded with an error, so a duplicate is unlikely.
+	CauseRejected
 )
 
 // String describes c, and returns "" for CauseNone.
@@ -71,6 +77,8 @@ func (c Cause) String() string {
 		return "nodes sent without a quorum, unaware of each other"
 	case CauseRestored:
 		return "notifications sent since the restored backup are unknown"
+	case CauseRejected:
+		return "the receiver rejected an earlier attempt"
 	default:
 		return "unknown"
 	}

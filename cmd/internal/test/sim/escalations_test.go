@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -34,5 +35,50 @@ func TestEscalations(t *testing.T) {
 		}
 		sim.toggle(sim.rules[1])
 		sim.awaitNotification("I22", forwardTime, "other", "ignored", "resolved")
+	})
+}
+
+// TestEscalationsStartOver checks I22 for a group that was escalated, and then acknowledged or
+// silenced. A fault strikes shortly before or after that ends.
+func TestEscalationsStartOver(t *testing.T) {
+	t.Parallel()
+	forEachSeed(t, func(sim *multiSite) {
+		s := newHomeSite(sim, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
+		s.startAll()
+		sim.rules = []*alertRule{{name: "paused", region: "x"}}
+		sim.toggle(sim.rules[0])
+		sim.awaitNotification("I22", 3*gateTime, "other", "paused", "firing")
+		m, end := oneOf(sim, s.machines), time.Now().Add(time.Minute)
+		if sim.rng.IntN(2) == 0 {
+			m.call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=paused"}, "ttl_seconds": 60}, nil)
+		} else {
+			m.call("POST", "/api/v2/silences", map[string]any{
+				"createdBy": "ann", "comment": "patching", "startsAt": time.Now(), "endsAt": end,
+				"matchers": []any{map[string]any{"name": "alertname", "value": "paused", "isRegex": false}},
+			}, nil)
+		}
+		sim.advance(time.Until(end) - 2*groupInterval + sim.randomDuration(4*groupInterval))
+		quorum := s.injectFault()
+		if len(s.running()) == 0 {
+			s.startAll()
+		}
+		// A node whose clock is ahead sees the end early, so the step counts from the reminder.
+		began := time.Now()
+		for len(sim.received("other", "paused", "firing")) < 2 {
+			if sim.advance(time.Second); time.Since(began) > 4*gateTime {
+				sim.violate("I22: the group was not escalated again")
+			}
+		}
+		team, second := sim.received("team", "paused", "firing"), sim.received("other", "paused", "firing")[1]
+		if len(team) < 2 || !team[1].At.Before(second.At) {
+			sim.violate("I22: the group was escalated again before the first receiver was reminded")
+		}
+		if due := slices.MinFunc([]time.Time{end, team[1].At.Add(-groupInterval)}, time.Time.Compare).Add(gateTime); second.At.Before(due) {
+			sim.violate("I22: the second escalation came %v early", due.Sub(second.At))
+		}
+		sim.advance(gateTime)
+		if reminders, escalations := len(sim.received("team", "paused", "firing"))-1, len(sim.received("other", "paused", "firing"))-1; quorum && reminders+escalations > 2 {
+			sim.violate("I22: got %d reminders and %d further escalations; want one of each with a quorum", reminders, escalations)
+		}
 	})
 }
