@@ -49,12 +49,15 @@ func laneSections(s *report.Summary, p *plot, q *historyQuery) (sections []laneS
 	if q.Text != "" && len(s.Firing)+len(s.Past)+len(s.Other) <= 3 {
 		subLanes = maxFirstPage // this is where "show only" leads
 	}
+	// The rows inside a fold show no details, so they skip the expensive forecast.
+	brief := *s
+	brief.Next = nil
 	add := func(section laneSection, described *apitypes.ReportSection, entries [][]*report.Run) {
 		for i, runs := range entries {
 			l := newLane(s, p, &described.Entries[i], runs)
 			if len(runs) > 1 {
 				for j := range min(len(runs), subLanes) {
-					entry := s.Describe(runs[j : j+1])
+					entry := brief.Describe(runs[j : j+1])
 					l.Runs = append(l.Runs, newLane(s, p, &entry, runs[j:j+1]))
 				}
 				if l.MoreRuns = len(runs) - len(l.Runs); subLanes == maxSubLanes {
