@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 // TestRequest describes a test notification.
 type TestRequest struct {
 	Receiver string
+	// Integration is the identity of the only integration to test. If it is empty, all are tested.
+	Integration string
 	// By names the person who requested the test. It appears in the message.
 	By string
 	// Resolved selects the resolved notification, which closes the incident that an earlier test
@@ -32,19 +35,28 @@ type TestResult struct {
 // Errors of SendTest.
 var (
 	ErrNoReceiver     = errors.New("no route leads to a receiver of that name")
+	ErrNoIntegration  = errors.New("the receiver no longer has this integration")
 	ErrTestInProgress = errors.New("another test is running on this node: try again when it has finished")
 )
 
 // testTimeout is long enough for slow services, and shorter than the timeout of the API's clients.
 const testTimeout = 15 * time.Second
 
-// SendTest sends a critical alert, marked as a test, to all integrations of a receiver
+// SendTest sends a critical alert, marked as a test, to the integrations of a receiver
 // concurrently, with one attempt each. It needs no quorum, and leaves no trace in the ledger or the
-// notification history. It returns ErrNoReceiver or ErrTestInProgress if it sends nothing.
+// notification history. It returns ErrNoReceiver, ErrNoIntegration or ErrTestInProgress if it sends
+// nothing.
 func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult, error) {
 	run := d.readyRun()
 	if run == nil || !hasReceiver(run, t.Receiver) {
 		return nil, fmt.Errorf("test %q: %w", t.Receiver, ErrNoReceiver)
+	}
+	integrations := run.setup.Receivers[t.Receiver]
+	if t.Integration != "" {
+		integrations = slices.DeleteFunc(slices.Clone(integrations), func(i Integration) bool { return i.Identity() != t.Integration })
+		if len(integrations) == 0 {
+			return nil, fmt.Errorf("test %q: %w", t.Receiver, ErrNoIntegration)
+		}
 	}
 	if !d.testMu.TryLock() {
 		return nil, ErrTestInProgress
@@ -52,7 +64,6 @@ func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult,
 	defer d.testMu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
-	integrations := run.setup.Receivers[t.Receiver]
 	out := make([]TestResult, len(integrations))
 	var sends sync.WaitGroup
 	for i, integration := range integrations {

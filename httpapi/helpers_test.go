@@ -212,3 +212,5 @@ func (noHeartbeats) Beat(_, _ string) error        { return nil }
 func (noHeartbeats) Forget(context.Context, model.Actor, string, map[string]string) ([]model.Heartbeat, error) {
 	return nil, nil
 }
+
+func (noHeartbeats) IsBeat(*alert.Alert) bool { return false }

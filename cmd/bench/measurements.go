@@ -18,7 +18,10 @@ type row struct {
 }
 
 // limits holds the goals that are absolute values rather than ratios, by row title.
-var limits = map[string]float64{changeCost: 2, listingAfterChanges: 2, historyTime: 100, historySize: 60}
+var limits = map[string]float64{
+	changeCost: 2, listingAfterChanges: 2, historyTime: 100, historySize: 60,
+	viewOfAlerts: 100, viewOfAlertsSize: 60, viewOfGroups: 100, viewOfGroupsSize: 60,
+}
 
 const (
 	changeCost          = "changing one of 30k silences with 50k alerts, CPU-ms"
@@ -63,6 +66,12 @@ var measurements = []measurement{
 	{name: "silence", measure: measureSilence, rows: []row{{"making a silence, p50, ms", 3}}},
 	{name: "idle", nodes: 3, measure: measureIdle, rows: []row{{"idle, three nodes, millicores per node", 3}}},
 	{name: "silences", tocsinOnly: true, measure: measureSilenceChanges, rows: []row{{changeCost, 0}, {listingAfterChanges, 0}}},
+	{name: "alerts-view", tocsinOnly: true, measure: measureAlertsView, rows: []row{
+		{viewOfAlerts, 0},
+		{viewOfAlertsSize, 0},
+		{viewOfGroups, 0},
+		{viewOfGroupsSize, 0},
+	}},
 	{name: "history", tocsinOnly: true, notify: true, measure: measureHistory, rows: []row{{historyTime, 0}, {"… CPU-ms", 0}, {historySize, 0}}},
 	{name: "million", tocsinOnly: true, measure: measureMillion, rows: []row{
 		{"1,000,000 alerts: resident, GiB", 0},

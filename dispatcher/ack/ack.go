@@ -50,6 +50,17 @@ func New(author, comment string, alerts []*alert.Alert, duration time.Duration, 
 	return a, nil
 }
 
+// Narrow returns a copy of a with a new ID that covers only the given alerts, which a must cover.
+func Narrow(a *model.Ack, alerts []*alert.Alert) *model.Ack {
+	hashes := make([]model.AlertHash, len(alerts))
+	for i, x := range alerts {
+		hashes[i] = x.Hash
+	}
+	narrowed := *a
+	narrowed.ID, narrowed.Alerts = newID(), model.NewAlertSet(hashes...)
+	return &narrowed
+}
+
 // idBytes keeps an ID short enough to type.
 const idBytes = 5
 

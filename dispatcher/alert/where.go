@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"net/netip"
@@ -216,6 +217,36 @@ func SharedLabels(alerts []*Alert) Labels {
 		value := first.Get(name)
 		return !slices.ContainsFunc(alerts[1:], func(a *Alert) bool { return a.Labels.Get(name) != value })
 	})
+}
+
+// DifferingLabels returns the names of the labels that are not the same in all alerts. Those that
+// say most about where an alert fires come first.
+func DifferingLabels(alerts []*Alert) []string {
+	shared, names := SharedLabels(alerts), make(map[string]struct{})
+	for _, a := range alerts {
+		for n := range a.Labels.All() {
+			names[n] = struct{}{}
+		}
+	}
+	for n := range shared.All() {
+		delete(names, n)
+	}
+	thing, _ := findThing(alerts)
+	preferred := []string{"alertname", thing.name, "namespace", "cluster"}
+	for _, part := range partLabels {
+		preferred = append(preferred, part.name)
+	}
+	rank := func(name string) int {
+		if i := slices.Index(preferred, name); i >= 0 {
+			return i
+		}
+		// Further names of the thing add little.
+		if name == "uid" || name == "id" || slices.ContainsFunc(thingLabels, func(t thingLabel) bool { return t.name == name }) {
+			return len(preferred) + 1
+		}
+		return len(preferred)
+	}
+	return slices.SortedFunc(maps.Keys(names), func(a, b string) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a, b)) })
 }
 
 // WhereEach returns the Location of each row of a list. If rows have the same Title and Location,

@@ -110,3 +110,10 @@ func TestTitle(t *testing.T) {
 		t.Errorf("Summary() = %q, want the trimmed message", got)
 	}
 }
+
+func TestDifferingLabels(t *testing.T) {
+	alerts := parseRow("job=node pod=node-a instance=a role=db device=sda zone=z; job=node pod=node-b instance=b device=sdb zone=z")
+	if got, want := fmt.Sprint(alert.DifferingLabels(alerts)), "[instance device role pod]"; got != want {
+		t.Errorf("DifferingLabels() = %s, want %s", got, want)
+	}
+}

@@ -171,3 +171,16 @@ func Routes(v *model.ConfigVersion) (*route.Tree, error) {
 	}
 	return tree, nil
 }
+
+// Policies returns the receivers' settings from tocsin.yml and the teams' files of a version. The
+// files that the version refers to need not exist on this machine.
+func Policies(v *model.ConfigVersion) (map[string]Policy, error) {
+	if len(v.Tocsin) == 0 {
+		return map[string]Policy{}, nil
+	}
+	loaded, err := Load(v, Options{Elsewhere: true})
+	if err != nil {
+		return nil, err
+	}
+	return loaded.Extensions.Receivers, nil
+}

@@ -153,3 +153,33 @@ func (s *Acks) End(ctx context.Context, caller Caller, id string) error {
 	r.Rev = model.AnyRev
 	return s.writer.PutRecord(ctx, caller.actorFor(a.Teams), r, model.AuditNote{Action: "ack.end", Detail: "by " + a.By})
 }
+
+// EndFor ends the acknowledgements of the given alerts only. If an acknowledgement also covers
+// other alerts in groups, it is replaced by one for those alerts, with the same author and times.
+func (s *Acks) EndFor(ctx context.Context, caller Caller, alerts []*alert.Alert, groups []dispatcher.GroupView) error {
+	selected := make(map[model.AlertHash]bool, len(alerts))
+	for _, a := range alerts {
+		selected[a.Hash] = true
+	}
+	isSelected := func(a *alert.Alert) bool { return selected[a.Hash] }
+	active := slices.DeleteFunc(s.List(groups, s.now()), func(x ActiveAck) bool { return !slices.ContainsFunc(x.Alerts, isSelected) })
+	for _, x := range active {
+		if err := caller.authorizeRecord(x.Ack.Teams); err != nil {
+			return err
+		}
+	}
+	for _, x := range active {
+		// Write the replacement first, so that the other alerts are never unacknowledged.
+		if others := slices.DeleteFunc(x.Alerts, isSelected); len(others) > 0 {
+			rest := ack.Narrow(x.Ack, others)
+			note := model.AuditNote{Action: "ack.create", Detail: fmt.Sprintf("alerts: %d, the rest of %s, by %s", len(others), x.Ack.ID, rest.By)}
+			if err := s.writer.PutRecord(ctx, caller.actorFor(rest.Teams), rest.Record(), note); err != nil {
+				return err
+			}
+		}
+		if err := s.End(ctx, caller, x.Ack.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}

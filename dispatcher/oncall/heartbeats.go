@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -23,6 +24,9 @@ func NewHeartbeats(d *dispatcher.Dispatcher, audit AuditLog) *Heartbeats {
 func (h *Heartbeats) List() model.Heartbeats {
 	return model.Heartbeats{Heartbeats: h.dispatcher.Heartbeats().List(), Pings: h.dispatcher.Pings()}
 }
+
+// IsBeat reports whether the alert feeds a heartbeat.
+func (h *Heartbeats) IsBeat(a *alert.Alert) bool { return h.dispatcher.Heartbeats().IsBeat(a) }
 
 // Beat records a beat of the named heartbeat, received from the given address.
 func (h *Heartbeats) Beat(name, from string) error { return h.dispatcher.Heartbeats().Beat(name, from) }

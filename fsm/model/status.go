@@ -43,7 +43,9 @@ type NodeStatus struct {
 	// Storage describes a disk failure. Warnings describes other problems, in one sentence each.
 	Storage  string   `json:"storage_error,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	Started  Time     `json:"started"`
+	// Failing lists the integrations that Warnings reports as failing.
+	Failing []FailingIntegration `json:"-"`
+	Started Time                 `json:"started"`
 	// DegradedSince is when the node started to notify without a quorum.
 	DegradedSince Time `json:"degraded_since,omitzero"`
 	// PausedUntil is set while the node deliberately holds back all notifications, and Paused gives
@@ -66,6 +68,17 @@ type NodeStatus struct {
 	// RateLimited is the number of notifications that wait for the limit of their receiver. They are
 	// not part of PendingDeliveries.
 	RateLimited int `json:"rate_limited_deliveries,omitempty"`
+}
+
+// FailingIntegration is an integration whose recent notifications have failed.
+type FailingIntegration struct {
+	Receiver, Integration string
+	// Partly is set if notifications are delivered, but are truncated or miss some recipients.
+	Partly bool
+	// Since is the time of the first failure.
+	Since Time
+	// Warning is the corresponding element of NodeStatus.Warnings.
+	Warning string
 }
 
 // NodeState is the state of a node within its cluster.

@@ -34,6 +34,7 @@ var formRoutes = map[string]string{
 	"POST /silence-skip":    "POST /api/v2/silences",
 	"POST /silence-renew":   "POST /api/v2/silences",
 	"POST /silence-expire":  "DELETE /api/v2/silence/:silenceID",
+	"GET /receiver-test":    TestReceiver,
 	"POST /receiver-test":   TestReceiver,
 	"POST /config-rollback": "POST " + adminPath + "/config",
 }

@@ -62,6 +62,7 @@ var routeTable = [...]Route{
 	{"POST", "/silence-renew", Operator},
 	{"GET", "/notifications", Viewer},
 	{"GET", "/history", Viewer},
+	{"GET", "/receiver-test", Operator},
 	{"POST", "/receiver-test", Operator},
 	{"GET", "/routing", Viewer},
 	{"GET", "/config", Viewer},

@@ -61,7 +61,7 @@ func TestAcks(t *testing.T) {
 	a := n.ack(t, `{"by":"ann","comment":"new disk","matchers":["instance=\"db1\""],"ttl_seconds":7200}`)
 	n.groups = n.groups[1:] // the disk alert resolves
 	n.expect(t, "GET", "/acks", "", 200, `{"acks":[{"id":"`+a.ID+`","by":"ann","comment":"new disk","at":"2026-11-21T02:03:04.567Z","until":"2026-11-21T04:03:04.567Z",`+
-		`"firing":1,"alerts":[{"fingerprint":"`+fingerprint(n.groups[2].Alerts[0].Alert)+`","labels":{"alertname":"Slow","instance":"db1"}}]}]}`)
+		`"firing":1,"title":"Slow","where":"db1","alerts":[{"fingerprint":"`+fingerprint(n.groups[2].Alerts[0].Alert)+`","labels":{"alertname":"Slow","instance":"db1"}}]}]}`)
 	audit := n.records.Audit()
 	if last := audit[len(audit)-1]; !strings.Contains(last, "ack.create "+a.ID+" alerts: 2, until 2026-11-21T04:03:04Z, by ann: new disk") {
 		t.Errorf("last audit entry = %q, want ack.create with the details", last)

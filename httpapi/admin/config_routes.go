@@ -7,9 +7,12 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
@@ -40,16 +43,17 @@ func (a *API) getRoutes(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Rev   uint64         `json:"rev"`
 		Route apitypes.Route `json:"route"`
-	}{v, NewRoute(tree.Root())})
+	}{v.Rev, NewRoute(tree.Root())})
 	return nil
 }
 
 // MatchRoutes returns the routes that an alert with the given labels matches.
-func MatchRoutes(tree *route.Tree, labels alert.Labels) (out apitypes.RouteTestResult) {
+func MatchRoutes(tree *route.Tree, policies map[string]config.Policy, labels alert.Labels) (out apitypes.RouteTestResult) {
 	for _, r := range tree.Match(labels) {
 		out.Routes = append(out.Routes, apitypes.MatchedRoute{
 			ID: r.ID, Receiver: r.Receiver, GroupKey: r.GroupKey(r.GroupLabels(labels)),
 			GroupWait: r.GroupWait.String(), RepeatInterval: r.RepeatInterval.String(), MutedIn: r.MuteTimeIntervals,
+			Policy: why.DescribePolicy(policies, r.Receiver),
 		})
 		out.Receivers = append(out.Receivers, r.Receiver)
 	}
@@ -69,13 +73,16 @@ func (a *API) testRoutes(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	out := MatchRoutes(tree, labels)
-	out.Rev = v
-	if active := a.svc.Versions.Active(); active != nil && active.Rev == v {
-		integrations := a.svc.Receivers.RunningConfig().Integrations
-		for i := range out.Routes {
-			out.Routes[i].Integrations = integrations[out.Routes[i].Receiver]
-		}
+	var running dispatcher.RunningConfig
+	if active := a.svc.Versions.Active(); active != nil && active.Rev == v.Rev {
+		running = a.svc.Receivers.RunningConfig()
+	} else if running.Policies, err = config.Policies(v); err != nil {
+		return err
+	}
+	out := MatchRoutes(tree, running.Policies, labels)
+	out.Rev = v.Rev
+	for i := range out.Routes {
+		out.Routes[i].Integrations = running.Integrations[out.Routes[i].Receiver]
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
@@ -98,13 +105,13 @@ func labelParams(texts []string) (alert.Labels, error) {
 	return alert.NewLabels(set), nil
 }
 
-// routingTree returns the revision and the routing tree of a configuration version. The query
+// routingTree returns a configuration version and its routing tree. The query
 // parameter "rev" selects the version.
-func (a *API) routingTree(c echo.Context) (uint64, *route.Tree, error) {
+func (a *API) routingTree(c echo.Context) (*model.ConfigVersion, *route.Tree, error) {
 	v, err := a.versionParam(c, "rev")
 	if err != nil {
-		return 0, nil, err
+		return nil, nil, err
 	}
 	tree, err := config.Routes(v)
-	return v.Rev, tree, err
+	return v, tree, err
 }

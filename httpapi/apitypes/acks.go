@@ -12,6 +12,9 @@ type Ack struct {
 	Until   model.Time `json:"until"`
 	// Firing is the number of acknowledged alerts that are still firing.
 	Firing int `json:"firing"`
+	// Title and Where say what those alerts are about, and where they fire. Either may be empty.
+	Title string `json:"title,omitempty"`
+	Where string `json:"where,omitempty"`
 	// Alerts lists the first few of those alerts.
 	Alerts []AckedAlert `json:"alerts"`
 }

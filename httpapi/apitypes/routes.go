@@ -30,6 +30,8 @@ type MatchedRoute struct {
 	RepeatInterval string `json:"repeat_interval"`
 	// MutedIn describes when time intervals mute the route.
 	MutedIn []string `json:"muted_in,omitempty"`
+	// Policy describes the receiver's escalations, fallbacks and limit, in one phrase each.
+	Policy []string `json:"policy,omitempty"`
 	// Integrations lists the receiver's integrations. It is set only for the active version.
 	Integrations []string `json:"integrations,omitempty"`
 }

@@ -117,6 +117,8 @@ type Receivers interface {
 // heartbeat.ErrUnknown for a name that is not configured.
 type Heartbeats interface {
 	List() model.Heartbeats
+	// IsBeat reports whether the alert feeds a heartbeat.
+	IsBeat(*alert.Alert) bool
 	// Beat records a heartbeat from the given address.
 	Beat(name, from string) error
 	// Forget stops watching the sources that have the given labels, and returns them.

@@ -85,18 +85,18 @@ func TestRunRefreshesDeliveryWarnings(t *testing.T) {
 		}
 		r := NewReporter(o)
 		go r.Run(t.Context())
-		if got := r.deliveryWarnings(); got != nil {
-			t.Errorf("before the first refresh: warnings = %q, want none", got)
+		if got := r.failingStatus(); got != nil {
+			t.Errorf("before the first refresh: warnings = %v, want none", got)
 		}
 		time.Sleep(refreshInterval + time.Second)
 		want := "failing for team/" + key.Integration + " since 2000-01-01 00:00:10 UTC, 2 times"
-		if got := r.deliveryWarnings(); len(got) != 1 || !strings.Contains(got[0], want) {
-			t.Errorf("warnings = %q, want %q", got, want)
+		if got := r.failingStatus(); len(got) != 1 || !strings.Contains(got[0].Warning, want) {
+			t.Errorf("warnings = %v, want %q", got, want)
 		}
 		recovered.Store(true)
 		time.Sleep(refreshInterval)
-		if got := r.deliveryWarnings(); len(got) != 0 {
-			t.Errorf("after a success: warnings = %q, want none", got)
+		if got := r.failingStatus(); len(got) != 0 {
+			t.Errorf("after a success: warnings = %v, want none", got)
 		}
 	})
 }
@@ -105,7 +105,7 @@ func TestRunRefreshesDeliveryWarnings(t *testing.T) {
 func TestPartialDeliveryWarning(t *testing.T) {
 	var r Reporter
 	r.failing.Store(&[]doctor.FailingIntegration{{Receiver: "team", Integration: "email", Partly: true, Times: 1}})
-	if got := r.deliveryWarnings(); len(got) != 1 || !strings.Contains(got[0], "truncated") || strings.Contains(got[0], "retrying") {
-		t.Errorf("warnings = %q, want one about truncation that promises no retry", got)
+	if got := r.failingStatus(); len(got) != 1 || !strings.Contains(got[0].Warning, "truncated") || strings.Contains(got[0].Warning, "retrying") {
+		t.Errorf("warnings = %v, want one about truncation that promises no retry", got)
 	}
 }

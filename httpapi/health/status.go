@@ -18,6 +18,7 @@ func (r *Reporter) Status() model.Status {
 	s.Node.PausedUntil, s.Node.Paused = model.At(r.pausedUntil()), r.describePause()
 	s.Node.RateLimited = r.opts.Dispatcher.RateLimited()
 	s.Partner = r.partnerStatus()
+	s.Node.Failing = r.failingStatus()
 	s.Node.Warnings = r.warnings(&s)
 	if s.Node.State == model.StateWaiting {
 		s.Node.NoCluster = withNextStep(r.describeNoCluster(s.Node.Waiting), s.Node.Next)
@@ -54,22 +55,25 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 			all = append(all, fmt.Sprintf("no pings are sent to %s, so it will raise an alarm: %s", p.Receiver, p.Held))
 		}
 	}
-	return append(all, r.deliveryWarnings()...)
+	for _, f := range s.Node.Failing {
+		all = append(all, f.Warning)
+	}
+	return all
 }
 
-// deliveryWarnings returns one sentence for each failing integration.
-func (r *Reporter) deliveryWarnings() (all []string) {
+// failingStatus returns the failing integrations, each with a sentence that describes it.
+func (r *Reporter) failingStatus() (all []model.FailingIntegration) {
 	failing := r.failing.Load()
 	if failing == nil {
 		return nil
 	}
 	for _, f := range *failing {
 		details := fmt.Sprintf("%s/%s since %s, %d times", f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), f.Times)
+		warning := "notifications have been failing for " + details + "; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`"
 		if f.Partly {
-			all = append(all, "notifications are truncated or miss some recipients at "+details+"; see `tocsin deliveries`")
-		} else {
-			all = append(all, "notifications have been failing for "+details+"; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`")
+			warning = "notifications are truncated or miss some recipients at " + details + "; see `tocsin deliveries`"
 		}
+		all = append(all, model.FailingIntegration{Receiver: f.Receiver, Integration: f.Integration, Partly: f.Partly, Since: model.At(f.Since), Warning: warning})
 	}
 	return all
 }

@@ -2,11 +2,13 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/labstack/echo/v4"
 
@@ -32,43 +34,35 @@ func (vb *viewBuilder) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
 	return vb.ui.svc.Acks.Of(a.Alert, vb.now)
 }
 
-// offerAck shows who has acknowledged a row's groups, and adds the button to acknowledge or
-// unacknowledge them. params are the query parameters that select the groups, as alternating names
-// and values.
-func (vb *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
+// showAcks marks the row as acknowledged if all its groups are, and says by whom.
+func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 	var first *model.Ack
-	singleAck := true
+	var authors []string
 	for _, g := range groups {
 		a := vb.ui.svc.Why.Ack(g)
 		if a == nil {
-			if vb.canWrite && !r.Held {
-				r.Ack = buildURL("ack", params...)
-			}
 			return
 		}
-		if first == nil {
-			first = a
-		}
-		singleAck = singleAck && a.ID == first.ID
+		first, authors = cmp.Or(first, a), appendNew(authors, a.By)
 	}
-	r.Acked, r.Verdict = true, why.AckVerdict(first)
-	if vb.canWrite && singleAck {
-		r.Unack = buildURL("ack-end", append([]string{"ack", first.ID}, params...)...)
+	if r.Acked, r.Verdict = true, why.AckVerdict(first); len(authors) > 1 {
+		r.Verdict = timeline.Verdict{First: strings.Join(authors, ", ") + " are on it"}
 	}
 }
 
 // getAck shows the alerts to acknowledge, and asks for a reason. Links in notifications lead here.
 // It changes nothing, because mail scanners follow links.
 func (u *UI) getAck(c echo.Context) error {
-	ctx, q := c.Request().Context(), c.Request().URL.Query()
+	return u.show(c, "comment", u.ackForm(c.Request().Context(), c.Request().URL.Query()))
+}
+
+func (u *UI) ackForm(ctx context.Context, q url.Values) frame {
 	vb, a := u.newBuilder(ctx), parseAlertQuery(q)
-	b := commentBody{Back: a.With("page", ""), Label: "Reason (optional)", Lead: a.Problem}
+	b := commentBody{Back: a.With("group", q.Get("group")), Label: "Reason (optional)", Lead: a.Problem}
 	if a.Problem != "" {
-		return u.show(c, "comment", frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b})
+		return frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b}
 	}
-	// Pass on only the selection, so that a link cannot prefill a comment or a name.
-	q = url.Values{"group": q["group"], "alertname": q["alertname"], "q": {a.Text}, "receiver": {a.Receiver}, "severity": {a.Severity}}
-	chosen, _ := vb.selectAlerts(ctx, q)
+	chosen := vb.selectAlerts(ctx, q).alerts
 	b.Preview = newPreview(chosen, false, vb)
 	switch existing := vb.ackOfAll(chosen); {
 	case len(chosen) == 0:
@@ -77,9 +71,9 @@ func (u *UI) getAck(c echo.Context) error {
 		b.Lead, b.Hint = existing.By+" is on it already", existing.Comment
 	default:
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
-		b.Action, b.Button = "ack?"+q.Encode(), "Acknowledge "+b.Preview.Summary()
+		b.Action, b.Alerts, b.Button = buildURL("ack", "group", q.Get("group")), encodeAlerts(chosen), "Acknowledge "+b.Preview.Summary()
 	}
-	return u.show(c, "comment", frame{Title: "Acknowledge", Body: b})
+	return frame{Title: "Acknowledge", Body: b}
 }
 
 // ackOfAll returns one of the alerts' acknowledgements if every alert is acknowledged, and nil
@@ -103,13 +97,16 @@ func (u *UI) postAck(c echo.Context) error {
 	if err != nil || parseAlertQuery(q).Problem != "" {
 		return u.showAlertsError(c, fmt.Errorf("%w: select at least one alert", errForm))
 	}
-	chosen, _ := u.newBuilder(ctx).selectAlerts(ctx, q)
-	alerts := make([]*alert.Alert, len(chosen))
-	for i, a := range chosen {
-		alerts[i] = a.Alert
+	var s selection
+	if vb := u.newBuilder(ctx); q.Has("alerts") {
+		s.alerts = vb.decodeAlerts(q.Get("alerts"))
+	} else if s = vb.selectAlerts(ctx, q); s.changed {
+		f := u.ackForm(ctx, q)
+		f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
+		return u.show(c, "comment", f)
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
-	created, err := u.svc.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), alerts, 0)
+	created, err := u.svc.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), plainAlerts(s.alerts), 0)
 	if err != nil {
 		return u.showAlertsError(c, err)
 	}
@@ -117,9 +114,23 @@ func (u *UI) postAck(c echo.Context) error {
 	return c.Redirect(http.StatusSeeOther, afterAckURL(q, "done", "acked", "ack", created.ID))
 }
 
-// endAck ends an acknowledgement.
+// changedText is the toast for a button whose row no longer shows the same alerts.
+const changedText = "Not saved: the alerts have changed since they were shown. Check them and try again."
+
+// endAck ends the acknowledgement with the ID in "ack", or else those of the selected alerts.
 func (u *UI) endAck(c echo.Context) error {
-	if err := u.svc.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("ack")); err != nil && !errors.Is(err, model.ErrNotFound) {
+	ctx, q := c.Request().Context(), c.QueryParams()
+	var err error
+	if vb := u.newBuilder(ctx); q.Has("ack") {
+		err = u.svc.Acks.End(ctx, access.Caller(ctx), q.Get("ack"))
+	} else if s := vb.selectAlerts(ctx, q); s.changed {
+		f := vb.alertsFrame(ctx, s.query)
+		f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
+		return u.show(c, "alerts", f)
+	} else {
+		err = u.svc.Acks.EndFor(ctx, access.Caller(ctx), plainAlerts(s.alerts), vb.groups)
+	}
+	if err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showAlertsError(c, err)
 	}
 	u.cache.invalidate()
@@ -163,7 +174,7 @@ func (u *UI) showAlertsError(c echo.Context, err error) error {
 	return u.show(c, "alerts", f)
 }
 
-// commentBody holds the data for comment.html, the form for a note or an acknowledgement.
+// commentBody holds the data for comment.html, the form for a note, an acknowledgement or a test.
 type commentBody struct {
 	// Action is the form's target, or empty if there is nothing to submit. Back is the URL that
 	// closes the form.
@@ -172,7 +183,9 @@ type commentBody struct {
 	// submitting the form.
 	Lead, Hint string
 	Preview    preview
-	// Label is the caption of the comment field.
+	// Alerts is the list of alerts to acknowledge; see encodeAlerts.
+	Alerts string
+	// Label is the caption of the comment field. If it is empty, the form only asks to confirm.
 	Label    string
 	Required bool
 	Button   string

@@ -43,7 +43,7 @@ func TestAcknowledge(t *testing.T) {
 		t.Error("before the acknowledgement: want one hot row and no calm row")
 	}
 	groupPage := list.press(h, "Ack")
-	groupPage.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "firing, ann is on it", "not before, because ann is on it")
+	groupPage.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "not before, because ann is on it")
 	groupPage.expectText("#toast", "You are on 1 alert. Repeats stop for up to 8 h.")
 	list = parsePage(t, get(h, "/"))
 	list.expectText("row", "Critical: Nobody can pay", "ann is on it")
@@ -113,8 +113,8 @@ func TestAcknowledgeSeveral(t *testing.T) {
 	h := n.handler(t)
 	form := url.Values{}
 	for _, box := range parsePage(t, get(h, "/")).all("<input>") {
-		if attr(box, "name") == "group" && len(form["group"]) < 2 {
-			form.Add("group", attr(box, "value"))
+		if attr(box, "name") == "row" && len(form["row"]) < 2 {
+			form.Add("row", attr(box, "value"))
 		}
 	}
 	w := post(h, "/ack", form.Encode())
@@ -157,7 +157,7 @@ func TestAckLink(t *testing.T) {
 	if audit := n.records.Audit(); len(audit) > 0 {
 		t.Errorf("opening the link wrote the audit entries %v, want none", audit)
 	}
-	post(h, "/"+attr(p.all("form")[0], "action"), "comment=calling+the+bank")
+	p.submit(h, url.Values{"comment": {"calling the bank"}})
 	parsePage(t, get(h, link)).expectText("form", "ann is on it already", "calling the bank")
 	parsePage(t, get(h, "/ack?filter=cluster%3Dus")).expectText("form", "Acknowledge 1 critical alert")
 	parsePage(t, get(h, "/ack?filter=cluster%3Dap")).expectText("form", "Nothing to acknowledge")
@@ -170,7 +170,15 @@ func TestAckLinkOfEscalation(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
 	n.groups[0].Stages = []dispatcher.Stage{{Receiver: "leads"}}
-	h := n.handler(t)
-	parsePage(t, get(h, "/ack?receiver=leads&filter=alertname%3DDown")).expectText("form", "Acknowledge 1 critical alert")
-	parsePage(t, get(h, "/ack?receiver=other&filter=alertname%3DDown")).expectText("form", "Nothing to acknowledge")
+	n.escalations = []dispatcher.Escalation{{Stage: n.groups[0].Stages[0], Outlooks: []dispatcher.Outlook{{Last: now.Add(-24 * time.Hour)}}}}
+	const link = "/ack?receiver=leads&filter=alertname%3DDown"
+	n.page(t, link).expectText("form", "Nothing to acknowledge") // only an earlier firing was escalated
+	n.escalations[0].Outlooks[0].Notified = true
+	n.page(t, link).expectText("form", "Acknowledge 1 critical alert")
+	n.page(t, "/ack?receiver=other&filter=alertname%3DDown").expectText("form", "Nothing to acknowledge")
+
+	// A reload has removed the escalation.
+	n.groups[0].Stages, n.escalations = nil, nil
+	n.entries = []*model.Entry{{Key: model.DeliveryKey{Receiver: "leads", Group: n.groups[0].LedgerKey + ` via "team"`}, Must: model.AlertSet{1}}}
+	n.page(t, link).expectText("form", "Acknowledge 1 critical alert")
 }

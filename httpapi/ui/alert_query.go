@@ -38,6 +38,7 @@ type alertQuery struct {
 
 	pattern  *regexp.Regexp
 	words    []string
+	parsed   []*labels.Matcher
 	matchers alert.Filter
 }
 
@@ -53,7 +54,7 @@ func parseAlertQuery(q url.Values) *alertQuery {
 	if err != nil {
 		a.Problem = fmt.Sprintf("Invalid matcher: %v", err)
 	}
-	a.words, a.matchers = words, match.NewFilter(ms)
+	a.words, a.parsed, a.matchers = words, ms, match.NewFilter(ms)
 	if len(words) == 0 && len(ms) > 0 {
 		a.Matchers = matchersText(ms)
 	}
@@ -87,15 +88,52 @@ func (a *alertQuery) params() map[string]string {
 // With returns the URL of the same query with one parameter replaced. An empty value removes the
 // parameter.
 func (a *alertQuery) With(name, value string) string {
-	params := a.params()
-	params[name] = value
+	q := a.values()
+	if q.Set(name, value); value == "" {
+		q.Del(name)
+	}
+	return "./" + strings.TrimSuffix("?"+q.Encode(), "?")
+}
+
+// values returns the parameters that are set, except the page number.
+func (a *alertQuery) values() url.Values {
 	q := url.Values{}
-	for n, v := range params {
+	for n, v := range a.params() {
 		if v != "" {
 			q.Set(n, v)
 		}
 	}
-	return "./" + strings.TrimSuffix("?"+q.Encode(), "?")
+	return q
+}
+
+// rowQuery returns the parameters that reduce a group to the alerts that its row shows.
+func (a *alertQuery) rowQuery(g *why.Group) url.Values {
+	q := a.values()
+	if a.By != "" {
+		q.Set("in", sectionID(g, a.By))
+	}
+	return q
+}
+
+// inSection reports whether g is in the section with the given ID. An empty ID matches all.
+func (a *alertQuery) inSection(g *why.Group, id string) bool {
+	return id == "" || id == sectionID(g, a.By)
+}
+
+// textWith returns the search text with further matchers.
+func (a *alertQuery) textWith(matchers string) string {
+	if strings.Contains(" "+a.Text+" ", " "+matchers+" ") {
+		return a.Text
+	}
+	return strings.TrimSpace(a.Text + " " + matchers)
+}
+
+// HistoryURL returns the URL of the same search in the history.
+func (a *alertQuery) HistoryURL() string {
+	if a.Text == "" {
+		return "history"
+	}
+	return buildURL("history", "q", a.Text)
 }
 
 // PageURL returns the URL of another page of the same list.
@@ -120,14 +158,31 @@ func (a *alertQuery) HiddenParams() map[string]string {
 }
 
 // search returns the groups, reduced to the alerts that match the text and the receiver. Groups
-// without a match are left out. It stops early if ctx ends, because matchers can be expensive.
-func (a *alertQuery) search(ctx context.Context, views []dispatcher.GroupView) []dispatcher.GroupView {
+// without a match are left out, and so are heartbeats unless there is a search. It stops early if
+// ctx ends, because matchers can be expensive.
+func (vb *viewBuilder) search(ctx context.Context, a *alertQuery, views []dispatcher.GroupView) []dispatcher.GroupView {
 	if a.Text == "" && a.Receiver == "" {
-		return views
+		return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool { return !vb.isHeartbeat(x) })
 	}
-	return filterAlerts(views, func(g *dispatcher.GroupView, x *dispatcher.GroupedAlert) bool {
-		return ctx.Err() == nil && a.matchesGroup(g) && a.matchers.Match(x.Alert.Labels) && a.containsWords(x)
+	if a.Receiver != "" {
+		// The link in an escalated notification names the receiver of the escalation.
+		escalated := vb.ui.svc.Why.EscalatedTo(vb.ui.svc.Ledger.Entries(), a.matchesReceiver)
+		views = slices.DeleteFunc(slices.Clone(views), func(v dispatcher.GroupView) bool { return !a.matchesReceiver(v.Receiver) && !escalated(&v) })
+	}
+	return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool {
+		return ctx.Err() == nil && a.matchers.Match(x.Alert.Labels) && a.containsWords(x)
 	})
+}
+
+// list applies the rest of the query to the result of search. A group whose alerts belong in
+// several sections is split.
+func (a *alertQuery) list(views []dispatcher.GroupView) (groups []*why.Group) {
+	for _, v := range a.filterByState(views) {
+		for _, part := range splitByLabel(v, a.By) {
+			groups = append(groups, new(why.NewGroup(&part)))
+		}
+	}
+	return groups
 }
 
 // filterByState returns the groups, reduced to the alerts with the selected severity and state.
@@ -135,7 +190,7 @@ func (a *alertQuery) filterByState(views []dispatcher.GroupView) []dispatcher.Gr
 	if a.Severity == "" && a.State == "" {
 		return views
 	}
-	return filterAlerts(views, func(_ *dispatcher.GroupView, x *dispatcher.GroupedAlert) bool {
+	return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool {
 		state := why.StateOf(x)
 		if a.State != "" {
 			return state == a.State && (a.Severity == "" || why.SeverityOf(x).String() == a.Severity)
@@ -144,12 +199,12 @@ func (a *alertQuery) filterByState(views []dispatcher.GroupView) []dispatcher.Gr
 	})
 }
 
-func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupView, *dispatcher.GroupedAlert) bool) []dispatcher.GroupView {
-	var out []dispatcher.GroupView
+func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupedAlert) bool) []dispatcher.GroupView {
+	out := make([]dispatcher.GroupView, 0, len(views))
 	for _, g := range views {
 		var kept []dispatcher.GroupedAlert
 		for i := range g.Alerts {
-			if keep(&g, &g.Alerts[i]) {
+			if keep(&g.Alerts[i]) {
 				kept = append(kept, g.Alerts[i])
 			}
 		}
@@ -160,14 +215,8 @@ func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupView,
 	return out
 }
 
-// matchesGroup reports whether the group can notify the selected receiver. That includes its stages,
-// because the link in an escalated notification names the stage's receiver.
-func (a *alertQuery) matchesGroup(g *dispatcher.GroupView) bool {
-	return a.matchesReceiver(g.Receiver) || slices.ContainsFunc(g.Stages, func(s dispatcher.Stage) bool { return a.matchesReceiver(s.Receiver) })
-}
-
 func (a *alertQuery) matchesReceiver(receiver string) bool {
-	return a.Receiver == "" || receiver == a.Receiver || a.pattern != nil && a.pattern.MatchString(receiver)
+	return receiver == a.Receiver || a.pattern != nil && a.pattern.MatchString(receiver)
 }
 
 // containsWords reports whether each word occurs in a label value, the summary or the description.

@@ -1,7 +1,10 @@
 package ui
 
 import (
+	"cmp"
+	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -17,84 +20,139 @@ import (
 // row is a line of the alerts view. It shows either one group or a fold, which is a collapsible set
 // of similar groups.
 type row struct {
-	// ID is the group's ID or, for a fold, "f" followed by the ID of its first group.
-	ID string
+	// ID is the ID of the HTML element. Group is the ID of the group, or of a fold's first group.
+	ID, Group string
+	// URL shows the group, reduced to the alerts of the row.
+	URL string
 	// Kind is the CSS class of the severity, and Label its name.
 	Kind, Label string
 	// Held is set if the alerts are suppressed: silenced, inhibited or muted.
 	Held  bool
 	Title string
-	// More is the number of alerts in the row, not counting the one that Title describes.
-	More    int
+	Where location
+	Count int
+	// Name is the alertname of all alerts. It is empty if they differ, or if it is also the title.
 	Name    string
-	Chips   []chip
 	Links   []link
 	Verdict timeline.Verdict
-	Since   time.Time
+	// Since is the start of the oldest alert.
+	Since time.Time
 	// Again describes how often the alert has fired recently.
 	Again string
 	Notes int
 	// Unsilenced is the time at which the alert's silence expired, if that was within the last
 	// hour.
 	Unsilenced time.Time
-	// Where distinguishes this group from the other groups in its fold. Spread summarizes a fold,
-	// as in "3 alerts in 3 clusters".
-	Where, Spread string
-	// Lines holds one reduced row for each group that a fold shows.
-	Lines []row
-	// MoreLines counts the groups that a fold has no space for.
+	// Lines holds one row for each group that a fold shows. MoreLines counts the groups that the
+	// fold has no space for, and MoreURL searches for all its groups.
+	Lines     []row
 	MoreLines int
-	// Filter holds matchers for the row's group, or for all groups of its fold.
-	Filter string
-	// Silence is the URL of the silence form, or empty if the row has no such button.
-	Silence string
-	// Acked is set if all alerts of the row are acknowledged. Ack and Unack are the URLs that start
-	// and end an acknowledgement. Each is empty if the row has no such button.
-	Acked      bool
-	Ack, Unack string
+	MoreURL   string
+	// Acked is set if all alerts of the row are acknowledged.
+	Acked bool
+	// Selection is the query that selects the row's alerts for its buttons; see selection. It is
+	// empty if the row has no buttons.
+	Selection string
 }
 
-// chip shows a label value. Clicking it searches for Query, the matcher for that label.
-type chip struct{ Text, Query string }
+// location is an alert.Location, prepared for display.
+type location struct {
+	Subject, Examples string
+	Rest              []string
+}
+
+func newLocation(l alert.Location) location {
+	subject, examples := l.Subject()
+	out := location{Subject: clip(subject), Examples: clip(examples)}
+	for _, part := range l[min(1, len(l)):] {
+		out.Rest = append(out.Rest, clip(part))
+	}
+	return out
+}
 
 // link is a link from an annotation. Key is its keyboard shortcut.
 type link struct{ Text, URL, Key string }
 
-// groupRow returns the row of one group.
-func (vb *viewBuilder) groupRow(g *why.Group) row {
-	r := vb.groupLine(g)
-	r.Name = clip(g.Name())
-	r.Chips, r.Links = labelChips(g.View.Labels), alertLinks(g.Lead)
+// rows returns a row for each entry. Rows that would read the same get a label that tells them
+// apart.
+func (vb *viewBuilder) rows(a *alertQuery, entries []entry) []row {
+	shown, alerts := make([][]*dispatcher.GroupedAlert, len(entries)), make([][]*alert.Alert, len(entries))
+	for i, e := range entries {
+		shown[i] = shownAlerts(e)
+		alerts[i] = plainAlerts(shown[i])
+	}
+	out := make([]row, len(entries))
+	for i, where := range alert.WhereEach(alerts) {
+		e, r := entries[i], &out[i]
+		*r = newRow(e[0], alerts[i])
+		r.Where = newLocation(where)
+		query := a.rowQuery(e[0])
+		r.URL = strings.TrimSuffix("group?id="+r.Group+"&"+query.Encode(), "&")
+		if len(e) > 1 {
+			fold := foldKeyOf(e[0], a.By).id()
+			r.ID = "f" + fold
+			query.Set("fold", fold)
+			vb.fillFold(r, a, e)
+		} else {
+			r.ID = strings.TrimSuffix("g-"+r.Group+"-"+query.Get("in"), "-")
+			query.Set("group", r.Group)
+			vb.fillGroup(r, e[0])
+		}
+		vb.showAcks(r, e)
+		if vb.canWrite && !r.Held {
+			query.Set("seen", seenToken(shown[i]))
+			r.Selection = query.Encode()
+		}
+	}
+	return out
+}
+
+// newRow returns the part of a row that depends only on its first group and its alerts.
+func newRow(first *why.Group, alerts []*alert.Alert) row {
+	r := row{
+		Group: first.ID(), Kind: severityClass(first.Severity), Label: severityLabel(first.Severity), Held: first.Held,
+		Title: clip(alert.Title(alerts)), Count: len(alerts), Links: alertLinks(first.Lead),
+		Since: alert.Time(slices.MinFunc(alerts, func(a, b *alert.Alert) int { return cmp.Compare(a.StartsAt, b.StartsAt) }).StartsAt),
+	}
+	if name := alerts[0].Name(); clip(name) != r.Title && !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Name() != name }) {
+		r.Name = clip(name)
+	}
+	if len(alerts) > 1 { // the graph belongs to one alert
+		r.Links = slices.DeleteFunc(r.Links, func(l link) bool { return l.Text == graphText && l.URL == first.Lead.Alert.GeneratorURL })
+	}
 	return r
 }
 
-// groupLine returns the reduced row that a group has inside a fold.
-func (vb *viewBuilder) groupLine(g *why.Group) row {
-	r := row{
-		ID: g.ID(), Kind: severityClass(g.Severity), Label: severityLabel(g.Severity), Held: g.Held,
-		Title: alertTitle(g.Lead), More: g.Shown - 1, Where: clip(alert.Where([]*alert.Alert{{Labels: g.View.Labels}}).String()),
-		Since: alert.Time(g.Lead.Alert.StartsAt), Verdict: vb.ui.svc.Why.Verdict(g),
-		Filter: groupFilter(g.View.Labels),
-	}
-	r.Again, r.Notes = vb.recent().Again(g.Lead.Alert.Hash, r.Since), len(vb.ui.svc.Notes.Of(r.ID))
-	if at := vb.recent().SilenceExpired(g.Lead.Alert.Hash); !g.Held && vb.now.Sub(at) < time.Hour {
+func (vb *viewBuilder) fillGroup(r *row, g *why.Group) {
+	lead := g.Lead.Alert
+	r.Verdict, r.Notes = vb.verdict(g), len(vb.ui.svc.Notes.Of(r.Group))
+	r.Again = vb.recent().Again(lead.Hash, alert.Time(lead.StartsAt))
+	if at := vb.recent().SilenceExpired(lead.Hash); !g.Held && vb.now.Sub(at) < time.Hour {
 		r.Unsilenced = at
 	}
-	vb.offerSilence(&r)
-	vb.offerAck(&r, []*why.Group{g}, "group", r.ID)
-	return r
 }
 
-// offerSilence adds the silence button to the row if the caller may write and the alerts are still
-// firing.
-func (vb *viewBuilder) offerSilence(r *row) {
-	if vb.canWrite && !r.Held && r.Filter != "" {
-		r.Silence = buildURL("silence-new", "filter", r.Filter)
+func (vb *viewBuilder) verdict(g *why.Group) timeline.Verdict {
+	if g.Held {
+		return vb.ui.svc.Why.Verdict(g)
 	}
+	id := g.ID()
+	if _, known := vb.verdicts[id]; !known {
+		vb.verdicts[id] = vb.ui.svc.Why.Verdict(g)
+	}
+	return vb.verdicts[id]
 }
 
-// Alerts returns the number of alerts in the row.
-func (r row) Alerts() int { return r.More + 1 }
+// Action returns the URL that applies the named view or form to the row's alerts.
+func (r row) Action(path string) string { return path + "?" + r.Selection }
+
+func plainAlerts(grouped []*dispatcher.GroupedAlert) []*alert.Alert {
+	alerts := make([]*alert.Alert, len(grouped))
+	for i, a := range grouped {
+		alerts[i] = a.Alert
+	}
+	return alerts
+}
 
 func severityClass(s alert.Severity) string {
 	return [...]string{alert.Critical: "crit", alert.Warning: "warn", alert.Info: "info"}[s]
@@ -104,42 +162,12 @@ func severityLabel(s alert.Severity) string {
 	return [...]string{alert.Critical: "Critical", alert.Warning: "Warning", alert.Info: "Info"}[s]
 }
 
-// alertTitle returns the headline of an alert.
-func alertTitle(a *dispatcher.GroupedAlert) string {
-	if text := a.Alert.Summary(); text != "" {
-		return clip(text)
-	}
-	return clip(strings.TrimSpace(a.Alert.Name() + " " + alert.Where([]*alert.Alert{a.Alert}).String()))
-}
-
-// maxChips limits the labels in a row.
-const maxChips = 3
-
-func labelChips(ls alert.Labels) []chip {
-	var out []chip
-	for n, v := range ls.All() {
-		if q := matcherText(n, v); !alert.IsGenericLabel(n) && len(out) < maxChips && len(q) <= maxURLBytes {
-			out = append(out, chip{clip(v), q})
-		}
-	}
-	return out
-}
-
 func matcherText(name, value string) string {
 	return (&labels.Matcher{Type: labels.MatchEqual, Name: name, Value: value}).String()
 }
 
-// groupFilter returns matchers for all labels of a group, or "" if they are too long for a URL.
-func groupFilter(ls alert.Labels) string {
-	var parts []string
-	for n, v := range ls.All() {
-		parts = append(parts, matcherText(n, v))
-	}
-	if text := strings.Join(parts, ","); len(text) <= maxURLBytes {
-		return text
-	}
-	return ""
-}
+// graphText is the caption of the link to the generator URL.
+const graphText = "Graph"
 
 // maxLinks limits the annotation links of an alert.
 const maxLinks = 4
@@ -162,7 +190,7 @@ func alertLinks(a *dispatcher.GroupedAlert) []link {
 		out = append(out, l)
 	}
 	if target := safeURL(a.Alert.GeneratorURL); target != "" {
-		out = append(out, link{Text: "Graph", URL: target})
+		out = append(out, link{Text: graphText, URL: target})
 	}
 	return out
 }
@@ -210,50 +238,55 @@ func linesPerFold(entries []entry) int {
 	return min(maxLines, max(minLines, pageLines/max(1, folds)))
 }
 
-// foldRow returns the row of an entry with several groups.
-func (vb *viewBuilder) foldRow(e entry) row {
-	first := e[0]
-	r := row{
-		Kind: severityClass(first.Severity), Label: severityLabel(first.Severity), Held: first.Held,
-		Title: alertTitle(first.Lead), Name: clip(first.Name()), Links: alertLinks(first.Lead)[:min(1, len(alertLinks(first.Lead)))],
-		Since: alert.Time(first.Lead.Alert.StartsAt), Filter: matcherText("alertname", first.Name()), ID: "f" + first.ID(),
+// fillFold completes the row of an entry with several groups.
+func (vb *viewBuilder) fillFold(r *row, a *alertQuery, e entry) {
+	lines := make([]entry, min(len(e), vb.foldLines))
+	for i := range lines {
+		lines[i] = e[i : i+1]
 	}
-	r.More = -1
-	for _, g := range e {
-		r.More += g.Shown
-	}
-	for _, g := range e[:min(len(e), vb.foldLines)] {
-		r.Lines = append(r.Lines, vb.groupLine(g))
-	}
-	r.MoreLines = len(e) - len(r.Lines)
-	vb.offerSilence(&r)
-	r.Spread = count(r.More+1, "alert") + " in " + describeSpread(e)
-	r.Verdict = r.Lines[0].Verdict
-	for i := range r.Lines {
-		if r.Lines[i].Verdict.Failed {
-			r.Verdict = r.Lines[i].Verdict
-		}
-	}
-	for _, g := range e[len(r.Lines):min(len(e), maxLines)] {
-		if verdict := vb.ui.svc.Why.Verdict(g); verdict.Failed {
-			r.Verdict = verdict
-		}
-	}
-	vb.offerAck(&r, e, "q", r.Filter, "severity", first.Severity.String())
-	return r
+	r.Lines, r.MoreLines = vb.rows(a, lines), len(e)-len(lines)
+	r.MoreURL = fitURL(a.With("q", a.textWith(matcherText("alertname", e[0].Name()))))
+	r.Verdict = vb.foldVerdict(e)
 }
 
-// describeSpread describes how the groups of a fold differ, as in "24 clusters". It picks the first
-// label that differs between the first two groups, and counts its values.
-func describeSpread(e entry) string {
-	for n, v := range e[0].View.Labels.All() {
-		if !alert.IsGenericLabel(n) && e[1].View.Labels.Get(n) != v {
-			values := make(map[string]struct{})
-			for _, g := range e {
-				values[g.View.Labels.Get(n)] = struct{}{}
-			}
-			return count(len(values), clip(n))
+// foldVerdict summarizes the groups of a fold that nobody has acknowledged. It names all their
+// receivers, unless a notification has failed.
+func (vb *viewBuilder) foldVerdict(e entry) timeline.Verdict {
+	open := slices.DeleteFunc(slices.Clone(e), func(g *why.Group) bool { return vb.ui.svc.Why.Ack(g) != nil })
+	if len(open) == 0 {
+		return timeline.Verdict{}
+	}
+	v := vb.verdict(open[0])
+	var receivers []string
+	mixed := false
+	for i, g := range open {
+		known := slices.Contains(receivers, g.View.Receiver)
+		if receivers = appendNew(receivers, g.View.Receiver); known && i >= maxLines {
+			continue // verdicts are expensive
+		}
+		other := vb.verdict(g)
+		if other.Failed {
+			return other
+		}
+		mixed = mixed || other.Then != v.Then
+		if vb.isUpcoming(other) && (!vb.isUpcoming(v) || other.At.Before(v.At.Time)) {
+			v = other
 		}
 	}
-	return count(len(e), "group")
+	if e[0].Held {
+		return v
+	}
+	waiting, _ := vb.waitingForLimit(open)
+	switch names := strings.Join(receivers, ", "); {
+	case waiting > 0:
+		return timeline.Verdict{First: names, Then: fmt.Sprintf("%s of %s waiting", thousands(waiting), count(len(e), "group"))}
+	case mixed && !vb.isUpcoming(v):
+		return timeline.Verdict{First: names, Then: count(len(e), "group")}
+	case len(receivers) > 1:
+		v.First = names
+	}
+	return v
 }
+
+// isUpcoming reports whether the verdict announces something, such as an escalation.
+func (vb *viewBuilder) isUpcoming(v timeline.Verdict) bool { return v.At.After(vb.now) }

@@ -3,12 +3,13 @@ package ui
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strconv"
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -30,6 +31,9 @@ type alertsBody struct {
 	// By lists the labels that the user can choose to split the list into sections.
 	By       []choice
 	Sections []section
+	// Heartbeat and Storm may be nil.
+	Heartbeat *heartbeatLine
+	Storm     *storm
 	// Held lists the suppressed alerts.
 	Held []row
 	// MoreHeld counts the suppressed entries that are not shown.
@@ -53,7 +57,7 @@ type section struct {
 }
 
 func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
-	chosen := a.search(ctx, vb.groups)
+	chosen := vb.search(ctx, a, vb.groups)
 	b := alertsBody{Query: a, Counts: countAlerts(chosen), Silences: vb.activeSilences(), NoConfig: vb.ui.svc.Versions.Active() == nil}
 	b.Counts.Unattended = vb.hasUnattended(chosen)
 	b.SilenceCount = b.Counts.severity(a.Severity)
@@ -61,11 +65,10 @@ func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 		b.Silence = a.silenceURL()
 	}
 	b.Chips = countChips(a, b.Counts)
-	b.Firing = countAlerts(vb.groups).Firing()
-	var groups []why.Group
-	for _, v := range a.filterByState(chosen) {
-		groups = append(groups, why.NewGroup(&v))
+	if b.Firing = b.Counts.Firing(); a.IsFiltered() {
+		b.Firing = countAlerts(vb.search(ctx, &alertQuery{}, vb.groups)).Firing()
 	}
+	groups := a.list(chosen)
 	entries := foldGroups(groups, a.By)
 	vb.foldLines = linesPerFold(entries)
 	firstHeld := len(entries)
@@ -77,12 +80,11 @@ func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 	}
 	b.By = labelsToGroupBy(vb.groups, a.By)
 	sortBySection(entries[:firstHeld], a.By)
+	b.Heartbeat, b.Storm = vb.heartbeatLine(), vb.storm(a, groups)
 	b.addPage(vb, entries[:firstHeld], a.Page)
 	held := entries[firstHeld:]
 	if b.From <= 1 {
-		for _, e := range held[:min(len(held), pageSize)] {
-			b.Held = append(b.Held, vb.row(e))
-		}
+		b.Held = vb.rows(a, held[:min(len(held), pageSize)])
 		b.MoreHeld = len(held) - len(b.Held)
 	}
 	return b
@@ -105,20 +107,28 @@ func (b *alertsBody) addPage(vb *viewBuilder, entries []entry, page int) {
 	if to < len(entries) {
 		b.Next = max(page, 1) + 1
 	}
-	for _, e := range entries[from:to] {
+	rows := vb.rows(b.Query, entries[from:to])
+	for i, e := range entries[from:to] {
 		if s := newSection(e, b.Query.By); len(b.Sections) == 0 || b.Sections[len(b.Sections)-1].ID != s.ID {
 			b.Sections = append(b.Sections, s)
 		}
 		s := &b.Sections[len(b.Sections)-1]
-		s.Rows = append(s.Rows, vb.row(e))
+		s.Rows = append(s.Rows, rows[i])
 	}
 }
 
-func (vb *viewBuilder) row(e entry) row {
-	if len(e) > 1 {
-		return vb.foldRow(e)
+// maxRedRows is the number of rows that can have a red background before they merge into one block.
+const maxRedRows = 5
+
+// Many reports whether more than maxRedRows critical rows are unacknowledged.
+func (b alertsBody) Many() bool {
+	n := 0
+	for _, s := range b.Sections {
+		for i := range s.Rows {
+			n += btoi(s.Rows[i].Kind == severityClass(alert.Critical) && !s.Rows[i].Acked && !s.Rows[i].Held)
+		}
 	}
-	return vb.groupRow(e[0])
+	return n > maxRedRows
 }
 
 func (vb *viewBuilder) activeSilences() int {
@@ -133,12 +143,25 @@ func (vb *viewBuilder) activeSilences() int {
 
 func (u *UI) getAlerts(c echo.Context) error {
 	ctx, a := c.Request().Context(), parseAlertQuery(c.QueryParams())
-	if toast := u.ackToast(c); toast != nil || a.Text != "" {
-		f := u.newBuilder(ctx).alertsFrame(ctx, a)
-		f.Toast = toast
-		return u.show(c, "alerts", f)
+	toast, id := u.ackToast(c), c.QueryParam("group")
+	if toast == nil && id == "" && a.Text == "" {
+		return u.showCached(c, "alerts", a)
 	}
-	return u.showCached(c, "alerts", a)
+	vb := u.newBuilder(ctx)
+	var open *groupBody
+	if id != "" {
+		if open = vb.firingGroup(ctx, id, c.QueryParams()); open == nil {
+			// The link in a notification can be newer than the cached groups.
+			vb.groups = u.svc.Dispatcher.Groups(dispatcher.GroupFilter{})
+			open = vb.firingGroup(ctx, id, c.QueryParams())
+		}
+		if open == nil {
+			return c.Redirect(http.StatusSeeOther, buildURL("history", "group", id))
+		}
+	}
+	f := vb.alertsFrame(ctx, a)
+	f.Toast, f.Open = toast, open
+	return u.show(c, "alerts", f)
 }
 
 // showCached responds with a cached page. Callers with the same query and role share the page.
@@ -147,7 +170,7 @@ func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 	actor := access.Actor(ctx)
 	key := fmt.Sprint(name, a.PageURL(a.Page), access.May(ctx, access.Operator), access.CanSignOut(ctx), access.SignedIn(actor) == "")
 	status := u.svc.Status()
-	page, err := u.cache.page(key, fmt.Sprint(clusterHealth(&status), otherNodes(&status)), u.currentSnapshot, func(snap *snapshot) ([]byte, error) {
+	page, err := u.cache.page(key, fmt.Sprint(clusterHealth(&status), status.Node.Failing, otherNodes(&status)), u.currentSnapshot, func(snap *snapshot) ([]byte, error) {
 		ctx := context.WithoutCancel(ctx) // other callers may be waiting for this page
 		f := u.builderFor(ctx, snap).alertsFrame(ctx, a)
 		f.User = userPlaceholder
@@ -168,6 +191,8 @@ func (vb *viewBuilder) alertsFrame(ctx context.Context, a *alertQuery) frame {
 	f := frame{Title: "Nothing is firing", Tab: "Alerts", Live: true, Pane: true, Critical: b.Counts.Unattended, Body: b}
 	if len(b.Sections) > 0 {
 		f.Title = b.Sections[0].Rows[0].Title
+	} else if a.IsFiltered() {
+		f.Title = "No alerts match"
 	}
 	if n := b.Counts.Critical; n > 0 {
 		f.Title = "(" + strconv.Itoa(n) + ") " + f.Title

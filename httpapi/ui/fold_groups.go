@@ -2,6 +2,8 @@ package ui
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
 	"slices"
 
 	"tocsin/dispatcher"
@@ -16,23 +18,28 @@ const minFold = 3
 // and state.
 type entry []*why.Group
 
+// foldKey is what the groups of a fold have in common.
+type foldKey struct {
+	name, section string
+	severity      alert.Severity
+	held          bool
+}
+
+func foldKeyOf(g *why.Group, sectionLabel string) foldKey {
+	return foldKey{g.Name(), sectionValue(g, sectionLabel), g.Severity, g.Held}
+}
+
+// id identifies the fold in URLs.
+func (k foldKey) id() string {
+	return why.GroupID(k.name, fmt.Sprintf("%d %t %s", k.severity, k.held, k.section))
+}
+
 // foldGroups sorts groups by urgency and folds similar ones. If sectionLabel is set, only groups
 // with the same value of that label are folded. A fold takes the position of its first group.
-func foldGroups(groups []why.Group, sectionLabel string) []entry {
-	type foldKey struct {
-		name     string
-		section  string
-		severity alert.Severity
-		held     bool
-	}
-	order := make([]*why.Group, len(groups))
-	for i := range groups {
-		order[i] = &groups[i]
-	}
-	slices.SortFunc(order, why.ByUrgency)
-	keyOf := func(g *why.Group) foldKey {
-		return foldKey{g.Name(), sectionValue(g, sectionLabel), g.Severity, g.Held}
-	}
+func foldGroups(groups []*why.Group, sectionLabel string) []entry {
+	order := slices.Clone(groups)
+	slices.SortStableFunc(order, why.ByUrgency)
+	keyOf := func(g *why.Group) foldKey { return foldKeyOf(g, sectionLabel) }
 	size := make(map[foldKey]int)
 	for _, g := range order {
 		size[keyOf(g)]++
@@ -53,38 +60,54 @@ func foldGroups(groups []why.Group, sectionLabel string) []entry {
 }
 
 // maxGroupByLabels limits the labels offered for grouping.
-const maxGroupByLabels = 8
+const maxGroupByLabels = 100
 
-// labelsToGroupBy returns the labels that have different values in different groups, most common
-// first. The label that the user has chosen is always included, as the last element.
-func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
-	groups, values := make(map[string]int), make(map[string]string)
-	hasSeveralValues := make(map[string]bool)
+// labelsToGroupBy returns the labels of all alerts in alphabetical order, and the chosen label in
+// any case. If there are too many, it keeps the most common ones.
+func labelsToGroupBy(views []dispatcher.GroupView, chosen string) (out []choice) {
+	uses := make(map[string]int)
 	for i := range views {
-		for n, v := range views[i].Labels.All() {
-			if alert.IsGenericLabel(n) || len(n) > maxText {
-				continue
+		for _, a := range views[i].Alerts {
+			for n := range a.Alert.Labels.All() {
+				uses[n]++
 			}
-			if first, known := values[n]; known {
-				hasSeveralValues[n] = hasSeveralValues[n] || first != v
-			} else {
-				values[n] = v
-			}
-			groups[n]++
 		}
 	}
-	var out []choice
-	for n := range groups {
-		if hasSeveralValues[n] && n != chosen {
-			out = append(out, choice{Value: n, Text: "by " + clip(n), N: groups[n]})
-		}
+	maps.DeleteFunc(uses, func(n string, _ int) bool { return n == alert.SeverityLabel || len(n) > maxText })
+	names := slices.SortedFunc(maps.Keys(uses), func(a, b string) int { return cmp.Or(cmp.Compare(uses[b], uses[a]), cmp.Compare(a, b)) })
+	if names = names[:min(len(names), maxGroupByLabels)]; chosen != "" {
+		names = appendNew(names, chosen)
 	}
-	slices.SortFunc(out, func(a, b choice) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.Value, b.Value)) })
-	out = out[:min(len(out), maxGroupByLabels)]
-	if chosen != "" {
-		out = append(out, choice{Value: chosen, Text: "by " + clip(chosen), Selected: true})
+	slices.Sort(names)
+	for _, n := range names {
+		out = append(out, choice{Value: n, Text: "by " + clip(n), Selected: n == chosen})
 	}
 	return out
+}
+
+// splitByLabel splits a group into one part for each value of the label. An empty label leaves the
+// group whole.
+func splitByLabel(v dispatcher.GroupView, label string) (parts []dispatcher.GroupView) {
+	if label == "" {
+		return []dispatcher.GroupView{v}
+	}
+	alerts, index := v.Alerts, make(map[string]int)
+	v.Alerts = nil
+	for _, a := range alerts {
+		value := a.Alert.Labels.Get(label)
+		i, known := index[value]
+		if !known {
+			i, index[value] = len(parts), len(parts)
+			parts = append(parts, v)
+		}
+		parts[i].Alerts = append(parts[i].Alerts, a)
+	}
+	return parts
+}
+
+// sectionID identifies the section of a group in a list that is grouped by the label.
+func sectionID(g *why.Group, sectionLabel string) string {
+	return why.GroupID(sectionLabel, sectionValue(g, sectionLabel))
 }
 
 // sectionValue returns the value of the label that the list is grouped by, or "".
@@ -118,5 +141,5 @@ func newSection(e entry, sectionLabel string) section {
 		return section{ID: "sec-" + severityClass(e[0].Severity), Label: severityLabel(e[0].Severity)}
 	}
 	v := sectionValue(e[0], sectionLabel)
-	return section{ID: "by-" + why.GroupID(sectionLabel, v), Label: cmp.Or(clip(v), "no "+clip(sectionLabel))}
+	return section{ID: "by-" + sectionID(e[0], sectionLabel), Label: cmp.Or(clip(v), "no "+clip(sectionLabel))}
 }

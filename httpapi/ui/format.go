@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why/timeline"
 )
@@ -147,4 +148,9 @@ func groupTitle(ledgerKey string) string {
 		}
 	}
 	return clip(cmp.Or(strings.TrimSpace(strings.Join(words, " ")), "all alerts of the route"))
+}
+
+// describeAlerts says in one line what is wrong and where.
+func describeAlerts(alerts []*alert.Alert) string {
+	return strings.TrimSpace(clip(alert.Title(alerts)) + " " + clip(alert.Where(alerts).String()))
 }

@@ -1,8 +1,10 @@
 package ui
 
 import (
+	"context"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -10,9 +12,9 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
+	"tocsin/fsm/model"
 )
 
 // groupBody holds the data for group.html.
@@ -21,8 +23,13 @@ type groupBody struct {
 	Description string
 	Receiver    string
 	Notified    []integrationStatus
-	Alerts      []alertDetail
-	MoreAlerts  int
+	Table       alertTable
+	// Escalated names the further receivers that were notified, as in ", escalated to leads".
+	Escalated string
+	// Note is the latest note, or nil.
+	Note *model.Note
+	// Total is the number of alerts in the group. It exceeds Table.Count if a search hides some.
+	Total int
 	// Why is the heading of the timeline.
 	Why   string
 	story timeline.Story
@@ -47,23 +54,8 @@ func integrationStatuses(to string, out []dispatcher.Outlook) (all []integration
 	return all
 }
 
-// alertDetail is one alert with its labels.
-type alertDetail struct {
-	Title, State string
-	Since        time.Time
-	Labels       []labelDetail
-	Links        []link
-}
-
-// labelDetail is one label. Query is a matcher for the label, or empty if the matcher is too long
-// for a URL.
-type labelDetail struct{ Name, Value, Query string }
-
-// maxAlerts limits the alerts shown for a group.
-const maxAlerts = 50
-
 func (u *UI) getGroup(c echo.Context) error {
-	b, ok := u.newBuilder(c.Request().Context()).group(c.QueryParam("id"))
+	b, ok := u.newBuilder(c.Request().Context()).group(c.Request().Context(), c.QueryParam("id"), c.QueryParams())
 	if !ok {
 		return u.show(c, "group", frame{Status: http.StatusNotFound, Title: "Not firing", Live: true, Toast: u.ackToast(c), Body: groupBody{Gone: true}})
 	}
@@ -71,19 +63,42 @@ func (u *UI) getGroup(c echo.Context) error {
 }
 
 // group returns the view of the group with the given ID, whether it is firing or resolved.
-func (vb *viewBuilder) group(id string) (groupBody, bool) {
-	for i := range vb.groups {
-		if v := &vb.groups[i]; why.GroupID(v.Receiver, v.LedgerKey) == id {
-			g := why.NewGroup(v)
-			return vb.firingGroupBody(&g), true
-		}
+func (vb *viewBuilder) group(ctx context.Context, id string, q url.Values) (groupBody, bool) {
+	if b := vb.firingGroup(ctx, id, q); b != nil {
+		return *b, true
 	}
 	return vb.resolvedGroupBody(id)
 }
 
+// firingGroup returns the view of a group, or nil if the group is not firing. If the search in q
+// matches some of its alerts, the view shows only those.
+func (vb *viewBuilder) firingGroup(ctx context.Context, id string, q url.Values) *groupBody {
+	views := vb.groupsWithID(id)
+	if len(views) == 0 {
+		return nil
+	}
+	a := parseAlertQuery(q)
+	if q.Get("in") == "" {
+		a.By = ""
+	}
+	for _, a := range []*alertQuery{a, {}, {Receiver: views[0].Receiver}} { // the last one also finds heartbeats
+		found := vb.search(ctx, a, views)
+		for _, g := range a.list(found) {
+			if a.By == "" || a.inSection(g, q.Get("in")) {
+				b := vb.firingGroupBody(a, g)
+				if b.Total = b.Table.Count; a.IsFiltered() || a.By != "" {
+					b.Total = len(views[0].Alerts)
+				}
+				return &b
+			}
+		}
+	}
+	return nil
+}
+
 // resolvedGroupBody returns the view of a resolved group.
 func (vb *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
-	b := groupBody{Row: row{ID: id}, CanWrite: vb.canWrite, Gone: true, Why: "What happened"}
+	b := groupBody{Row: row{Group: id}, CanWrite: vb.canWrite, Gone: true, Why: "What happened"}
 	story, ok := vb.ui.svc.Why.EndedStory(id)
 	b.Receiver, b.Row.Title, b.story = clip(story.Receiver), groupTitle(story.Group), story
 	return b, ok
@@ -125,8 +140,16 @@ func labelMatchers(labelSet map[string]string, separator string) string {
 	return strings.Join(parts, separator)
 }
 
-func (vb *viewBuilder) firingGroupBody(g *why.Group) groupBody {
-	b := groupBody{Row: vb.groupRow(g), CanWrite: vb.canWrite, Receiver: clip(g.View.Receiver), Description: clip(strings.TrimSpace(g.Lead.Alert.Annotations.Get("description")))}
+func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
+	b := groupBody{Row: vb.rows(a, []entry{{g}})[0], CanWrite: vb.canWrite, Receiver: clip(g.View.Receiver)}
+	b.Table = vb.alertTable(a, g, &b.Row)
+	description := g.Lead.Alert.Annotations.Get("description")
+	if !slices.ContainsFunc(shownAlerts(entry{g}), func(x *dispatcher.GroupedAlert) bool { return x.Alert.Annotations.Get("description") != description }) {
+		b.Description = clip(strings.TrimSpace(description))
+	}
+	if notes := vb.ui.svc.Notes.Of(b.Row.Group); len(notes) > 0 {
+		b.Note = notes[len(notes)-1]
+	}
 	out := vb.ui.svc.Dispatcher.Outlook(g.View)
 	b.Notified = integrationStatuses(b.Receiver, out)
 	for _, e := range vb.ui.svc.Dispatcher.Escalations(g.View) {
@@ -135,33 +158,20 @@ func (vb *viewBuilder) firingGroupBody(g *why.Group) groupBody {
 			when = ", if " + clip(e.Stage.Triggers[0].From) + " fails"
 		}
 		b.Notified = append(b.Notified, integrationStatuses(clip(e.Stage.Receiver)+when, e.Outlooks)...)
-	}
-	b.story, b.Why = vb.ui.svc.Why.Story(g), "Why no one was notified"
-	if slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {
-		b.Why = "Why you were notified"
-	}
-	for _, wantFiring := range []bool{true, false} {
-		for i := range g.View.Alerts {
-			if a := &g.View.Alerts[i]; (why.StateOf(a) == why.Firing) == wantFiring && len(b.Alerts) < maxAlerts {
-				b.Alerts = append(b.Alerts, vb.alertDetail(a))
+		if slices.ContainsFunc(e.Outlooks, func(o dispatcher.Outlook) bool { return o.Notified }) {
+			verb := ", escalated to "
+			if slices.ContainsFunc(e.Stage.Triggers, func(t dispatcher.Trigger) bool { return t.Fallback }) {
+				verb = ", also sent to "
 			}
+			b.Escalated += verb + clip(e.Stage.Receiver)
 		}
 	}
-	b.MoreAlerts = len(g.View.Alerts) - len(b.Alerts)
+	b.story, b.Why = vb.ui.svc.Why.Story(g), "Why no one was notified"
+	if b.Escalated != "" || slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {
+		b.Why = "Why you were notified"
+	}
 	return b
 }
 
-func (vb *viewBuilder) alertDetail(a *dispatcher.GroupedAlert) alertDetail {
-	f := alertDetail{Title: alertTitle(a), State: why.StateOf(a), Since: alert.Time(a.Alert.StartsAt), Links: alertLinks(a)}
-	if acks := vb.acksOf(a); len(acks) > 0 {
-		f.State += ", " + clip(acks[0].By) + " is on it"
-	}
-	for n, v := range a.Alert.Labels.All() {
-		q := matcherText(n, v)
-		if len(q) > maxURLBytes {
-			q = ""
-		}
-		f.Labels = append(f.Labels, labelDetail{clip(n), clip(v), q})
-	}
-	return f
-}
+// NoteAt returns the time of the latest note.
+func (b groupBody) NoteAt() time.Time { return b.Note.At.Time() }

@@ -15,7 +15,7 @@ func TestGroup(t *testing.T) {
 	p := n.page(t, "/"+link)
 	p.expectText("#what", "Disk of db1 is full")
 	p.expectText("badge", "Critical")
-	p.expectText("facts", "instance db1")
+	p.expectText("shared", "instance db1")
 	n.groups = nil
 	n.page(t, "/"+link).expectText("#what", "This alert has resolved")
 }

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"tocsin/fsm/model"
@@ -15,6 +16,8 @@ type health struct {
 	// State is "live" or "degraded". Text is a short caption.
 	State, Text string
 	Notices     []notice
+	// Failures is filled in by UI.render.
+	Failures []failureNotice
 }
 
 // notice is a banner message. Kind is "warn" or "crit".
@@ -48,7 +51,9 @@ func clusterHealth(s *model.Status) health {
 		h.State, h.Notices = "degraded", append(h.Notices, notice{Kind: "crit", Lead: s.Node.Paused})
 	}
 	for _, w := range s.Node.Warnings {
-		h.Notices = append(h.Notices, notice{Kind: "warn", Text: sentence(w)})
+		if !slices.ContainsFunc(s.Node.Failing, func(f model.FailingIntegration) bool { return f.Warning == w }) {
+			h.Notices = append(h.Notices, notice{Kind: "warn", Text: sentence(w)})
+		}
 	}
 	return h
 }

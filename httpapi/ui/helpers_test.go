@@ -58,6 +58,8 @@ type node struct {
 	versions     []*model.ConfigVersion
 	history      []model.Delivery // newest first
 	entries      []*model.Entry
+	heartbeats   model.Heartbeats
+	escalations  []dispatcher.Escalation
 	auditEntries []model.AuditEntry
 	// role is the caller's role. writeErr, if set, is returned by every write. undoURL is the URL
 	// that reverts the last change.
@@ -127,7 +129,7 @@ func (n *node) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestReque
 			out[i].Result.Err = errors.New("401 no such key")
 		}
 	}
-	return out, nil
+	return slices.DeleteFunc(out, func(r dispatcher.TestResult) bool { return t.Integration != "" && r.Integration != t.Integration }), nil
 }
 
 // SignIn accepts only the token "right".
@@ -157,6 +159,9 @@ func (n *node) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	matches := func(want, have string) bool { return want == "" || want == have }
 	var out []model.Delivery
 	for _, d := range n.history {
+		if q.NoPings && d.Key.Group == model.PingGroup {
+			continue
+		}
 		if matches(q.Group, d.Key.Group) && matches(q.Receiver, d.Key.Receiver) && matches(q.Integration, d.Key.Integration) && (q.Outcome == 0 || q.Outcome == d.Outcome) {
 			out = append(out, d)
 		}
@@ -271,7 +276,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	p, err := ui.New(&backend.Services{
-		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Planner: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: noHeartbeats{},
+		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Planner: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: fakeHeartbeats{node: n},
 		Silences: oncall.NewSilences(n, func(context.Context) error { return nil }, 0, clock),
 		Acks:     oncall.NewAcks(acks, &n.records, func(context.Context) error { return nil }, clock),
 		Revision: n.revision.Load, Status: func() model.Status { return n.status },
@@ -383,7 +388,7 @@ func (p page) expectText(selector string, wants ...string) {
 	}
 }
 
-func (n *node) Escalations(*dispatcher.GroupView) []dispatcher.Escalation { return nil }
+func (n *node) Escalations(*dispatcher.GroupView) []dispatcher.Escalation { return n.escalations }
 
 func (n *node) Entries() iter.Seq[*model.Entry] { return slices.Values(n.entries) }
 
@@ -395,6 +400,16 @@ func (n *node) Masked(*model.ConfigVersion) (string, error)                     
 func (n *node) DifferingFile() string                                                  { return "" }
 func (n *node) Objections(context.Context, *model.ConfigVersion) []config.InvalidError { return nil }
 
-type noHeartbeats struct{ backend.Heartbeats }
+// fakeHeartbeats lists the node's heartbeats. If there are any, every alert feeds them.
+type fakeHeartbeats struct {
+	backend.Heartbeats
+	node *node
+}
 
-func (noHeartbeats) List() model.Heartbeats { return model.Heartbeats{} }
+func (f fakeHeartbeats) List() model.Heartbeats {
+	all := f.node.heartbeats
+	all.Heartbeats = slices.Clone(all.Heartbeats)
+	return all
+}
+
+func (f fakeHeartbeats) IsBeat(*alert.Alert) bool { return len(f.node.heartbeats.Heartbeats) > 0 }

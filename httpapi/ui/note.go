@@ -18,7 +18,7 @@ func (u *UI) getNote(c echo.Context) error {
 
 func (u *UI) noteForm(c echo.Context) frame {
 	id := c.QueryParam("group")
-	g, ok := u.newBuilder(c.Request().Context()).group(id)
+	g, ok := u.newBuilder(c.Request().Context()).group(c.Request().Context(), id, nil)
 	if !ok {
 		return frame{Status: http.StatusNotFound, Title: "New note", Body: commentBody{Lead: "This group no longer exists.", Back: "./"}}
 	}
@@ -32,7 +32,7 @@ func (u *UI) noteForm(c echo.Context) frame {
 // postNote adds a note. On failure, the form keeps its input.
 func (u *UI) postNote(c echo.Context) error {
 	ctx, id := c.Request().Context(), c.QueryParam("group")
-	g, ok := u.newBuilder(ctx).group(id)
+	g, ok := u.newBuilder(ctx).group(ctx, id, nil)
 	if !ok {
 		return u.showNoteError(c, errNoGroup)
 	}

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 // notificationsBody holds the data for notifications.html.
@@ -48,8 +50,7 @@ type integrationRow struct {
 	Sent, Failed   int
 	Last           time.Time
 	Hours          []hourBar
-	// Test is the URL that tests the receiver. It is empty if the caller may not test receivers, or
-	// if an earlier row already has the button for this receiver.
+	// Test is the URL of the form that tests the integration. It is empty if the caller may not.
 	Test string
 }
 
@@ -71,7 +72,9 @@ const (
 	historyRows = 50
 	// countedRows limits the number of history entries that the integrations table is based on.
 	countedRows = 1000
-	maxGroups   = 5
+	// countedPings is more than a day of one ping a minute.
+	countedPings = 1500
+	maxGroups    = 5
 )
 
 func (u *UI) getNotifications(c echo.Context) error { return u.showNotifications(c, 0, nil) }
@@ -92,8 +95,18 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
+	b.Truncated = len(counted) == countedRows
+	// Pings are read separately, so that they do not crowd out the other notifications.
+	if len(u.svc.Heartbeats.List().Pings) > 0 {
+		pings, err := u.svc.Ledger.Deliveries(model.HistoryQuery{Group: model.PingGroup, Outcome: model.OutcomeSent, Limit: countedPings})
+		if err != nil {
+			return fmt.Errorf("read the history: %w", err)
+		}
+		b.Truncated = b.Truncated || len(pings) == countedPings && vb.now.Sub(pings[len(pings)-1].At.Time()) < 24*time.Hour
+		counted = append(counted, pings...)
+	}
 	b.Failing = vb.failing()
-	b.countIntegrations(vb, counted)
+	b.countIntegrations(c.Request().Context(), vb, counted)
 	for i := range rows {
 		b.Rows = append(b.Rows, vb.historyRow(&rows[i]))
 	}
@@ -158,23 +171,26 @@ func (vb *viewBuilder) addFailure(failures map[string]*failure, v *dispatcher.Gr
 		}
 	}
 	g := why.NewGroup(v)
-	f.Groups = append(f.Groups, failedGroup{g.ID(), alertTitle(g.Lead), strings.Join(notified, ", ")})
+	f.Groups = append(f.Groups, failedGroup{g.ID(), describeAlerts(plainAlerts(shownAlerts([]*why.Group{&g}))), strings.Join(notified, ", ")})
 }
 
 // Waiting returns the number of notifications that are waiting for a retry.
 func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 
 // countIntegrations fills the integrations table from the notifications of the last day.
-func (b *notificationsBody) countIntegrations(vb *viewBuilder, rows []model.Delivery) {
+func (b *notificationsBody) countIntegrations(ctx context.Context, vb *viewBuilder, rows []model.Delivery) {
 	type integrationKey struct{ receiver, integration string }
 	rowByKey := make(map[integrationKey]*integrationRow)
 	running := vb.ui.svc.Dispatcher.RunningConfig().Integrations
 	for _, receiver := range slices.Sorted(maps.Keys(running)) {
 		for _, id := range running[receiver] {
-			rowByKey[integrationKey{receiver, id}] = newIntegrationRow(why.IntegrationName(id), receiver)
+			r := newIntegrationRow(why.IntegrationName(id), receiver)
+			if access.MayCall(ctx, access.TestReceiver) && access.CheckReceiverTest(ctx, receiver) == nil {
+				r.Test = testURL(receiver, id)
+			}
+			rowByKey[integrationKey{receiver, id}] = r
 		}
 	}
-	b.Truncated = len(rows) == countedRows
 	for i := range rows {
 		d := &rows[i]
 		r, ago := rowByKey[integrationKey{d.Key.Receiver, d.Key.Integration}], vb.now.Sub(d.At.Time())
@@ -201,20 +217,12 @@ func (b *notificationsBody) countIntegrations(vb *viewBuilder, rows []model.Deli
 		}
 	}
 	slices.SortFunc(b.Integrations, func(x, y integrationRow) int {
-		return cmp.Or(cmp.Compare(y.Failed, x.Failed), cmp.Compare(x.Receiver, y.Receiver), cmp.Compare(x.Name, y.Name))
+		return cmp.Or(cmp.Compare(y.Failed, x.Failed), cmp.Compare(x.Receiver, y.Receiver), cmp.Compare(x.Name, y.Name), cmp.Compare(x.Test, y.Test))
 	})
-	offered := make(map[string]bool)
-	for i := range b.Integrations {
-		r := &b.Integrations[i]
-		if !vb.canTest || offered[r.Test] {
-			r.Test = ""
-		}
-		offered[r.Test] = true
-	}
 }
 
 func newIntegrationRow(name, receiver string) *integrationRow {
-	r := &integrationRow{Name: name, Receiver: clip(receiver), Hours: make([]hourBar, 24), Test: buildURL("receiver-test", "receiver", receiver)}
+	r := &integrationRow{Name: name, Receiver: clip(receiver), Hours: make([]hourBar, 24)}
 	for i := range r.Hours {
 		r.Hours[i].X = 6 * i
 	}

@@ -33,9 +33,15 @@ func TestNotifications(t *testing.T) {
 	if w := post(h, "/receiver-test?receiver=nobody", ""); w.Code != http.StatusConflict {
 		t.Errorf("test of an unknown receiver: got %d, want 409", w.Code)
 	}
-	if buttons := strings.Count(p.body, `formaction="receiver-test?receiver=team"`); buttons != 1 {
-		t.Errorf("got %d test buttons for the receiver, want 1", buttons)
+	form := p.follow(h, "Test")
+	form.expectText("form", "Send a test to Slack of team?", "may wake someone")
+	if got := text(parsePage(t, post(h, "/"+attr(form.all("form")[0], "action"), "")).all("#toast")[0]); got != "Slack accepted the test notification in 0 ms." {
+		t.Errorf("toast = %q, want only the result of Slack", got)
 	}
+	n.heartbeats.Pings = []model.Ping{{Receiver: "snitch"}}
+	n.running.Integrations["snitch"] = []string{"webhook/1"}
+	n.history = []model.Delivery{{Key: model.DeliveryKey{Receiver: "snitch", Integration: "webhook/1", Group: model.PingGroup}, Outcome: model.OutcomeSent, At: millis(-time.Minute)}}
+	n.page(t, "/notifications").expectText("stack", "Webhook snitch 1 0 60 s ago")
 	n.entries, n.history = nil, nil
 	n.page(t, "/notifications").expectText("head", "All are delivered.")
 }

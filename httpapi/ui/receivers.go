@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/labstack/echo/v4"
@@ -13,15 +14,33 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// testReceiver sends a test notification to a receiver, and shows the result for each integration.
+// getReceiverTest asks before a test is sent, because the test may wake someone.
+func (u *UI) getReceiverTest(c echo.Context) error {
+	receiver, integration := c.QueryParam("receiver"), c.QueryParam("integration")
+	name := clip(why.IntegrationName(integration) + " of " + receiver)
+	b := commentBody{Back: "notifications", Lead: name + " is not configured."}
+	if slices.Contains(u.svc.Receivers.RunningConfig().Integrations[receiver], integration) {
+		b.Lead, b.Hint = "Send a test to "+name+"?", "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident."
+		b.Action, b.Button = testURL(receiver, integration), "Send the test"
+	}
+	return u.show(c, "comment", frame{Title: "Test", Tab: "Notifications", Body: b})
+}
+
+func testURL(receiver, integration string) string {
+	return buildURL("receiver-test", "receiver", receiver, "integration", integration)
+}
+
+// testReceiver sends a test notification to an integration, and shows the result.
 func (u *UI) testReceiver(c echo.Context) error {
 	ctx := c.Request().Context()
 	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
 		return u.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
 	}
-	results, err := u.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
+	results, err := u.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{
+		Receiver: c.QueryParam("receiver"), Integration: c.QueryParam("integration"), By: access.Actor(ctx).Name,
+	})
 	switch {
-	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrTestInProgress):
+	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrNoIntegration), errors.Is(err, dispatcher.ErrTestInProgress):
 		return u.showNotifications(c, http.StatusConflict, &toast{Text: "Not tested: " + err.Error() + "."})
 	case err != nil:
 		u.logger.Error("Failed to test receiver", "err", err)

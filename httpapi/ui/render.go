@@ -26,6 +26,8 @@ type frame struct {
 	// Critical turns the favicon red. Live makes the view refresh itself. Pane adds a side pane for
 	// one group.
 	Critical, Live, Pane bool
+	// Open is the group in the pane, or nil.
+	Open *groupBody
 	// Wall selects the wall board layout, which has no navigation.
 	Wall bool
 	// Nodes are the base URLs of the web UI on the other nodes, without a scheme.
@@ -58,6 +60,7 @@ func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
 	f.NeedsName = access.SignedIn(actor) == ""
 	if f.CanWrite = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
 		f.Tabs, f.Health, f.Version = tabs, clusterHealth(&status), status.Build.Version
+		f.Health.Failures = u.failureNotices(status.Node.Failing)
 		for _, n := range otherNodes(&status) {
 			f.Nodes = append(f.Nodes, n+u.prefix+"/")
 		}

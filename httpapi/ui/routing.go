@@ -34,6 +34,8 @@ type routeMatch struct {
 	Repeat   time.Duration
 	MutedBy  string
 	Until    time.Time
+	// Policy describes the escalations, fallbacks and limit of the receiver.
+	Policy string
 }
 
 // routeNode is a node of the routing tree. OnPath is set if the tested alert passes through the
@@ -42,6 +44,7 @@ type routeNode struct {
 	Matchers        []string
 	Receiver, To    string
 	Notes           []string
+	Policy          string
 	OnPath, Matched bool
 	Routes          []*routeNode
 }
@@ -109,6 +112,13 @@ func receiverText(receiver string, running *dispatcher.RunningConfig) string {
 	return strings.Join(names, ", ")
 }
 
+func policyText(receiver string, running *dispatcher.RunningConfig) string {
+	if phrases := why.DescribePolicy(running.Policies, receiver); len(phrases) > 0 {
+		return sentence(clip(strings.Join(phrases, "; ")))
+	}
+	return ""
+}
+
 func routeMatchers(r *route.Route) []string {
 	var out []string
 	for _, m := range r.Matchers {
@@ -119,6 +129,7 @@ func routeMatchers(r *route.Route) []string {
 
 func (vb *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningConfig) routeMatch {
 	a := routeMatch{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: r.RepeatInterval}
+	a.Policy = policyText(r.Receiver, running)
 	by, until := vb.ui.svc.Dispatcher.MutingIntervals(r)
 	a.MutedBy, a.Until = clip(strings.Join(by, ", ")), until
 	return a
@@ -127,6 +138,7 @@ func (vb *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningCon
 func (vb *viewBuilder) routeNode(r *route.Route, matched []*route.Route, running *dispatcher.RunningConfig, remaining *int) *routeNode {
 	*remaining--
 	n := &routeNode{Matchers: routeMatchers(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
+	n.Policy = policyText(r.Receiver, running)
 	n.Notes = append(n.Notes, "repeats every "+timeline.Span(r.RepeatInterval))
 	if names := strings.Join(r.MuteTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "muted by "+clip(names))

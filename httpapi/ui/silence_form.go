@@ -62,7 +62,10 @@ type preview struct {
 	NearlyAll bool
 }
 
-type previewRow struct{ Kind, Title string }
+type previewRow struct {
+	Kind, Title string
+	Where       location
+}
 
 // Limits of the silence form.
 const (
@@ -93,9 +96,12 @@ func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
 		b.Preview.Problem, b.InvalidMatcher = err.Error(), texts[len(texts)-1]
 		return b
 	}
-	picked, unselected := vb.selectAlerts(c.Request().Context(), q)
-	if len(picked) > 0 {
-		ms = minimalMatchers(picked, unselected)
+	var picked selection
+	if !q.Has("filter") {
+		picked = vb.selectAlerts(c.Request().Context(), q)
+	}
+	if len(picked.alerts) > 0 {
+		ms = vb.selectionMatchers(picked)
 	}
 	found, err := vb.matchingAlerts(newSilence(ms))
 	if err != nil {
@@ -104,8 +110,8 @@ func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
 	}
 	b.Matchers, b.Narrow = vb.matcherChoices(ms), narrowingChoices(ms, found)
 	b.Preview = newPreview(found, len(ms) == 0, vb)
-	if len(picked) > 0 {
-		b.Preview.Extra = b.Preview.Firing - len(picked)
+	if len(picked.alerts) > 0 {
+		b.Preview.Extra = b.Preview.Firing - len(picked.alerts)
 	}
 	return b
 }
@@ -185,12 +191,16 @@ func newPreview(found []*dispatcher.GroupedAlert, empty bool, vb *viewBuilder) p
 	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int {
 		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt))
 	})
+	var rows [][]*alert.Alert
 	for i, a := range found {
 		pr.Critical += btoi(why.SeverityOf(a) == alert.Critical)
 		pr.Firing += btoi(why.StateOf(a) == why.Firing)
 		if i < maxPreview {
-			pr.Rows = append(pr.Rows, previewRow{severityClass(why.SeverityOf(a)), alertTitle(a)})
+			rows = append(rows, []*alert.Alert{a.Alert})
 		}
+	}
+	for i, where := range alert.WhereEach(rows) {
+		pr.Rows = append(pr.Rows, previewRow{severityClass(why.SeverityOf(found[i])), clip(alert.Title(rows[i])), newLocation(where)})
 	}
 	pr.More = pr.N - len(pr.Rows)
 	all := 0

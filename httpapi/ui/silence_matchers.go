@@ -2,9 +2,7 @@ package ui
 
 import (
 	"cmp"
-	"context"
 	"math/bits"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,42 +10,50 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 )
 
-// selectAlerts splits the firing alerts into selected and unselected alerts. The query can select
-// them by group, by alert name or by a search.
-func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected, unselected []*dispatcher.GroupedAlert) {
-	found := make(map[model.AlertHash]bool)
-	selectGroup := func(v *dispatcher.GroupView) {
-		for i := range v.Alerts {
-			found[v.Alerts[i].Alert.Hash] = true
+// selectionMatchers returns matchers for a silence of the selected alerts. They start from the
+// shared labels of the groups and from the search, so that the silence does not cover future alerts
+// elsewhere. Further matchers exclude the other firing alerts, as far as labels can.
+func (vb *viewBuilder) selectionMatchers(s selection) []*labels.Matcher {
+	var ms []*labels.Matcher
+	add := func(m *labels.Matcher) {
+		if len(m.Value) <= maxURLBytes && !slices.ContainsFunc(ms, func(o *labels.Matcher) bool {
+			return o.Name == m.Name && (o.Type == labels.MatchEqual || o.String() == m.String())
+		}) {
+			ms = append(ms, m)
 		}
 	}
-	for i := range vb.groups {
-		v := &vb.groups[i]
-		if slices.Contains(q["group"], why.GroupID(v.Receiver, v.LedgerKey)) || slices.Contains(q["alertname"], v.Labels.Get("alertname")) {
-			selectGroup(v)
+	common := commonMatchers(s.alerts)
+	for _, m := range common {
+		inGroups := !slices.ContainsFunc(s.groups, func(g *why.Group) bool { return g.View.Labels.Get(m.Name) == "" })
+		if m.Name == "alertname" || m.Type == labels.MatchEqual && (inGroups || m.Name == s.query.By) {
+			add(m)
 		}
 	}
-	if a := parseAlertQuery(q); a.IsFiltered() && !q.Has("filter") {
-		for _, v := range a.filterByState(a.search(ctx, vb.groups)) {
-			selectGroup(&v)
-		}
+	for _, m := range s.query.parsed {
+		add(m)
 	}
+	selected, filter := make(map[model.AlertHash]bool), match.NewFilter(ms)
+	for _, a := range s.alerts {
+		selected[a.Alert.Hash] = true
+	}
+	var others []*dispatcher.GroupedAlert
 	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
-		switch {
-		case why.StateOf(a) != why.Firing:
-		case found[a.Alert.Hash]:
-			selected = append(selected, a)
-		default:
-			unselected = append(unselected, a)
+		if !selected[a.Alert.Hash] && why.StateOf(a) == why.Firing && filter.Match(a.Alert.Labels) {
+			others = append(others, a)
 		}
 	})
-	return selected, unselected
+	for _, m := range minimalMatchers(common, others) {
+		add(m)
+	}
+	if len(ms) == 0 {
+		return common[:min(1, len(common))]
+	}
+	return ms
 }
 
 // Limits on the search for matchers.
@@ -58,17 +64,16 @@ const (
 	maxValues = 50
 )
 
-// minimalMatchers returns matchers that match all selected alerts and as few unselected alerts as
-// possible. Among equally good results, it prefers the one with fewer matchers. The matchers always
-// include the alert name, so that a different alert on the same host is not silenced by accident.
-func minimalMatchers(selected, unselected []*dispatcher.GroupedAlert) []*labels.Matcher {
-	t := newMatcherSearch(commonMatchers(selected), unselected)
+// minimalMatchers returns the candidates that together match as few of the unselected alerts as
+// possible. Among equally good results, it prefers the one with fewer matchers.
+func minimalMatchers(candidates []*labels.Matcher, unselected []*dispatcher.GroupedAlert) []*labels.Matcher {
+	candidates = slices.DeleteFunc(slices.Clone(candidates), func(m *labels.Matcher) bool {
+		return !slices.ContainsFunc(unselected, func(a *dispatcher.GroupedAlert) bool { return !match.MatchesValue(m, a.Alert.Labels.Get(m.Name)) })
+	})
+	t := newMatcherSearch(candidates[:min(len(candidates), maxCandidates)], unselected)
 	var best uint
 	bestCost := [3]int{len(unselected) + 1}
 	for set := uint(1); set < 1<<len(t.matchers); set++ {
-		if t.matchers[0].Name == "alertname" && set&1 == 0 {
-			continue
-		}
 		if cost := t.cost(set); slices.Compare(cost[:], bestCost[:]) < 0 {
 			best, bestCost = set, cost
 		}
@@ -143,14 +148,14 @@ func commonMatchers(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	}
 	var out []*labels.Matcher
 	for n, vs := range values {
-		if m := matcherForValues(n, vs); m != nil && alertsWithLabel[n] == len(alerts) && len(vs) <= maxValues && n != alert.SeverityLabel && len(m.Value) <= maxURLBytes {
+		if m := matcherForValues(n, vs); m != nil && alertsWithLabel[n] == len(alerts) && len(vs) <= maxValues && len(m.Value) <= maxURLBytes {
 			out = append(out, m)
 		}
 	}
 	slices.SortFunc(out, func(a, b *labels.Matcher) int {
 		return cmp.Or(btoi(b.Name == "alertname")-btoi(a.Name == "alertname"), cmp.Compare(len(values[a.Name]), len(values[b.Name])), cmp.Compare(a.Name, b.Name))
 	})
-	return out[:min(len(out), maxCandidates)]
+	return out
 }
 
 // matcherForValues returns a matcher for any of the values, or nil if its expression is too long.

@@ -19,18 +19,17 @@ func TestSilenceOfSeveral(t *testing.T) {
 	for _, row := range n.page(t, "/?by=instance").all("row") {
 		for i, want := range []string{"db1", "db2", "db3", "Critical"} {
 			if strings.Contains(text(row), want) {
-				ids[i] = strings.TrimPrefix(attr(row, "id"), "g-")
+				ids[i] = strings.Split(attr(row, "id"), "-")[1]
 			}
 		}
 	}
 	for query, want := range map[string]string{
 		"group=" + ids[0] + "&group=" + ids[1] + "&group=" + ids[2]: `alertname="DiskFull" 3`,
-		"alertname=DiskFull":                          `alertname="DiskFull" 3`,
-		"group=" + ids[0] + "&group=" + ids[1]:        `alertname="DiskFull" 3 cluster="eu" 3`,
-		"group=" + ids[0]:                             `alertname="DiskFull" 3 instance="db1" 1`,
-		"group=" + ids[2] + "&group=" + ids[3]:        `alertname=~"DiskFull|Slow" 5`,
-		"severity=critical":                           `alertname="Slow" 2 cluster="eu" 3`,
-		"q=" + url.QueryEscape("disk cluster=\"eu\""): `alertname="DiskFull" 3 cluster="eu" 3`,
+		"group=" + ids[0] + "&group=" + ids[1]:                      `alertname="DiskFull" 3 cluster="eu" 3`,
+		"group=" + ids[0]:                                           `alertname="DiskFull" 3 cluster="eu" 3 instance="db1" 1`,
+		"group=" + ids[2] + "&group=" + ids[3]:                      `alertname=~"DiskFull|Slow" 5`,
+		"severity=critical":                                         `alertname="Slow" 2 cluster="eu" 3`,
+		"q=" + url.QueryEscape("disk cluster=\"eu\""):               `alertname="DiskFull" 3 cluster="eu" 3`,
 	} {
 		n.page(t, "/silence-new?"+query).expectText("chips", want)
 	}

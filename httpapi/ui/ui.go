@@ -71,6 +71,9 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // the wall board uses its row templates
 		}
+		if name == "wall" || name == "alerts" {
+			files = slices.Insert(files, 1, "web/group.html") // for the pane
+		}
 		// Parse on first use, to keep startup fast. template.Must is safe because the files are
 		// embedded, and the tests render every view.
 		u.templates[name] = sync.OnceValue(func() *template.Template {
@@ -115,6 +118,7 @@ func (u *UI) Register(g *echo.Group) {
 	g.POST("/silence-renew", u.renewSilence)
 	g.GET("/notifications", u.getNotifications, gzip)
 	g.GET("/history", u.getHistory, gzip)
+	g.GET("/receiver-test", u.getReceiverTest, gzip)
 	g.POST("/receiver-test", u.testReceiver)
 	g.GET("/routing", u.getRouting, gzip)
 	g.GET("/config", u.getConfig, gzip)

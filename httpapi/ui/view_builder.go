@@ -7,6 +7,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -18,10 +19,12 @@ type viewBuilder struct {
 	groups []dispatcher.GroupView
 	// canWrite is set if the caller may silence and acknowledge alerts.
 	canWrite bool
-	// canTest is set if the caller may test receivers.
-	canTest bool
 	// foldLines is the number of groups that each fold shows.
 	foldLines int
+	// verdicts caches the verdicts of unsuppressed groups by ID. A group can have many rows.
+	verdicts map[string]timeline.Verdict
+	// running returns the running configuration, which it reads once.
+	running func() dispatcher.RunningConfig
 	// recent returns the recent history of the alerts. It is computed once, when the first row
 	// needs it.
 	recent func() *why.Recent
@@ -30,7 +33,8 @@ type viewBuilder struct {
 func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 	return &viewBuilder{
 		ui: u, now: u.now(), groups: snap.groups, recent: sync.OnceValue(u.svc.Why.Recent),
-		canWrite: access.May(ctx, access.Operator), canTest: access.MayCall(ctx, access.TestReceiver),
+		canWrite: access.May(ctx, access.Operator), verdicts: make(map[string]timeline.Verdict),
+		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig),
 	}
 }
 

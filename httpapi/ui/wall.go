@@ -2,7 +2,6 @@ package ui
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/labstack/echo/v4"
 )
@@ -25,9 +24,7 @@ func wallBody(b alertsBody) alertsBody {
 		s.Rows = s.Rows[:min(len(s.Rows), remaining)]
 		remaining -= len(s.Rows)
 		for j := range s.Rows {
-			r := &s.Rows[j] // a fold is shown as a plain row for its first group
-			r.ID, r.Lines = strings.TrimPrefix(r.ID, "f"), nil
-			r.Silence, r.Ack, r.Unack = "", "", ""
+			s.Rows[j].Lines, s.Rows[j].Selection = nil, "" // a fold is shown as a plain row
 		}
 	}
 	b.Sections = slices.DeleteFunc(b.Sections, func(s section) bool { return len(s.Rows) == 0 })

@@ -41,6 +41,7 @@ func (a *API) getAlerts(c echo.Context) error {
 	if err != nil {
 		return err
 	}
+	escalated := a.escalatedAlerts(s.receivers)
 	b := newStreamWriter(c.Response())
 	defer b.release()
 	b.buf = append(b.buf, '[')
@@ -55,7 +56,7 @@ func (a *API) getAlerts(c echo.Context) error {
 			continue
 		}
 		al := describe(r)
-		if !s.receivers.matchesAny(al.Receivers) || !s.matchesState(al.Status) {
+		if !s.receivers.matchesAny(al.Receivers) && !escalated[al.Alert.Hash] || !s.matchesState(al.Status) {
 			continue
 		}
 		if !first {

@@ -15,12 +15,17 @@ func (a *API) getGroups(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context() // the filters reject everything after the client disconnects, to save work
+	sources := a.escalationSources(s.receivers)
 	groups := a.svc.Dispatcher.Groups(dispatcher.GroupFilter{
-		Receiver: func(name string) bool { return ctx.Err() == nil && s.receivers.matches(name) },
+		Receiver: func(name string) bool { return ctx.Err() == nil && (s.receivers.matches(name) || sources[name]) },
 		Alert: func(al *alert.Alert, st dispatcher.AlertStatus) bool {
 			return ctx.Err() == nil && s.filter.Match(al.Labels) && s.matchesState(&st)
 		},
 	})
+	if len(sources) > 0 {
+		escalated := a.svc.Why.EscalatedTo(a.svc.Ledger.Entries(), s.receivers.matches)
+		groups = slices.DeleteFunc(groups, func(g dispatcher.GroupView) bool { return !s.receivers.matches(g.Receiver) && !escalated(&g) })
+	}
 	if !boolParam(c.QueryParams(), "muted") {
 		groups = slices.DeleteFunc(groups, func(g dispatcher.GroupView) bool { return len(g.MutedBy) > 0 })
 	}

@@ -151,6 +151,8 @@ type fakeDispatcher struct {
 
 func (d *fakeDispatcher) Post(alerts []alert.Alert) alert.PutResult { return d.store.Put(now, alerts) }
 
+func (d *fakeDispatcher) RunningConfig() dispatcher.RunningConfig { return dispatcher.RunningConfig{} }
+
 func (d *fakeDispatcher) Status(a *alert.Alert, _ time.Time) dispatcher.AlertStatus {
 	d.statusCalls++
 	if st, ok := d.status[a.Fingerprint]; ok {

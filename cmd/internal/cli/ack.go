@@ -64,6 +64,9 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.Crea
 		return err
 	}
 	fmt.Fprintf(r.con.stderr, "%s acknowledged %s until %s at the latest. New alerts are still notified.\n", a.By, pluralize(a.Firing, "alert"), formatTime(a.Until))
+	if a.Title != "" {
+		fmt.Fprintln(r.con.stderr, "  "+sanitize(strings.TrimSpace(a.Title+" "+a.Where)))
+	}
 	return nil
 }
 

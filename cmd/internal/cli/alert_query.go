@@ -165,7 +165,7 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 	fs.BoolVarP(&q.Silenced, "silenced", "s", false, "Show silenced alerts.")
 	fs.BoolVarP(&q.Inhibited, "inhibited", "i", false, "Show inhibited alerts.")
 	fs.BoolVarP(&q.Unprocessed, "unprocessed", "u", false, "Show alerts that were received but not yet grouped.")
-	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Filter by receiver (regular expression).")
+	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Filter by receiver (regular expression), including alerts that were escalated to it.")
 	return cmd
 }
 
@@ -221,12 +221,24 @@ func severityOf(a *client.Alert) alert.Severity {
 	return alert.ParseSeverity(a.Labels[alert.SeverityLabel])
 }
 
+// titleOf returns the alert's summary, or else its name and location.
 func titleOf(a *client.Alert) string {
-	one := []*alert.Alert{{Labels: alert.NewLabels(a.Labels), Annotations: alert.NewAnnotations(a.Annotations)}}
-	if text := one[0].Summary(); text != "" {
-		return text
+	one := plainAlerts(*a)
+	return cmp.Or(one[0].Summary(), describeAlerts(one))
+}
+
+// plainAlerts converts the labels and annotations of alerts for package alert.
+func plainAlerts(alerts ...client.Alert) []*alert.Alert {
+	out := make([]*alert.Alert, len(alerts))
+	for i := range alerts {
+		out[i] = &alert.Alert{Labels: alert.NewLabels(alerts[i].Labels), Annotations: alert.NewAnnotations(alerts[i].Annotations)}
 	}
-	return strings.TrimSpace(one[0].Name() + " " + alert.Where(one).String())
+	return out
+}
+
+// describeAlerts says in one line what is wrong and where.
+func describeAlerts(alerts []*alert.Alert) string {
+	return strings.TrimSpace(alert.Title(alerts) + " " + alert.Where(alerts).String())
 }
 
 func (con *console) writeAlertRows(t *table, alerts []client.Alert, names *suppressors) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -75,7 +77,7 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVar(&verify, "verify.receivers", nil, "Expected receivers, in order.")
-	cmd.Flags().BoolVar(&tree, "tree", false, "Show each matching route with its integrations, timing and alert group.")
+	cmd.Flags().BoolVar(&tree, "tree", false, "Show each matching route with its integrations, timing, alert group, escalations, fallbacks and limit.")
 	return cmd
 }
 
@@ -83,7 +85,7 @@ func (con *console) printMatchedRoutes(matched *apitypes.RouteTestResult, tree b
 	if !tree {
 		return con.print(matched, func(t *table) { t.row(strings.Join(matched.Receivers, ",")) })
 	}
-	return con.printTruncated(matched, func(t *table) {
+	err := con.printTruncated(matched, func(t *table) {
 		t.row("RECEIVER", "NOTIFIES", "WAITS", "REPEATS", "MUTED IN", "ROUTE", "GROUP")
 		for i := range matched.Routes {
 			matchedRoute := &matched.Routes[i]
@@ -94,12 +96,22 @@ func (con *console) printMatchedRoutes(matched *apitypes.RouteTestResult, tree b
 			t.row(matchedRoute.Receiver, orDash(notifies), matchedRoute.GroupWait, "every "+matchedRoute.RepeatInterval, orDash(strings.Join(matchedRoute.MutedIn, ", ")), matchedRoute.ID, matchedRoute.GroupKey)
 		}
 	})
+	if err != nil || con.output == formatJSON {
+		return err
+	}
+	// These lines are below the table, where they are not truncated.
+	for i, r := range matched.Routes {
+		if len(r.Policy) > 0 && slices.Index(matched.Receivers, r.Receiver) == i {
+			fmt.Fprintf(con.stdout, "\n%s: %s\n", r.Receiver, strings.Join(r.Policy, "; "))
+		}
+	}
+	return nil
 }
 
 func (r *remote) showRoutes(cmd *cobra.Command, source *routeSource) error {
 	var root apitypes.Route
 	if source.file != "" {
-		tree, err := loadRoutes(source.file)
+		_, tree, err := loadRoutes(source.file)
 		if err != nil {
 			return err
 		}
@@ -141,11 +153,12 @@ func drawRoute(w io.Writer, route *apitypes.Route, linePrefix, childPrefix strin
 
 func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []string) (apitypes.RouteTestResult, error) {
 	if source.file != "" {
-		tree, err := loadRoutes(source.file)
+		v, tree, err := loadRoutes(source.file)
 		if err != nil {
 			return apitypes.RouteTestResult{}, err
 		}
-		return matchRoutes(tree, labels), nil
+		policies, err := config.Policies(v)
+		return matchRoutes(tree, policies, labels), err
 	}
 	var out apitypes.RouteTestResult
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
@@ -155,14 +168,14 @@ func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []st
 	return out, err
 }
 
-// loadRoutes returns the routing tree of a configuration file.
-func loadRoutes(file string) (*route.Tree, error) {
+// loadRoutes returns a configuration file as a version, and its routing tree.
+func loadRoutes(file string) (*model.ConfigVersion, *route.Tree, error) {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	v, err := config.Bundle(file)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	tree, err := config.Routes(v)
 	var problems config.Problems
@@ -170,14 +183,14 @@ func loadRoutes(file string) (*route.Tree, error) {
 		for i := range problems {
 			problems[i].File = sourcePaths{config.MainFile: file}.path(problems[i].File)
 		}
-		return nil, problems
+		return nil, nil, problems
 	}
-	return tree, err
+	return v, tree, err
 }
 
 // matchRoutes returns the routes that match an alert with these labels. Each label has the form
 // name=value.
-func matchRoutes(tree *route.Tree, labels []string) apitypes.RouteTestResult {
+func matchRoutes(tree *route.Tree, policies map[string]config.Policy, labels []string) apitypes.RouteTestResult {
 	set := make(map[string]string)
 	for _, l := range labels {
 		if name, value, _ := strings.Cut(l, "="); value != "" {
@@ -185,5 +198,5 @@ func matchRoutes(tree *route.Tree, labels []string) apitypes.RouteTestResult {
 		}
 	}
 	ls := alert.NewLabels(set)
-	return admin.MatchRoutes(tree, ls)
+	return admin.MatchRoutes(tree, policies, ls)
 }

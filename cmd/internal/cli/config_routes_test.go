@@ -73,3 +73,16 @@ func TestConfigRoutesTest(t *testing.T) {
 		t.Errorf("got %+v, want an error at line 1", got)
 	}
 }
+
+func TestConfigRoutesTestShowsPolicy(t *testing.T) {
+	dir := writeFiles(t, "alertmanager.yml", `route: {receiver: oncall}
+receivers:
+  - {name: oncall, webhook_configs: [{url: "http://a.example.com"}]}
+  - {name: leads, webhook_configs: [{url: "http://b.example.com"}]}
+  - {name: sms, webhook_configs: [{url: "http://c.example.com"}]}
+`, "tocsin.yml", "receivers: {oncall: {escalate: [{after: 15m, to: leads}], fallback: {after: 5m, to: sms}, limit: {messages: 10, per: 10m}}}\n")
+	got := run("", "config", "routes", "test", "--tree", "--config.file", filepath.Join(dir, "alertmanager.yml"))
+	if want := "oncall: escalates to leads after 15 min; falls back to sms if oncall fails for 5 min; limited to 10 per 10 min\n"; !strings.HasSuffix(got.out, want) {
+		t.Errorf("got %+v, want it to end in %q", got, want)
+	}
+}

@@ -95,6 +95,9 @@ func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *cl
 	default:
 		fmt.Fprintf(r.con.stderr, "%s. Matches %d firing alerts.\n", active, len(alerts))
 	}
+	if len(alerts) > 0 {
+		fmt.Fprintln(r.con.stderr, "  "+sanitize(describeAlerts(plainAlerts(alerts...))))
+	}
 	r.warnIfBroad(ctx, c, alerts)
 }
 

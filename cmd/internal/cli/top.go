@@ -203,6 +203,9 @@ func (t *topModel) promptSilence() {
 	}
 	set := t.filteredRows[t.selected].silenceLabels()
 	label := "Silence " + formatLabelArgs(set)
+	if where := t.filteredRows[t.selected].where; len(where) > 0 {
+		label += " (" + where.String() + ")"
+	}
 	t.prompt = &prompt{label: label + " for: ", text: "2h", onSubmit: func(text string) tea.Cmd {
 		d, err := model.ParseDuration(text)
 		if err != nil || d <= 0 {
@@ -283,9 +286,17 @@ func (t *topModel) selectedMatchers() []string {
 
 // acknowledge returns a command that acknowledges the selected group.
 func (t *topModel) acknowledge() tea.Cmd {
-	req := apitypes.CreateAckRequest{Matchers: t.selectedMatchers()}
-	if req.Matchers == nil {
+	if t.selected >= len(t.filteredRows) {
 		return nil
+	}
+	// The group's labels alone could also match other groups, and alerts that are not shown yet.
+	var req apitypes.CreateAckRequest
+	row := &t.filteredRows[t.selected]
+	for i := range row.shown {
+		req.Fingerprints = append(req.Fingerprints, row.shown[i].Fingerprint)
+	}
+	if len(row.group.Labels) > 0 {
+		req.Matchers = t.selectedMatchers()
 	}
 	if t.r.tokenFile == "" {
 		req.By = username()

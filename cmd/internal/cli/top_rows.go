@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/httpapi/client"
 )
 
@@ -14,6 +15,11 @@ type topRow struct {
 	group client.AlertGroup
 	// topAlert is the most urgent alert, which represents the group.
 	topAlert client.Alert
+	// shown holds the unsuppressed alerts, or all alerts if there are none. title and where
+	// describe them.
+	shown []client.Alert
+	title string
+	where alert.Location
 	// searchText is the lowercase text that the filter is matched against.
 	searchText string
 }
@@ -21,19 +27,28 @@ type topRow struct {
 // buildTopRows returns the groups ordered by urgency, and a summary of their alerts.
 func buildTopRows(groups []client.AlertGroup) (rows []topRow, counts string) {
 	alerts := make(map[string]*client.Alert)
+	var shown [][]*alert.Alert
 	for _, g := range groups {
 		if len(g.Alerts) == 0 {
 			continue
 		}
 		row := topRow{group: g, topAlert: slices.MinFunc(g.Alerts, byUrgency)}
-		words := []string{g.Receiver.Name}
+		row.shown = slices.DeleteFunc(slices.Clone(g.Alerts), func(a client.Alert) bool {
+			return a.Status.State == stateSuppressed && row.topAlert.Status.State != stateSuppressed
+		})
+		shown = append(shown, plainAlerts(row.shown...))
+		row.title = alert.Title(shown[len(shown)-1])
+		words := []string{g.Receiver.Name, row.title}
 		for i := range g.Alerts {
 			a := &g.Alerts[i]
 			alerts[a.Fingerprint] = a
-			words = append(words, titleOf(a), formatLabelArgs(a.Labels))
+			words = append(words, a.Annotations["summary"], formatLabelArgs(a.Labels))
 		}
 		row.searchText = strings.ToLower(strings.Join(words, " "))
 		rows = append(rows, row)
+	}
+	for i, where := range alert.WhereEach(shown) {
+		rows[i].where = where
 	}
 	slices.SortStableFunc(rows, func(a, b topRow) int { return byUrgency(a.topAlert, b.topAlert) })
 	return rows, formatAlertCounts(alerts)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,18 +20,19 @@ import (
 
 // fakeTopClient is a topClient with canned responses.
 type fakeTopClient struct {
-	groups   []client.AlertGroup
-	err      error
-	put      client.Silence
-	acks     []apitypes.Ack
-	matchers []string
+	groups       []client.AlertGroup
+	err          error
+	put          client.Silence
+	acks         []apitypes.Ack
+	matchers     []string
+	fingerprints []string
 }
 
 func (f *fakeTopClient) Acks(context.Context) ([]apitypes.Ack, error) { return f.acks, f.err }
 
 func (f *fakeTopClient) AddAck(_ context.Context, n apitypes.CreateAckRequest) (apitypes.Ack, error) {
 	a := apitypes.Ack{By: "ann", Firing: 1, Until: model.At(topNow.Add(time.Hour)), Alerts: []apitypes.AckedAlert{{Fingerprint: "Slow"}}}
-	f.matchers, f.acks = n.Matchers, []apitypes.Ack{a}
+	f.matchers, f.fingerprints, f.acks = n.Matchers, n.Fingerprints, []apitypes.Ack{a}
 	return a, f.err
 }
 
@@ -140,10 +142,27 @@ func sampleGroups() []client.AlertGroup {
 func TestTopOrdersByUrgency(t *testing.T) {
 	s := newScreen(t, &fakeTopClient{groups: sampleGroups()})
 	s.expectLine(0, "1 critical · 1 warning · 1 silenced · http://node1:9093")
-	s.expectLine(1, "critical   2h  DiskFull is [2J wrong → shop  alertname=DiskFull")
-	s.expectLine(2, "warning    3m  Slow")
+	s.expectLine(1, "critical   2h        DiskFull is [2J wrong → shop  alertname=DiskFull")
+	s.expectLine(2, "warning    3m        Slow")
 	s.expectLine(3, "Quiet is [2J wrong [silenced]")
 	s.expectLine(7, "q quit")
+}
+
+func TestTopSaysWhere(t *testing.T) {
+	g := topGroup("Down", "critical", "active", time.Hour)
+	g.Alerts = nil
+	for host, state := range map[string]string{"db1": "active", "db2": "active", "db3": stateSuppressed} {
+		a := topGroup("Down", "critical", state, time.Hour).Alerts[0]
+		a.Labels["instance"], a.Fingerprint = host+".example.com:9100", host
+		g.Alerts = append(g.Alerts, a)
+	}
+	node := &fakeTopClient{groups: []client.AlertGroup{g}}
+	s := newScreen(t, node)
+	s.expectLine(1, "×2  Down is [2J wrong  db1, db2 → shop")
+	s.press("a")
+	if slices.Sort(node.fingerprints); !slices.Equal(node.fingerprints, []string{"db1", "db2"}) {
+		t.Errorf("acknowledged %v, want only the two alerts of the row", node.fingerprints)
+	}
 }
 
 func TestTopFilters(t *testing.T) {

@@ -74,9 +74,13 @@ func (t *topModel) renderRow(row *topRow, selected bool) string {
 	case severity == alert.Warning:
 		style = styleYellow
 	}
-	text := fmt.Sprintf("%-8s %4s  %s", severity, formatDuration(t.r.con.now().Sub(a.StartsAt)), titleOf(a))
-	if more := len(row.group.Alerts) - 1; more > 0 {
-		text += fmt.Sprintf(" (+%d)", more)
+	count := ""
+	if len(row.shown) > 1 {
+		count = fmt.Sprintf("×%d", len(row.shown))
+	}
+	text := fmt.Sprintf("%-8s %4s %5s  %s", severity, formatDuration(t.r.con.now().Sub(a.StartsAt)), count, row.title)
+	if len(row.where) > 0 {
+		text += "  " + row.where.String()
 	}
 	if a.Status.State == stateSuppressed {
 		text += " [" + alertState(&a.Status) + "]"

@@ -21,7 +21,7 @@ func TestNodeDies(t *testing.T) {
 	p.awaitText("#pane", "Who was notified")
 
 	c.Nodes[0].Kill()
-	p.await("the page moves to another node", `!location.href.startsWith("`+siteURL(t, c.Nodes[0])+`") && location.search == "?q=disk"`)
+	p.await("the page moves to another node", `!location.href.startsWith("`+siteURL(t, c.Nodes[0])+`") && location.search.startsWith("?q=disk&group=")`)
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 	p.awaitText("#pane", "Who was notified")
 	p.awaitText("#banner", "Down: n1")

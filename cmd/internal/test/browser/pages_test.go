@@ -37,7 +37,7 @@ func TestPages(t *testing.T) {
 	p.awaitText("#groups", hostileLabel[:20])
 	group := p.eval(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, page := range []string{
-		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
+		"", group, strings.Replace(group, "group?id=", "?group=", 1), "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
 		"config", "cluster", "wall", "history", "history?q=nothing-matches", "history?group=" + group[strings.LastIndexByte(group, '=')+1:], "sign-in", "ack?q=disk",
 	} {
 		p.do(chromedp.Navigate(siteURL(t, n) + "/" + page))
@@ -117,7 +117,9 @@ func TestOtherActions(t *testing.T) {
 	p.awaitText("#silence .chips", `job="db"`)
 
 	p.click(`.tabs a[href="notifications"]`)
-	p.click(`[formaction^="receiver-test"]`)
+	p.click(`[href^="receiver-test"]`)
+	p.awaitText("dialog[open]", "Send a test to Webhook of team?")
+	p.click("dialog .end button")
 	p.awaitText("#toast", "Webhook accepted the test notification")
 
 	p.do(chromedp.Navigate(siteURL(t, n) + "/config?version=1"))

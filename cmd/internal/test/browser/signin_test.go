@@ -3,6 +3,7 @@ package browser_test
 import (
 	"context"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -90,7 +91,7 @@ func TestSignInSurvivesFailover(t *testing.T) {
 	p.awaitText("footer", "signed in as ann")
 }
 
-// cookie returns the page's cookie as name=value, and checks that it is HttpOnly and SameSite=Lax.
+// cookie returns the session cookie as name=value, and checks that it is HttpOnly and SameSite=Lax.
 func (p *tab) cookie() string {
 	p.t.Helper()
 	found, err := chromedp.Run(p.ctx, func(ctx context.Context, t *chromedp.Target) (network.GetCookiesResult, error) {
@@ -99,7 +100,7 @@ func (p *tab) cookie() string {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	all := found.Cookies
+	all := slices.DeleteFunc(found.Cookies, func(c *network.Cookie) bool { return c.Name == "tocsin_zone" }) // set by app.js
 	if len(all) == 0 {
 		return ""
 	}

@@ -35,7 +35,7 @@ func TestSilence(t *testing.T) {
 
 	p.click("#sec-crit .what")
 	p.awaitText("#pane", "Who was notified")
-	p.click("#sec-crit .do a")
+	p.click("#pane [data-key=s]")
 	p.awaitText("dialog #preview", "1 critical alert would be silenced now")
 	p.write("dialog [name=name]", "ann")
 	p.write("dialog [name=comment]", "being replaced\r")

@@ -1,0 +1,103 @@
+package ui_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+func TestRowsSayWhere(t *testing.T) {
+	n := newNode()
+	n.add("Full severity=critical instance=db1.example.com:9100 mountpoint=/var env=prod", "Little space is left.", time.Minute)
+	n.add("Full severity=critical instance=db1.example.com:9100 mountpoint=/var env=test", "Little space is left.", time.Hour)
+	for _, view := range []string{"/", "/wall", "/ack?q=Full", "/silence-new?q=Full"} {
+		n.page(t, view).expectText("<main>", "Little space is left. db1 · /var · env=prod", "db1 · /var · env=test")
+	}
+	n.page(t, "/").expectText("<select>", "by alertname", "by env", "by instance", "by mountpoint")
+}
+
+func TestFoldNamesAllReceivers(t *testing.T) {
+	n := newNode()
+	n.outlook["mail"] = n.outlook["team"]
+	for i := range 60 {
+		n.add(fmt.Sprintf("Crash severity=warning pod=p%d", i), "It crashes.", time.Duration(i+1)*time.Hour)
+	}
+	n.groups[59].Receiver = "mail"
+	n.page(t, "/").expectText("who", "team, mail notified 3 min ago")
+	limit := &config.Limit{Messages: 1, Per: time.Minute}
+	n.running.Policies = map[string]config.Policy{"mail": {Limit: limit}}
+	n.outlook["mail"] = []dispatcher.Outlook{{Integration: "email/1", Limit: limit}}
+	n.page(t, "/").expectText("who", "team, mail 1 of 60 groups waiting")
+}
+
+func TestHeartbeatLine(t *testing.T) {
+	n := newNode()
+	n.add("Watchdog severity=none", "Always firing.", time.Hour).Alert.UpdatedAt = now.Add(-35 * time.Second).UnixNano()
+	p := n.page(t, "/")
+	p.expectText("duty", "Prometheus heard 35 s ago")
+	p.expectText("quiet", "Nothing is firing")
+	n.page(t, "/?q=watchdog").expectText("row", "Always firing.")
+
+	n.heartbeats.Heartbeats = []model.Heartbeat{
+		{Name: "backup", After: 90000, Last: model.At(now.Add(-9 * time.Hour))},
+		{Name: "prometheus", Labels: map[string]string{"cluster": "eu"}, After: 300, Last: model.At(now.Add(-time.Second))},
+		{Name: "prometheus", Labels: map[string]string{"cluster": "us"}, After: 300, Last: model.At(now.Add(-6 * time.Minute))},
+	}
+	n.page(t, "/").expectText("duty", "Prometheus heard 6 min ago")
+	n.heartbeats.Heartbeats[2].Lost = true
+	n.add("Down severity=critical", "Nobody can pay", time.Hour) // it also feeds a heartbeat
+	p = n.page(t, "/wall")
+	p.expectText("bad", "Prometheus us not heard for 6 min")
+	p.expectText("row", "Nobody can pay")
+}
+
+func TestStormPanel(t *testing.T) {
+	n := newNode()
+	n.add("Old severity=info", "Background.", 25*time.Minute)
+	n.add("NodeDown severity=critical host=n1 zone=b", "Node is unreachable.", 11*time.Minute)
+	for i := range 97 {
+		n.join(fmt.Sprintf("NotReady severity=warning job=k8s zone=b pod=p%d", i), "Pod is not ready.", 10*time.Minute)
+	}
+	if len(n.page(t, "/").all("storm")) != 0 {
+		t.Error("99 alerts are shown as a storm")
+	}
+	n.join("NotReady severity=warning zone=a pod=x", "Pod is not ready.", 9*time.Minute)
+	n.join("NotReady severity=warning zone=a pod=y", "Pod is not ready.", 0)
+	n.page(t, "/").expectText("storm", "100 new alerts since 01:52 UTC, now slowing down", "now, 1 a minute",
+		"alertname NotReady 99 % zone b 98 %", "Node is unreachable. n1.")
+}
+
+func TestManyCriticalRows(t *testing.T) {
+	n := newNode()
+	for i := range 6 {
+		n.add(fmt.Sprintf("Down%d severity=critical", i), "Down.", time.Hour)
+		if got, want := len(n.page(t, "/").all("many")) > 0, i == 5; got != want {
+			t.Errorf("with %d rows, the class many is set: %t, want %t", i+1, got, want)
+		}
+	}
+}
+
+func TestFailingIntegrationBanner(t *testing.T) {
+	n := newNode()
+	n.status.Node.Warnings = []string{"see `tocsin deliveries`"}
+	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "pagerduty/3c", Since: model.At(now.Add(-time.Hour)), Warning: n.status.Node.Warnings[0]}}
+	n.page(t, "/silences").expectText("warn", "PagerDuty of team has accepted no notification since 01:03 UTC. See")
+
+	n.add("Down severity=critical", "Nobody can pay", time.Hour)
+	group := n.groups[0].LedgerKey
+	n.running.Policies = map[string]config.Policy{"team": {Fallback: &config.Fallback{To: "sms"}}}
+	n.entries = []*model.Entry{
+		{Key: model.DeliveryKey{Receiver: "team", Integration: "pagerduty/3c", Group: group}, Attempt: 3},
+		{Key: model.DeliveryKey{Receiver: "sms", Group: group + ` via "team"`}, Must: model.AlertSet{1}},
+	}
+	p := n.page(t, "/silences")
+	p.expectText("crit", "1 group went to sms instead. Tocsin keeps trying.")
+	if banner := text(p.all("#banner")[0]); strings.Contains(banner, "tocsin deliveries") || strings.Contains(banner, "3c") {
+		t.Errorf("banner = %q, want no command and no hash", banner)
+	}
+}

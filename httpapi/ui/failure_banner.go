@@ -1,0 +1,88 @@
+package ui
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
+)
+
+// failureNotice is the banner for a failing integration: "<Lead> since <Since>. <Text>". Kind is
+// "crit" if a critical alert is affected, and otherwise "warn".
+type failureNotice struct {
+	Kind, Lead, Text, Link string
+	Since                  time.Time
+}
+
+// maxFailureNotices limits the banners for failing integrations. The notifications view lists all.
+const maxFailureNotices = 3
+
+// failureNotices returns a banner for each failing integration, the red ones first.
+func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNotice) {
+	if len(failing) == 0 {
+		return nil
+	}
+	// critical holds the IDs of the groups with a firing critical alert, and atStake their receivers.
+	critical, atStake := make(map[string]bool), make(map[string]bool)
+	views := u.currentSnapshot().groups
+	for i := range views {
+		if g := why.NewGroup(&views[i]); !g.Held && g.Severity == alert.Critical {
+			critical[g.ID()], atStake[g.View.Receiver] = true, true
+		}
+	}
+	for _, f := range failing {
+		name := why.IntegrationName(f.Integration) + " of " + clip(f.Receiver)
+		n := failureNotice{Kind: "warn", Since: f.Since.Time, Link: buildURL("notifications", "receiver", f.Receiver)}
+		if f.Partly {
+			n.Lead = name + " has truncated notifications or missed recipients"
+			out = append(out, n)
+			continue
+		}
+		n.Lead = name + " has accepted no notification"
+		retrying := u.retryingGroups(f)
+		if atStake[f.Receiver] || slices.ContainsFunc(retrying, func(id string) bool { return critical[id] }) {
+			n.Kind = "crit"
+		}
+		if len(retrying) > 0 {
+			n.Text = u.describeFallback(f.Receiver, retrying) + "Tocsin keeps trying."
+		}
+		out = append(out, n)
+	}
+	slices.SortStableFunc(out, func(a, b failureNotice) int { return btoi(b.Kind == "crit") - btoi(a.Kind == "crit") })
+	return out[:min(len(out), maxFailureNotices)]
+}
+
+// retryingGroups returns the sorted IDs of the groups whose last attempt at the integration failed.
+func (u *UI) retryingGroups(f model.FailingIntegration) (ids []string) {
+	for e := range u.svc.Ledger.Entries() {
+		if e.Attempt > 0 && e.Key.Receiver == f.Receiver && e.Key.Integration == f.Integration {
+			ids = append(ids, why.GroupID(e.Key.Routed()))
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// describeFallback returns a sentence that counts how many of the groups reached the receiver's
+// fallback, or "" if none did. ids must be sorted.
+func (u *UI) describeFallback(receiver string, ids []string) string {
+	fallback := u.svc.Dispatcher.RunningConfig().Policies[receiver].Fallback
+	if fallback == nil {
+		return ""
+	}
+	reached := make(map[string]bool)
+	for e := range u.svc.Ledger.Entries() {
+		if e.Key.Receiver == fallback.To && len(e.Must) > 0 {
+			id := why.GroupID(e.Key.Routed())
+			if _, retrying := slices.BinarySearch(ids, id); retrying {
+				reached[id] = true
+			}
+		}
+	}
+	if len(reached) == 0 {
+		return ""
+	}
+	return count(len(reached), "group") + " went to " + clip(fallback.To) + " instead. "
+}
