@@ -92,6 +92,15 @@ func (s *Services) Validate() error {
 	return nil
 }
 
+// WatchdogName is the alert that the common rule sets fire permanently.
+const WatchdogName = "Watchdog"
+
+// IsHeartbeat reports whether an alert only shows that its sender is alive. A warning or critical
+// alert never counts, because a heartbeat's matchers may also match real alerts.
+func (s *Services) IsHeartbeat(a *alert.Alert) bool {
+	return alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel)) == alert.Info && (a.Name() == WatchdogName || s.Heartbeats.IsBeat(a))
+}
+
 // Alerts provides the alerts in this node's memory. *alert.Store implements it.
 type Alerts interface {
 	// Candidates yields the alerts that may match the filter, ordered by fingerprint.

@@ -26,11 +26,13 @@ const maxSilences = 50
 
 // Read summarizes the part of a node's history that q selects. q.Until is required. If q.From is zero,
 // the period is the shortest usual one that contains the selected runs. The location of now decides
-// what counts as night. Unless q has a group or a Match function, Watchdog is left out, because it
-// always fires.
+// what counts as night. Unless q has a group or a Match function, heartbeats are left out, because
+// they always fire.
 func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, error) {
 	if q.Match == nil && q.Group == "" {
-		q.Match = func(r *history.Run) bool { return r.Severity != alert.Info || r.Name != "Watchdog" }
+		q.Match = func(r *history.Run) bool {
+			return r.Severity != alert.Info || !svc.IsHeartbeat(&alert.Alert{Labels: r.Labels})
+		}
 	}
 	h, err := svc.History.Read(q)
 	if err != nil {

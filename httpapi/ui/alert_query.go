@@ -162,7 +162,7 @@ func (a *alertQuery) HiddenParams() map[string]string {
 // ctx ends, because matchers can be expensive.
 func (vb *viewBuilder) search(ctx context.Context, a *alertQuery, views []dispatcher.GroupView) []dispatcher.GroupView {
 	if a.Text == "" && a.Receiver == "" {
-		return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool { return !vb.isHeartbeat(x) })
+		return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool { return !vb.ui.svc.IsHeartbeat(x.Alert) })
 	}
 	if a.Receiver != "" {
 		// The link in an escalated notification names the receiver of the escalation.

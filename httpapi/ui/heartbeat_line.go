@@ -7,10 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/backend"
 )
 
 // heartbeatLine reports one heartbeat above the list, as in "Prometheus heard 35 s ago".
@@ -23,15 +22,6 @@ type heartbeatLine struct {
 	MoreLost int
 }
 
-// watchdogName is the alert that the common rule sets fire permanently.
-const watchdogName = "Watchdog"
-
-// isHeartbeat reports whether an alert only shows that its sender is alive. A warning or critical
-// alert never counts, because a heartbeat's matchers may also match real alerts.
-func (vb *viewBuilder) isHeartbeat(a *dispatcher.GroupedAlert) bool {
-	return why.SeverityOf(a) == alert.Info && (a.Alert.Name() == watchdogName || vb.ui.svc.Heartbeats.IsBeat(a.Alert))
-}
-
 // heartbeatLine returns the line for the heartbeat that needs attention most, or nil if there is
 // none. Among healthy heartbeats it prefers the most frequent kind, or else a nightly job would
 // always displace Prometheus.
@@ -39,7 +29,7 @@ func (vb *viewBuilder) heartbeatLine() *heartbeatLine {
 	all := vb.ui.svc.Heartbeats.List().Heartbeats
 	for i := range vb.groups {
 		for j := range vb.groups[i].Alerts {
-			if a := vb.groups[i].Alerts[j].Alert; a.Name() == watchdogName && !vb.ui.svc.Heartbeats.IsBeat(a) {
+			if a := vb.groups[i].Alerts[j].Alert; a.Name() == backend.WatchdogName && !vb.ui.svc.Heartbeats.IsBeat(a) {
 				all = append(all, model.Heartbeat{Name: "Prometheus", Last: model.At(alert.Time(a.UpdatedAt))})
 			}
 		}
