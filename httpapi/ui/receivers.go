@@ -17,6 +17,10 @@ import (
 // getReceiverTest asks before a test is sent, because the test may wake someone.
 func (u *UI) getReceiverTest(c echo.Context) error {
 	receiver, integration := c.QueryParam("receiver"), c.QueryParam("integration")
+	if err := access.CheckReceiverTest(c.Request().Context(), receiver); err != nil {
+		b := commentBody{Back: "notifications", Lead: sentence(err.Error())}
+		return u.show(c, "comment", frame{Status: http.StatusForbidden, Title: "Test", Tab: "Notifications", Body: b})
+	}
 	name := clip(why.IntegrationName(integration) + " of " + receiver)
 	b := commentBody{Back: "notifications", Lead: name + " is not configured."}
 	if slices.Contains(u.svc.Receivers.RunningConfig().Integrations[receiver], integration) {
