@@ -106,7 +106,7 @@ func (g *group) lookUpAcks(v *view) *ackLookup {
 		return g.ackLookup.Load()
 	}
 	questions := g.ackQuestions(v)
-	if len(questions) == 0 || !g.dispatcher.workers.start(func() { g.askAll(l, questions) }) {
+	if len(questions) == 0 || !g.dispatcher.workers.start(func() { g.askAll(v, l, questions) }) {
 		l.done.Store(true)
 	}
 	return l
@@ -117,6 +117,8 @@ type ackQuestion struct {
 	receiver string
 	source   AckSource
 	alerts   []*alert.Alert
+	// entries holds the ledger's entries for the integrations that notify the service.
+	entries []model.Entry
 }
 
 // ackQuestions returns a question for each service that has received an unacknowledged alert of the
@@ -128,13 +130,14 @@ func (g *group) ackQuestions(v *view) (all []ackQuestion) {
 	}
 	for _, receiver := range receivers {
 		for _, source := range g.run.setup.AckSources[receiver] {
+			q := ackQuestion{receiver: receiver, source: source}
 			var received model.AlertSet
 			for _, d := range g.deliveries {
 				if d.key.Receiver == receiver && source.Serves(d.key.Integration) {
-					received = received.Union(g.withoutImported(d.knownEntry()).Must)
+					e := g.withoutImported(d.knownEntry())
+					received, q.entries = received.Union(e.Must), append(q.entries, e)
 				}
 			}
-			q := ackQuestion{receiver: receiver, source: source}
 			for _, h := range received.Intersect(v.firing.Union(v.muted)) {
 				q.alerts = append(q.alerts, v.find(h).alert)
 			}
@@ -146,12 +149,26 @@ func (g *group) ackQuestions(v *view) (all []ackQuestion) {
 	return all
 }
 
+// ackServices returns the names of the services that would be asked about the group now.
+func (g *group) ackServices() (names []string) {
+	v := g.lastView.Load()
+	if v == nil || len(g.run.setup.AckSources) == 0 {
+		return nil
+	}
+	for _, q := range g.ackQuestions(v) {
+		if name := q.source.Service(); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // askAll asks the services concurrently, and then wakes the group's deliveries.
-func (g *group) askAll(l *ackLookup, questions []ackQuestion) {
+func (g *group) askAll(v *view, l *ackLookup, questions []ackQuestion) {
 	var asking sync.WaitGroup
 	for _, q := range questions {
 		asking.Go(func() {
-			result, err := g.ask(q, l.deadline())
+			result, err := g.ask(v, q, l.deadline())
 			if g.run.ctx.Err() != nil {
 				return // the next run asks again
 			}
@@ -172,14 +189,14 @@ func (g *group) askAll(l *ackLookup, questions []ackQuestion) {
 
 // ask makes one request and records the acknowledgement, if there is one that counts. result is a
 // label value of tocsin_ack_lookups_total.
-func (g *group) ask(q ackQuestion, deadline time.Time) (result string, err error) {
+func (g *group) ask(v *view, q ackQuestion, deadline time.Time) (result string, err error) {
 	ctx, cancel := context.WithDeadline(g.run.ctx, deadline)
 	defer cancel()
 	found, err := q.source.Lookup(ctx, g.key)
 	if err != nil || found == nil {
 		return "unacknowledged", err
 	}
-	a, err := g.newExternalAck(q, found)
+	a, err := g.newExternalAck(v, q, found)
 	if err != nil || a == nil {
 		return "outdated", err
 	}
@@ -191,12 +208,31 @@ func (g *group) ask(q ackQuestion, deadline time.Time) (result string, err error
 	return "acknowledged", nil
 }
 
-// newExternalAck returns the acknowledgement that the person would have made in Tocsin at the same
-// moment. It therefore leaves out alerts that started later, of which the service notifies nobody.
-// It returns nil if no alert is left, or if the acknowledgement has already expired.
-func (g *group) newExternalAck(q ackQuestion, found *notify.ExternalAck) (*model.Ack, error) {
+// hadReceived reports whether the integration of e had received a at the given time. The ledger has
+// no time for each alert, so it reports false if the alert may still have been waiting for a tick.
+func (v *view) hadReceived(e *model.Entry, a *alert.Alert, at time.Time) bool {
+	start, mutedAt := alert.Time(a.StartsAt), v.timer.mutedAt[a.Hash]
+	if v.timer.since > millis(at) {
+		mutedAt = 0 // the whole group was muted afterwards, which says nothing about that time
+	}
+	switch {
+	case !e.Must.Has(a.Hash) || start.After(at):
+		return false
+	case e.Stamp <= millis(at), mutedAt == 0 && millis(start) <= e.Opened:
+		return true // it was in the last notification, or in the first
+	default:
+		return !later(start, mutedAt.Time()).Add(v.group.route.GroupInterval).After(at)
+	}
+}
+
+// newExternalAck returns an acknowledgement of the alerts that the person could see in the service.
+// It leaves out alerts that arrived later, of which the service notifies nobody. It returns nil if
+// no alert is left, or if the acknowledgement has already expired.
+func (g *group) newExternalAck(v *view, q ackQuestion, found *notify.ExternalAck) (*model.Ack, error) {
 	now, service := g.opts.Now(), q.source.Service()
-	alerts := slices.DeleteFunc(q.alerts, func(a *alert.Alert) bool { return alert.Time(a.StartsAt).After(found.At) })
+	alerts := slices.DeleteFunc(q.alerts, func(a *alert.Alert) bool {
+		return !slices.ContainsFunc(q.entries, func(e model.Entry) bool { return v.hadReceived(&e, a, found.At) })
+	})
 	if len(alerts) == 0 {
 		return nil, nil
 	}

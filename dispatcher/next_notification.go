@@ -58,6 +58,9 @@ type Escalation struct {
 	// Trigger is the trigger that will hold first if nothing changes, or nil if none will.
 	Trigger  *Trigger
 	Outlooks []Outlook
+	// AckServices names the services, such as "PagerDuty", that are asked for an acknowledgement
+	// before the stage is notified. It omits those that have not received the alerts.
+	AckServices []string
 }
 
 // Escalations returns the outlook for each stage of the group.
@@ -66,10 +69,10 @@ func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 		return nil
 	}
 	f := d.newForecast(v)
-	all := make([]Escalation, len(v.group.stages))
+	all, services := make([]Escalation, len(v.group.stages)), v.group.ackServices()
 	for i := range all {
 		s := &v.group.stages[i]
-		all[i].Stage, all[i].Outlooks = *s, f.stageOutlooks(s)
+		all[i] = Escalation{Stage: *s, Outlooks: f.stageOutlooks(s), AckServices: services}
 		if o := f.openings[s]; !o.at.IsZero() {
 			all[i].Trigger = &o.trigger
 		}

@@ -50,6 +50,9 @@ func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
 		default:
 			s.Text, s.Note = "Escalates to receiver "+stage.escalation.Stage.Receiver, "Unless somebody acknowledges."
 		}
+		if services := stage.escalation.AckServices; !stage.failed && len(services) > 0 {
+			s.Note += " Tocsin first asks " + strings.Join(services, " and ") + " whether somebody has acknowledged there."
+		}
 		if !stage.failed && !stage.lastSent.IsZero() {
 			s.Text += " again"
 		}

@@ -275,6 +275,84 @@ func TestExternalAckLeavesOutLaterAlerts(t *testing.T) {
 	})
 }
 
+// An alert waits for the next group_interval. If somebody acknowledges in the meantime, that person
+// has not seen the alert, and the service notifies nobody when it arrives.
+func TestExternalAckLeavesOutAlertsThatArrivedLater(t *testing.T) {
+	for name, c := range map[string]struct {
+		ackAfter               time.Duration
+		covered, wantEscalated int
+	}{
+		"before the second notification": {5 * time.Second, 1, 1},
+		"after the second notification":  {19 * time.Second, 2, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withAckSource(t, "pagerduty", 1, func(s *ackScenario) {
+				s.fire(`{"alertname":"Disk","host":"a"}`)
+				time.Sleep(5 * time.Second)
+				s.fire(`{"alertname":"Disk","host":"b"}`) // sent 17 seconds later
+				time.Sleep(c.ackAfter)
+				s.service.acknowledge()
+				time.Sleep(2 * time.Minute)
+				s.wantSent("leads", c.wantEscalated, "after the acknowledgement")
+				if a := s.wantAck("Ann (PagerDuty)"); a.Firing != c.covered {
+					s.t.Errorf("the acknowledgement covers %d alerts, want %d", a.Firing, c.covered)
+				}
+			})
+		})
+	}
+}
+
+func (s *ackScenario) silenceHost(host string, d time.Duration) {
+	s.t.Helper()
+	s.nodes[0].mustDo(s.t, http.MethodPost, "/api/v2/silences", fmt.Sprintf(
+		`{"matchers":[{"name":"host","value":%q,"isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"bob","comment":"reboot"}`,
+		host, time.Now().Format(time.RFC3339), time.Now().Add(d).Format(time.RFC3339)))
+}
+
+func TestExternalAckOutlastsASilence(t *testing.T) {
+	t.Parallel()
+	withAckSource(t, "pagerduty", 1, func(s *ackScenario) {
+		s.fire(`{"alertname":"Disk","host":"a"}`)
+		time.Sleep(10 * time.Second)
+		s.service.acknowledge()
+		s.silenceHost("a", time.Minute)
+		time.Sleep(3 * time.Minute)
+		s.wantSent("leads", 0, "although the incident is acknowledged")
+		s.wantAck("Ann (PagerDuty)")
+	})
+}
+
+func TestExternalAckLeavesOutAlertsThatWereSilenced(t *testing.T) {
+	t.Parallel()
+	withAckSource(t, "pagerduty", 1, func(s *ackScenario) {
+		s.silenceHost("b", 15*time.Second)
+		s.fire(`{"alertname":"Disk","host":"a"}`)
+		s.fire(`{"alertname":"Disk","host":"b"}`)
+		time.Sleep(10 * time.Second)
+		s.service.acknowledge()
+		time.Sleep(2 * time.Minute)
+		s.wantSent("leads", 1, "about the alert that was silenced")
+		if a := s.wantAck("Ann (PagerDuty)"); a.Firing != 1 {
+			s.t.Errorf("the acknowledgement covers %d alerts, want 1", a.Firing)
+		}
+	})
+}
+
+func TestWhyPredictsTheAckLookup(t *testing.T) {
+	for _, reached := range []bool{true, false} {
+		withAckSource(t, "pagerduty", 1, func(s *ackScenario) {
+			s.service.update(func() { s.service.rejects = !reached })
+			s.fire(`{"alertname":"Disk"}`)
+			time.Sleep(10 * time.Second)
+			got := s.nodes[0].mustDo(s.t, http.MethodGet, "/api/tocsin/v1/why?filter=alertname%3DDisk", "")
+			if !strings.Contains(got, "Escalates to") || strings.Contains(got, "Tocsin first asks PagerDuty") != reached {
+				s.t.Errorf("why = %s, want an escalation that names PagerDuty only if it was reached (%t)", got, reached)
+			}
+		})
+	}
+}
+
 // An acknowledgement expires eight hours after it was made, even if the service still reports it.
 func TestExternalAckExpires(t *testing.T) {
 	t.Parallel()
