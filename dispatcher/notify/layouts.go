@@ -67,8 +67,9 @@ func rows(table string, columns ...string) []template.KV {
 	return all
 }
 
-// slackMention matches an @ that Slack turns into a mention if the receiver has link_names.
-var slackMention = regexp.MustCompile(`\B@\b`)
+// slackMention matches an @ that Slack may turn into a mention if the receiver has link_names, and
+// the character before it. It skips email addresses, but not _@here_, which is italic text.
+var slackMention = regexp.MustCompile(`(\B|_)@\b`)
 
 var (
 	// Slack and Teams cannot escape their markup, so similar characters stand in for it.
@@ -82,7 +83,7 @@ var (
 func escapeFor(format, text string) string {
 	switch format {
 	case "slack":
-		return slackMention.ReplaceAllString(escapeSlack(text), "@\u200b")
+		return slackMention.ReplaceAllString(escapeSlack(text), "${1}@\u200b")
 	case "slack.span": // inside bold text or code
 		return escapeFor("slack", slackSpan(text))
 	case "slack.url":

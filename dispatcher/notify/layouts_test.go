@@ -266,6 +266,16 @@ func TestRunbookLinks(t *testing.T) {
 	}
 }
 
+// With link_names, Slack turns these texts into mentions. An underscore is markup there.
+func TestAlertsCannotMentionInSlack(t *testing.T) {
+	target := slackTarget(t, model.ConfigVersion{Tocsin: []byte(withLayouts)}, "link_names: true")
+	const text = "@here _@channel_ *@everyone* @@ann, write to ops@example.com"
+	got := target.send(t, sampleMessage("r", notify.Background{}, sampleAlert(1, "alertname", "A", "@summary", text, "@description", text)))
+	if mention := regexp.MustCompile(`@(here|channel|everyone|ann)`).FindString(got); mention != "" || !strings.Contains(got, "ops@example.com") {
+		t.Errorf("the notification mentions %q, or has lost the address:\n%s", mention, got)
+	}
+}
+
 func TestOwnTemplatesWinOverLayouts(t *testing.T) {
 	m := samples()["12-alerts"]
 	for _, c := range []struct {

@@ -24,7 +24,7 @@ func (u *UI) noteForm(c echo.Context) frame {
 	}
 	return frame{Title: "New note", Body: commentBody{
 		Action: buildURL("note", "group", id), Back: buildURL("group", "id", id),
-		Lead: g.Row.Title, Hint: "The note stays with this group for 30 days, even if it resolves and fires again.",
+		Lead: g.Row.Title, Hint: "The note stays with this group for 30 days, even if it resolves and fires again. Notifications may include it.",
 		Label: "Note", Required: true, Button: "Add note", Comment: c.FormValue("comment"), Name: c.FormValue("name"),
 	}}
 }

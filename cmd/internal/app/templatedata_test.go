@@ -66,7 +66,12 @@ func TestTemplatesGetTheClustersData(t *testing.T) {
 		if escalated["tocsin_group"] != first["tocsin_group"] || !strings.HasPrefix(escalated["tocsin_note"], "old WAL files (bob, ") {
 			t.Errorf("the escalation has %v, want the note and the group %s", escalated, first["tocsin_group"])
 		}
-		for label, want := range map[string]string{"tocsin_url": "db1", "tocsin_ack_url": "Acknowledge 1 ", "tocsin_silence_url": "Silence 1 "} {
+		// The plain list shows the group too, but only the open group fills the pane.
+		opened := `data-from="group?id=` + first["tocsin_group"]
+		if strings.Contains(n.mustDo(t, "GET", "/", ""), opened) {
+			t.Errorf("the plain list contains %q", opened)
+		}
+		for label, want := range map[string]string{"tocsin_url": opened, "tocsin_ack_url": "Acknowledge 1 ", "tocsin_silence_url": "Silence 1 "} {
 			link, err := url.Parse(escalated[label])
 			if err != nil {
 				t.Fatal(err)

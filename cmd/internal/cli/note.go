@@ -23,7 +23,8 @@ func newNoteAddCmd(r *remote) *cobra.Command {
 		Use:   "add MATCHER...",
 		Short: "Add a note to an alert's group and print its ID",
 		Long: "Add a note to the groups that `tocsin why` shows for the same matchers. The note stays\n" +
-			"in their timeline for 30 days, even if they fire again. Notifications are not affected.\n\n" + matcherHelp,
+			"in their timeline for 30 days, even if they fire again. Nobody is notified, but\n" +
+			"later notifications may include the note.\n\n" + matcherHelp,
 		Example:           `  tocsin note add DiskFull instance=db1 -c "old WAL files, see OPS-412"`,
 		Args:              argsBetween(1, -1, "at least one matcher"),
 		ValidArgsFunction: r.completeAlerts(),
