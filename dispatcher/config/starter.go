@@ -2,7 +2,8 @@ package config
 
 import "tocsin/fsm/model"
 
-// StarterExtensions is the tocsin.yml that `tocsin install` creates.
+// StarterExtensions is the tocsin.yml that `tocsin install` creates. If you change it after a
+// release, WithoutStarter must still recognize the old text, which remains on installed machines.
 const StarterExtensions = `# Tocsin's own settings, such as escalations and heartbeats; see ` + "`tocsin help tocsin-yml`" + `.
 # Until you edit this file, it applies only to a new cluster.
 

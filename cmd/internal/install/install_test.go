@@ -181,6 +181,18 @@ func TestInstallTurnsOnTemplatesOnlyForNewClusters(t *testing.T) {
 	}
 }
 
+// A join token can also bootstrap a cluster.
+func TestInstallWithTokenTurnsOnTemplates(t *testing.T) {
+	fake, o := newFakeMachine(t), threeNodes
+	o.Token = "token\n"
+	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, o, nil).Steps, new(outcomes).report); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(fake.machine.Root, install.ExtensionsFile)); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestUninstall(t *testing.T) {
 	fake := newFakeMachine(t)
 	var o outcomes

@@ -35,7 +35,7 @@ func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 		}
 	}
 	p.addFiles(files, f, o)
-	p.addExtensions(f, o)
+	p.addExtensions(f)
 	if f.Firewall != NoFirewall && !o.NoFirewall {
 		p.addFirewall(env, f)
 	}
@@ -84,8 +84,8 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 
 // addExtensions adds the step that creates tocsin.yml, which turns on Tocsin's templates. It does so
 // only on a new machine, because an upgrade or a migration must not change notifications.
-func (p *Plan) addExtensions(f Facts, o Options) {
-	if f.HasExtensions || f.HasData || o.Token != "" {
+func (p *Plan) addExtensions(f Facts) {
+	if f.HasExtensions || f.HasData {
 		return
 	}
 	if f.Migrating {
