@@ -120,6 +120,16 @@ func (c Caller) restrictSilence(s *model.Silence) error {
 	return nil
 }
 
+// RestrictMatchers returns the matchers that a silence gets if the caller creates it with set. It
+// returns model.ErrPermissionDenied if the caller's teams rule out such a silence.
+func (c Caller) RestrictMatchers(set []model.Matcher) ([]model.Matcher, error) {
+	s := model.Silence{MatcherSets: [][]model.Matcher{set}}
+	if err := c.restrictSilence(&s); err != nil {
+		return nil, err
+	}
+	return s.MatcherSets[0], nil
+}
+
 // contradicts reports whether set certainly matches no alert of t. It skips regular expressions,
 // because their cost has not been checked yet.
 func contradicts(set []model.Matcher, t *config.Team) bool {

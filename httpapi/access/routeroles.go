@@ -113,6 +113,7 @@ var routeTable = [...]Route{
 	{"GET", notesPath, Viewer},
 	{"POST", notesPath, Operator},
 	{"DELETE", notesPath + "/:id", Operator},
+	{"GET", adminPath + "/silences/matchers", Operator},
 	{"GET", adminPath + "/openapi.yaml", Viewer},
 	{"GET", adminPath + "/status", Viewer},
 	{"GET", adminPath + "/config", Viewer},

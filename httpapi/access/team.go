@@ -15,7 +15,7 @@ import (
 // caller's team; see ScopeOf. A new route is closed to teams until it is listed here.
 var teamRoutes = []string{
 	"POST /api/v1/alerts", "POST /api/v2/alerts",
-	"POST /api/v2/silences", "DELETE /api/v2/silence/:silenceID",
+	"POST /api/v2/silences", "DELETE /api/v2/silence/:silenceID", "GET " + adminPath + "/silences/matchers",
 	"POST /silences", "POST /silence-expire", "POST /silence-extend", "POST /silence-renew", "POST /silence-skip",
 	"POST " + acksPath, "DELETE " + acksPath + "/:id", "GET /ack", "POST /ack", "POST /ack-end",
 	"POST " + notesPath, "DELETE " + notesPath + "/:id", "GET /note", "POST /note", "POST /note-remove",

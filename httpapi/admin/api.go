@@ -39,6 +39,7 @@ func (a *API) Register(g *echo.Group) {
 	g.GET("/notes", a.getNotes, noStore)
 	g.POST("/notes", a.addNote, noStore)
 	g.DELETE("/notes/:id", a.removeNote, noStore)
+	g.GET("/silences/matchers", a.getSilenceMatchers, noStore)
 	g.GET("/why", a.getWhy, noStore)
 
 	g.GET("/config", a.getConfig, noStore)

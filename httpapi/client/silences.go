@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"tocsin/httpapi/apitypes"
 )
 
 // Silence is a silence in the format of the v2 API. The node sets Status and UpdatedAt.
@@ -60,6 +62,14 @@ func (c *Client) PutSilence(ctx context.Context, s Silence) (string, error) {
 	}
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootV2, "silences"}, body: s}, &out)
 	return out.SilenceID, err
+}
+
+// SilenceMatchers returns the matchers that a new silence would have if the caller created it with
+// the given ones. The node adds those of the caller's team.
+func (c *Client) SilenceMatchers(ctx context.Context, matchers []string) ([]string, error) {
+	var out apitypes.SilenceMatchers
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "silences", "matchers"}, query: url.Values{"filter": matchers}}, &out)
+	return out.Matchers, err
 }
 
 // ExpireSilence expires the silence with the given ID.

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -51,7 +52,7 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 	}
 	if flags.dryRun {
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			return r.queryAlerts(ctx, c, queryAllStates(withAlertname(args)))
+			return r.previewSilence(ctx, c, withAlertname(args))
 		})
 	}
 	if flags.comment == "" {
@@ -72,6 +73,21 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 		r.printSilenceEffect(ctx, c, &s, len(ms))
 		return nil
 	})
+}
+
+// previewSilence lists the alerts that a new silence with the requested matchers would mute.
+func (r *remote) previewSilence(ctx context.Context, c *client.Client, requested []string) error {
+	if r.tokenFile == "" { // only a token can belong to a team
+		return r.queryAlerts(ctx, c, queryAllStates(requested))
+	}
+	matchers, err := c.SilenceMatchers(ctx, requested)
+	if err != nil {
+		return err
+	}
+	if len(matchers) > len(requested) {
+		fmt.Fprintf(r.con.stderr, "Restricted to your team: %s\n", strings.Join(matchers, " "))
+	}
+	return r.queryAlerts(ctx, c, queryAllStates(matchers))
 }
 
 // printSilenceEffect prints when a new silence is active and how many alerts it matches, which

@@ -138,6 +138,10 @@ func (d teamCluster) checkAcksAndNotes() {
 func (d teamCluster) checkSilences() {
 	ann := " --token-file " + filepath.Join(d.dir, "ann.token")
 	checkCommand(d.T, d.n, false, "silence add team=web -c x"+ann, "for the team db")
+	checkCommand(d.T, d.n, false, "silence add team=web --dry-run"+ann, "for the team db")
+	if out := checkCommand(d.T, d.n, true, "silence add Down --dry-run -o json"+ann, `"team": "db"`); strings.Contains(out, `"team": "web"`) {
+		d.Errorf("the dry run lists an alert that the team's silence would not mute:\n%s", out)
+	}
 	checkCommand(d.T, d.n, true, "silence add Down team=~.+ -c x"+ann)
 	if unsilenced, err := d.n.Alerts("silenced=false"); err != nil || len(unsilenced) != 1 || unsilenced[0].Labels["team"] != "web" {
 		d.Errorf("unsilenced alerts = %v, %v; want only the alert of team web", unsilenced, err)
