@@ -83,7 +83,7 @@ func hasOptional(conf reflect.Value, name string) bool {
 // repeated within those bounds. Hanging up twice during the upload of a large message counts as a
 // rejection, but the failure stays retryable.
 func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
-	editsEarlier := i.Name() == "slack" && len(m.previousData()) > 0
+	editsEarlier := i.Name() == "slack" && datum(m.previousData(), slackThreadKey) != ""
 	firstCtx := ctx
 	if editsEarlier {
 		var cancel context.CancelFunc

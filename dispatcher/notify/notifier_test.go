@@ -74,9 +74,26 @@ receivers:
 	if second.path != "/api/chat.update" || !strings.Contains(second.body, `"ts":"1700000000.0001"`) || fmt.Sprint(r.Data) != fmt.Sprint(want) {
 		t.Errorf("the second message goes to %s as %s and leaves the data %v, want an update of the first message and unchanged data", second.path, second.body, r.Data)
 	}
-	m.Reason = model.ReasonFirst
+	m.Reminds = true
+	if reminder, r := send(m); reminder.path != "/api/chat.postMessage" || fmt.Sprint(r.Data) != fmt.Sprint(want) {
+		t.Errorf("a reminder goes to %s and leaves the data %v, want a new post to edit from now on", reminder.path, r.Data)
+	}
+	m.Reason, m.Reminds = model.ReasonFirst, false
 	if third, _ := send(m); third.path != "/api/chat.postMessage" || strings.Contains(third.body, `"ts"`) {
 		t.Errorf("the first message of the next incident goes to %s as %s, want a new post", third.path, third.body)
+	}
+}
+
+// The dispatcher's own data does not make a Slack post count as an edit, which would be posted
+// again after a failure.
+func TestSlackPostWithTimerIsNoEdit(t *testing.T) {
+	s := newSink(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
+	m := message()
+	m.Data = model.Data{{Key: "tocsin.timer", Kind: model.DatumInt, Int: 1}}
+	text := "route: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: '" + s.URL + "'}]}]"
+	r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), m)
+	if got := len(s.take()); r.Err == nil || got != 1 {
+		t.Errorf("Send() = %+v after %d requests, want a failure after one", r, got)
 	}
 }
 

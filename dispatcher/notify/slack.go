@@ -9,6 +9,10 @@ import (
 	upstream "github.com/prometheus/alertmanager/notify"
 )
 
+// slackThreadKey is the key under which Alertmanager's notifier stores the message that it edits or
+// replies to.
+const slackThreadKey = "threadTs"
+
 // slackNotifier wraps Alertmanager's Slack notifier so that a template error fails the send.
 // Alertmanager's notifier ignores the error, and sends a message in which the failed field and all
 // later fields are empty.
