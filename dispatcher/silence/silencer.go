@@ -73,9 +73,10 @@ func (sr *Silencer) Ended(a *alert.Alert, after, until time.Time) bool {
 	if !snap.mayMatch(a.Labels) {
 		return false
 	}
-	found, _ := snap.matching(a.Labels, model.MillisOf(after))
-	return slices.ContainsFunc(found, func(c *compiled) bool {
-		return c.silence.StartsAt < c.silence.EndsAt && c.silence.EndsAt <= model.MillisOf(until)
+	t := model.MillisOf(after)
+	return slices.ContainsFunc(sr.matching(snap, a, t), func(c *compiled) bool {
+		s := c.silence
+		return s.State(t) != model.SilenceExpired && s.StartsAt < s.EndsAt && s.EndsAt <= model.MillisOf(until)
 	})
 }
 
@@ -104,7 +105,7 @@ func (sr *Silencer) Changed() (ids []string, all bool) {
 }
 
 // matching returns the silences in snap that match the alert and have not expired at t. It uses and
-// updates the cache.
+// updates the cache, so the result may also have silences that have expired.
 func (sr *Silencer) matching(snap *snapshot, a *alert.Alert, t model.Millis) []*compiled {
 	cached, known := sr.cache.get(a.Hash)
 	known = known && cached.queriedAt <= t // if the clock was set back, an expired silence may be active again

@@ -311,6 +311,31 @@ func TestExpiredIsNotMatched(t *testing.T) {
 	expectMutes("y", 2*time.Hour, false, 2)
 }
 
+// Every tick of a group that escalates asks for ended silences, so the answer must be cached.
+func TestEnded(t *testing.T) {
+	v := (&view{}).put(model.Silence{ID: "s", MatcherSets: eq("job", "x"), EndsAt: at(time.Hour)})
+	metrics := prometheus.NewRegistry()
+	m := silence.NewSilencer(func() silence.View { return v }).Register(metrics)
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"job": "x"}))
+	for _, c := range []struct {
+		after, until time.Duration
+		want         bool
+	}{
+		{time.Minute, 30 * time.Minute, false},
+		{time.Minute, time.Hour, true},
+		{2 * time.Minute, 2 * time.Hour, true},
+		{time.Hour, 2 * time.Hour, false},
+	} {
+		if got := m.Ended(&a, at(c.after).Time(), at(c.until).Time()); got != c.want {
+			t.Errorf("Ended(%v, %v) = %v, want %v", c.after, c.until, got, c.want)
+		}
+		m.Mutes(&a, at(c.until).Time())
+	}
+	if got := counter(t, metrics, "alertmanager_silences_query_silences_scanned_total"); got != 1 {
+		t.Errorf("the silence was matched %v times, want once", got)
+	}
+}
+
 func counter(t *testing.T, from prometheus.Gatherer, name string) float64 {
 	t.Helper()
 	families, err := from.Gather()
