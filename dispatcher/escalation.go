@@ -163,6 +163,9 @@ func (d *delivery) recordEscalation(v *view, s *Situation, out *outgoing) {
 		e.PartlyAcked, e.ExpiredAckBy = slices.ContainsFunc(out.firing, v.isAcked), v.expiredAckBy(out.firing)
 	}
 	out.record.Escalation, out.message.Escalation, out.opensStage = e, e, s.Reminder != model.ReasonNone
+	if out.opensStage {
+		e.Since = o.causedAt(v)
+	}
 	out.timerData = model.Data{timeDatum(escalatedDatum, max(millis(v.now), o.causedAt(v)))}
 	annotate(out.message.Alerts, escalationAnnotation, notify.EscalationText(e))
 }

@@ -221,6 +221,9 @@ func TestEscalationStartsOver(t *testing.T) {
 					if text := got[0].alerts[0].Alert.Annotations.Get("reminder"); got[0].reason != c.reason || text != c.reminder {
 						tc.t.Errorf("hook got %q because of %v, want %q because of %v", text, got[0].reason, c.reminder, c.reason)
 					}
+					if e := got[1].escalation; e.Since != model.MillisOf(tc.t0.Add(got[0].at)) {
+						tc.t.Errorf("the escalation counts from %v, want from the reminder", e.Since.Time())
+					}
 					if text := got[1].alerts[0].Alert.Annotations.Get("escalation"); got[1].reason != model.ReasonEscalatedAgain || text != c.escalated {
 						tc.t.Errorf("leads got %q because of %v, want %q", text, got[1].reason, c.escalated)
 					}

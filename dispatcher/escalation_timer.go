@@ -31,8 +31,10 @@ type timer struct {
 	recorded bool
 	// observed is set once this process has evaluated the timer.
 	observed bool
-	// mutedAt holds the last tick at which this node saw each alert muted. It covers causes that
-	// leave no trace, such as a removed inhibition rule. The map is immutable.
+	// stoppedAt is the last time at which this node knows that no alert needed an acknowledgement.
+	stoppedAt model.Millis
+	// mutedAt holds the last tick at which this node saw each alert muted by a cause that may leave
+	// no trace, such as a removed inhibition rule. The map is immutable.
 	mutedAt map[model.AlertHash]model.Millis
 }
 
@@ -59,7 +61,10 @@ func (t *timer) withMuted(v *view) timer {
 		}
 	}
 	for _, h := range v.muted {
-		updated.mutedAt[h] = millis(v.now)
+		// A silence records its end, and this node may have learned of that end late.
+		if s := v.find(h); s.muted != mutedSilenced {
+			updated.mutedAt[h] = millis(v.now)
+		}
 	}
 	return updated
 }
@@ -67,10 +72,11 @@ func (t *timer) withMuted(v *view) timer {
 // timerAt returns the timer for v, given the current ledger and the previous timer. It changes
 // nothing.
 func (g *group) timerAt(v *view, prev timer) timer {
-	t := timer{observed: true, mutedAt: prev.mutedAt}
+	t := timer{observed: true, stoppedAt: millis(v.now), mutedAt: prev.mutedAt}
 	if !g.escalates || !slices.ContainsFunc(v.firing, func(h model.AlertHash) bool { return !v.isAcked(h) }) {
 		return t
 	}
+	t.stoppedAt = g.lastStop(v, &prev)
 	var (
 		newest model.Entry  // has the latest record
 		tried  model.Millis // the first of the attempts that have failed
@@ -79,16 +85,22 @@ func (g *group) timerAt(v *view, prev timer) timer {
 	for _, d := range g.direct {
 		e := d.withInherited(v, g.withoutImported(d.knownEntry()))
 		newest, tried, limited = newerRecord(&newest, &e), cmp.Or(tried, firstFailure(&e)), limited && d.limited.Load()
+		if !d.failingSince().IsZero() {
+			limited = false // a notification that keeps failing returns to the queue
+		}
+	}
+	if len(g.direct) == 0 && g.rebuilt { // there is no entry to record the start in
+		tried = min(v.oldestStart()+model.Millis(g.route.GroupWait.Milliseconds()), millis(v.now))
 	}
 	since, asOf := recordedTimer(&newest)
-	obsolete := v.findPause(newest.Must, asOf, t.mutedAt).stopped
+	obsolete := v.findPause(newest.Must, asOf, &t).stopped
 	if !obsolete {
 		t.since = since
 	}
 	if prev.running() && !prev.recorded && tried == 0 {
 		prev = g.afterLimit(v, prev)
 	}
-	lastedSince := func(since model.Millis) bool { return since != 0 && !v.findPause(v.firing, since, t.mutedAt).stopped }
+	lastedSince := func(since model.Millis) bool { return since != 0 && !v.findPause(v.firing, since, &t).stopped }
 	switch {
 	case t.running():
 		t.recorded, t.start = true, v.monotonic(t.since)
@@ -96,7 +108,7 @@ func (g *group) timerAt(v *view, prev timer) timer {
 		if prev.since == t.since || prev.running() && !prev.recorded && t.start.Sub(prev.start).Abs().Milliseconds() > int64(maxClockSkew) {
 			t.start = prev.start
 		}
-	case limited: // the receiver has not been tried yet
+	case limited && tried == 0: // the receiver has not been tried yet
 	case (!prev.recorded || !obsolete && tried != 0) && lastedSince(prev.since):
 		t.since, t.start = prev.since, prev.start
 	case !prev.observed && lastedSince(tried):
@@ -107,6 +119,29 @@ func (g *group) timerAt(v *view, prev timer) timer {
 		t = g.afterLimit(v, t)
 	}
 	return t
+}
+
+// lastStop returns the value of stoppedAt for a view in which the timer runs.
+func (g *group) lastStop(v *view, prev *timer) model.Millis {
+	switch {
+	case !prev.observed && !g.rebuilt:
+		// A new group had no alerts before these, whatever a restored ledger says. The margin allows
+		// for the sources' clocks, and for nodes that have notified the same alerts already.
+		return v.oldestStart() - maxClockSkew - model.Millis(g.route.GroupInterval.Milliseconds())
+	case prev.stoppedAt > millis(v.now): // the clock was set back
+		return 0
+	default:
+		return prev.stoppedAt
+	}
+}
+
+// oldestStart returns the start of the view's oldest alert, or the view's time if that is earlier.
+func (v *view) oldestStart() model.Millis {
+	oldest := millis(v.now)
+	for i := range v.alerts {
+		oldest = min(oldest, millis(alert.Time(v.alerts[i].alert.StartsAt)))
+	}
+	return oldest
 }
 
 // afterLimit returns t with its start postponed to the end of the last wait for a rate limit. A
@@ -229,38 +264,42 @@ type pause struct {
 // findPause reports whether the timer has stopped after asOf, when the given alerts were firing.
 // It has if some of them were acknowledged or muted since, and no other kept the timer running. An
 // alert that has just resolved keeps it running for its successors, so that a group whose alerts
-// are replaced still escalates.
-func (v *view) findPause(alerts model.AlertSet, asOf model.Millis, mutedAt map[model.AlertHash]model.Millis) (p pause) {
+// are replaced still escalates. If t has seen the timer stopped, only an alert that has fired
+// throughout refutes that.
+func (v *view) findPause(alerts model.AlertSet, asOf model.Millis, t *timer) (p pause) {
 	if len(alerts) == 0 {
 		return p
 	}
 	after, run := asOf.Time(), v.group.run
 	byInterval := run.wasMuted(v.group.route, after, v.now)
-	handedOver := false
+	handedOver, sawStop := false, t.stoppedAt >= asOf
 	for _, h := range alerts {
 		s := v.find(h)
 		if s == nil {
 			continue
 		}
 		by, ackEnd := run.opts.Acks.Last(s.alert)
+		began := alert.Time(s.alert.StartsAt)
 		switch {
 		case s.muted != notMuted, ackEnd.After(v.now):
 			p.stopped = true
-		case ackEnd.After(after):
+		case ackEnd.After(after) && ackEnd.After(began):
 			if p.stopped = true; !s.resolved {
 				p.reason, p.ackedBy = model.ReasonAckExpired, by
 			}
-		case byInterval, mutedAt[h] > asOf, v.wasSuppressed(s.alert, after):
+		case byInterval, t.mutedAt[h] > asOf, v.wasSuppressed(s.alert, after):
 			if p.stopped = true; !s.resolved {
 				p.reason = cmp.Or(p.reason, model.ReasonUnmuted)
 			}
 		case s.resolved:
 			handedOver = true
+		case ackEnd.After(after), sawStop && began.After(after): // the alert has fired again
+			p.stopped, p.reason = true, cmp.Or(p.reason, model.ReasonNewAlerts)
 		default:
 			return pause{}
 		}
 	}
-	p.stopped = p.stopped && (p.reason != model.ReasonNone || !handedOver)
+	p.stopped = sawStop || p.stopped && (p.reason != model.ReasonNone || !handedOver)
 	return p
 }
 
@@ -282,7 +321,7 @@ func (d *delivery) remind(v *view, s Situation, base *model.Entry) Situation {
 		return s
 	}
 	_, asOf := recordedTimer(base)
-	p := v.findPause(base.Must, asOf, v.timer.mutedAt)
+	p := v.findPause(base.Must, asOf, &v.timer)
 	s.Reminder, s.expiredAckBy = p.reason, p.ackedBy
 	return s
 }
@@ -299,11 +338,13 @@ func (d *delivery) recordTimer(v *view, s *Situation, out *outgoing) {
 	t := d.group.timerAt(v, v.timer)
 	if s.Reminder != model.ReasonNone {
 		t.since = cmp.Or(t.since, millis(v.now))
-		text := "This is no longer silenced, inhibited or muted."
-		if s.Reminder == model.ReasonAckExpired {
-			text = s.expiredAckBy + "'s acknowledgement expired."
-		}
-		annotate(out.message.Alerts, reminderAnnotation, text)
+	}
+	switch s.Reminder {
+	case model.ReasonAckExpired:
+		annotate(out.message.Alerts, reminderAnnotation, s.expiredAckBy+"'s acknowledgement expired.")
+	case model.ReasonUnmuted:
+		annotate(out.message.Alerts, reminderAnnotation, "This is no longer silenced, inhibited or muted.")
+	default:
 	}
 	out.timerData = model.Data{timeDatum(timerDatum, t.since), timeDatum(timerAsOfDatum, millis(v.now))}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -28,7 +29,8 @@ func (d *delivery) startFallbackTimer(v *view, dec *decision) {
 		return
 	}
 	since := time.Now()
-	if d.group.rebuilt && v.seq == 1 && dec.base.Failing > 0 {
+	// If recipients are pending, the recorded failures may be those of resends, which don't count.
+	if d.group.rebuilt && v.seq == 1 && dec.base.Failing > 0 && !notify.HasPendingRecipients(dec.base.Data) {
 		since = v.tick.Add(min(0, model.AtMillis(dec.base.Failing).Sub(v.now)))
 	}
 	d.undelivered.Store(&undelivered{since, dec.lastStamp})

@@ -71,6 +71,7 @@ type notification struct {
 	groupKey         string
 	groupLabels      alert.Labels
 	routeLabels      map[string]string
+	escalation       *model.Escalation
 }
 
 func (t notification) String() string {
@@ -337,7 +338,7 @@ func (w *webhook) Send(ctx context.Context, m *notify.Message) notify.Result {
 	tc.notified = append(tc.notified, notification{
 		at: time.Since(tc.t0), node: w.node.id, receiver: name, firing: strings.Join(firing, ","), resolved: strings.Join(resolved, ","),
 		reason: m.Reason, id: m.DeliveryID, degraded: m.Degraded, alerts: m.Alerts, groupKey: m.GroupKey,
-		groupLabels: m.GroupLabels, routeLabels: m.RouteLabels,
+		groupLabels: m.GroupLabels, routeLabels: m.RouteLabels, escalation: m.Escalation,
 	})
 	return notify.Result{Data: data}
 }
@@ -470,6 +471,9 @@ func (s *silences) put(id, name string, from, to time.Time, rule ...model.Pair) 
 	}
 	s.all, s.log = next, cmp.Or(s.log, new(model.SilenceLog)).Append(next[id])
 }
+
+// use is an option that makes a dispatcher honor these silences instead of the cluster's.
+func (s *silences) use(o *dispatcher.Options) { o.Silences = silence.NewSilencer(s.view) }
 
 func (s *silences) view() silence.View {
 	s.mu.Lock()

@@ -86,13 +86,14 @@ func (ix *Index) Past(a *alert.Alert, now time.Time) []*model.Ack {
 func (ix *Index) All() []*model.Ack { return ix.current().all }
 
 // Last returns the author and the end of the alert's acknowledgement that ends last, even if it has
-// ended. An acknowledgement ends early if the alert fires again. The end is zero if there is none.
+// ended. The end is zero if there is none. An acknowledgement of an earlier firing ended with that
+// firing, at an unknown time. Its end is given as the time at which it was made.
 func (ix *Index) Last(a *alert.Alert) (by string, end time.Time) {
 	var last model.Millis
 	for _, x := range ix.current().byAlert[a.Hash] {
 		until := x.Until
 		if startMillis(a) > x.Newest {
-			until = min(until, startMillis(a))
+			until = min(x.At, startMillis(a))
 		}
 		if until > last {
 			by, last = x.By, until

@@ -146,6 +146,15 @@ func TestBuild(t *testing.T) {
 			p.first("oncall", 6, a)
 			p.live("oncall", a)
 		}, "oncall 0-: failed@1 failed@2 fell-back@3 notified@6 escalated@15 notified@40; outage 1-6 2 [sms]"},
+		{"a second escalation with new alerts, and a late integration", func(p *past) {
+			p.first("oncall", 1, a)
+			for minute, since := range map[int]int{16: 1, 20: 1, 45: 30} {
+				e := &model.Escalation{From: "oncall", Since: ms(since)}
+				d := p.add("oncall", minute, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonNewAlerts, Firing: 1, Escalation: e})
+				d.Key = d.Key.Via("leads")
+			}
+			p.live("oncall", a)
+		}, "oncall 0-: notified@1 escalated@16 notified@20 escalated@45"},
 		{"acknowledgements", func(p *past) {
 			p.first("oncall", 1, a)
 			p.resolved("oncall", 10, 9)

@@ -41,8 +41,8 @@ func (r *Run) addDeliveries(s *span) {
 			kind = Forwarded
 		case d.Firing == 0:
 			kind = NotifiedResolved
-		// The receiver's other integrations follow within moments, and are no further escalation.
-		case d.Escalation != nil && (!again || d.Reason == model.ReasonEscalatedAgain && d.At-last > minute):
+		// The receiver's other integrations have the same cause, and are no further escalation.
+		case d.Escalation != nil && (!again || d.Escalation.Since > last):
 			if kind = Escalated; d.Escalation.Fallback {
 				kind = FellBack
 			}

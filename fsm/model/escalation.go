@@ -14,4 +14,7 @@ type Escalation struct {
 	ExpiredAckBy string `cbor:"5,keyasint,omitempty"`
 	// PartlyAcked is set if some of the notification's alerts are acknowledged.
 	PartlyAcked bool `cbor:"6,keyasint,omitempty"`
+	// Since is when the wait or the failure began. It is set only in the notification that opens an
+	// escalation or a fallback, and not in the updates and repeats that follow.
+	Since Millis `cbor:"7,keyasint,omitempty"`
 }

@@ -1,0 +1,158 @@
+package dispatcher_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+var oneStepConfig = withTocsinYAML("receivers: {hook: {escalate: [{after: 15m, to: leads}]}}")
+
+func (tc *testCluster) expectSentTo(receiver string, want ...string) {
+	tc.t.Helper()
+	if got := tc.sentTo(receiver); !slices.Equal(got, want) {
+		tc.t.Errorf("%s got %q, want %q", receiver, got, want)
+	}
+}
+
+func isUnreachable(context.Context, int, *notify.Message) notify.Result {
+	return notify.Result{Err: errRefused, Retryable: true, Unsent: true}
+}
+
+// I22: the record of a timer outlasts its alerts if their resolved notification is not delivered.
+func TestTimerOfUndeliveredResolutionIsObsolete(t *testing.T) {
+	for _, next := range []string{"a", "b"} {
+		withCluster(t, 1, oneStepConfig, func(tc *testCluster) {
+			tc.breakReceiver("hook", minute, time.Hour, isUnreachable)
+			tc.fire("a")
+			tc.sleepUntil(3 * minute)
+			tc.resolve("a")
+			tc.sleepUntil(20 * minute)
+			tc.fire(next)
+			tc.sleepUntil(40 * minute)
+			tc.expectSentTo("leads", "35m10s leads firing "+next)
+		})
+	}
+}
+
+// I22: a restored backup has the record of a timer whose alerts have ended long ago.
+func TestTimerOfLostAlertsIsObsolete(t *testing.T) {
+	for _, next := range []string{"a", "b"} {
+		withCluster(t, 1, oneStepConfig, func(tc *testCluster) {
+			tc.fire("a")
+			tc.sleepUntil(minute)
+			tc.nodes[0].stop()
+			tc.nodes = nil
+			tc.addNode(0, 1).apply(1, oneStepConfig)
+			tc.sleepUntil(20 * minute)
+			tc.fire(next)
+			tc.sleepUntil(40 * minute)
+			tc.expect("10s hook firing a", "20m10s hook firing "+next, "35m10s leads firing "+next)
+		})
+	}
+}
+
+// I22: a receiver without resolved notifications still knows an alert that returns. It is notified
+// before the escalation all the same.
+func TestAlertReturnsToAcknowledgedGroup(t *testing.T) {
+	k := &acks{}
+	yaml := replaceOnce(oneStepConfig, "  - url: http://localhost/\n", "  - {url: 'http://localhost/', send_resolved: false}\n")
+	withCluster(t, 3, yaml, func(tc *testCluster) {
+		tc.fire("a", "b")
+		tc.sleepUntil(3 * minute)
+		tc.resolve("b")
+		k.set(k.recordFor(tc, time.Hour, "a"))
+		tc.sleepUntil(20 * minute)
+		tc.fire("b")
+		tc.sleepUntil(40 * minute)
+		tc.expect("10s hook firing a,b", "20m10s hook firing a,b", "35m10s leads firing a,b")
+	}, k.use)
+}
+
+// I22: an acknowledgement ends once, however often its alert fires again between two ticks.
+func TestFlappingAlertEscalatesAfterItsAcknowledgement(t *testing.T) {
+	k := &acks{}
+	withCluster(t, 3, oneStepConfig, func(tc *testCluster) {
+		tc.fire("a")
+		tc.sleepUntil(minute)
+		k.set(k.recordFor(tc, 8*time.Hour, "a"))
+		for at := 5 * minute; at < 40*minute; at += 6 * minute {
+			tc.sleepUntil(at)
+			tc.resolve("a")
+			tc.sleepUntil(at + 5*sec)
+			tc.fire("a")
+		}
+		if got := tc.notifications()[1]; got.reason != model.ReasonNewAlerts || got.alerts[0].Alert.Annotations.Get("reminder") != "" {
+			t.Errorf("the reason is %v, and the annotations are %v; want a new alert", got.reason, got.alerts[0].Alert.Annotations)
+		}
+		tc.expect("10s hook firing a", "6m10s hook firing a", "21m10s leads firing a")
+	}, k.use)
+}
+
+// I22: a notification that keeps failing returns to the limit's queue, but its timer runs on.
+func TestEscalatesWhileFailedNotificationWaitsForLimit(t *testing.T) {
+	yaml := withTocsinYAML("receivers: {hook: {escalate: [{after: 15m, to: leads}], limit: {messages: 1, per: 5m}}}")
+	withCluster(t, 1, yaml, func(tc *testCluster) {
+		tc.breakReceiver("hook", 0, time.Hour, isUnreachable)
+		tc.fire("a job=1", "b job=2")
+		tc.sleepUntil(25 * minute)
+		got := slices.DeleteFunc(tc.notifications(), func(n notification) bool { return n.firing != "a" && n.firing != "b" })
+		if len(got) != 2 || got[0].at < 15*minute || got[1].at < 20*minute {
+			t.Errorf("got %v, want each group escalated 15m after its first turn", got)
+		}
+	})
+}
+
+// I22: a receiver without integrations has no entry in which to record the timer.
+func TestRestartsKeepTimerWithoutIntegrations(t *testing.T) {
+	yaml := replaceOnce(oneStepConfig, "  webhook_configs:\n  - url: http://localhost/\n", "")
+	withCluster(t, 1, yaml, func(tc *testCluster) {
+		tc.fire("a")
+		for _, at := range []time.Duration{10 * minute, 30 * minute} {
+			tc.sleepUntil(at)
+			tc.restartAll(yaml)
+		}
+		tc.sleepUntil(50 * minute)
+		tc.expect("15m10s leads firing a")
+	})
+}
+
+// I22: a node that learns late of a silence's end does not start the timer over a second time.
+func TestNoSecondReminderFromLaggingNode(t *testing.T) {
+	withCluster(t, 2, oneStepConfig, func(tc *testCluster) {
+		lagging := &silences{changed: func() {}}
+		tc.nodes[1].stop()
+		tc.nodes = tc.nodes[:1]
+		tc.addNode(1, 2, lagging.use).apply(1, oneStepConfig)
+		tc.fire("a")
+		tc.silences.put("s", "a", tc.t0.Add(minute), tc.t0.Add(10*minute))
+		lagging.put("s", "a", tc.t0.Add(minute), tc.t0.Add(time.Hour))
+		tc.sleepUntil(20 * minute)
+		lagging.put("s", "a", tc.t0.Add(minute), tc.t0.Add(10*minute))
+		tc.sleepUntil(45 * minute)
+		tc.expect("10s hook firing a", "10m10s hook firing a", "25m10s leads firing a")
+	})
+}
+
+// Failed resends to one recipient are not failures of the notification that follows a reload.
+func TestNoFallbackForMissedRecipientAfterReload(t *testing.T) {
+	withCluster(t, 1, fallbackConfig, func(tc *testCluster) {
+		tc.breakReceiver("hook", 0, time.Hour, func(ctx context.Context, n int, m *notify.Message) notify.Result {
+			if m.PendingOnly {
+				return isUnreachable(ctx, n, m)
+			}
+			time.Sleep(sec)
+			return notify.Result{Data: model.Data{{Key: "tocsin.later", Kind: model.DatumStr, Str: "busy@example.org"}}}
+		})
+		tc.fire("a")
+		tc.sleepUntil(11 * minute)
+		tc.fire("b")
+		tc.nodes[0].apply(1, fallbackConfig)
+		tc.sleepUntil(20 * minute)
+		tc.expectSentTo("sms")
+	})
+}
