@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -166,6 +167,29 @@ func (ls Labels) Select(keep func(name string) bool) Labels {
 	for n, v := range ls.All() {
 		if keep(n) {
 			b = appendLabel(b, n, v)
+		}
+	}
+	return b.labels()
+}
+
+// With returns ls with more labels, whose names and values alternate, in any order. A label replaces
+// an earlier one of the same name.
+func (ls Labels) With(pairs ...string) Labels {
+	if len(pairs) == 0 {
+		return ls
+	}
+	all := make([][2]string, 0, 32)
+	for n, v := range ls.All() {
+		all = append(all, [2]string{n, v})
+	}
+	for i := 0; i+1 < len(pairs); i += 2 {
+		all = append(all, [2]string{pairs[i], pairs[i+1]})
+	}
+	slices.SortStableFunc(all, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
+	b := newBuilder()
+	for i, l := range all {
+		if i+1 == len(all) || all[i+1][0] != l[0] {
+			b = appendLabel(b, l[0], l[1])
 		}
 	}
 	return b.labels()

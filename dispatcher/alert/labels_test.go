@@ -102,6 +102,21 @@ func TestLabelsAreSortedAndFound(t *testing.T) {
 	})
 }
 
+func TestWith(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := drawLabelMap(t, 6)
+		ls := alert.NewLabels(m)
+		pairs := []string{"twice", "first", "twice", "second"}
+		m["twice"] = "second"
+		for n, v := range drawLabelMap(t, 6) {
+			pairs, m[n] = append(pairs, n, v), v
+		}
+		if got, want := ls.With(pairs...), alert.NewLabels(m); got != want {
+			t.Fatalf("%v.With(%q) = %v, want %v", ls, pairs, got, want)
+		}
+	})
+}
+
 func TestSelect(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

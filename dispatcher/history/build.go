@@ -17,6 +17,8 @@ type Sources struct {
 	// Deliveries and Versions are in the order in which they were recorded.
 	Deliveries []*model.Delivery
 	Versions   []Version
+	// CompleteFrom is the time before which deliveries may be missing, or zero.
+	CompleteFrom time.Time
 	// Acks is sorted newest first.
 	Acks         []*model.Ack
 	Silences     []*model.Silence
@@ -42,7 +44,7 @@ func Build(src *Sources, q Query) *History {
 	if !q.Until.IsZero() {
 		until = model.MillisOf(q.Until)
 	}
-	h := new(History)
+	h := &History{CompleteFrom: src.CompleteFrom}
 	var selected []*span
 	for _, s := range b.spans {
 		if s.joined || s.start > until || !s.open && max(s.end, s.lastDelivery()) < from || s.isBlank() || q.Group != "" && !s.hasID(q.Group) {
@@ -53,7 +55,12 @@ func Build(src *Sources, q Query) *History {
 			h.Runs, selected = append(h.Runs, run), append(selected, s)
 		}
 	}
-	slices.SortStableFunc(h.Runs, func(a, b *Run) int { return cmp.Or(a.Start.Compare(b.Start), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(h.Runs, func(a, b *Run) int {
+		if c := a.Start.Compare(b.Start); c != 0 {
+			return c
+		}
+		return cmp.Or(cmp.Compare(a.ID, b.ID), a.End.Compare(b.End))
+	})
 	for _, v := range src.Versions {
 		if at := model.MillisOf(v.At); from <= at && at <= until {
 			h.Versions = append(h.Versions, v)

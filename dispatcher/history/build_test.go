@@ -131,6 +131,30 @@ func TestBuild(t *testing.T) {
 			p.add("oncall", 5, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonRepeat, Firing: 1})
 			p.resolved("oncall", 10, 9)
 		}, "oncall 5-9: notified@5 ended@9 resolved@10"},
+		{"a slow resolved notification arrives during the next run", func(p *past) {
+			p.first("oncall", 1, a)
+			p.resolved("oncall", 10, 9)
+			p.first("oncall", 21, again)
+			p.resolved("oncall", 22, 9)
+			p.first("oncall", 23, again)
+			p.live("oncall", again)
+		}, "oncall 0-9: notified@1 ended@9 resolved@10; oncall 20-: notified@21 resolved@22 notified@23"},
+		{"this node knows a later end", func(p *past) {
+			p.first("oncall", 1, a)
+			p.resolved("oncall", 10, 9)
+			resolved := *a
+			resolved.EndsAt = alert.Nanos(at(11))
+			p.live("oncall", &resolved)
+		}, "oncall 0-11: notified@1 resolved@10 ended@11"},
+		{"deliveries that are both merged and unmerged", func(p *past) {
+			for _, seq := range []uint64{1, 0} {
+				for _, id := range []string{"slack", "email"} {
+					d := p.first("oncall", 1, a)
+					d.Seq, d.ID = seq, id
+				}
+			}
+			p.live("oncall", a)
+		}, "oncall 0-: notified@1 notified@1"},
 		{"replaced alerts", func(p *past) {
 			p.first("oncall", 1, a)
 			p.first("oncall", 21, down("db2", 20)).Subject.First = false

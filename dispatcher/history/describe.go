@@ -2,7 +2,6 @@ package history
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"tocsin/dispatcher/alert"
@@ -121,17 +120,17 @@ func (d *description) addSubject(groupLabels alert.Labels, delivery *model.Deliv
 	if len(s.Alerts) == 0 || d.count >= count && !slices.ContainsFunc(s.Alerts, isNew) {
 		return // another attempt, integration or receiver
 	}
-	shared := withLabels(groupLabels, s.Shared)
+	shared := groupLabels.With(s.Shared...)
 	for _, a := range s.Alerts {
 		if isNew(a) {
-			d.hashes, d.run.Alerts = append(d.hashes, a.Hash), append(d.run.Alerts, withLabels(shared, a.Labels))
+			d.hashes, d.run.Alerts = append(d.hashes, a.Hash), append(d.run.Alerts, shared.With(a.Labels...))
 			d.run.Partial = d.run.Partial || s.Cut
 		}
 	}
 	if d.run.Open {
 		return // an open run is described by what fires now
 	}
-	lead := withLabels(shared, s.Alerts[0].Labels)
+	lead := shared.With(s.Alerts[0].Labels...)
 	where := s.Where
 	if len(where) == 0 && count == 1 {
 		where = alert.Where([]*alert.Alert{{Labels: lead}})
@@ -156,17 +155,4 @@ func (d *description) share(shared alert.Labels) {
 	if own := d.run.Labels; own != shared {
 		d.run.Labels = own.Select(func(name string) bool { return shared.Get(name) == own.Get(name) })
 	}
-}
-
-// withLabels returns ls with more labels, whose names and values alternate.
-func withLabels(ls alert.Labels, more []string) alert.Labels {
-	if len(more) == 0 {
-		return ls
-	}
-	all := make(map[string]string, ls.Len()+len(more)/2)
-	maps.Insert(all, ls.All())
-	for i := 0; i+1 < len(more); i += 2 {
-		all[more[i]] = more[i+1]
-	}
-	return alert.NewLabels(all)
 }

@@ -28,6 +28,9 @@ type History struct {
 	Versions     []Version
 	QuorumLosses []model.QuorumLoss
 	Outages      []Outage
+	// CompleteFrom is the time before which deliveries may be missing, because of the retention or a
+	// limit. It is zero if none are.
+	CompleteFrom time.Time
 }
 
 // Version is a configuration version that became active.

@@ -50,8 +50,8 @@ type Reader struct {
 	opts Options
 
 	mu sync.Mutex // guards the fields below
-	// deliveries is sorted by Seq. Elements are only appended, so a copy of the slice stays valid.
-	deliveries []*model.Delivery
+	// deliveries is sorted by Seq.
+	deliveries deliveryCache
 	// newest is the last entry that was read, even if it is not in deliveries.
 	newest model.Delivery
 	// versions was read while active was the active version.
@@ -92,23 +92,20 @@ func (r *Reader) readStored(src *Sources) error {
 	if err != nil {
 		return err
 	}
+	var cutoff model.Millis
 	if r.opts.Retention > 0 {
-		cutoff := model.MillisOf(src.Now.Add(-r.opts.Retention))
-		for len(r.deliveries) > 0 && r.deliveries[0].Stamp < cutoff {
-			r.deliveries = r.deliveries[1:]
-		}
+		cutoff = model.MillisOf(src.Now.Add(-r.opts.Retention))
 	}
-	r.deliveries = r.deliveries[max(0, len(r.deliveries)-maxDeliveries):]
-	src.Deliveries = append(slices.Clip(r.deliveries), unmerged...)
+	r.deliveries.trim(cutoff)
+	src.Deliveries = append(slices.Clip(r.deliveries.all), unmerged...)
+	src.CompleteFrom = model.AtMillis(max(cutoff, r.deliveries.droppedUntil)).Time
 	err = r.readVersions()
 	src.Versions = r.versions
 	return err
 }
 
+// The first page is short, because few deliveries are new at most reads.
 const (
-	// maxDeliveries limits the deliveries in memory, to about 60 MB. The newest are kept.
-	maxDeliveries = 100_000
-	// The first page is short, because few deliveries are new at most reads.
 	firstPage = 64
 	fullPage  = 5000
 )
@@ -116,9 +113,8 @@ const (
 // readDeliveries adds the new stored deliveries to r.deliveries, and returns the unmerged ones. If
 // the stored history no longer has r.newest, as after a restore, it replaces r.deliveries.
 func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
-	var added []*model.Delivery
+	var added deliveryCache // newest first
 	var newest model.Delivery
-	keys := make(map[model.DeliveryKey]model.DeliveryKey) // shares the strings of equal keys
 	joined := false
 	for q := (model.HistoryQuery{Limit: firstPage, Complete: true}); ; {
 		page, err := r.opts.Deliveries(q)
@@ -140,14 +136,13 @@ func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
 			if isRoutine(d) {
 				continue
 			}
-			kept := *d
-			if kept.Key = cmp.Or(keys[d.Key], d.Key); d.Seq == 0 {
-				unmerged = append(unmerged, &kept)
+			if d.Seq == 0 {
+				unmerged = append(unmerged, new(*d))
 			} else {
-				keys[d.Key], added = kept.Key, append(added, &kept)
+				added.add(new(*d))
 			}
 		}
-		if joined || len(page) < q.Limit || len(added) >= maxDeliveries {
+		if joined || len(page) < q.Limit || added.isFull() {
 			break
 		}
 		before := cmp.Or(page[len(page)-1].Seq, math.MaxUint64)
@@ -157,14 +152,15 @@ func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
 		q.Before, q.Limit = before, fullPage
 	}
 	if !joined {
-		r.deliveries, r.newest = nil, model.Delivery{}
+		r.deliveries, r.newest = deliveryCache{}, model.Delivery{}
 	}
 	if newest.Seq != 0 {
 		r.newest = newest
 	}
-	slices.Reverse(added)
+	for _, d := range slices.Backward(added.all) {
+		r.deliveries.add(d)
+	}
 	slices.Reverse(unmerged)
-	r.deliveries = append(r.deliveries, added...)
 	return unmerged, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -112,6 +113,34 @@ func TestReaderReadsEachDeliveryOnce(t *testing.T) {
 	check("merged")
 	l.all = all[:100]
 	check("restored from a backup")
+}
+
+// A sender of alerts decides how long a group key is.
+func TestReaderLimitsItsMemory(t *testing.T) {
+	const rows, keyBytes = 400, 250 << 10
+	text := strings.Repeat("x", keyBytes+rows)
+	for name, c := range map[string]struct {
+		key     func(i int) string
+		wantAll bool
+	}{
+		"one group":   {func(int) string { return text }, true},
+		"many groups": {func(i int) string { return text[i:] }, false},
+	} {
+		l := new(storedLog)
+		r := l.reader(at(rows))
+		var h *history.History
+		for i := range rows {
+			l.all = append(l.all, model.Delivery{
+				Seq: uint64(i + 1), Key: model.DeliveryKey{Group: c.key(i)}, Outcome: model.OutcomeSent, Firing: 1, At: ms(i), Stamp: ms(i),
+			})
+			if i%200 == 199 {
+				h, _ = r.Read(history.Query{From: at(rows - 1)})
+			}
+		}
+		if len(h.Runs) != 1 || h.CompleteFrom.IsZero() != c.wantAll || h.CompleteFrom.After(at(rows/2)) {
+			t.Errorf("%s: got %d runs, complete from %v", name, len(h.Runs), h.CompleteFrom)
+		}
+	}
 }
 
 // Five days with 10,000 notifications each add less than 20 MB to the state.

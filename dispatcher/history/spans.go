@@ -18,6 +18,8 @@ type group struct {
 	groupKey
 	deliveries []*model.Delivery
 	spans      []*span
+	// needsSorting is set if deliveries may be out of order or have duplicates.
+	needsSorting bool
 	// id and labels are computed on demand.
 	id        string
 	labels    alert.Labels
@@ -39,7 +41,9 @@ type span struct {
 	// is set.
 	start, end  model.Millis
 	ended, open bool
-	deliveries  []*model.Delivery
+	// hasSubject is set if start is from a delivery's subject.
+	hasSubject bool
+	deliveries []*model.Delivery
 	// live is the dispatcher's group, if it still has alerts of this run.
 	live *dispatcher.GroupView
 	// muted holds the alerts that this node has seen muted.
@@ -78,14 +82,15 @@ func (b *builder) addDeliveries() {
 		if g.deliveries == nil {
 			groups = append(groups, g)
 		}
+		if n := len(g.deliveries); n > 0 && (d.Seq == 0 || d.At < g.deliveries[n-1].At) {
+			g.needsSorting = true
+		}
 		g.deliveries = append(g.deliveries, d)
 	}
 	for _, g := range groups {
-		// Deliveries without a quorum are recorded late, and are briefly both merged and unmerged.
-		slices.SortStableFunc(g.deliveries, byTime)
-		g.deliveries = slices.CompactFunc(g.deliveries, func(a, b *model.Delivery) bool {
-			return a.ID != "" && a.At == b.At && a.ID == b.ID && (a.Seq == 0 || b.Seq == 0)
-		})
+		if g.needsSorting {
+			g.sortDeliveries()
+		}
 		var s *span
 		first := 0
 		for i, d := range g.deliveries {
@@ -98,7 +103,21 @@ func (b *builder) addDeliveries() {
 	}
 }
 
-func byTime(a, b *model.Delivery) int { return cmp.Compare(a.At, b.At) }
+// sortDeliveries sorts the deliveries by time and removes duplicates. Deliveries without a quorum are
+// recorded late, and are briefly both merged and unmerged.
+func (g *group) sortDeliveries() {
+	slices.SortStableFunc(g.deliveries, func(a, b *model.Delivery) int { return cmp.Compare(a.At, b.At) })
+	kept, sameTime := g.deliveries[:0], 0
+	for _, d := range g.deliveries {
+		if sameTime < len(kept) && kept[sameTime].At != d.At {
+			sameTime = len(kept)
+		}
+		if d.Seq != 0 || d.ID == "" || !slices.ContainsFunc(kept[sameTime:], func(k *model.Delivery) bool { return k.ID == d.ID }) {
+			kept = append(kept, d)
+		}
+	}
+	g.deliveries = kept
+}
 
 // maxGap is the longest time without evidence that a run is assumed to outlast, if all of its alerts
 // have changed meanwhile. It is longer than an acknowledgement can suppress repeats.
@@ -116,8 +135,11 @@ func (s *span) precedes(d *model.Delivery) bool {
 
 // add extends s by a delivery.
 func (s *span) add(d *model.Delivery) {
+	if d.Ended != 0 && d.Ended < s.start && s.hasSubject {
+		return // a slow notification about the previous run
+	}
 	if d.Subject != nil {
-		s.start = min(s.start, d.Subject.Start)
+		s.start, s.hasSubject = min(s.start, d.Subject.Start), true
 	}
 	switch {
 	case d.Ended != 0:
@@ -169,7 +191,7 @@ func (b *builder) addLiveGroups() {
 // resolved ones that belong to the previous run, which may be nil.
 func (b *builder) extent(v *dispatcher.GroupView, previous *span) (start, end model.Millis, open bool) {
 	start = b.now
-	resolvedStart := b.now
+	resolvedStart, firstStart := b.now, b.now
 	for i := range v.Alerts {
 		a := v.Alerts[i].Alert
 		began := model.MillisOf(alert.Time(a.StartsAt))
@@ -178,13 +200,16 @@ func (b *builder) extent(v *dispatcher.GroupView, previous *span) (start, end mo
 			continue
 		}
 		at, _ := a.ExpiresAt()
-		end = max(end, model.MillisOf(at))
+		firstStart, end = min(firstStart, began), max(end, model.MillisOf(at))
 		if previous == nil || !previous.ended || began > previous.end {
 			resolvedStart = min(resolvedStart, began)
 		}
 	}
 	if open {
 		return min(start, resolvedStart), b.now, true
+	}
+	if previous != nil && resolvedStart == b.now && firstStart <= previous.end {
+		resolvedStart = firstStart // all alerts belong to the previous run
 	}
 	return min(resolvedStart, end), min(end, b.now), false
 }

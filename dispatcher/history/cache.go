@@ -1,0 +1,76 @@
+package history
+
+import (
+	"slices"
+
+	"tocsin/fsm/model"
+)
+
+// maxCacheBytes limits the estimated size of a deliveryCache. That is over 100,000 usual deliveries.
+const maxCacheBytes = 64 << 20
+
+// deliveryCache holds decoded deliveries, and counts their size. The zero value is empty.
+type deliveryCache struct {
+	// all is in the order of add. Its elements are never overwritten, so a copy of the slice stays valid.
+	all []*model.Delivery
+	// keys lets equal keys share their strings, whose length the senders of alerts decide.
+	keys  map[model.DeliveryKey]*sharedKey
+	bytes int
+	// droppedUntil is the stamp of the newest delivery that did not fit, or 0.
+	droppedUntil model.Millis
+}
+
+type sharedKey struct {
+	key  model.DeliveryKey
+	uses int
+}
+
+// add appends d, which the cache then owns.
+func (c *deliveryCache) add(d *model.Delivery) {
+	k := c.keys[d.Key]
+	if k == nil {
+		if c.keys == nil {
+			c.keys = make(map[model.DeliveryKey]*sharedKey)
+		}
+		k = &sharedKey{key: d.Key}
+		c.keys[d.Key], c.bytes = k, c.bytes+keyBytes(d.Key)
+	}
+	k.uses++
+	d.Key = k.key
+	c.all, c.bytes = append(c.all, d), c.bytes+deliveryBytes(d)
+}
+
+func (c *deliveryCache) isFull() bool { return c.bytes > maxCacheBytes }
+
+// trim drops the first deliveries, while they were recorded before cutoff or the cache is full.
+func (c *deliveryCache) trim(cutoff model.Millis) {
+	wasFull := c.isFull()
+	for len(c.all) > 0 && (c.all[0].Stamp < cutoff || c.isFull()) {
+		d := c.all[0]
+		c.all, c.bytes = c.all[1:], c.bytes-deliveryBytes(d)
+		if d.Stamp >= cutoff {
+			c.droppedUntil = max(c.droppedUntil, d.Stamp)
+		}
+		if k := c.keys[d.Key]; k.uses > 1 {
+			k.uses--
+		} else {
+			delete(c.keys, d.Key)
+			c.bytes -= keyBytes(d.Key)
+		}
+	}
+	if wasFull {
+		c.all = slices.Clone(c.all) // the old array still points to the dropped deliveries
+	}
+}
+
+func keyBytes(k model.DeliveryKey) int {
+	return 200 + len(k.Group) + len(k.Receiver) + len(k.Integration)
+}
+
+func deliveryBytes(d *model.Delivery) int {
+	n := 300 + len(d.Error) + len(d.AckLookupError)
+	if d.Subject != nil {
+		n += 200 + 2*d.Subject.Size()
+	}
+	return n
+}
