@@ -27,10 +27,8 @@
 //
 // The later of two changes to a silence wins, by the clocks of the two clusters.
 //
-// An acknowledgement is owned by the cluster that created it. For as long as the owner reports it,
-// the other cluster stores two records: a copy, and a receipt as evidence that the copy was made. A
-// receipt without a copy means that a user has ended the copy. This is reported back, and the owner
-// then ends the original.
+// Each cluster copies the other's active acknowledgements. An ended acknowledgement stays in the state
+// and in the report, and the earliest end replaces the other cluster's copy.
 //
 // The package upholds I6 and I24 (see `tocsin help invariants`).
 package partner

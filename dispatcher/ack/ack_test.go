@@ -83,6 +83,23 @@ func TestIndex(t *testing.T) {
 	expectAcked(load, ackedAt, 4*time.Hour, "ann")
 }
 
+// An end in the future would keep the escalation timer stopped.
+func TestEndedAckEndsNoLaterThanItsRecord(t *testing.T) {
+	disk := alertOf("Disk", time.Hour)
+	a, err := ack.New("ann", "", []*alert.Alert{disk}, 0, ackedAt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	endedAt := ackedAt.Add(time.Minute)
+	a.EndedBy, a.Until = "user:ben", model.MillisOf(endedAt.Add(time.Hour)) // by a clock that is ahead
+	r := a.Record()
+	r.Stamp = model.MillisOf(endedAt)
+	index := ack.NewIndex(func() ack.RecordView { return recordView{1, []model.Record{r}} }, slog.New(slog.DiscardHandler))
+	if _, end := index.Last(disk); !end.Equal(endedAt) {
+		t.Errorf("the acknowledgement ends at %v, want %v", end, endedAt)
+	}
+}
+
 func TestNewRejectsInvalidInput(t *testing.T) {
 	many := make([]*alert.Alert, model.MaxAckAlerts+1)
 	for i := range many {

@@ -144,6 +144,9 @@ func (ix *Index) build(v RecordView) *snapshot {
 			ix.logger.Error("Failed to decode acknowledgement; ignoring it", "id", r.Name, "err", err)
 			continue
 		}
+		if a.EndedBy != "" && r.Stamp != 0 {
+			a.Until = min(a.Until, r.Stamp) // a partner's clock may be ahead
+		}
 		all = append(all, a)
 	}
 	if len(all) == 0 {

@@ -147,9 +147,13 @@ func (s *Acks) End(ctx context.Context, caller Caller, id string) error {
 	if err := caller.authorizeRecord(a.Teams); err != nil {
 		return err
 	}
-	ended := *a
-	ended.Until, ended.EndedBy = max(a.At, model.MillisOf(s.now())), cmp.Or(caller.Actor.Name, "anonymous")
-	r := ended.Record()
+	return s.writeEnd(ctx, caller, *a)
+}
+
+// writeEnd stores a as ended now.
+func (s *Acks) writeEnd(ctx context.Context, caller Caller, a model.Ack) error {
+	a.Until, a.EndedBy = max(a.At, model.MillisOf(s.now())), cmp.Or(caller.Actor.Name, "anonymous")
+	r := a.Record()
 	r.Rev = model.AnyRev
 	return s.writer.PutRecord(ctx, caller.actorFor(a.Teams), r, model.AuditNote{Action: "ack.end", Detail: "by " + a.By})
 }
@@ -169,17 +173,29 @@ func (s *Acks) EndFor(ctx context.Context, caller Caller, alerts []*alert.Alert,
 		}
 	}
 	for _, x := range active {
-		// Write the replacement first, so that the other alerts are never unacknowledged.
-		if others := slices.DeleteFunc(x.Alerts, isSelected); len(others) > 0 {
-			rest := ack.Narrow(x.Ack, others)
-			note := model.AuditNote{Action: "ack.create", Detail: fmt.Sprintf("alerts: %d, the rest of %s, by %s", len(others), x.Ack.ID, rest.By)}
-			if err := s.writer.PutRecord(ctx, caller.actorFor(rest.Teams), rest.Record(), note); err != nil {
-				return err
-			}
-		}
-		if err := s.End(ctx, caller, x.Ack.ID); err != nil {
+		if err := s.endExcept(ctx, caller, x.Ack, slices.DeleteFunc(x.Alerts, isSelected)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// endExcept ends an acknowledgement, except for some of its alerts. It divides the alerts and the
+// groups between two records, so that the history shows an end only where there is one.
+func (s *Acks) endExcept(ctx context.Context, caller Caller, a *model.Ack, kept []*alert.Alert) error {
+	if len(kept) == 0 {
+		return s.End(ctx, caller, a.ID)
+	}
+	rest, ended := ack.Narrow(a, kept), *a
+	rest.Groups, ended.Alerts = s.groupIDs(rest.Alerts), a.Alerts.Minus(rest.Alerts)
+	affected := s.groupIDs(ended.Alerts)
+	ended.Groups = slices.DeleteFunc(slices.Clone(a.Groups), func(id string) bool {
+		return slices.Contains(rest.Groups, id) && !slices.Contains(affected, id)
+	})
+	// Write the replacement first, so that its alerts are never unacknowledged.
+	note := model.AuditNote{Action: "ack.create", Detail: fmt.Sprintf("alerts: %d, the rest of %s, by %s", len(kept), a.ID, rest.By)}
+	if err := s.writer.PutRecord(ctx, caller.actorFor(rest.Teams), rest.Record(), note); err != nil {
+		return err
+	}
+	return s.writeEnd(ctx, caller, ended)
 }
