@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -195,8 +196,9 @@ const maxForwarderBytes = 128
 
 // sender describes the sender of a post for the history of changes.
 func sender(r *http.Request) string {
+	isHidden := func(c rune) bool { return !unicode.IsGraphic(c) }
 	name, err := url.QueryUnescape(r.Header.Get(alert.ForwarderHeader))
-	if err != nil || name == "" || len(name) > maxForwarderBytes || strings.ContainsFunc(name, unicode.IsControl) {
+	if err != nil || name == "" || len(name) > maxForwarderBytes || !utf8.ValidString(name) || strings.ContainsFunc(name, isHidden) {
 		return host(r.RemoteAddr)
 	}
 	return event.Forwarder(name, host(r.RemoteAddr))

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/event"
 	"tocsin/httpapi/ingest"
 )
 
@@ -104,5 +105,31 @@ func TestFormatErrors(t *testing.T) {
 	}
 	if got := ingest.FormatErrors(b); strings.Count(got, "\n") != 1000 || !strings.HasSuffix(got, "\nand 4002 more") {
 		t.Errorf("got %d newlines and the ending %q, want 1000 and \"and 4002 more\"", strings.Count(got, "\n"), got[len(got)-20:])
+	}
+}
+
+func TestForwarderNameIsPlainText(t *testing.T) {
+	const address = "192.0.2.1"
+	changes := event.NewHistory(time.Now, nil)
+	ingester := ingest.New(ingest.Options{
+		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: &recordingDispatcher{}, Changes: changes,
+		ResolveTimeout: func() time.Duration { return 5 * time.Minute }, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
+	})
+	for header, want := range map[string]string{
+		"z%C3%BCrich+1":          event.Forwarder("zürich 1", address),
+		"%1B[2J":                 address,
+		"%9B2J":                  address, // not UTF-8
+		"%E2%80%AEue":            address, // reverses the text that follows
+		"%zz":                    address,
+		strings.Repeat("x", 200): address,
+	} {
+		r := request(strings.NewReader(`[{"labels":{"a":"b"}}]`), -1)
+		r.Header.Set(alert.ForwarderHeader, header)
+		if _, err := ingester.Ingest(r, "v2"); err != nil {
+			t.Fatal(err)
+		}
+		if _, got := changes.LastPost(); got != want {
+			t.Errorf("the sender for %q is %q, want %q", header, got, want)
+		}
 	}
 }
