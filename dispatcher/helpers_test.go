@@ -89,6 +89,8 @@ type node struct {
 	// losses holds the dropped alerts that `tocsin why` reports.
 	losses   []model.Loss
 	versions versionList
+	// partner is the partner cluster that `tocsin why` sees in the status.
+	partner *model.PartnerStatus
 
 	*dispatcher.Dispatcher
 	cluster  *testCluster

@@ -238,11 +238,25 @@ func (f *forecast) viewAt(at time.Time) *view {
 	if i < 0 {
 		m := f.group.run.newMuterAsOf(f.group.route, at, f.asOf)
 		m.dryRun = true
-		i, f.views = len(f.views), append(f.views, f.group.newView(f.records, f.monoNow.Add(at.Sub(f.now)), m))
+		v := f.group.newView(f.recordsAt(at), f.monoNow.Add(at.Sub(f.now)), m)
+		i, f.views = len(f.views), append(f.views, v)
 	}
 	v := f.views[i]
 	v.timer = f.group.timerAt(v, f.timer)
 	return v
+}
+
+// recordsAt returns the alerts that are in the group at the given time. The next tick drops those
+// that are resolved and muted, so the end of the muting does not notify anyone of them.
+func (f *forecast) recordsAt(at time.Time) []*alert.Record {
+	if !at.After(f.tick) {
+		return f.records
+	}
+	dropped := f.viewAt(f.tick).endedMuted
+	if len(dropped) == 0 {
+		return f.records
+	}
+	return slices.DeleteFunc(slices.Clone(f.records), func(r *alert.Record) bool { return dropped.Has(r.Load().Hash) })
 }
 
 // candidateTimes returns the times at which a message may become due, in ascending order.

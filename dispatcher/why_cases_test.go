@@ -293,6 +293,39 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "joined its group later, and resolved before the node started", matchers: []string{`instance="db2"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull instance=db1")
+			tc.sleepUntil(2 * minute)
+			tc.fire("DiskFull instance=db2")
+			tc.sleepUntil(10 * minute)
+			tc.resolve("DiskFull instance=db1", "DiskFull instance=db2")
+			tc.sleepUntil(20 * minute)
+			tc.nodes[0].changes = event.NewHistory(tc.nodes[0].now, nil)
+		},
+	},
+	{
+		name: "silenced just before it resolved", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("DiskFull")
+			tc.sleepUntil(2 * minute)
+			tc.silences.put("s1", "DiskFull", tc.t0.Add(2*minute), tc.t0.Add(4*time.Hour))
+			tc.sleepUntil(3*minute + time.Microsecond) // the state has only milliseconds
+			tc.resolve("DiskFull")
+			tc.sleepUntil(4 * minute)
+		},
+	},
+	{
+		name: "resolved, and the partner may have notified", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.nodes[0].partner = &model.PartnerStatus{Name: "west"}
+			tc.fire("DiskFull")
+			tc.sleepUntil(12 * sec)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(20 * minute)
+		},
+	},
+	{
 		name: "resolved while its group still fires", matchers: []string{`instance="db1"`},
 		scenario: func(tc *testCluster) {
 			tc.fire("DiskFull instance=db1 team=often", "DiskFull instance=db2 team=often")

@@ -113,7 +113,7 @@ func (l *versionList) History(int) ([]*model.ConfigVersion, error) {
 
 // status returns the parts of the node's status that a story needs.
 func (n *node) status() model.Status {
-	s := model.Status{Peers: []model.Peer{{ID: "n0", Name: "mon1"}, {ID: "n1", Name: "mon2"}}}
+	s := model.Status{Peers: []model.Peer{{ID: "n0", Name: "mon1"}, {ID: "n1", Name: "mon2"}}, Partner: n.partner}
 	if !n.PausedUntil().IsZero() {
 		s.Node.Paused = "This node waits for a quorum."
 	}

@@ -14,7 +14,6 @@ import (
 
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
@@ -58,7 +57,7 @@ type noteIndex struct {
 // All returns all notes, oldest first. The caller must not modify the result.
 func (s *Notes) All() []*model.Note { return s.currentIndex().all }
 
-// Of returns the notes of the group with the given why.GroupID, oldest first. The caller must not
+// Of returns the notes of the group with the given model.GroupID, oldest first. The caller must not
 // modify the result.
 func (s *Notes) Of(group string) []*model.Note { return s.currentIndex().byGroup[group] }
 
@@ -106,7 +105,7 @@ func (s *Notes) Add(ctx context.Context, caller Caller, by, text string, groups 
 			return nil, caller.foreignAlertsError()
 		}
 		n.Teams = n.Teams.With(team)
-		id := why.GroupID(g.Receiver, g.Group)
+		id := model.GroupID(g.Receiver, g.Group)
 		if len(s.Of(id)) >= maxGroupNotes {
 			return nil, fmt.Errorf("%w: the group has %d notes already: remove one first", ErrInvalidNote, maxGroupNotes)
 		}

@@ -55,11 +55,11 @@ func (ex *Explainer) findEnded(selects func(alert.Labels) bool, id string) ([]*e
 	byID := make(map[string]*ended)
 	for _, c := range ends {
 		for _, e := range ex.groupsOf(c, p) {
-			if known := byID[GroupID(e.receiver, e.group)]; known != nil {
+			if known := byID[model.GroupID(e.receiver, e.group)]; known != nil {
 				known.more++
 				continue
 			}
-			byID[GroupID(e.receiver, e.group)], out = e, append(out, e)
+			byID[model.GroupID(e.receiver, e.group)], out = e, append(out, e)
 		}
 	}
 	for _, r := range slices.Backward(p.Runs) {
@@ -70,7 +70,7 @@ func (ex *Explainer) findEnded(selects func(alert.Labels) bool, id string) ([]*e
 		}
 	}
 	for i := range views {
-		if e := byID[GroupID(views[i].Receiver, views[i].LedgerKey)]; e != nil {
+		if e := byID[model.GroupID(views[i].Receiver, views[i].LedgerKey)]; e != nil {
 			e.view = &views[i]
 		}
 	}

@@ -22,7 +22,7 @@ const stateOver = "over"
 func (ex *Explainer) EndedStory(id string) (s timeline.Story, ok bool) {
 	all, p := ex.findEnded(func(alert.Labels) bool { return true }, id)
 	for _, e := range all {
-		if GroupID(e.receiver, e.group) == id || e.run != nil && slices.Contains(e.run.FormerIDs, id) {
+		if model.GroupID(e.receiver, e.group) == id || e.run != nil && slices.Contains(e.run.FormerIDs, id) {
 			return ex.explainEnded(e, p).Story, true
 		}
 	}
@@ -46,6 +46,9 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		q.alert, q.until, q.muteSteps = c.Hash, c.At, ex.muteSteps(changes, rt)
 	}
 	s.Steps = receivedSteps(c.StartsAt, changes)
+	if !e.seen && e.hasSeveralAlerts() {
+		s.Steps[0].Text = "The first alert of its group started firing"
+	}
 	s.Steps[0].Note = ex.Recent().Again(c.Hash, c.StartsAt)
 	switch {
 	case rt != nil:
@@ -62,6 +65,9 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	}
 	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p))
 	outcome := q.outcome()
+	if len(outcome.reached) == 0 {
+		outcome.gap = ex.recordGap(p, c.StartsAt)
+	}
 	s.Notified = len(outcome.reached) > 0
 	if e.seen || !e.run.Open {
 		s.Steps = append(s.Steps, e.endStep(outcome, muteSteps, rt, ids))
@@ -75,10 +81,28 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{View: e.view}, nil, ex.opts.Dispatcher.Outlook(e.view))...)
 	}
 	verdict := timeline.Verdict{First: "Over", Then: outcome.text()}
-	if e.receiver == "" || p.err != nil {
+	if e.receiver == "" || outcome.gap != "" {
 		verdict.Then = "no notification of it is on record"
 	}
 	return timeline.Explanation{Story: s, Verdict: verdict}
+}
+
+func (e *ended) hasSeveralAlerts() bool { return e.run.Count > 1 || len(e.run.Alerts) > 1 }
+
+// recordGap returns why the history may lack notifications that were sent since a time, or "".
+func (ex *Explainer) recordGap(p *past, since time.Time) string {
+	switch status := ex.opts.Status(); {
+	case p.err != nil:
+		return "No notification is on record."
+	case since.Before(p.CompleteFrom):
+		return "No notification is on record, but the history does not go back to the start of the alert."
+	case status.Partner != nil:
+		return "No notification is on record here. Partner " + status.Partner.Name + " has its own history."
+	case status.Cluster.Enabled && !status.Cluster.Quorum.Held:
+		return "No notification is on record, but this node has no quorum. Another node may have sent one."
+	default:
+		return ""
+	}
 }
 
 // findRoute returns the route of the running configuration that leads to the group, or nil.
@@ -103,7 +127,7 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, i
 	case e.seen:
 	case e.run.EndUnknown:
 		s.Text = "Ended at this time or later"
-	case e.run.Count > 1 || len(e.run.Alerts) > 1:
+	case e.hasSeveralAlerts():
 		s.Text = "The last alert of its group ended"
 	default:
 		s.Text = "Ended"
@@ -111,6 +135,8 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, i
 	var reason string
 	switch lasted := c.At.Sub(c.StartsAt); {
 	case len(o.reached) > 0 || e.receiver == "" || rt != nil && len(integrations) == 0: // other steps explain these
+	case o.gap != "":
+		reason = o.gap
 	case o.failed:
 		reason = "No one was reached while it fired."
 	case len(muteSteps) > 0 && muteSteps[len(muteSteps)-1].Kind == timeline.Held:
@@ -155,7 +181,8 @@ func (ex *Explainer) recordedMuteSteps(r *history.Run, from, until time.Time) (s
 		}
 		s := ex.silencedStep(m.Silence.ID)
 		s.At = model.At(m.From)
-		if steps = append(steps, s); m.Until.Before(until) {
+		// The period also ends with the run, which does not end the silence.
+		if steps = append(steps, s); m.Until.Before(until) && m.Until.Equal(m.Silence.EndsAt.Time()) {
 			steps = append(steps, unmutedStep(&s, m.Until))
 		}
 	}

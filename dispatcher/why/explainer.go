@@ -34,7 +34,7 @@ type Options struct {
 	Silence func(id string) (*model.Silence, bool)
 	// Acks returns the acknowledgements that cover an alert at a time, newest first.
 	Acks func(*alert.Alert, time.Time) []*model.Ack
-	// Notes returns the notes of the group with this GroupID, oldest first.
+	// Notes returns the notes of the group with this model.GroupID, oldest first.
 	Notes func(group string) []*model.Note
 	// Teams returns the teams of the running configuration.
 	Teams   func() config.Teams

@@ -72,11 +72,8 @@ func StateOf(a *dispatcher.GroupedAlert) string {
 // Name returns the group's alertname label, or "" if it is not grouped by alertname.
 func (g *Group) Name() string { return g.View.Labels.Get("alertname") }
 
-// GroupID is model.GroupID.
-func GroupID(receiver, ledgerKey string) string { return model.GroupID(receiver, ledgerKey) }
-
-// ID returns the group's GroupID.
-func (g *Group) ID() string { return GroupID(g.View.Receiver, g.View.LedgerKey) }
+// ID returns the group's model.GroupID.
+func (g *Group) ID() string { return model.GroupID(g.View.Receiver, g.View.LedgerKey) }
 
 // ByUrgency compares groups for sorting: unmuted groups first, then by severity, then newest first.
 func ByUrgency(a, b *Group) int {

@@ -20,7 +20,7 @@ import (
 // of its groups, including the groups that the run has left after a route edit. run may be nil.
 func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string, run *history.Run) []*event.Change {
 	isOwn := func(c *event.Change) bool {
-		return c.Group == "" || c.Group == group && c.Receiver == receiver || run != nil && slices.Contains(run.FormerIDs, GroupID(c.Receiver, c.Group))
+		return c.Group == "" || c.Group == group && c.Receiver == receiver || run != nil && slices.Contains(run.FormerIDs, model.GroupID(c.Receiver, c.Group))
 	}
 	var changes []*event.Change
 	for c := range ex.opts.Changes.All() {

@@ -108,6 +108,8 @@ type outcome struct {
 	// reached lists the receivers that accepted a notification of the firing alert, in order.
 	reached []string
 	failed  bool
+	// gap says why a notification may be missing from the history. It is empty if reached is not.
+	gap string
 }
 
 func (q *sentQuery) outcome() (o outcome) {

@@ -67,7 +67,7 @@ func nextStep(svc *backend.Services, now time.Time) func(groupID string) string 
 		views := svc.Dispatcher.Groups(dispatcher.GroupFilter{})
 		byID := make(map[string]*dispatcher.GroupView, len(views))
 		for i := range views {
-			byID[why.GroupID(views[i].Receiver, views[i].LedgerKey)] = &views[i]
+			byID[model.GroupID(views[i].Receiver, views[i].LedgerKey)] = &views[i]
 		}
 		return byID
 	})

@@ -58,7 +58,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 func (u *UI) retryingGroups(f model.FailingIntegration) (ids []string) {
 	for e := range u.svc.Ledger.Entries() {
 		if e.Attempt > 0 && e.Key.Receiver == f.Receiver && e.Key.Integration == f.Integration {
-			ids = append(ids, why.GroupID(e.Key.Routed()))
+			ids = append(ids, model.GroupID(e.Key.Routed()))
 		}
 	}
 	slices.Sort(ids)
@@ -75,7 +75,7 @@ func (u *UI) describeFallback(receiver string, ids []string) string {
 	reached := make(map[string]bool)
 	for e := range u.svc.Ledger.Entries() {
 		if e.Key.Receiver == fallback.To && len(e.Must) > 0 {
-			id := why.GroupID(e.Key.Routed())
+			id := model.GroupID(e.Key.Routed())
 			if _, retrying := slices.BinarySearch(ids, id); retrying {
 				reached[id] = true
 			}

@@ -9,6 +9,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
 )
 
 // minFold is the smallest number of similar groups that are folded into one row.
@@ -31,7 +32,7 @@ func foldKeyOf(g *why.Group, sectionLabel string) foldKey {
 
 // id identifies the fold in URLs.
 func (k foldKey) id() string {
-	return why.GroupID(k.name, fmt.Sprintf("%d %t %s", k.severity, k.held, k.section))
+	return model.GroupID(k.name, fmt.Sprintf("%d %t %s", k.severity, k.held, k.section))
 }
 
 // foldGroups sorts groups by urgency and folds similar ones. If sectionLabel is set, only groups
@@ -107,7 +108,7 @@ func splitByLabel(v dispatcher.GroupView, label string) (parts []dispatcher.Grou
 
 // sectionID identifies the section of a group in a list that is grouped by the label.
 func sectionID(g *why.Group, sectionLabel string) string {
-	return why.GroupID(sectionLabel, sectionValue(g, sectionLabel))
+	return model.GroupID(sectionLabel, sectionValue(g, sectionLabel))
 }
 
 // sectionValue returns the value of the label that the list is grouped by, or "".

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -18,7 +17,7 @@ func TestNotes(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
 	n.add("Slow severity=warning", "Search is slow", time.Hour)
-	h, id := n.handler(t), why.GroupID("team", n.groups[0].LedgerKey)
+	h, id := n.handler(t), model.GroupID("team", n.groups[0].LedgerKey)
 	const note = `<b>see</b> https://t.example/4?a=1&b="x, not javascript:alert(1)`
 	post(h, "/note?group="+id, "name=mallory&comment="+url.QueryEscape(note))
 	p := parsePage(t, get(h, "/group?id="+id))

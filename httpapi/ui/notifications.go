@@ -121,13 +121,13 @@ func (vb *viewBuilder) failing() []failure {
 	hasRetry := make(map[string]bool)
 	for e := range vb.ui.svc.Ledger.Entries() {
 		if e.Attempt > 0 {
-			hasRetry[why.GroupID(e.Key.Receiver, e.Key.Group)] = true
+			hasRetry[model.GroupID(e.Key.Receiver, e.Key.Group)] = true
 		}
 	}
 	failures := make(map[string]*failure)
 	for i := range vb.groups {
 		v := &vb.groups[i]
-		if !hasRetry[why.GroupID(v.Receiver, v.LedgerKey)] {
+		if !hasRetry[model.GroupID(v.Receiver, v.LedgerKey)] {
 			continue
 		}
 		all := vb.ui.svc.Dispatcher.Outlook(v)
@@ -232,7 +232,7 @@ func newIntegrationRow(name, receiver string) *integrationRow {
 func (vb *viewBuilder) historyRow(d *model.Delivery) historyRow {
 	r := historyRow{
 		At: d.At.Time(), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
-		ID: why.GroupID(d.Key.Routed()), Title: groupTitle(d.Key.Group), Message: why.MessageText(d),
+		ID: model.GroupID(d.Key.Routed()), Title: groupTitle(d.Key.Group), Message: why.MessageText(d),
 		Result: "delivered", Took: fmt.Sprintf("%d ms", d.Took), Bad: d.Outcome != model.OutcomeSent,
 	}
 	switch d.Outcome {

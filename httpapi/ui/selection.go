@@ -75,7 +75,7 @@ func (vb *viewBuilder) selectRow(ctx context.Context, q url.Values) selection {
 
 func (vb *viewBuilder) groupsWithID(ids ...string) (found []dispatcher.GroupView) {
 	for _, v := range vb.groups {
-		if slices.Contains(ids, why.GroupID(v.Receiver, v.LedgerKey)) {
+		if slices.Contains(ids, model.GroupID(v.Receiver, v.LedgerKey)) {
 			found = append(found, v)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
 )
 
 // join is like add, but puts the alert into the group that has only its alertname as a label.
@@ -137,7 +137,7 @@ func (p page) submit(h http.Handler, values url.Values) {
 
 func TestGroupInTheAddress(t *testing.T) {
 	n := nodesDown()
-	id := why.GroupID("team", n.groups[0].LedgerKey)
+	id := model.GroupID("team", n.groups[0].LedgerKey)
 	p := n.page(t, "/?group="+id)
 	p.expectText("#pane", "3 hosts (a, b, …) · prod, staging", "Acknowledge 3 alerts", "3 alerts, all with alertname NodeDown severity critical")
 	p.expectText("each", "instance cluster since", "b prod 01:03 UTC Silence")

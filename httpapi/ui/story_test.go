@@ -9,7 +9,6 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 )
 
@@ -81,7 +80,7 @@ func TestResolvedGroup(t *testing.T) {
 	key := model.DeliveryKey{Receiver: "team", Integration: "slack/1a2b", Group: `{}/{team="db"}:{alertname="DiskFull", instance="db1"}`}
 	n.entries = []*model.Entry{{Key: key, Stamp: millis(-31 * time.Minute), Resolved: model.AlertSet{1}}, {Key: model.DeliveryKey{Group: "old"}, Stamp: millis(-30 * time.Hour), Resolved: model.AlertSet{1}}}
 	n.history = []model.Delivery{{Key: key, Outcome: model.OutcomeSent, At: millis(-31 * time.Minute), Resolved: 1}}
-	p := n.page(t, "/group?id="+why.GroupID(key.Receiver, key.Group))
+	p := n.page(t, "/group?id="+model.GroupID(key.Receiver, key.Group))
 	p.expectText("#what", "DiskFull db1")
 	p.expectText("story", "Slack notified 1 resolved")
 }
