@@ -17,6 +17,11 @@ type Stage struct {
 	Triggers []Trigger
 }
 
+// IsFallback reports whether the stage is notified if another receiver fails.
+func (s *Stage) IsFallback() bool {
+	return slices.ContainsFunc(s.Triggers, func(t Trigger) bool { return t.Fallback })
+}
+
 // Trigger is a condition for notifying a stage.
 type Trigger struct {
 	// Fallback selects the condition. If it is true, the trigger holds once messages to an

@@ -554,6 +554,14 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "escalated while its receiver fails", conf: escalationConfig, matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.breakReceiver("hook", 0, time.Hour, failsWith("503"))
+			tc.fire("DiskFull")
+			tc.sleepUntil(33 * minute)
+		},
+	},
+	{
 		name: "waits for the limit", conf: limitConfig, matchers: []string{`alertname=~"w0011|AlertStorm"`},
 		scenario: func(tc *testCluster) { tc.postStorm(12); tc.sleepUntil(3 * minute) },
 	},

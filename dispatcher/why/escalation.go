@@ -87,6 +87,8 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 		v.Then, v.At, v.After = "falls back to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
 	case next.escalation != nil:
 		v.Then, v.At, v.After = "escalates to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
+	case last.escalation != nil && v.Failed && !last.escalation.Stage.IsFallback():
+		v.Then, v.At, v.After = "escalated to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
 	case last.escalation != nil && v.Failed:
 		v.Then, v.At, v.After = "sent to "+last.escalation.Stage.Receiver+" instead", model.At(last.lastSent), "ago"
 	case last.escalation != nil:
