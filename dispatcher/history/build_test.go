@@ -265,6 +265,16 @@ func TestRunIsDescribedAndFound(t *testing.T) {
 	}
 }
 
+func TestOpenRunKnowsWhatStillFires(t *testing.T) {
+	p := &past{Sources: history.Sources{Now: at(100)}}
+	p.first("oncall", 1, down("db1", 0), down("db2", 0))
+	p.live("oncall", down("db2", 0))
+	r := history.Build(&p.Sources, history.Query{}).Runs[0]
+	if len(r.Alerts) != 2 || len(r.Firing) != 1 || r.Firing[0].Get("instance") != "db2" {
+		t.Errorf("got alerts %v, of which %v fire; want two, of which db2 fires", r.Alerts, r.Firing)
+	}
+}
+
 func TestSubjectIsBounded(t *testing.T) {
 	var alerts []*alert.Alert
 	for i := range 50 {

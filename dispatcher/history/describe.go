@@ -41,7 +41,9 @@ func (b *builder) describe(s *span) *Run {
 	}
 	d := description{run: r}
 	if s.live != nil {
-		d.addAlerts(b.liveAlerts(s))
+		if d.addAlerts(b.liveAlerts(s)); s.open {
+			r.Firing = slices.Clip(r.Alerts)
+		}
 	}
 	for _, part := range s.parts() {
 		if id := part.group.groupID(); id != r.ID && !slices.Contains(r.FormerIDs, id) {

@@ -78,6 +78,8 @@ type Run struct {
 	// Alerts holds the labels of some of the alerts, to search by. It has all firing alerts of an
 	// open run. Use Matches instead of reading it.
 	Alerts []alert.Labels
+	// Firing is the part of Alerts that fires now. It is empty unless the run is open.
+	Firing []alert.Labels
 	// Hashes identifies the alerts in Alerts. Partial is set if the run is known to have had other
 	// alerts, or if labels are missing.
 	Hashes  model.AlertSet

@@ -54,7 +54,7 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	switch wait, _ := r.timeToAck(); {
 	case ack != nil && r.Open && r.State() == Unacknowledged:
 		e.Outcome = "No longer acknowledged"
-		details = append(details, ack.Ack.By+" acknowledged at "+s.Clock(ack.At))
+		details = slices.Insert(details, 0, "acknowledged by "+ack.Ack.By+" at "+s.Clock(ack.At))
 	case ack != nil:
 		e.Outcome, e.Comment = ack.Ack.By+" acknowledged after "+Length(wait), ack.Ack.Comment
 		if silenced != nil {
@@ -196,7 +196,7 @@ func receivers(runs []*Run, kind history.Kind) (names []string) {
 }
 
 // where returns the location of runs. It counts pods or hosts only if the labels of all alerts are
-// known, and otherwise names just their places.
+// known, and otherwise names just their places. Of an open run, it counts the alerts that fire now.
 func where(runs []*Run) alert.Location {
 	if !slices.ContainsFunc(runs, func(r *Run) bool { return !slices.Equal(r.Where, runs[0].Where) }) {
 		return runs[0].Where
@@ -204,11 +204,14 @@ func where(runs []*Run) alert.Location {
 	var alerts, places []*alert.Alert
 	complete := true
 	for _, r := range runs {
-		known := r.Alerts
+		known := r.Firing
 		if len(known) == 0 {
-			known = []alert.Labels{r.Labels}
+			if known = r.Alerts; len(known) == 0 {
+				known = []alert.Labels{r.Labels}
+			}
+			// If alerts came and went, the record has an unknown share of them.
+			complete = complete && !r.Partial && len(known) == r.Count
 		}
-		complete = complete && !r.Partial && len(known) >= r.Count
 		for _, ls := range known {
 			alerts = append(alerts, &alert.Alert{Labels: ls})
 		}

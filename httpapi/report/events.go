@@ -31,6 +31,11 @@ func (s *Summary) clusterEvents(h *history.History) (events []apitypes.ReportEve
 			})
 		}
 	}
+	if from := s.NoQuorumSince; !from.IsZero() && !from.After(s.Until) {
+		events = append(events, apitypes.ReportEvent{
+			Kind: apitypes.EventQuorumLoss, At: model.At(from), Until: model.At(s.Now), Text: "This node has had no quorum for " + Length(s.Now.Sub(from)) + " so far.",
+		})
+	}
 	for _, o := range h.Outages {
 		if !o.Until.Before(s.Since) && !o.From.After(s.Until) {
 			events = append(events, apitypes.ReportEvent{Kind: apitypes.EventOutage, At: model.At(o.From), Until: model.At(o.Until), Text: outageText(&o)})
@@ -55,7 +60,8 @@ func versionText(v *history.Version) string {
 	default:
 		text = fmt.Sprintf("%s applied version %d", v.Author, v.Rev)
 	}
-	if v.Comment != "" {
+	// The comment of a first version from a file only repeats where it came from.
+	if v.Comment != "" && (v.Rev > 1 || !strings.HasPrefix(v.Author, "file of ")) {
 		text += ": " + v.Comment
 	}
 	return sentence(text)

@@ -70,7 +70,9 @@ func (m *markdown) figures(r *apitypes.Report) {
 		return
 	}
 	acks := "None was acknowledged."
-	if n.Acknowledged > 0 {
+	if n.Acknowledged == 1 {
+		acks = "1 acknowledged, after " + Length(time.Duration(n.SlowestAckMillis)*time.Millisecond) + "."
+	} else if n.Acknowledged > 1 {
 		acks = fmt.Sprintf("%d acknowledged, after %s (median) and %s at worst.", n.Acknowledged,
 			Length(time.Duration(n.MedianAckMillis)*time.Millisecond), Length(time.Duration(n.SlowestAckMillis)*time.Millisecond))
 	}

@@ -41,7 +41,10 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 	if q.From.IsZero() {
 		q.From = fittingStart(h.Runs, q.Until)
 	}
-	s := Summarize(h, Options{Since: q.From, Until: q.Until, Now: now, Unfolded: q.Group != "", Next: nextStep(svc, now)})
+	s := Summarize(h, Options{
+		Since: q.From, Until: q.Until, Now: now, NoQuorumSince: svc.Status().Cluster.Quorum.LostAt.Time,
+		Unfolded: q.Group != "", Next: nextStep(svc, now),
+	})
 	s.Report.URL = viewURL(svc.ExternalURL, q)
 	s.Report.Silences = activeSilences(svc.Silences.Silences(), model.MillisOf(q.Until))
 	s.Report.MoreSilences = max(0, len(s.Report.Silences)-maxSilences)

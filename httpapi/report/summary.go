@@ -35,6 +35,9 @@ type Options struct {
 	Since, Until time.Time
 	// Now is the current time. Its location is the time zone of the summary.
 	Now time.Time
+	// NoQuorumSince is when this node lost the quorum, or zero if it has one. The history has a loss
+	// only once it is over.
+	NoQuorumSince time.Time
 	// Unfolded gives each run its own entry.
 	Unfolded bool
 	// Next describes what is due next for a firing group, or returns "". It may be nil.

@@ -71,7 +71,7 @@ func TestOutcomes(t *testing.T) {
 		{"only the resolved notification failed", failedResolved, "Not acknowledged; sent to oncall", false},
 		{
 			"ack ended", critical(0).Deliver(0, history.Notified, pager).Ack(2, "ann", "").Add(60, history.Event{Kind: history.AckEnded}),
-			"No longer acknowledged; ann acknowledged at 03:02, escalates to leads in 4 min", true,
+			"No longer acknowledged; acknowledged by ann at 03:02, escalates to leads in 4 min", true,
 		},
 		{"ack counts from the first attempt", critical(30).Deliver(5, history.Failed, pager).Deliver(9, history.Notified, pager).Ack(12, "ann", ""), "ann acknowledged after 7 min; PagerDuty failed", false},
 		{"silence ended", unsilenced, "Not acknowledged; escalates to leads in 4 min", true},
@@ -121,6 +121,25 @@ func TestFoldWhere(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		a.Alerts = nil
+	}
+}
+
+// Pods that replaced each other are not added up, because the record has only some of them.
+func TestFoldWhereWithChangingPods(t *testing.T) {
+	a, b := critical(10, "pod=a1 namespace=a", "pod=a2 namespace=a", "pod=a3 namespace=a"), critical(10, "pod=b1 namespace=b")
+	a.Count = 2
+	for _, want := range [][]string{{"2 namespaces", "prod-eu1"}, {"3 pods", "2 namespaces", "prod-eu1"}} {
+		if got := summarize(reporttest.HistoryOf(lastDay, a, b)).Report.Other.Entries[0].Where; !slices.Equal(got, want) {
+			t.Errorf("with %d alerts firing: got %q, want %q", len(a.Firing), got, want)
+		}
+		a.Firing = a.Alerts[:2]
+	}
+}
+
+func TestQuorumLossThatIsNotOver(t *testing.T) {
+	s := report.Summarize(&history.History{}, report.Options{Since: lastDay.From, Until: now, Now: now, NoQuorumSince: now.Add(-5 * time.Minute)})
+	if got, want := report.Markdown(&s.Report, now), "This node has had no quorum for 5 min so far."; !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant %q", got, want)
 	}
 }
 
