@@ -24,7 +24,7 @@ type groupBody struct {
 	Receiver    string
 	Notified    []integrationStatus
 	Table       alertTable
-	// Escalated names the further receivers that were notified, as in ", escalated to leads".
+	// Escalated names the further receiver that was notified last, as in ", escalated to leads".
 	Escalated string
 	// Note is the latest note, or nil.
 	Note *model.Note
@@ -152,18 +152,21 @@ func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
 	}
 	out := vb.ui.svc.Dispatcher.Outlook(g.View)
 	b.Notified = integrationStatuses(b.Receiver, out)
+	var latest time.Time
 	for _, e := range vb.ui.svc.Dispatcher.Escalations(g.View) {
 		when := ", after " + timeline.Span(e.Stage.Triggers[0].After) + " without an ack"
 		if e.Stage.Triggers[0].Fallback {
 			when = ", if " + clip(e.Stage.Triggers[0].From) + " fails"
 		}
 		b.Notified = append(b.Notified, integrationStatuses(clip(e.Stage.Receiver)+when, e.Outlooks)...)
-		if slices.ContainsFunc(e.Outlooks, func(o dispatcher.Outlook) bool { return o.Notified }) {
-			verb := ", escalated to "
-			if slices.ContainsFunc(e.Stage.Triggers, func(t dispatcher.Trigger) bool { return t.Fallback }) {
-				verb = ", also sent to "
+		verb := ", escalated to "
+		if e.Stage.IsFallback() {
+			verb = ", sent to "
+		}
+		for _, o := range e.Outlooks { // the header has room for the latest stage only
+			if o.Notified && !o.Last.Before(latest) {
+				b.Escalated, latest = verb+clip(e.Stage.Receiver), o.Last
 			}
-			b.Escalated += verb + clip(e.Stage.Receiver)
 		}
 	}
 	b.story, b.Why = vb.ui.svc.Why.Story(g), "Why no one was notified"

@@ -104,9 +104,9 @@ type historyBody struct {
 	Longer  string
 	Empty   bool
 	Figures []figure
-	// Grid, Histogram, Axis and Cluster are drawings. Busiest and Quorum are their captions.
+	// Grid, Histogram, Axis and Cluster are drawings. Bucket, Busiest and Quorum are their captions.
 	Grid, Histogram, Axis, Cluster template.HTML
-	Busiest, Quorum                string
+	Bucket, Busiest, Quorum        string
 	Sections                       []laneSection
 	Events                         []logLine
 	MoreEvents                     int
@@ -172,6 +172,7 @@ func newHistoryBody(s *report.Summary, q *historyQuery) *historyBody {
 		Grid: p.grid(), Axis: p.axis(), Cluster: p.clusterEvents(r.Events), Quorum: quorumText(r.Events), Sections: laneSections(s, p, q),
 	}
 	b.Histogram, b.Busiest = p.histogram(s)
+	_, b.Bucket = p.bucket()
 	b.describePeriod(s)
 	for _, e := range r.Events {
 		b.Events = append(b.Events, logLine{report.DayClock(e.At.Time, s.Now), clip(e.Text)})
@@ -238,7 +239,7 @@ func historyFigures(r *apitypes.Report) []figure {
 	return []figure{incidents, night, wait, escalated, noisiest}
 }
 
-// quorumText sums up the quorum losses. A loss is recorded only once it is over.
+// quorumText sums up the quorum losses.
 func quorumText(events []apitypes.ReportEvent) string {
 	var total time.Duration
 	for _, e := range events {

@@ -117,7 +117,8 @@ type runStory struct {
 	Omitted int
 }
 
-// runLine is an event. Times counts consecutive events with the same text.
+// runLine is an event. Times counts consecutive events with the same text. Of failures, it counts the
+// requests, as `tocsin why` does.
 type runLine struct {
 	at                        time.Time
 	Class, When, Text, Detail string
@@ -136,11 +137,11 @@ func runStories(s *report.Summary) (stories []runStory) {
 		}
 		for _, line := range runLines(r) {
 			if n := len(story.Lines) - 1; n >= 0 && story.Lines[n].Text == line.Text && story.Lines[n].Detail == line.Detail {
-				story.Lines[n].Times++
+				story.Lines[n].Times += max(1, line.Times)
 				continue
 			}
 			at := line.at.In(s.Now.Location())
-			if line.When, line.Times = at.Format("15:04"), 1; at.YearDay() != r.Start.In(at.Location()).YearDay() {
+			if line.When, line.Times = at.Format("15:04"), max(1, line.Times); at.YearDay() != r.Start.In(at.Location()).YearDay() {
 				line.When = report.DayClock(at, s.Now)
 			}
 			story.Lines = append(story.Lines, line)
@@ -159,7 +160,7 @@ func runLines(r *report.Run) []runLine {
 		e := &r.Events[i]
 		line := runLine{at: e.At, Text: clip(report.EventText(e)), Detail: clip(report.EventDetail(e))}
 		if e.Kind == history.Failed {
-			line.Class = "failed"
+			line.Class, line.Times = "failed", int(e.Delivery.Tries)
 		} else if e.Kind.IsNotification() {
 			line.Class = "sent"
 		}

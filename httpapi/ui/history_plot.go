@@ -137,17 +137,31 @@ func (p *plot) axis() template.HTML {
 	return d.html()
 }
 
-// histogram draws the notifications of each hour by severity, upward from y = 0, and describes them.
+// bucket returns the width of the histogram's bars, and its name. In a short period, a bar for a whole
+// hour would cover times at which nothing was sent.
+func (p *plot) bucket() (time.Duration, string) {
+	switch length := p.until.Sub(p.since); {
+	case length <= time.Hour:
+		return time.Minute, "minute"
+	case length <= 6*time.Hour:
+		return 10 * time.Minute, "10 min"
+	default:
+		return time.Hour, "hour"
+	}
+}
+
+// histogram draws the notifications of each bucket by severity, upward from y = 0, and describes them.
 func (p *plot) histogram(s *report.Summary) (_ template.HTML, caption string) {
 	const height, minScale = 50, 8
 	first := p.firstHour()
-	hours := make([][alert.Info + 1]int, p.until.Sub(first)/time.Hour+1)
-	totals := make([]int, len(hours))
+	width, _ := p.bucket()
+	buckets := make([][alert.Info + 1]int, p.until.Sub(first)/width+1)
+	totals := make([]int, len(buckets))
 	for _, r := range s.Runs {
 		for _, e := range r.Notifications {
-			hour := e.At.Sub(first) / time.Hour
-			hours[hour][r.Severity]++
-			totals[hour]++
+			i := e.At.Sub(first) / width
+			buckets[i][r.Severity]++
+			totals[i]++
 		}
 	}
 	top := slices.Max(totals)
@@ -155,9 +169,9 @@ func (p *plot) histogram(s *report.Summary) (_ template.HTML, caption string) {
 		return "", "none"
 	}
 	var d drawing
-	for i, bySeverity := range hours {
-		start, y := first.Add(time.Duration(i)*time.Hour), 0.0
-		from, to := p.x(start), p.x(start.Add(time.Hour))
+	for i, bySeverity := range buckets {
+		start, y := first.Add(time.Duration(i)*width), 0.0
+		from, to := p.x(start), p.x(start.Add(width))
 		gap := min(0.3, (to-from)/14)
 		for severity, n := range bySeverity {
 			if n > 0 {

@@ -91,6 +91,7 @@ func TestHistoryQueries(t *testing.T) {
 	} {
 		historyPage(t, h, query).expectText("head", want)
 	}
+	historyPage(t, h, "hours=1").expectText("tall", "Notifications per minute", "most at 08:29")
 	historyPage(t, h, "q=nowhere").expectText("#empty", "No alerts match", "Show the last 5 days")
 	historyPage(t, h, "q=a%3D~%22(%22").expectText("notice", "Invalid matcher")
 	historyPage(t, h, "group=unknown&hours=24").expectText("#empty", "This group has no history")
@@ -107,7 +108,7 @@ func TestHistoryOfGroup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	historyPage(t, h, link.RawQuery+"&hours=12").expectText("#stories", "Fri 02:14 to Fri 04:12", "Failed to notify PagerDuty of oncall (2 times) 503",
+	historyPage(t, h, link.RawQuery+"&hours=12").expectText("#stories", "Fri 02:14 to Fri 04:12", "Failed to notify PagerDuty of oncall (4 times) 503",
 		"02:19 Fell back to SNS of sms", "02:29 Escalated to Pushover of leads", "02:31 cem acknowledged switch of r0 is dead", "04:12 Resolved")
 }
 

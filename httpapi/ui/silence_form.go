@@ -191,22 +191,39 @@ func newPreview(found []*dispatcher.GroupedAlert, empty bool, vb *viewBuilder) p
 	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int {
 		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt))
 	})
-	var rows [][]*alert.Alert
-	for i, a := range found {
+	for _, a := range found {
 		pr.Critical += btoi(why.SeverityOf(a) == alert.Critical)
 		pr.Firing += btoi(why.StateOf(a) == why.Firing)
-		if i < maxPreview {
-			rows = append(rows, []*alert.Alert{a.Alert})
-		}
 	}
+	rows, severities := previewRows(found)
+	pr.More = pr.N
 	for i, where := range alert.WhereEach(rows) {
-		pr.Rows = append(pr.Rows, previewRow{severityClass(why.SeverityOf(found[i])), clip(alert.Title(rows[i])), newLocation(where)})
+		pr.Rows = append(pr.Rows, previewRow{severityClass(severities[i]), clip(alert.Title(rows[i])), newLocation(where)})
+		pr.More -= len(rows[i])
 	}
-	pr.More = pr.N - len(pr.Rows)
 	all := 0
 	vb.eachAlert(func(*dispatcher.GroupedAlert) { all++ })
 	pr.NearlyAll = silence.MatchesNearlyAll(pr.N, all)
 	return pr
+}
+
+// previewRows returns the alerts and the severity of at most maxPreview rows. If there are too many
+// alerts for a row each, the alerts of one rule and severity share a row.
+func previewRows(found []*dispatcher.GroupedAlert) (rows [][]*alert.Alert, severities []alert.Severity) {
+	type key struct {
+		rule     string
+		severity alert.Severity
+	}
+	var keys []key
+	for _, a := range found {
+		k := key{a.Alert.Labels.Get("alertname"), why.SeverityOf(a)}
+		if i := slices.Index(keys, k); i >= 0 && len(found) > maxPreview {
+			rows[i] = append(rows[i], a.Alert)
+		} else if len(rows) < maxPreview {
+			keys, rows, severities = append(keys, k), append(rows, []*alert.Alert{a.Alert}), append(severities, k.severity)
+		}
+	}
+	return rows, severities
 }
 
 // Summary describes the affected alerts, such as "3 critical alerts".

@@ -44,6 +44,16 @@ func TestSilences(t *testing.T) {
 	}
 }
 
+// One rule with many alerts must not push the other rules out of the preview.
+func TestLongPreviewHasARowPerRule(t *testing.T) {
+	n := newNode()
+	for _, name := range strings.Fields("a b c d e f") {
+		n.add("NodeDown severity=critical team=db instance="+name, "Node is unreachable.", time.Minute)
+	}
+	n.add("DiskFull severity=warning team=db instance=db1", "Disk is full.", time.Minute)
+	n.page(t, "/silence-new?matcher="+url.QueryEscape(`team="db"`)).expectText("#preview", "Node is unreachable. 6 hosts", "Disk is full. db1")
+}
+
 func TestPreviewOfASilence(t *testing.T) {
 	n := newNode()
 	for _, name := range []string{"db1", "db2", "db3"} {

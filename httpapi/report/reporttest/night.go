@@ -64,7 +64,7 @@ func (r Run) Deliver(minutes int, kind history.Kind, to string) Run {
 	d := &model.Delivery{Key: model.DeliveryKey{Receiver: receiver, Integration: integration}, Firing: uint32(r.Count), Reason: model.ReasonFirst}
 	switch kind {
 	case history.Failed:
-		d.Error = "503 Service Unavailable"
+		d.Error, d.Tries = "503 Service Unavailable", 2
 	case history.FellBack:
 		d.Escalation = &model.Escalation{Fallback: true, From: "oncall", After: model.Seconds(60 * minutes)}
 	case history.Escalated:
