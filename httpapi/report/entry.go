@@ -75,6 +75,10 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 		if n := len(r.Notifications); n > 1 && len(details) == 0 {
 			details = append(details, "the last at "+s.Clock(r.Notifications[n-1].At))
 		}
+		// An inhibited alert often outlasts its source by a moment, so it is not muted at its end.
+		if n := len(r.Muted); n > 0 && !r.Open && r.firstAttempt.IsZero() {
+			details = append(details, MuteText(&r.Muted[n-1]))
+		}
 	}
 	if r.Open && r.State() == Muted && !r.IsHeld() && silenced == nil {
 		details = append(details, MuteText(&r.Muted[len(r.Muted)-1]))

@@ -136,6 +136,14 @@ func TestFoldWhereWithChangingPods(t *testing.T) {
 	}
 }
 
+func TestInhibitionThatEndedJustBeforeItsRun(t *testing.T) {
+	r := critical(10)
+	r.Muted = []history.Mute{{Kind: history.ByInhibition, From: r.Start, Until: r.End.Add(-time.Second), By: "NodeDown"}}
+	if got, want := summarize(reporttest.HistoryOf(lastDay, r)).Report.Other.Entries[0].Detail, "inhibited by NodeDown"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestQuorumLossThatIsNotOver(t *testing.T) {
 	s := report.Summarize(&history.History{}, report.Options{Since: lastDay.From, Until: now, Now: now, NoQuorumSince: now.Add(-5 * time.Minute)})
 	if got, want := report.Markdown(&s.Report, now), "This node has had no quorum for 5 min so far."; !strings.Contains(got, want) {
