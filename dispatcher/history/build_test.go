@@ -288,3 +288,40 @@ func TestSubjectIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestUnackedAlertsOfAnAcknowledgedRun(t *testing.T) {
+	db1, db2 := down("db1", 0), down("db2", 10)
+	ack := func(a *alert.Alert, from, until int) *model.Ack {
+		return &model.Ack{
+			At: ms(from), Until: ms(until), Alerts: model.NewAlertSet(a.Hash), Newest: model.MillisOf(alert.Time(a.StartsAt)),
+			Groups: []string{model.GroupID("oncall", groupKey)},
+		}
+	}
+	for _, c := range []struct {
+		name   string
+		other  *alert.Alert
+		muted  bool
+		acks   []*model.Ack
+		since  time.Time
+		partly bool
+	}{
+		{"joined", db2, false, []*model.Ack{ack(db1, 2, 60)}, at(10), true},
+		{"joined but muted", db2, true, []*model.Ack{ack(db1, 2, 60)}, time.Time{}, false},
+		{"both acknowledged", db2, false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 60)}, time.Time{}, false},
+		{"one expired", db2, false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 20)}, at(20), true},
+		{"both expired", db2, false, []*model.Ack{ack(db2, 12, 25), ack(db1, 2, 20)}, at(20), false},
+		{"fired again", down("db2", 15), false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 60)}, at(15), true},
+	} {
+		p := past{Sources: history.Sources{Now: at(30), Acks: c.acks, Changes: slices.Values([]event.Change{})}}
+		p.first("oncall", 1, db1)
+		p.live("oncall", db1)
+		other := dispatcher.GroupedAlert{Alert: c.other, Status: &dispatcher.AlertStatus{}}
+		if c.muted {
+			other.Status.State = dispatcher.StateSuppressed
+		}
+		p.Groups[0].Alerts = append(p.Groups[0].Alerts, other)
+		if r := history.Build(&p.Sources, history.Query{}).Runs[0]; !r.UnackedSince.Equal(c.since) || r.PartlyAcked != c.partly {
+			t.Errorf("%s: unacknowledged since %v, partly %t; want %v, %t", c.name, r.UnackedSince, r.PartlyAcked, c.since, c.partly)
+		}
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sort"
 
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
@@ -16,6 +18,7 @@ func (b *builder) addEvents(r *Run, s *span) {
 		r.Events = append(r.Events, part.reroutes...)
 	}
 	b.addAcks(r, s)
+	b.findUnacked(r, s)
 	r.Muted = b.mutedPeriods(r, s)
 	for _, m := range r.Muted {
 		if m.Silence != nil {
@@ -78,5 +81,38 @@ func (b *builder) addAcks(r *Run, s *span) {
 		if !a.IsActive(b.now) && (s.open || a.Until < s.end) {
 			r.Events = append(r.Events, Event{Kind: AckEnded, At: a.Until.Time(), Ack: a})
 		}
+	}
+}
+
+// findUnacked sets UnackedSince and PartlyAcked. An acknowledgement covers only the alerts that it
+// names, so the events alone do not tell whether the whole run is acknowledged.
+func (b *builder) findUnacked(r *Run, s *span) {
+	var acks []*model.Ack
+	for i := range r.Events {
+		if e := &r.Events[i]; e.Kind == Acknowledged {
+			acks = append(acks, e.Ack)
+		}
+	}
+	if !s.open || len(acks) == 0 {
+		return
+	}
+	first, anyAcked := forever, false
+	for _, a := range s.live.Alerts {
+		if a.Alert.Resolved(b.src.Now) || a.Status.State == dispatcher.StateSuppressed {
+			continue
+		}
+		start := model.MillisOf(alert.Time(a.Alert.StartsAt))
+		since, acked := start, false
+		for _, ack := range acks {
+			if start <= ack.Newest && ack.Alerts.Has(a.Alert.Hash) {
+				since, acked = max(since, ack.Until), acked || ack.IsActive(b.now)
+			}
+		}
+		if anyAcked = anyAcked || acked; !acked {
+			first = min(first, since, b.now)
+		}
+	}
+	if first != forever {
+		r.UnackedSince, r.PartlyAcked = first.Time(), anyAcked
 	}
 }

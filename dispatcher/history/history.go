@@ -86,6 +86,11 @@ type Run struct {
 	Partial bool
 	// Count is the largest number of alerts that are known to have fired at once.
 	Count int
+	// UnackedSince is set if the run is open and was acknowledged, but has alerts that are neither
+	// acknowledged nor muted now. It is when the first of those began or lost its acknowledgement.
+	// PartlyAcked is set if, besides those, an acknowledged alert still fires.
+	UnackedSince time.Time
+	PartlyAcked  bool
 
 	// Events is sorted by time, oldest first.
 	Events []Event

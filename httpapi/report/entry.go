@@ -53,7 +53,9 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	ack, silenced := r.First(history.Acknowledged), r.First(history.Silenced)
 	switch wait, _ := r.timeToAck(); {
 	case ack != nil && r.Open && r.State() == Unacknowledged:
-		e.Outcome = "No longer acknowledged"
+		if e.Outcome = "No longer acknowledged"; r.PartlyAcked {
+			e.Outcome = "Only partly acknowledged"
+		}
 		details = slices.Insert(details, 0, "acknowledged by "+ack.Ack.By+" at "+s.Clock(ack.At))
 	case ack != nil:
 		e.Outcome, e.Comment = ack.Ack.By+" acknowledged after "+Length(wait), ack.Ack.Comment
@@ -107,6 +109,8 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 	}
 	first, details := runs[0], troubles(runs)
 	switch {
+	case len(waits) > 0 && first.Open && first.State() == Unacknowledged:
+		e.Outcome = "Has unacknowledged alerts"
 	case len(waits) > 0 && !e.NeedsAttention:
 		share := "all"
 		if len(waits) < len(runs) {

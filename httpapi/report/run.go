@@ -107,6 +107,9 @@ func (r *Run) Phases() []Phase {
 			changes = append(changes, change{at: e.At, acks: -1})
 		}
 	}
+	if !r.UnackedSince.IsZero() { // outweighs all acknowledgements, because they cover other alerts
+		changes = append(changes, change{at: r.UnackedSince, acks: -len(changes)})
+	}
 	for _, m := range r.Muted {
 		if changes = append(changes, change{at: m.From, mutes: 1}); !m.Until.IsZero() {
 			changes = append(changes, change{at: m.Until, mutes: -1})

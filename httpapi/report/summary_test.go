@@ -59,6 +59,8 @@ func TestOutcomes(t *testing.T) {
 	inhibited.Muted = []history.Mute{{Kind: history.ByInhibition, From: reporttest.At(4, 0), By: "NodeDown"}}
 	unsilenced := critical(0).Deliver(0, history.Notified, pager).Silence(5, "bob", "")
 	unsilenced.Muted[0].Until = reporttest.At(4, 0)
+	joined := critical(0).Deliver(0, history.Notified, pager).Ack(2, "ann", "")
+	joined.UnackedSince, joined.PartlyAcked = reporttest.At(4, 0), true
 	failedResolved := critical(10).Deliver(0, history.Notified, pager).Deliver(10, history.Failed, pager)
 	failedResolved.Events[1].Delivery.Firing, failedResolved.Events[1].Delivery.Resolved = 0, 1
 	for _, c := range []struct {
@@ -74,6 +76,7 @@ func TestOutcomes(t *testing.T) {
 			"No longer acknowledged; acknowledged by ann at 03:02, escalates to leads in 4 min", true,
 		},
 		{"ack counts from the first attempt", critical(30).Deliver(5, history.Failed, pager).Deliver(9, history.Notified, pager).Ack(12, "ann", ""), "ann acknowledged after 7 min; PagerDuty failed", false},
+		{"an alert joined", joined, "Only partly acknowledged; acknowledged by ann at 03:02, escalates to leads in 4 min", true},
 		{"silence ended", unsilenced, "Not acknowledged; escalates to leads in 4 min", true},
 		{"inhibited later", inhibited, "Not acknowledged; inhibited by NodeDown", false},
 		{"silenced from the start", critical(10).Silence(0, "bob", ""), "No one was notified; silenced by bob", false},
