@@ -196,15 +196,18 @@ func (t *topModel) setFilter(text string) {
 	t.filterAndSelect(selected)
 }
 
-// promptSilence asks for a duration and a reason, then silences the selected group.
+// promptSilence asks for a duration and a reason, then silences the alerts of the selected row.
 func (t *topModel) promptSilence() {
 	if t.selected >= len(t.filteredRows) {
 		return
 	}
-	set := t.filteredRows[t.selected].silenceLabels()
-	label := "Silence " + formatLabelArgs(set)
+	matchers, extra := t.filteredRows[t.selected].silenceMatchers(t.rows, t.filterWords())
+	label := "Silence " + formatMatcherArgs(matchers)
 	if where := t.filteredRows[t.selected].where; len(where) > 0 {
 		label += " (" + where.String() + ")"
+	}
+	if extra > 0 {
+		label += " and " + pluralize(extra, "other alert")
 	}
 	t.prompt = &prompt{label: label + " for: ", text: "2h", onSubmit: func(text string) tea.Cmd {
 		d, err := model.ParseDuration(text)
@@ -217,16 +220,16 @@ func (t *topModel) promptSilence() {
 				t.notice = "Not silenced: a reason is required"
 				return nil
 			}
-			return t.addSilence(set, time.Duration(d), reason)
+			return t.addSilence(matchers, time.Duration(d), reason)
 		}}
 		return nil
 	}}
 }
 
-func (t *topModel) addSilence(set map[string]string, duration time.Duration, reason string) tea.Cmd {
+func (t *topModel) addSilence(matchers []*labels.Matcher, duration time.Duration, reason string) tea.Cmd {
 	s := client.Silence{CreatedBy: username(), Comment: reason, StartsAt: t.r.con.now().UTC()}
 	s.EndsAt = s.StartsAt.Add(duration)
-	s.Matchers = toAPIMatchers(equalityMatchers(set))
+	s.Matchers = toAPIMatchers(matchers)
 	t.notice = "Silencing…"
 	return func() tea.Msg {
 		ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
@@ -234,7 +237,7 @@ func (t *topModel) addSilence(set map[string]string, duration time.Duration, rea
 		if _, err := t.client.PutSilence(ctx, s); err != nil {
 			return noticeMsg{"Not silenced: " + withoutHint(err)}
 		}
-		return noticeMsg{"Silenced " + formatLabelArgs(set) + " until " + s.EndsAt.Format("15:04") + " UTC"}
+		return noticeMsg{"Silenced " + formatMatcherArgs(matchers) + " until " + s.EndsAt.Format("15:04") + " UTC"}
 	}
 }
 
@@ -255,16 +258,12 @@ func (t *topModel) selectedID() string {
 	return ""
 }
 
+func (t *topModel) filterWords() []string { return strings.Fields(strings.ToLower(t.filter)) }
+
 // filterAndSelect applies the filter. If the group with the given ID is still shown, it selects
 // that group.
 func (t *topModel) filterAndSelect(id string) {
-	words := strings.Fields(strings.ToLower(t.filter))
-	t.filteredRows = nil
-	for _, row := range t.rows {
-		if row.matches(words) {
-			t.filteredRows = append(t.filteredRows, row)
-		}
-	}
+	t.filteredRows = filterTopRows(t.rows, t.filterWords())
 	if i := slices.IndexFunc(t.filteredRows, func(row topRow) bool { return row.id() == id }); i >= 0 {
 		t.selected = i
 	}
@@ -278,7 +277,7 @@ func (t *topModel) selectedMatchers() []string {
 		return nil
 	}
 	var out []string
-	for _, m := range equalityMatchers(t.filteredRows[t.selected].silenceLabels()) {
+	for _, m := range equalityMatchers(t.filteredRows[t.selected].groupLabels()) {
 		out = append(out, m.String())
 	}
 	return out

@@ -2,11 +2,14 @@ package cli
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
+	"github.com/prometheus/alertmanager/pkg/labels"
+
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/match/suggest"
 	"tocsin/httpapi/client"
 )
 
@@ -20,8 +23,8 @@ type topRow struct {
 	shown []client.Alert
 	title string
 	where alert.Location
-	// searchText is the lowercase text that the filter is matched against.
-	searchText string
+	// searchTexts holds, for each alert of group, the lowercase text that the filter is matched against.
+	searchTexts []string
 }
 
 // buildTopRows returns the groups ordered by urgency, and a summary of their alerts.
@@ -38,13 +41,11 @@ func buildTopRows(groups []client.AlertGroup) (rows []topRow, counts string) {
 		})
 		shown = append(shown, plainAlerts(row.shown...))
 		row.title = alert.Title(shown[len(shown)-1])
-		words := []string{g.Receiver.Name, row.title}
 		for i := range g.Alerts {
 			a := &g.Alerts[i]
 			alerts[a.Fingerprint] = a
-			words = append(words, a.Annotations["summary"], formatLabelArgs(a.Labels))
+			row.searchTexts = append(row.searchTexts, strings.ToLower(g.Receiver.Name+" "+a.Annotations["summary"]+" "+formatLabelArgs(a.Labels)))
 		}
-		row.searchText = strings.ToLower(strings.Join(words, " "))
 		rows = append(rows, row)
 	}
 	for i, where := range alert.WhereEach(shown) {
@@ -79,16 +80,71 @@ func formatAlertCounts(alerts map[string]*client.Alert) string {
 
 func (row *topRow) id() string { return groupID(row.group.Receiver.Name, row.group.Labels) }
 
-// matches reports whether the row contains all words.
-func (row *topRow) matches(words []string) bool {
-	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(row.searchText, w) })
+// filterTopRows reduces the rows to the alerts that contain all of the lowercase words.
+func filterTopRows(rows []topRow, words []string) []topRow {
+	if len(words) == 0 {
+		return rows
+	}
+	groups := make([]client.AlertGroup, len(rows))
+	for i := range rows {
+		groups[i] = rows[i].group
+		groups[i].Alerts = nil
+		for j, text := range rows[i].searchTexts {
+			if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }) {
+				groups[i].Alerts = append(groups[i].Alerts, rows[i].group.Alerts[j])
+			}
+		}
+	}
+	filtered, _ := buildTopRows(groups)
+	return filtered
 }
 
-// silenceLabels returns the labels that a silence for the group should match. These are the group's
-// labels. If the group has none, the labels of its most urgent alert are used.
-func (row *topRow) silenceLabels() map[string]string {
+// groupLabels returns the group's labels. If it has none, it returns those of its most urgent alert.
+func (row *topRow) groupLabels() map[string]string {
 	if len(row.group.Labels) > 0 {
-		return maps.Clone(row.group.Labels)
+		return row.group.Labels
 	}
-	return maps.Clone(row.topAlert.Labels)
+	return row.topAlert.Labels
+}
+
+// silenceMatchers returns matchers for a silence of the row's alerts. They start from the group's
+// labels and those that the filter's words found. Further matchers exclude the other unsuppressed
+// alerts in all. extra counts those that no label can exclude.
+func (row *topRow) silenceMatchers(all []topRow, words []string) (ms []*labels.Matcher, extra int) {
+	seen, sets := make(map[string]bool), make([]alert.Labels, len(row.shown))
+	for i := range row.shown {
+		seen[row.shown[i].Fingerprint], sets[i] = true, alert.NewLabels(row.shown[i].Labels)
+	}
+	ms = equalityMatchers(row.group.Labels)
+	common := slices.DeleteFunc(suggest.Common(sets), func(m *labels.Matcher) bool { return row.group.Labels[m.Name] != "" })
+	for _, m := range common {
+		text := strings.ToLower(m.Name + "=" + m.Value)
+		if len(row.group.Labels) == 0 || m.Type == labels.MatchEqual && slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) }) {
+			ms = append(ms, m)
+		}
+	}
+	var others []alert.Labels
+	filter := match.NewFilter(ms)
+	for i := range all {
+		for j := range all[i].shown {
+			a := &all[i].shown[j]
+			if ls := alert.NewLabels(a.Labels); !seen[a.Fingerprint] && a.Status.State != stateSuppressed && filter.Match(ls) {
+				seen[a.Fingerprint], others = true, append(others, ls)
+			}
+		}
+	}
+	ms = append(ms, suggest.Minimal(common, others)...)
+	filter = match.NewFilter(ms)
+	return ms, len(slices.DeleteFunc(others, func(ls alert.Labels) bool { return !filter.Match(ls) }))
+}
+
+// formatMatcherArgs formats matchers as the arguments of a command.
+func formatMatcherArgs(ms []*labels.Matcher) string {
+	texts := make([]string, len(ms))
+	for i, m := range ms {
+		if texts[i] = m.String(); m.Type == labels.MatchEqual {
+			texts[i] = formatLabelArgs(map[string]string{m.Name: m.Value})
+		}
+	}
+	return strings.Join(texts, " ")
 }

@@ -203,6 +203,39 @@ func TestTopSilences(t *testing.T) {
 	}
 }
 
+func TestTopActsOnTheAlertsOfTheRow(t *testing.T) {
+	group := func(receiver string, hosts ...string) client.AlertGroup {
+		g := client.AlertGroup{Labels: map[string]string{"alertname": "Down"}, Receiver: client.Receiver{Name: receiver}}
+		for _, host := range hosts {
+			a := topGroup("Down", "critical", "active", time.Hour).Alerts[0]
+			a.Labels["instance"], a.Fingerprint = host, host
+			g.Alerts = append(g.Alerts, a)
+		}
+		return g
+	}
+	shop := group("shop", "db1", "db2", "web1")
+	for _, c := range []struct {
+		groups              []client.AlertGroup
+		filter, want, acked string
+	}{
+		{[]client.AlertGroup{shop}, "", `alertname=Down (`, "db1 db2 web1"},
+		{[]client.AlertGroup{shop}, "db1", `alertname=Down instance=db1 (`, "db1"},
+		{[]client.AlertGroup{shop}, "db", `alertname=Down instance=~"db1|db2" (`, "db1 db2"},
+		{[]client.AlertGroup{group("shop", "db1")}, "db1", `alertname=Down instance=db1 (`, "db1"},
+		{[]client.AlertGroup{group("ads", "ad1"), shop}, "ads", `alertname=Down instance=ad1 (`, "ad1"},
+	} {
+		node := &fakeTopClient{groups: c.groups}
+		s := newScreen(t, node)
+		s.model.setFilter(c.filter)
+		s.press("s")
+		s.expectLine(7, "Silence "+c.want)
+		s.press("enter", "x", "enter", "a")
+		if len(node.put.Matchers) != strings.Count(c.want, "=") || strings.Join(node.fingerprints, " ") != c.acked {
+			t.Errorf("filter %q: silenced %s and acknowledged %v, want %s and %s", c.filter, formatMatchers(node.put.Matchers), node.fingerprints, c.want, c.acked)
+		}
+	}
+}
+
 func TestTopAcknowledges(t *testing.T) {
 	node := &fakeTopClient{groups: sampleGroups()}
 	s := newScreen(t, node)
