@@ -3,9 +3,16 @@ package httpapi_test
 import (
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
+	"strconv"
+	"strings"
 	"testing"
 
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
@@ -37,5 +44,46 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 	}
 	if err := accesstest.SetPolicy(t.Context(), n.accessStore, access.Policy{LoopbackOff: true}); !errors.Is(err, access.ErrLockedOut) {
 		t.Errorf("SetPolicy = %v, want ErrLockedOut, because a team's admin cannot change the policy back", err)
+	}
+}
+
+// fixedGroups is a dispatcher with the given groups.
+type fixedGroups struct {
+	backend.Dispatcher
+	groups []dispatcher.GroupView
+}
+
+func (d fixedGroups) Groups(dispatcher.GroupFilter) []dispatcher.GroupView { return d.groups }
+
+func TestSilencePreviewOfATeam(t *testing.T) {
+	t.Parallel()
+	g := dispatcher.GroupView{Receiver: "all"}
+	for _, team := range []string{"db", "shop"} {
+		a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "Down", "team": team}))
+		g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: &a, Status: &dispatcher.AlertStatus{State: dispatcher.StateActive}})
+	}
+	db := &config.Team{Name: "db"}
+	db.Matchers.List = labels.Matchers{{Name: "team", Value: "db"}}
+	n := newNode(t, func(o *httpapi.Options) {
+		o.Services.Dispatcher = fixedGroups{o.Services.Dispatcher, []dispatcher.GroupView{g}}
+		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": db}} }
+	})
+	for i, c := range []struct{ team, filter, want string }{
+		{"", "alertname%3DDown", "2 alerts would be silenced"},
+		{"db", "alertname%3DDown", "1 alert would be silenced"},
+		{"db", "alertname%3DDown", "Limited to your team"},
+		{"db", "team%3Dshop", "team db"},
+	} {
+		_, secret, err := n.accessStore.Create(t.Context(), access.TokenSpec{Name: "t" + strconv.Itoa(i), Role: access.Operator, Team: c.team})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, w := httptest.NewRequest(http.MethodGet, "/silence-new?filter="+c.filter, nil), httptest.NewRecorder()
+		r.Header.Set("Authorization", "Bearer "+secret)
+		n.server.Handler().ServeHTTP(w, r)
+		_, preview, _ := strings.Cut(w.Body.String(), `id="preview"`)
+		if preview, _, _ = strings.Cut(preview, "<fieldset>"); !strings.Contains(preview, c.want) {
+			t.Errorf("team %q, filter %s: got %d and the preview %s, want %q", c.team, c.filter, w.Code, preview, c.want)
+		}
 	}
 }

@@ -80,3 +80,23 @@ func CheckReceiverTest(ctx context.Context, receiver string) error {
 func Caller(ctx context.Context) oncall.Caller {
 	return oncall.Caller{Actor: Actor(ctx), Scope: ScopeOf(ctx)}
 }
+
+// CallerAt returns the Caller that the request would have at another route, given as "METHOD path".
+// A preview needs it, because a route for viewers does not look up the caller's teams. CallerAt does
+// not check the caller's role; see MayCall.
+func CallerAt(ctx context.Context, route string) (oncall.Caller, error) {
+	c := oncall.Caller{Actor: Actor(ctx)}
+	a, ok := ctx.Value(admissionKey{}).(admission)
+	if !ok {
+		return c, nil
+	}
+	method, path, _ := strings.Cut(route, " ")
+	required, identity := requirementOf(method, path), callerOf(ctx)
+	teams, _ := required.match(identity.grants, identity.anonymous)
+	scope, denied := a.gate.resolveScope(teams, required)
+	if denied != nil {
+		return c, denied
+	}
+	c.Scope = scope
+	return c, nil
+}

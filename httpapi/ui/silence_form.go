@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -50,11 +51,11 @@ type choice struct {
 
 // preview describes the alerts that a silence would mute now.
 type preview struct {
-	Problem     string
-	N, Critical int
-	// Firing counts the matching alerts that are not suppressed yet. Extra counts how many of them
-	// would be silenced although the user did not select them.
-	Firing    int
+	Problem string
+	// Denied says why the caller's teams rule out the silence. Team holds the matchers that they add.
+	Denied, Team string
+	N, Critical  int
+	// Extra counts the unsuppressed alerts that would be silenced although the user did not select them.
 	Extra     int
 	Rows      []previewRow
 	More      int
@@ -103,17 +104,54 @@ func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
 	if len(picked.alerts) > 0 {
 		ms = vb.selectionMatchers(picked)
 	}
-	found, err := vb.matchingAlerts(newSilence(ms))
+	s := newSilence(ms)
+	added, err := restrictToTeam(c.Request().Context(), s)
+	if err != nil {
+		b.Matchers = vb.matcherChoices(ms)
+		_, b.Preview.Denied = u.describeError(err)
+		return b
+	}
+	found, err := vb.matchingAlerts(s)
 	if err != nil {
 		b.Preview.Problem = err.Error()
 		return b
 	}
 	b.Matchers, b.Narrow = vb.matcherChoices(ms), narrowingChoices(ms, found)
 	b.Preview = newPreview(found, len(ms) == 0, vb)
+	b.Preview.Team = added
 	if len(picked.alerts) > 0 {
-		b.Preview.Extra = b.Preview.Firing - len(picked.alerts)
+		b.Preview.Extra = countUnselected(found, picked.alerts)
 	}
 	return b
+}
+
+// restrictToTeam adds to a result of newSilence the matchers that the caller's team would add, and
+// returns their text.
+func restrictToTeam(ctx context.Context, s *model.Silence) (added string, _ error) {
+	if len(s.MatcherSets) == 0 {
+		return "", nil
+	}
+	caller, err := access.CallerAt(ctx, "POST /silences")
+	if err != nil {
+		return "", err
+	}
+	own := len(s.MatcherSets[0])
+	if s.MatcherSets[0], err = caller.RestrictMatchers(s.MatcherSets[0]); err != nil || len(s.MatcherSets[0]) == own {
+		return "", err
+	}
+	return (&model.Silence{MatcherSets: [][]model.Matcher{s.MatcherSets[0][own:]}}).MatcherText(), nil
+}
+
+// countUnselected counts the unsuppressed alerts in found that are not in selected.
+func countUnselected(found, selected []*dispatcher.GroupedAlert) (n int) {
+	isSelected := make(map[model.AlertHash]bool, len(selected))
+	for _, a := range selected {
+		isSelected[a.Alert.Hash] = true
+	}
+	for _, a := range found {
+		n += btoi(why.StateOf(a) == why.Firing && !isSelected[a.Alert.Hash])
+	}
+	return n
 }
 
 // matcherChoices returns each matcher with the number of alerts that it matches.
@@ -193,7 +231,6 @@ func newPreview(found []*dispatcher.GroupedAlert, empty bool, vb *viewBuilder) p
 	})
 	for _, a := range found {
 		pr.Critical += btoi(why.SeverityOf(a) == alert.Critical)
-		pr.Firing += btoi(why.StateOf(a) == why.Firing)
 	}
 	rows, severities := previewRows(found)
 	pr.More = pr.N
