@@ -41,6 +41,32 @@ func TestSendTest(t *testing.T) {
 	})
 }
 
+func TestSendTestToOneIntegration(t *testing.T) {
+	const twoWebhooks = `
+route: {receiver: first}
+receivers:
+- name: first
+  webhook_configs: [{url: 'http://localhost/a'}, {url: 'http://localhost/b'}]
+`
+	withCluster(t, 1, twoWebhooks, func(tc *testCluster) {
+		send := func(integration string) ([]dispatcher.TestResult, error) {
+			return tc.nodes[0].SendTest(tc.t.Context(), dispatcher.TestRequest{Receiver: "first", Integration: integration})
+		}
+		if results, err := send("webhook/1"); err != nil || len(results) != 1 || results[0].Integration != "webhook/1" || results[0].Result.Err != nil {
+			t.Errorf("SendTest(webhook/1) = %+v, %v; want one success there", results, err)
+		}
+		if _, err := send("webhook/2"); !errors.Is(err, dispatcher.ErrNoIntegration) {
+			t.Errorf("SendTest(unknown integration) = %v, want ErrNoIntegration", err)
+		}
+		if len(tc.requests) != 1 {
+			t.Errorf("got %d requests, want 1", len(tc.requests))
+		}
+		if results, err := send(""); err != nil || len(results) != 2 {
+			t.Errorf("SendTest(all) = %+v, %v; want two results", results, err)
+		}
+	})
+}
+
 // Only one test runs at a time, and it has a timeout.
 func TestSendTestOneAtATime(t *testing.T) {
 	withCluster(t, 1, twoReceivers, func(tc *testCluster) {

@@ -49,6 +49,7 @@ type node struct {
 	silences *fakeSilences
 	status   model.Status
 	config   *backend.Config
+	services *backend.Services
 	handler  http.Handler
 }
 
@@ -82,7 +83,7 @@ func newNode(tb testing.TB) *node {
 	e := echo.New()
 	e.HTTPErrorHandler = api.HandleError
 	api.Register(e.Group("/api/v2"))
-	n.handler = e
+	n.services, n.handler = svc, e
 	return n
 }
 
@@ -145,13 +146,15 @@ type fakeDispatcher struct {
 	store  *alert.Store
 	status map[uint64]dispatcher.AlertStatus
 	groups []dispatcher.GroupView
+	// running is the result of RunningConfig.
+	running dispatcher.RunningConfig
 	// statusCalls counts the calls of Status.
 	statusCalls int
 }
 
 func (d *fakeDispatcher) Post(alerts []alert.Alert) alert.PutResult { return d.store.Put(now, alerts) }
 
-func (d *fakeDispatcher) RunningConfig() dispatcher.RunningConfig { return dispatcher.RunningConfig{} }
+func (d *fakeDispatcher) RunningConfig() dispatcher.RunningConfig { return d.running }
 
 func (d *fakeDispatcher) Status(a *alert.Alert, _ time.Time) dispatcher.AlertStatus {
 	d.statusCalls++
@@ -182,7 +185,7 @@ func (d *fakeDispatcher) Groups(f dispatcher.GroupFilter) []dispatcher.GroupView
 		}
 		var kept []dispatcher.GroupedAlert
 		for _, a := range g.Alerts {
-			if f.Alert(a.Alert, d.Status(a.Alert, time.Time{})) {
+			if f.Alert == nil || f.Alert(a.Alert, d.Status(a.Alert, time.Time{})) {
 				kept = append(kept, a)
 			}
 		}
