@@ -91,14 +91,15 @@ type ReportEntry struct {
 const (
 	EventVersion    = "version"
 	EventQuorumLoss = "quorum_loss"
+	EventRecovery   = "recovery"
 	EventOutage     = "outage"
 )
 
-// ReportEvent is a configuration change, a quorum loss, or an outage of an integration.
+// ReportEvent is a configuration change, a quorum loss, a recovery, or an outage of an integration.
 type ReportEvent struct {
 	Kind string     `json:"kind"`
 	At   model.Time `json:"at"`
-	// Until is zero for a version.
+	// Until is zero for a version and a recovery.
 	Until   model.Time `json:"until,omitzero"`
 	Version uint64     `json:"version,omitempty"`
 	Text    string     `json:"text"`

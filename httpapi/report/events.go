@@ -36,6 +36,9 @@ func (s *Summary) clusterEvents(h *history.History) (events []apitypes.ReportEve
 			Kind: apitypes.EventQuorumLoss, At: model.At(from), Until: model.At(s.Now), Text: "This node has had no quorum for " + Length(s.Now.Sub(from)) + " so far.",
 		})
 	}
+	if r := s.Recovery; r != nil && s.contains(r.Begun.Time) {
+		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventRecovery, At: r.Begun, Text: recoveryText(r)})
+	}
 	for _, o := range h.Outages {
 		if !o.Until.Before(s.Since) && !o.From.After(s.Until) {
 			events = append(events, apitypes.ReportEvent{Kind: apitypes.EventOutage, At: model.At(o.From), Until: model.At(o.Until), Text: outageText(&o)})
@@ -65,6 +68,18 @@ func versionText(v *history.Version) string {
 		text += ": " + v.Comment
 	}
 	return sentence(text)
+}
+
+// recoveryText gives no length of a quorum loss, because a recovery discards the log that dates it.
+func recoveryText(r *model.Incarnation) string {
+	switch {
+	case r.FromBackup:
+		return "The cluster was bootstrapped from a backup on " + r.By + "."
+	case r.Automatic:
+		return "The cluster recovered automatically, with " + r.By + " as its only voter."
+	default:
+		return "The cluster was recovered by hand, with " + r.By + " as its only voter."
+	}
 }
 
 func outageText(o *history.Outage) string {

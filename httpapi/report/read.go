@@ -43,7 +43,7 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 	}
 	s := Summarize(h, Options{
 		Since: q.From, Until: q.Until, Now: now, NoQuorumSince: svc.Status().Cluster.Quorum.LostAt.Time,
-		Unfolded: q.Group != "", Next: nextStep(svc, now),
+		Unfolded: q.Group != "", Next: nextStep(svc, now), Recovery: svc.Status().Cluster.Incarnation,
 	})
 	s.Report.URL = viewURL(svc.ExternalURL, q)
 	s.Report.Silences = activeSilences(svc.Silences.Silences(), model.MillisOf(q.Until))

@@ -42,6 +42,8 @@ type Options struct {
 	Unfolded bool
 	// Next describes what is due next for a firing group, or returns "". It may be nil.
 	Next func(groupID string) string
+	// Recovery describes the cluster's latest recovery, or is nil if it had none.
+	Recovery *model.Incarnation
 }
 
 func (o *Options) contains(t time.Time) bool { return !t.Before(o.Since) && !t.After(o.Until) }

@@ -247,8 +247,14 @@ func quorumText(events []apitypes.ReportEvent) string {
 			total += e.Until.Sub(e.At.Time)
 		}
 	}
-	if total == 0 {
+	switch recovered := slices.ContainsFunc(events, func(e apitypes.ReportEvent) bool { return e.Kind == apitypes.EventRecovery }); {
+	case recovered && total == 0:
+		return "the cluster was recovered"
+	case recovered:
+		return "recovered; no quorum for at least " + report.Length(total)
+	case total == 0:
 		return "no quorum loss on record"
+	default:
+		return "no quorum for " + report.Length(total)
 	}
-	return "no quorum for " + report.Length(total)
 }

@@ -201,6 +201,9 @@ func (p *plot) clusterEvents(events []apitypes.ReportEvent) template.HTML {
 		case apitypes.EventQuorumLoss:
 			d.bar("need crit", x, p.x(e.Until.Time), 9, 10)
 			class, label = "fault", "no quorum"
+		case apitypes.EventRecovery:
+			d.mark("failed", x, 14)
+			class, label = "fault", "recovered"
 		default:
 			continue
 		}
