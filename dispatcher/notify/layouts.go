@@ -67,9 +67,9 @@ func rows(table string, columns ...string) []template.KV {
 	return all
 }
 
-// slackMention matches an @ that Slack may turn into a mention if the receiver has link_names, and
+// mentionStart matches an @ that Telegram, or Slack with link_names, may turn into a mention, and
 // the character before it. It skips email addresses, but not _@here_, which is italic text.
-var slackMention = regexp.MustCompile(`(\B|_)@\b`)
+var mentionStart = regexp.MustCompile(`(\B|_)@\b`)
 
 var (
 	// Slack and Teams cannot escape their markup, so similar characters stand in for it.
@@ -83,7 +83,9 @@ var (
 func escapeFor(format, text string) string {
 	switch format {
 	case "slack":
-		return slackMention.ReplaceAllString(escapeSlack(text), "${1}@\u200b")
+		return escapeFor("mentions", escapeSlack(text))
+	case "mentions":
+		return mentionStart.ReplaceAllString(text, "${1}@\u200b")
 	case "slack.span": // inside bold text or code
 		return escapeFor("slack", slackSpan(text))
 	case "slack.url":

@@ -276,6 +276,22 @@ func TestAlertsCannotMentionInSlack(t *testing.T) {
 	}
 }
 
+// Telegram turns a name into a mention in every parse mode, except inside code.
+func TestAlertsCannotMentionInTelegram(t *testing.T) {
+	const text = "@ann (@bob), write to ops@example.com"
+	labels := []string{"alertname", "A", "severity", "@cem", "@summary", text, "@description", text + "."}
+	b := notify.Background{Note: &model.Note{By: "@ann", Text: text}}
+	one := sampleAlert(1, append(labels, "instance", "@dan")...)
+	for _, mode := range []string{"HTML", "Markdown", "MarkdownV2"} {
+		target := httpTarget(t, model.ConfigVersion{Tocsin: []byte(withLayouts)}, "telegram", "api_url: 'URL', bot_token: '1:hush', chat_id: 1, parse_mode: "+mode, "text")
+		got := target.send(t, sampleMessage("r", b, one)) + target.send(t, sampleMessage("r", b, one, sampleAlert(2, append(labels, "instance", "@eve")...)))
+		got = regexp.MustCompile(`<code>.*?</code>`).ReplaceAllString(got, "")
+		if mention := regexp.MustCompile(`@(ann|bob|cem|dan|eve)`).FindString(got); mention != "" || !strings.Contains(got, "ops@example") {
+			t.Errorf("%s: the notification mentions %q, or has lost the address:\n%s", mode, mention, got)
+		}
+	}
+}
+
 func TestOwnTemplatesWinOverLayouts(t *testing.T) {
 	m := samples()["12-alerts"]
 	for _, c := range []struct {
