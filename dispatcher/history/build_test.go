@@ -199,6 +199,16 @@ func TestBuild(t *testing.T) {
 				})
 			}
 		}, "oncall 0-9: notified@1 silenced@5 ended@9 resolved@10 [alertname 5-9]"},
+		{"a silence outlasts an inhibition", func(p *past) {
+			p.first("oncall", 1, a)
+			p.resolved("oncall", 10, 9)
+			p.change(event.Inhibited, 2, a)
+			p.Silences = []*model.Silence{{
+				ID: "s1", CreatedBy: "ann", StartsAt: ms(4), EndsAt: ms(60), MatcherSets: [][]model.Matcher{{{Name: "alertname", Value: "Down"}}},
+			}}
+			p.change(event.Silenced, 4, a)
+			p.changes[1].By = "s1"
+		}, "oncall 0-9: notified@1 silenced@4 ended@9 resolved@10 [RackDown 2-4] [ann 4-9]"},
 		{"never notified", func(p *past) {
 			p.change(event.Inhibited, 1, a)
 			p.change(event.Resolved, 9, a)

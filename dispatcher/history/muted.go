@@ -132,9 +132,14 @@ func (b *builder) observedPeriods(r *Run, s *span, end time.Time) (all []Mute) {
 		}
 	}
 	slices.SortStableFunc(changes, func(a, b *event.Change) int { return a.At.Compare(b.At) })
-	muted := make(map[model.AlertHash]bool)
+	muted := make(map[model.AlertHash]muteCause)
+	alertsBy := make(map[muteCause]int)
+	var shown muteCause // of the last period
 	isMuted := false
 	for _, c := range changes {
+		if before, ok := muted[c.Hash]; ok {
+			alertsBy[before]--
+		}
 		if c.Kind == event.Unmuted {
 			delete(muted, c.Hash)
 			if isMuted {
@@ -142,21 +147,43 @@ func (b *builder) observedPeriods(r *Run, s *span, end time.Time) (all []Mute) {
 			}
 			continue
 		}
+		cause := causeOf(c)
+		muted[c.Hash] = cause
+		alertsBy[cause]++
+		switch {
+		case isMuted && alertsBy[shown] > 0:
+			continue
+		// The group stays muted, but for another reason.
+		case isMuted:
+			all[len(all)-1].Until = c.At
 		// An alert that is not muted is notified, so the first muted alert of a run without
 		// deliveries stands for all.
-		if muted[c.Hash] = true; isMuted || len(muted) < r.Count && (!neverNotified || len(all) > 0) {
+		case len(muted) < r.Count && (!neverNotified || len(all) > 0):
 			continue
 		}
-		m := Mute{Kind: ByTimeInterval, By: c.By}
-		switch c.Kind {
-		case event.Silenced:
-			m = b.silenceMute(c.By)
-		case event.Inhibited:
-			m = Mute{Kind: ByInhibition, By: c.Source.Get("alertname")}
-		default:
+		m := Mute{Kind: cause.kind, By: cause.by}
+		if cause.kind == BySilence {
+			m = b.silenceMute(cause.by)
 		}
 		m.From, m.Until = c.At, end
-		all, isMuted = append(all, m), true
+		all, isMuted, shown = append(all, m), true, cause
 	}
 	return all
+}
+
+// muteCause identifies what mutes an alert.
+type muteCause struct {
+	kind MuteKind
+	by   string // a silence's ID, an alertname, or the names of time intervals
+}
+
+func causeOf(c *event.Change) muteCause {
+	switch c.Kind {
+	case event.Silenced:
+		return muteCause{BySilence, c.By}
+	case event.Inhibited:
+		return muteCause{ByInhibition, c.Source.Get("alertname")}
+	default:
+		return muteCause{ByTimeInterval, c.By}
+	}
 }
