@@ -72,6 +72,22 @@ func (q *sentQuery) events() iter.Seq[*history.Event] {
 	}
 }
 
+// deliveries returns the selected notifications, oldest first. Simultaneous ones are recorded in any
+// order, so it puts those to the route's own receiver first.
+func (q *sentQuery) deliveries() []*history.Event {
+	all := slices.DeleteFunc(slices.Collect(q.events()), func(e *history.Event) bool { return e.Delivery == nil })
+	otherReceiver := func(e *history.Event) string {
+		if e.Delivery.Key.Receiver == q.receiver {
+			return ""
+		}
+		return e.Delivery.Key.Receiver
+	}
+	slices.SortStableFunc(all, func(a, b *history.Event) int {
+		return cmp.Or(a.At.Compare(b.At), cmp.Compare(otherReceiver(a), otherReceiver(b)))
+	})
+	return all
+}
+
 // isAfterEnd reports whether a notification cannot have had the alert as firing, because the alert
 // had ended. A notification shows the group as it was at a tick, so one that names the alert counts.
 func (q *sentQuery) isAfterEnd(d *model.Delivery) bool {
@@ -91,11 +107,8 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	tries := make(map[string]int)       // number of consecutive failures, by integration
 	failureStep := make(map[string]int) // index of the step that describes those failures
 	firstErr := make(map[string]string) // error of the first of those failures
-	for e := range q.events() {
+	for _, e := range q.deliveries() {
 		d := e.Delivery
-		if d == nil {
-			continue
-		}
 		at, id := e.At, d.Key.Integration
 		name := cmp.Or(q.names[id], IntegrationName(id))
 		if d.Key.Receiver != q.receiver {
