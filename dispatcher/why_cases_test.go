@@ -416,6 +416,10 @@ var whyCases = []whyCase{
 		scenario: func(tc *testCluster) { tc.fire("DiskFull instance=db1"); tc.sleepUntil(10 * minute) },
 	},
 	{
+		name: "a host instead of a name", matchers: []string{`alertname="db1"`},
+		scenario: func(tc *testCluster) { tc.fire("DiskFull instance=db1"); tc.sleepUntil(10 * minute) },
+	},
+	{
 		name: "no quorum", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.sleepUntil(10 * minute)

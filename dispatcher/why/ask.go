@@ -87,6 +87,9 @@ func (ex *Explainer) explainNoMatch(ms []*labels.Matcher, withHints bool) []stri
 	if near := ex.describeNearMisses(ms); near != "" {
 		return append(out, near)
 	}
+	if hint := ex.suggestLabel(ms); hint != "" {
+		return append(out, hint)
+	}
 	if len(drops) > 0 {
 		return out
 	}
@@ -156,6 +159,28 @@ func (ex *Explainer) describeNearMisses(ms []*labels.Matcher) string {
 		return fmt.Sprintf("There are alerts like it with another %s: %s.", ms[i].Name, text)
 	}
 	return ""
+}
+
+// suggestLabel returns a hint if the requested alertname is the value of another label, as in
+// `tocsin why db1`. Otherwise it returns "".
+func (ex *Explainer) suggestLabel(ms []*labels.Matcher) string {
+	var label, value string
+	ex.opts.Dispatcher.Groups(dispatcher.GroupFilter{Resolved: true, Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool {
+		i, ok := onlyMismatch(ms, a.Labels)
+		if !ok || ms[i].Name != "alertname" || ms[i].Type != labels.MatchEqual {
+			return false
+		}
+		for n, v := range a.Labels.All() {
+			if v == ms[i].Value && (label == "" || n < label) {
+				label, value = n, v
+			}
+		}
+		return false
+	}})
+	if label == "" {
+		return ""
+	}
+	return fmt.Sprintf("A word by itself is taken as an alertname. Did you mean `%s=%s`?", label, value)
 }
 
 // onlyMismatch reports whether ls fails exactly one of the matchers, and returns the index of that
