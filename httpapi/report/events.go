@@ -88,7 +88,7 @@ func outageText(o *history.Outage) string {
 		text += " for " + Length(length)
 	}
 	if o.Error != "" {
-		text += " (" + shorten(o.Error, 120) + ")"
+		text += " (" + shorten(strings.TrimSpace(o.Error), 120) + ")"
 	}
 	if !o.Recovered {
 		text += ", with no recovery on record"

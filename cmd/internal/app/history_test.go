@@ -37,6 +37,10 @@ func TestQuorumLossAndEndedAckAreRecorded(t *testing.T) {
 			t.Fatalf("ending the acknowledgement = %d %s, want 200 and a list without it", w.Code, w.Body)
 		}
 		time.Sleep(30 * time.Second)
+		const ongoing = "This node has had no quorum for"
+		if got := s.nodes[0].do(http.MethodGet, "/api/tocsin/v1/report", "").Body.String(); !strings.Contains(got, ongoing) {
+			t.Errorf("the report does not mention the missing quorum: %s", got)
+		}
 		until := time.Now()
 		s.net.Heal()
 		time.Sleep(30 * time.Second)
@@ -49,6 +53,9 @@ func TestQuorumLossAndEndedAckAreRecorded(t *testing.T) {
 			loss, err := model.QuorumLossOf(records[0])
 			if err != nil || loss.From.Time().Sub(from).Abs() > 3*time.Second || loss.Until.Time().Sub(until).Abs() > 20*time.Second {
 				t.Errorf("the loss lasted from %s until %s (%v), want about %s until %s", loss.From.Time(), loss.Until.Time(), err, from, until)
+			}
+			if got := n.do(http.MethodGet, "/api/tocsin/v1/report", "").Body.String(); strings.Contains(got, ongoing) {
+				t.Errorf("%s still reports a missing quorum: %s", n.ip, got)
 			}
 			got := n.do(http.MethodGet, "/api/tocsin/v1/why?filter=alertname%3DDown", "").Body.String()
 			if !strings.Contains(got, "Acknowledged by ann") || !strings.Contains(got, "The acknowledgement by ann was ended") {
