@@ -31,7 +31,7 @@ receivers:
     webhook_configs:
       - url: %[1]s
 inhibit_rules:
-  - source_matchers: [severity="critical"]
+  - source_matchers: [severity="critical", instance!=""]
     target_matchers: [severity="warning"]
     equal: [instance]
 `, sinkURL)

@@ -21,7 +21,7 @@ const (
 type postableAlert struct {
 	Labels      map[string]string `json:"labels"`
 	Annotations map[string]string `json:"annotations"`
-	StartsAt    time.Time         `json:"startsAt,omitzero"`
+	StartsAt    time.Time         `json:"startsAt"`
 	EndsAt      time.Time         `json:"endsAt"`
 }
 
@@ -40,7 +40,7 @@ func (d *demo) startIncident() {
 // sendAlerts posts the Watchdog alert, and the alerts of the incident if one is in progress.
 func (d *demo) sendAlerts(ctx context.Context, now time.Time) {
 	beat := watchdog.alert("Tocsin notifies oncall if this alert stops arriving.", nil)
-	beat.EndsAt = now.Add(alertTTL)
+	beat.StartsAt, beat.EndsAt = now, now.Add(alertTTL) // the nodes keep the earliest start
 	alerts := []postableAlert{beat}
 	if !d.incidentStart.IsZero() {
 		alerts = append(alerts, incidentAlerts(d.incidentStart, now)...)
