@@ -66,7 +66,7 @@ func summarizeEffects(p *plan.Plan) string {
 	case moved > 0:
 		return count(moved, "alert") + " would go to other receivers. No notification would be sent because of it."
 	default:
-		return "No change for the " + count(p.Alerts, "alert") + " firing now."
+		return "No routing change for the " + count(p.Alerts, "alert") + " firing now."
 	}
 }
 

@@ -134,8 +134,9 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 	var q client.AlertQuery
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "query [MATCHER...]",
-		Short: "List alerts, most severe first",
+		Use:     "query [MATCHER...]",
+		Aliases: []string{"list"},
+		Short:   "List alerts, most severe first",
 		Long: "List the alerts that match all matchers, ordered by severity and then newest first.\n" +
 			"By default, only active alerts are listed, and the others are counted below the table.\n\n" +
 			"The BY column shows the silence, inhibiting alert, time interval or acknowledgement\n" +

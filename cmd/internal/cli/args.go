@@ -23,6 +23,10 @@ func flagError(cmd *cobra.Command, err error) error {
 	return usageError{err}
 }
 
+// undoCommands maps guessed names to real commands. By spelling, the closest command to such a name
+// does the opposite.
+var undoCommands = map[string]string{"unack": "`tocsin ack end`", "unsilence": "`tocsin silence expire`"}
+
 // rejectUnknownCommand validates the arguments of a parent command. Cobra has already consumed the
 // names of known subcommands, so any remaining argument is an unknown one.
 func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
@@ -30,7 +34,11 @@ func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	cmd.SuggestionsMinimumDistance = 2
-	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+	suggestions := cmd.SuggestionsFor(args[0])
+	if undo, ok := undoCommands[args[0]]; ok && !cmd.HasParent() {
+		suggestions = []string{undo}
+	}
+	if len(suggestions) > 0 {
 		return usageErrorf("unknown command %q for %q\nHint: did you mean %s?", args[0], cmd.CommandPath(), strings.Join(suggestions, " or "))
 	}
 	return usageErrorf("unknown command %q for %q", args[0], cmd.CommandPath())

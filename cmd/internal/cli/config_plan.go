@@ -121,7 +121,7 @@ func (con *console) printPlan(p *apitypes.ConfigPlan) {
 
 func (con *console) printMoves(p *apitypes.ConfigPlan) {
 	if len(p.Moves) == 0 {
-		con.printf("No change for the %s firing now.\n", pluralize(p.Alerts, "alert"))
+		con.printf("No routing change for the %s firing now.\n", pluralize(p.Alerts, "alert"))
 		return
 	}
 	con.printf("Routing changes among the %s firing now:\n", pluralize(p.Alerts, "alert"))

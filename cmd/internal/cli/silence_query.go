@@ -22,8 +22,9 @@ type silenceQueryFlags struct {
 func newSilenceQueryCmd(r *remote) *cobra.Command {
 	var q silenceQueryFlags
 	cmd := &cobra.Command{
-		Use:   "query [MATCHER...]",
-		Short: "List silences",
+		Use:     "query [MATCHER...]",
+		Aliases: []string{"list"},
+		Short:   "List silences",
 		Long: "List pending and active silences. MATCHER selects silences that contain exactly\n" +
 			"this matcher.\n\n" + matcherHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
