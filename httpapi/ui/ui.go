@@ -101,9 +101,9 @@ func (u *UI) funcs() template.FuncMap {
 // Register adds the routes to g, the echo group for the route prefix.
 func (u *UI) Register(g *echo.Group) {
 	gzip := middleware.GzipWithConfig(middleware.GzipConfig{Level: 4, MinLength: 1000})
-	g.GET("/", u.getAlerts, gzip)
+	g.GET("/", u.getAlerts, u.followReroute("./"), gzip)
 	g.GET("/group", u.getGroup, gzip)
-	g.GET("/ack", u.getAck, gzip)
+	g.GET("/ack", u.getAck, u.followReroute("ack"), gzip)
 	g.POST("/ack", u.postAck)
 	g.POST("/ack-end", u.endAck)
 	g.GET("/note", u.getNote, gzip)
@@ -111,7 +111,7 @@ func (u *UI) Register(g *echo.Group) {
 	g.POST("/note-remove", u.removeNote)
 	g.GET("/silences", u.getSilences, gzip)
 	g.POST("/silences", u.postSilence)
-	g.GET("/silence-new", u.getSilence, gzip)
+	g.GET("/silence-new", u.getSilence, u.followReroute("silence-new"), gzip)
 	g.POST("/silence-expire", u.expireSilence)
 	g.POST("/silence-extend", u.extendSilence)
 	g.POST("/silence-skip", u.skipWindow)
