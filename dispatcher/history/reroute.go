@@ -90,12 +90,13 @@ func (b *builder) join(old, next *span) {
 	next.start = min(next.start, old.start)
 }
 
-// leaderTime returns the time of a delivery on the clock that also stamps the versions, if possible.
+// leaderTime returns when a delivery began, on the clock that also stamps the versions if possible.
+// The beginning tells which version it used, because a send can outlast an edit.
 func leaderTime(d *model.Delivery) model.Millis {
 	if d.Degraded || d.Stamp == 0 {
-		return d.At
+		return d.At - model.Millis(d.Took)
 	}
-	return d.Stamp
+	return d.Stamp - model.Millis(d.Took)
 }
 
 // reroute returns the event for a move between two spans. The run was last seen in the first at the

@@ -1,0 +1,25 @@
+package history_test
+
+import (
+	"testing"
+
+	"tocsin/dispatcher/history"
+	"tocsin/fsm/model"
+)
+
+func TestRunIsJoinedIfASendOutlastsTheEdit(t *testing.T) {
+	subject := &model.Subject{Start: 1000, Alerts: []model.SubjectAlert{{Hash: 7}}}
+	before, after := model.DeliveryKey{Receiver: "team", Group: "{}:{}"}, model.DeliveryKey{Receiver: "db", Group: "{}:{}"}
+	h := history.Build(&history.Sources{
+		Now:      model.Millis(9000).Time(),
+		Versions: []history.Version{{Rev: 2, At: model.Millis(5000).Time()}},
+		Deliveries: []*model.Delivery{
+			{Seq: 1, Key: before, Outcome: model.OutcomeSent, At: 2000, Firing: 1, Subject: subject},
+			{Seq: 2, Key: after, Outcome: model.OutcomeSent, At: 5100, Firing: 1, Subject: subject},
+			{Seq: 3, Key: before, Outcome: model.OutcomeFailed, At: 5400, Took: 500, Firing: 1},
+		},
+	}, history.Query{})
+	if len(h.Runs) != 1 || h.Runs[0].Receiver != "db" {
+		t.Errorf("got %d runs, want one that has moved to db", len(h.Runs))
+	}
+}
