@@ -113,24 +113,32 @@ func (o *opening) causedAt(v *view) model.Millis {
 
 // scheduleStages makes the group tick at the moment when its next stage opens.
 func (g *group) scheduleStages() {
-	v := g.lastView.Load()
-	if v == nil || g.run.ctx.Err() != nil {
+	if g.run.ctx.Err() != nil {
 		return
 	}
-	var next time.Time
-	t := g.timerAt(v, v.timer)
-	for i := range g.stages {
-		if o := g.stages[i].opening(v, &t, v.firing); o.at.After(v.tick) {
-			next = soonest(next, o.at)
-		}
-	}
-	switch schedule := g.dispatcher.schedule; {
+	switch next, schedule := g.nextOpening(), g.dispatcher.schedule; {
 	case next.IsZero():
 	case next.After(time.Now()):
 		schedule.pushEarlier(&g.stageSlot, next)
 	default:
 		schedule.advance(&g.tickSlot, next)
 	}
+}
+
+// nextOpening returns the monotonic time at which the next stage opens according to the last tick,
+// or the zero time.
+func (g *group) nextOpening() (next time.Time) {
+	v := g.lastView.Load()
+	if v == nil {
+		return next
+	}
+	t := g.timerAt(v, v.timer)
+	for i := range g.stages {
+		if o := g.stages[i].opening(v, &t, v.firing); o.at.After(v.tick) {
+			next = soonest(next, o.at)
+		}
+	}
+	return next
 }
 
 // gateStage is the filter of a stage. While the stage is closed, it gets no new alerts or repeats.

@@ -41,6 +41,8 @@ type Outlook struct {
 	Opens bool
 	// Limit is set while a message waits for the receiver's rate limit. Next is then unknown.
 	Limit *config.Limit
+	// MayWait is set if the next message is subject to that limit, and so may be later than Next.
+	MayWait bool
 }
 
 // Outlook returns the outlook for each integration of the group's receiver, in the order of the
@@ -96,6 +98,9 @@ func (d *Dispatcher) newForecast(v *GroupView) *forecast {
 // predictOpenings finds when the escalation timer starts, and when each stage opens.
 func (f *forecast) predictOpenings() {
 	g := f.group
+	if at := g.nextOpening(); !at.IsZero() { // the group ticks then, even if its alerts have changed
+		f.tick = earlier(f.tick, later(f.now, f.wall(at)))
+	}
 	f.timer = g.lastTimer()
 	v := f.viewAt(f.tick)
 	f.timer = v.timer
@@ -107,9 +112,11 @@ func (f *forecast) predictOpenings() {
 	f.openings = make(map[*Stage]opening)
 	for i := range g.stages {
 		o := g.stages[i].opening(v, &f.timer, v.firing)
-		if f.openings[&g.stages[i]] = o; o.at.After(f.monoNow) {
+		if !o.at.IsZero() {
+			o.at = later(o.at, v.tick) // the group does not know of the opening any sooner
 			f.extraTicks = append(f.extraTicks, f.wall(o.at))
 		}
+		f.openings[&g.stages[i]] = o
 	}
 	slices.SortFunc(f.extraTicks, time.Time.Compare)
 }
@@ -117,10 +124,7 @@ func (f *forecast) predictOpenings() {
 // firstWithTimer returns the view of the first tick at which the escalation timer runs, or nil.
 func (f *forecast) firstWithTimer() *view {
 	for _, at := range f.candidateTimes(&model.Entry{}) {
-		isDue := func(d *delivery) bool {
-			reason, _ := f.messageAt(d, new(f.baseOf(d)), at, false)
-			return reason != model.ReasonNone
-		}
+		isDue := func(d *delivery) bool { return f.predict(new(Outlook), d, new(f.baseOf(d)), at, false) }
 		if v := f.viewAt(at); v.timer.running() && (f.isTick(at) || slices.ContainsFunc(f.group.direct, isDue)) {
 			return v
 		}
@@ -197,39 +201,45 @@ func (f *forecast) outlook(d *delivery) Outlook {
 		o.Limit = d.rateLimiter.limit
 		return o
 	}
-	if d.pending.Load() || o.Partner.Due {
-		if o.Reason, o.Opens = f.messageAt(d, &base, f.now, true); o.Reason != model.ReasonNone {
-			o.Next = later(f.now, time.UnixMilli(int64(base.NotBefore)))
-			return o
-		}
+	if (d.pending.Load() || o.Partner.Due) && f.predict(&o, d, &base, f.now, true) {
+		return o
 	}
 	times := f.candidateTimes(&base)
-	if opens := f.openings[d.stage].at; !opens.IsZero() && (len(base.Must) == 0 || opens.After(f.monoNow)) {
-		times = append(times, later(f.now, f.wall(opens)))
+	if opens := f.openings[d.stage].at; !opens.IsZero() {
+		times = append(times, f.wall(opens))
 		slices.SortFunc(times, time.Time.Compare)
 	}
 	for _, at := range times {
-		if o.Reason, o.Opens = f.messageAt(d, &base, at, f.isTick(at)); o.Reason != model.ReasonNone {
-			o.Next = at
-			return o
+		if f.predict(&o, d, &base, at, f.isTick(at)) {
+			break
 		}
 	}
 	return o
 }
 
-// messageAt returns why a message would be due at the given time, and whether it would open a
-// stage. If ticks is false, the group ticks then only for an alert that was never notified.
-func (f *forecast) messageAt(d *delivery, base *model.Entry, at time.Time, ticks bool) (reason model.Reason, opens bool) {
+// predict reports whether a message would be due at the given time, and if so describes it in o. If
+// ticks is false, the group ticks then only for an alert that was never notified.
+func (f *forecast) predict(o *Outlook, d *delivery, base *model.Entry, at time.Time, ticks bool) bool {
 	v := f.viewAt(at)
 	s := d.situation(v, base, false, nil)
 	s.Now = millis(at)
 	if len(s.Firing) == 0 && !s.SendResolved {
-		return model.ReasonNone, false // only the ledger is updated
+		return false // only the ledger is updated
 	}
 	if !ticks && !v.hasNeverNotified(s.Firing, base) {
-		return model.ReasonNone, false
+		return false
 	}
-	return NeedsUpdate(base, s), d.stage != nil && s.Reminder != model.ReasonNone
+	if o.Reason = NeedsUpdate(base, s); o.Reason == model.ReasonNone {
+		return false
+	}
+	reminds := s.Reminder != model.ReasonNone
+	o.Next, o.Opens = later(at, time.UnixMilli(int64(base.NotBefore))), d.stage != nil && reminds
+	o.MayWait = d.rateLimiter != nil && d.rateLimiter.applies(v, s.Firing, base.Must)
+	// The ledger delays a message that follows the last one too closely, as after a late retry.
+	if e := d.knownEntry(); e.IsOpen() && e.Stamp <= millis(f.now) {
+		o.Next = later(o.Next, (e.Stamp + model.Millis(d.minGap(o.Reason, reminds))).Time())
+	}
+	return true
 }
 
 // viewAt returns the view that a tick at the given time would take.

@@ -81,3 +81,39 @@ func TestOutlookOfAFailure(t *testing.T) {
 		}
 	})
 }
+
+// The ledger keeps two messages most of a group interval apart, even if the first one was late.
+func TestOutlookAfterASlowMessage(t *testing.T) {
+	withCluster(t, 1, simpleConfig("10s", "1m", "4h"), func(tc *testCluster) {
+		tc.breakReceiver("hook", 0, 20*sec, succeedsAfter(14*sec))
+		tc.fire("a i=1")
+		tc.sleepUntil(35 * sec)
+		tc.fire("a i=2")
+		next := tc.nodes[0].outlook().Next.Sub(tc.t0)
+		tc.sleepUntil(2 * minute)
+		if got := tc.requestTimes(); len(got) != 2 || (got[1]-next).Abs() > sec {
+			t.Errorf("got requests at %v, want the second at the predicted %v", got, next)
+		}
+	})
+}
+
+// A new alert reaches the fallback at the group's next tick, even if the receiver has long been
+// failing.
+func TestOutlookOfAnOverdueFallback(t *testing.T) {
+	withCluster(t, 1, fallbackConfig, func(tc *testCluster) {
+		tc.breakReceiver("hook", minute, time.Hour, failsWith("503"))
+		tc.fire("a i=1")
+		tc.sleepUntil(minute)
+		tc.resolve("a i=1")
+		tc.sleepUntil(10 * minute)
+		tc.fire("a i=2")
+		n := tc.nodes[0]
+		next := n.Escalations(&n.Groups(dispatcher.GroupFilter{})[0])[0].Outlooks[0].Next.Sub(tc.t0)
+		tc.sleepUntil(next - sec)
+		early := len(tc.sentTo("sms"))
+		tc.sleepUntil(next + sec)
+		if got := tc.sentTo("sms"); early != 0 || len(got) != 1 {
+			t.Errorf("the fallback got %v, want one message at the predicted %v", got, next)
+		}
+	})
+}

@@ -78,7 +78,8 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	s.Steps = sortSteps(s.Steps, c.StartsAt)
 	ex.addNotes(&s)
 	if e.view != nil {
-		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{View: e.view}, nil, ex.opts.Dispatcher.Outlook(e.view))...)
+		g := &Group{View: e.view}
+		s.Steps = slices.Concat(s.Steps, ex.upcomingSteps(g, nil, ex.opts.Dispatcher.Outlook(e.view)), ex.escalationSteps(g, nil))
 	}
 	verdict := timeline.Verdict{First: "Over", Then: outcome.text()}
 	if e.receiver == "" || outcome.gap != "" {

@@ -36,12 +36,16 @@ func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
 	return all
 }
 
-// escalationSteps describes the upcoming escalations and fallbacks.
-func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
+// escalationSteps describes the upcoming escalations and fallbacks, and the next notifications to
+// the receivers that the group has already reached that way.
+func (ex *Explainer) escalationSteps(g *Group, ack *model.Ack) (steps []timeline.Step) {
 	for _, stage := range ex.stageStatuses(g) {
-		s := timeline.Step{At: model.At(stage.firstDue), Kind: timeline.Next}
-		switch {
+		s := timeline.Step{At: model.At(stage.firstDue), Kind: timeline.Next, Receiver: stage.escalation.Stage.Receiver}
+		switch outlooks := stage.escalation.Outlooks; {
 		case stage.firstDue.IsZero():
+			for i, name := range IntegrationNames(outlooks) {
+				steps = append(steps, ex.outlookSteps(g, ack, name+" of receiver "+s.Receiver, &outlooks[i])...)
+			}
 			continue
 		case stage.failed:
 			s.Text = "Receiver " + stage.escalation.Stage.Receiver + " is tried again"

@@ -51,7 +51,8 @@ func (ex *Explainer) pastSteps(q *sentQuery, p *past) []timeline.Step {
 			if e.Kind == history.FellBack {
 				s.Text = "Fell back"
 			}
-			s.Text += " to receiver " + e.Delivery.Key.Receiver
+			s.Receiver = e.Delivery.Key.Receiver
+			s.Text += " to receiver " + s.Receiver
 			before = append(before, s)
 		case history.Acknowledged:
 			s := timeline.Step{At: model.At(e.At), Kind: timeline.Acked, Text: "Acknowledged by " + e.Ack.By, Note: e.Ack.Comment}

@@ -1,11 +1,14 @@
 package why
 
 import (
+	"slices"
 	"testing"
 
 	"tocsin/dispatcher/history"
 	"tocsin/fsm/model"
 )
+
+var otherAlert = &model.Subject{Alerts: []model.SubjectAlert{{Hash: 8}}}
 
 // The verdict names a receiver only if it accepted a notification while the alert fired.
 func TestOutcome(t *testing.T) {
@@ -17,6 +20,8 @@ func TestOutcome(t *testing.T) {
 		want     string
 	}{
 		"while it fired":          {history.Notified, model.Delivery{At: 2000, Firing: 1}, "receiver oncall was notified"},
+		"with other alerts only":  {history.Notified, model.Delivery{At: 2000, Firing: 1, Subject: otherAlert}, "no one was notified"},
+		"with unlisted alerts":    {history.Notified, model.Delivery{At: 2000, Firing: 2, Subject: otherAlert}, "receiver oncall was notified"},
 		"before it began":         {history.Notified, model.Delivery{At: 500, Firing: 1}, "no one was notified"},
 		"after its end":           {history.Notified, model.Delivery{At: 6000, Firing: 1, Resolved: 1}, "no one was notified"},
 		"slow, across its end":    {history.Notified, model.Delivery{At: 6000, Took: 2000, Firing: 1}, "receiver oncall was notified"},
@@ -30,5 +35,37 @@ func TestOutcome(t *testing.T) {
 		if got := q.outcome().text(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestStoryOmitsAFallbackAfterTheAlertEnded(t *testing.T) {
+	key := model.DeliveryKey{Receiver: "oncall", Group: "{}:{}"}.Via("sms")
+	run := &history.Run{Events: []history.Event{
+		{Kind: history.FellBack, At: model.Millis(6000).Time(), Delivery: &model.Delivery{Key: key, At: 6000, Firing: 1, Subject: otherAlert}},
+		{Kind: history.NotifiedResolved, At: model.Millis(7000).Time(), Delivery: &model.Delivery{Key: key, At: 7000, Resolved: 1}},
+	}}
+	q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), until: model.Millis(5000).Time()}
+	for e := range q.events() {
+		t.Errorf("the story has the notification at %d, which was about another alert", e.Delivery.At)
+	}
+}
+
+func TestStoryOmitsTheEndOfOtherAlerts(t *testing.T) {
+	d := &model.Delivery{At: 2000, Resolved: 1}
+	run := &history.Run{Events: []history.Event{{Kind: history.NotifiedResolved, At: d.At.Time(), Delivery: d}}}
+	q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), firing: true}
+	for range q.events() {
+		t.Error("the story of a firing alert has a notification without firing alerts")
+	}
+}
+
+func TestStoryHasARepeatThatArrivedAfterTheEnd(t *testing.T) {
+	run := new(history.Run)
+	for _, at := range []model.Millis{2000, 5400} {
+		run.Events = append(run.Events, history.Event{Kind: history.Notified, At: at.Time(), Delivery: &model.Delivery{At: at, Firing: 1}})
+	}
+	q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), until: model.Millis(5000).Time()}
+	if got := len(slices.Collect(q.events())); got != 2 {
+		t.Errorf("the story has %d notifications, want 2", got)
 	}
 }

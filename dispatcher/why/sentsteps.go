@@ -46,24 +46,27 @@ func (q *sentQuery) events() iter.Seq[*history.Event] {
 			return
 		}
 		since := q.since.Truncate(time.Millisecond)
-		resolvedAt := make(map[model.DeliveryKey]bool) // the integrations that know of the end
+		known := make(map[model.DeliveryKey]knowledge)
 		for i := range q.run.Events {
 			e := &q.run.Events[i]
 			switch d := e.Delivery; {
+			case d != nil:
+				k := known[d.Key]
+				concerns := q.concerns(e, &k)
+				if e.Kind != history.Failed {
+					if k.firing = 0; concerns && !q.isAfterEnd(d) {
+						k.firing = d.Firing
+					}
+				}
+				if known[d.Key] = k; !concerns {
+					continue
+				}
 			case e.At.Before(since):
 				continue
 			case e.Ack != nil && q.alert != 0:
 				if !e.Ack.Alerts.Has(q.alert) || e.Ack.At.Time().Before(since) || e.Kind == history.AckEnded && !q.until.IsZero() && e.At.After(q.until) {
 					continue
 				}
-			case d == nil:
-			case q.isAfterEnd(d):
-				if d.Resolved == 0 || resolvedAt[d.Key] || d.Firing > 0 && isMutedAt(q.muteSteps, e.At) {
-					continue
-				}
-				resolvedAt[d.Key] = e.Kind != history.Failed
-			case isMutedAt(q.muteSteps, e.At):
-				continue
 			}
 			if !yield(e) {
 				return
@@ -88,6 +91,52 @@ func (q *sentQuery) deliveries() []*history.Event {
 	return all
 }
 
+// knowledge is what the deliveries so far say about one integration and the selected alert.
+type knowledge struct {
+	// lacks is set if the alert was not in the last notification that listed all of its alerts.
+	lacks bool
+	// tried is set once a notification may have had the alert, and resolved once one has had its end.
+	tried, resolved bool
+	// firing is the number of firing alerts in the last notification if that had the alert, or else 0.
+	firing uint32
+}
+
+// concerns reports whether a delivery may have included the alert, and updates k. A notification
+// can lack a firing alert: an escalation receiver gets no new alerts after an acknowledgement, and
+// a retry has the alerts of the group's last tick.
+func (q *sentQuery) concerns(e *history.Event, k *knowledge) bool {
+	d := e.Delivery
+	named := q.isNamedIn(d)
+	if d.Subject != nil && d.Firing > 0 && e.Kind != history.Failed && q.alert != 0 {
+		k.lacks = !named && len(d.Subject.Alerts) >= int(d.Firing)
+	}
+	switch {
+	case e.At.Before(q.since.Truncate(time.Millisecond)):
+		return false
+	case q.isAfterEnd(d) && d.Subject == nil && d.Resolved == 0 && d.Firing > 0 && d.Firing == k.firing:
+		return true // a repeat of the same alerts, from a tick before the end
+	case q.isAfterEnd(d):
+		// An escalation or fallback receiver is notified only of the end of alerts that it knows.
+		routed, _ := d.Key.Routed()
+		if d.Resolved == 0 || k.resolved || routed != d.Key.Receiver && !k.tried || d.Firing > 0 && isMutedAt(q.muteSteps, e.At) {
+			return false
+		}
+		k.resolved = e.Kind != history.Failed
+		return true
+	case q.alert != 0 && d.Firing == 0 && d.Resolved > 0 && d.Ended < model.MillisOf(q.since):
+		return false // other alerts have ended
+	case !named && (isMutedAt(q.muteSteps, e.At) || k.lacks && e.Kind != history.Failed):
+		return false
+	default:
+		k.tried = true
+		return true
+	}
+}
+
+func (q *sentQuery) isNamedIn(d *model.Delivery) bool {
+	return d.Subject != nil && slices.ContainsFunc(d.Subject.Alerts, func(a model.SubjectAlert) bool { return a.Hash == q.alert })
+}
+
 // isAfterEnd reports whether a notification cannot have had the alert as firing, because the alert
 // had ended. A notification shows the group as it was at a tick, so one that names the alert counts.
 func (q *sentQuery) isAfterEnd(d *model.Delivery) bool {
@@ -97,7 +146,7 @@ func (q *sentQuery) isAfterEnd(d *model.Delivery) bool {
 	if d.Firing == 0 {
 		return d.At >= model.MillisOf(q.until) || d.Ended != 0
 	}
-	return d.Subject == nil || !slices.ContainsFunc(d.Subject.Alerts, func(a model.SubjectAlert) bool { return a.Hash == q.alert })
+	return !q.isNamedIn(d)
 }
 
 // sentSteps describes the selected notifications. Consecutive failures of an integration are merged
@@ -154,7 +203,7 @@ func elideMiddle(all []timeline.Step) []timeline.Step {
 		return all
 	}
 	hidden := all[oldestShown : oldestShown+numHidden]
-	middle := timeline.Step{At: hidden[0].At, Kind: timeline.Sent, Text: fmt.Sprintf("%d more notifications", numHidden)}
+	middle := timeline.Step{At: hidden[0].At, Kind: timeline.Sent, Text: fmt.Sprintf("%d more notifications", numHidden), Omitted: numHidden}
 	if slices.ContainsFunc(hidden, func(s timeline.Step) bool { return s.Kind == timeline.Failed }) {
 		middle.Note = "Some of them failed."
 	}
@@ -162,7 +211,7 @@ func elideMiddle(all []timeline.Step) []timeline.Step {
 }
 
 func deliveryStep(d *model.Delivery, name string) timeline.Step {
-	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq}
+	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq, Receiver: d.Key.Receiver, Integration: d.Key.Integration}
 	switch d.Outcome {
 	case model.OutcomeSent:
 		s.Kind, s.Text = timeline.Sent, name+" notified"
@@ -204,7 +253,7 @@ func MessageText(d *model.Delivery) string {
 func partnerSentSteps(out []dispatcher.Outlook) (steps []timeline.Step) {
 	for i, name := range IntegrationNames(out) {
 		if o := &out[i]; o.Notified && o.Partner.SentLast {
-			steps = append(steps, timeline.Step{At: model.At(o.Last), Kind: timeline.Sent, Text: name + " notified by partner " + o.Partner.Name})
+			steps = append(steps, about(o, timeline.Step{At: model.At(o.Last), Kind: timeline.Sent, Text: name + " notified by partner " + o.Partner.Name}))
 		}
 	}
 	return steps

@@ -62,7 +62,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	ack := ex.Ack(g)
 	s.Steps = sortSteps(s.Steps, startsAt)
 	ex.addNotes(&s)
-	upcoming := append(ex.upcomingSteps(g, ack, outlooks), ex.escalationSteps(g)...)
+	upcoming := append(ex.upcomingSteps(g, ack, outlooks), ex.escalationSteps(g, ack)...)
 	slices.SortStableFunc(upcoming, byTime)
 	s.Steps = append(s.Steps, upcoming...)
 	return s

@@ -17,29 +17,44 @@ func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, outlooks []dispatch
 		return nil
 	}
 	var steps []timeline.Step
-	status := ex.opts.Status()
-	if node := &status.Node; node.Paused != "" {
-		steps = append(steps, timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: node.Paused})
+	if paused := ex.opts.Status().Node.Paused; paused != "" {
+		steps = append(steps, timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: paused})
 	}
-	names := IntegrationNames(outlooks)
-	for i := range outlooks {
-		o := &outlooks[i]
-		switch {
-		case o.Limit != nil:
-			steps = append(steps, rateLimitStep(names[i], o, ex.opts.Now()))
-		case o.Sending:
-			steps = append(steps, sendingStep(names[i], nodeName(&status, o.Node), o.SendingSince, ex.opts.Now()))
-		case !o.Next.IsZero() && o.ForwardTTL > 0 && o.Failures == 0:
-			steps = append(steps, forwardStep(o))
-		case !o.Next.IsZero():
-			s := nextStep(names[i], o, g)
-			if ack != nil && o.Reason == model.ReasonRepeat {
-				s.Note = "If it still fires, and not before, because " + ack.By + " is on it."
-			}
-			steps = append(steps, withPartner(s, &o.Partner))
-		}
+	for i, name := range IntegrationNames(outlooks) {
+		steps = append(steps, ex.outlookSteps(g, ack, name, &outlooks[i])...)
 	}
 	return steps
+}
+
+// outlookSteps describes the next notification to one integration, if one is expected.
+func (ex *Explainer) outlookSteps(g *Group, ack *model.Ack, name string, o *dispatcher.Outlook) []timeline.Step {
+	var s timeline.Step
+	switch {
+	case o.Limit != nil:
+		s = rateLimitStep(name, o, ex.opts.Now())
+	case o.Sending:
+		s = sendingStep(name, nodeName(new(ex.opts.Status()), o.Node), o.SendingSince, ex.opts.Now())
+	case o.Next.IsZero():
+		return nil
+	case o.ForwardTTL > 0 && o.Failures == 0:
+		s = forwardStep(o)
+	default:
+		s = nextStep(name, o, g)
+		if ack != nil && o.Reason == model.ReasonRepeat {
+			s.Note = "If it still fires, and not before, because " + ack.By + " is on it."
+		}
+		if o.MayWait {
+			s.Note = strings.TrimSpace(s.Note + " It waits if " + o.Key.Receiver + " is at its limit then.")
+		}
+		s = withPartner(s, &o.Partner)
+	}
+	return []timeline.Step{about(o, s)}
+}
+
+// about returns s with the receiver and the integration of o.
+func about(o *dispatcher.Outlook, s timeline.Step) timeline.Step {
+	s.Receiver, s.Integration = o.Key.Receiver, o.Integration
+	return s
 }
 
 // sendingStep describes a send that has no result yet.

@@ -73,6 +73,12 @@ type Step struct {
 	Delivery uint64            `json:"delivery,omitempty"`
 	// NoteID is set in a step of the kind Noted.
 	NoteID string `json:"note_id,omitempty"`
+	// Receiver is set if the step is about a past or future notification. Integration identifies one
+	// of its integrations, and is empty if the step is about all of them.
+	Receiver    string `json:"receiver,omitempty"`
+	Integration string `json:"integration,omitempty"`
+	// Omitted is set if the step stands for this many steps about notifications.
+	Omitted int `json:"omitted,omitempty"`
 }
 
 // Kind is the kind of a step.
