@@ -88,6 +88,9 @@
 // autorecover_test.go checks I26 in the same way, on the pods of a simulated StatefulSet
 // (statefulset_test.go). Only these nodes use TLS and --raft.auto-recover.
 //
+// oncall_test.go uses one such cluster to check what the person on call is told: the predictions of
+// `tocsin why`, its statements about the past, the report, and the links in notifications.
+//
 // # Reproducing a run
 //
 // In a plain `go test`, a seed determines the steps and their times, but the outcome also depends

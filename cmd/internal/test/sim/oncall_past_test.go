@@ -1,0 +1,168 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/why/timeline"
+	"tocsin/httpapi/apitypes"
+)
+
+// checkPast compares the nodes' statements about the past with the logs.
+func (n *shift) checkPast(nodes ...*machine) {
+	n.awaitCalm()
+	for _, m := range nodes {
+		for _, a := range n.alerts {
+			if !a.began.IsZero() {
+				n.checkStory(m, a)
+			}
+		}
+		n.checkReport(m)
+	}
+}
+
+// awaitCalm waits until every node can know of all accepted notifications and expired silences.
+func (n *shift) awaitCalm() {
+	for len(n.log(func(r *loggedRequest) bool { return r.accepted && time.Since(r.at) < settleTime })) > 0 ||
+		slices.ContainsFunc(n.silences, func(s *shiftSilence) bool { return time.Since(s.until).Abs() < 2*settleTime }) {
+		n.advance(settleTime)
+	}
+}
+
+func isNear(a, b time.Time) bool { return a.Sub(b).Abs() <= settleTime }
+
+// checkStory checks what why says about the latest firing of an alert.
+func (n *shift) checkStory(m *machine, a *hostAlert) {
+	answer := m.why("host", a.host)
+	check := func(ok bool, format string, args ...any) {
+		if n.checked.statements++; !ok {
+			n.fail("why %v: %s%s", a.firing(), fmt.Sprintf(format, args...), n.describeAnswer(m, &answer))
+		}
+	}
+	ofGroup := n.log(func(r *loggedRequest) bool { return r.rule == a.rule })
+	requests := slices.DeleteFunc(slices.Clone(ofGroup), func(r *loggedRequest) bool {
+		return !slices.Contains(r.firing, a.firing()) && !slices.Contains(r.resolved, a.firing())
+	})
+	reached := slices.ContainsFunc(requests, func(r *loggedRequest) bool { return r.accepted && slices.Contains(r.firing, a.firing()) })
+	acks := slices.DeleteFunc(slices.Clone(n.acks), func(ack shiftAck) bool { return !slices.Contains(ack.alerts, a.firing()) })
+	// Only notifications are stored. A node that has started since the alert ended tells the story of
+	// the whole group instead, if the alert was ever notified.
+	forgotten := !a.fires() && n.restarted[m].After(a.ended)
+	if forgotten && !reached {
+		return
+	}
+	check(len(answer.Stories) > 0, "%s has no story", m.host.ip)
+	var steps []timeline.Step
+	notified := false
+	for _, story := range answer.Stories {
+		if slices.ContainsFunc(story.Steps, func(s timeline.Step) bool { return s.Kind == timeline.Over && a.began.Sub(s.At.Time) > settleTime }) {
+			continue // an earlier firing, which took another route
+		}
+		check(story.State == n.stateOf(a), "the state should be %s", n.stateOf(a))
+		steps, notified = append(steps, story.Steps...), notified || story.Notified
+	}
+	check(notified == reached, "notified should be %v", reached)
+
+	// Nothing is false.
+	for _, s := range steps {
+		switch {
+		case s.Receiver != "" && (s.Kind == timeline.Sent || s.Kind == timeline.Routed || s.Kind == timeline.Failed):
+			// A failure concerns the whole group, because new alerts have to wait as well.
+			candidates := requests
+			if forgotten || s.Kind == timeline.Failed {
+				candidates = ofGroup
+			}
+			check(slices.ContainsFunc(candidates, func(r *loggedRequest) bool {
+				return isAbout(&s, r.endpoint) && r.accepted == (s.Kind != timeline.Failed) && isNear(r.at, s.At.Time)
+			}), "the receiver has no record of %q at %.3f", s.Text, n.seconds(s.At.Time))
+		case s.Kind == timeline.Acked:
+			check(slices.ContainsFunc(n.acks, func(ack shiftAck) bool {
+				return ack.by == s.Note && isNear(ack.at, s.At.Time) && (slices.Contains(ack.alerts, a.firing()) || forgotten && ack.rule == a.rule)
+			}), "%q is false", s.Text)
+		case s.Silence != "":
+			check(slices.ContainsFunc(n.silences, func(x *shiftSilence) bool { return x.id == s.Silence && (x.matches(a) || forgotten) }), "%q is false", s.Text)
+		}
+	}
+
+	// Nothing is missing. A failure is listed only if it is the first in a row.
+	for _, r := range requests {
+		if r.accepted && slices.Contains(r.firing, a.firing()) {
+			check(isOmitted(steps, r) || slices.ContainsFunc(steps, func(s timeline.Step) bool {
+				return s.Kind == timeline.Sent && isAbout(&s, r.endpoint) && isNear(r.at, s.At.Time)
+			}), "this notification is missing:\n%s", n.describe(r))
+		} else if !r.accepted && slices.Contains(r.firing, a.firing()) && time.Since(r.at) > shiftInterval {
+			check(slices.ContainsFunc(steps, func(s timeline.Step) bool {
+				return (s.Omitted > 0 || s.Kind == timeline.Failed && isAbout(&s, r.endpoint)) && s.At.Sub(r.at) < shiftInterval
+			}), "this failure is missing:\n%s", n.describe(r))
+		}
+	}
+	for _, ack := range acks {
+		check(slices.ContainsFunc(steps, func(s timeline.Step) bool { return s.Kind == timeline.Acked && s.Note == ack.by }), "the acknowledgement by %s is missing", ack.by)
+	}
+}
+
+// isOmitted reports whether a request is in the part of a long story that one step stands for.
+func isOmitted(steps []timeline.Step, r *loggedRequest) bool {
+	i := slices.IndexFunc(steps, func(s timeline.Step) bool { return s.Omitted > 0 })
+	if i < 0 || steps[i].At.Sub(r.at) > settleTime {
+		return false
+	}
+	return !slices.ContainsFunc(steps[i:], func(s timeline.Step) bool { return s.Delivery != 0 && r.at.Sub(s.At.Time) > settleTime })
+}
+
+// checkReport checks what the report, and so the History view, says about each rule.
+func (n *shift) checkReport(m *machine) {
+	var report apitypes.Report
+	m.call("GET", "/api/tocsin/v1/report", nil, &report)
+	for rule := range shiftRules {
+		others := func(e apitypes.ReportEntry) bool { return e.Rule != rule }
+		entries := slices.DeleteFunc(slices.Concat(report.Firing.Entries, report.Past.Entries, report.Other.Entries), others)
+		check := func(ok bool, format string, args ...any) {
+			if n.checked.statements++; !ok {
+				n.fail("the report of %s about %s: %s\n%+v", m.host.ip, rule, fmt.Sprintf(format, args...), entries)
+			}
+		}
+		fires := slices.ContainsFunc(n.alerts, func(a *hostAlert) bool { return a.rule == rule && a.fires() })
+		check(fires == (len(slices.DeleteFunc(slices.Clone(report.Firing.Entries), others)) > 0), "firing should be %v", fires)
+
+		var count int
+		var escalatedTo, ackedBy []string
+		for _, e := range entries {
+			count, escalatedTo, ackedBy = count+e.Notifications, append(escalatedTo, e.EscalatedTo...), append(ackedBy, e.AcknowledgedBy...)
+		}
+		sent := n.log(func(r *loggedRequest) bool { return r.rule == rule && r.accepted && len(r.firing) > 0 })
+		least, most := countNotifications(sent)
+		check(least <= count && count <= most, "it counts %d notifications, but the receivers got %d to %d", count, least, most)
+		for _, e := range shiftEndpoints {
+			escalated := (e.receiver == "leads" || e.receiver == "boss") && slices.ContainsFunc(sent, func(r *loggedRequest) bool { return r.endpoint == e })
+			check(slices.Contains(escalatedTo, e.receiver) == escalated, "escalated to %s should be %v", e.receiver, escalated)
+		}
+		for _, by := range ackedBy {
+			check(slices.ContainsFunc(n.acks, func(ack shiftAck) bool { return ack.by == by && ack.rule == rule }), "%s did not acknowledge it", by)
+		}
+		// The report names only the first acknowledgement of each run, and omits runs without a record.
+		acked := slices.ContainsFunc(n.acks, func(ack shiftAck) bool {
+			return slices.ContainsFunc(sent, func(r *loggedRequest) bool { return slices.Contains(r.firing, ack.alerts[0]) })
+		})
+		check(!acked || len(ackedBy) > 0, "an acknowledgement is missing")
+	}
+}
+
+// countNotifications returns the possible number of notifications behind some accepted requests.
+// Requests to the two integrations of team are one notification if they arrive together, and may be
+// one if an integration was delayed.
+func countNotifications(sent []*loggedRequest) (least, most int) {
+	var slack, webhook, together int
+	for _, r := range sent {
+		switch r.endpoint {
+		case shiftEndpoints[0]:
+			slack++
+		case shiftEndpoints[1]:
+			if webhook++; slices.ContainsFunc(sent, func(x *loggedRequest) bool { return x.endpoint == shiftEndpoints[0] && isNear(x.at, r.at) }) {
+				together++
+			}
+		}
+	}
+	return len(sent) - min(slack, webhook), len(sent) - together
+}
