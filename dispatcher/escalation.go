@@ -173,7 +173,7 @@ func (d *delivery) recordEscalation(v *view, s *Situation, out *outgoing) {
 	if e.Fallback {
 		e.Failing = v.group.failingTypes(&o.trigger, v.tick)
 	} else {
-		e.PartlyAcked, e.ExpiredAckBy = slices.ContainsFunc(out.firing, v.isAcked), v.expiredAckBy(out.firing)
+		e.PartlyAcked, e.EndedAckBy = slices.ContainsFunc(out.firing, v.isAcked), v.endedAckBy(out.firing)
 	}
 	out.record.Escalation, out.message.Escalation, out.opensStage = e, e, s.Reminder != model.ReasonNone
 	if out.opensStage {
@@ -183,8 +183,8 @@ func (d *delivery) recordEscalation(v *view, s *Situation, out *outgoing) {
 	annotate(out.message.Alerts, escalationAnnotation, notify.EscalationText(e))
 }
 
-// expiredAckBy returns the author of the acknowledgement of these alerts that expired last, or "".
-func (v *view) expiredAckBy(firing model.AlertSet) (author string) {
+// endedAckBy returns the author of the acknowledgement of these alerts that expired last, or "".
+func (v *view) endedAckBy(firing model.AlertSet) (author string) {
 	var last time.Time
 	for _, h := range firing {
 		a := v.find(h).alert

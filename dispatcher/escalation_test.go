@@ -186,7 +186,7 @@ func TestEscalationStartsOver(t *testing.T) {
 	}{
 		"acknowledgement": {
 			func(tc *testCluster, k *acks) { k.set(k.recordFor(tc, 10*minute, "a")) },
-			model.ReasonAckExpired, "ann's acknowledgement expired.", "ann's acknowledgement expired, and nobody at hook acknowledged this again within 15m.",
+			model.ReasonAckEnded, "ann's acknowledgement ended.", "ann's acknowledgement ended, and nobody at hook acknowledged this again within 15m.",
 		},
 		"silence": {
 			func(tc *testCluster, _ *acks) { tc.silences.put("s", "a", time.Now(), time.Now().Add(10*minute)) },

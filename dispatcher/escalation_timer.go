@@ -255,7 +255,7 @@ func TimerStart(entries []model.Entry) time.Time {
 // pause describes whether the timer has stopped at some time.
 type pause struct {
 	stopped bool
-	// reason is set if an alert needs an acknowledgement again. ackedBy is the author of the expired
+	// reason is set if an alert needs an acknowledgement again. ackedBy is the author of the ended
 	// acknowledgement, if that is the reason.
 	reason  model.Reason
 	ackedBy string
@@ -285,7 +285,7 @@ func (v *view) findPause(alerts model.AlertSet, asOf model.Millis, t *timer) (p 
 			p.stopped = true
 		case ackEnd.After(after) && ackEnd.After(began):
 			if p.stopped = true; !s.resolved {
-				p.reason, p.ackedBy = model.ReasonAckExpired, by
+				p.reason, p.ackedBy = model.ReasonAckEnded, by
 			}
 		case byInterval, t.mutedAt[h] > asOf, v.wasSuppressed(s.alert, after):
 			if p.stopped = true; !s.resolved {
@@ -322,7 +322,7 @@ func (d *delivery) remind(v *view, s Situation, base *model.Entry) Situation {
 	}
 	_, asOf := recordedTimer(base)
 	p := v.findPause(base.Must, asOf, &v.timer)
-	s.Reminder, s.expiredAckBy = p.reason, p.ackedBy
+	s.Reminder, s.endedAckBy = p.reason, p.ackedBy
 	return s
 }
 
@@ -340,8 +340,8 @@ func (d *delivery) recordTimer(v *view, s *Situation, out *outgoing) {
 		t.since = cmp.Or(t.since, millis(v.now))
 	}
 	switch s.Reminder {
-	case model.ReasonAckExpired:
-		annotate(out.message.Alerts, reminderAnnotation, s.expiredAckBy+"'s acknowledgement expired.")
+	case model.ReasonAckEnded:
+		annotate(out.message.Alerts, reminderAnnotation, s.endedAckBy+"'s acknowledgement ended.")
 	case model.ReasonUnmuted:
 		annotate(out.message.Alerts, reminderAnnotation, "This is no longer silenced, inhibited or muted.")
 	default:

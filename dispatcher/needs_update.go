@@ -32,8 +32,8 @@ type Situation struct {
 	Repeat    time.Duration
 	Tick, Now model.Millis
 
-	// expiredAckBy is the author of the acknowledgement, if Reminder is ReasonAckExpired.
-	expiredAckBy string
+	// endedAckBy is the author of the acknowledgement, if Reminder is ReasonAckEnded.
+	endedAckBy string
 	// exempt holds the resolved alerts that are notified even though they are muted.
 	exempt model.AlertSet
 	// retain tells the group which resolved alerts it must keep for a later tick.

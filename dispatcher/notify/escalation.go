@@ -20,8 +20,8 @@ func EscalationText(e *model.Escalation) string {
 		return fmt.Sprintf("Nothing got through to %s for %s.", e.From, after)
 	case e.PartlyAcked:
 		return fmt.Sprintf("Nobody at %s acknowledged all of these alerts within %s.", e.From, after)
-	case e.ExpiredAckBy != "":
-		return fmt.Sprintf("%s's acknowledgement expired, and nobody at %s acknowledged this again within %s.", e.ExpiredAckBy, e.From, after)
+	case e.EndedAckBy != "":
+		return fmt.Sprintf("%s's acknowledgement ended, and nobody at %s acknowledged this again within %s.", e.EndedAckBy, e.From, after)
 	default:
 		return fmt.Sprintf("Nobody at %s acknowledged this within %s.", e.From, after)
 	}
@@ -50,7 +50,7 @@ func escalationMark(e *model.Escalation) string {
 		return fmt.Sprintf("fallback: %s failing for %s", e.From, after)
 	case e.PartlyAcked:
 		return fmt.Sprintf("escalated: not all acked by %s in %s", e.From, after)
-	case e.ExpiredAckBy != "":
+	case e.EndedAckBy != "":
 		return fmt.Sprintf("escalated: no new ack from %s in %s", e.From, after)
 	default:
 		return fmt.Sprintf("escalated: no ack from %s in %s", e.From, after)

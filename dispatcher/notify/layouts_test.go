@@ -98,7 +98,7 @@ func samples() map[string]*notify.Message {
 	}
 	all["escalated"].Escalation = &model.Escalation{From: "oncall", After: 900}
 	all["fallback"].Escalation = &model.Escalation{Fallback: true, From: "pager", After: 300}
-	all["ack-ended"].Reason = model.ReasonAckExpired
+	all["ack-ended"].Reason = model.ReasonAckEnded
 	all["mixed-without-quorum"].Degraded = true
 	return all
 }

@@ -41,7 +41,7 @@ func TestContext(t *testing.T) {
 	for reason, want := range map[model.Reason]string{
 		model.ReasonFirst: "first notification", model.ReasonNewAlerts: "new alerts added", model.ReasonAllResolved: "all alerts resolved",
 		model.ReasonSomeResolved: "some alerts resolved", model.ReasonRepeat: "repeat interval elapsed", model.ReasonDoubt: "unknown",
-		model.ReasonAckExpired: "repeat interval elapsed", model.ReasonUnmuted: "repeat interval elapsed", model.ReasonEscalatedAgain: "repeat interval elapsed",
+		model.ReasonAckEnded: "repeat interval elapsed", model.ReasonUnmuted: "repeat interval elapsed", model.ReasonEscalatedAgain: "repeat interval elapsed",
 	} {
 		i := notify.NewFake(func(ctx context.Context, as ...*upstream.Alert) (bool, error) {
 			key, _ := amnotify.GroupKey(ctx)

@@ -283,7 +283,7 @@ func whyOf(m *Message) string {
 		why = "Reminder: this is still firing."
 	case model.ReasonDoubt:
 		why = "Sent again, because the last notification may not have arrived."
-	case model.ReasonAckExpired:
+	case model.ReasonAckEnded:
 		why = "Sent again, because the acknowledgement has ended."
 	case model.ReasonUnmuted:
 		why = "Sent again, because this is no longer muted."

@@ -89,7 +89,7 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 		s.Text += " of resolved alerts"
 	case o.Notified && o.Reason == model.ReasonRepeat:
 		s.Text, s.Note = name+" is notified again", "If it still fires."
-	case o.Reason == model.ReasonAckExpired:
+	case o.Reason == model.ReasonAckEnded:
 		s.Text, s.Note = name+" is notified again", "If it still fires after the acknowledgement has expired."
 	case o.Reason == model.ReasonUnmuted:
 		s.Text, s.Note = name+" is notified again", "If it still fires once it is no longer muted."

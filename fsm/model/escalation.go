@@ -10,8 +10,8 @@ type Escalation struct {
 	// Failing lists the types of From's failing integrations, such as "pagerduty". It is empty if
 	// all of them fail.
 	Failing []string `cbor:"4,keyasint,omitempty"`
-	// ExpiredAckBy is the author of an earlier acknowledgement that has expired, if there is one.
-	ExpiredAckBy string `cbor:"5,keyasint,omitempty"`
+	// EndedAckBy is the author of an earlier acknowledgement that has expired, if there is one.
+	EndedAckBy string `cbor:"5,keyasint,omitempty"`
 	// PartlyAcked is set if some of the notification's alerts are acknowledged.
 	PartlyAcked bool `cbor:"6,keyasint,omitempty"`
 	// Since is when the wait or the failure began. It is set only in the notification that opens an

@@ -14,9 +14,9 @@ const (
 	// ReasonDoubt is specific to Tocsin: an earlier notification about these alerts may not have
 	// arrived, so it is sent again.
 	ReasonDoubt
-	// ReasonAckExpired and ReasonUnmuted apply to a receiver that escalates. It is notified again
+	// ReasonAckEnded and ReasonUnmuted apply to a receiver that escalates. It is notified again
 	// when the group needs an acknowledgement again, and the escalation timer restarts.
-	ReasonAckExpired
+	ReasonAckEnded
 	ReasonUnmuted
 	// ReasonEscalatedAgain is a further escalation or fallback to a receiver that already knows the
 	// alerts.
@@ -40,8 +40,8 @@ func (r Reason) String() string {
 		return "repeat interval elapsed"
 	case ReasonDoubt:
 		return "delivery in doubt"
-	case ReasonAckExpired:
-		return "acknowledgement expired"
+	case ReasonAckEnded:
+		return "acknowledgement ended"
 	case ReasonUnmuted:
 		return "no longer muted"
 	case ReasonEscalatedAgain:
