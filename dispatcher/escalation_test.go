@@ -149,8 +149,8 @@ func TestEscalatesWhileAlertsAreReplaced(t *testing.T) {
 				if restarts && i == 2 {
 					tc.restartAll(escalationConfig)
 				}
+				tc.fire(fmt.Sprint("p", i+1)) // first, so that no tick sees the group without a firing alert
 				tc.resolve(fmt.Sprint("p", i))
-				tc.fire(fmt.Sprint("p", i+1))
 			}
 			tc.sleepUntil(16 * minute)
 			if got := fmt.Sprint(tc.sentTo("leads")); got != "[15m10s leads firing p4]" {
