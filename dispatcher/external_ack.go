@@ -211,17 +211,20 @@ func (g *group) ask(v *view, q ackQuestion, deadline time.Time) (result string, 
 // hadReceived reports whether the integration of e had received a at the given time. The ledger has
 // no time for each alert, so it reports false if the alert may still have been waiting for a tick.
 func (v *view) hadReceived(e *model.Entry, a *alert.Alert, at time.Time) bool {
-	start, mutedAt := alert.Time(a.StartsAt), v.timer.mutedAt[a.Hash]
-	if v.timer.since > millis(at) {
-		mutedAt = 0 // the whole group was muted afterwards, which says nothing about that time
+	mutedAfter := func(t time.Time) bool {
+		if v.timer.since > millis(at) {
+			return false // the whole group was muted afterwards, which says nothing about that time
+		}
+		return v.timer.mutedAt[a.Hash] > millis(t) || v.wasSuppressed(a, t)
 	}
+	start, tickBefore := alert.Time(a.StartsAt), at.Add(-v.group.route.GroupInterval)
 	switch {
 	case !e.Must.Has(a.Hash) || start.After(at):
 		return false
-	case e.Stamp <= millis(at), mutedAt == 0 && millis(start) <= e.Opened:
+	case e.Stamp <= millis(at), millis(start) <= e.Opened && !mutedAfter(start):
 		return true // it was in the last notification, or in the first
 	default:
-		return !later(start, mutedAt.Time()).Add(v.group.route.GroupInterval).After(at)
+		return !start.After(tickBefore) && !mutedAfter(tickBefore)
 	}
 }
 
