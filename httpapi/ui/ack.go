@@ -34,7 +34,7 @@ func (vb *viewBuilder) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
 	return vb.ui.svc.Acks.Of(a.Alert, vb.now)
 }
 
-// showAcks marks the row as acknowledged if all its groups are, and says by whom.
+// showAcks marks the row as acknowledged if all its groups are, and names the authors.
 func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 	var first *model.Ack
 	var authors []string
