@@ -57,9 +57,11 @@ func measureSync(ctx context.Context, dir string) SyncLatency {
 // findLooseModes returns the paths below dir that other users can access. It skips configuration
 // files and templates, which belong to the operator.
 func findLooseModes(dir string) []FileMode {
+	// Kubernetes sets the mode of a volume's root, and the pod's user cannot change it.
+	inPod := os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 	var out []FileMode
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || len(out) >= maxModes {
+		if err != nil || len(out) >= maxModes || inPod && path == dir {
 			return nil
 		}
 		info, err := d.Info()

@@ -35,3 +35,23 @@ func TestInspectMachine(t *testing.T) {
 		t.Errorf("missing directory: got %+v, want errors for fsync and the disk", m)
 	}
 }
+
+func TestInspectMachineInPod(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "state.db")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{dir, file} {
+		if err := os.Chmod(path, 0o775); err != nil {
+			t.Fatal(err)
+		}
+	}
+	loose := []doctor.FileMode{{Path: dir, Mode: "0775", Want: "0700"}, {Path: file, Mode: "0775", Want: "0600"}}
+	for host, want := range map[string][]doctor.FileMode{"": loose, "10.96.0.1": loose[1:]} {
+		t.Setenv("KUBERNETES_SERVICE_HOST", host)
+		if got := doctor.InspectMachine(t.Context(), dir).Modes; !slices.Equal(got, want) {
+			t.Errorf("KUBERNETES_SERVICE_HOST=%q: Modes = %+v, want %+v", host, got, want)
+		}
+	}
+}

@@ -42,7 +42,7 @@ func checkMachine(rep *report, name string, m *Machine) {
 		rep.warn(CheckModes, name, fmt.Sprintf("other users can access %d files or directories, such as %s (%s)", len(m.Modes), m.Modes[0].Path, m.Modes[0].Mode),
 			"run `"+strings.Join(fixes, " && ")+"`; they may contain secrets")
 	} else if m.DataDir != "" && m.Sync.Error == "" {
-		rep.ok(CheckModes, name, "no other user can read "+m.DataDir)
+		rep.ok(CheckModes, name, "no other user can read the files in "+m.DataDir)
 	}
 	switch {
 	case m.FilesLimit == 0:
