@@ -63,7 +63,7 @@ func newInstallCmd(s Streams) *cobra.Command {
 	i.addFlags(cmd)
 	fs := cmd.Flags()
 	fs.StringSliceVar(&o.Peers, "peers", nil, "Comma-separated cluster addresses (host or host:port) of the nodes. May include this machine.")
-	fs.StringVar(&o.Advertise, "advertise", "", "IP or IP:port to advertise to other nodes. By default, it is detected at each start.")
+	fs.StringVar(&o.Advertise, "advertise", "", "IP or IP:port to advertise to other nodes. Defaults to that of an earlier install, or is detected at each start.")
 	fs.StringVar(&tokenFile, "join-token-file", "", "File containing the join token, or - for standard input. It is copied to "+install.TokenFile+".")
 	fs.BoolVar(&o.NoStart, "no-start", false, "Do not start or enable the service.")
 	fs.BoolVar(&o.NoFirewall, "no-firewall", false, "Do not change the firewall.")

@@ -9,6 +9,13 @@ import (
 // clusterVariable is the variable in EnvFile that `tocsin install` manages.
 const clusterVariable = "TOCSIN_CLUSTER"
 
+// The flags that `tocsin install` sets in clusterVariable.
+const (
+	peerFlag      = "--cluster.peer"
+	advertiseFlag = "--cluster.advertise-address"
+	tokenFlag     = "--cluster.join-token-file"
+)
+
 var clusterLine = regexp.MustCompile(`(?m)^` + clusterVariable + `=.*$`)
 
 // setClusterFlags sets clusterVariable in env, the content of EnvFile, and returns the new content.
@@ -38,13 +45,37 @@ func clusterFlags(env string) []string {
 	return strings.Fields(strings.Trim(strings.TrimSpace(value), `"'`))
 }
 
-// peersOf returns the values of the --cluster.peer flags.
-func peersOf(flags []string) []string {
-	var peers []string
-	for _, f := range flags {
-		if p, ok := strings.CutPrefix(f, "--cluster.peer="); ok {
-			peers = append(peers, p)
+// replaceFlag returns flags with the named flag set once for each value. The flag keeps its
+// position, so that repeating an installation leaves EnvFile unchanged and restarts nothing.
+func replaceFlag(flags []string, name string, values ...string) (out []string) {
+	add := func() {
+		for _, v := range values {
+			out = append(out, name+"="+v)
+		}
+		values = nil
+	}
+	for i, f := range flags {
+		switch {
+		case f == name || strings.HasPrefix(f, name+"="):
+			add()
+		case i == 0 || flags[i-1] != name: // otherwise f is the old value
+			out = append(out, f)
 		}
 	}
-	return peers
+	add()
+	return out
 }
+
+// valuesOf returns the values of the named flag.
+func valuesOf(flags []string, name string) []string {
+	var values []string
+	for _, f := range flags {
+		if v, ok := strings.CutPrefix(f, name+"="); ok {
+			values = append(values, v)
+		}
+	}
+	return values
+}
+
+// peersOf returns the values of the --cluster.peer flags.
+func peersOf(flags []string) []string { return valuesOf(flags, peerFlag) }

@@ -244,6 +244,34 @@ func TestInstallCopiesJoinToken(t *testing.T) {
 	}
 }
 
+func TestInstallReplacesOnlyTheGivenFlags(t *testing.T) {
+	const (
+		peer      = "--cluster.peer=a:9094"
+		advertise = " --cluster.advertise-address=10.0.0.1:9094"
+		token     = " --cluster.join-token-file=" + install.TokenFile
+	)
+	for name, c := range map[string]struct {
+		before  string
+		options install.Options
+		want    string
+	}{
+		"token on a new machine": {"", install.Options{Token: "t"}, token[1:]},
+		"token":                  {peer + advertise, install.Options{Token: "t"}, peer + advertise + token},
+		"peers":                  {"--cluster.peer=x:1 --cluster.peer y:1" + advertise + token, install.Options{Peers: []string{"a"}}, peer + advertise + token},
+		"advertise address":      {peer + " --cluster.advertise-address=10.9.9.9:1" + token, install.Options{Advertise: "10.0.0.1"}, peer + advertise + token},
+	} {
+		fake := newFakeMachine(t)
+		fake.write(install.EnvFile, `TOCSIN_CLUSTER="`+c.before+`"`)
+		var o outcomes
+		if err := install.Run(t.Context(), &fake.machine, plan(t, fake, c.options, nil).Steps, o.report); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := fake.read(install.EnvFile), `TOCSIN_CLUSTER="`+c.want+`"`; got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}
+
 func TestOptionsNormalize(t *testing.T) {
 	for name, o := range map[string]install.Options{
 		"shell substitution in a peer":   {Peers: []string{"a$(id)"}},

@@ -21,9 +21,10 @@ var ErrInvalidOptions = errors.New("invalid options")
 // Options configures an installation.
 type Options struct {
 	// Peers holds the cluster address (host or host:port) of each node, and may include this
-	// machine. If it is empty, the existing flags are kept.
+	// machine. If it is empty, the existing peers are kept.
 	Peers []string
-	// Advertise is the IP or IP:port to advertise. If it is empty, the node detects its address.
+	// Advertise is the IP or IP:port to advertise. If it is empty, an earlier address is kept.
+	// Without one, the node detects its address.
 	Advertise string
 	// Token is the join token, if any.
 	Token string
@@ -53,9 +54,6 @@ func (o *Options) Normalize() error {
 func (o *Options) normalizeAdvertise() error {
 	if o.Advertise == "" {
 		return nil
-	}
-	if len(o.Peers) == 0 {
-		return fmt.Errorf("%w: --advertise requires --peers", ErrInvalidOptions)
 	}
 	address, err := parseHostPort(o.Advertise)
 	if err != nil {

@@ -24,7 +24,7 @@ func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 		files = slices.DeleteFunc(files, func(file File) bool { return !file.Preserve })
 	}
 	env := f.Env
-	if len(o.Peers) > 0 {
+	if len(o.Peers) > 0 || o.Advertise != "" || o.Token != "" {
 		flags, notes := clusterFlagsFor(o, f)
 		env = setClusterFlags(env, flags)
 		p.Notes = append(p.Notes, notes...)
@@ -101,30 +101,31 @@ func (p *Plan) addExtensions(f Facts) {
 	}
 }
 
-// clusterFlagsFor returns the node's cluster flags, and notes for the operator. It sets the
-// advertise address only if one was given. Otherwise, the node detects its address at each start,
-// so the address is free to change.
+// clusterFlagsFor returns the node's cluster flags, and notes for the operator. It replaces only the
+// flags that o sets. Without an advertise address, the node detects its address at each start, so
+// the address is free to change.
 func clusterFlagsFor(o Options, f Facts) (flags, notes []string) {
-	for _, p := range o.Peers {
-		flags = append(flags, "--cluster.peer="+p)
+	flags = clusterFlags(f.Env)
+	if len(o.Peers) > 0 {
+		flags = replaceFlag(flags, peerFlag, o.Peers...)
 	}
 	if o.Advertise != "" {
-		flags = append(flags, "--cluster.advertise-address="+o.Advertise)
+		flags = replaceFlag(flags, advertiseFlag, o.Advertise)
+	} else if kept := valuesOf(flags, advertiseFlag); len(kept) > 0 {
+		notes = append(notes, fmt.Sprintf("the node still advertises %s; to change that, pass --advertise, or remove %s from %s", kept[0], advertiseFlag, EnvFile))
 	}
-	if o.Token != "" || slices.Contains(clusterFlags(f.Env), tokenFlag) {
-		flags = append(flags, tokenFlag)
+	if o.Token != "" {
+		flags = replaceFlag(flags, tokenFlag, TokenFile)
 	}
 	if _, unresolved := remotePeerIPs(o.Peers, f); len(unresolved) > 0 && f.HasSystemd {
 		notes = append(notes, "these names do not resolve yet: "+strings.Join(unresolved, ", "))
 	}
-	if f.HasData && len(peersOf(clusterFlags(f.Env))) == 0 {
+	if f.HasData && (len(o.Peers) > 0 || o.Token != "") && len(peersOf(clusterFlags(f.Env))) == 0 {
 		notes = append(notes, fmt.Sprintf("%s already holds data, so this node stays in its current cluster. "+
 			"If it is that cluster's only member, `tocsin raft join ADDRESS` moves it into another one", DataDir))
 	}
 	return flags, notes
 }
-
-const tokenFlag = "--cluster.join-token-file=" + TokenFile
 
 // remotePeerIPs returns the peers' IP addresses, leaving out this machine's own. It also returns
 // the host names that did not resolve.
