@@ -240,7 +240,7 @@ func (r *remote) printBootstrapped(dir string, result *recovery.BootstrapResult)
 	hash := fmt.Sprintf("%016x", result.StateHash)
 	r.con.printf("bootstrapped in %s: the first node of cluster %s, at the backup's index %d and hash %s\n"+
 		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+
-		"next: start this node without --cluster.peer and without --raft.bootstrap-expect, then the others with empty data directories and --cluster.peer naming it\n",
+		"next: start this node with its usual flags; then start the others with empty data directories, --cluster.peer, and a join token from `tocsin raft token create`\n",
 		dir, result.Cluster, result.Index, hash, result.Nodes, result.Doubted)
 	if r.con.output == formatJSON {
 		return printJSON(r.con.stdout, struct {

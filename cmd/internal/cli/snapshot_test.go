@@ -85,7 +85,7 @@ func TestSnapshotFiles(t *testing.T) {
 	if got := run("", "snapshot", "save", intact, "--passphrase-file", pass, "--recipient", "age1x"); got.code != 2 || !strings.Contains(got.err, "not both") {
 		t.Errorf("got %+v, want a usage error about the two kinds of key", got)
 	}
-	if got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.out, "bootstrapped in") {
+	if got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.out, "bootstrapped in") || !strings.Contains(got.out, "with its usual flags") {
 		t.Errorf("got %+v, want a bootstrapped directory", got)
 	}
 	if got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data"); got.code != 1 || !strings.Contains(got.err, "use an empty directory") {
