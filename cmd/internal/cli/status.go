@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -167,9 +168,16 @@ func formatQuorum(st *model.Status) string {
 	state := "healthy"
 	if missing := q.Voters - q.Reachable; missing > 0 {
 		state = "held, but " + pluralize(missing, "node") + " unreachable"
+	} else if i := slices.IndexFunc(st.Peers, func(p model.Peer) bool { return reportsNoQuorum(&p) }); i >= 0 {
+		// The leader still counts a node that is too slow to process its heartbeats in time.
+		state = "held, but " + st.Peers[i].DisplayName() + " reports no quorum"
 	}
 	return fmt.Sprintf("%s: %d of %d nodes up, %d may fail", state, q.Reachable, q.Voters, max(0, spare))
 }
+
+// reportsNoQuorum reports whether p says that it has no quorum. The last report of a dead node does
+// not count.
+func reportsNoQuorum(p *model.Peer) bool { return p.Alive && p.Degraded }
 
 func formatConfigVersion(st *model.Status) string {
 	switch {
@@ -200,7 +208,7 @@ func formatPeerNotes(p *model.Peer) string {
 	if p.Self {
 		out = append(out, "(this node)")
 	}
-	if p.Degraded {
+	if reportsNoQuorum(p) {
 		out = append(out, "no quorum")
 	}
 	if p.Unanswering {

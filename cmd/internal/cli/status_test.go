@@ -60,6 +60,14 @@ func TestStatus(t *testing.T) {
 	}
 }
 
+func TestStatusIsHealthyIfOnlyADeadNodeReportedNoQuorum(t *testing.T) {
+	body := strings.NewReplacer(`"degraded":true,`, "", `"alive":false`, `"alive":false,"degraded":true`).Replace(healthyStatus.body)
+	got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: body}}).run("status").out
+	if !strings.Contains(got, "Quorum     healthy: 3 of 3") || strings.Contains(got, "no quorum") {
+		t.Errorf("want a healthy quorum, and no mention of a missing one, in\n%s", got)
+	}
+}
+
 // A node that is not a member must not report a lost quorum.
 func TestStatusOfNonMember(t *testing.T) {
 	for node, want := range map[string]string{
