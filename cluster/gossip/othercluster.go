@@ -103,6 +103,14 @@ func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 	return out
 }
 
+// forgetSightingsOf deletes the sightings from before a lost member joined. OtherClusterNodes hides
+// them only while the member is alive. The caller must hold g.mu.
+func (g *Gossip) forgetSightingsOf(m *Member) {
+	maps.DeleteFunc(g.otherClusters, func(_ string, contact sighting) bool {
+		return contact.node.Address == m.Address && (contact.node.ID == "" || m.Meta.Cluster == g.meta.Cluster)
+	})
+}
+
 // rejectIfOtherCluster reports whether the node belongs to another cluster, and logs it once if so.
 func (g *Gossip) rejectIfOtherCluster(meta Meta, address string) bool {
 	g.mu.Lock()
