@@ -72,6 +72,18 @@ func SignedIn(a model.Actor) string {
 	return name
 }
 
+// DisplayName names the actor of a request for a reader who does not know the audit log's notation.
+func DisplayName(a model.Actor) string {
+	switch kind, _, _ := strings.Cut(a.Name, ":"); {
+	case SignedIn(a) != "":
+		return SignedIn(a)
+	case kind == "unix" || kind == model.ActorLocal:
+		return "a user on a Tocsin node"
+	default:
+		return "an anonymous user"
+	}
+}
+
 type actorKey struct{}
 
 // WithActor returns a copy of ctx that carries a.

@@ -513,3 +513,13 @@ func TestRoles(t *testing.T) {
 		}
 	}
 }
+
+func TestDisplayName(t *testing.T) {
+	for name, want := range map[string]string{
+		"user:ann": "ann", "token:ci": "ci", "unix:0": "a user on a Tocsin node", "local": "a user on a Tocsin node", "anonymous": "an anonymous user",
+	} {
+		if got := access.DisplayName(model.Actor{Name: name}); got != want {
+			t.Errorf("DisplayName(%s) = %q, want %q", name, got, want)
+		}
+	}
+}

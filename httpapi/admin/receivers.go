@@ -70,7 +70,7 @@ func (a *API) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, name); err != nil {
 		return err
 	}
-	results, err := a.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved, DryRun: body.DryRun})
+	results, err := a.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: name, By: access.DisplayName(access.Actor(ctx)), Resolved: body.Resolved, DryRun: body.DryRun})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver):
 		return &apiError{http.StatusNotFound, errorBody{Error: dispatcher.ErrNoReceiver.Error(), Hint: "`tocsin receiver list` shows them"}}

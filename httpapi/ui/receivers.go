@@ -41,7 +41,7 @@ func (u *UI) testReceiver(c echo.Context) error {
 		return u.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
 	}
 	results, err := u.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{
-		Receiver: c.QueryParam("receiver"), Integration: c.QueryParam("integration"), By: access.Actor(ctx).Name,
+		Receiver: c.QueryParam("receiver"), Integration: c.QueryParam("integration"), By: access.DisplayName(access.Actor(ctx)),
 	})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrNoIntegration), errors.Is(err, dispatcher.ErrTestInProgress):
