@@ -94,7 +94,7 @@ func checkReplicaLabels(rep *report, nodes []*Facts) {
 	}
 	for _, label := range slices.Sorted(maps.Keys(worst)) {
 		t := worst[label]
-		rep.warn(CheckReplicas, "", fmt.Sprintf("%d alerts are duplicated because the label %s differs (%s), such as %s: people are notified twice", t.Alerts, label, strings.Join(t.Values, ", "), t.Example),
+		rep.warn(CheckReplicas, "", fmt.Sprintf("%s duplicated because the label %s differs (%s), such as %s: people are notified twice", count(t.Alerts, "alert is", "alerts are"), label, strings.Join(t.Values, ", "), t.Example),
 			fmt.Sprintf("drop it in every Prometheus: alerting: { alert_relabel_configs: [{ action: labeldrop, regex: %s }] }", label))
 	}
 	if len(nodes) > 0 {

@@ -39,7 +39,7 @@ func checkMachine(rep *report, name string, m *Machine) {
 		for _, mode := range m.Modes[:min(len(m.Modes), 3)] {
 			fixes = append(fixes, "chmod "+mode.Want+" "+mode.Path)
 		}
-		rep.warn(CheckModes, name, fmt.Sprintf("other users can access %d files or directories, such as %s (%s)", len(m.Modes), m.Modes[0].Path, m.Modes[0].Mode),
+		rep.warn(CheckModes, name, fmt.Sprintf("other users can access %s, such as %s (%s)", count(len(m.Modes), "file or directory", "files or directories"), m.Modes[0].Path, m.Modes[0].Mode),
 			"run `"+strings.Join(fixes, " && ")+"`; they may contain secrets")
 	} else if m.DataDir != "" && m.Sync.Error == "" {
 		rep.ok(CheckModes, name, "no other user can read the files in "+m.DataDir)

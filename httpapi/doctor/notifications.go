@@ -127,7 +127,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	}
 	newest := slices.MaxFunc(nodes, func(a, b *Facts) int { return cmp.Compare(a.Node.Applied, b.Node.Applied) })
 	for _, x := range newest.Failing {
-		details := fmt.Sprintf("%s/%s since %s, %d times across all groups: %s", x.Receiver, x.Integration, x.Since.UTC().Format(time.DateTime+" UTC"), x.Times, x.Error)
+		details := fmt.Sprintf("%s/%s since %s, %s across all groups: %s", x.Receiver, x.Integration, x.Since.UTC().Format(time.DateTime+" UTC"), count(x.Times, "time", "times"), x.Error)
 		if x.Partly {
 			rep.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+details, "`tocsin deliveries` lists every notification")
 			continue

@@ -35,8 +35,8 @@ func describeRejected(all []RejectedSender, accessBlock bool) (finding, fix stri
 	if more := len(all) - maxNamedSenders; more > 0 {
 		from = append(from, fmt.Sprintf("%d more", more))
 	}
-	finding = fmt.Sprintf("%d requests with alerts were rejected in the last 5 minutes, the last at %s, from %s: nobody is notified of these alerts",
-		posts, all[0].Last.UTC().Format("15:04:05 MST"), strings.Join(from, ", "))
+	finding = fmt.Sprintf("%s rejected in the last 5 minutes, the last at %s, from %s: nobody is notified of these alerts",
+		count(posts, "request with alerts was", "requests with alerts were"), all[0].Last.UTC().Format("15:04:05 MST"), strings.Join(from, ", "))
 	return finding, "if the sender is a Prometheus, " + IngestFix(accessBlock, reasons...)
 }
 

@@ -69,7 +69,11 @@ func (r *Reporter) failingStatus() (all []model.FailingIntegration) {
 		return nil
 	}
 	for _, f := range *failing {
-		details := fmt.Sprintf("%s/%s since %s, %d times across all groups", f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), f.Times)
+		times := "1 time"
+		if f.Times != 1 {
+			times = fmt.Sprintf("%d times", f.Times)
+		}
+		details := fmt.Sprintf("%s/%s since %s, %s across all groups", f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), times)
 		warning := "notifications have been failing for " + details + "; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`"
 		if f.Partly {
 			warning = "notifications are truncated or miss some recipients at " + details + "; see `tocsin deliveries`"
