@@ -157,11 +157,11 @@ func (l localFiles) warnUnrecorded(err error) {
 	l.log.Warn("Failed to record the configuration file's checksum; the next reload may misjudge whether it was edited", "err", err)
 }
 
-// staleFileError returns the error for a reload of the stale file at path.
+// staleFileError returns the error for a reload of the stale file at path. The hint is part of the
+// message, because the log and the plain-text response of /-/reload show nothing else.
 func staleFileError(active *model.ConfigVersion, path string) error {
 	return model.Errorf(model.ErrConflict,
-		"%[1]s was not applied: this node got version %[2]d (made %[3]s by %[4]s) after the file was last changed, and the cluster keeps running that version. "+
-			"If the file is right, run `tocsin config apply %[1]s`; `tocsin config plan %[1]s` shows the difference. "+
-			"If version %[2]d is right, copy the file from the node where it was changed",
+		"%[1]s was not applied: this node got version %[2]d (made %[3]s by %[4]s) after the file was last changed\n"+
+			"Hint: to keep version %[2]d, copy its files to this node; to discard it, run `tocsin config apply %[1]s`",
 		path, active.Rev, active.Stamp.Time().Format(time.DateTime+" UTC"), cmp.Or(active.Author, "an unknown author"))
 }

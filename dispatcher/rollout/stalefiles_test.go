@@ -20,7 +20,7 @@ func (n *testNode) expectStale(rev string) {
 	n.t.Helper()
 	synctest.Wait()
 	err := n.reload()
-	if !errors.Is(err, model.ErrConflict) || !strings.Contains(err.Error(), "got version "+rev+" (made") || !strings.Contains(err.Error(), "`tocsin config apply "+n.file+"`") {
+	if !errors.Is(err, model.ErrConflict) || !strings.Contains(err.Error(), "got version "+rev+" (made") || !strings.Contains(err.Error(), "\nHint: ") || !strings.Contains(err.Error(), "`tocsin config apply "+n.file+"`") {
 		n.t.Errorf("reloading a stale file returned %v, want ErrConflict with the version and the fix", err)
 	}
 	if got := testutil.ToFloat64(n.manager.metrics.success); got != 1 {
