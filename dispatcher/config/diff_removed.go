@@ -87,12 +87,18 @@ func isReceiverPolicy(path string) bool { return strings.HasPrefix(path, "receiv
 // removedElements is removedPaths for a list. It pairs the elements by name, and counts those that
 // have no unique name.
 func removedElements(path string, depth int, before, after []*yaml.Node) (removed []string) {
+	redirected := findRedirected(before, after)
 	names, old := groupByName(before)
 	_, kept := groupByName(after)
 	for _, name := range names {
 		was, is, named := old[name], kept[name], path
 		if name != "" {
 			named += "[" + name + "]"
+		}
+		for _, n := range was {
+			if changed := redirected[n]; changed != nil {
+				is = append(is, changed)
+			}
 		}
 		switch {
 		case len(is) == 0 && (name != "" || len(after) == 0):
@@ -104,6 +110,50 @@ func removedElements(path string, depth int, before, after []*yaml.Node) (remove
 		}
 	}
 	return removed
+}
+
+// findRedirected maps the routes and escalation stages of before that only have another receiver in
+// after to their new form. Their names have changed, but they were not removed.
+func findRedirected(before, after []*yaml.Node) map[*yaml.Node]*yaml.Node {
+	added := make(map[string][]*yaml.Node)
+	for _, n := range surplus(after, before) {
+		added[triggerOf(n)] = append(added[triggerOf(n)], n)
+	}
+	redirected := make(map[*yaml.Node]*yaml.Node)
+	for _, n := range surplus(before, after) {
+		if trigger := triggerOf(n); len(added[trigger]) > 0 && lookup(n, "name") == nil {
+			redirected[n], added[trigger] = added[trigger][0], added[trigger][1:]
+		}
+	}
+	return redirected
+}
+
+// surplus returns the elements of list whose name is more frequent there than in other.
+func surplus(list, other []*yaml.Node) (found []*yaml.Node) {
+	names, here := groupByName(list)
+	_, there := groupByName(other)
+	for _, name := range names {
+		if len(here[name]) > len(there[name]) {
+			found = append(found, here[name]...)
+		}
+	}
+	return found
+}
+
+// triggerOf returns a key for the matchers of a route, or the delay of an escalation stage.
+func triggerOf(n *yaml.Node) string {
+	var values []string
+	var collect func(nodes ...*yaml.Node)
+	collect = func(nodes ...*yaml.Node) {
+		for _, part := range nodes {
+			if part != nil {
+				values = append(values, part.Value)
+				collect(part.Content...)
+			}
+		}
+	}
+	collect(lookup(n, "matchers"), lookup(n, "match"), lookup(n, "match_re"), lookup(n, "after"))
+	return strings.Join(values, "\n")
 }
 
 // groupByName groups a list's elements by the value that identifies them, which is "" if they have

@@ -31,6 +31,9 @@ heartbeats: [{name: backup, after: 26h}]
 		"no tocsin.yml":      {main, "", all},
 		"one feature":        {main, strings.Replace(extensions, ", limit: {messages: 3, per: 1m}", "", 1), all[1:2]},
 		"route":              {strings.Replace(main, `{receiver: leads, matchers: [a="b"]}`, "", 1), extensions, []string{"alertmanager.yml: route.routes[leads]"}},
+		"another receiver":   {strings.Replace(main, "receiver: leads", "receiver: oncall", 1), strings.Replace(extensions, "to: leads", "to: boss", 1), nil},
+		"another route":      {strings.Replace(main, `leads, matchers: [a="b"]`, `oncall, matchers: [c="d"]`, 1), extensions, []string{"alertmanager.yml: route.routes[leads]"}},
+		"renamed heartbeat":  {main, strings.Replace(extensions, "backup", "dump", 1), all[2:]},
 		"integration":        {strings.Replace(main, `, {url: "http://h/secret2"}`, "", 1), extensions, []string{"alertmanager.yml: receivers[oncall].webhook_configs (1 of 2)"}},
 	} {
 		got, err := config.Removed(from, &model.ConfigVersion{YAML: []byte(c.main), Tocsin: []byte(c.extensions)})
