@@ -166,6 +166,9 @@ func findSilence(all []client.Silence, selector string) (client.Silence, error) 
 	case 1:
 		return found[0], nil
 	case 0:
+		if strings.Trim(selector, "0123456789abcdef-") != "" {
+			return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: to select silences by alert name, write %s", selector, formatLabelArgs(map[string]string{"alertname": selector}))
+		}
 		return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: `tocsin silence query` lists the silences", selector)
 	default:
 		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s\nHint: use a longer prefix", len(found), selector, found[0].ID, found[1].ID)

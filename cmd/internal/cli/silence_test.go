@@ -147,6 +147,7 @@ func TestSilenceExpire(t *testing.T) {
 		{"1", ""},
 		{"alertname=DiskFull", ""},
 		{"2222", "no silence has the ID 2222\nHint: `tocsin silence query`"},
+		{"DiskFull", "Hint: to select silences by alert name, write alertname=DiskFull"},
 		{"", "2 silences have IDs that begin with"},
 	} {
 		n := newSilenceNode(t)
