@@ -68,7 +68,7 @@ func (a *API) endOverride(c echo.Context) error {
 
 func (a *API) newRotation(r oncall.Rotation) apitypes.Rotation {
 	now := a.now()
-	out := apitypes.Rotation{Name: r.Name, Members: r.Config.Members, Overrides: []apitypes.Override{}}
+	out := apitypes.Rotation{Name: r.Name, Members: r.Config.Members, Zone: r.Config.Location.String(), Overrides: []apitypes.Override{}}
 	for s := range rotation.Shifts(r.Config, r.Overrides, now) {
 		shift := apitypes.Shift{Member: s.Member, From: model.At(s.From), Until: model.At(s.Until), InsteadOf: s.InsteadOf}
 		if s.Override != nil {

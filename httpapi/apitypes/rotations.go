@@ -6,6 +6,8 @@ import "tocsin/fsm/model"
 type Rotation struct {
 	Name    string   `json:"name"`
 	Members []string `json:"members"`
+	// Zone is the IANA name of the rotation's time zone.
+	Zone string `json:"zone"`
 	// Shifts holds the current shift and the next seven.
 	Shifts []Shift `json:"shifts"`
 	// Overrides holds the overrides that have not ended, ordered by their start.

@@ -105,14 +105,21 @@ func newOverrideCmd(r *remote) *cobra.Command {
 		Short: "Put a member on call for a while",
 		Long: "Put a member of a rotation on call for a while, and print the override's ID. When the\n" +
 			"override begins, the member is notified of the alerts that nobody has acknowledged.\n" +
-			"Where overrides overlap, the newer one applies. This command needs no quorum.",
+			"Where overrides overlap, the newer one applies. This command needs no quorum.\n\n" +
+			"A time such as \"2027-01-09 09:00\" is in the rotation's time zone, as in tocsin.yml.",
 		Example: `  tocsin oncall override ops bob -d 12h -c "ann is at the dentist"
-  tocsin oncall override ops cem --start 2027-01-09T09:00:00+01:00 -d 2d`,
+  tocsin oncall override ops cem --start "2027-01-09 09:00" -d 2d`,
 		Args:              argsBetween(2, 2, "a rotation and one of its members"),
 		ValidArgsFunction: r.completeRotation(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if times.duration == "" && times.end == "" {
 				return usageErrorf("the override has no end\nHint: add -d 12h, for example, or --end")
+			}
+			if times.needsZone() {
+				var err error
+				if times.zone, err = r.rotationZone(cmd, args[0]); err != nil {
+					return err
+				}
 			}
 			from, until := r.con.now(), time.Time{}
 			if err := times.apply(&from, &until, from); err != nil {
@@ -139,6 +146,22 @@ func newOverrideCmd(r *remote) *cobra.Command {
 	cmd.Flags().StringVarP(&req.Comment, "comment", "c", "", "Reason for the override.")
 	cmd.Flags().StringVarP(&req.By, "author", "a", "", "Author of the override. Defaults to the token's name, or to your user name.")
 	return cmd
+}
+
+// rotationZone asks the node for the time zone of a rotation.
+func (r *remote) rotationZone(cmd *cobra.Command, name string) (zone *time.Location, err error) {
+	err = r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		found, err := c.Rotations(ctx, name)
+		if err != nil {
+			return err
+		}
+		if len(found) != 1 || found[0].Zone == "" {
+			return fmt.Errorf("the node did not report the time zone of %s\nHint: write the time with an offset, such as 2027-01-09T09:00:00+01:00", name)
+		}
+		zone, err = time.LoadLocation(found[0].Zone)
+		return err
+	})
+	return zone, err
 }
 
 func newOverrideEndCmd(r *remote) *cobra.Command {

@@ -8,7 +8,7 @@ import (
 const (
 	overrideJSON = `{"id":"7f3a91c2e0","rotation":"ops","member":"bob","from":"2026-11-20T08:00:00.000Z","until":"2026-11-20T20:00:00.000Z","by":"ann","comment":"dentist","pending":true}`
 	// In rotationsJSON, bob's own turn follows the override.
-	rotationsJSON = `{"rotations":[{"name":"ops","members":["ann","bob"],"overrides":[` + overrideJSON + `],"shifts":[
+	rotationsJSON = `{"rotations":[{"name":"ops","members":["ann","bob"],"zone":"Europe/Berlin","overrides":[` + overrideJSON + `],"shifts":[
  {"member":"bob","from":"2026-11-20T08:00:00.000Z","until":"2026-11-20T20:00:00.000Z","override":"7f3a91c2e0","instead_of":"ann"},
  {"member":"bob","from":"2026-11-20T20:00:00.000Z","until":"2026-11-27T20:00:00.000Z"},
  {"member":"ann","from":"2026-11-27T20:00:00.000Z","until":"2026-12-04T20:00:00.000Z"}]}]}`
@@ -41,4 +41,15 @@ func TestOnCall(t *testing.T) {
 			t.Errorf("%s: got %+v, want a usage error", line, got)
 		}
 	}
+}
+
+func TestOverrideTimesAreInTheRotationsZone(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/rotations":  {body: rotationsJSON},
+		"POST /api/tocsin/v1/overrides": {code: 201, body: overrideJSON},
+	})
+	if got := n.run("oncall", "override", "ops", "bob", "--start", "2026-11-20 09:00", "--end", "2026-11-20 21:00", "-a", "ann"); got.code != 0 {
+		t.Fatalf("got %+v, want success", got)
+	}
+	assertJSON(t, n.requests[1].body, `{"rotation":"ops","member":"bob","from":"2026-11-20T08:00:00.000Z","until":"2026-11-20T20:00:00.000Z","by":"ann"}`)
 }

@@ -12,6 +12,27 @@ type periodFlags struct {
 	start, end, duration string
 	// noun names the object in messages.
 	noun string
+	// zone, if set, is the time zone of a start or an end in wallTimeLayout.
+	zone *time.Location
+}
+
+// wallTimeLayout is the format of a rotation's start in tocsin.yml.
+const wallTimeLayout = "2006-01-02 15:04"
+
+// needsZone reports whether the start or the end is in wallTimeLayout.
+func (times *periodFlags) needsZone() bool {
+	_, startErr := time.Parse(wallTimeLayout, times.start)
+	_, endErr := time.Parse(wallTimeLayout, times.end)
+	return startErr == nil || endErr == nil
+}
+
+func (times *periodFlags) parse(flag, text string) (time.Time, error) {
+	if times.zone != nil {
+		if t, err := time.ParseInLocation(wallTimeLayout, text, times.zone); err == nil {
+			return t, nil
+		}
+	}
+	return parseTime(flag, text)
 }
 
 func (times *periodFlags) register(cmd *cobra.Command, noun, duration string) {
@@ -25,11 +46,11 @@ func (times *periodFlags) register(cmd *cobra.Command, noun, duration string) {
 // apply updates startsAt and endsAt from the flags. If the period has already started, --duration
 // counts from the current time, because users mean the remaining time.
 func (times *periodFlags) apply(startsAt, endsAt *time.Time, now time.Time) error {
-	start, err := parseTime("--start", times.start)
+	start, err := times.parse("--start", times.start)
 	if err != nil {
 		return err
 	}
-	end, err := parseTime("--end", times.end)
+	end, err := times.parse("--end", times.end)
 	if err != nil {
 		return err
 	}
