@@ -59,12 +59,12 @@ func (ex *Explainer) escalationSteps(g *Group, ack *model.Ack) (steps []timeline
 		case stage.failed:
 			s.Text = "Receiver " + stage.escalation.Stage.Receiver + " is tried again"
 		case stage.escalation.Trigger.Fallback:
-			s.Text, s.Note = "Falls back to receiver "+stage.name(), "Unless the failing notifications get through to "+stage.escalation.Trigger.From+", or somebody acknowledges."
+			s.Text, s.Condition = "Falls back to receiver "+stage.name(), "unless the failing notifications get through to "+stage.escalation.Trigger.From+" or somebody acknowledges"
 		default:
-			s.Text, s.Note = "Escalates to receiver "+stage.name(), "Unless somebody acknowledges."
+			s.Text, s.Condition = "Escalates to receiver "+stage.name(), unlessAcknowledged
 		}
 		if services := stage.escalation.AckServices; !stage.failed && len(services) > 0 {
-			s.Note += " Tocsin first asks " + strings.Join(services, " and ") + " whether somebody has acknowledged there."
+			s.Note = "Tocsin first asks " + strings.Join(services, " and ") + " whether somebody has acknowledged there."
 		}
 		if !stage.failed && !stage.lastSent.IsZero() {
 			s.Text += " again"

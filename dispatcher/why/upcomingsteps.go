@@ -11,6 +11,12 @@ import (
 	"tocsin/fsm/model"
 )
 
+// Conditions of predicted steps.
+const (
+	ifStillFiring      = "if the alert still fires"
+	unlessAcknowledged = "unless somebody acknowledges"
+)
+
 // upcomingSteps describes the next notifications, assuming that nothing changes.
 func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, outlooks []dispatcher.Outlook) []timeline.Step {
 	if len(outlooks) == 0 {
@@ -41,10 +47,10 @@ func (ex *Explainer) outlookSteps(g *Group, ack *model.Ack, name string, o *disp
 	default:
 		s = nextStep(name, o, g)
 		if ack != nil && o.Reason == model.ReasonRepeat {
-			s.Note = "If it still fires, and not before, because " + ack.By + " is on it."
+			s.Condition, s.Note = ifStillFiring, "Repeats are paused until then, because "+ack.By+" is on it."
 		}
 		if o.MayWait {
-			s.Note = strings.TrimSpace(s.Note + " It waits if " + o.Key.Receiver + " is at its limit then.")
+			s.Note = strings.TrimSpace(s.Note + " The notification waits if " + o.Key.Receiver + " is at its limit then.")
 		}
 		s = withPartner(s, &o.Partner)
 	}
@@ -59,9 +65,9 @@ func about(o *dispatcher.Outlook, s timeline.Step) timeline.Step {
 
 // sendingStep describes a send that has no result yet.
 func sendingStep(name, node string, began, now time.Time) timeline.Step {
-	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified", Note: "By " + node + "."}
+	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified by " + node}
 	if isSlow(began, now) {
-		s.At, s.Note = model.At(began), fmt.Sprintf("By %s, for %s now. The receiver has not responded.", node, timeline.Span(now.Sub(began)))
+		s.At, s.Note = model.At(began), "The receiver has not responded for "+timeline.Span(now.Sub(began))+"."
 	}
 	return s
 }
@@ -86,19 +92,19 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 	case o.Failures > 0:
 		s.Text = name + " is tried again"
 	case o.Handover:
-		s.Note = o.Key.Receiver + " is then on call for " + g.View.Receiver + ". If it still fires, and nobody has acknowledged."
+		s.Condition, s.Note = ifStillFiring+" and nobody has acknowledged", "By then, "+o.Key.Receiver+" is on call for "+g.View.Receiver+"."
 	case o.Reason == model.ReasonAllResolved || o.Reason == model.ReasonSomeResolved:
 		s.Text += " of resolved alerts"
 	case o.Notified && o.Reason == model.ReasonRepeat:
-		s.Text, s.Note = name+" is notified again", "If it still fires."
+		s.Text, s.Condition = name+" is notified again", ifStillFiring
 	case o.Reason == model.ReasonAckEnded:
-		s.Text, s.Note = name+" is notified again", "If it still fires after the acknowledgement has expired."
+		s.Text, s.Condition = name+" is notified again", ifStillFiring+" after the acknowledgement has expired"
 	case o.Reason == model.ReasonEscalatedAgain:
-		s.Text, s.Note = name+" is notified again", "Unless somebody acknowledges."
+		s.Text, s.Condition = name+" is notified again", unlessAcknowledged
 	case o.Reason == model.ReasonUnmuted:
-		s.Text, s.Note = name+" is notified again", "If it still fires once it is no longer muted."
+		s.Text, s.Condition = name+" is notified again", ifStillFiring+" and is no longer muted"
 	case g.Held:
-		s.Note = "If it still fires, and nothing else mutes it."
+		s.Condition = ifStillFiring + " and nothing else mutes it"
 	case g.View.Route == nil:
 	case o.Reason == model.ReasonNewAlerts:
 		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))

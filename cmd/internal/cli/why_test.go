@@ -13,7 +13,7 @@ func TestWhy(t *testing.T) {
 			{"at":"2026-11-20T22:00:01.000Z","kind":"received","text":"Received from 10.1.0.7"},
 			{"at":"2026-11-20T22:00:01.000Z","kind":"route","text":"Route ` + "`team=\\\"db\\\"`" + ` leads to receiver db","note":"PagerDuty, Slack. Other routes lead to archive"},
 			{"at":"2026-11-21T01:00:00.000Z","kind":"held","text":"Silenced by ann","until":"2026-11-21T05:03:04.567Z","note":"new disks","silence":"s1"},
-			{"at":"2026-11-21T05:03:34.567Z","kind":"next","text":"PagerDuty is notified","note":"If it still fires, and nothing else mutes it."}]}]}`}})
+			{"at":"2026-11-21T05:03:34.567Z","kind":"next","text":"PagerDuty is notified","condition":"if the alert still fires and nothing else mutes it"}]}]}`}})
 	golden(t, "why.txt", n.run("why", "DiskFull", "team=db").out)
 	if want := "GET /api/tocsin/v1/why?filter=alertname%3D%22DiskFull%22&filter=team%3Ddb"; n.requests[0].line != want {
 		t.Errorf("got request %s, want %s", n.requests[0].line, want)

@@ -96,6 +96,9 @@ func (s *Step) Sentence(now time.Time) string {
 	if !s.Until.IsZero() {
 		text += " until " + formatDeadline(s.Until.Time, now) + " (" + Span(s.Until.Sub(now)) + ")"
 	}
+	if s.Condition != "" {
+		return strings.TrimSpace(text + " " + s.Condition + ". " + s.Note)
+	}
 	if s.Note == "" {
 		return text
 	}

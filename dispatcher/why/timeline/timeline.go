@@ -63,6 +63,9 @@ type Step struct {
 	// state will end, if known.
 	Text  string     `json:"text"`
 	Until model.Time `json:"until,omitzero"`
+	// Condition is a clause that completes the sentence of a predicted step, after its time. An
+	// example is "if the alert still fires".
+	Condition string `json:"condition,omitempty"`
 	// Note adds detail to Text.
 	Note string `json:"note,omitempty"`
 	// The next three fields are set only for the steps that they apply to. Silence is the ID of a
