@@ -186,7 +186,7 @@ func TestFlagsFromProcessList(t *testing.T) {
 	expectFindings(t, inspectAndCheck(t, Source{URL: u, Proc: proc}), want)
 }
 
-// Debian's Alertmanager has compiled-in default paths, which must be passed to Tocsin explicitly.
+// Debian's Alertmanager has compiled-in default paths. They don't hold up a migration.
 func TestDebianDefaults(t *testing.T) {
 	writeConfigDir(t)
 	for flags, want := range map[string]string{
@@ -200,14 +200,17 @@ func TestDebianDefaults(t *testing.T) {
 		})
 		fix := ""
 		for _, f := range inspectAndCheck(t, Source{URL: u}) {
-			if f.Level == Todo && f.Topic == "flags" {
-				fix = f.Fix
+			if f.Level >= Todo && f.Topic == "flags" {
+				t.Errorf("flags %q: the check fails because of: %s", flags, f.Text)
+			}
+			if _, paths, ok := strings.Cut(f.Fix, "run tocsin server with "); ok {
+				fix = paths
 			}
 			if strings.Contains(f.Text, "is relative") {
 				t.Errorf("flags %q: unexpected finding: %s", flags, f.Text)
 			}
 		}
-		if strings.TrimPrefix(fix, "run tocsin server with ") != want {
+		if fix != want {
 			t.Errorf("flags %q: suggested fix = %q, want %q", flags, fix, want)
 		}
 	}

@@ -45,8 +45,9 @@ func (r *findings) checkFlags(am *Alertmanager) {
 	r.checkDataDir(&server.Settings)
 }
 
-// checkDebianDefaults reports the flags that must be added because Debian's build has different
-// default paths. It also sets those paths in s, so that later checks use them.
+// checkDebianDefaults reports that Debian's build has different default paths. This is not a Todo,
+// because the systemd service has its own paths. It also sets Debian's paths in s, so that later
+// checks use them.
 func (r *findings) checkDebianDefaults(s *app.Settings, set *pflag.FlagSet) {
 	var missingFlags []string
 	if !set.Changed("config.file") {
@@ -58,7 +59,8 @@ func (r *findings) checkDebianDefaults(s *app.Settings, set *pflag.FlagSet) {
 		missingFlags = append(missingFlags, "--storage.path="+s.DataDir)
 	}
 	if len(missingFlags) > 0 {
-		r.add(Todo, "flags", "run tocsin server with "+strings.Join(missingFlags, " "), "Debian's Alertmanager has built-in default paths; Tocsin needs them as flags")
+		r.add(Changes, "flags", "copy the files as in `tocsin help migrating`, or run tocsin server with "+strings.Join(missingFlags, " "),
+			"Tocsin does not use the default paths of Debian's Alertmanager")
 	}
 }
 
