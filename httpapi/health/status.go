@@ -103,6 +103,8 @@ func Summarize(s model.Status) string {
 		return "waiting for " + s.Node.Waiting
 	case !s.Cluster.Enabled:
 		return "serving as a single node"
+	case !q.Held && q.Reachable > q.Voters/2:
+		return fmt.Sprintf("waiting for a leader: %d of %d voters reachable", q.Reachable, q.Voters)
 	case !q.Held:
 		return fmt.Sprintf("no quorum: %d of %d voters reachable", q.Reachable, q.Voters)
 	}
