@@ -17,4 +17,5 @@ if [ -z "$upgrade" ]; then
 	echo "Tocsin was not started, because it would bootstrap a single-node cluster. On each machine, run:"
 	echo "  tocsin install --peers HOST,HOST,HOST"
 	echo "For a single node, run: tocsin install"
+	echo "If this machine runs Alertmanager, first read: tocsin help migrating"
 fi
