@@ -3,6 +3,7 @@ package testkit
 import (
 	"bufio"
 	"io"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -11,11 +12,18 @@ import (
 // maxLines limits the output kept per process. The oldest lines are dropped first.
 const maxLines = 20000
 
+// maxCrashLines limits what Log.Crash returns.
+const maxCrashLines = 80
+
+// crashStart matches the first line that the Go runtime prints when a program crashes.
+var crashStart = regexp.MustCompile(`^(panic: |fatal error: |runtime: |unexpected fault address |SIG[A-Z]+: )`)
+
 // Log collects the output of a process. It is safe for concurrent use.
 type Log struct {
 	mu       sync.Mutex
 	lines    []string
 	dropped  int
+	crash    []string      // kept apart, because the dump of all goroutines can exceed maxLines
 	appended chan struct{} // closed and replaced whenever a line is added
 	closed   bool
 }
@@ -51,6 +59,9 @@ func (l *Log) add(line string) {
 		l.dropped += maxLines / 2
 	}
 	l.lines = append(l.lines, line)
+	if len(l.crash) < maxCrashLines && (l.crash != nil || crashStart.MatchString(line)) {
+		l.crash = append(l.crash, line)
+	}
 	close(l.appended)
 	l.appended = make(chan struct{})
 }
@@ -69,6 +80,16 @@ func (l *Log) Text() string { return strings.Join(l.Lines(), "\n") }
 func (l *Log) Tail(n int) string {
 	lines := l.Lines()
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
+}
+
+// Crash returns the start of a Go program's crash report: the cause, and the stack of the first
+// goroutine. It returns "" if there is no such report.
+func (l *Log) Crash() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	const separator = "\n\ngoroutine "
+	parts := strings.Split(strings.Join(l.crash, "\n"), separator)
+	return strings.Join(parts[:min(2, len(parts))], separator)
 }
 
 // Mark returns the current position in the log, for WaitAfter.

@@ -22,3 +22,17 @@ func TestLogWaits(t *testing.T) {
 		t.Error("WaitAfter matched a line before the mark")
 	}
 }
+
+func TestLogKeepsTheStartOfACrash(t *testing.T) {
+	const start = "fatal error: fault\n[signal SIGSEGV]\n\ngoroutine 7 [running]:\nmain.f()"
+	for output, want := range map[string]string{
+		"level=ERROR msg=\"panic: recovered\"\n":                                                 "",
+		"level=INFO\n" + start + strings.Repeat("\n\ngoroutine 8 [select]:\nmain.g()", maxLines): start,
+	} {
+		l := newLog()
+		l.consume(strings.NewReader(output), nil)
+		if got := l.Crash(); got != want {
+			t.Errorf("Crash() = %q, want %q", got, want)
+		}
+	}
+}

@@ -54,6 +54,9 @@ func Start(t testing.TB, spec Spec) *Process {
 	}
 	t.Cleanup(func() {
 		p.Kill()
+		if crash := p.Log.Crash(); t.Failed() && crash != "" {
+			t.Logf("%s (pid %d) crashed:\n%s", p.Name, p.PID(), crash)
+		}
 		if t.Failed() && !spec.Quiet {
 			t.Logf("end of the output of %s (pid %d):\n%s%s", p.Name, p.cmd.Process.Pid, p.Out.Tail(20), p.Log.Tail(30))
 		}
