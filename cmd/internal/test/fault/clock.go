@@ -9,6 +9,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -17,8 +18,9 @@ import (
 // processes are unaffected, so the process sees the equivalent of an NTP step. A Clock is not safe
 // for concurrent use.
 type Clock struct {
-	pid        int
-	addr, size int64 // of clock_gettime in the process
+	pid    int
+	addr   int64 // of clock_gettime in the process
+	lo, hi int64 // the address range of the vDSO
 }
 
 // OpenClock finds the clock of a running process.
@@ -31,7 +33,7 @@ func OpenClock(pid int) (*Clock, error) {
 		return nil, err
 	}
 	image := make([]byte, hi-lo)
-	c := &Clock{pid: pid}
+	c := &Clock{pid: pid, lo: lo, hi: hi}
 	if err := c.withMemory(os.O_RDONLY, func(f *os.File) error {
 		_, err := io.ReadFull(io.NewSectionReader(f, lo, hi-lo), image)
 		return err
@@ -45,7 +47,7 @@ func OpenClock(pid int) (*Clock, error) {
 	if need := len(machineCode(0)); size < need {
 		return nil, unsupported("move a clock", fmt.Errorf("clock_gettime in the vDSO has %d bytes, but the patch needs %d", size, need))
 	}
-	c.addr, c.size = lo+int64(offset), int64(size)
+	c.addr = lo + int64(offset)
 	return c, nil
 }
 
@@ -64,7 +66,7 @@ func (c *Clock) Step(offset time.Duration) error {
 	return fmt.Errorf("step the clock of process %d: a thread was in clock_gettime on every attempt", c.pid)
 }
 
-// write pauses the process and replaces the code of clock_gettime. If a thread was paused inside
+// write pauses the process and replaces the code of clock_gettime. If a thread may return into
 // that function, replacing it would be unsafe, so write changes nothing and returns false.
 func (c *Clock) write(code []byte) (done bool, err error) {
 	if err := Pause(c.pid); err != nil {
@@ -82,8 +84,13 @@ func (c *Clock) write(code []byte) (done bool, err error) {
 	return err == nil, err
 }
 
-// isOutsideCode reports whether a stopped thread is outside clock_gettime.
+// isOutsideCode reports whether a stopped thread is outside clock_gettime and the functions that it
+// calls. A thread in a signal handler counts as inside, since the signal may have interrupted it
+// there.
 func (c *Clock) isOutsideCode(dir string) (bool, error) {
+	if handling, err := isInSignalHandler(dir); handling || err != nil {
+		return false, err
+	}
 	data, err := os.ReadFile(dir + "/syscall")
 	if err != nil {
 		return false, err
@@ -96,7 +103,22 @@ func (c *Clock) isOutsideCode(dir string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("%s/syscall: %w", dir, err)
 	}
-	return pc < uint64(c.addr) || pc >= uint64(c.addr+c.size), nil
+	return pc < uint64(c.lo) || pc >= uint64(c.hi), nil
+}
+
+// isInSignalHandler reports whether a thread of a Go program may be handling a signal. The runtime
+// blocks all signals during a handler, and never blocks SIGSEGV for long otherwise.
+func isInSignalHandler(dir string) (bool, error) {
+	status, err := os.ReadFile(dir + "/status")
+	if err != nil {
+		return false, err
+	}
+	_, rest, _ := strings.Cut(string(status), "SigBlk:")
+	var blocked uint64
+	if _, err := fmt.Sscanf(rest, "%x", &blocked); err != nil {
+		return false, fmt.Errorf("%s/status: SigBlk: %w", dir, err)
+	}
+	return blocked&(1<<(syscall.SIGSEGV-1)) != 0, nil
 }
 
 // withMemory opens /proc/PID/mem and passes it to the given function.
