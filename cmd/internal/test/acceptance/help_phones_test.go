@@ -114,7 +114,7 @@ func startNtfy(t *testing.T) (url string, list func() []phoneMessage) {
 		program, err = exec.LookPath(installed)
 	}
 	if err != nil { // not testkit.Need, because setup.sh cannot install ntfy on every Debian
-		t.Skip("cannot run here: ntfy is not installed; testdata/setup.sh needs a Debian package or micromamba for it")
+		testkit.Skip(t, "ntfy is not installed; testdata/setup.sh needs a Debian package or micromamba for it")
 	}
 	address := testkit.Loopback() + ":2586"
 	testkit.Start(t, testkit.Spec{Name: "ntfy", Argv: []string{

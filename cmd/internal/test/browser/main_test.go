@@ -47,9 +47,9 @@ func startBrowser(program string) (context.Context, error) {
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(program), chromedp.DisableGPU,
 		chromedp.Flag("host-resolver-rules", "MAP *."+domain+" 127.0.0.1"), chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true)) // avoid traffic to anything but the nodes
-	if os.Geteuid() == 0 {
-		opts = append(opts, chromedp.NoSandbox) // required when running as root
-	}
+	// The sandbox refuses root, and needs user namespaces, which many systems deny to other users.
+	// The browser opens only the pages of the tests.
+	opts = append(opts, chromedp.NoSandbox)
 	ctx, cancelAllocator := chromedp.NewExecAllocator(context.Background(), opts...)
 	ctx, cancel := chromedp.NewContext(ctx)
 	stopBrowser = func() { cancel(); cancelAllocator() }

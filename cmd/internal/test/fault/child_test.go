@@ -85,7 +85,7 @@ type child struct {
 
 func startChild(t *testing.T) *child {
 	t.Helper()
-	testkit.Need(t, os.Geteuid() == 0, "faults in processes need root")
+	testkit.NeedRoot(t)
 	c := &child{t: t, cmd: exec.Command(os.Args[0]), responses: make(chan string, 16)}
 	c.cmd.Env = append(os.Environ(), envChild+"=1")
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -15,7 +15,7 @@ import (
 
 func newDisk(t *testing.T) *fault.Disk {
 	t.Helper()
-	testkit.Need(t, os.Geteuid() == 0, "making disks needs root")
+	testkit.NeedRoot(t)
 	d, err := fault.MakeDisk(filepath.Join(t.TempDir(), "disk"), 16<<20)
 	requireSupported(t, err)
 	t.Cleanup(func() { check(t, d.Close()) })

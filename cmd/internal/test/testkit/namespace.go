@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 )
 
@@ -28,9 +29,8 @@ type Namespaces struct {
 // It returns the exit code.
 func RunIsolated(suite func() int) int { return Namespaces{Prepare: prepareServer}.Run(suite) }
 
-// Run re-executes the test binary in the namespaces and returns the exit code. Without root
-// privileges, it runs the suite directly, and leaves it to each test that needs root to skip or
-// fail.
+// Run re-executes the test binary in the namespaces and returns the exit code. If it cannot create
+// them, it runs the suite directly, and leaves it to each test that needs root to skip or fail.
 func (n Namespaces) Run(suite func() int) int {
 	cleanup, err := n.Prepare()
 	if err != nil {
@@ -38,7 +38,7 @@ func (n Namespaces) Run(suite func() int) int {
 		return 1
 	}
 	defer cleanup()
-	if os.Geteuid() != 0 {
+	if !canIsolate() {
 		return suite()
 	}
 	if os.Getenv(envInside) == "" {
@@ -50,6 +50,12 @@ func (n Namespaces) Run(suite func() int) int {
 	}
 	return suite()
 }
+
+// canIsolate reports whether this process can create the namespaces. In a container, root often
+// cannot.
+var canIsolate = sync.OnceValue(func() bool {
+	return os.Geteuid() == 0 && exec.Command("unshare", "--net", "--mount", "ip", "link", "set", "lo", "up").Run() == nil
+})
 
 // checkIsolated returns an error if this network namespace has a default route.
 func checkIsolated() error {

@@ -1,9 +1,11 @@
 package testkit
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -16,8 +18,32 @@ func Need(t testing.TB, available bool, reason string) {
 	case requireAll():
 		t.Fatalf("cannot run here, and skipping is not allowed: %s", reason)
 	default:
-		t.Skipf("cannot run here: %s", reason)
+		Skip(t, reason)
 	}
+}
+
+// envSkips is the environment variable that names the file in which Skip lists tests.
+// testdata/list-skips.sh sets it to a new name on every run. go test therefore takes no result from
+// its cache for a package that has read the variable, which is one that has skipped a test.
+const envSkips = "TOCSIN_TEST_SKIPS"
+
+// Skip skips a test that cannot run on this machine, and adds it to the list that make test prints.
+// Prefer Need, which does not let CI skip the test.
+func Skip(t testing.TB, reason string) {
+	t.Helper()
+	if path := os.Getenv(envSkips); path != "" {
+		dir, _ := os.Getwd() // a test runs in the directory of its package
+		test, _, _ := strings.Cut(t.Name(), "/")
+		f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+		if err == nil {
+			defer f.Close()
+			_, err = fmt.Fprintf(f, "%s\t%s.%s\n", strings.Join(strings.Fields(reason), " "), filepath.Base(dir), test)
+		}
+		if err != nil {
+			t.Errorf("list the test as skipped: %v", err)
+		}
+	}
+	t.Skipf("cannot run here: %s", reason)
 }
 
 // requireAll reports whether skipping a test is a failure.
@@ -38,10 +64,11 @@ func NeedTool(t testing.TB, name string) string {
 	return path
 }
 
-// NeedRoot requires the test to run as root. See Need.
+// NeedRoot requires the test to run as root, and to be able to create namespaces. See Need.
 func NeedRoot(t testing.TB) {
 	t.Helper()
-	Need(t, os.Geteuid() == 0, "this needs root (namespaces, mounts)")
+	Need(t, os.Geteuid() == 0, "not running as root")
+	Need(t, canIsolate(), "cannot create namespaces: this needs unshare, ip and the capability SYS_ADMIN")
 }
 
 // SkipOracle skips the test if the server under test is an Alertmanager that lacks the named
