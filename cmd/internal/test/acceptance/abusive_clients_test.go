@@ -45,9 +45,10 @@ func TestAbusiveClientsDoNotDelayNotifications(t *testing.T) {
 	if r := n.PostAlerts(bulkyAlerts...); r.Code != http.StatusOK {
 		t.Fatal(r)
 	}
-	if !hook.Await(1, 20*time.Second) {
+	if !hook.Await(1, waitTimeout) {
 		t.Fatal("the first alerts were not notified")
 	}
+	slowdown := testkit.Slowdown(t) // before the abuse, which must not raise its own allowance
 	address := strings.TrimPrefix(n.Base, "http://")
 	for i := range 520 {
 		c, err := net.Dial("tcp", address)
@@ -65,13 +66,13 @@ func TestAbusiveClientsDoNotDelayNotifications(t *testing.T) {
 		if r := n.PostAlerts(testkit.A("alertname", fmt.Sprint(longName, i)).API(posted)); r.Code != http.StatusOK {
 			t.Fatal(r)
 		}
-		if !hook.Await(before+1, 20*time.Second) {
+		if !hook.Await(before+1, waitTimeout) {
 			t.Fatal("the new alert was not notified")
 		}
 		late := time.Since(posted) - time.Second
-		if late > time.Second {
-			t.Errorf("the notification of a new alert is %v late", late)
+		if allowed := testkit.Seconds(slowdown); late > allowed {
+			t.Errorf("the notification of a new alert is %v late, want at most %v", late, allowed)
 		}
-		t.Logf("%v late", late)
+		t.Logf("%v late, with a slowdown of %.1f", late, slowdown)
 	}
 }

@@ -48,7 +48,9 @@ func stateOf(t *testing.T, n *testkit.Node) (s nodeState) {
 func snapshot(t *testing.T, args ...string) (out saveResult) {
 	t.Helper()
 	argv := testkit.UnderTest(t).Tool(append([]string{"snapshot", "-o", "json"}, args...)...)
-	b, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).Output()
+	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+	cmd.Stderr = t.Output()
+	b, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%v: %v\n%s", argv, err, b)
 	}

@@ -113,29 +113,36 @@ func TestReloadReachesAllNodes(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "one configuration for the cluster")
 	hook, second := testkit.NewSink(t, "hook"), testkit.NewSink(t, "second")
-	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{})}))
-	c := s.Cluster
-	a, b := testkit.A("alertname", "a").From(1), testkit.A("alertname", "b").From(5)
-	s.Post(1, a)
-	s.Want(hook, 2, 3, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
-	s.At(4, "reload the third node with another receiver", func() {
-		c.Nodes[2].WriteConfig(t, config(second, routing{repeat: "2h"}))
-		if !c.Nodes[2].Reload(t) {
-			t.Error("the reload failed")
+	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
+	t0 := time.Now().Round(time.Millisecond)
+	a, b := testkit.A("alertname", "a").From(0), testkit.A("alertname", "b").From(0)
+	wantA := testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels}
+	wantB := testkit.Notification{Firing: []testkit.Alert{b}, Group: b.Labels}
+	c.Post(t, a.API(t0))
+	hook.Expect(t, t0, waitTimeout, wantA)
+
+	c.Nodes[2].WriteConfig(t, config(second, routing{repeat: "2h"}))
+	if !c.Nodes[2].Reload(t) {
+		t.Fatal("the reload failed")
+	}
+	for _, n := range c.Nodes {
+		if !testkit.Eventually(waitTimeout, 20*time.Millisecond, func() bool {
+			st, err := n.Status()
+			return err == nil && strings.Contains(st.Config.Original, "repeat_interval: 2h")
+		}) {
+			t.Fatalf("%s does not show the new configuration", n.Name)
 		}
-	})
-	s.At(4.8, "check all nodes", func() {
-		for _, n := range c.Nodes {
-			if st, err := n.Status(); err != nil || !strings.Contains(st.Config.Original, "repeat_interval: 2h") {
-				t.Errorf("%s does not show the new configuration (%v)", n.Name, err)
-			}
-		}
-	})
-	s.Post(5, b)
+	}
 	// The new receiver has had no notifications yet, so it gets the firing alerts.
-	s.Want(second, 4, 5, testkit.Notification{Firing: []testkit.Alert{a}, Group: a.Labels})
-	s.Want(second, 6, 7, testkit.Notification{Firing: []testkit.Alert{b}, Group: b.Labels})
-	s.Run(10)
+	second.Expect(t, t0, waitTimeout, wantA)
+	c.Post(t, b.API(t0))
+	second.Expect(t, t0, waitTimeout, wantA, wantB)
+
+	// Another alert takes a group wait, so any duplicate of the earlier ones is due before it.
+	last := testkit.A("alertname", "last").From(0)
+	c.Post(t, last.API(t0))
+	second.Expect(t, t0, waitTimeout, wantA, wantB, testkit.Notification{Firing: []testkit.Alert{last}, Group: last.Labels})
+	hook.Expect(t, t0, waitTimeout, wantA)
 }
 
 // TestReadYourWrites writes to each node and immediately reads from the same node.

@@ -28,6 +28,10 @@ alerting: {alertmanagers: [{static_configs: [{targets: ["node1:9093", "node2:909
 	if m := d.awaitNotification("oncall", "HeartbeatLost", "firing"); m.CommonLabels["cluster"] != "eu" || !strings.Contains(m.CommonAnnotations["description"], " from http://") {
 		t.Errorf("notification = %+v, want cluster=eu and the source's URL in the description", m)
 	}
+	// Once its last source is forgotten, the heartbeat as a whole is lost after the same time. With
+	// 8s, the pings would resume only briefly.
+	d.clusters["node"].AwaitVoters(t, 3, waitTimeout)
+	d.mustRun("node3", "sed -i 's/after: 8s/after: 10m/' /etc/tocsin/tocsin.yml && tocsin config apply /etc/tocsin/alertmanager.yml")
 	d.awaitOutput("node2", "tocsin status", "no pings are sent to snitch")
 	d.awaitView("node3", "/cluster", `class="bad">lost`)
 	pings := len(d.sinks["snitch"].Accepted())

@@ -20,6 +20,10 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
+// mailTimeout limits the wait for a mail. On a busy machine, a large mail can exceed the send
+// timeouts of 10 s and 30 s, and arrive with the third attempt.
+const mailTimeout = 3 * time.Minute
+
 // exim is a mail server that delivers all mail to one mailbox.
 type exim struct {
 	t   testing.TB

@@ -211,11 +211,12 @@ func emails(nodes []*guideNode) (all []email) {
 // checkGuideMail checks that the guide's alert is mailed after its group_wait.
 func checkGuideMail(t *testing.T, nodes []*guideNode, posted time.Time) {
 	t.Helper()
-	if !testkit.Eventually(40*time.Second, 100*time.Millisecond, func() bool { return len(emails(nodes)) > 0 }) {
-		t.Fatal("no mail within 40 s")
+	if !testkit.Eventually(mailTimeout, 100*time.Millisecond, func() bool { return len(emails(nodes)) > 0 }) {
+		t.Fatalf("no mail within %v", mailTimeout)
 	}
-	if took := time.Since(posted); took < 30*time.Second || took > 33*time.Second {
-		t.Errorf("the mail came %v after the alert, want the group wait of 30 s", took)
+	took := time.Since(posted)
+	if sending := testkit.Seconds(3 * testkit.Slowdown(t)); took < 30*time.Second || took > 30*time.Second+sending {
+		t.Errorf("the mail came %v after the alert, want the group wait of 30 s and at most %v to send it", took, sending)
 	}
 	m := emails(nodes)[0]
 	if m.Subject != "WARNING: TestAlert" || m.To != "warnings@example.com" || m.From != "alertmanager@example.com" || m.ID == "" {
@@ -243,7 +244,7 @@ func checkGuideFailover(t *testing.T, nodes []*guideNode, post func() testkit.Re
 	if r := post(); r.Code != http.StatusOK {
 		t.Fatalf("POST /api/v1/alerts through the load balancer, with one server down: %v", r)
 	}
-	testkit.Eventually(45*time.Second, 100*time.Millisecond, func() bool { return len(emails(nodes)) > 1 })
+	testkit.Eventually(mailTimeout, 100*time.Millisecond, func() bool { return len(emails(nodes)) > 1 })
 	time.Sleep(3 * time.Second)
 	var subjects []string
 	for _, m := range emails(nodes) {

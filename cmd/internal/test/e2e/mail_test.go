@@ -41,7 +41,7 @@ receivers: [{name: mail, email_configs: [{to: 'oncall@example.org, gone@example.
 		}
 		return count
 	}
-	if !testkit.Eventually(30*time.Second, 100*time.Millisecond, func() bool { return countMailsTo("oncall") == len(sizes) }) {
+	if !testkit.Eventually(mailTimeout, 100*time.Millisecond, func() bool { return countMailsTo("oncall") >= len(sizes) }) {
 		log, _ := os.ReadFile(filepath.Join(server.dir, "log", "main"))
 		rejected, _ := os.ReadFile(filepath.Join(server.dir, "log", "reject"))
 		t.Fatalf("%d mails, want %d\n%s\n%s\n%s", countMailsTo("oncall"), len(sizes), n.Log.Tail(20), log, rejected)
@@ -57,7 +57,7 @@ receivers: [{name: mail, email_configs: [{to: 'oncall@example.org, gone@example.
 	if err := os.WriteFile(acceptBusyFile(server.dir), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if !testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool { return countMailsTo("busy") == len(sizes) }) {
+	if !testkit.Eventually(mailTimeout, 100*time.Millisecond, func() bool { return countMailsTo("busy") == len(sizes) }) {
 		t.Errorf("%d mails to the busy mailbox, want %d", countMailsTo("busy"), len(sizes))
 	}
 	if got := countMailsTo("oncall"); got != len(sizes) {

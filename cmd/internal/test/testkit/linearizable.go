@@ -20,7 +20,8 @@ import (
 
 // CheckLinearizable updates the configuration and silences through all nodes of c, and fails the
 // test if the history of these operations is not linearizable. Meanwhile, it calls injectFault
-// repeatedly for the given duration. injectFault must undo its damage before it returns.
+// repeatedly for the given duration, and then until enough operations have succeeded for a
+// meaningful check. injectFault must undo its damage before it returns.
 //
 // The nodes must have fixed addresses. The config argument must be the text of their configuration
 // version 1, and must not have a global section.
@@ -64,7 +65,7 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, duration time.Du
 		repeat(300*time.Millisecond, func() { h.applyConfig(n) })
 	}
 	faults := 0
-	for end := time.Now().Add(duration); time.Now().Before(end); faults++ {
+	for end := time.Now().Add(duration); time.Now().Before(end) || !h.isMeaningful() && time.Since(end) < maxOvertime; faults++ {
 		injectFault()
 		time.Sleep(time.Second + rand.N(2*time.Second))
 	}
@@ -75,6 +76,9 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, duration time.Du
 	}
 	h.check(t, faults)
 }
+
+// maxOvertime limits how long CheckLinearizable waits for enough successful operations.
+const maxOvertime = 3 * time.Minute
 
 // futureSilence returns a silence that starts in two hours. A node without a quorum refuses to
 // create or extend such a silence, so a 200 response means that the write was committed.
@@ -221,14 +225,33 @@ func (h *history) read(n *Client, ids []string) {
 	}
 }
 
+// isMeaningful reports whether every register has enough successful operations.
+func (h *history) isMeaningful() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, ops := range h.ops {
+		if !hasEnough(countKinds(ops)) {
+			return false
+		}
+	}
+	return len(h.ops) > 0
+}
+
+func hasEnough(kinds map[string]int) bool { return kinds["read"] >= 10 && kinds["write"] >= 10 }
+
+func countKinds(ops []porcupine.Operation) map[string]int {
+	kinds := make(map[string]int)
+	for _, op := range ops {
+		kinds[op.Input.(operation).kind]++
+	}
+	return kinds
+}
+
 func (h *history) check(t testing.TB, faults int) {
 	for key, ops := range h.ops {
-		name, initial, kinds := "silence "+key, register{}, make(map[string]int)
+		name, initial, kinds := "silence "+key, register{}, countKinds(ops)
 		if key == "" {
 			name, initial = "configuration", register{rev: 1}
-		}
-		for _, op := range ops {
-			kinds[op.Input.(operation).kind]++
 		}
 		model := porcupine.Model{
 			Init:              func() any { return initial },
@@ -237,7 +260,7 @@ func (h *history) check(t testing.TB, faults int) {
 		}
 		result, info := porcupine.CheckOperationsVerbose(model, ops, time.Minute)
 		t.Logf("%s after %d faults: %s, %v", name, faults, result, kinds)
-		if kinds["read"] < 10 || kinds["write"] < 10 {
+		if !hasEnough(kinds) {
 			t.Errorf("%s: too few successful operations for a meaningful check", name)
 		}
 		if result != porcupine.Ok {

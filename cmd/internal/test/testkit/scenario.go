@@ -134,6 +134,26 @@ func (s *Scenario) check(end float64) {
 	}
 }
 
+// Expect waits until the sink has accepted as many notifications as are given, and checks that it
+// has accepted exactly those since t0, the origin of the alerts' times. Use it instead of a
+// Scenario if the test is not about timing.
+func (s *Sink) Expect(t testing.TB, t0 time.Time, timeout time.Duration, all ...Notification) {
+	t.Helper()
+	s.Await(len(all), timeout)
+	arrivals := s.Arrivals()
+	var wants []want
+	for _, n := range all {
+		wants = append(wants, want{s, 0, time.Since(t0).Seconds(), n})
+	}
+	problems := checkArrivals(t0, wants, arrivals)
+	if !UnderTest(t).Oracle {
+		problems = append(problems, checkIDs(arrivals)...)
+	}
+	if len(problems) > 0 {
+		t.Fatalf("%s: %s", s.Name, strings.Join(problems, "\n"))
+	}
+}
+
 // checkArrivals compares a sink's accepted requests with the expected notifications and returns the
 // problems. Each arrival is matched to the first expectation that it satisfies.
 func checkArrivals(t0 time.Time, wants []want, arrivals []Arrival) []string {
