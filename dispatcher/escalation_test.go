@@ -174,6 +174,9 @@ receivers:
 // I22: after an escalated group was acknowledged or muted, the first receiver is notified again,
 // and the second escalation follows a full step later. Restarts change nothing.
 func TestEscalationStartsOver(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	const (
 		unmuted = "This is no longer silenced, inhibited or muted."
 		nobody  = "Nobody at hook acknowledged this within 15m."

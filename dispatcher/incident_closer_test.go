@@ -58,6 +58,9 @@ func (tc *testCluster) expectByKey(want string) {
 const dbAlert, webAlert = "a team=db", "b team=web"
 
 func TestMutedAlertsCloseIncidents(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	mutes := map[string]func(*testCluster){
 		"silence": func(tc *testCluster) {
 			tc.silences.put("s", "a", tc.t0, tc.t0.Add(time.Hour))

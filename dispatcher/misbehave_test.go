@@ -216,6 +216,9 @@ func (m *misbehavior) appliesTo(s testedIntegration) bool {
 // virtual time. The notification arrives or fails visibly in time, responses are read only up to
 // a limit, and another receiver is notified without delay. No goroutine outlives the bubble.
 func TestMisbehavingReceivers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Setenv("AWS_CA_BUNDLE", "") // with a bundle, SNS always uses the AWS client
 	for _, kind := range notify.Types() {
 		if !slices.ContainsFunc(testedIntegrations, func(s testedIntegration) bool { return s.name == kind }) {

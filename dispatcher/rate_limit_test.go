@@ -36,6 +36,9 @@ func (tc *testCluster) stormNotifications() []notification {
 // Each of 45 groups is notified once, and never more than ten in ten minutes, whichever failure
 // happens after 15 minutes.
 func TestLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for name, event := range map[string]func(*testCluster){
 		"no failure":        func(*testCluster) {},
 		"the sender dies":   func(tc *testCluster) { tc.nodes[0].stop() },
@@ -83,6 +86,9 @@ func TestRateLimitedCountsWaitingNotifications(t *testing.T) {
 }
 
 func TestCriticalAndResolvedAlertsBypassTheLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	withCluster(t, 1, limitConfig, func(tc *testCluster) {
 		tc.postStorm(5000)
 		tc.sleepUntil(minute)

@@ -55,6 +55,9 @@ func (o *overrides) put(tc *testCluster, member string, until time.Duration) {
 }
 
 func TestRotation(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	const (
 		toLeads  = "escalate: [{after: 15m, to: leads}]"
 		toPhones = "ann: {escalate: [{after: 5m, to: ann-phone}]}\n  bob: {escalate: [{after: 5m, to: bob-phone}]}"

@@ -7,6 +7,9 @@ import (
 )
 
 func TestRouteEdits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	const first = "1 firing a,b; "
 	resolveAll := func(tc *testCluster) { tc.resolve(dbAlert, webAlert) }
 	resolveOneByOne := func(tc *testCluster) { tc.resolve(dbAlert); tc.sleepUntil(15 * minute); tc.resolve(webAlert) }

@@ -10,6 +10,9 @@ import (
 // An alert that was muted at its group's first tick is notified as soon as nothing mutes it, not a
 // group interval later.
 func TestUnblockedAlertIsNotifiedSoon(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	const inhibits = `
 inhibit_rules:
 - source_matchers: [sev="critical"]

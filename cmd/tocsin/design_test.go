@@ -17,6 +17,9 @@ import (
 // directive. It also checks that our own code imports the library, because a dependency could keep
 // it linked after we have stopped using it.
 func TestRequiredLibraries(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the binary")
+	}
 	binary := filepath.Join(t.TempDir(), "tocsin")
 	goCommand(t, "build", "-buildvcs=false", "-o", binary, ".")
 	info, err := buildinfo.ReadFile(binary)

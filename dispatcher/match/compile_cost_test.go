@@ -29,6 +29,9 @@ func cpuTime() time.Duration {
 }
 
 func TestCompileCostIsAnUpperBound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	r := strings.Repeat
 	shapes := map[string]func(int) string{
 		"hosts":              func(n int) string { return hostNames(n, "ip-%08x.eu-west-%d.internal") },

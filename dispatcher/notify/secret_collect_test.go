@@ -188,6 +188,9 @@ func revealsSecret(text string) bool {
 
 // However a receiver echoes a request, no secret appears in results, logs or traces.
 func TestEchoedSecretsAreMasked(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	p := &echoServer{}
 	plain, secure := httptest.NewServer(p), httptest.NewTLSServer(p)
 	defer plain.Close()

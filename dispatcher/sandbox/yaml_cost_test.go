@@ -10,6 +10,9 @@ import (
 )
 
 func TestParseCostIsAnUpperBound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("measures allocations, which the race detector changes")
+	}
 	_, s := newSet(t)
 	const n = 2000
 	for name, text := range denseYAML(n) {

@@ -101,6 +101,9 @@ func (tc *skewedCluster) wantNotified(name, status string, want int) {
 // TestSetClockChangesNothing moves one node's wall clock forward and back while alerts start, fire
 // and resolve (I16).
 func TestSetClockChangesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for _, c := range []struct {
 		role string
 		step time.Duration
@@ -143,6 +146,9 @@ func TestSetClockChangesNothing(t *testing.T) {
 // A clock that is already wrong when the node starts or restarts does not affect notifications
 // (I16).
 func TestWrongClockFromTheStart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for skewedIndex, skew := range []time.Duration{-time.Hour, 7 * time.Minute, time.Hour} {
 		t.Run(fmt.Sprintf("node %d by %v", skewedIndex+1, skew), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -57,6 +57,9 @@ func TestRemovedNodeIsQuiet(t *testing.T) {
 // A node that was removed while it was down still finds itself in its own log. It learns of the
 // removal from the other nodes, and reports it.
 func TestNodeRemovedWhileDown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestClusterWith(t, 3, withTLS)
 		leader, followers := tc.leader()

@@ -59,6 +59,9 @@ func writeRuleFile(t testing.TB, text string) string {
 var scenarios = []string{"testdata/rules_test.yml", "testdata/days_test.yml"}
 
 func TestRulesFire(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs promtool")
+	}
 	promtool(t, append([]string{"test", "rules"}, scenarios...)...)
 }
 

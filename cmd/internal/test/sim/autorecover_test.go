@@ -34,6 +34,9 @@ var podScenarios = []struct {
 
 // TestAutoRecover checks I26. Each scenario runs a twentieth of the -sim.runs seeds.
 func TestAutoRecover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Parallel()
 	first, runs := *simFirst, uint64(max(1, *simRuns/20))
 	if *simSeed != 0 {

@@ -31,6 +31,9 @@ import (
 //   - A press on a button acknowledges or silences exactly the alerts of its message. A forged,
 //     repeated or outdated one changes nothing (oncall_buttons_test.go).
 func TestOnCall(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Parallel()
 	forEachSeed(t, func(sim *multiSite) {
 		n := newShift(sim)

@@ -128,6 +128,9 @@ func (sim *multiSite) wantQuiescence() {
 
 // TestPartners checks I24. Each seed runs half of the faults, so two consecutive seeds run all.
 func TestPartners(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Parallel()
 	forEachSeed(t, func(sim *multiSite) {
 		newPartners(sim, 3, oneOf(sim, []time.Duration{0, 0, time.Hour, -time.Hour}))

@@ -26,6 +26,9 @@ import (
 //   - A press on Ack is answered as soon as any node runs, and acknowledges exactly the alerts of its
 //     message (rotations_buttons_test.go).
 func TestRotations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Parallel()
 	forEachSeed(t, func(sim *multiSite) {
 		r := newRotationRun(sim)

@@ -30,6 +30,9 @@ func TestSeedsRunWithoutPatches(t *testing.T) {
 }
 
 func TestCheckRuntimeRejectsPatchThatDoesNotCompile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the compiler")
+	}
 	o := options{runtimePatches: []patch{{"go/context/context.go", "\npackage context\n", "\npackage context\nnot Go\n"}}}
 	if err := o.checkRuntime(t.TempDir()); err == nil || !strings.Contains(err.Error(), "go build") {
 		t.Errorf("checkRuntime() = %v, want the compiler's error", err)
