@@ -3,7 +3,8 @@
 //
 // The tests cover the behavior in Alertmanager's own acceptance suite, with strict time windows and
 // contents; the handling of bad input, damaged files and full disks; and the guarantees that Tocsin
-// adds. Package testkit runs the servers.
+// adds. TestGuides runs the commands of the README and the help topics. Package testkit runs the
+// servers.
 //
 // With TOCSIN_TEST_ARGV=prometheus-alertmanager the same tests run against Alertmanager, which
 // validates the tests themselves. Tests of features that Alertmanager lacks are skipped. A test

@@ -1,0 +1,259 @@
+package acceptance_test
+
+import (
+	"net/http"
+	"os"
+	"regexp"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+	"tocsin/cmd/tocsin/docs"
+)
+
+// TestGuides runs the commands in the code blocks of the README and of every help topic, in order.
+// A new command runs without a change here, unless it needs preparation.
+func TestGuides(t *testing.T) {
+	t.Parallel()
+	readme, err := os.ReadFile("../../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	topics, err := docs.Topics()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, topic := range append(topics, docs.Topic{Name: "README", Text: string(readme)}) {
+		t.Run(topic.Name, func(t *testing.T) {
+			t.Parallel()
+			guides[topic.Name].follow(t, topic.Text)
+		})
+	}
+}
+
+const (
+	allNodes    = "node1 node2 node3"
+	needsUnit   = "needs systemd; TestThreeMachines runs it"
+	dbRoute     = `{matchers: [team="db"], receiver: db-chat}`
+	escalates   = "receivers: {oncall: {escalate: [{after: 15m, to: leads}]}}"
+	routeTests  = "[{name: all, alerts: [{labels: {alertname: Any}, notifies: [oncall]}]}]"
+	addSilence  = "tocsin silence add Saved -c saved"
+	createToken = "rm -f join-token && tocsin raft token create --out join-token"
+	// typeID passes the cluster ID, as the reader types it.
+	typeID = `tocsin raft recover --storage.path /var/lib/tocsin | awk '/^Cluster/ {print $2}' > id && tocsin raft recover < id`
+)
+
+var guides = map[string]guide{
+	// TestHelpNAME, or TestTeams, runs the covered parts of these topics.
+	"tutorial":    {covered: tutorialStep},
+	"deploy":      {covered: example},
+	"three-sites": {covered: example},
+	"federation":  {covered: example},
+	"rotations":   {covered: regexp.MustCompile(example.String() + `|^    \$ .+`)},
+	"maintenance": {covered: regexp.MustCompile(`(?m)^    (\$ )?tocsin .+`)},
+	"teams":       {covered: regexp.MustCompile(`(?m)^ {4,}(\$ )?tocsin .+`)},
+	"forwarding":  {covered: example, steps: []step{{command: "why", skip: "needs two clusters; TestHelpForwarding runs it"}}},
+	"two-sites":   {covered: example, steps: []step{{command: "status", skip: "needs two clusters; TestHelpTwoSites runs it"}}},
+
+	"flags": {steps: []step{{command: "server", skip: "only illustrates the syntax of flags"}}},
+	"tocsin-yml": {extensions: "receivers: {oncall: {escalate: [{after: 15m, to: lead}]}}", steps: []step{
+		{command: "config check", exit: 1},
+		{command: "config schema", then: "cat tocsin.schema.json", want: `"heartbeats"`},
+	}},
+
+	"README": {nodes: 1, steps: []step{
+		{command: "why", skip: "shows an outage of PagerDuty; the topic why runs the command"},
+		{command: "install", skip: needsUnit},
+		{command: "ack", before: do(fire("DiskFull instance=db1"), notified("oncall", "DiskFull")), then: "tocsin why DiskFull", want: "ann is on it"},
+		{command: "silence add", want: "Matches 1 firing alert"},
+		{command: "config plan", before: do(edit("s/5m/6m/")), exit: 2, want: `+ group_interval: "6m"`},
+		{command: "reload", want: "version 2"},
+		{command: "server", on: "node2 node3"},
+		{command: "raft join", before: do(ready("node2 node3")), on: "node2 node3"},
+		{command: "list-peers", before: do(voters(3)), want: "node1 … node2 … node3"},
+		{command: "uninstall", skip: needsUnit},
+		{command: "tocsin snapshot restore", with: "echo yes | tocsin snapshot restore"},
+	}},
+	"install": {steps: []step{
+		{command: "install", on: allNodes},
+		{command: "status", before: do(voters(3)), varies: "node2"},
+		{command: "receiver test", want: "HTTP 200"},
+		{command: "server", skip: "this test already starts the same servers in place of `tocsin install`"},
+	}},
+	"kubernetes": {nodes: 1, steps: []step{
+		{command: "access show", before: do(sh("tocsin token create prometheus --role ingest && tocsin access set --anonymous none"))},
+	}},
+	"compose-ansible": {nodes: 1},
+	"migrating": {steps: []step{
+		{command: "http://127.0.0.1:9093 --config /etc/prometheus/alertmanager.yml", before: do(startAlertmanager), with: "http://am1:9093 --config old.yml"},
+		{command: "install --peers node1,node2", before: do(voters(1)), on: "node2"},
+		{command: "install --peers node1,node2,node3", before: do(voters(2)), on: "node3"},
+		{command: "silence import", before: do(voters(3), sh("amtool --alertmanager.url=http://am1:9093 silence query -o json > silences.json"))},
+		{command: "status", want: "3 of 3 nodes up"},
+		{command: "silence query", want: "Migrated"},
+		{command: "silence query -o json", then: "cat silences.json", want: "Migrated"},
+		{command: "disable", on: allNodes},
+	}},
+
+	"on-call": {nodes: 1, extensions: escalates, steps: []step{
+		{command: "ack", before: do(fire("DiskFull instance=db1 severity=critical"), fire("HighLoad"), notified("oncall", "DiskFull"))},
+	}},
+	"why": {nodes: 1, routes: `{matchers: [team="web"], receiver: web}`, extensions: escalates, steps: []step{
+		{command: "why DiskFull", before: do(respond("web", 503), sh("sudo tocsin alert add DiskFull instance=db1 severity=critical"),
+			notified("oncall", "DiskFull"), sh("sudo tocsin alert add HighLatency team=web"))},
+		{command: "why HighLoad", before: do(fire("HighLoad instance=db2"), sh("tocsin silence add HighLoad -d 2h -c reindexing"))},
+	}},
+	"silences": {nodes: 1, steps: []step{
+		{command: "--dry-run", before: do(fire("HighLoad instance=db2"))},
+		{command: "4cd8", with: "$(tocsin silence query -q | cut -c -4)", then: "tocsin audit list", want: "silence.change"},
+		{command: "4cd8", with: "$(tocsin silence query -q | cut -c -4)", then: "tocsin audit list", want: "silence.expire"},
+	}},
+
+	"config": {nodes: 1, routes: dbRoute, steps: []step{
+		{command: "config check", before: do(edit("s/receiver: db-chat/receiver: db-pagr/")), exit: 1},
+		{command: "config plan", exit: 2, before: do(edit("s/db-pagr/db-pager/"),
+			fire("DiskFull instance=db3 severity=critical team=db"), notified("chat", "DiskFull"))},
+		{command: "rollback", then: "tocsin config routes test team=db", want: "db-chat"},
+		{command: "config test", before: do(file("routes.test.yml", routeTests))},
+		{command: "plan.json", exit: 2},
+		{command: "--if-version 12", with: "--if-version 3", want: "version 4 is active"},
+	}},
+	"config-tests": {nodes: 1, routes: dbRoute, extensions: `{messages: tocsin, teams: {db: {matchers: [team="db"], local_receivers: true}}}`, steps: []step{
+		{command: "config test", before: do(fileFromText("routes.test.yml", "- name:")), exit: 1},
+		{command: "config test", before: do(edit(`s/routes: \[/&{matchers: [severity="critical"], receiver: db-pager}, /`))},
+		{command: "--team db", want: "1 test passed", before: do(file("db.yml", "{route: {receiver: dba}, receivers: [{name: dba}]}"),
+			file("db.test.yml", "[{name: all, alerts: [{labels: {team: db}, notifies: [db/dba]}]}]"))},
+		{command: "routes test", before: do(sh("tocsin config apply --team db db.yml"))},
+		{command: "--dry-run", before: do(edit(`s|name: db-chat.*|name: db-chat, slack_configs: [{channel: "#db", api_url: "https://hooks.slack.com/services/T0123456789/B0123456789/abcdefghijklmnopqrstuvwx"}]}|`),
+			sh("tocsin config reload"))},
+	}},
+	"templates": {nodes: 1, steps: []step{
+		{command: "config apply", before: do(fileFromText("tocsin.yml", "messages:"))},
+		{command: "--dry-run", want: "TEST of receiver … Nothing was sent."},
+	}},
+	"escalation": {nodes: 1, extensions: escalates, steps: []step{
+		{command: "install", skip: "TestHelpEscalation runs it"},
+		{command: "ack", then: "tocsin why DiskFull", want: "ann is on it"},
+	}},
+	"heartbeats": {nodes: 1, extensions: `heartbeats:
+  - {name: prometheus, matchers: [alertname="Watchdog"], by: [cluster], after: 10m}
+  - {name: nightly-backup, after: 26h}
+pings: [{receiver: leads, every: 1m}]`, steps: []step{
+		{command: "install", skip: "TestHelpHeartbeats runs it"},
+		{command: "tocsin heartbeat call", with: "sudo tocsin heartbeat call"},
+		{command: "heartbeat list", before: do(fire("Watchdog cluster=eu"), fire("Watchdog cluster=us")), varies: "snitch", want: "cluster=us"},
+	}},
+	"phones": {nodes: 1, routes: "{receiver: ann}", steps: []step{
+		{command: "config check", before: do(file("alertmanager.yml",
+			`{route: {receiver: ann}, receivers: [{name: ann, webhook_configs: [{url: "http://ann.test", payload: {text: "{{ .CommonAnnotations.summary }}"}}]}]}`))},
+	}},
+
+	"monitoring": {steps: []step{
+		{command: "rules", then: "cat tocsin.rules.yml", want: "TocsinNoQuorum"},
+		{command: "dashboard", then: "cat tocsin.json", want: `"panels"`},
+		{command: "kubectl apply -n monitoring -f -", with: "cat", want: "kind: PrometheusRule … RELEASE … JOB"},
+	}},
+	"nodes": {nodes: 3, steps: []step{
+		{command: "install", on: "node4"},
+		{command: "list-peers", before: do(voters(4))},
+		{command: "remove-peer", before: do(kill("node3"), shows("tocsin status", "3 of 4 nodes up")), then: "tocsin status", want: "3 of 3 nodes up"},
+		{command: "uninstall", skip: needsUnit},
+		{command: "raft join", on: "node5", then: "tocsin silence query", want: "Saved", before: do(
+			on("node5", "tocsin install"), ready("node5"), on("node5", addSilence), sh(createToken))},
+	}},
+	"upgrade": {nodes: 3, steps: []step{
+		{command: "snapshot save", then: "tocsin snapshot inspect before-upgrade.tar.gz"},
+	}},
+	"backup": {nodes: 1, steps: []step{
+		{command: "snapshot save", before: do(sh(addSilence))},
+		{command: "--dry-run", before: do(sh("tocsin silence add Later -c later"))},
+		{command: "token create", before: do(voters(1))},
+		{command: "--join-token-file", on: "node2 node3"},
+		{command: "list-peers", before: do(voters(3)), want: "node1 … node2 … node3"},
+		{command: "silence query", want: "Saved"},
+	}},
+	"access": {nodes: 1, steps: []step{
+		{command: "--anonymous viewer", then: "tocsin access show", want: "viewer"},
+		{command: "revoke bob", before: do(sh("tocsin token create bob --role operator --to bob.token"), sh(addSilence+" --token-file bob.token"))},
+	}},
+	"sso": {nodes: 1},
+	"security-nodes": {nodes: 1, steps: []step{
+		{command: "--join-token-file", before: do(kill("node1"), sh("rm -r /var/lib/tocsin")), on: allNodes},
+		{command: "rotate ca", before: do(voters(3))},
+		{command: "remove-peer", then: "tocsin status", want: "2 of 2 nodes up"},
+	}},
+
+	"doctor": {nodes: 3, steps: []step{
+		{command: "doctor", before: do(kill("node3"))},
+	}},
+	"not-notified": {
+		nodes: 1,
+		routes: `{matchers: [severity="info"], receiver: blackhole}, {matchers: [team="office"], mute_time_intervals: [weekends]},
+    {matchers: [team="batch"], group_wait: "5m"}, {matchers: [team="shop"], receiver: shop}, {matchers: [team="db"], receiver: dba}`,
+		steps: []step{
+			{command: "why DiskFull", before: do(respond("shop", http.StatusUnauthorized), fire("DiskFull instance=db1"),
+				fire("CertExpires severity=info"), fire("NodeDown instance=db2"), fire("SlowQueries instance=db2 severity=warning"),
+				fire("PrinterDown team=office"), fire("JobFailed team=batch"), fire("CartErrors team=shop"), fire("ReplicaLag team=db"))},
+			{command: "routes test", want: "blackhole"},
+			{command: "why DiskFull", before: do(sh(`tocsin silence add DiskFull -d 2h -c "new disks"`))},
+			{command: "why PrinterDown", varies: "For another.*"}, // here, the weekend never ends
+			{command: "why JobFailed"},
+			{command: "why JobFailed", before: do(post(resolvedAlert, "JobFailed team=batch"))},
+			{command: "why CartErrors", varies: ": unexpected"}, // the number of attempts
+			{command: "receiver test", exit: 1},
+			{command: "why DiskFull", skip: "shows this only for some seconds after the loss of a quorum"},
+		},
+	},
+	"notified-twice": {
+		nodes: 1,
+		routes: `{matchers: [team="web"], group_by: [alertname, prometheus_replica, team]},
+    {matchers: [team="db"], continue: true}, {matchers: [team="db"], receiver: dba}, {matchers: [team="queue"], receiver: tickets}`,
+		steps: []step{
+			{command: "deliveries HighLatency", before: do(
+				fire("HighLatency prometheus_replica=b team=web"), notified("oncall", "HighLatency"), fire("HighLatency prometheus_replica=a team=web"),
+				respondLateOnce("tickets"), fire("QueueFull team=queue"), fire("ReplicaLag team=db"))},
+			{command: "deliveries ReplicaLag", varies: "dba|oncall", want: "dba"}, // in either order
+			{command: "deliveries ReplicaLag", skip: "needs 20 seconds without a quorum"},
+		},
+	},
+	"reload-failed": {nodes: 1, steps: []step{
+		{command: "reload"},
+		{command: "reload", before: do(sh("sed s/leads/bosses/ alertmanager.yml > other.yml && tocsin config apply other.yml")), exit: 1},
+		{command: "config diff", want: "bosses"},
+		{command: "reload", before: do(edit("s/group_wait/group_wiat/")), exit: 1},
+		{command: "reload", before: do(edit("s/group_wiat/group_wait/; s/5m/6m/"))},
+	}},
+	"cannot-join": {nodes: 1, steps: []step{
+		{command: "status", on: "node4", before: do(sh("tocsin raft token require on"), on("node4", "tocsin install --peers node1,node4"))},
+		{command: "raft join", on: "node4"},
+		{command: "raft admit", before: do(voters(2), sh("tocsin raft token require configuration"))},
+		{command: "stop", on: "node4", before: do(sh("tocsin raft remove-peer node4"))},
+		{command: "mv", on: "node4"},
+		{command: "install", before: do(sh(createToken)), on: "node4", then: "tocsin status", want: "2 of 2 nodes up"},
+	}},
+	"recover": {nodes: 3, steps: []step{
+		{command: "status", before: do(kill("node2 node3"))},
+		{command: "tocsin raft recover"},
+		{command: "tocsin raft recover", with: typeID, varies: "node3, node2"},
+		{command: "tocsin raft recover", with: typeID, before: do(voters(1)), on: "node2"},
+		{command: "install", before: do(sh(createToken)), on: "node2", then: "tocsin status", want: "2 of 2 nodes up"},
+	}},
+	"divergence": {nodes: 3, steps: []step{
+		{command: "status", skip: "needs a damaged state; TestDivergence runs it"},
+		{command: "stop", on: "node3"},
+		{command: "tocsin raft recover", with: typeID, on: "node3"},
+		{command: "start", on: "node3", then: "tocsin status", want: "3 of 3 nodes up"},
+	}},
+}
+
+// respondLateOnce makes a receiver exceed its timeout at the first attempt.
+func respondLateOnce(receiver string) action {
+	return func(r *reader) {
+		r.sinks[receiver].Respond(func(attempt int, _ *testkit.Message) (response testkit.SinkResponse) {
+			if attempt == 1 {
+				response.Delay = 2 * time.Second
+			}
+			return response
+		})
+	}
+}
