@@ -249,3 +249,23 @@ func TestWhyShowsNotificationsBeforeTheStart(t *testing.T) {
 		})
 	}
 }
+
+// A node that has not seen an alert end tells the story of its latest run, even if that is still open.
+func TestWhyPrefersAnOpenRunToAnEarlierOne(t *testing.T) {
+	conf := simpleConfig("1s", "10s", "4h")
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		tc.fire("a")
+		tc.sleepUntil(minute)
+		tc.resolve("a")
+		tc.sleepUntil(5 * minute)
+		tc.fire("a", "b")
+		tc.sleepUntil(6 * minute)
+		tc.resolve("a")
+		tc.sleepUntil(7 * minute)
+		tc.restartAll(conf, withHistory)
+		tc.sleepUntil(8 * minute)
+		if got := tc.nodes[0].explain(&acks{}, `alertname="a"`); !strings.Contains(got, "2 firing") {
+			t.Errorf("the story is not that of the second run:\n%s", got)
+		}
+	}, withHistory)
+}

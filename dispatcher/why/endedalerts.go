@@ -63,7 +63,8 @@ func (ex *Explainer) findEnded(selects func(alert.Labels) bool, id string) ([]*e
 		}
 	}
 	for _, r := range slices.Backward(p.Runs) {
-		if known := byID[r.ID]; (known == nil || known.run != r && r.Start.After(known.last.At)) && r.Matches(selects) {
+		// An open run has no end, and is the latest of its group.
+		if known := byID[r.ID]; (known == nil || known.run != r && !known.last.At.IsZero() && r.Start.After(known.last.At)) && r.Matches(selects) {
 			e := endedFromRun(r, selects)
 			out = slices.DeleteFunc(out, func(x *ended) bool { return x == known })
 			byID[r.ID], out = e, append(out, e)

@@ -62,6 +62,20 @@ func TestStoryOmitsTheEndOfOtherAlerts(t *testing.T) {
 	}
 }
 
+// Of two notified alerts, the first ends while it is muted, so the last notification has only the second.
+func TestStoryOmitsALastNotificationThatLacksTheAlert(t *testing.T) {
+	run := &history.Run{Events: []history.Event{
+		{Kind: history.Notified, At: model.Millis(2000).Time(), Delivery: &model.Delivery{At: 2000, Firing: 2}},
+		{Kind: history.NotifiedResolved, At: model.Millis(9000).Time(), Delivery: &model.Delivery{At: 9000, Resolved: 1, Ended: 8000}},
+	}}
+	for end, want := range map[model.Millis]int{5000: 1, 8000: 2} {
+		q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), until: end.Time()}
+		if got := len(slices.Collect(q.events())); got != want {
+			t.Errorf("the story of the alert that ended at %d has %d notifications, want %d", end, got, want)
+		}
+	}
+}
+
 func TestStoryHasARepeatThatArrivedAfterTheEnd(t *testing.T) {
 	run := new(history.Run)
 	for _, at := range []model.Millis{2000, 5400} {

@@ -55,7 +55,7 @@ func (q *sentQuery) events() iter.Seq[*history.Event] {
 				concerns := q.concerns(e, &k)
 				if e.Kind != history.Failed {
 					if k.firing = 0; concerns && !q.isAfterEnd(d) {
-						k.firing = d.Firing
+						k.firing, k.peers = d.Firing, d.Firing
 					}
 				}
 				if known[d.Key] = k; !concerns {
@@ -98,7 +98,8 @@ type knowledge struct {
 	// tried is set once a notification may have had the alert, and resolved once one has had its end.
 	tried, resolved bool
 	// firing is the number of firing alerts in the last notification if that had the alert, or else 0.
-	firing uint32
+	// peers is that number for the last notification that had the alert.
+	firing, peers uint32
 }
 
 // concerns reports whether a delivery may have included the alert, and updates k. A notification
@@ -115,6 +116,8 @@ func (q *sentQuery) concerns(e *history.Event, k *knowledge) bool {
 		return false
 	case q.isAfterEnd(d) && d.Subject == nil && d.Resolved == 0 && d.Firing > 0 && d.Firing == k.firing:
 		return true // a repeat of the same alerts, from a tick before the end
+	case q.isAfterEnd(d) && d.Ended > model.MillisOf(q.until) && d.Resolved < k.peers:
+		return false // the group ended later, and had dropped an alert that resolved while it was muted
 	case q.isAfterEnd(d):
 		// An escalation or fallback receiver is notified only of the end of alerts that it knows.
 		routed, _ := d.Key.Routed()
