@@ -37,6 +37,13 @@ func (d *delivery) startFallbackTimer(v *view, dec *decision) {
 	d.group.scheduleStages()
 }
 
+// isRetried reports whether some node is retrying a failed message of e. A failure does not count if
+// its retry is overdue by a group interval, for example because a silence began. The next attempt then
+// starts the fallback timer, as it does for a receiver that has not failed.
+func (v *view) isRetried(e *model.Entry) bool {
+	return e.Attempt > 0 && v.now.Sub(max(e.Changed, e.NotBefore).Time()) <= v.group.route.GroupInterval
+}
+
 // failingSince returns the monotonic time since which the delivery's message has been
 // undeliverable. It returns the zero time if the message was delivered, or if none is due.
 func (d *delivery) failingSince() time.Time {

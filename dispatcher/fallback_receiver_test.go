@@ -3,6 +3,7 @@ package dispatcher_test
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,4 +120,26 @@ func TestFallbackForOneIntegration(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A failure from before a silence does not start the fallback timer while the node waits for its turn.
+func TestFallbackCountsFromFirstAttemptAfterSilence(t *testing.T) {
+	t.Parallel()
+	withCluster(t, 3, fallbackConfig, func(tc *testCluster) {
+		tc.nodes[0].stop()
+		tc.nodes[1].stop()
+		var resumed atomic.Int64
+		tc.breakReceiver("hook", 0, time.Hour, func(ctx context.Context, n int, m *notify.Message) notify.Result {
+			if at := time.Since(tc.t0); at < 10*minute {
+				tc.silences.put("s", "a", tc.t0, tc.t0.Add(10*minute))
+			} else {
+				resumed.CompareAndSwap(0, int64(at))
+			}
+			return failsWith("503")(ctx, n, m)
+		})
+		tc.fire("a")
+		tc.sleepUntil(20 * minute)
+		const turnWait = sec // for the two stopped nodes
+		tc.expect(fmt.Sprint(time.Duration(resumed.Load())+5*minute+turnWait, " sms firing a"))
+	})
 }

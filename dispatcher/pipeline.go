@@ -98,7 +98,7 @@ func (d *delivery) decide(v *view, now time.Time) decision {
 		dec.state.turn.rateLimited = true
 		return dec.waitUntil(now.Add(forever)) // the rate limiter wakes the delivery
 	}
-	dec.attempted = dec.entry.Claim != nil || dec.entry.Attempt > 0
+	dec.attempted = dec.entry.Claim != nil || v.isRetried(&dec.entry)
 	dec.state.observe(v, &dec.entry, d.opts.Peers.Quorum().Held, now)
 	if until := d.liveClaimWait(&dec); until.After(now) {
 		return dec.waitUntil(until)
