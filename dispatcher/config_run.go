@@ -50,6 +50,8 @@ type configRun struct {
 	// isFirst is set for the first run of the process. Its groups resume their timers from before
 	// the restart, whereas a reload resets them.
 	isFirst bool
+	// began is when the run was created, on the wall clock.
+	began time.Time
 	// ctx is canceled when the run ends. Sends in flight do not depend on it.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -73,7 +75,7 @@ func newConfigRun(d *Dispatcher, s Setup, ih *inhibit.Inhibitor, old *configRun)
 		populated: make(chan struct{}), groups: make(map[groupID]*group), closers: make(map[model.DeliveryKey]*group),
 		watchers: watchers{byKey: make(map[model.DeliveryKey][]*delivery)}, allowances: newAllowances(&s),
 	}
-	run.announcements = make(map[string]*group)
+	run.began, run.announcements = d.opts.Now(), make(map[string]*group)
 	for receiver, p := range s.Extensions.Receivers {
 		run.stages[receiver] = Stages(s.Extensions.Receivers, receiver)
 		run.hasRotation = run.hasRotation || p.Rotation != nil

@@ -36,6 +36,40 @@ func TestEndedMutedRepeatsNoResolution(t *testing.T) {
 	}
 }
 
+// An alert that resolved while it was muted is still in the store when the muting has ended. A
+// restart or a reload groups it again, which must not cause a notification.
+func TestEndedMutedIsNotNotifiedByRebuiltGroup(t *testing.T) {
+	conf := simpleConfig("1s", "10s", "4h") + `
+inhibit_rules: [{source_matchers: [alertname=source], target_matchers: [alertname=a]}]
+`
+	for _, mute := range []string{"silence", "inhibition"} {
+		for _, rebuild := range []string{"restart", "reload"} {
+			t.Run(mute+"/"+rebuild, func(t *testing.T) {
+				withCluster(t, 1, conf, func(tc *testCluster) {
+					tc.fire("a", "b")
+					tc.sleepUntil(5 * sec)
+					if mute == "silence" {
+						tc.silences.put("s", "a", time.Now(), tc.t0.Add(40*sec))
+					} else {
+						tc.nodes[0].post(35*sec, "source job=other")
+					}
+					tc.sleepUntil(15 * sec)
+					tc.resolve("a")
+					tc.sleepUntil(minute)
+					tc.clearNotifications()
+					if rebuild == "restart" {
+						tc.restartAll(conf)
+					} else {
+						tc.nodes[0].apply(1, conf)
+					}
+					tc.sleepUntil(2 * minute)
+					tc.expect()
+				})
+			})
+		}
+	}
+}
+
 // I17: a silenced alert that only times out on an isolated node has not ended. The ledger
 // keeps it, so it is not notified again when the silence expires.
 func TestIsolatedNodeKeepsMutedTimeouts(t *testing.T) {

@@ -127,6 +127,7 @@ func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, re
 	if recheck == nil {
 		s = d.withoutOutdated(v, s, base)        // partner_cluster.go
 		s = d.withoutEndedBeforeEdit(v, s, base) // route_edit.go
+		s = d.withEarlierMuting(v, s, base)      // mute.go
 	}
 	s = d.withForwarded(v, s, base) // forwarding.go
 	if recheck != nil {
