@@ -88,6 +88,8 @@ func (t notification) String() string {
 }
 
 type node struct {
+	// refusedAt is the time of the last rejected request that `tocsin why` reports.
+	refusedAt time.Time
 	// losses holds the dropped alerts that `tocsin why` reports.
 	losses   []model.Loss
 	versions versionList

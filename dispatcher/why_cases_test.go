@@ -502,6 +502,18 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "rejected last night", matchers: []string{`alertname="PgDown"`},
+		scenario: func(tc *testCluster) {
+			tc.nodes[0].refusedAt = tc.t0.Add(-8 * time.Hour)
+		},
+	},
+	{
+		name: "rejected two days ago", matchers: []string{`alertname="PgDown"`},
+		scenario: func(tc *testCluster) {
+			tc.nodes[0].refusedAt = tc.t0.Add(-48 * time.Hour)
+		},
+	},
+	{
 		name: "sent without a quorum", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			partition(3, tc.nodes[0])

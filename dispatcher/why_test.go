@@ -46,10 +46,11 @@ func (n *node) explain(acknowledged *acks, matchers ...string) string {
 func (n *node) explainer(acknowledged *acks) *why.Explainer {
 	index := ack.NewIndex(func() ack.RecordView { return acknowledged }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
-		Acks:       index.Of,
-		Losses:     func() []model.Loss { return n.losses },
-		Notes:      func(string) []*model.Note { return nil },
-		Dispatcher: n.Dispatcher, Changes: n.changes, Status: n.status, Now: n.now, Logger: slog.New(slog.DiscardHandler),
+		Acks:        index.Of,
+		Losses:      func() []model.Loss { return n.losses },
+		LastRefused: func() (time.Time, string) { return n.refusedAt, "10.1.0.9" },
+		Notes:       func(string) []*model.Note { return nil },
+		Dispatcher:  n.Dispatcher, Changes: n.changes, Status: n.status, Now: n.now, Logger: slog.New(slog.DiscardHandler),
 		Silence: func(id string) (*model.Silence, bool) {
 			for s := range n.cluster.silences.view().Silences() {
 				if s.ID == id {

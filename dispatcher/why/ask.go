@@ -69,8 +69,8 @@ func (ex *Explainer) explain(g *Group) timeline.Explanation {
 }
 
 // explainNoMatch returns the sentences for a query that matches no alert. They state how far back
-// the history goes and which alerts were dropped. If withHints is set, they also mention similar
-// alerts and whether any alerts arrive at all.
+// the history goes and which alerts were dropped or rejected. If withHints is set, they also
+// mention similar alerts and whether any alerts arrive at all.
 func (ex *Explainer) explainNoMatch(ms []*labels.Matcher, withHints bool) []string {
 	now := ex.opts.Now()
 	if ex.opts.Dispatcher.RunningConfig().Routes == nil {
@@ -80,6 +80,13 @@ func (ex *Explainer) explainNoMatch(ms []*labels.Matcher, withHints bool) []stri
 	out := []string{"No node has received an alert like this since " + since + " UTC."}
 	if len(drops) > 0 {
 		out = append([]string{"No alert like this was accepted since " + since + " UTC. It may be among the alerts that this node dropped; `tocsin doctor` says what to do."}, drops...)
+	}
+	refusal := ex.describeRefusal(now)
+	if refusal != "" {
+		if len(drops) == 0 {
+			out[0] = "No alert like this was accepted since " + since + " UTC."
+		}
+		out = append(out, refusal)
 	}
 	if !withHints {
 		return out
@@ -94,12 +101,31 @@ func (ex *Explainer) explainNoMatch(ms []*labels.Matcher, withHints bool) []stri
 		return out
 	}
 	switch at, from := ex.opts.Changes.LastPost(); {
+	case at.IsZero() && refusal != "":
+		// A Prometheus does post to this node, and the refusal says why nothing arrives.
 	case at.IsZero():
 		out = append(out, "No Prometheus has sent alerts to this node since then. Is this node among its alertmanagers? `tocsin doctor` checks it.")
 	default:
 		out = append(out, fmt.Sprintf("Alerts do come in: the last ones %s ago, from %s. Does the rule fire? Prometheus shows it at /alerts.", timeline.Span(now.Sub(at)), from))
 	}
 	return out
+}
+
+// refusalWindow is how long a rejected request is mentioned. It equals the time for which resolved
+// alerts are explained.
+const refusalWindow = 24 * time.Hour
+
+// describeRefusal describes the latest request with alerts that this node rejected for lack of
+// permission. It returns "" if there was none within refusalWindow.
+func (ex *Explainer) describeRefusal(now time.Time) string {
+	if ex.opts.LastRefused == nil {
+		return ""
+	}
+	at, from := ex.opts.LastRefused()
+	if at.IsZero() || now.Sub(at) > refusalWindow {
+		return ""
+	}
+	return fmt.Sprintf("This node rejected alerts from %s, most recently %s ago: the sender had no valid ingest token. See `tocsin help access`.", from, timeline.Span(now.Sub(at)))
 }
 
 // describeDrops describes the alerts that this node dropped recently, in one sentence per reason.

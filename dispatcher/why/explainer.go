@@ -27,7 +27,7 @@ type Dispatcher interface {
 	RunningConfig() dispatcher.RunningConfig
 }
 
-// Options configures an Explainer. Changes, Losses and Teams are optional.
+// Options configures an Explainer. Changes, Losses, LastRefused and Teams are optional.
 type Options struct {
 	Dispatcher Dispatcher
 	// Silence looks up a silence by its ID.
@@ -42,9 +42,12 @@ type Options struct {
 	Changes *event.History
 	// Losses returns the posted alerts that this node recently dropped or repaired.
 	Losses func() []model.Loss
-	Status func() model.Status
-	Logger *slog.Logger
-	Now    func() time.Time
+	// LastRefused returns when, and from which address, this node last rejected alerts for lack of
+	// permission. The time is zero if it never did.
+	LastRefused func() (time.Time, string)
+	Status      func() model.Status
+	Logger      *slog.Logger
+	Now         func() time.Time
 }
 
 // Explainer builds the stories of alerts. It is safe for concurrent use.

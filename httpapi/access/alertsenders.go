@@ -25,6 +25,8 @@ type PosterLog struct {
 	mu        sync.Mutex
 	refused   posterSet // guarded by mu
 	tokenless posterSet // guarded by mu
+
+	lastRefused apitypes.AlertSender // guarded by mu
 }
 
 // NewPosterLog returns an empty log. If now is nil, it uses time.Now.
@@ -45,6 +47,17 @@ func (p *PosterLog) Refused() []apitypes.AlertSender {
 	return p.refused.list(p.now())
 }
 
+// LastRefused returns the time and the address of the latest rejected request, even if it is older
+// than PostsWindow. The time is zero if no request was rejected.
+func (p *PosterLog) LastRefused() (at time.Time, address string) {
+	if p == nil {
+		return time.Time{}, ""
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lastRefused.Last, p.lastRefused.Address
+}
+
 // BlockedBy returns the posters that would be rejected under the given policy because they use no
 // token, newest first.
 func (p *PosterLog) BlockedBy(policy Policy) []apitypes.AlertSender {
@@ -62,7 +75,8 @@ func (p *PosterLog) recordRejected(address, reason string) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.refused.record(apitypes.AlertSender{Address: address, Reason: reason, Last: p.now()})
+	p.lastRefused = apitypes.AlertSender{Address: address, Reason: reason, Last: p.now()}
+	p.refused.record(p.lastRefused)
 }
 
 // recordAccepted records an accepted request. A request with a token removes its address from the

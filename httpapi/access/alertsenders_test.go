@@ -89,6 +89,9 @@ func TestPosterLogExpires(t *testing.T) {
 	if got := fx.posters.Refused(); len(got) != 0 {
 		t.Errorf("after the window: Refused() = %v, want none", got)
 	}
+	if at, from := fx.posters.LastRefused(); fx.now.Sub(at) != access.PostsWindow || from == "" {
+		t.Errorf("after the window: LastRefused() = %v, %q, want the last post", at, from)
+	}
 	for i := range 1000 {
 		fx.send(postAlerts, "from", fmt.Sprintf("10.1.%d.%d:1", i/250, i%250))
 		fx.now = fx.now.Add(time.Millisecond)

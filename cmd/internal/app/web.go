@@ -96,7 +96,7 @@ func (n *Node) webOptions() httpapi.Options {
 	})
 	svc.Why = why.New(why.Options{
 		Dispatcher: n.dispatcher, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
-		History: svc.History, Changes: n.changes, Losses: n.losses.Recent,
+		History: svc.History, Changes: n.changes, Losses: n.losses.Recent, LastRefused: n.posters.LastRefused,
 		Status: svc.Status, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
 	return httpapi.Options{
