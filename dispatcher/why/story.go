@@ -140,7 +140,7 @@ func receivedSteps(startsAt time.Time, changes []*event.Change) []timeline.Step 
 		return []timeline.Step{{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing"}}
 	}
 	from := changes[i].By
-	if from == "" || from == "@" {
+	if from == "" {
 		from = "this machine"
 	}
 	s := timeline.Step{At: model.At(changes[i].At), Kind: timeline.Received, Text: "Received from " + from}

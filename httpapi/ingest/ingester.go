@@ -170,8 +170,11 @@ func (in *Ingester) post(r *http.Request, buf *requestBuffers) (alert.Batch, err
 	return batch, err
 }
 
-// host returns address without its port.
+// host returns address without its port, for use in messages.
 func host(address string) string {
+	if address == "" || address == "@" { // the admin socket
+		return "this machine"
+	}
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		return host
 	}

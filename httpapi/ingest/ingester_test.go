@@ -133,3 +133,21 @@ func TestForwarderNameIsPlainText(t *testing.T) {
 		}
 	}
 }
+
+func TestLossNamesSender(t *testing.T) {
+	for address, want := range map[string]string{"10.0.0.8:41234": "10.0.0.8", "@": "this machine", "": "this machine"} {
+		losses := ingest.NewLosses(time.Now, nil)
+		ingester := ingest.New(ingest.Options{
+			Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: &recordingDispatcher{}, Losses: losses,
+			ResolveTimeout: func() time.Duration { return 5 * time.Minute }, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
+		})
+		r := request(strings.NewReader(`[{"labels":{}}]`), -1)
+		r.RemoteAddr = address
+		if _, err := ingester.Ingest(r, "v2"); err != nil {
+			t.Fatal(err)
+		}
+		if got := losses.Recent(); len(got) != 1 || got[0].From != want {
+			t.Errorf("losses from %q = %+v, want one from %q", address, got, want)
+		}
+	}
+}
