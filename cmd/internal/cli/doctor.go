@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"tocsin/cmd/internal/app"
+	"tocsin/cmd/internal/install"
 	"tocsin/dispatcher/config"
 	"tocsin/httpapi/client"
 	"tocsin/httpapi/doctor"
@@ -34,8 +36,9 @@ permissions and replica labels, for receivers that a node cannot reach, and for
 alert sources that reach only one node. Pass URLs to query specific nodes.
 
 If no node responds, the local data directory and configuration file are checked
-instead, so run the command on the affected machine. It changes nothing and sends
-no notifications.
+instead, so run the command on the affected machine. If the systemd service is
+installed, its paths are the default. The command changes nothing and sends no
+notifications.
 
 Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
 		Args: argsBetween(0, 64, "at most 64 node URLs"),
@@ -50,9 +53,23 @@ Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
 		if len(args) == 0 {
 			args = []string{r.address}
 		}
+		f.useServicePaths(cmd, "/")
 		return r.runDoctor(cmd, args, &f)
 	}
 	return cmd
+}
+
+// useServicePaths switches to the paths of the systemd service, if that is installed under root. A
+// path on the command line may belong to another node, so it keeps the other default too.
+func (f *doctorFlags) useServicePaths(cmd *cobra.Command, root string) {
+	if cmd.Flags().Changed("storage.path") || cmd.Flags().Changed("config.file") {
+		return
+	}
+	for _, l := range []install.Layout{install.PackageLayout(), install.LocalLayout()} {
+		if _, err := os.Stat(filepath.Join(root, l.UnitPath())); err == nil {
+			f.dataDir, f.files.Main = install.DataDir, install.ConfigFile
+		}
+	}
 }
 
 // runDoctor queries the nodes at the given addresses and prints the results. If no node responds,
