@@ -163,6 +163,7 @@ func TestInstallTurnsOnTemplatesOnlyForNewClusters(t *testing.T) {
 	}{
 		{install.EnvFile, "", true},
 		{install.ConfigFile, "to keep Alertmanager's", true},
+		{install.ConfigFile, "joins a cluster or restores a backup", true},
 		{install.DataDir + "/nflog", "keep Alertmanager's templates", false},
 		{install.DataDir + "/state.db", "", false},
 		{install.ExtensionsFile, "", false},

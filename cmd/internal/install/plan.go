@@ -96,8 +96,11 @@ func (p *Plan) addExtensions(f Facts) {
 		Path: ExtensionsFile, Description: "Tocsin's own settings", Mode: 0o640, Group: accountName, Text: []byte(config.StarterExtensions), Preserve: true,
 	}})
 	if !f.DefaultConfig {
-		p.Notes = append(p.Notes, "a new cluster uses Tocsin's templates where you have none; to keep Alertmanager's, write `messages: alertmanager` in "+
+		p.Notes = append(p.Notes, "if this node starts a new cluster, it uses Tocsin's templates where you have none; to keep Alertmanager's, write `messages: alertmanager` in "+
 			ExtensionsFile+" and run `tocsin config apply "+ExtensionsFile+"`")
+		// The node finds out only later whether it bootstraps a cluster: a token can do either.
+		p.Notes = append(p.Notes, "if this node joins a cluster or restores a backup instead, the templates don't change, and "+ExtensionsFile+
+			" is ignored until you edit it. Replace it with the cluster's tocsin.yml, or delete it if the cluster has none")
 	}
 }
 
