@@ -102,6 +102,7 @@ var guides = map[string]guide{
 		{command: "why DiskFull", before: do(respond("web", 503), sh("sudo tocsin alert add DiskFull instance=db1 severity=critical"),
 			notified("oncall", "DiskFull"), sh("sudo tocsin alert add HighLatency team=web"))},
 		{command: "why HighLoad", before: do(fire("HighLoad instance=db2"), sh("tocsin silence add HighLoad -d 2h -c reindexing"))},
+		{command: "deliveries", varies: `node\d`},
 	}},
 	"silences": {nodes: 1, steps: []step{
 		{command: "--dry-run", before: do(fire("HighLoad instance=db2"))},
