@@ -39,7 +39,7 @@ func TestDocumentedCommandsParse(t *testing.T) {
 func TestParseExample(t *testing.T) {
 	for line, wantInSentence := range map[string]bool{
 		"tocsin silence list-all": false, "sudo tocsin status --colour": false, "tocsin status now": false,
-		"tocsin help nothing": false, "tocsin snapshot save": true, "tocsin install --peers": true,
+		"tocsin help 404": false, "tocsin snapshot save": true, "tocsin install --peers": true,
 	} {
 		if parseExample(line, false) == nil {
 			t.Errorf("%s is accepted in a code block", line)
