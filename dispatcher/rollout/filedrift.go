@@ -14,7 +14,7 @@ type FileStatus struct {
 	Path string
 	// Differs is set if a file differs from the active version in more than comments and layout.
 	Differs bool
-	// Invalid is set if a file differs and a reload would reject it.
+	// Invalid is set if a file differs from all recent versions, and a reload would reject it.
 	Invalid bool
 	// OldRev is the newest version that had the differing file's content, or 0 if no recent one had.
 	OldRev uint64
@@ -24,12 +24,15 @@ type FileStatus struct {
 	Err error
 }
 
-// FileStatus reads this node's files and compares them with the active version. If they differ, it
-// also validates them.
+// FileStatus reads this node's files and compares them with the active version. If they differ from
+// all recent versions, it also validates them.
 func (m *Manager) FileStatus() FileStatus {
 	status, content := m.compareFiles()
 	if status.Differs {
 		status.OldRev, status.RolledBack = m.findInHistory(content)
+	}
+	// An outdated file may not fit the cluster's other files, but it needs a newer copy, not a correction.
+	if status.Differs && status.OldRev == 0 {
 		if _, err := m.files.read(m.active(), m.opts.Load); err != nil {
 			status.Path, status.Invalid = m.opts.Files.Main, true
 			// Checking the main file would not find a tocsin.yml that is outside its default location.

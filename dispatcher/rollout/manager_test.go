@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 func TestFirstConfiguration(t *testing.T) {
@@ -127,6 +129,23 @@ func TestFileStatusRecognizesOldVersions(t *testing.T) {
 		n.applyElsewhere(firstYAML)
 		if got := n.manager.FileStatus(); got.OldRev != 2 || !got.RolledBack {
 			t.Errorf("after a rollback: got %+v, want version 2, rolled back", got)
+		}
+	})
+}
+
+// The cluster's tocsin.yml names a receiver that this node's outdated file lacks.
+func TestFileStatusCallsAnOldVersionOutdatedRatherThanInvalid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		files := &model.ConfigVersion{
+			YAML:   []byte("route: {receiver: added}\nreceivers: [{name: added}]\n"),
+			Tocsin: []byte("receivers: {added: {limit: {messages: 1, per: 1m}}}\n"),
+		}
+		if _, _, err := Submit(t.Context(), n.manager, model.Actor{}, Change{Files: files}); err != nil {
+			t.Fatal(err)
+		}
+		if got := n.manager.FileStatus(); got.OldRev != 1 || got.Invalid {
+			t.Errorf("FileStatus() = %+v, want version 1, not invalid", got)
 		}
 	})
 }
