@@ -70,6 +70,38 @@ inhibit_rules: [{source_matchers: [alertname=source], target_matchers: [alertnam
 	}
 }
 
+// I1: a resolved notification that is being retried survives a restart or a reload, even if its alert
+// was muted when it resolved.
+func TestEndedMutedIsRetriedByRebuiltGroup(t *testing.T) {
+	for _, resolveMuted := range []string{"false", "true"} {
+		conf := simpleConfig("1s", "10s", "4h") + tocsinSeparator + "receivers: {hook: {resolve_muted: " + resolveMuted + "}}"
+		for _, rebuild := range []string{"restart", "reload"} {
+			t.Run(rebuild+"/resolve_muted="+resolveMuted, func(t *testing.T) {
+				withCluster(t, 1, conf, func(tc *testCluster) {
+					tc.breakReceiver("hook", 5*sec, 40*sec, failsWith("503"))
+					tc.fire("a")
+					tc.sleepUntil(12 * sec)
+					tc.silences.put("s", "a", time.Now(), tc.t0.Add(18*sec)) // ends before the next tick
+					tc.sleepUntil(15 * sec)
+					tc.resolve("a")
+					tc.sleepUntil(30 * sec)
+					if rebuild == "restart" {
+						tc.restartAll(conf)
+					} else {
+						tc.nodes[0].apply(1, conf)
+					}
+					tc.sleepUntil(40 * sec)
+					tc.clearNotifications()
+					tc.sleepUntil(3 * minute)
+					if got := tc.sentTo("hook"); len(got) != 1 || !strings.HasSuffix(got[0], "hook resolved a") {
+						tc.t.Fatalf("notified %q, want one resolved notification", got)
+					}
+				})
+			})
+		}
+	}
+}
+
 // I17: a silenced alert that only times out on an isolated node has not ended. The ledger
 // keeps it, so it is not notified again when the silence expires.
 func TestIsolatedNodeKeepsMutedTimeouts(t *testing.T) {
