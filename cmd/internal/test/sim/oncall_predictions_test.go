@@ -15,8 +15,10 @@ const (
 	// settleTime is how long the nodes may take to learn of an action or a notification.
 	settleTime = 500 * time.Millisecond
 	// A notification may arrive settleTime before the earliest time that a node has predicted, and
-	// lateTolerance after it. The nodes take turns to send, which takes up to 3.1 s under a rate limit.
+	// lateTolerance after it. The nodes take turns to be admitted by a rate limit, which takes up to
+	// 3.1 s. They then take turns to claim, which adds up to claimTurns.
 	lateTolerance = 3500 * time.Millisecond
+	claimTurns    = time.Second
 	// askInterval is how often why is asked at least.
 	askInterval = 13 * time.Second
 )
@@ -155,7 +157,7 @@ func (n *shift) isDecided(f *forecast) bool {
 		n.checkArrival(f, requests[own])
 		return true
 	}
-	if len(f.times) == 0 || time.Since(f.times[0]) <= lateTolerance {
+	if len(f.times) == 0 || time.Since(f.times[0]) <= n.tolerance(f) {
 		return false
 	}
 	if !n.mayWaitForLimit(f) {
@@ -172,7 +174,7 @@ func (n *shift) checkArrival(f *forecast, r *loggedRequest) {
 			n.fail("this notification was not announced:\n%s%s", n.describe(r), n.describeForecast(f))
 		}
 		return
-	case r.at.Sub(f.times[0]) <= lateTolerance && f.times[0].Sub(r.at) <= settleTime:
+	case r.at.Sub(f.times[0]) <= n.tolerance(f) && f.times[0].Sub(r.at) <= settleTime:
 		// Each node ticks at its own times, and predicts its own tick.
 		if last := f.times[len(f.times)-1]; len(f.times) < len(n.site.machines) || last.Sub(r.at) > shiftInterval+lateTolerance {
 			if !n.mayWaitForLimit(f) {
@@ -186,11 +188,24 @@ func (n *shift) checkArrival(f *forecast, r *loggedRequest) {
 	n.checked.announced++
 }
 
+// tolerance returns how long after its predicted time a notification may arrive.
+func (n *shift) tolerance(f *forecast) time.Duration {
+	if f.receiver == "team" && n.isLimited(f.rule) {
+		return lateTolerance + claimTurns
+	}
+	return lateTolerance
+}
+
+// isLimited reports whether the rate limit applies to a rule.
+func (n *shift) isLimited(rule string) bool {
+	return n.config.limit && shiftRules[rule] != "critical" && n.config.moved != rule
+}
+
 // mayWaitForLimit reports whether other notifications have used up the rate limit since a forecast
 // was made. The group then waits, and so do its escalations. Failed notifications count, because
 // they hold their place.
 func (n *shift) mayWaitForLimit(f *forecast) bool {
-	if !n.config.limit || shiftRules[f.rule] == "critical" || n.config.moved == f.rule {
+	if !n.isLimited(f.rule) {
 		return false
 	}
 	return slices.ContainsFunc(shiftEndpoints[:2], func(e endpoint) bool {
