@@ -96,8 +96,8 @@ type rotationRun struct {
 type opinion struct {
 	member string
 	since  time.Time
-	// after is a time at which the node named another member, who was then notified. It is zero if
-	// there is none.
+	// after is a time at which the node named another member, who was then notified, or the start of
+	// member's shift if that is earlier. It is zero if the node has named no other member.
 	after time.Time
 	// shiftStart is the start of the current shift, by the node's clock.
 	shiftStart time.Time
@@ -349,6 +349,10 @@ func (r *rotationRun) askNodes() {
 		next := opinion{member: member, since: time.Now(), shiftStart: o.shiftStart, clock: clock}
 		if known && time.Since(o.since) > reachTime {
 			next.after = o.since
+			// The node may learn late of a shift, whose member the other nodes have already notified.
+			if current.From.Before(next.after) {
+				next.after = current.From.Time
+			}
 		}
 		r.opinions[m], r.changedAt = next, time.Now()
 	}
