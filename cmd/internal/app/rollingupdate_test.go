@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 // statefulSet simulates a Kubernetes StatefulSet without volumes: a replaced pod keeps its name,
@@ -70,8 +73,11 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for i := 2; i >= 0; i-- {
 			p.replace(i)
-			if q := p.nodes[i].Cluster().Peers.Quorum(); q.Voters != 3 || q.Reachable != 3 || !q.Held {
-				t.Fatalf("am-%d is ready with quorum %+v, want 3 reachable voters", i, q)
+			// Ask Raft, because the counts of Peers.Quorum may be a millisecond older than the promotion.
+			c := p.nodes[i].Cluster()
+			voters := c.Raft.Voters()
+			if len(voters) != 3 || !c.Raft.HasQuorum() || slices.ContainsFunc(voters, func(id model.NodeID) bool { return !c.Peers.IsAlive(id) }) {
+				t.Fatalf("am-%d is ready with the voters %v and quorum %+v, want 3 reachable voters", i, voters, c.Peers.Quorum())
 			}
 			post()
 		}
