@@ -54,22 +54,26 @@ func TestDeadConnectionIsClosed(t *testing.T) {
 	dropIncoming(t, <-accepted)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
+	began := time.Now()
 	// The transport may or may not repeat the request by itself on a new connection.
 	if r := i.Send(ctx, message()); ctx.Err() != nil || r.Err != nil && !r.Retryable {
 		t.Errorf("Send() = %+v, context error = %v; want success or a retryable failure before the context ends", r, ctx.Err())
 	}
+	if took := time.Since(began); took < time.Second {
+		t.Errorf("Send returned after %v, so the connection was not dead", took)
+	}
 }
 
-// dropIncoming makes the kernel discard every packet that arrives for c.
+// dropIncoming makes the kernel discard every packet that arrives for c, by demanding a higher TTL
+// than the sender uses. A socket filter would need root on recent kernels.
 func dropIncoming(t *testing.T, c *net.TCPConn) {
 	t.Helper()
 	raw, err := c.SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
-	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
 	if controlErr := raw.Control(func(fd uintptr) {
-		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll)
+		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255)
 	}); controlErr != nil || err != nil {
 		t.Fatal(controlErr, err)
 	}
