@@ -25,6 +25,7 @@ func TestConnLimitEviction(t *testing.T) {
 		limit := transport.NewConnLimit(8, func(host string) bool { return host == member })
 		add := func(host string, want bool) *fakeConn {
 			t.Helper()
+			time.Sleep(time.Millisecond) // no two connections are equally old
 			x := &fakeConn{host: host}
 			if got := limit.Add(x); got != want {
 				t.Fatalf("Add(connection from %s) = %v, want %v", host, got, want)
@@ -43,15 +44,14 @@ func TestConnLimitEviction(t *testing.T) {
 		add(a, false) // half of the slots are reserved for known hosts
 		add(member, true)
 		expectClosed(first, false)
-		time.Sleep(time.Millisecond)
 		limit.Pin(first, true)
 		fromB := add(b, true)      // host b has fewer connections than host a
 		expectClosed(first, false) // the first connection is pinned
+		expectClosed(second, true)
 		limit.Pin(first, false)
 		fromC := add(c, true)
-		if !first.closed && !second.closed {
-			t.Error("the oldest connection of the busiest host was not evicted")
-		}
+		expectClosed(first, true) // the oldest connection of the busiest host
+
 		add(b, false) // host a has two connections, and host b would then have as many
 		time.Sleep(time.Second)
 		add(c, true) // the oldest connection has been idle for minIdleTime
