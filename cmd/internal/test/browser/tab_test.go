@@ -151,13 +151,17 @@ func (p *tab) write(selector, text string) {
 	}
 }
 
-// press sends a key to the focused element.
-func (p *tab) press(key string) {
+// press sends keys to the focused element, one after the other.
+func (p *tab) press(keys string) {
 	p.t.Helper()
-	if len(key) > 1 || key < " " || key > "~" { // not a printable character
-		p.do(chromedp.KeyEvent(key))
-		return
+	for _, r := range keys {
+		key := string(r)
+		if r < ' ' || r > '~' { // not a printable character
+			p.do(chromedp.KeyEvent(key))
+			continue
+		}
+		// KeyEvent would type the character even if the page prevents the default action.
+		p.do(call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: key, Text: key}),
+			call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyUp, Key: key}))
 	}
-	p.do(call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: key, Text: key}),
-		call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyUp, Key: key}))
 }
