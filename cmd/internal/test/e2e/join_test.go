@@ -93,8 +93,8 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 			case <-stop:
 				return
 			case <-time.After(time.Millisecond):
-				s.post("During", node2.node)
 				node2.node.Client.Close()
+				s.post("During", node2.node)
 			}
 		}
 	}()
