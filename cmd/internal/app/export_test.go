@@ -30,3 +30,6 @@ func CrashWhileLoading(dir string, v *model.ConfigVersion) {
 
 // SetDefaults prepares o as Serve does, so that the nodes opened with it belong to one process.
 func (o *Options) SetDefaults() { o.setDefaults() }
+
+// AwaitConfig waits for a configuration, as a node with listeners does before it serves requests.
+func (n *Node) AwaitConfig(ctx context.Context) { n.awaitConfig(ctx) }

@@ -57,6 +57,7 @@ func (tc *testCluster) closeNode(n *testNode) {
 func (tc *testCluster) reopen(n *testNode) {
 	tc.closeNode(n)
 	tc.start(n)
+	n.AwaitConfig(tc.t.Context()) // a test calls the handler directly
 }
 
 // askToJoin sends one join request. If the node rejects it, refusal holds the status and body of
