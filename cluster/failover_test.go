@@ -7,11 +7,23 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tocsin/cluster/consensus"
 	"tocsin/fsm/model"
 )
+
+// failOver kills the leader, and returns how long it took until another node led. The time counts
+// from the start of the kill, which can take seconds to return.
+func (h *harness) failOver(leader *node, rest []*node, limit time.Duration) time.Duration {
+	h.Helper()
+	synctest.Wait() // let entries in flight arrive
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(leader.kill)
+	return h.waitFor(limit, "another leader (I12)", func() bool { return leaderOf(rest...) != nil })
+}
 
 func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
 	inBubble(t, func(h *harness) {
@@ -22,8 +34,7 @@ func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
 			leader.putSilence("s" + time.Now().String())
 			h.assertSameState(nodes...)
 			rest := except(nodes, leader)
-			leader.kill()
-			took := h.waitFor(3*time.Second, "another leader (I12)", func() bool { return leaderOf(rest...) != nil })
+			took := h.failOver(leader, rest, 3*time.Second)
 			worst = max(worst, took)
 			rest[0].putSilence("t" + time.Now().String())
 			h.net.Heal()
@@ -37,6 +48,57 @@ func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
 		h.Logf("longest of ten elections after the leader's death: %v", worst)
 		h.assertSameState(nodes...)
 		stopAll(nodes...)
+	})
+}
+
+// A follower that lacks the leader's last entry cannot win the election. If it is the last to notice
+// the leader's death, the other follower has to ask for its vote again, up to 2 s later (I12).
+func TestLeaderDiesDuringReplication(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
+		leader := leaderOf(nodes...)
+		rest := except(nodes, leader)
+		h.net.Cut(ip(leader.num), ip(rest[0].num))
+		leader.putSilence("last")
+		took := h.failOver(leader, rest, 5*time.Second)
+		h.Logf("the election took %v", took)
+		if leaderOf(rest...) != rest[1] {
+			h.Error("the follower that lacks the last entry was elected")
+		}
+		h.waitFor(5*time.Second, "the other follower catches up", func() bool { return rest[0].hasSilence("last") })
+		stopAll(rest...)
+	})
+}
+
+// A former leader keeps idle connections to the other nodes, and does not notice when one of those
+// nodes restarts. The closed connections must not cost it rounds of the next election (I12).
+func TestLeaderDiesAfterAFollowerRestarted(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
+		formerLeader := leaderOf(nodes...)
+		leader, follower := except(nodes, formerLeader)[0], except(nodes, formerLeader)[1]
+		if err := formerLeader.Members.TransferLeadership(h.Context(), leader.ID()); err != nil {
+			h.Fatal(err)
+		}
+		follower.stop()
+		follower = h.start(follower.num, withPeers(1, 2, 3))
+		<-follower.Ready()
+		time.Sleep(10 * time.Second)
+
+		// Only the former leader gets the last entry, so only it can win. The follower notices the
+		// loss of its leader first, and is then ready to vote.
+		h.net.Cut(ip(leader.num), ip(follower.num))
+		leader.putSilence("last")
+		time.Sleep(3 * time.Second)
+		rest := []*node{formerLeader, follower}
+		logged := len(h.log(formerLeader.num))
+		h.failOver(leader, rest, 3*time.Second)
+		for line := range strings.Lines(h.log(formerLeader.num)[logged:]) {
+			if strings.Contains(line, "requestVote") && strings.Contains(line, ip(follower.num)) {
+				h.Errorf("a vote request to a live node failed: %s", line)
+			}
+		}
+		stopAll(rest...)
 	})
 }
 

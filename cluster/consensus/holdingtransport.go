@@ -18,7 +18,7 @@ var errUnreachable = errors.New("node is unreachable")
 // holdingTransport holds replication requests to an unreachable follower, and sends them as soon as
 // a heartbeat succeeds. Raft itself would back off for up to ten seconds. During that time a
 // returning follower would receive heartbeats but not its missing entries, and consider itself up
-// to date.
+// to date. It also repeats vote requests that fail on a closed connection.
 type holdingTransport struct {
 	*raft.NetworkTransport
 	ctx  context.Context // canceled when the engine disconnects
@@ -50,6 +50,34 @@ func newHoldingTransport(ctx context.Context, t *raft.NetworkTransport) *holding
 // requests. Raft's handler would change the term concurrently with the main loop. The node could
 // then act as leader in a term that it has not won (hashicorp/raft issue 695).
 func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// RequestPreVote asks a node whether it would vote for this one.
+func (h *holdingTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return skipClosedConns(func() error { return h.NetworkTransport.RequestPreVote(id, target, req, resp) })
+}
+
+// RequestVote asks a node for its vote.
+func (h *holdingTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return skipClosedConns(func() error { return h.NetworkTransport.RequestVote(id, target, req, resp) })
+}
+
+// closedConnsTimeout is how long skipClosedConns keeps repeating a request. A request on a closed
+// connection fails within a round trip, so a slower failure has another cause.
+const closedConnsTimeout = time.Second
+
+// skipClosedConns repeats a failed vote request until it has been tried on a new connection.
+//
+// Connections between followers are idle until the next election, and the peer may have restarted
+// in the meantime. Raft would spend a round of voting on each closed connection (I12). A repeated
+// request is safe, because a node grants its vote to the same candidate again.
+func skipClosedConns(request func() error) error {
+	start := time.Now()
+	for attempt := 0; ; attempt++ {
+		if err := request(); err == nil || attempt == maxIdleConns || time.Since(start) > closedConnsTimeout {
+			return err
+		}
+	}
+}
 
 // holdCheckInterval is how often a held request checks whether it is still needed.
 const holdCheckInterval = 100 * time.Millisecond
