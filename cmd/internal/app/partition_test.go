@@ -160,6 +160,9 @@ func TestKilledHoldingTheClaim(t *testing.T) {
 			}
 			return holder != ""
 		})
+		// Let the claim reach both followers. With different logs, an election can take two rounds;
+		// see TestLeaderDiesDuringReplication in package cluster.
+		synctest.Wait()
 		for _, n := range s.nodes {
 			if string(n.Cluster().ID()) == holder {
 				s.net.Kill(n.ip)
