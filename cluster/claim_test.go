@@ -158,8 +158,7 @@ func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 		}
 		time.Sleep(8 * time.Second) // the claims would end in two seconds
 		killed := time.Now()
-		leader.kill()
-		h.waitFor(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
+		h.failOver(leader, rest, 3*time.Second)
 		countLive := func() (n int) {
 			for i := range 20 {
 				if !rest[1].claimToken(key(fmt.Sprint(i))).IsZero() {

@@ -18,7 +18,7 @@ var errUnreachable = errors.New("node is unreachable")
 // holdingTransport holds replication requests to an unreachable follower, and sends them as soon as
 // a heartbeat succeeds. Raft itself would back off for up to ten seconds. During that time a
 // returning follower would receive heartbeats but not its missing entries, and consider itself up
-// to date. It also repeats vote requests that fail on a closed connection.
+// to date. It also repeats vote requests that fail quickly; see skipClosedConns.
 type holdingTransport struct {
 	*raft.NetworkTransport
 	ctx  context.Context // canceled when the engine disconnects
@@ -65,7 +65,8 @@ func (h *holdingTransport) RequestVote(id raft.ServerID, target raft.ServerAddre
 // connection fails within a round trip, so a slower failure has another cause.
 const closedConnsTimeout = time.Second
 
-// skipClosedConns repeats a failed vote request until it has been tried on a new connection.
+// skipClosedConns repeats a vote request that fails quickly, often enough to use up the idle
+// connections. Raft's errors do not tell whether a connection was reused, so any error counts.
 //
 // Connections between followers are idle until the next election, and the peer may have restarted
 // in the meantime. Raft would spend a round of voting on each closed connection (I12). A repeated

@@ -26,6 +26,9 @@ const (
 // Broadcast queues b to be sent to all nodes with the next packets. It retains b, which must not
 // exceed MaxMessage. The message replaces any queued message with the same name. If the queue is
 // full, the message that has been sent most often is dropped.
+//
+// While the queue exceeds one packet, each packet carries different messages. A node can then miss
+// a message even without packet loss, most likely in the 30 s after other nodes are lost.
 func (g *Gossip) Broadcast(name string, b []byte) error {
 	if len(b) > MaxMessage {
 		return fmt.Errorf("broadcast %s, %d bytes: %w", name, len(b), errMessageTooLarge)
