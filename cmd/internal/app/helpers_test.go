@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tocsin/cluster"
@@ -300,8 +301,10 @@ func (tc *testCluster) isolate() {
 	}
 }
 
-// partition separates n from each node in others.
+// partition separates n from each node in others. It first lets the sends that are due at this
+// instant finish, because a partition between a send and its settlement may cause a duplicate (I2).
 func (tc *testCluster) partition(n *testNode, others []*testNode) {
+	synctest.Wait()
 	for _, o := range others {
 		if o != n {
 			tc.net.Split([]string{n.ip}, []string{o.ip})

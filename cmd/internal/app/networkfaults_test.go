@@ -118,11 +118,7 @@ func TestRepeatedShortPartitions(t *testing.T) {
 					if role == "leader" {
 						isolated = leader
 					}
-					for _, n := range tc.nodes {
-						if n != isolated {
-							tc.net.Split([]string{isolated.ip}, []string{n.ip})
-						}
-					}
+					tc.partition(isolated, tc.nodes)
 					time.Sleep(500 * time.Millisecond)
 					firing = append(firing, alertNames(fmt.Sprintf("c%d-", i), 3)...)
 					tc.postRound(firing...)
