@@ -26,6 +26,27 @@ type State struct {
 			Reachable int `json:"reachable"`
 		} `json:"quorum"`
 	} `json:"cluster"`
+	Peers []struct {
+		Alive     bool   `json:"alive"`
+		Voter     bool   `json:"voter"`
+		Silent    bool   `json:"silent"`
+		Degraded  bool   `json:"degraded"`
+		ConfigRev uint64 `json:"config_rev"`
+	} `json:"peers"`
+}
+
+// senders returns the number of voters that the node includes in the sending order.
+func (s State) senders() (n int) {
+	var newest uint64
+	for _, p := range s.Peers {
+		newest = max(newest, p.ConfigRev)
+	}
+	for _, p := range s.Peers {
+		if p.Alive && p.Voter && !p.Silent && !p.Degraded && p.ConfigRev == newest {
+			n++
+		}
+	}
+	return n
 }
 
 func (c *Client) state() (State, error) {
@@ -37,6 +58,9 @@ func (c *Client) state() (State, error) {
 // AwaitVoters waits until all running nodes know the leader and report the given number of voters.
 // Call it before stopping a node: while some nodes are not voters yet, losing one node may break
 // the quorum.
+//
+// It then waits until gossip has told every node that the voters are ready to send. Until then, the
+// sending order and the listener for button presses may still change.
 func (c *Cluster) AwaitVoters(t testing.TB, want int, timeout time.Duration) {
 	t.Helper()
 	ok := Eventually(timeout, 50*time.Millisecond, func() bool {
@@ -50,6 +74,17 @@ func (c *Cluster) AwaitVoters(t testing.TB, want int, timeout time.Duration) {
 	})
 	if !ok {
 		t.Fatalf("not all nodes count %d voters within %v", want, timeout)
+	}
+	var last State
+	ok = Eventually(timeout, 50*time.Millisecond, func() bool {
+		running := c.Running()
+		return !slices.ContainsFunc(running, func(n *Node) bool {
+			last, _ = n.state()
+			return last.senders() < min(want, len(running))
+		})
+	})
+	if !ok {
+		t.Fatalf("node %s does not see all voters ready to send within %v: %+v", last.Node.ID, timeout, last.Peers)
 	}
 }
 
