@@ -1,0 +1,89 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"tocsin/cluster/bootstrap"
+	"tocsin/cluster/consensus"
+	"tocsin/cluster/peers"
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+	"tocsin/store"
+)
+
+// A non-voter applies the log too, so it limits the command version just as a voter does.
+func TestCommonVersion(t *testing.T) {
+	state, err := store.OpenState(filepath.Join(t.TempDir(), "state.db"), store.Options{NoSync: true})
+	check(t, err)
+	defer state.Close()
+	machine, err := fsm.Open(fsm.Options{State: state, MaxVersion: 2})
+	check(t, err)
+	defer machine.Close()
+	r := stoppedRaft(t, machine, raft.Server{ID: "self"}, raft.Server{ID: "voter"}, raft.Server{ID: "non-voter", Suffrage: raft.Nonvoter})
+	m := New(Options{Self: "self", Machine: machine, Raft: r, Peers: &peers.Peers{}})
+
+	for name, test := range map[string]struct{ voter, nonVoter, want uint32 }{
+		"all are upgraded":       {2, 2, 2},
+		"this node is older":     {3, 3, 2},
+		"the voter is older":     {1, 2, 1},
+		"the non-voter is older": {2, 1, 1},
+		"a version is unknown":   {2, 0, 0},
+	} {
+		m.discovery.results = []bootstrap.Peer{
+			{Node: bootstrap.Node{ID: "voter", Commands: test.voter}},
+			{Node: bootstrap.Node{ID: "non-voter", Commands: test.nonVoter}},
+		}
+		if got := m.commonVersion(); got != test.want {
+			t.Errorf("%s: commonVersion() = %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+// stoppedRaft returns a Raft that has read the given members from its log, and then stopped.
+func stoppedRaft(t *testing.T, machine *fsm.Machine, members ...raft.Server) *consensus.Raft {
+	t.Helper()
+	logger := slog.New(slog.DiscardHandler)
+	files := consensus.NewFiles(t.TempDir(), logger)
+	log, err := files.OpenLog()
+	check(t, err)
+	data := raft.EncodeConfiguration(raft.Configuration{Servers: members})
+	check(t, log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: data}))
+	check(t, log.Close())
+
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	opts := consensus.Options{
+		Self: "self", Files: files, Machine: machine, Port: isolatedPort{listener}, Peers: &peers.Peers{},
+		Now: time.Now, Logger: logger, OnChange: func() {},
+	}
+	check(t, opts.Timing.SetDefaults())
+	r := consensus.New(opts)
+	t.Cleanup(r.Close)
+	r.Retire(errors.New("stopped by the test")) // makes Run return once it knows the members
+	check(t, r.Run(t.Context()))
+	return r
+}
+
+// isolatedPort is a consensus.Port that reaches no other node.
+type isolatedPort struct{ listener net.Listener }
+
+func (p isolatedPort) ListenRaft() net.Listener { return p.listener }
+
+func (isolatedPort) DialRaft(context.Context, model.NodeID, string) (net.Conn, error) {
+	return nil, net.ErrClosed
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
