@@ -233,3 +233,18 @@ func TestFailedSaveKeepsTheOldFile(t *testing.T) {
 		t.Errorf("directory contains %v, want only the old file", all)
 	}
 }
+
+func TestStreamEncrypts(t *testing.T) {
+	plain := backupBytes(t, populatedMachine(t))
+	key := backup.WithFastKDF(backup.Key{Passphrase: "right"})
+	var out bytes.Buffer
+	if _, err := backup.Stream(&out, key, func(w io.Writer) error { _, err := w.Write(plain); return err }); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := backup.Check(bytes.NewReader(out.Bytes()), backup.Key{}); !errors.Is(err, backup.ErrEncrypted) {
+		t.Errorf("without the passphrase: Check = %v, want ErrEncrypted", err)
+	}
+	if _, err := backup.Check(&out, key); err != nil {
+		t.Errorf("with the passphrase: Check = %v, want nil", err)
+	}
+}

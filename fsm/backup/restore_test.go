@@ -291,3 +291,26 @@ func TestForNewCluster(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreOfDeletedRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind         model.RecordKind
+		options      backup.RestoreOptions
+		wantRestored bool
+	}{
+		"backup schedule":           {model.RecordBackup, backup.RestoreOptions{}, true},
+		"revoked token":             {model.RecordAPIToken, backup.RestoreOptions{}, false},
+		"revoked token, on request": {model.RecordAPIToken, backup.RestoreOptions{Tokens: true}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			live, saved := populatedMachine(t), populatedMachine(t)
+			apply(t, saved, command.PutRecord{Record: c.kind, Name: "a", Body: []byte("{}")})
+			for _, cmd := range backup.PlanRestore(live.View(), saved.View(), c.options).Commands {
+				apply(t, live, cmd)
+			}
+			if _, restored := live.View().Record(c.kind, "a"); restored != c.wantRestored {
+				t.Errorf("restored = %v, want %v", restored, c.wantRestored)
+			}
+		})
+	}
+}
