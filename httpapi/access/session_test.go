@@ -75,3 +75,25 @@ func TestSignInIsThrottled(t *testing.T) {
 		t.Error("the cookie of an HTTPS request lacks the Secure attribute")
 	}
 }
+
+func TestSessionEndsWhenTokenExpires(t *testing.T) {
+	fx := newFixture(t, "")
+	c := fx.signIn(fx.token("ann", access.Operator, time.Hour))
+	cookie := c.Name + "=" + c.Value
+	fx.now = fx.now.Add(59 * time.Minute)
+	fx.expect(http.StatusOK, "token:ann", postReceiverTest, "Cookie", cookie)
+	fx.now = fx.now.Add(2 * time.Minute)
+	fx.expect(http.StatusUnauthorized, "", postReceiverTest, "Cookie", cookie)
+}
+
+// A backup holds each token's hash, which is enough to encrypt a cookie.
+func TestSessionCannotBeForgedFromHash(t *testing.T) {
+	fx := newFixture(t, "")
+	secret := fx.token("ann", access.Operator, 0)
+	id := fx.store.Tokens()[0].ID
+	cookieWith := func(secret string) string {
+		return "tocsin_session=" + fx.store.SealSession(id, secret)
+	}
+	fx.expect(http.StatusOK, "token:ann", postReceiverTest, "Cookie", cookieWith(secret))
+	fx.expect(http.StatusUnauthorized, "", postReceiverTest, "Cookie", cookieWith("tocsin_guess"))
+}
