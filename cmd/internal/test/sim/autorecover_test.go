@@ -32,13 +32,13 @@ var podScenarios = []struct {
 	{"rolling-update", []int{3}, (*statefulSet).rollWithoutReadiness},
 }
 
-// TestAutoRecover checks I26. Each scenario runs a twentieth of the -sim.runs seeds.
+// TestAutoRecover checks I26. Each scenario runs one seed by default.
 func TestAutoRecover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds of CPU time")
 	}
 	t.Parallel()
-	first, runs := *simFirst, uint64(max(1, *simRuns/20))
+	first, runs := *simFirst, uint64(seedCount(1))
 	if *simSeed != 0 {
 		first, runs = *simSeed, 1
 	}

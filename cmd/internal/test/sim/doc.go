@@ -105,9 +105,6 @@
 // memory addresses. Each seed runs in its own process, with one P, no garbage collection, and the
 // same arguments, environment and directory.
 //
-// If the patches do not apply to the installed Go version, build prints a warning and writes a
-// plain binary. The seeds then run as in `go test`.
-//
 // A failing seed prints its schedule and transcript. To replay it, optionally with the nodes' logs
 // or shrunk to the smallest failing schedule, run:
 //

@@ -19,7 +19,7 @@ import (
 
 var (
 	simSeed   = flag.Uint64("sim.seed", 0, "run only this seed")
-	simRuns   = flag.Int("sim.runs", 20, "how many seeds to run")
+	simRuns   = flag.Int("sim.runs", 0, "how many seeds each test runs (default: a few, depending on their cost)")
 	simFirst  = flag.Uint64("sim.first", 1, "the first seed")
 	simNodes  = flag.Int("sim.nodes", 0, "number of nodes; 0 draws 3 to 5")
 	simMenu   = flag.String("sim.menu", "", "comma-separated faults to draw from (default all); seeds alternate between lists separated by slashes")
@@ -41,9 +41,6 @@ func TestMain(m *testing.M) {
 		code := m.Run()
 		writeSteps()
 		os.Exit(code)
-	}
-	if testing.Short() {
-		*simRuns /= 2
 	}
 	if exact {
 		// The patched runtime has no sysmon, so a worker keeps its P while it waits for its child.
@@ -73,6 +70,18 @@ func tmpfsDir() string {
 		return ""
 	}
 	return dir
+}
+
+// seedCount returns -sim.runs if it is set, and otherwise the test's default, which -short halves.
+func seedCount(byDefault int) int {
+	switch {
+	case *simRuns > 0:
+		return *simRuns
+	case testing.Short():
+		return max(1, byDefault/2)
+	default:
+		return byDefault
+	}
 }
 
 // scheduleOf returns the schedule of a seed.
@@ -127,7 +136,7 @@ func runSeeds(t *testing.T) {
 		})
 	}
 	ran := 0
-	for seed := *simFirst; ran < *simRuns || time.Since(began) < *simFor; seed++ {
+	for seed := *simFirst; ran < seedCount(20) || time.Since(began) < *simFor; seed++ {
 		if failed.Load() > 0 && !*simKeep {
 			break
 		}

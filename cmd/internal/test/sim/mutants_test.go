@@ -33,8 +33,8 @@ func TestMutants(t *testing.T) {
 				fmt.Sprintf("-sim.runs=%d", *mutantRuns), fmt.Sprintf("-sim.procs=%d", *simProcs))
 			marker := "FAIL: seed"
 			if rule == "I26" {
-				// The patched runtime supports only one bubble at a time. The scenario runs a twentieth of the seeds.
-				cmd = exec.Command(binary, "-test.run=^TestAutoRecover$/^"+menu+"$", "-test.parallel=1", fmt.Sprintf("-sim.runs=%d", *mutantRuns))
+				// The patched runtime supports only one bubble at a time. These runs are long.
+				cmd = exec.Command(binary, "-test.run=^TestAutoRecover$/^"+menu+"$", "-test.parallel=1", fmt.Sprintf("-sim.runs=%d", max(1, *mutantRuns/20)))
 				marker = "VIOLATION I26"
 			}
 			cmd.Dir = sourceDir

@@ -77,9 +77,9 @@ receivers:
   - {name: snitch, webhook_configs: *hook}
 `, groupWait, groupInterval, sinkIP)
 
-// forEachSeed calls play for a tenth of the -sim.runs seeds, because these runs are long.
+// forEachSeed calls play for each seed. The default is only two seeds, because these runs are long.
 func forEachSeed(t *testing.T, play func(*multiSite)) {
-	first, runs := *simFirst, uint64(max(1, *simRuns/10))
+	first, runs := *simFirst, uint64(seedCount(2))
 	if *simSeed != 0 {
 		first, runs = *simSeed, 1
 	}

@@ -3,6 +3,5 @@
 // (see mutants.go).
 //
 // No source file is modified: the compiler gets patched copies through go build -overlay. If the
-// patches do not apply to the installed Go version, build prints a warning and writes a plain test
-// binary.
+// patches do not apply to the installed Go version, build fails.
 package main

@@ -3,11 +3,10 @@ package main
 import (
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
+	"strings"
 )
 
 func main() {
@@ -16,16 +15,21 @@ func main() {
 	list := flag.Bool("list", false, "list each mutant with the faults and node count that expose it, and the invariant that must catch it, if any")
 	race := flag.Bool("race", false, "build with the race detector")
 	trace := flag.Bool("steps", false, "enable -sim.steps, which records scheduling decisions")
+	listMenus := flag.Bool("menus", false, "print a value for -sim.menu that covers every kind of fault in few seeds")
 	flag.Parse()
+	if *listMenus {
+		fmt.Println(strings.Join(menus(), "/"))
+		return
+	}
 	if *list {
 		for _, m := range mutants {
 			fmt.Println(m.name, m.faults, m.nodes, mustViolate[m.name])
 		}
 		return
 	}
-	o := options{out: *out, runtimePatches: slices.Concat(exact, hooks), tags: "exact", race: *race}
+	o := options{out: *out, patches: slices.Concat(exact, hooks), tags: "exact", race: *race}
 	if *trace {
-		o.runtimePatches, o.tags = append(o.runtimePatches, steps...), "exact,steps"
+		o.patches, o.tags = append(o.patches, steps...), "exact,steps"
 	}
 	if *name != "" {
 		m, ok := findMutant(*name)
@@ -33,9 +37,9 @@ func main() {
 			fmt.Fprintf(os.Stderr, "there is no mutant %q; -list prints their names\n", *name)
 			os.Exit(1)
 		}
-		o.productPatches = m.patches
+		o.patches = append(o.patches, m.patches...)
 	}
-	if err := build(o, os.Stderr); err != nil {
+	if err := build(o); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -43,59 +47,33 @@ func main() {
 
 // options describes the binary to build.
 type options struct {
-	out string
-	// runtimePatches change Go's source, and tags are the build tags that rely on these patches.
-	runtimePatches []patch
-	tags           string
-	// productPatches change Tocsin's source.
-	productPatches []patch
-	race           bool
+	out     string
+	patches []patch
+	tags    string // the build tags that rely on the patches
+	race    bool
 }
 
-// build writes the test binary. If the patches to Go's source do not apply, it prints a warning to
-// stderr and builds the binary without them.
-func build(o options, stderr io.Writer) error {
+// build writes the test binary. It returns an error if a patch does not apply or compile.
+func build(o options) error {
 	dir, err := os.MkdirTemp("", "simbuild")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := o.checkRuntime(dir); err != nil {
-		fmt.Fprintf(stderr, "warning: the simulation's patches do not fit %s: %v\n"+
-			"Seeds will run without exact replay, stalls, disk faults and mutants. To get these back, update exact.go and hooks.go in cmd/internal/test/sim/build.\n",
-			runtime.Version(), err)
-		o.runtimePatches, o.tags = nil, ""
-	}
-	overlay, err := writeOverlay(dir, slices.Concat(o.runtimePatches, o.productPatches))
+	overlay, err := writeOverlay(dir, o.patches)
 	if err != nil {
 		return err
 	}
-	return o.runGo(overlay, "test", "-ldflags=-w", "-vet=off", "-c", "-tags", o.tags, "-o", o.out, "tocsin/cmd/internal/test/sim")
-}
-
-// checkRuntime returns an error unless the patches to Go's source apply and compile.
-func (o options) checkRuntime(dir string) error {
-	overlay, err := writeOverlay(dir, o.runtimePatches)
-	if err != nil {
-		return err
-	}
-	return o.runGo(overlay, "build", "context") // context imports all other patched packages
-}
-
-// runGo runs a command of the go tool with the overlay. Its error includes the tool's output.
-func (o options) runGo(overlay, command string, args ...string) error {
 	// The first two flags match the Makefile's, so that both share the build cache.
-	flags := []string{command, "-trimpath", "-gcflags=all=-dwarf=false", "-overlay", overlay}
-	env := os.Environ()
+	cmd := exec.Command("go", "test", "-trimpath", "-gcflags=all=-dwarf=false", "-overlay", overlay,
+		"-ldflags=-w", "-vet=off", "-c", "-tags", o.tags, "-o", o.out, "tocsin/cmd/internal/test/sim")
 	if o.race {
-		flags = append(flags, "-race")
+		cmd.Args = append(cmd.Args, "-race")
 	} else {
-		env = append(env, "CGO_ENABLED=0")
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	}
-	cmd := exec.Command("go", append(flags, args...)...)
-	cmd.Env = env
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("go %s: %w\n%s", command, err, out)
+		return fmt.Errorf("compile the simulation: %w\n%s", err, out)
 	}
 	return nil
 }
