@@ -8,26 +8,33 @@ on:
 permissions:
   contents: read
 
+# Together, the jobs run make test-all.
 jobs:
-  # The fast tests report first.
-  check:
+  go:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test, race, sim, lint]
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: make check
+      - run: make ${{ matrix.target }}
 
-  # The full suite needs root on Debian, to install packages and create network namespaces.
-  test:
+  # These tests need root on Debian, to install packages and create namespaces.
+  system:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 45
     container:
-      image: golang:1.26
-      options: --privileged
+      image: golang:1.26-bookworm
+      options: --privileged --init
+      # The tests mount overlay file systems there, which the container's own overlay cannot hold.
+      volumes: [/tmp, /var/cache/tocsin-test]
     steps:
       - uses: actions/checkout@v5
+      - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: make test-system
