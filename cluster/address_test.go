@@ -15,7 +15,7 @@ import (
 // hashicorp/raft 1.7.3 has a data race when a follower's address changes: updateLastAppended reads
 // the follower's ID without a lock at the end of a request, while startStopReplication writes the
 // same ID again. A request is usually in flight when a node moves. The race is harmless but would
-// fail these tests, so `make test` runs this file without the race detector.
+// fail these tests, so they run only without the race detector.
 
 // moveFollower restarts a follower on another machine with the same data directory, and waits until
 // the cluster has its new address.

@@ -124,9 +124,6 @@ func (h *harness) assertRefusalReported(n, member *node, wantReason string) {
 // A node that bootstrapped without peers admits nodes from any address until it has three members.
 // Nodes that joined without proof are listed.
 func TestOpenPeriod(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	inBubble(t, func(h *harness) {
 		a := h.start(1, withTLS)
 		<-a.Ready()

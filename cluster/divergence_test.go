@@ -91,9 +91,6 @@ func writeConstantly(n *node) (stop func()) {
 // If a state file was altered while its node was stopped, every node reports the divergence until
 // that node is repaired (I5).
 func TestAlteredStateIsReportedUntilRepaired(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	t.Parallel()
 	inBubble(t, func(h *harness) {
 		nodes, healthy, altered := h.startThreeNodes(), newRegistry(), newRegistry()
@@ -201,9 +198,6 @@ func TestDivergenceWithoutAMajority(t *testing.T) {
 // Restarts, partitions, leadership transfers and a recovery must not look like a divergence. Each
 // of them lasts for at least one comparison.
 func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	t.Parallel()
 	inBubble(t, func(h *harness) {
 		const step = 11 * time.Second

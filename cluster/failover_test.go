@@ -193,9 +193,6 @@ func TestAsymmetricPartitionOfTheLeaderHeals(t *testing.T) {
 // All nodes write while the leader is partitioned repeatedly. Every acknowledged write must be
 // applied exactly once.
 func TestForwardedWritesSurviveElections(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes()
 		stop := make(chan struct{})

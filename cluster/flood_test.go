@@ -63,9 +63,6 @@ func holdIdleConn(ctx context.Context, d transport.Dialer, address string, kind 
 // Idle connections from untrusted hosts do not keep nodes from bootstrapping, joining or
 // restarting.
 func TestConnectionFlood(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	inBubble(t, func(h *harness) {
 		for i := 1; i <= 3; i++ {
 			defer h.flood(i)()

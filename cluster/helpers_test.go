@@ -51,6 +51,9 @@ type node struct {
 // inBubble runs f with a new harness in a synctest bubble, which fails if a goroutine outlives it.
 func inBubble(t *testing.T, f func(h *harness)) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("runs whole nodes")
+	}
 	root := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		f(&harness{T: t, net: clustertest.New(1), root: root, logs: make(map[int]*strings.Builder)})

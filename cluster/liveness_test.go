@@ -91,9 +91,6 @@ func TestKilledNodeIsNoticedAtOnce(t *testing.T) {
 
 // With a third of all packets lost, the nodes keep seeing each other and hold no election.
 func TestPacketLossCausesNoFlapping(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes()
 		time.Sleep(5 * time.Second)

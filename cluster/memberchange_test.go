@@ -86,9 +86,6 @@ func TestPeersReportTheirProgress(t *testing.T) {
 // The autopilot removes a dead member only if that is enabled, enough voters remain, and the delay
 // has passed.
 func TestAutopilotCleanup(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes()
 		nodes = append(nodes, h.start(4, withPeers(1, 2, 3)))

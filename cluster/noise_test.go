@@ -49,9 +49,6 @@ func (n *noise) enrollRequest() []byte {
 
 // Random bytes on the cluster port neither disturb a member nor flood its log.
 func TestRandomInputIsHarmless(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes(withTLS)
 		noise := newNoise(42)

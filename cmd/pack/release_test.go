@@ -1,3 +1,5 @@
+//go:build system
+
 package main
 
 import (
@@ -17,9 +19,6 @@ import (
 )
 
 func TestRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles nfpm")
-	}
 	release := func() func(name string) []byte {
 		dir := filepath.Join(t.TempDir(), "release")
 		noError(t, writeRelease(fakeBuild("linux-arm64", "darwin-arm64", "windows-amd64"), dir))

@@ -1,11 +1,8 @@
 package main_test
 
 import (
-	"debug/buildinfo"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -17,15 +14,7 @@ import (
 // directive. It also checks that our own code imports the library, because a dependency could keep
 // it linked after we have stopped using it.
 func TestRequiredLibraries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the binary")
-	}
-	binary := filepath.Join(t.TempDir(), "tocsin")
-	goCommand(t, "build", "-buildvcs=false", "-o", binary, ".")
-	info, err := buildinfo.ReadFile(binary)
-	if err != nil {
-		t.Fatal(err)
-	}
+	modules := strings.Fields(goCommand(t, "list", "-deps", "-f", `{{with .Module}}{{if not .Replace}}{{.Path}}{{end}}{{end}}`, "."))
 	imports := strings.Fields(goCommand(t, "list", "-deps", "-f", `{{if and .Module .Module.Main}}{{join .Imports " "}}{{end}}`, "."))
 	for _, library := range []string{
 		"github.com/hashicorp/raft",
@@ -34,7 +23,7 @@ func TestRequiredLibraries(t *testing.T) {
 		"github.com/labstack/echo/v4",
 		"gopkg.in/yaml.v3",
 	} {
-		if !slices.ContainsFunc(info.Deps, func(m *debug.Module) bool { return m.Path == library && m.Replace == nil }) {
+		if !slices.Contains(modules, library) {
 			t.Errorf("the binary does not link %s", library)
 		}
 		if !slices.Contains(imports, library) {

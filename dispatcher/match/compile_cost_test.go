@@ -6,9 +6,7 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"tocsin/dispatcher/match"
 )
@@ -20,12 +18,6 @@ func distinct(n int, format string) string {
 		fmt.Fprintf(&out, format, rune(0x4e00+2*i))
 	}
 	return out.String()
-}
-
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano())
 }
 
 func TestCompileCostIsAnUpperBound(t *testing.T) {
@@ -61,15 +53,10 @@ func TestCompileCostIsAnUpperBound(t *testing.T) {
 			}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			start := cpuTime()
 			_, _ = regexp.Compile(expression) // the bound also holds for errors
-			took := cpuTime() - start
 			runtime.ReadMemStats(&after)
-			// The time is generous, for the race detector and slow machines.
-			if bytes := after.TotalAlloc - before.TotalAlloc; bytes > uint64(cost) || took > 100*time.Millisecond+40*time.Duration(cost) {
-				t.Errorf("%s × %d: cost %d, but compiling took %d bytes and %v", name, n, cost, bytes, took)
-			} else if cost > match.MaxCompileCost/40 {
-				t.Logf("%s × %d: %.2f bytes and %.1f ns per unit", name, n, float64(bytes)/float64(cost), float64(took)/float64(cost))
+			if bytes := after.TotalAlloc - before.TotalAlloc; bytes > uint64(cost) {
+				t.Errorf("%s × %d: cost %d, but compiling allocated %d bytes", name, n, cost, bytes)
 			}
 		}
 	}

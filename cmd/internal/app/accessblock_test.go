@@ -15,7 +15,6 @@ import (
 
 	"github.com/oauth2-proxy/mockoidc"
 
-	"tocsin/cluster/clustertest"
 	"tocsin/httpapi/doctor"
 )
 
@@ -50,7 +49,7 @@ func (n *testNode) applyExtensions(text string) *httptest.ResponseRecorder {
 // A node without data is closed before it has a cluster or a configuration, and needs no provider.
 func TestAccessBlockHoldsFromTheFirstRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := &testCluster{t: t, net: clustertest.New(1)}
+		tc := newEmptyCluster(t)
 		tc.receiver = newFakeReceiver(t, tc.net.Host("10.0.0.100"))
 		file := filepath.Join(t.TempDir(), "alertmanager.yml")
 		if err := os.WriteFile(file, []byte(testConfig), 0o600); err != nil {

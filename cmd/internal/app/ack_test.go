@@ -13,9 +13,6 @@ import (
 
 // No node repeats a notification that was acknowledged on any node, with or without a quorum.
 func TestEveryNodeHonorsAnAck(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs three nodes for 42 minutes")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestClusterWith(t, 3, func(n *testNode) {
 			fastRepeat := strings.Replace(testConfig, "repeat_interval: 12h", "repeat_interval: 5m", 1)

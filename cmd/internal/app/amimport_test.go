@@ -97,7 +97,7 @@ func TestNewClusterImportsAllDirectories(t *testing.T) {
 // Alertmanager as they change, and later passes them to the cluster.
 func TestRollingUpdateFromAlertmanager(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := &testCluster{t: t, net: clustertest.New(1)}
+		tc := newEmptyCluster(t)
 		tc.receiver = newFakeReceiver(t, tc.net.Host("10.0.0.100"))
 		t.Cleanup(tc.stop)
 		file := filepath.Join(t.TempDir(), "alertmanager.yml")

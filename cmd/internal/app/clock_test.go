@@ -11,8 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"tocsin/cluster/clustertest"
 )
 
 // skewedCluster is a testCluster whose nodes' wall clocks can be set.
@@ -27,7 +25,7 @@ type skewedCluster struct {
 // start.
 func newSkewedCluster(t *testing.T, skews ...time.Duration) *skewedCluster {
 	t.Helper()
-	tc := &skewedCluster{testCluster: &testCluster{t: t, net: clustertest.New(1)}, skews: make([]atomic.Int64, len(skews))}
+	tc := &skewedCluster{testCluster: newEmptyCluster(t), skews: make([]atomic.Int64, len(skews))}
 	tc.starts, tc.ends = make(map[string]time.Time), make(map[string]time.Time)
 	tc.receiver = newFakeReceiver(t, tc.net.Host("10.0.0.100"))
 	file := filepath.Join(t.TempDir(), "alertmanager.yml")
@@ -101,9 +99,6 @@ func (tc *skewedCluster) wantNotified(name, status string, want int) {
 // TestSetClockChangesNothing moves one node's wall clock forward and back while alerts start, fire
 // and resolve (I16).
 func TestSetClockChangesNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	for _, c := range []struct {
 		role string
 		step time.Duration
@@ -146,9 +141,6 @@ func TestSetClockChangesNothing(t *testing.T) {
 // A clock that is already wrong when the node starts or restarts does not affect notifications
 // (I16).
 func TestWrongClockFromTheStart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	for skewedIndex, skew := range []time.Duration{-time.Hour, 7 * time.Minute, time.Hour} {
 		t.Run(fmt.Sprintf("node %d by %v", skewedIndex+1, skew), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build system
+
 package app_test
 
 import (
@@ -67,9 +69,6 @@ func valueOf(t *testing.T, g prometheus.Gatherer, metric string) string {
 // three busy nodes, scrapes them as Prometheus does, and evaluates the rule with promtool at every
 // step.
 func TestConfigNotSyncedStaysSilent(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a hundred configurations")
-	}
 	promtool := testkit.NeedTool(t, "promtool")
 	var hashes, revs series
 	synctest.Test(t, func(t *testing.T) { hashes, revs = scrapeApplies(t, 100) })

@@ -199,9 +199,6 @@ func TestEndedAckStaysEnded(t *testing.T) {
 
 // A silence that is created on a removed node has no effect on the cluster.
 func TestRemovedNodeSilencesNobody(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestClusterWith(t, 3, withTLS)
 		leader, followers := tc.leader()

@@ -62,11 +62,20 @@ func newTestCluster(t *testing.T, size int) *testCluster {
 	return newTestClusterWith(t, size, func(*testNode) {})
 }
 
+// newEmptyCluster returns a network without nodes. With -short, it skips the test.
+func newEmptyCluster(t *testing.T) *testCluster {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs whole nodes")
+	}
+	return &testCluster{t: t, net: clustertest.New(1)}
+}
+
 // newTestClusterWith is like newTestCluster, but calls configure for each node before it is
 // started.
 func newTestClusterWith(t *testing.T, size int, configure func(*testNode)) *testCluster {
 	t.Helper()
-	tc := &testCluster{t: t, net: clustertest.New(1)}
+	tc := newEmptyCluster(t)
 	tc.receiver = newFakeReceiver(t, tc.net.Host("10.0.0.100"))
 	file := filepath.Join(t.TempDir(), "alertmanager.yml")
 	if err := os.WriteFile(file, []byte(testConfig), 0o600); err != nil {

@@ -99,9 +99,6 @@ func TestWithoutTCP(t *testing.T) {
 // a leader or follower is partitioned repeatedly, each time for less than that period, nothing is
 // notified twice.
 func TestRepeatedShortPartitions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -139,9 +136,6 @@ func TestRepeatedShortPartitions(t *testing.T) {
 
 // A partition that heals within 15 s, or that flaps, causes no duplicates.
 func TestPartitionsThatHealSoon(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	for _, role := range []string{"leader", "follower", "all"} {
 		for _, duration := range []time.Duration{15 * time.Second, 12 * time.Second, 4 * time.Second} {
 			if role == "all" && duration < 10*time.Second {

@@ -9,15 +9,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"tocsin/cluster/clustertest"
 )
 
 // newPartitionedCluster returns a testCluster whose nodes are not started yet and cannot reach each
 // other.
 func newPartitionedCluster(t *testing.T, size int) *testCluster {
 	t.Helper()
-	tc := &testCluster{t: t, net: clustertest.New(1)}
+	tc := newEmptyCluster(t)
 	tc.receiver = newFakeReceiver(t, tc.net.Host("10.0.0.100"))
 	file := filepath.Join(t.TempDir(), "alertmanager.yml")
 	if err := os.WriteFile(file, []byte(testConfig), 0o600); err != nil {

@@ -68,9 +68,6 @@ func TestNotReadyBeforeItJoins(t *testing.T) {
 // The status reports a start delay, because a forgotten --dispatch.start-delay holds notifications
 // back while nothing else looks wrong.
 func TestStatusShowsStartDelay(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a node for four hours")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestClusterWith(t, 1, func(n *testNode) { n.opts.Settings.Dispatch.StartDelay = 4 * time.Hour })
 		tc.post(`{"alertname":"Late"}`, time.Now().Add(24*time.Hour))

@@ -22,9 +22,6 @@ func (tc *testCluster) remove(via, removed *testNode) {
 // A removed node that is still running leaves all notifications to the other nodes while it sees
 // that they have a quorum. It sends notifications itself only when it can reach none of them.
 func TestRemovedNodeIsQuiet(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs three nodes with TLS for 13 minutes")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestClusterWith(t, 3, withTLS)
 		ends := time.Now().Add(time.Hour)
@@ -57,9 +54,6 @@ func TestRemovedNodeIsQuiet(t *testing.T) {
 // A node that was removed while it was down still finds itself in its own log. It learns of the
 // removal from the other nodes, and reports it.
 func TestNodeRemovedWhileDown(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestClusterWith(t, 3, withTLS)
 		leader, followers := tc.leader()

@@ -384,9 +384,6 @@ func TestNewPodsHonorTheSilencesOfTheFirst(t *testing.T) {
 // A node that fails to rewrite its data directory, for example because the disk is full, must not
 // restart in a loop. It would never get to notify.
 func TestFailedRecoveryIsRetriedRarely(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	for name, loseQuorum := range map[string]func(tc *testCluster){
 		"recovery": func(tc *testCluster) { tc.nodes[0].opts.Settings.DataDir = tc.t.TempDir() },
 		"stranded": func(tc *testCluster) { tc.startPods(1, tc.nodes[0]) },

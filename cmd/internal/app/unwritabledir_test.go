@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tocsin/cmd/internal/test/testkit"
 	"tocsin/fsm/model"
 )
 
@@ -18,7 +17,7 @@ import (
 // the directory is repaired it restarts, and does not repeat the notification.
 func TestStartOnAFullDisk(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
-		testkit.Skip(t, "there is no /dev/full")
+		t.Skip("there is no /dev/full")
 	}
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)

@@ -7,7 +7,7 @@
 // servers.
 //
 // With TOCSIN_TEST_ARGV=prometheus-alertmanager the same tests run against Alertmanager, which
-// validates the tests themselves. Tests of features that Alertmanager lacks are skipped. A test
-// that needs a missing tool or root is also skipped, unless CI=true or TOCSIN_REQUIRE_ALL=1 makes
-// it fail.
+// validates the tests themselves. Tests of features that Alertmanager lacks are skipped.
+//
+// The tests have the build tag "system". Run them with `make test-system`.
 package acceptance

@@ -1,3 +1,5 @@
+//go:build system
+
 package acceptance_test
 
 import (
@@ -8,7 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
+	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -108,13 +110,9 @@ func awaitPhone(t *testing.T, list func() []phoneMessage, want ...string) phoneM
 // that lists the messages.
 func startNtfy(t *testing.T) (url string, list func() []phoneMessage) {
 	t.Helper()
-	program, err := exec.LookPath("ntfy")
-	if err != nil {
-		installed, _ := filepath.Abs("../../../../bin/tools/ntfy/bin/ntfy")
-		program, err = exec.LookPath(installed)
-	}
-	if err != nil { // not testkit.Need, because setup.sh cannot install ntfy on every Debian
-		testkit.Skip(t, "ntfy is not installed; testdata/setup.sh needs a Debian package or micromamba for it")
+	program, _ := filepath.Abs("../../../../bin/tools/ntfy/bin/ntfy") // see .ci/ntfy.sh
+	if _, err := os.Stat(program); err != nil {
+		program = testkit.NeedTool(t, "ntfy")
 	}
 	address := testkit.Loopback() + ":2586"
 	testkit.Start(t, testkit.Spec{Name: "ntfy", Argv: []string{

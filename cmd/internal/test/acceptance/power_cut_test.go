@@ -1,3 +1,5 @@
+//go:build system
+
 package acceptance_test
 
 import (
@@ -32,7 +34,9 @@ func TestPowerCut(t *testing.T) {
 
 func testPowerCuts(t *testing.T, nodes int) {
 	disk, err := fault.MakeDisk(filepath.Join(t.TempDir(), "disk"), 128<<20)
-	testkit.Need(t, err == nil, fmt.Sprint(err))
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() { _ = disk.Close() })
 	hook := testkit.NewSink(t, "hook")
 	c := testkit.StartFixed(t, nodes, testkit.NodeOptions{Dir: disk.Dir, Config: config(hook, routing{wait: "100ms"})})

@@ -1,3 +1,5 @@
+//go:build system
+
 package acceptance_test
 
 import (
@@ -57,8 +59,9 @@ func buildNewer(t *testing.T) string {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	// Use the same flags as make build, to reuse the build cache.
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-overlay", list, "-o", program,
+	// Use the same flags as make build, to reuse the build cache. Other suites may be running, so
+	// the compiler gets a low priority.
+	cmd := exec.CommandContext(ctx, "nice", "go", "build", "-trimpath", "-overlay", list, "-o", program,
 		"-ldflags", "-X github.com/prometheus/common/version.Version=9.9.9", "./cmd/tocsin")
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -67,10 +70,6 @@ func buildNewer(t *testing.T) string {
 	}
 	return program
 }
-
-// TestNewerBuild warms the build cache for TestRollingUpgrade. make test runs it first, because
-// compiling would delay timing-sensitive tests.
-func TestNewerBuild(t *testing.T) { buildNewer(t) }
 
 // TestRollingUpgrade upgrades three nodes one at a time while alerts fire. Each notification must
 // be sent once, and the mixed cluster must accept silences. A command that only the newer build

@@ -1,3 +1,5 @@
+//go:build system
+
 package browser_test
 
 import (
@@ -15,7 +17,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// axePath is where testdata/setup.sh puts the accessibility checker.
+// axePath is where make test-deps puts the accessibility checker.
 const axePath = "/var/cache/tocsin-test/axe-core/axe.min.js"
 
 // hostileLabel is a label value that attempts script injection and text direction spoofing.
@@ -26,7 +28,9 @@ const hostileLabel = `<img src=x onerror="throw 1">` + "\u202egnp.exe"
 func TestPages(t *testing.T) {
 	t.Parallel()
 	checker, err := os.ReadFile(axePath)
-	testkit.Need(t, err == nil, "axe-core is not installed: testdata/setup.sh fetches it")
+	if err != nil {
+		t.Fatalf("axe-core is not installed; run make test-deps: %v", err)
+	}
 	c := startCluster(t)
 	n := c.Nodes[0]
 	c.Post(t, sampleAlerts()...)

@@ -1,3 +1,5 @@
+//go:build system
+
 package e2e_test
 
 import (
@@ -28,8 +30,8 @@ func TestClockSteps(t *testing.T) {
 		victim := s.pickNode(step.leader)
 		t.Logf("stepping the clock of %s (leader: %v) by %v", victim.Name, step.leader, step.offset)
 		clock, err := fault.OpenClock(victim.PID())
-		needFault(t, err)
-		needFault(t, clock.Step(step.offset))
+		noError(t, err)
+		noError(t, clock.Step(step.offset))
 		names = append(names, s.fireAndResolve(fmt.Sprint("stepped", i), victim))
 		noError(t, clock.Step(0))
 		names = append(names, s.fireAndResolve(fmt.Sprint("right", i), victim))

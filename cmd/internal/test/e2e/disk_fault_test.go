@@ -1,3 +1,5 @@
+//go:build system
+
 package e2e_test
 
 import (
@@ -25,17 +27,17 @@ type diskFault struct {
 func diskFaults() []diskFault {
 	return []diskFault{
 		{"full", true, []bool{true, false}, func(t *testing.T, _ *testkit.Node, d *fault.Disk) func() {
-			needFault(t, d.Fill())
+			noError(t, d.Fill())
 			return func() { noError(t, d.Free()) }
 		}},
 		{"hung", true, []bool{true}, func(t *testing.T, _ *testkit.Node, d *fault.Disk) func() {
-			needFault(t, d.Freeze())
+			noError(t, d.Freeze())
 			t.Cleanup(func() { noError(t, d.Thaw()) }) // a process blocked on a frozen disk cannot be killed
 			return func() { noError(t, d.Thaw()) }
 		}},
 		{"failing sync", false, []bool{true, false}, func(t *testing.T, n *testkit.Node, _ *fault.Disk) func() {
 			f, err := fault.FailSync(n.PID(), fault.Sync{Errno: syscall.EIO})
-			needFault(t, err)
+			noError(t, err)
 			t.Cleanup(func() { noError(t, f.Stop()) })
 			return func() { noError(t, f.Stop()) }
 		}},
@@ -63,7 +65,7 @@ func testDiskFault(t *testing.T, f diskFault) {
 	if f.ownDisks {
 		for i := range 3 {
 			d, err := fault.MakeDisk(filepath.Join(t.TempDir(), fmt.Sprint("disk", i)), 48<<20)
-			needFault(t, err)
+			noError(t, err)
 			t.Cleanup(func() { noError(t, d.Close()) })
 			dirs = append(dirs, d.Dir)
 			disks[d.Dir] = d

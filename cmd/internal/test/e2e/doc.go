@@ -4,6 +4,5 @@
 //
 // The hosts are network namespaces on a bridge. The test binary re-executes itself in its own
 // network namespace and refuses to run with a default route, so that it cannot reach outside hosts.
-// The tests need root, iproute2 and the programs above. Package testkit decides whether a missing
-// requirement skips or fails a test.
+// The tests need root, iproute2 and the programs above. Run them with `make test-system`.
 package e2e

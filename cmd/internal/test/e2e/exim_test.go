@@ -1,3 +1,5 @@
+//go:build system
+
 package e2e_test
 
 import (
@@ -63,7 +65,7 @@ func startExim(t testing.TB, o eximOptions) *exim {
 	testkit.NeedRoot(t)
 	prog := testkit.NeedTool(t, "exim4")
 	owner, err := user.Lookup("Debian-exim")
-	testkit.Need(t, err == nil, "there is no user Debian-exim")
+	noError(t, err)
 	e := &exim{t: t, dir: mailDir(t)}
 	cert, key := makeCert(t, e.dir, o.Host)
 	e.CA = cert

@@ -1,3 +1,5 @@
+//go:build system
+
 package e2e_test
 
 import (
@@ -169,13 +171,7 @@ func (s *fixture) checkOnce(status string, names ...string) {
 	}
 }
 
-// needFault skips or fails the test if err shows that this machine cannot inject a fault.
-func needFault(t *testing.T, err error) {
-	t.Helper()
-	testkit.Need(t, err == nil, fmt.Sprint(err))
-}
-
-func noError(t *testing.T, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Error(err)

@@ -1,3 +1,5 @@
+//go:build system
+
 package e2e_test
 
 import (
@@ -274,8 +276,8 @@ func TestOpenPeriodExpires(t *testing.T) {
 	first := s.launch(1, trioConfig(s.hook.URL))
 	s.awaitCluster(10*time.Second, 1)
 	clock, err := fault.OpenClock(first.PID())
-	needFault(t, err)
-	needFault(t, clock.Step(61*time.Minute))
+	noError(t, err)
+	noError(t, clock.Step(61*time.Minute))
 	outsider := s.launchOutsider("late", 20)
 	time.Sleep(5 * time.Second)
 	s.checkExcluded(outsider, 1)

@@ -1,3 +1,5 @@
+//go:build system
+
 package e2e_test
 
 import (
@@ -24,7 +26,7 @@ const pauseDuration = 40 * time.Second
 func TestPausedBeforeSend(t *testing.T) {
 	t.Parallel()
 	gate, err := fault.NewGate("127.0.0.1:0")
-	needFault(t, err)
+	noError(t, err)
 	s := newLoopbackFixture(t, "http://"+gate.Addr().String()+"/")
 	s.proxyToSink(gate)
 	trap := fault.NewTrap(pauseDuration)

@@ -1,3 +1,5 @@
+//go:build system
+
 package fault_test
 
 import (
@@ -156,12 +158,8 @@ func (c *child) call(format string, args ...any) string {
 // responseFor returns the response to a command that ended with err.
 func responseFor(err error) string { return "done: " + errorText(err) }
 
-// requireSupported skips the test if this machine does not allow the fault. See testkit.Need.
-func requireSupported(t *testing.T, err error) {
+func noError(t *testing.T, err error) {
 	t.Helper()
-	if errors.Is(err, fault.ErrUnsupported) {
-		testkit.Need(t, false, err.Error())
-	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,3 +1,5 @@
+//go:build system
+
 package fault_test
 
 import (
@@ -33,7 +35,7 @@ func TestClock(t *testing.T) {
 	c, other := startChild(t), startChild(t)
 	readClocks(c) // wait until it is running
 	clock, err := fault.OpenClock(c.pid())
-	requireSupported(t, err)
+	noError(t, err)
 	last := readClocks(c)
 	for _, offset := range []time.Duration{
 		time.Hour, -time.Hour, 0, 250 * time.Millisecond, -1500 * time.Millisecond, -time.Nanosecond, 24 * 365 * time.Hour, 0,
@@ -62,7 +64,7 @@ func TestClockOfExitedProcess(t *testing.T) {
 	c := startChild(t)
 	readClocks(c) // wait until it is running
 	clock, err := fault.OpenClock(c.pid())
-	requireSupported(t, err)
+	noError(t, err)
 	check(t, fault.Kill(c.pid()))
 	if err := clock.Step(time.Hour); err == nil {
 		t.Error("Step succeeded for a process that has exited")

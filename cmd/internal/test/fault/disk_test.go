@@ -1,3 +1,5 @@
+//go:build system
+
 package fault_test
 
 import (
@@ -17,7 +19,7 @@ func newDisk(t *testing.T) *fault.Disk {
 	t.Helper()
 	testkit.NeedRoot(t)
 	d, err := fault.MakeDisk(filepath.Join(t.TempDir(), "disk"), 16<<20)
-	requireSupported(t, err)
+	noError(t, err)
 	t.Cleanup(func() { check(t, d.Close()) })
 	return d
 }
@@ -40,7 +42,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatalf("a write to the new disk returned %q, want success", got)
 	}
 	for range 2 {
-		requireSupported(t, d.Fill())
+		noError(t, d.Fill())
 		if got := c.call("write %s", file); got != responseFor(syscall.ENOSPC) {
 			t.Errorf("a write to the full disk returned %q, want %q", got, responseFor(syscall.ENOSPC))
 		}
@@ -61,7 +63,7 @@ func TestPowerCutLosesWhatWasNotSynced(t *testing.T) {
 	check(t, errors.Join(err, f.Sync()))
 	_, err = f.WriteAt([]byte("only written"), 0)
 	check(t, errors.Join(err, f.Close()))
-	requireSupported(t, d.PowerOff())
+	noError(t, d.PowerOff())
 	check(t, d.PowerOn())
 	if b, err := os.ReadFile(f.Name()); string(b) != "synced" {
 		t.Errorf("after the power cut, ReadFile() = %q, %v; want only the synced data", b, err)
@@ -74,7 +76,7 @@ func TestFrozenDisk(t *testing.T) {
 	c := startChild(t)
 	file := filepath.Join(d.Dir, "file")
 	c.call("write %s", file)
-	requireSupported(t, d.Freeze())
+	noError(t, d.Freeze())
 	c.send("write %s", file)
 	if got, ok := c.receive(500 * time.Millisecond); ok {
 		t.Fatalf("a write to the frozen disk returned %q, want it to block", got)
@@ -96,7 +98,7 @@ func TestCloseFrozenDisk(t *testing.T) {
 	if !mounted(t, d.Dir) {
 		t.Fatalf("%s is not mounted", d.Dir)
 	}
-	requireSupported(t, d.Freeze())
+	noError(t, d.Freeze())
 	check(t, d.Close())
 	if mounted(t, d.Dir) {
 		t.Errorf("%s is mounted after Close", d.Dir)
@@ -113,7 +115,6 @@ func TestDiskDiesWithItsOwner(t *testing.T) {
 	c := startChild(t)
 	dir := filepath.Join(t.TempDir(), "disk")
 	if got := c.call("freeze %s", dir); got != responseFor(nil) {
-		testkit.Need(t, !strings.Contains(got, fault.ErrUnsupported.Error()), got)
 		t.Fatalf("make and freeze a disk: %s", got)
 	}
 	if !mounted(t, dir) {

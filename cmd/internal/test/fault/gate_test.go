@@ -1,3 +1,5 @@
+//go:build system
+
 package fault_test
 
 import (
@@ -15,7 +17,7 @@ func TestGate(t *testing.T) {
 	t.Parallel()
 	c, other := startChild(t), startChild(t)
 	g, err := fault.NewGate("127.0.0.1:0")
-	requireSupported(t, err)
+	noError(t, err)
 	t.Cleanup(func() { _ = g.Close() })
 	if pid, err := g.Dialing(other.pid(), c.pid()); pid != 0 || err != nil {
 		t.Errorf("Dialing() = %d, %v before any dial, want 0", pid, err)
@@ -32,7 +34,7 @@ func TestGate(t *testing.T) {
 	if got, ok := c.receive(1500 * time.Millisecond); ok {
 		t.Fatalf("a dial to a shut gate returned %q, want it to block", got)
 	}
-	requireSupported(t, fault.Pause(c.pid()))
+	noError(t, fault.Pause(c.pid()))
 	g.Open()
 	arrived := make(chan net.Addr)
 	go func() {

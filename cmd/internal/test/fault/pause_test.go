@@ -1,3 +1,5 @@
+//go:build system
+
 package fault_test
 
 import (
@@ -14,7 +16,7 @@ func TestPause(t *testing.T) {
 	c := startChild(t)
 	c.call("hello")
 	for range 3 {
-		requireSupported(t, fault.Pause(c.pid()))
+		noError(t, fault.Pause(c.pid()))
 		c.send("hello")
 		if got, ok := c.receive(200 * time.Millisecond); ok {
 			t.Errorf("a paused process responded %q", got)

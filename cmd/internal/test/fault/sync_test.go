@@ -1,3 +1,5 @@
+//go:build system
+
 package fault_test
 
 import (
@@ -16,7 +18,7 @@ func TestFailSync(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC} {
 		f, err := fault.FailSync(c.pid(), fault.Sync{Errno: errno})
-		requireSupported(t, err)
+		noError(t, err)
 		for range 3 {
 			if got := c.call("write %s", file); got != responseFor(errno) {
 				t.Errorf("a sync during the fault returned %q, want %q", got, responseFor(errno))
@@ -36,7 +38,7 @@ func TestSlowSync(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	const delay = 700 * time.Millisecond
 	f, err := fault.FailSync(c.pid(), fault.Sync{Delay: delay})
-	requireSupported(t, err)
+	noError(t, err)
 	began := time.Now()
 	if got := c.call("write %s", file); got != responseFor(nil) {
 		t.Errorf("a slow sync returned %q, want success", got)
@@ -52,7 +54,7 @@ func TestStopReleasesDelayedSync(t *testing.T) {
 	t.Parallel()
 	c := startChild(t)
 	f, err := fault.FailSync(c.pid(), fault.Sync{Delay: time.Hour})
-	requireSupported(t, err)
+	noError(t, err)
 	c.send("write %s", filepath.Join(t.TempDir(), "file"))
 	if got, ok := c.receive(300 * time.Millisecond); ok {
 		t.Errorf("a delayed sync returned %q, want it to block", got)
@@ -72,7 +74,7 @@ func TestFailSyncErrors(t *testing.T) {
 		}
 	}
 	f, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO})
-	requireSupported(t, err)
+	noError(t, err)
 	if _, err := fault.FailSync(c.pid(), fault.Sync{Errno: syscall.EIO}); !errors.Is(err, fault.ErrUnsupported) {
 		t.Errorf("a second FailSync of the same process = %v, want %v", err, fault.ErrUnsupported)
 	}

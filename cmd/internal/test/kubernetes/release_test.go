@@ -1,3 +1,5 @@
+//go:build kubernetes
+
 package kubernetes
 
 import (
@@ -26,11 +28,11 @@ const (
 	silenced = "Silenced"
 )
 
-// needCluster skips the test outside make test-kubernetes. Unlike testkit.Need, it also skips in CI.
+// needCluster fails the test outside make test-kubernetes.
 func needCluster(t *testing.T) {
 	t.Helper()
 	if os.Getenv("TOCSIN_KUBERNETES_DIR") == "" {
-		t.Skip("needs the cluster that make test-kubernetes starts")
+		t.Fatal("needs the cluster that make test-kubernetes starts")
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package machines tests Tocsin under a real systemd, in three systemd-nspawn containers that boot
-// the image from testdata/machine-image.sh. Tocsin is installed from the packages with the README's
+// the image from .ci/machine-image.sh. Tocsin is installed from the packages with the README's
 // commands, and then stopped, restarted, upgraded, hung, killed and powered off. Alerts keep firing
 // throughout, and each must be notified once.
 //

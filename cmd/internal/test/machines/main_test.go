@@ -1,3 +1,5 @@
+//go:build system
+
 package machines_test
 
 import (
@@ -76,13 +78,14 @@ func buildPackages(dir string) error {
 	return nil
 }
 
-// needMachines skips or fails the test if this host cannot boot the machines.
+// needMachines fails the test if this host cannot boot the machines.
 func needMachines(t *testing.T) {
 	t.Helper()
 	testkit.NeedRoot(t)
 	for _, tool := range []string{"systemd-nspawn", "nsenter", "ip"} {
 		testkit.NeedTool(t, tool)
 	}
-	_, err := os.Stat(image())
-	testkit.Need(t, err == nil, "there is no "+image()+": testdata/setup.sh creates it")
+	if _, err := os.Stat(image()); err != nil {
+		t.Fatalf("there is no machine image; run make test-deps: %v", err)
+	}
 }

@@ -70,16 +70,7 @@ func Run(spec Spec) (*Process, error) {
 	p.cmd = exec.Command(spec.Argv[0], spec.Argv[1:]...)
 	p.cmd.Dir = spec.Dir
 	p.cmd.Env = append(os.Environ(), spec.Env...)
-	// The kernel sends the death signal when the parent thread exits. The Go runtime keeps its
-	// threads, so in practice that happens only when this process exits.
-	//
-	// The child gets its own process group, because the kernel resumes stopped processes if their
-	// group becomes orphaned. The new group is never orphaned, so a test can suspend the child.
-	//
-	// The child stays in the test's session, because the kernel divides CPU time between sessions.
-	// In a session of its own, it would compete with running compilers regardless of their
-	// priority.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	p.cmd.SysProcAttr = childAttributes()
 	read := p.wait
 	if spec.Output != nil {
 		p.cmd.Stdout, p.cmd.Stderr = spec.Output, spec.Output

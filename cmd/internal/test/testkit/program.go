@@ -24,8 +24,6 @@ const (
 	// envArgv is a space-separated command that accepts Alertmanager's flags, such as
 	// "prometheus-alertmanager" or "bin/tocsin server".
 	envArgv = "TOCSIN_TEST_ARGV"
-	// envRequireAll turns skipped tests into failures, as CI=true does.
-	envRequireAll = "TOCSIN_REQUIRE_ALL"
 )
 
 // Program is the server under test.

@@ -3,7 +3,7 @@
 #
 # Starts a one-node Kubernetes in namespaces of its own, imports the image, and runs the command
 # with KUBECONFIG set. The cluster ends with the command. Requires root and the programs that
-# kubernetes-setup.sh installs.
+# kubernetes-deps.sh installs.
 #
 # The node and its DNS server are at 10.244.0.1. There is no kube-proxy, so only headless Services
 # work. Resource limits and network policies are not enforced.

@@ -9,10 +9,13 @@ if command -v ntfy >/dev/null || [[ -x $prefix/bin/ntfy ]]; then
 	exit 0
 fi
 # Older distributions have an unrelated Python program of the same name.
-if [[ $EUID -eq 0 ]] && package=$(apt-cache show ntfy 2>/dev/null) && [[ -n $package && $package != *python3* ]]; then
+if package=$(apt-cache show ntfy 2>/dev/null) && [[ -n $package && $package != *python3* ]]; then
 	exec "$here/apt-install.sh" ntfy
 fi
-command -v micromamba >/dev/null
+if ! command -v micromamba >/dev/null; then
+	printf 'setup: this system has no package of ntfy\nHint: put ntfy or micromamba on PATH.\n' >&2
+	exit 1
+fi
 echo "setup: installing ntfy in $prefix"
 rm -rf "$prefix" # the remains of an interrupted installation
 timeout 300 micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge ntfy

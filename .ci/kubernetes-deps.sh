@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Usage: kubernetes-setup.sh DIR
+# Usage: kubernetes-deps.sh DIR
 #
 # Installs the programs that kubernetes.sh and the Kubernetes tests need, unless they are on PATH.
 # Debian has no Kubernetes, so that comes from conda-forge and goes to DIR/bin.
@@ -59,7 +59,5 @@ if [[ ${#conda[@]} -gt 0 ]]; then
 	micromamba "$action" --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "${conda[@]}"
 fi
 if [[ ${#debian[@]} -gt 0 ]]; then
-	command -v apt-get >/dev/null ||
-		fail "cannot install ${debian[*]}: this system has no apt-get" "install the equivalents of these Debian packages"
 	"$(dirname "${BASH_SOURCE[0]}")/apt-install.sh" "${debian[@]}"
 fi

@@ -1,8 +1,14 @@
 #!/usr/bin/env bash
-# Installs the programs that the end-to-end tests need: Prometheus, Alertmanager (for
+# Installs the programs that the system tests need: Prometheus, Alertmanager (for
 # amtool), a mail server, a load balancer, a browser, ntfy, and fault injection tools.
-# Requires root on a Debian-based system. Elsewhere it only lists the missing packages.
+# Requires root on Debian.
 set -euo pipefail
+
+if [[ $EUID -ne 0 ]]; then
+	printf 'setup: the system tests install packages and create namespaces\nHint: run them as root, or run make test, which needs only Go.\n' >&2
+	exit 1
+fi
+echo "setup: the system tests need Debian packages, and about 350 MB in /var/cache/tocsin-test; installing what is missing"
 
 # Each line has a package and a program that it provides.
 wanted='
@@ -30,21 +36,9 @@ while read -r package program; do
 	fi
 done <<<"$wanted"
 here=$(dirname "${BASH_SOURCE[0]}")
-"$here/ntfy.sh" || echo "setup: cannot install ntfy from Debian or with micromamba, so its test will be SKIPPED"
-if [[ ${#missing[@]} -eq 0 ]]; then
-	if [[ $EUID -eq 0 ]]; then
-		"$here/machine-image.sh"
-		"$here/axe-core.sh"
-	fi
-	exit 0
+if [[ ${#missing[@]} -gt 0 ]]; then
+	"$here/apt-install.sh" "${missing[@]}"
 fi
-
-if [[ $EUID -ne 0 ]] || ! command -v apt-get >/dev/null; then
-	echo "setup: not installed: ${missing[*]}"
-	echo "setup: not root on Debian, so the tests that need them will be SKIPPED"
-	exit 0
-fi
-
-"$here/apt-install.sh" "${missing[@]}"
+"$here/ntfy.sh"
 "$here/machine-image.sh"
 "$here/axe-core.sh"

@@ -8,6 +8,6 @@ length=${1:?duration, such as 10m}
 first=${2:-$(date +%s)} # the first seed
 
 go run ./cmd/internal/test/sim/build -o bin/sim.test
-bin/sim.test -test.run TestSimulation -test.timeout 0 -sim.first="${first}000" -sim.runs=0 -sim.for="$length" -sim.procs=2
-exec ./testdata/isolate.sh go test -count=1 -timeout 0 ./cmd/internal/test/chaos -run TestChaos -v -args \
+bin/sim.test -test.run TestSimulation -test.timeout 0 -sim.first="${first}000" -sim.runs=1 -sim.for="$length" -sim.procs=2
+exec .ci/isolate.sh go test -tags system -count=1 -timeout 0 ./cmd/internal/test/chaos -run TestChaos -v -args \
 	-chaos.soak "$length" -chaos.seed "$first" -chaos.parallel 6

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
 )
 
 // envInside is set in the process that runs inside the namespaces.
@@ -30,7 +31,7 @@ type Namespaces struct {
 func RunIsolated(suite func() int) int { return Namespaces{Prepare: prepareServer}.Run(suite) }
 
 // Run re-executes the test binary in the namespaces and returns the exit code. If it cannot create
-// them, it runs the suite directly, and leaves it to each test that needs root to skip or fail.
+// them, it runs the suite directly, and each test that needs root fails.
 func (n Namespaces) Run(suite func() int) int {
 	cleanup, err := n.Prepare()
 	if err != nil {
@@ -49,6 +50,14 @@ func (n Namespaces) Run(suite func() int) int {
 		return 1
 	}
 	return suite()
+}
+
+// NeedRoot fails the test unless it runs as root and can create namespaces.
+func NeedRoot(t testing.TB) {
+	t.Helper()
+	if !canIsolate() {
+		t.Fatal("cannot create namespaces: this needs root, unshare, ip and the capability SYS_ADMIN")
+	}
 }
 
 // canIsolate reports whether this process can create the namespaces. In a container, root often

@@ -1,0 +1,51 @@
+# Long tests and measurements, which make test-all omits.
+.PHONY: race-full sim-scenarios mutants test-kubernetes chaos soak bench microbench vulncheck cover
+
+race-full: ## Run all tests of make test with the race detector
+	CGO_ENABLED=1 $(GOTEST) -race -timeout 90m ./...
+
+sim-scenarios: SIM_RUNS = 25
+sim-scenarios: ## Simulate on-call, several sites and StatefulSets, each with SIM_RUNS (25) seeds
+	$(GOTEST) -timeout 90m ./cmd/internal/test/sim -skip TestSimulation -sim.first=$(SIM_FIRST) -sim.runs=$(SIM_RUNS)
+
+mutants: ## Check that the simulation catches each of a list of deliberate bugs
+	$(SIM_BUILD) -o bin/sim.test
+	bin/sim.test -test.run TestMutants -sim.procs=$(CPUS)
+
+test-kubernetes: ## Test the image and the Helm chart on a one-node Kubernetes (root, micromamba)
+	.ci/kubernetes-deps.sh $(TOOLS)/kubernetes
+	$(MAKE) --no-print-directory image IMAGE_ARCHS=$$(go env GOARCH)
+	go test -tags kubernetes -vet=off -c -o bin/kubernetes.test ./cmd/internal/test/kubernetes
+	PATH="$$PATH:$(abspath $(TOOLS))/kubernetes/bin" TOCSIN_IMAGE_TAG=$(VERSION) .ci/kubernetes.sh bin/tocsin-image.tar \
+		env -C cmd/internal/test/kubernetes $(CURDIR)/bin/kubernetes.test -test.v -test.parallel 3 -test.timeout 25m
+
+# Options of make chaos: the output file, a regular expression that selects scenarios, the
+# systems under test, and the number of parallel scenarios.
+CHAOS_OUT      ?= bin/chaos.md
+CHAOS_RUN      ?= .
+CHAOS_SYSTEM   ?= tocsin,alertmanager
+CHAOS_PARALLEL ?= 10
+
+chaos: test-deps build ## Inject faults into Tocsin and Alertmanager, and compare their notifications (root, 30 minutes)
+	TOCSIN_BINARY=$(CURDIR)/bin/tocsin .ci/isolate.sh go test -tags system -count=1 -timeout 60m ./cmd/internal/test/chaos -run TestChaos -v -args \
+		-chaos.run '$(CHAOS_RUN)' -chaos.system $(CHAOS_SYSTEM) -chaos.parallel $(CHAOS_PARALLEL) -chaos.out $(abspath $(CHAOS_OUT))
+
+SOAK ?= 10m
+
+soak: test-deps build ## Inject random faults into simulated and then real clusters, for SOAK (10m) each (root)
+	TOCSIN_BINARY=$(CURDIR)/bin/tocsin .ci/soak.sh $(SOAK)
+
+bench: build ## Run load tests, and compare with Alertmanager if it is installed (15 minutes; BENCH_ARGS=-h)
+	go run ./cmd/bench -bin ./bin/tocsin $(BENCH_ARGS)
+
+microbench: ## Benchmark ingesting, saving and listing alerts; compare two outputs with benchstat
+	go test -p 1 -run '^$$' -bench . -count 6 ./dispatcher/alert ./httpapi/v2 ./cmd/internal/app
+
+vulncheck: $(GOVULNCHECK) ## Check the dependencies for known vulnerabilities (needs network access)
+	$(GOVULNCHECK) ./cmd/tocsin
+
+cover: ## Measure test coverage, into bin/cover.html
+	@mkdir -p bin
+	$(GOTEST) -coverpkg=./... -coverprofile=bin/cover.out ./...
+	go tool cover -func=bin/cover.out | tail -n 1
+	go tool cover -html=bin/cover.out -o bin/cover.html
