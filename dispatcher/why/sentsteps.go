@@ -230,6 +230,9 @@ func deliveryStep(d *model.Delivery, name string) timeline.Step {
 		if d.Error != "" {
 			s.Note += ". " + d.Error
 		}
+		if d.Note != "" {
+			s.Note += ". " + d.Note
+		}
 		if d.AckLookupError != "" {
 			s.Note += ". The lookup of acknowledgements failed: " + d.AckLookupError
 		}

@@ -26,6 +26,8 @@ type Delivery struct {
 	At         model.Time `json:"at"`
 	TookMillis int64      `json:"took_ms"`
 	Error      string     `json:"error,omitempty"`
+	// Note is a remark about a delivered notification that does not count as a failure.
+	Note string `json:"note,omitempty"`
 	// Degraded is set if the notification was sent without a quorum.
 	Degraded bool `json:"degraded,omitempty"`
 	// Unmerged is set if the notification was sent without a quorum and is not in the replicated

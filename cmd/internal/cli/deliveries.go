@@ -140,6 +140,9 @@ func formatDeliveryNotes(d *apitypes.Delivery) string {
 	if d.Error != "" {
 		notes = append(notes, d.Error)
 	}
+	if d.Note != "" {
+		notes = append(notes, d.Note)
+	}
 	return orDash(strings.Join(notes, ": "))
 }
 
