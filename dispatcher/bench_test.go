@@ -21,6 +21,7 @@ type discardIntegration struct{}
 func (discardIntegration) Identity() string                                          { return "ear" }
 func (discardIntegration) SendResolved() bool                                        { return true }
 func (discardIntegration) CountNotification()                                        {}
+func (discardIntegration) Timeout() time.Duration                                    { return time.Minute }
 func (discardIntegration) CountFailure(string)                                       {}
 func (discardIntegration) Send(context.Context, *notify.Message) (res notify.Result) { return }
 

@@ -193,7 +193,7 @@ func (n *node) run() {
 func (n *node) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	if err := n.Stop(ctx); err != nil {
+	if err := n.Stop(ctx); err != nil && !n.gone.Load() { // the requests of a dead node hang
 		n.cluster.t.Errorf("stop %s: %v", n.id, err)
 	}
 	<-n.runDone
@@ -289,6 +289,9 @@ func (w *webhook) Identity() string {
 
 func (w *webhook) SendResolved() bool  { return w.sendResolved }
 func (w *webhook) CountFailure(string) {}
+
+// Timeout is that of a real webhook, which TestWebhookRequests checks.
+func (w *webhook) Timeout() time.Duration { return 55 * sec }
 
 func (w *webhook) CountNotification() {
 	if w.node.beforeSend != nil {

@@ -134,10 +134,11 @@ func (d *delivery) alertInUse(v *view, r *alert.Record) bool {
 // count as already notified if they came back.
 type noopIntegration string
 
-func (u noopIntegration) Identity() string  { return string(u) }
-func (noopIntegration) SendResolved() bool  { return false }
-func (noopIntegration) CountNotification()  {}
-func (noopIntegration) CountFailure(string) {}
+func (u noopIntegration) Identity() string     { return string(u) }
+func (noopIntegration) SendResolved() bool     { return false }
+func (noopIntegration) Timeout() time.Duration { return 0 }
+func (noopIntegration) CountNotification()     {}
+func (noopIntegration) CountFailure(string)    {}
 
 func (noopIntegration) Send(context.Context, *notify.Message) notify.Result {
 	return notify.Result{Err: errors.New("a closer has nothing to send to this integration"), Unsent: true}
@@ -169,6 +170,7 @@ func findTwins(identity string, configured []Integration) *twins {
 
 func (t *twins) Identity() string           { return t.identity }
 func (t *twins) SendResolved() bool         { return true }
+func (t *twins) Timeout() time.Duration     { return t.all[0].Timeout() }
 func (t *twins) CountNotification()         { t.all[0].CountNotification() }
 func (t *twins) CountFailure(reason string) { t.all[0].CountFailure(reason) }
 

@@ -173,15 +173,17 @@ func greetsAfter(d time.Duration) func(*fakeService, *smtpConn) bool {
 
 const timedOut = "did not respond in time"
 
+var deduplicating = []string{"pagerduty", "opsgenie", "victorops", "incidentio"}
+
 var cannotResend = []string{"pushover", "sns", "sns with the AWS client"}
 
 var misbehaviors = []misbehavior{
 	{name: "hangs once before the headers", once: true, http: hangs, smtp: silentAt("greeting")},
 	{name: "hangs once after the headers", once: true, http: hangsAfter(200), smtp: silentAt("DATA")},
 	{name: "hangs once after an error status", once: true, http: hangsAfter(503)},
-	{name: "hangs after it has the message", once: true, smtp: silentAt("."), within: 5*minute + 5*sec},
+	{name: "hangs after it has the message", once: true, smtp: silentAt(".")},
 	{name: "hangs at the end", smtp: silentAt("QUIT"), within: 2 * sec, firstAttempt: true},
-	{name: "always hangs", http: hangs, smtp: silentAt("greeting"), fails: true, within: 5*minute + 5*sec, wantError: timedOut},
+	{name: "always hangs", http: hangs, smtp: silentAt("greeting"), fails: true, within: minute, wantError: timedOut},
 	{name: "endless error", http: floods("HTTP/1.1 500 No\r\n\r\n", "x"), fails: true, within: minute, smtp: func(p *fakeService, c *smtpConn) bool {
 		p.flood(c, "421-busy\r\n", 2<<20)
 		return true
@@ -195,8 +197,8 @@ var misbehaviors = []misbehavior{
 	{name: "reads after 8 s", http: respondsAfter(8 * sec), smtp: greetsAfter(8 * sec), within: 30 * sec, firstAttempt: true},
 	{name: "always takes 25 s", http: respondsAfter(25 * sec), smtp: greetsAfter(25 * sec), within: 2 * minute},
 	{name: "always takes 90 s", http: respondsAfter(90 * sec), smtp: greetsAfter(90 * sec), within: 10 * minute},
-	{name: "greets after 4 min", smtp: greetsAfter(4 * minute), within: 4*minute + 2*sec, firstAttempt: true},
-	{name: "redirects to a sign-in page", http: redirects(302), fails: true, within: minute, wantError: "302"},
+	{name: "greets after 4 min", smtp: greetsAfter(4 * minute), within: 8 * minute},
+	{name: "has moved", http: redirects(301), fails: true, within: minute, wantError: "301"},
 	{name: "redirects the message", http: redirects(307), skip: cannotResend, within: 2 * sec, firstAttempt: true},
 	{name: "redirects a body that cannot be resent", http: redirects(307), only: cannotResend, fails: true, within: minute, wantError: "307"},
 	{name: "rotated secret", change: (*fakeService).rotate, skip: []string{"sns with the AWS client"}, within: 2 * sec, firstAttempt: true},
@@ -265,7 +267,7 @@ func misbehave(tc *testCluster, s testedIntegration, m *misbehavior, secretFile 
 	}
 	skip, began := len(historyOf(tc, "r")), time.Since(tc.t0)
 	within := cmp.Or(m.within, minute)
-	if m.within == 0 && notify.Deduplicates(s.kind()) {
+	if m.within == 0 && slices.Contains(deduplicating, s.name) {
 		within = 20 * sec
 	}
 	if m.sameGroup {

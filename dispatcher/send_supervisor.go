@@ -38,57 +38,45 @@ var (
 	errAbandoned = errors.New("the notifier did not return and was abandoned")
 	errStuck     = errors.New("not sent: earlier attempts have not returned; check the files that the receiver reads, then reload")
 	errStopped   = errors.New("not sent: the node is stopping")
-	errLostRace  = errors.New("another attempt has replaced this one")
 )
 
 func newSupervisor() *supervisor {
 	return &supervisor{workers: newWorkerPool(), abandoned: make(map[Integration]int)}
 }
 
-// attempt is one call of Integration.Send.
-type attempt struct {
-	integration Integration
-	cancel      context.CancelCauseFunc
-	// done receives the result.
-	done chan notify.Result
+// send makes one attempt to deliver m. After ctx is canceled, it returns within abandonTimeout.
+func (s *supervisor) send(ctx context.Context, integration Integration, m *notify.Message) notify.Result {
+	if s.isStuck(integration) {
+		return notify.RetryableFailure(errStuck, true)
+	}
+	done := make(chan notify.Result, 1)
 	// ended is set when the call returns or is abandoned, whichever comes first.
-	ended atomic.Bool
-}
-
-// start begins an attempt. The caller must receive from its done channel, or call stop.
-func (s *supervisor) start(ctx context.Context, integration Integration, m *notify.Message) *attempt {
-	a := &attempt{integration: integration, done: make(chan notify.Result, 1)}
-	ctx, a.cancel = context.WithCancelCause(ctx)
-	finish := func(res notify.Result) {
-		a.cancel(nil)
-		if a.ended.Swap(true) {
+	var ended atomic.Bool
+	started := s.workers.start(func() {
+		res := integration.Send(ctx, m)
+		if ended.Swap(true) {
 			s.addAbandoned(integration, -1)
 		}
-		a.done <- res
+		done <- res
+	})
+	if !started {
+		return notify.RetryableFailure(errStopped, true)
 	}
-	if s.isStuck(integration) {
-		finish(notify.RetryableFailure(errStuck, true))
-	} else if !s.workers.start(func() { finish(integration.Send(ctx, m)) }) {
-		finish(notify.RetryableFailure(errStopped, true))
-	}
-	return a
-}
-
-// stop cancels an attempt and returns its result. It waits for at most abandonTimeout.
-func (s *supervisor) stop(a *attempt, cause error) notify.Result {
-	a.cancel(cause)
-	timer := time.NewTimer(abandonTimeout)
-	defer timer.Stop()
 	select {
-	case res := <-a.done:
+	case res := <-done:
 		return res
-	case <-timer.C:
+	case <-ctx.Done():
 	}
-	if a.ended.Swap(true) {
-		return <-a.done
+	select {
+	case res := <-done:
+		return res
+	case <-time.After(abandonTimeout):
 	}
-	s.addAbandoned(a.integration, 1)
-	return notify.RetryableFailure(fmt.Errorf("%w: %w", cause, errAbandoned), false)
+	if ended.Swap(true) {
+		return <-done
+	}
+	s.addAbandoned(integration, 1)
+	return notify.RetryableFailure(fmt.Errorf("%w: %w", context.Cause(ctx), errAbandoned), false)
 }
 
 func (s *supervisor) addAbandoned(integration Integration, n int) {

@@ -17,15 +17,15 @@ func TestStuckNotifierIsAbandoned(t *testing.T) {
 	t.Parallel()
 	withCluster(t, 2, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
 		tc.nodes[0].respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
-			time.Sleep(time.Minute)
+			time.Sleep(100 * sec)
 			if m.Check() == nil {
 				t.Error("an abandoned attempt may still write")
 			}
 			return notify.Result{Err: errRefused}
 		}
 		tc.fire("a")
-		tc.sleepUntil(30 * sec)
-		tc.expect("12s hook firing a")
+		tc.sleepUntil(minute)
+		tc.expect("57s hook firing a")
 		if got := gauge(t, tc.nodes[0], "tocsin_sends_abandoned"); got != 1 {
 			t.Errorf("%v attempts count as abandoned, want 1", got)
 		}
@@ -45,28 +45,28 @@ func TestAbandonedAttemptsAreLimited(t *testing.T) {
 			return notify.Result{Err: ctx.Err()}
 		}
 		tc.fire("a")
-		tc.sleepUntil(time.Hour)
-		if got := gauge(t, tc.nodes[0], "tocsin_sends_abandoned"); got < 32 || got > 33 {
-			t.Errorf("%v attempts are abandoned, want the limit of 32, or one more", got)
+		tc.sleepUntil(3 * time.Hour)
+		if got := gauge(t, tc.nodes[0], "tocsin_sends_abandoned"); got != 32 {
+			t.Errorf("%v attempts are abandoned, want the limit of 32", got)
 		}
 		close(free)
-		tc.sleepUntil(time.Hour + minute)
+		tc.sleepUntil(3*time.Hour + minute)
 		if got := tc.notifications(); len(got) != 1 {
 			t.Errorf("after the attempts returned the receiver got %v, want one notification", got)
 		}
 	})
 }
 
-// I2, I3: the second attempt has the first one's delivery ID, and the first is canceled.
-func TestSecondAttemptBesideTheFirst(t *testing.T) {
+// I2, I3: a hung request is canceled, and then retried with the same delivery ID.
+func TestHungRequestIsRetried(t *testing.T) {
 	t.Parallel()
 	withCluster(t, 3, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
 		var first atomic.Pointer[notify.Message]
 		var canceled atomic.Bool
 		tc.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
 			if n > 1 {
-				if !m.Fresh || m.DeliveryID != first.Load().DeliveryID || canceled.Load() {
-					t.Errorf("second attempt = %+v, first canceled = %v; want a fresh attempt with the same delivery ID while the first still runs", m, canceled.Load())
+				if m.DeliveryID != first.Load().DeliveryID || !canceled.Load() {
+					t.Errorf("second attempt = %+v, first canceled = %v; want the same delivery ID after the first has ended", m, canceled.Load())
 				}
 				return notify.Result{}
 			}
@@ -80,38 +80,38 @@ func TestSecondAttemptBesideTheFirst(t *testing.T) {
 		if slow := tc.nodes[0].SlowSends(); len(slow) != 1 || slow[0].Receiver != "hook" || slow[0].Waiting != 11*sec {
 			t.Errorf("SlowSends() = %+v, want hook, waiting for 11s", slow)
 		}
-		tc.sleepUntil(17 * sec)
+		tc.sleepUntil(57 * sec)
 		if slow := tc.nodes[0].SlowSends(); !canceled.Load() || len(slow) > 0 {
 			t.Errorf("the first attempt is still in flight: %+v", slow)
 		}
 		tc.sleepUntil(time.Hour)
-		tc.expect("16s hook firing a")
-		if entries := tc.ledger.stats().history; len(entries) != 1 || entries[0].Tries != 2 || entries[0].Reason != model.ReasonDoubt {
+		tc.expect("56s hook firing a")
+		if entries := tc.ledger.stats().history; len(entries) != 2 || entries[1].Reason != model.ReasonDoubt {
 			t.Errorf("the history does not show the possible duplicate: %+v", entries)
 		}
 	})
 }
 
-// A receiver that is slower than the group interval gets a longer deadline, and keeps it.
+// A receiver that is slower than the timeout gets a longer deadline, and keeps it.
 func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 	t.Parallel()
 	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
 		tc.respond = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
 			select {
-			case <-time.After(25 * sec):
+			case <-time.After(90 * sec):
 				return notify.Result{}
 			case <-ctx.Done():
 				return notify.Result{Err: ctx.Err(), Retryable: true}
 			}
 		}
 		tc.fire("a")
-		tc.sleepUntil(minute)
+		tc.sleepUntil(3 * minute)
 		if got := tc.notifications(); len(got) != 1 {
 			t.Fatalf("the receiver got %v, want one notification", got)
 		}
 		tc.fire("b job=other")
-		tc.sleepUntil(2 * minute)
-		if got := tc.lastNotification(); got.firing != "b" || got.at != 86*sec {
+		tc.sleepUntil(6 * minute)
+		if got := tc.lastNotification(); got.firing != "b" || got.at != 271*sec {
 			t.Errorf("another group was delivered as %v, want at its first attempt", got)
 		}
 	})
@@ -126,10 +126,10 @@ func TestTimeoutIsForgottenAfterDelivery(t *testing.T) {
 			return notify.Result{Err: ctx.Err(), Retryable: true}
 		}
 		tc.fire("a")
-		tc.sleepUntil(25 * sec)
+		tc.sleepUntil(75 * sec)
 		tc.fire("b")
-		tc.sleepUntil(2 * minute)
-		tc.expect("11s hook firing a", "41s hook firing a,b")
+		tc.sleepUntil(5 * minute)
+		tc.expect("56s hook firing a", "2m16s hook firing a,b")
 	})
 }
 

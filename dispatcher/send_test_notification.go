@@ -81,7 +81,7 @@ func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult,
 		m := d.testMessage(t, integration.Identity())
 		m.Check = ctx.Err
 		sends.Go(func() {
-			out[i].Integration, out[i].Result = integration.Identity(), d.supervisor.send(ctx, integration, m, hedgePolicy{}).result
+			out[i].Integration, out[i].Result = integration.Identity(), d.supervisor.send(ctx, integration, m)
 		})
 	}
 	sends.Wait()

@@ -9,47 +9,21 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// sendTimeouts holds the timeouts for one kind of integration.
-type sendTimeouts struct {
-	// initial is the timeout of a first send; a shorter group interval lowers it. longest is the
-	// most that the timeout can grow to after sends have timed out.
-	initial, longest time.Duration
-	hedge            hedgePolicy
-}
-
-// timeoutsFor returns the timeouts for the integration with this identity.
-func timeoutsFor(identity string) sendTimeouts {
-	switch {
-	case notify.Deduplicates(identity):
-		return sendTimeouts{2 * time.Minute, 5 * time.Minute, hedgePolicy{delay: 15 * time.Second}}
-	case notify.IsMail(identity):
-		// An SMTP server may take five minutes to send its greeting (RFC 5321, 4.5.3.2).
-		return sendTimeouts{6 * time.Minute, 10 * time.Minute, hedgePolicy{delay: 40 * time.Second, exclusive: true}}
-	default:
-		return sendTimeouts{initial: 50 * time.Second, longest: 5 * time.Minute}
-	}
-}
-
-// timeoutGrowth is the factor by which the timeout grows after a send has timed out, so that a
-// receiver that is always slow eventually gets its notification.
-const timeoutGrowth = 3
+// After a send has timed out, the timeout grows by the factor timeoutGrowth, up to maxGrownTimeout.
+// So a receiver that is always slow eventually gets its notification.
+const (
+	timeoutGrowth   = 3
+	maxGrownTimeout = 5 * time.Minute
+)
 
 var (
 	errDeadline = fmt.Errorf("the receiver did not respond in time: %w", context.DeadlineExceeded)
 	errRemoved  = errors.New("the receiver was removed from the configuration")
 )
 
-// sendTimeout returns how long the next send may take, and the policy for starting a second
-// attempt.
-func (d *delivery) sendTimeout() (time.Duration, hedgePolicy) {
-	t := timeoutsFor(d.key.Integration)
-	initial := min(t.initial, max(d.group.route.GroupInterval, maxSendTime))
-	t.hedge.interval = max(initial, t.hedge.delay)
-	timeout := max(initial, d.state.backoff.minTimeout, d.dispatcher.limiter.minTimeout(d.permit))
-	if timeout <= t.hedge.delay {
-		return timeout, hedgePolicy{}
-	}
-	return timeout, t.hedge
+// sendTimeout returns how long the next send may take.
+func (d *delivery) sendTimeout() time.Duration {
+	return max(d.integration.Timeout(), d.state.backoff.minTimeout, d.dispatcher.limiter.minTimeout(d.permit))
 }
 
 // adjustTimeout sets the timeout of later sends, given the timeout and the duration of the last
@@ -67,7 +41,7 @@ func (d *delivery) adjustTimeout(timeout, took time.Duration, res notify.Result)
 		d.state.backoff.minTimeout = timeout
 		limiter.observe(d.permit, paceSlow, limiter.minTimeout(d.permit))
 	default:
-		d.state.backoff.minTimeout = min(timeoutGrowth*timeout, timeoutsFor(d.key.Integration).longest)
+		d.state.backoff.minTimeout = min(timeoutGrowth*timeout, maxGrownTimeout)
 		limiter.observe(d.permit, paceSlow, 0)
 	}
 }

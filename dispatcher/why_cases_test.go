@@ -455,9 +455,9 @@ var whyCases = []whyCase{
 		scenario: func(tc *testCluster) {
 			tc.respond = succeedsAfter(time.Hour)
 			tc.fire("DiskFull")
-			tc.sleepUntil(2 * minute)
+			tc.sleepUntil(minute)
 			tc.breakReceiver("team", 0, time.Hour, succeedsAfter(35*sec))
-			tc.sleepUntil(3 * minute)
+			tc.sleepUntil(115 * sec)
 		},
 	},
 	{

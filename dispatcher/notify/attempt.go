@@ -26,9 +26,7 @@ type attempt struct {
 	// observed is set if all of the integration's writes go through mayWrite. Only then can the
 	// attempt be sure that nothing was written.
 	observed bool
-	// commit is Message.Commit.
-	commit func() error
-	abort  context.CancelCauseFunc
+	abort    context.CancelCauseFunc
 	// connectTimeout limits the time to get a connection, for each request and for each of the
 	// transport's own retries. Zero means no limit.
 	connectTimeout time.Duration
@@ -41,6 +39,8 @@ type attempt struct {
 	onlyRecipients []string
 	// releaseRenderSlot releases the message's slot in the RenderLimiter. It is nil for a probe.
 	releaseRenderSlot func()
+	// redirectRefused is set if the receiver responded with a redirect that was not followed.
+	redirectRefused atomic.Bool
 	// notifier makes the requests.
 	notifier *notifier
 	// updating is set once the message is accepted and only optional updates remain.
@@ -118,9 +118,6 @@ func (att *attempt) mayWrite() error {
 	var err error
 	if att.check != nil {
 		err = att.check()
-	}
-	if err == nil && att.commit != nil {
-		err = att.commit()
 	}
 	att.mu.Lock()
 	defer att.mu.Unlock()

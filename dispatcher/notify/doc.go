@@ -46,9 +46,9 @@
 //
 // # Misbehaving receivers
 //
-// All connections go through one dialer, and all responses are limited in size. A redirect is
-// followed only if it preserves the message. Connections, tokens and cached secrets belong to a
-// notifier, which is replaced after any failure or when an attempt's context ends.
+// All connections go through one dialer, and all responses are limited in size. Only some
+// redirects are followed (redirects.go). Connections, tokens and cached secrets belong to a notifier,
+// which is replaced after a failure or when an attempt's context ends.
 //
 // # Secrets
 //

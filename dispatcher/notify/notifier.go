@@ -27,7 +27,7 @@ import (
 
 // notifier holds the state that an integration carries from one attempt to the next: connections,
 // access tokens, and secrets that were read when it was built. Attempts share a notifier until one
-// of them fails. The next attempt then builds a new one.
+// of them fails (but see minTokenTTL). The next attempt then builds a new one.
 type notifier struct {
 	upstream upstream.Integration
 	// client is nil for email, and if the AWS SDK uses its own client.
@@ -39,10 +39,12 @@ type notifier struct {
 	// webhook, if set, sends the messages in place of Alertmanager's notifier.
 	webhook *webhookSender
 	conns   connections
-	// cachesToken is set if the notifier caches an access token. delivered is set once it has
-	// delivered a message.
+	// cachesToken is set if the notifier caches an access token. used is set once an attempt has
+	// ended, so that the token may be an old one.
 	cachesToken bool
-	delivered   atomic.Bool
+	used        atomic.Bool
+	// tokenKeptUntil is minTokenTTL after the notifier was built.
+	tokenKeptUntil time.Time
 	// secretFiles names the files that were read when the notifier was built. secretSum is their
 	// checksum at that time, so that a changed secret triggers a rebuild.
 	secretFiles []string
@@ -54,6 +56,15 @@ type notifier struct {
 
 	// users counts the attempts in flight. It is guarded by notifierCache.mu.
 	users int
+}
+
+// minTokenTTL is how long a notifier with an access token survives failures, unless the token is
+// rejected or a request hangs. Otherwise each retry during an outage would request a new token.
+const minTokenTTL = 30 * time.Second
+
+// survivesFailure reports whether n should be kept for the sake of its token.
+func (n *notifier) survivesFailure() bool {
+	return n.cachesToken && time.Now().Before(n.tokenKeptUntil)
 }
 
 // newNotifier builds the notifier for the only integration in rc.
@@ -155,9 +166,10 @@ type notifierCache struct {
 // assumes that the attempt ahead of it is hung, and builds a new notifier.
 const turnTimeout = 5 * time.Second
 
-// acquire returns the current notifier, or a new one if fresh is set. The caller must call release.
-func (cache *notifierCache) acquire(att *attempt, fresh bool) (*notifier, error) {
+// acquire returns the current notifier. The caller must call release.
+func (cache *notifierCache) acquire(att *attempt) (*notifier, error) {
 	var turnExpired <-chan time.Time
+	fresh := false
 	for {
 		n, built, err := cache.use(fresh)
 		switch {
@@ -214,11 +226,15 @@ func (cache *notifierCache) use(fresh bool) (n *notifier, built bool, err error)
 	if n, err = cache.build(); err != nil {
 		return nil, false, err
 	}
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if other := cache.current; other != nil && !fresh { // share the token of a concurrent attempt
+		other.users++
+		return other, false, nil
+	}
 	if n.users = 1; n.turn != nil {
 		n.turn <- struct{}{}
 	}
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
 	if old := cache.current; old != nil && old.users == 0 {
 		old.conns.close()
 	}
@@ -241,13 +257,12 @@ func (cache *notifierCache) retire(n *notifier) {
 	}
 }
 
-// release undoes acquire, and retires n if the attempt failed.
-func (cache *notifierCache) release(n *notifier, failed bool) {
-	if failed {
+// release undoes acquire, and retires n if retire is set.
+func (cache *notifierCache) release(n *notifier, retire bool) {
+	if retire {
 		cache.retire(n)
-	} else {
-		n.delivered.Store(true)
 	}
+	n.used.Store(true)
 	if n.turn != nil {
 		// Leave n.current set. If the notifier is still running, its next request then finds the
 		// attempt and sees that it was canceled.

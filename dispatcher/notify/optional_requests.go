@@ -6,7 +6,7 @@ import (
 )
 
 // optionalTimeout limits a request that a notification can do without, such as a lookup or an edit.
-// It is half of the shortest deadline of an attempt.
+// It is a third of the shortest deadline of an attempt.
 const optionalTimeout = 5 * time.Second
 
 type optionalKey struct{}

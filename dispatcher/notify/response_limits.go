@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"fmt"
 	"io"
 	"net/http"
 	"reflect"
@@ -89,27 +88,4 @@ func limitHeaders(rt http.RoundTripper) {
 			limitHeaders(next)
 		}
 	}
-}
-
-// checkRedirect returns an error for a redirect that must not be followed. After 301, 302 or 303, a
-// client repeats a POST as a GET without the message, so a 200 would not mean delivery.
-func (r *roundTripper) checkRedirect(req *http.Request, resp *http.Response) error {
-	status := resp.StatusCode
-	if status/100 != 3 {
-		return nil
-	}
-	location, err := resp.Location()
-	if err != nil {
-		return fmt.Errorf("the receiver responded with a redirect (%d) without a valid location", status)
-	}
-	problem := "which would drop the message"
-	switch {
-	case !r.followsRedirects:
-		problem = "and this receiver follows no redirects"
-	case req.Method == http.MethodGet:
-		return nil
-	case (status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect) && req.GetBody != nil:
-		return nil
-	}
-	return fmt.Errorf("the receiver responded with a redirect (%d) to %s%s, %s; check the URL and the credentials", status, location.Host, location.EscapedPath(), problem)
 }

@@ -39,7 +39,7 @@ type roundTripper struct {
 	jsonAsForm bool
 	// updatesByPut is set if PUT requests are optional updates that follow an accepted message.
 	updatesByPut bool
-	// followsRedirects allows redirects that preserve the message.
+	// followsRedirects allows the redirects that checkRedirect accepts.
 	followsRedirects bool
 	// isTeam marks the requests as those of a team's receiver; see IsFromTeam.
 	isTeam bool
@@ -65,6 +65,7 @@ func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConf
 	// body that asForm added.
 	r.followsRedirects = settings.FollowRedirects && !r.queryAsForm
 	n.client.Transport, n.transport, n.cachesToken = r, r, r.oauth2 || name == "wechat"
+	n.tokenKeptUntil = time.Now().Add(minTokenTTL)
 	return r
 }
 
@@ -140,6 +141,7 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	att.recordResponse(resp, time.Now())
 	if err := r.checkRedirect(req, resp); err != nil {
+		att.redirectRefused.Store(true)
 		return nil, err // the attempt closes the body
 	}
 	return resp, nil

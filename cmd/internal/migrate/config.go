@@ -128,6 +128,7 @@ func (r *findings) checkReceivers(c *config.Config) {
 	}
 	if n := types["webhook"]; n > 0 {
 		r.add(Changes, "receivers", "", "webhooks (%d) also get an Idempotency-Key header and a deliveryId field", n)
+		r.add(Changes, "receivers", "", "webhooks with send_resolved are told that a notified group has resolved, even while it is muted")
 	}
 	if n := types["email"]; n > 0 {
 		r.add(Changes, "receivers", "", "email integrations (%d) reuse the Message-Id when a message is sent again", n)
@@ -136,5 +137,6 @@ func (r *findings) checkReceivers(c *config.Config) {
 	for _, n := range types {
 		total += n
 	}
-	r.add(Same, "receivers", "", "integrations (%d) of receivers (%d) send the same requests as Alertmanager, and incidents keep their keys", total, len(c.Receivers))
+	r.add(Changes, "receivers", "", "long or rejected messages, retries and the end of a silence differ in a few cases; see `tocsin help compatibility`")
+	r.add(Same, "receivers", "", "integrations (%d) of receivers (%d) otherwise send what Alertmanager sends, and incidents keep their keys", total, len(c.Receivers))
 }
