@@ -129,9 +129,6 @@ func (run *configRun) applyChanges(changes []alert.Change) {
 		if c.Old != nil && c.Old.Kept(now) && !c.New.Kept(now) && !c.New.Resolved(now) {
 			run.onReposted(c.Record)
 		}
-		if c.New.Resolved(now) {
-			run.reinspect(run.blockers.blockedBy(blocker{source: c.New.Hash}))
-		}
 	}
 	run.scheduleGroups(toSchedule)
 }

@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,8 +16,7 @@ import (
 
 // view is a snapshot of a group at one tick. Notifications are built from a view, so an alert that
 // starts to fire between two ticks waits for the next tick. That holds whichever node sends, and
-// however often it retries. Only the flags keepTimedOut and keepResolved change after a view is
-// built.
+// however often it retries. Only keep and keepResolved change after a view is built.
 type view struct {
 	group *group
 	// seq numbers the group's ticks. tick is the time of the tick on the monotonic clock, and now
@@ -30,10 +30,10 @@ type view struct {
 	alerts []viewedAlert
 
 	firing, resolved, muted model.AlertSet
-	// endedMuted holds the alerts that resolved while they were muted. As in Alertmanager, they get
-	// no notification.
+	// endedMuted holds the alerts that resolved while they were muted. They get no notification,
+	// except through withMutedEnds.
 	endedMuted model.AlertSet
-	// unmuted holds the firing alerts that were muted at the previous inspection.
+	// unmuted holds the firing alerts that were in group.blocked at the previous inspection.
 	unmuted model.AlertSet
 	// timedOut holds the alerts that ended because Prometheus stopped posting them, not because it
 	// resolved them. Each is also in v.resolved or v.endedMuted.
@@ -48,9 +48,9 @@ type view struct {
 	shifts map[string]rotation.Shift
 	// assumedTick is set only in a forecast. It is the group's next tick, on the monotonic clock.
 	assumedTick time.Time
-	// keepTimedOut is set if the timed-out alerts were withheld from an integration, so the group
+	// keep holds the hashes of resolved alerts that were withheld from an integration, so the group
 	// must not drop them.
-	keepTimedOut *atomic.Bool
+	keep *sync.Map
 	// keepResolved is set if the group must keep all its resolved alerts. That is necessary if an
 	// integration was notified of alerts that joined after this view, or if its incident is still
 	// in use.
@@ -72,7 +72,7 @@ type viewedAlert struct {
 func (g *group) newView(records []*alert.Record, tick time.Time, m *muter) *view {
 	v := &view{
 		group: g, tick: tick, now: m.now, asOf: m.asOf, alerts: make([]viewedAlert, 0, len(records)),
-		keepTimedOut: new(atomic.Bool), keepResolved: new(atomic.Bool), shifts: g.shiftsAt(m.now),
+		keep: new(sync.Map), keepResolved: new(atomic.Bool), shifts: g.shiftsAt(m.now),
 	}
 	for _, r := range alert.Prefetched(records, (*alert.Record).Load) {
 		a := r.Load()
@@ -125,7 +125,7 @@ func (v *view) situation(sendResolved, ignoreTimeouts bool, base *model.Entry) S
 		Tick: millis(v.now), Now: millis(v.group.opts.Now()),
 	}
 	if ignoreTimeouts && len(v.timedOut) > 0 {
-		s.retain.timedOut = true
+		s.retain.alerts = v.timedOut
 		s.Resolved, s.Muted = s.Resolved.Minus(v.timedOut), s.Muted.Union(v.timedOut)
 		s.EndedMuted = s.EndedMuted.Minus(v.timedOut)
 	}
@@ -205,14 +205,17 @@ func (v *view) joinedSince(base *model.Entry) model.AlertSet {
 	return v.group.filterMembers(base.Must.Union(base.Maybe).Minus(had))
 }
 
-// retention selects the alerts of a view that its group must keep for a later tick: the timed-out
+// retention selects the alerts of a view that its group must keep for a later tick: the listed
 // ones, or all resolved ones.
-type retention struct{ timedOut, resolved bool }
+type retention struct {
+	alerts   model.AlertSet
+	resolved bool
+}
 
 // retain stops the group from dropping the alerts that r selects.
 func (v *view) retain(r retention) {
-	if r.timedOut {
-		v.keepTimedOut.Store(true)
+	for _, h := range r.alerts {
+		v.keep.Store(h, true)
 	}
 	if r.resolved {
 		v.keepResolved.Store(true)
@@ -222,7 +225,10 @@ func (v *view) retain(r retention) {
 // canDrop reports whether the group can drop an alert of a concluded view. The alert must have been
 // resolved at the tick, and must not have fired again since.
 func (v *view) canDrop(s *viewedAlert, now time.Time) bool {
-	if !s.resolved || v.keepResolved.Load() || v.keepTimedOut.Load() && v.timedOut.Has(s.alert.Hash) {
+	if !s.resolved || v.keepResolved.Load() {
+		return false
+	}
+	if _, keep := v.keep.Load(s.alert.Hash); keep {
 		return false
 	}
 	a := s.record.Load()

@@ -204,6 +204,9 @@ func (n *node) now() time.Time { return time.Now().Add(time.Duration(n.clockOffs
 // tocsinSeparator separates the text of alertmanager.yml from that of tocsin.yml.
 const tocsinSeparator = "\n# tocsin.yml\n"
 
+// likeChat is a tocsin.yml that makes the receiver "hook" treat muted alerts as chat and mail do.
+const likeChat = tocsinSeparator + "receivers: {hook: {resolve_muted: false}}"
+
 // teamSeparator separates the text of tocsin.yml from the file of the team "db".
 const teamSeparator = "\n# db.yml\n"
 
@@ -468,12 +471,16 @@ type silences struct {
 }
 
 func (s *silences) put(id, name string, from, to time.Time, rule ...model.Pair) {
+	s.putMatcher(id, model.Matcher{Name: "alertname", Value: name}, from, to, rule...)
+}
+
+func (s *silences) putMatcher(id string, m model.Matcher, from, to time.Time, rule ...model.Pair) {
 	defer s.changed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rev++
 	next := map[string]*model.Silence{id: {
-		ID: id, Rev: s.rev, MatcherSets: [][]model.Matcher{{{Name: "alertname", Value: name}}},
+		ID: id, Rev: s.rev, MatcherSets: [][]model.Matcher{{m}},
 		StartsAt: model.Millis(from.UnixMilli()), EndsAt: model.Millis(to.UnixMilli()), CreatedBy: "ann", Comment: "new disks", Annotations: rule,
 	}}
 	for k, v := range s.all {

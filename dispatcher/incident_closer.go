@@ -67,7 +67,7 @@ func (run *configRun) syncClosers(recordsByKey map[model.DeliveryKey][]*alert.Re
 // but no configured integration can send it.
 func (run *configRun) newCloser(key model.DeliveryKey, interval time.Duration) *group {
 	var integration Integration = noopIntegration(key.Integration)
-	if run.setup.Extensions.ResolvesMuted(key) {
+	if run.setup.Extensions.ClosesIncidents(key) {
 		all := run.setup.Receivers[key.Receiver]
 		if all == nil && run.setup.Unrouted != nil {
 			all = run.setup.Unrouted(key.Receiver)

@@ -18,7 +18,7 @@ receivers:
 - {name: none}
 - {name: pager, webhook_configs: [{url: "http://localhost/"}]}
 - {name: chat, webhook_configs: [{url: "http://localhost/"}]}
-` + tocsinSeparator + "receivers: {pager: {resolve_muted: true}}"
+` + tocsinSeparator + "receivers: {pager: {resolve_muted: true}, chat: {resolve_muted: false}}"
 }
 
 // routeTo returns a route for the teams that match.
@@ -77,7 +77,7 @@ func TestMutedAlertsCloseIncidents(t *testing.T) {
 		"receiver without incidents": {"chat", func(tc *testCluster) { tc.resolve(dbAlert, webAlert) }, ""},
 		"all alerts resolve":         {"pager", func(tc *testCluster) { tc.resolve(dbAlert, webAlert) }, "; 1 resolved a,b"},
 		"one alert still fires":      {"pager", func(tc *testCluster) { tc.resolve(dbAlert) }, ""},
-		"alerts resolve one by one":  {"pager", func(tc *testCluster) { tc.resolve(dbAlert); tc.sleepUntil(9 * minute); tc.resolve(webAlert) }, "; 1 resolved b"},
+		"alerts resolve one by one":  {"pager", func(tc *testCluster) { tc.resolve(dbAlert); tc.sleepUntil(9 * minute); tc.resolve(webAlert) }, "; 1 resolved a,b"},
 		"the sender dies":            {"pager", func(tc *testCluster) { tc.nodes[0].stop(); tc.resolve(dbAlert, webAlert) }, "; 1 resolved a,b"},
 		"no quorum":                  {"pager", func(tc *testCluster) { partition(3, tc.nodes...); tc.resolve(dbAlert, webAlert) }, "; 1 resolved a,b"},
 		"an alert flaps": {"pager", func(tc *testCluster) {
@@ -137,7 +137,7 @@ func TestWhyExplainsTheEnd(t *testing.T) {
 // Removing an escalation does not leave its incident open.
 func TestRemovedEscalationIsResolved(t *testing.T) {
 	routes := routeTo("chat", "db", "")
-	withCluster(t, 3, strings.Replace(incidentConfig(routes), "{pager:", "{chat: {escalate: [{after: 2m, to: pager}]}, pager:", 1), func(tc *testCluster) {
+	withCluster(t, 3, strings.Replace(incidentConfig(routes), "chat: {", "chat: {escalate: [{after: 2m, to: pager}], ", 1), func(tc *testCluster) {
 		tc.fire(dbAlert)
 		tc.sleepUntil(5 * minute)
 		tc.editRoutes(routes)

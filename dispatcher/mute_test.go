@@ -13,7 +13,7 @@ import (
 func TestEndedMutedRepeatsNoResolution(t *testing.T) {
 	for _, when := range []string{"before the tick", "at the grant"} {
 		t.Run(when, func(t *testing.T) {
-			withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+			withCluster(t, 1, simpleConfig("1s", "10s", "4h")+likeChat, func(tc *testCluster) {
 				tc.fire("a", "b")
 				tc.sleepUntil(5 * sec)
 				tc.resolve("a")
@@ -41,7 +41,7 @@ func TestEndedMutedRepeatsNoResolution(t *testing.T) {
 func TestEndedMutedIsNotNotifiedByRebuiltGroup(t *testing.T) {
 	conf := simpleConfig("1s", "10s", "4h") + `
 inhibit_rules: [{source_matchers: [alertname=source], target_matchers: [alertname=a]}]
-`
+` + likeChat
 	for _, mute := range []string{"silence", "inhibition"} {
 		for _, rebuild := range []string{"restart", "reload"} {
 			t.Run(mute+"/"+rebuild, func(t *testing.T) {

@@ -149,7 +149,8 @@ func (f *forecast) predictEarlyTick() {
 
 // silenceEnds returns the ends of the silences that mute the group's alerts now, in ascending order.
 func (f *forecast) silenceEnds() (all []time.Time) {
-	for b := range f.viewAt(f.now).blockers() {
+	_, blockers := f.viewAt(f.now).blockers()
+	for b := range blockers {
 		if b.silence != "" {
 			all = append(all, f.group.opts.Silences.EndsAt(b.silence))
 		}
@@ -381,14 +382,19 @@ func (f *forecast) viewAt(at time.Time) *view {
 }
 
 // recordsAt returns the alerts that are in the group at the given time. The next tick drops those
-// that are resolved and muted, so the end of the muting does not notify anyone of them.
+// that are resolved and muted, unless a receiver still waits for their resolution.
 func (f *forecast) recordsAt(at time.Time) []*alert.Record {
 	if !at.After(f.tick) {
 		return f.records
 	}
-	dropped := f.viewAt(f.tick).endedMuted
+	v := f.viewAt(f.tick)
+	dropped := v.endedMuted
 	if len(dropped) == 0 {
 		return f.records
+	}
+	for _, d := range f.group.deliveries {
+		base := d.knownEntry()
+		dropped = dropped.Minus(d.situation(v, &base, false, nil).retain.alerts)
 	}
 	return slices.DeleteFunc(slices.Clone(f.records), func(r *alert.Record) bool { return dropped.Has(r.Load().Hash) })
 }

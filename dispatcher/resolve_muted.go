@@ -13,22 +13,30 @@ import (
 // as all the alerts that they know in a group have resolved. That holds even if the alerts are
 // muted by then, or a route edit has moved them elsewhere.
 
-// resolvesMuted reports whether the receiver keeps incidents open, and therefore gets resolved
-// notifications even for muted alerts.
+// resolvesMuted reports whether the receiver gets resolved notifications even for muted alerts.
 func (d *delivery) resolvesMuted() bool {
 	return d.integration.SendResolved() && d.run.setup.Extensions.ResolvesMuted(d.key)
 }
 
+// closesIncidents reports whether the receiver gets them even for alerts that were routed elsewhere.
+func (d *delivery) closesIncidents() bool {
+	return d.integration.SendResolved() && d.run.setup.Extensions.ClosesIncidents(d.key)
+}
+
 // withMutedEnds is the filter that notifies alerts as resolved although they are muted. It applies
-// to the alerts that the receiver knows, once all of them have resolved.
+// to the alerts that the receiver knows, once all of them have resolved. Until then the group keeps
+// them, so that they are also notified if their muting ends first.
 func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
-	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.StaleView || !d.resolvesMuted() {
+	if len(s.EndedMuted) == 0 || !d.resolvesMuted() {
 		return s
 	}
-	if known := base.Must.Union(base.Maybe); !known.Intersects(s.Muted) {
-		s.exempt = known.Intersect(s.EndedMuted)
-		s.Resolved, s.EndedMuted = s.Resolved.Union(s.exempt), s.EndedMuted.Minus(s.exempt)
+	known := base.Must.Union(base.Maybe)
+	ended := known.Intersect(s.EndedMuted)
+	if len(s.Firing) > 0 || s.StaleView || known.Intersects(s.Muted) {
+		s.retain.alerts = s.retain.alerts.Union(ended)
+		return s
 	}
+	s.exempt, s.Resolved, s.EndedMuted = ended, s.Resolved.Union(ended), s.EndedMuted.Minus(ended)
 	return s
 }
 
@@ -42,7 +50,7 @@ func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
 // keepIncidentOpen removes the resolved alerts from s if notifying them would resolve an incident
 // that is still in use. The group retains these alerts and tries again at its next tick.
 func (d *delivery) keepIncidentOpen(s Situation) Situation {
-	if len(s.Firing) > 0 || len(s.Resolved)+len(s.EndedMuted) == 0 || !d.resolvesMuted() || !d.incidentInUse() {
+	if len(s.Firing) > 0 || len(s.Resolved)+len(s.EndedMuted) == 0 || !d.closesIncidents() || !d.incidentInUse() {
 		return s
 	}
 	s.retain.resolved = true

@@ -21,13 +21,32 @@ func (tc *testCluster) openIncidents(receiver string) (open map[string]bool, res
 	return open, resolves
 }
 
+// A webhook learns of the end of a silenced alert: at once if it was the last of its group, and
+// otherwise after the silence.
+func TestWebhookResolvesMutedAlerts(t *testing.T) {
+	for want, alerts := range map[string][]string{
+		"2m1s hook resolved a":          {"a"},
+		"5m1s hook firing b resolved a": {"a", "b"},
+	} {
+		withCluster(t, 3, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+			tc.fire(alerts...)
+			tc.sleepUntil(90 * sec)
+			tc.clearNotifications()
+			tc.silences.put("s", "a", tc.t0, tc.t0.Add(5*minute))
+			tc.resolve("a")
+			tc.sleepUntil(10 * minute)
+			tc.expect(want)
+		})
+	}
+}
+
 // Whatever the edit, an incident stays open until its last alert, b, has resolved.
 func TestIncidentStaysOpenWhileAnAlertFires(t *testing.T) {
 	const hook = `{url: "http://localhost/"}`
 	all := routeTo("pager", ".+", "continue: true")
 	single := incidentConfig(all)
 	double := strings.Replace(single, hook, `{url: "`+twinURL+`"}, {url: "`+twinURL+`"}`, 1)
-	escalated := strings.Replace(incidentConfig(routeTo("chat", ".+", "")), "{pager:", "{chat: {escalate: [{after: 2m, to: pager}]}, pager:", 1)
+	escalated := strings.Replace(incidentConfig(routeTo("chat", ".+", "")), "chat: {", "chat: {escalate: [{after: 2m, to: pager}], ", 1)
 	for name, c := range map[string]struct {
 		before, after string
 		// bFiresEarly is set if alert b fires before the edit.

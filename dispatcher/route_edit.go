@@ -87,7 +87,7 @@ func (run *configRun) scanLedger() {
 			!slices.ContainsFunc(run.stages[name.Receiver], func(s Stage) bool { return s.Receiver == entry.Key.Receiver })
 		// A change of an integration's identity has the same effect. That happens when another
 		// integration with the same destination is added or removed.
-		dropped = dropped || run.setup.Extensions.ResolvesMuted(entry.Key) && !run.setup.hasIntegration(entry.Key.Receiver, entry.Key.Integration) &&
+		dropped = dropped || run.setup.Extensions.ClosesIncidents(entry.Key) && !run.setup.hasIntegration(entry.Key.Receiver, entry.Key.Integration) &&
 			findTwins(entry.Key.Integration, run.setup.Receivers[entry.Key.Receiver]) != nil
 		if g := live[name]; g != nil && !dropped && !g.continuesKey && len(g.filterMembers(alerts)) == len(alerts) {
 			continue
@@ -115,7 +115,7 @@ func (run *configRun) scanLedger() {
 // Dispatcher.applyMu.
 func (run *configRun) isDisplaced(a *alert.Alert, key model.DeliveryKey, usualGroup *group) bool {
 	has := func(g *group) bool { return g != nil && len(g.filterMembers(model.AlertSet{a.Hash})) > 0 }
-	if has(usualGroup) || !run.setup.Extensions.ResolvesMuted(key) {
+	if has(usualGroup) || !run.setup.Extensions.ClosesIncidents(key) {
 		return false
 	}
 	// An existing closer stays, because the overflow group may drop the resolved alert before the
@@ -279,7 +279,7 @@ func (d *delivery) withInherited(v *view, base model.Entry) model.Entry {
 		// Collect the alerts that are already resolved under the former key, or that the closer of
 		// that key will resolve.
 		ended := formerEntry.Resolved
-		if d.resolvesMuted() {
+		if d.closesIncidents() {
 			ended = ended.Union(formerEntry.Must)
 		}
 		ended = ended.Intersect(v.resolved).Minus(base.Must).Minus(base.Maybe)

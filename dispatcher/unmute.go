@@ -10,11 +10,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// An alert that is no longer muted does not wait for the next regular tick. For each muted alert,
-// the group records one blocker: a silence, an inhibiting alert, or the route's time intervals.
-// When a blocker ends, only the groups that it blocks are inspected. If something else still mutes
-// the alert, that becomes its blocker. Blockers are the same on all nodes, so all nodes do this at
-// the same time.
+// When a silence or a time interval ends, its alerts do not wait for the next regular tick. For each
+// such alert, the group records one blocker: a silence, or the route's time intervals. When a blocker
+// ends, only the groups that it blocks are inspected. If something else still blocks the alert, that
+// becomes its blocker. Blockers are the same on all nodes, so all nodes do this at the same time.
+//
+// An inhibited alert is not tracked, and waits for the next tick. It usually resolves soon after its
+// source, so an early tick would notify about something that is already recovering.
 //
 // Silences can flap, and so can the alerts under a silence. Two rules keep that from flooding a
 // receiver. First, the tick happens early only for an alert that the receiver was never notified
@@ -30,7 +32,7 @@ func (g *group) inspect(tick time.Time) *view {
 	m := g.run.newMuter(g.route, g.opts.Now())
 	v := g.newView(g.records(), tick, m)
 	g.recordMuting(v, m)
-	all := v.blockers()
+	blocked, all := v.blockers()
 	// Search before taking g.mu, which a change of configuration and new alerts wait for.
 	var intervalsEnd time.Time
 	if _, ok := all[blocker{}]; ok {
@@ -38,7 +40,8 @@ func (g *group) inspect(tick time.Time) *view {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	v.unmuted, g.muted = v.firing.Intersect(g.muted), v.muted
+	v.unmuted = v.firing.Intersect(g.blocked)
+	g.muted, g.blocked = v.muted, blocked
 	g.idle = len(v.firing)+len(v.resolved) == 0
 	if g.dead {
 		return v
@@ -62,8 +65,7 @@ func (g *group) inspect(tick time.Time) *view {
 
 // onUnblock is called when a blocker of the group has, or may have, ended. If an alert is now
 // unmuted and some receiver was never notified of it, the group ticks after the group wait. The
-// wait is often long enough for a person to replace a silence, or for inhibited services to recover
-// once their host is back.
+// wait is often long enough for a person to replace a silence.
 func (g *group) onUnblock() {
 	if g.run.ctx.Err() != nil {
 		return
@@ -81,7 +83,7 @@ func (g *group) onUnblock() {
 // their blockers.
 func (g *group) markMuted(alerts model.AlertSet) {
 	g.mu.Lock()
-	g.muted = g.muted.Union(alerts)
+	g.blocked = g.blocked.Union(alerts)
 	g.mu.Unlock()
 	g.dispatcher.schedule.push(&g.unblockSlot, time.Now())
 }
@@ -95,26 +97,31 @@ func (g *group) tickIn(wait time.Duration) {
 	g.dispatcher.schedule.advance(&g.tickSlot, time.Now().Add(wait))
 }
 
-// blockers returns the blockers of the firing alerts.
-func (v *view) blockers() map[blocker]struct{} {
+// blockers returns the firing alerts that a silence or a time interval mutes, and their blockers.
+func (v *view) blockers() (alerts model.AlertSet, all map[blocker]struct{}) {
 	if len(v.muted) == 0 {
-		return nil
+		return nil, nil
 	}
-	all := make(map[blocker]struct{})
+	all = make(map[blocker]struct{})
 	for i := range v.alerts {
-		if s := &v.alerts[i]; s.muted != notMuted && !s.resolved {
+		if s := &v.alerts[i]; s.muted != notMuted && s.muted != mutedInhibited && !s.resolved {
+			alerts = append(alerts, s.alert.Hash)
 			all[s.by] = struct{}{}
 		}
 	}
-	return all
+	return alerts, all
 }
 
 // unblockedAt returns the wall-clock time at which the first of the blockers ends. ok is false if
-// that is unknown or after the next tick.
+// that is after the next tick.
 func (v *view) unblockedAt(all map[blocker]struct{}, intervalsEnd time.Time) (first time.Time, ok bool) {
 	tick := v.now.Add(v.group.route.GroupInterval)
 	for b := range all {
-		if at, known := v.blockerEnd(b, intervalsEnd); known && at.Before(tick) && (!ok || at.Before(first)) {
+		at := intervalsEnd
+		if b.silence != "" {
+			at = v.group.opts.Silences.EndsAt(b.silence)
+		}
+		if at.Before(tick) && (!ok || at.Before(first)) {
 			first, ok = at, true
 		}
 	}
@@ -132,32 +139,6 @@ func (v *view) intervalsEnd() time.Time {
 	return v.now.Add(horizon)
 }
 
-// blockerEnd returns when b expires, if that is known.
-func (v *view) blockerEnd(b blocker, intervalsEnd time.Time) (at time.Time, known bool) {
-	run := v.group.run
-	switch {
-	case b.silence != "":
-		return run.opts.Silences.EndsAt(b.silence), true
-	case b.source == 0:
-		return intervalsEnd, true
-	case v.asOf.Before(v.now):
-		return time.Time{}, false // alerts do not time out on an isolated node
-	}
-	r, ok := run.opts.Store.Get(b.source)
-	if !ok {
-		return time.Time{}, false
-	}
-	return r.Load().ExpiresAt()
-}
-
-// reinspect schedules an inspection of groups whose blockers have changed.
-func (run *configRun) reinspect(gs []*group) {
-	now := time.Now()
-	for _, g := range gs {
-		run.dispatcher.schedule.push(&g.unblockSlot, now)
-	}
-}
-
 // SilencesChanged notifies the dispatcher that a silence was added, changed or removed. It does not
 // block.
 func (d *Dispatcher) SilencesChanged() { d.schedule.push(&d.silenceSlot, time.Now()) }
@@ -168,19 +149,21 @@ func (d *Dispatcher) onSilencesChanged() {
 	// between, the new run has only seen the new silences.
 	ids, all := d.opts.Silences.Changed()
 	if run := d.current.Load(); run != nil {
-		run.reinspect(run.blockers.changed(ids, all, d.opts.Silences.EndsAt))
+		for _, g := range run.blockers.changed(ids, all, d.opts.Silences.EndsAt) {
+			d.schedule.push(&g.unblockSlot, time.Now())
+		}
 	}
 }
 
 // blocker is the cause that mutes an alert: a silence, an inhibiting alert or, if both fields are
-// zero, the route's time intervals.
+// zero, the route's time intervals. Only the history uses the inhibiting alert.
 type blocker struct {
 	silence string
 	source  model.AlertHash
 }
 
-// blockers maps silences and inhibiting alerts to the groups in which they mute alerts, so that a
-// change only affects those groups.
+// blockers maps silences to the groups in which they mute alerts, so that a change only affects
+// those groups.
 type blockers struct {
 	mu        sync.Mutex // guards the fields below; acquired after group.mu
 	byBlocker map[blocker]*blocked
@@ -227,16 +210,6 @@ func (bs *blockers) set(g *group, all map[blocker]struct{}, endsAt func(id strin
 		}
 		w.groups[g] = struct{}{}
 	}
-}
-
-// blockedBy returns the groups that b blocks.
-func (bs *blockers) blockedBy(b blocker) []*group {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	if bs.byBlocker[b] == nil {
-		return nil
-	}
-	return slices.Collect(maps.Keys(bs.byBlocker[b].groups))
 }
 
 // changed returns the groups that are blocked by a silence whose end has changed. It checks the

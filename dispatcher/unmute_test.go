@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// An alert that was muted at its group's first tick is notified as soon as nothing mutes it, not a
-// group interval later.
+// An alert that was muted at its group's first tick is notified as soon as its silence or time
+// interval ends, not a group interval later.
 func TestUnblockedAlertIsNotifiedSoon(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds of CPU time")
@@ -50,10 +50,6 @@ time_intervals:
 		{"last of two silences", plain, func(tc *testCluster) { silence(tc, "s", 7*time.Minute); silence(tc, "t", 3*time.Minute) }, nil, "7m1s"},
 		{"mute time interval", replaceOnce(plain, "  group_wait", "  routes: [{mute_time_intervals: [early]}]\n  group_wait") + hours, nil, nil, "7m1s"},
 		{"active time interval", replaceOnce(plain, "  group_wait", "  routes: [{active_time_intervals: [late]}]\n  group_wait") + hours, nil, nil, "7m1s"},
-		{"source resolves", plain + inhibits, func(tc *testCluster) { source(tc, 2*time.Hour) }, func(tc *testCluster) { source(tc, 0) }, "7m1s"},
-		{"source expires", plain + inhibits, func(tc *testCluster) { source(tc, 7*time.Minute) }, nil, "7m1s"},
-		{"source is refreshed", plain + inhibits, func(tc *testCluster) { source(tc, 7*time.Minute+1) }, func(tc *testCluster) { source(tc, time.Minute) }, "8m1s"},
-		{"source, then silence", plain + inhibits, func(tc *testCluster) { source(tc, 2*time.Minute); silence(tc, "s", 7*time.Minute) }, nil, "7m1s"},
 		{"inhibition rule is removed", plain + inhibits, func(tc *testCluster) { source(tc, 2*time.Hour) }, func(tc *testCluster) {
 			tc.ledger.setConfig(2)
 			for _, n := range tc.nodes {
@@ -100,24 +96,22 @@ func TestReplacedSilence(t *testing.T) {
 	})
 }
 
-// An inhibited alert that resolves within the group wait after its source is not notified.
-func TestInhibitedAlertsMayEndLater(t *testing.T) {
-	withCluster(t, 1, simpleConfig("30s", "1m", "4h")+`
-inhibit_rules:
-- source_matchers: [sev="critical"]
-  target_matchers: [sev="warning"]
+// The end of an inhibition causes no tick, so a service has until the next one to recover.
+func TestInhibitedAlertWaitsForTheNextTick(t *testing.T) {
+	withCluster(t, 1, simpleConfig("30s", "5m", "4h")+`
+inhibit_rules: [{source_matchers: [alertname=host], target_matchers: [job=j]}]
 `, func(tc *testCluster) {
-		tc.nodes[0].post(2*time.Hour, "host sev=critical job=other")
-		tc.fire("service sev=warning job=j")
-		tc.sleepUntil(10*time.Minute + 5*sec)
-		tc.nodes[0].post(0, "host sev=critical job=other")
-		tc.sleepUntil(10*time.Minute + 25*sec)
-		tc.resolve("service sev=warning job=j")
-		tc.sleepUntil(30 * time.Minute)
-		for _, m := range tc.notifications() {
-			if m.firing != "host" && m.firing != "" {
-				t.Errorf("notified %v, want nothing about the service", m)
-			}
+		tc.fire("host", "recovers job=j", "stays job=j")
+		tc.sleepUntil(6 * minute)
+		tc.expect("30s hook firing host")
+		tc.resolve("host")
+		tc.sleepUntil(7 * minute)
+		tc.resolve("recovers job=j")
+		tc.sleepUntil(10 * minute)
+		tc.expect()
+		tc.sleepUntil(11 * minute)
+		if got := tc.notifications(); !slices.ContainsFunc(got, func(n notification) bool { return n.firing == "stays" }) {
+			tc.t.Errorf("notified %v, want the alert that still fires", got)
 		}
 	})
 }

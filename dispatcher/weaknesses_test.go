@@ -13,7 +13,7 @@ import (
 // then those of a cluster.
 
 func TestRefireAfterResolveUnderSilenceNotifies(t *testing.T) {
-	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h")+likeChat, func(tc *testCluster) {
 		n := tc.nodes[0]
 		n.fire("a")
 		tc.sleepUntil(2 * sec)
@@ -52,7 +52,7 @@ func TestRefireInOpenGroupNotifies(t *testing.T) {
 // An alert that resolves under a silence and fires again is notified, also after a restart. What
 // the receiver knows is in the ledger, not in the process.
 func TestRefireAfterRestartNotifies(t *testing.T) {
-	conf := simpleConfig("1s", "10s", "4h")
+	conf := simpleConfig("1s", "10s", "4h") + likeChat
 	withCluster(t, 1, conf, func(tc *testCluster) {
 		n := tc.nodes[0]
 		n.fire("a")
@@ -78,7 +78,7 @@ func TestRefireAfterResolveUnderInhibitionNotifies(t *testing.T) {
 inhibit_rules:
 - source_matchers: [alertname = source]
   target_matchers: [alertname = a]
-`
+` + likeChat
 	withCluster(t, 1, conf, func(tc *testCluster) {
 		n := tc.nodes[0]
 		n.fire("a")

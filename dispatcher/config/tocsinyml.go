@@ -52,7 +52,7 @@ type Policy struct {
 	AcksFrom *AcksFrom `yaml:"acks_from"`
 	// Buttons has no duplicates. A rotation's buttons also apply to its members that have none.
 	Buttons []notify.Button `yaml:"buttons"`
-	// ResolveMuted overrides the default of Extensions.ResolvesMuted.
+	// ResolveMuted overrides the defaults of Extensions.ResolvesMuted and ClosesIncidents.
 	ResolveMuted *bool `yaml:"resolve_muted"`
 	// Form sends the payloads of the receiver's webhooks as forms instead of JSON.
 	Form bool `yaml:"form"`
@@ -62,10 +62,20 @@ type Policy struct {
 // notification.
 var incidentTypes = []string{"pagerduty", "opsgenie", "victorops", "incidentio", "jira"}
 
-// ResolvesMuted reports whether an integration gets a resolved notification for alerts that it no
-// longer sees. These are alerts that it was notified of, and that were then muted or routed
-// elsewhere. The result matters only if the integration has send_resolved.
+// ResolvesMuted reports whether an integration gets a resolved notification for alerts that it was
+// notified of, and that were then muted. The result matters only if it has send_resolved.
+//
+// Webhooks do by default, because many of them feed an on-call tool. Those that send forms do not,
+// because they place calls and send text messages, which muting must prevent.
 func (e Extensions) ResolvesMuted(key model.DeliveryKey) bool {
+	if p := e.Receivers[key.Receiver]; p.ResolveMuted == nil && strings.HasPrefix(key.Integration, "webhook/") {
+		return !p.Form
+	}
+	return e.ClosesIncidents(key)
+}
+
+// ClosesIncidents is like ResolvesMuted, but for alerts that were routed elsewhere.
+func (e Extensions) ClosesIncidents(key model.DeliveryKey) bool {
 	if override := e.Receivers[key.Receiver].ResolveMuted; override != nil {
 		return *override && !notify.IsForward(key.Integration)
 	}

@@ -115,6 +115,7 @@ func TestFiresAgainAfterSilence(t *testing.T) {
 	s.Want(hook, 2, 2+slack, testkit.Notification{Firing: []testkit.Alert{a.From(1)}, Group: g})
 	s.At(3.3, "silence", func() { id = n.MustSilence(t, testkit.NewSilence("alertname", "a", time.Hour)) })
 	s.Post(4.3, a.From(1).To(4.3))
+	s.Want(hook, 5, 5+slack, testkit.Notification{Resolved: []testkit.Alert{a.From(1).To(4.3)}, Group: g})
 	s.At(6.3, "end the silence", func() { n.DeleteSilence(id) })
 	s.Post(7.3, a.From(7.3))
 	s.Want(hook, 7.3, 8.3+slack, testkit.Notification{Firing: []testkit.Alert{a.From(7.3)}, Group: g})

@@ -103,9 +103,13 @@ func silenceLastGroups(ctx context.Context, tb *Testbed) error {
 // after the partition.
 func checkSilence(tb *Testbed) []string {
 	var out []string
+	notified := make(map[string]bool)
 	for _, t := range tb.accepted() {
 		fromMinority := t.Node == tb.Victim.Host.Name && t.At < faultEnd+1
-		if t.Group >= "g25" && !fromMinority {
+		// A webhook learns of the end of a group that it was notified of, in spite of the silence.
+		endsGroup := notified[t.Group] && len(t.Firing) == 0
+		notified[t.Group] = true
+		if t.Group >= "g25" && !fromMinority && !endsGroup {
 			out = append(out, fmt.Sprintf("%s was notified by %s at %.1f s, though silenced", t.Group, t.Node, t.At))
 		}
 	}
