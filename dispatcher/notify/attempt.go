@@ -45,8 +45,8 @@ type attempt struct {
 	notifier *notifier
 	// updating is set once the message is accepted and only optional updates remain.
 	updating atomic.Bool
-	// uploadCut is set if the receiver hung up during the last upload, and that upload was large.
-	uploadCut atomic.Bool
+	// note starts Result.Note. Only the goroutine that calls the notifier uses it.
+	note string
 
 	mu sync.Mutex // guards the fields below
 	// connectTimer aborts the attempt after connectTimeout. It is nil unless the attempt is waiting

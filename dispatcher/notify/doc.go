@@ -11,7 +11,9 @@
 // default webhook have their own implementations, which send the same content. Tocsin adds the
 // delivery ID: webhooks get an Idempotency-Key header and a deliveryId field, and email gets a
 // Message-Id unless the configuration sets one. A webhook sent without a quorum also has the
-// field degraded.
+// field degraded. "tocsin help compatibility" lists all differences.
+//
+// [BuildForward] adds an integration that posts alerts to another cluster.
 //
 // # Summaries and layouts
 //
@@ -21,28 +23,13 @@
 //
 // # Long and rejected messages
 //
-// A text that exceeds the service's limit (length_limit_table.go) is shortened (shorten.go). A list
-// of alerts omits the least urgent ones, and ends with their number and a link. A title is
-// truncated. Webhooks and incident.io omit whole alerts, and count them in truncatedAlerts.
+// Templates always see all alerts. A text that exceeds the service's limit (length_limit_table.go)
+// is cut (shorten.go). A list then starts with the most urgent alerts, and ends with the number of
+// alerts and a link. Webhooks and incident.io omit whole alerts, and count them in truncatedAlerts
+// and in Result.Note.
 //
-// If a service rejects a message because of its content, Send falls back to simpler forms, down
-// to a short plain message that uses none of the configured templates (fallback_message.go).
-// The last resort also bounds the size of the data (last_resort.go). Result.Warning names the
-// fallback that was used.
-//
-// # Differences from Alertmanager
-//
-//   - Every integration retries after status 429 and 5xx, and gives up after 400. Retry-After is
-//     honored.
-//   - A Microsoft Teams response with status 200 and an error in its body is a failure.
-//   - Default Slack and Rocket.Chat messages name the most urgent alerts if severities differ.
-//   - max_alerts omits the least urgent alerts.
-//   - Email is delivered to the recipients that the server accepts. Recipients with a temporary
-//     failure get the message later, unless the group resolves first; see Message.PendingOnly.
-//   - Email honors its context in every phase, and folds and encodes its headers (RFC 2047).
-//   - Telegram sends are serialized and honor their context.
-//   - An SNS FIFO topic gets a deduplication ID per message, not per group (sns_fifo.go).
-//   - [BuildForward] adds an integration that posts alerts to another cluster.
+// If a template fails, or a service rejects a message because of its content, Send tries a list of
+// simpler forms (fallback_message.go). Result.Warning names the form that was delivered.
 //
 // # Misbehaving receivers
 //

@@ -39,7 +39,7 @@ func (i *Integration) dryRun(ctx context.Context, m Message) Result {
 	}
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	return Result{Err: r.Err, Skipped: r.Skipped, Warning: r.Warning, Took: r.Took, Requests: rec.requests}
+	return Result{Err: r.Err, Skipped: r.Skipped, Warning: r.Warning, Note: r.Note, Took: r.Took, Requests: rec.requests}
 }
 
 var errDryRun = errors.New("a dry run opens no connections")
@@ -53,7 +53,7 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 	return &Integration{
 		identity: i.identity, receiver: i.receiver, upstream: i.upstream, logger: slog.New(slog.DiscardHandler),
 		observed: i.observed, proxySecrets: i.proxySecrets, usesWebhookSender: i.usesWebhookSender,
-		key: i.key, summarizer: i.summarizer, forward: i.forward,
+		key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms,
 		withoutOptionalFields: func() *Integration { return i.withoutOptionalFields().recordingTo(rec) },
 		notifiers: notifierCache{build: func() (*notifier, error) {
 			n, err := i.notifiers.build()

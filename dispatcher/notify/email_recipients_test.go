@@ -2,9 +2,11 @@ package notify_test
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -95,5 +97,35 @@ func TestBrokenRecipientDoesNotBlockOthers(t *testing.T) {
 	i, _ := fragileMail(t, "to: 'closing@x, fatal@x'", "")
 	if r := sendBounded(t, i, message()); r.Err == nil || !r.Retryable || !r.Unsent {
 		t.Errorf("nobody accepted: Send() = %+v, want an unsent, retryable failure", r)
+	}
+}
+
+func sendBounded(t *testing.T, i *notify.Integration, m *notify.Message) notify.Result {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	return i.Send(ctx, m)
+}
+
+// largeMessage returns a message with 10 KB of text for each alert. The text triples in an email.
+func largeMessage(alerts int) *notify.Message {
+	m := message()
+	for n := range alerts {
+		m.Alerts = append(m.Alerts, newAlert(false, "alertname", "Down", "n", strconv.Itoa(n), "log", strings.Repeat("=", 10_000)))
+	}
+	return m
+}
+
+// The smaller message fits in a socket's buffers, so the hang-up shows only after the last write.
+// The larger one exceeds Linux's default limit of 4 MiB, so a write fails.
+func TestMailIsShortenedOnlyIfRefused(t *testing.T) {
+	for _, alerts := range []int{8, 190} {
+		for lastWords, shortened := range map[string]bool{"552 too big\r\n": true, "": false, "421 shutting down\r\n": false} {
+			i, accepted := fragileMail(t, "to: a@x, html: '', text: '{{ range .Alerts }}{{ .Labels.log }}{{ end }}'", lastWords)
+			r := sendBounded(t, i, largeMessage(alerts))
+			if (r.Err == nil) != shortened || r.Retryable == shortened || (len(accepted) == 1) != shortened {
+				t.Errorf("%d alerts, %q: Send() = %+v with %d messages, want shortened = %t", alerts, lastWords, r, len(accepted), shortened)
+			}
+		}
 	}
 }

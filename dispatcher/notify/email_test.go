@@ -225,7 +225,7 @@ func upstreamMessage(ctx context.Context) (context.Context, []*upstream.Alert) {
 	return ctx, []*upstream.Alert{resolved, firing}
 }
 
-func upstreamTemplate(t *testing.T) *template.Template {
+func upstreamTemplate(t testing.TB) *template.Template {
 	t.Helper()
 	tmpl, err := template.FromGlobs(nil)
 	if err != nil {
@@ -355,8 +355,8 @@ func TestMailHeaders(t *testing.T) {
 		t.Errorf("error = %v, To = %v (raw: %s); want the two configured recipients", err, to, headers.Get("To"))
 	}
 	subject, err := new(mime.WordDecoder).DecodeHeader(headers.Get("Subject"))
-	if err != nil || !strings.HasPrefix(subject, "[FIRING:1] Down (xx") || len(subject) > 250 {
-		t.Errorf("error = %v, Subject = %q; want the default subject in at most 250 bytes", err, subject)
+	if err != nil || !strings.HasPrefix(subject, "[FIRING:1] Down (xx") || len(subject) < 1000 {
+		t.Errorf("error = %v, Subject = %q; want the whole default subject", err, subject)
 	}
 	if long, err := new(mime.WordDecoder).DecodeHeader(headers.Get("X-Long")); err != nil || strings.Count(long, "wörd ") != 100 {
 		t.Errorf("error = %v, X-Long = %q; want all 100 words", err, long)

@@ -178,7 +178,7 @@ var services = map[string]service{
 	"sns": {response{200, "<PublishResponse><PublishResult><MessageId>1</MessageId></PublishResult></PublishResponse>"}, response{400, "<ErrorResponse><Error><Code>InvalidParameter</Code><Message>Invalid parameter: %s</Message></Error></ErrorResponse>"}, func(p *serviceRequest) string {
 		subject := p.form.Get("Subject")
 		return firstReason(
-			rejectIf(len(subject) >= 100 || regexp.MustCompile(`[^ -~]`).MatchString(subject), "Subject"),
+			tooLong("Subject", subject, characters, 99), rejectIf(regexp.MustCompile(`\p{Cc}`).MatchString(subject), "Subject"),
 			tooLong("Message", p.form.Get("Message"), byteLength, 256*1024),
 			rejectIf(!utf8.ValidString(p.form.Get("Message")) || p.form.Get("Message") == "", "Message"),
 			rejectIf(p.form.Has("MessageAttributes.entry.1.Name") && p.form.Get("MessageAttributes.entry.1.Value.StringValue") == "", "MessageAttributes"))

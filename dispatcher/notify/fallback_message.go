@@ -36,7 +36,7 @@ var optionalFields = map[string][]string{
 func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) func() *Integration {
 	return sync.OnceValue(func() *Integration {
 		conf := reflect.ValueOf(configOf(rc, name, index)).Elem()
-		if !hasOptional(conf, name) || name == "webhook" && o.Form { // the default JSON is not a form
+		if !hasOptional(conf, name) {
 			return nil
 		}
 		stripped := reflect.New(conf.Type())
@@ -70,18 +70,63 @@ func hasOptional(conf reflect.Value, name string) bool {
 	return false
 }
 
-// sendWithFallback sends m. As long as the service rejects it, it falls back to successively
-// simpler forms:
-//
-//  1. a new message instead of an edit or a reply, or a webhook's default JSON instead of a
-//     payload that cannot be rendered
-//  2. a short, plain message that does not use the configured templates
-//  3. the plain message without optionalFields; this step is skipped for a webhook, whose only
-//     optional field is its payload
-//
-// If a plain message is rejected and its data exceeds the bounds of Message.lastResort, it is
-// repeated within those bounds. Hanging up twice during the upload of a large message counts as a
-// rejection, but the failure stays retryable.
+// messageForm is a simpler form of a message, which is sent if the forms before it have failed.
+type messageForm struct {
+	// description starts the warning for a message that was delivered in this form.
+	description string
+	// helps reports whether the form is worth trying, given the results of the configured message
+	// and of the last form that was tried.
+	helps func(first, last Result) bool
+	// plain replaces the configured texts with a digest, and empties other values that fail.
+	plain bool
+	// short cuts each text to maxShortLen, and the default JSON to maxShortBytes.
+	short bool
+	// stripped leaves out the optionalFields.
+	stripped bool
+}
+
+// formsOf returns the forms for an integration type, in the order in which they are tried.
+func formsOf(name string, o Options) []messageForm {
+	rejected := func(_, last Result) bool { return last.contentRejected }
+	unrendered := func(_, last Result) bool { return isUnrendered(last) }
+	// A program cannot follow a link to the other alerts, so only a refusal of the size may cost it any.
+	tooLarge := func(_, last Result) bool { return last.Status == http.StatusRequestEntityTooLarge }
+
+	plain := messageForm{description: "sent as a plain message, because the configured one failed", helps: unrendered, plain: true}
+	short := messageForm{description: "sent short and plain, because the whole message failed", helps: rejected, plain: true, short: true}
+	stripped := messageForm{
+		description: "sent short and plain and without optional fields, because the whole message failed",
+		helps:       rejected, plain: true, short: true, stripped: true,
+	}
+	shortPayload := messageForm{
+		description: "sent shortened, possibly without some alerts, because the whole message was too large",
+		helps:       tooLarge, plain: true, short: true,
+	}
+	switch {
+	case name == "webhook" && o.Form: // a text for a person, as in a chat
+		return []messageForm{plain, short}
+	case name == "webhook":
+		defaultJSON := messageForm{description: "sent as the default JSON, because the payload failed", helps: unrendered, stripped: true}
+		shortJSON := messageForm{
+			description: "sent as the default JSON and shortened, because the payload failed", short: true, stripped: true,
+			helps: func(first, last Result) bool { return isUnrendered(first) && tooLarge(first, last) },
+		}
+		// A receiver that expects the custom payload may reject the default JSON with any status.
+		plain.helps = func(first, last Result) bool {
+			return isUnrendered(first) && (last.Status == http.StatusInternalServerError || isOperationDenied(last))
+		}
+		return []messageForm{defaultJSON, shortJSON, plain, shortPayload}
+	case name == "incidentio":
+		plain.helps = rejected // it lacks only the metadata
+		return []messageForm{plain, shortPayload}
+	case name == "opsgenie": // a key may be allowed to create alerts, but not to update them
+		stripped.helps = func(_, last Result) bool { return last.contentRejected || isOperationDenied(last) }
+	}
+	return []messageForm{plain, short, stripped}
+}
+
+// sendWithFallback sends m, and then each of the integration's forms that may help, until one is
+// delivered. Before that, it replaces a failed edit or reply in Slack with a new message.
 func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 	editsEarlier := i.Name() == "slack" && datum(m.previousData(), slackThreadKey) != ""
 	firstCtx := ctx
@@ -91,52 +136,31 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 		defer cancel()
 	}
 	first := i.send(firstCtx, m, false)
-	if first.uploadCut && !editsEarlier {
-		// One broken connection may be a restart. Two in a row suggest a size limit.
-		again := i.send(ctx, m, false)
-		again.Took, again.Unsent = again.Took+first.Took, again.Unsent && first.Unsent
-		again.contentRejected = again.contentRejected || again.uploadCut
-		first = again
+	if first.Err == nil {
+		return first
 	}
-	r, usedFallback := first, ""
-	retry := func(integration *Integration, m *Message, plain bool, description string) {
+	r, next, usedFallback := first, *m, ""
+	sendAs := func(form messageForm) {
+		integration := i
+		if form.stripped {
+			if integration = i.withoutOptionalFields(); integration == nil {
+				return
+			}
+		}
+		next.short = form.short
 		took, unsent := r.Took, r.Unsent
-		r, usedFallback = integration.send(ctx, m, plain), description
+		r, usedFallback = integration.send(ctx, &next, form.plain), form.description
 		r.Took, r.Unsent = r.Took+took, r.Unsent && unsent
-		r.contentRejected = r.contentRejected || r.uploadCut
-	}
-	newMessage := m
-	lastResort := func(integration *Integration) {
-		if !r.contentRejected {
-			return
-		}
-		if short := newMessage.lastResort(i.SendResolved()); short != nil {
-			retry(integration, short, true, "sent with shortened alerts, because the whole message failed")
-		}
 	}
 	// A rate limit asks for a delay, not for another request.
 	editFailed := r.Retryable && !r.Unsent && r.Status != http.StatusTooManyRequests && ctx.Err() == nil
 	if editsEarlier && (r.contentRejected || isOperationDenied(r) || editFailed) {
-		newMessage = new(*m)
-		newMessage.Data = nil
-		retry(i, newMessage, false, "sent as a new message, because the earlier one could not be used")
+		next.Data = nil
+		sendAs(messageForm{description: "sent as a new message, because the earlier one could not be used"})
 	}
-	if i.Name() == "webhook" && r.contentRejected && r.Unsent && i.withoutOptionalFields() != nil {
-		if retry(i.withoutOptionalFields(), m, false, "sent as the default JSON, because the payload failed"); r.contentRejected {
-			retry(i.withoutOptionalFields(), m, true, "sent as the default JSON and shortened, because the payload failed")
-		}
-		lastResort(i.withoutOptionalFields())
-		// A receiver that expects the custom payload may reject the default JSON with any status.
-		r.contentRejected = r.contentRejected || r.Status == http.StatusInternalServerError || isOperationDenied(r)
-	}
-	if r.contentRejected {
-		retry(i, newMessage, true, "sent short and plain, because the whole message failed")
-	}
-	lastResort(i)
-	if r.contentRejected && i.Name() != "webhook" || i.Name() == "opsgenie" && isOperationDenied(r) {
-		if stripped := i.withoutOptionalFields(); stripped != nil {
-			retry(stripped, newMessage, true, "sent short and plain and without optional fields, because the whole message failed")
-			lastResort(stripped)
+	for _, form := range i.forms {
+		if r.Err != nil && form.helps(first, r) {
+			sendAs(form)
 		}
 	}
 	switch {
@@ -150,6 +174,9 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 	}
 	return r
 }
+
+// isUnrendered reports whether a message failed before the service saw it, as when a template fails.
+func isUnrendered(r Result) bool { return r.contentRejected && r.Unsent }
 
 // isOperationDenied reports whether the service rejected an operation, rather than the credentials.
 func isOperationDenied(r Result) bool {

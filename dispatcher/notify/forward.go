@@ -300,3 +300,18 @@ func (i *Integration) probe(ctx context.Context, target *url.URL, p *ProbeResult
 	}
 	return date, nil
 }
+
+// maxAlertsBytes is the size above which a batch may have been rejected for its size.
+const maxAlertsBytes = 48_000
+
+// alertSize returns an upper bound on the size of a as JSON.
+func alertSize(a *alert.Alert) int {
+	const fixedBytes = 220 // field names, times, status and fingerprint
+	size := fixedBytes + jsonSize(a.GeneratorURL)
+	for _, set := range []pairs{a.Labels, a.Annotations} {
+		for name, value := range set.All() {
+			size += pairSize(name, value)
+		}
+	}
+	return size
+}

@@ -66,6 +66,7 @@ func (n *valueNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) up
 	shown := alerts
 	if n.maxAlerts > 0 && uint64(len(alerts)) > n.maxAlerts {
 		shown = alerts[:n.maxAlerts]
+		attemptFrom(ctx).note = omittedNote(len(shown), len(alerts), "max_alerts")
 	}
 	data := upstream.GetTemplateData(ctx, n.options.Template, shown, n.options.Logger)
 	conf, err := n.rendered(valueRenderer{

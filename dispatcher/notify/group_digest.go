@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/prometheus/alertmanager/template"
@@ -15,7 +14,7 @@ import (
 )
 
 // digest describes a group without using the configured templates. It is the fallback when their
-// output is too long, fails to render, or is rejected.
+// output fails to render, or is rejected.
 type digest struct {
 	// data describes the whole message. The sorted field has the same alerts, most urgent first.
 	data   *template.Data
@@ -29,22 +28,18 @@ func (d *digest) title() string {
 	return d.state() + " " + headline(&d.sorted[0])
 }
 
-// text returns the group's state, followed by a paragraph for each alert in subset.
-func (d *digest) text(subset *template.Data) string {
+// text returns the group's state, followed by a paragraph for each alert.
+func (d *digest) text() string {
 	var b strings.Builder
 	b.WriteString(d.state())
 	if len(d.data.GroupLabels) > 0 {
-		b.WriteString(" " + d.data.GroupLabels.SortedPairs().String())
+		b.WriteString(" " + truncateValue(d.data.GroupLabels.SortedPairs().String(), valueWidth))
 	}
-	for i := range subset.Alerts {
-		a := &subset.Alerts[i]
+	for i := range d.sorted {
+		a := &d.sorted[i]
 		b.WriteString("\n\n" + headline(a))
 		if rest := a.Labels.Remove([]string{prommodel.AlertNameLabel, alert.SeverityLabel}); len(rest) > 0 {
-			line := rest.SortedPairs().String()
-			if a.Labels[fingerprintName] != "" { // leave room for the other alerts
-				line = truncateValue(line, wideWidth)
-			}
-			b.WriteString("\n" + line)
+			b.WriteString("\n" + truncateValue(rest.SortedPairs().String(), 2*valueWidth))
 		}
 	}
 	return b.String()
@@ -57,7 +52,10 @@ const maxWorst = 5
 // group shows no severity. For other groups it returns "".
 func (d *digest) worst() string {
 	alerts := d.sorted.Firing()
-	if len(alerts) < 2 || d.data.CommonLabels[alert.SeverityLabel] != "" {
+	differs := func(a template.Alert) bool {
+		return a.Labels[alert.SeverityLabel] != alerts[0].Labels[alert.SeverityLabel]
+	}
+	if !slices.ContainsFunc(alerts, differs) {
 		return ""
 	}
 	var lines []string
@@ -75,7 +73,7 @@ func (d *digest) worst() string {
 func (d *digest) state() string {
 	state := "[RESOLVED]"
 	if n := len(d.data.Alerts.Firing()); n > 0 {
-		state = fmt.Sprintf("[FIRING:%d]", n+d.count(labelOmittedFiring))
+		state = fmt.Sprintf("[FIRING:%d]", n)
 	}
 	if mark := d.data.RouteLabels[LabelEscalationText]; mark != "" {
 		state += " (" + mark + ")"
@@ -86,37 +84,19 @@ func (d *digest) state() string {
 	return state
 }
 
-// count returns the number in a route label, or 0 if the label is not set.
-func (d *digest) count(label string) int {
-	n, _ := strconv.Atoi(d.data.RouteLabels[label])
-	return n
-}
-
-// omittedNote returns the note for a text that lists only the n most urgent alerts. The note counts
-// the omitted alerts and links to them. It is "" if no alert is omitted.
-func (d *digest) omittedNote(n int) string {
-	omitted := d.sorted[n:]
-	total := len(omitted) + d.count(labelOmitted)
-	if total == 0 {
-		return ""
+// cutNote returns the end of a list that was cut. It counts all alerts and links to them.
+func cutNote(data *template.Data) string {
+	text := "\n\nShortened"
+	if n := len(data.Alerts); n > 1 {
+		text += fmt.Sprintf("; %d alerts in total", n)
 	}
-	text := fmt.Sprintf("\n\nand %d more", total)
-	critical := 0
-	for i := range omitted {
-		if urgency(&omitted[i]) == alert.Critical {
-			critical++
-		}
-	}
-	if critical > 0 {
-		text += fmt.Sprintf(", %d of them critical", critical)
-	}
-	if link := d.data.RouteLabels[labelURL]; link != "" {
+	if link := data.RouteLabels[labelURL]; link != "" {
 		return text + ": " + link
 	}
-	if d.data.ExternalURL == "" {
+	if data.ExternalURL == "" {
 		return text
 	}
-	return text + ": " + d.data.ExternalURL + "/#/alerts?receiver=" + url.QueryEscape(d.data.Receiver)
+	return text + ": " + data.ExternalURL + "/#/alerts?receiver=" + url.QueryEscape(data.Receiver)
 }
 
 // headline describes an alert in one line.
@@ -127,11 +107,11 @@ func headline(a *template.Alert) string {
 	}
 	line := strings.ToUpper(state) + " " + a.Labels[prommodel.AlertNameLabel]
 	if fingerprint := a.Annotations[fingerprintName]; fingerprint != "" {
-		line += " (" + truncateValue(fingerprint, narrowWidth) + ")"
+		line += " (" + truncateValue(fingerprint, valueWidth) + ")"
 	}
 	for _, name := range []string{"summary", "message", "title", "description"} {
 		if text := oneLine(a.Annotations[name]); text != "" {
-			return line + ": " + truncateValue(text, wideWidth)
+			return line + ": " + truncateValue(text, valueWidth)
 		}
 	}
 	return line

@@ -10,7 +10,6 @@ import (
 	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/notify/email"
 	"github.com/prometheus/alertmanager/notify/slack"
-	"github.com/prometheus/alertmanager/notify/telegram"
 	"github.com/prometheus/alertmanager/template"
 )
 
@@ -159,12 +158,8 @@ func newSummarizer(i *Integration, conf any, o Options) *summarizer {
 	if o.Templates == nil || !o.Templates.UsesSummary(texts) {
 		return nil
 	}
-	format := limitsKey(i.Name(), conf)
-	if c, ok := conf.(*telegram.TelegramConfig); ok && c.ParseMode == "HTML" {
-		format = "telegram.HTML"
-	}
 	return &summarizer{
 		zone: o.Zone, externalURL: strings.TrimSuffix(o.Template.ExternalURL.String(), "/"),
-		format: format, sendResolved: i.SendResolved(),
+		format: limitsKey(i.Name(), conf), sendResolved: i.SendResolved(),
 	}
 }

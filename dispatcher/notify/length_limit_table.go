@@ -3,6 +3,7 @@ package notify
 import (
 	"html"
 	"math"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -16,19 +17,24 @@ type field struct {
 	// max is the maximum length, and the count function measures a text's length.
 	max   int
 	count func(string) int
-	// list is set if the text describes alerts one by one. An overlong list omits alerts; any other
-	// text is truncated.
+	// list is set if the text describes alerts one by one. An overlong list is cut at the end
+	// of a line; any other text is truncated.
 	list bool
 	// An optional field is left empty in a plain message. A structured field uses its configured
 	// template even in a plain message.
 	optional, structured bool
-	// A destination is never shortened, not even in a plain message.
+	// A destination is never shortened, not even in a short message.
 	destination bool
 	// sanitize, if set, converts any text to one that the service accepts.
 	sanitize func(string) string
 	// escape, if set, escapes plain text for the service's markup.
 	escape func(string) string
+	// closeMarkup, if set, repairs the markup that a cut left open.
+	closeMarkup func(string) string
 }
+
+// noLimit is the limit of a text that only a short message cuts.
+const noLimit = math.MaxInt
 
 // bodyField returns the field for the main text of a message.
 func bodyField(limit int, count func(string) int) field {
@@ -58,7 +64,7 @@ func structuredField(limit int, count func(string) int) field {
 // service has a default or the message has other recipients. A plain message leaves it empty only if
 // its template fails.
 func destinationField() field {
-	return field{max: math.MaxInt, count: byteLen, structured: true, destination: true}
+	return field{max: noLimit, count: byteLen, structured: true, destination: true}
 }
 
 func (f field) withSanitizer(sanitize func(string) string) field {
@@ -68,6 +74,11 @@ func (f field) withSanitizer(sanitize func(string) string) field {
 
 func (f field) withEscaper(escape func(string) string) field {
 	f.escape = escape
+	return f
+}
+
+func (f field) withCloser(closeMarkup func(string) string) field {
+	f.closeMarkup = closeMarkup
 	return f
 }
 
@@ -84,11 +95,11 @@ func (f field) asHTML() field {
 //
 //	discord     title 256, description 4,096, content 2,000 characters, all embeds 6,000
 //	            https://discord.com/developers/docs/resources/message#embed-object-embed-limits
-//	email       998 bytes per line (RFC 5322, 2.1.1); the total size depends on the server;
-//	            the subject is limited for readability
+//	email       depends on the server
 //	incidentio  512 KB
 //	jira        summary 255 characters in one line, description 32,767; labels without spaces
-//	mattermost  text 16,383 characters; attachments 760,000 in all, 7,600 before version 5
+//	mattermost  attachments 760,000 characters in all; Alertmanager's notifier truncates a
+//	            text outside of them to 16,383
 //	            https://developers.mattermost.com/integrate/webhooks/incoming/
 //	msteams     28 KB in total, in practice 20,800 characters of text
 //	msteamsv2   https://learn.microsoft.com/microsoftteams/limits-specifications-teams
@@ -102,10 +113,11 @@ func (f field) asHTML() field {
 //	rocketchat  message 5,000 characters (the setting Message_MaxAllowedSize), title 1,024
 //	slack       text 40,000 characters, title 1,024
 //	            https://docs.slack.dev/changelog/2018-truncating-really-long-messages
-//	sns         message 256 KB, or 1,600 characters by SMS; subject under 100 ASCII
+//	sns         message 256 KB, or 1,600 characters by SMS; subject under 100
 //	            characters in one line; no empty attributes
 //	            https://docs.aws.amazon.com/sns/latest/api/API_Publish.html
-//	telegram    4,096 characters, with an emoji counting as two
+//	telegram    4,096 visible characters, with an emoji counting as two; Alertmanager's
+//	            notifier also counts the markup of Markdown
 //	            https://core.telegram.org/bots/api#sendmessage
 //	victorops   state message 20,480 characters
 //	webex       7,439 bytes
@@ -119,13 +131,13 @@ var limits = map[string]map[string]field{
 		"Content": optionalListField(2000, runes),
 	},
 	"email": {
-		"HTML":    bodyField(2_000_000, byteLen).withEscaper(escapeHTMLLines),
-		"Text":    bodyField(2_000_000, byteLen),
-		"Subject": titleField(250, runes),
-		"Header":  optionalField(2000, byteLen),
+		"HTML":    bodyField(noLimit, byteLen).withEscaper(escapeHTMLLines),
+		"Text":    bodyField(noLimit, byteLen),
+		"Subject": titleField(noLimit, runes),
+		"Header":  optionalField(noLimit, byteLen),
 	},
 	"jira": {
-		"Summary.Template":     titleField(255, runes).withSanitizer(oneLine),
+		"Summary.Template":     titleField(255, runes).withSanitizer(withoutControls),
 		"Description.Template": bodyField(32767, runes),
 		"Labels":               optionalField(255, runes).withSanitizer(oneWord),
 		"Priority":             optionalField(255, runes),
@@ -133,21 +145,21 @@ var limits = map[string]map[string]field{
 	},
 	"mattermost": {
 		"Title":            titleField(1024, runes),
-		"Text":             bodyField(16383, runes),
-		"Pretext":          optionalListField(16383, runes),
-		"Fields.Value":     optionalListField(16383, runes),
-		"Attachments.Text": optionalListField(16383, runes),
+		"Text":             bodyField(750_000, jsonSize),
+		"Pretext":          optionalListField(750_000, jsonSize),
+		"Fields.Value":     optionalListField(750_000, jsonSize),
+		"Attachments.Text": optionalListField(750_000, jsonSize),
 		"Channel":          destinationField(),
-		"Props.Card":       optionalListField(16383, runes),
+		"Props.Card":       optionalListField(750_000, jsonSize),
 	},
 	"msteams": {
 		"Title":   titleField(1000, jsonSize),
 		"Summary": titleField(1000, jsonSize),
-		"Text":    bodyField(18000, jsonSize),
+		"Text":    bodyField(20000, jsonSize),
 	},
 	"msteamsv2": {
 		"Title": titleField(1000, jsonSize),
-		"Text":  bodyField(18000, jsonSize),
+		"Text":  bodyField(26000, jsonSize),
 	},
 	"opsgenie": {
 		"Message":         titleField(130, runes),
@@ -158,12 +170,12 @@ var limits = map[string]map[string]field{
 		"Tags":            optionalField(1000, runes),
 		"Actions":         optionalField(500, runes),
 		"Responders.Name": structuredField(4000, runes),
-		"Details":         optionalField(4000, runes),
+		"Details":         optionalField(8000, runes),
 		"Priority":        optionalField(2, runes).withSanitizer(opsgeniePriority),
 	},
 	"pagerduty": {
 		"Description": titleField(1024, runes),
-		"Details":     structuredField(100_000, jsonSize),
+		"Details":     structuredField(500_000, valueSize),
 		"Source":      titleField(1024, runes),
 		"Severity":    optionalField(8, runes).withSanitizer(pagerdutySeverity),
 		"Class":       optionalField(1024, runes),
@@ -189,34 +201,35 @@ var limits = map[string]map[string]field{
 	},
 	"slack": {
 		"Title":        titleField(1024, runes).withEscaper(escapeSlack),
-		"Text":         bodyField(20000, runes).withEscaper(escapeSlack),
-		"MessageText":  optionalListField(20000, runes),
-		"Pretext":      optionalListField(4000, runes),
-		"Fallback":     titleField(4000, runes).withEscaper(escapeSlack),
-		"Fields.Value": optionalListField(4000, runes),
+		"Text":         bodyField(40000, runes).withEscaper(escapeSlack),
+		"MessageText":  optionalListField(40000, runes),
+		"Pretext":      optionalListField(40000, runes),
+		"Fallback":     titleField(40000, runes).withEscaper(escapeSlack),
+		"Fields.Value": optionalListField(40000, runes),
 		"ImageURL":     optionalField(4000, runes),
 		"ThumbURL":     optionalField(4000, runes),
 	},
 	"sns": {
-		"Subject":    titleField(99, runes).withSanitizer(asciiLine),
-		"Message":    bodyField(250_000, byteLen),
-		"Attributes": structuredField(1000, byteLen).withSanitizer(notEmpty),
+		"Subject":    titleField(99, runes).withSanitizer(withoutControls),
+		"Message":    bodyField(260_000, byteLen),
+		"Attributes": structuredField(260_000, byteLen).withSanitizer(notEmpty),
 	},
 	"sns.PhoneNumber": {
-		"Subject":    titleField(99, runes).withSanitizer(asciiLine),
+		"Subject":    titleField(99, runes).withSanitizer(withoutControls),
 		"Message":    bodyField(1600, byteLen),
-		"Attributes": structuredField(1000, byteLen).withSanitizer(notEmpty),
+		"Attributes": structuredField(260_000, byteLen).withSanitizer(notEmpty),
 	},
 	"telegram":            {"Message": bodyField(4096, utf16Units)},
-	"telegram.Markdown":   {"Message": bodyField(4096, utf16Units).withEscaper(escapeMarkdown)},
-	"telegram.MarkdownV2": {"Message": bodyField(4096, utf16Units).withEscaper(escapeMarkdownV2)},
+	"telegram.Markdown":   {"Message": bodyField(4096, utf16Units).withEscaper(escapeMarkdown).withCloser(closeMarkdown)},
+	"telegram.MarkdownV2": {"Message": bodyField(4096, utf16Units).withEscaper(escapeMarkdownV2).withCloser(closeMarkdown)},
+	"telegram.HTML":       {"Message": bodyField(4096, telegramHTMLLen).withCloser(closeHTML)},
 	"victorops": {
 		"EntityDisplayName": titleField(1024, runes),
 		"StateMessage":      bodyField(20480, runes),
-		"CustomFields":      optionalField(1000, runes),
+		"CustomFields":      optionalField(20480, runes),
 	},
 	"webex":   {"Message": bodyField(7439, byteLen)},
-	"webhook": {"Payload": structuredField(math.MaxInt, byteLen)},
+	"webhook": {"Payload": structuredField(noLimit, byteLen)},
 	"wechat": {
 		"Message": bodyField(2048, byteLen),
 		"ToUser":  destinationField(),
@@ -237,6 +250,24 @@ func utf16Units(s string) int {
 		n += max(utf16.RuneLen(r), 1)
 	}
 	return n
+}
+
+// telegramEntity matches the HTML entities that Telegram shows as one character.
+var telegramEntity = regexp.MustCompile(`&(lt|gt|amp|quot|#\d{1,4});`)
+
+// telegramHTMLLen returns the length of the visible text. Telegram also limits the text with its
+// markup, to 32 KiB, so the result is at least an eighth of the size.
+func telegramHTMLLen(s string) int {
+	visible := telegramEntity.ReplaceAllString(htmlTag.ReplaceAllString(s, ""), "?")
+	return max(utf16Units(visible), (len(s)+7)/8)
+}
+
+// valueSize returns the size of a free-form value in a request, where JSON is not quoted again.
+func valueSize(s string) int {
+	if isJSON(s) {
+		return len(s)
+	}
+	return jsonSize(s)
 }
 
 // jsonSize returns the length of s as encoded by encoding/json, without the quotes.
@@ -268,14 +299,13 @@ func notEmpty(s string) string {
 	return s
 }
 
-// asciiLine returns s as one line, with a question mark for each non-ASCII character.
-func asciiLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r > unicode.MaxASCII || r < ' ' {
-			return '?'
-		}
-		return r
-	}, oneLine(s))
+// withoutControls replaces line breaks and other control characters with spaces. It returns a text
+// that has none unchanged.
+func withoutControls(s string) string {
+	if !strings.ContainsFunc(s, unicode.IsControl) {
+		return s
+	}
+	return oneLine(strings.Join(strings.FieldsFunc(s, unicode.IsControl), " "))
 }
 
 func pagerdutySeverity(s string) string {

@@ -128,7 +128,7 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		// the token request.
 		defer context.AfterFunc(ctx, func() { att.abort(context.Cause(ctx)) })()
 	}
-	resp, err := att.upload(next, req)
+	resp, err := next.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"encoding/json"
 	htmltemplate "html/template"
 	"maps"
 	"slices"
@@ -14,9 +13,11 @@ import (
 	"tocsin/dispatcher/sandbox"
 )
 
-// labelPlain is a route label that is "true" when a message is resent in short, plain form because
-// the receiver rejected the full one.
-const labelPlain = "tocsin_plain"
+// These route labels tell the templates which messageForm they render. Each is "true" or absent.
+const (
+	labelPlain = "tocsin_plain"
+	labelShort = "tocsin_short"
+)
 
 // fitFunc names the template function that renders a text within its length limit. Alertmanager's
 // notifiers therefore never get a text that is too long.
@@ -26,9 +27,9 @@ const fitFunc = "tocsin_fit"
 // service. Its output is empty if all alerts have the same severity.
 const WorstFunc = "tocsin_worst"
 
-// maxPlainLen limits each text of a plain message. It is low enough to satisfy even a service's
+// maxShortLen limits each text of a short message. It is low enough to satisfy even a service's
 // undocumented limits.
-const maxPlainLen = 1000
+const maxShortLen = 1000
 
 // AddFuncs adds the functions that Build requires to the text and HTML halves of a template set. It
 // returns the sandbox in which the set's templates run.
@@ -60,12 +61,13 @@ func fieldOf(service, path string) field {
 	return limits[service][path]
 }
 
-// fit renders data within the field's limit, omitting alerts and shortening values if necessary.
+// fit renders data within the field's limit. A text that fits is Alertmanager's. The template always
+// sees all alerts, so the counts that it prints are true even if the text is cut.
 func (f field) fit(data *template.Data, render renderer) (string, error) {
-	plain := data.RouteLabels[labelPlain] != ""
-	if plain && !f.destination {
-		f.max = min(f.max, maxPlainLen)
+	if data.RouteLabels[labelShort] != "" && !f.destination {
+		f.max = min(f.max, maxShortLen)
 	}
+	plain := data.RouteLabels[labelPlain] != ""
 	if plain && !f.structured {
 		return f.plainText(data), nil
 	}
@@ -79,13 +81,18 @@ func (f field) fit(data *template.Data, render renderer) (string, error) {
 	if text = f.sanitized(text); f.count(text) <= f.max {
 		return text, nil
 	}
+	if arranged, err := render(f.arrangedForCut(data)); err == nil {
+		text = f.sanitized(arranged)
+	}
 	if !f.list {
-		return f.withShorterValues(data, render, text), nil
+		return f.truncate(text, titleEllipsis, noEscape), nil
 	}
-	if fewer := f.withFewerAlerts(data, render, len(text)); fewer != "" || f.structured {
-		return fewer, nil
+	if isJSON(text) {
+		if short := f.cutJSON(text); short != "" || f.structured {
+			return short, nil
+		}
 	}
-	return f.plainText(data), nil
+	return f.cutList(text, data), nil
 }
 
 // templateError marks an error from rendering a configured template.
@@ -100,87 +107,80 @@ func (f field) plainText(data *template.Data) string {
 	}
 	d := newDigest(data)
 	if f.list {
-		render := func(short *template.Data) (string, error) { return f.escaped(d.text(short)), nil }
-		if text := f.withFewerAlerts(data, render, 0); text != "" {
-			return text
-		}
+		return f.cutList(f.escaped(d.text()), data)
 	}
-	return f.truncate(f.sanitized(d.title()), f.escaped)
+	return f.truncate(f.sanitized(d.title()), ellipsis, f.escaped)
 }
 
-// The widths to which values are truncated, in turn, until a text fits.
-const (
-	fullWidth   = 1 << 30
-	wideWidth   = 200
-	narrowWidth = 40
-)
-
-// withFewerAlerts renders as many alerts as fit, most urgent first, followed by the number of
-// omitted ones. It returns "" if even a single alert is too long. fullLen is the length of the text
-// for all alerts, or 0 if that is unknown.
-func (f field) withFewerAlerts(data *template.Data, render renderer, fullLen int) string {
-	d := newDigest(data)
-	alerts := d.sorted
-	if fullLen > 0 { // estimate an upper bound, to shorten the search
-		alerts = alerts[:min(len(alerts), 2+2*len(alerts)*f.max/fullLen)]
-	}
-	for _, width := range []int{fullWidth, wideWidth, narrowWidth} {
-		short := shortenData(data, alerts, width)
-		candidates, fitting := short.Alerts, ""
-		sort.Search(len(candidates), func(i int) bool {
-			short.Alerts = candidates[:i+1]
-			text, err := render(short)
-			if err != nil || strings.TrimSpace(text) == "" {
-				return true
-			}
-			text = f.sanitized(text)
-			if more := d.omittedNote(i + 1); more != "" && !isJSON(text) {
-				text = strings.TrimRight(text, " \n") + f.escaped(more)
-			}
-			if f.count(text) > f.max {
-				return true
-			}
-			fitting = text // the last text that fits during the search is the longest
-			return false
-		})
-		if fitting != "" {
-			return fitting
+// arrangedForCut returns a copy of data for a text that will lose its end. A list gets the most
+// urgent alerts first. Very long values are truncated, so that they do not push out all other text.
+func (f field) arrangedForCut(data *template.Data) *template.Data {
+	const minValueLen = 256 // one value may fill a title
+	value := field{max: max(f.max/4, minValueLen), count: f.count}
+	truncated := func(kv template.KV) template.KV {
+		out := make(template.KV, len(kv))
+		for name, text := range kv {
+			out[name] = value.truncate(text, titleEllipsis, noEscape)
 		}
+		return out
 	}
-	return ""
+	arranged := *data
+	if f.list {
+		arranged.Alerts = mostUrgentFirst(data.Alerts)
+	} else {
+		arranged.Alerts = slices.Clone(data.Alerts)
+	}
+	for i := range arranged.Alerts {
+		a := &arranged.Alerts[i]
+		a.Labels, a.Annotations = truncated(a.Labels), truncated(a.Annotations)
+	}
+	arranged.GroupLabels = truncated(data.GroupLabels)
+	arranged.CommonLabels, arranged.CommonAnnotations = truncated(data.CommonLabels), truncated(data.CommonAnnotations)
+	return &arranged
 }
 
-// withShorterValues renders data with truncated values, so that one long value does not push out
-// the text after it. If the result is still too long, it is truncated.
-func (f field) withShorterValues(data *template.Data, render renderer, text string) string {
-	for _, width := range []int{wideWidth, narrowWidth} {
-		short, err := render(shortenData(data, data.Alerts, width))
-		if err != nil {
-			break
-		}
-		if text = f.sanitized(short); f.count(text) <= f.max {
-			return text
-		}
+// cutList returns text if it fits. Otherwise it returns the lines that fit, followed by the number
+// of alerts and a link to them.
+func (f field) cutList(text string, data *template.Data) string {
+	if f.count(text) <= f.max {
+		return text
 	}
-	return f.truncate(text, noEscape)
+	note := f.escaped(cutNote(data))
+	cutAt := func(n int) string {
+		start := text[:n]
+		// A very long line is split, because little would be left without it.
+		if end := strings.LastIndexByte(start, '\n'); end > n/2 {
+			start = start[:end]
+		}
+		start = strings.ToValidUTF8(start, "")
+		if f.closeMarkup != nil {
+			start = f.closeMarkup(start)
+		}
+		return start + note
+	}
+	return cutAt(sort.Search(len(text), func(n int) bool { return f.count(cutAt(n+1)) > f.max }))
 }
 
 // truncate escapes the text and returns it if it fits. Otherwise it returns the longest prefix that
-// fits after escaping, followed by an ellipsis.
-func (f field) truncate(text string, escape func(string) string) string {
+// fits after escaping, followed by mark.
+func (f field) truncate(text, mark string, escape func(string) string) string {
 	if f.count(escape(text)) <= f.max {
 		return escape(text)
 	}
 	all := []rune(text)
-	all = all[:min(len(all), f.max)] // every character has a length of at least 1
-	n := sort.Search(len(all), func(n int) bool { return f.count(escape(string(all[:n+1])+ellipsis)) > f.max })
-	return escape(string(all[:n]) + ellipsis)
+	all = all[:min(len(all), f.max)] // every visible character has a length of at least 1
+	n := sort.Search(len(all), func(n int) bool { return f.count(escape(string(all[:n+1])+mark)) > f.max })
+	return escape(string(all[:n]) + mark)
 }
 
 func noEscape(s string) string { return s }
 
-// ellipsis ends a truncated text. It is ASCII because some services accept nothing else.
-const ellipsis = "..."
+const (
+	// ellipsis ends a truncated text of Tocsin's own. It is ASCII, which keeps an SMS short.
+	ellipsis = "..."
+	// titleEllipsis ends a truncated title, as in Alertmanager. It needs no escaping in any markup.
+	titleEllipsis = "…"
+)
 
 func (f field) sanitized(s string) string {
 	if f.sanitize == nil {
@@ -196,37 +196,9 @@ func (f field) escaped(s string) string {
 	return f.escape(s)
 }
 
-func isJSON(text string) bool {
-	text = strings.TrimSpace(text)
-	return (strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")) && json.Valid([]byte(text))
-}
-
-// shortenData returns a copy of data with only the given alerts, and with values truncated to the
-// given width.
-func shortenData(data *template.Data, alerts template.Alerts, width int) *template.Data {
-	short := *data
-	short.Alerts = alerts
-	if width == fullWidth {
-		return &short
-	}
-	short.Alerts = slices.Clone(alerts)
-	for i := range short.Alerts {
-		a := &short.Alerts[i]
-		a.Labels, a.Annotations, a.GeneratorURL = truncateValues(a.Labels, width), truncateValues(a.Annotations, width), ""
-	}
-	short.GroupLabels = truncateValues(data.GroupLabels, width)
-	short.CommonLabels, short.CommonAnnotations = truncateValues(data.CommonLabels, width), truncateValues(data.CommonAnnotations, width)
-	return &short
-}
-
-func truncateValues(kv template.KV, width int) template.KV {
-	out := make(template.KV, len(kv))
-	for name, value := range kv {
-		out[name] = truncateValue(value, width)
-	}
-	return out
-}
+// valueWidth is enough characters of a label or an annotation to recognize it.
+const valueWidth = 200
 
 func truncateValue(value string, width int) string {
-	return field{max: width, count: runes}.truncate(value, noEscape)
+	return field{max: width, count: runes}.truncate(value, ellipsis, noEscape)
 }

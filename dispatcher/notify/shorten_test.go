@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -22,7 +24,7 @@ func kubernetesMessage(n int) *notify.Message {
 		Reason: model.ReasonFirst, Now: alertStart, DeliveryID: "0123456789abcdef0123456789abcdef",
 	}
 	for i := range n {
-		name, severity, what := "KubePodCrashLooping", "warning", "is restarting repeatedly"
+		name, severity, what := "KubeContainerCrashes", "warning", "is restarting repeatedly"
 		if i == n-1 {
 			name, severity, what = "KubeNodeNotReady", "critical", "runs on a node that is not ready"
 		}
@@ -43,8 +45,8 @@ func kubernetesMessage(n int) *notify.Message {
 	return m
 }
 
-// If a group does not fit in a message, the message lists whole alerts, most urgent first, and
-// counts the omitted ones.
+// If a group does not fit in a message, the message lists the most urgent alerts first, and counts
+// all of them.
 func TestTelegramNamesAlerts(t *testing.T) {
 	s := newFakeService(t, "telegram")
 	i := loadIntegrations(t, telegramYAML(s.URL, "{chat_id: 1}"), config.Options{})[0]
@@ -53,10 +55,10 @@ func TestTelegramNamesAlerts(t *testing.T) {
 	}
 	text, _ := telegramText(s.last(t).stringAt("text"), "HTML")
 	listed := strings.Count(text, "runbook_url")
-	if listed < 5 || !strings.Contains(text, fmt.Sprintf("and %d more", 20-listed)) || strings.Count(text, "Source: ") != listed {
-		t.Errorf("message lists %d alerts, want at least 5 complete ones and a count of the rest:\n%s", listed, text)
+	if listed < 5 || !strings.Contains(text, "20 alerts in total") {
+		t.Errorf("message lists %d alerts, want at least 5 and the total:\n%s", listed, text)
 	}
-	if criticalAt, warningAt := strings.Index(text, "KubeNodeNotReady"), strings.Index(text, "KubePodCrashLooping"); criticalAt < 0 || criticalAt > warningAt {
+	if criticalAt, warningAt := strings.Index(text, "KubeNodeNotReady"), strings.Index(text, "KubeContainerCrashes"); criticalAt < 0 || criticalAt > warningAt {
 		t.Errorf("the critical alert is not listed first:\n%s", text)
 	}
 }
@@ -70,11 +72,11 @@ func TestMSTeamsAcceptsLargeGroups(t *testing.T) {
 	for _, name := range []string{"msteams", "msteamsv2"} {
 		s := newFakeService(t, name)
 		text := "route: {receiver: r}\nreceivers: [{name: r, " + name + "_configs: [{webhook_url: '" + s.URL + "'}]}]\n"
-		if r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), kubernetesMessage(50)); r.Err != nil {
+		if r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), kubernetesMessage(60)); r.Err != nil {
 			t.Fatalf("%s: %v", name, r.Err)
 		}
-		if got := s.last(t).text(); !strings.Contains(got, "KubeNodeNotReady") || !strings.Contains(got, " more") {
-			t.Errorf("%s: want the critical alert and a count of omitted ones, got:\n%s", name, got)
+		if got := s.last(t).text(); !strings.Contains(got, "KubeNodeNotReady") || !strings.Contains(got, "60 alerts in total") {
+			t.Errorf("%s: want the critical alert and the total, got:\n%s", name, got)
 		}
 	}
 }
@@ -211,5 +213,37 @@ func TestUnknownValuesAreSanitized(t *testing.T) {
 		if r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), m); r.Err != nil || r.Warning != "" || s.last(t).stringAt(c.path) != c.want {
 			t.Errorf("%s: Send() = %+v, payload = %s; want %s = %q", c.name, r, s.last(t).raw, c.path, c.want)
 		}
+	}
+}
+
+// A text that is cut keeps its counts, its syntax and its most urgent alert.
+func TestCutTextHasTrueCounts(t *testing.T) {
+	const list = `firing {{ len .Alerts.Firing }}\n{{ range .Alerts }}{{ .Labels.alertname }} and some other words\n{{ end }}`
+	for _, c := range []struct{ name, settings, want string }{
+		{"discord", `message: "` + list + `"`, `firing 1000\nKubeNodeNotReady`},
+		{"wechat", "", "[FIRING:1000]"},
+		{"telegram", `message: "<pre>` + list + `</pre>"`, `firing 1000\nKubeNodeNotReady`},
+		{"telegram", `parse_mode: MarkdownV2, message: "*` + list + `*"`, `words*\n\nShortened; 1000 alerts`},
+		{"pagerduty", "", `"num_firing":1000`},
+		{"sns", `message: '{"all": {{ toJson .Alerts }}, "count": {{ len .Alerts }}}'`, url.QueryEscape(`"count":1000}`)},
+	} {
+		s := &fakeService{service: services[c.name]}
+		server := httptest.NewTLSServer(s)
+		t.Cleanup(server.Close)
+		r := loadIntegrations(t, serviceYAML(c.name, c.settings), toServer(server))[0].Send(t.Context(), kubernetesMessage(1000))
+		if got := s.last(t).raw; r.Warning != "" || !strings.Contains(got, c.want) || !strings.Contains(got, "KubeNodeNotReady") {
+			t.Errorf("%s: warning %q, body %.300s; want no warning, the critical alert and %s", c.name, r.Warning, got, c.want)
+		}
+	}
+}
+
+// A failing template says nothing about the size, so the plain message is not cut.
+func TestPlainMailNamesAllAlerts(t *testing.T) {
+	s := newMailServer(t)
+	i := loadIntegrations(t, mailConfig(s, "{to: a@example.com, html: '{{ index .Alerts 600 }}'}"), config.Options{})[0]
+	r := i.Send(t.Context(), kubernetesMessage(600))
+	_, parts := readMail(t, s.takeOnly(t).text)
+	if named := strings.Count(parts["text/html"], "pod=api-"); named != 600 || r.Warning == "" {
+		t.Errorf("the email names %d alerts, with the warning %q; want 600 and a warning", named, r.Warning)
 	}
 }

@@ -232,24 +232,20 @@ func (s *smtpSession) send(from string, to []string, text []byte) error {
 		return fmt.Errorf("begin the message: %w", err)
 	}
 	if _, err := w.Write(text); err != nil {
-		return fmt.Errorf("write the message: %w", s.explainCutUpload(len(text), err))
+		return fmt.Errorf("write the message: %w", s.lastReply(err))
 	}
 	if err := s.attempt.mayWrite(); err != nil {
 		return err
 	}
 	if err := w.Close(); err != nil {
-		// The socket's buffers can hold megabytes, so a hang-up during the upload may show only now.
-		if !errors.As(err, new(*textproto.Error)) {
-			s.attempt.recordCutUpload(int64(len(text)), err)
-		}
 		return asContentError(fmt.Errorf("end the message: %w", err))
 	}
 	return nil
 }
 
-// explainCutUpload returns the reply that the server sent before it hung up during an upload of
-// size bytes. If there is none, it returns writeErr.
-func (s *smtpSession) explainCutUpload(size int, writeErr error) error {
+// lastReply returns the reply that the server sent before it hung up during an upload.
+// If there is none, it returns writeErr.
+func (s *smtpSession) lastReply(writeErr error) error {
 	var reply *textproto.Error
 	if errors.As(s.within(quitTimeout, func() error {
 		_, _, err := s.client.Text.ReadResponse(250)
@@ -257,7 +253,6 @@ func (s *smtpSession) explainCutUpload(size int, writeErr error) error {
 	}), &reply) {
 		return asContentError(reply)
 	}
-	s.attempt.recordCutUpload(int64(size), writeErr)
 	return writeErr
 }
 

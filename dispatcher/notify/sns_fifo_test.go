@@ -36,7 +36,7 @@ func TestFIFORequestIsSigned(t *testing.T) {
 	}).send(model.ReasonFirst, "critical")
 }
 
-// An SNS subject is one line of under 100 ASCII characters, and keeps the quorum note if that fits.
+// An SNS subject is one line of under 100 characters, and keeps the quorum note if that fits.
 func TestSNSSubjectIsValid(t *testing.T) {
 	i, s := newServiceIntegration(t, "sns")
 	m := message()
@@ -45,8 +45,8 @@ func TestSNSSubjectIsValid(t *testing.T) {
 		t.Errorf("error = %v, Subject = %q; want the default subject with the quorum note", r.Err, s.last(t).form.Get("Subject"))
 	}
 	m.GroupLabels = alert.NewLabels(map[string]string{"a": "Ünterlüß", "b": strings.Repeat("x", 90)})
-	if r := i.Send(t.Context(), m); r.Err != nil || r.Warning != "" || !strings.HasPrefix(s.last(t).form.Get("Subject"), "[FIRING:1] ?nterl?? xxx") {
-		t.Errorf("Send() = %+v, Subject = %q; want non-ASCII characters replaced, and no warning", r, s.last(t).form.Get("Subject"))
+	if r := i.Send(t.Context(), m); r.Err != nil || r.Warning != "" || !strings.HasPrefix(s.last(t).form.Get("Subject"), "[FIRING:1] Ünterlüß xxx") {
+		t.Errorf("Send() = %+v, Subject = %q; want non-ASCII characters kept, and no warning", r, s.last(t).form.Get("Subject"))
 	}
 }
 

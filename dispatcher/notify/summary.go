@@ -104,7 +104,7 @@ func MentionsSummary(text string) bool {
 type summarizer struct {
 	zone        *time.Location
 	externalURL string
-	// format is the integration's key in the limits table, or "telegram.HTML".
+	// format is the integration's key in the limits table.
 	format       string
 	sendResolved bool
 }

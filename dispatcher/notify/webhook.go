@@ -42,9 +42,9 @@ type webhookSender struct {
 // maxIncidentIOBytes is the largest body that incident.io accepts.
 const maxIncidentIOBytes = 512 * 1024
 
-// maxPlainBytes limits the payload that is sent after a longer one was rejected. Many web
-// frameworks accept at most 100 KB.
-const maxPlainBytes = 90_000
+// maxShortBytes limits the payload that is sent after a longer one was refused for its size. Many
+// web frameworks accept at most 64 or 100 KB.
+const maxShortBytes = 64_000
 
 // newWebhookSender returns a sender if conf configures incident.io or a webhook with the default
 // payload. Otherwise it returns nil, and Alertmanager's notifier sends the messages.
@@ -70,7 +70,7 @@ func newWebhookSender(conf any, client *http.Client, o Options) *webhookSender {
 }
 
 // notify sends alerts, like the Notify method of Alertmanager's notifiers. The caller sets plain to
-// get a short payload, after the receiver has rejected the full one.
+// leave out the metadata.
 func (h *webhookSender) notify(ctx context.Context, m *Message, alerts []MessageAlert, plain bool) upstream.NotifyVerdict {
 	url, err := h.renderURL(ctx, m)
 	if err != nil {
@@ -87,7 +87,9 @@ func (h *webhookSender) notify(ctx context.Context, m *Message, alerts []Message
 		ctx, cancel = context.WithTimeoutCause(ctx, h.timeout, fmt.Errorf("the configured timeout of %s expired", h.timeout))
 		defer cancel()
 	}
-	resp, err := upstream.PostJSON(ctx, h.client, url, bytes.NewReader(h.body(enc, m, alerts, plain)))
+	body, note := h.body(enc, m, alerts)
+	attemptFrom(ctx).note = note
+	resp, err := upstream.PostJSON(ctx, h.client, url, bytes.NewReader(body))
 	if err != nil {
 		return upstream.Retry(0, withCause(err, context.Cause(ctx)), upstream.DefaultReason)
 	}
@@ -157,32 +159,34 @@ func escapeInvalid(url string) string {
 	})
 }
 
-// body returns a payload that fits the receiver's limits. The buffer is not pooled, because the
-// HTTP client may still be reading it after an early response.
-func (h *webhookSender) body(enc payloadEncoder, m *Message, alerts []MessageAlert, plain bool) []byte {
+// body returns a payload that fits the receiver's limits, and a note if it leaves out alerts. The
+// buffer is not pooled, because the HTTP client may still be reading it after an early response.
+func (h *webhookSender) body(enc payloadEncoder, m *Message, alerts []MessageAlert) (body []byte, note string) {
 	sortAlerts(alerts)
 	sent := alerts
 	if h.maxAlerts > 0 && len(alerts) > h.maxAlerts {
 		sent = sortedByUrgency(alerts)[:h.maxAlerts]
+		note = omittedNote(len(sent), len(alerts), "max_alerts")
 	}
-	body := enc.encode(m, alerts, sent)
+	body = enc.encode(m, alerts, sent)
 	limit := h.maxBytes
-	if plain {
-		limit = min(maxPlainBytes, len(body)/4)
+	if m.short {
+		limit = min(maxShortBytes, len(body)/4)
 	}
-	if m.bounded || limit == 0 || len(body) <= limit {
-		return body
+	if limit == 0 || len(body) <= limit {
+		return body, note
 	}
-	// One huge alert must not push out all the alerts after it.
-	sent = sortedByUrgency(sent)
-	for n, t := range sent {
-		if alertSize(t.Alert) > max(limit, maxPlainBytes)/2 {
-			sent[n].Alert, _ = boundedAlert(t.Alert, nil)
-		}
+	m = new(*m)
+	m.Alerts = sortedByUrgency(alerts)
+	m = m.bounded(true) // one huge alert must not push out all the alerts after it
+	count := 1 + sort.Search(len(sent)-1, func(n int) bool { return len(enc.encode(m, m.Alerts, m.Alerts[:n+2])) > limit })
+	if count < len(sent) {
+		note = omittedNote(count, len(alerts), "the receiver's size limit")
 	}
-	if len(enc.encode(m, alerts, sent[:1])) > limit {
-		enc.width = wideWidth
-	}
-	count := 1 + sort.Search(len(sent)-1, func(n int) bool { return len(enc.encode(m, alerts, sent[:n+2])) > limit })
-	return enc.encode(m, alerts, sent[:count])
+	return enc.encode(m, m.Alerts, m.Alerts[:count]), note
+}
+
+// omittedNote returns the Result.Note for a payload that has only some of its alerts.
+func omittedNote(sent, total int, cause string) string {
+	return fmt.Sprintf("%d of %d alerts left out because of %s", total-sent, total, cause)
 }

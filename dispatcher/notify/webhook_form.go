@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"html"
 	"io"
-	"math"
 	"net/http"
 	"net/url"
 	"strings"
@@ -25,8 +24,8 @@ func formField(key string) field {
 	case "Body": // https://www.twilio.com/docs/api/errors/21617
 		return bodyField(1600, utf16Units)
 	case "Twiml": // XML cannot be truncated; if Twilio rejects it, the plain message follows
-		return titleField(math.MaxInt, utf16Units).withEscaper(func(text string) string {
-			return `<Response><Say loop="3">` + html.EscapeString(clean(text, maxPlainLen)) + "</Say></Response>"
+		return titleField(noLimit, utf16Units).withEscaper(func(text string) string {
+			return `<Response><Say loop="3">` + html.EscapeString(clean(text, maxShortLen)) + "</Say></Response>"
 		})
 	default:
 		return destinationField()

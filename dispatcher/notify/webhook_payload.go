@@ -23,8 +23,6 @@ type payloadEncoder struct {
 	extended             bool
 	metadata             map[string]string
 	now                  time.Time
-	// width limits the length of label and annotation values. Zero means no limit.
-	width int
 }
 
 // webhookPayload is Alertmanager's payload, followed by Tocsin's fields.
@@ -41,10 +39,10 @@ func (enc payloadEncoder) encode(m *Message, alerts, included []MessageAlert) []
 	data := &template.Data{
 		Receiver: regexp.QuoteMeta(m.Receiver), Status: "resolved", Alerts: make(template.Alerts, len(included)),
 		NotificationReason: upstreamReason(m.Reason).String(),
-		GroupLabels:        enc.values(m.GroupLabels.All()),
-		CommonLabels:       enc.values(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Labels })),
-		CommonAnnotations:  enc.values(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Annotations })),
-		RouteLabels:        enc.values(maps.All(m.RouteLabels)),
+		GroupLabels:        maps.Collect(m.GroupLabels.All()),
+		CommonLabels:       maps.Collect(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Labels })),
+		CommonAnnotations:  maps.Collect(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Annotations })),
+		RouteLabels:        maps.Collect(maps.All(m.RouteLabels)),
 		ExternalURL:        enc.externalURL,
 	}
 	if slices.ContainsFunc(alerts, func(t MessageAlert) bool { return !t.Resolved }) {
@@ -57,7 +55,7 @@ func (enc payloadEncoder) encode(m *Message, alerts, included []MessageAlert) []
 		data.RouteLabels[LabelDegraded] = "true"
 	}
 	body := webhookPayload{Metadata: enc.metadata, Message: webhook.Message{
-		Data: data, Version: enc.version, GroupKey: boundedGroupKey(m.GroupKey), TruncatedAlerts: uint64(m.omitted + len(alerts) - len(included)),
+		Data: data, Version: enc.version, GroupKey: boundedGroupKey(m.GroupKey), TruncatedAlerts: uint64(len(alerts) - len(included)),
 	}}
 	if enc.extended && m.DeliveryID != "" {
 		switch m.Reason {
@@ -93,7 +91,7 @@ func sortedByUrgency(alerts []MessageAlert) []MessageAlert {
 
 func (enc payloadEncoder) alert(t MessageAlert) template.Alert {
 	a := template.Alert{
-		Status: "firing", Labels: enc.values(t.Alert.Labels.All()), Annotations: enc.values(t.Alert.Annotations.All()),
+		Status: "firing", Labels: maps.Collect(t.Alert.Labels.All()), Annotations: maps.Collect(t.Alert.Annotations.All()),
 		StartsAt: alert.Time(t.Alert.StartsAt), GeneratorURL: t.Alert.GeneratorURL,
 		Fingerprint: prommodel.Fingerprint(t.Alert.Fingerprint).String(),
 	}
@@ -120,16 +118,4 @@ func commonPairs(alerts []MessageAlert, pairsOf func(*alert.Alert) pairs) iter.S
 			}
 		}
 	}
-}
-
-// values collects pairs, truncating their values to the encoder's width.
-func (enc payloadEncoder) values(all iter.Seq2[string, string]) template.KV {
-	kv := template.KV{}
-	for n, v := range all {
-		if enc.width > 0 {
-			v = truncateValue(v, enc.width)
-		}
-		kv[n] = v
-	}
-	return kv
 }

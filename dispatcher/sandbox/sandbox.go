@@ -70,8 +70,8 @@ type Renderer = func(*template.Data) (string, error)
 // that the data belongs to. For a string of a free-form value, it returns JSON.
 //
 // If the fit callback is not nil, Render passes it a function that executes the text, and returns
-// the callback's result. The callback may execute the text several times, with parts of the data,
-// to find an output that is short enough.
+// the callback's result. The callback may execute the text again with rearranged data,
+// and may shorten the output.
 func (s *Sandbox) Render(text string, html bool, data *template.Data, fit func(Renderer) (string, error)) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()

@@ -116,12 +116,7 @@ func TestPermanentErrorIsNotRetried(t *testing.T) {
 	s.Post(1, testkit.A("alertname", "refused").From(1))
 	s.Watch(hook)
 	s.Run(4.5)
-	// Tocsin retries once with a shorter message. After that, a 4xx is not retried before the
-	// group's next flush.
-	want := 2
-	if testkit.UnderTest(t).Oracle {
-		want = 1
-	}
+	const want = 1
 	if n := len(hook.Arrivals()); n != want {
 		t.Errorf("a receiver that returns 400 was called %d times within its group interval, want %d", n, want)
 	}

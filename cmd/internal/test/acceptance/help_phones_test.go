@@ -266,7 +266,7 @@ func TestHelpPhonesOwnTemplates(t *testing.T) {
 	if m, want := awaitPhone(t, s.list, "Messages.json", "One"), "One "+hostileText+"\n"; m.Message != want {
 		t.Errorf("got the SMS %q, want %q", m.Message, want)
 	}
-	awaitPhone(t, s.list, "Messages.json", "Many "+hostileText, " more")
+	awaitPhone(t, s.list, "Messages.json", "Many "+hostileText, " alerts in total")
 	awaitPhone(t, s.list, "Messages.json", "Broken")
 	for _, name := range []string{"One", "Many", "Broken"} {
 		awaitPhone(t, s.list, "Calls.json", "[FIRING:", "escalated", name+" "+hostileText)

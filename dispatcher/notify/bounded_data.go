@@ -13,34 +13,27 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// The limits of the last-resort message, in bytes of JSON. Together they keep its data below 70 KB.
+// The limits on the data of a plain message, in bytes of JSON.
 const (
 	// maxPairsBytes limits each set of labels or annotations, and maxValueBytes a truncated value.
 	maxPairsBytes = 1500
 	maxValueBytes = 200
 	maxURLBytes   = 1000
-	// maxAlertsBytes limits all alerts together.
-	maxAlertsBytes = 48_000
 	// maxGroupKeyBytes limits the group key in every payload. See boundedGroupKey.
 	maxGroupKeyBytes = 8000
 )
 
-const (
-	// fingerprintName names the annotation that holds an alert's original fingerprint. An alert
-	// whose labels were shortened also gets it as a label, so that it stays distinct from others.
-	fingerprintName = "tocsin_fingerprint"
-	// labelOmitted and labelOmittedFiring are route labels for Message.omitted and omittedFiring.
-	labelOmitted       = "tocsin_omitted"
-	labelOmittedFiring = "tocsin_omitted_firing"
-)
+// fingerprintName names the annotation that holds the original fingerprint of a shortened alert. An
+// alert whose labels were shortened also gets it as a label, so that it stays distinct from others.
+const fingerprintName = "tocsin_fingerprint"
 
-// lastResort returns a copy of m whose size is bounded, whatever m contains, or nil if m is already
-// within the bounds. It keeps the most urgent alerts. The group key and the incident key are
-// unchanged.
-func (m *Message) lastResort(sendResolved bool) *Message {
+// bounded returns a copy of m in which each alert and each set of labels has a bounded size.
+// Shortening the texts is not enough, because some notifiers also send labels. The copy keeps all
+// alerts that are to be sent, so that counts stay true, and the group key and the incident key.
+func (m *Message) bounded(sendResolved bool) *Message {
 	alerts := m.alertsToSend(sendResolved)
 	if len(alerts) == 0 {
-		return nil
+		return m
 	}
 	// Destinations are usually rendered from the common labels, so those are dropped last.
 	common := alerts[0].Alert.Labels.Map()
@@ -53,27 +46,15 @@ func (m *Message) lastResort(sendResolved bool) *Message {
 		}
 		common = shared
 	}
+	for n, t := range alerts {
+		if a, cut := boundedAlert(t.Alert, common); cut {
+			alerts[n].Alert = a
+		}
+	}
+	group, _ := boundedPairs(m.GroupLabels.Map(), nil)
+	route, _ := boundedPairs(m.RouteLabels, nil)
 	short := *m
-	group, groupCut := boundedPairs(m.GroupLabels.Map(), nil)
-	route, routeCut := boundedPairs(m.RouteLabels, nil)
-	short.GroupLabels, short.RouteLabels, short.Alerts, short.bounded = alert.NewLabels(group), route, nil, true
-	changed, size := groupCut || routeCut, 0
-	sortAlerts(alerts)
-	for _, t := range sortedByUrgency(alerts) {
-		if size <= maxAlertsBytes {
-			a, cut := boundedAlert(t.Alert, common)
-			if size += alertSize(a); size <= maxAlertsBytes {
-				short.Alerts, changed = append(short.Alerts, MessageAlert{a, t.Resolved}), changed || cut
-				continue
-			}
-		}
-		if short.omitted++; !t.Resolved {
-			short.omittedFiring++
-		}
-	}
-	if !changed && short.omitted == 0 {
-		return nil
-	}
+	short.GroupLabels, short.RouteLabels, short.Alerts = alert.NewLabels(group), route, alerts
 	return &short
 }
 
@@ -127,7 +108,7 @@ func boundedPairs(all, preferred map[string]string) (kept map[string]string, cut
 	for _, p := range sorted {
 		value := all[p.name]
 		if p.rank == 0 || p.size > free && free > maxValueBytes {
-			value = field{max: maxValueBytes, count: jsonSize}.truncate(value, noEscape)
+			value = field{max: maxValueBytes, count: jsonSize}.truncate(value, ellipsis, noEscape)
 		}
 		if size := pairSize(p.name, value); size <= free {
 			kept[p.name], free = value, free-size
@@ -138,23 +119,11 @@ func boundedPairs(all, preferred map[string]string) (kept map[string]string, cut
 
 func pairSize(name, value string) int { return jsonSize(name) + jsonSize(value) + len(`"":"",`) }
 
-// alertSize returns an upper bound on the size of a as JSON.
-func alertSize(a *alert.Alert) int {
-	const fixedBytes = 220 // field names, times, status and fingerprint
-	size := fixedBytes + jsonSize(a.GeneratorURL)
-	for _, set := range []pairs{a.Labels, a.Annotations} {
-		for name, value := range set.All() {
-			size += pairSize(name, value)
-		}
-	}
-	return size
-}
-
 // boundedGroupKey replaces the end of an overlong group key with its hash. Receivers file incidents
-// under this key, so it must be the same in every form of a message, not only in the last resort.
+// under this key, so it must be the same in every form of a message.
 func boundedGroupKey(key string) string {
 	if jsonSize(key) <= maxGroupKeyBytes {
 		return key
 	}
-	return fmt.Sprintf("%s%x", truncateValue(key, wideWidth), sha256.Sum256([]byte(key)))
+	return fmt.Sprintf("%s%x", truncateValue(key, valueWidth), sha256.Sum256([]byte(key)))
 }

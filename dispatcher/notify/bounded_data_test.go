@@ -15,12 +15,12 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-const lastResortLimit = 80_000
+const shortFormLimit = 80_000
 
-// oversizedMessages returns messages that exceed lastResortLimit, each in a different way. All have
+// oversizedMessages returns messages that exceed shortFormLimit, each in a different way. All have
 // the alerts Bad and Good.
 func oversizedMessages() map[string]*notify.Message {
-	long, escaped := strings.Repeat("x", lastResortLimit), strings.Repeat("<", lastResortLimit/5)
+	long, escaped := strings.Repeat("x", shortFormLimit), strings.Repeat("<", shortFormLimit/5)
 	many := map[string]string{}
 	for n := range 400 {
 		many[fmt.Sprint("l", n)] = long[:200]
@@ -58,8 +58,9 @@ func oversizedMessages() map[string]*notify.Message {
 	return all
 }
 
-// Each receiver accepts only a small message that identifies an alert by its original fingerprint.
-func TestLastResortIsBounded(t *testing.T) {
+// Each receiver accepts only a small message that names an alert in a plain text, or by its original
+// fingerprint.
+func TestShortFormIsBounded(t *testing.T) {
 	messages := oversizedMessages()
 	fingerprint := func(m *notify.Message, n int) string { return fmt.Sprintf("%016x", m.Alerts[n].Alert.Fingerprint) }
 	for name := range services {
@@ -69,12 +70,12 @@ func TestLastResortIsBounded(t *testing.T) {
 				if p.raw == "" || strings.Contains(p.raw, `"jql"`) { // a token or a search
 					return ""
 				}
-				identified := strings.Contains(p.raw, fingerprint(m, 0)) && strings.Contains(p.raw, "Bad") && strings.Contains(strings.ToLower(p.raw), "critical")
-				// PagerDuty's plain details have room for only one of these equally urgent alerts.
+				identified := strings.Contains(p.text(), "CRITICAL Bad") || strings.Contains(p.raw, fingerprint(m, 0))
+				// PagerDuty's short details have room for only one of these equally urgent alerts.
 				if name == "pagerduty" && shape == "label count" {
-					identified = strings.Contains(p.raw, "CRITICAL Good ("+fingerprint(m, 1))
+					identified = strings.Contains(p.raw, "CRITICAL Good")
 				}
-				return firstReason(tooLong("body", p.raw, byteLength, lastResortLimit), rejectIf(!identified, "no fingerprint"), services[name].validate(p))
+				return firstReason(tooLong("body", p.raw, byteLength, shortFormLimit), rejectIf(!identified, "no alert is named"), services[name].validate(p))
 			}
 			if r := i.Send(t.Context(), m); r.Err != nil {
 				t.Errorf("%s, %s: %.100v", name, shape, r.Err)
@@ -88,7 +89,7 @@ func TestLastResortIsBounded(t *testing.T) {
 	email := loadIntegrations(t, mailConfig(mail, "{to: a@example.com}"), config.Options{})[0]
 	var forwarded strings.Builder
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); len(body) > lastResortLimit {
+		if body, _ := io.ReadAll(r.Body); len(body) > shortFormLimit {
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
 		} else {
 			forwarded.Write(body)
@@ -106,11 +107,11 @@ func TestLastResortIsBounded(t *testing.T) {
 			t.Errorf("forward, %s: error %.100v; want all alerts to arrive", shape, r.Err)
 		}
 		mail.mu.Lock()
-		mail.requiredText = fingerprint(m, 0)
+		mail.requiredText = "CRITICAL Bad"
 		mail.mu.Unlock()
 		if r := email.Send(t.Context(), m); r.Err != nil {
 			t.Errorf("email, %s: %v", shape, r.Err)
-		} else if text := mail.takeOnly(t).text; len(text) > lastResortLimit {
+		} else if text := mail.takeOnly(t).text; len(text) > shortFormLimit {
 			t.Errorf("email, %s: %d bytes", shape, len(text))
 		}
 	}
