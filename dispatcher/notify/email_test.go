@@ -355,7 +355,7 @@ func TestMailHeaders(t *testing.T) {
 		t.Errorf("error = %v, To = %v (raw: %s); want the two configured recipients", err, to, headers.Get("To"))
 	}
 	subject, err := new(mime.WordDecoder).DecodeHeader(headers.Get("Subject"))
-	if err != nil || !strings.HasPrefix(subject, "[FIRING:1] Down (xx") || len(subject) < 1000 {
+	if err != nil || !strings.HasPrefix(subject, "[FIRING:1] Down (xx") || !strings.HasSuffix(subject, "x)") {
 		t.Errorf("error = %v, Subject = %q; want the whole default subject", err, subject)
 	}
 	if long, err := new(mime.WordDecoder).DecodeHeader(headers.Get("X-Long")); err != nil || strings.Count(long, "wörd ") != 100 {
