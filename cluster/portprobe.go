@@ -3,10 +3,10 @@ package cluster
 import (
 	"context"
 	"errors"
-	"net"
 	"sync"
 	"time"
 
+	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
@@ -40,12 +40,12 @@ func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 	var wg sync.WaitGroup
 	for i := range results {
 		r := &results[i]
-		wg.Go(func() { r.RaftTCP = probeTCP(ctx, r.Peer.Raft) })
+		wg.Go(func() { r.RaftTCP = n.probeTCP(ctx, r.Peer.Raft) })
 		if n.Peers.Gossip() == nil {
 			continue
 		}
 		if r.Peer.Gossip != r.Peer.Raft {
-			wg.Go(func() { r.GossipTCP = probeTCP(ctx, r.Peer.Gossip) })
+			wg.Go(func() { r.GossipTCP = n.probeTCP(ctx, r.Peer.Gossip) })
 		}
 		wg.Go(func() {
 			if !n.Peers.Gossip().Ping(r.Peer.ID, probePings) {
@@ -58,11 +58,15 @@ func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 }
 
 // probeTCP opens and closes a TCP connection.
-func probeTCP(ctx context.Context, address string) error {
+func (n *Node) probeTCP(ctx context.Context, address string) error {
 	if address == "" {
 		return errNoAddress
 	}
-	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	dial := n.opts.Transports.Dial
+	if dial == nil {
+		dial = transport.DialTCP
+	}
+	c, err := dial(ctx, address)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func (d *Dialer) Connect(ctx context.Context, address, protocol string) (net.Con
 	defer cancel()
 	dial := d.Dial
 	if dial == nil {
-		dial = dialTCP
+		dial = DialTCP
 	}
 	raw, err := dial(ctx, address)
 	if err != nil {
@@ -91,7 +91,8 @@ func (d *Dialer) clientTLS(ctx context.Context, raw net.Conn, address, protocol 
 	return c, nil
 }
 
-func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+// DialTCP connects to address on the real network.
+func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	var d net.Dialer
 	return d.DialContext(ctx, "tcp", address)
 }

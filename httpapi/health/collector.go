@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"net"
 	"sync"
 	"time"
 
@@ -51,6 +52,8 @@ type CollectorOptions struct {
 	// CertificateExpiry returns the earliest expiry of the node's certificates, and LastBackup the
 	// time of its last scheduled backup. Each returns the zero time if there is none.
 	CertificateExpiry, LastBackup func() time.Time
+	// DialReceiver replaces the network in tests. If it is nil, the real network is used.
+	DialReceiver func(ctx context.Context, network, address string) (net.Conn, error)
 	// ProbeIssuer returns an error if a sign-in provider does not respond.
 	ProbeIssuer func(context.Context, *config.OIDC) error
 	// Gatherer provides the facts that exist only as metrics.

@@ -17,10 +17,14 @@ const dialTimeout = 3 * time.Second
 // dial connects to address, performs a TLS handshake if withTLS is set, and closes the connection.
 // It returns a description of the error, or "" on success. It does not verify certificates, because
 // the trusted CAs depend on the integration.
-func dial(ctx context.Context, address string, withTLS bool) string {
+func (c *Collector) dial(ctx context.Context, address string, withTLS bool) string {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	connect := c.opts.DialReceiver
+	if connect == nil {
+		connect = new(net.Dialer).DialContext
+	}
+	conn, err := connect(ctx, "tcp", address)
 	if err != nil {
 		return doctor.DescribeNetError(err)
 	}
@@ -46,7 +50,7 @@ func isTimeout(err error) bool {
 const maxDials = 16
 
 // dialTargets connects to each distinct address once, and stores the errors in targets.
-func dialTargets(ctx context.Context, targets []doctor.Target) {
+func (c *Collector) dialTargets(ctx context.Context, targets []doctor.Target) {
 	type endpoint struct {
 		address string
 		tls     bool
@@ -63,7 +67,7 @@ func dialTargets(ctx context.Context, targets []doctor.Target) {
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			*result = dial(ctx, p.address, p.tls)
+			*result = c.dial(ctx, p.address, p.tls)
 		})
 	}
 	wg.Wait()
@@ -86,6 +90,6 @@ func (c *Collector) probeReceivers(ctx context.Context) []doctor.Target {
 			Receiver: t.Receiver, Integration: t.Integration, Address: t.Address, TLS: t.TLS, Proxy: t.Proxy, Error: t.Problem,
 		})
 	}
-	dialTargets(ctx, out)
+	c.dialTargets(ctx, out)
 	return out
 }

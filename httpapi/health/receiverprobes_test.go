@@ -43,7 +43,7 @@ func TestDial(t *testing.T) {
 		{Address: plain.Addr().String(), TLS: true},
 		{Error: "its URL is a template"},
 	}
-	dialTargets(t.Context(), targets)
+	new(Collector).dialTargets(t.Context(), targets)
 	for i, want := range []string{"", "", "connection refused", "was wrong before", "TLS: ", "its URL is a template"} {
 		if got := targets[i].Error; got != want && !(want == "TLS: " && strings.HasPrefix(got, want)) {
 			t.Errorf("target %d: error = %q, want %q", i, got, want)
@@ -51,7 +51,7 @@ func TestDial(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if got := dial(ctx, "127.0.0.1:1", false); got == "" {
+	if got := new(Collector).dial(ctx, "127.0.0.1:1", false); got == "" {
 		t.Error("dial succeeded with a canceled context")
 	}
 }

@@ -52,6 +52,7 @@ func (n *Node) startReporter() error {
 		IsUnprovable:      n.proofs.IsUnprovable,
 		CertificateExpiry: n.cluster.CA.CertificateExpiry,
 		LastBackup:        n.backups.LastSuccess,
+		DialReceiver:      n.opts.Overrides.ReceiverDial,
 		ProbeIssuer:       n.issuers.Probe,
 		Gatherer:          n.opts.Gatherer,
 	}))
