@@ -121,17 +121,26 @@ func (r *findings) checkFiles(am *Alertmanager, v *model.ConfigVersion) {
 // checkReceivers reports the differences that receivers will notice.
 func (r *findings) checkReceivers(c *config.Config) {
 	types := make(map[string]int)
+	resolvesMuted := make(map[bool]int)
 	for _, receiver := range c.Receivers {
 		for _, i := range receiver.Integrations {
 			types[i.Name()]++
+			if i.SendResolved() {
+				resolvesMuted[c.Extensions.ResolvesMuted(model.DeliveryKey{Receiver: receiver.Name, Integration: i.Identity()})]++
+			}
 		}
 	}
 	if n := types["webhook"]; n > 0 {
 		r.add(Changes, "receivers", "", "webhooks (%d) also get an Idempotency-Key header and a deliveryId field", n)
-		r.add(Changes, "receivers", "", "webhooks with send_resolved are told that a notified group has resolved, even while it is muted")
 	}
 	if n := types["email"]; n > 0 {
 		r.add(Changes, "receivers", "", "email integrations (%d) reuse the Message-Id when a message is sent again", n)
+	}
+	if n := resolvesMuted[true]; n > 0 {
+		r.add(Changes, "receivers", "", "webhooks and incident services (%d) learn that a notified group has resolved even while it is muted", n)
+	}
+	if n := resolvesMuted[false]; n > 0 {
+		r.add(Changes, "receivers", "to tell them, set resolve_muted: true for their receivers in tocsin.yml", "chat and mail integrations (%d) are not told of alerts that resolve while they are muted", n)
 	}
 	total := 0
 	for _, n := range types {
