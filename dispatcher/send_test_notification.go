@@ -43,8 +43,8 @@ var (
 	ErrTestInProgress = errors.New("another test is running on this node: try again when it has finished")
 )
 
-// testTimeout is long enough for slow services, and shorter than the timeout of the API's clients.
-const testTimeout = 15 * time.Second
+// testTimeout is as long as the 30 s timeout of the API's clients allows.
+const testTimeout = 25 * time.Second
 
 // SendTest sends a critical alert, marked as a test, to the integrations of a receiver
 // concurrently, with one attempt each. For a rotation, that includes the member who is on call. It

@@ -84,8 +84,8 @@ func TestSendTestOneAtATime(t *testing.T) {
 		if _, err := n.SendTest(tc.t.Context(), dispatcher.TestRequest{Receiver: "second"}); !errors.Is(err, dispatcher.ErrTestInProgress) {
 			t.Errorf("concurrent SendTest() = %v, want ErrTestInProgress", err)
 		}
-		if err := <-done; !errors.Is(err, context.DeadlineExceeded) || time.Since(tc.t0) > 20*time.Second {
-			t.Errorf("SendTest returned after %v with %v, want a timeout within 20s", time.Since(tc.t0), err)
+		if err := <-done; !errors.Is(err, context.DeadlineExceeded) || time.Since(tc.t0) >= 30*time.Second {
+			t.Errorf("SendTest returned after %v with %v, want a timeout before the 30s of the client", time.Since(tc.t0), err)
 		}
 	})
 }

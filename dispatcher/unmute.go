@@ -79,9 +79,9 @@ func (g *group) onUnblock() {
 	}
 }
 
-// markMuted records alerts that were muted after the tick, and schedules an inspection to find
+// markBlocked records alerts that were muted after the tick, and schedules an inspection to find
 // their blockers.
-func (g *group) markMuted(alerts model.AlertSet) {
+func (g *group) markBlocked(alerts model.AlertSet) {
 	g.mu.Lock()
 	g.blocked = g.blocked.Union(alerts)
 	g.mu.Unlock()

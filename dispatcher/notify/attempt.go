@@ -30,8 +30,6 @@ type attempt struct {
 	// connectTimeout limits the time to get a connection, for each request and for each of the
 	// transport's own retries. Zero means no limit.
 	connectTimeout time.Duration
-	// timeout is Message.Timeout.
-	timeout time.Duration
 	// proxySecrets are the proxy's credentials, to be masked in errors. They are shared with the
 	// integration, so they must not be modified.
 	proxySecrets secrets

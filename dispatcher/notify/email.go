@@ -92,21 +92,15 @@ func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert)
 	return false, nil
 }
 
-// firstRcptTimeout returns how long one recipient may keep the others waiting. The time doubles with
+// firstRcptTimeout is how long one recipient may keep the others waiting. The time doubles with
 // each session, so that a server that is slow for everyone still gets the message.
-func firstRcptTimeout(att *attempt) time.Duration {
-	const usual = 15 * time.Second
-	if att == nil || att.timeout <= 0 {
-		return usual
-	}
-	return min(usual, att.timeout/2)
-}
+const firstRcptTimeout = 15 * time.Second
 
 // deliver sends text, and returns the recipients that did not get it. If a recipient ends or stalls
 // the session, deliver opens another for the rest. Nothing has been uploaded by then, so nobody
 // gets a duplicate.
 func (m *emailNotifier) deliver(ctx context.Context, from string, to []string, text []byte) (rejected []recipientError, retry bool, err error) {
-	for timeout := firstRcptTimeout(attemptFrom(ctx)); ; timeout = min(2*timeout, time.Hour) {
+	for timeout := firstRcptTimeout; ; timeout = min(2*timeout, time.Hour) {
 		session, retry, err := m.connect(ctx)
 		if err != nil {
 			return nil, retry, err

@@ -80,18 +80,20 @@ receivers: [{name: r, email_configs: [{%s}]}]
 }
 
 func TestBrokenRecipientDoesNotBlockOthers(t *testing.T) {
-	m := message()
-	m.Timeout = 2 * time.Second
+	t.Parallel()
 	for bad, pending := range map[string]bool{"closing@x": true, "dropped@x": true, "hung@x": true, "fatal@x": false, "John <x": false} {
 		for _, list := range []string{`%s, a@x, "Doe, J" <b@x>`, `a@x, b@x, %s`} {
 			to := fmt.Sprintf(list, bad)
-			i, accepted := fragileMail(t, "to: '"+to+"'", "")
-			r := sendBounded(t, i, m)
-			if r.Err != nil || !strings.Contains(r.Warning, bad) || notify.HasPendingRecipients(r.Data) != pending {
-				t.Errorf("%s: Send() = %+v, want a warning and pending = %t", to, r, pending)
-			} else if got := <-accepted; got != "<a@x><b@x>" || len(accepted) > 0 {
-				t.Errorf("%s: recipients = %s, want one message to the other two", to, got)
-			}
+			t.Run(to, func(t *testing.T) {
+				t.Parallel() // a hung recipient takes 15 s
+				i, accepted := fragileMail(t, "to: '"+to+"'", "")
+				r := sendBounded(t, i, message())
+				if r.Err != nil || !strings.Contains(r.Warning, bad) || notify.HasPendingRecipients(r.Data) != pending {
+					t.Errorf("%s: Send() = %+v, want a warning and pending = %t", to, r, pending)
+				} else if got := <-accepted; got != "<a@x><b@x>" || len(accepted) > 0 {
+					t.Errorf("%s: recipients = %s, want one message to the other two", to, got)
+				}
+			})
 		}
 	}
 	i, _ := fragileMail(t, "to: 'closing@x, fatal@x'", "")
@@ -102,7 +104,7 @@ func TestBrokenRecipientDoesNotBlockOthers(t *testing.T) {
 
 func sendBounded(t *testing.T, i *notify.Integration, m *notify.Message) notify.Result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	return i.Send(ctx, m)
 }

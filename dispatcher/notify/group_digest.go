@@ -89,6 +89,9 @@ func cutNote(data *template.Data) string {
 	text := "\n\nShortened"
 	if n := len(data.Alerts); n > 1 {
 		text += fmt.Sprintf("; %d alerts in total", n)
+		if resolved := len(data.Alerts.Resolved()); resolved > 0 {
+			text += fmt.Sprintf(", %d resolved", resolved)
+		}
 	}
 	if link := data.RouteLabels[labelURL]; link != "" {
 		return text + ": " + link

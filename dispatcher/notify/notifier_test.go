@@ -271,3 +271,17 @@ func TestTelegramTimeout(t *testing.T) {
 		t.Errorf("result = %+v, context: %v; want a retryable error before the context ends", r, ctx.Err())
 	}
 }
+
+func TestSlackImitationGetsOneRequest(t *testing.T) {
+	for body, contentType := range map[string]string{"": "text/plain", "Success": "text/plain", `{"success": true}`: "application/json"} {
+		s := newSink(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", contentType)
+			fmt.Fprint(w, body)
+		})
+		text := "route: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: '" + s.URL + "'}]}]"
+		r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), message())
+		if got := len(s.take()); got != 1 || r.Retryable {
+			t.Errorf("response %q: Send() = %+v after %d requests, want one request and no retry", body, r, got)
+		}
+	}
+}

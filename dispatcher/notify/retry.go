@@ -43,7 +43,7 @@ func isContentError(err error, status int) bool {
 		http.StatusUnprocessableEntity, http.StatusRequestHeaderFieldsTooLarge:
 		return true
 	default:
-		return status/100 == 2
+		return status/100 == 2 && !isUnconfirmedBySlack(err)
 	}
 }
 

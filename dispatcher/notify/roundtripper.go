@@ -21,7 +21,7 @@ import (
 const idempotencyKey = "Idempotency-Key"
 
 // roundTripper wraps the transport of an integration. It adds the delivery ID, records and limits
-// responses, and rejects redirects that would lose the message.
+// responses, and checks redirects.
 type roundTripper struct {
 	// The traced field is Alertmanager's tracing transport, and the next field is the transport
 	// that it wraps. The tracing layer doubles the cost of a request even when tracing is disabled,

@@ -56,3 +56,11 @@ func templatesIn(v reflect.Value) string {
 	}
 	return all.String()
 }
+
+// isUnconfirmedBySlack reports whether the error for a 2xx response means only that the response
+// lacked Slack's "ok". Services that imitate Slack often accept a message that way, so a simpler form
+// would be a duplicate. Slack itself uses another status, or names the error in JSON.
+func isUnconfirmedBySlack(err error) bool {
+	text := err.Error()
+	return strings.Contains(text, "received an error response from Slack") || strings.HasSuffix(text, "error response from Slack: ")
+}

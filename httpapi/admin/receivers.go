@@ -1,12 +1,12 @@
 package admin
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/labstack/echo/v4"
 
@@ -93,7 +93,7 @@ func (a *API) testReceiver(c echo.Context) error {
 func newTestResult(t *dispatcher.TestResult) apitypes.TestResult {
 	out := apitypes.TestResult{
 		Integration: t.Integration, OK: t.Result.Err == nil, Skipped: t.Result.Skipped, Status: t.Result.Status,
-		TookMillis: t.Result.Took.Milliseconds(), Warning: cmp.Or(t.Result.Warning, t.Result.Note), Member: t.Member, Requests: t.Result.Requests,
+		TookMillis: t.Result.Took.Milliseconds(), Warning: strings.Trim(t.Result.Warning+"; "+t.Result.Note, "; "), Member: t.Member, Requests: t.Result.Requests,
 	}
 	if t.Result.Err != nil {
 		out.Error = t.Result.Err.Error()
