@@ -26,7 +26,7 @@ type Delivery struct {
 	At         model.Time `json:"at"`
 	TookMillis int64      `json:"took_ms"`
 	Error      string     `json:"error,omitempty"`
-	// Note is a remark about a delivered notification that does not count as a failure.
+	// Note is a detail of a delivered notification that does not count as a failure.
 	Note string `json:"note,omitempty"`
 	// Degraded is set if the notification was sent without a quorum.
 	Degraded bool `json:"degraded,omitempty"`
