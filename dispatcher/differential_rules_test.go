@@ -76,7 +76,8 @@ type groupState struct {
 	allMuted   bool
 }
 
-// accept counts a use of a rule, and reports whether the rule is switched on.
+// accept counts a use of a rule, and reports whether the rule is switched on. The caller must
+// hold u.stateMu.
 func (u *amended) accept(rule string) bool {
 	u.applied[rule]++
 	return rule != *differentialWithout
@@ -84,7 +85,7 @@ func (u *amended) accept(rule string) bool {
 
 // apply passes an event to Alertmanager, and applies the rules about ticks.
 func (u *amended) apply(e scenarioEvent) {
-	if e.post != nil && e.post.ends < e.at && u.accept(ruleResent) {
+	if u.ignoresResend(e) {
 		return
 	}
 	u.alertmanager.apply(e)
@@ -100,6 +101,12 @@ func (u *amended) apply(e scenarioEvent) {
 			u.tickForUnmuted(g)
 		}
 	}
+}
+
+func (u *amended) ignoresResend(e scenarioEvent) bool {
+	u.stateMu.Lock()
+	defer u.stateMu.Unlock()
+	return e.post != nil && e.post.ends < e.at && u.accept(ruleResent)
 }
 
 func (u *amended) tickForNewAlert(g *amendedGroup) {
