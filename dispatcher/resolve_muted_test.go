@@ -40,6 +40,32 @@ func TestWebhookResolvesMutedAlerts(t *testing.T) {
 	}
 }
 
+// The resolution of a silenced alert survives until the silence ends, and is sent once.
+func TestMutedResolutionIsKept(t *testing.T) {
+	conf := simpleConfig("1s", "1m", "4h")
+	for name, disturb := range map[string]func(*node){
+		"reload":    func(n *node) { n.apply(1, conf) },
+		"restart":   func(n *node) { n.cluster.restartAll(conf); n.cluster.fire("b") },
+		"no quorum": func(n *node) { partition(3, n) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 1, conf, func(tc *testCluster) {
+				tc.fire("a", "b")
+				tc.sleepUntil(90 * sec)
+				tc.clearNotifications()
+				tc.silences.put("s", "a", tc.t0, tc.t0.Add(10*minute))
+				tc.resolve("a")
+				tc.sleepUntil(4 * minute)
+				disturb(tc.nodes[0])
+				tc.sleepUntil(15 * minute)
+				if got := tc.notifications(); len(got) != 1 || got[0].resolved != "a" || got[0].at < 10*minute {
+					tc.t.Errorf("notifications = %v, want one that resolves a after the silence", got)
+				}
+			})
+		})
+	}
+}
+
 // Whatever the edit, an incident stays open until its last alert, b, has resolved.
 func TestIncidentStaysOpenWhileAnAlertFires(t *testing.T) {
 	const hook = `{url: "http://localhost/"}`
