@@ -167,17 +167,14 @@ func TestJoinAt(t *testing.T) {
 		if err != nil || !strings.Contains(result, "is a member of cluster "+string(a.Status().Cluster.ID)+" now") {
 			h.Fatalf("JoinAt() = %q, %v; want success", result, err)
 		}
-		<-waiting.Ready()
-		h.waitFor(5*time.Second, "the node is a voter", func() bool { return isVoter(a, waiting.ID()) })
-		waiting.putSilence("after")
-		h.waitFor(5*time.Second, "both nodes are in gossip", func() bool {
-			p := a.Peers.ListPeers()
-			return p[0].Gossip != "" && p[1].Gossip != ""
-		})
+		// A script repeats the command at once, when the token is used up.
 		result, err = waiting.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
 		if err != nil || !strings.Contains(result, "nothing to do") {
 			h.Errorf("second JoinAt() = %q, %v; want nothing to do", result, err)
 		}
+		<-waiting.Ready()
+		h.waitFor(5*time.Second, "the node is a voter", func() bool { return isVoter(a, waiting.ID()) })
+		waiting.putSilence("after")
 		h.assertSameState(a, waiting)
 		stopAll(waiting, other, a)
 	})

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,10 +48,12 @@ func (m *Manager) JoinAt(ctx context.Context, address, tokenText string) (string
 		}
 	}
 	m.setJoinAddress(address)
-	for !m.raft.IsMember() {
+	// Wait for the conditions that a repeated call tests. Otherwise it would enroll again, with a
+	// token that may be used up.
+	for !m.identity.Get().Member || !m.raft.HasQuorum() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
 			event, _ := m.WaitingFor()
-			return "", fmt.Errorf("%w: this node has a certificate but is not a member yet: it is waiting for %s", consensus.ErrRefused, event)
+			return "", fmt.Errorf("%w: this node has a certificate but has not joined yet: it is waiting for %s", consensus.ErrRefused, cmp.Or(event, "a quorum"))
 		}
 	}
 	return fmt.Sprintf("this node is a member of cluster %s now", m.ca.Cluster()), nil
