@@ -99,7 +99,7 @@ func formsOf(name string, o Options) []messageForm {
 		helps:       rejected, plain: true, short: true, stripped: true,
 	}
 	shortPayload := messageForm{
-		description: "sent shortened, possibly without some alerts, because the whole message was too large",
+		description: "sent shortened, because the whole message was too large",
 		helps:       tooLarge, plain: true, short: true,
 	}
 	switch {
