@@ -10,10 +10,10 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// ConfigFilesOfMembers returns the results of Options.ConfigFiles on the other members, including
-// those without a vote. complete is false if a member is down or does not respond within five
-// seconds, or if this node is not a member.
-func (n *Node) ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFileSums, complete bool) {
+// ConfigFilesOfMembers returns the results of Options.ConfigFiles on the other members that respond
+// within five seconds, including those without a vote. It also returns the number of all members,
+// in which this node always counts.
+func (n *Node) ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFileSums, members int) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(n.Peers.ListPeers(), func(p model.Peer) bool { return p.Self || !p.IsMember() })
@@ -21,10 +21,7 @@ func (n *Node) ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFi
 		mu sync.Mutex // guards files
 		wg sync.WaitGroup
 	)
-	for _, p := range others {
-		if !p.Alive {
-			continue
-		}
+	for _, p := range others { // also those that seem down, because gossip is slow to see a member return
 		wg.Go(func() {
 			var sums model.ConfigFileSums
 			response, err := n.client.Call(ctx, p.Raft, transport.KindConfigFiles, nil)
@@ -41,7 +38,7 @@ func (n *Node) ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFi
 		})
 	}
 	wg.Wait()
-	return files, len(files) == len(others) && n.Raft.IsMember()
+	return files, 1 + len(others)
 }
 
 // handleConfigFiles serves a request from another node's ConfigFilesOfMembers.

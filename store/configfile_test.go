@@ -4,27 +4,26 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
-func TestConfigFileChecksums(t *testing.T) {
+func TestConfigFileMarks(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "local.db")
 	l := openLocal(t, path, time.Unix(1, 0))
-	expect := func(rev uint64, current, recorded byte) {
-		t.Helper()
-		if got, err := l.ConfigFileAt("a.yml", rev, [32]byte{current}); err != nil || got != [32]byte{recorded} {
-			t.Errorf("ConfigFileAt(version %d) = %v, %v; want %d", rev, got[0], err, recorded)
+	want := model.ConfigFileMark{Upstream: model.ConfigFileID{Rev: 2, Sum: [32]byte{'a'}}, Local: [32]byte{'b'}, Matched: true}
+	for _, mark := range []model.ConfigFileMark{{Local: [32]byte{'c'}}, want} {
+		if err := l.SetConfigFileMark("a.yml", mark); err != nil {
+			t.Fatal(err)
 		}
 	}
-	expect(1, 'a', 'a')
-	expect(1, 'b', 'a')
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 	l = openLocal(t, path, time.Unix(2, 0))
-	expect(1, 'c', 'a')
-	expect(2, 'c', 'c')
-	if err := l.SetConfigFileAt("a.yml", 2, [32]byte{'d'}); err != nil {
-		t.Fatal(err)
+	for name, want := range map[string]model.ConfigFileMark{"a.yml": want, "b.yml": {}} {
+		if got, err := l.ConfigFileMark(name); err != nil || got != want {
+			t.Errorf("ConfigFileMark(%q) = %+v, %v; want %+v", name, got, err, want)
+		}
 	}
-	expect(2, 'c', 'd')
 }

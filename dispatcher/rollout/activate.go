@@ -26,9 +26,9 @@ func (m *Manager) loadActive() {
 	if active == nil || previous != nil && previous.Rev == active.Rev {
 		return
 	}
-	// Record the checksums before activating the version. A user who sees the new version running
-	// may edit the files at once, and that edit must count as newer than the version.
-	m.files.recordArrival(active)
+	// Mark the files before activating the version. A user who sees the new version running may edit
+	// them at once, and that edit must count as newer than the version.
+	m.compareFiles(active)
 
 	loaded, err := m.activate(active)
 	if err != nil {

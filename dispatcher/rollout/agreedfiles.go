@@ -2,21 +2,23 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
-// A node with an empty data directory cannot tell whether its file was edited, so the file counts as
-// stale. Without volumes, every restarted pod is such a node, and all pods could end up with one file
-// while the cluster runs another. With Options.ApplyAgreedFiles, a stale file is therefore applied if
-// both of these hold:
+// After a rollback or `tocsin config apply`, every node's file is outdated. A deployment must still
+// work without a person, so a refused file is applied if both of these hold:
 //
-//   - The file is new to the cluster. This keeps `tocsin config apply` and rollbacks in force until
-//     the files change.
-//   - Every member has the same file. A majority is not enough, because an edit on one node must
-//     survive a reload of the others.
+//   - The file is new. Old files may agree only because the node with the edit is down, or has been
+//     replaced. This also keeps a rollback in force until the files change.
+//   - All members that respond, and at least a quorum, have the same file. A majority is not enough,
+//     because an edit on one node must survive a reload of the others.
+
+// errUndecided is the cause of a refusal that depends on members that did not respond.
+var errUndecided = errors.New("too few members responded to compare their files")
 
 // FileSums returns the checksums of the files on this node's disk, or the zero value if they cannot
 // be read.
@@ -60,7 +62,7 @@ func (f localFile) isChangedBy(v *model.ConfigVersion) bool {
 func (m *Manager) isNewToCluster(f localFile) bool {
 	history, err := m.History(0)
 	if err != nil {
-		m.log.Warn("Failed to read the configuration history; treating the file as stale", "file", f.path, "err", err)
+		m.log.Warn("Failed to read the configuration history; treating the file as old", "file", f.path, "err", err)
 		return false
 	}
 	for _, v := range history {
@@ -78,15 +80,29 @@ func (m *Manager) isNewToCluster(f localFile) bool {
 	return false
 }
 
-// isAgreed reports whether f is new to the cluster and the same on all members. undecided is set if
-// the result depends on a member that did not respond.
-func (m *Manager) isAgreed(ctx context.Context, f localFile) (agreed, undecided bool) {
-	if !m.opts.ApplyAgreedFiles || !m.isNewToCluster(f) {
-		return false, false
+// isNew reports whether an outdated or diverged file holds a new text.
+//
+// A node knows that if the file has changed on its own disk. A node with an empty data directory
+// does not know, and without volumes every restarted pod is such a node. With Options.DeployedFiles,
+// the history of the cluster decides instead.
+func (m *Manager) isNew(f localFile, state fileState) bool {
+	return state == diverged || state == outdated && m.opts.DeployedFiles && m.isNewToCluster(f)
+}
+
+// isAgreed reports whether f is new and the members have the same file. decided is false if the
+// result depends on a member that did not respond.
+func (m *Manager) isAgreed(ctx context.Context, f localFile, state fileState) (agreed, decided bool) {
+	if !m.isNew(f, state) {
+		return false, true
 	}
-	others, complete := m.opts.Cluster.ConfigFilesOfMembers(ctx)
+	others, members := m.opts.Cluster.ConfigFilesOfMembers(ctx)
 	if slices.ContainsFunc(others, func(sums model.ConfigFileSums) bool { return f.sumIn(sums) != f.sum }) {
-		return false, false
+		return false, true
 	}
-	return complete, !complete
+	needed := members/2 + 1
+	if state == outdated {
+		needed = members // the text may be an old one, and the missing member may hold its successor
+	}
+	agreed = 1+len(others) >= needed
+	return agreed, agreed
 }

@@ -11,9 +11,9 @@
 // The ledger refuses claims from a node that runs another version, so a node that falls behind
 // cannot send notifications based on an outdated configuration (I13; see `tocsin help invariants`).
 //
-// The cluster's version, not a node's file, is the source of truth. A reload proposes a file only
-// if it was edited after the active version arrived, so a stale copy cannot undo a change (see
-// stalefiles.go), or if all members have the same new file (see agreedfiles.go). A node that knows
-// no version yet runs its own file as version 0, so that it notifies even if the cluster never
-// forms (I19).
+// The cluster's version, not a node's file, is the source of truth. A reload is like a push that
+// must be a fast-forward: it proposes a file only if the file matched the cluster's copy before it
+// was edited (see localfiles.go), or if the members have the same new file (see agreedfiles.go).
+// [Manager.Export] gives the current files back. A node that knows no version yet runs its own file
+// as version 0, so that it notifies even if the cluster never forms (I19).
 package rollout

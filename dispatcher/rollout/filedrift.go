@@ -2,7 +2,7 @@ package rollout
 
 import (
 	"errors"
-	"slices"
+	"path/filepath"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
@@ -10,83 +10,65 @@ import (
 
 // FileStatus is the result of comparing this node's files with the active version.
 type FileStatus struct {
-	// Path is the first file that differs, or else the main file.
+	// Path is a file that differs, or else the main file.
 	Path string
-	// Differs is set if a file differs from the active version in more than comments and layout.
+	// Dir is the directory of the main file.
+	Dir string
+	// Differs is set if the file differs from the active version in more than comments and layout.
 	Differs bool
-	// Invalid is set if a file differs from all recent versions, and a reload would reject it.
+	// Outdated is set if the file lacks a change to the cluster's copy, whether or not it has been
+	// edited since. A differing file that is not outdated holds an edit that a reload would propose.
+	Outdated bool
+	// Invalid is set if the file holds an edit that a reload would reject.
 	Invalid bool
-	// OldRev is the newest version that had the differing file's content, or 0 if no recent one had.
-	OldRev uint64
-	// RolledBack is set if the cluster went back from OldRev to the files of an earlier version.
-	RolledBack bool
 	// Err is set if the files cannot be read.
 	Err error
 }
 
-// FileStatus reads this node's files and compares them with the active version. If they differ from
-// all recent versions, it also validates them.
+// FileStatus reads this node's files and compares them with the active version. If they hold an
+// edit, it also validates them.
 func (m *Manager) FileStatus() FileStatus {
-	status, content := m.compareFiles()
-	if status.Differs {
-		status.OldRev, status.RolledBack = m.findInHistory(content)
+	active := m.active()
+	status := m.compareFiles(active)
+	if !status.Differs || status.Outdated { // an outdated file needs a newer copy, not a correction
+		return status
 	}
-	// An outdated file may not fit the cluster's other files, but it needs a newer copy, not a correction.
-	if status.Differs && status.OldRev == 0 {
-		if _, err := m.files.read(m.active(), m.opts.Load); err != nil {
-			status.Path, status.Invalid = m.opts.Files.Main, true
-			// Checking the main file would not find a tocsin.yml that is outside its default location.
-			if problems, _ := errors.AsType[config.Problems](err); len(problems) > 0 && problems[0].File == m.opts.Files.Extensions {
-				status.Path = m.opts.Files.Extensions
-			}
+	if _, err := read(m.opts.Files, active, m.opts.Load); err != nil {
+		status.Path, status.Invalid = m.opts.Files.Main, true
+		// Checking the main file would not find a tocsin.yml that is outside its default location.
+		if problems, _ := errors.AsType[config.Problems](err); len(problems) > 0 && problems[0].File == m.opts.Files.Extensions {
+			status.Path = m.opts.Files.Extensions
 		}
 	}
 	return status
 }
 
-// driftHistoryLimit is how many recent versions findInHistory searches.
-const driftHistoryLimit = 20
-
-// findInHistory returns the newest version that has the files in content, or 0. rolledBack is set if
-// a later version equals an earlier one.
-func (m *Manager) findInHistory(content *model.ConfigVersion) (rev uint64, rolledBack bool) {
-	versions, err := m.History(driftHistoryLimit)
-	if err != nil {
-		m.log.Warn("Failed to read the configuration history", "err", err)
-	}
-	i := slices.IndexFunc(versions, func(v *model.ConfigVersion) bool { return content.Over(v).SHA256 == v.SHA256 })
-	if i < 0 {
-		return 0, false
-	}
-	return versions[i].Rev, slices.ContainsFunc(versions[:i], func(later *model.ConfigVersion) bool {
-		return slices.ContainsFunc(versions[i+1:], func(earlier *model.ConfigVersion) bool { return earlier.SHA256 == later.SHA256 })
-	})
-}
-
 // DifferingFile returns the path of a local file that differs from the active version. It returns
 // "" if the files match or cannot be read.
 func (m *Manager) DifferingFile() string {
-	if status, _ := m.compareFiles(); status.Differs {
+	if status := m.compareFiles(m.active()); status.Differs {
 		return status.Path
 	}
 	return ""
 }
 
-// compareFiles is like FileStatus, but skips the validation and the history. It also returns the
-// content of the first file that differs.
-func (m *Manager) compareFiles() (status FileStatus, differing *model.ConfigVersion) {
-	active := m.active()
+// compareFiles is like FileStatus, but skips the validation. The active version may be nil.
+func (m *Manager) compareFiles(active *model.ConfigVersion) FileStatus {
 	onDisk, err := m.opts.Files.Bundle()
-	status = FileStatus{Path: m.opts.Files.Main, Err: err}
+	status := FileStatus{Path: m.opts.Files.Main, Dir: filepath.Dir(m.opts.Files.Main), Err: err}
 	if err != nil || active == nil {
-		return status, nil
+		return status
 	}
-	for _, f := range m.files.split(active, onDisk) {
-		if !m.files.reconcile(active, f) && !status.Differs {
-			status.Path, status.Differs, differing = f.path, true, f.content
+	for _, f := range split(m.opts.Files, active, onDisk) {
+		switch state := m.files.observe(active, f); {
+		case state == current, status.Outdated: // one outdated file blocks a reload, so it matters most
+		case state != edited:
+			status.Path, status.Differs, status.Outdated = f.path, true, true
+		case !status.Differs && !f.matches(active):
+			status.Path, status.Differs = f.path, true
 		}
 	}
-	return status, differing
+	return status
 }
 
 // reportDrift updates tocsin_config_file_differs, and logs a warning when the files start to differ.
@@ -95,13 +77,18 @@ func (m *Manager) reportDrift() {
 	if active == nil {
 		return
 	}
-	status, _ := m.compareFiles()
+	status := m.compareFiles(active)
 	if started := m.metrics.recordDrift(status.Differs || status.Err != nil); !started {
 		return
 	}
 	attrs := []any{"file", status.Path, "rev", active.Rev}
-	if status.Err != nil {
+	switch {
+	case status.Err != nil:
 		attrs = append(attrs, "err", status.Err)
+	case status.Outdated:
+		attrs = append(attrs, "hint", "run `tocsin config export "+status.Dir+"` to fetch the current files")
+	default:
+		attrs = append(attrs, "hint", "reload to apply the edit")
 	}
-	m.log.Warn("Configuration file differs from the active version; run `tocsin config apply FILE` to activate it, or `tocsin config show` to see the active one", attrs...)
+	m.log.Warn("Configuration file differs from the active version", attrs...)
 }

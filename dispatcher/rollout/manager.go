@@ -42,9 +42,9 @@ type Cluster interface {
 	Ready() <-chan struct{}
 	// AskVoters calls [Vote] with request on every other reachable voter, and returns the objections.
 	AskVoters(ctx context.Context, request []byte) []model.Objection
-	// ConfigFilesOfMembers returns the result of [FileSums] on every other reachable member.
-	// complete is false if some member did not respond.
-	ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFileSums, complete bool)
+	// ConfigFilesOfMembers returns the result of [FileSums] on every other member that responds, and
+	// the number of all members, including this node.
+	ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFileSums, members int)
 }
 
 // Peers exchanges state with the other nodes through gossip.
@@ -72,16 +72,16 @@ type Options struct {
 	// configuration, which the node runs instead of its own file until the new cluster's version
 	// arrives.
 	Previous *model.ConfigVersion
-	// ApplyAgreedFiles applies a stale file that all members have. It suits files that a deployment
-	// tool keeps alike. Files that people edit may agree only because the edited one's node is gone.
-	ApplyAgreedFiles bool
+	// DeployedFiles is set if a tool keeps the files of all nodes alike, and may replace a node with
+	// one that has no data. An older file that all members have is then a deliberate revert.
+	DeployedFiles bool
 
 	Machine    *fsm.Machine
 	Proposer   Proposer
 	Cluster    Cluster
 	Peers      Peers
 	Dispatcher Dispatcher
-	Checksums  ChecksumStore
+	Marks      MarkStore
 	// ProbeIssuer returns an error if a sign-in provider does not respond. It may be nil.
 	ProbeIssuer func(context.Context, *config.OIDC) error
 	// AccessEffects describes how a new access block opens the API or rejects alerts, in one
@@ -100,7 +100,7 @@ type Options struct {
 type Manager struct {
 	opts    Options
 	log     *slog.Logger
-	files   localFiles
+	files   *localFiles
 	metrics *metrics
 
 	// running is the configuration that the dispatcher runs.
@@ -120,7 +120,7 @@ func New(o Options) *Manager {
 	m := &Manager{
 		opts:    o,
 		log:     o.Logger,
-		files:   localFiles{paths: o.Files, checksums: o.Checksums, log: o.Logger},
+		files:   &localFiles{marks: o.Marks, log: o.Logger},
 		metrics: newMetrics(o.Registerer),
 	}
 	m.lastLoad.Store(&loadOutcome{superseded: make(chan struct{})})

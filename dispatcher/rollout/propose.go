@@ -69,7 +69,7 @@ func (m *Manager) seed(ctx context.Context) {
 	if view.Config() != nil || view.Cluster() == "" {
 		return
 	}
-	file, err := m.files.read(nil, m.opts.Load)
+	file, err := read(m.opts.Files, nil, m.opts.Load)
 	if err != nil {
 		m.log.Error("Failed to load the configuration file as the cluster's first version", "file", m.opts.Files.Main, "err", err)
 		return
@@ -77,7 +77,7 @@ func (m *Manager) seed(ctx context.Context) {
 	file.Comment = "the configuration file of the first node"
 	file.Follow(nil)
 	file.ProposerFiles = sumsOf(file)
-	m.files.markUnedited(m.files.split(file, file)...) // so that an immediate edit counts as newer
+	m.files.markCurrent(split(m.opts.Files, file, file), file) // so that an immediate edit counts as newer
 
 	// This node's state may be behind. With Seed set, the state machine rejects the proposal if the
 	// cluster has a version already.

@@ -11,34 +11,36 @@ import (
 // that the configuration refers to must exist. Settings that are valid but cannot work are logged
 // as warnings.
 func ReadNew(files config.Paths, load config.Options, log *slog.Logger) (*model.ConfigVersion, error) {
-	return localFiles{paths: files, log: log}.readNew(nil, load)
-}
-
-// readNew is like ReadNew. For the check, parts that are not on disk, such as team files, are taken
-// from the active version, which may be nil.
-func (l localFiles) readNew(active *model.ConfigVersion, load config.Options) (*model.ConfigVersion, error) {
-	v, err := l.read(active, requireFiles(load))
+	v, err := files.Bundle()
 	if err != nil {
 		return nil, err
 	}
-	for _, w := range l.paths.Warnings(v.Over(active)) {
-		l.log.Warn("A part of the configuration cannot work", "place", w.Place(), "problem", w.Message)
+	if err := checkNew(files, v, load, log); err != nil {
+		return nil, err
 	}
 	return v, nil
+}
+
+// checkNew is like ReadNew, for a version that has been read from files already.
+func checkNew(files config.Paths, v *model.ConfigVersion, load config.Options, log *slog.Logger) error {
+	if err := files.Check(v, requireFiles(load)).Err(); err != nil {
+		return err
+	}
+	for _, w := range files.Warnings(v) {
+		log.Warn("A part of the configuration cannot work", "place", w.Place(), "problem", w.Message)
+	}
+	return nil
 }
 
 // read reads the main file, its templates and tocsin.yml. It checks them together with
 // the remaining files of the active version, which may be nil. The error lists every problem with
 // its file, line and column.
-func (l localFiles) read(active *model.ConfigVersion, load config.Options) (*model.ConfigVersion, error) {
-	v, err := l.paths.Bundle()
+func read(files config.Paths, active *model.ConfigVersion, load config.Options) (*model.ConfigVersion, error) {
+	v, err := files.Bundle()
 	if err != nil {
 		return nil, err
 	}
-	if active != nil {
-		v = l.withoutUneditedStarter(active, v)
-	}
-	if err := l.paths.Check(v.Over(active), load).Err(); err != nil {
+	if err := files.Check(v.Over(active), load).Err(); err != nil {
 		return nil, err
 	}
 	return v, nil

@@ -23,14 +23,14 @@ var errUnconfirmed = errors.New("cannot compare the file with the cluster's conf
 // rebuilds the receivers and restarts the group timers of this node, as a reload of Alertmanager does.
 //
 // Reload returns nil only if this node then runs the content of its files, so a script that copies
-// a file and reloads always notices a failure. The error is model.ErrConflict if a file is stale,
-// and temporary (see [model.IsTemporary]) if the cluster has no quorum.
+// a file and reloads always notices a failure. The error is model.ErrConflict if a file is
+// outdated, and temporary (see [model.IsTemporary]) if the cluster has no quorum.
 func (m *Manager) Reload(ctx context.Context, actor model.Actor) error {
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	m.log.Info("Loading configuration file", "file", m.opts.Files.Main)
 	err := m.reload(ctx, actor)
-	// Leave the metric alone for a stale or unconfirmed file, because neither the file nor the
+	// Leave the metric alone for an outdated or unconfirmed file, because neither the file nor the
 	// running version is broken.
 	if !errors.Is(err, model.ErrConflict) && !errors.Is(err, errUnconfirmed) {
 		m.metrics.recordReload(err == nil)
@@ -44,12 +44,14 @@ func (m *Manager) Reload(ctx context.Context, actor model.Actor) error {
 }
 
 func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
-	checkedAgainst := m.active()
-	onDisk, err := m.files.readNew(checkedAgainst, m.opts.Load)
+	onDisk, err := m.opts.Files.Bundle()
 	if err != nil {
 		return err
 	}
 	if m.opts.Machine.View().Cluster() == "" {
+		if err := checkNew(m.opts.Files, onDisk, m.opts.Load, m.log); err != nil {
+			return err
+		}
 		if err := m.runStandalone(onDisk); !errors.Is(err, errHasVersion) {
 			return err
 		}
@@ -57,20 +59,17 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 	for { // retry if another version is committed first
 		catchUpErr := m.opts.Proposer.CatchUp(ctx)
 		active := m.active()
-		next, err := m.files.mergeEdits(active, onDisk, func(stale localFile) bool {
-			if catchUpErr != nil {
-				return false // this node's history and list of members may be out of date
+		// Merge first, because an outdated file may not fit the cluster's other files. It needs a
+		// newer copy, not a correction.
+		next, err := m.merge(ctx, active, onDisk)
+		if err == nil {
+			if err := checkNew(m.opts.Files, next, m.opts.Load, m.log); err != nil {
+				return err
 			}
-			agreed, _ := m.isAgreed(ctx, stale)
-			if agreed {
-				m.log.Info("All members have the same new configuration file; proposing it", "file", stale.path)
-			}
-			return agreed
-		})
-
+		}
 		// A node that is behind may still propose an edit, because the state machine checks the
-		// base version. But it must not conclude that the files are unchanged or stale (I14).
-		nothingToPropose := next == active || errors.Is(err, model.ErrConflict)
+		// base version. But it must not conclude that the files are unchanged or outdated (I14).
+		nothingToPropose := next == active || err != nil
 		if catchUpErr != nil && (nothingToPropose || !model.IsTemporary(catchUpErr)) {
 			return fmt.Errorf("%w: %w", errUnconfirmed, catchUpErr)
 		}
@@ -79,11 +78,6 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
 		}
 		if next == active {
 			return m.rebuild(ctx, active.Rev)
-		}
-		if active != checkedAgainst {
-			if err := m.opts.Files.Check(next, requireFiles(m.opts.Load)).Err(); err != nil {
-				return err
-			}
 		}
 		if err := m.proposeEdits(ctx, actor, active, next, onDisk); !errors.Is(err, model.ErrConflict) {
 			return err
@@ -108,8 +102,7 @@ func (m *Manager) proposeEdits(ctx context.Context, actor model.Actor, active, n
 	if err != nil {
 		return fmt.Errorf("propose the configuration file to the cluster: %w", withProblems(err, m.opts.Files))
 	}
-	// Record the files as they were read: anything written since then is a new edit.
-	m.files.markUnedited(m.files.split(next, onDisk)...)
+	m.files.markCurrent(split(m.opts.Files, next, onDisk), next)
 	return m.WaitLoaded(ctx, rev)
 }
 

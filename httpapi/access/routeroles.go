@@ -131,6 +131,7 @@ var routeTable = [...]Route{
 	{"POST", adminPath + "/config/check", Operator},
 	{"POST", adminPath + "/config/plan", Operator},
 	{"GET", adminPath + "/config/diff", Viewer},
+	{"GET", adminPath + "/config/export", Admin}, // the original files contain secrets
 	{"GET", adminPath + "/config/history", Viewer},
 	{"GET", adminPath + "/config/routes", Viewer},
 	{"GET", adminPath + "/config/routes/test", Viewer},

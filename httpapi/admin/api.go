@@ -46,6 +46,7 @@ func (a *API) Register(g *echo.Group) {
 	g.GET("/why", a.getWhy, noStore)
 
 	g.GET("/config", a.getConfig, noStore)
+	g.GET("/config/export", a.exportConfig, noStore)
 	g.GET("/config/history", a.getHistory, noStore)
 	g.GET("/config/diff", a.getDiff, noStore)
 	g.GET("/config/routes", a.getRoutes, noStore)

@@ -43,6 +43,25 @@ type File struct {
 	Text string `json:"text"`
 }
 
+// ConfigFiles is the response of GET /config/export. It holds the original bytes of a version,
+// including its secrets.
+type ConfigFiles struct {
+	Rev uint64 `json:"rev"`
+	// MainFile is the name that the main file has on the responding node, without its directory.
+	MainFile  string         `json:"main_file"`
+	Main      []byte         `json:"main"`
+	Templates []OriginalFile `json:"templates,omitempty"`
+	Tocsin    []byte         `json:"tocsin,omitempty"`
+	// Teams holds the team files. Each file's Name is the name of its team.
+	Teams []OriginalFile `json:"teams,omitempty"`
+}
+
+// OriginalFile is like File, but its content need not be valid UTF-8.
+type OriginalFile struct {
+	Name    string `json:"name"`
+	Content []byte `json:"content"`
+}
+
 // ConfigDiff is the response of GET /config/diff. From and To are version numbers.
 type ConfigDiff struct {
 	From uint64 `json:"from"`

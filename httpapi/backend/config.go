@@ -22,6 +22,11 @@ type Versions interface {
 	// DifferingFile returns the path of this node's configuration file if it differs from the
 	// active version, and otherwise "".
 	DifferingFile() string
+	// MainFile returns the path of this node's main configuration file.
+	MainFile() string
+	// Export returns version rev with its secrets, or the active version if rev is 0, and records
+	// that in the audit log. It needs a quorum unless allowStale is set.
+	Export(ctx context.Context, actor model.Actor, rev uint64, allowStale bool) (*model.ConfigVersion, error)
 	// Check validates a proposed version. Only its file fields need to be set.
 	Check(context.Context, *model.ConfigVersion) config.Problems
 	// Apply makes v the active version, and returns its revision once this node runs it. A nonzero

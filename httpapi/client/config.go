@@ -21,6 +21,13 @@ func (c *Client) Config(ctx context.Context, rev uint64) (apitypes.ConfigVersion
 	return call[apitypes.ConfigVersion](ctx, c, request{method: http.MethodGet, path: path})
 }
 
+// ExportConfig returns the original files of version rev, or of the active version if rev is 0. It
+// needs a quorum unless stale is set.
+func (c *Client) ExportConfig(ctx context.Context, rev uint64, stale bool) (apitypes.ConfigFiles, error) {
+	query := url.Values{"rev": {strconv.FormatUint(rev, 10)}, "stale": {strconv.FormatBool(stale)}}
+	return call[apitypes.ConfigFiles](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "config", "export"}, query: query})
+}
+
 // ConfigHistory returns the most recent versions, newest first, up to the given limit. The
 // versions' files are omitted.
 func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]apitypes.ConfigVersion, error) {

@@ -7,27 +7,21 @@ import (
 )
 
 func checkConfigFile(rep *report, n *Facts) {
-	// Warn the operator against copying the masked configuration into the file, because every
-	// reload would then fail.
-	const maskedAdvice = "do not overwrite it with the output of `tocsin config show`, in which secrets are masked"
 	name, c := n.name(), &n.Config
+	fetch := "run `tocsin config export " + c.Dir + "` on that node to fetch the current files"
 	for _, problem := range c.LeftOut {
 		rep.fail(CheckTeams, name, problem, "correct the team's file, then run `tocsin config apply --team TEAM FILE`")
 	}
 	switch {
 	case c.Path == "":
 	case c.Error != "":
-		rep.warn(CheckConfigFile, name, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct or restore the file, but "+maskedAdvice)
+		rep.warn(CheckConfigFile, name, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct the file's permissions, or "+fetch)
 	case c.Invalid:
 		rep.warn(CheckConfigFile, name, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
-	case c.RolledBack:
-		rep.warn(CheckConfigFile, name, fmt.Sprintf("%s holds version %d, which was rolled back", c.Path, c.OldRev),
-			fmt.Sprintf("undo that change in the file, or its next edit and reload brings the change back; `tocsin config diff %d` shows what to change; %s", c.OldRev, maskedAdvice))
-	case c.OldRev != 0:
-		rep.warn(CheckConfigFile, name, fmt.Sprintf("%s differs from the cluster's configuration: it holds version %d, which a newer version has replaced", c.Path, c.OldRev),
-			fmt.Sprintf("copy the newer file to this node; `tocsin config diff %d` shows what changed; %s", c.OldRev, maskedAdvice))
+	case c.Outdated:
+		rep.warn(CheckConfigFile, name, c.Path+" is outdated, so a reload refuses it", fetch)
 	case c.Differs:
-		rep.warn(CheckConfigFile, name, c.Path+" differs from the cluster's configuration", "`tocsin config plan "+c.Path+"` shows the difference; then run `tocsin config apply "+c.Path+"`, or edit the file by hand; "+maskedAdvice)
+		rep.warn(CheckConfigFile, name, c.Path+" has an edit that has not been applied", "`tocsin config plan "+c.Path+"` shows the edit; reload that node to apply it")
 	default:
 		rep.ok(CheckConfigFile, name, c.Path+" matches the cluster's configuration")
 	}

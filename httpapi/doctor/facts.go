@@ -173,14 +173,14 @@ type FileMode struct {
 // ConfigFile compares a node's configuration file with the active version.
 type ConfigFile struct {
 	Path string `json:"path"`
+	// Dir is the node's configuration directory.
+	Dir string `json:"dir,omitempty"`
 	// LeftOut describes the team files that were skipped because they failed to load.
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Differs is set if the file differs from the active version.
 	Differs bool `json:"differs"`
-	// OldRev is the earlier version that the differing file holds, or 0.
-	OldRev uint64 `json:"old_rev,omitempty"`
-	// RolledBack is set if OldRev was rolled back.
-	RolledBack bool `json:"rolled_back,omitempty"`
+	// Outdated is set if the file lacks a change to the cluster's copy.
+	Outdated bool `json:"outdated,omitempty"`
 	// Invalid is set if the file differs and a reload would reject it.
 	Invalid bool   `json:"invalid,omitempty"`
 	Error   string `json:"error,omitempty"`

@@ -222,7 +222,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	f.OwnAddresses = doctor.OwnAddresses()
 	file := r.opts.Configs.FileStatus()
 	f.Config = doctor.ConfigFile{Path: file.Path, LeftOut: r.opts.Configs.Teams().SkippedFiles(), Differs: file.Differs, Invalid: file.Invalid}
-	f.Config.OldRev, f.Config.RolledBack = file.OldRev, file.RolledBack
+	f.Config.Dir, f.Config.Outdated = file.Dir, file.Outdated
 	if file.Err != nil {
 		f.Config.Error = file.Err.Error()
 	}

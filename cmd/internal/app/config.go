@@ -45,14 +45,14 @@ func (n *Node) startRollout() error {
 		Cluster:     n.cluster,
 		Peers:       n.cluster.Peers,
 		Dispatcher:  configTarget{n},
-		Checksums:   n.local,
+		Marks:       n.local,
 		ProbeIssuer: n.issuers.Probe,
 		CrashGuard:  n.crashGuard,
 		Logger:      n.opts.Logger,
 		Registerer:  n.opts.Registerer,
 
-		AccessEffects:    n.accessEffects,
-		ApplyAgreedFiles: n.opts.Settings.Raft.AutoRecover,
+		AccessEffects: n.accessEffects,
+		DeployedFiles: n.opts.Settings.Raft.AutoRecover,
 	})
 	importer := n.importer()
 	n.copyFromAlertmanagers(importer)

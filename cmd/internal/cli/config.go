@@ -71,7 +71,7 @@ func extensionFiles(v *apitypes.ConfigVersion) []apitypes.File {
 func (con *console) warnIfFileDiffers(v *apitypes.ConfigVersion) {
 	if f := v.DifferingFile; f != "" {
 		fmt.Fprintf(con.stderr, "Warning: %s on the responding node differs from this version.\n"+
-			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config apply %s` to apply it.\n", f, f, f)
+			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config export %s` to fetch the current files.\n", f, f, filepath.Dir(f))
 	}
 }
 

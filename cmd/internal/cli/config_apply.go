@@ -49,8 +49,8 @@ func newConfigRollbackCmd(r *remote) *cobra.Command {
 		Short: "Roll back to an older version",
 		Long: "Roll back to an older version. This creates a new version, so you can undo it.\n" +
 			"`tocsin config history` lists the versions.\n\n" +
-			"Update the nodes' configuration files too. Otherwise, the next time one is edited and\n" +
-			"reloaded, it is applied in full and undoes the rollback.",
+			"The nodes' files don't change, and a reload refuses them as outdated. Correct them where\n" +
+			"you keep them, or fetch the current files with `tocsin config export`.",
 		Args: argsBetween(1, 1, "a version number"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
@@ -88,8 +88,8 @@ func addTeamFlag(cmd *cobra.Command, team *string) {
 }
 
 // rollbackWarning is printed after an older version is applied.
-const rollbackWarning = "The nodes' configuration files were not changed. Update them too, or the next edit and reload will undo this.\n" +
-	"Hint: `tocsin config diff` shows what changed."
+const rollbackWarning = "The nodes' configuration files were not changed. If you keep them elsewhere, such as in Git, correct them there.\n" +
+	"Hint: `tocsin config diff` shows what changed, and `tocsin config export` fetches the current files."
 
 // applyConfig submits p and prints the resulting version.
 func (r *remote) applyConfig(cmd *cobra.Command, p apitypes.ConfigProposal, paths sourcePaths) error {
@@ -207,7 +207,6 @@ func readMainFile(p *apitypes.ConfigProposal, paths sourcePaths) error {
 			paths[t.Name] = filepath.Join(filepath.Dir(file), filepath.FromSlash(t.Name))
 		}
 	}
-	v = config.WithoutStarter(v)
 	if text := string(v.Tocsin); v.Tocsin != nil && p.Tocsin == nil {
 		p.Tocsin, paths[config.ExtensionsFile] = &text, config.Paths{Main: file}.ExtensionsPath()
 	}

@@ -1,77 +1,93 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"tocsin/dispatcher/config"
+	"tocsin/cmd/internal/configdir"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
 func newConfigExportCmd(r *remote) *cobra.Command {
-	var rev uint64
+	var (
+		rev   uint64
+		stale bool
+	)
 	cmd := &cobra.Command{
 		Use:   "export DIRECTORY",
-		Short: "Export the active configuration to a directory",
-		Long: "Export the active configuration to a directory: alertmanager.yml, its templates and\n" +
-			"tocsin.yml. Secrets are masked because nodes never reveal them. Fill them in before\n" +
-			"you use the files.",
+		Short: "Export the original configuration files, with their secrets",
+		Long: "Export the configuration to a directory: the main file, its templates, tocsin.yml and\n" +
+			"the teams' files, exactly as they were applied. This needs the admin role, and is\n" +
+			"recorded in the audit log.\n\n" +
+			"To bring a node up to date, run the command on that node, and name its configuration\n" +
+			"directory. Files that differ are moved to a subdirectory, so no edit is lost. New files\n" +
+			"get the owner and mode of the main file there; in an empty directory, the mode is 0600.\n" +
+			"Files that the configuration only names, such as certificates, are not included.",
 		Args: argsBetween(1, 1, "a directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				v, err := c.Config(ctx, rev)
+				files, err := c.ExportConfig(ctx, rev, stale)
 				if err != nil {
 					return err
 				}
-				files, err := exportConfig(&v, args[0])
+				result, err := configdir.Write(args[0], files.MainFile, exportedVersion(files))
 				if err != nil {
-					return err
+					return fmt.Errorf("export the configuration to %s: %w", args[0], err)
 				}
-				r.con.warnIfFileDiffers(&v)
-				return r.con.print(files, func(t *table) {
-					for _, f := range files {
-						t.row(f)
-					}
-				})
+				// This request makes the node compare its files with the active version. If they are the
+				// exported ones, the node then accepts an edit of them.
+				active, err := c.Config(ctx, 0)
+				if err != nil {
+					return fmt.Errorf("the files were exported, but the node did not check them: %w", err)
+				}
+				if filepath.Dir(active.DifferingFile) == filepath.Clean(args[0]) && active.Rev == files.Rev {
+					fmt.Fprintf(r.con.stderr, "Warning: %s on the responding node still differs from version %d.\n", active.DifferingFile, active.Rev)
+				}
+				return r.con.printExport(files.Rev, result)
 			})
 		},
 	}
 	cmd.Flags().Uint64Var(&rev, "rev", 0, "Version to export. Defaults to the active version.")
+	cmd.Flags().BoolVar(&stale, "stale", false, "Use the node's own state, which needs no quorum.")
 	return cmd
 }
 
-// exportConfig writes the files of v to dir and returns their paths. It fails rather than overwrite
-// a file.
-func exportConfig(v *apitypes.ConfigVersion, dir string) ([]string, error) {
-	files := append([]apitypes.File{{Name: config.MainFile, Text: v.YAML}}, extensionFiles(v)...)
-	for _, t := range v.Templates {
-		files = append(files, apitypes.File{Name: filepath.Base(t.Name), Text: t.Text})
-	}
-	var written []string
-	for _, f := range files {
-		name := filepath.Join(dir, f.Name)
-		if err := writeNewFile(name, f.Text); err != nil {
-			return nil, fmt.Errorf("export configuration: %w", err)
+func exportedVersion(files apitypes.ConfigFiles) *model.ConfigVersion {
+	convert := func(from []apitypes.OriginalFile) (to []model.ConfigFile) {
+		for _, f := range from {
+			to = append(to, model.ConfigFile{Name: f.Name, Text: f.Content})
 		}
-		written = append(written, name)
+		return to
 	}
-	return written, nil
+	return &model.ConfigVersion{YAML: files.Main, Templates: convert(files.Templates), Tocsin: files.Tocsin, Teams: convert(files.Teams)}
 }
 
-func writeNewFile(name, text string) error {
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+func (con *console) printExport(rev uint64, result configdir.Result) error {
+	out := struct {
+		Rev uint64 `json:"rev"`
+		configdir.Result
+	}{rev, result}
+	err := con.print(out, func(t *table) {
+		for _, f := range result.Files {
+			t.row(f.Path, string(f.Action))
+		}
+	})
+	if err != nil || con.output == formatJSON {
 		return err
 	}
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
+	con.printf("Exported version %d.\n", rev)
+	if result.KeptIn != "" {
+		con.printf("The previous files are in %s.\n", result.KeptIn)
 	}
-	_, err = f.WriteString(text)
-	return cmp.Or(err, f.Close())
+	for _, f := range result.Files {
+		if f.BelongsAt != "" {
+			con.printf("Hint: the configuration reads %s from %s; copy it there.\n", f.Path, f.BelongsAt)
+		}
+	}
+	return nil
 }

@@ -15,8 +15,8 @@ func newConfigReloadCmd(r *remote) *cobra.Command {
 		Short: "Reload a node's configuration file",
 		Long: "Reload a node's configuration file (--config.file). If the file has changed, it is\n" +
 			"applied to the whole cluster. The exit code is 0 only if the active configuration\n" +
-			"then matches the file. `systemctl reload tocsin` runs this command. See\n" +
-			"`tocsin help reload-failed` for when a file is considered stale.",
+			"then matches the file. `systemctl reload tocsin` runs this command. An outdated\n" +
+			"file is refused, even if it has been edited; see `tocsin help reload-failed`.",
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {

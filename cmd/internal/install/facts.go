@@ -24,10 +24,6 @@ type Facts struct {
 	DefaultConfig bool
 	// HasData is set if DataDir holds a node's data. Files left by Alertmanager do not count.
 	HasData bool
-	// HasExtensions is set if ExtensionsFile exists.
-	HasExtensions bool
-	// Migrating is set if DataDir holds files of Alertmanager.
-	Migrating bool
 	// HasSystemd is set if systemd is running, which is required to start the service.
 	HasSystemd bool
 	Firewall   Firewall
@@ -66,14 +62,10 @@ func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Fa
 		return f, err
 	}
 	for _, e := range entries {
-		if e.Name() == "silences" || e.Name() == "nflog" {
-			f.Migrating = true
-		} else {
+		if e.Name() != "silences" && e.Name() != "nflog" {
 			f.HasData = true
 		}
 	}
-	_, err = os.Lstat(m.hostPath(ExtensionsFile))
-	f.HasExtensions = !errors.Is(err, fs.ErrNotExist)
 	if m.Root != "" {
 		return f, nil // the remaining facts would describe the host, not the image
 	}

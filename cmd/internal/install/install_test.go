@@ -23,7 +23,6 @@ func plan(t *testing.T, fake *fakeMachine, o install.Options, change func(*insta
 		t.Fatal(err)
 	}
 	facts.Env, facts.HasData, facts.DefaultConfig = inspected.Env, inspected.HasData, inspected.DefaultConfig
-	facts.HasExtensions, facts.Migrating = inspected.HasExtensions, inspected.Migrating
 	if change != nil {
 		change(&facts)
 	}
@@ -153,44 +152,6 @@ func TestDefaultConfigWarning(t *testing.T) {
 	fake.write(install.ConfigFile, "theirs\n")
 	if warns() {
 		t.Error("unexpected warning for a custom configuration")
-	}
-}
-
-func TestInstallTurnsOnTemplatesOnlyForNewClusters(t *testing.T) {
-	for _, c := range []struct {
-		existing, wantNote string
-		wantOn             bool
-	}{
-		{install.EnvFile, "", true},
-		{install.ConfigFile, "to keep Alertmanager's", true},
-		{install.ConfigFile, "joins a cluster or restores a backup", true},
-		{install.DataDir + "/nflog", "keep Alertmanager's templates", false},
-		{install.DataDir + "/state.db", "", false},
-		{install.ExtensionsFile, "", false},
-	} {
-		fake := newFakeMachine(t)
-		fake.write(c.existing, "# theirs\n")
-		p := plan(t, fake, threeNodes, nil)
-		if err := install.Run(t.Context(), &fake.machine, p.Steps, new(outcomes).report); err != nil {
-			t.Fatal(err)
-		}
-		text, _ := os.ReadFile(filepath.Join(fake.machine.Root, install.ExtensionsFile))
-		notes := strings.Join(p.Notes, "\n")
-		if on := strings.Contains(string(text), "\nmessages: tocsin\n"); on != c.wantOn || !strings.Contains(notes, c.wantNote) {
-			t.Errorf("with %s: tocsin.yml = %q, notes = %q; want templates on = %v and the note %q", c.existing, text, notes, c.wantOn, c.wantNote)
-		}
-	}
-}
-
-// A join token can also bootstrap a cluster.
-func TestInstallWithTokenTurnsOnTemplates(t *testing.T) {
-	fake, o := newFakeMachine(t), threeNodes
-	o.Token = "token\n"
-	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, o, nil).Steps, new(outcomes).report); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(filepath.Join(fake.machine.Root, install.ExtensionsFile)); err != nil {
-		t.Error(err)
 	}
 }
 

@@ -17,10 +17,8 @@ const (
 	ConfigDir   = "/etc/tocsin"
 	DataDir     = "/var/lib/tocsin"
 	ConfigFile  = ConfigDir + "/alertmanager.yml"
-	// ExtensionsFile is created only for a new cluster; see Plan.addExtensions.
-	ExtensionsFile = ConfigDir + "/tocsin.yml"
-	EnvFile        = ConfigDir + "/tocsin.env"
-	TokenFile      = ConfigDir + "/join-token"
+	EnvFile     = ConfigDir + "/tocsin.env"
+	TokenFile   = ConfigDir + "/join-token"
 )
 
 // Contents of the installed files. In unitText, @BINARY@ stands for the binary's path.
@@ -123,9 +121,6 @@ func (f File) IsDir() bool { return f.Mode.IsDir() }
 
 // Files returns all files and directories of an installation. Each directory precedes its contents.
 // The binary argument is the content of the executable.
-//
-// The list has no tocsin.yml, because a package cannot tell a new cluster from a migration. See
-// Plan.addExtensions.
 func Files(l Layout, binary []byte, docs []Doc) []File {
 	files := []File{
 		{Path: ConfigDir, Description: "configuration directory", Mode: fs.ModeDir | 0o750, Group: accountName, Preserve: true},

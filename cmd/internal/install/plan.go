@@ -5,8 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"tocsin/dispatcher/config"
 )
 
 // Plan is the list of steps that installs or removes Tocsin.
@@ -35,7 +33,6 @@ func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 		}
 	}
 	p.addFiles(files, f, o)
-	p.addExtensions(f)
 	if f.Firewall != NoFirewall && !o.NoFirewall {
 		p.addFirewall(env, f)
 	}
@@ -79,28 +76,6 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 		p.Steps = append(p.Steps, fileStep{File{
 			Path: TokenFile, Description: "join token", Mode: 0o640, Group: accountName, Text: []byte(o.Token),
 		}})
-	}
-}
-
-// addExtensions adds the step that creates tocsin.yml, which turns on Tocsin's templates. It does so
-// only on a new machine, because an upgrade or a migration must not change notifications.
-func (p *Plan) addExtensions(f Facts) {
-	if f.HasExtensions || f.HasData {
-		return
-	}
-	if f.Migrating {
-		p.Notes = append(p.Notes, "notifications keep Alertmanager's templates; to use Tocsin's, see `tocsin help templates`")
-		return
-	}
-	p.Steps = append(p.Steps, fileStep{File{
-		Path: ExtensionsFile, Description: "Tocsin's own settings", Mode: 0o640, Group: accountName, Text: []byte(config.StarterExtensions), Preserve: true,
-	}})
-	if !f.DefaultConfig {
-		p.Notes = append(p.Notes, "if this node starts a new cluster, it uses Tocsin's templates where you have none; to keep Alertmanager's, write `messages: alertmanager` in "+
-			ExtensionsFile+" and run `tocsin config apply "+ExtensionsFile+"`")
-		// The node finds out only later whether it bootstraps a cluster: a token can do either.
-		p.Notes = append(p.Notes, "if this node joins a cluster or restores a backup instead, the templates don't change, and "+ExtensionsFile+
-			" is ignored until you edit it. Replace it with the cluster's tocsin.yml, or delete it if the cluster has none")
 	}
 }
 

@@ -158,7 +158,7 @@ func backupOf(t *testing.T, m *fsm.Machine, origin backup.Origin) []byte {
 func writeLocal(t *testing.T, path string, f *filler) {
 	local, err := store.OpenLocal(path, atSampleTime)
 	check(t, err)
-	check(t, local.SetConfigFileAt(sampleConfigFile, 1, filled[[32]byte](f)))
+	check(t, local.SetConfigFileMark(sampleConfigFile, filled[model.ConfigFileMark](f)))
 	local.Journal.PutSend(filled[model.Send](f))
 	local.Journal.PutOverlay(filled[model.Overlay](f))
 	signed := filled[command.Signed](f)

@@ -1,0 +1,11 @@
+//go:build !unix
+
+package configdir
+
+import (
+	"io/fs"
+	"os"
+)
+
+// copyOwner does nothing, because files on Windows inherit the permissions of their directory.
+func copyOwner(*os.Root, string, fs.FileInfo) error { return nil }

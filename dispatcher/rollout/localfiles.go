@@ -1,0 +1,152 @@
+package rollout
+
+import (
+	"cmp"
+	"log/slog"
+	"sync"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// MarkStore remembers a mark for each local file across restarts. It is implemented by store.Local.
+type MarkStore interface {
+	// ConfigFileMark returns the mark of the named file, or the zero value if it has none.
+	ConfigFileMark(name string) (model.ConfigFileMark, error)
+	SetConfigFileMark(name string, mark model.ConfigFileMark) error
+}
+
+// fileState relates a local file to the cluster's copy of it, as Git relates a branch to its
+// upstream.
+type fileState uint8
+
+const (
+	// current means that the file matches the cluster's copy, apart from comments and layout. A
+	// missing tocsin.yml also counts as current, because a reload leaves the cluster's copy alone.
+	current fileState = iota
+	// edited means that the file matched the cluster's copy, and has changed since. Only the fact of
+	// the change matters, so a revert in Git is an edit like any other.
+	edited
+	// outdated means that the file has not changed since the cluster's copy arrived at this node,
+	// and differs from it. The packaged default file on a new member is outdated too.
+	outdated
+	// diverged means that the file was outdated, and has changed since.
+	diverged
+)
+
+// localFiles tracks the state of this node's configuration files.
+//
+// The main file and tocsin.yml are tracked separately. Editing one does not bring back an old copy
+// of the other, and a version that changes only one of them does not make the other outdated.
+type localFiles struct {
+	marks MarkStore
+	log   *slog.Logger
+	// mu is held from reading a mark until replacing it.
+	mu sync.Mutex
+}
+
+// localFile is this node's copy of either the main file with its templates, or tocsin.yml.
+type localFile struct {
+	name, path string
+	// content is a partial version that holds only this file.
+	content *model.ConfigVersion
+	// sum is the checksum of content, or zero if the file does not exist.
+	sum [32]byte
+	// upstream identifies the cluster's copy of the file.
+	upstream model.ConfigFileID
+}
+
+// split separates onDisk, which was read from paths, into the main file and tocsin.yml.
+func split(paths config.Paths, active, onDisk *model.ConfigVersion) []localFile {
+	local, cluster := sumsOf(onDisk), sumsOf(active)
+	main := localFile{
+		name: config.MainFile, path: paths.Main, sum: local.Main,
+		content:  &model.ConfigVersion{YAML: onDisk.YAML, Templates: onDisk.Templates},
+		upstream: model.ConfigFileID{Rev: cmp.Or(active.MainRev, active.Rev), Sum: cluster.Main},
+	}
+	extensions := localFile{
+		name: config.ExtensionsFile, path: paths.ExtensionsPath(), sum: local.Tocsin,
+		content:  &model.ConfigVersion{Tocsin: onDisk.Tocsin},
+		upstream: model.ConfigFileID{Rev: cmp.Or(active.TocsinRev, active.Rev), Sum: cluster.Tocsin},
+	}
+	if len(active.Tocsin) == 0 {
+		extensions.upstream.Sum = [32]byte{} // an empty file becomes a missing one when it is stored
+	}
+	return []localFile{main, extensions}
+}
+
+// exists reports whether the file is on this node's disk.
+func (f localFile) exists() bool { return f.sum != [32]byte{} }
+
+// matches reports whether f has the same content as the active version's copy, apart from comments
+// and layout. Configuration management often writes the host name into each file.
+func (f localFile) matches(active *model.ConfigVersion) bool {
+	if !f.exists() {
+		return len(active.Tocsin) == 0
+	}
+	withFile := f.content.Over(active)
+	if withFile.SHA256 == active.SHA256 {
+		return true
+	}
+	diff, err := config.Compare(active, withFile)
+	return err == nil && diff.Empty()
+}
+
+// mark returns a mark for the present content of f.
+func (f localFile) mark(matched bool) model.ConfigFileMark {
+	return model.ConfigFileMark{Upstream: f.upstream, Local: f.sum, Matched: matched}
+}
+
+// observe returns the state of f. It marks the file when it first sees the cluster's copy, and
+// whenever the file is current, because later states are relative to those moments.
+func (l *localFiles) observe(active *model.ConfigVersion, f localFile) fileState {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last, err := l.marks.ConfigFileMark(f.name)
+	if err != nil {
+		l.warnUnmarked(err) // continue as a new node would, which refuses any difference
+	}
+	isKnown := last.Upstream == f.upstream
+	changed := isKnown && last.Local != f.sum
+
+	switch {
+	case changed && last.Matched && f.content.Over(active).SHA256 != active.SHA256:
+		return edited
+	case f.matches(active):
+		l.setMark(f, true)
+		return current
+	case !isKnown:
+		l.setMark(f, false)
+	}
+	switch {
+	case !f.exists():
+		return current
+	case changed:
+		return diverged
+	default:
+		return outdated
+	}
+}
+
+// markCurrent records that files have become the cluster's copies, so that anything written since
+// they were read counts as an edit.
+func (l *localFiles) markCurrent(files []localFile, active *model.ConfigVersion) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range files {
+		if f.matches(active) {
+			l.setMark(f, true)
+		}
+	}
+}
+
+// setMark replaces the mark of f. The caller must hold l.mu.
+func (l *localFiles) setMark(f localFile, matched bool) {
+	if err := l.marks.SetConfigFileMark(f.name, f.mark(matched)); err != nil {
+		l.warnUnmarked(err)
+	}
+}
+
+func (l *localFiles) warnUnmarked(err error) {
+	l.log.Warn("Failed to track the configuration file; the next reload may refuse it as outdated", "err", err)
+}
