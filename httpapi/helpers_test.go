@@ -187,7 +187,7 @@ func (f *fakes) Plan(context.Context, *model.ConfigVersion) (plan.Plan, error) {
 	return plan.Plan{}, nil
 }
 
-func (f *fakes) Apply(context.Context, model.Actor, *model.ConfigVersion, uint64) (uint64, error) {
+func (f *fakes) Apply(context.Context, model.Actor, *model.ConfigVersion, uint64, model.ConfigSource) (uint64, error) {
 	return 0, errors.New("not in these tests")
 }
 

@@ -72,7 +72,7 @@ func (im *importAttempt) importConfig(ctx context.Context) error {
 	if next == nil || next.Sum() == active.Sum() {
 		return nil
 	}
-	err := im.opts.CheckConfig(ctx, next)
+	err := im.opts.CheckConfig(ctx, next, model.SourceEdit)
 	if _, invalid := errors.AsType[*config.InvalidError](err); invalid && ctx.Err() == nil {
 		im.refuse(model.RefusedImport{Kind: kindConfig, ID: old.Hash()}, err)
 		return nil

@@ -60,8 +60,9 @@ type Options struct {
 	CatchUp func(ctx context.Context) error
 	// WaitLoaded waits until this node runs at least the given version of the configuration.
 	WaitLoaded func(ctx context.Context, rev uint64) error
-	// CheckConfig returns a *config.InvalidError if a voter cannot load v.
-	CheckConfig func(ctx context.Context, v *model.ConfigVersion) error
+	// CheckConfig returns a *config.InvalidError if a voter cannot load v, or if v would open the
+	// API by omission.
+	CheckConfig func(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error
 	// AutoJoin makes the only member of a cluster join the cluster of its configured peers.
 	AutoJoin bool
 	// Authorize returns the owner of an API token of the new cluster. It returns an error if the

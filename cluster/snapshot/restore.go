@@ -74,7 +74,12 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *f
 	result.Changes = len(plan.Commands)
 	if plan.Config != nil {
 		result.Changes++
-		if err := s.opts.Configs.CheckOnAllVoters(ctx, &plan.Config.Version); err != nil {
+		// A dry run reports a change of the access block instead of refusing it.
+		source := model.EarlierSource(o.ChangeAccess || o.DryRun)
+		if err := s.opts.Configs.CheckOnAllVoters(ctx, &plan.Config.Version, source); err != nil {
+			return err
+		}
+		if result.AccessChange, err = s.opts.Configs.AccessChange(ctx, &plan.Config.Version); err != nil {
 			return err
 		}
 	}

@@ -36,8 +36,11 @@ type Node interface {
 
 // Configs checks and loads the configuration in a backup.
 type Configs interface {
-	// CheckOnAllVoters returns an error if any reachable voter cannot load v.
-	CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion) error
+	// CheckOnAllVoters returns an error if any reachable voter cannot load v, or if a version from
+	// source may not change the access block as v does.
+	CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error
+	// AccessChange describes how the access block of v differs from the active one, if it does.
+	AccessChange(ctx context.Context, v *model.ConfigVersion) (string, error)
 	// WaitLoaded waits until this node runs version rev or a newer one.
 	WaitLoaded(ctx context.Context, rev uint64) error
 }

@@ -39,12 +39,16 @@ func (n *testNode) Propose(ctx context.Context, actor model.Actor, cmds ...comma
 	return n.log.ProposeAs(ctx, actor, cmds...)
 }
 
-func (*testNode) CatchUp(context.Context) error                                  { return nil }
-func (*testNode) ID() model.NodeID                                               { return "n1" }
-func (*testNode) Name() string                                                   { return "node.1" }
-func (*testNode) Now() time.Time                                                 { return time.Now() }
-func (*testNode) WaitLoaded(context.Context, uint64) error                       { return nil }
-func (n *testNode) CheckOnAllVoters(context.Context, *model.ConfigVersion) error { return n.objection }
+func (*testNode) CatchUp(context.Context) error            { return nil }
+func (*testNode) ID() model.NodeID                         { return "n1" }
+func (*testNode) Name() string                             { return "node.1" }
+func (*testNode) Now() time.Time                           { return time.Now() }
+func (*testNode) WaitLoaded(context.Context, uint64) error { return nil }
+func (n *testNode) CheckOnAllVoters(context.Context, *model.ConfigVersion, model.ConfigSource) error {
+	return n.objection
+}
+
+func (*testNode) AccessChange(context.Context, *model.ConfigVersion) (string, error) { return "", nil }
 
 var admin = model.Actor{Name: "user:ada"}
 

@@ -39,6 +39,17 @@ func (a *Access) LeavesAnonymousOpen() bool {
 	return a != nil && len(a.Grants) > 0 && a.Anonymous == ""
 }
 
+// AnonymousRole returns the role of anonymous requests, with the default filled in. a may be nil.
+func (a *Access) AnonymousRole() string {
+	if a == nil || a.Anonymous == "" {
+		return "operator"
+	}
+	return a.Anonymous
+}
+
+// IsClosed reports whether anonymous requests may do less than by default. a may be nil.
+func (a *Access) IsClosed() bool { return a.AnonymousRole() != "operator" }
+
 // AccessToken is an API token whose secret each node reads from a file.
 type AccessToken struct {
 	Name       string `yaml:"name"`

@@ -13,12 +13,12 @@ import (
 )
 
 // Apply makes v the active version, and returns its number once this node runs it. The caller needs
-// to set only the files, checksum, author and comment of v. A nonzero baseRev must be the number of
-// the active version.
+// to set only the files, checksum, author and comment of v. baseRev must be the number of the
+// active version, or 0 if there is none.
 //
 // Apply returns a *config.InvalidError if this node or another voter cannot load v, and
-// model.ErrConflict if baseRev is not active.
-func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error) {
+// model.ErrConflict if baseRev is not active. It also returns the errors of [CheckAccess].
+func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64, source model.ConfigSource) (uint64, error) {
 	if problems := m.Check(ctx, v); len(problems) > 0 {
 		return 0, &config.InvalidError{Problems: problems}
 	}
@@ -26,7 +26,7 @@ func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigV
 		v.Follow(active)
 	}
 	v.ProposerFiles = FileSums(m.opts.Files)
-	rev, err := m.proposeIfAccepted(ctx, actor, command.PutConfig{BaseRev: baseRev, Token: newToken(), Version: *v})
+	rev, err := m.proposeFrom(ctx, actor, source, command.PutConfig{Seed: baseRev == 0, BaseRev: baseRev, Token: newToken(), Version: *v})
 	if errors.Is(err, model.ErrConflict) {
 		return 0, model.Errorf(model.ErrConflict, "the configuration was changed concurrently")
 	}
@@ -36,10 +36,22 @@ func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigV
 	return rev, m.WaitLoaded(ctx, rev)
 }
 
-// proposeIfAccepted asks the other voters to check a version, and proposes it if none objects. This
+// proposeIfAccepted is proposeFrom for edited files.
+func (m *Manager) proposeIfAccepted(ctx context.Context, actor model.Actor, put command.PutConfig) (uint64, error) {
+	return m.proposeFrom(ctx, actor, model.SourceEdit, put)
+}
+
+// proposeFrom asks the other voters to check a version, and proposes it if none objects. This
 // node must have checked it already. A voter that cannot load the active version could not send
 // notifications, because the ledger would refuse its claims (I13).
-func (m *Manager) proposeIfAccepted(ctx context.Context, actor model.Actor, put command.PutConfig) (uint64, error) {
+func (m *Manager) proposeFrom(ctx context.Context, actor model.Actor, source model.ConfigSource, put command.PutConfig) (uint64, error) {
+	active := m.active()
+	if revOf(active) != put.BaseRev {
+		return 0, model.ErrConflict // the checks must compare the version with the one that it replaces
+	}
+	if err := CheckAccess(ctx, active, &put.Version, source); err != nil {
+		return 0, err
+	}
 	if err := m.checkLostTemplates(&put.Version); err != nil {
 		return 0, err
 	}

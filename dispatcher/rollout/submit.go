@@ -17,7 +17,7 @@ const maxSubmitAttempts = 32
 type Versions interface {
 	Active() *model.ConfigVersion
 	Version(rev uint64) (*model.ConfigVersion, bool, error)
-	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
+	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64, source model.ConfigSource) (uint64, error)
 }
 
 // Change replaces some files of the configuration and keeps the rest.
@@ -26,6 +26,8 @@ type Change struct {
 	Files *model.ConfigVersion
 	// FromRev, if not 0, is an earlier version whose files are restored.
 	FromRev uint64
+	// ChangeAccess allows version FromRev to have a different access block than the active version.
+	ChangeAccess bool
 	// Team, if set, restores only that team's file from version FromRev.
 	Team string
 	// BaseRev, if not 0, is the version that must be active for the change to succeed.
@@ -62,13 +64,21 @@ func submitOnce(ctx context.Context, versions Versions, actor model.Actor, c Cha
 		return active, false, nil
 	}
 	next.Author, next.Comment = authorOf(actor, c.Author), c.Comment
-	rev, err := versions.Apply(ctx, actor, next, revOf(active))
+	rev, err := versions.Apply(ctx, actor, next, revOf(active), c.Source())
 	if err != nil {
 		return nil, false, err
 	}
 	applied := *next
 	applied.Rev = rev
 	return &applied, true, nil
+}
+
+// Source returns the source of the version that c builds.
+func (c Change) Source() model.ConfigSource {
+	if c.FromRev == 0 {
+		return model.SourceEdit
+	}
+	return model.EarlierSource(c.ChangeAccess)
 }
 
 // Build returns the files that result from applying c to base, which may be nil. It returns

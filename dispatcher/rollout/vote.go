@@ -22,10 +22,14 @@ func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion) config.Prob
 }
 
 // CheckOnAllVoters returns a *config.InvalidError if this node or another reachable voter cannot
-// load v. It is for callers that propose a version themselves, together with other commands.
-func (m *Manager) CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion) error {
+// load v. It also returns the errors of [CheckAccess]. It is for callers that propose a version
+// themselves, together with other commands.
+func (m *Manager) CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error {
 	if problems := m.Check(ctx, v); len(problems) > 0 {
 		return &config.InvalidError{Problems: problems}
+	}
+	if err := CheckAccess(ctx, m.active(), v, source); err != nil {
+		return err
 	}
 	return m.checkOnVoters(ctx, v)
 }

@@ -75,7 +75,7 @@ func (p *Plan) planConfig(live, backup *fsm.View, o RestoreOptions) {
 	v := *saved.Texts()
 	v.Author, v.Comment = o.Author, fmt.Sprintf("version %d of the backup of %s", saved.Rev, o.Name)
 	p.ConfigFrom = saved.Rev
-	p.Config = &command.PutConfig{BaseRev: base, Version: v}
+	p.Config = &command.PutConfig{Seed: current == nil, BaseRev: base, Version: v}
 	// Use a deterministic token, so that a retried restore is recognized as the same proposal.
 	sum := sha256.Sum256(fmt.Appendf(nil, "restore %d %x %x", base, v.SHA256, live.Cluster()))
 	copy(p.Config.Token[:], sum[:])

@@ -34,6 +34,8 @@ type RestoreOptions struct {
 	DryRun bool
 	// Tokens also restores API tokens that have been revoked since the backup.
 	Tokens bool
+	// ChangeAccess accepts a backup whose access block differs from the active one.
+	ChangeAccess bool
 }
 
 // RestoreResult describes the changes that a restore made, or would make.
@@ -50,8 +52,10 @@ type RestoreResult struct {
 	OtherIncarnation bool `json:"other_incarnation,omitempty"`
 	// ConfigFrom is the version in the backup that was restored as ConfigRev. Both are 0 if the
 	// active version already matches the backup.
-	ConfigFrom      uint64 `json:"config_from,omitempty"`
-	ConfigRev       uint64 `json:"config_rev,omitempty"`
+	ConfigFrom uint64 `json:"config_from,omitempty"`
+	ConfigRev  uint64 `json:"config_rev,omitempty"`
+	// AccessChange describes how the access block changes, if it does.
+	AccessChange    string `json:"access_change,omitempty"`
 	SilencesCreated int    `json:"silences_created"`
 	SilencesChanged int    `json:"silences_changed"`
 	SilencesExpired int    `json:"silences_expired"`

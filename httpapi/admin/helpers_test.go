@@ -216,7 +216,7 @@ func (f *fakeServices) Check(context.Context, *model.ConfigVersion) config.Probl
 	return f.problems
 }
 
-func (f *fakeServices) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, base uint64) (uint64, error) {
+func (f *fakeServices) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, base uint64, _ model.ConfigSource) (uint64, error) {
 	f.applied, f.base = v, base
 	return 3, f.err
 }

@@ -32,7 +32,7 @@ type Versions interface {
 	// Apply makes v the active version, and returns its revision once this node runs it. A nonzero
 	// baseRev must equal the active revision, or Apply returns model.ErrConflict. If a voter cannot
 	// load v, Apply returns a *config.InvalidError.
-	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
+	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64, source model.ConfigSource) (uint64, error)
 }
 
 // Planner predicts the effects of activating a version that has passed Versions.Check.

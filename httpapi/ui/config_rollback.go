@@ -157,7 +157,7 @@ func (u *UI) rollBack(c echo.Context) error {
 	}
 	v, actor := rollbackVersion(old), access.Actor(c.Request().Context())
 	v.Author = actor.Name
-	if _, err = u.svc.Versions.Apply(c.Request().Context(), actor, v, base); err != nil {
+	if _, err = u.svc.Versions.Apply(c.Request().Context(), actor, v, base, model.SourceEarlier); err != nil {
 		status, text := u.describeError(err)
 		if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) {
 			status, text = http.StatusBadRequest, "Not rolled back: "+invalid.Error()+"."

@@ -104,7 +104,7 @@ func (n *node) Version(rev uint64) (*model.ConfigVersion, bool, error) {
 
 func (n *node) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
 
-func (n *node) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error) {
+func (n *node) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, baseRev uint64, _ model.ConfigSource) (uint64, error) {
 	if n.writeErr != nil {
 		return 0, n.writeErr
 	}

@@ -1,0 +1,80 @@
+package rollout
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"reflect"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// The access block is versioned with the rest of the configuration, and its absence means an open
+// API. Without the rule in this file, an outdated file would open the API by accident, and so would
+// a rollback or a restore, which could also bring back a revoked token.
+
+// CheckAccess returns an error of the kind model.ErrInvalid if next must not follow active, which
+// may be nil, because of its access block:
+//
+//   - Once the API is closed, an edit must set access.anonymous. Opening it takes an explicit
+//     "anonymous: operator".
+//   - An earlier version must have the active access block, unless the user allows the change.
+func CheckAccess(ctx context.Context, active, next *model.ConfigVersion, source model.ConfigSource) error {
+	if source == model.SourceEarlierWithAccess {
+		return nil
+	}
+	from, to, err := accessBlocks(ctx, active, next)
+	switch {
+	case err != nil:
+		return err
+	case source == model.SourceEarlier && !reflect.DeepEqual(from, to):
+		return &model.Error{
+			Kind:    model.ErrInvalid,
+			Message: "the earlier version changes the access block of tocsin.yml: " + describeAccessChange(from, to),
+			Hint:    "to restore its access block too, pass --change-access (in the API, change_access)",
+		}
+	case from.IsClosed() && to.Anonymous == "":
+		return &config.InvalidError{Problems: config.Problems{{
+			File: config.ExtensionsFile,
+			Message: "access.anonymous is not set, which would open the API to anyone; keep the active access block, which has anonymous: " +
+				from.Anonymous + ", or write anonymous: operator to open the API",
+		}}}
+	}
+	return nil
+}
+
+// AccessChange describes how the access block of v differs from the active one. It returns "" if
+// they are the same.
+func (m *Manager) AccessChange(ctx context.Context, v *model.ConfigVersion) (string, error) {
+	from, to, err := accessBlocks(ctx, m.active(), v)
+	if err != nil || reflect.DeepEqual(from, to) {
+		return "", err
+	}
+	return describeAccessChange(from, to), nil
+}
+
+// accessBlocks returns the access blocks to compare. A missing block is empty. So are both blocks
+// if there is no active version, or if tocsin.yml is unchanged.
+func accessBlocks(ctx context.Context, active, next *model.ConfigVersion) (from, to *config.Access, err error) {
+	none := new(config.Access)
+	if active == nil || bytes.Equal(active.Tocsin, next.Tocsin) {
+		return none, none, nil
+	}
+	const dir = "/" // any directory will do, as long as both blocks have the same
+	if from, err = config.ParseAccess(ctx, active.Tocsin, dir); err != nil {
+		from = &config.Access{Anonymous: "none"} // the API treats an invalid block like this
+	}
+	if to, err = config.ParseAccess(ctx, next.Tocsin, dir); err != nil {
+		return nil, nil, model.Errorf(model.ErrInvalid, "the access block is invalid: %v", err)
+	}
+	return cmp.Or(from, none), cmp.Or(to, none), nil
+}
+
+// describeAccessChange summarizes the difference between two blocks that are not equal.
+func describeAccessChange(from, to *config.Access) string {
+	if from.AnonymousRole() == to.AnonymousRole() {
+		return "the tokens or other settings differ, but anonymous requests keep the role " + to.AnonymousRole()
+	}
+	return "anonymous requests get the role " + to.AnonymousRole() + " instead of " + from.AnonymousRole()
+}
