@@ -2,8 +2,6 @@ package rollout
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -67,9 +65,7 @@ func TestClosedAPIStaysClosed(t *testing.T) {
 			return err
 		}
 		reload := func(text string) error {
-			if err := os.WriteFile(filepath.Join(filepath.Dir(n.file), config.ExtensionsFile), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			n.writeExtensions(text)
 			return n.reload()
 		}
 		first, removal := n.manager.Active(), &model.ConfigVersion{Tocsin: []byte{}}

@@ -30,9 +30,6 @@ const (
 // testNode runs a Manager on a real state machine, and fakes its Cluster, Peers and Dispatcher.
 // It needs a synctest bubble.
 type testNode struct {
-	// editedByHand turns Options.ApplyAgreedFiles off at the next start.
-	editedByHand bool
-
 	t       *testing.T
 	manager *Manager
 	log     *fsmtest.Log
@@ -40,18 +37,44 @@ type testNode struct {
 	file    string
 	ready   chan struct{}
 	stop    func()
+	running atomic.Bool
 
 	// extensions is the value of --config.extensions-file at the next start.
 	extensions string
+	// deployedFiles is the value of Options.DeployedFiles at the next start.
+	deployedFiles bool
 	// objections is the response of the other voters.
 	objections []model.Objection
-	// otherFiles holds the main files of the other members that respond.
-	otherFiles []string
-	memberDown atomic.Bool
+	// others are the other members of the cluster. By default, the node is the only member.
+	others []member
 
 	applied    []uint64 // versions passed to Apply
 	renumbered uint64   // last version passed to Renumber
 	announced  uint64   // last version passed to ConfigLoaded
+}
+
+// member is another node of a testNode's cluster.
+type member interface {
+	// fileSums returns the checksums of the member's files, or false if it does not respond.
+	fileSums() (model.ConfigFileSums, bool)
+}
+
+// fakeMember is a member with a fixed main file.
+type fakeMember struct {
+	yaml string
+	down atomic.Bool
+}
+
+func memberWith(yaml string) *fakeMember { return &fakeMember{yaml: yaml} }
+
+func memberDown() *fakeMember {
+	m := memberWith(firstYAML)
+	m.down.Store(true)
+	return m
+}
+
+func (m *fakeMember) fileSums() (model.ConfigFileSums, bool) {
+	return sumsOf(&model.ConfigVersion{YAML: []byte(m.yaml)}), !m.down.Load()
 }
 
 // newTestNode starts a member of a cluster, with yaml in its configuration file.
@@ -65,12 +88,18 @@ func newTestNode(t *testing.T, yaml string) *testNode {
 // newStandaloneNode starts a node without a cluster.
 func newStandaloneNode(t *testing.T, yaml string) *testNode {
 	t.Helper()
+	return newNodeOn(t, fsmtest.NewLog(t), yaml)
+}
+
+// newNodeOn starts a node that uses the state machine of log.
+func newNodeOn(t *testing.T, log *fsmtest.Log, yaml string) *testNode {
+	t.Helper()
 	dir := t.TempDir()
 	local, err := store.OpenLocal(filepath.Join(dir, "local.db"), store.Options{NoSync: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &testNode{t: t, log: fsmtest.NewLog(t), local: local, file: filepath.Join(dir, "alertmanager.yml"), ready: make(chan struct{})}
+	n := &testNode{t: t, log: log, local: local, file: filepath.Join(dir, "alertmanager.yml"), ready: make(chan struct{})}
 	n.write(yaml)
 	n.start()
 	t.Cleanup(func() {
@@ -84,16 +113,21 @@ func newStandaloneNode(t *testing.T, yaml string) *testNode {
 func (n *testNode) start() {
 	files := config.Paths{Main: n.file, Extensions: n.extensions}
 	n.manager = New(Options{
-		Files: files, Load: files.Options(config.Options{}), ApplyAgreedFiles: !n.editedByHand,
-		Machine: n.log.Machine, Proposer: n, Cluster: n, Peers: n, Dispatcher: n, Checksums: n.local,
+		Files: files, Load: files.Options(config.Options{}), DeployedFiles: n.deployedFiles,
+		Machine: n.log.Machine, Proposer: n, Cluster: n, Peers: n, Dispatcher: n, Marks: n.local,
 		Logger: slog.New(slog.NewTextHandler(n.t.Output(), nil)),
 	})
 	ctx, cancel := context.WithCancel(n.t.Context())
 	imported := make(chan struct{})
 	close(imported)
 	var wg sync.WaitGroup
+	n.running.Store(true)
 	wg.Go(func() { n.manager.Run(ctx, imported) })
-	n.stop = func() { cancel(); wg.Wait() }
+	n.stop = func() {
+		n.running.Store(false)
+		cancel()
+		wg.Wait()
+	}
 	synctest.Wait()
 }
 
@@ -109,6 +143,21 @@ func (n *testNode) write(yaml string) {
 	if err := os.WriteFile(n.file, []byte(yaml), 0o600); err != nil {
 		n.t.Fatal(err)
 	}
+}
+
+func (n *testNode) writeExtensions(text string) {
+	n.t.Helper()
+	if err := os.WriteFile(n.extensionsFile(), []byte(text), 0o600); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *testNode) extensionsFile() string {
+	return filepath.Join(filepath.Dir(n.file), config.ExtensionsFile)
+}
+
+func (n *testNode) fileSums() (model.ConfigFileSums, bool) {
+	return FileSums(config.Paths{Main: n.file}), n.running.Load()
 }
 
 func (n *testNode) reload() error { return n.manager.Reload(n.t.Context(), model.Actor{}) }
@@ -155,11 +204,13 @@ func (*testNode) Quorum() model.Quorum                                  { return
 func (n *testNode) ConfigLoaded(rev uint64)                             { n.announced = rev }
 func (n *testNode) Renumber(c *config.Config)                           { n.renumbered = c.Rev }
 
-func (n *testNode) ConfigFilesOfMembers(context.Context) (files []model.ConfigFileSums, complete bool) {
-	for _, yaml := range n.otherFiles {
-		files = append(files, sumsOf(&model.ConfigVersion{YAML: []byte(yaml)}))
+func (n *testNode) ConfigFilesOfMembers(context.Context) (files []model.ConfigFileSums, members int) {
+	for _, other := range n.others {
+		if sums, responds := other.fileSums(); responds {
+			files = append(files, sums)
+		}
 	}
-	return files, !n.memberDown.Load()
+	return files, 1 + len(n.others)
 }
 
 func (n *testNode) Apply(c *config.Config) error {

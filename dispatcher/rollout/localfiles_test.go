@@ -11,17 +11,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
-// expectStale checks that a reload rejects the file as older than version rev.
-func (n *testNode) expectStale(rev string) {
+// expectOutdated checks that a reload refuses the file because it would undo version rev.
+func (n *testNode) expectOutdated(rev string) {
 	n.t.Helper()
 	synctest.Wait()
 	err := n.reload()
-	if !errors.Is(err, model.ErrConflict) || !strings.Contains(err.Error(), "got version "+rev+" (made") || !strings.Contains(err.Error(), "\nHint: ") || !strings.Contains(err.Error(), "`tocsin config apply "+n.file+"`") {
-		n.t.Errorf("reloading a stale file returned %v, want ErrConflict with the version and the fix", err)
+	if !errors.Is(err, model.ErrConflict) || !strings.Contains(err.Error(), "would undo version "+rev+" (made") ||
+		!strings.Contains(err.Error(), "\nHint: run `tocsin config export "+filepath.Dir(n.file)+"`") {
+		n.t.Errorf("reloading an outdated file returned %v, want ErrConflict with the version and the fix", err)
 	}
 	if got := testutil.ToFloat64(n.manager.metrics.success); got != 1 {
 		n.t.Errorf("alertmanager_config_last_reload_successful is %v, although the file and the running version are valid", got)
@@ -29,12 +29,12 @@ func (n *testNode) expectStale(rev string) {
 }
 
 // A user edits the file on another node, and reloads all nodes.
-func TestReloadRejectsStaleFile(t *testing.T) {
+func TestReloadRefusesOutdatedFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
 		n.applyElsewhere(secondYAML)
-		n.expectStale("2")
-		n.expectStale("2")
+		n.expectOutdated("2")
+		n.expectOutdated("2")
 		n.expectActive(2, secondYAML)
 		n.expectDiffers(1)
 	})
@@ -50,6 +50,7 @@ func TestReloadOfARevert(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := newTestNode(t, firstYAML)
+				n.others = []member{memberWith(secondYAML), memberWith(secondYAML)}
 				n.applyElsewhere(secondYAML)
 				synctest.Wait()
 				n.write(secondYAML)
@@ -67,20 +68,60 @@ func TestReloadOfARevert(t *testing.T) {
 	}
 }
 
-// A file counts as edited if it changed after the version arrived, even if the node was down at the
-// time.
-func TestReloadAfterARestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newTestNode(t, firstYAML)
-		n.stop()
-		n.applyElsewhere(secondYAML)
-		n.start()
-		n.expectStale("2")
+// A receiver is added on another node. Later, a user edits this node's copy, which lacks it.
+func TestEditOfAnOutdatedFileIsRefused(t *testing.T) {
+	const (
+		added  = "route: {receiver: a}\nreceivers: [{name: a}, {name: added}]\n"
+		edited = "route: {receiver: a, group_wait: 1s}\nreceivers: [{name: a}]\n"
+	)
+	for name, edit := range map[string]func(n *testNode){
+		"after the version arrived":         func(n *testNode) { n.applyElsewhere(added); synctest.Wait(); n.write(edited) },
+		"before the version arrived":        func(n *testNode) { n.write(edited); n.applyElsewhere(added) },
+		"with a restart":                    func(n *testNode) { n.applyElsewhere(added); synctest.Wait(); n.stop(); n.write(edited); n.start() },
+		"while the node missed the version": func(n *testNode) { n.stop(); n.applyElsewhere(added); n.write(edited); n.start() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newTestNode(t, firstYAML)
+				n.others = []member{memberWith(added), memberWith(firstYAML)}
+				edit(n)
+				n.expectOutdated("2")
+				if err := n.reload(); err == nil || !strings.Contains(err.Error(), "It would remove:") || !strings.Contains(err.Error(), "added") {
+					t.Errorf("Reload returned %v, want the name of the receiver that would be lost", err)
+				}
+				n.expectActive(2, added)
 
-		n.stop()
-		n.write(thirdYAML)
-		n.start()
-		n.expectActive(3, thirdYAML)
+				// The user fetches the current file, as `tocsin config export` does, and repeats the edit.
+				n.write(added)
+				n.manager.DifferingFile()
+				n.write(secondYAML)
+				if err := n.reload(); err != nil {
+					t.Error(err)
+				}
+				n.expectActive(3, secondYAML)
+			})
+		})
+	}
+}
+
+// A missing tocsin.yml blocks nothing, but a new one must not replace the cluster's.
+func TestNodeWithoutTheExtensionsFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const clusters = "receivers: {a: {limit: {messages: 1, per: 1m}}}\n"
+		n := newTestNode(t, firstYAML)
+		n.others = []member{memberWith(firstYAML), memberWith(firstYAML)}
+		if _, _, err := Submit(t.Context(), n.manager, model.Actor{}, Change{Files: &model.ConfigVersion{Tocsin: []byte(clusters)}}); err != nil {
+			t.Fatal(err)
+		}
+		n.write("# edited\n" + firstYAML)
+		if err := n.reload(); err != nil {
+			t.Error(err)
+		}
+		n.writeExtensions("time_zone: Europe/Berlin\n")
+		n.expectOutdated("2")
+		if got := string(n.manager.active().Tocsin); got != clusters {
+			t.Errorf("the cluster has tocsin.yml %q, want %q", got, clusters)
+		}
 	})
 }
 
@@ -97,9 +138,9 @@ func TestConcurrentReloads(t *testing.T) {
 
 		n.write(thirdYAML)
 		n.log.BeforeNext(func() { n.applyElsewhere(firstYAML) })
-		n.expectStale("3")
+		n.expectOutdated("3")
 		n.expectActive(3, firstYAML)
-		n.expectStale("3")
+		n.expectOutdated("3")
 	})
 }
 
@@ -141,7 +182,7 @@ func TestReloadRightAfterTheStart(t *testing.T) {
 		n.write(secondYAML)
 		n.log.BeforeNext(func() {
 			first := &model.ConfigVersion{Rev: 1, YAML: []byte(firstYAML)}
-			n.manager.files.markUnedited(n.manager.files.split(first, first)...)
+			n.manager.files.markCurrent(split(n.manager.opts.Files, first, first), first)
 			n.applyElsewhere(firstYAML)
 		})
 		if err := n.reload(); err != nil {
@@ -218,43 +259,5 @@ func TestReloadAfterDeletingTheLastTemplate(t *testing.T) {
 			t.Error(err)
 		}
 		n.expectActive(3, templates+secondYAML)
-	})
-}
-
-// A machine that is added to a cluster has the tocsin.yml from `tocsin install`, which must neither
-// replace the cluster's nor count as stale.
-func TestStarterFileIsIgnoredInACluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newTestNode(t, firstYAML)
-		if err := os.WriteFile(filepath.Join(filepath.Dir(n.file), config.ExtensionsFile), []byte(config.StarterExtensions), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		n.write(secondYAML)
-		if err := n.reload(); err != nil {
-			t.Fatal(err)
-		}
-		n.expectActive(2, secondYAML)
-		if got := n.manager.active().Tocsin; len(got) > 0 || n.manager.DifferingFile() != "" {
-			t.Errorf("the cluster has tocsin.yml %q, and the differing file is %q; want neither", got, n.manager.DifferingFile())
-		}
-	})
-}
-
-func TestRevertToStarterFileIsAnEdit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newTestNode(t, firstYAML)
-		for _, text := range []string{"messages: alertmanager\n", config.StarterExtensions, config.StarterExtensions} {
-			if err := os.WriteFile(filepath.Join(filepath.Dir(n.file), config.ExtensionsFile), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			n.manager.reportDrift() // must not mark the file as unedited
-			if err := n.reload(); err != nil {
-				t.Fatal(err)
-			}
-			if got := string(n.manager.active().Tocsin); got != text {
-				t.Errorf("the cluster has tocsin.yml %q, want %q", got, text)
-			}
-		}
-		n.expectActive(3, firstYAML)
 	})
 }

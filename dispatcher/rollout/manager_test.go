@@ -118,17 +118,24 @@ func TestSeedDoesNotReplaceAVersion(t *testing.T) {
 	})
 }
 
-func TestFileStatusRecognizesOldVersions(t *testing.T) {
+func TestFileStatusTellsEditsFromOutdatedFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
-		n.applyElsewhere(secondYAML)
-		if got := n.manager.FileStatus(); got.OldRev != 1 || got.RolledBack {
-			t.Errorf("after a change elsewhere: got %+v, want version 1, not rolled back", got)
-		}
-		n.write(secondYAML)
-		n.applyElsewhere(firstYAML)
-		if got := n.manager.FileStatus(); got.OldRev != 2 || !got.RolledBack {
-			t.Errorf("after a rollback: got %+v, want version 2, rolled back", got)
+		for _, step := range []struct {
+			name              string
+			do                func()
+			differs, outdated bool
+		}{
+			{"a change elsewhere", func() { n.applyElsewhere(secondYAML) }, true, true},
+			{"an edit of the outdated file", func() { n.write(thirdYAML) }, true, true},
+			{"a copy of the current file", func() { n.write(secondYAML) }, false, false},
+			{"an edit of the current file", func() { n.write(thirdYAML) }, true, false},
+		} {
+			step.do()
+			synctest.Wait()
+			if got := n.manager.FileStatus(); got.Differs != step.differs || got.Outdated != step.outdated {
+				t.Errorf("after %s: got %+v, want Differs %v and Outdated %v", step.name, got, step.differs, step.outdated)
+			}
 		}
 	})
 }
@@ -144,8 +151,8 @@ func TestFileStatusCallsAnOldVersionOutdatedRatherThanInvalid(t *testing.T) {
 		if _, _, err := Submit(t.Context(), n.manager, model.Actor{}, Change{Files: files}); err != nil {
 			t.Fatal(err)
 		}
-		if got := n.manager.FileStatus(); got.OldRev != 1 || got.Invalid {
-			t.Errorf("FileStatus() = %+v, want version 1, not invalid", got)
+		if got := n.manager.FileStatus(); !got.Outdated || got.Invalid {
+			t.Errorf("FileStatus() = %+v, want outdated, not invalid", got)
 		}
 	})
 }

@@ -104,7 +104,7 @@ func TestExtensionsFileElsewhere(t *testing.T) {
 		}
 
 		write("receivers: {nobody: {}}\n")
-		if got, want := n.manager.FileStatus(), (FileStatus{Path: n.extensions, Differs: true, Invalid: true}); got != want {
+		if got, want := n.manager.FileStatus(), (FileStatus{Path: n.extensions, Dir: filepath.Dir(n.file), Differs: true, Invalid: true}); got != want {
 			t.Errorf("FileStatus() = %+v, want %+v", got, want)
 		}
 		if err := n.reload(); err == nil || !strings.Contains(err.Error(), n.extensions+":1:") {
