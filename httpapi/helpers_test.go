@@ -158,7 +158,12 @@ func (f *fakes) WriteSilence(context.Context, model.Actor, silence.Change) error
 func (f *fakes) Active() *model.ConfigVersion                                    { return nil }
 func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)              { return nil, false, nil }
 
+func (f *fakes) Export(context.Context, model.Actor, uint64, bool) (*model.ConfigVersion, error) {
+	return &model.ConfigVersion{}, nil
+}
+
 func (f *fakes) History(int) ([]*model.ConfigVersion, error)                      { return nil, nil }
+func (f *fakes) MainFile() string                                                 { return "alertmanager.yml" }
 func (f *fakes) DifferingFile() string                                            { return "" }
 func (f *fakes) Masked(*model.ConfigVersion) (string, error)                      { return "", nil }
 func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems      { return nil }

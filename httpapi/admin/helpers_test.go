@@ -206,6 +206,12 @@ func (f *fakeServices) History(limit int) ([]*model.ConfigVersion, error) {
 	return out, f.err
 }
 
+func (f *fakeServices) Export(context.Context, model.Actor, uint64, bool) (*model.ConfigVersion, error) {
+	return f.Active(), f.err
+}
+
+func (f *fakeServices) MainFile() string { return "/etc/tocsin/alertmanager.yml" }
+
 func (f *fakeServices) DifferingFile() string { return f.differingFile }
 
 func (f *fakeServices) Masked(v *model.ConfigVersion) (string, error) {

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"encoding/base64"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,17 +25,30 @@ func TestConfigShowAndHistory(t *testing.T) {
 	if got := n.run("config", "show", "--rev", "2"); got.code != 1 || got.err != "tocsin: there is no version 2\nHint: look at the history\n" {
 		t.Errorf("got %+v, want the node's error and hint", got)
 	}
+}
 
+func TestConfigExport(t *testing.T) {
+	encode := base64.StdEncoding.EncodeToString
+	const main, template = "# a comment\ntemplates: [team.tmpl]\n", "hello"
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/config": {body: versionJSON + `}`},
+		"GET /api/tocsin/v1/config/export": {body: `{"rev":3,"main_file":"a.yml","main":"` + encode([]byte(main)) +
+			`","templates":[{"name":"team.tmpl","content":"` + encode([]byte(template)) + `"}]}`},
+	})
 	dir := filepath.Join(t.TempDir(), "out")
-	if got := n.run("config", "export", dir); got.code != 0 || !strings.HasPrefix(got.err, fileDiffers) {
-		t.Fatalf("got %+v, want success with a warning that the node's file differs", got)
+	if got := n.run("config", "export", dir); got.code != 0 || !strings.Contains(got.out, "Exported version 3.") {
+		t.Fatalf("got %+v, want success", got)
 	}
-	for name, want := range map[string]string{"alertmanager.yml": "route:\n  receiver: team\n", "team.tmpl": "hello"} {
+	for name, want := range map[string]string{"a.yml": main, "team.tmpl": template} {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(text) != want {
 			t.Errorf("exported %s = %q, %v; want %q", name, text, err, want)
 		}
 	}
-	if got := n.run("config", "export", dir); got.code != 1 {
-		t.Errorf("export overwrote existing files: %+v", got)
+
+	if err := os.WriteFile(filepath.Join(dir, "a.yml"), []byte("# an edit\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := n.run("config", "export", dir); got.code != 0 || !strings.Contains(got.out, "The previous files are in "+dir) {
+		t.Errorf("got %+v, want the location of the replaced file", got)
 	}
 }

@@ -19,13 +19,16 @@ func TestDoctorRequestErrors(t *testing.T) {
 	}
 }
 
-// config show masks secrets, so its output must not replace a node's file.
+// The advice must never be to apply an outdated file.
 func TestDoctorDifferingConfigFile(t *testing.T) {
-	for _, file := range []string{`"differs":true`, `"error":"no such file"`} {
-		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"id":"n1","facts":{"node":{"id":"n1"},"config_file":{"path":"/etc/a.yml",` + file + `}}}]}`}})
-		if got := n.run("doctor"); !strings.Contains(got.out, "do not overwrite it with the output of `tocsin config show`") ||
-			strings.Contains(file, "differs") != strings.Contains(got.out, "`tocsin config plan /etc/a.yml` shows the difference") {
-			t.Errorf("%s: got %+v, want a warning against overwriting the file", file, got)
+	for file, want := range map[string]string{
+		`"differs":true`:                 "`tocsin config plan /etc/a.yml` shows the edit",
+		`"differs":true,"outdated":true`: "`tocsin config export /etc`",
+		`"error":"no such file"`:         "`tocsin config export /etc`",
+	} {
+		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"id":"n1","facts":{"node":{"id":"n1"},"config_file":{"path":"/etc/a.yml","dir":"/etc",` + file + `}}}]}`}})
+		if got := n.run("doctor"); !strings.Contains(got.out, want) || strings.Contains(got.out, "config apply") {
+			t.Errorf("%s: got %+v, want %s", file, got, want)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 # This file uses Alertmanager's configuration format. A new cluster starts with it. To apply later
-# changes to all nodes, run `systemctl reload tocsin` or `tocsin config apply FILE` on one of them.
+# changes to all nodes, run `systemctl reload tocsin` on one of them.
 # Escalations, heartbeats and teams go in tocsin.yml in the same directory; see `tocsin help config`.
 # No one is notified until you configure a receiver.
 route:
