@@ -44,6 +44,8 @@ func TestTocsinYML(t *testing.T) {
 	file := putFile(t, workDir, "tocsin.yml", tocsinYML("bearer_token: hunter44"))
 	shown += checkCommand(t, a, false, "config plan "+file, "tocsin.yml: receivers.global.forward.http_config.bearer_token")
 	checkCommand(t, a, true, "config apply "+file, "version 4")
+	a.WriteConfig(t, mainConfig("2h"))
+	checkCommand(t, a, true, "config show") // the node notices that config.yml is current
 	a.WriteConfig(t, mainConfig("3h"))
 	checkCommand(t, a, false, "config reload", "tocsin.yml was not applied")
 	page := a.Get("/config?version=2").Body

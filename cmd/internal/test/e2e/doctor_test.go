@@ -142,7 +142,7 @@ func TestDoctor(t *testing.T) {
 		time.Sleep(4 * time.Second) // nodes cache their doctor results for 3 s
 		findings, code := c.runDoctor("n3")
 		c.checkFinding(findings, doctor.CheckModes, "n1", doctor.Warn, state+" (0644)")
-		c.checkFinding(findings, doctor.CheckConfigFile, "n3", doctor.Warn, "differs from the cluster's configuration")
+		c.checkFinding(findings, doctor.CheckConfigFile, "n3", doctor.Warn, "has an edit that has not been applied")
 		c.checkFinding(findings, doctor.CheckDisk, "n2", doctor.Fail, "are free")
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)

@@ -222,7 +222,8 @@ func (s *fixture) reload() {
 	for _, m := range s.machines {
 		s.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
 	}
-	s.checkReloadFails(s.machines[0], "true", "after the file was last changed")
+	s.checkReloadFails(s.machines[0], "true", "it is outdated")
+	s.checkReloadFails(s.machines[0], "echo '# an edit' >> /etc/tocsin/alertmanager.yml", "it was outdated when it was edited")
 	s.checkReloadFails(s.machines[1], "sed -i 's/receiver: team/receiver: nobody/' /etc/tocsin/alertmanager.yml", "alertmanager.yml:1:")
 	s.machines[1].mustRun("sed -i 's/receiver: nobody/receiver: team/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
 }
@@ -262,7 +263,7 @@ func (s *fixture) restoreMistake() {
 	m := s.machines[0]
 	m.mustRun("tocsin snapshot save /root/backup && tocsin snapshot inspect /root/backup")
 	s.machines[1].mustRun("tocsin silence add Mistake -d 1h -c 'a mistake'")
-	s.machines[2].mustRun("sed -i 's/repeat_interval: 4h/repeat_interval: 6h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
+	s.machines[2].mustRun("tocsin config export /etc/tocsin && sed -i 's/repeat_interval: 5h/repeat_interval: 6h/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
 	s.awaitOutput(s.machines[0], "tocsin config show", "repeat_interval: 6h")
 	m.mustRun("tocsin snapshot restore /root/backup --yes")
 	for _, m := range s.machines {

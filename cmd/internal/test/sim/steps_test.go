@@ -64,17 +64,9 @@ func (sim *simulation) actions() map[op]action {
 			sim.whenDue(x, s, func() { sim.doSilence(x, a, b, s) })
 		},
 		opConfigRace: func(x step, a, _ *member, s *source) {
-			sim.whenDue(x, s, func() {
-				sim.checker.lastConfigNumber.Add(1)
-				a.writeConfig(int(sim.checker.lastConfigNumber.Load()))
-				sim.reload(a)
-			})
+			sim.whenDue(x, s, func() { sim.deployConfig(a) })
 		},
-		opConfig: func(_ step, a, _ *member, _ *source) {
-			sim.checker.lastConfigNumber.Add(1)
-			a.writeConfig(int(sim.checker.lastConfigNumber.Load()))
-			sim.reload(a)
-		},
+		opConfig:   func(_ step, a, _ *member, _ *source) { sim.deployConfig(a) },
 		opReload:   func(_ step, a, _ *member, _ *source) { sim.reload(a) },
 		opTransfer: sim.doTransfer,
 		opCut:      func(_ step, a, _ *member, _ *source) { sim.cutOff(a) },
@@ -358,6 +350,16 @@ func (sim *simulation) goOnNode(m *member, f func(node *app.Node)) {
 		p.run(func() { f(node) })
 		sim.checker.markDisturbed()
 	})
+}
+
+// deployConfig copies a new configuration to all members, and reloads only m. If m alone had the new
+// file, it would usually be refused as outdated.
+func (sim *simulation) deployConfig(m *member) {
+	number := int(sim.checker.lastConfigNumber.Add(1))
+	for _, other := range sim.members {
+		other.writeConfig(number)
+	}
+	sim.reload(m)
 }
 
 func (sim *simulation) reload(m *member) {
