@@ -45,7 +45,9 @@ type node struct {
 	reloads     int
 	records     *accesstest.Records
 	accessStore *access.Store
-	server      *httpapi.Server
+	// extensions is the text of tocsin.yml.
+	extensions []byte
+	server     *httpapi.Server
 }
 
 // newNode returns a node. change, if not nil, modifies the options first.
@@ -54,6 +56,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	n := &node{registry: prometheus.NewRegistry(), records: &accesstest.Records{}}
 	n.accessStore = access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now,
+		File: func() []byte { return n.extensions },
 	})
 	self := model.Peer{ID: "id-a", Name: "a", Gossip: "10.0.0.1:9094", Alive: true, Role: model.RoleLeader, Voter: true}
 	n.status = model.Status{

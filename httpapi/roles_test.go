@@ -13,7 +13,6 @@ import (
 
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/access/accesstest"
 	"tocsin/httpapi/admin"
 )
 
@@ -93,7 +92,7 @@ func TestRoleMatrix(t *testing.T) {
 	partnerRoles := []access.Role{roleNone, access.Partner}
 	callers := []matrixCaller{
 		{"anonymous, before there are tokens", operatorRoles, []access.Role{roleNone, roleViewer}, anonymous},
-		{"loopback, before there are tokens", allRoles, allRoles, loopback},
+		{"loopback, before there are tokens", operatorRoles, viewerRoles, loopback},
 	}
 	n.checkMatrix(t, callers)
 
@@ -105,7 +104,7 @@ func TestRoleMatrix(t *testing.T) {
 		{"an admin token", allRoles, allRoles, bearer(n.token(t, "a", roleAdmin, time.Hour))},
 		{"a wrong token", ingestRoles, publicOnly, bearer("tocsin_000000000000_" + strings.Repeat("x", 43))},
 		{"anonymous", operatorRoles, []access.Role{roleNone, roleViewer}, anonymous},
-		{"loopback", allRoles, allRoles, loopback},
+		{"loopback", operatorRoles, viewerRoles, loopback},
 		{"the admin socket", allRoles, allRoles, socket},
 		{"a viewer token on loopback", viewerRoles, viewerRoles, func(r *http.Request) {
 			loopback(r)
@@ -117,9 +116,7 @@ func TestRoleMatrix(t *testing.T) {
 
 	permanentToken := n.token(t, "b", roleAdmin, 0)
 	for role, roles := range map[access.Role][]access.Role{roleNone: publicOnly, roleIngest: ingestRoles, roleViewer: viewerRoles, roleOperator: operatorRoles} {
-		if err := accesstest.SetPolicy(context.Background(), n.accessStore, access.Policy{Anonymous: role}); err != nil {
-			t.Fatal(err)
-		}
+		n.extensions = []byte("access: {anonymous: " + role.String() + "}")
 		adminAPIRoles := slices.DeleteFunc(slices.Clone(roles), func(r access.Role) bool { return r == roleOperator })
 		badTokenRoles := publicOnly
 		if slices.Contains(roles, roleIngest) {
@@ -127,17 +124,10 @@ func TestRoleMatrix(t *testing.T) {
 		}
 		n.checkMatrix(t, []matrixCaller{
 			{"anonymous with the role " + role.String(), roles, adminAPIRoles, anonymous},
-			{"loopback, where anonymous is " + role.String(), allRoles, allRoles, loopback},
+			{"loopback, where anonymous is " + role.String(), roles, adminAPIRoles, loopback},
 			{"the admin socket, where anonymous is " + role.String(), allRoles, allRoles, socket},
 			{"a wrong token, where anonymous is " + role.String(), badTokenRoles, publicOnly, bearer("tocsin_wrong")},
-		})
-		if err := accesstest.SetPolicy(context.Background(), n.accessStore, access.Policy{Anonymous: role, LoopbackOff: true}); err != nil {
-			t.Fatal(err)
-		}
-		n.checkMatrix(t, []matrixCaller{
-			{"loopback, where loopback is off and anonymous is " + role.String(), roles, adminAPIRoles, loopback},
-			{"the admin socket, where loopback is off and anonymous is " + role.String(), allRoles, allRoles, socket},
-			{"an admin token on loopback, where loopback is off", allRoles, allRoles, func(r *http.Request) {
+			{"an admin token on loopback", allRoles, allRoles, func(r *http.Request) {
 				loopback(r)
 				bearer(permanentToken)(r)
 			}},

@@ -15,8 +15,6 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"tocsin/httpapi"
-	"tocsin/httpapi/access"
-	"tocsin/httpapi/access/accesstest"
 )
 
 func socketClient(path string) *http.Client {
@@ -38,9 +36,7 @@ func TestAdminSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := newNode(t, func(o *httpapi.Options) { o.Web.ConfigFile = config })
-	if err := accesstest.SetPolicy(t.Context(), n.accessStore, access.Policy{Anonymous: access.None}); err != nil {
-		t.Fatal(err)
-	}
+	n.extensions = []byte("access: {anonymous: none}")
 	path := filepath.Join(dir, "admin.sock")
 	l, err := httpapi.ListenSocket(path)
 	if err != nil {

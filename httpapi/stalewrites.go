@@ -15,8 +15,8 @@ import (
 // catches up with the leader, and responds with 503 if it cannot.
 //
 // The node also catches up in two other cases: before an API GET with consistent=true, and before a
-// remote request while the node has just joined. Such a node lacks the cluster's access policy, and
-// would otherwise authorize the request with the default policy.
+// remote request while the node has just joined. Such a node may lack the cluster's access block,
+// and would otherwise authorize the request with its own file or an earlier version.
 func (s *Server) catchUp(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		if s.needsCurrentState(c) {

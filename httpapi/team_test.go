@@ -1,7 +1,6 @@
 package httpapi_test
 
 import (
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -16,7 +15,6 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/access/accesstest"
 	"tocsin/httpapi/backend"
 )
 
@@ -41,9 +39,6 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 				t.Errorf("%s %s as team %s = %d, want allowed: %t", method, path, team, code, want)
 			}
 		}
-	}
-	if err := accesstest.SetPolicy(t.Context(), n.accessStore, access.Policy{LoopbackOff: true}); !errors.Is(err, access.ErrLockedOut) {
-		t.Errorf("SetPolicy = %v, want ErrLockedOut, because a team's admin cannot change the policy back", err)
 	}
 }
 

@@ -178,7 +178,7 @@ func (srv *Server) bindAdmittedAddress(ctx context.Context, req request) error {
 // until an operator confirms it.
 
 // recordUnproven records an applicant as unproven, if it gave no proof. It exempts an applicant
-// that listens on this machine's loopback interface, because a local user has full access anyway.
+// that listens on this machine's loopback interface, as the nodes of a demo or a test do.
 func (srv *Server) recordUnproven(ctx context.Context, app applicant, proven bool) error {
 	addrPort, err := netip.ParseAddrPort(app.request.Address)
 	if proven || err == nil && addrPort.Addr().IsLoopback() && srv.verifyAddress(ctx, app) {

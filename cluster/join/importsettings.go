@@ -20,7 +20,7 @@ import (
 // automaticActor is the author of the changes that an automatic join makes on its own authority.
 var automaticActor = model.Actor{Name: model.ActorLocal}
 
-// importSettings imports the access settings and the configuration, as far as the rule above allows.
+// importSettings imports the API tokens and the configuration, as far as the rule above allows.
 func (im *importAttempt) importSettings(ctx context.Context) error {
 	if im.previous.state == nil || im.ancestry.isStale() {
 		return nil
@@ -31,8 +31,7 @@ func (im *importAttempt) importSettings(ctx context.Context) error {
 	return im.importConfig(ctx)
 }
 
-// importAccess replaces the cluster's API tokens and access policy with those of the previous
-// cluster.
+// importAccess replaces the cluster's API tokens with those of the previous cluster.
 func (im *importAttempt) importAccess(ctx context.Context) error {
 	v := im.opts.Machine.View()
 	if sum := backup.AccessSum(v); sum != im.ancestry.returning.Access || sum == backup.AccessSum(im.previous.state) {
@@ -91,8 +90,8 @@ func (im *importAttempt) importConfig(ctx context.Context) error {
 	return results[0].Err()
 }
 
-// hasSameAccess reports whether both clusters have the same API tokens, access policy and
-// tocsin.yml. The cluster would then have accepted the previous cluster's writes too.
+// hasSameAccess reports whether both clusters have the same API tokens and tocsin.yml. The cluster
+// would then have accepted the previous cluster's writes too.
 func (im *importAttempt) hasSameAccess() bool {
 	v, previous := im.opts.Machine.View(), im.previous.state
 	if previous == nil || v.Config() == nil || previous.Config() == nil {

@@ -134,9 +134,9 @@ type Records interface {
 	Records(kind model.RecordKind) iter.Seq[model.Record]
 }
 
-// AccessRecords returns the API tokens and access policy that are in effect, given the node's
-// current state. The records of the previous cluster stay in effect until the node has received the
-// state of the new cluster. Otherwise a stalled join would leave a restricted API open to everyone.
+// AccessRecords returns the API tokens that are in effect, given the node's current state. The tokens
+// of the previous cluster stay in effect until the node has received the state of the new cluster.
+// Otherwise a stalled join would reject the alerts of a Prometheus that uses one of them.
 func (s *State) AccessRecords(current *fsm.View) Records {
 	if p := s.previous.Load(); p != nil && p.state != nil && current.Cluster() == "" {
 		return previousRecords{p.state}

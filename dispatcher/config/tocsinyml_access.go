@@ -22,10 +22,8 @@ import (
 
 // Access is the access block of tocsin.yml. Its roles and teams exist, and its paths are absolute.
 type Access struct {
-	// Anonymous is the role of anonymous requests. Loopback says whether requests over loopback
-	// have the admin role. If either is unset, the value from `tocsin access set` applies.
+	// Anonymous is the role of anonymous requests. If it is unset, they are operators.
 	Anonymous string        `yaml:"anonymous"`
-	Loopback  *bool         `yaml:"loopback"`
 	Tokens    []AccessToken `yaml:"tokens"`
 	// Grants give roles to the people identified by Proxy or OIDC.
 	Grants []Grant      `yaml:"grants"`
@@ -159,7 +157,6 @@ func (r *extensionsReader) access(root *yaml.Node) *Access {
 	}
 	a := &Access{
 		Anonymous: r.role(r.filled(n, "anonymous"), anonymousRoles...),
-		Loopback:  valueOf[*bool](r.filled(n, "loopback")),
 	}
 	var names []*yaml.Node
 	for _, e := range r.items(n, "tokens", maxAccessTokens) {

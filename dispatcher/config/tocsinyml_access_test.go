@@ -92,7 +92,7 @@ func TestGrantsWithoutAnonymousRole(t *testing.T) {
 	}
 	wantWarnings(t, version(people), "tocsin.yml:2:3: access.anonymous is not set")
 	wantWarnings(t, version(people+"  anonymous: operator"))
-	wantWarnings(t, version("access: {loopback: false}"))
+	wantWarnings(t, version("access: {anonymous: none}"))
 }
 
 // An interrupted parse must not pass for a file without restrictions.

@@ -69,13 +69,9 @@ func (f Fork) Includes(index uint64, at model.Millis) bool {
 	return index != 0 && index <= f.Index && at <= f.At
 }
 
-// AccessRecords returns the API tokens in v, followed by the access policy if there is one.
+// AccessRecords returns the API tokens in v.
 func AccessRecords(v *fsm.View) []model.Record {
-	records := slices.Collect(v.Records(model.RecordAPIToken))
-	if policy, ok := v.Record(model.RecordPolicy, model.AccessPolicyRecord); ok {
-		records = append(records, policy)
-	}
-	return records
+	return slices.Collect(v.Records(model.RecordAPIToken))
 }
 
 // AccessSum returns a checksum of AccessRecords, or "" if there are none.

@@ -2,8 +2,8 @@ package model
 
 import "strings"
 
-// ActorLocal is the [Actor] name for a request that has no token and comes from the node's own
-// machine.
+// ActorLocal is the [Actor] name for a change that the node's own machine causes without credentials,
+// such as a reload.
 const ActorLocal = "local"
 
 // UserPrefix begins the [Actor] name of a person or a basic-auth user.

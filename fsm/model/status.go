@@ -40,6 +40,8 @@ type NodeStatus struct {
 	// NoCluster describes how a node without a cluster sends notifications, and what it is waiting
 	// for.
 	NoCluster string `json:"no_cluster,omitempty"`
+	// AnonymousRole is the role that the node gives to API requests without credentials.
+	AnonymousRole string `json:"anonymous_role,omitempty"`
 	// Storage describes a disk failure. Warnings describes other problems, in one sentence each.
 	Storage  string   `json:"storage_error,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`

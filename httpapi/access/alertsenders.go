@@ -16,16 +16,13 @@ const PostsWindow = 5 * time.Minute
 // maxPosters limits the size of a posterSet. A full set evicts the least recently seen address.
 const maxPosters = 64
 
-// PosterLog tracks posters, which are the addresses that post alerts to this node. It keeps two
-// sets in memory: posters whose requests were rejected, and posters that use no token. A nil
-// *PosterLog records nothing. It is safe for concurrent use.
+// PosterLog tracks, in memory, the posters whose requests were rejected. A poster is an address that
+// posts alerts to this node. A nil *PosterLog records nothing. It is safe for concurrent use.
 type PosterLog struct {
 	now func() time.Time
 
-	mu        sync.Mutex
-	refused   posterSet // guarded by mu
-	tokenless posterSet // guarded by mu
-
+	mu          sync.Mutex
+	refused     posterSet            // guarded by mu
 	lastRefused apitypes.AlertSender // guarded by mu
 }
 
@@ -34,7 +31,7 @@ func NewPosterLog(now func() time.Time) *PosterLog {
 	if now == nil {
 		now = time.Now
 	}
-	return &PosterLog{now: now, refused: posterSet{}, tokenless: posterSet{}}
+	return &PosterLog{now: now, refused: posterSet{}}
 }
 
 // Refused returns the posters whose requests were rejected, newest first.
@@ -58,17 +55,6 @@ func (p *PosterLog) LastRefused() (at time.Time, address string) {
 	return p.lastRefused.Last, p.lastRefused.Address
 }
 
-// BlockedBy returns the posters that would be rejected under the given policy because they use no
-// token, newest first.
-func (p *PosterLog) BlockedBy(policy Policy) []apitypes.AlertSender {
-	if p == nil || policy.Anonymous.Allows(Ingest) {
-		return nil
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.DeleteFunc(p.tokenless.list(p.now()), func(x apitypes.AlertSender) bool { return x.Local && !policy.LoopbackOff })
-}
-
 func (p *PosterLog) recordRejected(address, reason string) {
 	if p == nil {
 		return
@@ -77,22 +63,6 @@ func (p *PosterLog) recordRejected(address, reason string) {
 	defer p.mu.Unlock()
 	p.lastRefused = apitypes.AlertSender{Address: address, Reason: reason, Last: p.now()}
 	p.refused.record(p.lastRefused)
-}
-
-// recordAccepted records an accepted request. A request with a token removes its address from the
-// tokenless posters. Earlier rejections stay on record, because other senders behind the same
-// address may still be losing alerts.
-func (p *PosterLog) recordAccepted(address string, identity *caller) {
-	if p == nil {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !identity.isTokenless() {
-		delete(p.tokenless, address)
-		return
-	}
-	p.tokenless.record(apitypes.AlertSender{Address: address, Local: !identity.anonymous, Last: p.now()})
 }
 
 // Requests are counted in time buckets.

@@ -1,7 +1,6 @@
 package access_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,49 +9,28 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/access/accesstest"
 )
 
-// The log shows which posters a new policy would block, and which are being rejected.
+// The log shows which posters are being rejected.
 func TestPosterLog(t *testing.T) {
 	fx := newFixture(t, "")
 	secret, viewer := fx.token("prom", access.Ingest, 0), fx.token("v", access.Viewer, 0)
-	local := []string{"from", "127.0.0.1:1", "host", "127.0.0.1:9093"}
 	fx.send(postAlerts)
-	fx.now = fx.now.Add(2 * time.Minute)
-	fx.send(postAlerts)
-	fx.send(postAlerts, local...)
-	fx.send(postAlerts, "from", "10.0.0.7:1", "Authorization", "Bearer "+secret)
-	fx.send(getAlerts, "from", "10.0.0.6:1")
-	if got := fx.posters.BlockedBy(access.Policy{Anonymous: access.Ingest}); got != nil {
-		t.Errorf("BlockedBy(anonymous ingest) = %v, want none", got)
-	}
-	if got := fx.posters.BlockedBy(access.Policy{Anonymous: access.Viewer}); len(got) != 1 || got[0].Address != "10.0.0.9" || got[0].Posts != 2 || !got[0].Last.Equal(fx.now) {
-		t.Errorf("BlockedBy(anonymous viewer) = %v, want only 10.0.0.9, with 2 posts", got)
-	}
-	if got := fx.posters.BlockedBy(access.Policy{Anonymous: access.None, LoopbackOff: true}); len(got) != 2 {
-		t.Errorf("BlockedBy(anonymous none, loopback off) = %v, want 2 posters", got)
-	}
 	if got := fx.posters.Refused(); got != nil {
 		t.Errorf("Refused() under the default policy = %v, want none", got)
 	}
-	if err := accesstest.SetPolicy(context.Background(), fx.store, access.Policy{Anonymous: access.Viewer}); err != nil {
-		t.Fatal(err)
-	}
+	fx.configure("access: {anonymous: viewer}")
 	fx.expect(401, "", postAlerts)
 	fx.expect(403, "", postAlerts, "from", "10.0.0.8:1", "Authorization", "Bearer "+viewer)
 	fx.expect(401, "", postSilence)
-	fx.expect(200, "local", postAlerts, local...)
 	got := fx.posters.Refused()
 	if len(got) != 2 || got[0].Address != "10.0.0.8" || got[0].Reason != "role" || got[1].Reason != "no_token" || got[1].Posts != 1 {
 		t.Errorf("Refused() = %v, want 10.0.0.8 because of its role, and one post without a token", got)
 	}
-	// A poster that has since sent a token is not blocked.
-	countBlocked := func() int { return len(fx.posters.BlockedBy(fx.store.Policy())) }
-	before := countBlocked()
+	// Other senders behind the same address may still be losing alerts.
 	fx.expect(200, "token:prom", postAlerts, "Authorization", "Bearer "+secret)
-	if before != 1 || countBlocked() != 0 || len(fx.posters.Refused()) != 2 {
-		t.Errorf("blocked posters: %d before and %d after sending a token, want 1 and 0; Refused() = %v, want 2 posters", before, countBlocked(), fx.posters.Refused())
+	if got := fx.posters.Refused(); len(got) != 2 {
+		t.Errorf("after a post with a token: Refused() = %v, want 2 posters", got)
 	}
 	const want = `
 		# HELP tocsin_alert_posts_refused_total Alert POSTs that were refused because of the token or role, by reason.
@@ -71,9 +49,7 @@ func TestPosterLog(t *testing.T) {
 // The log covers only PostsWindow, and a limited number of addresses.
 func TestPosterLogExpires(t *testing.T) {
 	fx := newFixture(t, "")
-	if err := accesstest.SetPolicy(context.Background(), fx.store, access.Policy{Anonymous: access.Viewer}); err != nil {
-		t.Fatal(err)
-	}
+	fx.configure("access: {anonymous: viewer}")
 	for range 20 {
 		fx.send(postAlerts)
 		fx.now = fx.now.Add(time.Minute)

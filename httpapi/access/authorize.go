@@ -21,7 +21,7 @@ import (
 // must restrict the write to that team; see ScopeOf.
 func (s *Store) Authorize(ctx context.Context, secret string, required Role, teams config.Teams) (context.Context, error) {
 	snap := s.current()
-	identity := anonymousCaller("", snap.policy)
+	identity := anonymousCaller("", snap)
 	subject := "anonymous requests have"
 	if secret != "" {
 		t, err := s.find(snap, secret)
@@ -49,8 +49,8 @@ func (s *Store) Authorize(ctx context.Context, secret string, required Role, tea
 // the teams.
 func (s *Store) AuthorizeActor(actor model.Actor, acceptedAt time.Time, required Role) error {
 	snap := s.current()
-	if actor.Name == Anonymous || actor.Name == Local && snap.policy.LoopbackOff {
-		return requireRole(required, "anonymous requests have", snap.policy.Anonymous)
+	if actor.Name == Anonymous {
+		return requireRole(required, "anonymous requests have", snap.configured.anonymousRole())
 	}
 	if actor.Person {
 		return requireGrant(required, actor.Teams, snap.configured.grantsOf(actor))
@@ -136,5 +136,5 @@ func Revocable(ctx context.Context) bool {
 	return ok && a.required.role != None && !strings.HasPrefix(Actor(ctx).Name, "unix")
 }
 
-// Remote reports whether the request is revocable (see Revocable) and its actor is not Local.
+// Remote reports whether the request is revocable (see Revocable) and is not a local reload.
 func Remote(ctx context.Context) bool { return Revocable(ctx) && Actor(ctx).Name != Local }

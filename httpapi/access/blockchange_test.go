@@ -6,9 +6,7 @@ import (
 	"testing"
 
 	"tocsin/dispatcher/config"
-	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/access/accesstest"
 )
 
 func TestDescribeChange(t *testing.T) {
@@ -30,28 +28,15 @@ func TestDescribeChange(t *testing.T) {
 		{"", "", nil},
 		{closed, closed, nil},
 		{closed, "", []string{"role operator instead of none"}},
-		{"loopback: false", "", []string{"localhost get the role admin"}},
-		{"", "anonymous: ingest, loopback: false", nil},
+		{"", "anonymous: ingest", nil},
 		{"anonymous: ingest", "anonymous: viewer", []string{"role viewer instead of ingest", "sends no credentials"}},
 		{"", closed, []string{"sends no credentials"}},
 		{closed, "anonymous: none", []string{"uses the token prom"}},
 		{closed, strings.Replace(closed, "ingest", "viewer", 1), []string{"uses the token prom"}},
 		{closed, strings.Replace(closed, "prom", "renamed", 1), nil},
 	} {
-		if got := access.DescribeChange(new(accesstest.Records), parse(c.before), parse(c.after)); !slices.EqualFunc(got, c.want, strings.HasSuffix) {
+		if got := access.DescribeChange(parse(c.before), parse(c.after)); !slices.EqualFunc(got, c.want, strings.HasSuffix) {
 			t.Errorf("from {%s} to {%s}: got %q, want %q", c.before, c.after, got, c.want)
 		}
-	}
-}
-
-// Removing the block opens nothing if the stored policy is as strict.
-func TestDescribeChangeUsesStoredPolicy(t *testing.T) {
-	records := new(accesstest.Records)
-	policy := model.Record{Kind: model.RecordPolicy, Name: model.AccessPolicyRecord, Body: []byte(`{"anonymous":"none"}`)}
-	if err := records.PutRecord(t.Context(), model.Actor{}, policy, model.AuditNote{}); err != nil {
-		t.Fatal(err)
-	}
-	if got := access.DescribeChange(records, &config.Access{Anonymous: "none"}, nil); got != nil {
-		t.Errorf("got %q, want no effects", got)
 	}
 }

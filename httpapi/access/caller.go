@@ -22,7 +22,7 @@ type caller struct {
 	grants []grant
 	// scope holds the teams that the current request is restricted to.
 	scope config.Scope
-	// anonymous is set if the caller has no credentials and is not on a trusted local connection.
+	// anonymous is set if the caller has no credentials and is not on the admin socket.
 	anonymous bool
 	// hasSession is set for a person who was identified by the session cookie.
 	hasSession bool
@@ -30,8 +30,8 @@ type caller struct {
 	hasUnknownBearer bool
 }
 
-func anonymousCaller(address string, p Policy) caller {
-	return caller{actor: model.Actor{Name: Anonymous, Address: address}, grants: []grant{{role: p.Anonymous}}, anonymous: true}
+func anonymousCaller(address string, snap *snapshot) caller {
+	return caller{actor: model.Actor{Name: Anonymous, Address: address}, grants: []grant{{role: snap.configured.anonymousRole()}}, anonymous: true}
 }
 
 func tokenCaller(t *Token) caller {
@@ -51,15 +51,11 @@ func callerOf(ctx context.Context) caller {
 	return c
 }
 
-// isTokenless reports whether the caller is identified only by its address: it is anonymous, or
-// local over loopback.
-func (c caller) isTokenless() bool { return c.anonymous || c.actor.Name == Local }
-
 // The names of actors without credentials.
 const (
-	// Local is the actor of a request over trusted loopback.
+	// Local is the actor of a reload that was requested on the node's own machine.
 	Local = model.ActorLocal
-	// Anonymous is the actor of a request from any untrusted address.
+	// Anonymous is the actor of any other request from the network.
 	Anonymous = "anonymous"
 )
 

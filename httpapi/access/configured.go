@@ -48,7 +48,7 @@ func (c *configured) isCurrent(text []byte, now func() time.Time) bool {
 }
 
 // configure returns the definitions in text. It reuses as much of the previous ones as it can. An
-// invalid access block denies all anonymous requests, also over loopback.
+// invalid access block denies all anonymous requests.
 func (s *Store) configure(text []byte, previous *configured) *configured {
 	if previous.isCurrent(text, s.now) {
 		return previous
@@ -59,8 +59,8 @@ func (s *Store) configure(text []byte, previous *configured) *configured {
 		// All requests share the result, so the disconnect of one client must not interrupt this.
 		switch a, err := config.ParseAccess(context.Background(), text, s.baseDir); {
 		case err != nil:
-			s.logger.Error("Failed to read the access block of tocsin.yml; denying requests without a token, also over loopback", "err", err)
-			c.Anonymous, c.Loopback = None.String(), new(false)
+			s.logger.Error("Failed to read the access block of tocsin.yml; denying requests without a token", "err", err)
+			c.Anonymous = None.String()
 		case a != nil:
 			c.Access = *a
 		}
@@ -117,15 +117,16 @@ func roleNamed(name string) Role {
 	return r
 }
 
-// override returns p with the settings that the access block has.
-func (c *configured) override(p Policy) Policy {
-	if c.Anonymous != "" {
-		p.Anonymous = roleNamed(c.Anonymous)
+// DefaultAnonymous is the role of anonymous requests if the access block does not set it. It grants
+// the same access that Alertmanager grants to everyone.
+const DefaultAnonymous = Operator
+
+// anonymousRole returns the role of requests without credentials.
+func (c *configured) anonymousRole() Role {
+	if c.Anonymous == "" {
+		return DefaultAnonymous
 	}
-	if c.Loopback != nil {
-		p.LoopbackOff = !*c.Loopback
-	}
-	return p
+	return roleNamed(c.Anonymous)
 }
 
 // definesToken reports whether the access block has a token with the given name.

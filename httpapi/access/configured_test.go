@@ -76,36 +76,6 @@ func TestConfiguredTokens(t *testing.T) {
 	fx.expect(401, "", postReceiverTest, "Cookie", c.Name+"="+c.Value)
 }
 
-func TestConfiguredPolicy(t *testing.T) {
-	fx := newFixture(t, "")
-	socket := access.WithActor(t.Context(), model.Actor{Name: "unix:0"})
-	fx.configure("access: {anonymous: viewer}")
-	if err := fx.store.ChangePolicy(socket, func(p *access.Policy) { p.Anonymous = access.Operator }); !errors.Is(err, access.ErrConfigured) {
-		t.Errorf("changing the anonymous role of tocsin.yml: got %v, want ErrConfigured", err)
-	}
-	if err := fx.store.ChangePolicy(socket, func(p *access.Policy) { p.LoopbackOff = true }); err != nil {
-		t.Fatal(err)
-	}
-	fx.expect(403, "", postSilence, "from", "127.0.0.1:1", "host", "localhost")
-	fx.expect(200, "local", postReload, "from", "127.0.0.1:1", "host", "localhost")
-	fx.expect(403, "", postReload, "from", "127.0.0.1:1", "host", "localhost", "X-Forwarded-For", "10.1.1.1")
-	fx.expect(403, "", postReload)
-
-	fx.configure("access: {loopback: true}")
-	if got := fx.store.Policy(); got != (access.Policy{Anonymous: access.Operator}) {
-		t.Errorf("policy = %+v, want the default anonymous role and loopback on", got)
-	}
-	fx.file = []byte("access: {key_of_a_newer_release: 1}")
-	fx.expect(403, "", getAlerts)
-}
-
-func TestInvalidBlockDistrustsLoopback(t *testing.T) {
-	fx := newFixture(t, "")
-	fx.file = []byte("access: {loopback: false, key_of_a_newer_release: 1}")
-	fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", "localhost")
-	fx.expect(200, "local", postReload, "from", "127.0.0.1:1", "host", "localhost")
-}
-
 // A proxy may pass on a bearer token of its own.
 func TestForeignBearerIsNoToken(t *testing.T) {
 	fx := newFixture(t, "")
@@ -144,7 +114,7 @@ func TestProxyHeaders(t *testing.T) {
 	fx.expect(403, "", getAlerts, "from", proxyIP, "X-Groups", "sre")
 	fx.expect(401, "", getAlerts, "from", proxyIP, "X-User", strings.Repeat("a", 300), "X-Groups", "sre")
 
-	// A proxy on loopback is not the local admin, but a sidecar can still reload.
+	// A sidecar can still reload if the proxy is on loopback.
 	fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", "localhost")
 	fx.expect(200, "local", postReload, "from", "127.0.0.1:1", "host", "localhost")
 	fx.expect(403, "", postReload, "from", "127.0.0.1:1", "host", "localhost", "X-User", "ann", "X-Groups", "staff")
@@ -165,15 +135,15 @@ func TestRepeatedProxyHeaderIsRejected(t *testing.T) {
 	}
 }
 
-// A team's receiver connects from a node's address, which may be trusted as the proxy or as loopback.
+// A team's receiver connects from a node's address, which may be trusted as the proxy, or for a reload.
 func TestTeamReceiverIsNotTrusted(t *testing.T) {
 	const claims = "http_headers: {X-User: {values: [ann]}, X-Groups: {values: [sre]}}"
 	for name, c := range map[string]struct{ access, integration string }{
 		"proxy's headers":      {proxyConfig, "webhook_configs: [{url: NODE/api/tocsin/v1/config, http_config: {" + claims + "}}]"},
 		"another integration":  {proxyConfig, "slack_configs: [{api_url: NODE/api/tocsin/v1/config, http_config: {" + claims + "}}]"},
 		"node as HTTP's proxy": {proxyConfig, "webhook_configs: [{url: 'http://a/api/tocsin/v1/config', http_config: {proxy_url: NODE, " + claims + "}}]"},
-		"loopback":             {"", "webhook_configs: [{url: NODE/api/tocsin/v1/config}]"},
-		"token request":        {"", "slack_configs: [{api_url: NODE, http_config: {oauth2: {client_id: a, client_secret: b, token_url: NODE/api/tocsin/v1/config}}}]"},
+		"reload":               {proxyConfig, "webhook_configs: [{url: NODE/-/reload}]"},
+		"token request":        {proxyConfig, "slack_configs: [{api_url: NODE, http_config: {oauth2: {client_id: a, client_secret: b, token_url: NODE/-/reload}}}]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fx := newFixture(t, "")

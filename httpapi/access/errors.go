@@ -53,7 +53,7 @@ func throttledError() *model.Error {
 // anonymousError returns the error for an anonymous request to a route that requires a higher role.
 func anonymousError(identity caller, required requirement, snap *snapshot) *model.Error {
 	c := snap.configured
-	err := noTokenError(required, snap.hasTokens() || c.provider != nil, snap.policy.LoopbackOff || c.Proxy != nil)
+	err := noTokenError(required, snap.hasTokens() || c.provider != nil)
 	switch {
 	case identity.hasUnknownBearer:
 		err.Message += ", and the request has an unknown token"
@@ -64,30 +64,19 @@ func anonymousError(identity caller, required requirement, snap *snapshot) *mode
 }
 
 // socketHint names the flag, because the CLI finds the socket only in the usual data directories.
-const socketHint = "use sudo and `--address unix:///DIR/admin.sock`, where DIR is the node's --storage.path"
+const socketHint = "on a node, `sudo tocsin` needs no token (with a custom --storage.path, add `--address unix:///DIR/admin.sock`)"
 
 // noTokenError asks the client for a token (401) if there is any that it could have. Otherwise it
 // denies access (403).
-func noTokenError(required requirement, hasTokens, loopbackOff bool) *model.Error {
-	localHint := "requests from the node itself need no token"
-	if loopbackOff {
-		localHint = "on the node itself, the admin socket needs no token: " + socketHint
+func noTokenError(required requirement, hasTokens bool) *model.Error {
+	err := &model.Error{
+		Kind: model.ErrUnauthenticated, Message: "this requires a token with the " + required.role.String() + " role", Cause: reason(reasonNoToken),
+		Hint: "pass the token with --token-file or as `Authorization: Bearer`, or sign in with it in a browser; " + socketHint,
 	}
-	if hasTokens {
-		return &model.Error{
-			Kind: model.ErrUnauthenticated, Message: "this requires a token with the " + required.role.String() + " role", Cause: reason(reasonNoToken),
-			Hint: "pass the token with --token-file or as `Authorization: Bearer`, or sign in with it in a browser; " + localHint,
-		}
+	if !hasTokens {
+		err.Kind, err.Hint = model.ErrPermissionDenied, socketHint+"; run the command there, or create a token with `tocsin token create`"
 	}
-	text := "this requires a token with the " + required.role.String() + " role, or a request from the node itself"
-	if required.adminAPI && required.role == Admin {
-		text = "this change is only accepted from the node itself"
-	}
-	hint := "run the command on the node itself, against 127.0.0.1 and not through a proxy, or create a token there with `tocsin token create`"
-	if loopbackOff {
-		hint = "loopback is not trusted (see `tocsin access show`): on the node itself, use the admin socket to run the command or `tocsin token create`: " + socketHint
-	}
-	return &model.Error{Kind: model.ErrPermissionDenied, Message: text, Cause: reason(reasonNoToken), Hint: hint}
+	return err
 }
 
 func wrongRoleError(identity caller, required Role) *model.Error {

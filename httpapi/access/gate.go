@@ -120,9 +120,6 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 			}
 			return err
 		}
-		if required.role == Ingest {
-			g.posters.recordAccepted(remoteHost(c.Request()), &identity)
-		}
 		return next(c)
 	}
 }
@@ -134,14 +131,15 @@ func (g *Gate) admit(r *http.Request, required requirement) (caller, *model.Erro
 	if denied != nil {
 		return identity, denied
 	}
+	if identity.anonymous && required.reload && isLocal(r) {
+		// Sidecars have no token, and a reload only applies the node's own files.
+		return caller{actor: model.Actor{Name: Local}, grants: []grant{{role: Operator}}}, nil
+	}
 	teams, ok := required.match(identity.grants, identity.anonymous)
 	switch {
 	case ok:
 		identity.scope, denied = g.resolveScope(teams, required)
 		return identity, denied
-	case identity.anonymous && required.reload && isLocal(r):
-		// Sidecars have no token, and a reload only applies the node's own files.
-		return caller{actor: model.Actor{Name: Local}, grants: []grant{{role: Operator}}}, nil
 	case identity.anonymous:
 		return identity, anonymousError(identity, required, snap)
 	default:
@@ -151,7 +149,7 @@ func (g *Gate) admit(r *http.Request, required requirement) (caller, *model.Erro
 
 // identify returns the caller of r.
 func (g *Gate) identify(r *http.Request, snap *snapshot, required requirement) (caller, *model.Error) {
-	identity := g.identifyByAddress(r, snap)
+	identity := identifyByConnection(r, snap)
 	creds := g.credentialOf(r)
 	found, denied := g.findToken(r, snap, required, creds)
 	if found == nil && denied == nil {
@@ -161,10 +159,10 @@ func (g *Gate) identify(r *http.Request, snap *snapshot, required requirement) (
 	case found != nil:
 		found.actor.Address = identity.actor.Address
 		return *found, nil
-	case denied != nil && required.isOpenToAll(snap.policy):
+	case denied != nil && required.isOpenToAll(snap):
 		// If anonymous requests may post alerts, an expired token must not cause alerts to be lost.
 		g.refused.WithLabelValues(reasonOf(denied)).Inc()
-		return anonymousCaller(identity.actor.Address, snap.policy), nil
+		return anonymousCaller(identity.actor.Address, snap), nil
 	case denied != nil && !g.failures.allow(remoteHost(r)):
 		return identity, throttledError()
 	case denied != nil:
@@ -175,9 +173,9 @@ func (g *Gate) identify(r *http.Request, snap *snapshot, required requirement) (
 			identity.grants, identity.anonymous = []grant{{role: Operator}}, false
 		}
 	case creds.isBearer && snap.hasTokens():
-		// The bearer may be a token that was removed from tocsin.yml. Its owner must not become an
-		// admin by being on the node's own machine.
-		identity = anonymousCaller(identity.actor.Address, snap.policy)
+		// The bearer may be a token that was removed from tocsin.yml. It must not give the admin role
+		// on the admin socket.
+		identity = anonymousCaller(identity.actor.Address, snap)
 		identity.hasUnknownBearer = true
 	}
 	return identity, nil

@@ -108,8 +108,8 @@ const (
 	getUnlisted      = "GET /nobody/listed/this"
 )
 
-// send sends a request from another machine. headers holds pairs of name and value. Three names are
-// special: "from" sets the remote address, "host" the Host header, and "proto" the HTTP version.
+// send sends a request from another machine. headers holds pairs of name and value. Two names are
+// special: "from" sets the remote address, and "host" the Host header.
 func (fx *fixture) send(request string, headers ...string) *httptest.ResponseRecorder {
 	method, path, _ := strings.Cut(request, " ")
 	r := httptest.NewRequest(method, path, nil)
@@ -120,9 +120,6 @@ func (fx *fixture) send(request string, headers ...string) *httptest.ResponseRec
 			r.RemoteAddr = headers[i+1]
 		case "host":
 			r.Host = headers[i+1]
-		case "proto":
-			r.Proto = headers[i+1]
-			r.ProtoMajor, r.ProtoMinor, _ = http.ParseHTTPVersion(r.Proto)
 		default:
 			r.Header.Set(headers[i], headers[i+1])
 		}
@@ -246,9 +243,7 @@ func TestAlertsWithAnExpiredToken(t *testing.T) {
 	if got := fx.refusedCount("expired_token"); got != 1 {
 		t.Errorf("requests counted as expired_token = %v, want 1", got)
 	}
-	if err := accesstest.SetPolicy(context.Background(), fx.store, access.Policy{Anonymous: access.Viewer}); err != nil {
-		t.Fatal(err)
-	}
+	fx.configure("access: {anonymous: viewer}")
 	fx.expect(401, "", postAlerts, "Authorization", "Bearer "+secret)
 }
 
@@ -305,122 +300,62 @@ func TestThrottle(t *testing.T) {
 	}
 }
 
-func TestLocal(t *testing.T) {
+// A proxy on the node's own machine makes strangers look local, so loopback is like any other address.
+func TestLoopbackIsAnonymous(t *testing.T) {
 	fx := newFixture(t, "")
-	name, err := os.Hostname()
-	if err != nil {
-		t.Fatal(err)
-	}
-	short, _, _ := strings.Cut(name, ".")
 	for _, from := range []string{"127.0.0.1:1", "127.9.9.9:1", "[::1]:1", "[::ffff:127.0.0.1]:1"} {
-		fx.expect(200, "local", postConfig, "from", from, "host", "localhost:9093")
-	}
-	for _, host := range []string{"localhost", "LOCALHOST:9093", "127.0.0.1:9093", "127.0.1.1", "[::1]:9093", "::1"} {
-		fx.expect(200, "local", postConfig, "from", "127.0.0.1:1", "host", host)
-	}
-	// After DNS rebinding, Host is the attacker's name.
-	for _, host := range []string{"evil.example", "localhost.evil.example:9093", "10.0.0.1", "127.0.0.1.evil.example"} {
-		fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", host)
-	}
-	for _, from := range []string{"10.0.0.9:1", "[2001:db8::1]:1", "@", "", "127.0.0.1", "localhost:1"} {
+		fx.configure("")
+		fx.expect(200, "anonymous", postSilence, "from", from, "host", "localhost")
 		fx.expect(403, "", postConfig, "from", from, "host", "localhost")
-	}
-	// A TCP proxy, such as one that terminates TLS, passes on the public name of the machine.
-	for _, host := range []string{name, name + ":9093", short, ""} {
-		fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", host)
-	}
-	// A proxy with default settings adds no header and sets Host to the upstream address, but uses
-	// HTTP/1.0.
-	fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", "127.0.0.1:9093", "proto", "HTTP/1.0")
-	fx.expect(200, "anonymous", getAlerts, "from", "127.0.0.1:1", "host", "127.0.0.1:9093", "proto", "HTTP/1.0")
-	for _, h := range []string{"X-Forwarded-For", "Forwarded", "X-Real-IP", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Forwarded-Server", "Via"} {
-		fx.expect(403, "", postConfig, "from", "127.0.0.1:1", "host", "localhost", h, "127.0.0.1")
-		fx.expect(403, "", postConfig, h, "127.0.0.1", "host", "localhost")
+		fx.configure("access: {anonymous: none}")
+		for _, request := range []string{postAlerts, getAlerts, postSilence, getAudit, postConfig} {
+			fx.expect(403, "", request, "from", from, "host", "localhost")
+			fx.expect(403, "", request, "from", from, "host", "localhost", "X-Forwarded-For", "")
+		}
 	}
 }
 
-func TestAnonymous(t *testing.T) {
+// A sidecar can reload a closed node without a token.
+func TestLocalReload(t *testing.T) {
 	fx := newFixture(t, "")
-	ctx := access.WithActor(context.Background(), model.Actor{Name: "unix:0"})
-	if err := accesstest.SetPolicy(ctx, fx.store, access.Policy{Anonymous: access.Admin}); !errors.Is(err, access.ErrAnonymous) {
-		t.Errorf("giving anonymous requests the admin role: got %v, want ErrAnonymous", err)
+	for _, block := range []string{"access: {anonymous: none}", "access: {key_of_a_newer_release: 1}"} {
+		fx.file = []byte(block)
+		for _, from := range []string{"127.0.0.1:1", "[::1]:1", "[::ffff:127.0.0.1]:1"} {
+			fx.expect(200, "local", postReload, "from", from)
+		}
+		for _, from := range []string{"10.0.0.9:1", "[2001:db8::1]:1", "@", "", "localhost:1"} {
+			fx.expect(403, "", postReload, "from", from, "host", "localhost")
+		}
+		fx.expect(403, "", postReload, "from", "127.0.0.1:1", "X-Forwarded-For", "")
+		fx.expect(403, "", postReload, "from", "127.0.0.1:1", "Forwarded", "for=10.0.0.9")
 	}
-	for _, r := range []access.Role{access.None, access.Ingest, access.Viewer, access.Operator, access.None} {
-		if err := accesstest.SetPolicy(ctx, fx.store, access.Policy{Anonymous: r}); err != nil || fx.store.Policy().Anonymous != r {
-			t.Errorf("SetPolicy(%v): anonymous role = %v, error = %v", r, fx.store.Policy().Anonymous, err)
+}
+
+// Only the access block sets the anonymous role. The record of an earlier build has no effect.
+func TestAnonymousRole(t *testing.T) {
+	fx := newFixture(t, "")
+	fx.records.Insert(model.RecordPolicy, model.AccessPolicyRecord, `{"anonymous":"viewer"}`)
+	for block, want := range map[string]access.Role{
+		"":                              access.Operator,
+		"access: {anonymous: operator}": access.Operator,
+		"access: {anonymous: viewer}":   access.Viewer,
+		"access: {anonymous: ingest}":   access.Ingest,
+		"access: {anonymous: none}":     access.None,
+		"access: {anonymous: admin}":    access.None,
+		"access: {unknown_key: 1}":      access.None,
+	} {
+		if fx.file = []byte(block); fx.store.AnonymousRole() != want {
+			t.Errorf("with %q, the anonymous role is %v, want %v", block, fx.store.AnonymousRole(), want)
 		}
 	}
-	fx.expect(403, "", getAlerts)
-	fx.expect(200, "local", postConfig, "from", "127.0.0.1:1", "host", "localhost")
+}
+
+func TestUnreadableTokensAreSkipped(t *testing.T) {
+	fx := newFixture(t, "")
 	fx.records.Insert(model.RecordAPIToken, "x", "{")
 	fx.records.Insert(model.RecordAPIToken, "z", `{"id":"000000000000","hash":"","role":"admin"}`)
 	secret := fx.token("y", access.Viewer, 0)
 	fx.expect(200, "token:y", getAlerts, "Authorization", "Bearer "+secret)
-	if audit := fx.records.Audit(); len(audit) != 6 || audit[0] != "unix:0 access.set access anonymous requests have the none role" {
-		t.Errorf("audit log = %q, want 6 entries that start with the first policy change", audit)
-	}
-	for _, body := range []string{"{", "", `{"anonymous":"admin"}`, `{"anonymous":"root"}`} {
-		fx = newFixture(t, "")
-		fx.records.Insert(model.RecordPolicy, "access", body)
-		fx.expect(403, "", getAlerts)
-	}
-}
-
-// With loopback off, only the admin socket and tokens identify a caller. Turning it off must not
-// lock out every admin.
-func TestLoopbackOff(t *testing.T) {
-	fx := newFixture(t, "")
-	policy := access.Policy{Anonymous: access.Viewer, LoopbackOff: true}
-	local := access.WithActor(context.Background(), model.Actor{Name: access.Local})
-	if err := accesstest.SetPolicy(local, fx.store, policy); !errors.Is(err, access.ErrLockedOut) {
-		t.Errorf("turning loopback off over loopback, without tokens: got %v, want ErrLockedOut", err)
-	}
-	fx.token("for-an-hour", access.Admin, time.Hour)
-	fx.token("less", access.Operator, 0)
-	if err := accesstest.SetPolicy(local, fx.store, policy); !errors.Is(err, access.ErrLockedOut) {
-		t.Errorf("turning loopback off when the only admin token expires: got %v, want ErrLockedOut", err)
-	}
-	fx.expect(200, "local", postConfig, "from", "127.0.0.1:1", "host", "127.0.0.1:9093")
-	if err := accesstest.SetPolicy(access.WithActor(local, model.Actor{Name: "unix:0"}), fx.store, policy); err != nil {
-		t.Fatal(err)
-	}
-	fx.expect(401, "", postConfig, "from", "127.0.0.1:1", "host", "127.0.0.1:9093")
-	fx.expect(401, "", postSilence, "from", "[::1]:1", "host", "localhost")
-	fx.expect(200, "anonymous", getAlerts, "from", "127.0.0.1:1", "host", "127.0.0.1:9093")
-	if audit := fx.records.Audit(); !strings.HasSuffix(audit[len(audit)-1], "anonymous requests have the viewer role, including those over loopback") {
-		t.Errorf("audit log = %q, want the last entry to mention loopback", audit)
-	}
-	secret := fx.token("boss", access.Admin, 0)
-	fx.expect(200, "token:boss", postConfig, "from", "127.0.0.1:1", "host", "127.0.0.1:9093", "Authorization", "Bearer "+secret)
-	policy.LoopbackOff = false
-	if err := accesstest.SetPolicy(local, fx.store, policy); err != nil {
-		t.Fatal(err)
-	}
-	fx.expect(200, "local", postConfig, "from", "127.0.0.1:1", "host", "127.0.0.1:9093")
-	policy.LoopbackOff = true
-	if err := accesstest.SetPolicy(local, fx.store, policy); err != nil {
-		t.Errorf("turning loopback off with a permanent admin token: %v", err)
-	}
-}
-
-// A change to one field of the policy must not revert a concurrent change to another.
-func TestConcurrentPolicyChanges(t *testing.T) {
-	fx := newFixture(t, "")
-	ctx := access.WithActor(context.Background(), model.Actor{Name: "unix:0"})
-	for range 2 { // first without a stored policy, then with one
-		err := fx.store.ChangePolicy(ctx, func(p *access.Policy) {
-			if err := fx.store.ChangePolicy(ctx, func(p *access.Policy) { p.LoopbackOff = !p.LoopbackOff }); err != nil {
-				t.Error(err)
-			}
-			p.Anonymous = access.Viewer
-		})
-		if !errors.Is(err, model.ErrConflict) {
-			t.Errorf("ChangePolicy during another change = %v, want ErrConflict", err)
-		}
-	}
-	if got := fx.store.Policy(); got != (access.Policy{Anonymous: access.DefaultAnonymous}) {
-		t.Errorf("policy = %+v, want the default", got)
-	}
 }
 
 // exporter-toolkit has already checked the passwords of its users.
@@ -432,10 +367,8 @@ func TestBasicAuthUsers(t *testing.T) {
 	fx := newFixture(t, file)
 	fx.expect(200, "user:bob", postSilence, "Authorization", basicAuth("bob", "p"))
 	fx.expect(403, "", postConfig, "Authorization", basicAuth("bob", "p"))
-	fx.expect(200, "user:bob", postConfig, "Authorization", basicAuth("bob", "p"), "from", "127.0.0.1:1", "host", "localhost")
-	if err := accesstest.SetPolicy(context.Background(), fx.store, access.Policy{Anonymous: access.None}); err != nil {
-		t.Fatal(err)
-	}
+	fx.expect(403, "", postConfig, "Authorization", basicAuth("bob", "p"), "from", "127.0.0.1:1", "host", "localhost")
+	fx.configure("access: {anonymous: none}")
 	secret := fx.token("boss", access.Admin, 0)
 	fx.expect(200, "user:bob", getAudit, "Authorization", basicAuth("bob", "p"))
 	fx.expect(200, "token:boss", postConfig, "Authorization", basicAuth("bob", "p"), "X-Tocsin-Token", secret)

@@ -68,7 +68,7 @@ func (g *Gate) findPerson(r *http.Request, snap *snapshot, required requirement,
 	case c.provider == nil:
 		return nil, nil
 	case creds.isBearer && c.provider.IsIssuerOf(creds.secret):
-		if required.isOpenToAll(snap.policy) {
+		if required.isOpenToAll(snap) {
 			return nil, nil // alerts and health checks must not wait for the provider
 		}
 		var owner sso.Person

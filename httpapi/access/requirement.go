@@ -64,8 +64,8 @@ func (req requirement) effectiveRole(role Role, anonymous bool) Role {
 
 // isOpenToAll reports whether the route must work whatever is wrong with the caller's credentials.
 // That holds for routes that need no role, and for alerts if anonymous requests may post them.
-func (req requirement) isOpenToAll(p Policy) bool {
-	return req.role == None || req.role == Ingest && p.Anonymous.Allows(Ingest)
+func (req requirement) isOpenToAll(snap *snapshot) bool {
+	return req.role == None || req.role == Ingest && snap.configured.anonymousRole().Allows(Ingest)
 }
 
 // match reports whether any of the grants has the route's role. If only grants for teams have it,

@@ -165,8 +165,6 @@ var routeTable = [...]Route{
 	{"GET", adminPath + "/snapshot/schedule", Viewer},
 	{"PUT", adminPath + "/snapshot/schedule", Admin},
 	{"GET", adminPath + "/audit", Operator},
-	{"GET", adminPath + "/access", Admin},
-	{"PUT", adminPath + "/access", Admin},
 	{"GET", adminPath + "/why", Viewer},
 	{"GET", adminPath + "/tokens", Admin},
 	{"POST", adminPath + "/tokens", Admin},

@@ -33,8 +33,8 @@ type Writer interface {
 	DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
 }
 
-// Store holds the cluster's API tokens and its policy for anonymous requests, combined with the
-// access block of tocsin.yml. It is safe for concurrent use.
+// Store holds the cluster's API tokens, combined with the access block of tocsin.yml. It is safe for
+// concurrent use.
 type Store struct {
 	records func() Records
 	file    func() []byte
@@ -48,16 +48,12 @@ type Store struct {
 	cache atomic.Pointer[snapshot]
 }
 
-// snapshot holds the decoded tokens and policy at one revision of the records.
+// snapshot holds the decoded tokens at one revision of the records, and the access block.
 type snapshot struct {
 	rev        uint64
 	configured *configured
 	// byID holds the stored tokens and those of tocsin.yml.
 	byID map[string]*Token
-	// policy is storedPolicy with the overrides of tocsin.yml.
-	policy, storedPolicy Policy
-	// policyRev is the revision of the policy record, or 0 if there is none.
-	policyRev uint64
 }
 
 // hasTokens reports whether any token is defined, even one whose secret cannot be read.
@@ -117,17 +113,14 @@ func (s *Store) decode(records Records, c *configured) *snapshot {
 		}
 		n.byID[t.ID] = &t
 	}
-	r, exists := records.Record(model.RecordPolicy, policyName)
-	p, err := decodePolicy(r, exists)
-	if err != nil {
-		s.logger.Error("Failed to read access policy; denying anonymous requests", "err", err)
-	}
 	for _, t := range c.byHash {
 		n.byID[t.ID] = t
 	}
-	n.policy, n.storedPolicy, n.policyRev = c.override(p), p, r.Rev
 	return n
 }
+
+// AnonymousRole returns the role of requests without credentials.
+func (s *Store) AnonymousRole() Role { return s.current().configured.anonymousRole() }
 
 var (
 	errUnknownToken = errors.New("unknown token: it was revoked, or belongs to another cluster")
@@ -216,6 +209,9 @@ func (s *Store) Create(ctx context.Context, spec TokenSpec) (Token, string, erro
 	t.Hash = nil
 	return t, secret, nil
 }
+
+// ErrConfigured is returned for a change to a token that tocsin.yml defines.
+var ErrConfigured = errors.New("the access block of tocsin.yml defines this token: change it there, and reload")
 
 // Revoke deletes the named token. It returns false if there is no such token, and ErrConfigured if
 // only tocsin.yml defines it.

@@ -38,18 +38,6 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-func TestAccess(t *testing.T) {
-	n := newNode(t)
-	n.expect(t, "GET", "/access", "", 200, `{"anonymous":"operator","loopback":true,"tokens":0}`)
-	n.expect(t, "PUT", "/access", `{"anonymous":"viewer"}`, 200, `{"anonymous":"viewer","loopback":true,"tokens":0}`)
-	for _, body := range []string{``, `{}`, `{"anonymous":"admin"}`, `{"anonymous":"x"}`} {
-		if w := n.do("PUT", "/access", body); w.Code != http.StatusBadRequest {
-			t.Errorf("PUT /access %s = %d %s, want 400", body, w.Code, w.Body)
-		}
-	}
-	n.expect(t, "GET", "/access", "", 200, `{"anonymous":"viewer","loopback":true,"tokens":0}`)
-}
-
 func TestAudit(t *testing.T) {
 	n := newNode(t)
 	n.expect(t, "GET", "/audit", "", 200, `{"audit":[]}`)

@@ -78,8 +78,6 @@ func (a *API) Register(g *echo.Group) {
 	g.POST("/raft/keys/rotate", a.rotateKeys, noStore)
 
 	g.GET("/audit", a.getAudit, noStore)
-	g.GET("/access", a.getAccess, noStore)
-	g.PUT("/access", a.setAccess, noStore)
 	g.GET("/tokens", a.getTokens, noStore)
 	g.POST("/tokens", a.createToken, noStore)
 	g.DELETE("/tokens/:name", a.revokeToken, noStore)

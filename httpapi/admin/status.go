@@ -10,7 +10,9 @@ import (
 )
 
 func (a *API) getStatus(c echo.Context) error {
-	respond.JSON(c.Response(), http.StatusOK, a.svc.Status())
+	status := a.svc.Status()
+	status.Node.AnonymousRole = a.svc.Access.AnonymousRole().String()
+	respond.JSON(c.Response(), http.StatusOK, status)
 	return nil
 }
 

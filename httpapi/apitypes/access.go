@@ -41,45 +41,15 @@ type CreateTokenRequest struct {
 	TTL int64 `json:"ttl_seconds,omitempty"`
 }
 
-// AccessPolicy is the response of GET and PUT /access.
-type AccessPolicy struct {
-	// Anonymous is the role of requests without a token.
-	Anonymous string `json:"anonymous"`
-	// Loopback is set if requests over loopback have the admin role.
-	Loopback bool `json:"loopback"`
-	// Tokens is the number of API tokens.
-	Tokens int `json:"tokens"`
-	// AccessBlock is set if tocsin.yml defines tokens or the role of anonymous requests.
-	AccessBlock bool `json:"access_block,omitempty"`
-	// CutOff lists the senders that the policy now locks out: they recently posted alerts to this
-	// node without a token.
-	CutOff []AlertSender `json:"cut_off,omitempty"`
-	// Refused lists the senders whose alerts this node recently rejected.
-	Refused []AlertSender `json:"posts_refused,omitempty"`
-}
-
-// AlertSender is an address that posted alerts to a node in the last five minutes.
+// AlertSender is an address whose alerts a node rejected in the last five minutes.
 type AlertSender struct {
 	Address string `json:"address"`
 	// Posts is the number of requests.
 	Posts int `json:"posts"`
 	// Last is the time of the latest request.
 	Last time.Time `json:"last"`
-	// Reason is the cause of the latest request's rejection, as it appears in metric labels. It is
-	// empty if the request was accepted.
+	// Reason is the cause of the latest request's rejection, as it appears in metric labels.
 	Reason string `json:"reason,omitempty"`
-	// Local is set if the requests came from the node's own machine.
-	Local bool `json:"local,omitempty"`
-}
-
-// ReasonWrongRole is the [AlertSender.Reason] if the token or user is valid, but its role does not
-// permit posting alerts.
-const ReasonWrongRole = "role"
-
-// SetAccessRequest is the body of PUT /access. A nil field leaves that setting unchanged.
-type SetAccessRequest struct {
-	Anonymous *string `json:"anonymous,omitempty"`
-	Loopback  *bool   `json:"loopback,omitempty"`
 }
 
 // AuditEntry is an entry of the audit log.

@@ -31,16 +31,6 @@ func (c *Client) RevokeToken(ctx context.Context, name string) error {
 	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "tokens", url.PathEscape(name)}}, nil)
 }
 
-// Access returns the access policy.
-func (c *Client) Access(ctx context.Context) (apitypes.AccessPolicy, error) {
-	return call[apitypes.AccessPolicy](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "access"}})
-}
-
-// SetAccess changes the access policy and returns the new policy.
-func (c *Client) SetAccess(ctx context.Context, change apitypes.SetAccessRequest) (apitypes.AccessPolicy, error) {
-	return call[apitypes.AccessPolicy](ctx, c, request{method: http.MethodPut, path: []string{rootAdmin, "access"}, body: change})
-}
-
 // AuditQuery filters the audit log. Empty fields match everything. To fetch the next page, set
 // Before to the sequence number of the last entry received. Limit is required, and ranges from 1 to
 // [apitypes.MaxLimit].

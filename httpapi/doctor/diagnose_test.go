@@ -110,9 +110,9 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 				{Address: "x", Posts: 1, Last: now, Reason: "no_token"},
 				{Address: "y", Posts: 1, Last: now, Reason: "no_token"},
 			}
-		}, doctor.CheckRejected, "a", doctor.Fail, "7 requests with alerts were rejected in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (wrong role), x (no token), 1 more", "tocsin token create prometheus --role ingest"},
-		"alerts rejected under an access block": {func(a, _, _ *doctor.Facts) {
-			a.AccessBlock, a.Rejected = true, []doctor.RejectedSender{{Address: "10.0.0.9", Posts: 1, Last: now, Reason: "no_token"}}
+		}, doctor.CheckRejected, "a", doctor.Fail, "7 requests with alerts were rejected in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (wrong role), x (no token), 1 more", "access.tokens"},
+		"alerts rejected without a token": {func(a, _, _ *doctor.Facts) {
+			a.Rejected = []doctor.RejectedSender{{Address: "10.0.0.9", Posts: 1, Last: now, Reason: "no_token"}}
 		}, doctor.CheckRejected, "a", doctor.Fail, "from 10.0.0.9 (no token)", "`anonymous: operator` in the access block"},
 		"alerts dropped": {func(a, _, _ *doctor.Facts) {
 			a.Losses = []model.Loss{{Reason: model.LossTeamLimit, Count: 7, First: model.At(now), Last: model.At(now), From: "10.0.0.8", Example: `alert "A" of team db`}}

@@ -59,8 +59,6 @@ type Facts struct {
 	// Rejected lists the senders whose alerts the node rejected in the last five minutes, newest
 	// first.
 	Rejected []RejectedSender `json:"rejected_senders,omitempty"`
-	// AccessBlock is set if the running tocsin.yml has an access block.
-	AccessBlock bool `json:"access_block,omitempty"`
 	// Losses are the posted alerts that the node dropped or repaired in the last hour.
 	Losses        []model.Loss   `json:"alerts_dropped,omitempty"`
 	ReplicaLabels []ReplicaLabel `json:"replica_labels,omitempty"`

@@ -22,7 +22,7 @@ const maxNamedSenders = 3
 
 // describeRejected returns the finding and the fix for rejected senders, which must be sorted
 // newest first.
-func describeRejected(all []RejectedSender, accessBlock bool) (finding, fix string) {
+func describeRejected(all []RejectedSender) (finding, fix string) {
 	posts := 0
 	var from, reasons []string
 	for i := range all {
@@ -37,23 +37,19 @@ func describeRejected(all []RejectedSender, accessBlock bool) (finding, fix stri
 	}
 	finding = fmt.Sprintf("%s rejected in the last 5 minutes, the last at %s, from %s: nobody is notified of these alerts",
 		count(posts, "request with alerts was", "requests with alerts were"), all[0].Last.UTC().Format("15:04:05 MST"), strings.Join(from, ", "))
-	return finding, "if the sender is a Prometheus, " + IngestFix(accessBlock, reasons...)
+	return finding, "if the sender is a Prometheus, " + ingestFix(reasons)
 }
 
-// IngestFix explains how to give a token to a Prometheus server whose alerts are rejected for the
-// given reasons. Without reasons, it assumes that the server has no token. With accessBlock, it
-// refers to tocsin.yml, because the commands refuse to change what that file defines.
+// ingestFix explains how to give a token to a Prometheus server whose alerts are rejected for the
+// given reasons.
 //
 // It also suggests anonymous access as a stopgap. That suggestion is omitted if every reason is a
 // wrong role, because a valid token takes precedence over anonymous access.
-func IngestFix(accessBlock bool, reasons ...string) string {
-	token, stopgap := "run `tocsin token create prometheus --role ingest --to prometheus.token` on a node", "`tocsin access set --anonymous operator`"
-	if accessBlock {
-		token, stopgap = "find or add a token with the ingest role and a secret_file under access.tokens in tocsin.yml", "`anonymous: operator` in the access block"
-	}
-	fix := token + ", copy the file to the Prometheus machine, and add `authorization: {credentials_file: FILE}` under alertmanagers in prometheus.yml"
-	if len(reasons) == 0 || slices.ContainsFunc(reasons, func(r string) bool { return r != reasonRole }) {
-		fix += ". Until then, " + stopgap + " accepts alerts without a valid token, but also lets anyone read and change silences"
+func ingestFix(reasons []string) string {
+	fix := "find or add a token with the ingest role and a secret_file under access.tokens in tocsin.yml, copy the file to the Prometheus machine, " +
+		"and add `authorization: {credentials_file: FILE}` under alertmanagers in prometheus.yml"
+	if slices.ContainsFunc(reasons, func(r string) bool { return r != reasonRole }) {
+		fix += ". Until then, `anonymous: operator` in the access block accepts alerts without a valid token, but also lets anyone read and change silences"
 	}
 	return fix
 }
@@ -84,6 +80,6 @@ func checkRejected(rep *report, n *Facts) {
 		rep.ok(CheckRejected, n.name(), "no alerts were rejected in the last 5 minutes")
 		return
 	}
-	finding, fix := describeRejected(n.Rejected, n.AccessBlock)
+	finding, fix := describeRejected(n.Rejected)
 	rep.fail(CheckRejected, n.name(), finding, fix)
 }

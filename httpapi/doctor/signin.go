@@ -19,8 +19,7 @@ func checkSignIn(rep *report, n *Facts) {
 	}
 }
 
-// checkAnonymousRole warns once if the grants can be bypassed. A role from `tocsin access set` is
-// not enough, because it is lost with the cluster's data.
+// checkAnonymousRole warns once if the grants can be bypassed.
 func checkAnonymousRole(rep *report, nodes []*Facts) {
 	if slices.ContainsFunc(nodes, func(n *Facts) bool { return n.AnonymousUnset }) {
 		rep.warn(CheckSignIn, "", "tocsin.yml has grants, but access.anonymous is not set, so by default anyone can skip the sign-in and silence alerts",

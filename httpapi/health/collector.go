@@ -215,9 +215,6 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	f.Partner = r.partnerFacts()
 	f.Sources = c.opts.Sources.List()
 	f.Rejected = r.rejectedSenders()
-	if running := r.opts.Configs.Running(); running != nil {
-		f.AccessBlock = running.Extensions.Access != nil
-	}
 	f.Losses = append(c.opts.Losses(), r.opts.Dispatcher.Overflows()...)
 	f.OwnAddresses = doctor.OwnAddresses()
 	file := r.opts.Configs.FileStatus()

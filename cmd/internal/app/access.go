@@ -1,7 +1,6 @@
 package app
 
 import (
-	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -35,7 +34,7 @@ func (n *Node) readOwnExtensions() error {
 	text, err := n.opts.Settings.configFiles().ReadExtensions()
 	if err != nil {
 		n.opts.Logger.Warn("Failed to read tocsin.yml; denying anonymous requests until the node has a configuration", "err", err)
-		text = []byte("access: {anonymous: none, loopback: false}")
+		text = []byte("access: {anonymous: none}")
 	}
 	n.ownExtensions.Store(&text)
 	return nil
@@ -52,9 +51,4 @@ func (n *Node) newAccessStore() *access.Store {
 		Now:     n.cluster.Now,
 		Logger:  n.opts.Logger,
 	})
-}
-
-// accessEffects describes what replacing the access block does under the cluster's stored policy.
-func (n *Node) accessEffects(before, after *config.Access) []string {
-	return access.DescribeChange(n.joinState.AccessRecords(n.machine.View()), before, after)
 }

@@ -34,6 +34,13 @@ func (tc *testCluster) issueToken(n *testNode, name, role string, ttl time.Durat
 	return created.Secret
 }
 
+// setAnonymousRole applies a tocsin.yml that has only an access block with the given role.
+func (n *testNode) setAnonymousRole(t *testing.T, role string) {
+	t.Helper()
+	waitFor(t, time.Minute, "the cluster has a configuration", func() bool { return n.Machine().View().Config() != nil })
+	n.mustDo(t, http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"access: {anonymous: `+role+`}"}`)
+}
+
 const silenceFormat = `{"matchers":[{"name":"a","value":"b","isRegex":false}],"startsAt":"2000-01-01T00:00:00Z","endsAt":"2100-01-01T00:00:00Z","createdBy":"%s","comment":"c"}`
 
 // Every node knows a token, with or without a quorum, until it expires or is revoked. The audit log
@@ -44,9 +51,7 @@ func TestTokensAreReplicated(t *testing.T) {
 		a, b, c := tc.nodes[0], tc.nodes[1], tc.nodes[2]
 		ann := tc.issueToken(a, "ann", "operator", 3*time.Minute)
 		bob := tc.issueToken(a, "bob", "viewer", 0)
-		if w := a.do(http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`); w.Code != http.StatusOK {
-			t.Fatalf("PUT access = %d %s, want 200", w.Code, w.Body)
-		}
+		a.setAnonymousRole(t, "none")
 		waitFor(t, 5*time.Second, "the other nodes know the tokens", func() bool {
 			return b.doRemote("GET", "/api/v2/status", "", "Authorization", "Bearer "+bob).Code == 200 && b.doRemote("GET", "/api/v2/status", "").Code == 401
 		})
@@ -62,8 +67,8 @@ func TestTokensAreReplicated(t *testing.T) {
 			return strings.Contains(body, `"who":"token:ann","from":"10.0.0.77"`) && strings.Contains(body, `"action":"silence.create"`) &&
 				strings.Contains(body, "created by the boss") && strings.Contains(body, `"node_name":"node2"`)
 		})
-		if body := c.do("GET", "/api/tocsin/v1/audit?action=token", "").Body.String(); strings.Count(body, `"token.create"`) != 2 || !strings.Contains(body, `"who":"local"`) {
-			t.Errorf("audit log of tokens = %s, want two token.create entries by local", body)
+		if body := c.do("GET", "/api/tocsin/v1/audit?action=token", "").Body.String(); strings.Count(body, `"token.create"`) != 2 || !strings.Contains(body, `"who":"unix:0"`) {
+			t.Errorf("audit log of tokens = %s, want two token.create entries by root", body)
 		}
 
 		// A partitioned node still authenticates requests, but rejects changes.
@@ -98,15 +103,16 @@ func TestTokensAreReplicated(t *testing.T) {
 func TestStatusNamesNoAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestCluster(t, 1).nodes[0]
-		if w := n.do("PUT", "/api/tocsin/v1/access", `{"anonymous":"viewer"}`); w.Code != http.StatusOK {
-			t.Fatalf("PUT access = %d %s, want 200", w.Code, w.Body)
-		}
+		n.setAnonymousRole(t, "viewer")
 		if w := n.doRemote("POST", "/api/v2/alerts", "[]"); w.Code != http.StatusForbidden {
 			t.Fatalf("anonymous POST of alerts = %d %s, want 403", w.Code, w.Body)
 		}
 		body := n.doRemote("GET", "/api/tocsin/v1/status", "").Body.String()
 		if !strings.Contains(body, "rejected in the last 5 minutes: 1;") || !strings.Contains(body, "tocsin doctor") || strings.Contains(body, "10.0.0.77") {
 			t.Errorf("status = %s, want it to count the rejected sender without its address", body)
+		}
+		if !strings.Contains(body, `"anonymous_role":"viewer"`) {
+			t.Errorf("status = %s, want the anonymous role", body)
 		}
 	})
 }

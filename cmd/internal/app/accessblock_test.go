@@ -69,7 +69,9 @@ func TestAccessBlockHoldsFromTheFirstRequest(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		tc.post(`{"alertname":"Down"}`, time.Now().Add(time.Hour))
+		if w := n.doRemote("POST", "/api/v2/alerts", `[{"labels":{"alertname":"Down"}}]`, "Authorization", "Bearer "+blockSecret); w.Code != http.StatusOK {
+			t.Fatalf("alerts with the token = %d %s, want 200", w.Code, w.Body)
+		}
 		waitFor(t, 5*time.Minute, "the node notifies", func() bool { return len(tc.receiver.notificationsFor("Down", "firing")) > 0 })
 	})
 }
@@ -84,9 +86,6 @@ func TestAccessBlockChanges(t *testing.T) {
 		w := leader.applyExtensions(strings.Replace(accessBlock, "10.0.0.200", "10.0.0.201", 1))
 		if body := w.Body.String(); w.Code == http.StatusOK || !strings.Contains(body, "cannot use the issuer") || !strings.Contains(body, `"line":5`) {
 			t.Errorf("applying an unreachable issuer = %d %s, want a problem in line 5", w.Code, body)
-		}
-		if w := leader.do("PUT", "/api/tocsin/v1/access", `{"anonymous":"operator"}`); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "tocsin.yml") {
-			t.Errorf("access set = %d %s, want 409 that names tocsin.yml", w.Code, w.Body)
 		}
 
 		tc.partition(followers[0], tc.nodes)

@@ -26,12 +26,6 @@ func TestEmptyingAccessBlockWarns(t *testing.T) {
 		n := tc.nodes[0]
 		waitFor(t, time.Minute, "the cluster has a configuration", func() bool { return n.Machine().View().Config() != nil })
 		synctest.Wait() // until the node has loaded it
-		if !n.Examine(t.Context())[0].Facts.AccessBlock {
-			t.Error("doctor does not know of the access block")
-		}
-		if w := n.do(http.MethodGet, "/api/tocsin/v1/access", ""); !strings.Contains(w.Body.String(), `"access_block":true`) {
-			t.Errorf("access = %d %s, want access_block", w.Code, w.Body)
-		}
 		if w := n.do(http.MethodPost, "/api/tocsin/v1/config/plan", `{"tocsin":""}`); !strings.Contains(w.Body.String(), want) {
 			t.Errorf("plan = %d %s, want %q", w.Code, w.Body, want)
 		}

@@ -66,8 +66,7 @@ func TestAuditSurvivesDisconnect(t *testing.T) {
 		leader, followers := tc.leader()
 		via, follower := followers[0], followers[1]
 		change := func(ctx context.Context, verb string) int {
-			r := httptest.NewRequestWithContext(ctx, "POST", "/api/tocsin/v1/raft/peers/"+string(follower.Cluster().ID())+"/"+verb, strings.NewReader("{}"))
-			r.RemoteAddr, r.Host = "127.0.0.1:4242", "localhost"
+			r := httptest.NewRequestWithContext(socketContext(ctx), "POST", "/api/tocsin/v1/raft/peers/"+string(follower.Cluster().ID())+"/"+verb, strings.NewReader("{}"))
 			r.Header.Set("Content-Type", "application/json")
 			w := httptest.NewRecorder()
 			via.Handler().ServeHTTP(w, r)

@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/sso"
 	"tocsin/httpapi/backend"
 )
@@ -51,7 +52,7 @@ func (n *Node) startRollout() error {
 		Logger:      n.opts.Logger,
 		Registerer:  n.opts.Registerer,
 
-		AccessEffects: n.accessEffects,
+		AccessEffects: access.DescribeChange,
 		DeployedFiles: n.opts.Settings.Raft.AutoRecover,
 	})
 	importer := n.importer()

@@ -64,7 +64,7 @@ func (s *Flags) registerWeb(fs flagSet) {
 	fs.stringsVar(&w.ListenAddresses, "web.listen-address", "Address of the API and the web UI, as host:port or vsock://:port. May be repeated.")
 	fs.boolVar(&w.SystemdSocket, "web.systemd-socket", "Use systemd's socket activation instead of port listeners (Linux only).")
 	fs.stringVar(&w.Server.ConfigFile, "web.config.file", "Configuration file that can enable TLS or authentication. See https://github.com/prometheus/exporter-toolkit/blob/master/docs/web-configuration.md")
-	fs.stringVar(&w.AdminSocket, "web.admin-socket", "Unix socket that grants the admin role to local users. A relative path is under --storage.path. If empty, no socket is opened.")
+	fs.stringVar(&w.AdminSocket, "web.admin-socket", "Unix socket that grants the admin role to root and the node's user. A relative path is under --storage.path. If empty, no socket is opened.")
 	fs.stringVar(&w.ExternalURL, "web.external-url", "URL under which the node is reachable from outside, for links in notifications. Its path prefixes all endpoints. If empty, it is derived from host name and port.")
 	fs.stringVar(&w.Server.RoutePrefix, "web.route-prefix", "Prefix of the internal routes. Defaults to the path of --web.external-url.")
 	fs.stringVar(&w.AdvertiseAddress, "web.advertise-address", "Host and port at which browsers reach this particular node. The web UI switches to it when another node fails. If empty, the node's IP address.")

@@ -22,6 +22,7 @@ import (
 	"tocsin/cmd/internal/app"
 	"tocsin/cmd/internal/test/testkit"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 // testCluster is a cluster of whole nodes on an in-memory network, for use in a synctest bubble.
@@ -198,9 +199,15 @@ func (tc *testCluster) post(labels string, ends time.Time) {
 	}
 }
 
+// socketContext returns a context that marks a request as root's on the admin socket.
+func socketContext(ctx context.Context) context.Context {
+	return access.WithPeer(ctx, access.Peer{UID: 0})
+}
+
+// do sends a request as if on the admin socket.
 func (n *testNode) do(method, path, body string) *httptest.ResponseRecorder {
-	r := httptest.NewRequest(method, path, strings.NewReader(body))
-	r.RemoteAddr, r.Host = "127.0.0.1:4242", "localhost" // loopback has the admin role
+	r := httptest.NewRequestWithContext(socketContext(context.Background()), method, path, strings.NewReader(body))
+	r.RemoteAddr = "127.0.0.1:4242"
 	r.Header.Set("Content-Type", "application/json")
 	w := httptest.NewRecorder()
 	n.Handler().ServeHTTP(w, r)

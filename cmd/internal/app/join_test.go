@@ -336,8 +336,7 @@ func TestImportPassesTheAccessPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newLoneNodes(t, 2)
 		target, n := tc.nodes[0], tc.nodes[1]
-		target.mustDo(t, http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}"}`)
-		target.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
+		target.mustDo(t, http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}\naccess: {anonymous: viewer}"}`)
 		oldAdmin := n.createToken(t, "tokens", `{"name":"old","role":"admin"}`)
 		n.addSilence(t, "team", "db")
 		foreign := n.addSilence(t, "team", "web")
@@ -387,7 +386,7 @@ func TestStalledJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newLoneNodes(t, 2)
 		target, n := tc.nodes[0], tc.nodes[1]
-		n.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"ingest"}`)
+		n.setAnonymousRole(t, "ingest")
 		n.mustDo(t, http.MethodPost, "/api/v2/silences",
 			strings.Replace(silenceOf("alertname", "Nightly"), `"endsAt":"2100-01-01T00:00:00Z"`, `"endsAt":"2000-01-01T00:02:00Z","annotations":{"tocsin_repeat":"day 03:00"}`, 1))
 		n.fire(t, "Before", "a")
@@ -567,7 +566,7 @@ func TestOldPermissionsEndWithTheJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newLoneNodes(t, 2)
 		target, n := tc.nodes[0], tc.nodes[1]
-		target.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`)
+		target.setAnonymousRole(t, "none")
 		oldToken := n.createToken(t, "tokens", `{"name":"old","role":"admin"}`)
 		n.askToJoin(joinAt("node1"))
 		tc.net.Split([]string{target.ip}, []string{n.ip})

@@ -117,6 +117,6 @@ func (n *Node) openAdminSocket() (net.Listener, error) {
 	if n.opts.Settings.Web.AdminSocket != DefaultAdminSocket {
 		return nil, err
 	}
-	n.opts.Logger.Warn("Failed to open admin socket", "err", err, "next", "use a loopback address, or set another path with --web.admin-socket")
+	n.opts.Logger.Warn("Failed to open admin socket; administration needs a token", "err", err, "next", "set a shorter or writable path with --web.admin-socket")
 	return nil, nil
 }

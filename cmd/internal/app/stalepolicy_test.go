@@ -58,7 +58,7 @@ func TestChangesWithoutQuorumAreCheckedAgainstTheCurrentPolicy(t *testing.T) {
 		}
 		s.partition(isolated, s.nodes)
 		leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/thief", "")
-		leader.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
+		leader.setAnonymousRole(t, "viewer")
 		time.Sleep(30 * time.Second)
 		for author, token := range tokens {
 			if got := isolated.remoteStatus(http.MethodPost, "/api/v2/silences", silenceBy(author), token); got != http.StatusOK {
@@ -81,7 +81,7 @@ func TestNewNodeAndTheAccessPolicy(t *testing.T) {
 		for range 150 { // so that the policy is not in the first batch that the new node applies
 			tc.silenceFor(first, "Private", time.Hour)
 		}
-		first.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`)
+		first.setAnonymousRole(t, "none")
 		late := tc.newNode(3, 3, first.opts.Settings.ConfigFile)
 		late.opts.Settings.Raft.BootstrapExpect = 0
 		tc.nodes = append(tc.nodes, late)

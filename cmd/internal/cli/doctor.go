@@ -141,7 +141,7 @@ func fixForRequestError(err error) string {
 	}
 	switch apiErr.Status {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return "the node is running but denied the request: pass an operator or admin token with --token-file FILE or TOCSIN_TOKEN_FILE, or run the command with sudo on the node"
+		return "the node is running but denied the request: pass an operator or admin token with --token-file FILE or TOCSIN_TOKEN_FILE, or run the command with sudo on the node (with a custom --storage.path, add `--address unix:///DIR/admin.sock`)"
 	case http.StatusTooManyRequests:
 		return "the node is running but received too many invalid tokens from this address: retry in a minute with a valid token in --token-file FILE"
 	default:

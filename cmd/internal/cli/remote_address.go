@@ -118,8 +118,8 @@ func isDenied(err *client.Error) bool {
 // findAdminSocket returns the address of the first reachable admin socket in one of the usual data
 // directories, or "" if there is none.
 func findAdminSocket(isReachable func(path string) bool) string {
-	const ansibleDir, imageDir = "/var/lib/alertmanager", "/alertmanager"
-	for _, dir := range []string{install.DataDir, app.DefaultSettings().DataDir, ansibleDir, imageDir} {
+	const ansibleDir, debianDir, imageDir = "/var/lib/alertmanager", "/var/lib/prometheus/alertmanager", "/alertmanager"
+	for _, dir := range []string{install.DataDir, app.DefaultSettings().DataDir, ansibleDir, debianDir, imageDir} {
 		path, err := filepath.Abs(filepath.Join(dir, app.DefaultAdminSocket))
 		if err == nil && isReachable(path) {
 			return socketScheme + path

@@ -6,6 +6,7 @@ func TestAdminSocketOfEachDeployment(t *testing.T) {
 	for deployment, socket := range map[string]string{
 		"tocsin install":      "/var/lib/tocsin/admin.sock",
 		"the Ansible role":    "/var/lib/alertmanager/admin.sock",
+		"Debian's package":    "/var/lib/prometheus/alertmanager/admin.sock",
 		"prometheus-operator": "/alertmanager/admin.sock",
 	} {
 		if got := findAdminSocket(func(path string) bool { return path == socket }); got != "unix://"+socket {

@@ -48,14 +48,14 @@ func TestTokenFile(t *testing.T) {
 			http.Redirect(w, r, redirectTo, http.StatusFound)
 			return
 		}
-		w.Write([]byte(`{"anonymous":"none","loopback":true,"tokens":1}`))
+		w.Write([]byte(`{"tokens":[]}`))
 	})
 	one, two := httptest.NewServer(handler), httptest.NewServer(handler)
 	defer one.Close()
 	defer two.Close()
 	withUser := strings.Replace(one.URL, "http://", "http://u:p@", 1)
 	for _, address := range []string{one.URL, withUser} {
-		if r := run("", "access", "show", "--address", address, "--token-file", file); r.code != 0 {
+		if r := run("", "token", "list", "--address", address, "--token-file", file); r.code != 0 {
 			t.Fatalf("got %+v, want success", r)
 		}
 	}
@@ -66,18 +66,18 @@ func TestTokenFile(t *testing.T) {
 		t.Errorf("with basic authentication: headers %v, want the token in X-Tocsin-Token", got[1])
 	}
 	t.Setenv("TOCSIN_TOKEN_FILE", file)
-	if r := run("", "access", "show", "--address", one.URL); r.code != 0 || got[2].Get("Authorization") != "Bearer tocsin_x_y" {
+	if r := run("", "token", "list", "--address", one.URL); r.code != 0 || got[2].Get("Authorization") != "Bearer tocsin_x_y" {
 		t.Errorf("with TOCSIN_TOKEN_FILE: got %+v %v, want the token sent", r, got[2])
 	}
 	redirectTo = two.URL
-	if r := run("", "access", "show", "--address", withUser); r.code == 0 || len(got) != 4 {
+	if r := run("", "token", "list", "--address", withUser); r.code == 0 || len(got) != 4 {
 		t.Errorf("followed a redirect to another host: %+v, %d requests", r, len(got))
 	}
 	for _, bad := range []string{"", "two words", "a\nb"} {
 		if err := os.WriteFile(file, []byte(bad), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r := run("", "access", "show", "--address", one.URL); r.code != 1 || !strings.Contains(r.err, "token create") || len(got) != 4 {
+		if r := run("", "token", "list", "--address", one.URL); r.code != 1 || !strings.Contains(r.err, "token create") || len(got) != 4 {
 			t.Errorf("%q: got %+v, want a hint to create a token and no request", bad, r)
 		}
 	}
@@ -98,34 +98,34 @@ func TestAdminSocketIsDefault(t *testing.T) {
 		if r.Host != "localhost" {
 			t.Errorf("got host %s, want localhost", r.Host)
 		}
-		w.Write([]byte(`{"anonymous":"viewer","loopback":true,"tokens":7}`))
+		w.Write([]byte(`{"tokens":[{"name":"on-socket"}]}`))
 	})}
 	done := make(chan struct{})
 	go func() { defer close(done); srv.Serve(l) }()
-	const want = "Anonymous role: viewer. Tokens: 7.\n"
-	if r := run("", "access", "show"); r.code != 0 || r.out != want {
+	const want = "on-socket"
+	if r := run("", "token", "list"); r.code != 0 || !strings.Contains(r.out, want) {
 		t.Errorf("got %+v, want the response from the admin socket", r)
 	}
 	path, err := filepath.Abs("data/admin.sock")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := run("", "access", "show", "--address", "unix://"+path); r.code != 0 || r.out != want {
+	if r := run("", "token", "list", "--address", "unix://"+path); r.code != 0 || !strings.Contains(r.out, want) {
 		t.Errorf("explicit socket address: got %+v, want the response from the admin socket", r)
 	}
-	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/access": {body: `{"anonymous":"none","loopback":true,"tokens":1}`}})
-	if r := n.run("access", "show"); r.out != "Anonymous role: none. Tokens: 1.\n" {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/tokens": {body: `{"tokens":[{"name":"on-network"}]}`}})
+	if r := n.run("token", "list"); !strings.Contains(r.out, "on-network") {
 		t.Errorf("another address was given: got %+v, want the response from that address", r)
 	}
 	t.Setenv("TOCSIN_ADDRESS", n.URL)
-	if r := run("", "access", "show"); r.out != "Anonymous role: none. Tokens: 1.\n" {
+	if r := run("", "token", "list"); !strings.Contains(r.out, "on-network") {
 		t.Errorf("another address is in the environment: got %+v, want the response from that address", r)
 	}
 	if err := srv.Close(); err != nil {
 		t.Error(err)
 	}
 	<-done
-	if r := run("", "access", "show", "--address", "unix://"+path); r.code != 1 || !strings.Contains(r.err, path) {
+	if r := run("", "token", "list", "--address", "unix://"+path); r.code != 1 || !strings.Contains(r.err, path) {
 		t.Errorf("a dead socket: got %+v, want an error that names the socket", r)
 	}
 }
@@ -161,15 +161,15 @@ func TestAddressVariableOnNode(t *testing.T) {
 		variable, args string
 		want           string // in the output of a failed command, or "" for success
 	}{
-		{both, "access show", ""},
+		{both, "token list", ""},
 		{both, "config reload", ""},
 		{local.URL, "doctor", ""},
-		{other.URL, "access show", "Hint: TOCSIN_ADDRESS sent this command to " + other.URL},
+		{other.URL, "token list", "Hint: TOCSIN_ADDRESS sent this command to " + other.URL},
 		{other.URL, "doctor", "access: TOCSIN_ADDRESS sent this command to " + other.URL},
 		{other.URL + ",127.0.0.1:1", "config reload", "overrides TOCSIN_ADDRESS"},
-		{both, "access show --token-file token", "denied"},
-		{both, "access show --address " + both, "denied"},
-		{"http://ann:secret@" + local.Listener.Addr().String(), "access show", "denied"},
+		{both, "token list --token-file token", "denied"},
+		{both, "token list --address " + both, "denied"},
+		{"http://ann:secret@" + local.Listener.Addr().String(), "token list", "denied"},
 	} {
 		t.Setenv("TOCSIN_ADDRESS", c.variable)
 		got := run("", strings.Fields(c.args)...)

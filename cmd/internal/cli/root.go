@@ -63,7 +63,7 @@ func newRootCmd(s Streams) *cobra.Command {
 	addSection(root, "Configuration", newConfigCmd(s), newReceiverCmd(s), newHeartbeatCmd(s))
 	addSection(root, "Cluster operations",
 		newStatusCmd(s), newDoctorCmd(s), newRaftCmd(s), newLeaveCmd(s), newSnapshotCmd(s), newMonitoringCmd(s))
-	addSection(root, "Access control", newTokenCmd(s), newAccessCmd(s), newAuditCmd(s))
+	addSection(root, "Access control", newTokenCmd(s), newAuditCmd(s))
 	addSection(root, "Running a node", newServerCmd(s), newDevCmd(s), newInstallCmd(s), newUninstallCmd(s), newMigrateCmd(s))
 	root.AddCommand(newVersionCmd(s))
 	rejectNodeCommands(root, runtime.GOOS)

@@ -93,6 +93,7 @@ func formatStatus(st *model.Status, verbose bool) string {
 		}
 	}
 	line("Config", "%s", formatConfigVersion(st))
+	line("Access", "anonymous role: %s", cmp.Or(st.Node.AnonymousRole, "unknown"))
 	line("Pending", "%s", formatPending(&st.Node))
 	if verbose {
 		line("State", "index %d, hash %s", st.Node.Applied, st.Node.StateHash)

@@ -82,9 +82,15 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 // warnIfAnonymousCanWrite warns if anonymous requests may post alerts. A team could then bypass its
 // token's restrictions by omitting the token.
 func (r *remote) warnIfAnonymousCanWrite(ctx context.Context, c *client.Client) {
-	if a, err := c.Access(ctx); err == nil && !rejectsAnonymousAlerts(&a) {
-		fmt.Fprintf(r.con.stderr, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to restrict them.\n", a.Anonymous)
+	if st, err := c.Status(ctx); err == nil && !rejectsAnonymousAlerts(st.Node.AnonymousRole) {
+		fmt.Fprintf(r.con.stderr, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to restrict them.\n", st.Node.AnonymousRole)
 	}
+}
+
+// rejectsAnonymousAlerts reports whether alerts without a token are rejected if anonymous requests
+// have the given role.
+func rejectsAnonymousAlerts(role string) bool {
+	return role == apitypes.RoleNone || role == apitypes.RoleViewer
 }
 
 // formatRole returns the role of t, with its team if it has one.
@@ -187,8 +193,8 @@ func (r *remote) confirmRevoke(cmd *cobra.Command, name string) error {
 		if err != nil || !slices.ContainsFunc(all, func(t apitypes.Token) bool { return t.Name == name && t.Role == apitypes.RoleIngest && !t.Expired }) {
 			return err
 		}
-		a, err := c.Access(ctx)
-		needsConfirmation = rejectsAnonymousAlerts(&a)
+		st, err := c.Status(ctx)
+		needsConfirmation = rejectsAnonymousAlerts(st.Node.AnonymousRole)
 		return err
 	})
 	if err != nil || !needsConfirmation {

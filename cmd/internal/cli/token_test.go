@@ -45,7 +45,6 @@ func TestTokenCommands(t *testing.T) {
 		{"token", "create", "ci", "--role", "admin", "--ttl", "soon"},
 		{"token", "revoke"},
 		{"token", "lsit"},
-		{"access", "set"},
 		{"audit", "list", "--limit", "0"},
 		{"audit", "list", "--since", "yesterday"},
 	} {
@@ -73,7 +72,7 @@ func TestTokenRevokeConfirmation(t *testing.T) {
 		{"ann", "viewer", "", false, "Revoked token ann.\n", ""},
 	} {
 		n := newFakeNode(t, map[string]response{
-			"GET " + path + "tokens": {body: tokenList}, "GET " + path + "access": {body: `{"anonymous":"` + c.anonymous + `","tokens":2}`},
+			"GET " + path + "tokens": {body: tokenList}, "GET " + path + "status": {body: `{"node":{"anonymous_role":"` + c.anonymous + `"}}`},
 			"DELETE " + path + "tokens/" + c.name: {body: tokenList},
 		})
 		args := []string{"token", "revoke", c.name, "--address", n.URL}

@@ -131,7 +131,7 @@ func (d *demo) welcomeText(took time.Duration) string {
 	var addresses []string
 	for _, n := range d.nodes {
 		fmt.Fprintf(&b, "  %s   %s\n", n.name, n.url())
-		addresses = append(addresses, n.apiAddress)
+		addresses = append(addresses, n.socketAddress())
 	}
 	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n\n")
 	fmt.Fprintf(&b, "  export TOCSIN_ADDRESS=%s\n", strings.Join(addresses, ","))

@@ -13,6 +13,7 @@ import (
 
 	"tocsin/cmd/internal/cli"
 	"tocsin/cmd/internal/dev"
+	"tocsin/httpapi/client"
 )
 
 // screen collects the demo's output.
@@ -76,12 +77,19 @@ func TestDemo(t *testing.T) {
 	}()
 
 	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
-	out.waitFor(t, `(?s)export TOCSIN_ADDRESS=[\d.:]+,[\d.:]+,[\d.:]+\n.*tocsin top.*tocsin why .*tocsin ack .*tocsin report`)
+	addresses := out.waitFor(t, `(?s)export TOCSIN_ADDRESS=(\S+,\S+,\S+)\n.*tocsin top.*tocsin why .*tocsin ack .*tocsin report`)[1]
 	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu instance=`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
 	out.waitFor(t, `Killed node1. Still running: node2`)
+	api, err := client.New(addresses, client.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := api.Tokens(ctx); err != nil {
+		t.Errorf("the printed addresses do not give the admin role: %v", err)
+	}
 	resp, err := http.Post(node3+"/api/v2/alerts", "application/json", strings.NewReader(`[{"labels":{"alertname":"Other","instance":"db1"}}]`))
 	if err != nil {
 		t.Fatal(err)

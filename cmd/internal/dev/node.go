@@ -62,6 +62,9 @@ func freeAddress(port int) (string, error) {
 
 func (n *node) url() string { return "http://" + n.apiAddress + "/" }
 
+// socketAddress returns the address of the node's admin socket, on which commands need no token.
+func (n *node) socketAddress() string { return "unix://" + filepath.Join(n.dataDir, "admin.sock") }
+
 // startNode starts a node's process.
 func (d *demo) startNode(n *node) error {
 	args := []string{

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
 )
 
 // Records is an in-memory implementation of access.Records and access.Writer. The zero value is
@@ -112,9 +111,4 @@ func (r *Records) Insert(kind model.RecordKind, name, body string) {
 	defer r.mu.Unlock()
 	r.rev++
 	r.all = append(r.all, model.Record{Kind: kind, Name: name, Rev: r.rev, Body: []byte(body)})
-}
-
-// SetPolicy replaces the whole policy with p.
-func SetPolicy(ctx context.Context, store *access.Store, p access.Policy) error {
-	return store.ChangePolicy(ctx, func(current *access.Policy) { *current = p })
 }

@@ -46,7 +46,7 @@ var notFormats = []string{"recovery.Member", "recovery.NodeState", "recovery.Res
 // otherNames holds the types and constants that are part of a format, but have no such tag. A
 // name may be a pattern.
 var otherNames = strings.Fields(`
-	access.Token access.policyRecord amimport.receipt backup.Fork backup.Manifest rollout.loadState
+	access.Token amimport.receipt backup.Fork backup.Manifest rollout.loadState
 	model.Autopilot model.BackupSchedule model.JoinPolicy store.bucket transport.Code transport.Kind*
 
 	alert.wireVersion backup.formatVersion command.Version exchange.wireVersion

@@ -47,7 +47,7 @@ var recordTypes = []recordType{
 	{model.RecordOverride, "sample", reflect.TypeFor[model.Override](), true},
 }
 
-// accessPolicy is the body of the access policy, whose type is not exported.
+// accessPolicy is the body of the record in which earlier builds stored the access policy.
 const accessPolicy = `{"anonymous":"viewer","loopback_off":true}`
 
 func (r recordType) encode(t *testing.T, v any) []byte {

@@ -17,6 +17,7 @@ import (
 	"tocsin/cluster/clustertest"
 	"tocsin/cmd/internal/app"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 // clusterPort is the port for traffic between nodes.
@@ -237,10 +238,10 @@ func (m *member) request(node *app.Node, method, path, body string) *httptest.Re
 	return resp
 }
 
-// callAPI sends a request to a node's API from localhost.
+// callAPI sends a request to a node's API, as if on the admin socket.
 func callAPI(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
-	r := httptest.NewRequest(method, path, strings.NewReader(body))
-	r.RemoteAddr, r.Host = "127.0.0.1:1", "localhost"
+	r := httptest.NewRequestWithContext(access.WithPeer(context.Background(), access.Peer{UID: 0}), method, path, strings.NewReader(body))
+	r.RemoteAddr = "127.0.0.1:1"
 	r.Header.Set("Content-Type", "application/json")
 	resp := httptest.NewRecorder()
 	node.Handler().ServeHTTP(resp, r)

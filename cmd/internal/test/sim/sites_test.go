@@ -297,11 +297,8 @@ func (m *machine) call(method, path string, in, out any) {
 	m.site.sim.t.Helper()
 	body, err := json.Marshal(in)
 	m.site.sim.must(err)
-	r := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(string(body)))
-	r.RemoteAddr = "127.0.0.1:1"
-	r.Header.Set("Content-Type", "application/json")
-	w := httptest.NewRecorder()
-	if m.node.Handler().ServeHTTP(w, r); w.Code/100 != 2 {
+	w := callAPI(m.node, method, path, string(body))
+	if w.Code/100 != 2 {
 		m.site.sim.violate("%s %s at %s: %d %s", method, path, m.host.ip, w.Code, w.Body)
 	}
 	if out != nil {
