@@ -112,7 +112,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	for i := range 3 {
 		before := w.acked.Load()
 		file := filepath.Join(dir, fmt.Sprint("backup", i))
-		s := snapshot(t, "save", file, "--address", old.Nodes[i].Base)
+		s := snapshot(t, "save", file, "--address", old.Nodes[i].AdminAddress())
 		time.Sleep(time.Second)
 		if got := w.acked.Load(); got == before {
 			t.Errorf("no write was acknowledged during backup %d and the second after", i)
@@ -128,7 +128,7 @@ func TestBackupUnderLoad(t *testing.T) {
 
 	// Without writes, the backup equals the state of every node. The backup's own audit entry is
 	// written first, so the backup includes it.
-	last := snapshot(t, "save", filepath.Join(dir, "backup3"), "--address", old.Nodes[1].Base)
+	last := snapshot(t, "save", filepath.Join(dir, "backup3"), "--address", old.Nodes[1].AdminAddress())
 	var state nodeState
 	ok := testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool {
 		state = stateOf(t, old.Nodes[0])
@@ -172,7 +172,7 @@ func checkRestoredCluster(t *testing.T, dir string, hook *testkit.Sink, s saveRe
 	if !ok || state.Cluster.ID != s.Manifest.Cluster || state.Node.Applied <= s.Manifest.Index {
 		t.Errorf("the nodes of the new cluster differ, or have the wrong cluster ID: %+v", state)
 	}
-	got := snapshot(t, "save", filepath.Join(t.TempDir(), "again"), "--address", nodes[2].Base).Manifest.Counts
+	got := snapshot(t, "save", filepath.Join(t.TempDir(), "again"), "--address", nodes[2].AdminAddress()).Manifest.Counts
 	if got["silences"] != s.Manifest.Counts["silences"] || got["silences"] < uint64(silences) || got["history"] != s.Manifest.Counts["history"] || got["entries"] != s.Manifest.Counts["entries"] {
 		t.Errorf("the new cluster has %v, the backup %v, and %d silences were acknowledged", got, s.Manifest.Counts, silences)
 	}

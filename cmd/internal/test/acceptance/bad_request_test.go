@@ -124,7 +124,7 @@ func TestInvalidAlertDoesNotRejectBatch(t *testing.T) {
 	if list, err := n.Alerts(); r.Code != 422 || err != nil || len(list) != 2 {
 		t.Errorf("POST alerts: %v, then GET alerts: %v, %v; want 422 and two stored alerts", r, list, err)
 	}
-	report := n.Get("/api/tocsin/v1/doctor").Body
+	report := n.Admin.Get("/api/tocsin/v1/doctor").Body
 	for _, want := range []string{"0.labels in body is required", "generatorURL is not an absolute URL"} {
 		if !strings.Contains(report, want) {
 			t.Errorf("doctor does not report %q: %s", want, report)

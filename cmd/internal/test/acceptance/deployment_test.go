@@ -115,7 +115,7 @@ func (d *deployment) write(cluster, file, text string) {
 	}
 }
 
-// run runs a command line on a machine.
+// run runs a command line as root on a machine.
 func (d *deployment) run(machine, line string) (string, error) {
 	d.t.Helper()
 	if strings.HasPrefix(line, "tocsin install") {
@@ -126,7 +126,10 @@ func (d *deployment) run(machine, line string) (string, error) {
 		return "", nil
 	}
 	cmd := exec.Command("sh", "-c", `tocsin() { "$0" "$@"; }; `+d.localize(clusterOf(machine), line), testkit.UnderTest(d.t).Tool()[0])
-	cmd.Env = append(os.Environ(), "TOCSIN_ADDRESS="+d.host(machine)+":9093")
+	cmd.Env = append(os.Environ(), "TOCSIN_ADDRESS=")
+	if n := d.nodes[machine]; n != nil {
+		cmd.Env = append(cmd.Env, "TOCSIN_ADDRESS="+n.AdminAddress())
+	}
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

@@ -204,12 +204,8 @@ func (r *reader) runOn(machines []string, line string) (out string, exit int) {
 }
 
 func (r *reader) shell(machine, line string) (out string, exit int) {
-	address := machine + ":9093"
-	line, isRoot := strings.CutPrefix(line, "sudo ")
-	if isRoot {
-		address = "unix:///var/lib/tocsin/admin.sock"
-	}
-	line = fmt.Sprintf("cd %q && export TOCSIN_ADDRESS=%s TOCSIN_TOKEN_FILE= SUDO_USER=ann TZ=UTC && %s", r.path("node", ""), address, line)
+	line = fmt.Sprintf("cd %q && export TOCSIN_ADDRESS=unix:///var/lib/tocsin/admin.sock TOCSIN_TOKEN_FILE= SUDO_USER=ann TZ=UTC && %s",
+		r.path("node", ""), strings.TrimPrefix(line, "sudo "))
 	out, err := r.run(machine, strings.NewReplacer("/var/lib/tocsin", r.path(machine, ""), "join node1", "join "+r.host("node1"),
 		"systemctl reload tocsin", "tocsin config reload").Replace(line))
 	out = strings.ReplaceAll(out, r.path(machine, ""), "/var/lib/tocsin")

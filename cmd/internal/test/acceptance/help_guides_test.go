@@ -83,7 +83,7 @@ var guides = map[string]guide{
 		{command: "server", skip: "this test already starts the same servers in place of `tocsin install`"},
 	}},
 	"kubernetes": {nodes: 1, steps: []step{
-		{command: "access show", before: do(sh("tocsin token create prometheus --role ingest && tocsin access set --anonymous none"))},
+		{command: "tocsin status", before: do(file("tocsin.yml", "access: {anonymous: none}"), sh("tocsin config reload"))},
 	}},
 	"compose-ansible": {nodes: 1},
 	"migrating": {steps: []step{
@@ -176,7 +176,7 @@ pings: [{receiver: leads, every: 1m}]`, steps: []step{
 		{command: "silence query", want: "Saved"},
 	}},
 	"access": {nodes: 1, steps: []step{
-		{command: "--anonymous viewer", then: "tocsin access show", want: "viewer"},
+		{command: "config reload", before: do(sh("echo 0123456789abcdef0123456789abcdef > prometheus.token"), fileFromText("tocsin.yml", "access:"))},
 		{command: "revoke bob", before: do(sh("tocsin token create bob --role operator --to bob.token"), sh(addSilence+" --token-file bob.token"))},
 	}},
 	"sso": {nodes: 1},
@@ -187,7 +187,8 @@ pings: [{receiver: leads, every: 1m}]`, steps: []step{
 	}},
 
 	"doctor": {nodes: 3, steps: []step{
-		{command: "doctor", before: do(kill("node3"))},
+		{command: "doctor", before: do(sh("tocsin token create ann --role operator --to ann.token"), kill("node3"))},
+		{command: "doctor http", with: "doctor --token-file ann.token http"},
 	}},
 	"not-notified": {
 		nodes: 1,

@@ -31,6 +31,7 @@ func TestHelpTutorial(t *testing.T) {
 	}
 	text := strings.NewReplacer("http://127.0.0.1:8080", "https://hooks.example.com",
 		"127.0.0.1:9093", d.host(machine)+":9093", "after: 1m", "after: 2s").Replace(topic.Text)
+	inDirectory := fmt.Sprintf("cd %q && ", d.path(machine, "")) // where commands find the admin socket
 	for _, m := range tutorialStep.FindAllStringSubmatch(text, -1) {
 		file, content, command, output, receiver, alert := m[1], m[2], m[3], m[4], m[5], m[6]
 		switch {
@@ -41,9 +42,9 @@ func TestHelpTutorial(t *testing.T) {
 		case strings.HasPrefix(command, "tocsin server"):
 			argv := testkit.UnderTest(t).Tool(strings.Fields(command)[1:]...)
 			testkit.Start(t, testkit.Spec{Name: machine, Argv: argv, Dir: d.path(machine, "")})
-			d.awaitOutput(machine, "tocsin status", "Config version 1")
+			d.awaitOutput(machine, inDirectory+"tocsin status", "Config version 1")
 		default:
-			command = fmt.Sprintf("cd %q && %s", d.path(machine, ""), command)
+			command = inDirectory + command
 			d.mustRun(machine, command)
 			for _, event := range timelineEvent.FindAllStringSubmatch(output, -1) {
 				d.awaitOutput(machine, command, event[1])

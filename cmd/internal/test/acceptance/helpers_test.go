@@ -40,7 +40,7 @@ func mustRunTocsin(t *testing.T, args ...string) string {
 // tocsinAt runs a command against n and returns its standard output. The command must succeed.
 func tocsinAt(t *testing.T, n *testkit.Node, args ...string) string {
 	t.Helper()
-	line := testkit.UnderTest(t).Tool(append(args, "--address", n.Base)...)
+	line := testkit.UnderTest(t).Tool(append(args, "--address", n.AdminAddress())...)
 	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
@@ -65,7 +65,7 @@ func putFile(t *testing.T, dir, name, text string) string {
 // wantSuccess is true and fail otherwise, and its output must contain each string in want.
 func checkCommand(t *testing.T, n *testkit.Node, wantSuccess bool, command string, want ...string) string {
 	t.Helper()
-	out, err := runTocsin(t, append(strings.Fields(command), "--address", n.Base)...)
+	out, err := runTocsin(t, append(strings.Fields(command), "--address", n.AdminAddress())...)
 	if (err == nil) != wantSuccess || !testkit.Containing(want...)(out) {
 		t.Fatalf("%s at %s: %v, want %q in:\n%s", command, n.Name, err, want, out)
 	}

@@ -45,7 +45,7 @@ func TestClosedCluster(t *testing.T) {
 		n.AwaitServing(t)
 	}
 	c.AwaitMembers(t, 3, 10*time.Second)
-	api := "http://" + hosts[0] + ":9093"
+	api := c.Nodes[0].AdminAddress()
 
 	host := testkit.Loopback()
 	outsider := testkit.Launch(t, testkit.NodeOptions{Name: "outsider", Config: config(hook, routing{}), Flags: flagsOf(host)})
@@ -57,7 +57,7 @@ func TestClosedCluster(t *testing.T) {
 	singleUseToken := filepath.Join(dir, "once")
 	mustRunTocsin(t, "raft", "token", "create", "--out", singleUseToken, "--address", api)
 	for _, want := range []string{"is a member of cluster", "is already a member of cluster"} {
-		if out := mustRunTocsin(t, "raft", "join", hosts[1], "--join-token-file", singleUseToken, "--address", "http://"+host+":9093"); !strings.Contains(out, want) {
+		if out := mustRunTocsin(t, "raft", "join", hosts[1], "--join-token-file", singleUseToken, "--address", outsider.AdminAddress()); !strings.Contains(out, want) {
 			t.Errorf("raft join printed %q, want %q", out, want)
 		}
 	}

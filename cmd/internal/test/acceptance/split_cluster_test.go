@@ -85,7 +85,7 @@ func TestLostNodesReturnAfterRecovery(t *testing.T) {
 		t.Error("an alert posted only to a left-behind node was not notified")
 	}
 	for n, want := range map[*testkit.Node]string{first: "the cluster was recovered without this node: n2", survivor: "still in an older incarnation"} {
-		out, err := runTocsin(t, "doctor", "--address", n.Base)
+		out, err := runTocsin(t, "doctor", "--address", n.AdminAddress())
 		if err == nil || !strings.Contains(out, want) || !strings.Contains(out, "tocsin raft recover --rejoin") {
 			t.Errorf("doctor at %s: %v\n%s", n.Name, err, out)
 		}

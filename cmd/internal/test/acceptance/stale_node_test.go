@@ -23,7 +23,7 @@ func TestCommandsOnStaleNode(t *testing.T) {
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: text})
 	peers, staleNode := c.Nodes[:2], c.Nodes[2]
 	run := func(n *testkit.Node, args ...string) (string, error) {
-		return runTocsin(t, append(args, "--address", n.Base)...)
+		return runTocsin(t, append(args, "--address", n.AdminAddress())...)
 	}
 	good, bad := filepath.Join(t.TempDir(), "good.yml"), filepath.Join(t.TempDir(), "bad.yml")
 	for file, content := range map[string]string{good: text, bad: text + "time_intervals: [{name: bad}]\n"} {

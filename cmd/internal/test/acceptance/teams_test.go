@@ -84,7 +84,7 @@ func (d teamCluster) followHelp(localize *strings.Replacer) {
 	for _, m := range regexp.MustCompile(`(?m)^ {4,}(?:\$ )?((?:tocsin|amtool) .*)`).FindAllStringSubmatch(text, -1) {
 		line := m[1]
 		cmd := exec.CommandContext(d.Context(), "sh", "-c", `tocsin() { "$0" "$@"; }; `+line, testkit.UnderTest(d).Tool()[0])
-		cmd.Dir, cmd.Env = d.dir, append(os.Environ(), "TOCSIN_ADDRESS="+d.n.Base, "TOCSIN_TOKEN_FILE=")
+		cmd.Dir, cmd.Env = d.dir, append(os.Environ(), "TOCSIN_ADDRESS="+d.n.AdminAddress(), "TOCSIN_TOKEN_FILE=")
 		out, err := cmd.CombinedOutput()
 		if changes := cmd.ProcessState.ExitCode() == 2 && strings.Contains(string(out), "+++ new/teams/db.yml"); err != nil && !changes {
 			d.Fatalf("%s: %v\n%s", line, err, out)
@@ -103,8 +103,9 @@ type record struct {
 // the response status.
 func (d teamCluster) requestAs(token string, status int, route, body string) (created record) {
 	d.Helper()
-	header := http.Header{}
+	client, header := d.n.Admin, http.Header{}
 	if token != "" {
+		client = d.n.Client
 		secret, err := os.ReadFile(filepath.Join(d.dir, token+".token"))
 		if err != nil {
 			d.Fatal(err)
@@ -115,7 +116,7 @@ func (d teamCluster) requestAs(token string, status int, route, body string) (cr
 		header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	method, path, _ := strings.Cut(route, " ")
-	r := d.n.Do(method, path, body, header)
+	r := client.Do(method, path, body, header)
 	if r.Code != status || status == 403 && !strings.Contains(r.Body, "for the team db") {
 		d.Errorf("%s %s: got %d, want %d: %.300s", route, body, r.Code, status, r.Body)
 	}

@@ -93,7 +93,7 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Cleanup(func() { close(stop); posting.Wait() })
 	r.fire("before")
 	r.awaitNotification("firing", "before")
-	if got := r.nodes[0].Do(http.MethodPost, adminAPI+"/tokens", `{"name":"ci","role":"viewer"}`, jsonBody); got.Code/100 != 2 {
+	if got := r.nodes[0].Admin.Do(http.MethodPost, adminAPI+"/tokens", `{"name":"ci","role":"viewer"}`, jsonBody); got.Code/100 != 2 {
 		t.Fatalf("create a token: %v", got)
 	}
 	for step, i := range []int{2, 1, 0} {
@@ -109,10 +109,10 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	for i := range r.nodes {
 		ok := testkit.Eventually(20*time.Second, 200*time.Millisecond, func() bool {
-			return r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil).Code/100 == 2 || r.tokenDeleted(i, "ci")
+			return r.nodes[i].Admin.Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil).Code/100 == 2 || r.tokenDeleted(i, "ci")
 		})
 		if !ok {
-			t.Errorf("node %d still rejects the newer command: %v", i, r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil))
+			t.Errorf("node %d still rejects the newer command: %v", i, r.nodes[i].Admin.Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil))
 		}
 	}
 	r.resolve("before")
@@ -136,7 +136,7 @@ func (r *rollingCluster) checkMixedVersions(i int) {
 			r.t.Errorf("%s: expire a silence: %v", n.Name, got)
 		}
 	}
-	got := r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil)
+	got := r.nodes[i].Admin.Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil)
 	if got.Code/100 != 4 || !strings.Contains(got.Body, "not supported by all nodes yet") || !strings.Contains(got.Body, "upgrade it") {
 		r.t.Errorf("a command that only the newer version supports: %v, want a 4xx that asks for an upgrade", got)
 	}
@@ -147,6 +147,6 @@ func (r *rollingCluster) checkMixedVersions(i int) {
 
 // tokenDeleted reports whether node i no longer lists the API token.
 func (r *rollingCluster) tokenDeleted(i int, token string) bool {
-	got := r.nodes[i].Do(http.MethodGet, adminAPI+"/tokens", "", nil)
+	got := r.nodes[i].Admin.Do(http.MethodGet, adminAPI+"/tokens", "", nil)
 	return got.Code == http.StatusOK && !strings.Contains(got.Body, `"`+token+`"`)
 }

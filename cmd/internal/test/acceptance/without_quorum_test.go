@@ -67,7 +67,7 @@ func TestWithoutQuorum(t *testing.T) {
 func checkDegraded(t *testing.T, n *testkit.Node) {
 	t.Helper()
 	began := time.Now()
-	r := n.Do(http.MethodPost, adminAPI+"/tokens", `{"name":"ci","role":"viewer"}`, jsonBody)
+	r := n.Admin.Do(http.MethodPost, adminAPI+"/tokens", `{"name":"ci","role":"viewer"}`, jsonBody)
 	if r.Code != http.StatusServiceUnavailable || r.Header.Get("Retry-After") == "" {
 		t.Errorf("a new token without a quorum: %v with Retry-After %q, want 503 with that header", r, r.Header.Get("Retry-After"))
 	}

@@ -25,12 +25,12 @@ func TestSignIn(t *testing.T) {
 	var created struct{ Secret string }
 	callAPI := func(method, path string, in, out any) {
 		t.Helper()
-		if err := node.DoJSON(t.Context(), method, "/api/tocsin/v1/"+path, in, out); err != nil {
+		if err := node.Admin.DoJSON(t.Context(), method, "/api/tocsin/v1/"+path, in, out); err != nil {
 			t.Fatal(err)
 		}
 	}
 	callAPI("POST", "tokens", map[string]string{"name": "ann", "role": "admin"}, &created)
-	callAPI("PUT", "access", map[string]any{"anonymous": "none", "loopback": false}, nil)
+	callAPI("POST", "config", map[string]string{"tocsin": "access: {anonymous: none}"}, nil)
 
 	p := openTab(t, siteURL(t, node)+"/silences?by=ann")
 	p.awaitText("h1", "Sign in")
@@ -73,7 +73,7 @@ func TestSignInSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	var created struct{ Secret string }
-	if err := c.Nodes[0].DoJSON(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &created); err != nil {
+	if err := c.Nodes[0].Admin.DoJSON(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &created); err != nil {
 		t.Fatal(err)
 	}
 	advertiseSites(t, c, "--web.cookie-domain="+domain)

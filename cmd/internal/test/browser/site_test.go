@@ -62,7 +62,7 @@ func advertiseSites(t *testing.T, c *testkit.Cluster, flags ...string) {
 func (p *tab) signInAsAdmin(n *testkit.Node) {
 	p.t.Helper()
 	var created struct{ Secret string }
-	if err := n.DoJSON(p.t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "root", "role": "admin"}, &created); err != nil {
+	if err := n.Admin.DoJSON(p.t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "root", "role": "admin"}, &created); err != nil {
 		p.t.Fatal(err)
 	}
 	p.click("footer a[href=sign-in]")

@@ -3,7 +3,6 @@
 package browser_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -119,11 +118,7 @@ access:
 	node.Terminate(t, waitTimeout)
 	node.Restart(t)
 	notify("Down")
-	socket := testkit.NewClientWithDialer("http://node", func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, "admin.sock"))
-	})
-	defer socket.Close()
-	if audit := socket.Get("/api/tocsin/v1/audit?action=ack"); !strings.Contains(audit.Body, `"who":"user:ann@example.com"`) {
+	if audit := node.Admin.Get("/api/tocsin/v1/audit?action=ack"); !strings.Contains(audit.Body, `"who":"user:ann@example.com"`) {
 		t.Errorf("audit log over the admin socket = %v, want an acknowledgement by ann", audit)
 	}
 	p.do(chromedp.Navigate(site + "/"))

@@ -30,7 +30,7 @@ func TestLinearizableUnderPartitions(t *testing.T) {
 	}
 	c := &testkit.Cluster{}
 	for _, n := range tb.Nodes {
-		c.Nodes = append(c.Nodes, &testkit.Node{Process: n.process, Client: n.admin})
+		c.Nodes = append(c.Nodes, &testkit.Node{Process: n.process, Client: n.admin, Admin: n.admin})
 	}
 	cutOff := Link{Cut: true}
 	partitions := []func(leader, follower *Node){

@@ -52,7 +52,6 @@ func newNode(h *Host, sys System, dir string, allHosts []*Host, logs string) (*N
 		return nil, err
 	}
 	n.log = log
-	adminURL := n.URL()
 	n.flags = []string{
 		"--config.file=" + n.Config(),
 		"--storage.path=" + n.Data(),
@@ -66,13 +65,11 @@ func newNode(h *Host, sys System, dir string, allHosts []*Host, logs string) (*N
 			n.flags = append(n.flags, fmt.Sprintf("--cluster.peer=%s:%d", o.Addr(), nodePort))
 		}
 	}
+	n.admin = testkit.NewClientWithDialer(n.URL(), h.Dial)
 	if sys.Name == Tocsin {
-		// Cluster changes are accepted only from localhost.
-		adminURL = fmt.Sprintf("http://127.0.0.1:%d", webPort)
-		n.flags = append(n.flags, "--cluster.peer-name="+h.Name, fmt.Sprintf("--raft.bootstrap-expect=%d", len(allHosts)),
-			fmt.Sprintf("--web.listen-address=127.0.0.1:%d", webPort))
+		n.admin = testkit.NewSocketClient(n.Data()) // cluster changes need the admin role
+		n.flags = append(n.flags, "--cluster.peer-name="+h.Name, fmt.Sprintf("--raft.bootstrap-expect=%d", len(allHosts)))
 	}
-	n.admin = testkit.NewClientWithDialer(adminURL, h.Dial)
 	return n, nil
 }
 

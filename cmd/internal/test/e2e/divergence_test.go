@@ -45,7 +45,7 @@ func TestDivergence(t *testing.T) {
 		for _, n := range c.Nodes {
 			var out string
 			if !testkit.Eventually(time.Minute, 500*time.Millisecond, func() bool {
-				out, err = runTocsin(t, "status", "--address", n.Base)
+				out, err = runTocsin(t, "status", "--address", n.AdminAddress())
 				return err == nil && strings.Contains(out, "DIVERGED") == diverged
 			}) {
 				t.Fatalf("status of %s, want diverged = %v: %v\n%s", n.Name, diverged, err, out)
@@ -55,9 +55,9 @@ func TestDivergence(t *testing.T) {
 	awaitStatus(true)
 	healthy := c.Nodes[0]
 	outputs := map[string]string{"the web UI": healthy.Get("/").Body}
-	outputs["status"], _ = runTocsin(t, "status", "--address", healthy.Base)
-	outputs["doctor"], _ = runTocsin(t, "doctor", "--address", healthy.Base)
-	outputs["status -o json"], _ = runTocsin(t, "status", "-o", "json", "--address", healthy.Base)
+	outputs["status"], _ = runTocsin(t, "status", "--address", healthy.AdminAddress())
+	outputs["doctor"], _ = runTocsin(t, "doctor", "--address", healthy.AdminAddress())
+	outputs["status -o json"], _ = runTocsin(t, "status", "-o", "json", "--address", healthy.AdminAddress())
 	for name, out := range outputs {
 		if !strings.Contains(out, problem) || !strings.Contains(out, repair) {
 			t.Errorf("%s does not name the diverged node or the repair command:\n%s", name, out)

@@ -30,9 +30,6 @@ type doctorFixture struct {
 	noWait bool
 }
 
-// localAPI is the address of a node's API on its own host.
-const localAPI = "http://127.0.0.1:9093"
-
 func newDoctorFixture(t testing.TB, name, prefix string) *doctorFixture {
 	t.Helper()
 	c := &doctorFixture{lan: testkit.NewLAN(t, name, prefix), t: t, hostPrefixes: map[string][]string{}}
@@ -80,7 +77,8 @@ func (c *doctorFixture) dataDir(name string) string {
 // runDoctor runs doctor on a host. It returns the checks that warned or failed, and the exit code.
 func (c *doctorFixture) runDoctor(host string, args ...string) (findings []doctor.Check, code int) {
 	c.t.Helper()
-	argv := append(slices.Clone(c.hostPrefixes[host]), testkit.UnderTest(c.t).Argv[0], "doctor", "-o", "json", "--address", localAPI)
+	n := c.nodes[slices.IndexFunc(c.nodes, func(n *testkit.Node) bool { return strings.TrimRight(n.Name, "+") == host })]
+	argv := append(slices.Clone(c.hostPrefixes[host]), testkit.UnderTest(c.t).Argv[0], "doctor", "-o", "json", "--address", n.AdminAddress())
 	cmd := exec.Command(argv[0], append(argv[1:], args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -187,7 +185,7 @@ func TestDoctor(t *testing.T) {
 		}
 		c.nodes[2].WriteConfig(t, "route: { receiver: nobody }\n")
 		findings, _ = c.runDoctor("n3", "--storage.path="+dir, "--config.file="+filepath.Join(dir, "config.yml"))
-		c.checkFinding(findings, doctor.CheckNode, localAPI, doctor.Fail, "connection refused")
+		c.checkFinding(findings, doctor.CheckNode, c.nodes[2].AdminAddress(), doctor.Fail, "connection refused")
 		c.checkFinding(findings, doctor.CheckModes, "this machine", doctor.Warn, "local.db (0666)")
 		c.checkFinding(findings, doctor.CheckConfigFile, "this machine", doctor.Fail, "nobody")
 	})

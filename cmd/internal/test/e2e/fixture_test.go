@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -187,7 +186,7 @@ func (s *fixture) status(n *testkit.Node) (st clusterStatus) {
 
 // viaAdminSocket returns args followed by the flag that selects n's admin socket.
 func viaAdminSocket(n *testkit.Node, args ...string) []string {
-	return append(args, "--address", "unix://"+filepath.Join(n.Dir, "admin.sock"))
+	return append(args, "--address", n.AdminAddress())
 }
 
 // postAndAwait posts an alert to all running nodes and waits for exactly one notification.

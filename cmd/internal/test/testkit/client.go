@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -23,6 +24,9 @@ type Client struct {
 }
 
 const requestTimeout = 15 * time.Second
+
+// adminSocket is the name of the admin socket in a data directory.
+const adminSocket = "admin.sock"
 
 // Dial opens a connection, like http.Transport.DialContext.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -39,6 +43,13 @@ func NewClientWithDialer(base string, dial Dial) *Client {
 		Timeout:       requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+}
+
+// NewSocketClient returns a client for the admin socket in a node's data directory.
+func NewSocketClient(dataDir string) *Client {
+	return NewClientWithDialer("http://node", func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dataDir, adminSocket))
+	})
 }
 
 // Response is the result of an HTTP request.

@@ -60,9 +60,10 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, duration time.Du
 		repeat(30*time.Millisecond, func() { h.changeSilence(node(), &s) })
 	}
 	c.AwaitAgreement(t, 10*time.Second)
-	for _, n := range h.nodes {
-		repeat(100*time.Millisecond, func() { h.read(n, ids) })
-		repeat(300*time.Millisecond, func() { h.applyConfig(n) })
+	for _, n := range c.Nodes {
+		anonymous, admin := n.Client, n.Admin // a restart replaces the node's fields
+		repeat(100*time.Millisecond, func() { h.read(anonymous, ids) })
+		repeat(300*time.Millisecond, func() { h.applyConfig(admin) })
 	}
 	faults := 0
 	for end := time.Now().Add(duration); time.Now().Before(end) || !h.isMeaningful() && time.Since(end) < maxOvertime; faults++ {

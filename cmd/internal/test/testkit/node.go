@@ -16,10 +16,12 @@ import (
 // peers, and to become ready.
 const startTimeout = 30 * time.Second
 
-// Node is a server process and a client for its API.
+// Node is a server process and an anonymous client for its API.
 type Node struct {
 	*Process
 	*Client
+	// Admin is a client for the admin socket, and so has the admin role.
+	Admin *Client
 	// Dir is the data directory. It also holds the configuration file, config.yml.
 	Dir string
 	// Peer is the node's address for --cluster.peer, or empty if clustering is disabled.
@@ -65,7 +67,7 @@ func Launch(t testing.TB, o NodeOptions) *Node {
 	if o.Dir == "" {
 		o.Dir = t.TempDir()
 	}
-	n := &Node{Dir: o.Dir, opts: o}
+	n := &Node{Admin: NewSocketClient(o.Dir), Dir: o.Dir, opts: o}
 	if o.Config != "" {
 		n.WriteConfig(t, o.Config)
 	}
@@ -186,6 +188,9 @@ func nodeFlags(p Program, o NodeOptions) []string {
 
 // ClassicMode is the flag that disables UTF-8 label names.
 const ClassicMode = "--enable-feature=classic-mode"
+
+// AdminAddress returns the value of --address with which a command has the admin role.
+func (n *Node) AdminAddress() string { return "unix://" + filepath.Join(n.Dir, adminSocket) }
 
 // WriteConfig replaces the configuration file.
 func (n *Node) WriteConfig(t testing.TB, text string) {
