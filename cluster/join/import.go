@@ -34,7 +34,7 @@ const (
 // cluster may have let anyone create silences. Silences and timed records are therefore imported
 // with the permissions of an API token of the new cluster. Without such a token, they are imported
 // with the permissions of an anonymous request. An automatic join needs no permission if both
-// clusters have the same access settings.
+// clusters have the same tokens and tocsin.yml.
 
 // The values of model.RefusedImport.Kind.
 const (

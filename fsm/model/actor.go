@@ -17,7 +17,7 @@ type Actor struct {
 	// Name is "token:<name>", "user:<name>", "unix:<uid>", ActorLocal or "anonymous". For a button,
 	// it is "slack:<id> <name>" or "telegram:<id> <name>". It is empty if Tocsin made the change on its own.
 	Name string `cbor:"1,keyasint,omitempty"`
-	// Address is the client's host, or empty for the node's own machine.
+	// Address is the client's host, or empty for the admin socket and a local reload.
 	Address string `cbor:"2,keyasint,omitempty"`
 	// Person is set if the sign-in provider or the trusted proxy identified the actor.
 	Person bool `cbor:"3,keyasint,omitempty"`

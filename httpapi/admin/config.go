@@ -117,7 +117,7 @@ func (a *API) getDiff(c echo.Context) error {
 		return err
 	}
 	out := apitypes.ConfigDiff{From: revOf(from), To: revOf(to), ConfigDiff: diff}
-	if to.Rev == revOf(a.svc.Versions.Active()) { // the stored access policy of earlier times is unknown
+	if to.Rev == revOf(a.svc.Versions.Active()) {
 		out.ConfigEffects = a.changeEffects(c.Request().Context(), from, to)
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)

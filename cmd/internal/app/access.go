@@ -40,7 +40,7 @@ func (n *Node) readOwnExtensions() error {
 	return nil
 }
 
-// newAccessStore returns the store of the cluster's API tokens and access policy.
+// newAccessStore returns the store of the cluster's API tokens and its access block.
 func (n *Node) newAccessStore() *access.Store {
 	return access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return n.joinState.AccessRecords(n.machine.View()) },
