@@ -25,18 +25,17 @@ const TestReceiver = "POST " + adminPath + "/receivers/:name/test"
 // formRoutes maps each form of the web UI to the API route for the same action, so that both have
 // the same requirement.
 var formRoutes = map[string]string{
-	"POST /ack":             "POST " + acksPath,
-	"POST /ack-end":         "DELETE " + acksPath + "/:id",
-	"POST /note":            "POST " + notesPath,
-	"POST /note-remove":     "DELETE " + notesPath + "/:id",
-	"POST /silences":        "POST /api/v2/silences",
-	"POST /silence-extend":  "POST /api/v2/silences",
-	"POST /silence-skip":    "POST /api/v2/silences",
-	"POST /silence-renew":   "POST /api/v2/silences",
-	"POST /silence-expire":  "DELETE /api/v2/silence/:silenceID",
-	"GET /receiver-test":    TestReceiver,
-	"POST /receiver-test":   TestReceiver,
-	"POST /config-rollback": "POST " + adminPath + "/config",
+	"POST /ack":            "POST " + acksPath,
+	"POST /ack-end":        "DELETE " + acksPath + "/:id",
+	"POST /note":           "POST " + notesPath,
+	"POST /note-remove":    "DELETE " + notesPath + "/:id",
+	"POST /silences":       "POST /api/v2/silences",
+	"POST /silence-extend": "POST /api/v2/silences",
+	"POST /silence-skip":   "POST /api/v2/silences",
+	"POST /silence-renew":  "POST /api/v2/silences",
+	"POST /silence-expire": "DELETE /api/v2/silence/:silenceID",
+	"GET /receiver-test":   TestReceiver,
+	"POST /receiver-test":  TestReceiver,
 }
 
 // requirementOf returns the requirement of a route. path has no route prefix.

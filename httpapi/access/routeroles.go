@@ -71,7 +71,6 @@ var routeTable = [...]Route{
 	{"POST", "/receiver-test", Operator},
 	{"GET", "/routing", Viewer},
 	{"GET", "/config", Viewer},
-	{"POST", "/config-rollback", Admin},
 	{"GET", "/cluster", Viewer},
 	{"GET", "/wall", Viewer},
 

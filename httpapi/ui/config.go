@@ -10,7 +10,6 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
 )
 
 // configBody holds the data for config.html.
@@ -23,9 +22,6 @@ type configBody struct {
 	Secrets  []string
 	// Equivalent is set if the comparison found no differences.
 	Equivalent bool
-	// Rollback describes a rollback to the version in To. It is nil if that version is already
-	// active, or if the caller may not roll back.
-	Rollback *rollback
 }
 
 type versionRow struct {
@@ -44,9 +40,7 @@ const (
 	maxDiff     = 2000
 )
 
-func (u *UI) getConfig(c echo.Context) error { return u.showConfig(c, 0, u.rollbackToast(c)) }
-
-func (u *UI) showConfig(c echo.Context, status int, t *toast) error {
+func (u *UI) getConfig(c echo.Context) error {
 	versions, err := u.svc.Versions.History(maxVersions)
 	if err != nil {
 		return fmt.Errorf("read the versions of the configuration: %w", err)
@@ -73,11 +67,7 @@ func (u *UI) showConfig(c echo.Context, status int, t *toast) error {
 	if err := u.addDiff(&b); err != nil {
 		return err
 	}
-	if v, err := u.version(b.To); err == nil && v != nil && b.To != b.Active && access.May(c.Request().Context(), access.Admin) {
-		r := u.planRollback(c.Request().Context(), v, b.Active)
-		b.Rollback = &r
-	}
-	return u.show(c, "config", frame{Status: status, Title: "Configuration", Tab: "Configuration", Live: b.Rollback == nil, Toast: t, Body: b})
+	return u.show(c, "config", frame{Title: "Configuration", Tab: "Configuration", Live: true, Body: b})
 }
 
 // addDiff fills in the diff between b.From and b.To. Secrets are masked.

@@ -24,7 +24,6 @@ import (
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/oncall"
-	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/why"
@@ -68,9 +67,6 @@ type node struct {
 	undoURL  string
 	// records stores the acknowledgements and notes.
 	records accesstest.Records
-	// applied is the last applied version, and plan the result of Plan.
-	applied *model.ConfigVersion
-	plan    plan.Plan
 }
 
 func (n *node) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
@@ -104,18 +100,9 @@ func (n *node) Version(rev uint64) (*model.ConfigVersion, bool, error) {
 
 func (n *node) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
 
-func (n *node) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, baseRev uint64, _ model.ConfigSource) (uint64, error) {
-	if n.writeErr != nil {
-		return 0, n.writeErr
-	}
-	if baseRev != 0 && baseRev != n.config.Rev {
-		return 0, model.Errorf(model.ErrConflict, "the configuration was changed meanwhile")
-	}
-	n.applied = v
-	return n.config.Rev + 1, nil
+func (n *node) Apply(context.Context, model.Actor, *model.ConfigVersion, uint64, model.ConfigSource) (uint64, error) {
+	return 0, errors.New("the web UI does not change the configuration")
 }
-
-func (n *node) Plan(context.Context, *model.ConfigVersion) (plan.Plan, error) { return n.plan, nil }
 
 // SendTest reports success for the first integration, and failure for the others.
 func (n *node) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
@@ -276,7 +263,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	p, err := ui.New(&backend.Services{
-		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Planner: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: fakeHeartbeats{node: n},
+		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: fakeHeartbeats{node: n},
 		Silences: oncall.NewSilences(n, func(context.Context) error { return nil }, 0, clock),
 		Acks:     oncall.NewAcks(acks, &n.records, func(context.Context) error { return nil }, clock),
 		Rotations: oncall.NewRotations(oncall.RotationsOptions{

@@ -74,7 +74,7 @@ func TestConfiguration(t *testing.T) {
 	p.expectText("del", "receiver: quiet")
 	p.expectText("add", "receiver: silent")
 	p = n.page(t, "/config?version=3")
-	p.expectText("#content", "What version 3 changed", "tocsin config apply --from-rev 3")
+	p.expectText("#content", "What version 3 changed", "tocsin config rollback 3")
 	expectSafeHTML(t, p.body)
 	if strings.Contains(p.body, "hunter2") {
 		t.Error("a secret is on the page")

@@ -129,7 +129,6 @@ func (u *UI) Register(g *echo.Group) {
 	g.POST("/receiver-test", u.testReceiver)
 	g.GET("/routing", u.getRouting, gzip)
 	g.GET("/config", u.getConfig, gzip)
-	g.POST("/config-rollback", u.rollBack)
 	g.GET("/cluster", u.getCluster, gzip)
 	g.GET("/docs", u.getDocs, gzip)
 	g.GET("/docs/:name", u.getDocs, gzip)

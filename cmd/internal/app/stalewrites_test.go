@@ -56,7 +56,7 @@ func fallBehind(s *scenario, detach func(*testNode)) (behind *testNode, writes [
 	return behind, []writeRequest{
 		{"apply on the newer version", http.MethodPost, api + "/config", proposal(testConfig+"  - name: worse\n", 2), 200},
 		{"roll back", http.MethodPost, api + "/config", proposal(testConfig, 0), 200},
-		{"roll back to an unseen version", http.MethodPost, "/config-rollback?version=2", "", 303},
+		{"roll back by number", http.MethodPost, api + "/config", `{"from_rev":1}`, 200},
 		{"plan a rollback", http.MethodPost, api + "/config/plan", proposal(testConfig, 0), 200},
 		{"revoke a token", http.MethodDelete, api + "/tokens/leaked", "", 200},
 		{"remove a note", http.MethodDelete, api + "/notes/" + note, "", 204},

@@ -19,16 +19,15 @@ import (
 func newConfigApplyCmd(r *remote) *cobra.Command {
 	var p apitypes.ConfigProposal
 	cmd := &cobra.Command{
-		Use:   "apply [FILE [tocsin.yml]]",
+		Use:   "apply FILE [tocsin.yml]",
 		Short: "Apply a configuration file and its templates to all nodes",
-		Long: "Apply a configuration file and its templates to all nodes at once, or reapply an\n" +
-			"older version with --from-rev. If nothing differs from the active version, no new\n" +
-			"version is created. Each file replaces its previous version as a whole, and the command\n" +
-			"lists the settings that this removes.\n\n" +
+		Long: "Apply a configuration file and its templates to all nodes at once. If nothing differs\n" +
+			"from the active version, no new version is created. Each file replaces its previous\n" +
+			"version as a whole, and the command lists the settings that this removes.\n\n" +
 			"A tocsin.yml in the same directory is applied too. You can also pass one explicitly,\n" +
 			"alone or as the second file. A file that you omit stays unchanged. To remove\n" +
 			"tocsin.yml, apply an empty one.",
-		Args: argsBetween(0, 2, "a configuration file, tocsin.yml or both"),
+		Args: argsBetween(1, 2, "a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			paths, err := readProposal(&p, args)
 			if err != nil {
@@ -38,7 +37,6 @@ func newConfigApplyCmd(r *remote) *cobra.Command {
 		},
 	}
 	addApplyFlags(cmd, &p)
-	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Older version to apply instead of a file.")
 	return cmd
 }
 
@@ -75,7 +73,7 @@ func addApplyFlags(cmd *cobra.Command, p *apitypes.ConfigProposal) {
 	fs.Uint64Var(&p.BaseRev, "if-version", 0, "Version that must be active for the change to apply.")
 	addTeamFlag(cmd, &p.Team)
 	// These hidden aliases match the names of related flags: other commands have --comment, and
-	// this one has --from-rev.
+	// config plan has --from-rev.
 	fs.StringVarP(&p.Comment, "comment", "c", "", "Alias for --message.")
 	fs.Uint64Var(&p.BaseRev, "if-rev", 0, "Alias for --if-version.")
 	for _, alias := range []string{"comment", "if-rev"} {
@@ -136,12 +134,8 @@ func (con *console) printEffects(e apitypes.ConfigEffects, previous uint64, team
 // sourcePaths maps the file names within a configuration version to the paths that the user passed.
 type sourcePaths map[string]string
 
-// readProposal reads the files named by args into p. The user must pass either files or --from-rev,
-// but not both.
+// readProposal reads the files named by args, if any, into p.
 func readProposal(p *apitypes.ConfigProposal, args []string) (sourcePaths, error) {
-	if (len(args) > 0) == (p.FromRev != 0) {
-		return nil, usageErrorf("specify either a configuration file or --from-rev")
-	}
 	if p.Team != "" && len(args) > 0 {
 		return readTeamProposal(p, args)
 	}

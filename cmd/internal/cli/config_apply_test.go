@@ -25,10 +25,6 @@ func TestConfigApply(t *testing.T) {
 			t.Errorf("sent %s, without %s", n.requests[0].body, want)
 		}
 	}
-	if got := n.run("config", "apply", "--from-rev", "2", "-a", "ada"); got.code != 0 {
-		t.Errorf("got %+v, want success", got)
-	}
-	assertJSON(t, n.requests[1].body, `{"author":"ada","from_rev":2}`)
 	if got := n.run("config", "apply"); got.code != 2 {
 		t.Errorf("got %+v, want a usage error", got)
 	}

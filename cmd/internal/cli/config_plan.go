@@ -31,6 +31,9 @@ func newConfigPlanCmd(r *remote) *cobra.Command {
 			"Exit codes: 0 if nothing would change, 2 if something would, 1 on error.",
 		Args: argsBetween(0, 2, "a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if (len(args) > 0) == (p.FromRev != 0) {
+				return usageErrorf("specify either a configuration file or --from-rev")
+			}
 			paths, err := readProposal(&p, args)
 			if err != nil {
 				return err

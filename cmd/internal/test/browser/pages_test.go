@@ -109,15 +109,10 @@ func (p *tab) screenshot(name string) {
 	}
 }
 
-// TestOtherActions follows an Alertmanager link, tests a receiver, and rolls back the
-// configuration.
+// TestOtherActions follows an Alertmanager link, and tests a receiver.
 func TestOtherActions(t *testing.T) {
 	t.Parallel()
-	first := fmt.Sprintf(config, testkit.NewSink(t, "team").URL)
-	n := testkit.StartNode(t, testkit.NodeOptions{Config: first})
-	if n.WriteConfig(t, strings.Replace(first, "100ms", "200ms", 1)); !n.Reload(t) {
-		t.Fatal("the second version was not loaded")
-	}
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
 	p := openTab(t, siteURL(t, n)+"/")
 	p.signInAsAdmin(n)
 	p.eval(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D"`)
@@ -128,8 +123,4 @@ func TestOtherActions(t *testing.T) {
 	p.awaitText("dialog[open]", "Send a test to Webhook of team?")
 	p.click("dialog .end button")
 	p.awaitText("#toast", "Webhook accepted the test notification")
-
-	p.do(chromedp.Navigate(siteURL(t, n) + "/config?version=1"))
-	p.click(`[action^="config-rollback"] button`)
-	p.awaitText("#toast", "Version 1 is in use again")
 }
