@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -113,7 +112,7 @@ func (p *Tracker) Refresh() {
 	if v != nil {
 		p.active.update(&model.ConfigVersion{YAML: v.YAML, Tocsin: v.Tocsin}, p.baseDir, p.log)
 	}
-	if text, err := os.ReadFile(p.files.Main); err == nil { // otherwise keep the previous proof
+	if text, err := config.ReadFile(p.files.Main); err == nil { // otherwise keep the previous proof
 		extensions, _ := p.files.ReadExtensions() // a reload reports the error
 		if fileVersion := (&model.ConfigVersion{YAML: text, Tocsin: extensions}); fileVersion.Sum() == p.active.sum {
 			p.ownFile = p.active

@@ -23,7 +23,7 @@ func Bundle(path string) (*model.ConfigVersion, error) { return Paths{Main: path
 // they are outside it. As in Alertmanager, a pattern that matches nothing is not an error. A file
 // that cannot be parsed is bundled without templates; use Check to find out why.
 func (p Paths) Bundle() (*model.ConfigVersion, error) {
-	text, err := os.ReadFile(p.Main)
+	text, err := ReadFile(p.Main)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
@@ -72,7 +72,7 @@ func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
 				continue
 			}
 			seen[name] = true
-			text, err := os.ReadFile(p)
+			text, err := readNamedFile(p)
 			if err != nil {
 				return nil, fmt.Errorf("read template: %w", err)
 			}

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"net/url"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -207,20 +205,15 @@ func (p *proofCollector) addFile(keyPath, path string, isAddress bool) {
 	p.addSecret(keyPath, text, isAddress)
 }
 
-// maxSecretBytes limits the bytes read from a secret file.
+// maxSecretBytes limits how much of a secret file is used.
 const maxSecretBytes = 4096
 
 func readSecret(path string) (string, error) {
-	f, err := os.Open(path)
+	b, err := readNamedFile(path)
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxSecretBytes))
-	if err != nil {
-		return "", err
-	}
-	text := strings.TrimSpace(string(b))
+	text := strings.TrimSpace(string(b[:min(len(b), maxSecretBytes)]))
 	if text == "" {
 		return "", fmt.Errorf("%s is empty", path)
 	}

@@ -84,7 +84,12 @@ func (l *loader) prepare() error {
 	c.Extensions.setDirectory(l.options.extensionsDir())
 	c.Receivers = make(map[string]*notify.Receiver)
 	l.config = c
-	return nil
+	return rejectEndlessFiles(c.fileSettings())
+}
+
+// fileSettings returns the parts of c that can name files.
+func (c *Config) fileSettings() []any {
+	return []any{c.Upstream, c.Extensions.clients(), c.Extensions.serviceAPIs(), c.Extensions.Access, c.Extensions.Slack}
 }
 
 // compile builds the routes, time intervals and active receivers.
@@ -97,7 +102,7 @@ func (l *loader) compile() error {
 	c.InhibitRules = c.Upstream.InhibitRules
 	c.Intervals = timeinterval.NewIntervener(intervalsOf(c.Upstream))
 	c.ResolveTimeout = time.Duration(c.Upstream.Global.ResolveTimeout)
-	c.Files = localFiles([]any{c.Upstream, c.Extensions.clients(), c.Extensions.serviceAPIs(), c.Extensions.Access, c.Extensions.Slack}, l.options.BaseDir)
+	c.Files = localFiles(c.fileSettings(), l.options.BaseDir)
 	for _, rc := range c.Upstream.Receivers {
 		c.ReceiverNames = append(c.ReceiverNames, ReceiverName{Name: rc.Name, Labels: rc.Labels})
 	}

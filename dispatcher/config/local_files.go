@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -33,7 +32,7 @@ type File struct {
 // Nodes compare their files by MAC. Unlike a plain hash, a MAC is useless for guessing the contents
 // offline without the key.
 func (f File) MAC(key []byte) (string, error) {
-	content, err := os.ReadFile(f.Path)
+	content, err := readNamedFile(f.Path)
 	if err != nil {
 		return "", fmt.Errorf("read file: %w", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"tocsin/fsm/model"
@@ -39,7 +38,7 @@ func (p Paths) ReadExtensions() ([]byte, error) {
 	if p.Extensions == "" && path == filepath.Clean(p.Main) {
 		return nil, nil // the main file itself is named tocsin.yml
 	}
-	text, err := os.ReadFile(path)
+	text, err := ReadFile(path)
 	switch {
 	case !errors.Is(err, fs.ErrNotExist) && err != nil:
 		return nil, fmt.Errorf("read configuration: %w", err)

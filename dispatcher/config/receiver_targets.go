@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"reflect"
 	"strings"
 
@@ -99,7 +98,7 @@ func urlIn(fields map[string]reflect.Value) (string, error) {
 		if !ok || f.String() == "" {
 			continue
 		}
-		text, err := os.ReadFile(f.String())
+		text, err := readNamedFile(f.String())
 		if err != nil {
 			return "", fmt.Errorf("read its URL file: %w", err)
 		}

@@ -160,7 +160,7 @@ func readTeamProposal(p *apitypes.ConfigProposal, args []string) (sourcePaths, e
 	if len(args) > 1 {
 		return nil, usageErrorf("--team takes one file")
 	}
-	text, err := os.ReadFile(args[0])
+	text, err := config.ReadFile(args[0])
 	if err != nil {
 		return nil, fmt.Errorf("read team file: %w", err)
 	}
@@ -173,13 +173,13 @@ func readTeamProposal(p *apitypes.ConfigProposal, args []string) (sourcePaths, e
 // unless it is a pipe, which can be read only once.
 func readExtensionsFile(file string) (string, bool) {
 	if filepath.Base(file) == config.ExtensionsFile {
-		text, err := os.ReadFile(file)
+		text, err := config.ReadFile(file)
 		return string(text), err == nil && !config.HasRoute(text)
 	}
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return "", false
 	}
-	text, err := os.ReadFile(file)
+	text, err := config.ReadFile(file)
 	return string(text), err == nil && config.IsExtensions(text)
 }
 

@@ -57,7 +57,7 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 }
 
 func (r *remote) checkTeamFile(file string) error {
-	text, err := os.ReadFile(file)
+	text, err := config.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("read team file: %w", err)
 	}
@@ -106,7 +106,7 @@ func misnamedExtensions(files config.Paths) config.Problems {
 		return nil
 	}
 	file := filepath.Join(filepath.Dir(files.ExtensionsPath()), "tocsin.yaml")
-	if text, err := os.ReadFile(file); err != nil || config.HasRoute(text) {
+	if text, err := config.ReadFile(file); err != nil || config.HasRoute(text) {
 		return nil
 	}
 	return config.Problems{{File: file, Message: "this file is ignored; rename it to " + config.ExtensionsFile}}

@@ -63,7 +63,7 @@ func loadForTests(files config.Paths, team, file string) (*config.Config, error)
 	if team == "" {
 		files.Main = file
 	} else {
-		text, err := os.ReadFile(file)
+		text, err := config.ReadFile(file)
 		if err != nil {
 			return nil, fmt.Errorf("read team file: %w", err)
 		}
@@ -97,7 +97,7 @@ type routeTestReport struct {
 
 // run adds the results of the tests in file. c includes the file of the named team, if any.
 func (report *routeTestReport) run(c *config.Config, team, file string) error {
-	text, err := os.ReadFile(file)
+	text, err := config.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("read tests: %w", err)
 	}
