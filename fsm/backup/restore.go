@@ -40,6 +40,8 @@ type Plan struct {
 	Changed  int // number of silences to revert
 	Expired  int // number of silences to expire because the backup lacks them
 	Doubted  int // number of ledger entries to put in doubt
+	// Overrides is the number of overrides to recreate.
+	Overrides int
 	// Ended holds the IDs of the silences that end, by expiry or by reverting to an ended state.
 	Ended []string
 	// Settings describes each changed setting. Tokens names the restored API tokens.
@@ -59,6 +61,7 @@ func PlanRestore(live, backup *fsm.View, o RestoreOptions) Plan {
 	}
 	p.planSilences(live, backup, model.MillisOf(o.Now))
 	p.planRecords(live, backup, o.Tokens)
+	p.planOverrides(live, backup, model.MillisOf(o.Now))
 	p.planConfig(live, backup, o)
 	return p
 }
@@ -144,6 +147,21 @@ func (p *Plan) planRecords(live, backup *fsm.View, tokens bool) {
 		if _, exists := live.Record(model.RecordAPIToken, saved.Name); !exists {
 			p.Commands = append(p.Commands, command.PutRecord{Record: saved.Kind, Name: saved.Name, Body: saved.Body})
 			p.Tokens = append(p.Tokens, saved.Name)
+		}
+	}
+}
+
+// planOverrides recreates the backup's overrides that the cluster lacks and that have not ended.
+// Overrides that were created or ended since the backup stay as they are, because they say who can
+// be reached now.
+func (p *Plan) planOverrides(live, backup *fsm.View, now model.Millis) {
+	for saved := range backup.Records(model.RecordOverride) {
+		if _, exists := live.Record(saved.Kind, saved.Name); exists {
+			continue
+		}
+		if o, err := model.OverrideOf(saved); err == nil && !o.IsOver(now) {
+			p.Commands = append(p.Commands, command.PutRecord{Record: saved.Kind, Name: saved.Name, Body: saved.Body})
+			p.Overrides++
 		}
 	}
 }

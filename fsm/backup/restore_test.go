@@ -314,3 +314,30 @@ func TestRestoreOfDeletedRecords(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreOfOverrides(t *testing.T) {
+	live, saved := populatedMachine(t), populatedMachine(t)
+	record := func(o model.Override) command.PutRecord {
+		return command.PutRecord{Record: model.RecordOverride, Name: o.ID, Body: o.Record().Body}
+	}
+	apply(t, saved, record(model.Override{ID: "missing", Until: 3000}))
+	apply(t, saved, record(model.Override{ID: "over", Until: 1000}))
+	apply(t, saved, record(model.Override{ID: "ended since", Until: 3000}))
+	apply(t, live, record(model.Override{ID: "ended since", Until: 1500, EndedBy: "ann"}))
+	apply(t, live, record(model.Override{ID: "newer", Until: 3000}))
+
+	plan := backup.PlanRestore(live.View(), saved.View(), backup.RestoreOptions{Now: time.UnixMilli(2000), IsAncestor: true})
+	for _, cmd := range plan.Commands {
+		apply(t, live, cmd)
+	}
+	if plan.Overrides != 1 {
+		t.Errorf("the plan has %d overrides, want 1", plan.Overrides)
+	}
+	for id, want := range map[string]bool{"missing": true, "over": false, "ended since": false, "newer": true} {
+		r, exists := live.View().Record(model.RecordOverride, id)
+		o, err := model.OverrideOf(r)
+		if got := exists && err == nil && !o.IsOver(2000); got != want {
+			t.Errorf("override %q is in effect: %v, want %v", id, got, want)
+		}
+	}
+}

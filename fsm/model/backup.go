@@ -61,6 +61,8 @@ type RestoreResult struct {
 	SilencesExpired int    `json:"silences_expired"`
 	// EndedSilences holds the IDs of the expired silences, and of those that had ended in the backup.
 	EndedSilences []string `json:"ended_silences,omitempty"`
+	// Overrides is the number of overrides that were recreated.
+	Overrides int `json:"overrides,omitempty"`
 	// Doubted is the number of ledger entries that were restored with their alerts in doubt.
 	Doubted int `json:"doubted"`
 	// Settings describes each changed setting. Tokens names the restored API tokens.

@@ -175,6 +175,9 @@ func formatRestoreResult(d *model.RestoreResult) string {
 		b.WriteString("configuration: unchanged\n")
 	}
 	fmt.Fprintf(&b, "silences: %d created, %d changed, %d ended\n", d.SilencesCreated, d.SilencesChanged, d.SilencesExpired)
+	if d.Overrides > 0 {
+		fmt.Fprintf(&b, "overrides: %d created\n", d.Overrides)
+	}
 	for _, s := range d.Settings {
 		fmt.Fprintf(&b, "setting: %s\n", s)
 	}
