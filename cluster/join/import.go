@@ -95,6 +95,9 @@ func (j *Joiner) importAll(ctx context.Context) error {
 	}
 	active, old := j.opts.Machine.View().Config(), j.state.PreviousConfig()
 	im.report.ConfigVersion, im.report.ConfigChanged = revOf(active), old != nil && active != nil && old.Sum() != active.Sum()
+	if im.report.ConfigChanged {
+		im.reportAccessEffects(ctx, old, active)
+	}
 	if previous.err != nil {
 		im.refuse(model.RefusedImport{Kind: kindData, ID: previous.dir}, previous.err)
 	}

@@ -90,6 +90,19 @@ func (im *importAttempt) importConfig(ctx context.Context) error {
 	return results[0].Err()
 }
 
+// reportAccessEffects warns if the cluster's configuration opens this node's API or rejects its
+// alerts. The node cannot keep its old access block, because all members follow the same one.
+func (im *importAttempt) reportAccessEffects(ctx context.Context, old, active *model.ConfigVersion) {
+	effects, err := im.opts.AccessEffects(ctx, old.Tocsin, active.Tocsin)
+	if err != nil {
+		im.opts.Logger.Warn("Failed to compare the access blocks of both clusters", "err", err)
+	}
+	for _, effect := range effects {
+		im.opts.Logger.Warn("Joining the cluster changed access to this node's API", "effect", effect)
+	}
+	im.report.AccessWarnings = effects
+}
+
 // hasSameAccess reports whether both clusters have the same API tokens and tocsin.yml. The cluster
 // would then have accepted the previous cluster's writes too.
 func (im *importAttempt) hasSameAccess() bool {

@@ -63,6 +63,9 @@ type Options struct {
 	// CheckConfig returns a *config.InvalidError if a voter cannot load v, or if v would open the
 	// API by omission.
 	CheckConfig func(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error
+	// AccessEffects describes how replacing one tocsin.yml with another opens the API or rejects
+	// alerts, in one sentence each.
+	AccessEffects func(ctx context.Context, before, after []byte) ([]string, error)
 	// AutoJoin makes the only member of a cluster join the cluster of its configured peers.
 	AutoJoin bool
 	// Authorize returns the owner of an API token of the new cluster. It returns an error if the

@@ -34,9 +34,9 @@ type DataDir struct {
 	// Automatic is set if no operator is present who could repeat an interrupted recovery. RollBack
 	// can then undo it, and only the newest backups are kept.
 	Automatic bool
-	// Permit, if set, is called by Bootstrap with the backup's cluster and members before any file
+	// Permit, if set, is called by Bootstrap with the backup's state and members before any file
 	// is moved into place. An error aborts the bootstrap.
-	Permit func(model.ClusterID, []Member) error
+	Permit func(*fsm.View, []Member) error
 }
 
 // Member is a node of a Raft configuration, with its name and addresses from the state.

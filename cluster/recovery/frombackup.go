@@ -97,7 +97,7 @@ func (d DataDir) bootstrapIn(dir string, state io.Reader) (result BootstrapResul
 	}
 	result.Nodes = len(members)
 	if d.Permit != nil {
-		if err := d.Permit(result.Cluster, members); err != nil {
+		if err := d.Permit(v, members); err != nil {
 			return BootstrapResult{}, err
 		}
 	}

@@ -71,6 +71,7 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *f
 	result.OtherIncarnation, result.ConfigFrom = !isAncestor && !result.Foreign, plan.ConfigFrom
 	result.SilencesCreated, result.SilencesChanged, result.SilencesExpired = plan.Created, plan.Changed, plan.Expired
 	result.EndedSilences, result.Doubted, result.Settings, result.Tokens = plan.Ended, plan.Doubted, plan.Settings, plan.Tokens
+	result.StoredAnonymousRole = backup.StoredAnonymousRole(backupState.View())
 	result.Overrides, result.Changes = plan.Overrides, len(plan.Commands)
 	if plan.Config != nil {
 		result.Changes++

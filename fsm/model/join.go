@@ -40,6 +40,9 @@ type JoinImport struct {
 	// reports whether it differs from the configuration that the node ran before.
 	ConfigVersion uint64 `json:"config_version"`
 	ConfigChanged bool   `json:"config_changed"`
+	// AccessWarnings describes how the cluster's access block opens this node's API, or rejects
+	// alerts that the node accepted before.
+	AccessWarnings []string `json:"access_warnings,omitempty"`
 	// KeptIn is the directory on the node where the previous cluster's data is kept.
 	KeptIn string `json:"kept_in"`
 }

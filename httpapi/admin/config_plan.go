@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/plan"
+	"tocsin/dispatcher/rollout"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
@@ -40,6 +43,12 @@ func (a *API) planConfig(c echo.Context) error {
 		return err
 	}
 	fillPlan(&out, &effects)
+	// A rollback has a flag for changing the access block, so only an edit can have this problem.
+	if p.FromRev == 0 {
+		if invalid, ok := errors.AsType[*config.InvalidError](rollout.CheckAccess(c.Request().Context(), active, v, model.SourceEdit)); ok {
+			out.Problems = invalid.Problems
+		}
+	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }

@@ -173,7 +173,7 @@ func parseChange(p *apitypes.ConfigProposal) (rollout.Change, error) {
 	if err := validateProposal(p); err != nil {
 		return rollout.Change{}, err
 	}
-	return rollout.Change{Files: proposalFiles(p), FromRev: p.FromRev, Team: p.Team, Author: p.Author, Comment: p.Comment}, nil
+	return rollout.Change{Files: proposalFiles(p), FromRev: p.FromRev, ChangeAccess: p.ChangeAccess, Team: p.Team, Author: p.Author, Comment: p.Comment}, nil
 }
 
 // proposalFiles returns a version with the files that p sets. The other files are nil.

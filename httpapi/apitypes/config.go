@@ -87,4 +87,6 @@ type ConfigProposal struct {
 	BaseRev uint64 `json:"base_rev,omitempty"`
 	// FromRev, if not 0, is an older version to apply instead of files.
 	FromRev uint64 `json:"from_rev,omitempty"`
+	// ChangeAccess allows version FromRev to have a different access block than the active version.
+	ChangeAccess bool `json:"change_access,omitempty"`
 }

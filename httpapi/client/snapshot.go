@@ -36,7 +36,7 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
 // Restore restores a backup to the running cluster.
 func (c *Client) Restore(ctx context.Context, backup io.Reader, o model.RestoreOptions) (model.RestoreResult, error) {
 	query := url.Values{}
-	for name, on := range map[string]bool{"force": o.Force, "dry_run": o.DryRun, "api_tokens": o.Tokens} {
+	for name, on := range map[string]bool{"force": o.Force, "dry_run": o.DryRun, "api_tokens": o.Tokens, "change_access": o.ChangeAccess} {
 		if on {
 			query.Set(name, "true")
 		}

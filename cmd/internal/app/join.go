@@ -55,6 +55,7 @@ func (n *Node) startJoiner() error {
 			}
 			return access.Caller(ctx), nil
 		},
+		AccessEffects:   tokens.DescribeFileChange,
 		MaxSilences:     uint32(max(0, n.opts.Settings.Silences.Max)),
 		SilencesChanged: n.unreplicatedChanged,
 		Restart:         n.requestRestart,

@@ -304,6 +304,19 @@ func TestLoneNodesJoinEachOther(t *testing.T) {
 	}
 }
 
+func TestJoinWarnsIfItOpensTheAPI(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newLoneNodes(t, 2)
+		n := tc.nodes[1]
+		if w := n.applyExtensions("access: {anonymous: none}"); w.Code != http.StatusOK {
+			t.Fatalf("apply = %d %s, want 200", w.Code, w.Body)
+		}
+		if got := tc.mustJoin(n, joinAt("node1")).AccessWarnings; len(got) != 1 || !strings.Contains(got[0], "operator instead of none") {
+			t.Errorf("warnings = %q, want one about the open API", got)
+		}
+	})
+}
+
 func TestJoinAdoptsTheClustersConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newLoneNodes(t, 2)

@@ -46,7 +46,8 @@ func newConfigRollbackCmd(r *remote) *cobra.Command {
 		Use:   "rollback REV",
 		Short: "Roll back to an older version",
 		Long: "Roll back to an older version. This creates a new version, so you can undo it.\n" +
-			"`tocsin config history` lists the versions.\n\n" +
+			"`tocsin config history` lists the versions. If the access block of tocsin.yml would\n" +
+			"change, the command fails unless you pass --change-access.\n\n" +
 			"The nodes' files don't change, and a reload refuses them as outdated. Correct them where\n" +
 			"you keep them, or fetch the current files with `tocsin config export`.",
 		Args: argsBetween(1, 1, "a version number"),
@@ -62,6 +63,7 @@ func newConfigRollbackCmd(r *remote) *cobra.Command {
 		},
 	}
 	addApplyFlags(cmd, &p)
+	cmd.Flags().BoolVar(&p.ChangeAccess, "change-access", false, "Accept a version whose access block differs from the active one.")
 	return cmd
 }
 
@@ -123,11 +125,14 @@ func (con *console) printEffects(e apitypes.ConfigEffects, previous uint64, team
 	for _, w := range e.AccessWarnings {
 		fmt.Fprintf(con.stderr, "Warning: %s.\n", w)
 	}
+	flags := ""
 	if team != "" {
-		team = " --team " + team
+		flags = " --team " + team
+	} else if len(e.AccessWarnings) > 0 {
+		flags = " --change-access"
 	}
 	if len(e.Removed)+len(e.AccessWarnings) > 0 {
-		fmt.Fprintf(con.stderr, "To undo: tocsin config rollback %d%s\n", previous, team)
+		fmt.Fprintf(con.stderr, "To undo: tocsin config rollback %d%s\n", previous, flags)
 	}
 }
 

@@ -56,8 +56,8 @@ func TestConfigRollback(t *testing.T) {
 		t.Errorf("got %+v, want version 5 to be active, and the rollback warning", got)
 	}
 	assertJSON(t, n.requests[0].body, `{"author":"ada","comment":"rollback to version 3","from_rev":3,"base_rev":4}`)
-	n.run("config", "rollback", "3", "-a", "ada", "-m", "it paged everybody")
-	assertJSON(t, n.requests[1].body, `{"author":"ada","comment":"it paged everybody","from_rev":3}`)
+	n.run("config", "rollback", "3", "-a", "ada", "-m", "it paged everybody", "--change-access")
+	assertJSON(t, n.requests[1].body, `{"author":"ada","comment":"it paged everybody","from_rev":3,"change_access":true}`)
 	for _, bad := range [][]string{{"config", "rollback"}, {"config", "rollback", "0"}, {"config", "rollback", "x"}, {"config", "show", "x"}, {"config", "diff", "1", "2", "3"}} {
 		if got := n.run(bad...); got.code != 2 {
 			t.Errorf("%v: got %+v, want a usage error", bad, got)
@@ -107,7 +107,7 @@ func TestConfigApplyPrintsEffects(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {
 		body: `{"rev":4,"removed":["tocsin.yml: receivers.oncall.escalate","tocsin.yml: access.anonymous"],"access_warnings":["This change opens the API"]}`,
 	}})
-	const want = "Removed:\n  tocsin.yml: receivers.oncall.escalate\n  tocsin.yml: access.anonymous\nWarning: This change opens the API.\nTo undo: tocsin config rollback 3\n"
+	const want = "Removed:\n  tocsin.yml: receivers.oncall.escalate\n  tocsin.yml: access.anonymous\nWarning: This change opens the API.\nTo undo: tocsin config rollback 3 --change-access\n"
 	if got := n.run("config", "apply", filepath.Join(writeFiles(t, "tocsin.yml", ""), "tocsin.yml")); got.code != 0 || got.err != want {
 		t.Errorf("got %+v, want %q", got, want)
 	}

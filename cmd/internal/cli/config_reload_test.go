@@ -58,7 +58,7 @@ func TestConfigReloadNamesTheVersion(t *testing.T) {
 	defer node.Close()
 	for _, want := range []string{"version 4 is active and matches the node's file\n", "nothing to change: version 4 matches the node's file\n"} {
 		if got := run("", "config", "reload", "--address", node.URL); got.code != 0 || got.out != want ||
-			strings.HasPrefix(want, "version") != (got.err == "Warning: This change opens the API.\nTo undo: tocsin config rollback 3\n") {
+			strings.HasPrefix(want, "version") != (got.err == "Warning: This change opens the API.\nTo undo: tocsin config rollback 3 --change-access\n") {
 			t.Errorf("got %+v, want %q", got, want)
 		}
 	}

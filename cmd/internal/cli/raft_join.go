@@ -113,6 +113,9 @@ func (con *console) printJoin(result model.JoinResult) error {
 		return err
 	}
 	con.printf("Previous data is kept in %s\n", im.KeptIn)
+	for _, w := range im.AccessWarnings {
+		fmt.Fprintf(con.stderr, "Warning: %s.\n", w)
+	}
 	if len(im.Refused) == 0 {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/cluster/recovery"
+	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
@@ -28,7 +29,8 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 		Long: "Restore a backup to the running cluster. The backup's configuration becomes a new\n" +
 			"version, and its silences and settings replace the current ones. The members, CA,\n" +
 			"history, audit log and notification state are kept. The command shows the changes\n" +
-			"and asks for confirmation unless you pass --yes.\n\n" +
+			"and asks for confirmation unless you pass --yes. If the access block of tocsin.yml\n" +
+			"would change, the command fails unless you pass --change-access.\n\n" +
 			"With --storage.path, the command instead bootstraps the first node of a cluster in an\n" +
 			"empty data directory, with the backup's cluster ID. It fails if a node listed in the\n" +
 			"backup is still running. Start the restored node, then start the others with empty\n" +
@@ -44,6 +46,7 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	fs.BoolVar(&yes, "yes", false, "Do not prompt for confirmation.")
 	fs.BoolVar(&o.DryRun, "dry-run", false, "Show the changes without applying them.")
 	fs.BoolVar(&o.Tokens, "api-tokens", false, "Also restore API tokens that were revoked after the backup.")
+	fs.BoolVar(&o.ChangeAccess, "change-access", false, "Accept a backup whose access block differs from the active one. With --storage.path, accept a backup that opens the API.")
 	fs.StringVar(&dir, "storage.path", "", "Empty data directory in which to bootstrap a cluster from the backup.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		needsConfirmation := dir == "" && !yes && !o.DryRun
@@ -55,7 +58,7 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 			return err
 		}
 		if dir != "" {
-			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir, o.Force, o.DryRun}, src)
+			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir, o.Force, o.DryRun, o.ChangeAccess}, src)
 		}
 		if needsConfirmation {
 			if err := r.confirmRestore(cmd, src, o); err != nil {
@@ -90,6 +93,9 @@ func (r *remote) confirmRestore(cmd *cobra.Command, src *backupSource, o model.R
 	})
 	if err != nil || preview.Changes == 0 {
 		return err
+	}
+	if preview.AccessChange != "" && !o.ChangeAccess {
+		return errors.New("the backup changes the access block of tocsin.yml\nHint: to restore its access block too, pass --change-access")
 	}
 	if preview.SilencesExpired > 0 {
 		fmt.Fprintf(r.con.stderr, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n", pluralize(preview.SilencesExpired, "silence"))
@@ -148,6 +154,9 @@ func (r *remote) uploadBackup(ctx context.Context, c *client.Client, src *backup
 }
 
 func (con *console) printRestored(result *model.RestoreResult) error {
+	if role := result.StoredAnonymousRole; role != "" {
+		fmt.Fprintf(con.stderr, "Warning: the backup has the anonymous role %s in a stored policy, which is no longer supported. Set access.anonymous in tocsin.yml instead.\n", role)
+	}
 	if con.output == formatJSON {
 		return printJSON(con.stdout, result)
 	}
@@ -174,6 +183,12 @@ func formatRestoreResult(d *model.RestoreResult) string {
 	default:
 		b.WriteString("configuration: unchanged\n")
 	}
+	switch {
+	case d.AccessChange != "" && d.DryRun:
+		fmt.Fprintf(&b, "access block: %s (requires --change-access)\n", d.AccessChange)
+	case d.AccessChange != "":
+		fmt.Fprintf(&b, "access block: %s\n", d.AccessChange)
+	}
 	fmt.Fprintf(&b, "silences: %d created, %d changed, %d ended\n", d.SilencesCreated, d.SilencesChanged, d.SilencesExpired)
 	if d.Overrides > 0 {
 		fmt.Fprintf(&b, "overrides: %d created\n", d.Overrides)
@@ -194,8 +209,8 @@ func formatRestoreResult(d *model.RestoreResult) string {
 
 // bootstrapOptions holds the arguments of `snapshot restore --storage.path`.
 type bootstrapOptions struct {
-	dir           string
-	force, dryRun bool
+	dir                         string
+	force, dryRun, changeAccess bool
 }
 
 // bootstrapFromBackup creates a data directory from a backup. It fails if the original cluster is
@@ -214,9 +229,13 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, sr
 	done := r.con.startProgress("bootstrapping the cluster")
 	var result recovery.BootstrapResult
 	var unreachable []string
+	var anonymousRole string
 	_, err = backup.Read(f, src.key, func(_ backup.Manifest, state io.Reader) (err error) {
-		result, err = recovery.DataDir{Path: dir, Actor: localActor(), Permit: func(id model.ClusterID, old []recovery.Member) (err error) {
-			unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: id, Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
+		result, err = recovery.DataDir{Path: dir, Actor: localActor(), Permit: func(saved *fsm.View, old []recovery.Member) (err error) {
+			if anonymousRole, err = checkBootstrapAccess(ctx, saved, installedExtensions, o.changeAccess); err != nil {
+				return err
+			}
+			unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: saved.Cluster(), Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
 			return err
 		}}.Bootstrap(state)
 		return err
@@ -235,16 +254,17 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, sr
 		fmt.Fprintf(r.con.stderr, "Warning: no response from %s. Make sure that they are stopped before you start this node. "+
 			"Otherwise, two clusters with the same ID will both send notifications.\n", strings.Join(unreachable, ", "))
 	}
-	return r.printBootstrapped(dir, &result)
+	return r.printBootstrapped(dir, anonymousRole, &result)
 }
 
 // printBootstrapped prints the result of bootstrapFromBackup and the next steps.
-func (r *remote) printBootstrapped(dir string, result *recovery.BootstrapResult) error {
+func (r *remote) printBootstrapped(dir, anonymousRole string, result *recovery.BootstrapResult) error {
 	hash := fmt.Sprintf("%016x", result.StateHash)
 	r.con.printf("bootstrapped in %s: the first node of cluster %s, at the backup's index %d and hash %s\n"+
 		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+
+		"role of anonymous requests, from the backup's configuration: %s\n"+
 		"next: start this node with its usual flags; then start the others with empty data directories, --cluster.peer, and a join token from `tocsin raft token create`\n",
-		dir, result.Cluster, result.Index, hash, result.Nodes, result.Doubted)
+		dir, result.Cluster, result.Index, hash, result.Nodes, result.Doubted, anonymousRole)
 	if r.con.output == formatJSON {
 		return printJSON(r.con.stdout, struct {
 			Dir       string `json:"dir"`
@@ -254,7 +274,8 @@ func (r *remote) printBootstrapped(dir string, result *recovery.BootstrapResult)
 			StateHash string `json:"state_hash"`
 			Doubted   int    `json:"doubted"`
 			Nodes     int    `json:"nodes_forgotten"`
-		}{dir, string(result.Cluster), string(result.Node), result.Index, hash, result.Doubted, result.Nodes})
+			Anonymous string `json:"anonymous_role"`
+		}{dir, string(result.Cluster), string(result.Node), result.Index, hash, result.Doubted, result.Nodes, anonymousRole})
 	}
 	return nil
 }

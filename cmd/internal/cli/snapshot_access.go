@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"tocsin/cmd/internal/install"
+	"tocsin/dispatcher/config"
+	"tocsin/fsm"
+	"tocsin/fsm/backup"
+)
+
+// installedExtensions is the path of tocsin.yml on a machine that `tocsin install` has set up.
+var installedExtensions = filepath.Join(install.ConfigDir, config.ExtensionsFile)
+
+// checkBootstrapAccess returns the role of anonymous requests in a cluster that is bootstrapped from
+// the backup in saved.
+//
+// Such a cluster has no active version to compare the backup with. Two things may still show that
+// its API was closed: the tocsin.yml at ownFile, and a policy that an earlier build stored in the
+// backup. Neither has any effect after the restore, so opening the API needs changeAccess.
+func checkBootstrapAccess(ctx context.Context, saved *fsm.View, ownFile string, changeAccess bool) (string, error) {
+	var block *config.Access
+	if v := saved.Config(); v != nil {
+		var err error
+		if block, err = config.ParseAccess(ctx, v.Tocsin, "/"); err != nil {
+			block = &config.Access{Anonymous: "none"} // the API treats an invalid block like this
+		}
+	}
+	role := block.AnonymousRole()
+	if block.IsClosed() || changeAccess {
+		return role, nil
+	}
+	const hint = "Hint: pass --change-access. Keep port 9093 blocked until you have started the node and applied a tocsin.yml that sets access.anonymous"
+	if stored := backup.StoredAnonymousRole(saved); cmp.Or(stored, role) != role && (block == nil || block.Anonymous == "") {
+		return "", fmt.Errorf("the restore would open the API: the backup has the anonymous role %s in a stored policy, which is no longer supported\n%s", stored, hint)
+	}
+	if text, err := config.ReadFile(ownFile); err == nil { // most clients have no such file
+		if own, err := config.ParseAccess(ctx, text, "/"); err != nil || own.IsClosed() {
+			return "", fmt.Errorf("the restore would open the API: unlike %s, the backup does not restrict anonymous requests\n%s", ownFile, hint)
+		}
+	}
+	return role, nil
+}
