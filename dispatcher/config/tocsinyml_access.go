@@ -89,7 +89,7 @@ type OIDC struct {
 	ClientSecretFile string `yaml:"client_secret_file"`
 	// Scopes includes openid, unless it is empty. The default depends on the provider.
 	Scopes []string `yaml:"scopes"`
-	// Audiences are accepted in bearer tokens, in addition to ClientID.
+	// Audiences are accepted in bearer JWTs. If there are none, all bearer JWTs are rejected.
 	Audiences   []string `yaml:"audiences"`
 	UserClaim   string   `yaml:"user_claim"`
 	GroupsClaim string   `yaml:"groups_claim"`

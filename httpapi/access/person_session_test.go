@@ -179,7 +179,7 @@ func TestFailedSignIns(t *testing.T) {
 
 // bearer returns the Authorization header for a JWT with valid claims, overridden by changes.
 func (p *provider) bearer(changes jwt.MapClaims) string {
-	claims := jwt.MapClaims{"iss": p.Issuer(), "aud": "tocsin", "exp": p.fx.now.Add(time.Hour).Unix(), "sub": "ci", "email": "ann", "groups": []string{"sre"}}
+	claims := jwt.MapClaims{"iss": p.Issuer(), "aud": "grafana", "exp": p.fx.now.Add(time.Hour).Unix(), "sub": "ci", "email": "ann", "groups": []string{"sre"}}
 	maps.Copy(claims, changes)
 	signed, err := p.Keypair.SignJWT(claims)
 	if err != nil {
@@ -224,6 +224,18 @@ func TestJWTAsBearer(t *testing.T) {
 	fx.now = fx.now.Add(time.Hour)
 	fx.configure(fmt.Sprintf(oidcConfig, p.Issuer(), ", {role: viewer}"))
 	fx.expect(200, "user:ann", getAlerts, "Authorization", p.bearer(nil))
+}
+
+// Browser sign-in alone accepts no bearer JWT, not even one that names Tocsin's client ID.
+func TestBearerJWTsAreOptIn(t *testing.T) {
+	fx, p := newProvider(t)
+	fx.configure(strings.Replace(fmt.Sprintf(oidcConfig, p.Issuer(), ""), ", audiences: [grafana]", "", 1))
+	for _, audience := range []any{"tocsin", []string{"tocsin", "account"}, "grafana", nil} {
+		fx.expect(401, "", getAlerts, "Authorization", p.bearer(jwt.MapClaims{"aud": audience, "azp": "wiki"}))
+	}
+	if n := p.requests.Load(); n != 0 {
+		t.Errorf("the provider got %d requests, want none", n)
+	}
 }
 
 // A provider that hangs ties up only a few requests, and no alerts.

@@ -45,8 +45,14 @@ func (p *Provider) IsIssuerOf(bearer string) bool {
 // VerifyBearer checks the signature, issuer, audience and expiry of a JWT, and returns its owner. A
 // machine's JWT usually lacks the user claim, so the subject then serves as the name. While the
 // provider is down, the keys that were last fetched are used.
+//
+// Only the configured audiences are accepted. The client ID is not implied, because some providers
+// add it to the tokens of other applications.
 func (p *Provider) VerifyBearer(ctx context.Context, jwt string) (Person, error) {
-	token, err := p.verify(ctx, jwt, append([]string{p.config.ClientID}, p.config.Audiences...))
+	if len(p.config.Audiences) == 0 {
+		return Person{}, errors.New("JWTs are not accepted as bearer tokens; use an API token, or set access.oidc.audiences")
+	}
+	token, err := p.verify(ctx, jwt, p.config.Audiences)
 	if err != nil {
 		return Person{}, err
 	}
@@ -67,7 +73,7 @@ func (p *Provider) verify(ctx context.Context, jwt string, audiences []string) (
 	case err != nil:
 		return nil, fmt.Errorf("the JWT is not valid: %s", summary(err))
 	case !slices.ContainsFunc(token.Audience, func(a string) bool { return slices.Contains(audiences, a) }):
-		return nil, fmt.Errorf("the JWT is for the audience %.100q, which is not Tocsin's client_id or in access.oidc.audiences", strings.Join(token.Audience, " "))
+		return nil, fmt.Errorf("the JWT is for the audience %.100q, but Tocsin expects one of %q", strings.Join(token.Audience, " "), audiences)
 	}
 	return token, nil
 }

@@ -19,7 +19,7 @@ func TestVerifyBearerChecksAudience(t *testing.T) {
 	p := New(&config.OIDC{Issuer: issuer, ClientID: "tocsin", Audiences: []string{"grafana"}}, nil, func() time.Time { return now })
 	p.known.Store(&metadata{keys: oidc.StaticKeySet{PublicKeys: []crypto.PublicKey{key.Public()}}, fetched: now})
 
-	for audience, wantValid := range map[string]bool{"tocsin": true, "grafana": true, "wiki": false, "": false} {
+	for audience, wantValid := range map[string]bool{"tocsin": false, "grafana": true, "wiki": false, "": false} {
 		claims := jwt.MapClaims{"iss": issuer, "aud": audience, "sub": "ci", "exp": now.Add(time.Hour).Unix()}
 		signed, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(key)
 		if err != nil {
