@@ -177,6 +177,20 @@ func TestFailedSignIns(t *testing.T) {
 	}
 }
 
+func TestRepeatedCallbackDoesNotBlockSignIns(t *testing.T) {
+	fx, p := newProvider(t)
+	wrong := p.visit(func(q url.Values) { q.Set("code_challenge", "forged") }, "sre")
+	valid := p.visit(nil, "sre")
+	for range 50 {
+		if _, _, err := fx.finish(wrong); err == nil || strings.Contains(err.Error(), "unavailable") {
+			t.Fatalf("FinishSignIn = %v, want the provider's rejection", err)
+		}
+	}
+	if cookie, _, err := fx.finish(valid); cookie == "" {
+		t.Errorf("FinishSignIn = %v, want a session", err)
+	}
+}
+
 // bearer returns the Authorization header for a JWT with valid claims, overridden by changes.
 func (p *provider) bearer(changes jwt.MapClaims) string {
 	claims := jwt.MapClaims{"iss": p.Issuer(), "aud": "grafana", "exp": p.fx.now.Add(time.Hour).Unix(), "sub": "ci", "email": "ann", "groups": []string{"sre"}}

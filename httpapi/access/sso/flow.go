@@ -72,7 +72,7 @@ func (p *Provider) exchange(ctx context.Context, f Flow, code, clientSecret stri
 	if err != nil {
 		return "", err
 	}
-	if !p.exchanges.Allow() || !p.startWaiting() {
+	if !p.startWaiting() {
 		return "", errBusy
 	}
 	defer p.stopWaiting()

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 )
@@ -21,8 +19,6 @@ const (
 	refreshInterval = 5 * time.Second
 	// keysMaxAge is how long a withdrawn signing key is accepted while the provider is reachable.
 	keysMaxAge = 15 * time.Minute
-	// exchangesPerSecond limits the authorization codes that are sent to the provider.
-	exchangesPerSecond = 10
 )
 
 var (
@@ -37,8 +33,7 @@ type Provider struct {
 	dial   notify.DialFunc
 	now    func() time.Time
 
-	waiting   chan struct{}
-	exchanges *rate.Limiter
+	waiting chan struct{}
 	// known is the result of the last successful fetch, or nil. It outlasts an outage.
 	known atomic.Pointer[metadata]
 
@@ -51,7 +46,7 @@ type Provider struct {
 // New returns a Provider without contacting it. dial may be nil.
 func New(c *config.OIDC, dial notify.DialFunc, now func() time.Time) *Provider {
 	return &Provider{
-		config: c, dial: dial, now: now, exchanges: rate.NewLimiter(exchangesPerSecond, 2*exchangesPerSecond),
+		config: c, dial: dial, now: now,
 		waiting: make(chan struct{}, maxWaiting), fetching: make(chan struct{}, 1),
 	}
 }
