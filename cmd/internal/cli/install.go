@@ -39,7 +39,8 @@ func (i *installer) addFlags(cmd *cobra.Command) {
 const installLong = `Install Tocsin as a systemd service and start it. This creates the user, directories,
 unit file, initial configuration, firewall rules (ufw, firewalld), shell completion
 and man pages. Existing configuration and data are kept. If a step fails, the
-earlier steps are rolled back.
+earlier steps are rolled back. The firewall rules open only the cluster port, to the
+peers; the command for opening the API port is printed.
 
 To form a cluster, use the same configuration and command on all three machines:
 

@@ -9,17 +9,16 @@ import (
 	"strings"
 )
 
-// rule allows incoming traffic to a port.
+// rule allows incoming traffic from one address to a port.
 type rule struct {
 	port     string
 	protocol string
-	// source is the address from which traffic is allowed. The zero value allows any address.
-	source netip.Addr
+	source   netip.Addr
 }
 
-// rulesFor returns rules that open the API port to everyone and the cluster port to peers.
+// rulesFor returns rules that open the cluster port to peers.
 func rulesFor(peers []netip.Addr) []rule {
-	out := []rule{{port: "9093", protocol: "tcp"}}
+	var out []rule
 	for _, ip := range peers {
 		out = append(out, rule{"9094", "tcp", ip}, rule{"9094", "udp", ip})
 	}
@@ -35,11 +34,11 @@ type firewallStep struct {
 func (s firewallStep) String() string { return "add " + s.describeRules() }
 
 func (s firewallStep) describeRules() string {
-	text := string(s.firewall) + " rules for 9093/tcp"
-	for i, ip := range s.peers {
-		text += []string{", and 9094/tcp, 9094/udp from ", ", "}[min(i, 1)] + ip.String()
+	var sources []string
+	for _, ip := range s.peers {
+		sources = append(sources, ip.String())
 	}
-	return text
+	return string(s.firewall) + " rules for 9094/tcp, 9094/udp from " + strings.Join(sources, ", ")
 }
 
 // Done implements Step.
@@ -124,18 +123,11 @@ func (s firewallStep) changeRules(ctx context.Context, m *Machine, rules []rule,
 
 // ufw returns the rule as ufw arguments, in the form that `ufw show added` prints.
 func (r rule) ufw() []string {
-	if !r.source.IsValid() {
-		return []string{"allow", r.port + "/" + r.protocol}
-	}
 	return []string{"allow", "from", r.source.String(), "to", "any", "port", r.port, "proto", r.protocol}
 }
 
-// firewalld returns the rule as a rich rule, in the form that firewall-cmd lists. A rule without a
-// source could be a plain port rule, but one firewall-cmd call cannot mix the two kinds.
+// firewalld returns the rule as a rich rule, in the form that firewall-cmd lists.
 func (r rule) firewalld() string {
-	if !r.source.IsValid() {
-		return fmt.Sprintf("rule port port=%q protocol=%q accept", r.port, r.protocol)
-	}
 	family := "ipv6"
 	if r.source.Is4() {
 		family = "ipv4"
@@ -172,6 +164,14 @@ const (
 	UFW        Firewall = "ufw"
 	Firewalld  Firewall = "firewalld"
 )
+
+// allowAPICommand returns the command that opens the API port to one address, written as ADDRESS.
+func (f Firewall) allowAPICommand() string {
+	if f == UFW {
+		return "ufw allow from ADDRESS to any port 9093 proto tcp"
+	}
+	return `firewall-cmd --permanent --add-rich-rule='rule family="ipv4" source address="ADDRESS" port port="9093" protocol="tcp" accept' && firewall-cmd --reload`
+}
 
 func detectFirewall(ctx context.Context, m *Machine) Firewall {
 	if out, err := m.run(ctx, "ufw", "status"); err == nil && strings.Contains(out, "Status: active") {

@@ -69,11 +69,33 @@ func TestDryRunChangesNothing(t *testing.T) {
 	}
 }
 
+func TestAPIPortIsLeftToTheOperator(t *testing.T) {
+	for firewall, wantCommand := range map[install.Firewall]string{
+		install.UFW:       "ufw allow from ADDRESS to any port 9093 proto tcp",
+		install.Firewalld: `source address="ADDRESS" port port="9093"`,
+	} {
+		for _, o := range []install.Options{threeNodes, {}} {
+			fake := newFakeMachine(t)
+			p := plan(t, fake, o, func(f *install.Facts) { f.Firewall = firewall })
+			if err := install.Run(t.Context(), &fake.machine, p.Steps, new(outcomes).report); err != nil {
+				t.Fatal(err)
+			}
+			commands := strings.Join(fake.commands, "\n")
+			if strings.Contains(commands, "9093") || strings.Contains(commands, "9094") != (len(o.Peers) > 0) {
+				t.Errorf("%s with the peers %q: want only rules for the peers' port 9094, got:\n%s", firewall, o.Peers, commands)
+			}
+			if !strings.Contains(strings.Join(p.Notes, "\n"), wantCommand) {
+				t.Errorf("%s: notes = %q, want the command %s", firewall, p.Notes, wantCommand)
+			}
+		}
+	}
+}
+
 // TestFailedStepRollsBack makes each external command fail in turn.
 func TestFailedStepRollsBack(t *testing.T) {
 	withSystemdAndUFW := func(f *install.Facts) { f.HasSystemd, f.Firewall = true, install.UFW }
 	for _, failingCommand := range []string{
-		"systemd-sysusers", "ufw show", "ufw allow 9093", "ufw allow from 10.0.0.3 to any port 9094 proto udp",
+		"systemd-sysusers", "ufw show", "ufw allow from 10.0.0.3 to any port 9094 proto udp",
 		"systemctl enable", "systemctl daemon-reload", "systemctl restart",
 	} {
 		t.Run(failingCommand, func(t *testing.T) {

@@ -122,10 +122,15 @@ func remotePeerIPs(peers []string, f Facts) (ips []netip.Addr, unresolved []stri
 	return ips, unresolved
 }
 
-// addFirewall adds the step that opens the API and cluster ports.
+// addFirewall adds the step that opens the cluster port to the peers. The API port is left to the
+// operator, because anyone who can reach it can silence alerts by default.
 func (p *Plan) addFirewall(env string, f Facts) {
 	ips, unresolved := remotePeerIPs(peersOf(clusterFlags(env)), f)
-	p.Steps = append(p.Steps, firewallStep{f.Firewall, ips})
+	if len(ips) > 0 {
+		p.Steps = append(p.Steps, firewallStep{f.Firewall, ips})
+	}
+	p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for port 9093: unless it has one, allow the addresses of Prometheus and your users with `%s`",
+		f.Firewall, f.Firewall.allowAPICommand()))
 	if len(unresolved) > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for %s, which does not resolve: allow 9094/tcp and 9094/udp from there, or run this command again later",
 			f.Firewall, strings.Join(unresolved, ", ")))

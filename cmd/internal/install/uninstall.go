@@ -14,8 +14,7 @@ func PlanUninstall(opts UninstallOptions, f Facts, docs []Doc) Plan {
 	if f.HasSystemd {
 		p.Steps = append(p.Steps, stopStep{})
 	}
-	if f.Firewall != NoFirewall {
-		ips, _ := remotePeerIPs(peersOf(clusterFlags(f.Env)), f)
+	if ips, _ := remotePeerIPs(peersOf(clusterFlags(f.Env)), f); f.Firewall != NoFirewall && len(ips) > 0 {
 		p.Steps = append(p.Steps, removeFirewallStep{firewallStep{f.Firewall, ips}})
 	}
 	if !f.Layout.Packaged {

@@ -5,6 +5,7 @@ package machines_test
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -105,6 +106,9 @@ func (s *fixture) failToInstall() {
 	m.mustRun("systemctl stop squatter; rmdir /etc/tocsin")
 }
 
+// firewallCommand matches the command with which the installer suggests opening the API port.
+var firewallCommand = regexp.MustCompile("`([^`]*ADDRESS[^`]*9093[^`]*)`")
+
 // install follows the README: install the package, write the configuration, and run one command.
 func (s *fixture) install() {
 	for i, m := range s.machines {
@@ -116,6 +120,13 @@ func (s *fixture) install() {
 		out := m.mustRun(installLine)
 		if i < 2 && !strings.Contains(out, "waiting for") {
 			s.t.Errorf("%s does not name the missing peers:\n%s", m.name, out)
+		}
+		if i < 2 { // these machines have a firewall
+			command := firewallCommand.FindStringSubmatch(out)
+			if command == nil {
+				s.t.Fatalf("%s does not print the firewall command for port 9093:\n%s", m.name, out)
+			}
+			m.mustRun(strings.ReplaceAll(command[1], "ADDRESS", "0.0.0.0/0"))
 		}
 	}
 	s.awaitQuorum(s.machines...)
