@@ -7,6 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -97,6 +100,8 @@ func newSilences(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 			continue
 		case ok && (current.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(current, &s)):
 			continue
+		case !isValidSilence(&s):
+			continue
 		case ok:
 			put.BaseRev, action = current.Rev, "silence.change"
 		}
@@ -104,6 +109,13 @@ func newSilences(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 		all = append(all, change{command.As(put, action, s.ID, detail)})
 	}
 	return all
+}
+
+// isValidSilence reports whether the API could have created s. Any other silence might match every
+// alert, or have an ID by which it cannot be expired.
+func isValidSilence(s *model.Silence) bool {
+	id, err := uuid.Parse(s.ID)
+	return err == nil && id.String() == s.ID && silence.Validate(s) == nil
 }
 
 func newRecords(v *fsm.View, b *bucket, now model.Millis) (all []change) {

@@ -40,3 +40,26 @@ func TestMergeTimedRecords(t *testing.T) {
 		t.Error("the report lacks the override")
 	}
 }
+
+func TestInvalidSilencesAreNotMerged(t *testing.T) {
+	const id = "22222222-2222-4222-8222-222222222222"
+	log := fsmtest.NewLog(t)
+	log.Bootstrap("test")
+	selective := model.Matcher{Type: model.MatchEqual, Name: "a", Value: "b"}
+	for name, c := range map[string]struct {
+		id      string
+		matcher model.Matcher
+		want    int
+	}{
+		"valid":              {id, selective, 1},
+		"malformed ID":       {"no-uuid", selective, 0},
+		"ID within slashes":  {"/" + id + "/", selective, 0},
+		"matches everything": {id, model.Matcher{Type: model.MatchRegexp, Name: "a", Value: ".*"}, 0},
+		"invalid expression": {id, model.Matcher{Type: model.MatchRegexp, Name: "a", Value: "("}, 0},
+	} {
+		s := model.Silence{ID: c.id, MatcherSets: [][]model.Matcher{{c.matcher}}, StartsAt: 1, EndsAt: 99, UpdatedAt: 1}
+		if got := newSilences(log.Machine.View(), &bucket{Silences: []model.Silence{s}}, 10); len(got) != c.want {
+			t.Errorf("%s: got %d changes, want %d", name, len(got), c.want)
+		}
+	}
+}
