@@ -23,7 +23,8 @@ import (
 )
 
 // DataDir is the data directory of a stopped node. Its methods fail with store.ErrLocked if the
-// node is running, and are not safe for concurrent use.
+// node is running, and are not safe for concurrent use. The process must run as the directory's
+// owner, because they create files and follow the links that the owner has made.
 type DataDir struct {
 	Path   string
 	Now    func() time.Time // defaults to time.Now
@@ -135,22 +136,6 @@ func formatMembers(members []Member, excluded model.NodeID) string {
 		}
 	}
 	return cmp.Or(strings.Join(names, ", "), "none")
-}
-
-// chown gives all files to the owner of the directory. This is needed if the command ran as root
-// while the service runs as another user.
-func (d DataDir) chown() error {
-	info, err := os.Stat(d.Path)
-	if err != nil {
-		return err
-	}
-	uid, gid, ok := ownerOf(info)
-	if !ok || os.Geteuid() != 0 || uid == 0 {
-		return nil
-	}
-	return filepath.WalkDir(d.Path, func(path string, _ fs.DirEntry, err error) error {
-		return errors.Join(err, os.Lchown(path, uid, gid))
-	})
 }
 
 func (d DataDir) exists(name string) bool {

@@ -66,7 +66,7 @@ func (d DataDir) bootstrap(state io.Reader) (result BootstrapResult, err error) 
 			return result, err
 		}
 	}
-	return result, errors.Join(d.chown(), atomicfile.SyncDir(d.Path))
+	return result, atomicfile.SyncDir(d.Path)
 }
 
 // bootstrapIn creates the node's files in the scratch directory dir.

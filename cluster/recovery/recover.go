@@ -78,5 +78,5 @@ func (d DataDir) makeOnlyVoter() (result Result, err error) {
 		return result, err
 	}
 	n.identity.Member, n.identity.HasOthers, n.identity.Replaces = true, false, ""
-	return result, errors.Join(n.identity.Save(d.Path), d.chown())
+	return result, n.identity.Save(d.Path)
 }

@@ -37,5 +37,5 @@ func (d DataDir) rejoin() (result Result, err error) {
 	if err := next.Save(d.Path); err != nil {
 		return result, err
 	}
-	return result, errors.Join(os.RemoveAll(filepath.Join(d.Path, datadir.RaftDir)), os.Remove(filepath.Join(d.Path, datadir.StateFile)), atomicfile.SyncDir(d.Path), d.chown())
+	return result, errors.Join(os.RemoveAll(filepath.Join(d.Path, datadir.RaftDir)), os.Remove(filepath.Join(d.Path, datadir.StateFile)), atomicfile.SyncDir(d.Path))
 }

@@ -83,7 +83,7 @@ func (d DataDir) restoreBackup() error {
 	if err := os.Remove(filepath.Join(d.Path, backup)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return errors.Join(d.markFinished(), d.chown())
+	return d.markFinished()
 }
 
 // pruneBackups deletes the oldest backups with the given prefix, to make room for one more within

@@ -23,7 +23,7 @@ func newRecoverCmd(r *remote) *cobra.Command {
 		Use:   "recover",
 		Short: "Recover a cluster that has permanently lost its quorum",
 		Long: "Recover a cluster that has permanently lost most of its voters. The command works on\n" +
-			"the data directory of a stopped node.\n\n" +
+			"the data directory of a stopped node. If run as root, it switches to the directory's owner.\n\n" +
 			"  1. Stop all surviving nodes.\n" +
 			"  2. Run the command without flags on each of them. It only shows the node's state.\n" +
 			"  3. Run it with --lead on the node with the highest term, then index. Start that node.\n" +
@@ -64,6 +64,9 @@ type recoverOptions struct {
 func (r *remote) recoverNode(ctx context.Context, o *recoverOptions) error {
 	restrictUmask()
 	dir := recovery.DataDir{Path: o.dir, Actor: localActor()}
+	if err := switchToOwnerOf(o.dir); err != nil {
+		return err
+	}
 	if o.rejoin {
 		return r.rejoin(dir, o)
 	}

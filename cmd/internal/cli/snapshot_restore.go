@@ -226,12 +226,16 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, sr
 	}
 	defer f.Close()
 	restrictUmask()
+	actor := localActor() // the user who ran the command
+	if err := switchToOwnerOf(dir); err != nil {
+		return err
+	}
 	done := r.con.startProgress("bootstrapping the cluster")
 	var result recovery.BootstrapResult
 	var unreachable []string
 	var anonymousRole string
 	_, err = backup.Read(f, src.key, func(_ backup.Manifest, state io.Reader) (err error) {
-		result, err = recovery.DataDir{Path: dir, Actor: localActor(), Permit: func(saved *fsm.View, old []recovery.Member) (err error) {
+		result, err = recovery.DataDir{Path: dir, Actor: actor, Permit: func(saved *fsm.View, old []recovery.Member) (err error) {
 			if anonymousRole, err = checkBootstrapAccess(ctx, saved, installedExtensions, o.changeAccess); err != nil {
 				return err
 			}
