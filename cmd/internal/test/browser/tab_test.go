@@ -24,6 +24,8 @@ const waitTimeout = 30 * time.Second
 type tab struct {
 	t   *testing.T
 	ctx context.Context
+	// blockedURL, if set, is a URL that the security policy is expected to block.
+	blockedURL string
 }
 
 // openTab opens address in a new tab. A script exception or a security policy violation fails the
@@ -31,7 +33,7 @@ type tab struct {
 func openTab(t *testing.T, address string) *tab {
 	t.Helper()
 	ctx, closeTab := chromedp.NewContext(browser(t), chromedp.WithNewBrowserContext())
-	p := &tab{t, ctx}
+	p := &tab{t: t, ctx: ctx}
 	var console []chromedp.ConsoleMessage
 	done := make(chan struct{})
 	messages := chromedp.Console(ctx)
@@ -48,7 +50,8 @@ func openTab(t *testing.T, address string) *tab {
 		closeTab()
 		<-done
 		for _, m := range console {
-			if m.IsException() || m.Source == "security" {
+			isExpected := p.blockedURL != "" && strings.Contains(fmt.Sprint(m), p.blockedURL)
+			if m.IsException() || m.Source == "security" && !isExpected {
 				t.Errorf("error in the browser console: %v", m)
 			}
 		}
