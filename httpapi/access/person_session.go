@@ -204,7 +204,8 @@ func (g *Gate) finishSignIn(w http.ResponseWriter, r *http.Request) (result Sign
 	case query.Has("error"):
 		return result, fmt.Errorf("the provider responded with the error %.40q: %.200q", query.Get("error"), query.Get("error_description"))
 	}
-	owner, err := c.provider.Finish(r.Context(), pending.Flow, query.Get("code"), c.clientSecret)
+	needsGroups := slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return len(g.Groups) > 0 })
+	owner, err := c.provider.Finish(r.Context(), pending.Flow, query.Get("code"), c.clientSecret, needsGroups)
 	if err != nil {
 		return result, err
 	}
@@ -213,9 +214,15 @@ func (g *Gate) finishSignIn(w http.ResponseWriter, r *http.Request) (result Sign
 		return result, err
 	}
 	var missingGroups string
-	if !owner.HasGroups && slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return len(g.Groups) > 0 }) {
+	switch {
+	case owner.GroupsErr != nil:
+		g.logger.Warn("Failed to fetch a user's groups", "who", person.Name, "err", owner.GroupsErr)
+		missingGroups = "the provider's UserInfo endpoint did not return the groups of " + owner.Name + ". Try again; the node's log has the cause"
+	case !owner.HasGroups && needsGroups:
 		missingGroups = fmt.Sprintf("the provider sent no groups for %s in the claim %q. You may be in no group, or in too many for the provider. "+
 			"Otherwise an administrator must change `access.oidc.scopes` or `groups_claim`", owner.Name, c.OIDC.GroupsClaim)
+	}
+	if missingGroups != "" {
 		result.Warning = "You are signed in, but " + missingGroups + "."
 	}
 	if len(c.grantsOf(person)) == 0 {

@@ -2,6 +2,7 @@ package access_test
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -67,6 +68,12 @@ func newProvider(t *testing.T) (*fixture, *provider) {
 // visit starts a sign-in as ann, and returns the request with which the browser comes back. change
 // may modify the parameters that the provider receives.
 func (p *provider) visit(change func(url.Values), groups ...string) *http.Request {
+	p.fx.t.Helper()
+	return p.visitAs(&mockoidc.MockUser{Subject: "1", Email: "ann@example.com", EmailVerified: true, Groups: groups}, change)
+}
+
+// visitAs is like visit for any user.
+func (p *provider) visitAs(user mockoidc.User, change func(url.Values)) *http.Request {
 	t := p.fx.t
 	t.Helper()
 	started := httptest.NewRecorder()
@@ -79,7 +86,7 @@ func (p *provider) visit(change func(url.Values), groups ...string) *http.Reques
 		change(q)
 		r.URL.RawQuery = q.Encode()
 	}
-	p.QueueUser(&mockoidc.MockUser{Subject: "1", Email: "ann@example.com", EmailVerified: true, Groups: groups})
+	p.QueueUser(user)
 	p.Authorize(w, r)
 	if location := w.Header().Get("Location"); !strings.HasPrefix(location, "https://tocsin.example.com/sign-in-callback?") {
 		t.Fatalf("the provider redirects to %q: %s", location, w.Body)
@@ -174,6 +181,55 @@ func TestFailedSignIns(t *testing.T) {
 	wantFailure(p.visit(nil, "sre"), "check access.oidc.client_id and client_secret_file")
 	if strings.Contains(fx.log.String(), fileSecret) {
 		t.Errorf("the client secret is in the log:\n%s", fx.log.String())
+	}
+}
+
+// splitUser is a user whose ID token and UserInfo response differ.
+type splitUser struct {
+	mockoidc.MockUser
+	// info is the UserInfo response. If it is empty, the request fails.
+	info string
+}
+
+func (u *splitUser) Userinfo([]string) ([]byte, error) {
+	if u.info == "" {
+		return nil, errors.New("out of order")
+	}
+	return []byte(u.info), nil
+}
+
+func TestClaimsFromUserInfo(t *testing.T) {
+	fx, p := newProvider(t)
+	for name, c := range map[string]struct {
+		email   string   // in the ID token
+		groups  []string // in the ID token
+		info    string
+		wantErr string
+	}{
+		"groups":              {email: "ann", info: `{"sub":"1","email":"other","groups":["sre"]}`},
+		"name and groups":     {info: `{"sub":"1","email":"ann","groups":["sre"]}`},
+		"name":                {groups: []string{"sre"}, info: `{"sub":"1","email":"ann","groups":["other"]}`},
+		"not needed":          {email: "ann", groups: []string{"sre"}},
+		"unverified address":  {info: `{"sub":"1","email":"ann","email_verified":false,"groups":["sre"]}`, wantErr: "not verified"},
+		"name of another":     {info: `{"sub":"2","email":"ann","groups":["sre"]}`, wantErr: "another user"},
+		"groups of another":   {email: "ann", info: `{"sub":"2","groups":["sre"]}`, wantErr: "UserInfo endpoint"},
+		"failure for a name":  {wantErr: "unavailable"},
+		"failure for a group": {email: "ann", wantErr: "UserInfo endpoint"},
+	} {
+		user := &splitUser{mockoidc.MockUser{Subject: "1", Email: c.email, EmailVerified: true, Groups: c.groups}, c.info}
+		cookie, _, err := fx.finish(p.visitAs(user, nil))
+		switch {
+		case c.wantErr == "" && err == nil:
+			fx.expect(200, "user:ann", postReceiverTest, "Cookie", cookie)
+		case c.wantErr == "" || cookie != "" || !strings.Contains(fmt.Sprint(err), c.wantErr):
+			t.Errorf("%s: FinishSignIn = %q, %v, want the error %q", name, cookie, err, c.wantErr)
+		}
+	}
+
+	fx.configure(fmt.Sprintf(oidcConfig, p.Issuer(), ", {role: viewer}"))
+	user := &splitUser{MockUser: mockoidc.MockUser{Subject: "1", Email: "ann"}}
+	if cookie, result, err := fx.finish(p.visitAs(user, nil)); cookie == "" || !strings.Contains(result.Warning, "UserInfo endpoint") {
+		t.Errorf("with a failing endpoint and a grant for everyone: got %+v, %v, want a session and a warning", result, err)
 	}
 }
 

@@ -23,6 +23,7 @@ const maxKeys = 32
 
 // metadata is what the provider publishes about itself. It is immutable.
 type metadata struct {
+	provider *oidc.Provider
 	endpoint oauth2.Endpoint
 	scopes   []string
 	// keys replaces oidc.RemoteKeySet, which asks the provider again for every forged JWT, and
@@ -50,7 +51,7 @@ func discover(ctx context.Context, c *config.OIDC, dial notify.DialFunc) (*metad
 	if err := provider.Claims(&document); err != nil {
 		return nil, fmt.Errorf("decode the discovery document: %w", err)
 	}
-	m := &metadata{endpoint: provider.Endpoint(), scopes: document.Scopes}
+	m := &metadata{provider: provider, endpoint: provider.Endpoint(), scopes: document.Scopes}
 	if m.keys, err = fetchKeys(ctx, client, document.KeysURL); err != nil {
 		return nil, fmt.Errorf("fetch the signing keys: %w", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
@@ -51,10 +52,17 @@ func (p *Provider) oauth2Config(m *metadata, f Flow) *oauth2.Config {
 
 // Finish redeems an authorization code, and returns the person who signed in. Any node can finish a
 // flow that another node has started.
-func (p *Provider) Finish(ctx context.Context, f Flow, code, clientSecret string) (Person, error) {
-	jwt, err := p.exchange(ctx, f, code, clientSecret)
+//
+// Some providers leave claims out of the ID token. Finish asks the UserInfo endpoint if the name is
+// missing, or if the groups are missing and needsGroups is set.
+func (p *Provider) Finish(ctx context.Context, f Flow, code, clientSecret string, needsGroups bool) (Person, error) {
+	tokens, err := p.exchange(ctx, f, code, clientSecret)
 	if err != nil {
 		return Person{}, err
+	}
+	jwt, _ := tokens.Extra("id_token").(string)
+	if jwt == "" {
+		return Person{}, errors.New("the provider sent no ID token; allow the scope openid for Tocsin's client")
 	}
 	token, err := p.verify(ctx, jwt, []string{p.config.ClientID})
 	if err != nil {
@@ -63,22 +71,75 @@ func (p *Provider) Finish(ctx context.Context, f Flow, code, clientSecret string
 	if token.Nonce != f.Nonce {
 		return Person{}, errors.New("the provider's ID token belongs to another sign-in")
 	}
-	return p.personOf(token, "")
+	claims, err := claimsOf(token)
+	if err != nil {
+		return Person{}, err
+	}
+	lacksName, lacksGroups := claims[p.config.UserClaim] == nil, claims[p.config.GroupsClaim] == nil
+	var groupsErr error
+	if lacksName || lacksGroups && needsGroups {
+		var info map[string]any
+		// Without the groups, the person still gets the roles that are granted to everyone.
+		if info, groupsErr = p.fetchUserInfo(ctx, tokens, token.Subject); groupsErr != nil && lacksName {
+			return Person{}, groupsErr
+		}
+		if lacksName {
+			claims[p.config.UserClaim] = info[p.config.UserClaim]
+			if verified := info["email_verified"]; verified != nil {
+				claims["email_verified"] = verified
+			}
+		}
+		if lacksGroups {
+			claims[p.config.GroupsClaim] = info[p.config.GroupsClaim]
+		}
+	}
+	person, err := p.personOf(claims, "")
+	person.GroupsErr = groupsErr
+	return person, err
 }
 
-// exchange trades the code for an ID token.
-func (p *Provider) exchange(ctx context.Context, f Flow, code, clientSecret string) (string, error) {
+// fetchUserInfo returns the claims about subject from the UserInfo endpoint, or nil if the provider
+// has no such endpoint.
+func (p *Provider) fetchUserInfo(ctx context.Context, tokens *oauth2.Token, subject string) (map[string]any, error) {
 	m, err := p.metadata(ctx)
-	if err != nil {
-		return "", err
+	if err != nil || m.provider.UserInfoEndpoint() == "" {
+		return nil, err
 	}
 	if !p.startWaiting() {
-		return "", errBusy
+		return nil, errBusy
 	}
 	defer p.stopWaiting()
 	client, err := newClient(p.config, p.dial)
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, client), requestTimeout)
+	defer cancel()
+	info, err := m.provider.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
+	if err != nil {
+		// The error has the body of the response, which may quote the access token.
+		masked := errors.New(strings.ReplaceAll(err.Error(), tokens.AccessToken, "<secret>"))
+		return nil, fmt.Errorf("%w: ask its UserInfo endpoint: %s", ErrUnavailable, summary(masked))
+	}
+	if info.Subject != subject {
+		return nil, errors.New("the provider's UserInfo response is about another user than its ID token")
+	}
+	return claimsOf(info)
+}
+
+// exchange trades the code for the provider's tokens.
+func (p *Provider) exchange(ctx context.Context, f Flow, code, clientSecret string) (*oauth2.Token, error) {
+	m, err := p.metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !p.startWaiting() {
+		return nil, errBusy
+	}
+	defer p.stopWaiting()
+	client, err := newClient(p.config, p.dial)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, client), requestTimeout)
 	defer cancel()
@@ -88,17 +149,13 @@ func (p *Provider) exchange(ctx context.Context, f Flow, code, clientSecret stri
 	// The body of an error response may quote the client secret, so only the code is passed on.
 	switch refusal, isRefusal := errors.AsType[*oauth2.RetrieveError](err); {
 	case isRefusal && refusal.Response.StatusCode >= http.StatusInternalServerError:
-		return "", fmt.Errorf("%w: its token endpoint responded with status %d", ErrUnavailable, refusal.Response.StatusCode)
+		return nil, fmt.Errorf("%w: its token endpoint responded with status %d", ErrUnavailable, refusal.Response.StatusCode)
 	case isRefusal && refusal.ErrorCode == "invalid_grant":
-		return "", errors.New("the provider's code has expired or was used already; try again")
+		return nil, errors.New("the provider's code has expired or was used already; try again")
 	case isRefusal:
-		return "", fmt.Errorf("the provider rejected Tocsin with the error %.40q; check access.oidc.client_id and client_secret_file", refusal.ErrorCode)
+		return nil, fmt.Errorf("the provider rejected Tocsin with the error %.40q; check access.oidc.client_id and client_secret_file", refusal.ErrorCode)
 	case err != nil:
-		return "", fmt.Errorf("%w: %s", ErrUnavailable, summary(err))
+		return nil, fmt.Errorf("%w: %s", ErrUnavailable, summary(err))
 	}
-	jwt, _ := token.Extra("id_token").(string)
-	if jwt == "" {
-		return "", errors.New("the provider sent no ID token; allow the scope openid for Tocsin's client")
-	}
-	return jwt, nil
+	return token, nil
 }

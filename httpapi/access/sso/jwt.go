@@ -18,6 +18,8 @@ type Person struct {
 	Groups []string
 	// HasGroups is false if the provider left out the claim for the groups.
 	HasGroups bool
+	// GroupsErr is set if the groups are unknown because the UserInfo request failed.
+	GroupsErr error
 }
 
 // ErrExpired is returned for a JWT that has expired.
@@ -56,7 +58,11 @@ func (p *Provider) VerifyBearer(ctx context.Context, jwt string) (Person, error)
 	if err != nil {
 		return Person{}, err
 	}
-	return p.personOf(token, token.Subject)
+	claims, err := claimsOf(token)
+	if err != nil {
+		return Person{}, err
+	}
+	return p.personOf(claims, token.Subject)
 }
 
 // verify checks a JWT, which must be meant for one of the audiences.
@@ -100,12 +106,17 @@ func (k *keySet) VerifySignature(ctx context.Context, jwt string) ([]byte, error
 	return nil, err
 }
 
-// personOf reads the name and the groups from a verified token. defaultName may be empty.
-func (p *Provider) personOf(token *oidc.IDToken, defaultName string) (Person, error) {
+// claimsOf decodes the claims of a verified token or of a UserInfo response.
+func claimsOf(source interface{ Claims(any) error }) (map[string]any, error) {
 	var claims map[string]any
-	if err := token.Claims(&claims); err != nil {
-		return Person{}, fmt.Errorf("decode the claims of the JWT: %w", err)
+	if err := source.Claims(&claims); err != nil {
+		return nil, fmt.Errorf("decode the provider's claims: %w", err)
 	}
+	return claims, nil
+}
+
+// personOf reads the name and the groups from verified claims. defaultName may be empty.
+func (p *Provider) personOf(claims map[string]any, defaultName string) (Person, error) {
 	name, _ := claims[p.config.UserClaim].(string)
 	switch verified := claims["email_verified"]; {
 	case name == "" && defaultName == "":
