@@ -9,6 +9,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 func TestStatus(t *testing.T) {
@@ -35,6 +36,7 @@ func TestStatus(t *testing.T) {
 
 func TestConfigIsShownWithoutSecrets(t *testing.T) {
 	n := newNode(t)
+	n.role = access.Admin
 	n.expect(t, "GET", "/config", "", 404, `{"error":"there is no configuration yet"}`)
 	v1, v2 := version(1, "route: {}\n"), version(2, "password: hunter2\n")
 	n.fake.versions = []*model.ConfigVersion{v1, v2}

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
@@ -53,7 +54,7 @@ func (a *API) writeVersion(c echo.Context, v *model.ConfigVersion, differingFile
 	}
 	out := a.versionSummary(v)
 	out.YAML, out.DifferingFile = masked, differingFile
-	maskedFiles, err := config.MaskedFiles(v)
+	maskedFiles, err := config.MaskedFiles(access.VisibleVersion(c.Request().Context(), v))
 	if err != nil {
 		return err
 	}
@@ -112,13 +113,14 @@ func (a *API) getDiff(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	diff, err := config.Compare(from, to)
+	ctx := c.Request().Context()
+	diff, err := config.Compare(access.VisibleVersion(ctx, from), access.VisibleVersion(ctx, to))
 	if err != nil {
 		return err
 	}
 	out := apitypes.ConfigDiff{From: revOf(from), To: revOf(to), ConfigDiff: diff}
 	if to.Rev == revOf(a.svc.Versions.Active()) {
-		out.ConfigEffects = a.changeEffects(c.Request().Context(), from, to)
+		out.ConfigEffects = a.changeEffects(ctx, from, to)
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil

@@ -10,6 +10,7 @@ import (
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
@@ -20,25 +21,25 @@ func (a *API) planConfig(c echo.Context) error {
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
-	active := a.svc.Versions.Active()
+	ctx, active := c.Request().Context(), a.svc.Versions.Active()
 	v, err := a.buildProposal(&p, active)
 	if err != nil {
 		return err
 	}
 	out := apitypes.ConfigPlan{BaseRev: revOf(active), Moves: []apitypes.RoutingChange{}, Notifications: []apitypes.PlannedNotification{}, MissedResolved: []apitypes.MissedResolved{}}
-	if out.Problems = a.svc.Versions.Check(c.Request().Context(), v); len(out.Problems) > 0 {
+	if out.Problems = a.svc.Versions.Check(ctx, v); len(out.Problems) > 0 {
 		respond.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}
-	if out.ConfigDiff, err = config.Compare(active, v); err != nil {
+	if out.ConfigDiff, err = config.Compare(access.VisibleVersion(ctx, active), access.VisibleVersion(ctx, v)); err != nil {
 		return err
 	}
 	out.FileWarnings = proposalWarnings(&p, v)
 	out.Changes = out.ConfigDiff.Text != "" || len(out.ConfigDiff.Secrets) > 0
-	for _, o := range a.svc.Planner.Objections(c.Request().Context(), v) {
+	for _, o := range a.svc.Planner.Objections(ctx, v) {
 		out.Objections = append(out.Objections, apitypes.NodeProblems{Node: o.Node, Problems: o.Problems})
 	}
-	effects, err := a.svc.Planner.Plan(c.Request().Context(), v)
+	effects, err := a.svc.Planner.Plan(ctx, v)
 	if err != nil {
 		return err
 	}

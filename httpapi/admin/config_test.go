@@ -1,6 +1,8 @@
 package admin_test
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -9,6 +11,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 const (
@@ -155,11 +158,37 @@ func TestEveryFileOfAVersionIsMasked(t *testing.T) {
 	v.Teams = []model.ConfigFile{{Name: "db", Text: []byte("route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://h', " + proxy + "}]}]\n")}}
 	v.Templates = []model.ConfigFile{{Name: "t", Text: []byte("https://me:Hunter2@grafana/")}}
 	n := newNode(t)
-	n.fake.versions = []*model.ConfigVersion{v}
+	n.fake.versions, n.role = []*model.ConfigVersion{v}, access.Admin
 	for _, target := range []string{"/config", "/config/diff"} {
 		body := n.do("GET", target, "").Body.String()
 		if strings.Contains(body, "Hunter2") || strings.Count(body, "me:xxxxx@") != 3 {
 			t.Errorf("%s does not show three masked passwords: %s", target, body)
+		}
+	}
+}
+
+func TestOnlyAdminsSeeTemplates(t *testing.T) {
+	const text = `{{ define "key" }}Hunter2{{ end }}`
+	sum := fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
+	n := newNode(t)
+	for i, text := range []string{text, "", text} {
+		v := plainVersion(uint64(i+1), treeOne)
+		v.Templates = []model.ConfigFile{{Name: "keys.tmpl", Text: []byte(text)}}
+		n.fake.versions = append(n.fake.versions, v)
+	}
+	for _, n.role = range []access.Role{access.None, access.Viewer, access.Operator, access.Admin} {
+		for _, r := range []struct{ method, target, body string }{
+			{"GET", "/config", ""},
+			{"GET", "/config/1", ""},
+			{"GET", "/config/diff", ""},
+			{"GET", "/config/diff?to=1", ""},
+			{"GET", "/config/diff?from=1&to=2", ""},
+			{"POST", "/config/plan", `{"yaml":"route: {receiver: all}"}`},
+		} {
+			body, isAdmin := n.do(r.method, r.target, r.body).Body.String(), n.role == access.Admin
+			if strings.Contains(body, "Hunter2") != isAdmin || strings.Contains(body, sum) == isAdmin || !strings.Contains(body, "keys.tmpl") {
+				t.Errorf("%s as %v: want the name, and the text for an admin or else the checksum: %s", r.target, n.role, body)
+			}
 		}
 	}
 }

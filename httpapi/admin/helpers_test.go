@@ -37,6 +37,7 @@ type node struct {
 	records accesstest.Records
 	groups  []dispatcher.GroupView
 	handler http.Handler
+	role    access.Role // of the caller
 }
 
 func newNode(t *testing.T) *node {
@@ -87,7 +88,7 @@ func (n *node) do(method, target, body string, headers ...string) *httptest.Resp
 	if body != "" {
 		r = strings.NewReader(body)
 	}
-	req := httptest.NewRequest(method, admin.Path+target, r)
+	req := httptest.NewRequestWithContext(accesstest.WithRole(context.Background(), n.role), method, admin.Path+target, r)
 	for i := 0; i+1 < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])
 	}

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 // configBody holds the data for config.html.
@@ -64,14 +66,14 @@ func (u *UI) getConfig(c echo.Context) error {
 	if rev, err := strconv.ParseUint(c.QueryParam("from"), 10, 64); err == nil {
 		b.From = rev
 	}
-	if err := u.addDiff(&b); err != nil {
+	if err := u.addDiff(c.Request().Context(), &b); err != nil {
 		return err
 	}
 	return u.show(c, "config", frame{Title: "Configuration", Tab: "Configuration", Live: true, Body: b})
 }
 
 // addDiff fills in the diff between b.From and b.To. Secrets are masked.
-func (u *UI) addDiff(b *configBody) error {
+func (u *UI) addDiff(ctx context.Context, b *configBody) error {
 	to, err := u.version(b.To)
 	if to == nil || err != nil {
 		return err
@@ -80,7 +82,7 @@ func (u *UI) addDiff(b *configBody) error {
 	if err != nil {
 		return err
 	}
-	d, err := config.Compare(from, to)
+	d, err := config.Compare(access.VisibleVersion(ctx, from), access.VisibleVersion(ctx, to))
 	if err != nil {
 		return fmt.Errorf("compare version %d with %d: %w", b.From, b.To, err)
 	}

@@ -18,7 +18,7 @@ func newConfigDiffCmd(r *remote) *cobra.Command {
 		Long: "Show a unified diff between two versions, including templates. Without arguments, it\n" +
 			"compares the previous version with the active one. With one argument, it compares\n" +
 			"REV with the active version. Comments are ignored. Secrets are masked, and those that\n" +
-			"differ are listed.",
+			"differ are listed. Without the admin role, templates are shown as checksums.",
 		Args: argsBetween(0, 2, "at most two versions"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revs [2]uint64
