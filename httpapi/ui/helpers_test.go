@@ -387,7 +387,11 @@ func (n *node) Entries() iter.Seq[*model.Entry] { return slices.Values(n.entries
 
 func (n *node) Describer(time.Time) func(*alert.Record) dispatcher.GroupedAlert { return nil }
 
-func (n *node) Masked(*model.ConfigVersion) (string, error)                            { return "", nil }
+func (n *node) Masked(*model.ConfigVersion) (string, error) { return "", nil }
+func (n *node) MainFile() string                            { return "" }
+func (n *node) Export(context.Context, model.Actor, uint64, bool) (*model.ConfigVersion, error) {
+	return nil, nil
+}
 func (n *node) DifferingFile() string                                                  { return "" }
 func (n *node) Objections(context.Context, *model.ConfigVersion) []config.InvalidError { return nil }
 
