@@ -55,7 +55,8 @@ func (im *importAttempt) importAccess(ctx context.Context) error {
 }
 
 // importConfig imports the whole configuration into the cluster that this node once left. A new
-// cluster has read the current files, so it gets only the teams' files, which are on no disk.
+// cluster has read the current files, so it gets only the teams' files, which are on no disk, and
+// tocsin.yml if its own would open the API.
 func (im *importAttempt) importConfig(ctx context.Context) error {
 	active, old := im.opts.Machine.View().Config(), im.previous.state.Config()
 	if active == nil || old == nil {
@@ -66,7 +67,11 @@ func (im *importAttempt) importConfig(ctx context.Context) error {
 	case origin.Cluster != "" && active.Rev <= origin.ConfigRev:
 		next = old.Texts()
 	case origin.Cluster == "" && active.Rev == 1:
-		next = (&model.ConfigVersion{Teams: slices.Clone(old.Teams)}).Over(active)
+		kept := model.ConfigVersion{Teams: slices.Clone(old.Teams)}
+		if opensByOmission(ctx, old, active) {
+			kept.Tocsin = old.Tocsin
+		}
+		next = kept.Over(active)
 	}
 	if next == nil || next.Sum() == active.Sum() {
 		return nil
@@ -88,6 +93,14 @@ func (im *importAttempt) importConfig(ctx context.Context) error {
 		return err
 	}
 	return results[0].Err()
+}
+
+// opensByOmission reports whether old closes the API, and next does not set the anonymous role. An
+// invalid access block counts as a missing one.
+func opensByOmission(ctx context.Context, old, next *model.ConfigVersion) bool {
+	from, _ := config.ParseAccess(ctx, old.Tocsin, "/")
+	to, _ := config.ParseAccess(ctx, next.Tocsin, "/")
+	return from.IsClosed() && (to == nil || to.Anonymous == "")
 }
 
 // reportAccessEffects warns if the cluster's configuration opens this node's API or rejects its
