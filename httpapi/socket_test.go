@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"tocsin/httpapi"
+	"tocsin/httpapi/access"
 )
 
 func socketClient(path string) *http.Client {

@@ -18,7 +18,7 @@ func TestStatus(t *testing.T) {
 	peers := `[{"id":"id-a","name":"a","role":"voter","self":true,"alive":true,"gossip_address":"10.0.0.1:9094","raft_address":"10.0.0.1:9094","api_address":"10.0.0.1:9093","config_rev":2,"voter":true},` +
 		leader + `,{"id":"id-c","name":"c","role":"learner","self":false,"alive":false,"gossip_address":"","raft_address":"","last_seen":"2026-11-21T02:02:04.567Z"},` +
 		`{"id":"id-d","name":"d","role":"outside","self":false,"alive":true,"gossip_address":"","raft_address":""}]`
-	n.expect(t, "GET", "/status", "", 200, `{"node":{"id":"id-a","name":"a","state":"follower","ready":true,"started":"2026-11-21T01:03:04.567Z",`+
+	n.expect(t, "GET", "/status", "", 200, `{"node":{"id":"id-a","name":"a","state":"follower","ready":true,"anonymous_role":"operator","started":"2026-11-21T01:03:04.567Z",`+
 		`"term":7,"committed_index":42,"applied_index":41,"state_hash":"0000000000000abc","config_rev":2,"pending_deliveries":1,"pending_overlays":0},`+
 		`"cluster":{"id":"c1","enabled":true,"status":"ready","leader":`+leader+`,"quorum":{"held":true,"reachable":2,"voters":3}},`+
 		`"peers":`+peers+`,"build":{"version":"1.2.3","revision":"","branch":"","buildUser":"","buildDate":"","goVersion":""}}`)

@@ -127,6 +127,7 @@ access:
 				t.Fatalf("apply = %d %s, want 200", w.Code, w.Body)
 			}
 		}
+		apply("access: {anonymous: operator}") // a closed API would refuse block
 		apply(block)
 		time.Sleep(10 * time.Second)
 		if !slices.ContainsFunc(doctor.Diagnose(leader.Examine(t.Context())), func(c doctor.Check) bool {

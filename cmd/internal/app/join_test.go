@@ -387,7 +387,7 @@ func TestImportPassesTheAccessPolicy(t *testing.T) {
 				t.Errorf("silence with token %q: %d, want %d", token, got, want)
 			}
 		}
-		if b, err := os.ReadFile(filepath.Join(n.opts.Settings.DataDir, datadir.JoinFile)); err != nil || strings.Contains(string(b), "import_token") || strings.Contains(string(b), "credentials") {
+		if b, err := os.ReadFile(filepath.Join(n.opts.Settings.DataDir, datadir.JoinFile)); err != nil || strings.Contains(string(b), "import_token") || strings.Contains(string(b), `"credentials"`) {
 			t.Errorf("the record of the finished join still contains a secret (read error: %v)", err)
 		}
 	})

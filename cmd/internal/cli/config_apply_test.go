@@ -50,7 +50,7 @@ func TestConfigApply(t *testing.T) {
 }
 
 func TestConfigRollback(t *testing.T) {
-	const warning = "the next edit and reload will undo this"
+	const warning = "configuration files were not changed"
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":5,"hash":"0123456789ab","active":true}`}})
 	if got := n.run("config", "rollback", "3", "-a", "ada", "--if-version", "4"); got.code != 0 || got.out != "version 5 is active\n" || !strings.Contains(got.err, warning) {
 		t.Errorf("got %+v, want version 5 to be active, and the rollback warning", got)

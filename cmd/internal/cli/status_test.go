@@ -7,7 +7,7 @@ import (
 )
 
 func statusJSON(quorum, node string) string {
-	return `{"node":{"id":"n1","name":"node1","state":"leader","ready":true,"started":"2026-11-20T07:00:00.000Z","term":2,"committed_index":40,
+	return `{"node":{"id":"n1","name":"node1","state":"leader","ready":true,"anonymous_role":"operator","started":"2026-11-20T07:00:00.000Z","term":2,"committed_index":40,
 	"applied_index":40,"state_hash":"00000000deadbeef","config_rev":3,"pending_deliveries":1,"pending_overlays":0` + node + `},
 	"cluster":{"id":"c1","enabled":true,"status":"ready","leader":{"id":"n1","name":"node1"},"quorum":` + quorum + `},
 	"peers":` + peersJSON + `,"build":{"version":"0.1.0"}}`

@@ -39,8 +39,7 @@ func TestInstallIsIdempotent(t *testing.T) {
 	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, second.report); err != nil {
 		t.Fatal(err)
 	}
-	// Only the first run has a step for tocsin.yml.
-	if first.count(install.Applied) != len(first) || second.count(install.Unchanged) != len(second) || len(second) != len(first)-1 {
+	if first.count(install.Applied) != len(first) || second.count(install.Unchanged) != len(second) || len(second) != len(first) {
 		t.Errorf("outcomes of the first run = %v, want all done\noutcomes of the second run = %v, want all unchanged", first, second)
 	}
 	if !maps.Equal(before, fake.tree()) {
