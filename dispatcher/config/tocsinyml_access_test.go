@@ -96,6 +96,17 @@ func TestGrantsWithoutAnonymousRole(t *testing.T) {
 }
 
 // An interrupted parse must not pass for a file without restrictions.
+// The configuration in a backup of an earlier build must still load.
+func TestRemovedLoopbackKeyIsIgnored(t *testing.T) {
+	v := &model.ConfigVersion{YAML: []byte("route: {receiver: r}\nreceivers: [{name: r}]"), Tocsin: []byte("access: {loopback: false, anonymous: viewer}")}
+	if a, err := config.ParseAccess(t.Context(), v.Tocsin, "/"); err != nil || a.Anonymous != "viewer" {
+		t.Errorf("ParseAccess = %+v, %v; want the anonymous role viewer", a, err)
+	}
+	if c, err := config.Load(v, config.Options{}); err != nil || c.Extensions.Access.Anonymous != "viewer" {
+		t.Errorf("Load returned %v, want the anonymous role viewer", err)
+	}
+}
+
 func TestParseAccessIsInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -121,4 +132,11 @@ func TestAccessOfAnyShape(t *testing.T) {
 func TestTeamFileCannotHaveAccess(t *testing.T) {
 	text := "route: {receiver: r}\nreceivers: [{name: r}]\naccess: {anonymous: operator}\n"
 	wantProblems(t, config.CheckTeam("db.yml", []byte(text)), "db.yml:3:1: unknown key access; it belongs in tocsin.yml")
+}
+
+func TestUnknownKeyDoesNotRevealItsValue(t *testing.T) {
+	_, err := config.ParseAccess(t.Context(), []byte("access: {anonymous:hunter2}"), "/")
+	if err == nil || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), "add a space") {
+		t.Errorf("ParseAccess returned %v, want advice without the value", err)
+	}
 }

@@ -184,6 +184,11 @@ func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
 	if w.stopped() {
 		return
 	}
+	// access.loopback has no effect any more, but the backups of earlier builds must still load.
+	if deref(typ) == reflect.TypeFor[Access]() && key.Value == "loopback" {
+		w.discard(key)
+		return
+	}
 	known := slices.Collect(maps.Keys(schemaOf(deref(typ)).keys))
 	advice := DidYouMean(key.Value, append(known, extraKeys(typ)...))
 	switch hasKey := func(t reflect.Type) bool { return schemaOf(t).typeOf(key.Value) != nil }; {
@@ -195,7 +200,12 @@ func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
 		slices.Sort(known)
 		advice = "; the keys here are " + strings.Join(known, ", ")
 	}
-	w.report(key, "unknown key %s%s", key.Value, advice)
+	// Without a space after the colon, the value is part of the key, and it may be a secret.
+	name, _, hasValue := strings.Cut(key.Value, ":")
+	if hasValue {
+		name, advice = name+":…", "; add a space after the colon"
+	}
+	w.report(key, "unknown key %s%s", name, advice)
 	w.discard(key)
 }
 
