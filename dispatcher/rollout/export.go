@@ -13,7 +13,7 @@ import (
 // the active version. It returns model.ErrNotFound if the version is not retained.
 //
 // Export needs a quorum. With allowStale it uses this node's own state, and proceeds even if the
-// audit log cannot be written.
+// cluster is unavailable to write the audit log.
 func (m *Manager) Export(ctx context.Context, actor model.Actor, rev uint64, allowStale bool) (*model.ConfigVersion, error) {
 	if !allowStale {
 		if err := m.opts.Proposer.CatchUp(ctx); err != nil {
@@ -29,7 +29,8 @@ func (m *Manager) Export(ctx context.Context, actor model.Actor, rev uint64, all
 		return nil, model.Errorf(model.ErrNotFound, "there is no version %d", rev)
 	}
 	if _, err := m.opts.Proposer.Propose(ctx, actor, command.Note("config.export", fmt.Sprint(rev), "")); err != nil {
-		if !allowStale {
+		// Any other error, such as a revoked token, must keep the secrets from the caller.
+		if !allowStale || !model.IsTemporary(err) || ctx.Err() != nil {
 			return nil, err
 		}
 		m.log.Warn("Exporting the configuration without an audit entry", "rev", rev, "who", actor.Name, "err", err)

@@ -31,5 +31,9 @@ func TestExport(t *testing.T) {
 		if v, err := n.manager.Export(t.Context(), ada, 0, true); err != nil || string(v.YAML) != secondYAML {
 			t.Errorf("stale Export = %+v, %v; want the active version", v, err)
 		}
+		n.log.Fail(model.ErrUnauthenticated)
+		if v, err := n.manager.Export(t.Context(), ada, 0, true); v != nil || err == nil {
+			t.Errorf("stale Export with a revoked token = %+v, %v; want an error", v, err)
+		}
 	})
 }

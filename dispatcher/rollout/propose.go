@@ -36,11 +36,6 @@ func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigV
 	return rev, m.WaitLoaded(ctx, rev)
 }
 
-// proposeIfAccepted is proposeFrom for edited files.
-func (m *Manager) proposeIfAccepted(ctx context.Context, actor model.Actor, put command.PutConfig) (uint64, error) {
-	return m.proposeFrom(ctx, actor, model.SourceEdit, put)
-}
-
 // proposeFrom asks the other voters to check a version, and proposes it if none objects. This
 // node must have checked it already. A voter that cannot load the active version could not send
 // notifications, because the ledger would refuse its claims (I13).
