@@ -8,12 +8,9 @@ import (
 
 // Role names. See "tocsin help access" for the permissions of each role.
 const (
-	RoleNone     = "none"
-	RoleIngest   = "ingest"
-	RoleViewer   = "viewer"
-	RoleOperator = "operator"
-	RoleAdmin    = "admin"
-	RolePartner  = "partner"
+	RoleNone   = "none"
+	RoleIngest = "ingest"
+	RoleViewer = "viewer"
 )
 
 // Token describes an API token.

@@ -29,7 +29,7 @@ type Versions interface {
 	Export(ctx context.Context, actor model.Actor, rev uint64, allowStale bool) (*model.ConfigVersion, error)
 	// Check validates a proposed version. Only its file fields need to be set.
 	Check(context.Context, *model.ConfigVersion) config.Problems
-	// Apply makes v the active version, and returns its revision once this node runs it. A nonzero
+	// Apply makes v the active version, and returns its revision once this node runs it.
 	// baseRev must equal the active revision, or Apply returns model.ErrConflict. If a voter cannot
 	// load v, Apply returns a *config.InvalidError.
 	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64, source model.ConfigSource) (uint64, error)

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -45,8 +44,8 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("the files were exported, but the node did not check them: %w", err)
 				}
-				if filepath.Dir(active.DifferingFile) == filepath.Clean(args[0]) && active.Rev == files.Rev {
-					fmt.Fprintf(r.con.stderr, "Warning: %s on the responding node still differs from version %d.\n", active.DifferingFile, active.Rev)
+				if active.DifferingFile != "" && active.Rev == files.Rev {
+					fmt.Fprintf(r.con.stderr, "Warning: %s on the responding node differs from version %d.\n", active.DifferingFile, active.Rev)
 				}
 				return r.con.printExport(files.Rev, result)
 			})

@@ -30,7 +30,7 @@ func checkBootstrapAccess(ctx context.Context, saved *fsm.View, ownFile string, 
 		}
 	}
 	role := block.AnonymousRole()
-	if block.IsClosed() || changeAccess {
+	if changeAccess {
 		return role, nil
 	}
 	const hint = "Hint: pass --change-access. Keep port 9093 blocked until you have started the node and applied a tocsin.yml that sets access.anonymous"
@@ -38,8 +38,8 @@ func checkBootstrapAccess(ctx context.Context, saved *fsm.View, ownFile string, 
 		return "", fmt.Errorf("the restore would open the API: the backup has the anonymous role %s in a stored policy, which is no longer supported\n%s", stored, hint)
 	}
 	if text, err := config.ReadFile(ownFile); err == nil { // most clients have no such file
-		if own, err := config.ParseAccess(ctx, text, "/"); err != nil || own.IsClosed() {
-			return "", fmt.Errorf("the restore would open the API: unlike %s, the backup does not restrict anonymous requests\n%s", ownFile, hint)
+		if own, err := config.ParseAccess(ctx, text, "/"); err != nil || own.IsClosed() && own.Anonymous != role && role != "none" {
+			return "", fmt.Errorf("the restore may open the API: unlike %s, the backup gives anonymous requests the role %s\n%s", ownFile, role, hint)
 		}
 	}
 	return role, nil

@@ -20,7 +20,9 @@ func TestBootstrapDoesNotOpenTheAPI(t *testing.T) {
 	}{
 		{name: "never closed", own: "time_zone: UTC", role: "operator"},
 		{name: "closed backup", saved: closed, policy: "none", own: open, role: "viewer"},
-		{name: "closed since the backup", own: closed, role: "operator", refusal: "tocsin.yml, the backup does not restrict"},
+		{name: "closed since the backup", own: closed, role: "operator", refusal: "tocsin.yml, the backup gives anonymous requests the role operator"},
+		{name: "closed further since the backup", saved: closed, own: "access: {anonymous: none}", role: "viewer", refusal: "the role viewer"},
+		{name: "same role", saved: closed, own: closed, role: "viewer"},
 		{name: "stored policy", policy: "ingest", role: "operator", refusal: "the anonymous role ingest"},
 		{name: "open stored policy", policy: "operator", role: "operator"},
 		{name: "overruled stored policy", saved: open, policy: "none", role: "operator"},
