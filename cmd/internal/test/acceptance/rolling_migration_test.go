@@ -26,10 +26,12 @@ type rollingCluster struct {
 	alerts map[string]testkit.APIAlert // guarded by mu
 }
 
+func externalURL(i int) string { return fmt.Sprintf("http://n%d.test", i+1) }
+
 func (r *rollingCluster) flags(i int, peers []int) []string {
 	flags := []string{
 		"--web.listen-address=" + r.hosts[i] + ":9093", "--cluster.listen-address=" + r.hosts[i] + ":9094",
-		fmt.Sprintf("--web.external-url=http://n%d.test/", i+1),
+		"--web.external-url=" + externalURL(i),
 	}
 	for _, j := range peers {
 		flags = append(flags, "--cluster.peer="+r.hosts[j]+":9094")
@@ -104,6 +106,25 @@ func (r *rollingCluster) awaitNotification(status, name string) {
 	}
 }
 
+// awaitGossip waits until Alertmanager i has received the log entries of all notifications that the
+// others sent. An Alertmanager that stops right after a notification may not have gossiped its
+// entry, and then the next Alertmanager sends the notification again.
+func (r *rollingCluster) awaitGossip(i int) {
+	r.t.Helper()
+	var want, got float64
+	for _, a := range r.hook.Accepted() {
+		if a.Message.ExternalURL != externalURL(i) {
+			want++
+		}
+	}
+	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool {
+		got, _ = r.nodes[i].Metric("alertmanager_nflog_gossip_messages_propagated_total")
+		return got >= want
+	}) {
+		r.t.Fatalf("%s received %v log entries, want %v", r.nodes[i].Name, got, want)
+	}
+}
+
 // notifications returns the status and alertname of each notification, in order.
 func (r *rollingCluster) notifications() []string {
 	var out []string
@@ -137,12 +158,15 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	r.awaitNotification("firing", "ends in the gap")
 
 	wait := "--dispatch.start-delay=1h"
+	r.awaitGossip(1)
+	r.awaitGossip(2)
 	r.stop(0)
 	r.start(0, testkit.NodeOptions{Flags: append(r.flags(0, nil), wait)})
 	r.fire("first phase")
 	r.awaitNotification("firing", "first phase")
 	id := r.nodes[2].MustSilence(t, testkit.NewSilence("alertname", "silenced", time.Hour))
 
+	r.awaitGossip(2)
 	r.stop(1)
 	r.start(1, testkit.NodeOptions{Flags: append(r.flags(1, []int{0}), wait)})
 	r.fire("second phase")
@@ -179,5 +203,8 @@ func TestReplacesAlertmanagersOneByOne(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("notified %v\nwant %v, each once", got, want)
+		for _, a := range r.hook.Accepted() {
+			t.Log(a.At.Format(time.StampMilli), a.Message.Status, a.Message.GroupLabels, a.Message.ExternalURL, a.Header.Get("User-Agent"))
+		}
 	}
 }
