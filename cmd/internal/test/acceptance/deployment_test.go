@@ -125,7 +125,8 @@ func (d *deployment) run(machine, line string) (string, error) {
 		d.install(strings.Split(machine, ","))
 		return "", nil
 	}
-	cmd := exec.Command("sh", "-c", `tocsin() { "$0" "$@"; }; `+d.localize(clusterOf(machine), line), testkit.UnderTest(d.t).Tool()[0])
+	line = d.localize(clusterOf(machine), strings.TrimPrefix(line, "sudo "))
+	cmd := exec.Command("sh", "-c", `tocsin() { "$0" "$@"; }; `+line, testkit.UnderTest(d.t).Tool()[0])
 	cmd.Env = append(os.Environ(), "TOCSIN_ADDRESS=")
 	if n := d.nodes[machine]; n != nil {
 		cmd.Env = append(cmd.Env, "TOCSIN_ADDRESS="+n.AdminAddress())

@@ -106,7 +106,7 @@ func (n *Node) AwaitServing(t testing.TB) {
 		return
 	}
 	configured := Eventually(startTimeout, 20*time.Millisecond, func() bool {
-		st, err := n.Status()
+		st, err := n.statusOfAnyAPI()
 		return err == nil && st.Config.Original != "" && n.Get("/-/ready").Code == 200
 	})
 	if !configured {
@@ -132,12 +132,21 @@ func (n *Node) AwaitListening(t testing.TB) {
 	}
 }
 
+// statusOfAnyAPI returns the node's status. It uses the admin socket if the API is closed.
+func (n *Node) statusOfAnyAPI() (Status, error) {
+	st, err := n.Status()
+	if err != nil && n.Get("/api/v2/status").Code == http.StatusUnauthorized {
+		return n.Admin.Status()
+	}
+	return st, err
+}
+
 func (n *Node) awaitPeers(t testing.TB) {
 	t.Helper()
 	var st Status
 	ok := Eventually(startTimeout, 50*time.Millisecond, func() bool {
 		var err error
-		st, err = n.Status()
+		st, err = n.statusOfAnyAPI()
 		if err != nil && n.opts.NoWait {
 			// A node that cannot complete its join responds with 503 to other machines.
 			return n.Get("/api/v2/status").Code == http.StatusServiceUnavailable
