@@ -165,7 +165,8 @@ func (f *fakes) Export(context.Context, model.Actor, uint64, bool) (*model.Confi
 	return &model.ConfigVersion{}, nil
 }
 
-func (f *fakes) History(int) ([]*model.ConfigVersion, error)                      { return nil, nil }
+func (f *fakes) History(int) ([]*model.ConfigVersion, error) { return nil, nil }
+
 func (f *fakes) MainFile() string                                                 { return "alertmanager.yml" }
 func (f *fakes) DifferingFile() string                                            { return "" }
 func (f *fakes) Masked(*model.ConfigVersion) (string, error)                      { return "", nil }
