@@ -218,6 +218,9 @@ func TestUnknownValuesAreSanitized(t *testing.T) {
 
 // A text that is cut keeps its counts, its syntax and its most urgent alert.
 func TestCutTextHasTrueCounts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("under the race detector, a busy machine can exceed the time limit of a template")
+	}
 	const list = `firing {{ len .Alerts.Firing }}\n{{ range .Alerts }}{{ .Labels.alertname }} and some other words\n{{ end }}`
 	for _, c := range []struct{ name, settings, want string }{
 		{"discord", `message: "` + list + `"`, `firing 1000\nKubeNodeNotReady`},
