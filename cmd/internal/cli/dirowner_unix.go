@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// switchToOwnerOf makes a process that runs as root continue as the owner of dir, for good. New
+// switchToOwnerOf makes a process that runs as root permanently run as the owner of dir. New
 // files then belong to the service's user, and a link in dir gives no access that this user lacks.
 // It does nothing if dir does not exist.
 func switchToOwnerOf(dir string) error {
