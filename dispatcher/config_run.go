@@ -29,8 +29,6 @@ type configRun struct {
 	// integration.
 	stages       map[string][]Stage
 	rateLimiters map[model.DeliveryKey]*rateLimiter
-	// allowances has an entry for each route from a team's file. It is read-only.
-	allowances map[*route.Route]*allowance
 	// pings holds one group per ping. populate sets it.
 	pings []*group
 	// hasRotation is set if some receiver is a rotation.
@@ -73,7 +71,7 @@ func newConfigRun(d *Dispatcher, s Setup, ih *inhibit.Inhibitor, old *configRun)
 	run := &configRun{
 		dispatcher: d, opts: &d.opts, setup: s, inhibitor: ih, blockers: newBlockers(), isFirst: old == nil, stages: make(map[string][]Stage),
 		populated: make(chan struct{}), groups: make(map[groupID]*group), closers: make(map[model.DeliveryKey]*group),
-		watchers: watchers{byKey: make(map[model.DeliveryKey][]*delivery)}, allowances: newAllowances(&s),
+		watchers: watchers{byKey: make(map[model.DeliveryKey][]*delivery)},
 	}
 	run.began, run.announcements = d.opts.Now(), make(map[string]*group)
 	for receiver, p := range s.Extensions.Receivers {
@@ -164,40 +162,26 @@ func (run *configRun) addToGroups(toSchedule []*group, r *alert.Record, startedA
 		return toSchedule
 	}
 	var buf [8]*route.Route
-	var exhausted *allowance // the allowance whose top route already has r in its overflow group
 	for _, rt := range run.setup.Routes.AppendMatch(buf[:0], r.Load().Labels) {
-		a := run.allowances[rt]
-		if a != nil && a == exhausted {
-			continue
-		}
-		overflowRoute := run.overflowRoute(a, rt, r)
-		if overflowRoute != nil {
-			if rt = overflowRoute; overflowRoute == a.top {
-				exhausted = a
-			}
-		}
-		if g := run.addToGroup(rt, r, overflowRoute != nil, startedAt); g != nil {
+		if g := run.addToGroup(rt, r, startedAt); g != nil {
 			toSchedule = append(toSchedule, g)
 		}
 	}
 	return toSchedule
 }
 
-// addToGroup adds r to its group on route rt, or to the route's overflow group. It returns the
-// group if it is new or had only muted alerts, and nil otherwise.
-func (run *configRun) addToGroup(rt *route.Route, r *alert.Record, overflow bool, startedAt time.Time) (added *group) {
+// addToGroup adds r to its group on route rt. It returns the group if it is new or had only
+// muted alerts, and nil otherwise.
+func (run *configRun) addToGroup(rt *route.Route, r *alert.Record, startedAt time.Time) (added *group) {
 	labels := r.Load().Labels
-	id, groupLabels := groupID{rt.Idx, rt.GroupHash(labels)}, func() alert.Labels { return rt.GroupLabels(labels) }
-	if overflow {
-		id.labels, groupLabels = overflowLabels.Hash(), func() alert.Labels { return overflowLabels }
-	}
+	id := groupID{rt.Idx, rt.GroupHash(labels)}
 	for {
 		run.mu.RLock()
 		g, scheduling := run.groups[id], run.scheduling
 		run.mu.RUnlock()
 		if g == nil {
 			var created bool
-			if g, created = run.createGroup(rt, groupLabels(), startedAt); created {
+			if g, created = run.createGroup(rt, rt.GroupLabels(labels), startedAt); created {
 				added = g
 			}
 		} else if !scheduling {
@@ -224,7 +208,6 @@ func (run *configRun) createGroup(rt *route.Route, labels alert.Labels, startedA
 		return g, false
 	}
 	run.groups[added.id] = added
-	added.charge(added.cost())
 	run.dispatcher.metrics.groups.Inc()
 	added.tickSlot.at = time.Now().Add(run.firstTickDelay(rt, startedAt))
 	return added, true
@@ -287,7 +270,6 @@ func (run *configRun) removeGroup(g *group) {
 	defer run.mu.Unlock()
 	if run.groups[g.id] == g {
 		delete(run.groups, g.id)
-		g.charge(-g.cost())
 		run.dispatcher.metrics.groups.Dec()
 	}
 }

@@ -116,27 +116,6 @@ func TestIncidentStaysOpenWhileAnAlertFires(t *testing.T) {
 	}
 }
 
-// A reload can move notified alerts to an overflow group.
-func TestOverflowLeavesNoIncidentOpen(t *testing.T) {
-	yaml := strings.Replace(withTeamRoute("routes: [{receiver: quiet, matchers: [job=fill]}]"), "teams:", "receivers: {db/top: {resolve_muted: true}}\nteams:", 1)
-	withCluster(t, 1, yaml, func(tc *testCluster) {
-		specs := teamAlerts(1000)
-		for i := range specs[40:] {
-			specs[40+i] += " job=fill"
-		}
-		tc.fire(specs[:40]...)
-		tc.sleepUntil(minute)
-		tc.fire(specs[40:]...)
-		tc.nodes[0].apply(1, yaml)
-		tc.sleepUntil(2 * minute)
-		tc.resolve(specs[:40]...)
-		tc.sleepUntil(15 * minute)
-		if open, _ := tc.openIncidents("db/top"); len(open) > 0 {
-			t.Errorf("%d incidents are still open", len(open))
-		}
-	})
-}
-
 // After a route split, a closer resolves the former incident once the new groups have finished with
 // its alerts. They never finish for an integration that keeps failing, which must not affect the
 // receiver's other integrations.

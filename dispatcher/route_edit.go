@@ -98,7 +98,7 @@ func (run *configRun) scanLedger() {
 		}
 		records := run.dispatcher.storedRecords(alerts)
 		if slices.ContainsFunc(records, func(r *alert.Record) bool {
-			return dropped || HasLeft(run.setup.Routes, r.Load().Labels, entry.Key) || run.isDisplaced(r.Load(), entry.Key, live[name])
+			return dropped || HasLeft(run.setup.Routes, r.Load().Labels, entry.Key)
 		}) {
 			closing[entry.Key] = records
 		}
@@ -108,22 +108,6 @@ func (run *configRun) scanLedger() {
 	}
 	run.formerKeys.Store(&formerKeys)
 	run.syncClosers(closing)
-}
-
-// isDisplaced reports whether an alert went to an overflow group instead of usualGroup, and so left
-// an incident open under key. usualGroup is the live group for key, or nil. The caller must hold
-// Dispatcher.applyMu.
-func (run *configRun) isDisplaced(a *alert.Alert, key model.DeliveryKey, usualGroup *group) bool {
-	has := func(g *group) bool { return g != nil && len(g.filterMembers(model.AlertSet{a.Hash})) > 0 }
-	if has(usualGroup) || !run.setup.Extensions.ClosesIncidents(key) {
-		return false
-	}
-	// An existing closer stays, because the overflow group may drop the resolved alert before the
-	// closer has sent its notification.
-	return run.closers[key] != nil || slices.ContainsFunc(run.setup.Routes.Match(a.Labels), func(rt *route.Route) bool {
-		team := run.allowances[rt]
-		return team != nil && (has(run.findGroup(rt, overflowLabels.Hash())) || has(run.findGroup(team.top, overflowLabels.Hash())))
-	})
 }
 
 // scanLedger makes the current run scan the ledger, unless the run is being replaced.

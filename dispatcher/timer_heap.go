@@ -24,9 +24,6 @@ type slot struct {
 	fire func()
 	// run is the configRun whose end drops the slot, or nil.
 	run *configRun
-	// owner selects the team queue that fires the slot. If it is nil, a shared worker fires the
-	// slot.
-	owner *ownership
 
 	at time.Time
 	// index is the position in the heap plus one, or 0 if the slot is not scheduled.

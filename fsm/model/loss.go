@@ -17,9 +17,6 @@ const (
 	// LossRepaired means that the alert was accepted after an invalid field was removed. It is
 	// counted in a separate metric.
 	LossRepaired LossReason = "repaired"
-	// LossTeamOverflow means that the alert was put into an overflow group, because its team has
-	// too many groups. It is counted in a separate metric.
-	LossTeamOverflow LossReason = "team_overflow"
 )
 
 // Loss is a series of alerts that were dropped for the same reason, each within an hour of the

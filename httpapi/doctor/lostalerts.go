@@ -36,8 +36,6 @@ func describeLoss(reason model.LossReason) (description, fix string) {
 		return "alerts dropped because their alertname is at its limit", "fix the alerting rule, or raise --alerts.per-alertname-limit"
 	case model.LossTeamLimit:
 		return "alerts dropped because their team is at its limit", "fix the team's alerting rules, or raise its max_alerts in tocsin.yml"
-	case model.LossTeamOverflow:
-		return "alerts put into overflow groups because their team has too many groups", "give the team's file a shorter group_by, fewer integrations or fewer routes with continue (tocsin help teams)"
 	case model.LossRepaired:
 		return "alerts accepted with an invalid field dropped or corrected", "fix the sender, or its clock"
 	default:

@@ -215,7 +215,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	f.Partner = r.partnerFacts()
 	f.Sources = c.opts.Sources.List()
 	f.Rejected = r.rejectedSenders()
-	f.Losses = append(c.opts.Losses(), r.opts.Dispatcher.Overflows()...)
+	f.Losses = c.opts.Losses()
 	f.OwnAddresses = doctor.OwnAddresses()
 	file := r.opts.Configs.FileStatus()
 	f.Config = doctor.ConfigFile{Path: file.Path, LeftOut: r.opts.Configs.Teams().SkippedFiles(), Differs: file.Differs, Invalid: file.Invalid}

@@ -38,7 +38,6 @@ type Dispatcher interface {
 	DegradedSince() time.Time
 	HasTakenOver() bool
 	Heartbeats() *heartbeat.Watcher
-	Overflows() []model.Loss
 	PausedUntil() time.Time
 	Pending() int
 	Pings() []model.Ping
