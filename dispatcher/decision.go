@@ -87,7 +87,6 @@ type deliveryState struct {
 	quorum   quorumWait
 	overlays overlayState
 	counted  countedMessage
-	ackWait  ackWait
 }
 
 // observe updates the state for a message that is due, given its ledger entry.
@@ -107,7 +106,6 @@ func (s *deliveryState) reset() {
 	s.turn.reset()
 	s.backoff.reset()
 	s.quorum = quorumWait{}
-	s.ackWait = ackWait{}
 }
 
 // readLedger fills in the inputs of a decision, most importantly what the receiver knows.

@@ -202,12 +202,10 @@ const (
 	escalatedDatum = "tocsin.escalated"
 	// onCallDatum is when a member of a rotation was first notified in the current shift.
 	onCallDatum = "tocsin.on_call"
-	// addedDatum is the stamp of the last notification that added an alert, if others have followed.
-	addedDatum = "tocsin.added"
 )
 
 func isTimerDatum(d model.Datum) bool {
-	return d.Key == timerDatum || d.Key == timerAsOfDatum || d.Key == escalatedDatum || d.Key == onCallDatum || d.Key == addedDatum
+	return d.Key == timerDatum || d.Key == timerAsOfDatum || d.Key == escalatedDatum || d.Key == onCallDatum
 }
 
 func timeDatum(key string, at model.Millis) model.Datum {

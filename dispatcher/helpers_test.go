@@ -44,8 +44,6 @@ type testCluster struct {
 	nodes    []*node
 	silences *silences
 
-	// ackSources is the Setup.AckSources of the configurations that are applied from now on.
-	ackSources map[string][]dispatcher.AckSource
 	// starts counts the nodes created, and provides their boot counts.
 	starts uint64
 	// killed holds the nodes that were killed.
@@ -228,7 +226,7 @@ func (n *node) apply(rev uint64, yaml string) {
 		intervals[ti.Name] = ti.TimeIntervals
 	}
 	s := dispatcher.Setup{
-		Rev: rev, Routes: tree, InhibitRules: c.InhibitRules, AckSources: n.cluster.ackSources,
+		Rev: rev, Routes: tree, InhibitRules: c.InhibitRules,
 		Intervals: timeinterval.NewIntervener(intervals), Receivers: make(map[string][]dispatcher.Integration),
 	}
 	if rev > 1 {

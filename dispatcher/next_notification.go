@@ -88,9 +88,6 @@ type Escalation struct {
 	// Trigger is the trigger that will hold first if nothing changes, or nil if none will.
 	Trigger  *Trigger
 	Outlooks []Outlook
-	// AckServices names the services, such as "PagerDuty", that are asked for an acknowledgement
-	// before the stage is notified. It omits those that have not received the alerts.
-	AckServices []string
 }
 
 // Escalations returns the outlook for each stage of the group, except for the one that Outlook covers.
@@ -99,13 +96,13 @@ func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 		return nil
 	}
 	f := d.newForecast(v)
-	all, services, onCall := make([]Escalation, 0, len(v.group.stages)), v.group.ackServices(), f.memberOnCall()
+	all, onCall := make([]Escalation, 0, len(v.group.stages)), f.memberOnCall()
 	for i := range v.group.stages {
 		s := &v.group.stages[i]
 		if s == onCall {
 			continue
 		}
-		e := Escalation{Stage: *s, Outlooks: f.stageOutlooks(s), AckServices: services}
+		e := Escalation{Stage: *s, Outlooks: f.stageOutlooks(s)}
 		if o := f.openings[s]; !o.at.IsZero() {
 			e.Trigger = &o.trigger
 		}

@@ -25,8 +25,6 @@ type Options struct {
 	Store *alert.Store
 	// Overrides may be nil. Call Dispatcher.OverridesChanged after each change.
 	Overrides Overrides
-	// AckRecorder is required for a Setup that has AckSources.
-	AckRecorder AckRecorder
 	// Notes returns the notes of the group with this model.GroupID, oldest first. AckHistory is
 	// notify.Background.Acks. Only templates use them, and both may be nil.
 	Notes      func(group string) []*model.Note

@@ -53,7 +53,6 @@ func (d *delivery) process(p *permit) {
 		v := d.beginDecision()
 		dec := d.decide(v, time.Now())
 		d.apply(v, &dec)
-		d.awaitExternalAcks(v, &dec) // external_ack.go
 		switch {
 		case dec.action == actionConclude:
 			d.releasePermit()

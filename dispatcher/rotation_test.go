@@ -1,7 +1,6 @@
 package dispatcher_test
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -231,42 +229,6 @@ func TestOwnStepsWaitForTheMembersLimit(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}, o.use)
-}
-
-// pagerService is a member's incident service, in which the member acknowledges at a given time.
-type pagerService struct {
-	*acks
-	at      time.Time
-	lookups atomic.Int64
-}
-
-func (*pagerService) Service() string    { return "PagerDuty" }
-func (*pagerService) Serves(string) bool { return true }
-
-func (p *pagerService) Lookup(context.Context, string) (*notify.ExternalAck, error) {
-	p.lookups.Add(1)
-	return &notify.ExternalAck{By: "ann", At: p.at}, nil
-}
-
-func (p *pagerService) AddExternal(_ context.Context, a *model.Ack) error {
-	p.set(a.Record())
-	return nil
-}
-
-func TestExternalAckStopsNotificationAtHandover(t *testing.T) {
-	p, yaml := &pagerService{acks: &acks{}}, rotationConfig("", "")
-	withCluster(t, 1, yaml, func(tc *testCluster) {
-		p.at, tc.ackSources = tc.t0.Add(5*minute), map[string][]dispatcher.AckSource{"ann": {p}}
-		tc.nodes[0].apply(1, yaml)
-		tc.fire("a")
-		tc.sleepUntil(minute)
-		tc.fire("b")
-		tc.sleepUntil(30 * minute)
-		tc.expect("10s ann firing a", "2m10s ann firing a,b")
-		if got := p.lookups.Load(); got != 1 {
-			t.Errorf("%d lookups, want only the one at the handover", got)
-		}
-	}, p.use, func(o *dispatcher.Options) { o.AckRecorder = p })
 }
 
 // I27: nodes that disagree notify both members, and do not provoke each other into sending more.

@@ -38,7 +38,6 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	if err := l.addPartner(); err != nil {
 		return nil, err
 	}
-	l.addAckSources()
 	return l.config, nil
 }
 
@@ -89,7 +88,7 @@ func (l *loader) prepare() error {
 
 // fileSettings returns the parts of c that can name files.
 func (c *Config) fileSettings() []any {
-	return []any{c.Upstream, c.Extensions.clients(), c.Extensions.serviceAPIs(), c.Extensions.Access, c.Extensions.Slack}
+	return []any{c.Upstream, c.Extensions.clients(), c.Extensions.Access, c.Extensions.Slack}
 }
 
 // compile builds the routes, time intervals and active receivers.

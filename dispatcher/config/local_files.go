@@ -127,10 +127,6 @@ func (e *Extensions) setDirectory(dir string) {
 	for _, client := range e.clients() {
 		client.SetDirectory(dir)
 	}
-	for _, api := range e.serviceAPIs() {
-		api.APIKeyFile = commoncfg.JoinDir(dir, api.APIKeyFile)
-		api.HTTPConfig.SetDirectory(dir)
-	}
 	e.Slack.AppTokenFile = commoncfg.JoinDir(dir, e.Slack.AppTokenFile)
 	e.Access.setDirectory(dir)
 }

@@ -99,8 +99,12 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 		return &c
 	}
 	s := cmp.Or(schemaOf(t), &schema{otherKeys: elem})
+	c.Content = make([]*yaml.Node, 0, len(n.Content))
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i].Value
+		if isRemovedKey(t, key) {
+			continue // its value has no type that would identify the secrets
+		}
 		_, integration := integrationKey(key)
 		inner := maskPosition{path: pos.extend(".", key), key: key, sentToService: pos.sentToService || integration || key == "http_config"}
 		if s.keys[key] == nil {
@@ -108,7 +112,7 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 		} else {
 			inner.hasSecretName = pos.hasSecretName && key == "values" // a header's values are secret, but its file paths are not
 		}
-		c.Content[i+1] = m.node(n.Content[i+1], cmp.Or(s.typeOf(key), anyType), inner)
+		c.Content = append(c.Content, n.Content[i], m.node(n.Content[i+1], cmp.Or(s.typeOf(key), anyType), inner))
 	}
 	return &c
 }

@@ -43,15 +43,10 @@ func (c *checker) checkRemoteClusters(o Options) {
 	}
 }
 
-// checkClient reports at n if no client can be built from its http_config.
-func (w *walker) checkClient(n *yaml.Node, client *commoncfg.HTTPClientConfig, o Options) {
+func (w *walker) checkRemoteCluster(n *yaml.Node, client *commoncfg.HTTPClientConfig, o Options) {
 	if _, err := commoncfg.NewClientFromConfig(*client, "check"); err != nil && (unreadablePath(err) == "" || !o.NeedFiles && !o.Elsewhere) {
 		w.report(n, "http_config: %v", err)
 	}
-}
-
-func (w *walker) checkRemoteCluster(n *yaml.Node, client *commoncfg.HTTPClientConfig, o Options) {
-	w.checkClient(n, client, o)
 	if o.OwnURL == nil || !o.NeedFiles {
 		return
 	}

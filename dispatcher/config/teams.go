@@ -116,3 +116,11 @@ func (r *extensionsReader) checkPrefixUnused(t *Team, at *yaml.Node) {
 		}
 	}
 }
+
+// TeamOf returns the name of the team that owns a receiver, or "".
+func (e *Extensions) TeamOf(receiver string) string {
+	if t := e.Teams.byPrefix(receiver); t != nil {
+		return t.Name
+	}
+	return ""
+}

@@ -48,8 +48,6 @@ type Policy struct {
 	Forward  *Forward `yaml:"forward"`
 	// Rotation passes the receiver's notifications on to the member who is on call. It may be nil.
 	Rotation *Rotation `yaml:"rotation"`
-	// AcksFrom lists the services whose acknowledgements stop an escalation. It may be nil.
-	AcksFrom *AcksFrom `yaml:"acks_from"`
 	// Buttons has no duplicates. A rotation's buttons also apply to its members that have none.
 	Buttons []notify.Button `yaml:"buttons"`
 	// ResolveMuted overrides the defaults of Extensions.ResolvesMuted and ClosesIncidents.

@@ -13,7 +13,7 @@ const durationPattern = `^(0|([0-9]+y)?([0-9]+w)?([0-9]+d)?([0-9]+h)?([0-9]+m)?(
 
 // ExtensionsSchema returns a JSON schema for tocsin.yml. The schema covers keys and types, and takes
 // them from the same source as [Check]. It accepts every valid file, but does not check limits or
-// references. It checks required keys only in the access and acks_from blocks.
+// references. It checks required keys only in the access block.
 func ExtensionsSchema() *jsonschema.Schema {
 	s := jsonSchemaOf(extensionsType)
 	s.Schema = "http://json-schema.org/draft-07/schema#" // the draft that most editors support
@@ -21,9 +21,6 @@ func ExtensionsSchema() *jsonschema.Schema {
 	s.Description = "Tocsin's own settings. See `tocsin help tocsin-yml`."
 	s.Properties["messages"] = &jsonschema.Schema{Enum: []any{messagesTocsin, messagesAlertmanager, nil}}
 	constrainAccess(s.Properties["access"].Properties)
-	for _, api := range s.Properties["receivers"].AdditionalProperties.Properties["acks_from"].Properties {
-		api.Required = []string{"api_key_file"}
-	}
 	return s
 }
 

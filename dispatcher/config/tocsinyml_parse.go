@@ -109,7 +109,6 @@ func (r *extensionsReader) policy(name string, n *yaml.Node) Policy {
 	if n := r.optional(n, "rotation"); n != nil {
 		p.Rotation = r.rotation(name, n)
 	}
-	p.AcksFrom = r.acksFrom(name, r.optional(n, "acks_from"))
 	p.Buttons = r.buttons(name, n)
 	p.ResolveMuted = valueOf[*bool](r.optional(n, "resolve_muted"))
 	p.Form = valueOf[bool](r.optional(n, "form"))

@@ -92,6 +92,5 @@ func TestRotationWarnings(t *testing.T) {
 	wantWarnings(t, withMembers("ops: {"+limit+rotationOf("ann")+"}"), `tocsin.yml:3:9: the rotation "ops" has no integrations, so this limit has no effect`)
 	wantWarnings(t, withMembers("db/ops: {"+limit+rotationOf("ann")+"}"), `tocsin.yml:3:12: the rotation "db/ops" has no integrations`)
 	wantWarnings(t, withMembers("ops: {"+escalate+rotationOf("cem")+"}"),
-		`tocsin.yml:3:9: "ops" escalates even if somebody acknowledges in PagerDuty; add acks_from: {pagerduty: {api_key_file: FILE}} to its member cem`)
-	wantWarnings(t, withMembers("ops: {"+escalate+rotationOf("cem")+"}\n  cem: {acks_from: {}}"))
+		`tocsin.yml:3:9: "ops" escalates even if somebody acknowledges in PagerDuty`)
 }

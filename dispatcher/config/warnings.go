@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	netmail "net/mail"
 	"slices"
 	"strings"
@@ -140,6 +141,23 @@ func (c *checker) warnPolicies(teamFiles []model.ConfigFile) {
 		c.warnIgnoredAcks(name, policy, find)
 		if key, _ := pair(policy, "limit"); p.Rotation != nil && p.Limit != nil && find(name) != nil && !hasIntegrations(find(name)) {
 			c.extWalker.report(key, "the rotation %q has no integrations, so this limit has no effect; set limit on its members", name)
+		}
+	}
+}
+
+// ackServices names the integration types of services that have their own acknowledgements.
+var ackServices = map[string]string{"pagerduty": "PagerDuty", "opsgenie": "Opsgenie"}
+
+// warnIgnoredAcks warns if a receiver escalates, and it or one of its members notifies PagerDuty or
+// Opsgenie. find returns the definition of a receiver.
+func (c *checker) warnIgnoredAcks(name string, policy *yaml.Node, find func(string) *yaml.Node) {
+	if len(c.extensions.Receivers[name].Escalate) == 0 {
+		return
+	}
+	key, _ := pair(policy, "escalate")
+	for _, kind := range slices.Sorted(maps.Keys(ackServices)) {
+		if slices.ContainsFunc(c.extensions.WithMembers(name), func(receiver string) bool { return hasType(find(receiver), kind) }) {
+			c.extWalker.report(key, "%q escalates even if somebody acknowledges in %s; acknowledge in Tocsin too, or escalate only in that service", name, ackServices[kind])
 		}
 	}
 }

@@ -129,6 +129,11 @@ func countNodes(n *yaml.Node) int {
 	return count
 }
 
+// hasType reports whether a receiver has an integration of the given type.
+func hasType(receiver *yaml.Node, kind string) bool {
+	return len(elements(lookup(receiver, kind+"_configs"))) > 0
+}
+
 // receiverNode returns the node of the named receiver, or root if there is none.
 func receiverNode(root *yaml.Node, receiver string) *yaml.Node {
 	for _, r := range elements(lookup(root, "receivers")) {

@@ -180,12 +180,17 @@ func templatedBelow(p position, key string, typ reflect.Type) bool {
 	}
 }
 
+// isRemovedKey reports whether a key no longer has an effect. Such a key is ignored, because the
+// configuration in the backups of earlier builds must still load.
+func isRemovedKey(parent reflect.Type, key string) bool {
+	return parent == reflect.TypeFor[Access]() && key == "loopback" || parent == reflect.TypeFor[Policy]() && key == "acks_from"
+}
+
 func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
 	if w.stopped() {
 		return
 	}
-	// access.loopback has no effect any more, but the backups of earlier builds must still load.
-	if deref(typ) == reflect.TypeFor[Access]() && key.Value == "loopback" {
+	if isRemovedKey(deref(typ), key.Value) {
 		w.discard(key)
 		return
 	}

@@ -68,7 +68,7 @@ func keyBytes(k model.DeliveryKey) int {
 }
 
 func deliveryBytes(d *model.Delivery) int {
-	n := 300 + len(d.Error) + len(d.Note) + len(d.AckLookupError)
+	n := 300 + len(d.Error) + len(d.Note)
 	if d.Subject != nil {
 		n += 200 + 2*d.Subject.Size()
 	}

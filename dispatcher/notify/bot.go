@@ -3,9 +3,12 @@ package notify
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 
 	"github.com/prometheus/alertmanager/notify/slack"
@@ -66,12 +69,28 @@ func newBot(conf any, o Options) *Bot {
 // Bot returns the bot that receives the integration's button presses, or nil.
 func (i *Integration) Bot() *Bot { return i.bot }
 
+// maxTokenBytes limits the size of a token file.
+const maxTokenBytes = 4096
+
 // Token returns the bot's token. If the token is in a file, each call reads it.
 func (b *Bot) Token() (string, error) {
 	if b.tokenFile == "" {
 		return b.token, nil
 	}
-	return readAPIKey(b.tokenFile, "token file")
+	f, err := os.Open(b.tokenFile)
+	if err != nil {
+		return "", fmt.Errorf("read token file: %w", err)
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, maxTokenBytes+1))
+	if err != nil {
+		return "", fmt.Errorf("read token file: %w", err)
+	}
+	words := strings.Fields(string(content))
+	if len(words) != 1 || len(content) > maxTokenBytes {
+		return "", fmt.Errorf("%s must contain the token and nothing else", b.tokenFile)
+	}
+	return words[0], nil
 }
 
 // Mask returns the text of an error from a request with the given token, without secrets. It omits

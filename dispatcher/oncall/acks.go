@@ -115,23 +115,6 @@ func (s *Acks) AddWithID(ctx context.Context, caller Caller, id, by, comment str
 	return a, nil
 }
 
-// AddExternal stores an acknowledgement that was made in another service, such as PagerDuty. It does
-// nothing if one with the same ID exists, even if that has ended.
-func (s *Acks) AddExternal(ctx context.Context, a *model.Ack) error {
-	if s.index.Get(a.ID) != nil {
-		return nil
-	}
-	detail := fmt.Sprintf("alerts: %d, until %s, by %s", len(a.Alerts), model.AtMillis(a.Until).UTC().Format(time.RFC3339), a.By)
-	err := s.writer.PutRecord(ctx, model.Actor{Name: externalAckActor}, a.Record(), model.AuditNote{Action: "ack.create", Detail: detail})
-	if s.index.Get(a.ID) != nil {
-		return nil // another node may have stored it first
-	}
-	return err
-}
-
-// externalAckActor is the actor of AddExternal in the audit log.
-const externalAckActor = "acks-from"
-
 // groupIDs returns the IDs of at most model.MaxAckGroups groups that contain one of the alerts.
 func (s *Acks) groupIDs(alerts model.AlertSet) (ids []string) {
 	if s.Groups == nil {

@@ -63,9 +63,6 @@ func (ex *Explainer) escalationSteps(g *Group, ack *model.Ack) (steps []timeline
 		default:
 			s.Text, s.Condition = "Escalates to receiver "+stage.name(), unlessAcknowledged
 		}
-		if services := stage.escalation.AckServices; !stage.failed && len(services) > 0 {
-			s.Note = "Tocsin first asks " + strings.Join(services, " and ") + " whether somebody has acknowledged there."
-		}
 		if !stage.failed && !stage.lastSent.IsZero() {
 			s.Text += " again"
 		}

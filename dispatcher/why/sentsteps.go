@@ -233,9 +233,6 @@ func deliveryStep(d *model.Delivery, name string) timeline.Step {
 		if d.Note != "" {
 			s.Note += ". " + d.Note
 		}
-		if d.AckLookupError != "" {
-			s.Note += ". The lookup of acknowledgements failed: " + d.AckLookupError
-		}
 	case model.OutcomeExpired:
 		s.Kind, s.Text, s.Note = timeline.Failed, name+" may not have been notified", "The sending node stopped responding. Another node took over."
 	default:

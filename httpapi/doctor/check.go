@@ -109,7 +109,6 @@ const (
 	CheckDeliveries   = "deliveries"
 	CheckHeartbeats   = "heartbeats"
 	CheckPings        = "pings"
-	CheckAckSources   = "acks_from"
 	CheckButtons      = "buttons"
 	CheckPaused       = "notifications"
 	CheckJoinPolicy   = "join policy"

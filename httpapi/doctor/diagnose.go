@@ -36,7 +36,6 @@ func Diagnose(responses []Response) []Check {
 		checkRejected(&rep, n)
 		checkLosses(&rep, n)
 		checkForwards(&rep, n)
-		checkAckSources(&rep, n)
 		checkButtons(&rep, n)
 		checkPartner(&rep, n)
 		checkSignIn(&rep, n)

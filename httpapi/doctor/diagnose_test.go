@@ -86,10 +86,6 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 			a.Pings = []model.Ping{{Receiver: "snitch", Held: "heartbeat prom is lost"}, {Receiver: "other"}}
 			b.Pings = a.Pings
 		}, doctor.CheckPings, "", doctor.Fail, "pings to snitch are held", "heartbeats"},
-		"a lookup of acknowledgements failed": {func(a, b, _ *doctor.Facts) {
-			a.AckSources = []doctor.AckSource{{Receiver: "ops", Service: "PagerDuty", LastError: "status 429", LastErrorAt: now.Add(-time.Minute)}}
-			b.AckSources = []doctor.AckSource{{Receiver: "ops", Service: "PagerDuty", LastError: "status 500", LastErrorAt: now.Add(-2 * time.Hour)}}
-		}, doctor.CheckAckSources, "a", doctor.Warn, "status 429", "tocsin why"},
 		"anyone can join": {
 			func(a, b, _ *doctor.Facts) {
 				a.JoinWarnings = []string{"anyone who reaches port 9094 can join"}

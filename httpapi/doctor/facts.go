@@ -40,8 +40,6 @@ type Facts struct {
 	Receivers      []Target              `json:"receivers,omitempty"`
 	// Forwards holds the result of probing each forwarding target.
 	Forwards []Forward `json:"forwards,omitempty"`
-	// AckSources holds the result of probing each service under acks_from.
-	AckSources []AckSource `json:"ack_sources,omitempty"`
 	// Looped counts the forwarded alerts that the node dropped because they were in a forwarding
 	// loop.
 	Looped int `json:"forwards_looped,omitempty"`

@@ -29,7 +29,6 @@ var topics = map[string]string{
 	CheckDeliveries:   "not-notified",
 	CheckHeartbeats:   "heartbeats",
 	CheckPings:        "heartbeats",
-	CheckAckSources:   "escalation",
 	CheckButtons:      "buttons",
 	CheckPaused:       "not-notified",
 	CheckJoinPolicy:   "security-nodes",

@@ -209,7 +209,6 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	})
 	wg.Go(func() { f.Receivers = c.probeReceivers(ctx) })
 	wg.Go(func() { f.SignIn = c.probeSignIn(ctx) })
-	wg.Go(func() { f.AckSources = c.probeAckSources(ctx) })
 	wg.Go(func() { f.Forwards = c.probeForwards(ctx) })
 	wg.Go(func() { f.ReplicaLabels = findReplicaLabels(c.firingAlerts()) })
 	f.Partner = r.partnerFacts()

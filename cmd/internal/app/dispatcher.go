@@ -105,7 +105,6 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Silences:          silencer.WithLogger(n.opts.Logger).Register(n.opts.Registerer),
 		Acks:              n.acks,
 		Overrides:         n.overrides,
-		AckRecorder:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
 		Notes:             n.notes.Of,
 		AckHistory:        n.ackHistory,
 		Partner:           n.partner,

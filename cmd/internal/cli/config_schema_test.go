@@ -75,9 +75,6 @@ func TestSchemaChecksKeysAndTypes(t *testing.T) {
 		"partner: {http_config: {proxy_url: 'http://p', tls_config: {min_version: TLS13}}}": "",
 		"partner: {http_config: {http_headers: {X-Org: {values: [a]}}}}":                    "",
 
-		"receivers: {a: {acks_from: {pagerduty: {api_key_file: k, service_ids: [P1]}}}}": "",
-		"receivers: {a: {acks_from: {opsgenie: {api_url: 'https://a'}}}}":                "api_key_file",
-
 		"heartbeat: []": "heartbeat",
 		"receivers: {a: {escalate: [{afer: 5m}]}}":    "afer",
 		"partner: {http_config: {basic_auht: {}}}":    "basic_auht",
