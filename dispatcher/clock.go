@@ -23,14 +23,6 @@ func later(a, b time.Time) time.Time {
 
 func millis(t time.Time) model.Millis { return model.Millis(t.UnixMilli()) }
 
-// soonest returns the earlier of two times, where the zero time means never.
-func soonest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
 // sleep waits for d. It returns false if ctx is canceled first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -27,7 +28,7 @@ type configRun struct {
 	calendars sync.Map
 	// stages holds the escalation stages of each receiver. rateLimiters is keyed by receiver and
 	// integration.
-	stages       map[string][]Stage
+	stages       map[string][]escalation.Stage
 	rateLimiters map[model.DeliveryKey]*rateLimiter
 	// pings holds one group per ping. populate sets it.
 	pings []*group
@@ -69,13 +70,13 @@ type configRun struct {
 // previous run, if there is one.
 func newConfigRun(d *Dispatcher, s Setup, ih *inhibit.Inhibitor, old *configRun) *configRun {
 	run := &configRun{
-		dispatcher: d, opts: &d.opts, setup: s, inhibitor: ih, blockers: newBlockers(), isFirst: old == nil, stages: make(map[string][]Stage),
+		dispatcher: d, opts: &d.opts, setup: s, inhibitor: ih, blockers: newBlockers(), isFirst: old == nil, stages: make(map[string][]escalation.Stage),
 		populated: make(chan struct{}), groups: make(map[groupID]*group), closers: make(map[model.DeliveryKey]*group),
 		watchers: watchers{byKey: make(map[model.DeliveryKey][]*delivery)},
 	}
 	run.began, run.announcements = d.opts.Now(), make(map[string]*group)
 	for receiver, p := range s.Extensions.Receivers {
-		run.stages[receiver] = Stages(s.Extensions.Receivers, receiver)
+		run.stages[receiver] = escalation.Stages(s.Extensions.Receivers, receiver)
 		run.hasRotation = run.hasRotation || p.Rotation != nil
 		if p.Rotation != nil && p.Rotation.Announce {
 			run.announcements[receiver] = nil
@@ -92,7 +93,7 @@ func newConfigRun(d *Dispatcher, s Setup, ih *inhibit.Inhibitor, old *configRun)
 
 // populate groups the alerts of the store and then schedules the groups. All inhibition sources are
 // indexed before the first tick. timers holds the escalation timers of the previous run.
-func (run *configRun) populate(store *alert.Store, timers map[model.DeliveryKey]*timer) {
+func (run *configRun) populate(store *alert.Store, timers map[model.DeliveryKey]*escalation.Timer) {
 	for r := range store.All() {
 		run.inhibitor.Observe(r)
 	}
@@ -287,7 +288,7 @@ func (run *configRun) listGroups() []*group {
 
 // close ends the run. Its deliveries stop waiting, its slots leave the schedule, and its groups
 // release their alerts. It returns the escalation timers of the groups.
-func (run *configRun) close() map[model.DeliveryKey]*timer {
+func (run *configRun) close() map[model.DeliveryKey]*escalation.Timer {
 	run.cancel()
 	run.mu.Lock()
 	run.closed = true
@@ -302,7 +303,7 @@ func (run *configRun) close() map[model.DeliveryKey]*timer {
 			g.close()
 		}
 	}
-	timers := make(map[model.DeliveryKey]*timer)
+	timers := make(map[model.DeliveryKey]*escalation.Timer)
 	for _, g := range append(run.listGroups(), run.pings...) {
 		if len(g.stages) > 0 {
 			timers[g.baseKey()] = g.timer.Load()

@@ -11,6 +11,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
@@ -335,7 +336,7 @@ func TestAcknowledgedAfterEscalation(t *testing.T) {
 }
 
 func TestStages(t *testing.T) {
-	got := dispatcher.Stages(map[string]config.Policy{
+	got := escalation.Stages(map[string]config.Policy{
 		"a": {Escalate: []config.Step{{After: minute, To: "b"}, {After: time.Hour, To: "c"}}, Fallback: &config.Fallback{After: sec, To: "b"}},
 		"b": {Escalate: []config.Step{{After: minute, To: "c"}}, Fallback: &config.Fallback{After: sec, To: "d"}},
 		"d": {Fallback: &config.Fallback{After: sec, To: "e"}},

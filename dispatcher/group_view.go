@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/notify"
-	"tocsin/dispatcher/rotation"
 	"tocsin/dispatcher/tracing"
 	"tocsin/fsm/model"
 )
@@ -43,9 +43,9 @@ type view struct {
 	// resolved.
 	kept, outlived model.AlertSet
 	// timer is the escalation timer. It is stopped in a group that does not escalate.
-	timer timer
+	timer escalation.Timer
 	// shifts holds the current shift of each rotation that the group reaches.
-	shifts map[string]rotation.Shift
+	shifts escalation.Shifts
 	// assumedTick is set only in a forecast. It is the group's next tick, on the monotonic clock.
 	assumedTick time.Time
 	// keep holds the hashes of resolved alerts that were withheld from an integration, so the group
@@ -163,8 +163,8 @@ func (v *view) ackedUntil(firing model.AlertSet) time.Time {
 	return first
 }
 
-// isAcked reports whether an alert of the view is acknowledged.
-func (v *view) isAcked(h model.AlertHash) bool { return !v.ackedUntil(model.AlertSet{h}).IsZero() }
+// IsAcked reports whether an alert of the view is acknowledged.
+func (v *view) IsAcked(h model.AlertHash) bool { return !v.ackedUntil(model.AlertSet{h}).IsZero() }
 
 // find returns the view's alert with hash h, or nil.
 func (v *view) find(h model.AlertHash) *viewedAlert {

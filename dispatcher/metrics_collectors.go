@@ -1,13 +1,13 @@
 package dispatcher
 
 import (
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/escalation"
 	"tocsin/fsm/model"
 )
 
@@ -168,13 +168,13 @@ func (x extensionCollector) Collect(ch chan<- prometheus.Metric) {
 	waiting, held := make(map[string]float64), make(map[string]float64)
 	for _, g := range run.listGroups() {
 		t := g.lastTimer()
-		waiting[g.route.Receiver] += boolToFloat(t.running())
+		waiting[g.route.Receiver] += boolToFloat(t.Running())
 		for _, d := range g.deliveries {
 			held[d.key.Receiver] += boolToFloat(d.limited.Load())
 		}
 	}
 	for receiver, policy := range run.setup.Extensions.Receivers {
-		if slices.ContainsFunc(run.stages[receiver], escalates) {
+		if escalation.Escalates(run.stages[receiver]) {
 			gauge(unacknowledgedDesc, waiting[receiver], receiver)
 		}
 		if policy.Limit != nil {

@@ -6,6 +6,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -70,13 +71,13 @@ func (d *Dispatcher) Outlook(v *GroupView) []Outlook {
 }
 
 // memberOnCall returns the stage of the member who is on call for the route's receiver, or nil.
-func (f *forecast) memberOnCall() *Stage {
+func (f *forecast) memberOnCall() *escalation.Stage {
 	g := f.group
 	if g.run.setup.Extensions.Receivers[g.route.Receiver].Rotation == nil {
 		return nil
 	}
 	member := g.run.shiftAt(g.route.Receiver, f.now).Member
-	if i := slices.IndexFunc(g.stages, func(s Stage) bool { return s.Receiver == member }); i >= 0 {
+	if i := slices.IndexFunc(g.stages, func(s escalation.Stage) bool { return s.Receiver == member }); i >= 0 {
 		return &g.stages[i]
 	}
 	return nil
@@ -84,9 +85,9 @@ func (f *forecast) memberOnCall() *Stage {
 
 // Escalation is the outlook for one stage of a group.
 type Escalation struct {
-	Stage Stage
+	Stage escalation.Stage
 	// Trigger is the trigger that will hold first if nothing changes, or nil if none will.
-	Trigger  *Trigger
+	Trigger  *escalation.Trigger
 	Outlooks []Outlook
 }
 
@@ -103,8 +104,8 @@ func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 			continue
 		}
 		e := Escalation{Stage: *s, Outlooks: f.stageOutlooks(s)}
-		if o := f.openings[s]; !o.at.IsZero() {
-			e.Trigger = &o.trigger
+		if o := f.openings[s]; !o.At.IsZero() {
+			e.Trigger = &o.Trigger
 		}
 		all = append(all, e)
 	}
@@ -165,47 +166,49 @@ func (f *forecast) predictOpenings() {
 	f.timer = g.lastTimer()
 	v := f.viewAt(f.tick)
 	f.timer = v.timer
-	if g.escalates && !f.timer.running() {
+	if g.escalates && !f.timer.Running() {
 		if resumed := f.firstWithTimer(); resumed != nil {
 			v, f.timer = resumed, resumed.timer
 		}
 	}
-	f.openings, f.reopenings = make(map[*Stage]opening), make(map[*Stage]time.Time)
-	handover := v.nextHandover()
+	f.openings, f.reopenings = make(map[*escalation.Stage]escalation.Opening), make(map[*escalation.Stage]time.Time)
+	handover := v.shifts.NextHandover()
 	if !handover.IsZero() {
-		f.horizon = f.viewAt(handover).nextHandover()
+		f.horizon = f.viewAt(handover).shifts.NextHandover()
 	}
+	policy := v.policy()
+	policy.Timer = f.timer
 	for i := range g.stages {
 		s := &g.stages[i]
-		o, known := s.opening(v, &f.timer, v.firing), v.tick
-		if (s.DependsOnShift() || v.watchesRotation(s)) && (o.at.IsZero() || !f.wall(o.at).Before(handover)) {
+		o, known := policy.Opening(s, v.firing), v.tick
+		if (s.DependsOnShift() || v.shifts.WatchedBy(s)) && (o.At.IsZero() || !f.wall(o.At).Before(handover)) {
 			next := f.viewAt(handover)
-			o, known = s.opening(next, &next.timer, next.firing), next.tick
+			o, known = next.policy().Opening(s, next.firing), next.tick
 		} else if s.DependsOnShift() {
 			f.predictReopening(s, f.viewAt(handover))
 		}
-		if !o.at.IsZero() {
-			o.at = later(o.at, known) // the group does not know of the opening any sooner
-			f.extraTicks = append(f.extraTicks, f.wall(o.at))
+		if !o.At.IsZero() {
+			o.At = later(o.At, known) // the group does not know of the opening any sooner
+			f.extraTicks = append(f.extraTicks, f.wall(o.At))
 		}
 		f.openings[&g.stages[i]] = o
 	}
 	// Each handover before the next repeat moves the ticks.
 	const maxHandovers = 100
-	for at, n := f.viewAt(f.tick).nextHandover(), 0; !at.IsZero() && n < maxHandovers; n++ {
+	for at, n := f.viewAt(f.tick).shifts.NextHandover(), 0; !at.IsZero() && n < maxHandovers; n++ {
 		if f.extraTicks = append(f.extraTicks, at); at.Sub(f.tick) > g.route.RepeatInterval {
 			break
 		}
-		at = (&view{shifts: g.shiftsAt(at)}).nextHandover()
+		at = g.shiftsAt(at).NextHandover()
 	}
 	slices.SortFunc(f.extraTicks, time.Time.Compare)
 }
 
 // predictReopening finds when a stage that opens in this shift opens again in the next, which begins
 // with the view next. A member's own steps start over then, even if that member stays on call.
-func (f *forecast) predictReopening(s *Stage, next *view) {
-	if o := s.opening(next, &next.timer, next.firing); o.at.After(next.tick) {
-		f.reopenings[s], f.extraTicks = f.wall(o.at), append(f.extraTicks, f.wall(o.at))
+func (f *forecast) predictReopening(s *escalation.Stage, next *view) {
+	if o := next.policy().Opening(s, next.firing); o.At.After(next.tick) {
+		f.reopenings[s], f.extraTicks = f.wall(o.At), append(f.extraTicks, f.wall(o.At))
 	}
 }
 
@@ -215,7 +218,7 @@ func (f *forecast) firstWithTimer() *view {
 		isDue := func(d *delivery) bool {
 			return d.isFirstLine(f.viewAt(at)) && f.predict(new(Outlook), d, new(f.baseOf(d)), at, false)
 		}
-		if v := f.viewAt(at); v.timer.running() && (f.isTick(at) || slices.ContainsFunc(f.group.deliveries, isDue)) {
+		if v := f.viewAt(at); v.timer.Running() && (f.isTick(at) || slices.ContainsFunc(f.group.deliveries, isDue)) {
 			return v
 		}
 	}
@@ -226,7 +229,7 @@ func (f *forecast) firstWithTimer() *view {
 func (f *forecast) wall(at time.Time) time.Time { return f.now.Add(at.Sub(f.monoNow)) }
 
 // stageOutlooks returns the outlooks of stage s, or those of the route's receiver if s is nil.
-func (f *forecast) stageOutlooks(s *Stage) (all []Outlook) {
+func (f *forecast) stageOutlooks(s *escalation.Stage) (all []Outlook) {
 	pausedUntil := f.group.dispatcher.PausedUntil()
 	for _, d := range f.group.deliveries {
 		if d.stage != s {
@@ -255,11 +258,11 @@ type forecast struct {
 	// timer is the escalation timer, which may start in the future. openings says when each stage
 	// opens. extraTicks lists the future openings and the first early tick on the wall clock, in
 	// ascending order. The group ticks at each of them, and counts its interval from there.
-	timer      timer
-	openings   map[*Stage]opening
+	timer      escalation.Timer
+	openings   map[*escalation.Stage]escalation.Opening
 	extraTicks []time.Time
 	// reopenings says when a stage opens again after the next handover, on the wall clock.
-	reopenings map[*Stage]time.Time
+	reopenings map[*escalation.Stage]time.Time
 	// horizon is the handover after the next, or zero. Nothing that depends on who is on call is
 	// predicted from then on.
 	horizon time.Time
@@ -290,7 +293,7 @@ func (f *forecast) outlook(d *delivery) Outlook {
 		Known: base.Must, Failures: int(base.Attempt), Sending: isForMessage(base.Claim, d.integration.SendResolved()),
 		ForwardTTL: d.forwardTTL(), Partner: d.partnerOutlook(&base),
 	}
-	o.OnCallOnly = d.isMember() && timeIn(base.Data, escalatedDatum, 0) == 0
+	o.OnCallOnly = d.stage.IsMember() && !escalation.WasEscalated(&base)
 	if o.Sending {
 		o.Node, o.SendingSince = base.Claim.Node, model.AtMillis(base.Claim.GrantedStamp).Time
 	} else if began, ok := d.dispatcher.longSends.startOf(d); ok { // without a quorum there is no claim
@@ -307,7 +310,7 @@ func (f *forecast) outlook(d *delivery) Outlook {
 		return o
 	}
 	times := f.candidateTimes(&base)
-	if opens := f.openings[d.stage].at; !opens.IsZero() {
+	if opens := f.openings[d.stage].At; !opens.IsZero() {
 		times = append(times, f.wall(opens))
 		if again, ok := f.reopenings[d.stage]; ok {
 			times = append(times, again)
@@ -347,7 +350,7 @@ func (f *forecast) predict(o *Outlook, d *delivery, base *model.Entry, at time.T
 		o.Next = later(o.Next, (e.Stamp + model.Millis(d.minGap(o.Reason, reminds))).Time())
 	}
 	// A message that has to wait beyond a handover may not be due any longer.
-	if handover := v.nextHandover(); d.stage != nil && d.stage.DependsOnShift() && !o.Next.Before(handover) {
+	if handover := v.shifts.NextHandover(); d.stage != nil && d.stage.DependsOnShift() && !o.Next.Before(handover) {
 		o.Next, o.Reason, o.Opens, o.Handover, o.MayWait = time.Time{}, model.ReasonNone, false, false, false
 		return f.predict(o, d, base, handover, true)
 	}
@@ -374,7 +377,7 @@ func (f *forecast) viewAt(at time.Time) *view {
 		i, f.views = len(f.views), append(f.views, v)
 	}
 	v := f.views[i]
-	v.timer = f.group.timerAt(v, f.timer)
+	v.timer = v.policy().NextTimer(f.timer)
 	return v
 }
 
@@ -405,7 +408,7 @@ func (f *forecast) candidateTimes(base *model.Entry) []time.Time {
 	if end := v.ackedUntil(v.firing); !end.IsZero() {
 		all = append(all, f.unmutedFrom(f.tickFrom(later(end, repeat))))
 	}
-	if at := v.nextHandover(); !at.IsZero() {
+	if at := v.shifts.NextHandover(); !at.IsZero() {
 		all = append(all, f.unmutedFrom(at))
 	}
 	for _, end := range f.silenceEnds() {

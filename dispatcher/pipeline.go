@@ -29,8 +29,7 @@ func (g *group) tick() {
 	g.dispatcher.metrics.countSuppressed(v.alerts)
 	v.span = g.traceTick(began, len(v.alerts))
 	if g.escalates {
-		prev := g.lastTimer()
-		v.timer = g.timerAt(v, prev.withMuted(v))
+		v.timer = g.nextTimer(v)
 	}
 	g.publish(v)
 	g.scheduleStages()
@@ -133,7 +132,6 @@ func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, re
 		s = d.withRechecked(v, s, recheck) // recheck_before_send.go
 	}
 	s = d.gateStage(v, s, base)  // escalation.go
-	s = d.remind(v, s, base)     // escalation_timer.go
 	s = d.gatePing(s, base)      // outgoing_ping.go
 	s = d.gateCloser(v, s, base) // incident_closer.go
 	s = d.keepIncidentOpen(s)    // resolve_muted.go

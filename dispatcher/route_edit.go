@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -84,7 +85,7 @@ func (run *configRun) scanLedger() {
 		name.Receiver, name.Group = entry.Key.Routed()
 		// Removing an escalation or a fallback moves the alerts away from its receiver, too.
 		dropped := name.Receiver != entry.Key.Receiver &&
-			!slices.ContainsFunc(run.stages[name.Receiver], func(s Stage) bool { return s.Receiver == entry.Key.Receiver })
+			!slices.ContainsFunc(run.stages[name.Receiver], func(s escalation.Stage) bool { return s.Receiver == entry.Key.Receiver })
 		// A change of an integration's identity has the same effect. That happens when another
 		// integration with the same destination is added or removed.
 		dropped = dropped || run.setup.Extensions.ClosesIncidents(entry.Key) && !run.setup.hasIntegration(entry.Key.Receiver, entry.Key.Integration) &&
@@ -245,7 +246,7 @@ func Inherit(e model.Entry, formerEntry *model.Entry, routes *route.Tree, alerts
 		}
 	}
 	if len(inherited) > 0 && len(e.Must) == 0 {
-		e.Stamp, e.Opened, e.Data = formerEntry.Stamp, formerEntry.Opened, withTimerData(e.Data, formerEntry.Data)
+		e.Stamp, e.Opened, e.Data = formerEntry.Stamp, formerEntry.Opened, escalation.WithTimerData(e.Data, formerEntry.Data)
 		e.TimerStart = max(e.TimerStart, formerEntry.TimerStart)
 	}
 	e.Must = e.Must.Union(model.NewAlertSet(inherited...))

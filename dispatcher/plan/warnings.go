@@ -8,9 +8,9 @@ import (
 
 	prommodel "github.com/prometheus/common/model"
 
-	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
@@ -59,7 +59,7 @@ func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
 
 // escalatedTo returns the receivers that a group would have been escalated to by now.
 func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
-	g, stages := ev.groups[key], dispatcher.Stages(ev.extensions().Receivers, key.receiver)
+	g, stages := ev.groups[key], escalation.Stages(ev.extensions().Receivers, key.receiver)
 	if g == nil || len(stages) == 0 {
 		return nil
 	}
@@ -72,12 +72,12 @@ func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
 			}
 		}
 	}
-	since := dispatcher.TimerStart(entries)
+	since := escalation.TimerStart(entries)
 	if since.IsZero() || !g.unacked {
 		return nil
 	}
 	waited := in.Now.Sub(since)
-	holds := func(t dispatcher.Trigger) bool { // a member's own steps count from the member's notification
+	holds := func(t escalation.Trigger) bool { // a member's own steps count from the member's notification
 		return !t.Fallback && !t.IsFirstLine() && t.After <= waited && ev.shift(in, t.Rotation).Member == t.Member && (t.OwnAfter == 0 || notified[t.Member])
 	}
 	for _, s := range stages {

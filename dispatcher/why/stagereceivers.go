@@ -9,6 +9,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
@@ -28,7 +29,7 @@ func (ex *Explainer) EscalatedTo(ledger iter.Seq[*model.Entry], matches func(rec
 		if recorded[[2]string{v.Receiver, v.LedgerKey}] {
 			return true
 		}
-		return slices.ContainsFunc(v.Stages, func(s dispatcher.Stage) bool { return matches(s.Receiver) }) &&
+		return slices.ContainsFunc(v.Stages, func(s escalation.Stage) bool { return matches(s.Receiver) }) &&
 			slices.ContainsFunc(ex.opts.Dispatcher.Escalations(v), func(e dispatcher.Escalation) bool {
 				return matches(e.Stage.Receiver) && wasTried(v, e.Outlooks)
 			})
@@ -49,7 +50,7 @@ func DescribePolicy(policies map[string]config.Policy, receiver string) (phrases
 	if r := policies[receiver].Rotation; r != nil {
 		phrases = append(phrases, fmt.Sprintf("rotates among %s every %s", strings.Join(r.Members, ", "), timeline.Span(r.Shift)))
 	}
-	for _, s := range dispatcher.Stages(policies, receiver) {
+	for _, s := range escalation.Stages(policies, receiver) {
 		for _, t := range s.Triggers {
 			if t.Member == s.Receiver {
 				continue // the rotation has its own phrase

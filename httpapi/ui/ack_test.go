@@ -10,6 +10,7 @@ import (
 	"golang.org/x/net/html"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/escalation"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -169,7 +170,7 @@ func TestAckLinkOfEscalation(t *testing.T) {
 	t.Parallel()
 	n := newNode()
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
-	n.groups[0].Stages = []dispatcher.Stage{{Receiver: "leads"}}
+	n.groups[0].Stages = []escalation.Stage{{Receiver: "leads"}}
 	n.escalations = []dispatcher.Escalation{{Stage: n.groups[0].Stages[0], Outlooks: []dispatcher.Outlook{{Last: now.Add(-24 * time.Hour)}}}}
 	const link = "/ack?receiver=leads&filter=alertname%3DDown"
 	n.page(t, link).expectText("form", "Nothing to acknowledge") // only an earlier firing was escalated

@@ -12,6 +12,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
@@ -183,7 +184,7 @@ func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
 // not shown, unless they have been notified or are about to be.
 func (vb *viewBuilder) stageCondition(e *dispatcher.Escalation) (when string, shown bool) {
 	t := e.Stage.Triggers[0]
-	i := slices.IndexFunc(e.Stage.Triggers, func(t dispatcher.Trigger) bool {
+	i := slices.IndexFunc(e.Stage.Triggers, func(t escalation.Trigger) bool {
 		return t.Rotation == "" || vb.running().OnCall[t.Rotation] == t.Member
 	})
 	if i >= 0 {

@@ -7,6 +7,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/escalation"
 	"tocsin/fsm/model"
 )
 
@@ -26,7 +27,7 @@ func newRotationNode() *node {
 
 func TestOnCall(t *testing.T) {
 	n := newRotationNode()
-	for _, s := range dispatcher.Stages(n.running.Policies, "team")[1:] {
+	for _, s := range escalation.Stages(n.running.Policies, "team")[1:] {
 		n.escalations = append(n.escalations, dispatcher.Escalation{Stage: s, Outlooks: []dispatcher.Outlook{{Integration: "email/2", Notified: true, OnCallOnly: true}}})
 	}
 	alerts := n.page(t, "/")

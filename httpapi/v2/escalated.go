@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/escalation"
 	"tocsin/fsm/model"
 )
 
@@ -16,7 +17,7 @@ func (a *API) escalationSources(f *receiverFilter) map[string]bool {
 	}
 	policies, sources := a.svc.Dispatcher.RunningConfig().Policies, make(map[string]bool)
 	for name := range policies {
-		if slices.ContainsFunc(dispatcher.Stages(policies, name), func(s dispatcher.Stage) bool { return f.matches(s.Receiver) }) {
+		if slices.ContainsFunc(escalation.Stages(policies, name), func(s escalation.Stage) bool { return f.matches(s.Receiver) }) {
 			sources[name] = true
 		}
 	}

@@ -1,0 +1,43 @@
+// Package escalation decides who is notified besides a route's receiver, and when: escalation
+// levels, fallback receivers and the members of rotations.
+//
+// # When an escalation is sent
+//
+// [Stages] turns the receivers' policies into one [Stage] for each additional receiver. A stage has
+// a [Trigger] for each way in which it is reached. It is open, and gets notifications, while the
+// group has a firing alert that is neither acknowledged nor muted, and one of its triggers holds:
+//
+//	level       the group's timer has run for the level's delay
+//	fallback    a message to the watched receiver has been undeliverable for the fallback's delay
+//	first line  the receiver is on call for the route's rotation
+//
+// The group's [Timer] starts with the first attempt to notify the first line, which is the route's
+// receiver or its member on call. It stops when all alerts are acknowledged or muted. When that ends,
+// the first line gets a reminder, the timer starts over, and every level applies again.
+//
+// A stage is notified each time that it opens, even if it knows all alerts. While it is open, it
+// gets new alerts and repeats like any receiver. While it is closed, it gets only the resolved
+// notifications of alerts that it knows.
+//
+// # Use
+//
+// The package is pure: it has no clock, locks or goroutines. The caller describes one tick of a
+// group in a [Group], and asks four questions:
+//
+//	NextTimer    since when has nobody acknowledged?
+//	NextOpening  when must the group tick again?
+//	Gate         may this receiver be notified, and must it be reminded?
+//	Record       what must the ledger remember about that message?
+//
+// # Rotations
+//
+// Each member of a rotation is a [Stage] whose trigger holds while the member is on call. A member
+// has ledger entries of their own, and a node that considers a member off call never takes back what
+// another node has sent. So nodes that disagree notify both members, and each of them once.
+//
+// The members of the route's own rotation are first line while on call: like the route's receiver,
+// they record the [Timer] and get its reminders. A handover does not restart the timer, so it never
+// delays an escalation. Only the new member's own steps count from the handover.
+//
+// The package upholds I22 and I27; see "tocsin help invariants".
+package escalation

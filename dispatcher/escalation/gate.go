@@ -1,0 +1,108 @@
+package escalation
+
+import (
+	"cmp"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// Gate says what a receiver may be sent. The zero Gate changes nothing.
+type Gate struct {
+	// Closed holds back new alerts and repeats.
+	Closed bool
+	// Relieved also holds back partly resolved notifications. They have the status firing, and would
+	// wake a member who is off call.
+	Relieved bool
+	// Reminder is the reason to notify alerts that the receiver already knows. AckedBy is the author
+	// of the acknowledgement, if the reason is ReasonAckEnded.
+	Reminder model.Reason
+	AckedBy  string
+}
+
+// Gate returns the gate of stage s, or of the route's receiver if s is nil, for a message about the
+// firing alerts. A stage is notified each time that it opens. The first line is notified at a
+// handover, and if the timer has stopped since its last notification and must run again.
+func (g *Group) Gate(s *Stage, known *model.Entry, firing model.AlertSet) (gate Gate) {
+	if s != nil {
+		o := g.Opening(s, firing)
+		switch shiftStart := g.Shifts.start(&o.Trigger); {
+		case !g.isOpen(&o):
+			return Gate{Closed: true, Relieved: g.Shifts.isRelieved(s, known)}
+		case o.Trigger.IsFirstLine():
+			if len(known.Must) > 0 && notifiedInShift(known, shiftStart) == 0 {
+				gate.Reminder = model.ReasonHandover
+			}
+		case len(known.Must) == 0 || escalatedAt(known) < max(g.causedAt(&o), shiftStart):
+			gate.Reminder = model.ReasonEscalatedAgain
+		}
+	}
+	if g.Shifts.IsFirstLine(s) && Escalates(g.Stages) && g.needsAck(firing) {
+		_, asOf := recordedTimer(known)
+		p := g.findPause(known.Must, asOf, &g.Timer)
+		gate.Reminder, gate.AckedBy = cmp.Or(p.reason, gate.Reminder), p.ackedBy
+	}
+	return gate
+}
+
+// Opening says when and why a stage opens.
+type Opening struct {
+	// At is on the monotonic clock. It is zero if the stage stays closed.
+	At      time.Time
+	Trigger Trigger
+}
+
+func (g *Group) isOpen(o *Opening) bool { return !o.At.IsZero() && !o.At.After(g.Tick.Mono) }
+
+// Opening returns when a stage opens for the firing alerts.
+func (g *Group) Opening(s *Stage, firing model.AlertSet) (first Opening) {
+	if !g.needsAck(firing) {
+		return first
+	}
+	for _, t := range s.Triggers {
+		since := g.Timer.start
+		switch {
+		case !g.Shifts.applies(t):
+			continue
+		case t.IsFirstLine():
+			return Opening{g.Tick.Mono, t}
+		case t.Fallback:
+			since = g.unreachedSince(&t)
+		case t.OwnAfter > 0 && g.Timer.Running():
+			since = later(since, g.ownStepsStart(&t).Add(t.OwnAfter-t.After))
+		}
+		if due := since.Add(t.After); !since.IsZero() && (first.At.IsZero() || due.Before(first.At)) {
+			first = Opening{due, t}
+		}
+	}
+	return first
+}
+
+// NextOpening returns the monotonic time at which the next stage opens or a shift ends, or the zero
+// time.
+func (g *Group) NextOpening() (next time.Time) {
+	if at := g.Shifts.NextHandover(); !at.IsZero() {
+		next = g.Tick.Mono.Add(at.Sub(g.Tick.Wall))
+	}
+	for i := range g.Stages {
+		if o := g.Opening(&g.Stages[i], g.Firing); o.At.After(g.Tick.Mono) {
+			next = earlier(next, o.At)
+		}
+	}
+	return next
+}
+
+// causedAt returns the wall-clock time at which the wait or the failure behind an opening began. A
+// stage that was last notified before that time is notified again.
+func (g *Group) causedAt(o *Opening) model.Millis {
+	if !o.Trigger.Fallback {
+		return g.Timer.since
+	}
+	since := g.wall(o.At.Add(-o.Trigger.After))
+	for _, to := range g.countedBy(&o.Trigger) {
+		if failing := to.Known.Failing; failing > 0 {
+			since = min(since, failing) // other nodes may have seen the failure earlier
+		}
+	}
+	return max(since, g.Timer.since)
+}

@@ -1,0 +1,126 @@
+package escalation
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// Group describes an alert group at one tick. It is not safe for concurrent use.
+type Group struct {
+	// Receiver, GroupWait and GroupInterval are those of the route.
+	Receiver                 string
+	GroupWait, GroupInterval time.Duration
+	Stages                   []Stage
+	Shifts                   Shifts
+	// Rebuilt is set if the group was built from existing alerts, as after a start or a reload.
+	Rebuilt bool
+
+	Tick, Now Instant
+	// AssumedTick is set only in a forecast. It is the group's next tick, on the monotonic clock.
+	AssumedTick time.Time
+
+	// Firing holds the unmuted firing alerts. Restored holds those of them that were not posted
+	// since the node started.
+	Firing, Restored model.AlertSet
+	Timer            Timer
+	Facts            Facts
+
+	cachedTargets []Target
+}
+
+// Instant is one moment on both clocks.
+type Instant struct{ Mono, Wall time.Time }
+
+// Facts provides the parts of a Group that are too expensive to collect for every question.
+type Facts interface {
+	// Alert returns an alert of the tick.
+	Alert(h model.AlertHash) (Alert, bool)
+	// IsAcked reads the current acknowledgements, not those at the tick (I22).
+	IsAcked(h model.AlertHash) bool
+	// WasMuted reports whether a mute of the alert is known to have ended after the given time.
+	WasMuted(h model.AlertHash, after time.Time) bool
+	// OldestStart returns the start of the oldest alert, or the tick if that is earlier.
+	OldestStart() model.Millis
+	// Targets returns all integrations of the route's receiver and of the stages.
+	Targets() []Target
+}
+
+// Alert is the state of an alert at the tick.
+type Alert struct {
+	StartsAt        time.Time
+	Resolved, Muted bool
+	// AckedBy and AckEnd describe the acknowledgement that ends last, even if it has ended.
+	AckedBy string
+	AckEnd  time.Time
+}
+
+// Target is one integration of one of the group's receivers. Its times are monotonic, or zero.
+type Target struct {
+	Receiver, Type string
+	// Stage is nil for the route's receiver.
+	Stage *Stage
+	// Known is what the integration has been notified of.
+	Known model.Entry
+	// FailingSince is when nodes began to try a message that is still undelivered. FailingElsewhere
+	// is set if another node's message has begun to fail since this node's last tick.
+	FailingSince     time.Time
+	FailingElsewhere bool
+	// RateLimited is set while a message waits for the rate limit. WaitedUntil is the end of the
+	// last wait for the rate limit or for the quorum.
+	RateLimited bool
+	WaitedUntil time.Time
+}
+
+func (g *Group) targets() []Target {
+	if g.cachedTargets == nil {
+		g.cachedTargets = g.Facts.Targets()
+	}
+	return g.cachedTargets
+}
+
+// targetsOf returns the targets of a receiver, in a new slice.
+func (g *Group) targetsOf(receiver string) (all []Target) {
+	for _, to := range g.targets() {
+		if to.Receiver == receiver {
+			all = append(all, to)
+		}
+	}
+	return all
+}
+
+func (g *Group) needsAck(alerts model.AlertSet) bool {
+	return slices.ContainsFunc(alerts, func(h model.AlertHash) bool { return !g.Facts.IsAcked(h) })
+}
+
+// maxClockSkew is how far apart two nodes' clocks may be before one counts as wrong.
+const maxClockSkew = model.Millis(60_000)
+
+func (g *Group) tickMillis() model.Millis { return model.MillisOf(g.Tick.Wall) }
+
+// monotonic converts a wall-clock time to the monotonic clock. A time in the future comes from a
+// wrong clock, and counts as now.
+func (g *Group) monotonic(at model.Millis) time.Time {
+	return earlier(g.Tick.Mono.Add(at.Time().Sub(g.Tick.Wall)), later(g.Tick.Mono, g.Now.Mono))
+}
+
+// wall converts a monotonic time to the wall clock.
+func (g *Group) wall(at time.Time) model.Millis {
+	return model.MillisOf(g.Tick.Wall.Add(at.Sub(g.Tick.Mono)))
+}
+
+// earlier returns the earlier of two times, where the zero time means never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

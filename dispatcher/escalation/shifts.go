@@ -1,0 +1,103 @@
+package escalation
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/rotation"
+	"tocsin/fsm/model"
+)
+
+// Shifts holds the current shift of each rotation that a group reaches.
+type Shifts map[string]rotation.Shift
+
+// NextHandover returns the wall-clock time at which the first shift ends, or the zero time.
+func (shifts Shifts) NextHandover() (next time.Time) {
+	for _, s := range shifts {
+		next = earlier(next, s.Until)
+	}
+	return next
+}
+
+// IsFirstLine reports whether s is the route's receiver, which is nil, or its member on call.
+func (shifts Shifts) IsFirstLine(s *Stage) bool {
+	return s == nil || slices.ContainsFunc(s.Triggers, func(t Trigger) bool { return t.IsFirstLine() && shifts.applies(t) })
+}
+
+// WatchedBy reports whether s is the fallback of one of the rotations.
+func (shifts Shifts) WatchedBy(s *Stage) bool {
+	return slices.ContainsFunc(s.Triggers, func(t Trigger) bool { return t.Fallback && shifts[t.From].Member != "" })
+}
+
+// applies reports whether a trigger can hold, given who is on call.
+func (shifts Shifts) applies(t Trigger) bool {
+	return t.Rotation == "" || shifts[t.Rotation].Member == t.Member
+}
+
+// start returns the start of the shift that a trigger depends on, or 0 if there is none.
+func (shifts Shifts) start(t *Trigger) model.Millis {
+	if t.Rotation == "" {
+		return 0
+	}
+	return model.MillisOf(shifts[t.Rotation].From)
+}
+
+// onCallFor returns a rotation for which the stage's receiver is on call, preferably the route's
+// own. It returns "" if there is none.
+func (shifts Shifts) onCallFor(s *Stage) (name string) {
+	for _, t := range s.Triggers {
+		if t.Member == s.Receiver && shifts.applies(t) && (name == "" || t.IsFirstLine()) {
+			name = t.Rotation
+		}
+	}
+	return name
+}
+
+// isRelieved reports whether the stage's receiver has handed the group over. That includes a former
+// first line who is now on call for an escalation, until that escalation happens.
+func (shifts Shifts) isRelieved(s *Stage, known *model.Entry) bool {
+	return !slices.ContainsFunc(s.Triggers, shifts.applies) || s.IsMember() && !shifts.IsFirstLine(s) && escalatedAt(known) == 0
+}
+
+// TakesOver reports whether s is a member on call who has not been notified in this shift, of a
+// group that was notified to another member.
+func (g *Group) TakesOver(s *Stage, known *model.Entry) bool {
+	if s == nil || notifiedInShift(known, model.MillisOf(g.Shifts[g.Receiver].From)) != 0 {
+		return false
+	}
+	return slices.ContainsFunc(g.targets(), func(other Target) bool {
+		return other.Stage != s && other.Stage.IsMember() && g.concerns(&other.Known)
+	})
+}
+
+// concerns reports whether e records a notification, or an attempt, about the group's alerts. The
+// entry of a member who is off call can be left over from an earlier incident.
+func (g *Group) concerns(e *model.Entry) bool {
+	return firstFailure(e) >= g.Facts.OldestStart() || slices.ContainsFunc(e.Must, func(h model.AlertHash) bool {
+		_, ok := g.Facts.Alert(h)
+		return ok
+	})
+}
+
+// ownStepsStart returns the monotonic time from which the own steps of a trigger's member count: the
+// first attempt to notify the member in this shift. Until that attempt, it is the tick.
+func (g *Group) ownStepsStart(trigger *Trigger) time.Time {
+	start, from := g.Tick.Mono, g.Shifts.start(trigger)
+	if !g.AssumedTick.IsZero() { // a forecast expects the attempt at the first tick of the shift
+		if s := g.Shifts[g.Receiver]; s.Member == trigger.Member {
+			from = max(from, model.MillisOf(s.From)) // a member of two rotations is notified again for the route's
+		}
+		start = earlier(start, later(g.AssumedTick, g.monotonic(from)))
+	}
+	for _, to := range g.targetsOf(trigger.Member) {
+		switch at := notifiedInShift(&to.Known, from); {
+		case at > model.MillisOf(g.Now.Wall)+maxClockSkew: // a wrong clock must not delay a step
+			return g.Timer.start
+		case at != 0:
+			start = earlier(start, g.Timer.start.Add(at.Time().Sub(g.Timer.since.Time())))
+		case !to.FailingSince.IsZero():
+			start = earlier(start, later(to.FailingSince, g.monotonic(from)))
+		}
+	}
+	return start
+}

@@ -1,0 +1,216 @@
+package escalation
+
+import (
+	"cmp"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// A group that escalates has one timer. It runs while the group has an alert that is neither
+// acknowledged nor muted, and it starts when the route's receiver is notified (I22). If that receiver
+// is a rotation, its member on call counts as part of it.
+//
+// Every notification to that receiver records the timer's start in the integration's data. So the
+// start reaches every place that the ledger entry does: overlays, backups and the partner cluster.
+// Nothing is written when the timer stops. Nodes can disagree about acknowledgements and silences,
+// and would then undo each other's writes. Instead, each node checks whether the alerts of the last
+// notification were acknowledged or muted since. If they were, the record is obsolete, and the
+// receiver is due a reminder, which records a new start.
+//
+// An attempt that fails records the start in Entry.TimerStart instead, because its reminder is still
+// due. Until the first attempt has ended there is no record, and a node counts from its own tick.
+
+// Timer is the escalation timer of a group, as of one tick. The zero Timer is stopped.
+type Timer struct {
+	// since is the start on the wall clock, or 0 if the timer is stopped. start is the same moment
+	// on the monotonic clock, so that a running timer ignores changes of the wall clock.
+	since model.Millis
+	start time.Time
+	// recorded is set if since comes from the ledger.
+	recorded bool
+	// firstTick is when the group first evaluated the timer since the last start or reload, or 0.
+	firstTick model.Millis
+	// stoppedAt is the last time at which this node knows that no alert needed an acknowledgement.
+	stoppedAt model.Millis
+	// mutedAt holds the last tick at which this node saw each alert muted by a cause that may leave
+	// no trace, such as a removed inhibition rule. The map is immutable.
+	mutedAt map[model.AlertHash]model.Millis
+}
+
+// Running reports whether some alert is waiting for an acknowledgement.
+func (t *Timer) Running() bool { return t.since != 0 }
+
+func (t *Timer) observed() bool { return t.firstTick != 0 }
+
+// WithMuted returns a copy of t that remembers the muted alerts of a tick. It forgets the alerts
+// that are neither muted nor firing.
+func (t *Timer) WithMuted(muted, firing model.AlertSet, tick model.Millis) Timer {
+	updated := *t
+	if len(t.mutedAt)+len(muted) == 0 {
+		return updated
+	}
+	updated.mutedAt = make(map[model.AlertHash]model.Millis, len(muted))
+	for h, at := range t.mutedAt {
+		if firing.Has(h) && at <= tick { // the clock may have been set back
+			updated.mutedAt[h] = at
+		}
+	}
+	for _, h := range muted {
+		updated.mutedAt[h] = tick
+	}
+	return updated
+}
+
+// NextTimer returns the timer for the tick, given the previous one.
+func (g *Group) NextTimer(prev Timer) Timer {
+	t := Timer{firstTick: cmp.Or(prev.firstTick, g.tickMillis()), stoppedAt: g.tickMillis(), mutedAt: prev.mutedAt}
+	if !Escalates(g.Stages) || !g.needsAck(g.Firing) {
+		return t
+	}
+	t.stoppedAt = g.lastStop(&prev)
+	var (
+		newest model.Entry  // has the latest record
+		tried  model.Millis // the first of the attempts that have failed
+		failed model.Millis // the latest start that such an attempt has recorded
+	)
+	limited, hasEntries := true, false
+	for _, to := range g.targets() {
+		if to.Stage != nil && !to.Stage.IsMember() {
+			continue
+		}
+		e, firstLine := to.Known, g.Shifts.IsFirstLine(to.Stage)
+		if firstLine || g.concerns(&e) { // the timer outlasts a handover
+			newest, tried, failed = newerRecord(&newest, &e), cmp.Or(tried, firstFailure(&e)), max(failed, e.TimerStart)
+		}
+		if firstLine {
+			// A notification that keeps failing returns to the queue.
+			limited, hasEntries = limited && to.RateLimited && to.FailingSince.IsZero(), true
+		}
+	}
+	if limited = limited && hasEntries; !hasEntries && g.Rebuilt { // there is no entry to record the start in
+		tried = min(g.Facts.OldestStart()+model.Millis(g.GroupWait.Milliseconds()), g.tickMillis())
+	}
+	since, asOf := recordedTimer(&newest)
+	obsolete := g.findPause(newest.Must, asOf, &t).stopped
+	if !obsolete {
+		t.since = since
+	}
+	if prev.Running() && !prev.recorded && tried == 0 {
+		prev = g.afterWait(prev)
+	}
+	lastedSince := func(since model.Millis) bool { return since != 0 && !g.findPause(g.Firing, since, &t).stopped }
+	if failed > asOf && lastedSince(failed) {
+		t.since = failed
+	}
+	switch {
+	case t.Running():
+		t.recorded, t.start = true, g.monotonic(t.since)
+		// If the record is far from the start that this node saw itself, some clock is wrong.
+		if prev.since == t.since || prev.Running() && !prev.recorded && t.start.Sub(prev.start).Abs().Milliseconds() > int64(maxClockSkew) {
+			t.start = prev.start
+		}
+	case limited && tried == 0: // the receiver has not been tried yet
+	case (!prev.recorded || !obsolete && tried != 0) && lastedSince(prev.since):
+		t.since, t.start = prev.since, prev.start
+	case !prev.observed() && lastedSince(tried):
+		t.since, t.start = tried, g.monotonic(tried)
+	case g.Firing.SubsetOf(g.Restored): // restored alerts wait for Prometheus to post them again
+	default:
+		t.since, t.start = g.tickMillis(), g.Tick.Mono
+		t = g.afterWait(t)
+	}
+	return t
+}
+
+// lastStop returns the value of stoppedAt for a tick at which the timer runs.
+func (g *Group) lastStop(prev *Timer) model.Millis {
+	switch {
+	case !prev.observed() && !g.Rebuilt:
+		// A new group had no alerts before these, whatever a restored ledger says. The margin allows
+		// for the sources' clocks, and for nodes that have notified the same alerts already.
+		return g.Facts.OldestStart() - maxClockSkew - model.Millis(g.GroupInterval.Milliseconds())
+	case prev.stoppedAt > g.tickMillis(): // the clock was set back
+		return 0
+	default:
+		return prev.stoppedAt
+	}
+}
+
+// afterWait returns t with its start postponed to the end of the last wait for a rate limit or for
+// the quorum. A notification that waits is sent between two ticks, and the timer starts then.
+func (g *Group) afterWait(t Timer) Timer {
+	for _, to := range g.targets() {
+		if at := to.WaitedUntil; at.After(t.start) && g.Shifts.IsFirstLine(to.Stage) {
+			t.since, t.start = g.wall(at), at
+		}
+	}
+	return t
+}
+
+// TimerStart returns the start of a group's escalation timer according to the entries of its
+// receiver's integrations, or the zero time. It assumes that no alert was acknowledged or muted
+// since the last notification.
+func TimerStart(entries []model.Entry) time.Time {
+	var (
+		newest        model.Entry
+		tried, failed model.Millis
+	)
+	for i := range entries {
+		newest, tried = newerRecord(&newest, &entries[i]), cmp.Or(tried, firstFailure(&entries[i]))
+		failed = max(failed, entries[i].TimerStart)
+	}
+	start, asOf := recordedTimer(&newest)
+	if failed > asOf {
+		start = failed
+	}
+	return model.AtMillis(cmp.Or(start, tried)).Time
+}
+
+// pause describes whether the timer has stopped at some time.
+type pause struct {
+	stopped bool
+	// reason is set if an alert needs an acknowledgement again. ackedBy is the author of the ended
+	// acknowledgement, if that is the reason.
+	reason  model.Reason
+	ackedBy string
+}
+
+// findPause reports whether the timer has stopped after asOf, when the given alerts were firing.
+// It has if some of them were acknowledged or muted since, and no other kept the timer running. An
+// alert that has just resolved keeps it running for its successors, so that a group whose alerts
+// are replaced still escalates. If t has seen the timer stopped, only an alert that has fired
+// throughout refutes that.
+func (g *Group) findPause(alerts model.AlertSet, asOf model.Millis, t *Timer) (p pause) {
+	if len(alerts) == 0 {
+		return p
+	}
+	after := asOf.Time()
+	handedOver, sawStop := false, t.stoppedAt >= asOf
+	for _, h := range alerts {
+		a, ok := g.Facts.Alert(h)
+		if !ok {
+			continue
+		}
+		switch {
+		case a.Muted, a.AckEnd.After(g.Tick.Wall):
+			p.stopped = true
+		case a.AckEnd.After(after) && a.AckEnd.After(a.StartsAt):
+			if p.stopped = true; !a.Resolved {
+				p.reason, p.ackedBy = model.ReasonAckEnded, a.AckedBy
+			}
+		case t.mutedAt[h] > asOf, g.Facts.WasMuted(h, after):
+			if p.stopped = true; !a.Resolved {
+				p.reason = cmp.Or(p.reason, model.ReasonUnmuted)
+			}
+		case a.Resolved:
+			handedOver = true
+		case a.AckEnd.After(after), sawStop && a.StartsAt.After(after): // the alert has fired again
+			p.stopped, p.reason = true, cmp.Or(p.reason, model.ReasonNewAlerts)
+		default:
+			return pause{}
+		}
+	}
+	p.stopped = sawStop || p.stopped && (p.reason != model.ReasonNone || !handedOver)
+	return p
+}
