@@ -139,8 +139,7 @@ func maxDeliveries(r *amconfig.Route, inherited string, integrations map[string]
 }
 
 // dryRunTemplates renders each template of the routes and receivers once for a sample alert, and
-// reports the first template that exceeds its budget. The templates of a team's file share one
-// budget, which limits the duration of the check.
+// reports the first template that exceeds its budget.
 //
 // The templates are taken from the parsed configuration instead of the YAML document, because the
 // document could hide a template by encoding it, for example as !!binary.
@@ -151,9 +150,7 @@ func (c *checker) dryRunTemplates(box *sandbox.Sandbox) {
 		if failed || seen[text] || !strings.Contains(text, "{{") || w.stopped() {
 			return
 		}
-		if seen[text] = true; !c.team {
-			data = sampleData()
-		}
+		seen[text] = true
 		if err := box.Check(w.ctx, text, data); errors.Is(err, sandbox.ErrBudget) {
 			failed = true
 			w.report(cmp.Or(findValue(w.doc.root, text), w.doc.root), "%v for one small alert; simplify it", err)

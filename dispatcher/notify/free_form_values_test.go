@@ -61,29 +61,6 @@ func TestLargePayloadStaysStructured(t *testing.T) {
 	}
 }
 
-// A payload that copies a large annotation many times must fall back. JSON writes some characters
-// as six bytes, so the budget applies to the encoded size. A team has a smaller budget.
-func TestCopiesOfALargeAnnotationFallBack(t *testing.T) {
-	const copied = "'{{ .CommonAnnotations.a }}', "
-	for _, c := range []struct{ name, receiver, annotation string }{
-		{"team", "db/r", strings.Repeat("x", 500_000)},
-		{"HTML", "r", `["` + strings.Repeat("<", 500_000) + `"]`},
-		{"line separators", "r", `["` + strings.Repeat("\u2028", 300_000) + `"]`},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			s := newFakeService(t, "webhook")
-			s.service.validate = func(*serviceRequest) string { return "" }
-			text := "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: '" + s.URL + "', payload: [" + strings.Repeat(copied, 24) + "]}]}]"
-			i, m := loadIntegrations(t, text, config.Options{})[0], kubernetesMessage(1)
-			m.Receiver = c.receiver
-			m.Alerts[0].Alert.Annotations = alert.NewAnnotations(map[string]string{"a": c.annotation})
-			if r := i.Send(t.Context(), m); r.Err != nil || !strings.Contains(r.Warning, "too expensive") {
-				t.Errorf("error %v, warning %.200q; want a fallback because of the budget", r.Err, r.Warning)
-			}
-		})
-	}
-}
-
 // Alertmanager renders the keys within a free-form value and of SNS attributes, but no others.
 func TestMapKeysStayLiteral(t *testing.T) {
 	const entry = "{'k{{ .Status }}': v}"

@@ -19,21 +19,8 @@ const unknownReason = "unknown"
 
 // RenderLabels executes the templates of the route labels for a group and its alerts, as
 // Alertmanager does. Labels whose templates fail are omitted from the result and reported in the
-// error. The template set must have a sandbox (see sandbox.New). All labels share one budget in it.
+// error. The template set must have a sandbox (see sandbox.New).
 func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
-	return r.renderLabels(tmpl, group, alerts, false)
-}
-
-// RenderListingLabels is like RenderLabels, but uses the much smaller budget for listings.
-func (r *Route) RenderListingLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
-	return r.renderLabels(tmpl, group, alerts, true)
-}
-
-// maxExceeded is the number of labels that may exceed the budget before the remaining templates are
-// skipped.
-const maxExceeded = 8
-
-func (r *Route) renderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert, listing bool) (map[string]string, error) {
 	if len(r.Labels) == 0 {
 		return nil, nil
 	}
@@ -48,20 +35,13 @@ func (r *Route) renderLabels(tmpl *template.Template, group alert.Labels, alerts
 	data := tmpl.Data(r.Receiver, toLabelSet(group), raw, unknownReason, upstreamAlerts...)
 	out := make(map[string]string, len(r.Labels))
 	var errs error
-	exceeded := 0
 	for _, p := range r.Labels {
 		if !strings.Contains(p.Value, "{{") {
 			out[p.Name] = p.Value
 			continue
 		}
-		if exceeded == maxExceeded {
-			continue
-		}
-		value, err := tmpl.ExecuteTextString(sandbox.RouteLabel(p.Name, listing), data)
+		value, err := tmpl.ExecuteTextString(sandbox.RouteLabel(p.Name), data)
 		if err != nil {
-			if errors.Is(err, sandbox.ErrBudget) {
-				exceeded++
-			}
 			errs = errors.Join(errs, fmt.Errorf("render route label %s: %w", p.Name, err))
 			continue
 		}

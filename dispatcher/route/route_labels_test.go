@@ -51,17 +51,15 @@ func TestRenderLabels(t *testing.T) {
 	}
 }
 
-func TestRouteLabelsHaveASmallBudget(t *testing.T) {
+func TestRunawayRouteLabelIsLeftOut(t *testing.T) {
 	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { sandbox.New(text, html, nil) })
 	if err != nil {
 		t.Fatal(err)
 	}
 	tmpl.ExternalURL = &url.URL{}
 	for name, text := range map[string]string{
-		"output":          `{{ printf "%9000s" "" }}`,
-		"output together": `{{ printf "%500s" "" }}`,
-		"memory":          `{{ len (printf "%900000s" "") }}`,
-		"steps":           `{{ range 20000 }}{{ end }}`,
+		"output": `{{ range 99 }}{{ printf "%900000s" "" }}{{ end }}`,
+		"steps":  `{{ range 99999999999 }}{{ end }}`,
 	} {
 		tree, err := route.New(&amconfig.Route{Receiver: "r", Labels: prommodel.LabelSet{
 			"a": `{{ printf "%4000s" "" }}`, "b": prommodel.LabelValue(text), "c": "{{ 1 }}", "static": "x",
@@ -69,7 +67,7 @@ func TestRouteLabelsHaveASmallBudget(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := tree.Root().RenderListingLabels(tmpl, alert.Labels{}, nil)
+		got, err := tree.Root().RenderLabels(tmpl, alert.Labels{}, nil)
 		if !errors.Is(err, sandbox.ErrBudget) || len(got) != 3 || got["c"] != "1" || len(got["a"]) != 4000 || got["static"] != "x" {
 			t.Errorf("%s: got %d labels and error %v, want ErrBudget and all labels but the expensive one", name, len(got), err)
 		}

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	htmltemplate "html/template"
 	"maps"
-	"runtime"
 	"strings"
 	"sync"
 	texttemplate "text/template"
 	"time"
-	"weak"
 
 	"github.com/prometheus/alertmanager/template"
 )
@@ -22,13 +20,9 @@ type Sandbox struct {
 	defined *texttemplate.Template
 	funcs   texttemplate.FuncMap
 
-	mu sync.Mutex // guards the maps
+	mu sync.Mutex // guards programs
 	// programs has idle programs for each text of the configuration.
 	programs map[source]*sync.Pool
-	// budgets has an entry for each message until its data is garbage collected.
-	budgets map[weak.Pointer[template.Data]]*budget
-	// lanes limit the expensive executions of each team. See execution.enterLane.
-	lanes map[string]chan struct{}
 }
 
 // source is a text and its escaping mode.
@@ -44,8 +38,6 @@ func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttem
 	s := &Sandbox{
 		defined: text, funcs: maps.Clone(texttemplate.FuncMap(template.DefaultFuncs)),
 		programs: make(map[source]*sync.Pool),
-		budgets:  make(map[weak.Pointer[template.Data]]*budget),
-		lanes:    make(map[string]chan struct{}),
 	}
 	maps.Copy(s.funcs, extra)
 	asText := func(text string, data *template.Data) (string, error) { return s.Render(text, false, data, nil) }
@@ -66,46 +58,29 @@ func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttem
 // Renderer executes one text with the given data.
 type Renderer = func(*template.Data) (string, error)
 
-// Render executes a text, which may be wrapped (see WrapAll). It charges the budget of the message
-// that the data belongs to. For a string of a free-form value, it returns JSON.
+// Render executes a text, which may be wrapped (see WrapAll). For a string of a free-form value,
+// it returns JSON.
 //
 // If the fit callback is not nil, Render passes it a function that executes the text, and returns
 // the callback's result. The callback may execute the text again with rearranged data,
 // and may shorten the output.
 func (s *Sandbox) Render(text string, html bool, data *template.Data, fit func(Renderer) (string, error)) (string, error) {
 	x := s.begin(context.Background(), data)
-	defer x.end()
 	text, isValue := unwrap(text)
 	if fit == nil {
 		fit = func(render Renderer) (string, error) { return render(data) }
 	}
 	out, err := fit(func(data *template.Data) (string, error) { return x.execute(source{text, html}, data) })
-	if err == nil && isValue {
-		out, err = x.toJSON(out)
+	if err != nil || !isValue {
+		return out, err
 	}
-	if err == nil && !html { // only email has HTML; the other services take JSON
-		err = x.chargeOutputBytes(escapeGrowth(out))
-	}
-	return x.chargeOutput(out, err)
+	return x.toJSON(out)
 }
 
-// routeLabel renders the named route label, whose value in the data is a template. The label may
-// use half of the remaining steps, so that one expensive label does not make the next one fail. In
-// a message, it is also limited to half of the remaining output.
-func (s *Sandbox) routeLabel(listing bool, name string, data *template.Data) (string, error) {
+// routeLabel renders the named route label, whose value in the data is a template.
+func (s *Sandbox) routeLabel(name string, data *template.Data) (string, error) {
 	x := s.begin(context.Background(), data)
-	defer x.end()
-	if x.budget.labels == nil {
-		x.budget.limitToLabels(listing)
-	}
-	defer func(steps, output int) { x.budget.stepLimit, x.budget.outputLimit = steps, output }(x.budget.stepLimit, x.budget.outputLimit)
-	x.budget.stepLimit -= (x.budget.stepLimit - x.budget.steps) / 2
-	if !listing {
-		x.budget.outputLimit -= (x.budget.outputLimit - x.budget.output) / 2
-	}
-	if err := x.step(stepsPerLabel); err != nil {
-		return "", err
-	}
+	x.labels = make(map[string]*string)
 	return x.routeLabel(name)
 }
 
@@ -114,14 +89,13 @@ func (s *Sandbox) routeLabel(listing bool, name string, data *template.Data) (st
 // error of ctx. Other failures depend on the data, so Check ignores them.
 func (s *Sandbox) Check(ctx context.Context, text string, data *template.Data) error {
 	x := s.begin(ctx, data)
-	defer x.end()
 	parsed, err := s.parse(text)
 	if err != nil {
 		return nil
 	}
 	for _, t := range parsed.Templates() {
 		if p, err := s.compile(parsed, t.Name(), false); err == nil {
-			_, _ = x.chargeOutput(x.run(p, data)) // only x.exceeded matters
+			_, _ = x.run(p, data) // only x.exceeded matters
 		}
 		if x.exceeded != nil {
 			return x.exceeded
@@ -130,49 +104,8 @@ func (s *Sandbox) Check(ctx context.Context, text string, data *template.Data) e
 	return ctx.Err()
 }
 
-// begin starts an execution. The caller must call its end method.
 func (s *Sandbox) begin(ctx context.Context, data *template.Data) *execution {
-	key := weak.Make(data)
-	s.mu.Lock()
-	b := s.budgets[key]
-	s.mu.Unlock()
-	if b == nil {
-		b = newBudget(data)
-		s.mu.Lock()
-		s.budgets[key] = b
-		s.mu.Unlock()
-		runtime.AddCleanup(data, s.forget, key)
-	}
-	return &execution{budget: b, sandbox: s, ctx: ctx, data: data, startedAt: time.Now()}
-}
-
-func (s *Sandbox) forget(key weak.Pointer[template.Data]) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.budgets, key)
-}
-
-// teamOf returns the team of a receiver, or "". A team's receivers are named "team/receiver".
-func teamOf(receiver string) string {
-	if team, _, ok := strings.Cut(receiver, "/"); ok {
-		return team
-	}
-	return ""
-}
-
-// lane returns the semaphore for the expensive executions of a receiver's team. Receivers without a
-// team share one wider lane.
-func (s *Sandbox) lane(receiver string) chan struct{} {
-	team, width := teamOf(receiver), 1
-	if team == "" {
-		width = max(2, runtime.GOMAXPROCS(0))
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.lanes[team] == nil {
-		s.lanes[team] = make(chan struct{}, width)
-	}
-	return s.lanes[team]
+	return &execution{sandbox: s, ctx: ctx, data: data, startedAt: time.Now()}
 }
 
 func (s *Sandbox) pool(src source) *sync.Pool {
@@ -186,16 +119,6 @@ func (s *Sandbox) pool(src source) *sync.Pool {
 
 // execute runs a text, reusing an idle program if there is one.
 func (x *execution) execute(src source, data *template.Data) (string, error) {
-	if err := x.step(1); err != nil {
-		return "", err
-	}
-	// Enter the lane before taking a program, or all of a team's messages would compile a long text
-	// at once.
-	if len(src.text) > cheapText && teamOf(x.data.Receiver) != "" {
-		if err := x.enterLane(); err != nil {
-			return "", err
-		}
-	}
 	pool := x.sandbox.pool(src)
 	p, _ := pool.Get().(*program)
 	if p == nil {
@@ -214,12 +137,10 @@ func (x *execution) execute(src source, data *template.Data) (string, error) {
 // maxErrorBytes limits the length of an error message, which can quote a value of any size.
 const maxErrorBytes = 1000
 
-// run executes p. Afterwards it refunds the memory that p was charged for, because by then only the
-// output is still in use.
 func (x *execution) run(p *program, data *template.Data) (string, error) {
-	allocated, depth := x.allocated, x.depth
+	depth := x.depth
 	p.x = x
-	defer func() { p.x, x.allocated, x.depth = nil, allocated, depth }()
+	defer func() { p.x, x.depth = nil, depth }()
 	out := output{x: x}
 	err := p.template.Execute(&out, data)
 	switch {
@@ -237,34 +158,20 @@ func (x *execution) run(p *program, data *template.Data) (string, error) {
 // routeLabel implements the template function routeLabels.
 func (x *execution) routeLabel(name string) (string, error) {
 	text := x.data.RouteLabels[name]
-	if x.budget.labels == nil || !strings.Contains(text, "{{") {
+	if x.labels == nil || !strings.Contains(text, "{{") {
 		return text, nil
 	}
-	if value, seen := x.budget.labels[name]; seen && value == nil {
+	if value, seen := x.labels[name]; seen && value == nil {
 		return "", fmt.Errorf("route label cycle detected at %s", name)
 	} else if seen {
 		return *value, nil
 	}
-	x.budget.labels[name] = nil
-	value, err := x.chargeOutput(x.execute(source{text: text}, x.data))
+	x.labels[name] = nil
+	value, err := x.execute(source{text: text}, x.data)
 	if err != nil {
-		delete(x.budget.labels, name)
+		delete(x.labels, name)
 		return "", err
 	}
-	x.budget.labels[name] = &value
+	x.labels[name] = &value
 	return value, nil
-}
-
-// output collects a template's output and charges for it.
-type output struct {
-	x    *execution
-	text strings.Builder
-}
-
-// Write implements io.Writer.
-func (o *output) Write(b []byte) (int, error) {
-	if err := o.x.allocate(len(b)); err != nil {
-		return 0, err
-	}
-	return o.text.Write(b)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	htmltemplate "html/template"
 	"reflect"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -77,7 +76,6 @@ func TestBudgetGrowsWithTheMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, text := range []string{`{{ template "email.default.html" . }}`, `{{ .Alerts.Firing | toJson }}`} {
 			data := newData(3000)
-			data.Receiver = "r" // a team's output is capped lower, though above the length limit of an email
 			if _, err := set.ExecuteHTMLString(wrapText(text), data); err != nil {
 				t.Errorf("%s: %v", text, err)
 			}
@@ -85,7 +83,7 @@ func TestBudgetGrowsWithTheMessage(t *testing.T) {
 	})
 }
 
-func TestExpensiveTemplatesFail(t *testing.T) {
+func TestRunawayTemplatesFail(t *testing.T) {
 	const big = `{{ $big := printf "%99999s" "" }}`
 	nested := func(open string, n int, body string) string {
 		return strings.Repeat(open, n) + body + strings.Repeat("{{ end }}", n)
@@ -98,31 +96,9 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 		"deep recursion":   nested("{{ if 1 }}", 500, `{{ template "" }}`),
 		"branching calls":  `{{ define "a" }}{{ if . }}{{ template "a" slice . 1 }}{{ template "a" slice . 1 }}{{ end }}{{ end }}{{ template "a" printf "%60s" "" }}`,
 		"doubling string":  `{{ $a := "x" }}{{ range 99 }}{{ $a = print $a $a }}{{ end }}`,
-		"doubling list":    `{{ $a := list }}{{ range 99 }}{{ $a = list $a $a }}{{ end }}{{ $a }}`,
-		"doubling dict":    `{{ $a := dict }}{{ range 99 }}{{ $a = dict "a" $a "b" $a }}{{ end }}{{ $a }}`,
-		"growing layout":   `{{ $a := "2" }}{{ $t := toDate "2" "22" }}{{ range 99 }}{{ $a = $t.Format $a }}{{ end }}`,
 		"repeated escapes": `{{ .Status` + strings.Repeat(" | toJson", 60) + ` }}`,
-		"eq":               big + `{{ eq $big` + strings.Repeat(" $big", 999) + ` }}`,
-		"piped lt":         big + `{{ range 999 }}{{ if $big | lt "" }}{{ end }}{{ end }}`,
-		"long key":         big + `{{ range 999 }}{{ index $.CommonLabels $big }}{{ end }}`,
-		"long literal":     `{{ range 999 }}{{ index $.CommonLabels "` + strings.Repeat("x", 99999) + `" }}{{ end }}`,
-		"long field":       `{{ range 999 }}{{ $.CommonLabels.` + strings.Repeat("x", 99999) + ` }}{{ end }}`,
-		"removed keys":     big + `{{ $l := stringSlice $big }}{{ range 999 }}{{ $_ := $.CommonLabels.Remove $l }}{{ end }}`,
-		"sorted keys":      big + `{{ $d := dict $big 1 }}{{ range 999 }}{{ range $d }}{{ end }}{{ end }}`,
 		"wide verb":        `{{ printf "%9999999s" "" }}`,
-		"padded list":      `{{ stringSlice` + strings.Repeat(` ""`, 1500) + ` | printf "%999999s" }}`,
-		"star":             `{{ printf "%*s" 999999 (list` + strings.Repeat(` ""`, 1500) + `) }}`,
-		"reused argument":  big + `{{ printf "` + strings.Repeat("%[1]s", 9999) + `" $big }}`,
 		"replacement":      big + `{{ reReplaceAll "" $big $big }}`,
-		"references":       big + `{{ reReplaceAll ".+" "` + strings.Repeat("$0", 9999) + `" $big }}`,
-		"quadratic search": big + `{{ reReplaceAll " *x| " "" $big }}`,
-		"long search":      big + `{{ match " {1000}x" $big }}`,
-		"large expression": `{{ match "` + strings.Repeat("a{1000}", 3000) + `" "" }}`,
-		"Unicode classes":  `{{ match "` + strings.Repeat(`\\pC`, 10900) + `" "" }}`,
-		"folded ranges":    `{{ match "(?i)[` + strings.Repeat("B-𞥂", 100) + `]" "" }}`,
-		"many groups":      `{{ match "` + strings.Repeat("(a?)", 5000) + `" "a" }}`,
-		"separator":        big + `{{ join $big (list` + strings.Repeat(" 1", 9999) + `) }}`,
-		"Join method":      `{{ $a := "x" }}{{ range 99 }}{{ $a = $.CommonLabels.Names.Join $a }}{{ end }}`,
 		"aliases":          `{{ "[&a" }} {{ printf "%099999d" 1 }}x` + strings.Repeat(",*a", 9999) + "]",
 		"aliases, suffix":  `{{ "[&a" }} {{ printf "%099999d" 1 }}x` + strings.Repeat(",*a", 9999) + "]\n---\n@",
 		"aliases, UTF-16":  `{{ "\xff\xfe[\x00&\x00a\x00 \x00x\x00,\x00*\x00a\x00]\x00" }}`,
@@ -142,52 +118,16 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 			})
 		})
 	}
-	set, s := newSet(t)
-	if _, err := s.Render(nested("{{ range 0 }}", 60, ""), true, newData(1), nil); !errors.Is(err, ErrBudget) {
-		t.Errorf("nested loops in HTML: error is %v, want ErrBudget", err)
-	}
+	set, _ := newSet(t)
 	const cycle = `{{ $a := append (list 1 2) 3 }}{{ append $a (append $a 0) }}`
 	if got, err := set.ExecuteTextString(wrapText(cycle), newData(1)); got != "[1 2 3 [1 2 3 0]]" {
 		t.Errorf("appending a list to itself gives %q, %v; want a list without a cycle", got, err)
 	}
-	for _, function := range []string{enterFunc + " -1 -1", textFunc + ` "" .`} {
+	for _, function := range []string{stepFunc + " -1", textFunc + ` "" .`} {
 		if _, err := set.ExecuteTextString(wrapText(" {{ "+function+" }}"), newData(1)); err == nil {
 			t.Errorf("a template can call %s", function)
 		}
 	}
-}
-
-func TestTextsOfAMessageShareTheBudget(t *testing.T) {
-	set, _ := newSet(t)
-	for _, text := range []string{`{{ printf "%600000s" "" }}`, `{{ range 300000 }}{{ end }}`} {
-		data := newData(1)
-		if _, err := set.ExecuteTextString(wrapText(text), data); err != nil {
-			t.Errorf("%s: %v", text, err)
-		}
-		if _, err := set.ExecuteTextString(wrapText(text), data); !errors.Is(err, ErrBudget) {
-			t.Errorf("%s, second time: error is %v, want ErrBudget", text, err)
-		}
-	}
-}
-
-func TestOnlyTheSameTeamWaitsForAnExpensiveTemplate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, s := newSet(t)
-		const expensive = `{{ printf "%600000s" "" }}`
-		running := s.begin(t.Context(), newData(1))
-		must(running.enterLane())
-		defer running.end()
-		otherTeam, began := newData(1), time.Now()
-		otherTeam.Receiver = "web/r"
-		_, otherErr := s.Render(expensive, false, otherTeam, nil)
-		_, cheapErr := s.Render(`{{ .Status }}`, false, newData(1), nil)
-		if otherErr != nil || cheapErr != nil || time.Since(began) > 0 {
-			t.Errorf("errors: another team's template %v, a cheap template %v, after %s; want no errors and no wait", otherErr, cheapErr, time.Since(began))
-		}
-		if _, err := s.Render(expensive, false, newData(1), nil); !errors.Is(err, ErrBudget) || time.Since(began) != executionTimeout {
-			t.Errorf("the same team's expensive template: error %v after %s, want ErrBudget after executionTimeout", err, time.Since(began))
-		}
-	})
 }
 
 func TestCheckEndsWithItsContext(t *testing.T) {
@@ -196,23 +136,6 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 	cancel()
 	if err := s.Check(ctx, `{{ range 99999999999 }}{{ end }}`, newData(1)); !errors.Is(err, context.Canceled) {
 		t.Errorf("Check() = %v, want context.Canceled", err)
-	}
-}
-
-func TestReplaceEachIsReplaceAll(t *testing.T) {
-	_, s := newSet(t)
-	for _, pattern := range []string{``, `a*`, `^a`, `(?m)^.`, `\b`, `\Ba`, `$`, `(?P<x>a)|(b)`, `(?i)A+?`, `é|`, `\Qa.`, `(?U)a.*`, `(?s).`, `\pL{2}`} {
-		for _, text := range []string{"", "a", "baaac", "aa ab\néa.\n\xffa"} {
-			x := s.begin(t.Context(), newData(1))
-			e, err := x.compileRegexp(pattern)
-			must(err)
-			const replacement = "<$0|${x}|$2>"
-			want := regexp.MustCompile(pattern).ReplaceAllString(text, replacement)
-			if got, err := x.replaceEach(e, replacement, text); got != want || err != nil {
-				t.Errorf("replaceEach(%q, %q) = %q, %v; want %q", pattern, text, got, err, want)
-			}
-			x.end()
-		}
 	}
 }
 
@@ -234,15 +157,4 @@ func TestWrapAll(t *testing.T) {
 	if !reflect.DeepEqual(original, build(text, text, text, "[&a x, *a]")) {
 		t.Error("WrapAll modified its argument")
 	}
-}
-
-func TestLongTextIsCompiledInTheLane(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, s := newSet(t)
-		data := newData(1)
-		s.lane(data.Receiver) <- struct{}{}
-		if _, err := s.Render("{{ 1 }}"+strings.Repeat(" ", cheapText), false, data, nil); !errors.Is(err, ErrBudget) {
-			t.Errorf("error is %v, want a timeout while the lane is taken", err)
-		}
-	})
 }

@@ -26,11 +26,8 @@ func wrapText(text string) string {
 
 // RouteLabel returns a template that renders the route label called name in the sandbox. The label
 // is taken from the data that the template is executed with. Every route label in the data is
-// itself a template, and is rendered at most once. Set listing when rendering for a list of groups,
-// which has a smaller budget.
-func RouteLabel(name string, listing bool) string {
-	return callTemplate(labelFunc+" "+strconv.FormatBool(listing), name)
-}
+// itself a template.
+func RouteLabel(name string) string { return callTemplate(labelFunc, name) }
 
 func callTemplate(function, text string) string {
 	return "{{ " + function + " " + strconv.Quote(text) + " . }}"
@@ -65,7 +62,7 @@ const (
 // shared with v.
 //
 // A value of type `any` is free-form: its map keys are templates, and its other strings render as JSON.
-// Do not pass such a value to Alertmanager, which would parse the JSON again outside the budget.
+// Do not pass such a value to Alertmanager, which would parse the JSON again.
 func WrapAll[T any](v T, useOf func(reflect.StructField) Use) T {
 	wrapped, _ := wrapper{useOf: useOf}.value(reflect.ValueOf(v))
 	out, _ := wrapped.Interface().(T)

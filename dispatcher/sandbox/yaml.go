@@ -31,17 +31,15 @@ const (
 
 // toJSON parses a template's output as YAML, as Alertmanager does for a free-form value, and
 // returns the value as JSON. A parsed value can be hundreds of times larger than its text, so
-// toJSON charges for it first, and the value does not outlive the execution's slot in its lane.
+// toJSON checks that first: the text may come from an alert, which anybody can post.
 func (x *execution) toJSON(text string) (string, error) {
-	if text == "" {
-		return "null", nil // even if the budget is spent: this is what replaces a failed value
-	}
+	const cheapMemory = 512 << 10
 	cost := parseCost(text)
 	if cost > cheapMemory && utf8.ValidString(text) && json.Valid([]byte(text)) {
 		return text, nil // parsing would only change its layout and the order of its keys
 	}
-	if err := x.chargeParse(text, cost); err != nil {
-		return "", err
+	if cost := withCopies(text, cost); cost > baseBytes && cost > float64(x.sizeLimit()) {
+		return "", x.fail("writes YAML that could need more than %d bytes of memory to parse", x.sizeLimit())
 	}
 	value, err := template.DeepCopyWithTemplate(text, func(s string) (string, error) { return s, nil })
 	if err != nil {
@@ -85,40 +83,20 @@ func inWord(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '/'
 }
 
-// chargeParse charges the text's parseCost, and the copies that the parser makes for aliases and
-// tag directives. It assumes the worst of both, because the parser cannot be interrupted.
-func (x *execution) chargeParse(text string, cost int) error {
-	const charsPerStep = 4
+// withCopies adds to a text's parseCost the copies that the parser makes for aliases and tag
+// directives. It assumes the worst of both, because the parser cannot be interrupted.
+func withCopies(text string, cost int) float64 {
 	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
-		return x.fail("writes UTF-16, which could hide YAML aliases")
+		return math.Inf(1) // UTF-16 could hide aliases
 	}
-	if err := x.allocateForParse(cost); err != nil {
-		return err
+	total := float64(cost)
+	if strings.Contains(text, "&") && strings.Contains(text, "*") { // every alias can double the value
+		total = math.Ldexp(total, countAliases(text))
 	}
 	if strings.Contains(text, "%TAG") { // every tag gets two copies of its directive's prefix
-		for range strings.Count(text, "!") {
-			if err := x.allocateForParse(3 * len(text)); err != nil {
-				return err
-			}
-		}
+		total += 3 * float64(len(text)) * float64(strings.Count(text, "!"))
 	}
-	if strings.Contains(text, "&") && strings.Contains(text, "*") {
-		for range countAliases(text) { // every alias can double the value
-			if err := x.allocateForParse(cost); err != nil {
-				return err
-			}
-			cost *= 2
-		}
-	}
-	return x.step(len(text) / charsPerStep)
-}
-
-// allocateForParse is like allocate, but its error says that YAML needs the memory.
-func (x *execution) allocateForParse(n int) error {
-	if n > x.budget.memoryLimit-x.allocated {
-		return x.fail("writes YAML that could need more than %d bytes of memory to parse", x.budget.memoryLimit)
-	}
-	return x.allocate(n)
+	return total
 }
 
 // countAliases returns an upper bound on the number of YAML aliases in the text. It ignores aliases

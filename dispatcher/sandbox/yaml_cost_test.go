@@ -21,10 +21,10 @@ func TestParseCostIsAnUpperBound(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		_, err := x.toJSON(text)
 		runtime.ReadMemStats(&after)
-		x.end()
+		cost := int(withCopies(text, parseCost(text)))
 		allocated := int(after.TotalAlloc - before.TotalAlloc)
-		if err != nil || allocated > x.allocated {
-			t.Errorf("%s: allocated %d bytes, but charged %d (error %v)", name, allocated, x.allocated, err)
+		if err != nil || allocated > cost {
+			t.Errorf("%s: allocated %d bytes, but estimated %d (error %v)", name, allocated, cost, err)
 		}
 	}
 }

@@ -2,11 +2,9 @@ package sandbox
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/prometheus/alertmanager/template"
 )
@@ -62,28 +60,15 @@ func TestValuesAreAlertmanagers(t *testing.T) {
 	_, s := newSet(t)
 	for _, text := range []string{"", " ", "a # b", "yes", "1.0", `"a"`, "a: [", `{"b": 1, "a": "<"}`, "{1: a, b: [&x c, *x]}", "\xff"} {
 		value, err := template.DeepCopyWithTemplate(text, func(s string) (string, error) { return s, nil })
-		must(err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		want, err := json.Marshal(value)
-		must(err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		if got, err := renderValue(s, text); got != string(want) || err != nil {
 			t.Errorf("%q renders as %s, %v; want %s", text, got, err, want)
 		}
 	}
-}
-
-// The text is cheap to render, and its parse is within the budget of one message.
-func TestParsingWaitsForTheLane(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, s := newSet(t)
-		text := denseYAML(1000)["flow maps"]
-		if _, err := renderValue(s, text); err != nil {
-			t.Fatal(err)
-		}
-		running := s.begin(t.Context(), newData(1))
-		must(running.enterLane())
-		defer running.end()
-		if _, err := renderValue(s, text); !errors.Is(err, ErrBudget) {
-			t.Errorf("with the lane taken, the error is %v, want ErrBudget", err)
-		}
-	})
 }
