@@ -39,8 +39,8 @@ func (v escapingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// unescaped returns the writer that an escapingWriter wraps. The terminal UI needs it to write its
-// own escape sequences, and so must sanitize untrusted text itself. Binary output needs it too.
+// unescaped returns the writer that an escapingWriter wraps. It is needed for binary output, and for
+// the escape sequences of the help topics.
 func unescaped(w io.Writer) io.Writer {
 	if v, ok := w.(escapingWriter); ok {
 		return v.Writer

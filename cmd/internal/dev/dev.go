@@ -136,7 +136,7 @@ func (d *demo) welcomeText(took time.Duration) string {
 	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n\n")
 	fmt.Fprintf(&b, "  export TOCSIN_ADDRESS=%s\n", strings.Join(addresses, ","))
 	for _, c := range []struct{ args, comment string }{
-		{"top", "watch the firing alerts"},
+		{"alert query", "list the firing alerts"},
 		{"why " + diskAlmostFull.name, "who was notified, and who is next"},
 		{"ack " + diskAlmostFull.name + ` -c "on it"`, "stop the escalation"},
 		{"silence add " + podCrashing.name + ` -d 10m -c "known"`, "mute alerts"},

@@ -77,7 +77,7 @@ func TestDemo(t *testing.T) {
 	}()
 
 	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
-	addresses := out.waitFor(t, `(?s)export TOCSIN_ADDRESS=(\S+,\S+,\S+)\n.*tocsin top.*tocsin why .*tocsin ack .*tocsin report`)[1]
+	addresses := out.waitFor(t, `(?s)export TOCSIN_ADDRESS=(\S+,\S+,\S+)\n.*tocsin alert query.*tocsin why .*tocsin ack .*tocsin report`)[1]
 	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu instance=`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
