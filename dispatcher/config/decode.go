@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	amconfig "github.com/prometheus/alertmanager/config"
-	yamlv2 "gopkg.in/yaml.v2"
+	yamlv2 "go.yaml.in/yaml/v2"
 	"gopkg.in/yaml.v3"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/alertmanager/matcher/compat"
 	commoncfg "github.com/prometheus/common/config"
 	prommodel "github.com/prometheus/common/model"
-	yamlv2 "gopkg.in/yaml.v2"
+	yamlv2 "go.yaml.in/yaml/v2"
 	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/notify"
