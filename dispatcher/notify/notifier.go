@@ -98,7 +98,6 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 	if values := newValueNotifier(n.upstream, conf, o); values != nil {
 		n.upstream = upstream.NewIntegration(values, conf.(upstream.ResolvedSender), name, 0, rc.Name)
 	}
-	keepSNSOrder(n.client, conf)
 	if c, ok := conf.(*slack.SlackConfig); ok {
 		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, templatesIn(reflect.ValueOf(c)), o}, c, name, 0, rc.Name)
 	}
