@@ -203,7 +203,8 @@ var misbehaviors = []misbehavior{
 	{name: "redirects a body that cannot be resent", http: redirects(307), only: cannotResend, fails: true, within: minute, wantError: "307"},
 	{name: "rotated secret", change: (*fakeService).rotate, skip: []string{"sns with the AWS client"}, within: 2 * sec, firstAttempt: true},
 	{name: "revoked token", change: (*fakeService).revoke, only: []string{"webhook with OAuth2", "wechat"}, within: 2 * sec, firstAttempt: true},
-	{name: "refused edit", http: refusesEdits, change: func(*fakeService) {}, sameGroup: true, only: []string{"jira", "slack with updates"}, within: 5 * minute, firstAttempt: true, wantError: "sent "},
+	{name: "refused edit", http: refusesEdits, change: func(*fakeService) {}, sameGroup: true, only: []string{"slack with updates"}, within: 5 * minute, firstAttempt: true, wantError: "sent "},
+	{name: "refused edit", http: refusesEdits, change: func(*fakeService) {}, sameGroup: true, only: []string{"jira"}, within: 5 * minute, fails: true, wantError: "cannot be edited"},
 	{name: "moved address", change: (*fakeService).move, within: 20 * sec},
 }
 

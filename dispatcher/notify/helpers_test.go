@@ -94,7 +94,18 @@ func newGroupSender(t *testing.T, config string, serve func(w http.ResponseWrite
 	return &groupSender{t: t, server: server, config: config}
 }
 
+// send is like try, but fails the test unless the notification is delivered.
 func (s *groupSender) send(reason model.Reason, severity string) notify.Result {
+	s.t.Helper()
+	r := s.try(reason, severity)
+	if r.Err != nil {
+		s.t.Fatalf("Send(%v) failed: %v", reason, r.Err)
+	}
+	return r
+}
+
+// try makes one attempt to send a notification about one alert.
+func (s *groupSender) try(reason model.Reason, severity string) notify.Result {
 	s.t.Helper()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "A", "severity": severity}))
 	m := message()
@@ -102,9 +113,6 @@ func (s *groupSender) send(reason model.Reason, severity string) notify.Result {
 	m.DeliveryID = fmt.Sprint("id", int(reason))
 	text := "route: {receiver: r}\nreceivers: [{name: r, " + s.config + ", send_resolved: true, http_config: {tls_config: {insecure_skip_verify: true}}}]}]"
 	r := loadIntegrations(s.t, text, toServer(s.server))[0].Send(s.t.Context(), m)
-	if r.Err != nil {
-		s.t.Fatalf("Send(%v) failed: %v", reason, r.Err)
-	}
 	s.data = r.Data
 	return r
 }

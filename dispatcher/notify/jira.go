@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,8 +19,8 @@ import (
 
 // jiraNotifier maintains one Jira issue per group. It creates the same issues as Alertmanager.
 // Unlike Alertmanager, it finds an issue by the key stored in the ledger, because Jira's search
-// lags behind its writes. It uses the search to find duplicates, and for groups without a stored
-// key, such as those imported from Alertmanager.
+// lags behind its writes. It uses the search only if there is no such issue, as for a group that was
+// imported from Alertmanager.
 type jiraNotifier struct {
 	conf    *jira.JiraConfig
 	client  *http.Client
@@ -29,10 +28,8 @@ type jiraNotifier struct {
 }
 
 const (
-	// issuesDatum holds the keys of the group's issues, separated by spaces, with the current one
-	// last. There are several only if Jira rejected an edit, or a lookup failed.
-	issuesDatum = openPrefix + "issues"
-	maxIssues   = 32
+	// issueDatum holds the key of the group's issue.
+	issueDatum = openPrefix + "issues"
 	// maxJiraResponse limits the bytes read from a response.
 	maxJiraResponse = 1 << 20
 )
@@ -76,11 +73,8 @@ type jiraSend struct {
 	render func(string) (string, error)
 	// label is the Jira label that identifies the group's issues.
 	label string
-	// plain is set if the full notification was rejected. Jira's rejections of optional steps are
-	// then ignored.
+	// plain is set if the full notification was rejected. Optional fields and steps are then left out.
 	plain bool
-	// hasNewAlerts is set if the notification has alerts that the issue does not show yet.
-	hasNewAlerts bool
 }
 
 // Notify implements upstream.Notifier.
@@ -91,11 +85,9 @@ func (n *jiraNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) ups
 	}
 	data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
 	store, _ := upstream.NflogStore(ctx)
-	reason, _ := upstream.NotificationReason(ctx)
 	s := &jiraSend{
 		jira: n, store: store, label: "ALERT{" + group.Hash() + "}", plain: data.RouteLabels[labelPlain] != "",
-		hasNewAlerts: reason == upstream.ReasonFirstNotification || reason == upstream.ReasonNewAlertsInGroup,
-		render:       func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
+		render: func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
 	}
 	if len(data.Alerts.Firing()) > 0 {
 		err = s.fire(ctx)
@@ -121,142 +113,64 @@ func (u jiraTransportError) Unwrap() error { return u.error }
 
 // fire updates the group's issue, reopens it, or creates one.
 func (s *jiraSend) fire(ctx context.Context) error {
-	lookupCtx := ctx
-	if s.hasNewAlerts {
-		var cancel context.CancelFunc
-		lookupCtx, cancel = optionalContext(ctx)
-		defer cancel()
+	issue, err := s.find(ctx, true)
+	switch {
+	case isJiraRejection(err): // a retry would not find the issue either
+		return s.create(ctx)
+	case err != nil:
+		return err
+	case issue == nil, issue.done() && !s.jira.shouldReopen(issue):
+		return s.create(ctx)
 	}
-	issue, err := s.find(lookupCtx, true)
-	if err != nil && (s.hasNewAlerts || s.plain && isJiraRejection(err)) {
-		// A second issue is better than none. Both are closed when the group resolves.
-		return s.create(ctx, s.issues())
+	s.store.SetStr(issueDatum, issue.Key)
+	if !issue.done() {
+		return s.edit(ctx, issue.Key)
+	}
+	// Reopen the issue before editing it, because many workflows forbid editing closed issues.
+	if err := s.transition(ctx, issue.Key, s.jira.conf.ReopenTransition); isJiraRejection(err) {
+		return s.create(ctx)
 	} else if err != nil {
 		return err
 	}
-	if issue == nil || issue.done() && !s.jira.shouldReopen(issue) {
-		return s.create(ctx, nil)
+	return s.editIfAllowed(ctx, issue.Key)
+}
+
+// resolve closes the group's issue, if it is open.
+func (s *jiraSend) resolve(ctx context.Context) error {
+	issue, err := s.find(ctx, false)
+	if err != nil || issue == nil {
+		return err
 	}
-	// Reopen the issue before editing it, because many workflows forbid editing closed issues.
+	s.store.SetStr(issueDatum, issue.Key)
 	if issue.done() {
-		if err := s.transition(ctx, issue.Key, s.jira.conf.ReopenTransition); isJiraRejection(err) {
-			return s.create(ctx, nil)
-		} else if err != nil {
+		return nil
+	}
+	// Edit first, because many workflows forbid editing closed issues.
+	if !s.plain {
+		if err := s.editIfAllowed(ctx, issue.Key); err != nil {
 			return err
 		}
 	}
-	if !slices.Contains(s.issues(), issue.Key) {
-		s.store.SetStr(issuesDatum, issue.Key)
-	}
-	if issue.done() {
-		s.tryEdit(ctx, issue.Key)
-		return nil
-	}
-	switch err := s.edit(ctx, issue.Key); {
-	case !isJiraRejection(err):
-		return err
-	case !s.plain:
-		return err
-	case s.hasNewAlerts:
-		return s.create(ctx, s.issues())
-	default:
-		return nil // the issue is open, and Result.Warning reports the rejection
-	}
+	return s.transition(ctx, issue.Key, s.jira.conf.ResolveTransition)
 }
 
-// tryEdit edits an issue whose transition is the notification. It only logs a failure.
-func (s *jiraSend) tryEdit(ctx context.Context, key string) {
-	ctx, cancel := optionalContext(ctx)
-	defer cancel()
-	if err := s.edit(ctx, key); err != nil {
+// editIfAllowed edits an issue whose transition is the notification. It only logs a rejection.
+func (s *jiraSend) editIfAllowed(ctx context.Context, key string) error {
+	err := s.edit(ctx, key)
+	if isJiraRejection(err) {
 		s.jira.options.Logger.Warn("Failed to edit a Jira issue", "issue", key, "err", maskError(err, attemptFrom(ctx)))
-	}
-}
-
-// resolve closes the group's issues. A failure to close one does not keep the others open.
-func (s *jiraSend) resolve(ctx context.Context) error {
-	keys := s.issues()
-	closed, err := s.resolveCurrent(ctx)
-	for _, key := range keys[:max(0, len(keys)-1)] {
-		if e := s.transition(ctx, key, s.jira.conf.ResolveTransition); e != nil && !isJiraRejection(e) && !isJiraOutage(err) {
-			err = e
-		}
-	}
-	if err == nil && closed != "" {
-		s.closeDuplicates(ctx, closed)
+		return nil
 	}
 	return err
 }
 
-// resolveCurrent closes the group's current issue. It returns the issue's key, or "" if no issue
-// was open.
-func (s *jiraSend) resolveCurrent(ctx context.Context) (string, error) {
-	keys, lookupCtx := s.issues(), ctx
-	if len(keys) > 0 {
-		var cancel context.CancelFunc
-		lookupCtx, cancel = optionalContext(ctx)
-		defer cancel()
-	}
-	issue, err := s.find(lookupCtx, false)
-	if len(keys) > 0 && (err != nil || issue == nil) {
-		// The stored key is enough to close the issue, even if Jira cannot read or find it.
-		key := keys[len(keys)-1]
-		switch closeErr := s.transition(ctx, key, s.jira.conf.ResolveTransition); {
-		case closeErr == nil:
-			s.store.SetStr(issuesDatum, key)
-			return key, nil
-		case !isJiraRejection(closeErr):
-			return "", closeErr
-		case lookupCtx.Err() != nil: // the issue may be closed already, and Jira only slow
-			issue, err = s.find(ctx, false)
-		}
-	}
-	if err != nil || issue == nil {
-		return "", err
-	}
-	s.store.SetStr(issuesDatum, issue.Key)
-	if issue.done() {
-		return "", nil
-	}
-	// Edit first, because many workflows forbid editing closed issues.
-	if !s.plain {
-		s.tryEdit(ctx, issue.Key)
-	}
-	return issue.Key, s.transition(ctx, issue.Key, s.jira.conf.ResolveTransition)
-}
-
-// closeDuplicates closes the group's other open issues. Such duplicates arise if the response to a
-// create request was lost, or if both sides of a partition created an issue. A failure here does
-// not fail the notification.
-func (s *jiraSend) closeDuplicates(ctx context.Context, closed string) {
-	if s.jira.conf.ResolveTransition == "" {
-		return
-	}
-	ctx, cancel := optionalContext(ctx)
-	defer cancel()
-	issues, err := s.searchAll(ctx, false)
-	for _, issue := range issues {
-		if issue.Key != closed {
-			err = errors.Join(err, s.transition(ctx, issue.Key, s.jira.conf.ResolveTransition))
-		}
-	}
-	if err != nil {
-		s.jira.options.Logger.Info("Failed to close duplicates of a Jira issue", "issue", closed)
-	}
-}
-
-func (s *jiraSend) issues() []string {
-	keys, _ := s.store.GetStr(issuesDatum)
-	return strings.Fields(keys)
-}
-
-// find returns the group's current issue, or nil.
+// find returns the group's issue, or nil.
 func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
-	keys := s.issues()
-	if len(keys) == 0 {
+	key, _ := s.store.GetStr(issueDatum)
+	if key == "" {
 		return s.search(ctx, firing)
 	}
-	url := s.jira.conf.APIURL.JoinPath("issue", keys[len(keys)-1])
+	url := s.jira.conf.APIURL.JoinPath("issue", key)
 	url.RawQuery = "fields=status,resolution,resolutiondate"
 	var issue jiraIssue
 	err := s.jira.call(ctx, http.MethodGet, url.String(), nil, &issue)
@@ -268,7 +182,7 @@ func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
 	}
 	// The issue was probably deleted, and the search may still list it.
 	found, err := s.search(ctx, firing)
-	if found != nil && s.plain && firing && slices.Contains(keys, found.Key) {
+	if found != nil && s.plain && firing && found.Key == key {
 		return nil, nil
 	}
 	return found, err
@@ -276,14 +190,6 @@ func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
 
 // search finds the issue by its label, with the same query as Alertmanager.
 func (s *jiraSend) search(ctx context.Context, firing bool) (*jiraIssue, error) {
-	issues, err := s.searchAll(ctx, firing)
-	if len(issues) == 0 {
-		return nil, err
-	}
-	return &issues[0], nil
-}
-
-func (s *jiraSend) searchAll(ctx context.Context, firing bool) ([]jiraIssue, error) {
 	project, err := s.render(s.jira.conf.Project)
 	if err != nil {
 		return nil, fmt.Errorf("render project: %w", err)
@@ -309,7 +215,10 @@ func (s *jiraSend) searchAll(ctx context.Context, firing bool) ([]jiraIssue, err
 	if err := s.jira.call(ctx, http.MethodPost, url, query, &found); err != nil {
 		return nil, fmt.Errorf("search for the issue: %w", err)
 	}
-	return found.Issues, nil
+	if len(found.Issues) == 0 {
+		return nil, nil
+	}
+	return &found.Issues[0], nil
 }
 
 // reopenWindow returns how long a closed issue can still be reopened, or 0 if issues are never
@@ -330,9 +239,8 @@ func (n *jiraNotifier) shouldReopen(issue *jiraIssue) bool {
 	return err != nil || time.Since(closed) <= n.reopenWindow()
 }
 
-// create creates an issue. It stores openKeys, followed by the new issue's key, as the group's
-// issues.
-func (s *jiraSend) create(ctx context.Context, openKeys []string) error {
+// create creates an issue, and stores its key.
+func (s *jiraSend) create(ctx context.Context) error {
 	fields, err := s.fields()
 	if err != nil {
 		return err
@@ -347,7 +255,7 @@ func (s *jiraSend) create(ctx context.Context, openKeys []string) error {
 	if err != nil && !errors.Is(err, errNotJSON) {
 		return fmt.Errorf("create issue: %w", err)
 	}
-	s.store.SetStr(issuesDatum, strings.Join(append(openKeys[max(0, len(openKeys)+1-maxIssues):], created.Key), " "))
+	s.store.SetStr(issueDatum, created.Key)
 	s.rememberFields(fields)
 	return nil
 }

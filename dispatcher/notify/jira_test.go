@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"tocsin/fsm/model"
@@ -21,8 +22,6 @@ type fakeJira struct {
 	rejectedField func(rejectPrefix, body string) string
 	// lastWrite is the body of the last accepted write to an issue.
 	lastWrite string
-	// searchResult is the JSON of the issues that a search returns.
-	searchResult string
 }
 
 func (p *fakeJira) serve(w http.ResponseWriter, r *http.Request, body string) {
@@ -36,7 +35,7 @@ func (p *fakeJira) serve(w http.ResponseWriter, r *http.Request, body string) {
 	_, _ = fmt.Sscanf(path, "issue/OPS-%d", &n)
 	switch transitions := strings.HasSuffix(path, "transitions"); {
 	case path == "search":
-		fmt.Fprintf(w, `{"issues":[%s]}`, p.searchResult)
+		fmt.Fprint(w, `{"issues":[]}`)
 	case path == "issue":
 		p.open, p.lastWrite = append(p.open, true), body
 		fmt.Fprintf(w, `{"key":"OPS-%d"}`, len(p.open)-1)
@@ -62,8 +61,12 @@ func newJiraSender(t *testing.T, version int, rejectPrefix, rejectBody string) (
 		}
 		return ""
 	}}
-	return p, newGroupSender(t, fmt.Sprintf(`jira_configs: [{api_url: 'https://jira/rest/api/%d', project: OPS, issue_type: Bug,
- labels: ['{{ .CommonLabels.severity }}'], fields: {team: db}, resolve_transition: Done, reopen_transition: Reopen, reopen_duration: 1h`, version), p.serve)
+	return p, newGroupSender(t, jiraConfig(version), p.serve)
+}
+
+func jiraConfig(version int) string {
+	return fmt.Sprintf(`jira_configs: [{api_url: 'https://jira/rest/api/%d', project: OPS, issue_type: Bug,
+ labels: ['{{ .CommonLabels.severity }}'], fields: {team: db}, resolve_transition: Done, reopen_transition: Reopen, reopen_duration: 1h`, version)
 }
 
 func TestJiraOpensAndCloses(t *testing.T) {
@@ -76,7 +79,6 @@ func TestJiraOpensAndCloses(t *testing.T) {
 		"search lags":    {"", "", 1, 1},
 		"search refused": {"POST search", "", 1, 1},
 		"field refused":  {"P", "team", 1, 1},
-		"edits refused":  {"PUT", "", 2, 2},
 		"reopen refused": {"POST issue/", `"open"`, 1, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -96,14 +98,50 @@ func TestJiraOpensAndCloses(t *testing.T) {
 	}
 }
 
-func TestJiraClosesDuplicates(t *testing.T) {
-	p, s := newJiraSender(t, 2, "", "")
+// New alerts that cannot be added to the issue are not delivered. The issue still closes and reopens.
+func TestJiraRefusesEdits(t *testing.T) {
+	p, s := newJiraSender(t, 2, "PUT", "")
 	s.send(model.ReasonFirst, "warning")
-	s.data = nil // the response was lost
-	s.send(model.ReasonFirst, "warning")
-	p.searchResult = `{"key":"OPS-0"},{"key":"OPS-1"}`
-	if s.send(model.ReasonAllResolved, "warning"); !slices.Equal(p.open, []bool{false, false}) {
-		t.Errorf("open = %v, want two closed issues", p.open)
+	if r := s.try(model.ReasonNewAlerts, "critical"); r.Err == nil || r.Retryable {
+		t.Errorf("new alerts: Send() = %+v, want a permanent failure", r)
+	}
+	if s.send(model.ReasonAllResolved, "critical"); !slices.Equal(p.open, []bool{false}) {
+		t.Errorf("open after the resolve = %v, want one closed issue", p.open)
+	}
+	if s.send(model.ReasonFirst, "critical"); !slices.Equal(p.open, []bool{true}) {
+		t.Errorf("open after firing again = %v, want one open issue", p.open)
+	}
+}
+
+// A request that fails during an outage is retried, and leads to no second issue.
+func TestJiraOutageIsRetried(t *testing.T) {
+	for _, failing := range []string{"/search", "fields=status", "PUT", "/transitions"} {
+		t.Run(failing, func(t *testing.T) {
+			p := &fakeJira{rejectedField: func(_, _ string) string { return "" }}
+			var down atomic.Bool
+			s := newGroupSender(t, jiraConfig(2), func(w http.ResponseWriter, r *http.Request, body string) {
+				if down.Load() && strings.Contains(r.Method+r.RequestURI, failing) {
+					w.WriteHeader(http.StatusServiceUnavailable)
+					return
+				}
+				p.serve(w, r, body)
+			})
+			retries := 0
+			for _, reason := range []model.Reason{model.ReasonFirst, model.ReasonNewAlerts, model.ReasonAllResolved, model.ReasonFirst} {
+				down.Store(true)
+				if r := s.try(reason, "critical"); r.Retryable {
+					retries++
+					down.Store(false)
+					s.send(reason, "critical")
+				}
+				if want := []bool{reason != model.ReasonAllResolved}; !slices.Equal(p.open, want) {
+					t.Errorf("open after %v = %v, want %v", reason, p.open, want)
+				}
+			}
+			if retries == 0 {
+				t.Error("no send asked for a retry")
+			}
+		})
 	}
 }
 

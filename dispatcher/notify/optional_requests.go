@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// optionalTimeout limits a request that a notification can do without, such as a lookup or an edit.
+// optionalTimeout limits a request that a notification can do without, such as an edit.
 // It is a third of the shortest deadline of an attempt.
 const optionalTimeout = 5 * time.Second
 

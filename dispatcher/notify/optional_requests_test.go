@@ -3,7 +3,6 @@ package notify_test
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,7 +12,6 @@ import (
 
 // A request that fails or hangs does not prevent the requests that open and close an incident.
 func TestOptionalRequestsDoNotStopNotification(t *testing.T) {
-	const jira = "jira_configs: [{api_url: 'https://jira/rest/api/2', project: OPS, issue_type: Bug, resolve_transition: Done, reopen_transition: Reopen, reopen_duration: 1h"
 	const slack = "slack_configs: [{api_url: 'https://slack.com/api/chat.postMessage', "
 	const first, resolved = model.ReasonFirst, model.ReasonAllResolved
 	var cases sync.WaitGroup // the hangs overlap, whatever the limit on parallel tests
@@ -22,9 +20,6 @@ func TestOptionalRequestsDoNotStopNotification(t *testing.T) {
 		config, failing string
 		reasons         []model.Reason
 	}{
-		"Jira edit":       {jira, "PUT", []model.Reason{first, resolved, first}},
-		"Jira search":     {jira, "/search", []model.Reason{first, resolved}},
-		"Jira read":       {jira, "fields=status", []model.Reason{first, resolved, first}},
 		"Opsgenie update": {"opsgenie_configs: [{api_key: k, update_alerts: true", "PUT", []model.Reason{first}},
 		"Slack edit":      {slack + "update_message: true", "chat.update", []model.Reason{first, resolved}},
 		"Slack reply":     {slack + "post_updates_to_thread: true", "thread_ts", []model.Reason{first, resolved}},
@@ -32,23 +27,18 @@ func TestOptionalRequestsDoNotStopNotification(t *testing.T) {
 		for _, status := range []int{0, 403, 500} { // 0 hangs
 			cases.Go(func() {
 				t.Run(fmt.Sprint(name, " ", status), func(t *testing.T) {
-					p := &fakeJira{rejectedField: func(_, _ string) string { return "" }}
 					s := newGroupSender(t, c.config, func(w http.ResponseWriter, r *http.Request, body string) {
 						switch fails := strings.Contains(r.Method+r.RequestURI+body, c.failing); {
 						case fails && status == 0:
 							<-r.Context().Done()
 						case fails:
 							w.WriteHeader(status)
-						case c.config == jira:
-							p.serve(w, r, body)
 						default:
 							fmt.Fprint(w, `{"ok":true,"ts":"1","channel":"C"}`)
 						}
 					})
 					for _, reason := range c.reasons {
-						if s.send(reason, "critical"); c.config == jira && slices.Contains(p.open, true) != (reason == first) {
-							t.Errorf("open after %v = %v", reason, p.open)
-						}
+						s.send(reason, "critical")
 					}
 				})
 			})
