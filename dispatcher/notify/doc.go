@@ -41,8 +41,8 @@
 //
 // Receivers often echo parts of a request in their errors, so secrets are masked before any text is
 // returned or logged. The secrets are collected from the requests that were actually sent
-// (secret_collect.go), and so include values from files and templates. Masking recognizes them in
-// any common encoding (secret_mask.go).
+// (secret_collect.go), and so include values from files and templates. Masking also recognizes them
+// if they are escaped, or encoded once in base64 or hex (secret_mask.go).
 //
 // The package upholds two invariants. Retries and takeovers have the same delivery ID (I3). A
 // Receiver is built from one configuration and never changes (I13). See "tocsin help invariants".

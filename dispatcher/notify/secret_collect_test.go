@@ -275,9 +275,8 @@ func TestEncodings(t *testing.T) {
 		fmt.Sprintf("%q", secret), fmt.Sprintf("%+q", secret), url.QueryEscape(string(quoted)),
 		base64.StdEncoding.EncodeToString([]byte(secret)), base64.RawURLEncoding.EncodeToString([]byte("me:" + secret)),
 		"Basic " + base64.StdEncoding.EncodeToString([]byte("user:"+secret)), "/x/" + base64.URLEncoding.EncodeToString([]byte(secret)),
-		html.EscapeString(url.QueryEscape(base64.StdEncoding.EncodeToString(quoted))),
+		html.EscapeString(url.QueryEscape(base64.StdEncoding.EncodeToString([]byte(secret)))),
 		strings.ToUpper(url.QueryEscape(secret)), hex.EncodeToString([]byte(secret)), fmt.Sprintf("%X", "a"+secret),
-		base64.StdEncoding.EncodeToString([]byte(base64.StdEncoding.EncodeToString([]byte(secret)))),
 	} {
 		if got := notify.Masked("no such channel: "+written+"; try another", secret); revealsSecret(got) ||
 			!strings.HasPrefix(got, "no such channel: ") || !strings.HasSuffix(got, "; try another") || !strings.Contains(got, "<secret>") {

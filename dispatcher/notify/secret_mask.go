@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"html"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -21,8 +22,7 @@ const (
 	maxMaskedBytes = 16 << 10
 )
 
-// mask returns text with the secrets replaced, in whichever encoding they appear. It truncates text
-// to maxMaskedBytes.
+// mask returns text with the secrets replaced. It truncates text to maxMaskedBytes.
 func (s secrets) mask(text string) string {
 	hidden := make([]bool, len(text))
 	hide := func(from, to int) {
@@ -34,7 +34,7 @@ func (s secrets) mask(text string) string {
 		text = text[:maxMaskedBytes]
 		hide(maxMaskedBytes-maxMaskedBytes/4, maxMaskedBytes) // the truncation may have split a secret
 	}
-	s.find(text, 2, hide)
+	s.find(text, hide)
 	var out strings.Builder
 	for i := range len(text) {
 		switch {
@@ -48,35 +48,13 @@ func (s secrets) mask(text string) string {
 }
 
 // find reports the byte range of each secret in the text to the hide callback. It finds secrets
-// verbatim and under up to four levels of escaping. It also searches base64 and hex encodings,
-// nested at most maxDepth deep.
-func (s secrets) find(text string, maxDepth int, hide func(from, to int)) {
+// verbatim, in base64 and in hex, under up to four levels of escaping.
+func (s secrets) find(text string, hide func(from, to int)) {
 	r := newMappedText(text)
 	for range 5 {
-		decoded, folded := string(r.text), foldText(string(r.text))
-		for secret := range s {
-			for from := 0; ; {
-				i := strings.Index(folded[from:], secret)
-				if i < 0 {
-					break
-				}
-				from += i + len(secret)
-				if len(secret) >= minEmbeddedLen || isWord(decoded, from-len(secret), from) {
-					hide(r.offsets[from-len(secret)], r.offsets[from])
-				}
-			}
-		}
-		if maxDepth > 0 {
-			for _, run := range base64Run.FindAllStringIndex(decoded, -1) {
-				if s.inBase64(decoded[run[0]:run[1]], maxDepth-1) {
-					hide(r.offsets[run[0]], r.offsets[run[1]])
-				}
-			}
-			for _, run := range hexRun.FindAllStringIndex(decoded, -1) {
-				if s.inHex(decoded[run[0]:run[1]], maxDepth-1) {
-					hide(r.offsets[run[0]], r.offsets[run[1]])
-				}
-			}
+		decoded := string(r.text)
+		for _, at := range slices.Concat(s.findVerbatim(decoded), s.findEncoded(decoded)) {
+			hide(r.offsets[at[0]], r.offsets[at[1]])
 		}
 		next := r.unescape()
 		if len(next.text) == len(r.text) {
@@ -84,6 +62,25 @@ func (s secrets) find(text string, maxDepth int, hide func(from, to int)) {
 		}
 		r = next
 	}
+}
+
+// findVerbatim returns the start and end of each secret in the text.
+func (s secrets) findVerbatim(text string) (found [][]int) {
+	folded := foldText(text)
+	for secret := range s {
+		for end := 0; ; {
+			i := strings.Index(folded[end:], secret)
+			if i < 0 {
+				break
+			}
+			start := end + i
+			end = start + len(secret)
+			if len(secret) >= minEmbeddedLen || isWord(text, start, end) {
+				found = append(found, []int{start, end})
+			}
+		}
+	}
+	return found
 }
 
 // foldText normalizes text for comparison without changing its length. It replaces plus signs with
@@ -114,33 +111,28 @@ func isAlphanumeric(c byte) bool {
 // base64Run matches the base64 encoding of four or more bytes, in either alphabet.
 var base64Run = regexp.MustCompile(`[0-9A-Za-z+/_-]{6,}={0,2}`)
 
-var standardAlphabet = strings.NewReplacer("-", "+", "_", "/", "=", "")
-
-// inBase64 reports whether a run of base64 contains a secret. The encoding may start in the middle
-// of the run, for example after a path segment.
-func (s secrets) inBase64(run string, maxDepth int) (found bool) {
-	run = standardAlphabet.Replace(run)
-	for skip := range 4 {
-		part := run[skip:]
-		if len(part)%4 == 1 { // not a valid base64 length
-			part = part[:len(part)-1]
-		}
-		if plain, err := base64.RawStdEncoding.DecodeString(part); err == nil {
-			s.find(string(plain), maxDepth, func(int, int) { found = true })
-		}
-	}
-	return found
-}
-
 // hexRun matches the hex encoding of four or more bytes.
 var hexRun = regexp.MustCompile(`[0-9A-Fa-f]{8,}`)
 
-// inHex reports whether a run of hex digits contains a secret, at either alignment.
-func (s secrets) inHex(run string, maxDepth int) (found bool) {
-	for skip := range 2 {
-		plain, _ := hex.DecodeString(run[skip:]) // decodes everything but a trailing odd digit
-		s.find(string(plain), maxDepth, func(int, int) { found = true })
+var standardAlphabet = strings.NewReplacer("-", "+", "_", "/", "=", "")
+
+// findEncoded returns the start and end of each run of base64 or hex that decodes to a text with a
+// secret. The encoding may start in the middle of a run, for example after a path segment, so it
+// tries each alignment.
+func (s secrets) findEncoded(text string) (found [][]int) {
+	search := func(runs *regexp.Regexp, alignments int, decode func(string) ([]byte, error)) {
+		for _, at := range runs.FindAllStringIndex(text, -1) {
+			run := standardAlphabet.Replace(text[at[0]:at[1]])
+			for skip := range alignments {
+				plain, _ := decode(run[skip:]) // decodes everything but a trailing odd digit
+				if len(s.findVerbatim(string(plain))) > 0 {
+					found = append(found, at)
+				}
+			}
+		}
 	}
+	search(base64Run, 4, base64.RawStdEncoding.DecodeString)
+	search(hexRun, 2, hex.DecodeString)
 	return found
 }
 
