@@ -35,8 +35,6 @@ type attempt struct {
 	proxySecrets secrets
 	// onlyRecipients restricts the email recipients. If it is empty, all recipients get the message.
 	onlyRecipients []string
-	// releaseRenderSlot releases the message's slot in the RenderLimiter. It is nil for a probe.
-	releaseRenderSlot func()
 	// redirectRefused is set if the receiver responded with a redirect that was not followed.
 	redirectRefused atomic.Bool
 	// notifier makes the requests.
@@ -194,13 +192,9 @@ func (att *attempt) guard(req *http.Request) *http.Request {
 	}))
 }
 
-// startConnecting releases the render slot, because rendering is over, and starts the connect
-// timeout. It can be called more than once per request: if the transport writes a request to an
-// idle connection that turns out to be dead, it retries on another.
+// startConnecting starts the connect timeout. It can be called more than once per request: if the
+// transport writes a request to an idle connection that turns out to be dead, it retries on another.
 func (att *attempt) startConnecting() {
-	if att != nil && att.releaseRenderSlot != nil {
-		att.releaseRenderSlot()
-	}
 	if att == nil || att.connectTimeout <= 0 || !att.observed {
 		return
 	}

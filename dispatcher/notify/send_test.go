@@ -8,9 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	upstream "github.com/prometheus/alertmanager/alert"
@@ -104,38 +102,4 @@ func TestTracingLayerIsFound(t *testing.T) {
 	if got := notify.Untraced(tracing.Transport(below)); got != below {
 		t.Errorf("Untraced() = %T, want the transport below the tracing layer", got)
 	}
-}
-
-// Large messages wait for a slot, and small ones do not. Hung notifiers delay neither for long.
-func TestLargeMessagesTakeTurns(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var started atomic.Int32
-		i := notify.NewFake(func(ctx context.Context, _ ...*upstream.Alert) (bool, error) {
-			started.Add(1)
-			<-ctx.Done()
-			return false, nil
-		}, slog.New(slog.DiscardHandler))
-		renderers := notify.NewRenderLimiter(2)
-		send := func(alerts int) {
-			m := kubernetesMessage(alerts)
-			m.RenderLimiter = renderers
-			go i.Send(t.Context(), m)
-		}
-		expectStartedAfter := func(d time.Duration, want int32) {
-			t.Helper()
-			time.Sleep(d)
-			if synctest.Wait(); started.Load() != want {
-				t.Errorf("%d sends have started, want %d", started.Load(), want)
-			}
-		}
-		for range 50 {
-			send(32)
-		}
-		expectStartedAfter(0, 1)
-		send(1)
-		expectStartedAfter(0, 2)
-		expectStartedAfter(50*time.Millisecond, 3)
-		expectStartedAfter(1950*time.Millisecond, 51)
-	})
 }
