@@ -64,7 +64,7 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 			n.conns.dialer = &dialer{override: func(context.Context, string, string) (net.Conn, error) { return nil, errDryRun }}
 			if n.transport != nil {
 				// This also bypasses the layers of http_config, so no OAuth 2.0 token is fetched.
-				n.transport.next, n.transport.traced = rec, rec
+				n.transport.next = rec
 			}
 			return n, nil
 		}},

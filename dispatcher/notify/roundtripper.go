@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"reflect"
 	"regexp"
 	"strconv"
 	"strings"
@@ -13,8 +12,6 @@ import (
 	"time"
 
 	commoncfg "github.com/prometheus/common/config"
-
-	"tocsin/dispatcher/tracing"
 )
 
 // idempotencyKey is the header that carries the delivery ID.
@@ -23,10 +20,7 @@ const idempotencyKey = "Idempotency-Key"
 // roundTripper wraps the transport of an integration. It adds the delivery ID, records and limits
 // responses, and checks redirects.
 type roundTripper struct {
-	// The traced field is Alertmanager's tracing transport, and the next field is the transport
-	// that it wraps. The tracing layer doubles the cost of a request even when tracing is disabled,
-	// so RoundTrip then bypasses it.
-	next, traced http.RoundTripper
+	next http.RoundTripper
 	// addsIdempotencyKey adds the delivery ID as a header.
 	addsIdempotencyKey bool
 	// statusInBody is set if a response's real status may be in its body.
@@ -57,7 +51,7 @@ type roundTripper struct {
 func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConfig) *roundTripper {
 	limitHeaders(n.client.Transport)
 	r := &roundTripper{
-		next: untraced(n.client.Transport), traced: n.client.Transport, current: &n.current,
+		next: n.client.Transport, current: &n.current,
 		updatesByPut: name == "opsgenie", hasButtons: name == "slack" || name == "telegram",
 		statusInBody: name == "msteams", queryAsForm: name == "pushover", statusDecides: !readsBody(name), oauth2: settings.OAuth2 != nil,
 	}
@@ -69,25 +63,8 @@ func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConf
 	return r
 }
 
-// untraced returns the transport below the tracing layer, or rt if there is none. As with clientOf,
-// this reads a private field, and a test fails if the field changes.
-func untraced(rt http.RoundTripper) http.RoundTripper {
-	if v := reflect.ValueOf(rt); v.Type().String() == "*otelhttp.Transport" {
-		if f := v.Elem().FieldByName("rt"); f.IsValid() {
-			if below, ok := accessible(f).Interface().(http.RoundTripper); ok {
-				return below
-			}
-		}
-	}
-	return rt
-}
-
 // RoundTrip implements http.RoundTripper.
 func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
-	next := r.next
-	if tracing.Enabled() {
-		next = r.traced
-	}
 	if r.isTeam {
 		req = withTeamMarker(req)
 	}
@@ -100,7 +77,7 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	att := attemptFrom(req.Context())
 	if att == nil {
 		if att = r.current.Load(); att == nil {
-			return next.RoundTrip(req)
+			return r.next.RoundTrip(req)
 		}
 		// Attach the attempt's context, so that the request is canceled with it.
 		req = req.WithContext(att.ctx)
@@ -128,7 +105,7 @@ func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		// the token request.
 		defer context.AfterFunc(ctx, func() { att.abort(context.Cause(ctx)) })()
 	}
-	resp, err := next.RoundTrip(req)
+	resp, err := r.next.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}

@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	upstream "github.com/prometheus/alertmanager/alert"
 	amnotify "github.com/prometheus/alertmanager/notify"
-	"github.com/prometheus/alertmanager/tracing"
 
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
@@ -93,13 +91,5 @@ func TestCanceled(t *testing.T) {
 	}, slog.New(slog.DiscardHandler))
 	if r := i.Send(ctx, message()); !errors.Is(r.Err, context.Canceled) || r.Reason != "contextCanceled" {
 		t.Errorf("Send() = %+v, want context.Canceled with the reason contextCanceled", r)
-	}
-}
-
-func TestTracingLayerIsFound(t *testing.T) {
-	t.Parallel()
-	below := new(http.Transport)
-	if got := notify.Untraced(tracing.Transport(below)); got != below {
-		t.Errorf("Untraced() = %T, want the transport below the tracing layer", got)
 	}
 }
