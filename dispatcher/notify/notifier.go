@@ -109,23 +109,16 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 // SDK requires the client's concrete type, so it cannot be wrapped in a roundTripper. With HTTP/2
 // and compression disabled, the connection's read limit also limits the response.
 func (n *notifier) adoptAWSClient() {
-	inner := accessible(reflect.ValueOf(&n.upstream).Elem().FieldByName("notifier")).Elem()
-	field := reflect.Indirect(inner).FieldByName("client")
-	if !field.IsValid() {
-		return
-	}
-	client, ok := accessible(field).Interface().(*awshttp.BuildableClient)
-	if !ok {
-		return
-	}
-	// With AWS_DEFAULTS_MODE set, the SDK reverts to its own dialer, which must check addresses
-	// too.
-	client = client.WithDialerOptions(func(d *net.Dialer) { d.Control = n.conns.dialer.base.Control })
-	accessible(field).Set(reflect.ValueOf(client.WithTransportOptions(func(t *http.Transport) {
-		t.DialContext, t.MaxResponseHeaderBytes, t.DisableCompression = n.conns.dial, maxHeaderBytes, true
-		t.Protocols, t.TLSNextProto, t.ForceAttemptHTTP2 = new(http.Protocols), nil, false
-		t.Protocols.SetHTTP1(true)
-	})))
+	editAWSClient(n.upstream, func(client *awshttp.BuildableClient) *awshttp.BuildableClient {
+		// With AWS_DEFAULTS_MODE set, the SDK reverts to its own dialer, which must check addresses
+		// too.
+		client = client.WithDialerOptions(func(d *net.Dialer) { d.Control = n.conns.dialer.base.Control })
+		return client.WithTransportOptions(func(t *http.Transport) {
+			t.DialContext, t.MaxResponseHeaderBytes, t.DisableCompression = n.conns.dial, maxHeaderBytes, true
+			t.Protocols, t.TLSNextProto, t.ForceAttemptHTTP2 = new(http.Protocols), nil, false
+			t.Protocols.SetHTTP1(true)
+		})
+	})
 }
 
 // filesReadOnce returns the secret files that Alertmanager's notifier reads once, at construction.

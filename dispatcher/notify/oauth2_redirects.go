@@ -16,8 +16,7 @@ var errTokenRedirect = errors.New("the token endpoint responded with a redirect,
 //
 // Prometheus's HTTP client builds the token client internally and has no option for redirects. The
 // proxy function is the only hook that sees each request, so this function replaces it with one
-// that rejects redirects. That needs a private field; as with clientOf, a test fails if the field
-// changes.
+// that rejects redirects.
 func forbidTokenRedirects(rc amconfig.Receiver) {
 	for _, name := range typeOrder {
 		for index := 0; name != "email" && configOf(rc, name, index) != nil; index++ {
@@ -29,8 +28,7 @@ func forbidTokenRedirects(rc amconfig.Receiver) {
 			settings := new(*shared)
 			settings.OAuth2 = new(*shared.OAuth2)
 			proxy := settings.OAuth2.Proxy()
-			field := reflect.ValueOf(&settings.OAuth2.ProxyConfig).Elem().FieldByName("proxyFunc")
-			accessible(field).Set(reflect.ValueOf(func(req *http.Request) (*url.URL, error) {
+			setProxyFunc(&settings.OAuth2.ProxyConfig, func(req *http.Request) (*url.URL, error) {
 				switch {
 				case req.Response != nil:
 					return nil, errTokenRedirect
@@ -38,7 +36,7 @@ func forbidTokenRedirects(rc amconfig.Receiver) {
 					return nil, nil
 				}
 				return proxy(req)
-			}))
+			})
 			reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig").Set(reflect.ValueOf(settings))
 		}
 	}

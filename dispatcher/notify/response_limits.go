@@ -3,7 +3,6 @@ package notify
 import (
 	"io"
 	"net/http"
-	"reflect"
 	"time"
 )
 
@@ -68,24 +67,4 @@ func readsBody(name string) bool {
 		return true
 	}
 	return false
-}
-
-// limitHeaders sets the header size limit of the transport underlying rt. Prometheus's HTTP client
-// has no option for it, so the transport is found by following the fields that hold a round
-// tripper.
-func limitHeaders(rt http.RoundTripper) {
-	if t, ok := rt.(*http.Transport); ok {
-		t.MaxResponseHeaderBytes = maxHeaderBytes
-		return
-	}
-	v := reflect.ValueOf(rt)
-	if v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
-		return
-	}
-	for n := range v.Elem().NumField() {
-		if f := v.Elem().Field(n); f.Type().Implements(reflect.TypeFor[http.RoundTripper]()) {
-			next, _ := accessible(f).Interface().(http.RoundTripper)
-			limitHeaders(next)
-		}
-	}
 }
