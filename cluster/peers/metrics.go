@@ -19,7 +19,7 @@ func (ps *Peers) Metrics() []prometheus.Collector {
 			alive, _ := ps.countVoters()
 			return ps.countFollowers(alive, ps.ListPeers())
 		}),
-		gauge("tocsin_cluster_rivals", "Number of reachable nodes that have this cluster's ID but belong to a second cluster.", func() int {
+		gauge("tocsin_cluster_split_brain_nodes", "Number of reachable nodes that have this cluster's ID but belong to a second cluster.", func() int {
 			return len(ps.splitClusterNodes())
 		}),
 		gauge("tocsin_cluster_left_behind", "Whether the cluster was recovered without this node, which therefore no longer takes part in it.", func() int {

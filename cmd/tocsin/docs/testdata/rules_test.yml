@@ -315,11 +315,11 @@ tests:
 - name: a node of the old members came back after a recovery
   interval: 1m
   input_series:
-  - { series: 'tocsin_cluster_rivals{job="tocsin",instance="a"}', values: '0x10 1x40' }
+  - { series: 'tocsin_cluster_split_brain_nodes{job="tocsin",instance="a"}', values: '0x10 1x40' }
   - { series: 'tocsin_cluster_left_behind{job="tocsin",instance="a"}', values: '0x50' }
-  - { series: 'tocsin_cluster_rivals{job="tocsin",instance="b"}', values: '0x50' }
+  - { series: 'tocsin_cluster_split_brain_nodes{job="tocsin",instance="b"}', values: '0x50' }
   - { series: 'tocsin_cluster_left_behind{job="tocsin",instance="b"}', values: '0x10 1x40' }
-  - { series: 'tocsin_cluster_rivals{job="tocsin",instance="c"}', values: '0x50' }
+  - { series: 'tocsin_cluster_split_brain_nodes{job="tocsin",instance="c"}', values: '0x50' }
   promql_expr_test:
   - { eval_time: 9m, expr: 'ALERTS{alertstate="firing"}', exp_samples: [] }
   - eval_time: 30m
