@@ -6,6 +6,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/httpapi/doctor"
 	"tocsin/httpapi/respond"
 )
 
@@ -32,7 +33,7 @@ func (a *API) getDoctor(c echo.Context) error {
 		return &apiError{http.StatusNotFound, errorBody{Error: "this node reports no facts"}}
 	}
 	respond.JSON(c.Response(), http.StatusOK, struct {
-		Nodes any `json:"nodes"`
+		Nodes []doctor.Response `json:"nodes"`
 	}{a.svc.Doctor(c.Request().Context())})
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"time"
 
+	"tocsin/cluster/partner"
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/history"
@@ -15,6 +16,7 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/doctor"
 	"tocsin/httpapi/ingest"
 )
 
@@ -69,11 +71,11 @@ type Services struct {
 	// Join makes this node join a cluster. It is idempotent.
 	Join    func(context.Context, model.JoinRequest) (model.JoinResult, error)
 	Backups Backups
-	// Doctor gathers the diagnostic facts of all nodes, as a value that encodes to a JSON array.
-	Doctor func(context.Context) any `backend:"optional"`
+	// Doctor gathers the diagnostic facts of all nodes.
+	Doctor func(context.Context) []doctor.Response `backend:"optional"`
 	// Partner returns the report for a partner cluster. The report is divided into buckets, and
 	// sums holds the checksums of the buckets that the partner already has.
-	Partner func(sums []byte) (any, error) `backend:"optional"`
+	Partner func(sums []byte) (*partner.Report, error) `backend:"optional"`
 
 	// Access control.
 
