@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/alertmanager/template"
 	"gopkg.in/yaml.v3"
 
-	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/sandbox"
 	"tocsin/fsm/model"
 )
@@ -50,7 +50,7 @@ func newTemplates() (*templates, error) {
 		return nil, fmt.Errorf("read Alertmanager's templates: %w", err)
 	}
 	t.set = set
-	t.sandbox = notify.AddFuncs(t.text, t.html)
+	t.sandbox = render.AddFuncs(t.text, t.html)
 	if err := t.markSubject(); err != nil {
 		return nil, fmt.Errorf("mark Alertmanager's subject: %w", err)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/alertmanager/template"
 
-	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/render"
 )
 
 // Nearly all of Alertmanager's default titles, from an email's subject to an incident's summary,
@@ -20,8 +20,8 @@ const (
 	subjectTemplate         = "__subject"
 	upstreamSubjectTemplate = "__subject_of_alertmanager"
 	markedSubject           = `{{ template "` + upstreamSubjectTemplate + `" . }}` +
-		`{{ with .RouteLabels.` + notify.LabelEscalationText + ` }} ({{ . }}){{ end }}` +
-		`{{ if .RouteLabels.` + notify.LabelDegraded + ` }} (sent without a quorum){{ end }}`
+		`{{ with .RouteLabels.` + render.LabelEscalationText + ` }} ({{ . }}){{ end }}` +
+		`{{ if .RouteLabels.` + render.LabelDegraded + ` }} (sent without a quorum){{ end }}`
 )
 
 // markSubject replaces Alertmanager's subject template with markedSubject.
@@ -48,7 +48,7 @@ func (t *templates) markSubject() error {
 // many warnings.
 func (t *templates) addWorstAlerts() error {
 	for _, service := range []string{"slack", "rocketchat"} {
-		name, text := service+".default.text", fmt.Sprintf("{{ %s %q . }}", notify.WorstFunc, service)
+		name, text := service+".default.text", fmt.Sprintf("{{ %s %q . }}", render.WorstFunc, service)
 		if _, err := t.text.New(name).Parse(text); err != nil {
 			return err
 		}

@@ -8,12 +8,13 @@ import (
 	"text/template/parse"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/render"
 )
 
 // addLayouts adds Tocsin's templates under their own names, so that any configuration can call
 // them.
 func (t *templates) addLayouts() error {
-	layouts, err := notify.Layouts()
+	layouts, err := render.Layouts()
 	if err != nil {
 		return err
 	}
@@ -35,12 +36,12 @@ func (t *templates) addLayouts() error {
 func (t *templates) useLayouts() error {
 	t.replaced = make(map[string]bool)
 	for layout := range t.builtin {
-		if name, ok := strings.CutPrefix(layout, notify.LayoutPrefix); ok && t.builtin[name] != nil && t.isUnchanged(name) {
+		if name, ok := strings.CutPrefix(layout, render.LayoutPrefix); ok && t.builtin[name] != nil && t.isUnchanged(name) {
 			t.replaced[name] = true
 		}
 	}
 	for name := range t.replaced {
-		if err := t.addTree(name, t.text.Lookup(notify.LayoutPrefix+name).Tree); err != nil {
+		if err := t.addTree(name, t.text.Lookup(render.LayoutPrefix+name).Tree); err != nil {
 			return err
 		}
 	}
@@ -54,7 +55,7 @@ func (t *templates) isUnchanged(name string) bool {
 	return d != nil && d.Tree == t.builtin[name] && !slices.ContainsFunc(callsOf(d), func(c call) bool { return !t.isUnchanged(c.name) })
 }
 
-// IsReplaced implements notify.Templates.
+// IsReplaced implements render.Templates.
 func (t *templates) IsReplaced(name string) bool { return t.replaced[name] }
 
 // findSummaryUsers records the templates that use a notification's summary, directly or through
@@ -81,7 +82,7 @@ func (t *templates) findSummaryUsers() {
 		switch {
 		case d.Tree == nil:
 		case d.Tree == t.builtin[d.Name()]: // printing these would slow down every load
-			if strings.HasPrefix(d.Name(), notify.LayoutPrefix) {
+			if strings.HasPrefix(d.Name(), render.LayoutPrefix) {
 				add(d.Name())
 			}
 		case notify.MentionsSummary(d.Root.String()):
@@ -91,7 +92,7 @@ func (t *templates) findSummaryUsers() {
 	t.summaryUsers = slices.Collect(maps.Keys(users))
 }
 
-// UsesSummary implements notify.Templates. It searches the texts instead of parsing them, because a
+// UsesSummary implements render.Templates. It searches the texts instead of parsing them, because a
 // false positive only wastes a summary.
 func (t *templates) UsesSummary(conf any) (uses bool) {
 	eachString(reflect.ValueOf(conf), "", func(_, text string) {

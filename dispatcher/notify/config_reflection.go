@@ -2,10 +2,11 @@ package notify
 
 import (
 	"reflect"
-	"strings"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	commoncfg "github.com/prometheus/common/config"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 // withOnly returns a copy of rc that has only the given integration.
@@ -13,7 +14,7 @@ func withOnly(rc amconfig.Receiver, name string, index int) amconfig.Receiver {
 	single := amconfig.Receiver{Name: rc.Name}
 	v := reflect.ValueOf(rc)
 	for f := range v.NumField() {
-		if yamlKey(v.Type().Field(f)) == name+"_configs" {
+		if render.YAMLKey(v.Type().Field(f)) == name+"_configs" {
 			reflect.ValueOf(&single).Elem().Field(f).Set(v.Field(f).Slice(index, index+1))
 		}
 	}
@@ -25,16 +26,11 @@ func withOnly(rc amconfig.Receiver, name string, index int) amconfig.Receiver {
 func configOf(rc amconfig.Receiver, name string, index int) any {
 	v := reflect.ValueOf(rc)
 	for f := range v.Type().NumField() {
-		if yamlKey(v.Type().Field(f)) == name+"_configs" && index < v.Field(f).Len() {
+		if render.YAMLKey(v.Type().Field(f)) == name+"_configs" && index < v.Field(f).Len() {
 			return v.Field(f).Index(index).Interface()
 		}
 	}
 	return nil
-}
-
-func yamlKey(f reflect.StructField) string {
-	key, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-	return key
 }
 
 // httpConfigOf returns the http_config of an integration that uses HTTP.

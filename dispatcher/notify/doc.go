@@ -18,15 +18,13 @@
 // # Summaries and layouts
 //
 // If a template of an integration asks for it, Send computes a summary of the message for a human
-// reader (summary.go), and passes it to the templates as route labels. [Layouts] are Tocsin's own
-// templates, which arrange and escape that summary for each service.
+// reader (summary.go), and passes it to the templates as route labels. Package render has the
+// layouts that show it.
 //
 // # Long and rejected messages
 //
-// Templates always see all alerts. A text that exceeds the service's limit (length_limit_table.go)
-// is cut (shorten.go). A list then starts with the most urgent alerts, and ends with the number of
-// alerts and a link. Webhooks and incident.io omit whole alerts, and count them in truncatedAlerts
-// and in Result.Note.
+// Package render cuts a text that exceeds the service's limit. Webhooks and incident.io omit whole
+// alerts instead, and count them in truncatedAlerts and in Result.Note.
 //
 // If a template fails, or a service rejects a message because of its content, Send tries a list of
 // simpler forms (fallback_message.go). Result.Warning names the form that was delivered.

@@ -20,6 +20,8 @@ import (
 	upstream "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/alertmanager/notify/email"
 	"github.com/prometheus/alertmanager/template"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 // emailNotifier sends email. It replaces Alertmanager's notifier, which honors its context only
@@ -45,9 +47,9 @@ func newEmailNotifier(conf *email.EmailConfig, tmpl *template.Template, d *diale
 	for name, text := range m.headers {
 		switch {
 		case name == "Subject":
-			m.headers[name] = fitTemplate("email", name, text)
+			m.headers[name] = render.FitTemplate("email", name, text)
 		case !isAddressHeader(name):
-			m.headers[name] = fitTemplate("email", "Header", text)
+			m.headers[name] = render.FitTemplate("email", "Header", text)
 		}
 	}
 	var err error
@@ -225,7 +227,7 @@ func (m *emailNotifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data 
 		if err != nil {
 			return fmt.Errorf("render header %s: %w", name, err)
 		}
-		if value == "" && data.RouteLabels[labelPlain] != "" {
+		if value == "" && data.RouteLabels[render.LabelPlain] != "" {
 			continue
 		}
 		if name == "To" { // some servers reject a message with a malformed address in this header
@@ -257,7 +259,7 @@ func (m *emailNotifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data 
 func (m *emailNotifier) renderHeader(name string, data *template.Data) (string, error) {
 	value, err := m.tmpl.ExecuteTextString(m.headers[name], data)
 	switch {
-	case err == nil || data.RouteLabels[labelPlain] == "":
+	case err == nil || data.RouteLabels[render.LabelPlain] == "":
 		return value, err
 	case name == "To":
 		return m.tmpl.ExecuteTextString(m.conf.To, data)

@@ -8,6 +8,7 @@ import (
 
 	upstream "github.com/prometheus/alertmanager/notify"
 
+	"tocsin/dispatcher/notify/render"
 	"tocsin/fsm/model"
 )
 
@@ -25,7 +26,7 @@ func (masked *maskedError) Unwrap() error { return masked.ctxErr }
 // maskError returns err with the attempt's secrets masked, truncated to model.MaxErrorBytes.
 func maskError(err error, att *attempt) *maskedError {
 	text := err.Error()
-	var tmplErr *templateError
+	var tmplErr *render.TemplateError
 	if errors.As(err, &tmplErr) { // the wrapping errors only describe the sandbox
 		text = "template failed: " + tmplErr.Error()
 	}

@@ -27,14 +27,6 @@ func EscalationText(e *model.Escalation) string {
 	}
 }
 
-// The route labels of an escalation or a fallback. Other messages do not have them.
-const (
-	// LabelEscalation is "escalated" or "fallback".
-	LabelEscalation = "tocsin_escalation"
-	// LabelEscalationText is the note for a title, as in "escalated: no ack from oncall in 15m".
-	LabelEscalationText = "tocsin_escalation_text"
-)
-
 func escalationKind(e *model.Escalation) string {
 	if e.Fallback {
 		return "fallback"
@@ -42,7 +34,7 @@ func escalationKind(e *model.Escalation) string {
 	return "escalated"
 }
 
-// escalationMark returns the value of LabelEscalationText.
+// escalationMark returns the value of render.LabelEscalationText.
 func escalationMark(e *model.Escalation) string {
 	after := prommodel.Duration(e.After.Duration())
 	switch {

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	amconfig "github.com/prometheus/alertmanager/config"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 // optionalFields lists, by integration type, the configuration fields that a message can do
@@ -47,7 +49,7 @@ func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) fu
 		single := amconfig.Receiver{Name: rc.Name, Labels: rc.Labels}
 		v := reflect.ValueOf(&single).Elem()
 		for f := range v.NumField() {
-			if yamlKey(v.Type().Field(f)) == name+"_configs" {
+			if render.YAMLKey(v.Type().Field(f)) == name+"_configs" {
 				v.Field(f).Set(reflect.Append(v.Field(f), stripped))
 			}
 		}
@@ -79,7 +81,7 @@ type messageForm struct {
 	helps func(first, last Result) bool
 	// plain replaces the configured texts with a digest, and empties other values that fail.
 	plain bool
-	// short cuts each text to maxShortLen, and the default JSON to maxShortBytes.
+	// short cuts each text (see render.LabelShort), and the default JSON to maxShortBytes.
 	short bool
 	// stripped leaves out the optionalFields.
 	stripped bool

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	amconfig "github.com/prometheus/alertmanager/config"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 func TestOptionalFieldsExist(t *testing.T) {
 	types := make(map[string]reflect.Type)
 	for f := range reflect.TypeFor[amconfig.Receiver]().Fields() {
-		types[yamlKey(f)] = f.Type
+		types[render.YAMLKey(f)] = f.Type
 	}
 	for name, fields := range optionalFields {
 		for _, field := range fields {

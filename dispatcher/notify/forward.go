@@ -19,6 +19,7 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify/render"
 	"tocsin/fsm/model"
 )
 
@@ -197,7 +198,7 @@ func (f *forwarder) postBatches(ctx context.Context, target *url.URL, m *Message
 // the batch is too small for its size to be the cause, it returns the rejection.
 func (f *forwarder) postSmaller(ctx context.Context, target *url.URL, m *Message, batch []MessageAlert, rejection error) (retry bool, err error) {
 	if len(batch) == 1 {
-		short, cut := boundedAlert(batch[0].Alert, nil)
+		short, cut := render.BoundedAlert(batch[0].Alert, nil)
 		if !cut {
 			return false, rejection
 		}
@@ -206,7 +207,7 @@ func (f *forwarder) postSmaller(ctx context.Context, target *url.URL, m *Message
 	}
 	size := 0
 	for _, t := range batch {
-		size += alertSize(t.Alert)
+		size += render.AlertSize(t.Alert)
 	}
 	if size <= maxAlertsBytes {
 		return false, rejection
@@ -303,15 +304,3 @@ func (i *Integration) probe(ctx context.Context, target *url.URL, p *ProbeResult
 
 // maxAlertsBytes is the size above which a batch may have been rejected for its size.
 const maxAlertsBytes = 48_000
-
-// alertSize returns an upper bound on the size of a as JSON.
-func alertSize(a *alert.Alert) int {
-	const fixedBytes = 220 // field names, times, status and fingerprint
-	size := fixedBytes + jsonSize(a.GeneratorURL)
-	for _, set := range []pairs{a.Labels, a.Annotations} {
-		for name, value := range set.All() {
-			size += pairSize(name, value)
-		}
-	}
-	return size
-}

@@ -15,6 +15,8 @@ import (
 	"github.com/prometheus/alertmanager/nflog"
 	upstream "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/alertmanager/notify/jira"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 // jiraNotifier maintains one Jira issue per group. It creates the same issues as Alertmanager.
@@ -86,7 +88,7 @@ func (n *jiraNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) ups
 	data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
 	store, _ := upstream.NflogStore(ctx)
 	s := &jiraSend{
-		jira: n, store: store, label: "ALERT{" + group.Hash() + "}", plain: data.RouteLabels[labelPlain] != "",
+		jira: n, store: store, label: "ALERT{" + group.Hash() + "}", plain: data.RouteLabels[render.LabelPlain] != "",
 		render: func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
 	}
 	if len(data.Alerts.Firing()) > 0 {

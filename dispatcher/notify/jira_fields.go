@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 // render.
 func (s *jiraSend) fields() (map[string]any, error) {
 	var failed error
-	render := func(key, text string) string {
+	renderField := func(key, text string) string {
 		out, err := s.render(text)
 		if err != nil && failed == nil {
 			failed = fmt.Errorf("render %s: %w", key, err)
@@ -31,24 +33,24 @@ func (s *jiraSend) fields() (map[string]any, error) {
 	labels := []string{s.label}
 	if !s.plain {
 		for _, text := range s.jira.conf.Labels {
-			labels = append(labels, render("labels", text))
+			labels = append(labels, renderField("labels", text))
 		}
 	}
 	slices.Sort(labels)
 	fields := map[string]any{
-		"project":   map[string]string{"key": render("project", s.jira.conf.Project)},
-		"issuetype": map[string]string{"name": render("issue_type", s.jira.conf.IssueType)},
-		"summary":   render("summary", s.jira.conf.Summary.Template),
+		"project":   map[string]string{"key": renderField("project", s.jira.conf.Project)},
+		"issuetype": map[string]string{"name": renderField("issue_type", s.jira.conf.IssueType)},
+		"summary":   renderField("summary", s.jira.conf.Summary.Template),
 		"labels":    labels,
 	}
-	if text := render("description", s.jira.conf.Description.Template); strings.TrimSpace(text) != "" {
+	if text := renderField("description", s.jira.conf.Description.Template); strings.TrimSpace(text) != "" {
 		fields["description"] = s.jira.description(text)
 	}
-	if name := render("priority", s.jira.conf.Priority); name != "" {
+	if name := renderField("priority", s.jira.conf.Priority); name != "" {
 		fields["priority"] = map[string]string{"name": name}
 	}
 	for key, value := range s.jira.conf.Fields {
-		rendered, err := valueRenderer{render: s.render}.encode(value)
+		rendered, err := render.ValueRenderer{Render: s.render}.Encode(value)
 		if err == nil {
 			fields[key] = rendered
 		} else if !s.plain {
@@ -64,7 +66,7 @@ func (n *jiraNotifier) description(text string) any {
 	if !strings.HasSuffix(strings.TrimRight(n.conf.APIURL.Path, "/"), "/3") {
 		return text
 	}
-	if isJSON(text) {
+	if render.IsJSON(text) {
 		return json.RawMessage(strings.TrimSpace(text))
 	}
 	var paragraphs []any

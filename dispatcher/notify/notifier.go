@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +22,8 @@ import (
 	"github.com/prometheus/alertmanager/notify/slack"
 	"github.com/prometheus/alertmanager/notify/webhook"
 	commoncfg "github.com/prometheus/common/config"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 // notifier holds the state that an integration carries from one attempt to the next: connections,
@@ -99,7 +100,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 		n.upstream = upstream.NewIntegration(values, conf.(upstream.ResolvedSender), name, 0, rc.Name)
 	}
 	if c, ok := conf.(*slack.SlackConfig); ok {
-		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, templatesIn(reflect.ValueOf(c)), o}, c, name, 0, rc.Name)
+		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, render.TemplatesIn(c), o}, c, name, 0, rc.Name)
 	}
 	n.webhook = newWebhookSender(conf, n.client, o)
 	return n, nil

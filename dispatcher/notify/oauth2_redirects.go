@@ -12,7 +12,7 @@ import (
 var errTokenRedirect = errors.New("the token endpoint responded with a redirect, and this receiver follows no redirects; check token_url")
 
 // forbidTokenRedirects prevents the OAuth 2.0 token requests of rc from following redirects. It
-// modifies the integrations of rc, which must be the copies made by withLimits.
+// modifies the integrations of rc, which must be the copies made by render.WithLimits.
 //
 // Prometheus's HTTP client builds the token client internally and has no option for redirects. The
 // proxy function is the only hook that sees each request, so this function replaces it with one

@@ -15,6 +15,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/render"
 )
 
 const failingTemplate = "{{ index .Alerts (len .CommonLabels.severity) }}"
@@ -89,7 +90,7 @@ func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
 	const sns = "api_url: 'URL', sigv4: {region: r, access_key: a, secret_key: hush}, "
 	const snsRequired = "APIUrl TopicARN PhoneNumber TargetARN"
 	mail := newMailServer(t)
-	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { notify.AddFuncs(text, html) })
+	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { render.AddFuncs(text, html) })
 	if err != nil {
 		t.Fatal(err)
 	}

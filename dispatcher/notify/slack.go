@@ -2,11 +2,12 @@ package notify
 
 import (
 	"context"
-	"reflect"
 	"strings"
 
 	amalert "github.com/prometheus/alertmanager/alert"
 	upstream "github.com/prometheus/alertmanager/notify"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 // slackThreadKey is the key under which Alertmanager's notifier stores the message that it edits or
@@ -26,35 +27,13 @@ type slackNotifier struct {
 // Notify implements upstream.Notifier. It first executes the templates to detect errors. It skips
 // that check for a plain message, because an incomplete fallback is better than none.
 func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
-	if labels, _ := upstream.RouteLabels(ctx); labels[labelPlain] == "" {
+	if labels, _ := upstream.RouteLabels(ctx); labels[render.LabelPlain] == "" {
 		data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
 		if _, err := n.options.Template.ExecuteTextString(n.templates, data); err != nil {
 			return upstream.Unrecoverable(err, upstream.DefaultReason)
 		}
 	}
 	return n.next.Notify(ctx, alerts...)
-}
-
-// templatesIn concatenates the templates in a configuration returned by withLimits.
-func templatesIn(v reflect.Value) string {
-	var all strings.Builder
-	switch v = reflect.Indirect(v); v.Kind() {
-	case reflect.String:
-		if strings.Contains(v.String(), "{{") {
-			return v.String()
-		}
-	case reflect.Slice:
-		for _, item := range v.Seq2() {
-			all.WriteString(templatesIn(item))
-		}
-	case reflect.Struct:
-		for f, field := range v.Fields() {
-			if f.IsExported() && !notTemplated(f) {
-				all.WriteString(templatesIn(field))
-			}
-		}
-	}
-	return all.String()
 }
 
 // isUnconfirmedBySlack reports whether the error for a 2xx response means only that the response

@@ -14,6 +14,10 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
+
+	"github.com/prometheus/alertmanager/notify/email"
+
+	"tocsin/dispatcher/notify/render"
 )
 
 // Background is what the cluster knows about a message's group, beyond its alerts.
@@ -46,8 +50,6 @@ const (
 	maxNameLen    = 63
 	maxRestLen    = 80
 	maxRunbookLen = 500
-	// maxListed is the number of alerts that a summary lists.
-	maxListed = 10
 )
 
 // summary describes a notification for the person who gets it. Each value is plain text of limited
@@ -63,7 +65,7 @@ type summary struct {
 	ackBy, ack                    string
 	rule, receiver, group, zone   string
 	url, ackURL, silence, runbook string
-	// links and list are tables for the template function rowsFunc. more counts the alerts that
+	// links and list are tables of render.Row. more counts the alerts that
 	// list omits.
 	links, list, more string
 	sms, format       string
@@ -76,14 +78,11 @@ func (s *summary) labels() map[string]string {
 		"tocsin_severity": s.severity, "tocsin_state": s.state, "tocsin_title": s.title, "tocsin_where": s.where,
 		"tocsin_when": s.when, "tocsin_why": s.why, "tocsin_description": s.description, "tocsin_note": s.note,
 		"tocsin_ack_by": s.ackBy, "tocsin_ack": s.ack, "tocsin_rule": s.rule, "tocsin_receiver": s.receiver,
-		"tocsin_group": s.group, "tocsin_zone": s.zone, labelURL: s.url, "tocsin_ack_url": s.ackURL,
+		"tocsin_group": s.group, "tocsin_zone": s.zone, render.LabelURL: s.url, "tocsin_ack_url": s.ackURL,
 		"tocsin_silence_url": s.silence, "tocsin_runbook_url": s.runbook, "tocsin_links": s.links,
 		"tocsin_list": s.list, "tocsin_more": s.more, "tocsin_sms": s.sms, "tocsin_format": s.format,
 	}
 }
-
-// labelURL is the route label with the link to the group.
-const labelURL = "tocsin_url"
 
 var summaryLabels = new(summary).labels()
 
@@ -107,6 +106,22 @@ type summarizer struct {
 	// format is the integration's key in the limits table.
 	format       string
 	sendResolved bool
+}
+
+// newSummarizer returns the summarizer for an integration, or nil if none of its templates uses a
+// summary.
+func newSummarizer(i *Integration, conf any, o Options) *summarizer {
+	texts := []any{conf}
+	if c, ok := conf.(*email.EmailConfig); ok && c.Headers["Subject"] == "" {
+		texts = append(texts, email.DefaultEmailSubject)
+	}
+	if o.Templates == nil || !o.Templates.UsesSummary(texts) {
+		return nil
+	}
+	return &summarizer{
+		zone: o.Zone, externalURL: strings.TrimSuffix(o.Template.ExternalURL.String(), "/"),
+		format: render.LimitsKey(i.Name(), conf), sendResolved: i.SendResolved(),
+	}
 }
 
 // summarize returns the summary of m as route labels, or nil if m has no alert to send.
@@ -139,10 +154,10 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 		if i == 0 {
 			where[i], _ = where.Subject() // the list of alerts replaces the examples
 		}
-		where[i] = clean(where[i], maxRestLen)
+		where[i] = render.Clean(where[i], maxRestLen)
 	}
 	s := &summary{
-		where: clean(where.String(), maxWhereLen), receiver: clean(m.Receiver, maxWhereLen),
+		where: render.Clean(where.String(), maxWhereLen), receiver: render.Clean(m.Receiver, maxWhereLen),
 		group: b.GroupID, zone: z.zone.String(), format: z.format,
 	}
 	s.setTitle(alerts)
@@ -165,7 +180,7 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 		z.setStorm(s, alerts[0], over)
 	}
 	if lead.Name() == AnnouncementName && b.GroupID == "" { // a posted alert of that name has a group
-		s.state, s.where = "Handover", clean("rotation "+lead.Labels.Get("rotation"), maxWhereLen)
+		s.state, s.where = "Handover", render.Clean("rotation "+lead.Labels.Get("rotation"), maxWhereLen)
 	}
 	if e := m.Escalation; e != nil && !over {
 		s.state += ", " + escalationKind(e)
@@ -183,7 +198,7 @@ func severityOf(a *alert.Alert) alert.Severity {
 func stateOf(a *alert.Alert) string {
 	word := severityOf(a).String()
 	if severityOf(a) == alert.Info {
-		word = clean(a.Labels.Get(alert.SeverityLabel), 20)
+		word = render.Clean(a.Labels.Get(alert.SeverityLabel), 20)
 	}
 	if word == "" || strings.EqualFold(word, "none") {
 		return "Alert"
@@ -196,7 +211,7 @@ func stateOf(a *alert.Alert) string {
 // setTitle sets the title, without the period of a summary, and the rule of the most urgent alert.
 func (s *summary) setTitle(alerts []*alert.Alert) {
 	s.title = strings.Replace(strings.TrimSuffix(alert.Title(alerts), "."), ". (+", " (+", 1)
-	s.title, s.rule = clean(s.title, maxTitleLen), clean(alerts[0].Name(), maxTitleLen)
+	s.title, s.rule = render.Clean(s.title, maxTitleLen), render.Clean(alerts[0].Name(), maxTitleLen)
 	if slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Name() != alerts[0].Name() }) {
 		s.rule += " and others"
 	}
@@ -269,7 +284,7 @@ func (z *summarizer) setAck(s *summary, alerts []*alert.Alert, b Background, ove
 	if newest == nil {
 		return
 	}
-	s.ackBy = clean(newest.By, maxNameLen)
+	s.ackBy = render.Clean(newest.By, maxNameLen)
 	s.ack = "Acknowledged by " + s.ackBy
 	if covered < len(alerts) {
 		s.ack = fmt.Sprintf("%d of %d alerts acknowledged by %s", covered, len(alerts), s.ackBy)
@@ -280,7 +295,7 @@ func (z *summarizer) setAck(s *summary, alerts []*alert.Alert, b Background, ove
 	} else {
 		s.ack += " at " + z.shortTime(at, now)
 	}
-	if comment := clean(newest.Comment, maxTitleLen); comment != "" {
+	if comment := render.Clean(newest.Comment, maxTitleLen); comment != "" {
 		s.ack += ": " + comment
 	} else {
 		s.ack += "."
@@ -304,7 +319,7 @@ func whyOf(m *Message) string {
 	default:
 	}
 	if m.Escalation != nil {
-		why = clean(EscalationText(m.Escalation), maxWhereLen) + " " + why
+		why = render.Clean(EscalationText(m.Escalation), maxWhereLen) + " " + why
 	}
 	return strings.TrimSpace(why)
 }
@@ -329,7 +344,7 @@ func linkRow(text, url string) string {
 	if url == "" {
 		return ""
 	}
-	return row(text, url)
+	return render.Row(text, url)
 }
 
 // unsafeInLink matches the characters that could end a link in some service's markup, and all that
@@ -356,30 +371,30 @@ func runbookURL(text string) string {
 func (z *summarizer) setDetails(s *summary, alerts []*alert.Alert, note *model.Note, now time.Time) {
 	text := alerts[0].Annotations.Get("description")
 	if !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Annotations.Get("description") != text }) {
-		s.description = clean(text, maxTextLen)
+		s.description = render.Clean(text, maxTextLen)
 	}
 	if note != nil {
-		s.note = fmt.Sprintf("%s (%s, %s ago)", clean(note.Text, maxTextLen), clean(note.By, maxNameLen), roughly(now.Sub(model.AtMillis(note.At).Time)))
+		s.note = fmt.Sprintf("%s (%s, %s ago)", render.Clean(note.Text, maxTextLen), render.Clean(note.By, maxNameLen), roughly(now.Sub(model.AtMillis(note.At).Time)))
 	}
 	if len(alerts) == 1 {
 		return
 	}
 	shared := alert.SharedLabels(alerts)
-	for _, a := range alerts[:min(len(alerts), maxListed)] {
+	for _, a := range alerts[:min(len(alerts), render.MaxListed)] {
 		name := a.Name()
 		if where := alert.Where([]*alert.Alert{a}); len(where) > 0 {
 			name = where[0]
 		}
 		var rest []string
 		for label, value := range a.Labels.All() {
-			if len(rest) < maxListed && !isNoise(a, label, value) && alert.ShortHost(value) != name && value != name && shared.Get(label) == "" {
-				rest = append(rest, clean(value, maxRestLen))
+			if len(rest) < render.MaxListed && !isNoise(a, label, value) && alert.ShortHost(value) != name && value != name && shared.Get(label) == "" {
+				rest = append(rest, render.Clean(value, maxRestLen))
 			}
 		}
-		s.list += row(clean(name, maxNameLen), clean(strings.Join(rest, " · "), maxRestLen), z.shortTime(alert.Time(a.StartsAt), now))
+		s.list += render.Row(render.Clean(name, maxNameLen), render.Clean(strings.Join(rest, " · "), maxRestLen), z.shortTime(alert.Time(a.StartsAt), now))
 	}
-	if len(alerts) > maxListed {
-		s.more = strconv.Itoa(len(alerts) - maxListed)
+	if len(alerts) > render.MaxListed {
+		s.more = strconv.Itoa(len(alerts) - render.MaxListed)
 	}
 }
 
@@ -402,7 +417,7 @@ func (z *summarizer) setStorm(s *summary, a *alert.Alert, over bool) {
 	if err != nil {
 		return
 	}
-	receiver := clean(a.Labels.Get("receiver"), maxNameLen)
+	receiver := render.Clean(a.Labels.Get("receiver"), maxNameLen)
 	if z.externalURL != "" {
 		s.url = z.externalURL + "/"
 	}
@@ -414,7 +429,7 @@ func (z *summarizer) setStorm(s *summary, a *alert.Alert, over bool) {
 	if waiting == 1 {
 		s.title = "1 group is waiting to be sent"
 	}
-	s.where = receiver + " is at its limit of " + clean(a.Annotations.Get(StormLimitAnnotation), maxNameLen)
+	s.where = receiver + " is at its limit of " + render.Clean(a.Annotations.Get(StormLimitAnnotation), maxNameLen)
 	s.links = linkRow("See all alerts", s.url) + linkRow("Acknowledge", s.ackURL)
 }
 
@@ -427,8 +442,8 @@ var notGSM = regexp.MustCompile(`[^A-Za-z0-9 .,:;/%()+=?!'"#&*@<>$_-]`)
 // shortText returns the summary as one SMS. If space runs out, it omits the link first, and then
 // shortens the title.
 func (s *summary) shortText(degraded bool) string {
-	gsm := func(text string) string { return notGSM.ReplaceAllString(asciiPunctuation(text), "?") }
-	head, title, tail := strings.ToUpper(s.state), asciiPunctuation(s.title), s.since
+	gsm := func(text string) string { return notGSM.ReplaceAllString(render.ASCIIPunctuation(text), "?") }
+	head, title, tail := strings.ToUpper(s.state), render.ASCIIPunctuation(s.title), s.since
 	if degraded {
 		head += ", NO QUORUM"
 	}
@@ -436,25 +451,12 @@ func (s *summary) shortText(degraded bool) string {
 		title = s.rule
 	}
 	if s.where != "" {
-		tail = truncateValue(gsm(s.where), 56) + ", " + tail
+		tail = render.TruncateValue(gsm(s.where), 56) + ", " + tail
 	}
 	head, tail = gsm(head)+": ", ". "+gsm(tail)
-	text := truncateValue(head+truncateValue(gsm(title), max(20, maxSMSLen-len(head)-len(tail)))+tail, maxSMSLen)
+	text := render.TruncateValue(head+render.TruncateValue(gsm(title), max(20, maxSMSLen-len(head)-len(tail)))+tail, maxSMSLen)
 	if s.ackURL != "" && len(text)+1+len(s.ackURL) <= maxSMSLen {
 		text += " " + s.ackURL
 	}
 	return text
-}
-
-// clean returns text as one line of at most width characters. Without line breaks and directional
-// controls, the text of an alert cannot imitate another part of the notification.
-func clean(text string, width int) string {
-	const maxBytesPerChar = 16 // generous, because white space collapses
-	text = strings.ToValidUTF8(text[:min(len(text), maxBytesPerChar*width)], "")
-	return truncateValue(oneLine(strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || r == 0xfffe || r == 0xffff { // XML forbids the last two
-			return ' '
-		}
-		return r
-	}, text)), width)
 }

@@ -14,6 +14,7 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify/render"
 	"tocsin/fsm/model"
 )
 
@@ -52,10 +53,10 @@ func (enc payloadEncoder) encode(m *Message, alerts, included []MessageAlert) []
 		data.Alerts[i] = enc.alert(t)
 	}
 	if m.Degraded {
-		data.RouteLabels[LabelDegraded] = "true"
+		data.RouteLabels[render.LabelDegraded] = "true"
 	}
 	body := webhookPayload{Metadata: enc.metadata, Message: webhook.Message{
-		Data: data, Version: enc.version, GroupKey: boundedGroupKey(m.GroupKey), TruncatedAlerts: uint64(len(alerts) - len(included)),
+		Data: data, Version: enc.version, GroupKey: render.BoundedGroupKey(m.GroupKey), TruncatedAlerts: uint64(len(alerts) - len(included)),
 	}}
 	if enc.extended && m.DeliveryID != "" {
 		switch m.Reason {
@@ -80,7 +81,7 @@ func sortAlerts(alerts []MessageAlert) {
 func sortedByUrgency(alerts []MessageAlert) []MessageAlert {
 	rank := func(t MessageAlert) alert.Severity {
 		if t.Resolved {
-			return severityResolved
+			return render.SeverityResolved
 		}
 		return alert.ParseSeverity(t.Alert.Labels.Get(alert.SeverityLabel))
 	}

@@ -1,4 +1,4 @@
-package notify
+package render
 
 import (
 	"fmt"
@@ -20,7 +20,7 @@ func templateUse(f reflect.StructField) sandbox.Use {
 	switch {
 	case notTemplated(f):
 		return sandbox.Literal
-	case yamlKey(f) == "attributes": // of SNS
+	case YAMLKey(f) == "attributes": // of SNS
 		return sandbox.KeysAndValues
 	default:
 		return sandbox.Values
@@ -34,17 +34,17 @@ func notTemplated(f reflect.StructField) bool {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	key := yamlKey(f)
+	key := YAMLKey(f)
 	return t.Kind() == reflect.Struct && (strings.HasSuffix(t.PkgPath(), "prometheus/common/config") || strings.HasSuffix(t.PkgPath(), "prometheus/sigv4")) ||
 		strings.HasSuffix(key, "_file") || strings.HasPrefix(key, "auth_") || strings.HasSuffix(key, "_token")
 }
 
-// withLimits returns a copy of rc whose templates run in the sandbox, and whose texts are shortened
+// WithLimits returns a copy of rc whose templates run in the sandbox, and whose texts are shortened
 // to their services' limits.
-func withLimits(rc amconfig.Receiver) amconfig.Receiver {
+func WithLimits(rc amconfig.Receiver) amconfig.Receiver {
 	v := reflect.ValueOf(&rc).Elem()
 	for i := range v.NumField() {
-		service, ok := strings.CutSuffix(yamlKey(v.Type().Field(i)), "_configs")
+		service, ok := strings.CutSuffix(YAMLKey(v.Type().Field(i)), "_configs")
 		if !ok {
 			continue
 		}
@@ -52,20 +52,20 @@ func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 		limited := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
 		for j := range list.Len() {
 			c := list.Index(j)
-			limited.Index(j).Set(applyLimits(c, limitsKey(service, c.Interface()), ""))
+			limited.Index(j).Set(applyLimits(c, LimitsKey(service, c.Interface()), ""))
 		}
 		v.Field(i).Set(limited)
 	}
 	return rc
 }
 
-// fitTemplate wraps a template so that its output fits limits[service][path].
-func fitTemplate(service, path, text string) string {
+// FitTemplate wraps a template so that its output fits limits[service][path].
+func FitTemplate(service, path, text string) string {
 	return fmt.Sprintf("{{ %s %q %q %q . }}", fitFunc, service, path, text)
 }
 
-// limitsKey returns the key in limits for a service with the given configuration.
-func limitsKey(service string, conf any) string {
+// LimitsKey returns the key in limits for a service with the given configuration.
+func LimitsKey(service string, conf any) string {
 	switch c := conf.(type) {
 	case *telegram.TelegramConfig:
 		if name := service + "." + c.ParseMode; limits[name] != nil {
@@ -79,12 +79,12 @@ func limitsKey(service string, conf any) string {
 	return service
 }
 
-// applyLimits returns v with fitTemplate applied to every text that has a limit. path locates v in
+// applyLimits returns v with FitTemplate applied to every text that has a limit. path locates v in
 // the service's configuration, as in the keys of the limits table. The parts that change are
 // copied.
 func applyLimits(v reflect.Value, service, path string) reflect.Value {
 	if _, ok := limits[service][path]; ok {
-		return mapStrings(v, func(text string) string { return fitTemplate(service, path, text) })
+		return mapStrings(v, func(text string) string { return FitTemplate(service, path, text) })
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -145,4 +145,35 @@ func mapStrings(v reflect.Value, transform func(string) string) reflect.Value {
 		}
 	}
 	return c
+}
+
+// TemplatesIn concatenates the templates in an integration's configuration, which must be part of a
+// result of WithLimits.
+func TemplatesIn(conf any) string { return templatesIn(reflect.ValueOf(conf)) }
+
+func templatesIn(v reflect.Value) string {
+	var all strings.Builder
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.String:
+		if strings.Contains(v.String(), "{{") {
+			return v.String()
+		}
+	case reflect.Slice:
+		for _, item := range v.Seq2() {
+			all.WriteString(templatesIn(item))
+		}
+	case reflect.Struct:
+		for f, field := range v.Fields() {
+			if f.IsExported() && !notTemplated(f) {
+				all.WriteString(templatesIn(field))
+			}
+		}
+	}
+	return all.String()
+}
+
+// YAMLKey returns the key of a configuration field in YAML.
+func YAMLKey(f reflect.StructField) string {
+	key, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+	return key
 }

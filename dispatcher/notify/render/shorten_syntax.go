@@ -1,4 +1,4 @@
-package notify
+package render
 
 import (
 	"encoding/json"
@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-func isJSON(text string) bool {
+// IsJSON reports whether text is a JSON object or array.
+func IsJSON(text string) bool {
 	text = strings.TrimSpace(text)
 	return (strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")) && json.Valid([]byte(text))
 }
@@ -38,7 +39,7 @@ func (f field) cutJSON(text string) (fitting string) {
 func pruned(value any, n int) any {
 	switch value := value.(type) {
 	case string:
-		return truncateValue(value, n*valueWidth)
+		return TruncateValue(value, n*valueWidth)
 	case []any:
 		items := make([]any, min(n, len(value)))
 		for i := range items {

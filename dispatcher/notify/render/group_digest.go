@@ -1,4 +1,4 @@
-package notify
+package render
 
 import (
 	"cmp"
@@ -33,13 +33,13 @@ func (d *digest) text() string {
 	var b strings.Builder
 	b.WriteString(d.state())
 	if len(d.data.GroupLabels) > 0 {
-		b.WriteString(" " + truncateValue(d.data.GroupLabels.SortedPairs().String(), valueWidth))
+		b.WriteString(" " + TruncateValue(d.data.GroupLabels.SortedPairs().String(), valueWidth))
 	}
 	for i := range d.sorted {
 		a := &d.sorted[i]
 		b.WriteString("\n\n" + headline(a))
 		if rest := a.Labels.Remove([]string{prommodel.AlertNameLabel, alert.SeverityLabel}); len(rest) > 0 {
-			b.WriteString("\n" + truncateValue(rest.SortedPairs().String(), 2*valueWidth))
+			b.WriteString("\n" + TruncateValue(rest.SortedPairs().String(), 2*valueWidth))
 		}
 	}
 	return b.String()
@@ -93,7 +93,7 @@ func cutNote(data *template.Data) string {
 			text += fmt.Sprintf(", %d resolved", resolved)
 		}
 	}
-	if link := data.RouteLabels[labelURL]; link != "" {
+	if link := data.RouteLabels[LabelURL]; link != "" {
 		return text + ": " + link
 	}
 	if data.ExternalURL == "" {
@@ -110,22 +110,22 @@ func headline(a *template.Alert) string {
 	}
 	line := strings.ToUpper(state) + " " + a.Labels[prommodel.AlertNameLabel]
 	if fingerprint := a.Annotations[fingerprintName]; fingerprint != "" {
-		line += " (" + truncateValue(fingerprint, valueWidth) + ")"
+		line += " (" + TruncateValue(fingerprint, valueWidth) + ")"
 	}
 	for _, name := range []string{"summary", "message", "title", "description"} {
 		if text := oneLine(a.Annotations[name]); text != "" {
-			return line + ": " + truncateValue(text, valueWidth)
+			return line + ": " + TruncateValue(text, valueWidth)
 		}
 	}
 	return line
 }
 
-// severityResolved sorts resolved alerts after all severities.
-const severityResolved = alert.Info + 1
+// SeverityResolved sorts resolved alerts after all severities.
+const SeverityResolved = alert.Info + 1
 
 func urgency(a *template.Alert) alert.Severity {
 	if a.Status == string(prommodel.AlertResolved) {
-		return severityResolved
+		return SeverityResolved
 	}
 	return alert.ParseSeverity(a.Labels[alert.SeverityLabel])
 }

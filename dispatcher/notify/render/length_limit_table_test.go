@@ -1,4 +1,4 @@
-package notify_test
+package render
 
 import (
 	"reflect"
@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	amconfig "github.com/prometheus/alertmanager/config"
-
-	"tocsin/dispatcher/notify"
 )
 
 // A field that Alertmanager renames would silently lose its limit.
@@ -15,13 +13,13 @@ func TestLimitedFieldsExist(t *testing.T) {
 	configs := make(map[string]reflect.Type)
 	receiver := reflect.TypeFor[amconfig.Receiver]()
 	for i := range receiver.NumField() {
-		key, _, _ := strings.Cut(receiver.Field(i).Tag.Get("yaml"), ",")
-		configs[strings.TrimSuffix(key, "_configs")] = receiver.Field(i).Type
+		if name, ok := strings.CutSuffix(YAMLKey(receiver.Field(i)), "_configs"); ok {
+			configs[name] = receiver.Field(i).Type
+		}
 	}
-	known := notify.LimitedFields()
-	for service, paths := range known {
+	for service, fields := range limits {
 		name, _, _ := strings.Cut(service, ".")
-		for _, path := range paths {
+		for path := range fields {
 			if name == "email" && (path == "Subject" || path == "Header") {
 				continue // email headers are map entries, not struct fields
 			}
@@ -41,8 +39,8 @@ func TestLimitedFieldsExist(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range notify.Types() {
-		if known[name] == nil && name != "incidentio" { // incident.io has no text fields
+	for name := range configs {
+		if limits[name] == nil && name != "incidentio" { // incident.io has no text fields
 			t.Errorf("%s has no limits", name)
 		}
 	}

@@ -1,4 +1,4 @@
-package notify
+package render
 
 import (
 	_ "embed" // layouts.tmpl
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	texttemplate "text/template"
+	"unicode"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/notify/email"
@@ -33,11 +34,14 @@ var Layouts = sync.OnceValues(func() ([]*texttemplate.Template, error) {
 // Templates describes the template set of a configuration.
 type Templates interface {
 	// UsesSummary reports whether any template in conf, or any template that it calls, satisfies
-	// MentionsSummary.
+	// notify.MentionsSummary.
 	UsesSummary(conf any) bool
 	// IsReplaced reports whether one of the Layouts has replaced the named template.
 	IsReplaced(name string) bool
 }
+
+// MaxListed is the number of alerts that a summary lists.
+const MaxListed = 10
 
 // rowsFunc names the template function that splits a table into rows. Its arguments are the table,
 // which has a row on each line and tabs between the cells, and the names of the columns.
@@ -48,13 +52,13 @@ var layoutFuncs = texttemplate.FuncMap{
 	"tocsin_escape": escapeFor,
 }
 
-// row returns a row of a table. The cells must not contain tabs or line breaks.
-func row(cells ...string) string { return strings.Join(cells, "\t") + "\n" }
+// Row returns a row of a table. The cells must not contain tabs or line breaks.
+func Row(cells ...string) string { return strings.Join(cells, "\t") + "\n" }
 
 func rows(table string, columns ...string) []template.KV {
 	var all []template.KV
 	for line := range strings.Lines(table) {
-		if len(all) == maxListed {
+		if len(all) == MaxListed {
 			break
 		}
 		kv := template.KV{}
@@ -86,10 +90,12 @@ func defuseMentions(text string) string {
 
 var (
 	// Slack and Teams cannot escape their markup, so similar characters stand in for it.
-	slackSpan        = strings.NewReplacer("*", "∗", "`", "'").Replace
-	escapeTeams      = strings.NewReplacer("*", "∗", "](", "] (", "]:", "] :", "<", "<\u200b", "{{", "{ {").Replace
-	asciiPunctuation = strings.NewReplacer(" · ", ", ", "–", "-", "…", "...").Replace
+	slackSpan   = strings.NewReplacer("*", "∗", "`", "'").Replace
+	escapeTeams = strings.NewReplacer("*", "∗", "](", "] (", "]:", "] :", "<", "<\u200b", "{{", "{ {").Replace
 )
+
+// ASCIIPunctuation replaces the separators, dashes and ellipses of a summary with ASCII.
+var ASCIIPunctuation = strings.NewReplacer(" · ", ", ", "–", "-", "…", "...").Replace
 
 // escapeFor escapes plain text for a format. HTML needs no format, because package template escapes
 // it.
@@ -106,16 +112,16 @@ func escapeFor(format, text string) string {
 	case "teams":
 		return escapeTeams(text)
 	case "ascii":
-		return asciiPunctuation(text)
+		return ASCIIPunctuation(text)
 	default: // a key of the limits table, such as a parse mode of Telegram
 		return limits[format]["Message"].escaped(text)
 	}
 }
 
-// withLayoutFields returns a copy of rc with the parts of Tocsin's layouts that have no default
+// WithLayoutFields returns a copy of rc with the parts of Tocsin's layouts that have no default
 // template to replace: an email's text and Slack's fields. It adds them only beside Tocsin's own
 // main text.
-func withLayoutFields(rc amconfig.Receiver, t Templates) amconfig.Receiver {
+func WithLayoutFields(rc amconfig.Receiver, t Templates) amconfig.Receiver {
 	if t == nil {
 		return rc
 	}
@@ -148,18 +154,15 @@ func editCopies[T any](all []*T, edit func(*T)) (copies []*T) {
 	return copies
 }
 
-// newSummarizer returns the summarizer for an integration, or nil if none of its templates uses a
-// summary.
-func newSummarizer(i *Integration, conf any, o Options) *summarizer {
-	texts := []any{conf}
-	if c, ok := conf.(*email.EmailConfig); ok && c.Headers["Subject"] == "" {
-		texts = append(texts, email.DefaultEmailSubject)
-	}
-	if o.Templates == nil || !o.Templates.UsesSummary(texts) {
-		return nil
-	}
-	return &summarizer{
-		zone: o.Zone, externalURL: strings.TrimSuffix(o.Template.ExternalURL.String(), "/"),
-		format: limitsKey(i.Name(), conf), sendResolved: i.SendResolved(),
-	}
+// Clean returns text as one line of at most width characters. Without line breaks and directional
+// controls, the text of an alert cannot imitate another part of the notification.
+func Clean(text string, width int) string {
+	const maxBytesPerChar = 16 // generous, because white space collapses
+	text = strings.ToValidUTF8(text[:min(len(text), maxBytesPerChar*width)], "")
+	return TruncateValue(oneLine(strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || r == 0xfffe || r == 0xffff { // XML forbids the last two
+			return ' '
+		}
+		return r
+	}, text)), width)
 }

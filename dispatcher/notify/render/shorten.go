@@ -1,4 +1,4 @@
-package notify
+package render
 
 import (
 	htmltemplate "html/template"
@@ -13,12 +13,6 @@ import (
 	"tocsin/dispatcher/sandbox"
 )
 
-// These route labels tell the templates which messageForm they render. Each is "true" or absent.
-const (
-	labelPlain = "tocsin_plain"
-	labelShort = "tocsin_short"
-)
-
 // fitFunc names the template function that renders a text within its length limit. Alertmanager's
 // notifiers therefore never get a text that is too long.
 const fitFunc = "tocsin_fit"
@@ -31,8 +25,8 @@ const WorstFunc = "tocsin_worst"
 // undocumented limits.
 const maxShortLen = 1000
 
-// AddFuncs adds the functions that Build requires to the text and HTML halves of a template set. It
-// returns the sandbox in which the set's templates run.
+// AddFuncs adds the functions that the results of WithLimits call to the text and HTML halves of
+// a template set. It returns the sandbox in which the set's templates run.
 func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox.Sandbox {
 	funcs := maps.Clone(layoutFuncs)
 	funcs[WorstFunc] = func(service string, data *template.Data) string {
@@ -42,7 +36,7 @@ func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox
 	text.Funcs(texttemplate.FuncMap{fitFunc: func(service, path, text string, data *template.Data) (string, error) {
 		out, err := box.Render(text, false, data, func(render renderer) (string, error) { return fieldOf(service, path).fit(data, render) })
 		if err != nil {
-			return "", &templateError{err} // parsing a value can fail after fit has succeeded
+			return "", &TemplateError{err} // parsing a value can fail after fit has succeeded
 		}
 		return out, nil
 	}})
@@ -64,10 +58,10 @@ func fieldOf(service, path string) field {
 // fit renders data within the field's limit. A text that fits is Alertmanager's. The template always
 // sees all alerts, so the counts that it prints are true even if the text is cut.
 func (f field) fit(data *template.Data, render renderer) (string, error) {
-	if data.RouteLabels[labelShort] != "" && !f.destination {
+	if data.RouteLabels[LabelShort] != "" && !f.destination {
 		f.max = min(f.max, maxShortLen)
 	}
-	plain := data.RouteLabels[labelPlain] != ""
+	plain := data.RouteLabels[LabelPlain] != ""
 	if plain && !f.structured {
 		return f.plainText(data), nil
 	}
@@ -76,7 +70,7 @@ func (f field) fit(data *template.Data, render renderer) (string, error) {
 		if plain {
 			return "", nil
 		}
-		return "", &templateError{err}
+		return "", &TemplateError{err}
 	}
 	if text = f.sanitized(text); f.count(text) <= f.max {
 		return text, nil
@@ -87,7 +81,7 @@ func (f field) fit(data *template.Data, render renderer) (string, error) {
 	if !f.list {
 		return f.truncate(text, titleEllipsis, noEscape), nil
 	}
-	if isJSON(text) {
+	if IsJSON(text) {
 		if short := f.cutJSON(text); short != "" || f.structured {
 			return short, nil
 		}
@@ -95,10 +89,10 @@ func (f field) fit(data *template.Data, render renderer) (string, error) {
 	return f.cutList(text, data), nil
 }
 
-// templateError marks an error from rendering a configured template.
-type templateError struct{ error }
+// TemplateError marks an error from rendering a configured template.
+type TemplateError struct{ error }
 
-func (t *templateError) Unwrap() error { return t.error }
+func (t *TemplateError) Unwrap() error { return t.error }
 
 // plainText returns the field's value without using the configured template.
 func (f field) plainText(data *template.Data) string {
@@ -199,6 +193,7 @@ func (f field) escaped(s string) string {
 // valueWidth is enough characters of a label or an annotation to recognize it.
 const valueWidth = 200
 
-func truncateValue(value string, width int) string {
+// TruncateValue shortens a value to at most width characters, including an ellipsis.
+func TruncateValue(value string, width int) string {
 	return field{max: width, count: runes}.truncate(value, ellipsis, noEscape)
 }

@@ -1,4 +1,4 @@
-package notify
+package render
 
 import (
 	"html"
@@ -264,7 +264,7 @@ func telegramHTMLLen(s string) int {
 
 // valueSize returns the size of a free-form value in a request, where JSON is not quoted again.
 func valueSize(s string) int {
-	if isJSON(s) {
+	if IsJSON(s) {
 		return len(s)
 	}
 	return jsonSize(s)

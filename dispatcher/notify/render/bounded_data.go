@@ -1,9 +1,10 @@
-package notify
+package render
 
 import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ const (
 	maxPairsBytes = 1500
 	maxValueBytes = 200
 	maxURLBytes   = 1000
-	// maxGroupKeyBytes limits the group key in every payload. See boundedGroupKey.
+	// maxGroupKeyBytes limits the group key in every payload. See BoundedGroupKey.
 	maxGroupKeyBytes = 8000
 )
 
@@ -27,47 +28,16 @@ const (
 // alert whose labels were shortened also gets it as a label, so that it stays distinct from others.
 const fingerprintName = "tocsin_fingerprint"
 
-// bounded returns a copy of m in which each alert and each set of labels has a bounded size.
-// Shortening the texts is not enough, because some notifiers also send labels. The copy keeps all
-// alerts that are to be sent, so that counts stay true, and the group key and the incident key.
-func (m *Message) bounded(sendResolved bool) *Message {
-	alerts := m.alertsToSend(sendResolved)
-	if len(alerts) == 0 {
-		return m
-	}
-	// Destinations are usually rendered from the common labels, so those are dropped last.
-	common := alerts[0].Alert.Labels.Map()
-	for _, t := range alerts[1:] {
-		shared := map[string]string{}
-		for name, value := range t.Alert.Labels.All() {
-			if common[name] == value {
-				shared[name] = value
-			}
-		}
-		common = shared
-	}
-	for n, t := range alerts {
-		if a, cut := boundedAlert(t.Alert, common); cut {
-			alerts[n].Alert = a
-		}
-	}
-	group, _ := boundedPairs(m.GroupLabels.Map(), nil)
-	route, _ := boundedPairs(m.RouteLabels, nil)
-	short := *m
-	short.GroupLabels, short.RouteLabels, short.Alerts = alert.NewLabels(group), route, alerts
-	return &short
-}
-
-// boundedAlert returns a copy of a that is at most about 4 KB of JSON, and reports whether anything
+// BoundedAlert returns a copy of a that is at most about 4 KB of JSON, and reports whether anything
 // was cut. The copy has a's fingerprint. Labels that are named in preferred are dropped last.
-func boundedAlert(a *alert.Alert, preferred map[string]string) (*alert.Alert, bool) {
+func BoundedAlert(a *alert.Alert, preferred map[string]string) (*alert.Alert, bool) {
 	short, fingerprint := *a, prommodel.Fingerprint(a.Fingerprint).String()
-	labels, labelsCut := boundedPairs(a.Labels.Map(), preferred)
+	labels, labelsCut := BoundedPairs(a.Labels.Map(), preferred)
 	if labelsCut {
 		labels[fingerprintName] = fingerprint
 		short.Labels = alert.NewLabels(labels)
 	}
-	annotations, annotationsCut := boundedPairs(a.Annotations.Map(), nil)
+	annotations, annotationsCut := BoundedPairs(a.Annotations.Map(), nil)
 	annotations[fingerprintName] = fingerprint
 	short.Annotations = alert.NewAnnotations(annotations)
 	if jsonSize(a.GeneratorURL) > maxURLBytes {
@@ -76,12 +46,12 @@ func boundedAlert(a *alert.Alert, preferred map[string]string) (*alert.Alert, bo
 	return &short, labelsCut || annotationsCut || short.GeneratorURL != a.GeneratorURL
 }
 
-// essentialNames are the labels and annotations that boundedPairs always keeps.
+// essentialNames are the labels and annotations that BoundedPairs always keeps.
 var essentialNames = []string{prommodel.AlertNameLabel, alert.SeverityLabel, alert.PathAnnotation, "summary"}
 
-// boundedPairs returns a copy of all that fits maxPairsBytes, and reports whether anything was cut.
+// BoundedPairs returns a copy of all that fits maxPairsBytes, and reports whether anything was cut.
 // It keeps essentialNames, then the names in preferred, then the shortest pairs.
-func boundedPairs(all, preferred map[string]string) (kept map[string]string, cut bool) {
+func BoundedPairs(all, preferred map[string]string) (kept map[string]string, cut bool) {
 	type pair struct {
 		name       string
 		rank, size int
@@ -119,11 +89,23 @@ func boundedPairs(all, preferred map[string]string) (kept map[string]string, cut
 
 func pairSize(name, value string) int { return jsonSize(name) + jsonSize(value) + len(`"":"",`) }
 
-// boundedGroupKey replaces the end of an overlong group key with its hash. Receivers file incidents
+// BoundedGroupKey replaces the end of an overlong group key with its hash. Receivers file incidents
 // under this key, so it must be the same in every form of a message.
-func boundedGroupKey(key string) string {
+func BoundedGroupKey(key string) string {
 	if jsonSize(key) <= maxGroupKeyBytes {
 		return key
 	}
-	return fmt.Sprintf("%s%x", truncateValue(key, valueWidth), sha256.Sum256([]byte(key)))
+	return fmt.Sprintf("%s%x", TruncateValue(key, valueWidth), sha256.Sum256([]byte(key)))
+}
+
+// AlertSize returns an upper bound on the size of a as JSON.
+func AlertSize(a *alert.Alert) int {
+	const fixedBytes = 220 // field names, times, status and fingerprint
+	size := fixedBytes + jsonSize(a.GeneratorURL)
+	for _, set := range []iter.Seq2[string, string]{a.Labels.All(), a.Annotations.All()} {
+		for name, value := range set {
+			size += pairSize(name, value)
+		}
+	}
+	return size
 }
