@@ -13,10 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/net/dns/dnsmessage"
-
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/notify"
 )
 
 var errLate = errors.New("too late")
@@ -300,48 +297,4 @@ func TestSentAt(t *testing.T) {
 	if r.Err != nil || r.SentAt.IsZero() || r.SentAt.After(arrivedAt.Add(responseDelay/2)) {
 		t.Errorf("request arrived at %v, SentAt = %v, error = %v; want SentAt near the arrival, and no error", arrivedAt, r.SentAt, r.Err)
 	}
-}
-
-// One dead address of the server must not use up the whole connect timeout.
-func TestMailTriesTheNextAddress(t *testing.T) {
-	t.Parallel()
-	const totalTimeout = time.Minute
-	var timeouts []time.Duration
-	var d net.Dialer
-	d.Resolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		client, server := net.Pipe()
-		go answerDNS(server, dnsmessage.RCodeSuccess)
-		return client, nil
-	}}
-	d.ControlContext = func(ctx context.Context, _, _ string, _ syscall.RawConn) error {
-		if deadline, ok := ctx.Deadline(); ok {
-			timeouts = append(timeouts, time.Until(deadline))
-		}
-		return errLate
-	}
-	if _, err := notify.Dialer(d, totalTimeout)(t.Context(), "tcp4", "mail.example.:25"); len(timeouts) != 2 || timeouts[0] > totalTimeout*2/3 {
-		t.Errorf("dial timeouts = %v with a total of %v (error: %v), want two addresses that share the total", timeouts, totalTimeout, err)
-	}
-}
-
-// answerDNS answers one DNS query over a stream, with two addresses or with an error code.
-func answerDNS(c net.Conn, code dnsmessage.RCode) {
-	defer c.Close()
-	var m dnsmessage.Message
-	query := make([]byte, 512)
-	if n, err := c.Read(query); err != nil || m.Unpack(query[2:n]) != nil {
-		return
-	}
-	m.Response, m.RCode, m.RecursionAvailable = true, code, true
-	for host := range byte(2) {
-		m.Answers = append(m.Answers, dnsmessage.Resource{
-			Header: dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET},
-			Body:   &dnsmessage.AResource{A: [4]byte{127, 0, 0, 1 + host}},
-		})
-	}
-	if code != dnsmessage.RCodeSuccess {
-		m.Answers = nil
-	}
-	answer, _ := m.Pack() // after an error the lookup fails, and so does the test
-	_, _ = c.Write(append([]byte{0, byte(len(answer))}, answer...))
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/prometheus/alertmanager/notify/slack"
 	"github.com/prometheus/alertmanager/notify/telegram"
 	commoncfg "github.com/prometheus/common/config"
+
+	"tocsin/dispatcher/notify/transport"
 )
 
 // The services that have buttons.
@@ -32,7 +34,7 @@ type Bot struct {
 	HTTP commoncfg.HTTPClientConfig
 
 	token, tokenFile string
-	dialer           *dialer
+	dialer           *transport.Dialer
 	isTeam           bool
 }
 
@@ -107,7 +109,7 @@ func (b *Bot) Mask(err error, token string) string {
 
 // Dial opens a connection, with the same address restrictions as the integration.
 func (b *Bot) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return b.dialer.dial(ctx, network, address)
+	return b.dialer.Dial(ctx, network, address)
 }
 
 // Client returns an HTTP client whose dials end with ctx. It limits the size of responses, and
@@ -135,11 +137,11 @@ type botTransport struct {
 // RoundTrip implements http.RoundTripper.
 func (t botTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if t.isTeam {
-		req = withTeamMarker(req)
+		req = transport.WithTeamMarker(req)
 	}
 	resp, err := t.next.RoundTrip(req)
 	if err == nil {
-		limitBody(resp, false)
+		transport.LimitBody(resp, false)
 	}
 	return resp, err
 }

@@ -104,7 +104,7 @@ type buttonsKey struct{}
 // bodyEdit changes the fields of a JSON request.
 type bodyEdit func(fields map[string]any)
 
-// withButtons returns a context that makes roundTripper add m's buttons to the request.
+// withButtons returns a context that makes transport.RoundTripper add m's buttons to the request.
 // Alertmanager's Telegram notifier has no setting for buttons, and Slack's would show them on
 // resolved notifications too.
 func (i *Integration) withButtons(ctx context.Context, m *Message) context.Context {

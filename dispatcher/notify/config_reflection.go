@@ -7,6 +7,7 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 )
 
 // withOnly returns a copy of rc that has only the given integration.
@@ -36,4 +37,15 @@ func configOf(rc amconfig.Receiver, name string, index int) any {
 // httpConfigOf returns the http_config of an integration that uses HTTP.
 func httpConfigOf(conf any) *commoncfg.HTTPClientConfig {
 	return reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig").Interface().(*commoncfg.HTTPClientConfig)
+}
+
+// proxySecrets returns the credentials that an integration sends to proxies. conf is the
+// integration's configuration; if it has no HTTPConfig field, the result is empty.
+func proxySecrets(conf any) transport.Secrets {
+	v := reflect.Indirect(reflect.ValueOf(conf))
+	if v.Kind() != reflect.Struct || !v.FieldByName("HTTPConfig").IsValid() {
+		return nil
+	}
+	c, _ := v.FieldByName("HTTPConfig").Interface().(*commoncfg.HTTPClientConfig)
+	return transport.ProxySecrets(c)
 }

@@ -31,16 +31,9 @@
 //
 // # Misbehaving receivers
 //
-// All connections go through one dialer, and all responses are limited in size. Only some
-// redirects are followed (redirects.go). Connections, tokens and cached secrets belong to a notifier,
-// which is replaced after a failure or when an attempt's context ends.
-//
-// # Secrets
-//
-// Receivers often echo parts of a request in their errors, so secrets are masked before any text is
-// returned or logged. The secrets are collected from the requests that were actually sent
-// (secret_collect.go), and so include values from files and templates. Masking also recognizes them
-// if they are escaped, or encoded once in base64 or hex (secret_mask.go).
+// Package transport limits connections and responses, and masks the secrets in errors. Connections,
+// tokens and cached secrets belong to a notifier, which is replaced after a failure or when an
+// attempt's context ends.
 //
 // The package upholds two invariants. Retries and takeovers have the same delivery ID (I3). A
 // Receiver is built from one configuration and never changes (I13). See "tocsin help invariants".

@@ -14,11 +14,11 @@ import (
 	"net"
 	"net/http"
 	netmail "net/mail"
-	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
+
+	"tocsin/dispatcher/notify/transport"
 )
 
 // dryRun is like Send, but opens no connection and returns the requests in Result.Requests. It
@@ -28,9 +28,9 @@ func (i *Integration) dryRun(ctx context.Context, m Message) Result {
 	if i.Name() == "sns" {
 		return Result{Err: errors.New("SNS has no dry run, because signing a request may fetch credentials from AWS")}
 	}
-	rec := &requestRecorder{service: i.Name(), secrets: make(secrets)}
+	rec := &requestRecorder{service: i.Name(), secrets: make(transport.Secrets)}
 	if i.configuredSecrets != nil {
-		i.configuredSecrets(rec.secrets.add)
+		i.configuredSecrets(rec.secrets.Add)
 	}
 	m.DryRun = false // the copy really sends, but to rec
 	r := i.recordingTo(rec).Send(ctx, &m)
@@ -60,11 +60,13 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 			if err != nil {
 				return nil, err
 			}
-			n.recorder = rec
-			n.conns.dialer = &dialer{override: func(context.Context, string, string) (net.Conn, error) { return nil, errDryRun }}
+			if n.mail != nil {
+				n.mail.Record = rec.addEmail
+			}
+			n.conns.Dialer = newDialer(Options{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errDryRun }})
 			if n.transport != nil {
 				// This also bypasses the layers of http_config, so no OAuth 2.0 token is fetched.
-				n.transport.next = rec
+				n.transport.Next = rec
 			}
 			return n, nil
 		}},
@@ -76,7 +78,7 @@ type requestRecorder struct {
 	service string
 
 	mu       sync.Mutex // guards the fields below
-	secrets  secrets
+	secrets  transport.Secrets
 	requests []string
 }
 
@@ -92,9 +94,9 @@ func (rec *requestRecorder) RoundTrip(req *http.Request) (*http.Response, error)
 	}
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	rec.secrets.addRequest(req)
-	rec.secrets.addJSON(body) // addRequest reads only a body that can be read twice
-	rec.add(req.Method+" "+maskURL(req.URL), req.Header, body, func(name string) bool { return !publicHeaders[name] })
+	rec.secrets.AddRequest(req)
+	rec.secrets.AddJSON(body) // AddRequest reads only a body that can be read twice
+	rec.add(req.Method+" "+transport.MaskURL(req.URL), req.Header, body, transport.IsSecretHeader)
 
 	// This response satisfies all notifiers that read JSON.
 	reply := `{"ok":true,"success":true,"access_token":"made-up-token","result":{"message_id":1,"chat":{"id":1}}}`
@@ -102,33 +104,6 @@ func (rec *requestRecorder) RoundTrip(req *http.Request) (*http.Response, error)
 		reply = "ok"
 	}
 	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(reply)), Request: req}, nil
-}
-
-// publicPart matches the well-known parts of a URL that publicWords omits, mostly because they are
-// too short to be masked in a text.
-var publicPart = regexp.MustCompile(`^(api|jql|www|v?\d)?$`)
-
-// maskURL returns the scheme and domain of u, and the well-known parts of its subdomain and path.
-// Some services put the token in the subdomain.
-func maskURL(u *url.URL) string {
-	host, path := strings.Split(u.Host, "."), strings.Split(u.EscapedPath(), "/")
-	if net.ParseIP(u.Hostname()) == nil {
-		maskParts(host[:max(0, len(host)-2)])
-	}
-	maskParts(path)
-	text := u.Scheme + "://" + strings.Join(host, ".") + strings.Join(path, "/")
-	if u.RawQuery != "" {
-		text += "?<secret>"
-	}
-	return text
-}
-
-func maskParts(parts []string) {
-	for n, s := range parts {
-		if !publicWords[s] && !publicPart.MatchString(s) {
-			parts[n] = "<secret>"
-		}
-	}
 }
 
 // addEmail records a composed message, decoded for reading. The SMTP password is never part of it.
@@ -155,10 +130,10 @@ func (rec *requestRecorder) add(target string, header http.Header, body []byte, 
 		value := "<secret>"
 		if !isSecret(name) {
 			decoded, _ := new(mime.WordDecoder).DecodeHeader(header.Get(name)) // empty for an unknown character set
-			value = rec.secrets.mask(cmp.Or(decoded, header.Get(name)))
+			value = rec.secrets.Mask(cmp.Or(decoded, header.Get(name)))
 		}
 		lines = append(lines, name+": "+value)
 	}
-	lines = append(lines, "", strings.TrimSpace(strings.ReplaceAll(rec.secrets.mask(string(body)), "\r\n", "\n")))
+	lines = append(lines, "", strings.TrimSpace(strings.ReplaceAll(rec.secrets.Mask(string(body)), "\r\n", "\n")))
 	rec.requests = append(rec.requests, strings.Join(lines, "\n"))
 }

@@ -22,22 +22,26 @@ import (
 	"github.com/prometheus/alertmanager/template"
 
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 )
 
 // emailNotifier sends email. It replaces Alertmanager's notifier, which honors its context only
 // while connecting. With that notifier, a hung SMTP server could block the sender past the end of
 // its claim (I9). Both notifiers send the same messages; a test compares them.
 type emailNotifier struct {
+	// Record, if set, gets each message in place of the server. It must be set before the first send.
+	Record func(server, from string, to []string, text []byte) error
+
 	conf    *email.EmailConfig
 	tmpl    *template.Template
-	dialer  *dialer
+	dialer  *transport.Dialer
 	logger  *slog.Logger
 	headers map[string]string
 	host    string
 }
 
 // newEmailNotifier returns a notifier for conf, with defaults for the headers that conf omits.
-func newEmailNotifier(conf *email.EmailConfig, tmpl *template.Template, d *dialer, logger *slog.Logger) *emailNotifier {
+func newEmailNotifier(conf *email.EmailConfig, tmpl *template.Template, d *transport.Dialer, logger *slog.Logger) *emailNotifier {
 	m := &emailNotifier{conf: conf, tmpl: tmpl, dialer: d, logger: logger, headers: map[string]string{
 		"Subject": email.DefaultEmailSubject,
 		"To":      conf.To,
@@ -63,7 +67,7 @@ func newEmailNotifier(conf *email.EmailConfig, tmpl *template.Template, d *diale
 // template never leaves a partial message on the server.
 func (m *emailNotifier) Notify(ctx context.Context, alerts ...*upstreamalert.Alert) upstream.NotifyVerdict {
 	retry, err := m.send(ctx, alerts)
-	return verdictOf(retry, err, upstream.DefaultReason)
+	return transport.VerdictOf(retry, err, upstream.DefaultReason)
 }
 
 func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry bool, err error) {
@@ -72,8 +76,8 @@ func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert)
 	if err != nil {
 		return false, err
 	}
-	if att := attemptFrom(ctx); att != nil && len(att.onlyRecipients) > 0 {
-		to = slices.DeleteFunc(to, func(addr string) bool { return !slices.Contains(att.onlyRecipients, addr) })
+	if att := transport.AttemptFrom(ctx); att != nil && len(att.OnlyRecipients) > 0 {
+		to = slices.DeleteFunc(to, func(addr string) bool { return !slices.Contains(att.OnlyRecipients, addr) })
 		if len(to) == 0 { // the pending recipients are no longer configured
 			return false, nil
 		}
@@ -82,15 +86,15 @@ func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert)
 	if err != nil {
 		return false, err
 	}
-	if att := attemptFrom(ctx); att != nil && att.notifier != nil && att.notifier.recorder != nil {
-		att.setRejected(malformed)
-		return false, att.notifier.recorder.addEmail(m.conf.Smarthost.String(), from, to, text)
+	if m.Record != nil {
+		transport.AttemptFrom(ctx).SetUndelivered(describeRejected(malformed))
+		return false, m.Record(m.conf.Smarthost.String(), from, to, text)
 	}
 	rejected, retry, err := m.deliver(ctx, from, to, text)
 	if err != nil {
 		return retry, withContextError(ctx, err)
 	}
-	attemptFrom(ctx).setRejected(append(malformed, rejected...))
+	transport.AttemptFrom(ctx).SetUndelivered(describeRejected(append(malformed, rejected...)))
 	return false, nil
 }
 
@@ -134,7 +138,7 @@ func withContextError(ctx context.Context, err error) error {
 		// The connection takes its deadline from the context, and may time out first.
 		cause = context.DeadlineExceeded
 	}
-	return withCause(err, cause)
+	return transport.WithCause(err, cause)
 }
 
 // addresses renders and parses the sender and the recipients.
@@ -166,8 +170,8 @@ func (m *emailNotifier) addresses(data *template.Data) (from string, to []string
 
 // messageID returns a Message-Id based on the delivery ID, or a random one if there is none.
 func (m *emailNotifier) messageID(ctx context.Context) string {
-	if att := attemptFrom(ctx); att != nil && att.deliveryID != "" {
-		return "<" + att.deliveryID + "@" + m.host + ">"
+	if att := transport.AttemptFrom(ctx); att != nil && att.DeliveryID != "" {
+		return "<" + att.DeliveryID + "@" + m.host + ">"
 	}
 	return "<" + rand.Text() + "@" + m.host + ">"
 }

@@ -58,23 +58,11 @@ func parseRecipients(text string) (valid []*netmail.Address, malformed []recipie
 	return valid, malformed, nil
 }
 
-// setRejected records the recipients that were rejected while others were accepted.
-func (att *attempt) setRejected(rejected []recipientError) {
-	if att == nil {
-		return
-	}
-	att.mu.Lock()
-	defer att.mu.Unlock()
-	att.rejected = rejected
-}
-
-// rejectedRecipients describes a message that reached only some recipients. It returns a warning
+// describeRejected describes a message that reached only some recipients. It returns a warning
 // that lists the rejected ones, and the addresses whose rejection is temporary.
-func (att *attempt) rejectedRecipients() (warning string, pending []string) {
-	att.mu.Lock()
-	defer att.mu.Unlock()
+func describeRejected(rejected []recipientError) (warning string, pending []string) {
 	var all []string
-	for _, e := range att.rejected {
+	for _, e := range rejected {
 		all = append(all, e.Error())
 		if e.isTemporary() {
 			pending = append(pending, e.addr)

@@ -3,12 +3,12 @@ package notify
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	upstream "github.com/prometheus/alertmanager/notify"
 
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 	"tocsin/fsm/model"
 )
 
@@ -24,13 +24,13 @@ func (masked *maskedError) Error() string { return masked.text }
 func (masked *maskedError) Unwrap() error { return masked.ctxErr }
 
 // maskError returns err with the attempt's secrets masked, truncated to model.MaxErrorBytes.
-func maskError(err error, att *attempt) *maskedError {
+func maskError(err error, att *transport.Attempt) *maskedError {
 	text := err.Error()
 	var tmplErr *render.TemplateError
 	if errors.As(err, &tmplErr) { // the wrapping errors only describe the sandbox
 		text = "template failed: " + tmplErr.Error()
 	}
-	masked := &maskedError{text: truncateBytes(strings.ToValidUTF8(att.mask(text, err), "\uFFFD"), model.MaxErrorBytes)}
+	masked := &maskedError{text: truncateBytes(strings.ToValidUTF8(att.Mask(text, err), "\uFFFD"), model.MaxErrorBytes)}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		masked.ctxErr = context.DeadlineExceeded
@@ -56,44 +56,6 @@ func truncateBytes(s string, n int) string {
 	return strings.ToValidUTF8(s[:n-len(mark)], "") + mark
 }
 
-// verdictOf returns the verdict for an attempt that ended with err, which may be nil.
-func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVerdict {
-	switch {
-	case err == nil:
-		return upstream.Success()
-	case retry:
-		return upstream.Retry(0, err, reason)
-	default:
-		return upstream.Unrecoverable(err, reason)
-	}
-}
-
-// withCause returns err with a message that mentions the cause exactly once. The cause is the
-// reason why the request's context ended, or nil. It can be duplicated because net/http sometimes
-// returns the cause itself, and some of Alertmanager's notifiers then append it again.
-func withCause(err, cause error) error {
-	if cause == nil {
-		return err
-	}
-	if !errors.Is(err, cause) {
-		return fmt.Errorf("%w: %w", err, cause)
-	}
-	if text, ok := strings.CutSuffix(err.Error(), ": "+cause.Error()); ok && strings.HasSuffix(text, cause.Error()) {
-		return &rewordedError{text, err}
-	}
-	return err
-}
-
-// rewordedError replaces the message of an error.
-type rewordedError struct {
-	text string
-	err  error
-}
-
-func (e *rewordedError) Error() string { return e.text }
-
-func (e *rewordedError) Unwrap() error { return e.err }
-
 // reasonOf returns the value of the reason label for a failed attempt. It uses the notifier's
 // reason if there is one, and otherwise derives the reason from the last response or the context.
 func reasonOf(ctx context.Context, o outcome, status int) string {
@@ -112,17 +74,4 @@ func reasonOf(ctx context.Context, o outcome, status int) string {
 	default:
 		return upstream.DefaultReason.String()
 	}
-}
-
-// contentError marks an error that was caused by a message's content, not by its sender or
-// recipient.
-type contentError struct{ error }
-
-func (t contentError) Unwrap() error { return t.error }
-
-func asContentError(err error) error {
-	if isPermanentSMTP(err) {
-		return contentError{err}
-	}
-	return err
 }

@@ -10,6 +10,7 @@ import (
 	amconfig "github.com/prometheus/alertmanager/config"
 
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 )
 
 // optionalFields lists, by integration type, the configuration fields that a message can do
@@ -134,7 +135,7 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 	firstCtx := ctx
 	if editsEarlier {
 		var cancel context.CancelFunc
-		firstCtx, cancel = context.WithTimeout(ctx, optionalTimeout)
+		firstCtx, cancel = context.WithTimeout(ctx, transport.OptionalTimeout)
 		defer cancel()
 	}
 	first := i.send(firstCtx, m, false)

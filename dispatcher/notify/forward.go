@@ -20,6 +20,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 	"tocsin/fsm/model"
 )
 
@@ -61,16 +62,16 @@ func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, er
 		logger:  cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("receiver", receiver, "integration", forwardType),
 		forward: &forwarder{f},
 	}
-	i.proxySecrets = proxySecretsOf(&f.HTTP)
+	i.proxySecrets = transport.ProxySecrets(&f.HTTP)
 	i.upstream = upstream.NewIntegration(nil, i.forward, forwardType, 0, receiver)
 	d := newDialer(o)
 	i.notifiers.build = func() (n *notifier, err error) {
-		n = &notifier{conns: connections{dialer: d}}
-		if n.client, err = commoncfg.NewClientFromConfig(f.HTTP, forwardType, commoncfg.WithDialContextFunc(n.conns.dial)); err != nil {
+		n = &notifier{conns: transport.Connections{Dialer: d}}
+		if n.client, err = commoncfg.NewClientFromConfig(f.HTTP, forwardType, commoncfg.WithDialContextFunc(n.conns.Dial)); err != nil {
 			return nil, err
 		}
 		// Only the configured addresses may receive the alerts.
-		n.wrapTransport(forwardType, &f.HTTP).followsRedirects = false
+		n.wrapTransport(forwardType, &f.HTTP).FollowsRedirects = false
 		return n, nil
 	}
 	var err error
@@ -108,9 +109,9 @@ func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	var posts sync.WaitGroup
 	for n, target := range f.conf.To {
 		posts.Go(func() {
-			results[n] = i.try(ctx, m, func(ctx context.Context) upstream.NotifyVerdict {
-				retry, err := f.postAll(ctx, target, m)
-				return verdictOf(retry, err, upstream.DefaultReason)
+			results[n] = i.try(ctx, m, func(ctx context.Context, via *notifier) upstream.NotifyVerdict {
+				retry, err := f.postAll(ctx, forwardTarget{via.client, target}, m)
+				return transport.VerdictOf(retry, err, upstream.DefaultReason)
 			})
 			if results[n].Err == nil {
 				startGrace()
@@ -174,16 +175,22 @@ func (f *forwarder) postable(m *Message, alerts []MessageAlert) []postableAlert 
 	return out
 }
 
+// forwardTarget is one address of the target cluster, and the client that posts to it.
+type forwardTarget struct {
+	client *http.Client
+	url    *url.URL
+}
+
 // postAll posts alerts in batches. It continues after a rejected batch, so that a single invalid
 // alert cannot block the rest.
-func (f *forwarder) postAll(ctx context.Context, target *url.URL, m *Message) (retry bool, err error) {
+func (f *forwarder) postAll(ctx context.Context, target forwardTarget, m *Message) (retry bool, err error) {
 	return f.postBatches(ctx, target, m, m.Alerts, forwardBatch)
 }
 
-func (f *forwarder) postBatches(ctx context.Context, target *url.URL, m *Message, alerts []MessageAlert, size int) (retry bool, firstErr error) {
+func (f *forwarder) postBatches(ctx context.Context, target forwardTarget, m *Message, alerts []MessageAlert, size int) (retry bool, firstErr error) {
 	for batch := range slices.Chunk(alerts, size) {
 		_, retry, err := f.post(ctx, target, f.postable(m, batch))
-		if status, _ := attemptFrom(ctx).lastResponse(); err != nil && !retry && isContentError(err, status) {
+		if status, _ := transport.AttemptFrom(ctx).LastResponse(); err != nil && !retry && isContentError(err, status) {
 			retry, err = f.postSmaller(ctx, target, m, batch, err)
 		}
 		if retry {
@@ -196,7 +203,7 @@ func (f *forwarder) postBatches(ctx context.Context, target *url.URL, m *Message
 
 // postSmaller posts a rejected batch in halves, or a single rejected alert in its bounded form. If
 // the batch is too small for its size to be the cause, it returns the rejection.
-func (f *forwarder) postSmaller(ctx context.Context, target *url.URL, m *Message, batch []MessageAlert, rejection error) (retry bool, err error) {
+func (f *forwarder) postSmaller(ctx context.Context, target forwardTarget, m *Message, batch []MessageAlert, rejection error) (retry bool, err error) {
 	if len(batch) == 1 {
 		short, cut := render.BoundedAlert(batch[0].Alert, nil)
 		if !cut {
@@ -226,19 +233,19 @@ func (f *forwarder) clusterName() string {
 
 // post makes one request. It returns the time in the target's Date header, or the zero time if
 // there is none.
-func (f *forwarder) post(ctx context.Context, target *url.URL, alerts []postableAlert) (date time.Time, retry bool, err error) {
+func (f *forwarder) post(ctx context.Context, target forwardTarget, alerts []postableAlert) (date time.Time, retry bool, err error) {
 	body, err := json.Marshal(alerts)
 	if err != nil {
 		return date, false, fmt.Errorf("encode alerts: %w", err)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target.url.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
 	if err != nil {
 		return date, false, fmt.Errorf("build request: %w", err)
 	}
 	req.Header.Set("User-Agent", upstream.UserAgentHeader)
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set(alert.ForwarderHeader, url.QueryEscape(f.clusterName()))
-	resp, err := attemptFrom(ctx).notifier.client.Do(req) //nolint:bodyclose // Drain closes it
+	resp, err := target.client.Do(req) //nolint:bodyclose // Drain closes it
 	if err != nil {
 		return date, true, err
 	}
@@ -287,16 +294,17 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeRe
 func (i *Integration) probe(ctx context.Context, target *url.URL, p *ProbeResult) (date time.Time, err error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	att := &attempt{proxySecrets: i.proxySecrets, abort: abort}
-	ctx = att.bind(ctx)
+	att := &transport.Attempt{ProxySecrets: i.proxySecrets, Abort: abort}
+	ctx = att.Bind(ctx)
 	// Use a separate notifier, so that a failed probe does not close the connections of a send.
-	if att.notifier, err = i.notifiers.build(); err != nil {
+	n, err := i.notifiers.build()
+	if err != nil {
 		return date, maskError(err, att)
 	}
-	context.AfterFunc(ctx, att.notifier.conns.close)
-	date, _, err = i.forward.post(ctx, target, []postableAlert{})
-	_ = att.close() // the connection is closed anyway
-	if p.Status, _ = att.lastResponse(); err != nil {
+	context.AfterFunc(ctx, n.conns.Close)
+	date, _, err = i.forward.post(ctx, forwardTarget{n.client, target}, []postableAlert{})
+	_ = att.Close() // the connection is closed anyway
+	if p.Status, _ = att.LastResponse(); err != nil {
 		return date, maskError(err, att)
 	}
 	return date, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/alertmanager/notify/webhook"
 
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 )
 
 // valueNotifier renders a webhook's payload or PagerDuty's details, and passes them to
@@ -65,7 +66,7 @@ func (n *valueNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) up
 	shown := alerts
 	if n.maxAlerts > 0 && uint64(len(alerts)) > n.maxAlerts {
 		shown = alerts[:n.maxAlerts]
-		attemptFrom(ctx).note = omittedNote(len(shown), len(alerts), "max_alerts")
+		transport.AttemptFrom(ctx).Note = omittedNote(len(shown), len(alerts), "max_alerts")
 	}
 	data := upstream.GetTemplateData(ctx, n.options.Template, shown, n.options.Logger)
 	conf, err := n.rendered(render.ValueRenderer{

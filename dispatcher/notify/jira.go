@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/alertmanager/notify/jira"
 
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 )
 
 // jiraNotifier maintains one Jira issue per group. It creates the same issues as Alertmanager.
@@ -65,7 +66,7 @@ var errNoTransition = errors.New("the issue does not have this transition")
 // although a different request may succeed.
 func isJiraRejection(err error) bool {
 	e, ok := errors.AsType[*jiraError](err)
-	return ok && isPermanentStatus(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
+	return ok && transport.IsPermanentStatus(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
 }
 
 // jiraSend is the state of sending one notification.
@@ -97,9 +98,9 @@ func (n *jiraNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) ups
 		err = s.resolve(ctx)
 	}
 	if isJiraRejection(err) {
-		err = contentError{err}
+		err = transport.ContentError{Err: err}
 	}
-	return verdictOf(isJiraOutage(err), err, upstream.DefaultReason)
+	return transport.VerdictOf(isJiraOutage(err), err, upstream.DefaultReason)
 }
 
 // isJiraOutage reports whether the request that caused err may succeed later.
@@ -160,7 +161,7 @@ func (s *jiraSend) resolve(ctx context.Context) error {
 func (s *jiraSend) editIfAllowed(ctx context.Context, key string) error {
 	err := s.edit(ctx, key)
 	if isJiraRejection(err) {
-		s.jira.options.Logger.Warn("Failed to edit a Jira issue", "issue", key, "err", maskError(err, attemptFrom(ctx)))
+		s.jira.options.Logger.Warn("Failed to edit a Jira issue", "issue", key, "err", maskError(err, transport.AttemptFrom(ctx)))
 		return nil
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 )
 
 const (
@@ -54,7 +55,7 @@ func (s *jiraSend) fields() (map[string]any, error) {
 		if err == nil {
 			fields[key] = rendered
 		} else if !s.plain {
-			return nil, contentError{fmt.Errorf("render field %s: %w", key, err)}
+			return nil, transport.ContentError{Err: fmt.Errorf("render field %s: %w", key, err)}
 		}
 	}
 	return fields, failed

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"sync"
@@ -24,6 +23,7 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/notify/transport"
 )
 
 // notifier holds the state that an integration carries from one attempt to the next: connections,
@@ -33,13 +33,13 @@ type notifier struct {
 	upstream upstream.Integration
 	// client is nil for email, and if the AWS SDK uses its own client.
 	client *http.Client
-	// transport is the roundTripper of the client, or nil.
-	transport *roundTripper
-	// recorder is set in a dry run, and receives the messages in place of the service.
-	recorder *requestRecorder
+	// transport is the transport.RoundTripper of the client, or nil.
+	transport *transport.RoundTripper
+	// mail is the notifier inside upstream if the integration sends email, and otherwise nil.
+	mail *emailNotifier
 	// webhook, if set, sends the messages in place of Alertmanager's notifier.
 	webhook *webhookSender
-	conns   connections
+	conns   transport.Connections
 	// cachesToken is set if the notifier caches an access token. used is set once an attempt has
 	// ended, so that the token may be an old one.
 	cachesToken bool
@@ -53,7 +53,7 @@ type notifier struct {
 	// turn is a lock that serializes attempts, or nil if attempts may run concurrently. The field
 	// named current points to the attempt that acquired it last.
 	turn    chan struct{}
-	current atomic.Pointer[attempt]
+	current atomic.Pointer[transport.Attempt]
 
 	// users counts the attempts in flight. It is guarded by notifierCache.mu.
 	users int
@@ -69,11 +69,11 @@ func (n *notifier) survivesFailure() bool {
 }
 
 // newNotifier builds the notifier for the only integration in rc.
-func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*notifier, error) {
+func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Options) (*notifier, error) {
 	conf := configOf(rc, name, 0)
-	n := &notifier{conns: connections{dialer: d}, secretFiles: filesReadOnce(conf)}
+	n := &notifier{conns: transport.Connections{Dialer: d}, secretFiles: filesReadOnce(conf)}
 	n.secretSum = checksum(n.secretFiles)
-	built, err := receiver.BuildReceiverIntegrations(rc, o.Template, slog.New(withoutDebug{o.Logger.Handler()}), commoncfg.WithDialContextFunc(n.conns.dial))
+	built, err := receiver.BuildReceiverIntegrations(rc, o.Template, slog.New(withoutDebug{o.Logger.Handler()}), commoncfg.WithDialContextFunc(n.conns.Dial))
 	if err != nil {
 		return nil, err
 	}
@@ -86,12 +86,14 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 		return n, nil
 	}
 	settings := httpConfigOf(conf)
-	transport := n.wrapTransport(name, settings)
-	transport.followsRedirects = transport.followsRedirects && !o.Team
-	transport.isTeam = o.Team
+	rt := n.wrapTransport(name, settings)
+	rt.FollowsRedirects = rt.FollowsRedirects && !o.Team
+	rt.IsTeam = o.Team
 	if _, ok := conf.(*webhook.WebhookConfig); ok {
-		transport.addsIdempotencyKey = !setsHeader(settings, idempotencyKey)
-		transport.jsonAsForm = o.Form
+		rt.AddsIdempotencyKey = !setsHeader(settings, transport.IdempotencyKey)
+		if o.Form {
+			rt.EditRequest = jsonToForm
+		}
 	}
 	if c, ok := conf.(*jira.JiraConfig); ok {
 		n.upstream = upstream.NewIntegration(&jiraNotifier{c, n.client, o}, c, name, 0, rc.Name)
@@ -107,15 +109,15 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 }
 
 // adoptAWSClient makes the AWS SDK's own client, if the notifier has one, use n's connections. The
-// SDK requires the client's concrete type, so it cannot be wrapped in a roundTripper. With HTTP/2
-// and compression disabled, the connection's read limit also limits the response.
+// SDK requires the client's concrete type, so it cannot be wrapped in a transport.RoundTripper. With
+// HTTP/2 and compression disabled, the connection's read limit also limits the response.
 func (n *notifier) adoptAWSClient() {
 	editAWSClient(n.upstream, func(client *awshttp.BuildableClient) *awshttp.BuildableClient {
 		// With AWS_DEFAULTS_MODE set, the SDK reverts to its own dialer, which must check addresses
 		// too.
-		client = client.WithDialerOptions(func(d *net.Dialer) { d.Control = n.conns.dialer.base.Control })
+		client = client.WithDialerOptions(n.conns.Dialer.CheckAddresses)
 		return client.WithTransportOptions(func(t *http.Transport) {
-			t.DialContext, t.MaxResponseHeaderBytes, t.DisableCompression = n.conns.dial, maxHeaderBytes, true
+			t.DialContext, t.MaxResponseHeaderBytes, t.DisableCompression = n.conns.Dial, transport.MaxHeaderBytes, true
 			t.Protocols, t.TLSNextProto, t.ForceAttemptHTTP2 = new(http.Protocols), nil, false
 			t.Protocols.SetHTTP1(true)
 		})
@@ -160,7 +162,7 @@ type notifierCache struct {
 const turnTimeout = 5 * time.Second
 
 // acquire returns the current notifier. The caller must call release.
-func (cache *notifierCache) acquire(att *attempt) (*notifier, error) {
+func (cache *notifierCache) acquire(ctx context.Context, att *transport.Attempt) (*notifier, error) {
 	var turnExpired <-chan time.Time
 	fresh := false
 	for {
@@ -187,8 +189,8 @@ func (cache *notifierCache) acquire(att *attempt) (*notifier, error) {
 			<-n.turn
 		case <-turnExpired:
 			fresh = true
-		case <-att.ctx.Done():
-			err = fmt.Errorf("wait for the previous send: %w", context.Cause(att.ctx))
+		case <-ctx.Done():
+			err = fmt.Errorf("wait for the previous send: %w", context.Cause(ctx))
 		}
 		if cache.leave(n); err != nil {
 			return nil, err
@@ -198,7 +200,7 @@ func (cache *notifierCache) acquire(att *attempt) (*notifier, error) {
 
 // takeTurn records att as the current attempt, so that requests without an attempt in their context
 // can find it. If the notifier serializes attempts, the caller must hold n.turn.
-func (n *notifier) takeTurn(att *attempt) {
+func (n *notifier) takeTurn(att *transport.Attempt) {
 	if n.turn != nil {
 		n.current.Store(att)
 	}
@@ -229,7 +231,7 @@ func (cache *notifierCache) use(fresh bool) (n *notifier, built bool, err error)
 		n.turn <- struct{}{}
 	}
 	if old := cache.current; old != nil && old.users == 0 {
-		old.conns.close()
+		old.conns.Close()
 	}
 	cache.current = n
 	return n, true, nil
@@ -269,6 +271,6 @@ func (cache *notifierCache) leave(n *notifier) {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	if n.users--; n.users == 0 && cache.current != n {
-		n.conns.close()
+		n.conns.Close()
 	}
 }

@@ -9,6 +9,8 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	upstream "github.com/prometheus/alertmanager/notify"
 	commoncfg "github.com/prometheus/common/config"
+
+	"tocsin/dispatcher/notify/transport"
 )
 
 // This file has all access to the private fields of other libraries. The compiler cannot check it,
@@ -89,7 +91,7 @@ func setProxyFunc(c *commoncfg.ProxyConfig, proxy func(*http.Request) (*url.URL,
 // tripper.
 func limitHeaders(rt http.RoundTripper) {
 	if t, ok := rt.(*http.Transport); ok {
-		t.MaxResponseHeaderBytes = maxHeaderBytes
+		t.MaxResponseHeaderBytes = transport.MaxHeaderBytes
 		return
 	}
 	v := reflect.ValueOf(rt)

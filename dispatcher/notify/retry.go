@@ -5,10 +5,11 @@ import (
 	"net/http"
 	"net/textproto"
 	"net/url"
-	"strconv"
 	"time"
 
 	"gopkg.in/telebot.v3"
+
+	"tocsin/dispatcher/notify/transport"
 )
 
 // gotNoResponse reports whether a request failed without a response. Such a failure is always
@@ -22,20 +23,10 @@ func gotNoResponse(err error, status int) bool {
 // retryable.
 func retriesEverything(name string) bool { return name == "telegram" || name == "wechat" }
 
-// isPermanentStatus reports whether repeating the request would get the same status.
-func isPermanentStatus(status int) bool {
-	switch status {
-	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
-		return false
-	default:
-		return status/100 == 4
-	}
-}
-
 // isContentError reports whether a rejection may be due to the message's content, so that a simpler
 // message could succeed. That includes errors that services report in the body of a 2xx response.
 func isContentError(err error, status int) bool {
-	if errors.As(err, new(contentError)) {
+	if errors.As(err, new(transport.ContentError)) {
 		return true
 	}
 	switch status {
@@ -51,7 +42,7 @@ func isContentError(err error, status int) bool {
 func telegramRetryAfter(err error) time.Duration {
 	var flood telebot.FloodError
 	if errors.As(err, &flood) {
-		return clampRetryAfter(float64(flood.RetryAfter))
+		return transport.ClampRetryAfter(float64(flood.RetryAfter))
 	}
 	return 0
 }
@@ -82,27 +73,4 @@ func Backoff(failed int, random float64) time.Duration {
 		wait = min(wait*backoffFactor, float64(backoffCap))
 	}
 	return time.Duration(wait * (1 - backoffJitter + 2*backoffJitter*random))
-}
-
-// parseRetryAfter parses a Retry-After header, which is a number of seconds or a date.
-func parseRetryAfter(value string, now time.Time) time.Duration {
-	if value == "" {
-		return 0
-	}
-	if seconds, err := strconv.ParseFloat(value, 64); err == nil {
-		return clampRetryAfter(seconds)
-	}
-	if at, err := http.ParseTime(value); err == nil {
-		return min(max(at.Sub(now), 0), MaxRetryAfter)
-	}
-	return 0
-}
-
-// clampRetryAfter converts seconds, which some services give as a fraction, to a delay between 0
-// and MaxRetryAfter. NaN becomes 0.
-func clampRetryAfter(seconds float64) time.Duration {
-	if !(seconds > 0) {
-		return 0
-	}
-	return time.Duration(min(seconds, MaxRetryAfter.Seconds()) * float64(time.Second))
 }

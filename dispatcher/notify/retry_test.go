@@ -15,6 +15,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/transport"
 )
 
 // httpIntegrationsYAML configures every HTTP integration, all with the same server.
@@ -130,9 +131,9 @@ func TestRetryAfterForms(t *testing.T) {
 		"-3":                            0,
 		"NaN":                           0,
 		"later":                         0,
-		"1e12":                          notify.MaxRetryAfter,
+		"1e12":                          transport.MaxRetryAfter,
 		"Mon, 02 Jan 2006 15:04:05 GMT": 0,
-		"Fri, 31 Dec 2100 23:59:59 GMT": notify.MaxRetryAfter,
+		"Fri, 31 Dec 2100 23:59:59 GMT": transport.MaxRetryAfter,
 	} {
 		s := newSink(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Retry-After", value)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/prometheus/alertmanager/notify/email"
 	commoncfg "github.com/prometheus/common/config"
+
+	"tocsin/dispatcher/notify/transport"
 )
 
 // smtpSession is one session with an SMTP server. It is aborted when its context ends.
@@ -21,7 +23,7 @@ type smtpSession struct {
 	client  *smtp.Client
 	conn    net.Conn
 	release func() bool
-	attempt *attempt // may be nil
+	attempt *transport.Attempt // may be nil
 	// rcptTimeout limits the wait for each reply to RCPT, if there are several recipients.
 	rcptTimeout time.Duration
 	// rejected lists the recipients that failed in this session.
@@ -38,13 +40,13 @@ func (m *emailNotifier) connect(ctx context.Context) (*smtpSession, bool, error)
 	if err != nil {
 		return nil, false, fmt.Errorf("load TLS configuration: %w", err)
 	}
-	attemptFrom(ctx).startConnecting()
+	transport.AttemptFrom(ctx).StartConnecting()
 	conn, err := m.dial(ctx, tlsConfig)
 	if err != nil {
 		return nil, true, fmt.Errorf("connect to mail server: %w", err)
 	}
-	// An abandoned message must not be delivered later. See attempt.resetOnClose.
-	if c := tcpOf(conn); c != nil {
+	// An abandoned message must not be delivered later. Closing therefore discards unsent data.
+	if c := transport.TCPOf(conn); c != nil {
 		_ = c.SetLinger(0)
 	}
 	// A deadline in the past interrupts any pending read or write.
@@ -54,13 +56,13 @@ func (m *emailNotifier) connect(ctx context.Context) (*smtpSession, bool, error)
 		release()
 		return nil, true, errors.Join(fmt.Errorf("greet mail server: %w", err), conn.Close())
 	}
-	if err := m.handshake(attemptFrom(ctx), client, tlsConfig); err != nil {
+	if err := m.handshake(transport.AttemptFrom(ctx), client, tlsConfig); err != nil {
 		release()
 		// The server may have closed the connection already, and err is the error to report.
 		_ = client.Close()
 		return nil, true, err
 	}
-	return &smtpSession{client: client, conn: conn, release: release, attempt: attemptFrom(ctx)}, true, nil
+	return &smtpSession{client: client, conn: conn, release: release, attempt: transport.AttemptFrom(ctx)}, true, nil
 }
 
 func (m *emailNotifier) implicitTLS() bool {
@@ -97,17 +99,15 @@ func (m *emailNotifier) tlsConfig() (*tls.Config, error) {
 
 // dial connects to the server. With implicit TLS, the first read performs the handshake.
 func (m *emailNotifier) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error) {
-	raw, err := m.dialer.dial(ctx, "tcp", m.conf.Smarthost.String())
+	raw, err := m.dialer.Dial(ctx, "tcp", m.conf.Smarthost.String())
 	if err != nil {
 		return nil, err
 	}
-	if att := attemptFrom(ctx); att != nil {
-		att.stopConnecting()
-		att.mu.Lock()
-		att.watch(tcpOf(raw))
-		att.mu.Unlock()
+	if att := transport.AttemptFrom(ctx); att != nil {
+		att.StopConnecting()
+		att.Watch(raw)
 	}
-	conn := &limitedConn{Conn: raw}
+	conn := transport.LimitReads(raw)
 	if m.implicitTLS() {
 		return tls.Client(conn, tlsConfig), nil
 	}
@@ -115,7 +115,7 @@ func (m *emailNotifier) dial(ctx context.Context, tlsConfig *tls.Config) (net.Co
 }
 
 // handshake sends EHLO, starts TLS if required, and authenticates if the server supports it.
-func (m *emailNotifier) handshake(att *attempt, client *smtp.Client, tlsConfig *tls.Config) error {
+func (m *emailNotifier) handshake(att *transport.Attempt, client *smtp.Client, tlsConfig *tls.Config) error {
 	if m.conf.Hello != "" {
 		if err := client.Hello(m.conf.Hello); err != nil {
 			return fmt.Errorf("send EHLO: %w", err)
@@ -144,7 +144,7 @@ func (m *emailNotifier) handshake(att *attempt, client *smtp.Client, tlsConfig *
 }
 
 // auth returns the first of the server's authentication mechanisms that has a configured secret.
-func (m *emailNotifier) auth(att *attempt, mechanisms string) (smtp.Auth, error) {
+func (m *emailNotifier) auth(att *transport.Attempt, mechanisms string) (smtp.Auth, error) {
 	var errs error
 	for _, mechanism := range strings.Fields(mechanisms) {
 		file, secret := m.conf.AuthPasswordFile, string(m.conf.AuthPassword)
@@ -161,7 +161,7 @@ func (m *emailNotifier) auth(att *attempt, mechanisms string) (smtp.Auth, error)
 			errs = errors.Join(errs, fmt.Errorf("%s: %w", mechanism, err))
 			continue
 		}
-		att.addPassword(secret)
+		att.AddPassword(secret)
 		switch mechanism {
 		case "CRAM-MD5":
 			return smtp.CRAMMD5Auth(m.conf.AuthUsername, secret), nil
@@ -205,7 +205,7 @@ func (s *smtpSession) deliver(from string, to []string, text []byte) error {
 		return err
 	}
 	// The server has accepted the message, so a failure to quit does not matter.
-	if c := tcpOf(s.conn); c != nil {
+	if c := transport.TCPOf(s.conn); c != nil {
 		_ = c.SetLinger(-1)
 	}
 	_ = s.conn.SetDeadline(time.Now().Add(quitTimeout))
@@ -217,7 +217,7 @@ func (s *smtpSession) deliver(from string, to []string, text []byte) error {
 
 // send transmits the message. The server accepts a message only when it receives the terminating
 // line, and discards an incomplete one. That line is therefore the write that needs permission from
-// mayWrite.
+// Attempt.MayWrite.
 func (s *smtpSession) send(from string, to []string, text []byte) error {
 	if err := s.client.Mail(from); err != nil {
 		return fmt.Errorf("send from %s: %w", from, err)
@@ -234,7 +234,7 @@ func (s *smtpSession) send(from string, to []string, text []byte) error {
 	if _, err := w.Write(text); err != nil {
 		return fmt.Errorf("write the message: %w", s.lastReply(err))
 	}
-	if err := s.attempt.mayWrite(); err != nil {
+	if err := s.attempt.MayWrite(); err != nil {
 		return err
 	}
 	if err := w.Close(); err != nil {
@@ -298,4 +298,12 @@ func (s *smtpSession) addRecipients(to []string) error {
 		return allRejected(s.rejected)
 	}
 	return nil
+}
+
+// asContentError marks a permanent failure as caused by the content of the message.
+func asContentError(err error) error {
+	if isPermanentSMTP(err) {
+		return transport.ContentError{Err: err}
+	}
+	return err
 }

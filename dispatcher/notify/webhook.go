@@ -16,6 +16,8 @@ import (
 	"github.com/prometheus/alertmanager/notify/incidentio"
 	"github.com/prometheus/alertmanager/notify/webhook"
 	"github.com/prometheus/alertmanager/template"
+
+	"tocsin/dispatcher/notify/transport"
 )
 
 // webhookSender sends the default JSON payload to a webhook or to incident.io. The payload is byte
@@ -88,14 +90,14 @@ func (h *webhookSender) notify(ctx context.Context, m *Message, alerts []Message
 		defer cancel()
 	}
 	body, note := h.body(enc, m, alerts)
-	attemptFrom(ctx).note = note
+	transport.AttemptFrom(ctx).Note = note
 	resp, err := upstream.PostJSON(ctx, h.client, url, bytes.NewReader(body))
 	if err != nil {
-		return upstream.Retry(0, withCause(err, context.Cause(ctx)), upstream.DefaultReason)
+		return upstream.Retry(0, transport.WithCause(err, context.Cause(ctx)), upstream.DefaultReason)
 	}
 	defer upstream.Drain(resp)
 	retry, err := h.retrier.Check(resp.StatusCode, resp.Body)
-	return verdictOf(retry, err, upstream.GetFailureReasonFromStatusCode(resp.StatusCode))
+	return transport.VerdictOf(retry, err, upstream.GetFailureReasonFromStatusCode(resp.StatusCode))
 }
 
 // renderMetadata renders incident.io's metadata templates for the given alerts of m.

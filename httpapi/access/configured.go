@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/transport"
 	"tocsin/httpapi/access/sso"
 )
 
@@ -137,7 +137,7 @@ func (c *configured) definesToken(name string) bool {
 // isFromProxy reports whether r comes from the trusted proxy. A node can share the proxy's address,
 // so the requests of teams' receivers are excluded.
 func (c *configured) isFromProxy(r *http.Request) bool {
-	if c.Proxy == nil || notify.IsFromTeam(r) {
+	if c.Proxy == nil || transport.IsFromTeam(r) {
 		return false
 	}
 	address, err := netip.ParseAddr(remoteHost(r))

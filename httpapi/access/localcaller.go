@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/transport"
 	"tocsin/fsm/model"
 )
 
@@ -43,7 +43,7 @@ func isOnSocket(r *http.Request) bool { return r.Context().Value(peerKey{}) != n
 // it. A proxy need not mark its requests, so the result must allow nothing but a reload.
 func isLocal(r *http.Request) bool {
 	isForwarded := r.Header["X-Forwarded-For"] != nil || r.Header["Forwarded"] != nil
-	return net.ParseIP(remoteHost(r)).IsLoopback() && !isForwarded && !notify.IsFromTeam(r)
+	return net.ParseIP(remoteHost(r)).IsLoopback() && !isForwarded && !transport.IsFromTeam(r)
 }
 
 // remoteHost returns the IP address of the client, or "" on the admin socket.

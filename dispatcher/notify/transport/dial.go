@@ -1,4 +1,4 @@
-package notify
+package transport
 
 import (
 	"cmp"
@@ -15,9 +15,9 @@ import (
 // DialFunc opens a connection, like net.Dialer.DialContext.
 type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// dialer opens all connections of an integration, whatever the protocol: to the receiver, to a
+// Dialer opens all connections of an integration, whatever the protocol: to the receiver, to a
 // proxy and to an OAuth 2.0 token endpoint. It is safe for concurrent use.
-type dialer struct {
+type Dialer struct {
 	// base has the resolver and, for a team, the address check.
 	base net.Dialer
 	// override, if set, opens the connections in place of the base dialer.
@@ -25,8 +25,18 @@ type dialer struct {
 	addresses *addressCache
 }
 
-func newDialer(o Options) *dialer {
-	d := &dialer{override: o.Dial, addresses: &sharedAddresses}
+// DialOptions configures a dialer.
+type DialOptions struct {
+	// Dial, if set, opens all connections and bypasses the address checks.
+	Dial DialFunc
+	// Team forbids connections to the node's own machine and to a cloud's metadata service, unless
+	// LocalAddresses is set too.
+	Team, LocalAddresses bool
+}
+
+// NewDialer returns a dialer for the integrations of one receiver.
+func NewDialer(o DialOptions) *Dialer {
+	d := &Dialer{override: o.Dial, addresses: &sharedAddresses}
 	if o.Team {
 		d.addresses = &addressCache{} // a team must not evict other receivers' addresses
 	}
@@ -36,14 +46,17 @@ func newDialer(o Options) *dialer {
 	return d
 }
 
+// CheckAddresses makes a dialer of another library refuse the same addresses as d.
+func (d *Dialer) CheckAddresses(other *net.Dialer) { other.Control = d.base.Control }
+
 // defaultConnectTimeout applies if the message has no ConnectTimeout.
 const defaultConnectTimeout = 30 * time.Second
 
-// dial connects to the address. On success, it extends the connect timeout of the attempt in ctx.
-func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn, err error) {
-	att, timeout := attemptFrom(ctx), defaultConnectTimeout
+// Dial connects to the address. On success, it extends the connect timeout of the attempt in ctx.
+func (d *Dialer) Dial(ctx context.Context, network, address string) (c net.Conn, err error) {
+	att, timeout := AttemptFrom(ctx), defaultConnectTimeout
 	if att != nil {
-		timeout = cmp.Or(att.connectTimeout, timeout)
+		timeout = cmp.Or(att.ConnectTimeout, timeout)
 	}
 	if d.override != nil {
 		c, err = d.override(ctx, network, address)
@@ -59,7 +72,7 @@ func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn,
 // dialWithin resolves the address and connects to it. If DNS fails or uses more than half of the
 // timeout, it falls back to the IP address that last worked. It does not fall back if DNS reports
 // that the name does not exist.
-func (d *dialer) dialWithin(ctx context.Context, network, address string, timeout time.Duration) (net.Conn, error) {
+func (d *Dialer) dialWithin(ctx context.Context, network, address string, timeout time.Duration) (net.Conn, error) {
 	// A net.Dialer needs a timeout in order to give up on an unresponsive IP address and try the
 	// next one. The extra second lets the attempt's own timeout fire first.
 	base := d.base

@@ -1,4 +1,4 @@
-package notify
+package transport
 
 import (
 	"context"
@@ -14,35 +14,36 @@ import (
 	"tocsin/dispatcher/tcptime"
 )
 
-// attempt is the state of one attempt to deliver a message: whether anything was written, and which
+// Attempt is the state of one attempt to deliver a message: whether anything was written, and which
 // responses arrived. It travels in the context. It is safe for concurrent use.
-type attempt struct {
-	ctx        context.Context
-	deliveryID string
-	// startedAt is the time at which the notifier was called.
-	startedAt time.Time
-	// check is Message.Check, and may be nil.
-	check func() error
-	// observed is set if all of the integration's writes go through mayWrite. Only then can the
+type Attempt struct {
+	// DeliveryID identifies the message. It may be empty.
+	DeliveryID string
+	// Check is called before each write, and prevents it by returning an error. It may be nil.
+	Check func() error
+	// Observed is set if all of the integration's writes go through MayWrite. Only then can the
 	// attempt be sure that nothing was written.
-	observed bool
-	abort    context.CancelCauseFunc
-	// connectTimeout limits the time to get a connection, for each request and for each of the
+	Observed bool
+	// Abort cancels the attempt's context.
+	Abort context.CancelCauseFunc
+	// ConnectTimeout limits the time to get a connection, for each request and for each of the
 	// transport's own retries. Zero means no limit.
-	connectTimeout time.Duration
-	// proxySecrets are the proxy's credentials, to be masked in errors. They are shared with the
+	ConnectTimeout time.Duration
+	// ProxySecrets are the proxy's credentials, to be masked in errors. They are shared with the
 	// integration, so they must not be modified.
-	proxySecrets secrets
-	// onlyRecipients restricts the email recipients. If it is empty, all recipients get the message.
-	onlyRecipients []string
+	ProxySecrets Secrets
+	// OnlyRecipients restricts the email recipients. If it is empty, all recipients get the message.
+	OnlyRecipients []string
+	// StartedAt is the time at which the notifier was called.
+	StartedAt time.Time
+	// Note is a detail for the result. Only the goroutine that calls the notifier uses it.
+	Note string
+
+	ctx context.Context
 	// redirectRefused is set if the receiver responded with a redirect that was not followed.
 	redirectRefused atomic.Bool
-	// notifier makes the requests.
-	notifier *notifier
 	// updating is set once the message is accepted and only optional updates remain.
 	updating atomic.Bool
-	// note starts Result.Note. Only the goroutine that calls the notifier uses it.
-	note string
 
 	mu sync.Mutex // guards the fields below
 	// connectTimer aborts the attempt after connectTimeout. It is nil unless the attempt is waiting
@@ -55,7 +56,7 @@ type attempt struct {
 	wroteAt, sentAt time.Time
 	// written is set once any part of the message may have left the machine.
 	written bool
-	// abortErr, once set, is returned by every call of mayWrite.
+	// abortErr, once set, is returned by every call of MayWrite.
 	abortErr error
 	// conn is the connection of the request that is waiting for a response.
 	conn *net.TCPConn
@@ -66,26 +67,29 @@ type attempt struct {
 	responses  []*http.Response
 	// passwords were sent over protocols other than HTTP, and must be masked.
 	passwords []string
-	// rejected lists the email recipients that did not get a message that others got.
-	rejected []recipientError
+	// undelivered describes the recipients that did not get a message that others got, and pending
+	// lists those that may get it later.
+	undelivered string
+	pending     []string
 }
 
 type attemptKey struct{}
 
-// bind returns a context that carries the attempt, so that the dialer and round tripper can find
+// Bind returns a context that carries the attempt, so that the dialer and round tripper can find
 // it.
-func (att *attempt) bind(ctx context.Context) context.Context {
+func (att *Attempt) Bind(ctx context.Context) context.Context {
 	att.ctx = context.WithValue(ctx, attemptKey{}, att)
 	return att.ctx
 }
 
-func attemptFrom(ctx context.Context) *attempt {
-	att, _ := ctx.Value(attemptKey{}).(*attempt)
+// AttemptFrom returns the attempt in ctx, or nil.
+func AttemptFrom(ctx context.Context) *Attempt {
+	att, _ := ctx.Value(attemptKey{}).(*Attempt)
 	return att
 }
 
 // recordResponse records a response and the time of its arrival.
-func (att *attempt) recordResponse(resp *http.Response, now time.Time) {
+func (att *Attempt) recordResponse(resp *http.Response, now time.Time) {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	att.status = resp.StatusCode
@@ -96,24 +100,24 @@ func (att *attempt) recordResponse(resp *http.Response, now time.Time) {
 	att.responses = append(att.responses, resp)
 }
 
-// lastResponse returns the status of the last response, or 0 if there was none, and its Retry-After
+// LastResponse returns the status of the last response, or 0 if there was none, and its Retry-After
 // delay.
-func (att *attempt) lastResponse() (status int, retryAfter time.Duration) {
+func (att *Attempt) LastResponse() (status int, retryAfter time.Duration) {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	return att.status, att.retryAfter
 }
 
-// mayWrite returns nil if the attempt may write, and records that it is about to. It must be called
+// MayWrite returns nil if the attempt may write, and records that it is about to. It must be called
 // right before any part of the message is written. If it returns an error, the caller must not
 // write.
-func (att *attempt) mayWrite() error {
+func (att *Attempt) MayWrite() error {
 	if att == nil {
 		return nil
 	}
 	var err error
-	if att.check != nil {
-		err = att.check()
+	if att.Check != nil {
+		err = att.Check()
 	}
 	att.mu.Lock()
 	defer att.mu.Unlock()
@@ -132,29 +136,50 @@ func (att *attempt) mayWrite() error {
 	return nil
 }
 
-// writeError returns the error that prevented a write, or nil.
-func (att *attempt) writeError() error {
+// WriteError returns the error that prevented a write, or nil.
+func (att *Attempt) WriteError() error {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	return att.abortErr
 }
 
-// isUnsent reports whether it is certain that nothing was written.
-func (att *attempt) isUnsent() bool {
+// IsUnsent reports whether it is certain that nothing was written.
+func (att *Attempt) IsUnsent() bool {
 	att.mu.Lock()
 	defer att.mu.Unlock()
-	return att.observed && !att.written
+	return att.Observed && !att.written
 }
 
-// isUnreached reports whether the attempt timed out waiting for a connection.
-func (att *attempt) isUnreached() bool {
+// IsUnreached reports whether the attempt timed out waiting for a connection.
+func (att *Attempt) IsUnreached() bool {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	return att.timedOutConnecting
 }
 
-// sentTime returns when the last byte left the machine, or the current time if that is unknown.
-func (att *attempt) sentTime() time.Time {
+// IsUpdating reports whether the message was accepted, and the attempt went on to optional updates.
+func (att *Attempt) IsUpdating() bool { return att.updating.Load() }
+
+// SetUndelivered records that some recipients did not get a message that others got. The warning
+// describes them, and pending lists those that may get it later.
+func (att *Attempt) SetUndelivered(warning string, pending []string) {
+	if att == nil {
+		return
+	}
+	att.mu.Lock()
+	defer att.mu.Unlock()
+	att.undelivered, att.pending = warning, pending
+}
+
+// Undelivered returns the arguments of SetUndelivered.
+func (att *Attempt) Undelivered() (warning string, pending []string) {
+	att.mu.Lock()
+	defer att.mu.Unlock()
+	return att.undelivered, att.pending
+}
+
+// SentTime returns when the last byte left the machine, or the current time if that is unknown.
+func (att *Attempt) SentTime() time.Time {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	if att.sentAt.IsZero() {
@@ -163,16 +188,16 @@ func (att *attempt) sentTime() time.Time {
 	return att.sentAt
 }
 
-// guard returns a copy of req that calls mayWrite as soon as the request has a connection, right
-// before it is written. If mayWrite fails, guard cancels the attempt and closes the connection.
+// guard returns a copy of req that calls MayWrite as soon as the request has a connection, right
+// before it is written. If MayWrite fails, guard cancels the attempt and closes the connection.
 // Closing is the only way to stop the transport from writing the headers.
-func (att *attempt) guard(req *http.Request) *http.Request {
+func (att *Attempt) guard(req *http.Request) *http.Request {
 	return req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
-		GetConn:      func(string) { att.startConnecting() },
+		GetConn:      func(string) { att.StartConnecting() },
 		WroteRequest: func(httptrace.WroteRequestInfo) { att.wroteRequest() },
 		GotConn: func(got httptrace.GotConnInfo) {
-			err := att.mayWrite()
-			tcp, shared := tcpOf(got.Conn), isHTTP2(got.Conn)
+			err := att.MayWrite()
+			tcp, shared := TCPOf(got.Conn), isHTTP2(got.Conn)
 			if err == nil {
 				att.mu.Lock()
 				defer att.mu.Unlock()
@@ -182,7 +207,7 @@ func (att *attempt) guard(req *http.Request) *http.Request {
 				att.resetOnClose(tcp)
 				return
 			}
-			att.abort(err)
+			att.Abort(err)
 			// An HTTP/2 connection is shared with other messages, and checks the context before it
 			// writes.
 			if !shared {
@@ -192,10 +217,10 @@ func (att *attempt) guard(req *http.Request) *http.Request {
 	}))
 }
 
-// startConnecting starts the connect timeout. It can be called more than once per request: if the
+// StartConnecting starts the connect timeout. It can be called more than once per request: if the
 // transport writes a request to an idle connection that turns out to be dead, it retries on another.
-func (att *attempt) startConnecting() {
-	if att == nil || att.connectTimeout <= 0 || !att.observed {
+func (att *Attempt) StartConnecting() {
+	if att == nil || att.ConnectTimeout <= 0 || !att.Observed {
 		return
 	}
 	att.mu.Lock()
@@ -203,27 +228,27 @@ func (att *attempt) startConnecting() {
 	if att.connectTimer != nil {
 		att.connectTimer.Stop()
 	}
-	att.connectTimer = time.AfterFunc(att.connectTimeout, att.abortConnecting)
+	att.connectTimer = time.AfterFunc(att.ConnectTimeout, att.abortConnecting)
 }
 
 // handshakeTimeout is the time allowed for the TLS handshake or proxy tunnel, in addition to
-// Message.ConnectTimeout, once the peer has accepted the connection.
+// Attempt.ConnectTimeout, once the peer has accepted the connection.
 const handshakeTimeout = 10 * time.Second
 
 // extendConnecting extends the connect timeout, because the peer has accepted the connection.
-func (att *attempt) extendConnecting() {
+func (att *Attempt) extendConnecting() {
 	if att == nil {
 		return
 	}
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	if att.connectTimer != nil {
-		att.connectTimer.Reset(att.connectTimeout + handshakeTimeout)
+		att.connectTimer.Reset(att.ConnectTimeout + handshakeTimeout)
 	}
 }
 
-// stopConnecting stops the connect timeout.
-func (att *attempt) stopConnecting() {
+// StopConnecting stops the connect timeout.
+func (att *Attempt) StopConnecting() {
 	if att == nil {
 		return
 	}
@@ -237,7 +262,7 @@ func (att *attempt) stopConnecting() {
 
 // abortConnecting aborts an attempt whose connect timeout has expired. If nothing has been written
 // yet, it also forbids later writes.
-func (att *attempt) abortConnecting() {
+func (att *Attempt) abortConnecting() {
 	att.mu.Lock()
 	if att.abortErr != nil || att.connectTimer == nil {
 		att.mu.Unlock()
@@ -248,11 +273,11 @@ func (att *attempt) abortConnecting() {
 		att.abortErr = errNoConnection
 	}
 	att.mu.Unlock()
-	att.abort(errNoConnection)
+	att.Abort(errNoConnection)
 }
 
 // wroteRequest records that a request was written completely.
-func (att *attempt) wroteRequest() {
+func (att *Attempt) wroteRequest() {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	att.wroteAt = time.Now()
@@ -264,9 +289,9 @@ func (att *attempt) wroteRequest() {
 // It asks the kernel, whose answer is correct even if this process has been suspended since the
 // write. If the connection is already closed, it uses the current time. It cannot use wroteAt then,
 // because wroteAt is recorded before the transport flushes, and may be too early.
-func (att *attempt) updateSentAt(now time.Time) {
+func (att *Attempt) updateSentAt(now time.Time) {
 	at := now
-	if now.Sub(att.startedAt) < quickResponse {
+	if now.Sub(att.StartedAt) < quickResponse {
 		att.sentAt = at
 		return
 	}
@@ -282,15 +307,15 @@ func (att *attempt) updateSentAt(now time.Time) {
 
 // quickResponse is the response time below which updateSentAt does not ask the kernel, and uses the
 // arrival of the response as the send time. This saves a system call and errs on the safe side; see
-// Result.SentAt.
+// notify.Result.SentAt.
 const quickResponse = 50 * time.Millisecond
 
 // errNoConnection indicates that the connect timeout expired.
 var errNoConnection = errors.New("timed out connecting to the receiver")
 
-// close closes all response bodies. Some notifiers forget to, which would leak the connection.
+// Close closes all response bodies. Some notifiers forget to, which would leak the connection.
 // Closing a body twice is harmless.
-func (att *attempt) close() error {
+func (att *Attempt) Close() error {
 	att.mu.Lock()
 	att.watch(nil)
 	responses := att.responses

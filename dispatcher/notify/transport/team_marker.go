@@ -1,4 +1,4 @@
-package notify
+package transport
 
 import (
 	"net/http"
@@ -15,8 +15,8 @@ const teamMarker = "Tocsin-Team"
 // client can imitate the marker, so it must never grant anything.
 func IsFromTeam(r *http.Request) bool { return strings.Contains(r.UserAgent(), teamMarker) }
 
-// withTeamMarker returns a copy of req for which IsFromTeam is true.
-func withTeamMarker(req *http.Request) *http.Request {
+// WithTeamMarker returns a copy of req for which IsFromTeam is true.
+func WithTeamMarker(req *http.Request) *http.Request {
 	marked := req.Clone(req.Context())
 	marked.Header.Set("User-Agent", strings.TrimSpace(req.UserAgent()+" "+teamMarker))
 	return marked

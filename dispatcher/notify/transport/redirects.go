@@ -1,4 +1,4 @@
-package notify
+package transport
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 // After 301, 302 or 303, the client repeats a POST as a GET without the message. Some receivers,
 // such as Google Apps Script, act on the POST and then redirect to its result with 302 or 303. A 301
 // only says that the URL has moved, so a 200 after it would not mean delivery.
-func (r *roundTripper) checkRedirect(req *http.Request, resp *http.Response) error {
+func (r *RoundTripper) checkRedirect(req *http.Request, resp *http.Response) error {
 	status := resp.StatusCode
 	if status/100 != 3 {
 		return nil
@@ -21,7 +21,7 @@ func (r *roundTripper) checkRedirect(req *http.Request, resp *http.Response) err
 	}
 	problem := "which would drop the message"
 	switch {
-	case !r.followsRedirects:
+	case !r.FollowsRedirects:
 		problem = "and this receiver follows no redirects"
 	case req.Method == http.MethodGet, redirectsToResult(status):
 		return nil
@@ -35,10 +35,13 @@ func redirectsToResult(status int) bool {
 	return status == http.StatusFound || status == http.StatusSeeOther
 }
 
-// redirectNote returns the text for Result.Note if the attempt followed a redirect without the
+// RefusedRedirect reports whether the receiver responded with a redirect that was not followed.
+func (att *Attempt) RefusedRedirect() bool { return att.redirectRefused.Load() }
+
+// RedirectNote returns a note for the result if the attempt followed a redirect without the
 // message. A redirect to a sign-in page looks the same as one to a result. The note omits the
 // location, which may hold a secret.
-func (att *attempt) redirectNote() string {
+func (att *Attempt) RedirectNote() string {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	for _, resp := range att.responses {

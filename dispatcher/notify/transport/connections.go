@@ -1,4 +1,4 @@
-package notify
+package transport
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 )
 
 // maxRead is the number of bytes that a peer may send between two of our writes, or in a whole SMTP
-// session. It protects against large responses that bypass roundTripper: responses from proxies and
+// session. It protects against large responses that bypass RoundTripper: responses from proxies and
 // token endpoints, and responses to the AWS SDK's own client.
 const maxRead = 1 << 20
 
@@ -20,6 +20,9 @@ type limitedConn struct {
 	net.Conn
 	read atomic.Int64
 }
+
+// LimitReads returns a connection that fails once it has read maxRead bytes from c.
+func LimitReads(c net.Conn) net.Conn { return &limitedConn{Conn: c} }
 
 // Read implements io.Reader.
 func (c *limitedConn) Read(p []byte) (int, error) { return readLimited(c.Conn, &c.read, p) }
@@ -35,10 +38,11 @@ func readLimited(c net.Conn, total *atomic.Int64, p []byte) (int, error) {
 	return n, err
 }
 
-// connections tracks the open connections of one notifier. Closing them aborts even requests that
+// Connections tracks the open connections of one notifier. Closing them aborts even requests that
 // ignore their context.
-type connections struct {
-	dialer *dialer
+type Connections struct {
+	// Dialer opens the connections.
+	Dialer *Dialer
 
 	mu     sync.Mutex
 	open   map[*trackedConn]struct{}
@@ -49,7 +53,7 @@ type connections struct {
 type trackedConn struct {
 	net.Conn
 	read  atomic.Int64
-	owner *connections
+	owner *Connections
 }
 
 // Read implements io.Reader.
@@ -69,9 +73,9 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// dial is a DialFunc that tracks the new connection. It fails once cs has been closed.
-func (cs *connections) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	raw, err := cs.dialer.dial(ctx, network, address)
+// Dial is a DialFunc that tracks the new connection. It fails once cs has been closed.
+func (cs *Connections) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	raw, err := cs.Dialer.Dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -88,8 +92,8 @@ func (cs *connections) dial(ctx context.Context, network, address string) (net.C
 	return c, nil
 }
 
-// close closes all open connections, and makes later dials fail.
-func (cs *connections) close() {
+// Close closes all open connections, and makes later dials fail.
+func (cs *Connections) Close() {
 	cs.mu.Lock()
 	open := cs.open
 	cs.open, cs.closed = nil, true
@@ -97,7 +101,7 @@ func (cs *connections) close() {
 	for c := range open {
 		// Close with a TCP reset, which discards abandoned requests. It also skips TIME_WAIT, so
 		// that a burst of failures cannot exhaust the local ports.
-		if tcp := tcpOf(c); tcp != nil {
+		if tcp := TCPOf(c); tcp != nil {
 			_ = tcp.SetLinger(0)
 		}
 		_ = c.Conn.Close() // the transport may have closed it already

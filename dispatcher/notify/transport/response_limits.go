@@ -1,4 +1,4 @@
-package notify
+package transport
 
 import (
 	"io"
@@ -8,7 +8,8 @@ import (
 
 // Limits for HTTP responses.
 const (
-	maxHeaderBytes = 64 << 10
+	// MaxHeaderBytes is the limit for http.Transport.MaxResponseHeaderBytes.
+	MaxHeaderBytes = 64 << 10
 	// maxBodyBytes applies to 2xx responses, some of which echo the message.
 	maxBodyBytes = 512 << 10
 	// maxErrorBodyBytes applies to all other responses, which are only quoted in errors.
@@ -26,9 +27,9 @@ type limitedBody struct {
 	timer *time.Timer
 }
 
-// limitBody limits the size of the response body. If the status alone decides the outcome, it also
+// LimitBody limits the size of the response body. If the status alone decides the outcome, it also
 // limits the time to read the body. That is always so for a status other than 2xx.
-func limitBody(resp *http.Response, statusDecides bool) {
+func LimitBody(resp *http.Response, statusDecides bool) {
 	if resp.Body == http.NoBody {
 		return
 	}
@@ -58,13 +59,4 @@ func (b *limitedBody) Close() error {
 		b.timer.Stop()
 	}
 	return b.ReadCloser.Close()
-}
-
-// readsBody reports whether the notifier of the named type needs the body of a 2xx response.
-func readsBody(name string) bool {
-	switch name {
-	case "jira", "msteams", "rocketchat", "slack", "sns", "telegram", "wechat":
-		return true
-	}
-	return false
 }

@@ -1,4 +1,4 @@
-package notify
+package transport
 
 import (
 	"crypto/tls"
@@ -18,9 +18,16 @@ const (
 	recheckInterval = time.Second
 )
 
+// Watch closes c if the connection dies before the attempt ends. It is for protocols other than HTTP.
+func (att *Attempt) Watch(c net.Conn) {
+	att.mu.Lock()
+	defer att.mu.Unlock()
+	att.watch(TCPOf(c))
+}
+
 // watch starts a watchdog that closes c if the connection is dead. It stops the previous watchdog;
 // pass nil to do only that. The caller must hold att.mu.
-func (att *attempt) watch(c *net.TCPConn) {
+func (att *Attempt) watch(c *net.TCPConn) {
 	if att.watchdog != nil {
 		att.watchdog.Stop()
 	}
@@ -52,7 +59,7 @@ func (att *attempt) watch(c *net.TCPConn) {
 //
 // The connection from the previous call reverts to closing normally; pass nil to do only that. The
 // caller must hold att.mu.
-func (att *attempt) resetOnClose(c *net.TCPConn) {
+func (att *Attempt) resetOnClose(c *net.TCPConn) {
 	const drop, deliver = 0, -1
 	if att.conn != nil && att.conn != c {
 		_ = att.conn.SetLinger(deliver) // fails only if it is already closed
@@ -67,9 +74,9 @@ func isHTTP2(c net.Conn) bool {
 	return ok && t.ConnectionState().NegotiatedProtocol == "h2"
 }
 
-// tcpOf returns the TCP connection underlying c, or nil. It uses reflection because Prometheus's
+// TCPOf returns the TCP connection underlying c, or nil. It uses reflection because Prometheus's
 // HTTP client wraps connections in an unexported type to count them.
-func tcpOf(c net.Conn) *net.TCPConn {
+func TCPOf(c net.Conn) *net.TCPConn {
 	for range 6 {
 		switch t := c.(type) {
 		case *trackedConn:

@@ -1,4 +1,4 @@
-package notify
+package transport
 
 import (
 	"bytes"
@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,38 +18,41 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// secrets is a set of strings that must not appear in errors. They are collected from the requests
+// Secrets is a set of strings that must not appear in errors. They are collected from the requests
 // that were sent. Collection is deferred until there is a text to mask.
-type secrets map[string]struct{}
+type Secrets map[string]struct{}
 
-// mask returns the text with the attempt's secrets masked. A request that got no response is known
-// only from its error, so mask also collects secrets from err, which may be nil.
-func (att *attempt) mask(text string, err error) string {
+// Mask returns the text with the attempt's secrets masked. A request that got no response is known
+// only from its error, so Mask also collects secrets from err, which may be nil.
+func (att *Attempt) Mask(text string, err error) string {
 	if text == "" {
 		return ""
 	}
 	att.mu.Lock()
 	defer att.mu.Unlock()
-	found := make(secrets)
-	maps.Copy(found, att.proxySecrets)
+	found := make(Secrets)
+	maps.Copy(found, att.ProxySecrets)
 	for _, resp := range att.responses {
-		found.addRequest(resp.Request)
+		found.AddRequest(resp.Request)
 	}
 	for _, p := range att.passwords {
-		found.add(p)
+		found.Add(p)
 	}
 	found.addErrors(err)
-	return found.mask(text)
+	return found.Mask(text)
 }
 
 // publicHeaders never contain secrets. Any other header may, because the configuration can add
 // arbitrary ones.
 var publicHeaders = map[string]bool{
 	"Accept": true, "Accept-Encoding": true, "Connection": true, "Content-Length": true, "Content-Type": true,
-	"Host": true, idempotencyKey: true, "Transfer-Encoding": true, "User-Agent": true,
+	"Host": true, IdempotencyKey: true, "Transfer-Encoding": true, "User-Agent": true,
 	"Baggage": true, "Traceparent": true, "Tracestate": true,
 	"Amz-Sdk-Invocation-Id": true, "Amz-Sdk-Request": true, "X-Amz-Date": true,
 }
+
+// IsSecretHeader reports whether a header with the given canonical name may contain a secret.
+func IsSecretHeader(name string) bool { return !publicHeaders[name] }
 
 // publicWords are documented parts of the services' URLs. They are not secret, and errors often
 // contain the same words.
@@ -66,8 +68,8 @@ var publicWords = func() map[string]bool {
 	return words
 }()
 
-// add adds a secret in two forms: as it was sent, and unescaped.
-func (s secrets) add(text string) {
+// Add adds a secret in two forms: as it was sent, and unescaped.
+func (s Secrets) Add(text string) {
 	for _, t := range []string{text, string(newMappedText(text).unescape().text)} {
 		if len(t) >= minSecretLen && !publicWords[t] {
 			s[foldText(t)] = struct{}{}
@@ -75,12 +77,12 @@ func (s secrets) add(text string) {
 	}
 }
 
-// addRequest adds the secrets in a request as it was written, including headers that transports
+// AddRequest adds the secrets in a request as it was written, including headers that transports
 // added.
-func (s secrets) addRequest(r *http.Request) {
+func (s Secrets) AddRequest(r *http.Request) {
 	s.addURL(r.URL)
 	for name, values := range r.Header {
-		if !publicHeaders[name] {
+		if IsSecretHeader(name) {
 			for _, v := range values {
 				s.addHeader(v)
 			}
@@ -98,21 +100,21 @@ func (s secrets) addRequest(r *http.Request) {
 	if r.Header.Get("Content-Type") == "application/x-www-form-urlencoded" {
 		s.addForm(text)
 	} else {
-		s.addJSON(text)
+		s.AddJSON(text)
 	}
 }
 
-func (s secrets) addForm(body []byte) {
+func (s Secrets) addForm(body []byte) {
 	for pair := range bytes.SplitSeq(body, []byte("&")) {
 		if name, value, _ := bytes.Cut(pair, []byte("=")); isSecretName(name) || string(name) == "user" { // "user" is Pushover's user key
-			s.add(string(value))
+			s.Add(string(value))
 		}
 	}
 }
 
-// addJSON adds the string values of secret fields in a JSON document. The document may be large, so
-// addJSON scans it instead of decoding it.
-func (s secrets) addJSON(body []byte) {
+// AddJSON adds the string values of secret fields in a JSON document. The document may be large, so
+// AddJSON scans it instead of decoding it.
+func (s Secrets) AddJSON(body []byte) {
 	var before []byte // the previous string
 	for {
 		between, rest, found := bytes.Cut(body, []byte(`"`))
@@ -128,7 +130,7 @@ func (s secrets) addJSON(body []byte) {
 		}
 		text := rest[:min(end, len(rest))]
 		if string(bytes.TrimSpace(between)) == ":" && isSecretName(before) {
-			s.add(string(text))
+			s.Add(string(text))
 		}
 		before, body = text, rest[min(end+1, len(rest)):]
 	}
@@ -147,13 +149,13 @@ func isSecretName(name []byte) bool {
 
 // addURL adds the URL's path and query, their components, and the password. A user name without a
 // password is a token, so it is added too.
-func (s secrets) addURL(u *url.URL) {
+func (s Secrets) addURL(u *url.URL) {
 	if password, ok := u.User.Password(); ok {
-		s.add(password)
+		s.Add(password)
 	} else {
-		s.add(u.User.Username())
+		s.Add(u.User.Username())
 	}
-	s.add(u.Opaque)
+	s.Add(u.Opaque)
 	before := len(s)
 	s.addURLParts(u.EscapedPath())
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
@@ -161,33 +163,33 @@ func (s secrets) addURL(u *url.URL) {
 		if !named {
 			value = pair
 		}
-		s.add(value)
+		s.Add(value)
 		s.addURLParts(value)
 	}
 	if len(s) > before {
-		s.add(u.EscapedPath())
-		s.add(u.RequestURI())
+		s.Add(u.EscapedPath())
+		s.Add(u.RequestURI())
 	}
 }
 
 // addURLParts adds the components of text, split at URL delimiters.
-func (s secrets) addURLParts(text string) {
+func (s Secrets) addURLParts(text string) {
 	for part := range strings.FieldsFuncSeq(text, func(c rune) bool { return strings.ContainsRune("/:@?&=#", c) }) {
-		s.add(part)
+		s.Add(part)
 	}
 }
 
 // addHeader adds a header value, with and without its authentication scheme.
-func (s secrets) addHeader(value string) {
-	s.add(value)
+func (s Secrets) addHeader(value string) {
+	s.Add(value)
 	scheme, credentials, ok := strings.Cut(value, " ")
 	if !ok {
 		return
 	}
-	s.add(credentials)
+	s.Add(credentials)
 	if !strings.EqualFold(scheme, "Basic") {
 		for field := range strings.FieldsSeq(credentials) {
-			s.add(field)
+			s.Add(field)
 		}
 		return
 	}
@@ -196,7 +198,7 @@ func (s secrets) addHeader(value string) {
 		if password == "" {
 			password = name
 		}
-		s.add(password)
+		s.Add(password)
 	}
 }
 
@@ -206,7 +208,7 @@ var quotedInput = regexp.MustCompile(`(?s)(?:"|line: ).+`)
 
 // addErrors adds the secrets that it finds in err and in the errors that err wraps. Errors are the
 // only record of requests that got no response, and of OAuth 2.0 token requests.
-func (s secrets) addErrors(err error) {
+func (s Secrets) addErrors(err error) {
 	switch e := err.(type) { //nolint:errorlint // addErrors visits each wrapped error itself
 	case nil:
 		return
@@ -214,16 +216,16 @@ func (s secrets) addErrors(err error) {
 		if u, parseErr := url.Parse(e.URL); parseErr == nil {
 			s.addURL(u)
 		} else {
-			s.add(e.URL)
+			s.Add(e.URL)
 		}
 		if !errors.As(e.Err, new(*url.Error)) && !errors.As(e.Err, new(*oauth2.RetrieveError)) {
-			s.add(quotedInput.FindString(e.Err.Error()))
+			s.Add(quotedInput.FindString(e.Err.Error()))
 		}
 	case *strconv.NumError: // the content of chat_id_file, which may be the wrong file
-		s.add(e.Num)
+		s.Add(e.Num)
 	case *oauth2.RetrieveError:
 		if e.Response != nil && e.Response.Request != nil {
-			s.addRequest(e.Response.Request)
+			s.AddRequest(e.Response.Request)
 		}
 	}
 	switch e := err.(type) { //nolint:errorlint // this is the unwrapping
@@ -236,8 +238,8 @@ func (s secrets) addErrors(err error) {
 	}
 }
 
-// addPassword records a password, so that it is masked in errors.
-func (att *attempt) addPassword(password string) {
+// AddPassword records a password, so that it is masked in errors.
+func (att *Attempt) AddPassword(password string) {
 	if att == nil {
 		return
 	}
@@ -246,23 +248,13 @@ func (att *attempt) addPassword(password string) {
 	att.passwords = append(att.passwords, password)
 }
 
-// proxySecrets returns the credentials that an integration sends to proxies. The recorded requests
-// lack them, because the transport adds them below roundTripper. conf is the integration's
-// configuration; if it has no HTTPConfig field, the result is empty.
-func proxySecrets(conf any) secrets {
-	v := reflect.Indirect(reflect.ValueOf(conf))
-	if v.Kind() != reflect.Struct || !v.FieldByName("HTTPConfig").IsValid() {
-		return nil
-	}
-	c, _ := v.FieldByName("HTTPConfig").Interface().(*commoncfg.HTTPClientConfig)
-	return proxySecretsOf(c)
-}
-
-func proxySecretsOf(c *commoncfg.HTTPClientConfig) secrets {
+// ProxySecrets returns the credentials that a client sends to proxies. The recorded requests lack
+// them, because the transport adds them below RoundTripper. c may be nil.
+func ProxySecrets(c *commoncfg.HTTPClientConfig) Secrets {
 	if c == nil {
 		return nil
 	}
-	s := make(secrets)
+	s := make(Secrets)
 	s.addProxy(&c.ProxyConfig)
 	if c.OAuth2 != nil {
 		s.addProxy(&c.OAuth2.ProxyConfig)
@@ -270,7 +262,7 @@ func proxySecretsOf(c *commoncfg.HTTPClientConfig) secrets {
 	return s
 }
 
-func (s secrets) addProxy(c *commoncfg.ProxyConfig) {
+func (s Secrets) addProxy(c *commoncfg.ProxyConfig) {
 	if c.ProxyURL.URL != nil {
 		s.addUser(c.ProxyURL.User)
 	}
@@ -295,14 +287,14 @@ func (s secrets) addProxy(c *commoncfg.ProxyConfig) {
 
 // addUser adds credentials as basic authentication sends them. Adding the user:password pair hides
 // even a short password.
-func (s secrets) addUser(u *url.Userinfo) {
+func (s Secrets) addUser(u *url.Userinfo) {
 	if u == nil {
 		return
 	}
 	password, _ := u.Password()
-	s.add(u.Username() + ":" + password)
+	s.Add(u.Username() + ":" + password)
 	if password == "" {
 		password = u.Username()
 	}
-	s.add(password)
+	s.Add(password)
 }

@@ -1,10 +1,12 @@
-package notify
+package transport
 
 import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
 	"html"
+	"net"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,8 +24,8 @@ const (
 	maxMaskedBytes = 16 << 10
 )
 
-// mask returns text with the secrets replaced. It truncates text to maxMaskedBytes.
-func (s secrets) mask(text string) string {
+// Mask returns text with the secrets replaced. It truncates text to maxMaskedBytes.
+func (s Secrets) Mask(text string) string {
 	hidden := make([]bool, len(text))
 	hide := func(from, to int) {
 		for i := from; i < to; i++ {
@@ -47,9 +49,36 @@ func (s secrets) mask(text string) string {
 	return out.String()
 }
 
+// publicPart matches the well-known parts of a URL that publicWords omits, mostly because they are
+// too short to be masked in a text.
+var publicPart = regexp.MustCompile(`^(api|jql|www|v?\d)?$`)
+
+// MaskURL returns the scheme and domain of u, and the well-known parts of its subdomain and path.
+// Some services put the token in the subdomain.
+func MaskURL(u *url.URL) string {
+	host, path := strings.Split(u.Host, "."), strings.Split(u.EscapedPath(), "/")
+	if net.ParseIP(u.Hostname()) == nil {
+		maskParts(host[:max(0, len(host)-2)])
+	}
+	maskParts(path)
+	text := u.Scheme + "://" + strings.Join(host, ".") + strings.Join(path, "/")
+	if u.RawQuery != "" {
+		text += "?<secret>"
+	}
+	return text
+}
+
+func maskParts(parts []string) {
+	for n, s := range parts {
+		if !publicWords[s] && !publicPart.MatchString(s) {
+			parts[n] = "<secret>"
+		}
+	}
+}
+
 // find reports the byte range of each secret in the text to the hide callback. It finds secrets
 // verbatim, in base64 and in hex, under up to four levels of escaping.
-func (s secrets) find(text string, hide func(from, to int)) {
+func (s Secrets) find(text string, hide func(from, to int)) {
 	r := newMappedText(text)
 	for range 5 {
 		decoded := string(r.text)
@@ -65,7 +94,7 @@ func (s secrets) find(text string, hide func(from, to int)) {
 }
 
 // findVerbatim returns the start and end of each secret in the text.
-func (s secrets) findVerbatim(text string) (found [][]int) {
+func (s Secrets) findVerbatim(text string) (found [][]int) {
 	folded := foldText(text)
 	for secret := range s {
 		for end := 0; ; {
@@ -119,7 +148,7 @@ var standardAlphabet = strings.NewReplacer("-", "+", "_", "/", "=", "")
 // findEncoded returns the start and end of each run of base64 or hex that decodes to a text with a
 // secret. The encoding may start in the middle of a run, for example after a path segment, so it
 // tries each alignment.
-func (s secrets) findEncoded(text string) (found [][]int) {
+func (s Secrets) findEncoded(text string) (found [][]int) {
 	search := func(runs *regexp.Regexp, alignments int, decode func(string) ([]byte, error)) {
 		for _, at := range runs.FindAllStringIndex(text, -1) {
 			run := standardAlphabet.Replace(text[at[0]:at[1]])

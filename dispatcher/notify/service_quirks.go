@@ -1,0 +1,112 @@
+package notify
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	commoncfg "github.com/prometheus/common/config"
+
+	"tocsin/dispatcher/notify/transport"
+)
+
+// wrapTransport installs a transport.RoundTripper for the named integration type in n.client, and
+// returns it.
+func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConfig) *transport.RoundTripper {
+	limitHeaders(n.client.Transport)
+	r := &transport.RoundTripper{
+		Next: n.client.Transport, Current: &n.current, FollowsRedirects: settings.FollowRedirects,
+		StatusDecides: !readsBody(name), OAuth2: settings.OAuth2 != nil,
+	}
+	switch name {
+	case "opsgenie":
+		r.UpdatesByPut = true
+	case "slack", "telegram":
+		r.EditRequest = func(req *http.Request) (*http.Request, error) { return addButtons(req), nil }
+	case "msteams":
+		r.EditResponse = applyBodyStatus
+	case "pushover":
+		r.EditRequest = func(req *http.Request) (*http.Request, error) { return asForm(req), nil }
+		r.FollowsRedirects = false // the client would repeat the request without the form body
+	}
+	n.client.Transport, n.transport, n.cachesToken = r, r, r.OAuth2 || name == "wechat"
+	n.tokenKeptUntil = time.Now().Add(minTokenTTL)
+	return r
+}
+
+// readsBody reports whether the notifier of the named type needs the body of a 2xx response.
+func readsBody(name string) bool {
+	switch name {
+	case "jira", "msteams", "rocketchat", "slack", "sns", "telegram", "wechat":
+		return true
+	}
+	return false
+}
+
+// asForm moves the query parameters of a Pushover request to its body, because most servers limit
+// URLs to about 8,000 bytes, and because URLs get logged. It also trims the credentials, which may
+// come from files that end with a newline.
+func asForm(req *http.Request) *http.Request {
+	values := req.URL.Query()
+	for _, key := range []string{"token", "user"} {
+		values.Set(key, strings.TrimSpace(values.Get(key)))
+	}
+	req = withForm(req, values)
+	req.URL.RawQuery = ""
+	return req
+}
+
+// teamsErrorStatus matches an error status in the response body of a Microsoft Teams webhook. Such
+// a webhook responds with 200 even if it fails to pass the message on.
+var teamsErrorStatus = regexp.MustCompile(`endpoint returned HTTP error (\d{3})`)
+
+// applyBodyStatus replaces the status of resp with the one reported in its body, if any.
+func applyBodyStatus(resp *http.Response) error {
+	const maxPrefixBytes = 4096
+	prefix, err := io.ReadAll(io.LimitReader(resp.Body, maxPrefixBytes))
+	if err != nil && resp.StatusCode/100 == 2 {
+		return err
+	}
+	resp.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(prefix), resp.Body), resp.Body}
+	if found := teamsErrorStatus.FindSubmatch(prefix); found != nil {
+		resp.StatusCode, _ = strconv.Atoi(string(found[1])) // three digits
+	}
+	return nil
+}
+
+// jsonToForm returns a copy of req with a form in place of its JSON object. It closes req's body.
+func jsonToForm(req *http.Request) (*http.Request, error) {
+	if req.Body == nil { // a redirect has dropped the body
+		return req, nil
+	}
+	defer req.Body.Close()
+	var f map[string]string
+	if err := json.NewDecoder(req.Body).Decode(&f); err != nil {
+		return nil, fmt.Errorf("encode form: %w", err)
+	}
+	values := make(url.Values, len(f))
+	for key, value := range f {
+		values.Set(key, value)
+	}
+	return withForm(req, values), nil
+}
+
+// withForm returns a copy of req whose body is a form.
+func withForm(req *http.Request, values url.Values) *http.Request {
+	req, body := req.Clone(req.Context()), values.Encode()
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	req.ContentLength = int64(len(body))
+	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(body)), nil }
+	req.Body = io.NopCloser(strings.NewReader(body))
+	return req
+}
