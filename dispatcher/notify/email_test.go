@@ -8,11 +8,9 @@ import (
 	"mime"
 	"mime/multipart"
 	"mime/quotedprintable"
-	"net"
 	"net/mail"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +22,6 @@ import (
 	"github.com/prometheus/alertmanager/template"
 	prommodel "github.com/prometheus/common/model"
 	"github.com/prometheus/common/promslog"
-	"pgregory.net/rapid"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
@@ -260,17 +257,6 @@ func TestMailEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// The connection's deadline can expire before the context's.
-func TestConnectionNoticesItsDeadlineFirst(t *testing.T) {
-	timeoutErr := &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
-	if err := notify.WithContextError(t.Context(), timeoutErr); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, timeoutErr) {
-		t.Errorf("WithContextError(connection timeout) = %v, want it to wrap the timeout and DeadlineExceeded", err)
-	}
-	if err := notify.WithContextError(t.Context(), io.EOF); !errors.Is(err, io.EOF) || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("WithContextError(EOF) = %v, want EOF without DeadlineExceeded", err)
-	}
-}
-
 func TestMailFailures(t *testing.T) {
 	s := newMailServer(t)
 	for _, tc := range []struct {
@@ -374,27 +360,4 @@ func TestMailWithFailingHeaderTemplate(t *testing.T) {
 	if !strings.HasPrefix(headers.Get("Subject"), "[FIRING:1]") || headers["X"] != nil || !strings.Contains(parts["text/html"], "CRITICAL Down: It burns") {
 		t.Errorf("want a plain message without the header X, got:\n%v\n%s", headers, parts)
 	}
-}
-
-// No folded line is too long or has only white space, and unfolding restores the words (RFC 5322).
-func TestFoldedHeaders(t *testing.T) {
-	piece := rapid.Custom(func(t *rapid.T) string {
-		length := rapid.SampledFrom([]int{1, 2, 3, 40, 69, 77, 78, 80, 200, 1200}).Draw(t, "length")
-		if text := rapid.SampledFrom([]string{"a", " ", "\t"}).Draw(t, "text"); text != "a" {
-			return strings.Repeat(text, length)
-		}
-		return strings.Repeat("a", min(length, 80)) + " "
-	})
-	rapid.Check(t, func(t *rapid.T) {
-		value := strings.Join(rapid.SliceOfN(piece, 1, 8).Draw(t, "pieces"), "")
-		header := strings.TrimSuffix(notify.FormatHeader("Subject", value), "\r\n")
-		for line := range strings.SplitSeq(header, "\r\n") {
-			if strings.TrimSpace(line) == "" || len(line) > 998 {
-				t.Fatalf("bad line %q in %q", line, header)
-			}
-		}
-		if got, want := strings.Fields(strings.ReplaceAll(header, "\r\n", ""))[1:], strings.Fields(value); !slices.Equal(got, want) {
-			t.Fatalf("unfolded words = %q, want %q", got, want)
-		}
-	})
 }

@@ -121,3 +121,33 @@ func dataSize(data model.Data) int {
 	}
 	return n
 }
+
+// pendingDatum is the data key for the addresses that temporarily rejected the last message. They
+// are separated by spaces.
+const pendingDatum = "tocsin.later"
+
+// HasPendingRecipients reports whether an integration's data lists recipients that have yet to get
+// its last message. See Message.PendingOnly.
+func HasPendingRecipients(data model.Data) bool { return len(pendingRecipients(data)) > 0 }
+
+func pendingRecipients(data model.Data) []string {
+	for _, d := range data {
+		if d.Key == pendingDatum {
+			return strings.Split(d.Str, " ")
+		}
+	}
+	return nil
+}
+
+// withPending returns a copy of data with a new list of pending recipients.
+func withPending(data model.Data, pending []string) model.Data {
+	data = slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == pendingDatum })
+	if len(pending) == 0 {
+		return data
+	}
+	extended := append(data, model.Datum{Key: pendingDatum, Kind: model.DatumStr, Str: strings.Join(pending, " ")})
+	if dataSize(extended) > model.MaxDataBytes {
+		return data // the pending recipients get the next message instead
+	}
+	return extended
+}

@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/alertmanager/notify/webhook"
 	commoncfg "github.com/prometheus/common/config"
 
+	"tocsin/dispatcher/notify/email"
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
 )
@@ -36,7 +37,7 @@ type notifier struct {
 	// transport is the transport.RoundTripper of the client, or nil.
 	transport *transport.RoundTripper
 	// mail is the notifier inside upstream if the integration sends email, and otherwise nil.
-	mail *emailNotifier
+	mail *email.Notifier
 	// webhook, if set, sends the messages in place of Alertmanager's notifier.
 	webhook *webhookSender
 	conns   transport.Connections

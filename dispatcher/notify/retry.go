@@ -3,7 +3,6 @@ package notify
 import (
 	"errors"
 	"net/http"
-	"net/textproto"
 	"net/url"
 	"time"
 
@@ -45,12 +44,6 @@ func telegramRetryAfter(err error) time.Duration {
 		return transport.ClampRetryAfter(float64(flood.RetryAfter))
 	}
 	return 0
-}
-
-// isPermanentSMTP reports whether err is a permanent SMTP failure (RFC 5321, section 4.2.1).
-func isPermanentSMTP(err error) bool {
-	var reply *textproto.Error
-	return errors.As(err, &reply) && reply.Code/100 == 5
 }
 
 // The backoff parameters are the same as Alertmanager's.

@@ -1,4 +1,4 @@
-package notify
+package email
 
 import (
 	"bytes"
@@ -18,21 +18,21 @@ import (
 
 	upstreamalert "github.com/prometheus/alertmanager/alert"
 	upstream "github.com/prometheus/alertmanager/notify"
-	"github.com/prometheus/alertmanager/notify/email"
+	amemail "github.com/prometheus/alertmanager/notify/email"
 	"github.com/prometheus/alertmanager/template"
 
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
 )
 
-// emailNotifier sends email. It replaces Alertmanager's notifier, which honors its context only
+// Notifier sends email. It replaces Alertmanager's notifier, which honors its context only
 // while connecting. With that notifier, a hung SMTP server could block the sender past the end of
 // its claim (I9). Both notifiers send the same messages; a test compares them.
-type emailNotifier struct {
+type Notifier struct {
 	// Record, if set, gets each message in place of the server. It must be set before the first send.
 	Record func(server, from string, to []string, text []byte) error
 
-	conf    *email.EmailConfig
+	conf    *amemail.EmailConfig
 	tmpl    *template.Template
 	dialer  *transport.Dialer
 	logger  *slog.Logger
@@ -40,10 +40,10 @@ type emailNotifier struct {
 	host    string
 }
 
-// newEmailNotifier returns a notifier for conf, with defaults for the headers that conf omits.
-func newEmailNotifier(conf *email.EmailConfig, tmpl *template.Template, d *transport.Dialer, logger *slog.Logger) *emailNotifier {
-	m := &emailNotifier{conf: conf, tmpl: tmpl, dialer: d, logger: logger, headers: map[string]string{
-		"Subject": email.DefaultEmailSubject,
+// New returns a notifier for conf, with defaults for the headers that conf omits.
+func New(conf *amemail.EmailConfig, tmpl *template.Template, d *transport.Dialer, logger *slog.Logger) *Notifier {
+	m := &Notifier{conf: conf, tmpl: tmpl, dialer: d, logger: logger, headers: map[string]string{
+		"Subject": amemail.DefaultEmailSubject,
 		"To":      conf.To,
 		"From":    conf.From,
 	}}
@@ -65,12 +65,12 @@ func newEmailNotifier(conf *email.EmailConfig, tmpl *template.Template, d *trans
 
 // Notify implements upstream.Notifier. It renders the message before connecting, so a failing
 // template never leaves a partial message on the server.
-func (m *emailNotifier) Notify(ctx context.Context, alerts ...*upstreamalert.Alert) upstream.NotifyVerdict {
+func (m *Notifier) Notify(ctx context.Context, alerts ...*upstreamalert.Alert) upstream.NotifyVerdict {
 	retry, err := m.send(ctx, alerts)
 	return transport.VerdictOf(retry, err, upstream.DefaultReason)
 }
 
-func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry bool, err error) {
+func (m *Notifier) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry bool, err error) {
 	data := upstream.GetTemplateData(ctx, m.tmpl, alerts, m.logger)
 	from, to, malformed, err := m.addresses(data)
 	if err != nil {
@@ -105,7 +105,7 @@ const firstRcptTimeout = 15 * time.Second
 // deliver sends text, and returns the recipients that did not get it. If a recipient ends or stalls
 // the session, deliver opens another for the rest. Nothing has been uploaded by then, so nobody
 // gets a duplicate.
-func (m *emailNotifier) deliver(ctx context.Context, from string, to []string, text []byte) (rejected []recipientError, retry bool, err error) {
+func (m *Notifier) deliver(ctx context.Context, from string, to []string, text []byte) (rejected []recipientError, retry bool, err error) {
 	for timeout := firstRcptTimeout; ; timeout = min(2*timeout, time.Hour) {
 		session, retry, err := m.connect(ctx)
 		if err != nil {
@@ -118,14 +118,14 @@ func (m *emailNotifier) deliver(ctx context.Context, from string, to []string, t
 			return rejected, false, nil
 		}
 		if !session.blocked || ctx.Err() != nil {
-			return nil, !isPermanentSMTP(err), err
+			return nil, !IsPermanent(err), err
 		}
 		to = slices.DeleteFunc(to, func(addr string) bool {
 			return slices.ContainsFunc(session.rejected, func(e recipientError) bool { return e.addr == addr })
 		})
 		if len(to) == 0 {
 			err = allRejected(rejected)
-			return nil, !isPermanentSMTP(err), err
+			return nil, !IsPermanent(err), err
 		}
 	}
 }
@@ -142,7 +142,7 @@ func withContextError(ctx context.Context, err error) error {
 }
 
 // addresses renders and parses the sender and the recipients.
-func (m *emailNotifier) addresses(data *template.Data) (from string, to []string, malformed []recipientError, err error) {
+func (m *Notifier) addresses(data *template.Data) (from string, to []string, malformed []recipientError, err error) {
 	sender, err := m.tmpl.ExecuteTextString(m.conf.From, data)
 	if err != nil {
 		return "", nil, nil, fmt.Errorf("render from: %w", err)
@@ -169,7 +169,7 @@ func (m *emailNotifier) addresses(data *template.Data) (from string, to []string
 }
 
 // messageID returns a Message-Id based on the delivery ID, or a random one if there is none.
-func (m *emailNotifier) messageID(ctx context.Context) string {
+func (m *Notifier) messageID(ctx context.Context) string {
 	if att := transport.AttemptFrom(ctx); att != nil && att.DeliveryID != "" {
 		return "<" + att.DeliveryID + "@" + m.host + ">"
 	}
@@ -178,7 +178,7 @@ func (m *emailNotifier) messageID(ctx context.Context) string {
 
 // threadID returns the ID of a fictitious message. All of a group's emails claim to be replies to
 // that message, so that mail clients show them as one thread.
-func (m *emailNotifier) threadID(ctx context.Context, now time.Time) (string, error) {
+func (m *Notifier) threadID(ctx context.Context, now time.Time) (string, error) {
 	key, err := upstream.ExtractGroupKey(ctx)
 	if err != nil {
 		return "", err
@@ -192,7 +192,7 @@ func (m *emailNotifier) threadID(ctx context.Context, now time.Time) (string, er
 
 // compose returns the whole message: the headers, the text part and the HTML part. Mail clients
 // show the last part that they support.
-func (m *emailNotifier) compose(ctx context.Context, data *template.Data) ([]byte, error) {
+func (m *Notifier) compose(ctx context.Context, data *template.Data) ([]byte, error) {
 	var parts bytes.Buffer
 	w := multipart.NewWriter(&parts)
 	plain, err := m.tmpl.ExecuteTextString(m.conf.Text, data)
@@ -224,7 +224,7 @@ func (m *emailNotifier) compose(ctx context.Context, data *template.Data) ([]byt
 	return message.Bytes(), nil
 }
 
-func (m *emailNotifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data *template.Data, boundary string) error {
+func (m *Notifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data *template.Data, boundary string) error {
 	hasID := false
 	for _, name := range slices.Sorted(maps.Keys(m.headers)) {
 		value, err := m.renderHeader(name, data)
@@ -260,7 +260,7 @@ func (m *emailNotifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data 
 
 // renderHeader renders the named header. In a plain message, a failing To or From header gets the
 // envelope's addresses, and any other failing header is empty.
-func (m *emailNotifier) renderHeader(name string, data *template.Data) (string, error) {
+func (m *Notifier) renderHeader(name string, data *template.Data) (string, error) {
 	value, err := m.tmpl.ExecuteTextString(m.headers[name], data)
 	switch {
 	case err == nil || data.RouteLabels[render.LabelPlain] == "":

@@ -1,4 +1,4 @@
-package notify
+package email
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/alertmanager/notify/email"
+	amemail "github.com/prometheus/alertmanager/notify/email"
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/dispatcher/notify/transport"
@@ -35,7 +35,7 @@ type smtpSession struct {
 // connect opens a session, including the greeting, TLS and authentication. The bool reports whether
 // a failure is retryable. The connect timeout covers only the TCP connection, because a live server
 // may take minutes to send its greeting (RFC 5321, section 4.5.3.2).
-func (m *emailNotifier) connect(ctx context.Context) (*smtpSession, bool, error) {
+func (m *Notifier) connect(ctx context.Context) (*smtpSession, bool, error) {
 	tlsConfig, err := m.tlsConfig()
 	if err != nil {
 		return nil, false, fmt.Errorf("load TLS configuration: %w", err)
@@ -65,7 +65,7 @@ func (m *emailNotifier) connect(ctx context.Context) (*smtpSession, bool, error)
 	return &smtpSession{client: client, conn: conn, release: release, attempt: transport.AttemptFrom(ctx)}, true, nil
 }
 
-func (m *emailNotifier) implicitTLS() bool {
+func (m *Notifier) implicitTLS() bool {
 	if m.conf.ForceImplicitTLS != nil {
 		return *m.conf.ForceImplicitTLS
 	}
@@ -73,13 +73,13 @@ func (m *emailNotifier) implicitTLS() bool {
 }
 
 // needsStartTLS reports whether a plaintext session must be upgraded to TLS.
-func (m *emailNotifier) needsStartTLS() bool {
+func (m *Notifier) needsStartTLS() bool {
 	return m.conf.RequireTLS != nil && *m.conf.RequireTLS && !m.implicitTLS()
 }
 
 // tlsConfig returns the configuration for implicit TLS or STARTTLS. It returns nil if neither is
 // used, so that unused certificate files need not exist.
-func (m *emailNotifier) tlsConfig() (*tls.Config, error) {
+func (m *Notifier) tlsConfig() (*tls.Config, error) {
 	if !m.implicitTLS() && !m.needsStartTLS() {
 		return nil, nil
 	}
@@ -98,7 +98,7 @@ func (m *emailNotifier) tlsConfig() (*tls.Config, error) {
 }
 
 // dial connects to the server. With implicit TLS, the first read performs the handshake.
-func (m *emailNotifier) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error) {
+func (m *Notifier) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error) {
 	raw, err := m.dialer.Dial(ctx, "tcp", m.conf.Smarthost.String())
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (m *emailNotifier) dial(ctx context.Context, tlsConfig *tls.Config) (net.Co
 }
 
 // handshake sends EHLO, starts TLS if required, and authenticates if the server supports it.
-func (m *emailNotifier) handshake(att *transport.Attempt, client *smtp.Client, tlsConfig *tls.Config) error {
+func (m *Notifier) handshake(att *transport.Attempt, client *smtp.Client, tlsConfig *tls.Config) error {
 	if m.conf.Hello != "" {
 		if err := client.Hello(m.conf.Hello); err != nil {
 			return fmt.Errorf("send EHLO: %w", err)
@@ -144,7 +144,7 @@ func (m *emailNotifier) handshake(att *transport.Attempt, client *smtp.Client, t
 }
 
 // auth returns the first of the server's authentication mechanisms that has a configured secret.
-func (m *emailNotifier) auth(att *transport.Attempt, mechanisms string) (smtp.Auth, error) {
+func (m *Notifier) auth(att *transport.Attempt, mechanisms string) (smtp.Auth, error) {
 	var errs error
 	for _, mechanism := range strings.Fields(mechanisms) {
 		file, secret := m.conf.AuthPasswordFile, string(m.conf.AuthPassword)
@@ -166,7 +166,7 @@ func (m *emailNotifier) auth(att *transport.Attempt, mechanisms string) (smtp.Au
 		case "CRAM-MD5":
 			return smtp.CRAMMD5Auth(m.conf.AuthUsername, secret), nil
 		case "LOGIN":
-			return email.LoginAuth(m.conf.AuthUsername, secret), nil
+			return amemail.LoginAuth(m.conf.AuthUsername, secret), nil
 		default:
 			return smtp.PlainAuth(m.conf.AuthIdentity, m.conf.AuthUsername, secret, m.conf.Smarthost.Host), nil
 		}
@@ -300,9 +300,15 @@ func (s *smtpSession) addRecipients(to []string) error {
 	return nil
 }
 
+// IsPermanent reports whether err is a permanent SMTP failure (RFC 5321, section 4.2.1).
+func IsPermanent(err error) bool {
+	var reply *textproto.Error
+	return errors.As(err, &reply) && reply.Code/100 == 5
+}
+
 // asContentError marks a permanent failure as caused by the content of the message.
 func asContentError(err error) error {
-	if isPermanentSMTP(err) {
+	if IsPermanent(err) {
 		return transport.ContentError{Err: err}
 	}
 	return err

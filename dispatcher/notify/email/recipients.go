@@ -1,4 +1,4 @@
-package notify
+package email
 
 import (
 	"errors"
@@ -6,8 +6,6 @@ import (
 	netmail "net/mail"
 	"slices"
 	"strings"
-
-	"tocsin/fsm/model"
 )
 
 // recipientError is the reason why one recipient did not get a message.
@@ -24,7 +22,7 @@ var errMalformedAddress = errors.New("malformed address")
 
 // isTemporary reports whether the recipient may get the message later.
 func (e recipientError) isTemporary() bool {
-	return !isPermanentSMTP(e) && !errors.Is(e, errMalformedAddress)
+	return !IsPermanent(e) && !errors.Is(e, errMalformedAddress)
 }
 
 // allRejected returns the error for a message that reached nobody. It prefers a temporary failure,
@@ -72,34 +70,4 @@ func describeRejected(rejected []recipientError) (warning string, pending []stri
 		warning = "not delivered to " + strings.Join(all, "; ")
 	}
 	return warning, pending
-}
-
-// pendingDatum is the data key for the addresses that temporarily rejected the last message. They
-// are separated by spaces.
-const pendingDatum = "tocsin.later"
-
-// HasPendingRecipients reports whether an integration's data lists recipients that have yet to get
-// its last message. See Message.PendingOnly.
-func HasPendingRecipients(data model.Data) bool { return len(pendingRecipients(data)) > 0 }
-
-func pendingRecipients(data model.Data) []string {
-	for _, d := range data {
-		if d.Key == pendingDatum {
-			return strings.Split(d.Str, " ")
-		}
-	}
-	return nil
-}
-
-// withPending returns a copy of data with a new list of pending recipients.
-func withPending(data model.Data, pending []string) model.Data {
-	data = slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == pendingDatum })
-	if len(pending) == 0 {
-		return data
-	}
-	extended := append(data, model.Datum{Key: pendingDatum, Kind: model.DatumStr, Str: strings.Join(pending, " ")})
-	if dataSize(extended) > model.MaxDataBytes {
-		return data // the pending recipients get the next message instead
-	}
-	return extended
 }
