@@ -7,11 +7,11 @@
 //
 // # Compatibility
 //
-// Most messages are rendered by Alertmanager's own notifiers. Email, Jira, incident.io and the
-// default webhook have their own implementations, which send the same content. Tocsin adds the
-// delivery ID: webhooks get an Idempotency-Key header and a deliveryId field, and email gets a
-// Message-Id unless the configuration sets one. A webhook sent without a quorum also has the
-// field degraded. "tocsin help compatibility" lists all differences.
+// Most messages are rendered by Alertmanager's own notifiers. The default webhook, incident.io and
+// the packages email and jira are Tocsin's own implementations, which send the same content. Tocsin
+// adds the delivery ID: webhooks get an Idempotency-Key header and a deliveryId field, and email gets
+// a Message-Id unless the configuration sets one. A webhook sent without a quorum also has the field
+// degraded. "tocsin help compatibility" lists all differences.
 //
 // [BuildForward] adds an integration that posts alerts to another cluster.
 //

@@ -16,13 +16,14 @@ import (
 	"github.com/prometheus/alertmanager/config/receiver"
 	upstream "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/alertmanager/notify/incidentio"
-	"github.com/prometheus/alertmanager/notify/jira"
+	amjira "github.com/prometheus/alertmanager/notify/jira"
 	"github.com/prometheus/alertmanager/notify/rocketchat"
 	"github.com/prometheus/alertmanager/notify/slack"
 	"github.com/prometheus/alertmanager/notify/webhook"
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/dispatcher/notify/email"
+	"tocsin/dispatcher/notify/jira"
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
 )
@@ -96,8 +97,8 @@ func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Optio
 			rt.EditRequest = jsonToForm
 		}
 	}
-	if c, ok := conf.(*jira.JiraConfig); ok {
-		n.upstream = upstream.NewIntegration(&jiraNotifier{c, n.client, o}, c, name, 0, rc.Name)
+	if c, ok := conf.(*amjira.JiraConfig); ok {
+		n.upstream = upstream.NewIntegration(jira.New(c, n.client, o.Template, o.Logger), c, name, 0, rc.Name)
 	}
 	if values := newValueNotifier(n.upstream, conf, o); values != nil {
 		n.upstream = upstream.NewIntegration(values, conf.(upstream.ResolvedSender), name, 0, rc.Name)

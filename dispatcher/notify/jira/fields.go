@@ -1,4 +1,4 @@
-package notify
+package jira
 
 import (
 	"crypto/sha256"
@@ -22,7 +22,7 @@ const (
 
 // fields renders the fields of a new issue. A plain message omits any custom field that fails to
 // render.
-func (s *jiraSend) fields() (map[string]any, error) {
+func (s *sending) fields() (map[string]any, error) {
 	var failed error
 	renderField := func(key, text string) string {
 		out, err := s.render(text)
@@ -33,24 +33,24 @@ func (s *jiraSend) fields() (map[string]any, error) {
 	}
 	labels := []string{s.label}
 	if !s.plain {
-		for _, text := range s.jira.conf.Labels {
+		for _, text := range s.notifier.conf.Labels {
 			labels = append(labels, renderField("labels", text))
 		}
 	}
 	slices.Sort(labels)
 	fields := map[string]any{
-		"project":   map[string]string{"key": renderField("project", s.jira.conf.Project)},
-		"issuetype": map[string]string{"name": renderField("issue_type", s.jira.conf.IssueType)},
-		"summary":   renderField("summary", s.jira.conf.Summary.Template),
+		"project":   map[string]string{"key": renderField("project", s.notifier.conf.Project)},
+		"issuetype": map[string]string{"name": renderField("issue_type", s.notifier.conf.IssueType)},
+		"summary":   renderField("summary", s.notifier.conf.Summary.Template),
 		"labels":    labels,
 	}
-	if text := renderField("description", s.jira.conf.Description.Template); strings.TrimSpace(text) != "" {
-		fields["description"] = s.jira.description(text)
+	if text := renderField("description", s.notifier.conf.Description.Template); strings.TrimSpace(text) != "" {
+		fields["description"] = s.notifier.description(text)
 	}
-	if name := renderField("priority", s.jira.conf.Priority); name != "" {
+	if name := renderField("priority", s.notifier.conf.Priority); name != "" {
 		fields["priority"] = map[string]string{"name": name}
 	}
-	for key, value := range s.jira.conf.Fields {
+	for key, value := range s.notifier.conf.Fields {
 		rendered, err := render.ValueRenderer{Render: s.render}.Encode(value)
 		if err == nil {
 			fields[key] = rendered
@@ -63,7 +63,7 @@ func (s *jiraSend) fields() (map[string]any, error) {
 
 // description returns the text in the form that the API accepts. Version 3 of the API accepts only
 // JSON documents, so it converts other text to a document with one paragraph per line.
-func (n *jiraNotifier) description(text string) any {
+func (n *Notifier) description(text string) any {
 	if !strings.HasSuffix(strings.TrimRight(n.conf.APIURL.Path, "/"), "/3") {
 		return text
 	}
@@ -84,15 +84,15 @@ func (n *jiraNotifier) description(text string) any {
 // unless enable_update is false. People may have edited the other fields in Jira, so Tocsin writes
 // such a field only if its rendered value has changed since the last notification. For the same
 // reason, labels are added and removed individually.
-func (s *jiraSend) editBody(fields map[string]any) map[string]any {
+func (s *sending) editBody(fields map[string]any) map[string]any {
 	set := make(map[string]any)
 	for key, value := range fields {
 		var write bool
-		switch _, configured := s.jira.conf.Fields[key]; {
+		switch _, configured := s.notifier.conf.Fields[key]; {
 		case key == "summary":
-			write = s.jira.conf.Summary.EnableUpdateValue()
+			write = s.notifier.conf.Summary.EnableUpdateValue()
 		case key == "description":
-			write = s.jira.conf.Description.EnableUpdateValue()
+			write = s.notifier.conf.Description.EnableUpdateValue()
 		case configured || key == "priority":
 			last, _ := s.store.GetStr(fieldPrefix + key)
 			write = !s.plain && last != valueHash(value)
@@ -127,11 +127,11 @@ func (s *jiraSend) editBody(fields map[string]any) map[string]any {
 
 // rememberFields records the fields that were written, so that editBody can later tell which have
 // changed.
-func (s *jiraSend) rememberFields(fields map[string]any) {
+func (s *sending) rememberFields(fields map[string]any) {
 	labels, _ := fields["labels"].([]string)
 	s.store.SetStr(labelsDatum, strings.Join(labels, " "))
 	s.store.SetStr(fieldPrefix+"priority", valueHash(fields["priority"]))
-	for key := range s.jira.conf.Fields {
+	for key := range s.notifier.conf.Fields {
 		s.store.SetStr(fieldPrefix+key, valueHash(fields[key]))
 	}
 }
@@ -145,7 +145,7 @@ func valueHash(value any) string {
 // dropRejectedFields removes the optional fields that are named in Jira's error response, and
 // reports whether it removed any.
 func dropRejectedFields(fields map[string]any, err error) bool {
-	e, ok := errors.AsType[*jiraError](err)
+	e, ok := errors.AsType[*statusError](err)
 	var body struct{ Errors map[string]any }
 	if !ok || json.Unmarshal(e.body, &body) != nil {
 		return false

@@ -1,4 +1,4 @@
-package notify
+package jira
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"time"
@@ -14,31 +15,41 @@ import (
 	amalert "github.com/prometheus/alertmanager/alert"
 	"github.com/prometheus/alertmanager/nflog"
 	upstream "github.com/prometheus/alertmanager/notify"
-	"github.com/prometheus/alertmanager/notify/jira"
+	amjira "github.com/prometheus/alertmanager/notify/jira"
+	"github.com/prometheus/alertmanager/template"
 
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
+	"tocsin/fsm/model"
 )
 
-// jiraNotifier maintains one Jira issue per group. It creates the same issues as Alertmanager.
+// Notifier maintains one Jira issue per group. It creates the same issues as Alertmanager.
 // Unlike Alertmanager, it finds an issue by the key stored in the ledger, because Jira's search
 // lags behind its writes. It uses the search only if there is no such issue, as for a group that was
 // imported from Alertmanager.
-type jiraNotifier struct {
-	conf    *jira.JiraConfig
-	client  *http.Client
-	options Options
+type Notifier struct {
+	conf   *amjira.JiraConfig
+	client *http.Client
+	tmpl   *template.Template
+	logger *slog.Logger
+}
+
+// New returns a notifier for conf that makes its requests with client.
+func New(conf *amjira.JiraConfig, client *http.Client, tmpl *template.Template, logger *slog.Logger) *Notifier {
+	return &Notifier{conf: conf, client: client, tmpl: tmpl, logger: logger}
 }
 
 const (
+	// openPrefix starts the data keys that outlast a group's resolution; see notify.PersistentData.
+	openPrefix = "tocsin.open."
 	// issueDatum holds the key of the group's issue.
 	issueDatum = openPrefix + "issues"
-	// maxJiraResponse limits the bytes read from a response.
-	maxJiraResponse = 1 << 20
+	// maxResponseBytes limits the bytes read from a response.
+	maxResponseBytes = 1 << 20
 )
 
-// jiraIssue is an issue as Jira returns it.
-type jiraIssue struct {
+// issueState is an issue as Jira returns it.
+type issueState struct {
 	Key    string
 	Fields struct {
 		Status         struct{ StatusCategory struct{ Key string } }
@@ -47,33 +58,33 @@ type jiraIssue struct {
 	}
 }
 
-func (i *jiraIssue) done() bool { return i.Fields.Status.StatusCategory.Key == "done" }
+func (i *issueState) done() bool { return i.Fields.Status.StatusCategory.Key == "done" }
 
-// jiraError is a response with a status other than 2xx.
-type jiraError struct {
+// statusError is a response with a status other than 2xx.
+type statusError struct {
 	status int
 	body   []byte
 }
 
-func (e *jiraError) Error() string {
+func (e *statusError) Error() string {
 	return fmt.Sprintf("unexpected status code %d: %s", e.status, e.body)
 }
 
 // errNoTransition means that an issue does not offer the configured transition.
 var errNoTransition = errors.New("the issue does not have this transition")
 
-// isJiraRejection reports whether err is a permanent rejection: the same request would fail again,
+// isRejection reports whether err is a permanent rejection: the same request would fail again,
 // although a different request may succeed.
-func isJiraRejection(err error) bool {
-	e, ok := errors.AsType[*jiraError](err)
+func isRejection(err error) bool {
+	e, ok := errors.AsType[*statusError](err)
 	return ok && transport.IsPermanentStatus(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
 }
 
-// jiraSend is the state of sending one notification.
-type jiraSend struct {
-	jira   *jiraNotifier
-	store  *nflog.Store
-	render func(string) (string, error)
+// sending is the state of sending one notification.
+type sending struct {
+	notifier *Notifier
+	store    *nflog.Store
+	render   func(string) (string, error)
 	// label is the Jira label that identifies the group's issues.
 	label string
 	// plain is set if the full notification was rejected. Optional fields and steps are then left out.
@@ -81,48 +92,48 @@ type jiraSend struct {
 }
 
 // Notify implements upstream.Notifier.
-func (n *jiraNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
+func (n *Notifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
 	group, err := upstream.ExtractGroupKey(ctx)
 	if err != nil {
 		return upstream.Unrecoverable(err, upstream.DefaultReason)
 	}
-	data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
+	data := upstream.GetTemplateData(ctx, n.tmpl, alerts, n.logger)
 	store, _ := upstream.NflogStore(ctx)
-	s := &jiraSend{
-		jira: n, store: store, label: "ALERT{" + group.Hash() + "}", plain: data.RouteLabels[render.LabelPlain] != "",
-		render: func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
+	s := &sending{
+		notifier: n, store: store, label: "ALERT{" + group.Hash() + "}", plain: data.RouteLabels[render.LabelPlain] != "",
+		render: func(text string) (string, error) { return n.tmpl.ExecuteTextString(text, data) },
 	}
 	if len(data.Alerts.Firing()) > 0 {
 		err = s.fire(ctx)
 	} else {
 		err = s.resolve(ctx)
 	}
-	if isJiraRejection(err) {
+	if isRejection(err) {
 		err = transport.ContentError{Err: err}
 	}
-	return transport.VerdictOf(isJiraOutage(err), err, upstream.DefaultReason)
+	return transport.VerdictOf(isOutage(err), err, upstream.DefaultReason)
 }
 
-// isJiraOutage reports whether the request that caused err may succeed later.
-func isJiraOutage(err error) bool {
-	e, ok := errors.AsType[*jiraError](err)
-	return ok && (e.status/100 == 5 || e.status == http.StatusTooManyRequests) || errors.As(err, new(jiraTransportError))
+// isOutage reports whether the request that caused err may succeed later.
+func isOutage(err error) bool {
+	e, ok := errors.AsType[*statusError](err)
+	return ok && (e.status/100 == 5 || e.status == http.StatusTooManyRequests) || errors.As(err, new(noResponseError))
 }
 
-// jiraTransportError marks a request that got no complete response.
-type jiraTransportError struct{ error }
+// noResponseError marks a request that got no complete response.
+type noResponseError struct{ error }
 
-func (u jiraTransportError) Unwrap() error { return u.error }
+func (u noResponseError) Unwrap() error { return u.error }
 
 // fire updates the group's issue, reopens it, or creates one.
-func (s *jiraSend) fire(ctx context.Context) error {
+func (s *sending) fire(ctx context.Context) error {
 	issue, err := s.find(ctx, true)
 	switch {
-	case isJiraRejection(err): // a retry would not find the issue either
+	case isRejection(err): // a retry would not find the issue either
 		return s.create(ctx)
 	case err != nil:
 		return err
-	case issue == nil, issue.done() && !s.jira.shouldReopen(issue):
+	case issue == nil, issue.done() && !s.notifier.shouldReopen(issue):
 		return s.create(ctx)
 	}
 	s.store.SetStr(issueDatum, issue.Key)
@@ -130,7 +141,7 @@ func (s *jiraSend) fire(ctx context.Context) error {
 		return s.edit(ctx, issue.Key)
 	}
 	// Reopen the issue before editing it, because many workflows forbid editing closed issues.
-	if err := s.transition(ctx, issue.Key, s.jira.conf.ReopenTransition); isJiraRejection(err) {
+	if err := s.transition(ctx, issue.Key, s.notifier.conf.ReopenTransition); isRejection(err) {
 		return s.create(ctx)
 	} else if err != nil {
 		return err
@@ -139,7 +150,7 @@ func (s *jiraSend) fire(ctx context.Context) error {
 }
 
 // resolve closes the group's issue, if it is open.
-func (s *jiraSend) resolve(ctx context.Context) error {
+func (s *sending) resolve(ctx context.Context) error {
 	issue, err := s.find(ctx, false)
 	if err != nil || issue == nil {
 		return err
@@ -154,33 +165,34 @@ func (s *jiraSend) resolve(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.transition(ctx, issue.Key, s.jira.conf.ResolveTransition)
+	return s.transition(ctx, issue.Key, s.notifier.conf.ResolveTransition)
 }
 
 // editIfAllowed edits an issue whose transition is the notification. It only logs a rejection.
-func (s *jiraSend) editIfAllowed(ctx context.Context, key string) error {
+func (s *sending) editIfAllowed(ctx context.Context, key string) error {
 	err := s.edit(ctx, key)
-	if isJiraRejection(err) {
-		s.jira.options.Logger.Warn("Failed to edit a Jira issue", "issue", key, "err", maskError(err, transport.AttemptFrom(ctx)))
+	if isRejection(err) {
+		masked := transport.AttemptFrom(ctx).Mask(err.Error(), err)
+		s.notifier.logger.Warn("Failed to edit a Jira issue", "issue", key, "err", render.TruncateValue(masked, model.MaxErrorBytes))
 		return nil
 	}
 	return err
 }
 
 // find returns the group's issue, or nil.
-func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
+func (s *sending) find(ctx context.Context, firing bool) (*issueState, error) {
 	key, _ := s.store.GetStr(issueDatum)
 	if key == "" {
 		return s.search(ctx, firing)
 	}
-	url := s.jira.conf.APIURL.JoinPath("issue", key)
+	url := s.notifier.conf.APIURL.JoinPath("issue", key)
 	url.RawQuery = "fields=status,resolution,resolutiondate"
-	var issue jiraIssue
-	err := s.jira.call(ctx, http.MethodGet, url.String(), nil, &issue)
+	var issue issueState
+	err := s.notifier.call(ctx, http.MethodGet, url.String(), nil, &issue)
 	if err == nil && issue.Key != "" {
 		return &issue, nil
 	}
-	if err != nil && !isJiraRejection(err) {
+	if err != nil && !isRejection(err) {
 		return nil, fmt.Errorf("read issue: %w", err)
 	}
 	// The issue was probably deleted, and the search may still list it.
@@ -192,16 +204,16 @@ func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
 }
 
 // search finds the issue by its label, with the same query as Alertmanager.
-func (s *jiraSend) search(ctx context.Context, firing bool) (*jiraIssue, error) {
-	project, err := s.render(s.jira.conf.Project)
+func (s *sending) search(ctx context.Context, firing bool) (*issueState, error) {
+	project, err := s.render(s.notifier.conf.Project)
 	if err != nil {
 		return nil, fmt.Errorf("render project: %w", err)
 	}
 	var terms []string
-	if name := s.jira.conf.WontFixResolution; name != "" {
+	if name := s.notifier.conf.WontFixResolution; name != "" {
 		terms = append(terms, fmt.Sprintf("(resolution is EMPTY or resolution != %q)", name))
 	}
-	if window := s.jira.reopenWindow(); firing && window > 0 {
+	if window := s.notifier.reopenWindow(); firing && window > 0 {
 		terms = append(terms, fmt.Sprintf("(resolutiondate is EMPTY OR resolutiondate >= -%dm)", window/time.Minute))
 	} else {
 		terms = append(terms, "statusCategory != Done")
@@ -210,12 +222,12 @@ func (s *jiraSend) search(ctx context.Context, firing bool) (*jiraIssue, error) 
 	query := map[string]any{
 		"jql": strings.Join(terms, " and ") + " order by status ASC,resolutiondate DESC", "maxResults": 2, "fields": []string{"status"},
 	}
-	url := s.jira.url("search")
-	if s.jira.conf.APIType == "cloud" || s.jira.conf.APIType == "auto" && strings.HasSuffix(s.jira.conf.APIURL.Host, "atlassian.net") {
+	url := s.notifier.url("search")
+	if s.notifier.conf.APIType == "cloud" || s.notifier.conf.APIType == "auto" && strings.HasSuffix(s.notifier.conf.APIURL.Host, "atlassian.net") {
 		url = strings.Replace(url, "/rest/api/2/", "/rest/api/3/", 1) + "/jql"
 	}
-	var found struct{ Issues []jiraIssue }
-	if err := s.jira.call(ctx, http.MethodPost, url, query, &found); err != nil {
+	var found struct{ Issues []issueState }
+	if err := s.notifier.call(ctx, http.MethodPost, url, query, &found); err != nil {
 		return nil, fmt.Errorf("search for the issue: %w", err)
 	}
 	if len(found.Issues) == 0 {
@@ -226,7 +238,7 @@ func (s *jiraSend) search(ctx context.Context, firing bool) (*jiraIssue, error) 
 
 // reopenWindow returns how long a closed issue can still be reopened, or 0 if issues are never
 // reopened.
-func (n *jiraNotifier) reopenWindow() time.Duration {
+func (n *Notifier) reopenWindow() time.Duration {
 	if n.conf.ReopenTransition == "" {
 		return 0
 	}
@@ -234,7 +246,7 @@ func (n *jiraNotifier) reopenWindow() time.Duration {
 }
 
 // shouldReopen reports whether a closed issue should be reopened rather than replaced.
-func (n *jiraNotifier) shouldReopen(issue *jiraIssue) bool {
+func (n *Notifier) shouldReopen(issue *issueState) bool {
 	if name := n.conf.WontFixResolution; n.reopenWindow() == 0 || name != "" && strings.EqualFold(name, issue.Fields.Resolution.Name) {
 		return false
 	}
@@ -243,14 +255,14 @@ func (n *jiraNotifier) shouldReopen(issue *jiraIssue) bool {
 }
 
 // create creates an issue, and stores its key.
-func (s *jiraSend) create(ctx context.Context) error {
+func (s *sending) create(ctx context.Context) error {
 	fields, err := s.fields()
 	if err != nil {
 		return err
 	}
-	var created jiraIssue
+	var created issueState
 	post := func() error {
-		return s.jira.call(ctx, http.MethodPost, s.jira.url("issue"), map[string]any{"fields": fields}, &created)
+		return s.notifier.call(ctx, http.MethodPost, s.notifier.url("issue"), map[string]any{"fields": fields}, &created)
 	}
 	if err = post(); s.plain && dropRejectedFields(fields, err) {
 		err = post()
@@ -264,12 +276,12 @@ func (s *jiraSend) create(ctx context.Context) error {
 }
 
 // edit updates the fields that Tocsin manages in the given issue.
-func (s *jiraSend) edit(ctx context.Context, key string) error {
+func (s *sending) edit(ctx context.Context, key string) error {
 	fields, err := s.fields()
 	if err != nil {
 		return err
 	}
-	if err := s.jira.call(ctx, http.MethodPut, s.jira.url("issue", key), s.editBody(fields), nil); err != nil {
+	if err := s.notifier.call(ctx, http.MethodPut, s.notifier.url("issue", key), s.editBody(fields), nil); err != nil {
 		return fmt.Errorf("edit issue %s: %w", key, err)
 	}
 	if !s.plain {
@@ -279,18 +291,18 @@ func (s *jiraSend) edit(ctx context.Context, key string) error {
 }
 
 // transition applies the named transition. An empty name does nothing.
-func (s *jiraSend) transition(ctx context.Context, key, name string) error {
+func (s *sending) transition(ctx context.Context, key, name string) error {
 	if name == "" {
 		return nil
 	}
-	url := s.jira.url("issue", key, "transitions")
+	url := s.notifier.url("issue", key, "transitions")
 	var offered struct{ Transitions []struct{ ID, Name string } }
-	err := s.jira.call(ctx, http.MethodGet, url, nil, &offered)
+	err := s.notifier.call(ctx, http.MethodGet, url, nil, &offered)
 	if err == nil {
 		err = errNoTransition
 		for _, t := range offered.Transitions {
 			if t.Name == name {
-				err = s.jira.call(ctx, http.MethodPost, url, map[string]any{"transition": map[string]string{"id": t.ID}}, nil)
+				err = s.notifier.call(ctx, http.MethodPost, url, map[string]any{"transition": map[string]string{"id": t.ID}}, nil)
 				break
 			}
 		}
@@ -301,14 +313,14 @@ func (s *jiraSend) transition(ctx context.Context, key, name string) error {
 	return nil
 }
 
-func (n *jiraNotifier) url(path ...string) string { return n.conf.APIURL.JoinPath(path...).String() }
+func (n *Notifier) url(path ...string) string { return n.conf.APIURL.JoinPath(path...).String() }
 
 // errNotJSON means that a request succeeded, but its response cannot be decoded.
 var errNotJSON = errors.New("the response is not the expected JSON")
 
 // call makes one request. It encodes reqBody as JSON and decodes the response into respBody. Either
 // may be nil.
-func (n *jiraNotifier) call(ctx context.Context, method, url string, reqBody, respBody any) error {
+func (n *Notifier) call(ctx context.Context, method, url string, reqBody, respBody any) error {
 	var body bytes.Buffer
 	if reqBody != nil {
 		if err := json.NewEncoder(&body).Encode(reqBody); err != nil {
@@ -323,17 +335,17 @@ func (n *jiraNotifier) call(ctx context.Context, method, url string, reqBody, re
 	req.Header.Set("Accept-Language", "en") // transitions are found by their English names
 	resp, err := n.client.Do(req)
 	if err != nil {
-		return jiraTransportError{err}
+		return noResponseError{err}
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxJiraResponse))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	switch {
 	case resp.StatusCode/100 != 2:
-		return &jiraError{resp.StatusCode, text}
+		return &statusError{resp.StatusCode, text}
 	case respBody == nil:
 		return nil
 	case err != nil:
-		return jiraTransportError{err}
+		return noResponseError{err}
 	case json.Unmarshal(text, respBody) != nil:
 		return errNotJSON
 	default:
