@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"maps"
 	"time"
 
 	"tocsin/dispatcher/escalation"
@@ -13,21 +14,12 @@ func (run *configRun) shiftAt(name string, at time.Time) rotation.Shift {
 }
 
 // shiftsAt returns the shifts of the rotations that the group reaches, by name, or nil.
-func (g *group) shiftsAt(at time.Time) (shifts escalation.Shifts) {
-	for i := range g.stages {
-		for _, t := range g.stages[i].Triggers {
-			if _, known := shifts[t.Rotation]; t.Rotation == "" || known {
-				continue
-			}
-			if shifts == nil {
-				shifts = make(escalation.Shifts)
-			}
-			s := g.run.shiftAt(t.Rotation, at)
-			s.From = later(s.From, g.run.reassignedAt[t.Rotation])
-			shifts[t.Rotation] = s
-		}
-	}
-	return shifts
+func (g *group) shiftsAt(at time.Time) escalation.Shifts {
+	return escalation.ShiftsOf(g.run.setup.Extensions.Receivers, g.route.Receiver, g.stages, func(name string) rotation.Shift {
+		s := g.run.shiftAt(name, at)
+		s.From = later(s.From, g.run.reassignedAt[name])
+		return s
+	})
 }
 
 // reassignments returns reassignedAt for the run that follows old. By the new schedule, a shift may
@@ -63,10 +55,7 @@ func (d *Dispatcher) onOverridesChanged() {
 
 // hasOutdatedShift reports whether one of the view's shifts has ended or changed.
 func (v *view) hasOutdatedShift() bool {
-	for name, was := range v.shifts {
-		if s := v.group.run.shiftAt(name, v.group.opts.Now()); s.Member != was.Member || !s.Until.Equal(was.Until) {
-			return true
-		}
-	}
-	return false
+	return len(v.shifts) > 0 && !maps.EqualFunc(v.shifts, v.group.shiftsAt(v.group.opts.Now()), func(was, is rotation.Shift) bool {
+		return was.Member == is.Member && was.Until.Equal(is.Until)
+	})
 }

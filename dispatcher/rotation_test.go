@@ -155,6 +155,10 @@ func TestRotation(t *testing.T) {
 			s.sleepUntil(3 * minute)
 			s.overrides.put(s.testCluster, "bob", time.Hour)
 		}, []string{first, "3m0s bob firing a,b", "8m10s ann firing a,b", "20m0s ann firing a,b"}},
+		"the second line covers for the first": {"escalate: [{after: 8m, to: second}]", "", func(s scene) {
+			s.overrides.put(s.testCluster, "bob", 15*minute)
+		}, []string{"10s bob firing a,b", "8m10s cem firing a,b", "15m0s ann firing a,b", "15m0s bob firing a,b", handover, "20m0s cem firing a,b"}},
+		"an escalation to the first line itself":  {"escalate: [{after: 7m, to: ann}]", "", func(scene) {}, []string{first, "7m10s ann firing a,b", handover}},
 		"the rotation's fallback":                 {"fallback: {after: 5m, to: leads}", "", breaks("bob"), []string{first, "25m0s leads firing a,b"}},
 		"a member's fallback ends with the shift": {"", "ann: {fallback: {after: 21m, to: leads}}", breaks("ann"), []string{handover}},
 		"a member's fallback":                     {"", "ann: {fallback: {after: 5m, to: leads}}", breaks("ann"), []string{"5m10s leads firing a,b", handover}},

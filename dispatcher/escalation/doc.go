@@ -39,5 +39,9 @@
 // they record the [Timer] and get its reminders. A handover does not restart the timer, so it never
 // delays an escalation. Only the new member's own steps count from the handover.
 //
+// An escalation never ends at the first line without effect. If a rotation's member is first line,
+// the next member stands in ([ShiftFor]). If there is no other member, or if the level names the
+// first line itself, that person is notified again.
+//
 // The package upholds I22 and I27; see "tocsin help invariants".
 package escalation

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/escalation"
+	"tocsin/dispatcher/rotation"
 	"tocsin/fsm/model"
 )
 
@@ -40,6 +41,15 @@ func (in *incident) WasMuted(model.AlertHash, time.Time) bool { return false }
 func (in *incident) OldestStart() model.Millis                { return model.MillisOf(minute(0)) }
 func (in *incident) Targets() []escalation.Target             { return in.targets }
 
+// shift returns the current shift. Only the rotation "team" has a handover.
+func (in *incident) shift(name string) rotation.Shift {
+	members := in.policies[name].Rotation.Members
+	if name == "team" && in.handover > 0 && in.now >= in.handover {
+		return rotation.Shift{Member: members[1], From: minute(in.handover)}
+	}
+	return rotation.Shift{Member: members[0], From: minute(0)}
+}
+
 // play ticks once a minute, and returns who is notified when. The node restarts at the given minute.
 func (in *incident) play(restart int) (sent []string) {
 	stages, firing := escalation.Stages(in.policies, "team"), model.AlertSet{1}
@@ -51,9 +61,7 @@ func (in *incident) play(restart int) (sent []string) {
 	for in.now = range 60 {
 		now := escalation.Instant{Mono: minute(in.now), Wall: minute(in.now)}
 		g := escalation.Group{Receiver: "team", Stages: stages, Tick: now, Now: now, Firing: firing, Facts: in, Rebuilt: in.now >= restart}
-		if g.Shifts = (escalation.Shifts{"team": {Member: "ann", From: minute(0)}}); in.now >= in.handover {
-			g.Shifts = escalation.Shifts{"team": {Member: "bob", From: minute(in.handover)}}
-		}
+		g.Shifts = escalation.ShiftsOf(in.policies, "team", stages, in.shift)
 		if in.now == restart {
 			timer = escalation.Timer{}
 		}
@@ -80,6 +88,14 @@ func TestWhoIsNotifiedWhen(t *testing.T) {
 	type policies = map[string]config.Policy
 	toLeads := []config.Step{{After: 15 * time.Minute, To: "leads"}}
 	members := &config.Rotation{Members: []string{"ann", "bob"}}
+	withSecond := func(second ...string) policies {
+		return policies{
+			"team":   {Rotation: members, Escalate: []config.Step{{After: 15 * time.Minute, To: "second"}}},
+			"second": {Rotation: &config.Rotation{Members: second}},
+		}
+	}
+	toAnn := policies{"team": {Rotation: members, Escalate: []config.Step{{After: 15 * time.Minute, To: "ann"}}}}
+	toBob := policies{"team": {Rotation: members, Escalate: []config.Step{{After: 15 * time.Minute, To: "bob"}}}}
 	for name, c := range map[string]struct {
 		in   incident
 		want []string
@@ -99,6 +115,30 @@ func TestWhoIsNotifiedWhen(t *testing.T) {
 		"a member's own steps count from the handover": {
 			incident{policies: policies{"team": {Rotation: members}, "bob": {Escalate: toLeads}}, handover: 10},
 			[]string{"0 team", "0 ann", "10 bob", "25 leads"},
+		},
+		"the next member stands in for the first line": {
+			incident{policies: withSecond("ann", "ann", "cem", "bob")},
+			[]string{"0 team", "0 ann", "15 second", "15 cem"},
+		},
+		"the second line becomes first line": {
+			incident{policies: withSecond("bob", "cem"), handover: 20},
+			[]string{"0 team", "0 ann", "15 bob", "15 second", "20 bob", "20 cem"},
+		},
+		"there is no other member": {
+			incident{policies: withSecond("ann")},
+			[]string{"0 team", "0 ann", "15 ann", "15 second"},
+		},
+		"a level names the first line": {
+			incident{policies: toAnn, ackFrom: 20, ackUntil: 30},
+			[]string{"0 team", "0 ann", "15 ann", "30 team", "30 ann", "45 ann"},
+		},
+		"a level names the member who has taken over": {
+			incident{policies: toBob, handover: 10},
+			[]string{"0 team", "0 ann", "10 bob", "15 bob"},
+		},
+		"one message serves a handover and a level": {
+			incident{policies: toBob, handover: 15},
+			[]string{"0 team", "0 ann", "15 bob"},
 		},
 		"fallback": {
 			incident{policies: policies{"team": {Fallback: &config.Fallback{After: 2 * time.Minute, To: "sms"}}}, failing: "team"},

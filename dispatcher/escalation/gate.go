@@ -22,7 +22,8 @@ type Gate struct {
 
 // Gate returns the gate of stage s, or of the route's receiver if s is nil, for a message about the
 // firing alerts. A stage is notified each time that it opens. The first line is notified at a
-// handover, and if the timer has stopped since its last notification and must run again.
+// handover, at a level that leads back to it, and if the timer has stopped since its last
+// notification and must run again.
 func (g *Group) Gate(s *Stage, known *model.Entry, firing model.AlertSet) (gate Gate) {
 	if s != nil {
 		o := g.Opening(s, firing)
@@ -32,6 +33,8 @@ func (g *Group) Gate(s *Stage, known *model.Entry, firing model.AlertSet) (gate 
 		case o.Trigger.IsFirstLine():
 			if len(known.Must) > 0 && notifiedInShift(known, shiftStart) == 0 {
 				gate.Reminder = model.ReasonHandover
+			} else if _, due := g.escalatesToFirstLine(s, known, firing); due {
+				gate.Reminder = model.ReasonEscalatedAgain
 			}
 		case len(known.Must) == 0 || escalatedAt(known) < max(g.causedAt(&o), shiftStart):
 			gate.Reminder = model.ReasonEscalatedAgain
@@ -55,17 +58,31 @@ type Opening struct {
 func (g *Group) isOpen(o *Opening) bool { return !o.At.IsZero() && !o.At.After(g.Tick.Mono) }
 
 // Opening returns when a stage opens for the firing alerts.
-func (g *Group) Opening(s *Stage, firing model.AlertSet) (first Opening) {
+func (g *Group) Opening(s *Stage, firing model.AlertSet) Opening {
+	if g.Shifts.IsFirstLine(s) {
+		return g.earliest(s, firing, Trigger.IsFirstLine)
+	}
+	return g.earliest(s, firing, func(Trigger) bool { return true })
+}
+
+// Level returns when the first escalation level that leads to a stage is due. Unlike Opening, it
+// has such a result for the first line too.
+func (g *Group) Level(s *Stage, firing model.AlertSet) Opening {
+	return g.earliest(s, firing, Trigger.isLevel)
+}
+
+// earliest returns the opening of the selected trigger of s that holds first.
+func (g *Group) earliest(s *Stage, firing model.AlertSet, selects func(Trigger) bool) (first Opening) {
 	if !g.needsAck(firing) {
 		return first
 	}
 	for _, t := range s.Triggers {
 		since := g.Timer.start
 		switch {
-		case !g.Shifts.applies(t):
+		case !selects(t) || !g.Shifts.applies(t):
 			continue
 		case t.IsFirstLine():
-			return Opening{g.Tick.Mono, t}
+			since = g.Tick.Mono
 		case t.Fallback:
 			since = g.unreachedSince(&t)
 		case t.OwnAfter > 0 && g.Timer.Running():
@@ -78,6 +95,15 @@ func (g *Group) Opening(s *Stage, firing model.AlertSet) (first Opening) {
 	return first
 }
 
+// escalatesToFirstLine reports whether s, the member on call for the route's receiver, must be
+// notified again because a level leads to that member too. A message that the member got after the
+// level was due, such as that of a handover, is enough.
+func (g *Group) escalatesToFirstLine(s *Stage, known *model.Entry, firing model.AlertSet) (_ Opening, due bool) {
+	o := g.Level(s, firing)
+	notified := notifiedInShift(known, model.MillisOf(g.Shifts[g.Receiver].From)) != 0
+	return o, g.isOpen(&o) && notified && known.Stamp < g.wall(o.At) && escalatedAt(known) < g.causedAt(&o)
+}
+
 // NextOpening returns the monotonic time at which the next stage opens or a shift ends, or the zero
 // time.
 func (g *Group) NextOpening() (next time.Time) {
@@ -85,7 +111,12 @@ func (g *Group) NextOpening() (next time.Time) {
 		next = g.Tick.Mono.Add(at.Sub(g.Tick.Wall))
 	}
 	for i := range g.Stages {
-		if o := g.Opening(&g.Stages[i], g.Firing); o.At.After(g.Tick.Mono) {
+		s := &g.Stages[i]
+		o := g.Opening(s, g.Firing)
+		if g.Shifts.IsFirstLine(s) {
+			o = g.Level(s, g.Firing)
+		}
+		if o.At.After(g.Tick.Mono) {
 			next = earlier(next, o.At)
 		}
 	}

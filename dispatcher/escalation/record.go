@@ -42,6 +42,11 @@ func (g *Group) Record(to *Target, firing model.AlertSet, reminds bool) Record {
 	if s.IsMember() { // even if reached in another way, because the timer is read from all members
 		r.Data = g.withTimer(r.Data, reminds)
 	}
+	if o.Trigger.IsFirstLine() {
+		if level, due := g.escalatesToFirstLine(s, &to.Known, firing); due {
+			o = level
+		}
+	}
 	if !o.Trigger.IsFirstLine() {
 		r.Escalation = g.explain(&o, firing, reminds)
 		r.Data = withTime(r.Data, escalatedDatum, max(g.tickMillis(), g.causedAt(&o)))

@@ -4,12 +4,52 @@ import (
 	"slices"
 	"time"
 
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/rotation"
 	"tocsin/fsm/model"
 )
 
 // Shifts holds the current shift of each rotation that a group reaches.
 type Shifts map[string]rotation.Shift
+
+// ShiftsOf returns the shifts for a group with the given stages, or nil if it reaches no rotation.
+// current returns the current shift of a rotation by its schedule and overrides.
+func ShiftsOf(policies map[string]config.Policy, routeReceiver string, stages []Stage, current func(name string) rotation.Shift) (shifts Shifts) {
+	for i := range stages {
+		for _, t := range stages[i].Triggers {
+			if _, known := shifts[t.Rotation]; t.Rotation == "" || known {
+				continue
+			}
+			if shifts == nil {
+				shifts = make(Shifts)
+			}
+			shifts[t.Rotation] = ShiftFor(policies, routeReceiver, t.Rotation, current)
+		}
+	}
+	return shifts
+}
+
+// ShiftFor returns the shift of the named rotation for a group that is routed to routeReceiver. If the
+// rotation's member is already first line, the next member stands in, so that a second person is
+// notified.
+func ShiftFor(policies map[string]config.Policy, routeReceiver, name string, current func(name string) rotation.Shift) rotation.Shift {
+	s := current(name)
+	if name == routeReceiver || policies[routeReceiver].Rotation == nil {
+		return s
+	}
+	first := current(routeReceiver)
+	if s.Member != first.Member {
+		return s
+	}
+	members := policies[name].Rotation.Members
+	i := slices.Index(members, s.Member)
+	for _, next := range slices.Concat(members[i+1:], members[:i]) {
+		if next != s.Member {
+			return rotation.Shift{Member: next, From: later(s.From, first.From), Until: earlier(s.Until, first.Until)}
+		}
+	}
+	return s
+}
 
 // NextHandover returns the wall-clock time at which the first shift ends, or the zero time.
 func (shifts Shifts) NextHandover() (next time.Time) {

@@ -52,6 +52,9 @@ type Trigger struct {
 // member is notified at once while on call, which is neither an escalation nor a fallback.
 func (t Trigger) IsFirstLine() bool { return !t.Fallback && t.After == 0 }
 
+// isLevel reports whether the trigger stands for an escalation level.
+func (t Trigger) isLevel() bool { return !t.Fallback && t.After > 0 }
+
 // Stages returns the stages of a group that is routed to routeReceiver. They are its direct and
 // indirect escalation targets, the fallback receivers of routeReceiver and of every stage, and the
 // members of those that are rotations. A receiver that is reached in several ways becomes a single
@@ -121,6 +124,6 @@ func (s *Stage) add(t Trigger) bool {
 // or a member.
 func Escalates(stages []Stage) bool {
 	return slices.ContainsFunc(stages, func(s Stage) bool {
-		return slices.ContainsFunc(s.Triggers, func(t Trigger) bool { return !t.Fallback && !t.IsFirstLine() })
+		return slices.ContainsFunc(s.Triggers, Trigger.isLevel)
 	})
 }

@@ -160,7 +160,7 @@ func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
 	var latest time.Time
 	wasNotified := slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified })
 	for _, e := range vb.ui.svc.Dispatcher.Escalations(g.View) {
-		if when, shown := vb.stageCondition(&e); shown {
+		if when, shown := vb.stageCondition(g.View.Receiver, &e); shown {
 			b.Notified = append(b.Notified, integrationStatuses(clip(e.Stage.Receiver)+when, e.Outlooks)...)
 		}
 		verb := ", escalated to "
@@ -182,10 +182,10 @@ func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
 
 // stageCondition says when a stage is notified, as in ", if ops fails". Members who are off call are
 // not shown, unless they have been notified or are about to be.
-func (vb *viewBuilder) stageCondition(e *dispatcher.Escalation) (when string, shown bool) {
+func (vb *viewBuilder) stageCondition(routeReceiver string, e *dispatcher.Escalation) (when string, shown bool) {
 	t := e.Stage.Triggers[0]
 	i := slices.IndexFunc(e.Stage.Triggers, func(t escalation.Trigger) bool {
-		return t.Rotation == "" || vb.running().OnCall[t.Rotation] == t.Member
+		return t.Rotation == "" || vb.running().MemberFor(routeReceiver, t.Rotation) == t.Member
 	})
 	if i >= 0 {
 		t = e.Stage.Triggers[i]

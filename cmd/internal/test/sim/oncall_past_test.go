@@ -79,7 +79,7 @@ func (n *shift) checkStory(m *machine, a *hostAlert) {
 				return isAbout(&s, r.endpoint) && r.accepted == (s.Kind != timeline.Failed) && isNear(r.at, s.At.Time)
 			}), "the receiver has no record of %q at %.3f", s.Text, n.seconds(s.At.Time))
 			if who := onCallFor.FindStringSubmatch(s.Text); who != nil {
-				check(who[1] == s.Receiver && n.wasOnCall(who[1], who[2], s.At.Time, lateTolerance), "%q is false", s.Text)
+				check(who[1] == s.Receiver && n.wasOnCall(who[1], post{who[2], a.rule}, s.At.Time, lateTolerance), "%q is false", s.Text)
 			}
 		case s.Kind == timeline.Acked:
 			check(slices.ContainsFunc(n.acks, func(ack shiftAck) bool {
@@ -146,9 +146,9 @@ func (n *shift) checkReport(m *machine) {
 		check(least <= count && count <= most, "it counts %d notifications, but the receivers got %d to %d", count, least, most)
 		for _, e := range shiftEndpoints {
 			must := slices.ContainsFunc(sent, func(r *loggedRequest) bool { return r.endpoint == e && n.isEscalation(r) })
-			// A member who is on call for both rotations may be notified for either.
+			// A member who has just moved from one rotation to the other may be notified for either.
 			may := must || rule == rotatedRule && slices.Contains(rosterMembers, e.receiver) && slices.ContainsFunc(sent, func(r *loggedRequest) bool {
-				return r.endpoint == e && n.wasOnCall(e.receiver, "db", r.at, lateTolerance)
+				return r.endpoint == e && n.wasOnCall(e.receiver, post{"db", rule}, r.at, lateTolerance)
 			})
 			listed := slices.Contains(escalatedTo, e.receiver)
 			check(listed == must || listed == may, "escalated to %s should be %v", e.receiver, must)
@@ -172,7 +172,7 @@ func (n *shift) isEscalation(r *loggedRequest) bool {
 	case "team", "sms":
 		return false
 	default:
-		return r.rule == rotatedRule && !n.wasOnCall(r.receiver, "ops", r.at, lateTolerance)
+		return r.rule == rotatedRule && !n.wasOnCall(r.receiver, post{"ops", r.rule}, r.at, lateTolerance)
 	}
 }
 

@@ -37,6 +37,9 @@ type duty struct {
 	rotation string
 }
 
+// post is a rotation in the groups of a rule.
+type post struct{ rotation, rule string }
+
 // watch is a period in which a member is on call for a rotation, and can be reached.
 type watch struct {
 	member string
@@ -75,10 +78,26 @@ func (n *shift) onCall(rotation string, t time.Time) string {
 	return n.rosterAt(rotation, t).onCall(rotation, n.overrides, t)
 }
 
-// wasOnCall reports whether a member was on call at t, or up to d before.
-func (n *shift) wasOnCall(member, rotation string, t time.Time, d time.Duration) bool {
+// needsStandIn reports whether the member on call for db is first line for a rule at t.
+func (n *shift) needsStandIn(rule string, t time.Time) bool {
+	return rule == rotatedRule && n.onCall("db", t) == n.onCall("ops", t)
+}
+
+// memberAt returns who is notified for a rotation at t: the member on call, or the next one if the
+// former is first line.
+func (n *shift) memberAt(p post, t time.Time) string {
+	member := n.onCall(p.rotation, t)
+	if p.rotation == "db" && n.needsStandIn(p.rule, t) {
+		members := n.rosterAt("db", t).members
+		return members[(slices.Index(members, member)+1)%len(members)]
+	}
+	return member
+}
+
+// wasOnCall reports whether a member held a post at t, or up to d before.
+func (n *shift) wasOnCall(member string, p post, t time.Time, d time.Duration) bool {
 	for ; d >= 0; d -= 100 * time.Millisecond {
-		if n.onCall(rotation, t.Add(-d)) == member {
+		if n.memberAt(p, t.Add(-d)) == member {
 			return true
 		}
 	}
@@ -87,7 +106,7 @@ func (n *shift) wasOnCall(member, rotation string, t time.Time, d time.Duration)
 
 // isResponsible is like wasOnCall, for any rotation that a rule may reach.
 func (n *shift) isResponsible(member, rule string, t time.Time, d time.Duration) bool {
-	return n.wasOnCall(member, "db", t, d) || rule == rotatedRule && n.wasOnCall(member, "ops", t, d)
+	return n.wasOnCall(member, post{"db", rule}, t, d) || rule == rotatedRule && n.wasOnCall(member, post{"ops", rule}, t, d)
 }
 
 func (n *shift) toggleRotated() { n.toggle(oneOf(n.multiSite, n.alerts[:2])) }
@@ -142,15 +161,20 @@ func (n *shift) isAcked(a *hostAlert) bool {
 // every alert that is neither acknowledged nor muted. It must be called at least once a second.
 func (n *shift) checkOnCallIsNotified() {
 	for _, rotation := range shiftRotations {
-		w := n.watches[rotation]
-		if member := n.onCall(rotation, time.Now()); member != w.member {
-			n.logf("%s comes on call for %s", member, rotation)
-			w = watch{member: member, since: time.Now()}
+		for rule := range shiftRules {
+			p := post{rotation, rule}
+			w := n.watches[p]
+			if member := n.memberAt(p, time.Now()); member != w.member {
+				if rule == rotatedRule {
+					n.logf("%s is notified of %s for %s from now on", member, rule, rotation)
+				}
+				w = watch{member: member, since: time.Now()}
+			}
+			if n.isFailing(endpoint{w.member, "telegram"}) {
+				w.lastFailing = time.Now()
+			}
+			n.watches[p] = w
 		}
-		if n.isFailing(endpoint{w.member, "telegram"}) {
-			w.lastFailing = time.Now()
-		}
-		n.watches[rotation] = w
 	}
 	duties := make(map[duty]time.Time)
 	for _, a := range n.alerts {
@@ -158,7 +182,7 @@ func (n *shift) checkOnCallIsNotified() {
 			if n.stateOf(a) != "firing" || n.isAcked(a) {
 				continue
 			}
-			d, w := duty{a.firing(), rotation}, n.watches[rotation]
+			d, w := duty{a.firing(), rotation}, n.watches[post{rotation, a.rule}]
 			due, known := n.duties[d]
 			if !known {
 				due = time.Now().Add(delay)
@@ -179,7 +203,11 @@ func (n *shift) checkOnCallIsNotified() {
 func (n *shift) knows(w watch, a *hostAlert) (told bool) {
 	isAlert := func(f firing) bool { return f.host == a.host }
 	offCall := w.since
-	for offCall.After(n.startTime) && n.isResponsible(w.member, a.rule, offCall, 0) {
+	// An edit that only changes who stands in begins no shift.
+	stillStandsIn := func(t time.Time) bool {
+		return n.needsStandIn(a.rule, w.since) && n.needsStandIn(a.rule, t) && n.onCall("db", t) == n.onCall("db", w.since)
+	}
+	for offCall.After(n.startTime) && (n.isResponsible(w.member, a.rule, offCall, 0) || stillStandsIn(offCall)) {
 		offCall = offCall.Add(-time.Second)
 	}
 	for _, r := range n.since(offCall, a.rule) {

@@ -99,7 +99,7 @@ type shift struct {
 	rosters   []datedRosters
 	overrides []*testOverride
 	// watches holds who is on call for each rotation, and duties when each alert is due there.
-	watches map[string]watch
+	watches map[post]watch
 	duties  map[duty]time.Time
 	// configs and presses are ordered oldest first.
 	configs    []datedConfig
@@ -188,7 +188,7 @@ type loggedRequest struct {
 
 func newShift(sim *multiSite) *shift {
 	n := &shift{
-		multiSite: sim, site: sim.newSite("home", 3), watches: make(map[string]watch), carriedOut: make(map[*press]bool),
+		multiSite: sim, site: sim.newSite("home", 3), watches: make(map[post]watch), carriedOut: make(map[*press]bool),
 		restarted: make(map[*machine]time.Time), failing: make(map[endpoint]bool), lastFailure: make(map[string]time.Time),
 	}
 	for _, zone := range []string{"north", "east"} { // nothing inhibits the first
