@@ -28,7 +28,11 @@ func (run *configRun) reassignments(old *configRun) map[string]time.Time {
 	all, edited := make(map[string]time.Time), run.setup.EditedAt.Time()
 	for name, p := range run.setup.Extensions.Receivers {
 		switch {
-		case p.Rotation == nil || old.setup.Extensions.Receivers[name].Rotation == nil:
+		case p.Rotation == nil:
+		case old.setup.Extensions.Receivers[name].Rotation == nil:
+			if run.setup.Rev == old.setup.Rev+1 { // a node that catches up cannot tell which edit added it
+				all[name] = edited
+			}
 		case run.shiftAt(name, edited).Member != old.shiftAt(name, edited).Member:
 			all[name] = edited
 		default:

@@ -16,7 +16,7 @@ import (
 // group key of its own, so the ledger sees to it that one node announces the shift, once.
 
 const (
-	// announceWithin is how long after the start of a shift its announcement is still tried. The
+	// announceWithin is how long after a member has come on call the announcement is still tried. The
 	// ledger's entry need not outlast it, and turning announcements on notifies nobody in mid-shift.
 	announceWithin = time.Hour
 	announceRetry  = time.Minute
@@ -32,7 +32,7 @@ func (d *Dispatcher) announceShifts() {
 	for name, g := range run.announcements {
 		s := run.shiftAt(name, now)
 		labels := alert.NewLabels(map[string]string{"alertname": notify.AnnouncementName, "rotation": name, "since": s.From.Format(time.RFC3339)})
-		began := s.From
+		began := later(s.From, run.reassignedAt[name])
 		if s.Override != nil {
 			began = later(began, s.Override.At.Time())
 		}

@@ -286,3 +286,23 @@ func TestShiftsAreAnnouncedOnce(t *testing.T) {
 		tc.expect("20m0s bob firing TocsinOnCall", "1h30m1s ann firing TocsinOnCall", "1h40m0s bob firing TocsinOnCall")
 	}, o.use)
 }
+
+func TestEditThatPutsSomebodyOnCallIsAnnounced(t *testing.T) {
+	yaml := strings.Replace(rotationConfig("", ""), "[ann, bob], start: 2000-01-01 00:20, shift: 1h", "[ann, bob], announce: true, start: 1999-12-17 00:00, shift: 1w", 1)
+	withCluster(t, 3, strings.Replace(yaml, "  ops: {rotation", "  # ops: {rotation", 1), func(tc *testCluster) {
+		added := strings.Replace(yaml, "[ann, bob]", "[ann, bob, cem]", 1)
+		for i, yaml := range []string{yaml, added, added + "\n# no change"} {
+			tc.sleepUntil(time.Duration(i+1)*10*minute + 500*time.Millisecond)
+			tc.ledger.setConfig(uint64(i + 2))
+			for _, n := range tc.nodes {
+				n.apply(uint64(i+2), yaml)
+			}
+		}
+		tc.sleepUntil(40 * minute)
+		for _, member := range []string{"ann", "cem"} {
+			if got := tc.sentTo(member); len(got) != 1 || len(tc.notifications()) != 2 {
+				t.Errorf("%s got %v of %v, want one of two announcements", member, got, tc.notifications())
+			}
+		}
+	})
+}
