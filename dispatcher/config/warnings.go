@@ -16,8 +16,8 @@ import (
 
 // Warnings returns the parts of a valid version that cannot work or are probably mistakes. Examples
 // are unusable email addresses, unexpanded environment variables, additional YAML documents, errors
-// in unused templates, and settings in tocsin.yml that have no effect or may cause false alerts.
-// name is the file name to use in the warnings.
+// in unused templates, unreachable routes, and settings in tocsin.yml that have no effect or may
+// cause false alerts. name is the file name to use in the warnings.
 func Warnings(name string, v *model.ConfigVersion) Problems {
 	c := newChecker(name, v.YAML)
 	w := c.walker
@@ -28,7 +28,10 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 	w.warnEmailAddresses()
 	w.warnBypassedProxies()
 	c.warnPayloads()
-	c.warnExtensions()
+	if tree, err := route.New(c.upstream.Route); err == nil {
+		w.warnUnreachableRoutes(tree.Root(), lookup(w.doc.root, "route"))
+		c.warnExtensions(tree)
+	}
 	c.warnPolicies(v.Teams)
 	for _, w := range c.walkers() {
 		for _, p := range w.placeholders {
@@ -83,13 +86,44 @@ func isLiteral(n *yaml.Node) bool {
 	return n != nil && n.Kind == yaml.ScalarNode && n.Value != "" && !strings.Contains(n.Value, "{{")
 }
 
+// warnUnreachableRoutes reports the routes below r that follow a sibling which takes all their alerts.
+// n is the YAML node of r.
+func (w *walker) warnUnreachableRoutes(r *route.Route, n *yaml.Node) {
+	for i, child := range r.Routes {
+		j := slices.IndexFunc(r.Routes[:i], func(earlier *route.Route) bool { return takesAllAlertsOf(earlier, child) })
+		if j < 0 {
+			w.warnUnreachableRoutes(child, entry(n, "routes", i))
+			continue
+		}
+		even := ""
+		if len(r.Routes[j].ActiveTimeIntervals)+len(r.Routes[j].MuteTimeIntervals) > 0 {
+			even = ", even while it is muted"
+		}
+		w.report(entry(n, "routes", i), "this route is never reached, because the route in line %d takes all its alerts%s; add continue: true there, or change the order or the matchers",
+			entry(n, "routes", j).Line, even)
+	}
+}
+
+// takesAllAlertsOf reports whether no alert that matches later gets past its earlier sibling. It
+// compares matchers literally, so it does not notice that one regular expression includes another.
+func takesAllAlertsOf(earlier, later *route.Route) bool {
+	if earlier.Continue {
+		return false
+	}
+	for _, m := range earlier.Matchers {
+		if !slices.ContainsFunc(later.Matchers, func(o *labels.Matcher) bool { return o.Name == m.Name && o.Type == m.Type && o.Value == m.Value }) {
+			return false
+		}
+	}
+	return true
+}
+
 // minHeartbeatAfter is twice Prometheus's default resend interval.
 const minHeartbeatAfter = 2 * time.Minute
 
 // warnExtensions reports the warnings about tocsin.yml.
-func (c *checker) warnExtensions() {
-	tree, err := route.New(c.upstream.Route)
-	if c.extWalker == nil || len(c.extWalker.problems) > 0 || err != nil {
+func (c *checker) warnExtensions(tree *route.Tree) {
+	if c.extWalker == nil || len(c.extWalker.problems) > 0 {
 		return
 	}
 	w := c.extWalker

@@ -56,6 +56,30 @@ route: {receiver: other}
 	wantWarnings(t, &model.ConfigVersion{YAML: []byte("---\nroute: {receiver: r}\nreceivers: [{name: r}]\n---\n")})
 }
 
+func TestUnreachableRouteWarnings(t *testing.T) {
+	const never = "f.yml:5:7: this route is never reached, because the route in line 4 takes all its alerts"
+	for name, c := range map[string]struct{ first, second, want string }{
+		"same matchers":  {"{matchers: [team=db]}", "{match: {team: db}}", never + "; add continue"},
+		"no matchers":    {"{}", "{matchers: [team=db], routes: [{}, {}]}", never},
+		"fewer matchers": {"{matchers: [team=db]}", "{matchers: [severity=page, team=db]}", never},
+		"day and night":  {"{matchers: [team=db], active_time_intervals: [day]}", "{matchers: [team=db]}", never + ", even while it is muted"},
+		"nested":         {"{matchers: [team=web]}", "{routes: [{}, {}]}", "f.yml:5:21: this route is never reached"},
+		"continue":       {"{matchers: [team=db], continue: true}", "{matchers: [team=db]}", ""},
+		"more matchers":  {"{matchers: [severity=page, team=db]}", "{matchers: [team=db]}", ""},
+		"other operator": {"{matchers: [team!=db]}", "{matchers: [team=db]}", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := &model.ConfigVersion{YAML: []byte("route:\n  receiver: r\n  routes:\n    - " + c.first + "\n    - " + c.second +
+				"\nreceivers: [{name: r}]\ntime_intervals: [{name: day, time_intervals: [{weekdays: [monday]}]}]")}
+			if c.want == "" {
+				wantWarnings(t, v)
+			} else {
+				wantWarnings(t, v, c.want)
+			}
+		})
+	}
+}
+
 // Broken templates are only warnings if nothing uses them. They are rejected if a receiver can
 // reach them, even through Alertmanager's defaults.
 func TestBrokenTemplatesThatNothingUses(t *testing.T) {
