@@ -4,8 +4,8 @@ import "tocsin/fsm/model"
 
 // Report is the response of GET /report. It summarizes the time from Since to Until.
 //
-// A run is one group, from its first alert until its last alert ended. An incident is a critical run
-// for which a notification was attempted.
+// A run is one group, from its first alert until its last alert ended. An incident is a run for
+// which a notification was attempted, and that was critical, went to a rotation or escalated.
 type Report struct {
 	Since model.Time `json:"since"`
 	Until model.Time `json:"until"`

@@ -17,6 +17,8 @@ type Run struct {
 	Notifications []*history.Event
 	// firstAttempt is when the first notification was attempted, or zero.
 	firstAttempt time.Time
+	// wentToOnCall is set if a notification was attempted to a member of a rotation, or as an escalation.
+	wentToOnCall bool
 }
 
 func newRun(h *history.Run, o *Options) *Run {
@@ -31,6 +33,9 @@ func newRun(h *history.Run, o *Options) *Run {
 		e := &h.Events[i]
 		if r.firstAttempt.IsZero() && (isSent(e) || IsFailure(e)) {
 			r.firstAttempt = e.At.Add(-time.Duration(e.Delivery.Took) * time.Millisecond)
+		}
+		if d := e.Delivery; isSent(e) || IsFailure(e) {
+			r.wentToOnCall = r.wentToOnCall || d.Rotation != "" || d.Escalation != nil && !d.Escalation.Fallback
 		}
 		if !isSent(e) {
 			continue
@@ -57,7 +62,20 @@ func IsFailure(e *history.Event) bool {
 	return e.Kind == history.Failed && (e.Delivery.Firing > 0 || e.Delivery.Resolved == 0)
 }
 
-func (r *Run) isIncident() bool { return r.Severity == alert.Critical && !r.firstAttempt.IsZero() }
+// isIncident reports whether Tocsin tried to page somebody. Severities can have any name, so a run
+// that went to a rotation or escalated counts like a critical one.
+func (r *Run) isIncident() bool {
+	return !r.firstAttempt.IsZero() && (r.Severity == alert.Critical || r.wentToOnCall)
+}
+
+// severityName returns "other" for a severity that is missing or unknown, such as "P1". Calling it
+// info would tell the reader to ignore the run.
+func (r *Run) severityName() string {
+	if r.Severity == alert.Info && r.Matches(alert.HasUnknownSeverity) {
+		return "other"
+	}
+	return r.Severity.String()
+}
 
 func (r *Run) hasFailure() bool {
 	return slices.ContainsFunc(r.Events, func(e history.Event) bool { return IsFailure(&e) })

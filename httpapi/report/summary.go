@@ -99,9 +99,13 @@ func (o *Options) isNight(t time.Time) bool {
 	return hour >= NightStart || hour < NightEnd
 }
 
-// urgency ranks a firing run. Muted runs come last, and the others by severity and state.
+// urgency ranks a firing run. Muted runs come last, and the others by severity and state. An
+// incident ranks as critical.
 func urgency(r *Run) int {
 	rank, state := 2*int(r.Severity), r.State()
+	if r.isIncident() {
+		rank = 2 * int(alert.Critical)
+	}
 	if state == Muted {
 		return rank + 2*int(alert.Info+1)
 	}

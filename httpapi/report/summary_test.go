@@ -90,6 +90,29 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
+func TestIncidentsWithOtherSeverities(t *testing.T) {
+	notified := func(severity string) reporttest.Run {
+		return reporttest.NewRun(alert.ParseSeverity(severity), "Down", "", reporttest.At(3, 0), 30, "severity="+severity).Deliver(0, history.Notified, "ops/slack")
+	}
+	onCall := notified("P1")
+	onCall.Events[0].Delivery.Rotation = "ops"
+	for name, c := range map[string]struct {
+		run       reporttest.Run
+		incidents int
+		severity  string
+	}{
+		"rotation":   {onCall, 1, "other"},
+		"escalation": {notified("warning").Deliver(15, history.Escalated, "leads/slack"), 1, "warning"},
+		"fallback":   {notified("info").Deliver(5, history.FellBack, "mail/email"), 0, "info"},
+		"chat only":  {notified("P4"), 0, "other"},
+	} {
+		s := summarize(reporttest.HistoryOf(lastDay, c.run))
+		if got, severity := s.Report.Incidents.Total, s.Describe(s.Runs).Severity; got != c.incidents || severity != c.severity {
+			t.Errorf("%s: %d incidents with the severity %s, want %d and %s", name, got, severity, c.incidents, c.severity)
+		}
+	}
+}
+
 func TestNightDependsOnZone(t *testing.T) {
 	h := reporttest.HistoryOf(lastDay, critical(10).Deliver(0, history.Notified, "oncall/email"))
 	for offset, want := range map[int]int{1: 1, 4: 1, 5: 0, -4: 1, -5: 0} {
