@@ -49,23 +49,21 @@ type ButtonValue struct {
 	Button
 	// Group is a model.GroupID.
 	Group string
-	// Newest is the latest start time among the message's firing alerts, and Alerts is a Bloom filter
-	// of their hashes. The start time alone would include an alert that was muted or arrived late.
-	Newest model.Millis
-	Alerts [20]byte
+	// Alerts is a Bloom filter of the hashes of the message's firing alerts. It ignores when they
+	// started, because an alert can resolve and fire again without a new message.
+	Alerts [28]byte
 }
 
 // add adds a firing alert of the message.
 func (v *ButtonValue) add(a *alert.Alert) {
-	v.Newest = max(v.Newest, model.Millis(time.Duration(a.StartsAt).Milliseconds()))
 	for i := range 3 {
 		bit := int(uint16(a.Hash>>(16*i))) % (8 * len(v.Alerts))
 		v.Alerts[bit/8] |= 1 << (bit % 8)
 	}
 }
 
-// Covers reports whether the message had the alert. It may be wrong about an alert that is absent but
-// not newer: the chance is 0.5% for a message with 10 alerts, and 8% with 30.
+// Covers reports whether the message had the alert. It may be wrong about an alert that is absent: the
+// chance is 0.2% for a message with 10 alerts, and 4% with 30.
 func (v ButtonValue) Covers(a *alert.Alert) bool {
 	with := v
 	with.add(a)
@@ -79,7 +77,6 @@ const signedBytes = 48
 // compute the result.
 func (v ButtonValue) Sign(token string, cluster model.ClusterID, receiver string) string {
 	b := binary.BigEndian.AppendUint32(nil, uint32(v.Silence.Milliseconds()))
-	b = binary.BigEndian.AppendUint64(b, uint64(v.Newest))
 	b, _ = hex.AppendDecode(b, []byte(v.Group)) // a GroupID is 8 bytes in hexadecimal
 	b = append(b, v.Alerts[:]...)
 	mac := hmac.New(sha256.New, []byte(token))
@@ -94,8 +91,8 @@ func VerifyButton(signed, token string, cluster model.ClusterID, receiver string
 		return v, false
 	}
 	v.Silence = time.Duration(binary.BigEndian.Uint32(b)) * time.Millisecond
-	v.Newest, v.Group = model.Millis(binary.BigEndian.Uint64(b[4:])), hex.EncodeToString(b[12:20])
-	copy(v.Alerts[:], b[20:])
+	v.Group = hex.EncodeToString(b[4:12])
+	copy(v.Alerts[:], b[12:])
 	return v, hmac.Equal([]byte(signed), []byte(v.Sign(token, cluster, receiver)))
 }
 

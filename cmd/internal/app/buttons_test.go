@@ -169,8 +169,6 @@ func TestButtonPresses(t *testing.T) {
 				}
 				s.press(s.chat, 3, old["Ack"], "are over")
 				current := s.fire(s.chat, disk)
-				s.press(s.chat, 4, old["Ack"], "are over")
-				s.press(s.chat, 5, old["Silence 1h"], "are over")
 				s.wantState(0, 0)
 
 				// A button does not cover an alert that joined the group later.
@@ -206,6 +204,23 @@ func TestButtonPresses(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An alert that resolves and fires again between two ticks gets no new message.
+func TestButtonWorksAfterAnAlertFlaps(t *testing.T) {
+	t.Parallel()
+	withButtons(t, "telegram", 1, func(s *buttonScenario) {
+		const disk = `{"alertname":"Disk","host":"a"}`
+		buttons := s.fire(s.chat, disk)
+		s.post(disk, time.Now().Add(-time.Millisecond))
+		time.Sleep(10 * time.Millisecond)
+		s.post(disk, time.Now().Add(time.Hour))
+		time.Sleep(time.Minute)
+		if n := len(s.chat.Messages()); n != 1 {
+			s.t.Fatalf("the chat has %d messages, want only the first", n)
+		}
+		s.press(s.chat, 1, buttons["Ack"], "ann is on it: 1 alert")
+	})
 }
 
 func TestButtonsSpareAlertsThatWereNotInTheMessage(t *testing.T) {

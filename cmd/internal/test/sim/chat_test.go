@@ -45,11 +45,9 @@ type chatMessage struct {
 	buttons []string
 }
 
-// shows reports whether the message has the firing alert with the given label and start.
-func (m *chatMessage) shows(label, value string, began time.Time) bool {
-	return slices.ContainsFunc(m.firing, func(a testkit.MessageAlert) bool {
-		return a.Labels[label] == value && a.StartsAt.UnixMilli() == began.UnixMilli()
-	})
+// shows reports whether the message has a firing alert with the given label.
+func (m *chatMessage) shows(label, value string) bool {
+	return slices.ContainsFunc(m.firing, func(a testkit.MessageAlert) bool { return a.Labels[label] == value })
 }
 
 // press is one press of a button. Each has its own user, who is the author of its effect.

@@ -113,7 +113,7 @@ func (n *shift) targetsOf(p *press) []*hostAlert {
 	if p.forged || n.carriedOut[p] || hasLeft || hasMoved {
 		return nil
 	}
-	shown := slices.DeleteFunc(slices.Clone(n.alerts), func(a *hostAlert) bool { return !a.fires() || !m.shows("host", a.host, a.began) })
+	shown := slices.DeleteFunc(slices.Clone(n.alerts), func(a *hostAlert) bool { return !a.fires() || !m.shows("host", a.host) })
 	unmuted := slices.DeleteFunc(slices.Clone(shown), func(a *hostAlert) bool { return n.stateOf(a) != "firing" })
 	switch {
 	case p.button == ackButton && !slices.ContainsFunc(unmuted, func(a *hostAlert) bool { return !n.isAcked(a) }):

@@ -35,7 +35,7 @@ func (r *rotationRun) pressButton() {
 // targetsOf returns the firing alerts that a press applies to.
 func (r *rotationRun) targetsOf(p *press) []*alertRule {
 	return slices.DeleteFunc(r.firing(), func(a *alertRule) bool {
-		return p.forged || !p.message.shows("alertname", a.name, a.began)
+		return p.forged || !p.message.shows("alertname", a.name)
 	})
 }
 
