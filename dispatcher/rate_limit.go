@@ -2,22 +2,18 @@ package dispatcher
 
 import (
 	"cmp"
-	"maps"
-	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/ratelimit"
 	"tocsin/fsm/model"
 )
 
-// rateLimiter keeps one integration within the message limit of its receiver.
-//
-// The limit applies to the whole cluster. Every node runs every delivery, so every node sees and
-// counts each message in the ledger, whichever node sent it. All nodes sort the waiting deliveries
-// in the same way, so they admit the same ones.
+// rateLimiter keeps one integration within the message limit of its receiver. It feeds a queue of
+// package ratelimit, and wakes the deliveries that the queue admits.
 type rateLimiter struct {
 	schedule *schedule
 	run      *configRun
@@ -29,31 +25,11 @@ type rateLimiter struct {
 	held atomic.Int64
 
 	mu sync.Mutex // guards the fields below
-	// sent holds the wall-clock times of the messages delivered in the last limit.Per, by group.
-	sent map[string][]time.Time
-	// queue has a ticket for each delivery whose due message is subject to the limit. That is at
-	// most one per group.
-	queue map[*delivery]*ticket
+	// queue has a ticket for each delivery whose due message is subject to the limit.
+	queue *ratelimit.Queue[*delivery]
 	// stormRaised is when this node last raised the storm alert.
 	stormRaised time.Time
 }
-
-// ticket is the place of a delivery in the queue.
-type ticket struct {
-	// dueSince is when the message became due, in Unix nanoseconds. It orders the queue.
-	dueSince int64
-	// prevStamp is the stamp of the previous message. alerts is the number of firing alerts in the
-	// queued message.
-	prevStamp model.Millis
-	alerts    int
-	// notBefore is the earliest time at which the ticket may be admitted. admitted is when it was,
-	// or zero.
-	notBefore, admitted time.Time
-}
-
-// gatherDelay is how long a new ticket waits before it can be admitted, so that older messages of
-// the same burst have time to join the queue.
-const gatherDelay = 100 * time.Millisecond
 
 // newRateLimiters returns the rate limiters of a run. They inherit the message counts from the
 // limiters of the previous run.
@@ -67,12 +43,12 @@ func newRateLimiters(run *configRun, previous map[model.DeliveryKey]*rateLimiter
 			key := model.DeliveryKey{Receiver: receiver, Integration: integration.Identity()}
 			l := &rateLimiter{
 				schedule: run.dispatcher.schedule, run: run, key: key, limit: policy.Limit,
-				sent: make(map[string][]time.Time), queue: make(map[*delivery]*ticket),
+				queue: ratelimit.NewQueue[*delivery](policy.Limit.Messages, policy.Limit.Per),
 			}
 			l.slot = slot{fire: l.admit, run: run}
 			if old := previous[key]; old != nil {
 				old.mu.Lock()
-				l.sent, old.sent = old.sent, l.sent
+				l.queue.TakeCounts(old.queue)
 				old.mu.Unlock()
 			}
 			all[key] = l
@@ -107,7 +83,7 @@ type limitUpdate struct {
 	// queue is set if the due message is subject to the limit, so that the ticket must be queued.
 	// wait is set until the ticket is admitted.
 	queue, wait bool
-	ticket      ticket
+	ticket      ratelimit.Ticket
 }
 
 // checkRateLimit fills in dec.limit. It is also called when no message is due, to count the
@@ -133,7 +109,7 @@ func (d *delivery) checkRateLimit(v *view, dec *decision) {
 		return
 	}
 	dec.limit.queue, dec.limit.wait = true, !l.isAdmitted(d, dec.lastStamp)
-	dec.limit.ticket = ticket{dueSince: dueSince(v, dec), prevStamp: dec.lastStamp, alerts: len(dec.firing)}
+	dec.limit.ticket = ratelimit.Ticket{Group: d.key.Group, DueSince: dueSince(v, dec), PrevStamp: dec.lastStamp, Alerts: len(dec.firing)}
 }
 
 // isAdmitted reports whether d may send its next message. lastStamp is the stamp of its previous
@@ -141,8 +117,7 @@ func (d *delivery) checkRateLimit(v *view, dec *decision) {
 func (l *rateLimiter) isAdmitted(d *delivery, lastStamp model.Millis) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := l.queue[d]
-	return t != nil && t.prevStamp == lastStamp && !t.admitted.IsZero()
+	return l.queue.IsAdmitted(d, lastStamp)
 }
 
 // update applies the result of checkRateLimit.
@@ -157,15 +132,10 @@ func (l *rateLimiter) update(d *delivery, u *limitUpdate) {
 	}
 }
 
-// applies reports whether the limit applies to a message about the firing alerts. knownAlerts holds
-// the alerts that the receiver already knows. Limit.Exempts decides which alerts are exempt. A
-// message with new alerts bypasses the limit if one of the new alerts is exempt. A repeat bypasses
-// it if any of its alerts is exempt.
-func (l *rateLimiter) applies(v *view, firing, knownAlerts model.AlertSet) bool {
-	if added := firing.Minus(knownAlerts); len(added) > 0 {
-		firing = added
-	}
-	return len(firing) > 0 && !slices.ContainsFunc(firing, func(h model.AlertHash) bool {
+// applies reports whether the limit applies to a message about the firing alerts. known holds the
+// alerts that the receiver already knows.
+func (l *rateLimiter) applies(v *view, firing, known model.AlertSet) bool {
+	return ratelimit.Applies(firing, known, func(h model.AlertHash) bool {
 		s := v.find(h)
 		return s != nil && l.limit.Exempts(s.alert.Labels)
 	})
@@ -180,35 +150,21 @@ func (l *rateLimiter) isExemptRepeatDue(v *view, dec *decision) bool {
 	}) == model.ReasonRepeat
 }
 
-// dueSince returns the time that orders a message in the queue. It is the start of the oldest new
-// alert, or the time at which the repeat became due, or that of the last message for a reminder.
-// All are the same on all nodes.
-func dueSince(v *view, dec *decision) int64 {
-	last := model.AtMillis(dec.base.Stamp).Time
-	added := dec.firing.Minus(dec.base.Must)
-	if len(added) == 0 && dec.reminds {
-		return last.UnixNano()
+// dueSince returns the time that orders the message of a decision in the queue.
+func dueSince(v *view, dec *decision) time.Time {
+	m := ratelimit.Message{Last: model.AtMillis(dec.base.Stamp).Time, Repeat: v.group.route.RepeatInterval, Reminds: dec.reminds}
+	for _, h := range dec.firing.Minus(dec.base.Must) {
+		m.Starts = append(m.Starts, alert.Time(v.find(h).alert.StartsAt))
 	}
-	if len(added) == 0 {
-		return last.Add(v.group.route.RepeatInterval).UnixNano()
-	}
-	since := int64(math.MaxInt64)
-	for _, h := range added {
-		since = min(since, v.find(h).alert.StartsAt)
-	}
-	return max(since, int64(dec.base.Stamp)*int64(time.Millisecond))
+	return ratelimit.DueSince(m)
 }
 
-// countMessage records a delivered message. The sender's and the ledger's timestamps differ
-// slightly, so a stamp close to the previous one belongs to the same message.
+// countMessage records a delivered message.
 func (l *rateLimiter) countMessage(d *delivery, stamp model.Millis) {
 	at := earlier(model.AtMillis(stamp).Time, l.run.opts.Now())
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	times := l.sent[d.key.Group]
-	if n := len(times); n == 0 || at.Sub(times[n-1]) > min(d.group.route.GroupInterval/2, leaseTTL) {
-		l.sent[d.key.Group] = append(times, at)
-	}
+	l.queue.Count(d.key.Group, at, min(d.group.route.GroupInterval/2, leaseTTL))
 	l.schedule.pushEarlier(&l.slot, time.Now().Add(l.limit.Per)) // to expire the record
 }
 
@@ -216,23 +172,20 @@ func (l *rateLimiter) countMessage(d *delivery, stamp model.Millis) {
 // During a burst the nodes' queues differ, so the nodes could admit different messages and exceed
 // the limit together. To prevent that, they admit in the order of their ranks, and each node sees
 // the claims of the nodes before it.
-func (l *rateLimiter) enqueue(d *delivery, t ticket) {
+func (l *rateLimiter) enqueue(d *delivery, t ratelimit.Ticket) {
 	rank, nodes := l.run.opts.Peers.Rank(l.key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if queued := l.queue[d]; queued != nil && queued.prevStamp == t.prevStamp {
-		queued.alerts = t.alerts
-		return
+	t.NotBefore = time.Now().Add(ratelimit.GatherDelay + time.Duration(rank*nodes)*turnInterval)
+	if l.queue.Add(d, t) {
+		l.schedule.pushEarlier(&l.slot, t.NotBefore)
 	}
-	t.notBefore = time.Now().Add(gatherDelay + time.Duration(rank*nodes)*turnInterval)
-	l.queue[d] = new(t)
-	l.schedule.pushEarlier(&l.slot, t.notBefore)
 }
 
 func (l *rateLimiter) dequeue(d *delivery) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.queue, d)
+	l.queue.Remove(d)
 	d.setLimited(false)
 }
 
@@ -251,67 +204,22 @@ func (l *rateLimiter) admit() {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	waiting := l.waiting(now)
-	capacity := l.limit.Messages - l.countRecent() - (len(l.queue) - len(waiting))
-	// Each pass reads the ledger for every ticket, so a long queue gets fewer passes.
-	next := now.Add(max(checkInterval, time.Duration(len(l.queue))*200*time.Microsecond))
-	var held []*delivery
-	for i, d := range waiting {
-		switch t := l.queue[d]; {
-		case t.notBefore.After(now):
-			next = earlier(next, later(t.notBefore, now.Add(gatherDelay)))
-		case i < capacity:
-			t.admitted = now
-			l.schedule.push(&d.slot, now)
-		default:
-			held = append(held, d)
-		}
-		d.setLimited(i >= capacity)
-	}
-	l.held.Store(int64(len(held)))
-	l.raiseStormAlert(held, now)
-	if len(l.queue) > 0 {
-		l.schedule.pushEarlier(&l.slot, next)
-	}
-}
-
-// waiting returns the deliveries that still wait for admission, oldest first. It wakes all other
-// queued deliveries: those already admitted, and those whose message another node is sending or has
-// sent. The caller must hold l.mu.
-func (l *rateLimiter) waiting(now time.Time) []*delivery {
-	var all []*delivery
-	for d, t := range l.queue {
-		known := d.knownEntry()
-		switch {
-		case known.Stamp != t.prevStamp:
-		case known.Claim != nil:
-			t.admitted = cmp.Or(t.admitted, now)
-		case t.admitted.IsZero():
-			all = append(all, d)
-			continue
-		case now.Sub(t.admitted) >= l.limit.Per:
-			// A message that keeps failing must not block the queue forever.
-			t.admitted, t.dueSince = time.Time{}, l.run.opts.Now().UnixNano()
-			all = append(all, d)
-			continue
-		}
+	a := l.queue.Admit(now, l.run.opts.Now(), (*delivery).knownEntry)
+	for _, d := range a.Released {
 		d.setLimited(false)
 		l.schedule.push(&d.slot, now)
 	}
-	slices.SortFunc(all, func(x, y *delivery) int {
-		return cmp.Or(cmp.Compare(l.queue[x].dueSince, l.queue[y].dueSince), cmp.Compare(x.key.Group, y.key.Group))
-	})
-	return all
-}
-
-// countRecent returns the number of messages within limit.Per, and drops older records. The caller
-// must hold l.mu.
-func (l *rateLimiter) countRecent() (count int) {
-	now := l.run.opts.Now()
-	for group, times := range l.sent {
-		l.sent[group] = slices.DeleteFunc(times, func(at time.Time) bool { return now.Sub(at).Abs() >= l.limit.Per })
-		count += len(l.sent[group])
+	for _, d := range a.Gathering {
+		d.setLimited(false)
 	}
-	maps.DeleteFunc(l.sent, func(_ string, times []time.Time) bool { return len(times) == 0 })
-	return count
+	for _, d := range a.Limited {
+		d.setLimited(true)
+	}
+	l.held.Store(int64(len(a.Held)))
+	l.raiseStormAlert(a.Held, now)
+	if n := l.queue.Len(); n > 0 {
+		// Each pass reads the ledger for every ticket, so a long queue gets fewer passes.
+		next := now.Add(max(checkInterval, time.Duration(n)*200*time.Microsecond))
+		l.schedule.pushEarlier(&l.slot, earlier(next, cmp.Or(a.Next, next)))
+	}
 }

@@ -34,10 +34,10 @@ func (l *rateLimiter) raiseStormAlert(held []*delivery, now time.Time) {
 		return
 	}
 	l.stormRaised = now
-	slices.SortStableFunc(held, func(x, y *delivery) int { return cmp.Compare(l.queue[y].alerts, l.queue[x].alerts) })
+	slices.SortStableFunc(held, func(x, y *delivery) int { return cmp.Compare(l.queue.Alerts(y), l.queue.Alerts(x)) })
 	var largest []string
 	for _, d := range held[:min(len(held), stormExamples)] {
-		largest = append(largest, fmt.Sprintf("%s (%d)", truncate(d.group.labels.String()), l.queue[d].alerts))
+		largest = append(largest, fmt.Sprintf("%s (%d)", truncate(d.group.labels.String()), l.queue.Alerts(d)))
 	}
 	a, wall := alert.FromLabels(route.StormLabels(l.key.Receiver)), l.run.opts.Now()
 	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(wall), alert.Nanos(wall), alert.Nanos(wall.Add(timeout))
