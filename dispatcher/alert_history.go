@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/fsm/model"
@@ -13,7 +14,7 @@ import (
 // mutedAlert records why a firing alert was muted at the last inspection of its group.
 type mutedAlert struct {
 	hash   model.AlertHash
-	reason muteReason
+	reason due.MuteReason
 	by     blocker
 }
 
@@ -39,7 +40,7 @@ func (g *group) recordMuting(v *view, m *muter) {
 	}
 	g.wasMuted = g.wasMuted[:0]
 	for i := range v.alerts {
-		if s := &v.alerts[i]; s.muted != notMuted && !s.resolved {
+		if s := &v.alerts[i]; s.muted != due.NotMuted && !s.resolved {
 			g.wasMuted = append(g.wasMuted, mutedAlert{s.alert.Hash, s.muted, s.by})
 		}
 	}
@@ -52,11 +53,11 @@ func (g *group) muteChange(s *viewedAlert, m *muter) event.Change {
 		Receiver: g.route.Receiver, Group: g.ledgerKey,
 	}
 	switch s.muted {
-	case mutedSilenced:
+	case due.Silenced:
 		c.Kind, c.By = event.Silenced, s.by.silence
-	case mutedInactive, mutedInterval:
+	case due.OutsideActiveInterval, due.InMuteInterval:
 		c.Kind, c.By = event.Muted, strings.Join(m.intervals, ", ")
-	case mutedInhibited:
+	case due.Inhibited:
 		c.Kind = event.Inhibited
 		if by, rule, ok := g.run.inhibitor.Find(s.alert, m.asOf); ok {
 			c.Source, c.By = by.Labels, inhibit.Explain(rule, g.run.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)

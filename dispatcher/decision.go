@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"tocsin/dispatcher/due"
 	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
@@ -66,7 +67,7 @@ type decision struct {
 
 	// These fields are the state changes that delivery.apply makes.
 	state  deliveryState
-	retain retention
+	retain due.Retention
 	limit  limitUpdate
 	// attempted is set if this node or another is trying to send the message.
 	attempted bool
@@ -155,8 +156,8 @@ func (d *delivery) findMessage(v *view, dec *decision) bool {
 		return false
 	}
 	s := d.situation(v, &dec.base, dec.ignoreTimeouts, nil)
-	dec.retain = s.retain
-	reason := NeedsUpdate(&dec.base, s)
+	dec.retain = s.Retain
+	reason := due.NeedsUpdate(&dec.base, s)
 	if reason == model.ReasonNone {
 		// An alert that resolved while it was muted gets no notification, as in Alertmanager. But
 		// the ledger must forget that the receiver knows the alert, or its next firing would count
@@ -168,7 +169,7 @@ func (d *delivery) findMessage(v *view, dec *decision) bool {
 	if dec.defersToNextTick(reason, v) {
 		return false
 	}
-	dec.reason, dec.firing, dec.resolved, dec.exempt = reason, s.Firing, s.Resolved, s.exempt
+	dec.reason, dec.firing, dec.resolved, dec.exempt = reason, s.Firing, s.Resolved, s.Exempt
 	dec.reminds = s.Reminder != model.ReasonNone
 	return true
 }

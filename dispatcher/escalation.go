@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
@@ -28,7 +29,7 @@ func (v *view) Alert(h model.AlertHash) (escalation.Alert, bool) {
 	if s == nil {
 		return escalation.Alert{}, false
 	}
-	a := escalation.Alert{StartsAt: alert.Time(s.alert.StartsAt), Resolved: s.resolved, Muted: s.muted != notMuted}
+	a := escalation.Alert{StartsAt: alert.Time(s.alert.StartsAt), Resolved: s.resolved, Muted: s.muted != due.NotMuted}
 	a.AckedBy, a.AckEnd = v.group.opts.Acks.Last(s.alert)
 	return a, true
 }
@@ -98,7 +99,7 @@ func (g *group) lastTimer() escalation.Timer {
 // nextTimer returns the timer for a new tick.
 func (g *group) nextTimer(v *view) escalation.Timer {
 	// A silence records its end, and this node may have learned of that end late.
-	muted := slices.DeleteFunc(slices.Clone(v.muted), func(h model.AlertHash) bool { return v.find(h).muted == mutedSilenced })
+	muted := slices.DeleteFunc(slices.Clone(v.muted), func(h model.AlertHash) bool { return v.find(h).muted == due.Silenced })
 	prev := g.lastTimer()
 	return v.policy().NextTimer(prev.WithMuted(muted, v.firing, millis(v.now)))
 }
@@ -145,21 +146,13 @@ func (g *group) nextOpening() time.Time {
 
 // gateStage is the filter of a group that has stages. A stage gets resolved notifications only for
 // alerts that it knows.
-func (d *delivery) gateStage(v *view, s Situation, base *model.Entry) Situation {
+func (d *delivery) gateStage(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if d.stage != nil {
-		s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
+		s = s.WithoutUnknownResolved(base)
 	} else if !d.group.escalates || d.forwards() {
 		return s
 	}
-	gate := v.policy().Gate(d.stage, base, s.Firing)
-	if gate.Closed {
-		s = s.withoutNewOrRepeated(base)
-	}
-	if gate.Relieved && len(s.Firing) > 0 {
-		s.SendResolved, s.Unfinished = false, false
-	}
-	s.Reminder, s.endedAckBy = gate.Reminder, gate.AckedBy
-	return s
+	return s.WithGate(base, v.policy().Gate(d.stage, base, s.Firing))
 }
 
 // These annotations tell a receiver why it is notified.
@@ -169,7 +162,7 @@ const (
 )
 
 // recordStage adds the state of the escalation to a message and to its record.
-func (d *delivery) recordStage(v *view, s *Situation, base *model.Entry, out *outgoing) {
+func (d *delivery) recordStage(v *view, s *due.Situation, base *model.Entry, out *outgoing) {
 	if len(d.group.stages) == 0 {
 		return
 	}
@@ -180,7 +173,7 @@ func (d *delivery) recordStage(v *view, s *Situation, base *model.Entry, out *ou
 		out.record.Escalation, out.message.Escalation, out.opensStage = r.Escalation, r.Escalation, out.message.Reminds
 		annotate(out.message.Alerts, escalationAnnotation, notify.EscalationText(r.Escalation))
 	case s.Reminder == model.ReasonAckEnded:
-		annotate(out.message.Alerts, reminderAnnotation, s.endedAckBy+"'s acknowledgement ended.")
+		annotate(out.message.Alerts, reminderAnnotation, s.EndedAckBy+"'s acknowledgement ended.")
 	case s.Reminder == model.ReasonUnmuted:
 		annotate(out.message.Alerts, reminderAnnotation, "This is no longer silenced, inhibited or muted.")
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
@@ -40,7 +41,7 @@ func (d *delivery) atTarget(base *model.Entry) model.AlertSet {
 
 // withForwarded adds the muted alerts that the target already has to the firing or resolved alerts
 // of s. It also clears s.Acked, so that an acknowledgement does not stop the refreshes.
-func (d *delivery) withForwarded(v *view, s Situation, base *model.Entry) Situation {
+func (d *delivery) withForwarded(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if !d.forwards() {
 		return s
 	}

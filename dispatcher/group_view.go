@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/tracing"
@@ -64,7 +65,7 @@ type viewedAlert struct {
 	record   *alert.Record
 	alert    *alert.Alert
 	resolved bool
-	muted    muteReason
+	muted    due.MuteReason
 	by       blocker
 }
 
@@ -92,9 +93,9 @@ func (g *group) newView(records []*alert.Record, tick time.Time, m *muter) *view
 func (v *view) classify(s *viewedAlert) {
 	h := s.alert.Hash
 	switch {
-	case s.muted != notMuted && s.resolved:
+	case s.muted != due.NotMuted && s.resolved:
 		v.endedMuted = append(v.endedMuted, h)
-	case s.muted != notMuted:
+	case s.muted != due.NotMuted:
 		v.muted = append(v.muted, h)
 	case !s.resolved:
 		v.firing = append(v.firing, h)
@@ -114,35 +115,16 @@ func (v *view) classify(s *viewedAlert) {
 
 // situation returns the unfiltered Situation of the view. base records what the receiver knows. If
 // ignoreTimeouts is set, alerts that merely timed out are treated as muted instead of resolved.
-//
-// Two rules apply to an alert that was restored after a restart and has not been posted since. It
-// fires only for receivers that already know it. If it has timed out meanwhile, it is resolved only
-// for receivers that may know it as firing.
-func (v *view) situation(sendResolved, ignoreTimeouts bool, base *model.Entry) Situation {
-	s := Situation{
+func (v *view) situation(sendResolved, ignoreTimeouts bool, base *model.Entry) due.Situation {
+	s := due.Situation{
 		Firing: v.firing, Resolved: v.resolved, Muted: v.muted, EndedMuted: v.endedMuted,
 		SendResolved: sendResolved, Repeat: v.group.route.RepeatInterval, Unfinished: notify.HasPendingRecipients(base.Data),
 		Tick: millis(v.now), Now: millis(v.group.opts.Now()),
 	}
 	if ignoreTimeouts && len(v.timedOut) > 0 {
-		s.retain.alerts = v.timedOut
-		s.Resolved, s.Muted = s.Resolved.Minus(v.timedOut), s.Muted.Union(v.timedOut)
-		s.EndedMuted = s.EndedMuted.Minus(v.timedOut)
+		s = s.WithoutTimeouts(v.timedOut)
 	}
-	if ended := v.endedSince(base); len(ended) > 0 {
-		s.Firing, s.Muted = s.Firing.Minus(ended), s.Muted.Union(ended)
-	}
-	if joined := v.joinedSince(base); len(joined) > 0 {
-		s.retain.resolved = true
-		s.StaleView, s.Muted = true, s.Muted.Union(joined)
-	}
-	if len(v.kept) > 0 {
-		unsent := v.kept.Minus(base.Must)
-		s.Firing, s.Muted = s.Firing.Minus(unsent), s.Muted.Union(unsent)
-	}
-	if len(v.outlived) > 0 {
-		s.Resolved = s.Resolved.Minus(v.outlived.Minus(base.Must).Minus(base.Maybe))
-	}
+	s = s.WithMuted(v.endedSince(base)).WithJoined(v.joinedSince(base)).WithRestored(base, v.kept, v.outlived)
 	s.Acked = !v.ackedUntil(s.Firing).IsZero()
 	return s
 }
@@ -205,19 +187,12 @@ func (v *view) joinedSince(base *model.Entry) model.AlertSet {
 	return v.group.filterMembers(base.Must.Union(base.Maybe).Minus(had))
 }
 
-// retention selects the alerts of a view that its group must keep for a later tick: the listed
-// ones, or all resolved ones.
-type retention struct {
-	alerts   model.AlertSet
-	resolved bool
-}
-
 // retain stops the group from dropping the alerts that r selects.
-func (v *view) retain(r retention) {
-	for _, h := range r.alerts {
+func (v *view) retain(r due.Retention) {
+	for _, h := range r.Alerts {
 		v.keep.Store(h, true)
 	}
-	if r.resolved {
+	if r.Resolved {
 		v.keepResolved.Store(true)
 	}
 }

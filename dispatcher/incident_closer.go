@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -104,7 +105,7 @@ func (g *group) addMembers(records []*alert.Record) {
 
 // gateCloser is the filter of a closer. It lets resolved alerts through only once all alerts that
 // the receiver knows have resolved.
-func (d *delivery) gateCloser(v *view, s Situation, base *model.Entry) Situation {
+func (d *delivery) gateCloser(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if d.group.closer == nil {
 		return s
 	}

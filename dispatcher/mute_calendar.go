@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/route"
 )
 
@@ -29,7 +30,7 @@ type muteCalendar struct {
 // It returns false if there is no such time within the horizon, or within calendarHorizon from now.
 // It also returns false if the run ends during the search.
 func (run *configRun) nextUnmuted(rt *route.Route, at time.Time, horizon time.Duration) (time.Time, bool) {
-	if reason, _ := run.mutingIntervals(rt, at); reason == notMuted {
+	if reason, _ := run.mutingIntervals(rt, at); reason == due.NotMuted {
 		return at, true
 	}
 	end := earlier(at.Add(horizon), run.opts.Now().Add(calendarHorizon))
@@ -78,7 +79,7 @@ func (run *configRun) unmutedMinutes(rt *route.Route, hour time.Time) uint64 {
 		return minutes
 	}
 	for m := range time.Duration(60) {
-		if reason, _ := run.mutingIntervals(rt, hour.Add(m*time.Minute)); reason == notMuted {
+		if reason, _ := run.mutingIntervals(rt, hour.Add(m*time.Minute)); reason == due.NotMuted {
 			minutes |= 1 << m
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -337,7 +338,7 @@ func (f *forecast) predict(o *Outlook, d *delivery, base *model.Entry, at time.T
 	if !ticks && (!v.hasNeverNotified(s.Firing, base) || !d.isFirstLine(v) && !f.ticksEarly(v, v.firing)) {
 		return false
 	}
-	if o.Reason = NeedsUpdate(base, s); o.Reason == model.ReasonNone {
+	if o.Reason = due.NeedsUpdate(base, s); o.Reason == model.ReasonNone {
 		return false
 	}
 	reminds := s.Reminder != model.ReasonNone
@@ -394,7 +395,7 @@ func (f *forecast) recordsAt(at time.Time) []*alert.Record {
 	}
 	for _, d := range f.group.deliveries {
 		base := d.knownEntry()
-		dropped = dropped.Minus(d.situation(v, &base, false, nil).retain.alerts)
+		dropped = dropped.Minus(d.situation(v, &base, false, nil).Retain.Alerts)
 	}
 	return slices.DeleteFunc(slices.Clone(f.records), func(r *alert.Record) bool { return dropped.Has(r.Load().Hash) })
 }
@@ -469,7 +470,7 @@ func (d *Dispatcher) MutingIntervals(rt *route.Route) (by []string, until time.T
 		return nil, time.Time{}
 	}
 	reason, by := run.mutingIntervals(rt, d.opts.Now())
-	if reason == notMuted {
+	if reason == due.NotMuted {
 		return nil, time.Time{}
 	}
 	until, _ = run.nextUnmuted(rt, d.opts.Now(), week)

@@ -7,14 +7,15 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
 
 // gatePing is the filter of a ping. It suppresses the ping while one of its conditions fails.
-func (d *delivery) gatePing(s Situation, base *model.Entry) Situation {
+func (d *delivery) gatePing(s due.Situation, base *model.Entry) due.Situation {
 	if p := d.group.ping; p != nil && d.run.pingHoldReason(p) != "" {
-		return s.withoutNewOrRepeated(base)
+		return s.WithoutNewOrRepeated(base)
 	}
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
@@ -57,11 +58,11 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 	if d.partnerSendsFirst() {
 		turn := &dec.state.turn
 		turn.partnerSince = cmp.Or(turn.partnerSince, dec.now)
-		due := turn.partnerSince
+		since := turn.partnerSince
 		if dec.base.IsOpen() && !d.opts.Partner.IsFailing(d.key) {
-			due = due.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
+			since = since.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
 		}
-		until = earlier(due, lastContact).Add(d.run.setup.Extensions.Partner.After)
+		until = earlier(since, lastContact).Add(d.run.setup.Extensions.Partner.After)
 	}
 	if !contacted {
 		until = later(until, lastContact.Add(partnerTimeout))
@@ -104,7 +105,7 @@ func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 // the partner may have sent a newer message. So an alert is held back if it contradicts the last
 // message, and its state predates both that message and this node's start. The next post from
 // Prometheus releases it.
-func (d *delivery) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
+func (d *delivery) withoutOutdated(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if !d.isShared() {
 		return s
 	}
@@ -120,8 +121,7 @@ func (d *delivery) withoutOutdated(v *view, s Situation, base *model.Entry) Situ
 			outdated = append(outdated, h)
 		}
 	}
-	s.Firing, s.Resolved, s.Muted = s.Firing.Minus(outdated), s.Resolved.Minus(outdated), s.Muted.Union(outdated)
-	return s
+	return s.WithMuted(outdated)
 }
 
 // PartnerOutlook describes the partner cluster's role in the notifications of an integration.

@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"time"
 
+	"tocsin/dispatcher/due"
 	"tocsin/fsm/model"
 )
 
@@ -84,9 +85,9 @@ func (d *delivery) decide(v *view, now time.Time) decision {
 
 	// What does the receiver know, and what should it know?
 	d.readLedger(v, &dec)
-	due := d.findMessage(v, &dec)
+	isDue := d.findMessage(v, &dec)
 	d.checkRateLimit(v, &dec)
-	if !due {
+	if !isDue {
 		dec.action = actionConclude
 		return dec
 	}
@@ -120,7 +121,7 @@ func (d *delivery) decide(v *view, now time.Time) decision {
 // is called twice for each message. decide calls it first, with a nil recheck. compose calls it
 // again right before the send, with the rechecked alerts. Filters that select the alerts of the
 // message run only in the first call.
-func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, recheck *rechecked) Situation {
+func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, recheck *rechecked) due.Situation {
 	s := v.situation(d.integration.SendResolved(), ignoreTimeouts, base)
 	if recheck == nil {
 		s = d.withoutOutdated(v, s, base)        // partner_cluster.go

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/ratelimit"
 	"tocsin/fsm/model"
 )
@@ -145,7 +146,7 @@ func (l *rateLimiter) applies(v *view, firing, known model.AlertSet) bool {
 // the limit even if the same message carries new alerts that are not exempt.
 func (l *rateLimiter) isExemptRepeatDue(v *view, dec *decision) bool {
 	known, now := dec.firing.Intersect(dec.base.Must), millis(v.now)
-	return !l.applies(v, known, nil) && NeedsUpdate(&dec.base, Situation{
+	return !l.applies(v, known, nil) && due.NeedsUpdate(&dec.base, due.Situation{
 		Firing: known, Acked: !v.ackedUntil(known).IsZero(), Repeat: v.group.route.RepeatInterval, Tick: now, Now: now,
 	}) == model.ReasonRepeat
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
@@ -39,7 +40,7 @@ func (v *view) recheck(firing, resolved, exempt model.AlertSet, now time.Time) r
 		isResolved := a.Resolved(now)
 		reason, _ := m.check(a)
 		switch {
-		case reason != notMuted && !exempt.Has(h):
+		case reason != due.NotMuted && !exempt.Has(h):
 			if asFiring || !isResolved {
 				n.muted = append(n.muted, h)
 			} else {
@@ -74,7 +75,7 @@ func (v *view) afterRecheck(n rechecked, firing, resolved model.AlertSet) *view 
 }
 
 // withRechecked is the filter that replaces the alerts of s with the result of a recheck.
-func (d *delivery) withRechecked(v *view, s Situation, n *rechecked) Situation {
+func (d *delivery) withRechecked(v *view, s due.Situation, n *rechecked) due.Situation {
 	s.Firing, s.Resolved, s.Muted = n.firing, n.resolved, s.Muted.Union(n.muted)
 	s.EndedMuted = s.EndedMuted.Union(n.endedMuted)
 	s.Acked = !d.forwards() && !v.ackedUntil(n.firing).IsZero()
@@ -82,7 +83,7 @@ func (d *delivery) withRechecked(v *view, s Situation, n *rechecked) Situation {
 }
 
 // restrictTo returns n with only the firing and resolved alerts of s.
-func (n rechecked) restrictTo(s Situation) rechecked {
+func (n rechecked) restrictTo(s due.Situation) rechecked {
 	if len(s.Firing)+len(s.Resolved) == len(n.alerts) {
 		return n
 	}

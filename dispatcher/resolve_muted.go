@@ -6,6 +6,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/due"
 	"tocsin/fsm/model"
 )
 
@@ -23,21 +24,12 @@ func (d *delivery) closesIncidents() bool {
 	return d.integration.SendResolved() && d.run.setup.Extensions.ClosesIncidents(d.key)
 }
 
-// withMutedEnds is the filter that notifies alerts as resolved although they are muted. It applies
-// to the alerts that the receiver knows, once all of them have resolved. Until then the group keeps
-// them, so that they are also notified if their muting ends first.
-func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
+// withMutedEnds is the filter that notifies alerts as resolved although they are muted.
+func (d *delivery) withMutedEnds(s due.Situation, base *model.Entry) due.Situation {
 	if len(s.EndedMuted) == 0 || !d.resolvesMuted() {
 		return s
 	}
-	known := base.Must.Union(base.Maybe)
-	ended := known.Intersect(s.EndedMuted)
-	if len(s.Firing) > 0 || s.StaleView || known.Intersects(s.Muted) {
-		s.retain.alerts = s.retain.alerts.Union(ended)
-		return s
-	}
-	s.exempt, s.Resolved, s.EndedMuted = ended, s.Resolved.Union(ended), s.EndedMuted.Minus(ended)
-	return s
+	return s.WithMutedEnds(base)
 }
 
 // An incident service identifies an incident by the group key. Ledger keys are more specific: they
@@ -49,13 +41,11 @@ func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
 
 // keepIncidentOpen removes the resolved alerts from s if notifying them would resolve an incident
 // that is still in use. The group retains these alerts and tries again at its next tick.
-func (d *delivery) keepIncidentOpen(s Situation) Situation {
+func (d *delivery) keepIncidentOpen(s due.Situation) due.Situation {
 	if len(s.Firing) > 0 || len(s.Resolved)+len(s.EndedMuted) == 0 || !d.closesIncidents() || !d.incidentInUse() {
 		return s
 	}
-	s.retain.resolved = true
-	s.Muted, s.Resolved, s.EndedMuted = s.Muted.Union(s.Resolved).Union(s.EndedMuted), nil, nil
-	return s
+	return s.WithoutResolved()
 }
 
 // incidentInUse reports whether another group has a firing alert that belongs to the delivery's

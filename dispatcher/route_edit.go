@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -281,7 +282,7 @@ func (d *delivery) withInherited(v *view, base model.Entry) model.Entry {
 // withoutEndedBeforeEdit omits the alerts that ended before the last edit, unless the receiver may
 // know them. The store keeps resolved alerts for a while, and a reload routes them again, perhaps to
 // a receiver that they never had while they fired.
-func (d *delivery) withoutEndedBeforeEdit(v *view, s Situation, base *model.Entry) Situation {
+func (d *delivery) withoutEndedBeforeEdit(v *view, s due.Situation, base *model.Entry) due.Situation {
 	var ended model.AlertSet
 	for _, h := range s.Resolved.Minus(base.Must).Minus(base.Maybe).Minus(base.Resolved) {
 		if at, ok := v.find(h).alert.ExpiresAt(); ok && millis(at) < d.run.setup.EditedAt {

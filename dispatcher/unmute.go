@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/fsm/model"
 )
 
@@ -104,7 +105,7 @@ func (v *view) blockers() (alerts model.AlertSet, all map[blocker]struct{}) {
 	}
 	all = make(map[blocker]struct{})
 	for i := range v.alerts {
-		if s := &v.alerts[i]; s.muted != notMuted && s.muted != mutedInhibited && !s.resolved {
+		if s := &v.alerts[i]; s.muted != due.NotMuted && s.muted != due.Inhibited && !s.resolved {
 			alerts = append(alerts, s.alert.Hash)
 			all[s.by] = struct{}{}
 		}

@@ -56,7 +56,7 @@ var mutants = []mutant{
 		{"dispatcher/source_liveness.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
 	}},
 	{"silences-are-not-rechecked", "silence-race,delay", 3, []patch{
-		{"dispatcher/recheck_before_send.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
+		{"dispatcher/recheck_before_send.go", "		case reason != due.NotMuted &&", "		case reason > 200 &&"},
 	}},
 	{"write-returns-before-local-apply", "silence,delay", 3, []patch{
 		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, resp.Index); err != nil {\n		return resp.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, resp.Index, err)\n	}\n	return resp.Results, nil\n", "	return resp.Results, nil\n"},
@@ -78,7 +78,7 @@ var mutants = []mutant{
 		{"cluster/offline/writes.go", "	if !needed {\n", "	if needed || !needed {\n"},
 	}},
 	{"ack-suppresses-new-alerts", "ack", 3, []patch{
-		{"dispatcher/needs_update.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
+		{"dispatcher/due/needs_update.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
 	}},
 	{"aborted-bootstrap-keeps-its-log", "bootstrap", 3, []patch{
 		{"cluster/members/bootstrap.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},

@@ -1,4 +1,4 @@
-package dispatcher
+package due
 
 import (
 	"time"
@@ -32,12 +32,21 @@ type Situation struct {
 	Repeat    time.Duration
 	Tick, Now model.Millis
 
-	// endedAckBy is the author of the acknowledgement, if Reminder is ReasonAckEnded.
-	endedAckBy string
-	// exempt holds the resolved alerts that are notified even though they are muted.
-	exempt model.AlertSet
-	// retain tells the group which resolved alerts it must keep for a later tick.
-	retain retention
+	// The remaining fields are results of filters, which NeedsUpdate does not read.
+
+	// EndedAckBy is the author of the acknowledgement, if Reminder is ReasonAckEnded.
+	EndedAckBy string
+	// Exempt holds the resolved alerts that are notified even though they are muted.
+	Exempt model.AlertSet
+	// Retain tells the group which resolved alerts it must keep for a later tick.
+	Retain Retention
+}
+
+// Retention selects the alerts that a group must keep for a later tick: the listed ones, or all
+// resolved ones.
+type Retention struct {
+	Alerts   model.AlertSet
+	Resolved bool
 }
 
 // maxClockSkew is how far in the future an entry's timestamp may be before it counts as wrong.
@@ -115,11 +124,4 @@ func reasonForEmpty(e *model.Entry, s Situation) model.Reason {
 		return model.ReasonAllResolved
 	}
 	return model.ReasonNone
-}
-
-// withoutNewOrRepeated holds back new alerts and repeats. Resolved notifications still pass.
-func (s Situation) withoutNewOrRepeated(base *model.Entry) Situation {
-	added := s.Firing.Minus(base.Must)
-	s.Firing, s.Muted, s.Acked = s.Firing.Minus(added), s.Muted.Union(added), true
-	return s
 }

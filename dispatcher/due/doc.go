@@ -1,0 +1,9 @@
+// Package due decides whether a notification is due, and which alerts it has.
+//
+// A [Situation] sorts the alerts of a group into firing, resolved and muted ones, for one integration.
+// Its methods are filters, which move alerts between these sets. [NeedsUpdate] then compares the result
+// with what the receiver knows according to the ledger. Sending, "tocsin why" and "tocsin config plan"
+// all use these rules.
+//
+// The package is pure: it has no clock, locks or goroutines.
+package due

@@ -1,0 +1,88 @@
+package due
+
+import (
+	"tocsin/dispatcher/escalation"
+	"tocsin/fsm/model"
+)
+
+// In all filters, known records what the receiver knows.
+
+// WithMuted holds back the given firing or resolved alerts. They count as muted, so the group does
+// not look resolved without them.
+func (s Situation) WithMuted(alerts model.AlertSet) Situation {
+	if len(alerts) > 0 {
+		s.Firing, s.Resolved, s.Muted = s.Firing.Minus(alerts), s.Resolved.Minus(alerts), s.Muted.Union(alerts)
+	}
+	return s
+}
+
+// WithoutTimeouts treats alerts that merely timed out as muted instead of resolved, and retains them.
+// It is for a node that may have missed their refreshes (I17).
+func (s Situation) WithoutTimeouts(timedOut model.AlertSet) Situation {
+	s.Retain.Alerts, s.EndedMuted = s.Retain.Alerts.Union(timedOut), s.EndedMuted.Minus(timedOut)
+	return s.WithMuted(timedOut)
+}
+
+// WithJoined adds alerts that joined the group after the tick and were already notified by another
+// node. The group is not resolved while they fire (I17).
+func (s Situation) WithJoined(joined model.AlertSet) Situation {
+	if len(joined) > 0 {
+		s.StaleView, s.Retain.Resolved, s.Muted = true, true, s.Muted.Union(joined)
+	}
+	return s
+}
+
+// WithRestored is the filter for alerts that were restored after a restart, and have not been posted
+// since. Those in kept fire only for a receiver that already knows them. Those in outlived have timed
+// out meanwhile, and are resolved only for a receiver that may know them as firing.
+func (s Situation) WithRestored(known *model.Entry, kept, outlived model.AlertSet) Situation {
+	if len(outlived) > 0 {
+		s.Resolved = s.Resolved.Minus(outlived.Minus(known.Must).Minus(known.Maybe))
+	}
+	return s.WithMuted(kept.Minus(known.Must))
+}
+
+// WithoutNewOrRepeated holds back new alerts and repeats. Resolved notifications still pass.
+func (s Situation) WithoutNewOrRepeated(known *model.Entry) Situation {
+	s.Acked = true
+	return s.WithMuted(s.Firing.Minus(known.Must))
+}
+
+// WithoutUnknownResolved omits the resolved alerts that the receiver was never notified of.
+func (s Situation) WithoutUnknownResolved(known *model.Entry) Situation {
+	s.Resolved = s.Resolved.Intersect(known.Must.Union(known.Maybe))
+	return s
+}
+
+// WithGate applies the gate of an escalation stage, or of a receiver that escalates.
+func (s Situation) WithGate(known *model.Entry, gate escalation.Gate) Situation {
+	if gate.Closed {
+		s = s.WithoutNewOrRepeated(known)
+	}
+	if gate.Relieved && len(s.Firing) > 0 {
+		s.SendResolved, s.Unfinished = false, false
+	}
+	s.Reminder, s.EndedAckBy = gate.Reminder, gate.AckedBy
+	return s
+}
+
+// WithMutedEnds notifies alerts as resolved although they are muted. It applies to the alerts that
+// the receiver knows, once all of them have resolved. Until then the group retains them, so that
+// they are also notified if their muting ends first.
+func (s Situation) WithMutedEnds(known *model.Entry) Situation {
+	notified := known.Must.Union(known.Maybe)
+	ended := notified.Intersect(s.EndedMuted)
+	if len(s.Firing) > 0 || s.StaleView || notified.Intersects(s.Muted) {
+		s.Retain.Alerts = s.Retain.Alerts.Union(ended)
+		return s
+	}
+	s.Exempt, s.Resolved, s.EndedMuted = ended, s.Resolved.Union(ended), s.EndedMuted.Minus(ended)
+	return s
+}
+
+// WithoutResolved holds back all resolved alerts, and retains them for the next tick.
+func (s Situation) WithoutResolved() Situation {
+	s.Retain.Resolved = true
+	s.Muted, s.Resolved, s.EndedMuted = s.Muted.Union(s.Resolved).Union(s.EndedMuted), nil, nil
+	return s
+}
