@@ -28,7 +28,7 @@ func (g *Group) Gate(s *Stage, known *model.Entry, firing model.AlertSet) (gate 
 	if s != nil {
 		o := g.Opening(s, firing)
 		switch shiftStart := g.Shifts.start(&o.Trigger); {
-		case !g.isOpen(&o):
+		case !g.IsOpen(&o):
 			return Gate{Closed: true, Relieved: g.Shifts.isRelieved(s, known)}
 		case o.Trigger.IsFirstLine():
 			if len(known.Must) > 0 && notifiedInShift(known, shiftStart) == 0 {
@@ -55,7 +55,8 @@ type Opening struct {
 	Trigger Trigger
 }
 
-func (g *Group) isOpen(o *Opening) bool { return !o.At.IsZero() && !o.At.After(g.Tick.Mono) }
+// IsOpen reports whether an opening has happened by the tick.
+func (g *Group) IsOpen(o *Opening) bool { return !o.At.IsZero() && !o.At.After(g.Tick.Mono) }
 
 // Opening returns when a stage opens for the firing alerts.
 func (g *Group) Opening(s *Stage, firing model.AlertSet) Opening {
@@ -101,7 +102,7 @@ func (g *Group) earliest(s *Stage, firing model.AlertSet, selects func(Trigger) 
 func (g *Group) escalatesToFirstLine(s *Stage, known *model.Entry, firing model.AlertSet) (_ Opening, due bool) {
 	o := g.Level(s, firing)
 	notified := notifiedInShift(known, model.MillisOf(g.Shifts[g.Receiver].From)) != 0
-	return o, g.isOpen(&o) && notified && known.Stamp < g.wall(o.At) && escalatedAt(known) < g.causedAt(&o)
+	return o, g.IsOpen(&o) && notified && known.Stamp < g.wall(o.At) && escalatedAt(known) < g.causedAt(&o)
 }
 
 // NextOpening returns the monotonic time at which the next stage opens or a shift ends, or the zero

@@ -25,7 +25,7 @@ func (g *Group) Record(to *Target, firing model.AlertSet, reminds bool) Record {
 		return Record{Data: g.withTimer(nil, reminds)}
 	}
 	r, o := Record{Data: to.Known.Data}, g.Opening(s, firing)
-	if !g.isOpen(&o) {
+	if !g.IsOpen(&o) {
 		if len(firing) > 0 { // a partly resolved notification reaches the member on call too
 			r.Rotation = g.Shifts.onCallFor(s)
 		}

@@ -148,25 +148,6 @@ func (g *Group) afterWait(t Timer) Timer {
 	return t
 }
 
-// TimerStart returns the start of a group's escalation timer according to the entries of its
-// receiver's integrations, or the zero time. It assumes that no alert was acknowledged or muted
-// since the last notification.
-func TimerStart(entries []model.Entry) time.Time {
-	var (
-		newest        model.Entry
-		tried, failed model.Millis
-	)
-	for i := range entries {
-		newest, tried = newerRecord(&newest, &entries[i]), cmp.Or(tried, firstFailure(&entries[i]))
-		failed = max(failed, entries[i].TimerStart)
-	}
-	start, asOf := recordedTimer(&newest)
-	if failed > asOf {
-		start = failed
-	}
-	return model.AtMillis(cmp.Or(start, tried)).Time
-}
-
 // pause describes whether the timer has stopped at some time.
 type pause struct {
 	stopped bool

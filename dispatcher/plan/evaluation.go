@@ -8,6 +8,8 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/due"
+	"tocsin/dispatcher/escalation"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
@@ -24,6 +26,12 @@ type evaluation struct {
 	groups map[groupKey]*group
 	// audiences indexes the same groups by receiver and labels.
 	audiences map[dispatcher.Audience][]*group
+	// open indexes the ledger.
+	open openEntries
+	// previous is the evaluation of the configuration that this one would replace, or nil.
+	previous *evaluation
+	// stages caches the results of stagesOf.
+	stages map[string][]escalation.Stage
 }
 
 // groupKey identifies a group within one configuration.
@@ -38,10 +46,12 @@ type group struct {
 	example       *alert.Alert // an alert from the firing set
 	// unacked is set if any alert in the firing set is unacknowledged.
 	unacked bool
+	// policy caches the result of evaluation.policy.
+	policy *escalation.Group
 }
 
 // evaluate routes the records with c. A nil c has no routes.
-func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation, error) {
+func evaluate(in *Input, c *config.Config, records []*alert.Record, open openEntries) (*evaluation, error) {
 	ev := &evaluation{
 		config: c,
 		alerts: make(map[model.AlertHash]*alert.Alert),
@@ -49,6 +59,8 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 		groups: make(map[groupKey]*group),
 
 		audiences: make(map[dispatcher.Audience][]*group),
+		open:      open,
+		stages:    make(map[string][]escalation.Stage),
 	}
 	if c == nil {
 		return ev, nil
@@ -83,7 +95,7 @@ func (ev *evaluation) routeAlerts(in *Input, inhibitor *inhibit.Inhibitor, recor
 				intervalReasons[rt] = muted
 			}
 			if inhibited {
-				muted = "inhibition"
+				muted = due.Inhibited.String()
 			}
 			ev.addPlace(a, rt, muted)
 			ev.addToGroup(sets, a, rt, muted != "" || silenced, in.Acked(a, in.Now))
@@ -128,15 +140,8 @@ func (ev *evaluation) addToGroup(sets map[*group]*groupHashes, a *alert.Alert, r
 // IntervalMuteReason reports why the time intervals of r mute it, using Alertmanager's name for the
 // reason. It returns "" if r is not muted.
 func IntervalMuteReason(c *config.Config, r *route.Route, now time.Time) string {
-	if len(r.ActiveTimeIntervals) > 0 {
-		if active, _, err := c.Intervals.Mutes(r.ActiveTimeIntervals, now); err == nil && !active {
-			return "active_time_interval"
-		}
-	}
-	if len(r.MuteTimeIntervals) > 0 {
-		if muted, _, err := c.Intervals.Mutes(r.MuteTimeIntervals, now); err == nil && muted {
-			return "mute_time_interval"
-		}
+	if reason, _ := due.MutingIntervals(c.Intervals, r, now); reason != due.NotMuted {
+		return reason.String()
 	}
 	return ""
 }

@@ -95,15 +95,16 @@ type Input struct {
 // Compute returns the effects of replacing in.Old with in.New. It fails only if an inhibition rule
 // does not compile.
 func Compute(in Input) (Plan, error) {
-	records := slices.Collect(in.Alerts)
-	before, err := evaluate(&in, in.Old, records)
+	records, open := slices.Collect(in.Alerts), findOpenEntries(&in)
+	before, err := evaluate(&in, in.Old, records, open)
 	if err != nil {
 		return Plan{}, err
 	}
-	after, err := evaluate(&in, in.New, records)
+	after, err := evaluate(&in, in.New, records, open)
 	if err != nil {
 		return Plan{}, err
 	}
+	after.previous = before
 	p := Plan{Alerts: len(after.alerts)}
 	p.Moves = findMoves(before, after)
 	p.Past = comparePast(&in, after.alerts)

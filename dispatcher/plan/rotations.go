@@ -16,12 +16,18 @@ func (in *Input) overrides(name string) []*model.Override {
 	return in.Overrides(name)
 }
 
-// shift returns the current shift of a receiver, or the zero Shift if it is not a rotation.
+// shift returns the current shift of a receiver, or the zero Shift if it is not a rotation. The shift
+// of a member whom the change puts on call begins now.
 func (ev *evaluation) shift(in *Input, receiver string) rotation.Shift {
-	if r := ev.extensions().Receivers[receiver].Rotation; r != nil {
-		return rotation.At(r, in.overrides(receiver), in.Now)
+	r := ev.extensions().Receivers[receiver].Rotation
+	if r == nil {
+		return rotation.Shift{}
 	}
-	return rotation.Shift{}
+	s := rotation.At(r, in.overrides(receiver), in.Now)
+	if ev.previous != nil && ev.previous.shift(in, receiver).Member != s.Member {
+		s.From = in.Now
+	}
+	return s
 }
 
 // rotationWarnings warns if the change puts another member on call, which a new member can do by

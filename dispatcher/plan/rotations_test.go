@@ -25,12 +25,17 @@ receivers:
 	}
 	const toCem = "send cem first notification"
 	for name, c := range map[string]struct{ members, more, acked, want string }{
-		"no change":            {members: "ann, bob"},
-		"a later member":       {members: "ann, bob, cem"},
-		"another turn":         {members: "cem, ann, bob", want: "On call for ops now: cem instead of ann; " + toCem},
-		"acknowledged":         {members: "cem, ann, bob", acked: "db", want: "On call for ops now: cem instead of ann"},
-		"an override is void":  {members: "ann, cem", want: "Override 7f3a would no longer count, because bob would not be a member of ops"},
-		"the member has left":  {members: "cem, bob", want: "On call for ops now: cem instead of ann; " + toCem + "; orphan ann"},
+		"no change":           {members: "ann, bob"},
+		"a later member":      {members: "ann, bob, cem"},
+		"another turn":        {members: "cem, ann, bob", want: "On call for ops now: cem instead of ann; " + toCem},
+		"acknowledged":        {members: "cem, ann, bob", acked: "db", want: "On call for ops now: cem instead of ann"},
+		"an override is void": {members: "ann, cem", want: "Override 7f3a would no longer count, because bob would not be a member of ops"},
+		"the member has left": {members: "cem, bob", want: "On call for ops now: cem instead of ann; " + toCem + "; orphan ann"},
+		"to a stand-in": {
+			members: "cem, ann", more: "escalate: [{after: 5m, to: second}]",
+			want: "On call for ops now: cem instead of ann; Override 7f3a would no longer count, because bob would not be a member of ops; " +
+				"bob would be notified at once of groups that nobody has acknowledged: 1; " + toCem,
+		},
 		"to a second rotation": {members: "ann, bob", more: "escalate: [{after: 5m, to: second}]", want: "cem would be notified at once of groups that nobody has acknowledged: 1"},
 	} {
 		t.Run(name, func(t *testing.T) {

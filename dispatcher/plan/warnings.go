@@ -59,29 +59,13 @@ func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
 
 // escalatedTo returns the receivers that a group would have been escalated to by now.
 func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
-	g, stages := ev.groups[key], escalation.Stages(ev.extensions().Receivers, key.receiver)
-	if g == nil || len(stages) == 0 {
+	g := ev.groups[key]
+	if g == nil || !escalation.Escalates(ev.stagesOf(key.receiver)) {
 		return nil
 	}
-	var entries []model.Entry
-	notified := make(map[string]bool)
-	for _, receiver := range new(ev.extensions()).WithMembers(key.receiver) {
-		for _, i := range ev.integrations(receiver) {
-			if e, ok := in.Entry(deliveryKey(key.receiver, key.ledger, receiver, i)); ok && (receiver == key.receiver || e.Must.Intersects(g.firing)) {
-				entries, notified[receiver] = append(entries, *e), true
-			}
-		}
-	}
-	since := escalation.TimerStart(entries)
-	if since.IsZero() || !g.unacked {
-		return nil
-	}
-	waited := in.Now.Sub(since)
-	holds := func(t escalation.Trigger) bool { // a member's own steps count from the member's notification
-		return !t.Fallback && !t.IsFirstLine() && t.After <= waited && ev.shift(in, t.Rotation).Member == t.Member && (t.OwnAfter == 0 || notified[t.Member])
-	}
-	for _, s := range stages {
-		if len(ev.integrations(s.Receiver)) > 0 && slices.ContainsFunc(s.Triggers, holds) {
+	p := ev.policy(in, g)
+	for _, s := range p.Stages {
+		if len(ev.integrations(s.Receiver)) > 0 && p.IsOpen(new(p.Level(&s, g.firing))) {
 			to = append(to, s.Receiver)
 		}
 	}
