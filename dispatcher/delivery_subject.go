@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 )
 
@@ -88,14 +89,14 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 	}
 	samples := sampleAlerts(alerts, known)
 	if title := alert.Title(alerts); title != samples[0].Name() {
-		s.Title = shorten(title, maxSubjectTitle)
+		s.Title = wording.Truncate(title, maxSubjectTitle)
 	}
 	where, room := alert.Where(alerts), maxSubjectWhere
 	for i, part := range where {
 		if i > 0 && len(part) >= room {
 			break
 		}
-		s.Where = append(s.Where, shorten(part, room-1))
+		s.Where = append(s.Where, wording.Truncate(part, room-1))
 		room -= 1 + len(s.Where[i])
 	}
 
@@ -172,13 +173,4 @@ func labelsByValue(ls, groupLabels alert.Labels, where string) (out []model.Pair
 	}
 	slices.SortStableFunc(out, func(a, b model.Pair) int { return cmp.Compare(rank(a), rank(b)) })
 	return out
-}
-
-// shorten returns valid UTF-8 of at most n bytes, which ends in an ellipsis if text was cut.
-func shorten(text string, n int) string {
-	const ellipsis = "…"
-	if len(text) <= n {
-		return strings.ToValidUTF8(text, "")
-	}
-	return strings.ToValidUTF8(text[:n-len(ellipsis)], "") + ellipsis
 }

@@ -9,6 +9,7 @@ import (
 
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 )
 
@@ -30,7 +31,7 @@ func maskError(err error, att *transport.Attempt) *maskedError {
 	if errors.As(err, &tmplErr) { // the wrapping errors only describe the sandbox
 		text = "template failed: " + tmplErr.Error()
 	}
-	masked := &maskedError{text: truncateBytes(strings.ToValidUTF8(att.Mask(text, err), "\uFFFD"), model.MaxErrorBytes)}
+	masked := &maskedError{text: wording.Truncate(strings.ToValidUTF8(att.Mask(text, err), "\uFFFD"), model.MaxErrorBytes)}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		masked.ctxErr = context.DeadlineExceeded
@@ -44,16 +45,6 @@ func maskError(err error, att *transport.Attempt) *maskedError {
 // error must not contain secrets. The caller sets unsent if no part of the message was written.
 func RetryableFailure(err error, unsent bool) Result {
 	return Result{Err: err, Retryable: true, Unsent: unsent, Reason: reasonOf(context.Background(), outcome{err: err}, 0)}
-}
-
-// truncateBytes shortens s to at most n bytes, including an ellipsis, without splitting a
-// character.
-func truncateBytes(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	const mark = "…"
-	return strings.ToValidUTF8(s[:n-len(mark)], "") + mark
 }
 
 // reasonOf returns the value of the reason label for a failed attempt. It uses the notifier's

@@ -21,6 +21,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 )
 
@@ -137,7 +138,7 @@ func (f *forwarder) mergeResults(results []Result) Result {
 			failed.Unsent, failed.Retryable = failed.Unsent && r.Unsent, failed.Retryable || r.Retryable
 		}
 	}
-	text := truncateBytes(strings.Join(errs, "; "), model.MaxErrorBytes)
+	text := wording.Truncate(strings.Join(errs, "; "), model.MaxErrorBytes)
 	if n := slices.IndexFunc(results, func(r Result) bool { return r.Err == nil }); n >= 0 {
 		results[n].Warning = text
 		return results[n]

@@ -10,6 +10,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 )
@@ -166,7 +167,7 @@ func (s *Summary) notifiedText(runs []*Run) string {
 	}
 	switch forwarded := receivers(runs, history.Forwarded); {
 	case len(to) > 0:
-		return count(countNotifications(runs), "notification") + " to " + list(to)
+		return wording.Count(countNotifications(runs), "notification") + " to " + list(to)
 	case slices.ContainsFunc(runs, (*Run).Reached):
 		return "Notified outside this period"
 	case len(forwarded) > 0:

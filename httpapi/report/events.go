@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 )
@@ -88,13 +89,13 @@ func outageText(o *history.Outage) string {
 		text += " for " + Length(length)
 	}
 	if o.Error != "" {
-		text += " (" + shorten(strings.TrimSpace(o.Error), 120) + ")"
+		text += " (" + wording.Truncate(strings.TrimSpace(o.Error), 120) + ")"
 	}
 	if !o.Recovered {
 		text += ", with no recovery on record"
 	}
 	if o.FellBack > 0 {
-		text += ". " + count(o.FellBack, "group") + " fell back to " + list(o.FallbackTo)
+		text += ". " + wording.Count(o.FellBack, "group") + " fell back to " + list(o.FallbackTo)
 	}
 	return text + "."
 }
@@ -145,7 +146,7 @@ func EventDetail(e *history.Event) string {
 	case !isSent(e):
 		return ""
 	case e.Kind == history.Notified || d.Escalation == nil:
-		return count(int(d.Firing), "alert") + ": " + d.Reason.String()
+		return wording.Count(int(d.Firing), "alert") + ": " + d.Reason.String()
 	case d.Escalation.Fallback:
 		return "Notifications to " + d.Escalation.From + " had failed for " + Length(d.Escalation.After.Duration())
 	default:

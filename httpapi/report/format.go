@@ -35,14 +35,6 @@ func DayClock(t, now time.Time) string {
 	return t.Format("Jan 2 15:04")
 }
 
-// count formats n with a regular noun.
-func count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
-}
-
 // list joins the first few names.
 func list(names []string) string {
 	const maxNames = 3
@@ -58,12 +50,4 @@ func sentence(text string) string {
 		return text
 	}
 	return text + "."
-}
-
-// shorten truncates text to at most limit bytes and an ellipsis.
-func shorten(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit], "") + "…"
 }

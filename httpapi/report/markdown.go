@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/wording"
 	"tocsin/httpapi/apitypes"
 )
 
@@ -24,7 +25,7 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	m.section("Still firing", &r.Firing)
 	m.section("Past incidents", &r.Past)
 	if m.heading("Cluster and configuration", len(r.Events)); r.MoreEvents > 0 {
-		m.line("- Not listed: %s.", count(r.MoreEvents, "earlier event"))
+		m.line("- Not listed: %s.", wording.Count(r.MoreEvents, "earlier event"))
 	}
 	for _, e := range r.Events {
 		m.line("- %s %s", DayClock(e.At.Time, now), escape(e.Text))
@@ -36,13 +37,13 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	if r.MoreSilences > 0 {
 		m.line("- and %d more", r.MoreSilences)
 	}
-	m.heading("Noisiest rules ("+count(r.Notifications, "notification")+" in all)", len(r.Noisiest))
+	m.heading("Noisiest rules ("+wording.Count(r.Notifications, "notification")+" in all)", len(r.Noisiest))
 	for _, rule := range r.Noisiest {
-		groups := count(rule.Groups, "group")
+		groups := wording.Count(rule.Groups, "group")
 		if rule.Runs > rule.Groups {
 			groups += fmt.Sprintf(" that fired %d times", rule.Runs)
 		}
-		m.line("- %s: %s, %s", code(rule.Rule), count(rule.Notifications, "notification"), groups)
+		m.line("- %s: %s, %s", code(rule.Rule), wording.Count(rule.Notifications, "notification"), groups)
 	}
 	if r.URL != "" {
 		m.line("\nTimeline: %s", r.URL)
@@ -67,10 +68,10 @@ func (m *markdown) heading(title string, items int) {
 func (m *markdown) figures(r *apitypes.Report) {
 	n, firing := &r.Incidents, "nothing is still firing"
 	if r.Firing.Runs > 0 {
-		firing = count(r.Firing.Runs, "group") + " still firing"
+		firing = wording.Count(r.Firing.Runs, "group") + " still firing"
 	}
 	if n.Total == 0 {
-		m.line("**No new incidents; %s.** %s for %s.", firing, count(r.Notifications, "notification"), count(r.Groups, "group"))
+		m.line("**No new incidents; %s.** %s for %s.", firing, wording.Count(r.Notifications, "notification"), wording.Count(r.Groups, "group"))
 		return
 	}
 	acks := "None was acknowledged."
@@ -80,7 +81,7 @@ func (m *markdown) figures(r *apitypes.Report) {
 		acks = fmt.Sprintf("%d acknowledged, after %s (median) and %s at worst.", n.Acknowledged,
 			Length(time.Duration(n.MedianAckMillis)*time.Millisecond), Length(time.Duration(n.SlowestAckMillis)*time.Millisecond))
 	}
-	m.line("**%s, %d at night; %s.** %s", count(n.Total, "incident"), n.AtNight, firing, acks)
+	m.line("**%s, %d at night; %s.** %s", wording.Count(n.Total, "incident"), n.AtNight, firing, acks)
 	m.line("%d escalated, %d had a failed notification.", n.Escalated, n.Failed)
 }
 
@@ -101,9 +102,9 @@ func (m *markdown) entry(e *apitypes.ReportEntry) {
 		facts = append(facts, code(e.Rule))
 	}
 	if e.Groups > 1 {
-		facts = append(facts, count(e.Groups, "group"))
+		facts = append(facts, wording.Count(e.Groups, "group"))
 	} else if e.Runs > 1 {
-		facts = append(facts, count(e.Runs, "time"))
+		facts = append(facts, wording.Count(e.Runs, "time"))
 	}
 	switch {
 	case e.End.IsZero():
@@ -145,7 +146,7 @@ func oneLine(text string) string {
 			return ' '
 		}
 		return r
-	}, shorten(text, maxText)))
+	}, wording.Truncate(text, maxText)))
 }
 
 var markup = strings.NewReplacer(`\`, `\\`, "*", `\*`, "`", "\\`", "[", `\[`, "<", `\<`)

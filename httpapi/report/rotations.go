@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 )
@@ -70,7 +71,7 @@ func (m *markdown) rotations(r *apitypes.Report) {
 	for _, rot := range r.Rotations {
 		m.line("- **%s**: %s.", escape(rot.Name), escape(cmp.Or(ShiftsText(r, rot.Shifts, m.now), "no shifts on record")))
 		for _, member := range rot.Members {
-			m.line("  - %s: %s, %d at night", escape(member.Name), count(member.Notifications, "notification"), member.AtNight)
+			m.line("  - %s: %s, %d at night", escape(member.Name), wording.Count(member.Notifications, "notification"), member.AtNight)
 		}
 	}
 }

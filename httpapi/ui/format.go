@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why/timeline"
+	"tocsin/dispatcher/wording"
 )
 
 // Limits on untrusted text, in bytes.
@@ -30,14 +30,7 @@ const (
 // clip prepares untrusted text for display. It truncates the text to maxText at a character
 // boundary, and removes control characters.
 func clip(text string) string {
-	if len(text) > maxText {
-		end := maxText
-		for end > 0 && !utf8.RuneStart(text[end]) {
-			end--
-		}
-		text = text[:end] + "…"
-	}
-	return stripControls(text)
+	return stripControls(wording.Truncate(text, maxText))
 }
 
 func stripControls(text string) string {
@@ -73,22 +66,7 @@ func timeTag(class string, t time.Time, text string) template.HTML {
 
 // count formats n with a noun in the singular or plural.
 func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return thousands(n) + " " + plural(noun)
-}
-
-func plural(noun string) string {
-	stem, y := strings.CutSuffix(noun, "y")
-	switch {
-	case y && !strings.ContainsAny(stem[max(0, len(stem)-1):], "aeiou"):
-		return stem + "ies"
-	case strings.HasSuffix(noun, "s"):
-		return noun + "es"
-	default:
-		return noun + "s"
-	}
+	return thousands(n) + " " + wording.Noun(n, noun)
 }
 
 // thousands formats n with thousands separators.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 )
 
@@ -46,7 +47,7 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 				}
 			}
 			if failed > 0 {
-				return fmt.Errorf("validation failed for %d of %s", failed, pluralize(len(args), "file"))
+				return fmt.Errorf("validation failed for %d of %s", failed, wording.Count(len(args), "file"))
 			}
 			return nil
 		},
@@ -91,10 +92,10 @@ func (r *remote) checkConfigFile(files config.Paths) error {
 	r.con.printWarnings("warning: ", warnings)
 	return r.con.print(checkSummary(file, v, loaded, missing, warnings), func(t *table) {
 		t.row(fmt.Sprintf("%s: valid: %s, %s, %s", file,
-			pluralize(len(loaded.ReceiverNames), "receiver"), pluralize(len(loaded.InhibitRules), "inhibit rule"), pluralize(len(v.Templates), "template")))
+			wording.Count(len(loaded.ReceiverNames), "receiver"), wording.Count(len(loaded.InhibitRules), "inhibit rule"), wording.Count(len(v.Templates), "template")))
 		if e := &loaded.Extensions; v.Tocsin != nil {
 			t.row(fmt.Sprintf("%s: valid: %s, %s, %s, %s", files.ExtensionsPath(),
-				pluralize(len(e.Receivers), "receiver"), pluralize(len(e.Heartbeats), "heartbeat"), pluralize(len(e.Pings), "ping"), pluralize(len(e.Teams), "team")))
+				wording.Count(len(e.Receivers), "receiver"), wording.Count(len(e.Heartbeats), "heartbeat"), wording.Count(len(e.Pings), "ping"), wording.Count(len(e.Teams), "team")))
 		}
 	})
 }

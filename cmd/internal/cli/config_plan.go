@@ -12,6 +12,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/wording"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -126,10 +127,10 @@ func (con *console) printPlan(p *apitypes.ConfigPlan) {
 
 func (con *console) printMoves(p *apitypes.ConfigPlan) {
 	if len(p.Moves) == 0 {
-		con.printf("No routing change for the %s firing now.\n", pluralize(p.Alerts, "alert"))
+		con.printf("No routing change for the %s firing now.\n", wording.Count(p.Alerts, "alert"))
 		return
 	}
-	con.printf("Routing changes among the %s firing now:\n", pluralize(p.Alerts, "alert"))
+	con.printf("Routing changes among the %s firing now:\n", wording.Count(p.Alerts, "alert"))
 	con.printRoutingChanges(p.Moves)
 }
 
@@ -148,7 +149,7 @@ func (con *console) printPastMoves(p *apitypes.PastRouting) {
 	if len(p.Moves) == 0 {
 		format = "No change of receivers for the %s that this node remembers, since %s.\n"
 	}
-	con.printf(format, pluralize(p.Alerts, "ended alert"), con.formatLocal(p.Since))
+	con.printf(format, wording.Count(p.Alerts, "ended alert"), con.formatLocal(p.Since))
 	con.printRoutingChanges(p.Moves)
 }
 
@@ -161,7 +162,7 @@ func (con *console) printNotifications(p *apitypes.ConfigPlan) {
 	for i := range p.Notifications {
 		n := &p.Notifications[i]
 		if notify.IsForward(n.Integration) {
-			con.printf("  %s would be forwarded to %s, such as %s\n", pluralize(n.Firing, "alert"), n.Receiver, formatLabelSet(n.Example))
+			con.printf("  %s would be forwarded to %s, such as %s\n", wording.Count(n.Firing, "alert"), n.Receiver, formatLabelSet(n.Example))
 			continue
 		}
 		con.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, formatLabelSet(n.Example))
@@ -171,7 +172,7 @@ func (con *console) printNotifications(p *apitypes.ConfigPlan) {
 	}
 	for i := range p.MissedResolved {
 		o := &p.MissedResolved[i]
-		con.printf("  %s (%s): %s such as %s\n", o.Receiver, o.Integration, pluralize(o.Alerts, "alert"), formatLabelSet(o.Example))
+		con.printf("  %s (%s): %s such as %s\n", o.Receiver, o.Integration, wording.Count(o.Alerts, "alert"), formatLabelSet(o.Example))
 	}
 }
 

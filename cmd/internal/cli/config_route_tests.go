@@ -14,6 +14,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/plan"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 )
@@ -162,9 +163,9 @@ func (con *console) printRouteTestReport(report *routeTestReport) error {
 		con.printf("%v\n", f)
 	}
 	if report.Failed > 0 {
-		return fmt.Errorf("%d of %s failed", report.Failed, pluralize(report.Tests, "test"))
+		return fmt.Errorf("%d of %s failed", report.Failed, wording.Count(report.Tests, "test"))
 	}
-	con.printf("%s passed.\n", pluralize(report.Tests, "test"))
+	con.printf("%s passed.\n", wording.Count(report.Tests, "test"))
 	return nil
 }
 

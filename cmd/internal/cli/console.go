@@ -13,6 +13,8 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 	"github.com/charmbracelet/x/term"
+
+	"tocsin/dispatcher/wording"
 )
 
 // console prints output in the selected format and prompts for confirmation.
@@ -57,7 +59,7 @@ func (con *console) confirm() error {
 // confirmSeveral lists the items that a command's matchers select, and asks whether to change all of
 // them. It does not wait for input from a pipe or a file, so that a script fails instead of hanging.
 func (con *console) confirmSeveral(count int, noun string, writeRows func(*table)) error {
-	fmt.Fprintf(con.stderr, "The matchers select %s:\n", pluralize(count, noun))
+	fmt.Fprintf(con.stderr, "The matchers select %s:\n", wording.Count(count, noun))
 	t := newTable(con.stderr)
 	writeRows(t)
 	if err := t.flush(); err != nil {

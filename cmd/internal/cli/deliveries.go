@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/wording"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -262,5 +263,5 @@ func (s *deliveryFilter) undecidedNotice() string {
 		return ""
 	}
 	return fmt.Sprintf("Not shown: %s for groups that lack the label %s and may have contained this alert.\nHint: query by group with `tocsin deliveries %s`",
-		pluralize(s.undecided, "notification"), strings.Join(slices.Sorted(maps.Keys(s.missingLabels)), ", "), strings.Join(s.suggestions, "`, `tocsin deliveries "))
+		wording.Count(s.undecided, "notification"), strings.Join(slices.Sorted(maps.Keys(s.missingLabels)), ", "), strings.Join(s.suggestions, "`, `tocsin deliveries "))
 }

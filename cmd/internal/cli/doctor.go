@@ -16,6 +16,7 @@ import (
 	"tocsin/cmd/internal/app"
 	"tocsin/cmd/internal/install"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/wording"
 	"tocsin/httpapi/client"
 	"tocsin/httpapi/doctor"
 )
@@ -198,7 +199,7 @@ func (f *doctorFlags) checkLocalConfig() doctor.Check {
 	}
 	problems := f.files.Check(file, f.files.Options(config.Options{}))
 	if err := problems.Err(); err != nil {
-		c.Result, c.Finding = doctor.Fail, fmt.Sprintf("%s, starting with: %s", pluralize(len(problems), "problem"), problems[0])
+		c.Result, c.Finding = doctor.Fail, fmt.Sprintf("%s, starting with: %s", wording.Count(len(problems), "problem"), problems[0])
 		args := f.files.Main
 		if f.files.Extensions != "" {
 			args += " --config.extensions-file=" + f.files.Extensions
@@ -231,7 +232,7 @@ func (con *console) printChecks(checks []doctor.Check, showPassed bool) error {
 	}
 	con.printf("\n")
 	if passed > 0 {
-		con.printf("%s passed (show them with --all).\n", pluralize(passed, "check"))
+		con.printf("%s passed (show them with --all).\n", wording.Count(passed, "check"))
 	}
 	printed := map[string]bool{}
 	for i := range checks {

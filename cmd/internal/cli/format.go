@@ -70,14 +70,6 @@ func formatDuration(d time.Duration) string {
 	}
 }
 
-// pluralize returns "1 noun" or "n nouns".
-func pluralize(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 func yesNo(b bool) string {
 	if b {
 		return "yes"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
@@ -103,11 +104,11 @@ func (con *console) printJoin(result model.JoinResult) error {
 		config = "replaces this node's previous configuration"
 	}
 	t := newTable(con.stdout)
-	imported := pluralize(im.Silences, "silence") + ", " + pluralize(im.Acks, "acknowledgement")
+	imported := wording.Count(im.Silences, "silence") + ", " + wording.Count(im.Acks, "acknowledgement")
 	if im.Overrides > 0 {
-		imported += ", " + pluralize(im.Overrides, "override")
+		imported += ", " + wording.Count(im.Overrides, "override")
 	}
-	t.row("Imported", imported+", "+pluralize(im.Notifications, "notification record"))
+	t.row("Imported", imported+", "+wording.Count(im.Notifications, "notification record"))
 	t.row("Configuration", fmt.Sprintf("version %d of the cluster (%s)", im.ConfigVersion, config))
 	if err := t.flush(); err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"tocsin/cluster/clock"
 	"tocsin/cmd/internal/app"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/wording"
 )
 
 func newServerCmd(s Streams) *cobra.Command {
@@ -81,7 +82,7 @@ func logFatalError(logger *slog.Logger, err error) {
 		for _, p := range problems {
 			logger.Error(p.String()) //nolint:sloglint // starts with file:line, as in config check
 		}
-		err = fmt.Errorf("the configuration has %s, listed above", pluralize(len(problems), "problem"))
+		err = fmt.Errorf("the configuration has %s, listed above", wording.Count(len(problems), "problem"))
 	}
 	logger.Error("Exiting because of an error", "err", err)
 }

@@ -9,6 +9,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/wording"
 	"tocsin/httpapi/client"
 )
 
@@ -126,7 +127,7 @@ func (r *remote) warnIfBroad(ctx context.Context, c *client.Client, matched []cl
 		}
 	}
 	if critical > 0 {
-		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", pluralize(critical, "critical alert"))
+		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", wording.Count(critical, "critical alert"))
 	}
 	if len(matched) <= silence.FewAlerts {
 		return

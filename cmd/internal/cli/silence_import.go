@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/wording"
 	"tocsin/httpapi/client"
 )
 
@@ -90,7 +91,7 @@ func (im *silenceImporter) run(ctx context.Context, c *client.Client, r *remote,
 	if failed > 0 {
 		return fmt.Errorf("couldn't import %d out of %d silences", failed, len(silences))
 	}
-	r.con.printf("imported %s\n", pluralize(len(silences), "silence"))
+	r.con.printf("imported %s\n", wording.Count(len(silences), "silence"))
 	return nil
 }
 

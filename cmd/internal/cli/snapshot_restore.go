@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/cluster/recovery"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
@@ -98,7 +99,7 @@ func (r *remote) confirmRestore(cmd *cobra.Command, src *backupSource, o model.R
 		return errors.New("the backup changes the access block of tocsin.yml\nHint: to restore its access block too, pass --change-access")
 	}
 	if preview.SilencesExpired > 0 {
-		fmt.Fprintf(r.con.stderr, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n", pluralize(preview.SilencesExpired, "silence"))
+		fmt.Fprintf(r.con.stderr, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n", wording.Count(preview.SilencesExpired, "silence"))
 	}
 	return r.con.confirm()
 }
@@ -200,7 +201,7 @@ func formatRestoreResult(d *model.RestoreResult) string {
 		fmt.Fprintf(&b, "API tokens that are valid again: %s\n", strings.Join(d.Tokens, ", "))
 	}
 	if d.Foreign || d.OtherIncarnation {
-		fmt.Fprintf(&b, "notifications: %s in doubt; firing groups are notified again\n", pluralize(d.Doubted, "group"))
+		fmt.Fprintf(&b, "notifications: %s in doubt; firing groups are notified again\n", wording.Count(d.Doubted, "group"))
 	} else {
 		b.WriteString("notification history: kept, because it is newer than the backup\n")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 	"tocsin/httpapi/doctor"
@@ -107,13 +108,13 @@ func formatStatus(st *model.Status, verbose bool) string {
 func formatPending(n *model.NodeStatus) string {
 	text := "no notifications"
 	if all := n.PendingDeliveries + n.RateLimited; all > 0 {
-		text = pluralize(all, "notification")
+		text = wording.Count(all, "notification")
 	}
 	if n.RateLimited > 0 {
 		text += fmt.Sprintf(", %d of them held by a receiver's limit", n.RateLimited)
 	}
 	if n.PendingOverlays > 0 {
-		text += "; not in the history yet: " + pluralize(n.PendingOverlays, "group") + " notified without a quorum"
+		text += "; not in the history yet: " + wording.Count(n.PendingOverlays, "group") + " notified without a quorum"
 	}
 	return text
 }
@@ -168,7 +169,7 @@ func formatQuorum(st *model.Status) string {
 	spare := q.Reachable - (q.Voters/2 + 1)
 	state := "healthy"
 	if missing := q.Voters - q.Reachable; missing > 0 {
-		state = "held, but " + pluralize(missing, "node") + " unreachable"
+		state = "held, but " + wording.Count(missing, "node") + " unreachable"
 	} else if i := slices.IndexFunc(st.Peers, func(p model.Peer) bool { return reportsNoQuorum(&p) }); i >= 0 {
 		// The leader still counts a node that is too slow to process its heartbeats in time.
 		state = "held, but " + st.Peers[i].DisplayName() + " reports no quorum"

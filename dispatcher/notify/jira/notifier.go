@@ -20,6 +20,7 @@ import (
 
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 )
 
@@ -173,7 +174,7 @@ func (s *sending) editIfAllowed(ctx context.Context, key string) error {
 	err := s.edit(ctx, key)
 	if isRejection(err) {
 		masked := transport.AttemptFrom(ctx).Mask(err.Error(), err)
-		s.notifier.logger.Warn("Failed to edit a Jira issue", "issue", key, "err", render.TruncateValue(masked, model.MaxErrorBytes))
+		s.notifier.logger.Warn("Failed to edit a Jira issue", "issue", key, "err", wording.Truncate(masked, model.MaxErrorBytes))
 		return nil
 	}
 	return err
