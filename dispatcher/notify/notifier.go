@@ -26,6 +26,7 @@ import (
 	"tocsin/dispatcher/notify/jira"
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
+	"tocsin/dispatcher/tracing"
 )
 
 // notifier holds the state that an integration carries from one attempt to the next: connections,
@@ -75,7 +76,8 @@ func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Optio
 	conf := configOf(rc, name, 0)
 	n := &notifier{conns: transport.Connections{Dialer: d}, secretFiles: filesReadOnce(conf)}
 	n.secretSum = checksum(n.secretFiles)
-	built, err := receiver.BuildReceiverIntegrations(rc, o.Template, slog.New(withoutDebug{o.Logger.Handler()}), commoncfg.WithDialContextFunc(n.conns.Dial))
+	dial := commoncfg.WithDialContextFunc(n.conns.Dial)
+	built, err := receiver.BuildReceiverIntegrations(rc, o.Template, slog.New(withoutDebug{o.Logger.Handler()}), dial)
 	if err != nil {
 		return nil, err
 	}
@@ -88,6 +90,14 @@ func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Optio
 		return n, nil
 	}
 	settings := httpConfigOf(conf)
+	if name == "webhook" {
+		// Webhooks get the largest bursts. This is Alertmanager's transport, with cheaper tracing.
+		plain, err := commoncfg.NewRoundTripperFromConfig(*settings, name, dial)
+		if err != nil {
+			return nil, err
+		}
+		n.client.Transport = tracing.Transport(plain)
+	}
 	rt := n.wrapTransport(name, settings)
 	rt.FollowsRedirects = rt.FollowsRedirects && !o.Team
 	rt.IsTeam = o.Team
