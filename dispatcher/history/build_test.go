@@ -284,6 +284,20 @@ func TestRunIsDescribedAndFound(t *testing.T) {
 	}
 }
 
+// A former member of a rotation can learn late that an alert has resolved.
+func TestRunOmitsTheAlertsOfAnEarlierRun(t *testing.T) {
+	p := &past{Sources: history.Sources{Now: at(100)}}
+	earlier, current := down("db1", 0), down("db2", 20)
+	p.first("oncall", 1, earlier)
+	p.resolved("oncall", 10, 9)
+	p.first("oncall", 21, current)
+	p.add("oncall", 22, model.Delivery{Outcome: model.OutcomeSent, Resolved: 1, Subject: dispatcher.NewSubject(groupLabels, []*alert.Alert{earlier}, nil)})
+	p.live("oncall", current)
+	if r := history.Build(&p.Sources, history.Query{}).Runs[1]; !r.Start.Equal(at(20)) || r.Hashes.Has(earlier.Hash) {
+		t.Errorf("the second run starts at %v with the alerts %v, want only db2 from %v", r.Start, r.Alerts, at(20))
+	}
+}
+
 func TestOpenRunKnowsWhatStillFires(t *testing.T) {
 	p := &past{Sources: history.Sources{Now: at(100)}}
 	p.first("oncall", 1, down("db1", 0), down("db2", 0))

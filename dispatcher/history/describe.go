@@ -51,7 +51,7 @@ func (b *builder) describe(s *span) *Run {
 		}
 		r.Count = max(r.Count, part.maxFiring())
 		for _, delivery := range part.deliveries {
-			if delivery.Subject != nil {
+			if part.isDescribedBy(delivery) {
 				d.addSubject(part.group.groupLabels(), delivery)
 			}
 		}

@@ -138,7 +138,8 @@ func (s *span) add(d *model.Delivery) {
 	if d.Ended != 0 && d.Ended < s.start && s.hasSubject {
 		return // a slow notification about the previous run
 	}
-	if d.Subject != nil {
+	// A resolved notification may describe the alerts of an earlier run, if its receiver missed their end.
+	if d.Subject != nil && (d.Firing > 0 || !s.hasSubject) {
 		s.start, s.hasSubject = min(s.start, d.Subject.Start), true
 	}
 	switch {
@@ -310,11 +311,16 @@ func (b *builder) addMuted(a *mutedAlert) {
 	}
 }
 
+// isDescribedBy reports whether d has a subject, and that is not about an earlier run.
+func (s *span) isDescribedBy(d *model.Delivery) bool {
+	return d.Subject != nil && d.Subject.Start >= s.start
+}
+
 // hashes returns the alerts that are known to have been in the span.
 func (s *span) hashes() model.AlertSet {
 	var all []model.AlertHash
 	for _, d := range s.deliveries {
-		if d.Subject != nil {
+		if s.isDescribedBy(d) {
 			for _, a := range d.Subject.Alerts {
 				all = append(all, a.Hash)
 			}
