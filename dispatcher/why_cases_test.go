@@ -387,6 +387,35 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "acknowledged and resolved within group_wait", matchers: []string{`alertname="DiskFull"`},
+		withAcks: func(tc *testCluster, k *acks) {
+			tc.fire("DiskFull")
+			tc.sleepUntil(5 * sec)
+			k.set(k.recordFor(tc, time.Hour, "DiskFull"))
+			tc.sleepUntil(12 * sec)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(20 * minute)
+		},
+	},
+	{
+		name: "resolved while silenced, in a group that was notified", matchers: []string{`alertname="b"`}, conf: simpleConfig("10s", "1m", "5m"),
+		scenario: func(tc *testCluster) {
+			tc.silences.put("s1", "b", tc.t0, tc.t0.Add(4*time.Hour))
+			tc.fire("a", "b")
+			tc.sleepUntil(7 * minute)
+			tc.resolve("a", "b")
+			tc.sleepUntil(20 * minute)
+		},
+	},
+	{
+		name: "a repeat fails", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.breakReceiver("team", minute, time.Hour, failsWith("503"))
+			tc.fire("DiskFull team=often")
+			tc.sleepUntil(11 * minute)
+		},
+	},
+	{
 		name: "forwarded", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.fire("DiskFull")

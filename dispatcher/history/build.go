@@ -44,7 +44,7 @@ func Build(src *Sources, q Query) *History {
 	if !q.Until.IsZero() {
 		until = model.MillisOf(q.Until)
 	}
-	h := &History{CompleteFrom: src.CompleteFrom}
+	h := &History{Acks: src.Acks, CompleteFrom: src.CompleteFrom}
 	var selected []*span
 	for _, s := range b.spans {
 		if s.joined || s.start > until || !s.open && max(s.end, s.lastDelivery()) < from || s.isBlank() || q.Group != "" && !s.hasID(q.Group) {

@@ -29,6 +29,9 @@ type History struct {
 	Versions     []Version
 	QuorumLosses []model.QuorumLoss
 	Outages      []Outage
+	// Acks holds all acknowledgements, newest first, whatever the Query selects. Some belong to no
+	// run, because their alerts were never notified. The slice must not be reordered.
+	Acks []*model.Ack
 	// CompleteFrom is the time before which deliveries may be missing, because of the retention or a
 	// limit. It is zero if none are.
 	CompleteFrom time.Time

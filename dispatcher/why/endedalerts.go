@@ -23,7 +23,8 @@ type ended struct {
 	// more is the number of selected alerts besides the one that represents the group.
 	more int
 	last *event.Change
-	// seen is set if this node saw the alert end. Otherwise last has the times of the whole run.
+	// seen is set if this node saw the alert end. Otherwise last has the times of the whole run, and
+	// a hash only if exactly one of the run's recorded alerts is selected.
 	seen bool
 	// run is nil if the history has nothing about the group.
 	run *history.Run
@@ -131,19 +132,20 @@ func (ex *Explainer) groupsOf(c *event.Change, p *past) (out []*ended) {
 	if routes := ex.opts.Dispatcher.RunningConfig().Routes; routes != nil && p.lastEdit().Before(c.StartsAt) {
 		for _, rt := range routes.Match(c.Labels) {
 			key := rt.LedgerKey(rt.GroupLabels(c.Labels))
-			var run *history.Run
-			if i := slices.IndexFunc(during, func(r *history.Run) bool { return r.Receiver == rt.Receiver && r.Group == key }); i >= 0 {
-				run = during[i]
+			i := slices.IndexFunc(during, func(r *history.Run) bool { return r.Receiver == rt.Receiver && r.Group == key })
+			if i < 0 { // a group can keep the key of an earlier route while it fires
+				i = slices.IndexFunc(during, func(r *history.Run) bool { return r.Receiver == rt.Receiver && mayHaveHad(r, c) })
 			}
-			// A group can keep the key of an earlier route while it fires.
-			if run != nil || !slices.ContainsFunc(out, func(e *ended) bool { return e.run != nil && e.receiver == rt.Receiver }) {
-				add(rt.Receiver, key, run)
+			if i >= 0 {
+				add(rt.Receiver, during[i].Group, during[i])
+			} else {
+				add(rt.Receiver, key, nil)
 			}
 		}
 		return out
 	}
 	for _, r := range during {
-		if r.Partial && hasAll(c.Labels, r.Labels) {
+		if mayHaveHad(r, c) {
 			add(r.Receiver, r.Group, r)
 		}
 	}
@@ -151,6 +153,11 @@ func (ex *Explainer) groupsOf(c *event.Change, p *past) (out []*ended) {
 		add("", "", nil)
 	}
 	return out
+}
+
+// mayHaveHad reports whether a run names an alert, or has unnamed alerts that are like it.
+func mayHaveHad(r *history.Run, c *event.Change) bool {
+	return r.Hashes.Has(c.Hash) || r.Partial && hasAll(c.Labels, r.Labels)
 }
 
 // hasAll reports whether ls includes all the wanted labels.
@@ -176,6 +183,10 @@ func endedFromRun(r *history.Run, selects func(alert.Labels) bool) *ended {
 	}
 	if e.more = max(0, found-1); selects(r.Labels) {
 		e.more = r.Count - 1
+	}
+	// A record may lack some labels, which then do not identify the alert.
+	if hash := e.last.Labels.Hash(); found == 1 && r.Hashes.Has(hash) {
+		e.last.Hash = hash
 	}
 	return e
 }

@@ -43,12 +43,13 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		rt, ids = ex.findRoute(e), running.Integrations[e.receiver]
 		notifiesNoOne = rt != nil && len(ids) == 0 && running.OnCall[e.receiver] == ""
 	}
-	q := &sentQuery{run: e.run, receiver: e.receiver, since: c.StartsAt, names: ex.integrationNames(e.receiver)}
 	var changes []*event.Change
 	if e.seen {
 		changes = ex.lastFiringChanges(c.Hash, e.receiver, e.group, e.run)
-		q.alert, q.until, q.muteSteps = c.Hash, c.At, ex.muteSteps(changes, rt)
-		q.since = firingSince(c.StartsAt, changes)
+	}
+	q := &sentQuery{
+		runs: p.runsOf(model.GroupID(e.receiver, e.group), c.At), receiver: e.receiver, names: ex.integrationNames(e.receiver),
+		alert: c.Hash, since: firingSince(c.StartsAt, changes), until: c.At,
 	}
 	s.Steps = receivedSteps(c.StartsAt, changes)
 	if !e.seen && e.hasSeveralAlerts() {
@@ -64,7 +65,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	case e.receiver != "":
 		s.Steps = append(s.Steps, rerouteSteps(e.run, c.StartsAt, routedStep(e.receiver))...)
 	}
-	muteSteps := q.muteSteps
+	muteSteps := ex.muteSteps(changes, rt)
 	if len(muteSteps) == 0 {
 		var labels *alert.Labels
 		if e.seen {
@@ -74,14 +75,14 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	}
 	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p))
 	outcome := q.outcome()
-	if len(outcome.reached) == 0 {
+	if len(outcome.groupReached) == 0 {
 		outcome.gap = ex.recordGap(p, c.StartsAt)
 	}
 	s.Notified = len(outcome.reached) > 0
 	if e.seen || !e.run.Open {
 		s.Steps = append(s.Steps, e.endStep(outcome, muteSteps, rt, notifiesNoOne))
 	}
-	if s.Notified && rt != nil {
+	if len(outcome.groupReached) > 0 && rt != nil {
 		s.Steps = append(s.Steps, ex.unreportedEndSteps(e, ids, isMutedAt(muteSteps, c.At))...)
 	}
 	s.Steps = sortSteps(s.Steps, c.StartsAt)
@@ -144,7 +145,7 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 	}
 	var reason string
 	switch lasted := c.At.Sub(c.StartsAt); {
-	case len(o.reached) > 0 || e.receiver == "" || notifiesNoOne: // other steps explain these
+	case len(o.groupReached) > 0 || e.receiver == "" || notifiesNoOne: // other steps explain these
 	case o.gap != "":
 		reason = o.gap
 	case o.failed:
@@ -177,6 +178,17 @@ func (ex *Explainer) unreportedEndSteps(e *ended, ids []string, wasMuted bool) (
 		steps = append(steps, s)
 	}
 	return steps
+}
+
+// isMutedAt reports whether the alert was muted at the given time.
+func isMutedAt(muteSteps []timeline.Step, at time.Time) bool {
+	held := false
+	for i := range muteSteps {
+		if !muteSteps[i].At.After(at) {
+			held = muteSteps[i].Kind == timeline.Held
+		}
+	}
+	return held
 }
 
 // recordedMuteSteps describes the silences of a run, which may be nil, between two times. It is for

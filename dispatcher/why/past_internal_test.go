@@ -7,83 +7,84 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/history"
-	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
 var otherAlert = &model.Subject{Alerts: []model.SubjectAlert{{Hash: 8}}}
 
-// The verdict names a receiver only if it accepted a notification while the alert fired.
+var thisAlert = &model.Subject{Alerts: []model.SubjectAlert{{Hash: 7}}}
+
+// queryOf returns a query for alert 7, which fired from 1000 to 5000. Each list is one run.
+func queryOf(runs ...[]model.Delivery) *sentQuery {
+	q := &sentQuery{alert: 7, since: model.Millis(1000).Time(), until: model.Millis(5000).Time()}
+	for _, deliveries := range runs {
+		run := new(history.Run)
+		for _, d := range deliveries {
+			d.Key.Receiver = "oncall"
+			kind := history.Notified
+			if d.Outcome == model.OutcomeFailed {
+				kind = history.Failed
+			}
+			run.Events = append(run.Events, history.Event{Kind: kind, At: d.At.Time(), Delivery: &d})
+		}
+		q.runs = append(q.runs, run)
+	}
+	return q
+}
+
+// The verdict claims no more than the record of a notification shows.
 func TestOutcome(t *testing.T) {
-	const alert, start, end = 7, model.Millis(1000), model.Millis(5000)
-	named := &model.Subject{Alerts: []model.SubjectAlert{{Hash: alert}}}
+	const named, group, nobody = "receiver oncall was notified", "receiver oncall was notified of its group", "no one was notified"
 	for name, c := range map[string]struct {
-		kind     history.Kind
 		delivery model.Delivery
 		want     string
 	}{
-		"while it fired":          {history.Notified, model.Delivery{At: 2000, Firing: 1}, "receiver oncall was notified"},
-		"with other alerts only":  {history.Notified, model.Delivery{At: 2000, Firing: 1, Subject: otherAlert}, "no one was notified"},
-		"with unlisted alerts":    {history.Notified, model.Delivery{At: 2000, Firing: 2, Subject: otherAlert}, "receiver oncall was notified"},
-		"before it began":         {history.Notified, model.Delivery{At: 500, Firing: 1}, "no one was notified"},
-		"after its end":           {history.Notified, model.Delivery{At: 6000, Firing: 1, Resolved: 1}, "no one was notified"},
-		"slow, across its end":    {history.Notified, model.Delivery{At: 6000, Took: 2000, Firing: 1}, "receiver oncall was notified"},
-		"late, but naming it":     {history.Notified, model.Delivery{At: 6000, Firing: 1, Subject: named}, "receiver oncall was notified"},
-		"only its end is sent":    {history.NotifiedResolved, model.Delivery{At: 6000, Resolved: 1}, "no one was notified"},
-		"the notification failed": {history.Failed, model.Delivery{At: 2000, Firing: 1}, "no one was reached while it fired"},
+		"naming it":               {model.Delivery{At: 2000, Firing: 1, Subject: thisAlert}, named},
+		"late, but naming it":     {model.Delivery{At: 6000, Firing: 1, Subject: thisAlert}, named},
+		"naming no alert":         {model.Delivery{At: 2000, Firing: 1}, group},
+		"late, naming no alert":   {model.Delivery{At: 6000, Firing: 1}, group},
+		"with unlisted alerts":    {model.Delivery{At: 2000, Firing: 2, Subject: otherAlert}, group},
+		"with other alerts only":  {model.Delivery{At: 2000, Firing: 1, Subject: otherAlert}, nobody},
+		"before it began":         {model.Delivery{At: 500, Firing: 1}, nobody},
+		"only its end is sent":    {model.Delivery{At: 6000, Resolved: 1, Subject: thisAlert}, nobody},
+		"the notification failed": {model.Delivery{At: 2000, Firing: 1, Outcome: model.OutcomeFailed}, "no one was reached while it fired"},
 	} {
-		c.delivery.Key.Receiver = "oncall"
-		run := &history.Run{Events: []history.Event{{Kind: c.kind, At: c.delivery.At.Time(), Delivery: &c.delivery}}}
-		q := &sentQuery{run: run, alert: alert, since: start.Time(), until: end.Time()}
-		if got := q.outcome().text(); got != c.want {
+		// A second run of the group must not hide the first.
+		if got := queryOf([]model.Delivery{c.delivery}, nil).outcome().text(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
 
-func TestStoryOmitsAFallbackAfterTheAlertEnded(t *testing.T) {
-	key := model.DeliveryKey{Receiver: "oncall", Group: "{}:{}"}.Via("sms")
-	run := &history.Run{Events: []history.Event{
-		{Kind: history.FellBack, At: model.Millis(6000).Time(), Delivery: &model.Delivery{Key: key, At: 6000, Firing: 1, Subject: otherAlert}},
-		{Kind: history.NotifiedResolved, At: model.Millis(7000).Time(), Delivery: &model.Delivery{Key: key, At: 7000, Resolved: 1}},
-	}}
-	q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), until: model.Millis(5000).Time()}
-	for e := range q.events() {
-		t.Errorf("the story has the notification at %d, which was about another alert", e.Delivery.At)
-	}
-}
-
-func TestStoryOmitsTheEndOfOtherAlerts(t *testing.T) {
-	d := &model.Delivery{At: 2000, Resolved: 1}
-	run := &history.Run{Events: []history.Event{{Kind: history.NotifiedResolved, At: d.At.Time(), Delivery: d}}}
-	q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), firing: true}
-	for range q.events() {
-		t.Error("the story of a firing alert has a notification without firing alerts")
-	}
-}
-
-// Of two notified alerts, the first ends while it is muted, so the last notification has only the second.
-func TestStoryOmitsALastNotificationThatLacksTheAlert(t *testing.T) {
-	run := &history.Run{Events: []history.Event{
-		{Kind: history.Notified, At: model.Millis(2000).Time(), Delivery: &model.Delivery{At: 2000, Firing: 2}},
-		{Kind: history.NotifiedResolved, At: model.Millis(9000).Time(), Delivery: &model.Delivery{At: 9000, Resolved: 1, Ended: 8000}},
-	}}
-	for end, want := range map[model.Millis]int{5000: 1, 8000: 2} {
-		q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), until: end.Time()}
-		if got := len(slices.Collect(q.events())); got != want {
-			t.Errorf("the story of the alert that ended at %d has %d notifications, want %d", end, got, want)
+func TestDeliveriesOfAStory(t *testing.T) {
+	for name, c := range map[string]struct {
+		deliveries []model.Delivery
+		want       []model.Millis
+	}{
+		"only other alerts": {
+			[]model.Delivery{{At: 2000, Firing: 1, Subject: otherAlert}, {At: 3000, Firing: 2, Subject: thisAlert}},
+			[]model.Millis{3000},
+		},
+		"the group fires on": {
+			[]model.Delivery{{At: 2000, Firing: 2}, {At: 6000, Firing: 1, Resolved: 1}, {At: 7000, Firing: 1}, {At: 8000, Resolved: 1}},
+			[]model.Millis{2000, 6000},
+		},
+		"a repeat arrives after the end": {
+			[]model.Delivery{{At: 5400, Firing: 1}, {At: 6000, Firing: 1}, {At: 7000, Resolved: 1}},
+			[]model.Millis{5400, 7000},
+		},
+		"the resolved notification is retried": {
+			[]model.Delivery{{At: 6000, Resolved: 1, Outcome: model.OutcomeFailed}, {At: 7000, Resolved: 1}},
+			[]model.Millis{6000, 7000},
+		},
+	} {
+		var got []model.Millis
+		for _, e := range queryOf(c.deliveries).deliveries() {
+			got = append(got, e.Delivery.At)
 		}
-	}
-}
-
-func TestStoryHasARepeatThatArrivedAfterTheEnd(t *testing.T) {
-	run := new(history.Run)
-	for _, at := range []model.Millis{2000, 5400} {
-		run.Events = append(run.Events, history.Event{Kind: history.Notified, At: at.Time(), Delivery: &model.Delivery{At: at, Firing: 1}})
-	}
-	q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), until: model.Millis(5000).Time()}
-	if got := len(slices.Collect(q.events())); got != 2 {
-		t.Errorf("the story has %d notifications, want 2", got)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got the notifications at %v, want %v", name, got, c.want)
+		}
 	}
 }
 
@@ -96,15 +97,5 @@ func TestRecordedSilenceOfAnotherAlertIsOmitted(t *testing.T) {
 		if got := ex.recordedMuteSteps(run, new(alert.NewLabels(map[string]string{"host": host})), from, until); len(got) != want {
 			t.Errorf("%s has the steps %+v, want %d", host, got, want)
 		}
-	}
-}
-
-func TestStoryOfAnAlertThatWasAlwaysMutedHasNoNotification(t *testing.T) {
-	d := &model.Delivery{Key: model.DeliveryKey{Receiver: "oncall"}, At: 7000, Resolved: 1}
-	run := &history.Run{Events: []history.Event{{Kind: history.NotifiedResolved, At: d.At.Time(), Delivery: d}}}
-	q := &sentQuery{run: run, alert: 7, since: model.Millis(1000).Time(), until: model.Millis(5000).Time()}
-	q.muteSteps = []timeline.Step{{Kind: timeline.Held, At: model.AtMillis(1000)}}
-	for range q.events() {
-		t.Error("the story has the resolved notification of another alert")
 	}
 }

@@ -3,7 +3,6 @@ package why
 import (
 	"cmp"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -22,63 +21,34 @@ const (
 	newestShown = 5
 )
 
-// sentQuery selects the events of a run that concern one of its alerts.
+// sentQuery selects the records about one firing of an alert in one group.
 type sentQuery struct {
-	// run may be nil. receiver is the receiver of its route.
-	run      *history.Run
+	// runs holds the runs of the group that began before the alert ended. receiver is the receiver of
+	// the group's route.
+	runs     []*history.Run
 	receiver string
-	// alert is 0 if the story is about the whole run. It fired from since to until, which is zero
-	// if it still fires or its end is unknown.
+	// alert is 0 if the story is about a whole run. It fired from since to until, which is zero if it
+	// still fires or its end is unknown.
 	alert        model.AlertHash
 	since, until time.Time
 	firing       bool
-	// muteSteps describes when the alert was muted. Notifications sent during those periods are left
-	// out, because they were about other alerts of the group.
-	muteSteps []timeline.Step
 	// names maps the identities of the receiver's integrations to their display names.
 	names map[string]string
 }
 
-// events yields the selected events, oldest first.
-func (q *sentQuery) events() iter.Seq[*history.Event] {
-	return func(yield func(*history.Event) bool) {
-		if q.run == nil {
-			return
-		}
-		since := q.since.Truncate(time.Millisecond)
-		known := make(map[model.DeliveryKey]knowledge)
-		for i := range q.run.Events {
-			e := &q.run.Events[i]
-			switch d := e.Delivery; {
-			case d != nil:
-				k := known[d.Key]
-				concerns := q.concerns(e, &k)
-				if e.Kind != history.Failed {
-					if k.firing = 0; concerns && !q.isAfterEnd(d) {
-						k.firing, k.peers = d.Firing, d.Firing
-					}
-				}
-				if known[d.Key] = k; !concerns {
-					continue
-				}
-			case e.At.Before(since):
-				continue
-			case e.Ack != nil && q.alert != 0:
-				if !e.Ack.Alerts.Has(q.alert) || e.Ack.At.Time().Before(since) || e.Kind == history.AckEnded && !q.until.IsZero() && e.At.After(q.until) {
-					continue
-				}
-			}
-			if !yield(e) {
-				return
+// deliveries returns the group's notifications since the alert began, oldest first. It omits those
+// whose record shows that they were only about other alerts.
+func (q *sentQuery) deliveries() []*history.Event {
+	var all []*history.Event
+	since := q.since.Truncate(time.Millisecond)
+	for _, r := range q.runs {
+		for i := range r.Events {
+			if e := &r.Events[i]; e.Delivery != nil && !e.At.Before(since) {
+				all = append(all, e)
 			}
 		}
 	}
-}
-
-// deliveries returns the selected notifications, oldest first. Simultaneous ones are recorded in any
-// order, so it puts those to the route's own receiver first.
-func (q *sentQuery) deliveries() []*history.Event {
-	all := slices.DeleteFunc(slices.Collect(q.events()), func(e *history.Event) bool { return e.Delivery == nil })
+	// Simultaneous notifications are recorded in any order. The route's own receiver comes first.
 	otherReceiver := func(e *history.Event) string {
 		if e.Delivery.Key.Receiver == q.receiver {
 			return ""
@@ -88,68 +58,46 @@ func (q *sentQuery) deliveries() []*history.Event {
 	slices.SortStableFunc(all, func(a, b *history.Event) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(otherReceiver(a), otherReceiver(b)))
 	})
-	return all
+	return slices.DeleteFunc(q.withoutLate(all), func(e *history.Event) bool {
+		return e.Kind != history.Failed && e.Delivery.Resolved == 0 && q.isLeftOutOf(e.Delivery)
+	})
 }
 
-// knowledge is what the deliveries so far say about one integration and the selected alert.
-type knowledge struct {
-	// lacks is set if the alert was not in the last notification that listed all of its alerts.
-	lacks bool
-	// tried is set once a notification may have had the alert, and resolved once one has had its end.
-	tried, resolved bool
-	// firing is the number of firing alerts in the last notification if that had the alert, or else 0.
-	// peers is that number for the last notification that had the alert.
-	firing, peers uint32
-}
-
-// concerns reports whether a delivery may have included the alert, and updates k. A notification
-// can lack a firing alert: an escalation receiver gets no new alerts after an acknowledgement, and
-// a retry has the alerts of the group's last tick.
-func (q *sentQuery) concerns(e *history.Event, k *knowledge) bool {
-	d := e.Delivery
-	named := q.isNamedIn(d)
-	if d.Subject != nil && d.Firing > 0 && e.Kind != history.Failed && q.alert != 0 {
-		k.lacks = !named && len(d.Subject.Alerts) >= int(d.Firing)
-	}
-	switch {
-	case e.At.Before(q.since.Truncate(time.Millisecond)):
-		return false
-	case q.isAfterEnd(d) && d.Subject == nil && d.Resolved == 0 && d.Firing > 0 && d.Firing == k.firing:
-		return true // a repeat of the same alerts, from a tick before the end
-	case q.isAfterEnd(d) && d.Ended > model.MillisOf(q.until) && d.Resolved < k.peers:
-		return false // the group ended later, and had dropped an alert that resolved while it was muted
-	case q.isAfterEnd(d):
-		// An escalation or fallback receiver is notified only of the end of alerts that it knows.
-		routed, _ := d.Key.Routed()
-		if d.Resolved == 0 || k.resolved || routed != d.Key.Receiver && !k.tried || (d.Firing > 0 || !k.tried) && isMutedAt(q.muteSteps, e.At) {
-			return false
+// withoutLate ends the list soon after the alert, because its group may fire for much longer. After
+// the end, it keeps each integration's next notification, which may be from a tick before the end,
+// and its next one with resolved alerts.
+func (q *sentQuery) withoutLate(all []*history.Event) (kept []*history.Event) {
+	hadNext, hadResolved := make(map[model.DeliveryKey]bool), make(map[model.DeliveryKey]bool)
+	for _, e := range all {
+		d := e.Delivery
+		if q.isAfterEnd(e) {
+			if hadResolved[d.Key] || hadNext[d.Key] && d.Resolved == 0 {
+				continue
+			}
+			if e.Kind != history.Failed {
+				hadNext[d.Key], hadResolved[d.Key] = true, d.Resolved > 0
+			}
 		}
-		k.resolved = e.Kind != history.Failed
-		return true
-	case q.alert != 0 && d.Firing == 0 && d.Resolved > 0 && d.Ended < model.MillisOf(q.since):
-		return false // other alerts have ended
-	case !named && (isMutedAt(q.muteSteps, e.At) || k.lacks && e.Kind != history.Failed):
-		return false
-	default:
-		k.tried = true
-		return true
+		kept = append(kept, e)
 	}
+	return kept
 }
 
+func (q *sentQuery) isAfterEnd(e *history.Event) bool {
+	return !q.until.IsZero() && e.At.After(q.until)
+}
+
+// isNamedIn reports whether the record of a notification names the alert. Most records only count
+// their alerts; see model.Delivery.Subject.
 func (q *sentQuery) isNamedIn(d *model.Delivery) bool {
 	return d.Subject != nil && slices.ContainsFunc(d.Subject.Alerts, func(a model.SubjectAlert) bool { return a.Hash == q.alert })
 }
 
-// isAfterEnd reports whether a notification cannot have had the alert as firing, because the alert
-// had ended. A notification shows the group as it was at a tick, so one that names the alert counts.
-func (q *sentQuery) isAfterEnd(d *model.Delivery) bool {
-	if q.until.IsZero() || d.Firing > 0 && d.At-model.Millis(d.Took) <= model.MillisOf(q.until) {
-		return false
-	}
-	if d.Firing == 0 {
-		return d.At >= model.MillisOf(q.until) || d.Ended != 0
-	}
-	return !q.isNamedIn(d)
+// isLeftOutOf reports whether a record names all firing alerts of its notification, and the alert is
+// not among them.
+func (q *sentQuery) isLeftOutOf(d *model.Delivery) bool {
+	namesAll := d.Subject != nil && d.Firing > 0 && len(d.Subject.Alerts) >= int(d.Firing)
+	return namesAll && q.alert != 0 && !q.isNamedIn(d)
 }
 
 // sentSteps describes the selected notifications. Consecutive failures of an integration are merged
@@ -168,7 +116,7 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 		} else if d.Key.Receiver != q.receiver {
 			id, name = d.Key.String(), IntegrationName(id)+" of receiver "+d.Key.Receiver
 		}
-		s := deliveryStep(d, name)
+		s := deliveryStep(d, name, !q.isNamedIn(d))
 		if s.Kind != timeline.Failed {
 			delete(tries, id)
 			out = append(out, s)
@@ -190,17 +138,6 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	return elideMiddle(out)
 }
 
-// isMutedAt reports whether the alert was muted at the given time.
-func isMutedAt(muteSteps []timeline.Step, at time.Time) bool {
-	held := false
-	for i := range muteSteps {
-		if !muteSteps[i].At.After(at) {
-			held = muteSteps[i].Kind == timeline.Held
-		}
-	}
-	return held
-}
-
 // elideMiddle replaces the middle of a long list with one step.
 func elideMiddle(all []timeline.Step) []timeline.Step {
 	numHidden := len(all) - oldestShown - newestShown
@@ -215,15 +152,20 @@ func elideMiddle(all []timeline.Step) []timeline.Step {
 	return slices.Concat(all[:oldestShown], []timeline.Step{middle}, all[oldestShown+numHidden:])
 }
 
-func deliveryStep(d *model.Delivery, name string) timeline.Step {
-	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq, Receiver: d.Key.Receiver, Integration: d.Key.Integration}
+// deliveryStep describes one notification. aboutGroup is set if its record does not name the alert.
+func deliveryStep(d *model.Delivery, name string, aboutGroup bool) timeline.Step {
+	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq, Receiver: d.Key.Receiver, Integration: d.Key.Integration, AboutGroup: aboutGroup}
 	switch d.Outcome {
 	case model.OutcomeSent:
 		s.Kind, s.Text = timeline.Sent, name+" notified"
 		if notify.IsForward(d.Key.Integration) {
 			s.Text = "Forwarded to " + d.Key.Receiver
 		}
-		s.Note = MessageText(d) + fmt.Sprintf(", accepted in %d ms", d.Took)
+		s.Note = MessageText(d)
+		if aboutGroup {
+			s.Note += " in its group"
+		}
+		s.Note += fmt.Sprintf(", accepted in %d ms", d.Took)
 		if d.Degraded {
 			s.Note += ", sent without a quorum"
 		}

@@ -21,15 +21,16 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	outlooks := ex.leadOutlook(g)
 	s := timeline.Story{
 		Labels: a.Labels.Map(), More: len(g.View.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.View.Receiver, Group: g.View.LedgerKey,
-		Notified: slices.ContainsFunc(outlooks, func(o dispatcher.Outlook) bool { return o.Notified }),
+		Notified: slices.ContainsFunc(outlooks, isNotified),
 	}
 	startsAt := alert.Time(a.StartsAt)
-	p := ex.readPast(history.Query{From: slices.MinFunc([]time.Time{startsAt, now}, time.Time.Compare), Group: g.ID(), Match: func(r *history.Run) bool { return r.Open }})
-	q := &sentQuery{receiver: g.View.Receiver, alert: a.Hash, firing: true, names: make(map[string]string)}
-	if i := slices.IndexFunc(p.Runs, func(r *history.Run) bool { return r.ID == g.ID() }); i >= 0 {
-		q.run = p.Runs[i]
+	p := ex.readPast(history.Query{From: slices.MinFunc([]time.Time{startsAt, now}, time.Time.Compare), Group: g.ID()})
+	q := &sentQuery{runs: p.runsOf(g.ID(), time.Time{}), receiver: g.View.Receiver, alert: a.Hash, firing: true, names: make(map[string]string)}
+	var run *history.Run
+	if i := slices.IndexFunc(q.runs, func(r *history.Run) bool { return r.Open }); i >= 0 {
+		run = q.runs[i]
 	}
-	changes := ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey, q.run)
+	changes := ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey, run)
 	if n := len(changes); n > 0 && isEnd(changes[n-1]) {
 		changes = nil // these belong to the previous firing; this node did not see the current one start
 	}
@@ -40,10 +41,10 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 		to = append(to, outlooks[len(own)].Key.Receiver+" is on call now")
 	}
 	routed := ex.routeStep(g.View.Route, a.Labels, g.View.Receiver, to)
-	if edit := p.lastEdit(); edit.After(startsAt) && !wasRoutedBefore(q.run, edit) {
+	if edit := p.lastEdit(); edit.After(startsAt) && !wasRoutedBefore(run, edit) {
 		routed.At = model.At(edit) // it is unknown where earlier versions routed the alert
 	}
-	s.Steps = append(receivedSteps(startsAt, changes), rerouteSteps(q.run, startsAt, routed)...)
+	s.Steps = append(receivedSteps(startsAt, changes), rerouteSteps(run, startsAt, routed)...)
 	s.Steps[0].Note = ex.Recent().Again(a.Hash, startsAt)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
@@ -55,10 +56,9 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	if g.Held {
 		currentMute = new(ex.currentMuteStep(g))
 	}
-	q.muteSteps = withCurrentMute(ex.muteSteps(changes, g.View.Route), currentMute, now)
-	muteSteps := q.muteSteps
+	muteSteps := withCurrentMute(ex.muteSteps(changes, g.View.Route), currentMute, now)
 	if len(muteSteps) == 0 {
-		muteSteps = ex.recordedMuteSteps(q.run, &a.Labels, startsAt, now)
+		muteSteps = ex.recordedMuteSteps(run, &a.Labels, startsAt, now)
 	}
 	for i, name := range IntegrationNames(own) {
 		q.names[own[i].Integration] = name

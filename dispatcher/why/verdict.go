@@ -2,6 +2,7 @@ package why
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,6 +73,8 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 	switch {
 	case len(failed) > 0 && len(all) == 1 && all[0].ForwardTTL > 0: // people are reached by other routes
 		return timeline.Verdict{First: "Forwarding to " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
+	case len(failed) > 0 && len(notified) == 0 && slices.ContainsFunc(all, isNotified): // only a later message has failed
+		return timeline.Verdict{First: strings.Join(failed, ", ") + of + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0 && len(notified) == 0:
 		return timeline.Verdict{First: noOneReached + strings.Join(failed, ", ") + of + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0:
@@ -94,6 +97,8 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 		return timeline.Verdict{First: to, Then: "will be notified in", At: model.At(next)}
 	}
 }
+
+func isNotified(o dispatcher.Outlook) bool { return o.Notified }
 
 // nextTryText returns the words before the time of the next attempt, or "" if there is none.
 func nextTryText(at time.Time) string {

@@ -174,7 +174,7 @@ func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
 		}
 	}
 	b.story, b.Why = vb.ui.svc.Why.Story(g), "Why no one was notified"
-	if wasNotified {
+	if wasNotified || slices.ContainsFunc(b.story.Steps, func(s timeline.Step) bool { return s.Kind == timeline.Sent }) {
 		b.Why = "Why you were notified"
 	}
 	return b

@@ -39,7 +39,7 @@ func TestStory(t *testing.T) {
 			slack.Notified = true
 			n.outlook["team"] = []dispatcher.Outlook{slack}
 			n.history = []model.Delivery{historyEntry(model.OutcomeSent, time.Minute, "")}
-		}, []string{"Started firing", "The default route leads to receiver team", "Slack notified 1 firing, accepted in 64 ms", "Slack is notified again in 57 min if the alert still fires"}},
+		}, []string{"Started firing", "The default route leads to receiver team", "Slack notified 1 firing in its group, accepted in 64 ms", "Slack is notified again in 57 min if the alert still fires"}},
 		{"failed", func(n *node, _ *dispatcher.GroupedAlert) {
 			slack := slack
 			slack.Failures, slack.Next = 3, now.Add(20*time.Second)

@@ -49,7 +49,8 @@ type Story struct {
 	Receiver string `json:"receiver"`
 	// Group is the key of the group in the delivery history.
 	Group string `json:"group"`
-	// Notified is set if at least one integration was notified that the alert fires.
+	// Notified is set if a record shows that an integration was notified that the alert fires. If it
+	// is not set, steps with AboutGroup may still have had the alert.
 	Notified bool   `json:"notified"`
 	Steps    []Step `json:"steps"`
 }
@@ -80,6 +81,9 @@ type Step struct {
 	// of its integrations, and is empty if the step is about all of them.
 	Receiver    string `json:"receiver,omitempty"`
 	Integration string `json:"integration,omitempty"`
+	// AboutGroup is set for a past notification whose record does not name the story's alert. The
+	// notification was about the alert's group, and may or may not have had the alert.
+	AboutGroup bool `json:"about_group,omitempty"`
 	// Omitted is set if the step stands for this many steps about notifications.
 	Omitted int `json:"omitted,omitempty"`
 }

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -62,18 +63,23 @@ func (n *shift) checkStory(m *machine, a *hostAlert) {
 			continue // an earlier firing, which took another route
 		}
 		check(story.State == n.stateOf(a), "the state should be %s", n.stateOf(a))
+		check(!reached || !strings.HasPrefix(story.Verdict.Then, "no "), "a receiver has accepted a notification")
 		steps, notified = append(steps, story.Steps...), notified || story.Notified
 	}
-	check(notified == reached, "notified should be %v", reached)
+	// If an alert fires again before a receiver has learned of its end, that receiver still knows it,
+	// and no record names it again.
+	check(notified == reached || n.wasKnown(a), "notified should be %v", reached)
 
 	// Nothing is false.
 	for _, s := range steps {
 		switch {
 		case s.Receiver != "" && (s.Kind == timeline.Sent || s.Kind == timeline.Routed || s.Kind == timeline.Failed):
 			// A failure concerns the whole group, because new alerts have to wait as well.
-			candidates := requests
-			if forgotten || s.Kind == timeline.Failed {
-				candidates = ofGroup
+			candidates := ofGroup
+			if !s.AboutGroup && s.Kind != timeline.Failed {
+				candidates = slices.DeleteFunc(slices.Clone(ofGroup), func(r *loggedRequest) bool {
+					return !slices.ContainsFunc(slices.Concat(r.firing, r.resolved), a.hasHost)
+				})
 			}
 			check(slices.ContainsFunc(candidates, func(r *loggedRequest) bool {
 				return isAbout(&s, r.endpoint) && r.accepted == (s.Kind != timeline.Failed) && isNear(r.at, s.At.Time)
@@ -105,6 +111,16 @@ func (n *shift) checkStory(m *machine, a *hostAlert) {
 	for _, ack := range acks {
 		check(slices.ContainsFunc(steps, func(s timeline.Step) bool { return s.Kind == timeline.Acked && ack.isToldBy(&s) }), "the acknowledgement by %s is missing", ack.by)
 	}
+}
+
+// wasKnown reports whether some integration still knew an earlier firing of an alert when the latest
+// one began.
+func (n *shift) wasKnown(a *hostAlert) bool {
+	known := make(map[endpoint]bool)
+	for _, r := range n.log(func(r *loggedRequest) bool { return r.rule == a.rule && r.accepted && r.at.Before(a.began) }) {
+		known[r.endpoint] = slices.ContainsFunc(r.firing, a.hasHost)
+	}
+	return slices.Contains(slices.Collect(maps.Values(known)), true)
 }
 
 func (ack *shiftAck) isToldBy(s *timeline.Step) bool {

@@ -201,7 +201,6 @@ func (n *shift) checkOnCallIsNotified() {
 // knows reports whether a member was last told that an alert fires, and has not been off call since.
 // The notification may be about an earlier firing, if the alert fired again between two ticks.
 func (n *shift) knows(w watch, a *hostAlert) (told bool) {
-	isAlert := func(f firing) bool { return f.host == a.host }
 	offCall := w.since
 	// An edit that only changes who stands in begins no shift.
 	stillStandsIn := func(t time.Time) bool {
@@ -212,7 +211,7 @@ func (n *shift) knows(w watch, a *hostAlert) (told bool) {
 	}
 	for _, r := range n.since(offCall, a.rule) {
 		if r.receiver == w.member && r.accepted {
-			told = slices.ContainsFunc(r.firing, isAlert) || told && !slices.ContainsFunc(r.resolved, isAlert)
+			told = slices.ContainsFunc(r.firing, a.hasHost) || told && !slices.ContainsFunc(r.resolved, a.hasHost)
 		}
 	}
 	return told

@@ -136,6 +136,9 @@ type firing struct {
 
 func (a *hostAlert) firing() firing { return firing{a.host, a.began.UnixMilli()} }
 
+// hasHost reports whether f is any firing of the alert.
+func (a *hostAlert) hasHost(f firing) bool { return f.host == a.host }
+
 type shiftAck struct {
 	id, by, comment, rule string
 	at, until             time.Time
