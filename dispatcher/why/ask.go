@@ -42,12 +42,12 @@ func (ex *Explainer) Ask(ms []*labels.Matcher) timeline.Answer {
 	certain := len(ended) > 0
 	if !certain {
 		ended, p = ex.possibleMatches(ms)
-		answer.Nothing = ex.explainNoMatch(ms, len(ended) == 0)
+		answer.NoMatchHints = ex.explainNoMatch(ms, len(ended) == 0)
 	}
 	for _, e := range ended[:min(len(ended), MaxStories)] {
 		story := ex.explainEnded(e, p)
 		if !certain {
-			story.Verdict.Then = "not all alerts of this group are on record, so it may have had one like this"
+			story.Verdict.Detail = "not all alerts of this group are on record, so it may have had one like this"
 		}
 		answer.Stories = append(answer.Stories, story)
 	}

@@ -91,9 +91,9 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		g := &Group{View: e.view}
 		s.Steps = slices.Concat(s.Steps, ex.upcomingSteps(g, nil, ex.opts.Dispatcher.Outlook(e.view)), ex.escalationSteps(g, nil))
 	}
-	verdict := timeline.Verdict{First: "Over", Then: outcome.text()}
+	verdict := timeline.Verdict{Summary: "Over", Detail: outcome.text()}
 	if e.receiver == "" || outcome.gap != "" {
-		verdict.Then = "no notification of it is on record"
+		verdict.Detail = "no notification of it is on record"
 	}
 	return timeline.Explanation{Story: s, Verdict: verdict}
 }

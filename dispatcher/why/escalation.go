@@ -75,7 +75,7 @@ func (ex *Explainer) escalationSteps(g *Group, ack *model.Ack) (steps []timeline
 // the last stage that was notified. If the group's own receiver has failed, the verdict still
 // begins with that failure.
 func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdict {
-	if !v.Failed && v.After == "" {
+	if !v.Failed && v.TimeSuffix == "" {
 		return v // the first notification is still to come
 	}
 	var next, last stageStatus
@@ -90,21 +90,21 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 		}
 	}
 	if v.Failed && last.escalation != nil {
-		v.First, next = strings.TrimPrefix(v.First, noOneReached), stageStatus{}
+		v.Summary, next = strings.TrimPrefix(v.Summary, noOneReached), stageStatus{}
 	}
 	switch {
 	case next.failed:
-		v.Then, v.At, v.After, v.Failed = "receiver "+next.escalation.Stage.Receiver+" not reached, next try in", model.At(next.firstDue), "", true
+		v.Detail, v.At, v.TimeSuffix, v.Failed = "receiver "+next.escalation.Stage.Receiver+" not reached, next try in", model.At(next.firstDue), "", true
 	case next.escalation != nil && next.escalation.Trigger.Fallback:
-		v.Then, v.At, v.After = "falls back to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
+		v.Detail, v.At, v.TimeSuffix = "falls back to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
 	case next.escalation != nil:
-		v.Then, v.At, v.After = "escalates to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
+		v.Detail, v.At, v.TimeSuffix = "escalates to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
 	case last.escalation != nil && v.Failed && !last.escalation.Stage.IsFallback():
-		v.Then, v.At, v.After = "escalated to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
+		v.Detail, v.At, v.TimeSuffix = "escalated to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
 	case last.escalation != nil && v.Failed:
-		v.Then, v.At, v.After = "sent to "+last.escalation.Stage.Receiver+" instead", model.At(last.lastSent), "ago"
+		v.Detail, v.At, v.TimeSuffix = "sent to "+last.escalation.Stage.Receiver+" instead", model.At(last.lastSent), "ago"
 	case last.escalation != nil:
-		v.Then, v.At, v.After = "also sent to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
+		v.Detail, v.At, v.TimeSuffix = "also sent to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
 	}
 	return v
 }

@@ -25,7 +25,7 @@ const noOneReached = "No one reached: "
 // outlookVerdict summarizes the outlooks of a receiver. Failures take precedence over successes.
 func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) timeline.Verdict {
 	if len(all) == 0 {
-		return timeline.Verdict{First: "No one is notified", Then: "receiver " + receiver + " has no integrations"}
+		return timeline.Verdict{Summary: "No one is notified", Detail: "receiver " + receiver + " has no integrations"}
 	}
 	names, of := IntegrationNames(all), " of "+receiver
 	switch own, member := countOwn(all), all[len(all)-1].Key.Receiver; own {
@@ -72,29 +72,29 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 	}
 	switch {
 	case len(failed) > 0 && len(all) == 1 && all[0].ForwardTTL > 0: // people are reached by other routes
-		return timeline.Verdict{First: "Forwarding to " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
+		return timeline.Verdict{Summary: "Forwarding to " + receiver + " failed", Detail: retry, At: retryAt, Failed: true}
 	case len(failed) > 0 && len(notified) == 0 && slices.ContainsFunc(all, isNotified): // only a later message has failed
-		return timeline.Verdict{First: strings.Join(failed, ", ") + of + " failed", Then: retry, At: retryAt, Failed: true}
+		return timeline.Verdict{Summary: strings.Join(failed, ", ") + of + " failed", Detail: retry, At: retryAt, Failed: true}
 	case len(failed) > 0 && len(notified) == 0:
-		return timeline.Verdict{First: noOneReached + strings.Join(failed, ", ") + of + " failed", Then: retry, At: retryAt, Failed: true}
+		return timeline.Verdict{Summary: noOneReached + strings.Join(failed, ", ") + of + " failed", Detail: retry, At: retryAt, Failed: true}
 	case len(failed) > 0:
-		return timeline.Verdict{First: strings.Join(failed, ", ") + of + " failed", Then: strings.Join(notified, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
+		return timeline.Verdict{Summary: strings.Join(failed, ", ") + of + " failed", Detail: strings.Join(notified, ", ") + " notified", At: model.At(last), TimeSuffix: "ago", Failed: true}
 	case len(notified) > 0 && all[0].ForwardTTL > 0 && all[0].Notified:
-		return timeline.Verdict{First: receiver, Then: "forwarded", At: model.At(all[0].Last), After: "ago"}
+		return timeline.Verdict{Summary: receiver, Detail: "forwarded", At: model.At(all[0].Last), TimeSuffix: "ago"}
 	case len(notified) > 0:
-		return timeline.Verdict{First: receiver + ": " + strings.Join(notified, ", "), Then: "notified", At: model.At(last), After: "ago"}
+		return timeline.Verdict{Summary: receiver + ": " + strings.Join(notified, ", "), Detail: "notified", At: model.At(last), TimeSuffix: "ago"}
 	case all[0].Limit != nil:
-		return timeline.Verdict{First: "Waits", Then: "receiver " + cmp.Or(all[0].Key.Receiver, receiver) + " is at " + limitText(all[0].Limit)}
+		return timeline.Verdict{Summary: "Waits", Detail: "receiver " + cmp.Or(all[0].Key.Receiver, receiver) + " is at " + limitText(all[0].Limit)}
 	case all[0].Partner.Due:
-		return timeline.Verdict{First: to, Then: "left to partner " + all[0].Partner.Name}
+		return timeline.Verdict{Summary: to, Detail: "left to partner " + all[0].Partner.Name}
 	case !hangsSince.IsZero():
-		return timeline.Verdict{First: to, Then: "is being notified, no response for", At: model.At(hangsSince)}
+		return timeline.Verdict{Summary: to, Detail: "is being notified, no response for", At: model.At(hangsSince)}
 	case sending:
-		return timeline.Verdict{First: to, Then: "is being notified"}
+		return timeline.Verdict{Summary: to, Detail: "is being notified"}
 	case next.IsZero():
-		return timeline.Verdict{First: to, Then: "not notified"}
+		return timeline.Verdict{Summary: to, Detail: "not notified"}
 	default:
-		return timeline.Verdict{First: to, Then: "will be notified in", At: model.At(next)}
+		return timeline.Verdict{Summary: to, Detail: "will be notified in", At: model.At(next)}
 	}
 }
 
@@ -113,29 +113,29 @@ func (ex *Explainer) mutedVerdict(g *Group) timeline.Verdict {
 	switch s := g.Lead.Status; StateOf(g.Lead) {
 	case Inhibited:
 		if by, _, ok := ex.opts.Dispatcher.InhibitedBy(g.Lead.Alert); ok && by.Name() != "" {
-			return timeline.Verdict{First: "Inhibited by " + by.Name()}
+			return timeline.Verdict{Summary: "Inhibited by " + by.Name()}
 		}
-		return timeline.Verdict{First: "Inhibited by another alert"}
+		return timeline.Verdict{Summary: "Inhibited by another alert"}
 	case Muted:
-		v := timeline.Verdict{First: mutedText(g.View.Route, strings.Join(s.MutedBy, ", "))}
+		v := timeline.Verdict{Summary: mutedText(g.View.Route, strings.Join(s.MutedBy, ", "))}
 		if _, until := ex.opts.Dispatcher.MutingIntervals(g.View.Route); !until.IsZero() {
-			v.Then, v.At = "for another", model.At(until)
+			v.Detail, v.At = "for another", model.At(until)
 		}
 		return v
 	default:
 		last := ex.lastSilence(s.SilencedBy)
 		if last == nil {
-			return timeline.Verdict{First: "Silenced"}
+			return timeline.Verdict{Summary: "Silenced"}
 		}
 		then := "for another"
 		if silence.IsUntilResolved(last) {
 			then = "until resolved, at most"
 		}
-		return timeline.Verdict{First: silencedText(last), Then: then, At: model.AtMillis(last.EndsAt), Note: last.Comment}
+		return timeline.Verdict{Summary: silencedText(last), Detail: then, At: model.AtMillis(last.EndsAt), Note: last.Comment}
 	}
 }
 
 // AckVerdict returns the verdict for acknowledged alerts.
 func AckVerdict(a *model.Ack) timeline.Verdict {
-	return timeline.Verdict{First: a.By + " is on it", Then: "acknowledged", At: model.AtMillis(a.At), After: "ago", Note: a.Comment}
+	return timeline.Verdict{Summary: a.By + " is on it", Detail: "acknowledged", At: model.AtMillis(a.At), TimeSuffix: "ago", Note: a.Comment}
 }

@@ -17,7 +17,7 @@ func (f *fakeServices) Ask(ms []*labels.Matcher) timeline.Answer {
 func TestWhy(t *testing.T) {
 	n := newNode(t)
 	n.expect(t, "GET", "/why?filter="+url.QueryEscape(`alertname="a"`)+"&filter="+url.QueryEscape(`b=~"c.*"`), "", 200,
-		`{"now":"2026-11-21T02:03:04.567Z","stories":[{"verdict":{"first":""},"labels":null,"state":"","receiver":"b=~\"c.*\"","group":"","notified":false,"steps":null}]}`)
+		`{"now":"2026-11-21T02:03:04.567Z","stories":[{"verdict":{"summary":""},"labels":null,"state":"","receiver":"b=~\"c.*\"","group":"","notified":false,"steps":null}]}`)
 	n.expect(t, "GET", "/why", "", 400, `{"error":"no alert is selected","hint":"pass filter=alertname=\"NAME\""}`)
 	if w := n.do("GET", "/why?filter=a%3D~(", ""); w.Code != 400 {
 		t.Errorf("invalid matcher: got %d %s, want 400", w.Code, w.Body)

@@ -88,8 +88,8 @@ func nextStep(svc *backend.Services, now time.Time) func(groupID string) string 
 			return ""
 		}
 		g := why.NewGroup(view)
-		if v := svc.Why.Verdict(&g); v.At.After(now) && strings.HasSuffix(v.Then, " in") {
-			return v.Then + " " + timeline.Span(v.At.Sub(now))
+		if v := svc.Why.Verdict(&g); v.At.After(now) && strings.HasSuffix(v.Detail, " in") {
+			return v.Detail + " " + timeline.Span(v.At.Sub(now))
 		}
 		return ""
 	}

@@ -46,7 +46,7 @@ func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 		first, authors = cmp.Or(first, a), appendNew(authors, a.By)
 	}
 	if r.Acked, r.Verdict = true, why.AckVerdict(first); len(authors) > 1 {
-		r.Verdict = timeline.Verdict{First: strings.Join(authors, ", ") + " are on it"}
+		r.Verdict = timeline.Verdict{Summary: strings.Join(authors, ", ") + " are on it"}
 	}
 }
 

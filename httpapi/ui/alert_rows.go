@@ -285,7 +285,7 @@ func (vb *viewBuilder) foldVerdict(e entry) timeline.Verdict {
 		if other.Failed {
 			return other
 		}
-		mixed = mixed || other.Then != v.Then
+		mixed = mixed || other.Detail != v.Detail
 		if vb.isUpcoming(other) && (!vb.isUpcoming(v) || other.At.Before(v.At.Time)) {
 			v = other
 		}
@@ -296,11 +296,11 @@ func (vb *viewBuilder) foldVerdict(e entry) timeline.Verdict {
 	waiting, _ := vb.waitingForLimit(open)
 	switch names := strings.Join(receivers, ", "); {
 	case waiting > 0:
-		return timeline.Verdict{First: names, Then: fmt.Sprintf("%s of %s waiting", thousands(waiting), count(len(e), "group"))}
+		return timeline.Verdict{Summary: names, Detail: fmt.Sprintf("%s of %s waiting", thousands(waiting), count(len(e), "group"))}
 	case mixed && !vb.isUpcoming(v):
-		return timeline.Verdict{First: names, Then: count(len(e), "group")}
+		return timeline.Verdict{Summary: names, Detail: count(len(e), "group")}
 	case len(receivers) > 1:
-		v.First = names
+		v.Summary = names
 	}
 	return v
 }

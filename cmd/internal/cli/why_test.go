@@ -7,7 +7,7 @@ import (
 
 func TestWhy(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/why": {body: `{"now":"2026-11-21T02:03:04.567Z","more_groups":3,"stories":[{
-		"verdict":{"first":"Silenced by ann","then":"for another","at":"2026-11-21T05:03:04.567Z","note":"new disks"},
+		"verdict":{"summary":"Silenced by ann","detail":"for another","at":"2026-11-21T05:03:04.567Z","note":"new disks"},
 		"labels":{"alertname":"DiskFull","instance":"db1","team":"db"},"more_alerts":2,"state":"silenced","receiver":"db","group":"{}","notified":false,
 		"steps":[
 			{"at":"2026-11-20T22:00:01.000Z","kind":"received","text":"Received from 10.1.0.7"},

@@ -20,11 +20,11 @@ const width = 80
 func (a *Answer) Write(w io.Writer, zone *time.Location) error {
 	var b strings.Builder
 	now := a.Now.In(zone)
-	for _, text := range a.Nothing {
+	for _, text := range a.NoMatchHints {
 		wrap(&b, "", text)
 	}
 	for i := range a.Stories {
-		if i > 0 || len(a.Nothing) > 0 {
+		if i > 0 || len(a.NoMatchHints) > 0 {
 			b.WriteByte('\n')
 		}
 		a.Stories[i].write(&b, now)
@@ -69,17 +69,17 @@ func (s *Explanation) write(b *strings.Builder, now time.Time) {
 
 // Text formats the verdict as sentences.
 func (v *Verdict) Text(now time.Time) string {
-	text := v.First
-	if v.Then != "" {
-		text += ". " + strings.ToUpper(v.Then[:1]) + v.Then[1:]
+	text := v.Summary
+	if v.Detail != "" {
+		text += ". " + strings.ToUpper(v.Detail[:1]) + v.Detail[1:]
 	}
 	if rest, coming := strings.CutSuffix(text, " in"); coming && !v.At.IsZero() {
 		text = rest + formatDue(v.At.Sub(now))
 	} else if !v.At.IsZero() {
 		text += " " + Span(v.At.Sub(now))
 	}
-	if v.After != "" {
-		text += " " + v.After
+	if v.TimeSuffix != "" {
+		text += " " + v.TimeSuffix
 	}
 	if v.Note != "" {
 		return text + ": " + v.Note

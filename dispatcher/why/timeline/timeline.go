@@ -9,9 +9,9 @@ type Answer struct {
 	Stories []Explanation `json:"stories"`
 	// More is the number of matching groups that are omitted from Stories.
 	More int `json:"more_groups,omitempty"`
-	// Nothing is set if this node knows no matching alert. It holds sentences that suggest possible
-	// causes. In that case, any stories are built from the delivery history alone.
-	Nothing []string `json:"nothing,omitempty"`
+	// NoMatchHints is set if this node knows no matching alert. It holds sentences that suggest
+	// possible causes. In that case, any stories are built from the delivery history alone.
+	NoMatchHints []string `json:"no_match_hints,omitempty"`
 }
 
 // Explanation is a story with its verdict.
@@ -24,14 +24,14 @@ type Explanation struct {
 type Verdict struct {
 	// The following five fields are displayed in order, as in "oncall: Slack. Notified 5 min ago."
 	//
-	// First is the main fact ("oncall: Slack").
-	First string `json:"first"`
-	// Then is the detail that follows it ("notified").
-	Then string `json:"then,omitempty"`
+	// Summary is the main fact ("oncall: Slack").
+	Summary string `json:"summary"`
+	// Detail follows it ("notified").
+	Detail string `json:"detail,omitempty"`
 	// At is displayed as its distance from the current time ("5 min").
 	At model.Time `json:"at,omitzero"`
-	// After is the text that follows the time ("ago").
-	After string `json:"after,omitempty"`
+	// TimeSuffix is the text that follows the time ("ago").
+	TimeSuffix string `json:"time_suffix,omitempty"`
 	// Note is a user's comment, such as that of a silence.
 	Note string `json:"note,omitempty"`
 	// Failed is set if a notification that was due has failed.

@@ -63,7 +63,7 @@ func (n *shift) checkStory(m *machine, a *hostAlert) {
 			continue // an earlier firing, which took another route
 		}
 		check(story.State == n.stateOf(a), "the state should be %s", n.stateOf(a))
-		check(!reached || !strings.HasPrefix(story.Verdict.Then, "no "), "a receiver has accepted a notification")
+		check(!reached || !strings.HasPrefix(story.Verdict.Detail, "no "), "a receiver has accepted a notification")
 		steps, notified = append(steps, story.Steps...), notified || story.Notified
 	}
 	// If an alert fires again before a receiver has learned of its end, that receiver still knows it,

@@ -52,7 +52,7 @@ func isAbout(s *timeline.Step, e endpoint) bool {
 func (n *shift) describeAnswer(m *machine, answer *timeline.Answer) string {
 	var b strings.Builder
 	for _, story := range answer.Stories {
-		fmt.Fprintf(&b, "\n%s at %.3f: %s, %s, notified %v: %s; %s", m.host.ip, n.seconds(answer.Now.Time), story.Labels["host"], story.State, story.Notified, story.Verdict.First, story.Verdict.Then)
+		fmt.Fprintf(&b, "\n%s at %.3f: %s, %s, notified %v: %s; %s", m.host.ip, n.seconds(answer.Now.Time), story.Labels["host"], story.State, story.Notified, story.Verdict.Summary, story.Verdict.Detail)
 		for _, s := range story.Steps {
 			fmt.Fprintf(&b, "\n  %8.3f  %s: %s (%s)", n.seconds(s.At.Time), s.Kind, s.Text, s.Note)
 		}
