@@ -123,107 +123,43 @@ func (d *Dispatcher) newForecast(v *GroupView) *forecast {
 	if len(g.stages) > 0 {
 		f.predictOpenings()
 	}
-	f.predictEarlyTick()
 	return f
 }
 
-// predictEarlyTick finds the first end of a silence that makes the group tick early; see onUnblock.
-// That tick serves every integration, not only the one that lacks an alert, and moves the later ticks.
-func (f *forecast) predictEarlyTick() {
-	current := f.viewAt(f.now)
-	for _, end := range f.silenceEnds() {
-		at := end.Add(f.group.route.GroupWait)
-		if !at.After(f.now) || !at.Before(f.tickFrom(end)) || !f.ticksEarly(f.viewAt(at), current.muted) {
-			continue
-		}
-		if at.Before(f.tick) && len(f.group.stages) > 0 { // the escalation timer may start sooner, too
-			f.tick, f.views, f.extraTicks = at, nil, nil
-			f.predictOpenings()
-		}
-		f.extraTicks = append(f.extraTicks, at)
-		slices.SortFunc(f.extraTicks, time.Time.Compare)
-		return
-	}
-}
-
-// silenceEnds returns the ends of the silences that mute the group's alerts now, in ascending order.
-func (f *forecast) silenceEnds() (all []time.Time) {
-	_, blockers := f.viewAt(f.now).blockers()
-	for b := range blockers {
-		if b.silence != "" {
-			all = append(all, f.group.opts.Silences.EndsAt(b.silence))
-		}
-	}
-	slices.SortFunc(all, time.Time.Compare)
-	return all
-}
-
-// predictOpenings finds when the escalation timer starts, and when each stage opens.
+// predictOpenings finds the horizon, and when each stage opens. If the escalation timer is stopped at
+// the next tick, no escalation is predicted: it would follow a notification that is itself predicted.
 func (f *forecast) predictOpenings() {
 	g := f.group
 	if at := g.nextOpening(); !at.IsZero() { // the group ticks then, even if its alerts have changed
 		f.tick = earlier(f.tick, later(f.now, f.wall(at)))
 	}
+	if handover := g.shiftsAt(f.now).NextHandover(); !handover.IsZero() {
+		f.horizon = later(handover, f.tick) // a new group waits for its first tick
+	}
 	f.timer = g.lastTimer()
-	v := f.viewAt(f.tick)
-	f.timer = v.timer
-	if g.escalates && !f.timer.Running() {
-		if resumed := f.firstWithTimer(); resumed != nil {
-			v, f.timer = resumed, resumed.timer
-		}
-	}
-	f.openings, f.reopenings = make(map[*escalation.Stage]escalation.Opening), make(map[*escalation.Stage]time.Time)
-	handover := v.shifts.NextHandover()
-	if !handover.IsZero() {
-		f.horizon = f.viewAt(handover).shifts.NextHandover()
-	}
-	policy := v.policy()
-	policy.Timer = f.timer
+	f.timer = f.viewAt(f.tick).timer
+	f.openings = make(map[*escalation.Stage]escalation.Opening)
 	for i := range g.stages {
 		s := &g.stages[i]
-		o, known := policy.Opening(s, v.firing), v.tick
-		if (s.DependsOnShift() || v.shifts.WatchedBy(s)) && (o.At.IsZero() || !f.wall(o.At).Before(handover)) {
-			next := f.viewAt(handover)
-			o, known = next.policy().Opening(s, next.firing), next.tick
-		} else if s.DependsOnShift() {
-			f.predictReopening(s, f.viewAt(handover))
+		o := f.openingAt(s, f.tick)
+		if !f.horizon.IsZero() && (o.At.IsZero() || !f.wall(o.At).Before(f.horizon)) {
+			o = f.openingAt(s, f.horizon)
 		}
-		if !o.At.IsZero() {
-			o.At = later(o.At, known) // the group does not know of the opening any sooner
+		if f.openings[s] = o; !o.At.IsZero() {
 			f.extraTicks = append(f.extraTicks, f.wall(o.At))
 		}
-		f.openings[&g.stages[i]] = o
-	}
-	// Each handover before the next repeat moves the ticks.
-	const maxHandovers = 100
-	for at, n := f.viewAt(f.tick).shifts.NextHandover(), 0; !at.IsZero() && n < maxHandovers; n++ {
-		if f.extraTicks = append(f.extraTicks, at); at.Sub(f.tick) > g.route.RepeatInterval {
-			break
-		}
-		at = g.shiftsAt(at).NextHandover()
 	}
 	slices.SortFunc(f.extraTicks, time.Time.Compare)
 }
 
-// predictReopening finds when a stage that opens in this shift opens again in the next, which begins
-// with the view next. A member's own steps start over then, even if that member stays on call.
-func (f *forecast) predictReopening(s *escalation.Stage, next *view) {
-	if o := next.policy().Opening(s, next.firing); o.At.After(next.tick) {
-		f.reopenings[s], f.extraTicks = f.wall(o.At), append(f.extraTicks, f.wall(o.At))
+// openingAt returns when a stage opens, according to a tick at the given time.
+func (f *forecast) openingAt(s *escalation.Stage, at time.Time) escalation.Opening {
+	v := f.viewAt(at)
+	o := v.policy().Opening(s, v.firing)
+	if !o.At.IsZero() {
+		o.At = later(o.At, v.tick) // the group does not know of the opening any sooner
 	}
-}
-
-// firstWithTimer returns the view of the first tick at which the escalation timer runs, or nil.
-func (f *forecast) firstWithTimer() *view {
-	for _, at := range f.candidateTimes(&model.Entry{}) {
-		isDue := func(d *delivery) bool {
-			return d.isFirstLine(f.viewAt(at)) && f.predict(new(Outlook), d, new(f.baseOf(d)), at, false)
-		}
-		if v := f.viewAt(at); v.timer.Running() && (f.isTick(at) || slices.ContainsFunc(f.group.deliveries, isDue)) {
-			return v
-		}
-	}
-	return nil
+	return o
 }
 
 // wall converts a monotonic time to the wall clock.
@@ -247,7 +183,11 @@ func (f *forecast) stageOutlooks(s *escalation.Stage) (all []Outlook) {
 
 // forecast predicts the next message of a group. It assumes that the alerts do not change. A
 // message can then become due only at a few times, and forecast checks each of them: the next tick,
-// the next repeat, and the end of a silence, an acknowledgement or a time interval.
+// the next repeat, an escalation, the next handover, and the end of a silence, an acknowledgement or
+// a time interval.
+//
+// The group may tick early when a mute ends, and counts its interval from there. The forecast does not
+// follow that, so a time after the end of a mute can be off by a group interval.
 type forecast struct {
 	group   *group
 	records []*alert.Record
@@ -256,16 +196,13 @@ type forecast struct {
 	now, tick time.Time
 	// monoNow is the time of the forecast on the monotonic clock.
 	monoNow time.Time
-	// timer is the escalation timer, which may start in the future. openings says when each stage
-	// opens. extraTicks lists the future openings and the first early tick on the wall clock, in
-	// ascending order. The group ticks at each of them, and counts its interval from there.
+	// timer is the escalation timer at the next tick. openings says when each stage opens. extraTicks
+	// lists those times on the wall clock, in ascending order. The group ticks at each of them, and
+	// counts its interval from there.
 	timer      escalation.Timer
 	openings   map[*escalation.Stage]escalation.Opening
 	extraTicks []time.Time
-	// reopenings says when a stage opens again after the next handover, on the wall clock.
-	reopenings map[*escalation.Stage]time.Time
-	// horizon is the handover after the next, or zero. Nothing that depends on who is on call is
-	// predicted from then on.
+	// horizon is the next handover, or zero. No message that becomes due after it is predicted.
 	horizon time.Time
 	// asOf is the time at which timeouts and inhibition are evaluated.
 	asOf time.Time
@@ -307,36 +244,25 @@ func (f *forecast) outlook(d *delivery) Outlook {
 		o.Limit = d.rateLimiter.limit
 		return o
 	}
-	if (d.pending.Load() || o.Partner.Due) && f.predict(&o, d, &base, f.now, true) {
+	if (d.pending.Load() || o.Partner.Due) && f.predict(&o, d, &base, f.now) {
 		return o
 	}
-	times := f.candidateTimes(&base)
-	if opens := f.openings[d.stage].At; !opens.IsZero() {
-		times = append(times, f.wall(opens))
-		if again, ok := f.reopenings[d.stage]; ok {
-			times = append(times, again)
-		}
-		slices.SortFunc(times, time.Time.Compare)
-	}
-	for _, at := range times {
-		if d.stage != nil && d.stage.DependsOnShift() && !at.Before(f.horizon) || f.predict(&o, d, &base, at, f.isTick(at)) {
+	for _, at := range f.candidateTimes(d, &base) {
+		if f.predict(&o, d, &base, at) {
 			break
 		}
 	}
 	return o
 }
 
-// predict reports whether a message would be due at the given time, and if so describes it in o. If
-// ticks is false, the group ticks then only for an alert that was never notified.
-func (f *forecast) predict(o *Outlook, d *delivery, base *model.Entry, at time.Time, ticks bool) bool {
+// predict reports whether a tick at the given time would find a message due, and if so describes it
+// in o.
+func (f *forecast) predict(o *Outlook, d *delivery, base *model.Entry, at time.Time) bool {
 	v := f.viewAt(at)
 	s := d.situation(v, base, false, nil)
 	s.Now = millis(at)
 	if len(s.Firing) == 0 && !s.SendResolved {
 		return false // only the ledger is updated
-	}
-	if !ticks && (!v.hasNeverNotified(s.Firing, base) || !d.isFirstLine(v) && !f.ticksEarly(v, v.firing)) {
-		return false
 	}
 	if o.Reason = due.NeedsUpdate(base, s); o.Reason == model.ReasonNone {
 		return false
@@ -351,20 +277,11 @@ func (f *forecast) predict(o *Outlook, d *delivery, base *model.Entry, at time.T
 		o.Next = later(o.Next, (e.Stamp + model.Millis(d.minGap(o.Reason, reminds))).Time())
 	}
 	// A message that has to wait beyond a handover may not be due any longer.
-	if handover := v.shifts.NextHandover(); d.stage != nil && d.stage.DependsOnShift() && !o.Next.Before(handover) {
+	if d.stage != nil && d.stage.DependsOnShift() && at.Before(f.horizon) && !o.Next.Before(f.horizon) {
 		o.Next, o.Reason, o.Opens, o.Handover, o.MayWait = time.Time{}, model.ReasonNone, false, false, false
-		return f.predict(o, d, base, handover, true)
+		return false
 	}
 	return true
-}
-
-// ticksEarly reports whether the group ticks for one of the given alerts, if it is unmuted at the
-// time of v. An alert that only an escalation lacks waits for the next regular tick.
-func (f *forecast) ticksEarly(v *view, alerts model.AlertSet) bool {
-	return slices.ContainsFunc(f.group.deliveries, func(d *delivery) bool {
-		base := f.baseOf(d)
-		return d.isFirstLine(v) && v.hasNeverNotified(d.situation(v, &base, false, nil).Firing.Intersect(alerts), &base)
-	})
 }
 
 // viewAt returns the view that a tick at the given time would take.
@@ -400,42 +317,44 @@ func (f *forecast) recordsAt(at time.Time) []*alert.Record {
 	return slices.DeleteFunc(slices.Clone(f.records), func(r *alert.Record) bool { return dropped.Has(r.Load().Hash) })
 }
 
-// candidateTimes returns the times at which a message may become due, in ascending order.
-func (f *forecast) candidateTimes(base *model.Entry) []time.Time {
-	rt := f.group.route
-	repeat := time.UnixMilli(int64(base.Stamp)).Add(rt.RepeatInterval + time.Millisecond)
-	all := []time.Time{f.unmutedFrom(f.tick), f.unmutedFrom(f.tickFrom(repeat))}
-	v := f.viewAt(f.now)
+// candidateTimes returns the times up to the horizon at which a message to d may become due, in
+// ascending order.
+func (f *forecast) candidateTimes(d *delivery, base *model.Entry) []time.Time {
+	g, v := f.group, f.viewAt(f.now)
+	repeat := time.UnixMilli(int64(base.Stamp)).Add(g.route.RepeatInterval + time.Millisecond)
+	all := []time.Time{f.tick, f.tickFrom(repeat)}
 	if end := v.ackedUntil(v.firing); !end.IsZero() {
-		all = append(all, f.unmutedFrom(f.tickFrom(later(end, repeat))))
+		all = append(all, f.tickFrom(later(end, repeat)))
 	}
-	if at := v.shifts.NextHandover(); !at.IsZero() {
-		all = append(all, f.unmutedFrom(at))
-	}
-	for _, end := range f.silenceEnds() {
-		all = append(all, f.unmutedFrom(earlier(end.Add(rt.GroupWait), f.tickFrom(end))))
-	}
-	if f.group.escalates { // the end of any acknowledgement may cause a reminder
-		ends := make(map[model.Millis]bool)
+	if g.escalates { // the end of any acknowledgement may cause a reminder
 		for i := range v.alerts {
-			if end := f.group.opts.Acks.Until(v.alerts[i].alert, f.now); !end.IsZero() && !ends[millis(end)] {
-				ends[millis(end)], all = true, append(all, f.unmutedFrom(f.tickFrom(end)))
+			if end := g.opts.Acks.Until(v.alerts[i].alert, f.now); !end.IsZero() {
+				all = append(all, f.tickFrom(end))
 			}
 		}
 	}
-	all = slices.DeleteFunc(all, time.Time.IsZero)
-	for _, at := range all { // what does not cause an early tick waits for the next regular one
-		all = append(all, f.tickFrom(at))
+	_, blockers := v.blockers()
+	for b := range blockers {
+		if b.silence != "" {
+			end := g.opts.Silences.EndsAt(b.silence)
+			all = append(all, earlier(end.Add(g.route.GroupWait), f.tickFrom(end)))
+		}
+	}
+	if opens := f.openings[d.stage].At; !opens.IsZero() {
+		all = append(all, f.wall(opens))
+	}
+	if !f.horizon.IsZero() {
+		all = append(all, f.horizon)
 	}
 	slices.SortFunc(all, time.Time.Compare)
-	return slices.CompactFunc(all, time.Time.Equal)
+	all = slices.CompactFunc(all, time.Time.Equal)
+	for i := range all {
+		all[i] = f.unmutedFrom(all[i])
+	}
+	return slices.DeleteFunc(all, func(at time.Time) bool { return at.IsZero() || !f.horizon.IsZero() && at.After(f.horizon) })
 }
 
-// isTick reports whether the group ticks at the given time, even if nothing else happens.
-func (f *forecast) isTick(at time.Time) bool { return f.tickFrom(at).Equal(at) }
-
-// tickFrom returns the group's first tick at or after the given time. Of the early ticks for unmuted
-// alerts, it counts only the one in extraTicks.
+// tickFrom returns the group's first tick at or after the given time.
 func (f *forecast) tickFrom(at time.Time) time.Time {
 	every := f.group.route.GroupInterval
 	regular := func(first time.Time) time.Time {

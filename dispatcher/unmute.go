@@ -246,12 +246,7 @@ func (d *delivery) neverNotified(v *view) bool {
 	base := d.withInherited(v, d.group.withoutImported(d.knownEntry()))
 	ignoreTimeouts := d.dispatcher.liveness.ignoreTimeouts(d.dispatcher.mode(), v.tick)
 	firing := d.situation(v, &base, ignoreTimeouts, nil).Firing
-	return v.hasNeverNotified(firing.Intersect(v.unmuted), &base)
-}
-
-// hasNeverNotified reports whether, according to base, one of the alerts was never notified.
-func (v *view) hasNeverNotified(alerts model.AlertSet, base *model.Entry) bool {
-	unknown := alerts.Minus(base.Must)
+	unknown := firing.Intersect(v.unmuted).Minus(base.Must)
 	last := time.UnixMilli(int64(base.Stamp))
 	return slices.ContainsFunc(v.alerts, func(s viewedAlert) bool {
 		h := s.alert.Hash

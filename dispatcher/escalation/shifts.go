@@ -64,11 +64,6 @@ func (shifts Shifts) IsFirstLine(s *Stage) bool {
 	return s == nil || slices.ContainsFunc(s.Triggers, func(t Trigger) bool { return t.IsFirstLine() && shifts.applies(t) })
 }
 
-// WatchedBy reports whether s is the fallback of one of the rotations.
-func (shifts Shifts) WatchedBy(s *Stage) bool {
-	return slices.ContainsFunc(s.Triggers, func(t Trigger) bool { return t.Fallback && shifts[t.From].Member != "" })
-}
-
 // applies reports whether a trigger can hold, given who is on call.
 func (shifts Shifts) applies(t Trigger) bool {
 	return t.Rotation == "" || shifts[t.Rotation].Member == t.Member

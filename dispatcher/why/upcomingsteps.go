@@ -49,6 +49,9 @@ func (ex *Explainer) outlookSteps(g *Group, ack *model.Ack, name string, o *disp
 		if ack != nil && o.Reason == model.ReasonRepeat {
 			s.Condition, s.Note = ifStillFiring, "Repeats are paused until then, because "+ack.By+" is on it."
 		}
+		if g.Held && g.View.Route != nil {
+			s.Note = strings.TrimSpace(s.Note + " This can be off by the group_interval of " + timeline.Span(g.View.Route.GroupInterval) + ".")
+		}
 		if o.MayWait {
 			s.Note = strings.TrimSpace(s.Note + " The notification waits if " + o.Key.Receiver + " is at its limit then.")
 		}

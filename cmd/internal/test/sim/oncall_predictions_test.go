@@ -80,10 +80,7 @@ func (n *shift) ask(rule string) (all []*forecast) {
 	}
 	horizon := n.horizon(rule)
 	for _, e := range shiftEndpoints {
-		f := &forecast{endpoint: e, rule: rule, asked: time.Now(), answers: answers}
-		if memberOf(e.receiver) != "" {
-			f.horizon = horizon
-		}
+		f := &forecast{endpoint: e, rule: rule, asked: time.Now(), horizon: horizon, answers: answers}
 		for _, s := range steps {
 			switch {
 			case !isAbout(&s, e):
@@ -150,34 +147,39 @@ func (n *shift) isDecided(f *forecast) bool {
 	}) {
 		return true
 	}
-	if own >= 0 && len(f.times) == 0 && !f.horizon.IsZero() && !requests[own].at.Before(f.horizon) {
-		return true
-	}
 	if own >= 0 {
 		n.checkArrival(f, requests[own])
 		return true
 	}
-	if len(f.times) == 0 || time.Since(f.times[0]) <= n.tolerance(f) {
+	if len(f.times) == 0 || time.Since(f.times[0]) <= n.tolerance(f)+n.precision(f, time.Now()) {
 		return false
 	}
-	if !n.mayWaitForLimit(f) {
+	// If a notification is later than predicted, its receiver may have gone off call meanwhile.
+	overtaken := memberOf(f.receiver) != "" && f.times[0].Before(f.horizon) && f.isBeyondHorizon(f.times[0].Add(n.precision(f, time.Now())))
+	if !overtaken && !n.mayWaitForLimit(f) {
 		n.fail("%v was not notified of %s at %.3f, as predicted by%s", f.endpoint, f.rule, n.seconds(f.times[0]), n.describeForecast(f))
 	}
 	return true
 }
 
 func (n *shift) checkArrival(f *forecast, r *loggedRequest) {
+	precision := n.precision(f, r.at)
+	if len(f.times) > 0 { // the prediction may be for the end of a mute that has not come yet
+		precision = max(precision, n.precision(f, f.times[0]))
+	}
+	mayBeUnannounced := f.isBeyondHorizon(r.at.Add(precision)) || n.isSecondStep(f, r.at) || n.mayWaitForLimit(f)
 	switch {
 	case f.waits:
-	case len(f.times) == 0:
-		if !n.mayWaitForLimit(f) {
+	// A member may be escalated to, in a second step, before the predicted handover.
+	case len(f.times) == 0, !f.horizon.IsZero() && !f.times[0].Before(f.horizon) && r.at.Before(f.horizon) && n.isSecondStep(f, r.at):
+		if !mayBeUnannounced {
 			n.fail("this notification was not announced:\n%s%s", n.describe(r), n.describeForecast(f))
 		}
 		return
-	case r.at.Sub(f.times[0]) <= n.tolerance(f) && f.times[0].Sub(r.at) <= settleTime:
+	case r.at.Sub(f.times[0]) <= n.tolerance(f)+precision && f.times[0].Sub(r.at) <= settleTime+precision:
 		// Each node ticks at its own times, and predicts its own tick.
 		if last := f.times[len(f.times)-1]; len(f.times) < len(n.site.machines) || last.Sub(r.at) > shiftInterval+lateTolerance {
-			if !n.mayWaitForLimit(f) {
+			if !mayBeUnannounced && !n.mayBeDropped(r) {
 				n.fail("not all nodes predicted this notification:\n%s%s", n.describe(r), n.describeForecast(f))
 			}
 		}
@@ -186,6 +188,48 @@ func (n *shift) checkArrival(f *forecast, r *loggedRequest) {
 		n.fail("this notification was predicted for %.3f:\n%s%s", n.seconds(f.times[0]), n.describe(r), n.describeForecast(f))
 	}
 	n.checked.announced++
+}
+
+// isBeyondHorizon reports whether t is after the next handover. Times have milliseconds.
+func (f *forecast) isBeyondHorizon(t time.Time) bool {
+	return !f.horizon.IsZero() && t.Truncate(time.Millisecond).After(f.horizon)
+}
+
+// precision returns by how much a prediction for time t may be off in either direction.
+func (n *shift) precision(f *forecast, t time.Time) time.Duration {
+	if n.silenceEnds(f, t) || n.isSecondStep(f, t) {
+		return shiftInterval
+	}
+	return 0
+}
+
+// silenceEnds reports whether the silence of one of the group's alerts ends between a forecast and t.
+func (n *shift) silenceEnds(f *forecast, t time.Time) bool {
+	return slices.ContainsFunc(n.silences, func(s *shiftSilence) bool {
+		return !s.until.Before(f.asked) && !s.until.After(t) &&
+			slices.ContainsFunc(n.alerts, func(a *hostAlert) bool { return a.rule == f.rule && a.fires() && s.matches(a) })
+	})
+}
+
+// isSecondStep reports whether a notification at t is an escalation or a fallback after the end of a
+// silence or an acknowledgement. It depends on an earlier notification that was still to come.
+func (n *shift) isSecondStep(f *forecast, t time.Time) bool {
+	if f.receiver != "sms" && !n.isEscalation(&loggedRequest{endpoint: f.endpoint, rule: f.rule, at: t}) {
+		return false
+	}
+	return n.silenceEnds(f, t) || slices.ContainsFunc(n.acks, func(ack shiftAck) bool {
+		return ack.rule == f.rule && !ack.until.Before(f.asked) && !ack.until.After(t)
+	})
+}
+
+// mayBeDropped reports whether a request has a resolved alert that only some nodes may still hold, and
+// so predict. Each node drops an alert that ended muted at its own tick. A reload routes the resolved
+// alerts again that the node has not collected yet.
+func (n *shift) mayBeDropped(r *loggedRequest) bool {
+	reloaded := n.configs[len(n.configs)-1].since
+	return slices.ContainsFunc(n.alerts, func(a *hostAlert) bool {
+		return slices.Contains(r.resolved, a.firing()) && (a.endedMuted || reloaded.Sub(a.ended) > shiftInterval)
+	})
 }
 
 // tolerance returns how long after its predicted time a notification may arrive.

@@ -272,18 +272,15 @@ func (n *shift) checkReportedShifts(m *machine, report *apitypes.Report) {
 	}
 }
 
-// horizon returns the second handover from now in the rotations that a rule reaches, or the zero
-// time. why predicts nothing for a member from then on.
+// horizon returns the next handover in the rotations that a rule reaches, or the zero time. why
+// predicts nothing that becomes due after it.
 func (n *shift) horizon(rule string) time.Time {
 	var handovers []time.Time
 	for rotation := range n.rotationsOf(rule) {
-		for _, s := range n.site.machines[0].rotation(rotation).Shifts {
-			handovers = append(handovers, s.Until.Time)
-		}
+		handovers = append(handovers, n.site.machines[0].rotation(rotation).Shifts[0].Until.Time)
 	}
 	if len(handovers) == 0 {
 		return time.Time{}
 	}
-	slices.SortFunc(handovers, time.Time.Compare)
-	return slices.CompactFunc(handovers, time.Time.Equal)[1]
+	return slices.MinFunc(handovers, time.Time.Compare)
 }

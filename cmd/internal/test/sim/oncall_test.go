@@ -21,8 +21,8 @@ import (
 // receivers, handovers, overrides, configuration changes and restarts. It compares what the nodes
 // tell the person on call with the receivers' logs and with its own list of actions:
 //
-//   - Every prediction of why comes true, and no other notification arrives
-//     (oncall_predictions_test.go).
+//   - Every prediction of why comes true, and no other notification arrives, within the limits that
+//     "tocsin help why" states (oncall_predictions_test.go).
 //   - Every statement of why and of the report about the past is true, and none is missing
 //     (oncall_past_test.go).
 //   - Every link in a notification opens its alerts (oncall_links_test.go).
@@ -119,6 +119,8 @@ type shift struct {
 type hostAlert struct {
 	rule, host, zone string
 	began, ended     time.Time
+	// endedMuted is set if the alert was muted when it last ended.
+	endedMuted bool
 }
 
 func (a *hostAlert) fires() bool { return !a.began.IsZero() && a.ended.IsZero() }
@@ -420,6 +422,7 @@ func (n *shift) toggleAlert() {
 func (n *shift) toggle(a *hostAlert) {
 	time.Sleep(time.Millisecond) // give each change a distinct time
 	if now := time.Now().Truncate(time.Millisecond); a.fires() {
+		a.endedMuted = n.stateOf(a) != "firing"
 		a.ended = now
 	} else {
 		a.began, a.ended = now, time.Time{}
