@@ -72,7 +72,7 @@ func (d *delivery) target(known model.Entry) escalation.Target {
 	to := escalation.Target{Receiver: d.key.Receiver, Stage: d.stage, Known: known, FailingSince: d.failingSince(), RateLimited: d.limited.Load()}
 	to.Type, _, _ = strings.Cut(d.key.Integration, "/")
 	if last := d.group.lastView.Load(); last != nil {
-		to.FailingElsewhere = known.Failing > millis(last.now)
+		to.FailingElsewhere = known.Attempt > 0 && known.Changed > millis(last.now)
 	}
 	if at := d.waitedUntil.Load(); at != nil {
 		to.WaitedUntil = *at

@@ -148,6 +148,25 @@ func TestOutlookOfAFallbackBeforeTheOwnTick(t *testing.T) {
 	})
 }
 
+// The ledger keeps the time of the first failure while nothing is due, here because of a silence.
+func TestOutlookOfAFallbackWhenFailuresResume(t *testing.T) {
+	withCluster(t, 2, rotationConfig("fallback: {after: 5m, to: leads}", ""), func(tc *testCluster) {
+		tc.breakReceiver("ann", 90*sec, time.Hour, failsWith("503"))
+		for _, n := range tc.nodes { // the nodes tick a minute apart
+			n.post(time.Hour, "a")
+			time.Sleep(minute)
+		}
+		tc.fire("b")
+		tc.silences.put("s", "b", tc.t0.Add(3*minute), tc.t0.Add(time.Hour))
+		tc.sleepUntil(7*minute + 30*sec)
+		tc.fire("c")
+		tc.sleepUntil(8*minute + 30*sec)
+		if got, want := tc.nodes[1].nextOf("leads"), 14*minute+10*sec; (got - want).Abs() > sec {
+			t.Errorf("the fallback is predicted for %v, want %v", got, want)
+		}
+	})
+}
+
 func TestOutlookOfARetryEndsWithTheShift(t *testing.T) {
 	withCluster(t, 1, rotationConfig("", ""), func(tc *testCluster) {
 		tc.breakReceiver("ann", 0, time.Hour, failsWith("503"))

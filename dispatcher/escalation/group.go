@@ -64,7 +64,7 @@ type Target struct {
 	// Known is what the integration has been notified of.
 	Known model.Entry
 	// FailingSince is when nodes began to try a message that is still undelivered. FailingElsewhere
-	// is set if another node's message has begun to fail since this node's last tick.
+	// is set if a node has tried a failing message since this node's last tick.
 	FailingSince     time.Time
 	FailingElsewhere bool
 	// RateLimited is set while a message waits for the rate limit. WaitedUntil is the end of the
