@@ -6,7 +6,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/due"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/fsm/model"
 )
@@ -47,18 +47,18 @@ func (g *group) recordMuting(v *view, m *muter) {
 }
 
 // muteChange returns the history entry for the current mute state of an alert.
-func (g *group) muteChange(s *viewedAlert, m *muter) event.Change {
-	c := event.Change{
-		Kind: event.Unmuted, At: m.now, StartsAt: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
+func (g *group) muteChange(s *viewedAlert, m *muter) statelog.Change {
+	c := statelog.Change{
+		Kind: statelog.Unmuted, At: m.now, StartsAt: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
 		Receiver: g.route.Receiver, Group: g.ledgerKey,
 	}
 	switch s.muted {
 	case due.Silenced:
-		c.Kind, c.By = event.Silenced, s.by.silence
+		c.Kind, c.By = statelog.Silenced, s.by.silence
 	case due.OutsideActiveInterval, due.InMuteInterval:
-		c.Kind, c.By = event.Muted, strings.Join(m.intervals, ", ")
+		c.Kind, c.By = statelog.Muted, strings.Join(m.intervals, ", ")
 	case due.Inhibited:
-		c.Kind = event.Inhibited
+		c.Kind = statelog.Inhibited
 		if by, rule, ok := g.run.inhibitor.Find(s.alert, m.asOf); ok {
 			c.Source, c.By = by.Labels, inhibit.Explain(rule, g.run.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
 		}
@@ -70,7 +70,7 @@ func (g *group) muteChange(s *viewedAlert, m *muter) event.Change {
 func (d *Dispatcher) recordResolved(changes []alert.Change) {
 	for _, c := range changes {
 		if c.Kind == alert.Resolved {
-			d.opts.History.AddEnd(event.Resolved, d.opts.Now(), c.New)
+			d.opts.History.AddEnd(statelog.Resolved, d.opts.Now(), c.New)
 		}
 	}
 }
@@ -79,6 +79,6 @@ func (d *Dispatcher) recordResolved(changes []alert.Change) {
 // the alert.
 func (g *group) recordTimeout(a *alert.Alert, now time.Time) {
 	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
-		g.opts.History.AddEnd(event.TimedOut, at, a)
+		g.opts.History.AddEnd(statelog.TimedOut, at, a)
 	}
 }

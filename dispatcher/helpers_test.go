@@ -25,7 +25,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
@@ -111,7 +111,7 @@ type node struct {
 	// beforeSend runs on the delivery's own goroutine, between the grant and the first attempt.
 	beforeSend func()
 	// changes is the node's history, or nil.
-	changes *event.History
+	changes *statelog.Log
 }
 
 // option modifies the options of a node before it is created.

@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -72,7 +73,7 @@ type Options struct {
 	// Events records events. It may be nil.
 	Events *event.Recorder
 	// History records the state changes of alerts. It may be nil.
-	History *event.History
+	History *statelog.Log
 	// GroupKeyInMetrics adds the label group_key to alertmanager_alerts.
 	GroupKeyInMetrics bool
 	// Now is the wall clock, and defaults to time.Now. Timers do not use it.

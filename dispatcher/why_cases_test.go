@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -263,7 +263,7 @@ var whyCases = []whyCase{
 			tc.sleepUntil(10 * minute)
 			tc.resolve("DiskFull instance=db1")
 			tc.sleepUntil(20 * minute)
-			tc.nodes[0].changes = event.NewHistory(tc.nodes[0].now, nil)
+			tc.nodes[0].changes = statelog.New(tc.nodes[0].now, nil)
 		},
 	},
 	{
@@ -277,7 +277,7 @@ var whyCases = []whyCase{
 			tc.sleepUntil(10 * minute)
 			tc.resolve(specs...)
 			tc.sleepUntil(20 * minute)
-			tc.nodes[0].changes = event.NewHistory(tc.nodes[0].now, nil)
+			tc.nodes[0].changes = statelog.New(tc.nodes[0].now, nil)
 		},
 	},
 	{
@@ -289,7 +289,7 @@ var whyCases = []whyCase{
 			tc.sleepUntil(10 * minute)
 			tc.resolve("DiskFull instance=db1")
 			tc.sleepUntil(20 * minute)
-			tc.nodes[0].changes = event.NewHistory(tc.nodes[0].now, nil)
+			tc.nodes[0].changes = statelog.New(tc.nodes[0].now, nil)
 		},
 	},
 	{
@@ -301,7 +301,7 @@ var whyCases = []whyCase{
 			tc.sleepUntil(10 * minute)
 			tc.resolve("DiskFull instance=db1", "DiskFull instance=db2")
 			tc.sleepUntil(20 * minute)
-			tc.nodes[0].changes = event.NewHistory(tc.nodes[0].now, nil)
+			tc.nodes[0].changes = statelog.New(tc.nodes[0].now, nil)
 		},
 	},
 	{
@@ -420,8 +420,8 @@ var whyCases = []whyCase{
 		scenario: func(tc *testCluster) {
 			tc.fire("DiskFull")
 			n := tc.nodes[0]
-			n.changes = event.NewHistory(n.now, nil)
-			n.changes.AddPost(event.Forwarder("eu", "10.1.0.7"), &alert.PutResult{Confirmed: slices.Collect(n.store.All())})
+			n.changes = statelog.New(n.now, nil)
+			n.changes.AddPost(statelog.Forwarder("eu", "10.1.0.7"), &alert.PutResult{Confirmed: slices.Collect(n.store.All())})
 			tc.sleepUntil(2 * minute)
 		},
 	},
@@ -514,7 +514,7 @@ var whyCases = []whyCase{
 			tc.fire("DiskFull")
 			tc.sleepUntil(38 * sec)
 			n := tc.nodes[0]
-			n.changes = event.NewHistory(n.now, nil)
+			n.changes = statelog.New(n.now, nil)
 			n.changes.AddPost("10.1.0.7", &alert.PutResult{Confirmed: slices.Collect(n.store.All())})
 			tc.sleepUntil(2 * minute)
 		},

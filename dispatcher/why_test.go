@@ -17,8 +17,8 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/why"
@@ -26,7 +26,7 @@ import (
 )
 
 // withHistory gives a node a history of changes.
-func withHistory(o *dispatcher.Options) { o.History = event.NewHistory(o.Now, nil) }
+func withHistory(o *dispatcher.Options) { o.History = statelog.New(o.Now, nil) }
 
 // explain returns the output of `tocsin why` on this node for the matchers.
 func (n *node) explain(acknowledged *acks, matchers ...string) string {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -26,7 +26,7 @@ type Sources struct {
 	// Groups holds the node's groups, with their resolved alerts. Changes yields the state changes
 	// that the node has seen, oldest first.
 	Groups  []dispatcher.GroupView
-	Changes iter.Seq[event.Change]
+	Changes iter.Seq[statelog.Change]
 }
 
 // Build returns the part of the past that q selects. It does not modify src.

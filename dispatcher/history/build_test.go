@@ -9,8 +9,8 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -34,7 +34,7 @@ func down(host string, start int) *alert.Alert {
 // past builds the sources of a test.
 type past struct {
 	history.Sources
-	changes []event.Change
+	changes []statelog.Change
 }
 
 func (p *past) add(receiver string, minute int, d model.Delivery) *model.Delivery {
@@ -60,9 +60,9 @@ func (p *past) live(receiver string, a *alert.Alert) {
 	})
 }
 
-func (p *past) change(kind event.Kind, minute int, a *alert.Alert) {
-	c := event.Change{Kind: kind, At: at(minute), StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
-	if kind != event.Resolved {
+func (p *past) change(kind statelog.Kind, minute int, a *alert.Alert) {
+	c := statelog.Change{Kind: kind, At: at(minute), StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
+	if kind != statelog.Resolved {
 		c.Receiver, c.Group, c.Source = "oncall", groupKey, alert.NewLabels(map[string]string{"alertname": "RackDown"})
 	}
 	p.changes = append(p.changes, c)
@@ -125,7 +125,7 @@ func TestBuild(t *testing.T) {
 		}, "oncall 0-1?: notified@1; oncall 20-21?: notified@21"},
 		{"only this node saw the end", func(p *past) {
 			p.first("oncall", 1, a).Outcome = model.OutcomeFailed
-			p.change(event.Resolved, 5, a)
+			p.change(statelog.Resolved, 5, a)
 		}, "oncall 0-5: failed@1 ended@5; outage 1-1 1 []"},
 		{"the first delivery was deleted", func(p *past) {
 			p.add("oncall", 5, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonRepeat, Firing: 1})
@@ -211,18 +211,18 @@ func TestBuild(t *testing.T) {
 		{"a silence outlasts an inhibition", func(p *past) {
 			p.first("oncall", 1, a)
 			p.resolved("oncall", 10, 9)
-			p.change(event.Inhibited, 2, a)
+			p.change(statelog.Inhibited, 2, a)
 			p.Silences = []*model.Silence{{
 				ID: "s1", CreatedBy: "ann", StartsAt: ms(4), EndsAt: ms(60), MatcherSets: [][]model.Matcher{{{Name: "alertname", Value: "Down"}}},
 			}}
-			p.change(event.Silenced, 4, a)
+			p.change(statelog.Silenced, 4, a)
 			p.changes[1].By = "s1"
 		}, "oncall 0-9: notified@1 silenced@4 ended@9 resolved@10 [RackDown 2-4] [ann 4-9]"},
 		{"never notified", func(p *past) {
-			p.change(event.Inhibited, 1, a)
-			p.change(event.Resolved, 9, a)
-			p.change(event.Inhibited, 21, again)
-			p.change(event.Resolved, 29, again)
+			p.change(statelog.Inhibited, 1, a)
+			p.change(statelog.Resolved, 9, a)
+			p.change(statelog.Inhibited, 21, again)
+			p.change(statelog.Resolved, 29, again)
 		}, "oncall 0-9: ended@9 [RackDown 1-9]; oncall 20-29: ended@29 [RackDown 21-29]"},
 		{"route edit", func(p *past) {
 			p.first("oncall", 1, a)
@@ -345,7 +345,7 @@ func TestUnackedAlertsOfAnAcknowledgedRun(t *testing.T) {
 		{"both expired", db2, false, []*model.Ack{ack(db2, 12, 25), ack(db1, 2, 20)}, at(20), false},
 		{"fired again", down("db2", 15), false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 60)}, at(15), true},
 	} {
-		p := past{Sources: history.Sources{Now: at(30), Acks: c.acks, Changes: slices.Values([]event.Change{})}}
+		p := past{Sources: history.Sources{Now: at(30), Acks: c.acks, Changes: slices.Values([]statelog.Change{})}}
 		p.first("oncall", 1, db1)
 		p.live("oncall", db1)
 		other := dispatcher.GroupedAlert{Alert: c.other, Status: &dispatcher.AlertStatus{}}

@@ -5,6 +5,6 @@
 // It stores nothing, and never consults the current routes. [Build] derives the model from the
 // replicated state: the delivery history, acknowledgements, silences, configuration versions and
 // quorum losses. That part survives restarts and is kept for --data.retention. Two sources belong
-// to this node alone: its groups, for what is still firing, and its event.History, for inhibitions,
+// to this node alone: its groups, for what is still firing, and its statelog.Log, for inhibitions,
 // time intervals and groups that were never notified.
 package history

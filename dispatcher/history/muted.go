@@ -7,7 +7,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 )
@@ -121,7 +121,7 @@ func isDecidedBy(s *model.Silence, ls alert.Labels) bool {
 
 // observedPeriods returns the periods in which this node saw as many muted alerts as the run had.
 func (b *builder) observedPeriods(r *Run, s *span, end time.Time) (all []Mute) {
-	var changes []*event.Change
+	var changes []*statelog.Change
 	neverNotified := true
 	for _, part := range s.parts() {
 		neverNotified = neverNotified && len(part.deliveries) == 0
@@ -131,7 +131,7 @@ func (b *builder) observedPeriods(r *Run, s *span, end time.Time) (all []Mute) {
 			}
 		}
 	}
-	slices.SortStableFunc(changes, func(a, b *event.Change) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(changes, func(a, b *statelog.Change) int { return a.At.Compare(b.At) })
 	muted := make(map[model.AlertHash]muteCause)
 	alertsBy := make(map[muteCause]int)
 	var shown muteCause // of the last period
@@ -140,7 +140,7 @@ func (b *builder) observedPeriods(r *Run, s *span, end time.Time) (all []Mute) {
 		if before, ok := muted[c.Hash]; ok {
 			alertsBy[before]--
 		}
-		if c.Kind == event.Unmuted {
+		if c.Kind == statelog.Unmuted {
 			delete(muted, c.Hash)
 			if isMuted {
 				all[len(all)-1].Until, isMuted = c.At, false
@@ -177,11 +177,11 @@ type muteCause struct {
 	by   string // a silence's ID, an alertname, or the names of time intervals
 }
 
-func causeOf(c *event.Change) muteCause {
+func causeOf(c *statelog.Change) muteCause {
 	switch c.Kind {
-	case event.Silenced:
+	case statelog.Silenced:
 		return muteCause{BySilence, c.By}
-	case event.Inhibited:
+	case statelog.Inhibited:
 		return muteCause{ByInhibition, c.Source.Get("alertname")}
 	default:
 		return muteCause{ByTimeInterval, c.By}

@@ -11,7 +11,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
@@ -37,7 +37,7 @@ type Options struct {
 	// Records returns the replicated records of a kind.
 	Records  func(model.RecordKind) iter.Seq[model.Record]
 	Versions Versions
-	Changes  *event.History
+	Changes  *statelog.Log
 	// Overrides returns the overrides of a rotation, including ended ones.
 	Overrides func(rotation string) []*model.Override
 	// Retention is how long the state keeps deliveries. 0 means forever.

@@ -6,7 +6,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -239,7 +239,7 @@ func (b *builder) extent(v *dispatcher.GroupView, previous *span) (start, end mo
 type mutedAlert struct {
 	group *group
 	// changes holds the mute changes, oldest first.
-	changes []event.Change
+	changes []statelog.Change
 	// end is 0 if the node has not seen the alert end.
 	end model.Millis
 }
@@ -263,7 +263,7 @@ func (b *builder) addChanges() {
 	ends := make(map[*span]model.AlertSet)
 	for c := range b.src.Changes {
 		switch at := model.MillisOf(c.At); {
-		case c.Kind == event.Resolved || c.Kind == event.TimedOut:
+		case c.Kind == statelog.Resolved || c.Kind == statelog.TimedOut:
 			for _, a := range firing[c.Hash] {
 				a.end = at
 			}

@@ -7,18 +7,18 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 )
 
 func TestPast(t *testing.T) {
 	m := newFixture(t, base)
 	clock := now.Add(-2 * time.Hour)
 	started := clock
-	m.history = event.NewHistory(func() time.Time { return clock }, nil)
+	m.history = statelog.New(func() time.Time { return clock }, nil)
 	end := func(name, team string) {
 		clock = clock.Add(time.Millisecond)
 		a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name, "team": team}))
-		m.history.AddEnd(event.Resolved, clock, &a)
+		m.history.AddEnd(statelog.Resolved, clock, &a)
 	}
 	for _, name := range []string{"Slow", "DiskFull", "DiskFull", "FiresAgain"} {
 		end(name, "db")

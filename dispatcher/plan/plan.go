@@ -8,7 +8,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -88,7 +88,7 @@ type Input struct {
 	// Sent returns the last messages delivered to a receiver, newest first.
 	Sent func(receiver string) []model.Delivery
 	// History holds the alerts of the last day. It may be nil.
-	History *event.History
+	History *statelog.Log
 	Now     time.Time
 }
 

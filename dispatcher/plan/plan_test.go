@@ -9,7 +9,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
 )
@@ -33,7 +33,7 @@ type fixture struct {
 	old       *config.Config
 	alerts    *alert.Store
 	ledger    map[model.DeliveryKey]*model.Entry
-	history   *event.History
+	history   *statelog.Log
 	sent      []model.Delivery
 	overrides []*model.Override
 	silenced  string // alertname that is silenced

@@ -7,7 +7,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
 )
@@ -30,7 +30,7 @@ type Acks interface {
 type Planner struct {
 	manager *Manager
 	alerts  *alert.Store
-	history *event.History
+	history *statelog.Log
 	state   AlertState
 	acks    Acks
 
@@ -38,7 +38,7 @@ type Planner struct {
 }
 
 // NewPlanner returns a Planner that compares versions with the one that m runs.
-func NewPlanner(m *Manager, alerts *alert.Store, history *event.History, state AlertState, acks Acks, overrides dispatcher.Overrides) *Planner {
+func NewPlanner(m *Manager, alerts *alert.Store, history *statelog.Log, state AlertState, acks Acks, overrides dispatcher.Overrides) *Planner {
 	return &Planner{manager: m, alerts: alerts, history: history, state: state, acks: acks, overrides: overrides}
 }
 

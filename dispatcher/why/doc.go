@@ -3,7 +3,7 @@
 //
 // It makes no decisions of its own, but combines three sources. The dispatcher reports what mutes
 // an alert and what will be sent next. Package history records what was sent, acknowledged and
-// rerouted. event.History records when this node received and muted an alert.
+// rerouted. statelog.Log records when this node received and muted an alert.
 //
 // A statement about the past says only what a record shows. So a notification is attributed to the
 // alert's group, unless its record names the alert. The running configuration is used only if no

@@ -10,8 +10,8 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/match"
 	"tocsin/fsm/model"
 )
@@ -22,7 +22,7 @@ type ended struct {
 	receiver, group string
 	// more is the number of selected alerts besides the one that represents the group.
 	more int
-	last *event.Change
+	last *statelog.Change
 	// seen is set if this node saw the alert end. Otherwise last has the times of the whole run, and
 	// a hash only if exactly one of the run's recorded alerts is selected.
 	seen bool
@@ -82,8 +82,8 @@ func (ex *Explainer) findEnded(selects func(alert.Labels) bool, id string) ([]*e
 
 // lastEnds returns how the selected alerts ended, newest first. It omits alerts that have started
 // firing again. views holds the ended alerts that the dispatcher still has.
-func (ex *Explainer) lastEnds(selects func(alert.Labels) bool, views []dispatcher.GroupView) []*event.Change {
-	last := make(map[model.AlertHash]*event.Change)
+func (ex *Explainer) lastEnds(selects func(alert.Labels) bool, views []dispatcher.GroupView) []*statelog.Change {
+	last := make(map[model.AlertHash]*statelog.Change)
 	for c := range ex.opts.Changes.All() {
 		previous, found := last[c.Hash]
 		switch {
@@ -99,20 +99,20 @@ func (ex *Explainer) lastEnds(selects func(alert.Labels) bool, views []dispatche
 		for _, grouped := range views[i].Alerts {
 			a := grouped.Alert
 			at, _ := a.ExpiresAt()
-			last[a.Hash] = &event.Change{Kind: event.Resolved, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
+			last[a.Hash] = &statelog.Change{Kind: statelog.Resolved, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
 			if a.TimedOut(ex.opts.Now()) {
-				last[a.Hash].Kind = event.TimedOut
+				last[a.Hash].Kind = statelog.TimedOut
 			}
 		}
 	}
-	out := slices.DeleteFunc(slices.Collect(maps.Values(last)), func(c *event.Change) bool { return c == nil || !isEnd(c) })
-	slices.SortFunc(out, func(a, b *event.Change) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Hash, b.Hash)) })
+	out := slices.DeleteFunc(slices.Collect(maps.Values(last)), func(c *statelog.Change) bool { return c == nil || !isEnd(c) })
+	slices.SortFunc(out, func(a, b *statelog.Change) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Hash, b.Hash)) })
 	return out[:min(len(out), maxEnds)]
 }
 
 // groupsOf returns the groups that an ended alert was in. It consults the routes only if they have
 // not changed since the alert began to fire.
-func (ex *Explainer) groupsOf(c *event.Change, p *past) (out []*ended) {
+func (ex *Explainer) groupsOf(c *statelog.Change, p *past) (out []*ended) {
 	add := func(receiver, group string, r *history.Run) {
 		if !slices.ContainsFunc(out, func(e *ended) bool { return e.receiver == receiver && e.group == group }) {
 			out = append(out, &ended{receiver: receiver, group: group, last: c, seen: true, run: r})
@@ -156,7 +156,7 @@ func (ex *Explainer) groupsOf(c *event.Change, p *past) (out []*ended) {
 }
 
 // mayHaveHad reports whether a run names an alert, or has unnamed alerts that are like it.
-func mayHaveHad(r *history.Run, c *event.Change) bool {
+func mayHaveHad(r *history.Run, c *statelog.Change) bool {
 	return r.Hashes.Has(c.Hash) || r.Partial && hasAll(c.Labels, r.Labels)
 }
 
@@ -172,7 +172,7 @@ func hasAll(ls, wanted alert.Labels) bool {
 
 // endedFromRun represents a run by the first of its known alerts that is selected.
 func endedFromRun(r *history.Run, selects func(alert.Labels) bool) *ended {
-	e := &ended{receiver: r.Receiver, group: r.Group, run: r, last: &event.Change{Kind: event.Resolved, At: r.End, StartsAt: r.Start, Labels: r.Labels}}
+	e := &ended{receiver: r.Receiver, group: r.Group, run: r, last: &statelog.Change{Kind: statelog.Resolved, At: r.End, StartsAt: r.Start, Labels: r.Labels}}
 	found := 0
 	for _, ls := range r.Alerts {
 		if selects(ls) {

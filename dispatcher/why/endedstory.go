@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/why/timeline"
@@ -43,7 +43,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		rt, ids = ex.findRoute(e), running.Integrations[e.receiver]
 		notifiesNoOne = rt != nil && len(ids) == 0 && running.OnCall[e.receiver] == ""
 	}
-	var changes []*event.Change
+	var changes []*statelog.Change
 	if e.seen {
 		changes = ex.lastFiringChanges(c.Hash, e.receiver, e.group, e.run)
 	}
@@ -133,7 +133,7 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 	c := e.last
 	s := timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: "Resolved"}
 	switch {
-	case c.Kind == event.TimedOut:
+	case c.Kind == statelog.TimedOut:
 		s.Text, s.Note = "Over, because its source stopped sending it", "The source did not report it as resolved."
 	case e.seen:
 	case e.run.EndUnknown:

@@ -7,8 +7,8 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -39,7 +39,7 @@ type Options struct {
 	// Teams returns the teams of the running configuration.
 	Teams   func() config.Teams
 	History *history.Reader
-	Changes *event.History
+	Changes *statelog.Log
 	// Losses returns the posted alerts that this node recently dropped or repaired.
 	Losses func() []model.Loss
 	// LastRefused returns when, and from which address, this node last rejected alerts for lack of

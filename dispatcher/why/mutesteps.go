@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
@@ -18,11 +18,11 @@ import (
 
 // lastFiringChanges returns an alert's state changes since it last started firing, as seen by one
 // of its groups, including the groups that the run has left after a route edit. run may be nil.
-func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string, run *history.Run) []*event.Change {
-	isOwn := func(c *event.Change) bool {
+func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string, run *history.Run) []*statelog.Change {
+	isOwn := func(c *statelog.Change) bool {
 		return c.Group == "" || c.Group == group && c.Receiver == receiver || run != nil && slices.Contains(run.FormerIDs, model.GroupID(c.Receiver, c.Group))
 	}
-	var changes []*event.Change
+	var changes []*statelog.Change
 	for c := range ex.opts.Changes.All() {
 		if c.Hash != hash || !isOwn(&c) {
 			continue
@@ -35,19 +35,21 @@ func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group str
 		}
 		changes = append(changes, new(c))
 	}
-	slices.SortStableFunc(changes, func(a, b *event.Change) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(changes, func(a, b *statelog.Change) int { return a.At.Compare(b.At) })
 	return changes
 }
 
-func isEnd(c *event.Change) bool { return c.Kind == event.Resolved || c.Kind == event.TimedOut }
+func isEnd(c *statelog.Change) bool {
+	return c.Kind == statelog.Resolved || c.Kind == statelog.TimedOut
+}
 
 // muteSteps describes each time that an alert was muted or unmuted.
-func (ex *Explainer) muteSteps(all []*event.Change, rt *route.Route) []timeline.Step {
+func (ex *Explainer) muteSteps(all []*statelog.Change, rt *route.Route) []timeline.Step {
 	var out []timeline.Step
 	for _, c := range all {
 		var s timeline.Step
 		switch c.Kind {
-		case event.Silenced:
+		case statelog.Silenced:
 			// Prefer the silence's start time, because the group notices a silence only at its next
 			// tick. Use the time of the observation if the start is unknown or would be out of
 			// order.
@@ -55,12 +57,12 @@ func (ex *Explainer) muteSteps(all []*event.Change, rt *route.Route) []timeline.
 			if s.At.IsZero() || s.At.After(c.At) || len(out) > 0 && s.At.Before(out[len(out)-1].At.Time) {
 				s.At = model.At(c.At)
 			}
-		case event.Inhibited:
+		case statelog.Inhibited:
 			s = inhibitedStep(c.Source, c.By)
 			s.At = model.At(c.At)
-		case event.Muted:
+		case statelog.Muted:
 			s = timeline.Step{At: model.At(c.At), Kind: timeline.Held, Text: mutedText(rt, c.By)}
-		case event.Unmuted:
+		case statelog.Unmuted:
 			if len(out) == 0 || out[len(out)-1].Kind == timeline.Unmuted {
 				continue
 			}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -24,20 +24,20 @@ type Recent struct {
 // list instead of once per alert.
 func (ex *Explainer) Recent() *Recent {
 	r := &Recent{starts: make(map[model.AlertHash][]time.Time), expired: make(map[model.AlertHash]time.Time)}
-	r.partial = ex.opts.Changes.Since().Add(event.HistoryRetention).After(ex.opts.Now())
+	r.partial = ex.opts.Changes.Since().Add(statelog.Retention).After(ex.opts.Now())
 	for c := range ex.opts.Changes.All() {
 		switch c.Kind {
-		case event.Resolved, event.TimedOut:
+		case statelog.Resolved, statelog.TimedOut:
 			// Several groups may observe the same end.
 			if known := r.starts[c.Hash]; len(known) == 0 || c.StartsAt.After(known[len(known)-1]) {
 				r.starts[c.Hash] = append(known, c.StartsAt)
 			}
 			delete(r.expired, c.Hash)
-		case event.Inhibited, event.Muted:
+		case statelog.Inhibited, statelog.Muted:
 			delete(r.expired, c.Hash)
-		case event.Silenced:
+		case statelog.Silenced:
 			r.expired[c.Hash] = time.Time{}
-		case event.Unmuted:
+		case statelog.Unmuted:
 			if at, silenced := r.expired[c.Hash]; silenced && at.IsZero() {
 				r.expired[c.Hash] = c.At
 			}

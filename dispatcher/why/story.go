@@ -8,8 +8,8 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
@@ -121,9 +121,9 @@ func (ex *Explainer) leadOutlook(g *Group) []dispatcher.Outlook {
 
 // firingSince returns an alert's start, or its arrival at this node if that was earlier. An alert
 // arrives before its start if the sender's clock is ahead, or if the sender gave only an end.
-func firingSince(startsAt time.Time, changes []*event.Change) time.Time {
+func firingSince(startsAt time.Time, changes []*statelog.Change) time.Time {
 	for _, c := range changes {
-		if c.Kind == event.Received && c.At.Before(startsAt) && !c.StartsAt.Before(startsAt) {
+		if c.Kind == statelog.Received && c.At.Before(startsAt) && !c.StartsAt.Before(startsAt) {
 			return c.At
 		}
 	}
@@ -134,8 +134,8 @@ func firingSince(startsAt time.Time, changes []*event.Change) time.Time {
 const usualReceiveDelay = time.Minute
 
 // receivedSteps describes when and from where this node received an alert.
-func receivedSteps(startsAt time.Time, changes []*event.Change) []timeline.Step {
-	i := slices.IndexFunc(changes, func(c *event.Change) bool { return c.Kind == event.Received })
+func receivedSteps(startsAt time.Time, changes []*statelog.Change) []timeline.Step {
+	i := slices.IndexFunc(changes, func(c *statelog.Change) bool { return c.Kind == statelog.Received })
 	if i < 0 {
 		return []timeline.Step{{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing"}}
 	}
@@ -144,7 +144,7 @@ func receivedSteps(startsAt time.Time, changes []*event.Change) []timeline.Step 
 		from = "this machine"
 	}
 	s := timeline.Step{At: model.At(changes[i].At), Kind: timeline.Received, Text: "Received from " + from}
-	if cluster, address, ok := event.CutForwarder(from); ok {
+	if cluster, address, ok := statelog.CutForwarder(from); ok {
 		s.Text = "Forwarded by " + cluster + " (" + address + ")"
 	}
 	if changes[i].At.Sub(startsAt) > usualReceiveDelay {

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/tracing"
 	"tocsin/fsm/model"
 )
@@ -36,7 +36,7 @@ type Options struct {
 	Decoder    Decoder
 	Dispatcher Dispatcher
 	// Changes records where alerts came from. It may be nil.
-	Changes *event.History
+	Changes *statelog.Log
 	// Losses counts the alerts that are dropped or repaired; it may be nil.
 	Losses *Losses
 	// ResolveTimeout returns the lifetime of an alert that is posted without an end time.
@@ -204,5 +204,5 @@ func sender(r *http.Request) string {
 	if err != nil || name == "" || len(name) > maxForwarderBytes || !utf8.ValidString(name) || strings.ContainsFunc(name, isHidden) {
 		return host(r.RemoteAddr)
 	}
-	return event.Forwarder(name, host(r.RemoteAddr))
+	return statelog.Forwarder(name, host(r.RemoteAddr))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/httpapi/ingest"
 )
 
@@ -110,13 +110,13 @@ func TestFormatErrors(t *testing.T) {
 
 func TestForwarderNameIsPlainText(t *testing.T) {
 	const address = "192.0.2.1"
-	changes := event.NewHistory(time.Now, nil)
+	changes := statelog.New(time.Now, nil)
 	ingester := ingest.New(ingest.Options{
 		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: &recordingDispatcher{}, Changes: changes,
 		ResolveTimeout: func() time.Duration { return 5 * time.Minute }, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 	})
 	for header, want := range map[string]string{
-		"z%C3%BCrich+1":          event.Forwarder("zürich 1", address),
+		"z%C3%BCrich+1":          statelog.Forwarder("zürich 1", address),
 		"%1B[2J":                 address,
 		"%9B2J":                  address, // not UTF-8
 		"%E2%80%AEue":            address, // reverses the text that follows

@@ -21,8 +21,8 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
@@ -53,7 +53,7 @@ type node struct {
 	mutedBy      []string
 	inhibitor    *alert.Alert
 	running      dispatcher.RunningConfig
-	changes      *event.History
+	changes      *statelog.Log
 	versions     []*model.ConfigVersion
 	history      []model.Delivery // newest first
 	entries      []*model.Entry

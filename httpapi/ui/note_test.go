@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -52,14 +52,14 @@ func TestListShowsEarlierFirings(t *testing.T) {
 		if strings.HasPrefix(want, "at least") {
 			clock = now.Add(-3 * time.Hour) // the node started recently
 		}
-		n.changes = event.NewHistory(func() time.Time { return clock }, nil)
+		n.changes = statelog.New(func() time.Time { return clock }, nil)
 		clock = now
 		for i := range 2 * earlier { // each resolution is recorded by two groups
 			at := now.Add(time.Duration(i/2-earlier) * time.Hour)
-			n.changes.Add(event.Change{Kind: event.TimedOut, Hash: a.Alert.Hash, StartsAt: at, At: at})
+			n.changes.Add(statelog.Change{Kind: statelog.TimedOut, Hash: a.Alert.Hash, StartsAt: at, At: at})
 		}
-		n.changes.Add(event.Change{Kind: event.Silenced, Hash: a.Alert.Hash, At: now.Add(-9 * time.Minute)})
-		n.changes.Add(event.Change{Kind: event.Unmuted, Hash: a.Alert.Hash, At: now.Add(-4 * time.Minute)})
+		n.changes.Add(statelog.Change{Kind: statelog.Silenced, Hash: a.Alert.Hash, At: now.Add(-9 * time.Minute)})
+		n.changes.Add(statelog.Change{Kind: statelog.Unmuted, Hash: a.Alert.Hash, At: now.Add(-4 * time.Minute)})
 		p := n.page(t, "/")
 		p.expectText("row", " "+want+" time in 24 h", "silence expired 4 min ago")
 		if !strings.Contains(p.body, ">"+want+" time") {

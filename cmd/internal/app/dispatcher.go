@@ -11,7 +11,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm"
@@ -43,7 +43,7 @@ func (n *Node) startDispatcher() error {
 	n.acks = ack.NewIndex(n.silences.AckView, n.opts.Logger)
 	n.overrides = oncall.NewOverrideIndex(n.silences.AckView, n.cluster.Now, n.opts.Logger)
 	n.notes = oncall.NewNotes(func() ack.RecordView { return n.machine.View() }, n.silences, n.cluster.Now)
-	n.changes = event.NewHistory(n.cluster.Now, n.opts.Registerer)
+	n.changes = statelog.New(n.cluster.Now, n.opts.Registerer)
 	n.dispatcher = dispatcher.New(n.dispatcherOptions())
 	n.trackSenders()
 	n.recordNewAlerts()

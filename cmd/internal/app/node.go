@@ -26,6 +26,7 @@ import (
 	"tocsin/dispatcher/button"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/rollout"
 	"tocsin/dispatcher/tracing"
@@ -100,7 +101,7 @@ type Node struct {
 	sources        *health.Sources
 	posters        *access.PosterLog
 	losses         *ingest.Losses
-	changes        *event.History
+	changes        *statelog.Log
 	events         *event.Recorder
 	startEventOnce sync.Once
 	tracing        *tracing.Exporter

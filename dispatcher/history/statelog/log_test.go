@@ -1,4 +1,4 @@
-package event_test
+package statelog_test
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/history/statelog"
 )
 
 var start = time.Date(2026, 11, 21, 2, 3, 4, 0, time.UTC)
@@ -21,7 +21,7 @@ func alertWithValue(value string) alert.Alert {
 	return a
 }
 
-func count(history *event.History) int {
+func count(history *statelog.Log) int {
 	n := 0
 	for range history.All() {
 		n++
@@ -29,30 +29,30 @@ func count(history *event.History) int {
 	return n
 }
 
-func TestHistoryDropsOldChanges(t *testing.T) {
+func TestLogDropsOldChanges(t *testing.T) {
 	now := start
-	history := event.NewHistory(func() time.Time { return now }, nil)
+	history := statelog.New(func() time.Time { return now }, nil)
 	for i := range 1000 {
 		a := alertWithValue(fmt.Sprint("a", i))
-		history.AddEnd(event.Resolved, now, &a)
+		history.AddEnd(statelog.Resolved, now, &a)
 		now = now.Add(2 * time.Minute)
 	}
 	if n := count(history); n != 719 && n != 720 {
 		t.Errorf("%d changes of the last 24 hours, want one every two minutes", n)
 	}
-	if got := history.Since(); !got.Equal(now.Add(-event.HistoryRetention)) {
+	if got := history.Since(); !got.Equal(now.Add(-statelog.Retention)) {
 		t.Errorf("Since() = %v, want 24 hours before %v", got, now)
 	}
 }
 
-func TestHistorySizeIsLimited(t *testing.T) {
+func TestLogSizeIsLimited(t *testing.T) {
 	now, reg := start, prometheus.NewRegistry()
-	history := event.NewHistory(func() time.Time { return now }, reg)
+	history := statelog.New(func() time.Time { return now }, reg)
 	const added = 30_000
 	for i := range added {
 		now = now.Add(time.Millisecond)
 		a := alertWithValue(fmt.Sprint(strings.Repeat("x", 1000), i))
-		history.AddEnd(event.Resolved, now, &a)
+		history.AddEnd(statelog.Resolved, now, &a)
 	}
 	kept := count(history)
 	if kept < 10_000 || kept > 16_000 {
@@ -72,12 +72,12 @@ tocsin_alert_changes_dropped_total %d
 
 // A change retains the labels of the inhibiting alert and the key of its group, so they count
 // toward the size limit.
-func TestHistoryCountsRetainedLabels(t *testing.T) {
-	history := event.NewHistory(func() time.Time { return start }, nil)
+func TestLogCountsRetainedLabels(t *testing.T) {
+	history := statelog.New(func() time.Time { return start }, nil)
 	for i := range 600 {
 		source := alertWithValue(fmt.Sprint(strings.Repeat("x", 30_000), i))
 		a := alertWithValue("a")
-		history.Add(event.Change{Kind: event.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
+		history.Add(statelog.Change{Kind: statelog.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
 	}
 	if kept := count(history); kept > 500 {
 		t.Errorf("%d changes of 60 kB are kept, want at most 500", kept)
@@ -87,7 +87,7 @@ func TestHistoryCountsRetainedLabels(t *testing.T) {
 // A repeated post changes nothing, so it is not recorded.
 func TestAddPost(t *testing.T) {
 	now := start
-	history := event.NewHistory(func() time.Time { return now }, nil)
+	history := statelog.New(func() time.Time { return now }, nil)
 	store := alert.NewStore(alert.Options{})
 	post := func(from string, ends time.Duration) {
 		a := alertWithValue("a")
@@ -121,9 +121,9 @@ func TestAddPost(t *testing.T) {
 }
 
 func BenchmarkAdd(b *testing.B) {
-	history := event.NewHistory(time.Now, nil)
+	history := statelog.New(time.Now, nil)
 	a := alertWithValue("DiskFull")
 	for b.Loop() {
-		history.AddEnd(event.Resolved, start, &a)
+		history.AddEnd(statelog.Resolved, start, &a)
 	}
 }

@@ -1,4 +1,4 @@
-package event
+package statelog
 
 import (
 	"iter"
@@ -70,16 +70,16 @@ func (c *Change) size() int {
 	return 200 + len(c.By) + len(c.Group) + c.Labels.Size() + c.Source.Size()
 }
 
-// Limits of a History.
+// Limits of a Log.
 const (
-	// HistoryRetention is how long a change is kept.
-	HistoryRetention = 24 * time.Hour
-	maxBytes         = 16 << 20
+	// Retention is how long a change is kept.
+	Retention = 24 * time.Hour
+	maxBytes  = 16 << 20
 )
 
-// History holds the recent state changes of a node's alerts. It is safe for concurrent use, and a
-// nil History records nothing.
-type History struct {
+// Log holds the recent state changes of a node's alerts. It is safe for concurrent use, and a
+// nil Log records nothing.
+type Log struct {
 	now     func() time.Time
 	dropped prometheus.Counter
 
@@ -88,7 +88,7 @@ type History struct {
 	// only to copy the list.
 	chunks []chunk
 	bytes  int
-	// completeSince is the time from which the history is complete. lastPost and lastPostFrom
+	// completeSince is the time from which the log is complete. lastPost and lastPostFrom
 	// describe the latest post of alerts.
 	completeSince, lastPost time.Time
 	lastPostFrom            string
@@ -136,63 +136,63 @@ func (e *entry) change() Change {
 
 const chunkLength = 128
 
-// NewHistory returns an empty History. r may be nil.
-func NewHistory(now func() time.Time, r prometheus.Registerer) *History {
-	return &History{now: now, completeSince: now(), dropped: promauto.With(r).NewCounter(prometheus.CounterOpts{
+// New returns an empty Log. r may be nil.
+func New(now func() time.Time, r prometheus.Registerer) *Log {
+	return &Log{now: now, completeSince: now(), dropped: promauto.With(r).NewCounter(prometheus.CounterOpts{
 		Name: "tocsin_alert_changes_dropped_total",
 		Help: "State changes of alerts that this node dropped early because its history was full.",
 	})}
 }
 
 // Add records a change. It does no I/O.
-func (h *History) Add(c Change) {
-	if h == nil {
+func (l *Log) Add(c Change) {
+	if l == nil {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if n := len(h.chunks); n == 0 || len(h.chunks[n-1].changes) == chunkLength {
-		h.trim()
-		h.chunks = append(h.chunks, chunk{changes: make([]entry, 0, chunkLength)})
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n := len(l.chunks); n == 0 || len(l.chunks[n-1].changes) == chunkLength {
+		l.trim()
+		l.chunks = append(l.chunks, chunk{changes: make([]entry, 0, chunkLength)})
 	}
-	p, size := &h.chunks[len(h.chunks)-1], c.size()
+	p, size := &l.chunks[len(l.chunks)-1], c.size()
 	p.add(&c)
 	p.bytes += size
-	h.bytes += size
+	l.bytes += size
 }
 
-// trim drops the oldest chunks while they are too old or the history is too large. The caller must
-// hold h.mu.
-func (h *History) trim() {
-	cutoff := h.now().Add(-HistoryRetention)
-	for len(h.chunks) > 0 {
-		p := h.chunks[0]
+// trim drops the oldest chunks while they are too old or the log is too large. The caller must
+// hold l.mu.
+func (l *Log) trim() {
+	cutoff := l.now().Add(-Retention)
+	for len(l.chunks) > 0 {
+		p := l.chunks[0]
 		newest := alert.Time(p.changes[len(p.changes)-1].at)
-		if h.bytes <= maxBytes && newest.After(cutoff) {
+		if l.bytes <= maxBytes && newest.After(cutoff) {
 			return
 		}
 		if newest.After(cutoff) {
-			h.dropped.Add(float64(len(p.changes)))
+			l.dropped.Add(float64(len(p.changes)))
 		}
-		if newest.After(h.completeSince) {
-			h.completeSince = newest
+		if newest.After(l.completeSince) {
+			l.completeSince = newest
 		}
-		h.bytes -= p.bytes
-		h.chunks[0] = chunk{}
-		h.chunks = h.chunks[1:]
+		l.bytes -= p.bytes
+		l.chunks[0] = chunk{}
+		l.chunks = l.chunks[1:]
 	}
 }
 
 // All yields the changes of the last 24 hours, in the order in which they were added.
-func (h *History) All() iter.Seq[Change] {
+func (l *Log) All() iter.Seq[Change] {
 	return func(yield func(Change) bool) {
-		if h == nil {
+		if l == nil {
 			return
 		}
-		h.mu.Lock()
-		chunks := append([]chunk(nil), h.chunks...)
-		h.mu.Unlock()
-		cutoff := h.now().Add(-HistoryRetention)
+		l.mu.Lock()
+		chunks := append([]chunk(nil), l.chunks...)
+		l.mu.Unlock()
+		cutoff := l.now().Add(-Retention)
 		for _, p := range chunks {
 			for i := range p.changes {
 				if c := p.changes[i].change(); c.At.After(cutoff) && !yield(c) {
@@ -203,32 +203,32 @@ func (h *History) All() iter.Seq[Change] {
 	}
 }
 
-// Since returns the time from which the history is complete.
-func (h *History) Since() time.Time {
-	if h == nil {
+// Since returns the time from which the log is complete.
+func (l *Log) Since() time.Time {
+	if l == nil {
 		return time.Time{}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if cutoff := h.now().Add(-HistoryRetention); h.completeSince.Before(cutoff) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if cutoff := l.now().Add(-Retention); l.completeSince.Before(cutoff) {
 		return cutoff
 	}
-	return h.completeSince
+	return l.completeSince
 }
 
 // AddPost records the firing alerts that a post from the given address introduced. These are new
 // alerts, alerts that fire again, and alerts that so far had only been posted to other nodes.
-func (h *History) AddPost(from string, res *alert.PutResult) {
-	if h == nil {
+func (l *Log) AddPost(from string, res *alert.PutResult) {
+	if l == nil {
 		return
 	}
-	now := h.now()
-	h.mu.Lock()
-	h.lastPost, h.lastPostFrom = now, from
-	h.mu.Unlock()
+	now := l.now()
+	l.mu.Lock()
+	l.lastPost, l.lastPostFrom = now, from
+	l.mu.Unlock()
 	addReceived := func(a *alert.Alert) {
 		if !a.Resolved(now) {
-			h.Add(Change{Kind: Received, At: now, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels, By: from})
+			l.Add(Change{Kind: Received, At: now, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels, By: from})
 		}
 	}
 	for _, c := range res.Changes {
@@ -243,16 +243,16 @@ func (h *History) AddPost(from string, res *alert.PutResult) {
 
 // LastPost returns the time and the source address of the latest post to this node. The time is
 // zero if there was none since the start.
-func (h *History) LastPost() (at time.Time, from string) {
-	if h == nil {
+func (l *Log) LastPost() (at time.Time, from string) {
+	if l == nil {
 		return time.Time{}, ""
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.lastPost, h.lastPostFrom
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastPost, l.lastPostFrom
 }
 
 // AddEnd records that an alert ended. kind is Resolved or TimedOut.
-func (h *History) AddEnd(kind Kind, at time.Time, a *alert.Alert) {
-	h.Add(Change{Kind: kind, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
+func (l *Log) AddEnd(kind Kind, at time.Time, a *alert.Alert) {
+	l.Add(Change{Kind: kind, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
 }
