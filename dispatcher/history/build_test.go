@@ -230,6 +230,15 @@ func TestBuild(t *testing.T) {
 			p.first("chat", 5, a)
 			p.live("chat", a)
 		}, "chat 0-: notified@1 rerouted@5 notified@5"},
+		{"route edit after an alert has fired again", func(p *past) {
+			p.first("oncall", 1, a)
+			p.change(statelog.Resolved, 19, a)
+			p.changes = append(p.changes, statelog.Change{Kind: statelog.Received, At: at(20), StartsAt: at(20), Hash: a.Hash})
+			p.add("oncall", 25, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonRepeat, Firing: 1})
+			version(p, 2, 30)
+			p.first("chat", 30, again)
+			p.live("chat", again)
+		}, "chat 0-: notified@1 notified@25 rerouted@30 notified@30"},
 		{"route edit and rollback", func(p *past) {
 			p.first("oncall", 1, a)
 			version(p, 2, 5)

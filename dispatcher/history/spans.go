@@ -273,6 +273,12 @@ func (b *builder) addChanges() {
 					s.end, ends[s] = max(s.end, at), ends[s].Union(model.AlertSet{c.Hash})
 				}
 			}
+		case c.Kind == statelog.Received: // the alert fires again, so its earlier end does not end the span
+			for _, s := range unfinished[c.Hash] {
+				if model.MillisOf(c.StartsAt) <= s.lastDelivery() {
+					ends[s] = ends[s].Minus(model.AlertSet{c.Hash})
+				}
+			}
 		case c.Group != "":
 			g := b.group(c.Receiver, c.Group)
 			i := slices.IndexFunc(firing[c.Hash], func(a *mutedAlert) bool { return a.group == g })
