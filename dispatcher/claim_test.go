@@ -152,9 +152,17 @@ type laggingLedger struct {
 	behind atomic.Bool
 }
 
+func (l *laggingLedger) Entry(key model.DeliveryKey) (*model.Entry, bool) {
+	if l.behind.Load() {
+		return nil, false
+	}
+	return l.nodeLedger.Entry(key)
+}
+
 func (l *laggingLedger) Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error) {
 	g, err := l.nodeLedger.Claim(ctx, req)
 	if l.behind.Load() && err == nil {
+		<-ctx.Done()
 		return model.Grant{}, errBehind
 	}
 	return g, err
@@ -167,16 +175,17 @@ func (l *laggingLedger) Release(ctx context.Context, r model.Release) error {
 	return errBehind
 }
 
-// A node whose state lags does not treat that as a missing quorum. It releases the claim, and
-// another node sends.
+// A node whose state lags does not treat that as a missing quorum. It releases the claim after
+// two claim timeouts, and another node sends.
 func TestLaggingNodeReleasesItsClaim(t *testing.T) {
 	var first *laggingLedger
 	withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
 		first.behind.Store(true)
+		tc.setInTouch(true)
 		tc.fire("a")
-		tc.sleepUntil(50 * sec)
-		if got := tc.notifications(); len(got) != 1 || got[0].node != "n1" || got[0].at > 4*sec || got[0].degraded {
-			t.Errorf("notified %v, want one notification by n1 on a claim within 4s", got)
+		tc.sleepUntil(7500 * ms)
+		if got := tc.notifications(); len(got) != 1 || got[0].node != "n1" || got[0].degraded {
+			t.Errorf("notified %v, want one notification by n1 on a claim", got)
 		}
 		if tc.nodes[0].Degraded() || tc.ledger.stats().expiries != 0 {
 			t.Errorf("Degraded() = %v and %d claims expired, want false and 0", tc.nodes[0].Degraded(), tc.ledger.stats().expiries)

@@ -29,14 +29,13 @@ const checkInterval = time.Second
 // decision is the result of delivery.decide.
 type decision struct {
 	action action
-	// until is when actionWait ends at the latest.
+	// until is when actionWait ends at the latest, or when actionClaim stops waiting for a response.
 	until time.Time
 	// leftToPartner is set if the delivery waits for the partner cluster to send. Such a message
 	// does not count as pending.
 	leftToPartner bool
-	// probe is set if the claim tests whether the ledger responds again. afterOutage is set if the
-	// claim is attempted because the quorum has just returned.
-	probe, afterOutage bool
+	// partnerUntil is when the wait for the partner cluster ends, or zero.
+	partnerUntil time.Time
 
 	// These fields describe the message. If reason is ReasonNone, nothing is sent, but the ledger
 	// must record that muted alerts have resolved. exempt holds the resolved alerts that are
@@ -91,15 +90,13 @@ type deliveryState struct {
 }
 
 // observe updates the state for a message that is due, given its ledger entry.
-func (s *deliveryState) observe(v *view, e *model.Entry, hasQuorum bool, now time.Time) {
-	s.turn.observe(v.tick, e.Attempt, now)
-	s.backoff.observe(e.Rev, now)
-	if s.overlays.observe(e.Gen) {
+func (s *deliveryState) observe(v *view, e *model.Entry, m mode, now time.Time) {
+	if s.overlays.observe(e.Gen) || s.turn.failures != e.Attempt {
 		s.quorum.onProgress()
 	}
-	if !hasQuorum {
-		s.quorum.forgetTimeouts() // the loss has its own grace period
-	}
+	s.turn.observe(v.tick, e.Attempt, now)
+	s.backoff.observe(e.Rev, now)
+	s.quorum.observe(m)
 }
 
 // reset forgets the message that was due.
@@ -142,12 +139,12 @@ func (d *delivery) readLedger(v *view, dec *decision) {
 	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)
 }
 
-// sentDespite reports whether a node has sent in degraded mode although it knew of claim c. That
-// node's overlay already records which alerts the claim leaves in doubt, so the caller must not add
-// them again. A claim cannot end without a quorum, so adding them would put the alerts back in
-// doubt after every message.
+// sentDespite reports whether a node has sent without a claim although it knew of claim c, or had
+// requested it. That node's overlay already records which alerts the claim leaves in doubt, so the
+// caller must not add them again. A claim cannot end without a quorum, so adding them would put the
+// alerts back in doubt after every message.
 func sentDespite(overlays []model.Overlay, c *model.Claim) bool {
-	return slices.ContainsFunc(overlays, func(o model.Overlay) bool { return o.BaseRev >= c.Rev })
+	return slices.ContainsFunc(overlays, func(o model.Overlay) bool { return o.BaseRev >= c.Rev || o.Delivery.Token == c.Token })
 }
 
 // findMessage fills in the message of a decision, and reports whether one is due.

@@ -33,6 +33,9 @@ type Peers interface {
 	// Rank returns this node's rank, from 0, among the reachable nodes that may send for key, and
 	// the number of those nodes.
 	Rank(key model.DeliveryKey) (rank, nodes int)
+	// FallbackRank returns this node's rank for sending without a claim. It does not change when
+	// the quorum flaps.
+	FallbackRank(key model.DeliveryKey) int
 	// Quorum returns the current state of the quorum.
 	Quorum() model.Quorum
 }

@@ -114,7 +114,7 @@ func (d *delivery) postponeTimer(dec *decision) {
 	}
 	if turn.lostQuorum = turn.lostQuorum || dec.mode.degraded; turn.lostQuorum {
 		d.waitedUntil.Store(new(dec.now))
-		turn.tried = dec.action != actionWait && !dec.probe
+		turn.tried = dec.action != actionWait
 	}
 }
 

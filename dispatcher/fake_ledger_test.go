@@ -224,6 +224,7 @@ type nodeLedger struct {
 	rank, numNodes    int
 	reachable, voters int
 	quorumElsewhere   bool
+	inTouch           bool
 }
 
 func (s *nodeLedger) Entry(key model.DeliveryKey) (*model.Entry, bool) {
@@ -334,10 +335,27 @@ func (s *nodeLedger) Rank(model.DeliveryKey) (rank, nodes int) {
 	return s.rank, s.numNodes
 }
 
+func (s *nodeLedger) FallbackRank(key model.DeliveryKey) int {
+	rank, _ := s.Rank(key)
+	return rank
+}
+
 func (s *nodeLedger) Quorum() model.Quorum {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return model.Quorum{Held: s.lostAt.IsZero(), LostAt: model.At(s.lostAt), Reachable: s.reachable, Voters: s.voters, Elsewhere: s.quorumElsewhere}
+	return model.Quorum{
+		Held: s.lostAt.IsZero(), LostAt: model.At(s.lostAt), Reachable: s.reachable, Voters: s.voters,
+		Elsewhere: s.quorumElsewhere, InTouch: s.inTouch,
+	}
+}
+
+// setInTouch sets whether all nodes respond to each other's probes.
+func (tc *testCluster) setInTouch(inTouch bool) {
+	for _, n := range tc.nodes {
+		n.ledger.mu.Lock()
+		n.ledger.inTouch = inTouch
+		n.ledger.mu.Unlock()
+	}
 }
 
 // restoreQuorum restores the quorum.

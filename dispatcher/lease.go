@@ -83,12 +83,17 @@ func (l *lease) keepAlive(ctx context.Context, lastRenewal time.Time, abort cont
 		if time.Since(lastRenewal) < leaseRenewInterval || l.remaining() <= 0 {
 			continue
 		}
-		mono, wall := l.clocks()
-		lastRenewal = mono
-		renewCtx, cancel := context.WithTimeout(ctx, min(renewTimeout, l.remaining()))
-		if renew(renewCtx) == nil {
-			l.restart(mono, wall)
-		}
-		cancel()
+		lastRenewal = time.Now()
+		l.renew(ctx, min(renewTimeout, l.remaining()), renew)
+	}
+}
+
+// renew calls renew with the given timeout, and restarts the lease if it succeeds.
+func (l *lease) renew(ctx context.Context, timeout time.Duration, renew func(context.Context) error) {
+	mono, wall := l.clocks()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if renew(ctx) == nil {
+		l.restart(mono, wall)
 	}
 }

@@ -28,7 +28,6 @@ import (
 //     a record may have been lost before it reached the disk.
 type sendTracker struct {
 	opts   *Options
-	quorum *quorumState
 	outbox Outbox
 	// process is the random prefix of all tokens of this process.
 	process [8]byte
@@ -49,8 +48,8 @@ type trackedSend struct {
 }
 
 // newSendTracker returns a tracker with the sends that the previous process left in the outbox.
-func newSendTracker(opts *Options, quorum *quorumState) *sendTracker {
-	s := &sendTracker{opts: opts, quorum: quorum, outbox: opts.Outbox, keys: make(map[model.DeliveryKey][]*trackedSend)}
+func newSendTracker(opts *Options) *sendTracker {
+	s := &sendTracker{opts: opts, outbox: opts.Outbox, keys: make(map[model.DeliveryKey][]*trackedSend)}
 	// rand.Read never fails.
 	_, _ = rand.Read(s.process[:])
 	stored, err := s.outbox.Sends()
@@ -247,8 +246,8 @@ func (s *sendTracker) unused() []*trackedSend {
 	for e := range s.opts.Claims() {
 		c := e.Claim
 		// Read the ledger again after checking the tracker. A send may have ended since Claims
-		// returned, and its claim needs no release.
-		if c.Node != s.opts.Node || s.has(e.Key, c.Token) || !s.isLive(e.Key, c.Token) {
+		// returned, and its claim needs no release. A send without a claim will settle it.
+		if c.Node != s.opts.Node || s.has(e.Key, c.Token) || s.has(e.Key, model.Token{}) || !s.isLive(e.Key, c.Token) {
 			continue
 		}
 		r := &model.Release{Key: e.Key, Token: c.Token, Node: c.Node}
@@ -281,9 +280,7 @@ func (s *sendTracker) report(ctx context.Context, send *trackedSend) {
 	} else {
 		err = s.opts.Ledger.Release(ctx, *send.release)
 	}
-	if err == nil || s.opts.IsBehind(err) {
-		s.quorum.claimAnswered()
-	} else if s.shouldRetry(send, err) {
+	if err != nil && !s.opts.IsBehind(err) && s.shouldRetry(send, err) {
 		s.opts.Logger.Debug("Result of claim not acknowledged", "key", send.key.String(), "token", send.token, "err", err)
 		return
 	}

@@ -67,13 +67,13 @@ func TestSweepReleasesUnusedClaims(t *testing.T) {
 			ClusterID: func() model.ClusterID { return "c" }, Logger: slog.New(slog.DiscardHandler),
 		}
 		opts.setDefaults()
-		s := newSendTracker(opts, &quorumState{})
+		s := newSendTracker(opts)
 		go s.run(t.Context())
 
 		inUse := s.beginClaimed(model.DeliveryKey{Group: "in use"})
 		late := s.beginClaimed(model.DeliveryKey{Group: "late"})
 		s.end(late)
-		before := newSendTracker(opts, &quorumState{}).beginClaimed(model.DeliveryKey{Group: "before"})
+		before := newSendTracker(opts).beginClaimed(model.DeliveryKey{Group: "before"})
 		time.Sleep(time.Hour)
 		for _, u := range []*trackedSend{inUse, late, before} {
 			k.grant(u)

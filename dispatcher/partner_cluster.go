@@ -47,7 +47,7 @@ func (d *delivery) partnerSendsFirst() bool {
 }
 
 // partnerWait returns the time until which the delivery leaves its message to the partner, or the
-// zero time if it need not wait. It also postpones dec.mode.sendFrom, so that degraded nodes start
+// zero time if it need not wait. It also sets dec.partnerUntil, so that degraded nodes start
 // to take turns only after the wait for the partner.
 func (d *delivery) partnerWait(dec *decision) time.Time {
 	if !d.isShared() {
@@ -67,7 +67,7 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 	if !contacted {
 		until = later(until, lastContact.Add(partnerTimeout))
 	}
-	dec.mode.sendFrom = later(dec.mode.sendFrom, until)
+	dec.partnerUntil = until
 	if !until.After(dec.now) {
 		return time.Time{}
 	}

@@ -98,11 +98,10 @@ func (d *delivery) decide(v *view, now time.Time) decision {
 		return dec.waitUntil(now.Add(forever)) // the rate limiter wakes the delivery
 	}
 	dec.attempted = dec.entry.Claim != nil || v.isRetried(&dec.entry)
-	dec.state.observe(v, &dec.entry, d.opts.Peers.Quorum().Held, now)
+	dec.state.observe(v, &dec.entry, dec.mode, now)
 	if until := d.liveClaimWait(&dec); until.After(now) {
 		return dec.waitUntil(until)
 	}
-	dec.mode = dec.state.quorum.adjustMode(dec.mode, now)
 	if until := d.partnerWait(&dec); until.After(now) {
 		dec.leftToPartner = true
 		return dec.waitUntil(until)
@@ -171,13 +170,13 @@ func (d *delivery) act(v *view, dec *decision) {
 // sendClaimed claims the right to send, sends while the lease lasts, and reports the result to
 // the ledger. sendDegraded is its counterpart without a quorum.
 func (d *delivery) sendClaimed(v *view, dec *decision) {
-	send := d.beginClaim(dec)
+	send := d.beginClaim()
 	if send == nil {
 		return
 	}
 	defer d.dispatcher.sends.end(send)
 	lease := newLease(d.opts.Now)
-	if !d.claim(dec, send.token) || !d.verifyClaim(dec, send.token) {
+	if !d.claim(dec, send.token) || !d.verifyClaim(dec, send.token, lease) {
 		return
 	}
 

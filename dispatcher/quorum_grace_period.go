@@ -23,13 +23,9 @@ type quorumState struct {
 	// lostAt is the monotonic time at which the quorum was lost, or zero while it is held.
 	// heldSince is when it was last regained, or zero while it is lost.
 	lostAt, heldSince time.Time
-	// unansweredSince is when claims started to time out, whether or not a leader was known. Any
-	// response resets it. lastProbe is when a probe last started or a claim last timed out.
-	// lastTimeout and lastResponse are the times of the last timeout and the last response.
-	unansweredSince, lastProbe, lastTimeout, lastResponse time.Time
-	// interruptedSince is the start of the first claim that a quorum loss interrupted. Any response
-	// resets it. lastInterruption is the time of the last loss that interrupted a claim.
-	interruptedSince, lastInterruption time.Time
+	// lastSlow is when Raft was last found to be slow. lastBypass is when a message was last sent
+	// without a claim despite a quorum.
+	lastSlow, lastBypass time.Time
 	// lastIsolated is the last time at which this node could reach no other voter.
 	lastIsolated time.Time
 	// sendingSince is the wall-clock time at which this node started to send without a quorum, or
@@ -39,15 +35,14 @@ type quorumState struct {
 
 // mode describes how notifications are sent at one moment.
 type mode struct {
-	// degraded is set if there is no quorum. Notifications are then sent without claims, starting
-	// at sendFrom.
+	// degraded is set if there is no quorum, and lostAt is when it was lost.
 	degraded bool
-	sendFrom time.Time
-	// gracePeriod is the longest time that a delivery waits for the quorum.
+	lostAt   time.Time
+	// gracePeriod is how long a message waits for the ledger.
 	gracePeriod time.Duration
-	// quorumReturned is set if the node is still degraded, but the quorum is back and no claim has
-	// timed out since it returned.
-	quorumReturned bool
+	// inTouch is model.Quorum.InTouch. slow is set if, within the last grace period, a claim got no
+	// response despite a quorum, or the quorum was missing although all nodes responded.
+	inTouch, slow bool
 	// stable is set if the quorum has been held for at least claimTimeout, so that claims can be
 	// expected to get a response.
 	stable bool
@@ -64,28 +59,15 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 	defer s.mu.Unlock()
 	s.update(q, now)
 	m := mode{
-		peersSend:   !q.Held && q.Elsewhere,
-		gracePeriod: s.gracePeriod(q), isolated: !s.lastIsolated.IsZero() && now.Sub(s.lastIsolated) < isolationTTL,
-		stable: !s.heldSince.IsZero() && now.Sub(s.heldSince) >= claimTimeout,
+		degraded: !q.Held, lostAt: s.lostAt, gracePeriod: s.gracePeriod(q), peersSend: !q.Held && q.Elsewhere, inTouch: q.InTouch,
+		stable:   q.Held && now.Sub(s.heldSince) >= claimTimeout,
+		isolated: now.Sub(s.lastIsolated) < isolationTTL,
 	}
-	since := s.lostAt
-	if since.IsZero() || !s.sendingSince.IsZero() && !s.unansweredSince.IsZero() && s.unansweredSince.Before(since) {
-		since = s.unansweredSince
-	}
-	if since.IsZero() {
-		if m.stable || !s.lastResponse.Before(s.heldSince) {
-			s.setSending(false, q)
-		}
-		return m
-	}
-	m.stable = false
-	m.sendFrom = since.Add(m.gracePeriod)
-	if s.lostAt.IsZero() && now.Before(m.sendFrom) {
-		// The leader has not responded yet. Keep claiming during the grace period.
-		return m
-	}
-	m.degraded, m.quorumReturned = true, q.Held && s.lastTimeout.Before(s.heldSince)
-	if !now.Before(m.sendFrom) {
+	m.slow = now.Sub(s.lastSlow) < m.gracePeriod
+	switch {
+	case q.Held && now.Sub(s.lastBypass) >= m.gracePeriod:
+		s.setSending(false, q)
+	case m.degraded && now.Sub(s.lostAt) >= m.gracePeriod:
 		s.setSending(true, q)
 	}
 	return m
@@ -115,11 +97,13 @@ const isolationTTL = 15 * time.Second
 
 // update records whether there is a quorum. Each loss gets its own grace period, because peers may
 // have sent while the quorum was back. That holds even if the quorum came and went between two
-// calls. Claim timeouts are forgotten once the quorum has been back for claimTimeout; otherwise a
-// node with nothing to claim would stay degraded.
+// calls.
 func (s *quorumState) update(q model.Quorum, now time.Time) {
 	if !q.Held {
 		s.heldSince = time.Time{}
+		if q.InTouch {
+			s.lastSlow = now // only slow disks cost the quorum on a sound network
+		}
 		if at := now.Add(-s.age(q.LostAt.Time)); s.lostAt.IsZero() || at.Sub(s.lostAt) > sameLossTolerance {
 			s.lostAt = at
 		}
@@ -137,10 +121,6 @@ func (s *quorumState) update(q model.Quorum, now time.Time) {
 	s.lostAt = time.Time{}
 	if s.heldSince.IsZero() {
 		s.heldSince = now
-	}
-	if s.lastTimeout.Before(s.heldSince) && now.Sub(s.heldSince) >= claimTimeout {
-		// The claims timed out because of the loss, which is over.
-		s.unansweredSince, s.interruptedSince = time.Time{}, time.Time{}
 	}
 }
 
@@ -161,13 +141,16 @@ func (s *quorumState) setSending(degraded bool, q model.Quorum) {
 	if degraded == !s.sendingSince.IsZero() {
 		return
 	}
-	if degraded {
-		s.sendingSince = s.now()
-		s.logger.Warn("No quorum; sending notifications without claims, duplicates are possible",
-			"reachable", q.Reachable, "voters", q.Voters, "quorum_held", q.Held)
-	} else {
+	if !degraded {
 		s.logger.Info("Quorum restored; claiming notifications again", "after", s.now().Sub(s.sendingSince))
 		s.sendingSince = time.Time{}
+		return
+	}
+	s.sendingSince = s.now()
+	if q.Held {
+		s.logger.Warn("Raft responds too slowly; sending notifications without claims, duplicates are possible; check the disks")
+	} else {
+		s.logger.Warn("No quorum; sending notifications without claims, duplicates are possible", "reachable", q.Reachable, "voters", q.Voters)
 	}
 }
 
@@ -175,6 +158,9 @@ func (s *quorumState) setSending(degraded bool, q model.Quorum) {
 func (s *quorumState) markDegradedSend(q model.Quorum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if q.Held {
+		s.lastBypass = time.Now()
+	}
 	s.setSending(true, q)
 }
 
@@ -186,68 +172,9 @@ func (s *quorumState) degradedSince() time.Time {
 	return s.sendingSince
 }
 
-// claimTimedOut records that a claim got no response in time.
-func (s *quorumState) claimTimedOut(proposedAt time.Time) {
+// markSlow records that a claim got no response despite a quorum.
+func (s *quorumState) markSlow() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.recordTimeout(proposedAt)
-}
-
-// claimInterrupted records that a claim got no response because the quorum was lost. A single loss
-// interrupts all claims in flight, and says nothing about later claims. But if a second loss comes
-// before any response, claims are evidently not getting through, so they count as timed out.
-func (s *quorumState) claimInterrupted(proposedAt time.Time, q model.Quorum) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := time.Now()
-	loss := now.Add(-s.age(q.LostAt.Time))
-	isNewLoss, isLongAfter := loss.Sub(s.lastInterruption) > sameLossTolerance, loss.Sub(s.lastInterruption) > s.gracePeriod(q)
-	s.lastInterruption = loss
-	switch {
-	case !s.unansweredSince.IsZero():
-		s.recordTimeout(proposedAt)
-	case s.interruptedSince.IsZero() || isLongAfter:
-		s.interruptedSince, s.lastTimeout = proposedAt, now
-	case isNewLoss:
-		s.recordTimeout(s.interruptedSince)
-	}
-}
-
-// recordTimeout records that claims have timed out since the given time. The caller must hold s.mu.
-func (s *quorumState) recordTimeout(since time.Time) {
-	if s.unansweredSince.IsZero() {
-		s.unansweredSince = since
-	}
-	s.lastProbe = time.Now()
-	s.lastTimeout = s.lastProbe
-}
-
-// claimAnswered records that the ledger has responded.
-func (s *quorumState) claimAnswered() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unansweredSince, s.interruptedSince, s.lastResponse = time.Time{}, time.Time{}, time.Now()
-}
-
-// mayProbe reports whether a probe is due. While claims time out, one claim per claimTimeout is
-// still tried, to find out when the ledger responds again.
-func (s *quorumState) mayProbe(now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.isProbeDue(now)
-}
-
-// startProbe is like mayProbe, but returns true for only one caller, which must then claim.
-func (s *quorumState) startProbe(now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.isProbeDue(now) {
-		return false
-	}
-	s.lastProbe = now
-	return true
-}
-
-func (s *quorumState) isProbeDue(now time.Time) bool {
-	return s.lostAt.IsZero() && !s.unansweredSince.IsZero() && now.Sub(s.lastProbe) >= claimTimeout
+	s.lastSlow = time.Now()
 }

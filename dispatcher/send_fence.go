@@ -37,12 +37,16 @@ func (d *delivery) claimFence(l *lease, token model.Token) *fence {
 		if l.remaining() <= 0 {
 			return errLeaseExpired
 		}
-		e, ok := d.opts.Ledger.Entry(d.key)
-		if !ok || e.Claim == nil || e.Claim.Token != token || e.Rev != e.Claim.Rev {
+		if e, ok := d.opts.Ledger.Entry(d.key); !ok || !isOnlyGranted(e, token) {
 			return errSuperseded
 		}
 		return nil
 	}}
+}
+
+// isOnlyGranted reports whether the last change of e is the grant of a claim with this token.
+func isOnlyGranted(e *model.Entry, token model.Token) bool {
+	return e.Claim != nil && e.Claim.Token == token && e.Rev == e.Claim.Rev
 }
 
 // degradedFence returns the fence for a message that is sent without a claim. It closes if the
@@ -50,12 +54,12 @@ func (d *delivery) claimFence(l *lease, token model.Token) *fence {
 // quorum again.
 func (d *delivery) degradedFence(l *lease, dec *decision) *fence {
 	rev, peerMarks := dec.entry.Rev, d.peerMarks(dec.marks)
-	skipsClaim := d.state.quorum.skipsClaim()
+	skipsClaim, unanswered := d.state.quorum.skipsClaim(), d.state.quorum.unanswered
 	return &fence{validate: func() error {
 		if l.remaining() <= 0 {
 			return errLeaseExpired
 		}
-		if e, ok := d.opts.Ledger.Entry(d.key); ok && e.Rev != rev {
+		if e, ok := d.opts.Ledger.Entry(d.key); ok && e.Rev != rev && !isOnlyGranted(e, unanswered) {
 			return errSuperseded
 		}
 		if !slices.Equal(peerMarks, d.peerMarks(marksOf(d.opts.Overlay.Overlays(d.key)))) {

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"cmp"
 	"time"
 
 	"tocsin/fsm/model"
@@ -83,45 +84,68 @@ func (d *delivery) liveClaimWait(dec *decision) time.Time {
 
 // takeTurn sets the action of a decision, once nothing but this node's turn can delay the message.
 func (d *delivery) takeTurn(dec *decision) {
-	turn := &dec.state.turn
-	if !dec.mode.degraded {
+	turn, w := &dec.state.turn, &dec.state.quorum
+	dec.action, dec.until = actionWait, dec.now.Add(checkInterval)
+	if dec.mode.peersSend {
+		return
+	}
+	if !dec.mode.degraded && !w.skipsClaim() {
 		turn.degraded = degradedTurn{}
-		rank, nodes := d.opts.Peers.Rank(d.key)
-		dec.action = actionClaim
-		if at := turn.claimAt(rank, nodes, dec.unmerged, dec.now); at.After(dec.now) {
-			dec.action, dec.until = actionWait, at
+	}
+	fallbackRank := d.opts.Peers.FallbackRank(d.key)
+	bypassAt := d.bypassAt(dec, fallbackRank)
+	if dec.mode.degraded || w.skipsClaim() {
+		if !bypassAt.After(dec.now) {
+			dec.action = actionSendDegraded
+			return
 		}
+		dec.until = earlier(dec.until, bypassAt)
+	}
+	if dec.mode.degraded || w.rejected {
+		turn.unmergedSince = time.Time{}
 		return
 	}
 
-	turn.unmergedSince = time.Time{}
-	switch {
-	case dec.mode.quorumReturned && !dec.state.quorum.failedAfterOutage:
-		// Claim, because ranks are unreliable right after the quorum returns. Until gossip has
-		// caught up, each node considers its peers ineligible and ranks itself first, so all of
-		// them would send at once.
-		dec.action, dec.afterOutage = actionClaim, true
-	case d.dispatcher.quorum.mayProbe(dec.now):
-		dec.action, dec.probe = actionClaim, true
-	default:
-		// Start the turns after the waits that all nodes share. Otherwise those waits would use up
-		// part of the first rank's turn.
-		turnsStart := later(later(turn.dueSince, dec.mode.sendFrom), turn.claimEnd)
-		rank, _ := d.opts.Peers.Rank(d.key)
-		dec.action = actionSendDegraded
-		if at := turn.degraded.startsAt(rank, turnsStart, dec.now, d.opts.PeerTimeout); at.After(dec.now) {
-			dec.action, dec.until = actionWait, earlier(at, dec.now.Add(checkInterval))
-		}
+	rank, nodes := d.opts.Peers.Rank(d.key)
+	if nodes > 0 { // after each failure, the next rank goes first
+		rank = ((rank-int(turn.failures%uint32(nodes)))%nodes + nodes) % nodes
 	}
+	offset := time.Duration(rank) * turnInterval
+	if dec.mode.slow && dec.mode.inTouch && turn.failures == 0 {
+		// The first node may be sending without a claim, so a claim would not exclude it.
+		offset = time.Duration(fallbackRank) * d.opts.PeerTimeout
+	}
+	if at := turn.claimAt(offset, dec.unmerged, dec.now); at.After(dec.now) {
+		dec.until = earlier(dec.until, at)
+		return
+	}
+	dec.action, dec.until = actionClaim, bypassAt
 }
 
-// claimAt returns when the node with this rank may claim (I12). After each failure, the next rank
-// goes first.
-func (t *turnState) claimAt(rank, nodes int, unmerged bool, now time.Time) time.Time {
-	if nodes > 0 {
-		rank = ((rank-int(t.failures%uint32(nodes)))%nodes + nodes) % nodes
+// bypassAt returns when this node sends the message without a claim, unless the ledger responds.
+func (d *delivery) bypassAt(dec *decision, rank int) time.Time {
+	turn, w := &dec.state.turn, &dec.state.quorum
+	since := cmp.Or(w.since, dec.now)
+	deadline := since.Add(dec.mode.gracePeriod)
+	isNews := dec.reason == model.ReasonFirst || dec.reason == model.ReasonNewAlerts || dec.reminds
+	switch {
+	case w.rejected:
+		deadline = since
+	case rank > 0 || !isNews || !dec.mode.inTouch:
+	case dec.mode.slow: // the time spent behind other messages' claims counts too
+		deadline = earlier(deadline, turn.dueSince.Add(claimTimeout))
+	default:
+		deadline = earlier(deadline, later(since, turn.dueSince).Add(claimTimeout))
 	}
-	at := t.turnsStart.Add(time.Duration(rank) * turnInterval)
+	// Start the turns after the waits that all nodes share. Otherwise those waits would use up part
+	// of the first rank's turn.
+	start := later(later(turn.dueSince, deadline), later(turn.claimEnd, dec.partnerUntil))
+	return turn.degraded.startsAt(rank, start, dec.now, d.opts.PeerTimeout)
+}
+
+// claimAt returns when a node may claim whose turn begins at the given offset (I12).
+func (t *turnState) claimAt(offset time.Duration, unmerged bool, now time.Time) time.Time {
+	at := t.turnsStart.Add(offset)
 	if !unmerged {
 		t.unmergedSince = time.Time{}
 		return at

@@ -14,8 +14,9 @@ import (
 const (
 	mergeInterval = 5 * time.Second
 	mergeTimeout  = 10 * time.Second
-	// maxMerge and maxMergeBytes limit one proposal.
-	maxMerge      = 64
+	// maxMerge and maxMergeBytes limit one proposal. They are large because a proposal takes seconds
+	// on slow disks, and gossip alone needs minutes to spread a burst of overlays.
+	maxMerge      = 1024
 	maxMergeBytes = 512 << 10
 	// orphanAge is how long the leader waits for a node to merge its own overlay. After that, the
 	// leader merges the overlay, because the node may never return.

@@ -69,6 +69,7 @@ func (ps *Peers) Meta() gossip.Meta {
 		gossip.FlagDraining:      ps.local.draining,
 		gossip.FlagStorageFailed: storageErr != nil,
 		gossip.FlagSilent:        !ps.local.sending || ps.behind.Load(),
+		gossip.FlagBehind:        ps.local.sending && ps.behind.Load() && ps.caughtUp.Load(),
 	} {
 		if set {
 			m.Flags |= flag

@@ -53,6 +53,8 @@ type Peers struct {
 	split        splitDetector
 	supersededBy atomic.Pointer[sighting] // the node that revealed a newer incarnation
 	ranks        atomic.Pointer[candidates]
+	fallback     atomic.Pointer[candidates]
+	caughtUp     atomic.Bool // set once this process has caught up with a leader
 	clockSettled chan struct{}
 	behind       atomic.Bool   // set if this node has regained the quorum but has not caught up yet
 	regained     chan struct{} // signaled when the quorum is regained

@@ -37,6 +37,10 @@ const (
 	// lostPingsBeforeGone is the number of gossip pings that must be lost before a node counts as
 	// dead.
 	lostPingsBeforeGone = 3
+	// A node is steady once it has responded for steadyAfter, with no failed probe and no gap of
+	// more than maxProbeGap.
+	steadyAfter = 3 * probeInterval
+	maxProbeGap = probeInterval + 500*time.Millisecond
 )
 
 // probes holds the latest probe result for each other node.
@@ -52,8 +56,10 @@ type probe struct {
 	meta        gossip.Meta
 	reaches     []model.NodeID // the nodes that the probed node reaches with its own probes
 	respondedAt time.Time      // zero if it has never responded
-	// applied is the applied index that the node reported, or 0.
-	applied uint64
+	// steadySince is the first response after the last failed probe or gap, or zero.
+	steadySince time.Time
+	// applied and muteIndex are the log indexes that the node reported, or 0.
+	applied, muteIndex uint64
 	// followers lists the voters that follow the node, if it is the leader.
 	followers []model.NodeID
 	goneSince time.Time // when the node began to refuse connections and ignore pings, or zero
@@ -77,8 +83,25 @@ func (p *probes) recordResponse(id model.NodeID, resp probeResponse) (changed bo
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old, now := p.byID[id], time.Now()
-	p.byID[id] = probe{meta: resp.meta, reaches: resp.Reaches, respondedAt: now, applied: resp.Applied, followers: resp.Followers}
+	steadySince := old.steadySince
+	if steadySince.IsZero() || now.Sub(old.respondedAt) > maxProbeGap {
+		steadySince = now
+	}
+	p.byID[id] = probe{
+		meta: resp.meta, reaches: resp.Reaches, followers: resp.Followers, applied: resp.Applied, muteIndex: resp.MuteIndex,
+		respondedAt: now, steadySince: steadySince,
+	}
 	return old.meta != resp.meta || !old.goneSince.IsZero() || now.Sub(old.respondedAt) > ProbeTTL
+}
+
+// recordFailure records that a probe of a node got no response.
+func (p *probes) recordFailure(id model.NodeID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if v, ok := p.byID[id]; ok {
+		v.steadySince = time.Time{}
+		p.byID[id] = v
+	}
 }
 
 // recordGone marks a node as dead.
@@ -123,6 +146,11 @@ func (p *probes) get(id model.NodeID) (probe, bool) {
 
 // isAlive reports whether the node responded recently and has not been found dead since.
 func (p probe) isAlive() bool { return p.goneSince.IsZero() && time.Since(p.respondedAt) < ProbeTTL }
+
+// isSteady reports whether the node has responded to every recent probe.
+func (p probe) isSteady() bool {
+	return !p.steadySince.IsZero() && time.Since(p.steadySince) >= steadyAfter && time.Since(p.respondedAt) <= maxProbeGap
+}
 
 // apply corrects gossip's view of a member with the probe result.
 func (p probe) apply(m gossip.Member) gossip.Member {
@@ -248,6 +276,9 @@ func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string)
 		sent := ps.opts.Clock.Elapsed()
 		resp, err := ps.sendProbe(ctx, address)
 		took := ps.opts.Clock.Elapsed() - sent
+		if err != nil {
+			ps.probes.recordFailure(id)
+		}
 		var refusal *transport.RemoteError
 		switch {
 		case err == nil:
@@ -300,6 +331,9 @@ type probeResponse struct {
 	Reaches []model.NodeID `json:"sees,omitempty"`
 	// Applied is the index of the last log entry that changed the node's state.
 	Applied uint64 `json:"applied,omitempty"`
+	// MuteIndex is the index of the last log entry that may have changed the node's silences or
+	// acknowledgements.
+	MuteIndex uint64 `json:"mute_index,omitempty"`
 	// Followers lists the voters that follow the node, if it is the leader.
 	Followers []model.NodeID `json:"follow,omitempty"`
 
@@ -327,9 +361,10 @@ func (ps *Peers) HandleProbe() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	view := ps.opts.Machine.View()
 	return json.Marshal(probeResponse{
 		Clock: ps.opts.Clock.Report(), Meta: meta, Reaches: ps.probes.recentResponders(),
-		Applied: ps.opts.Machine.View().Index(), Followers: ps.localFollowers(),
+		Applied: view.Index(), MuteIndex: max(view.SilenceRev(), view.RecordRev()), Followers: ps.localFollowers(),
 	})
 }
 

@@ -18,7 +18,7 @@ func (ps *Peers) Quorum() model.Quorum {
 		return last.quorum
 	}
 	ps.refreshQuorum()
-	q := model.Quorum{Held: ps.opts.Raft.HasQuorum()}
+	q := model.Quorum{Held: ps.opts.Raft.HasQuorum(), InTouch: ps.inTouch()}
 	if lostFor := ps.opts.Raft.WithoutQuorumFor(); !q.Held {
 		// Derive the time from a duration, because the wall clock may have been set or corrected
 		// since the quorum was lost.
@@ -88,6 +88,20 @@ func (ps *Peers) lastContact(m gossip.Member) time.Time {
 		at = s.respondedAt
 	}
 	return at
+}
+
+// inTouch implements model.Quorum.InTouch.
+func (ps *Peers) inTouch() bool {
+	if !ps.caughtUp.Load() {
+		return false
+	}
+	applied := ps.opts.Machine.View().Index()
+	for _, id := range ps.opts.Raft.Voters() {
+		if p, _ := ps.probes.get(id); id != ps.self && (!p.isSteady() || p.muteIndex > applied) {
+			return false
+		}
+	}
+	return true
 }
 
 // heldQuorum caches a result of Quorum while the quorum is held.
@@ -219,7 +233,9 @@ func (ps *Peers) runCatchUp(ctx context.Context) {
 				return
 			}
 		}
-		ps.behind.Store(false)
+		if ps.behind.Swap(false) {
+			ps.caughtUp.Store(true)
+		}
 		ps.opts.Changed()
 		ps.PublishMeta()
 		ps.refreshRanks()

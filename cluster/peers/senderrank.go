@@ -31,7 +31,18 @@ type candidates struct {
 //
 // In both cases, a node that is not a sender ranks last.
 func (ps *Peers) Rank(key model.DeliveryKey) (rank, total int) {
-	c := ps.ranks.Load()
+	return ps.rankIn(ps.ranks.Load(), key)
+}
+
+// FallbackRank returns this node's position in the order for sending without a claim. Unlike Rank,
+// it counts nodes that have just lost or regained the quorum. So nodes agree on it even if they
+// disagree about the quorum, as they do on slow disks and while a partition heals.
+func (ps *Peers) FallbackRank(key model.DeliveryKey) int {
+	rank, _ := ps.rankIn(ps.fallback.Load(), key)
+	return rank
+}
+
+func (ps *Peers) rankIn(c *candidates, key model.DeliveryKey) (rank, total int) {
 	if len(c.senders) <= 1 && c.includesSelf {
 		return c.rankOffset, c.rankOffset + 1
 	}
@@ -77,11 +88,15 @@ func weight(id model.NodeID, key model.DeliveryKey) uint64 {
 
 func (ps *Peers) refreshRanks() {
 	next := &candidates{voters: ps.opts.Raft.Voters()}
-	alive := ps.aliveSenders()
+	fallback, alive := next, ps.aliveSenders()
 	if ps.opts.Raft.HasQuorum() {
 		voters := slices.DeleteFunc(slices.Clone(alive), func(m gossip.Meta) bool {
 			return !slices.Contains(next.voters, m.ID)
 		})
+		working := slices.DeleteFunc(slices.Clone(voters), func(m gossip.Meta) bool { return m.Has(gossip.FlagStorageFailed) })
+		fallback = &candidates{senders: ids(working)}
+		fallback.includesSelf = slices.Contains(fallback.senders, ps.self)
+		voters = slices.DeleteFunc(voters, func(m gossip.Meta) bool { return m.Has(gossip.FlagSilent) })
 		current := currentRev(ps.opts.Machine)
 		next.senders = ids(slices.DeleteFunc(slices.Clone(voters), func(m gossip.Meta) bool {
 			return m.ConfigRev != current || m.Flags&(gossip.FlagStorageFailed|gossip.FlagDegraded) != 0
@@ -102,6 +117,7 @@ func (ps *Peers) refreshRanks() {
 	}
 	next.includesSelf = slices.Contains(next.senders, ps.self)
 	ps.ranks.Store(next)
+	ps.fallback.Store(fallback)
 }
 
 // aliveSenders returns the metadata of the live nodes that may send. It leaves out nodes that are
@@ -120,7 +136,9 @@ func (ps *Peers) aliveSenders() []gossip.Meta {
 	return out
 }
 
-func maySend(m gossip.Meta) bool { return m.Flags&(gossip.FlagDraining|gossip.FlagSilent) == 0 }
+func maySend(m gossip.Meta) bool {
+	return !m.Has(gossip.FlagDraining) && (!m.Has(gossip.FlagSilent) || m.Has(gossip.FlagBehind))
+}
 
 func ids(metas []gossip.Meta) []model.NodeID {
 	out := make([]model.NodeID, len(metas))

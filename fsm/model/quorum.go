@@ -14,6 +14,11 @@ type Quorum struct {
 	// is the total.
 	Reachable int `json:"reachable"`
 	Voters    int `json:"voters"`
+	// InTouch is set if the network is evidently sound: every other voter has responded to all
+	// probes of the last six seconds, and this node has applied the silences and acknowledgements
+	// that they had at the last probe. It is never set before this process has caught up with a
+	// leader.
+	InTouch bool `json:"-"`
 	// Elsewhere is set if other nodes have a quorum: a majority of the voters, not counting this
 	// node, is reachable and reports having a leader. A node that has not joined yet may know no
 	// voters. For such a node, one member's report is enough.

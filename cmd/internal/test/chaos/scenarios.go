@@ -104,8 +104,23 @@ func crashScenarios() []Scenario {
 	return []Scenario{
 		killed("node 1 killed", pickNode(0), 3), killed("node 2 killed", pickNode(1), 3), killed("node 3 killed", pickNode(2), 3),
 		killed("follower killed (the first-ranked sender of some groups)", pickFollower, 1.5),
-		leader, killedWhileSending(), all, rollingRestart(),
+		leader, killedWhileSending(), twoDead(), all, rollingRestart(),
 		{Name: "all restarted at once", Plan: longPlan, Steps: []Step{{faultStart, "restart all", restartAll}}, Want: noAnomalies(15)},
+	}
+}
+
+// twoDead returns a scenario in which the machines of the leader and a follower fail. Unlike a killed
+// process, a dead machine does not refuse connections.
+func twoDead() Scenario {
+	dead := func(tb *Testbed) []*Node { return []*Node{tb.Victim, tb.OtherNodes(tb.Victim)[0]} }
+	return Scenario{
+		Name: "two nodes dead", Plan: longPlan, Arrange: pickLeader, Want: noAnomalies(20),
+		Steps: []Step{
+			isolateAll(faultStart),
+			{faultStart, "kill two", func(_ context.Context, tb *Testbed) error { return forEachNode(dead(tb), (*Node).Kill) }},
+			heal(faultEnd),
+			{faultEnd, "start again", func(_ context.Context, tb *Testbed) error { return forEachNode(dead(tb), (*Node).Start) }},
+		},
 	}
 }
 

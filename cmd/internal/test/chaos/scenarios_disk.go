@@ -5,6 +5,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"fmt"
 	"syscall"
 	"time"
 
@@ -98,6 +99,9 @@ func (tb *Testbed) restoreSyncs() (err error) {
 	return err
 }
 
+// maxSlowDiskDelay is how many seconds slow disks may add to a first notification outside a burst.
+const maxSlowDiskDelay = 7.5
+
 // slowDiskScenarios returns the scenarios that delay syncs. A write to the Raft log takes two
 // syncs, during which a follower does not respond to heartbeats. The leader's lease lasts a second,
 // so the leader loses its quorum if a sync takes more than half a second on both followers.
@@ -112,15 +116,22 @@ func slowDiskScenarios() []Scenario {
 			{faultEnd, "fast syncs", func(_ context.Context, tb *Testbed) error { return tb.restoreSyncs() }},
 		}}
 	}
-	// If claims take longer than their timeout, nodes send without a claim after the grace period
-	// (I10). A claim that is granted too late can delay the notification further, because it may
-	// have to expire first (I12).
-	degraded := Want{PerState: 2, First: firstWithin(baseDelay + 17.5 + 12)}
+	// While all nodes respond, the first node bypasses a slow ledger (I10).
+	bypassed := Want{Duplicates: 1, First: firstWithin(baseDelay + maxSlowDiskDelay)}
+	burst := slow("burst of 1,000 groups, slow fsync (1 s) of the leader", time.Second, pickLeader, victim, Want{Duplicates: 10})
+	burst.Workload = func(p Plan) Workload {
+		w := p.Workload()
+		for i := range 1000 {
+			w.add(fmt.Sprintf("burst%03d", i), i%sourceCount, Span{faultStart + 2, forever}, false, forever)
+		}
+		return w
+	}
 	return []Scenario{
-		slow("slow fsync (1 s) of the follower", time.Second, pickFollower, victim, noAnomalies(baseDelay+12)),
-		slow("slow fsync (1 s) of the leader", time.Second, pickLeader, victim, degraded),
+		slow("slow fsync (1 s) of the follower", time.Second, pickFollower, victim, noAnomalies(baseDelay+maxSlowDiskDelay)),
+		slow("slow fsync (1 s) of the leader", time.Second, pickLeader, victim, bypassed),
 		slow("slow fsync (0.1 s) of all nodes", 100*time.Millisecond, nil, all, noAnomalies(baseDelay+12)),
-		slow("slow fsync (0.45 s) of all nodes", 450*time.Millisecond, nil, all, degraded),
-		slow("slow fsync (1 s) of all nodes", time.Second, nil, all, degraded),
+		slow("slow fsync (0.45 s) of all nodes", 450*time.Millisecond, nil, all, bypassed),
+		slow("slow fsync (1 s) of all nodes", time.Second, nil, all, bypassed),
+		burst,
 	}
 }
