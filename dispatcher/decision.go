@@ -5,26 +5,24 @@ import (
 	"time"
 
 	"tocsin/dispatcher/due"
+	"tocsin/dispatcher/turn"
 	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
 
 // action is what a delivery does next.
-type action uint8
+type action turn.Action
 
 const (
-	// actionConclude ends the work on a view, because the receiver is up to date.
-	actionConclude action = iota
 	// actionWait waits for a timeout, a new view or a change of the ledger entry.
-	actionWait
+	actionWait = action(turn.Wait)
 	// actionClaim claims the right to send, and sends if it is granted.
-	actionClaim
+	actionClaim = action(turn.Claim)
 	// actionSendDegraded sends without a claim.
-	actionSendDegraded
+	actionSendDegraded = action(turn.SendWithoutClaim)
+	// actionConclude ends the work on a view, because the receiver is up to date.
+	actionConclude = actionSendDegraded + 1
 )
-
-// checkInterval is how often the dispatcher, and each waiting delivery, checks the quorum.
-const checkInterval = time.Second
 
 // decision is the result of delivery.decide.
 type decision struct {
@@ -47,7 +45,7 @@ type decision struct {
 
 	// These fields are the inputs of the decision. now is on the monotonic clock.
 	now  time.Time
-	mode mode
+	mode turn.Mode
 	// entry is the ledger's entry. base is what the receiver knows: entry plus overlays, unreported
 	// settlements and inherited alerts.
 	entry, base model.Entry
@@ -82,28 +80,31 @@ func (dec *decision) waitUntil(t time.Time) decision {
 // says nothing about what the receiver knows, which is recorded in the ledger. All times are
 // monotonic.
 type deliveryState struct {
-	turn     turnState
+	turn     turn.State
 	backoff  backoffState
-	quorum   quorumWait
 	overlays overlayState
 	counted  countedMessage
+	// lostQuorum is set if the message has been due without a quorum. tried is set once it may have
+	// been attempted. See postponeTimer.
+	lostQuorum, tried bool
+	// partnerSince is when the message was first left to the partner cluster.
+	partnerSince time.Time
 }
 
 // observe updates the state for a message that is due, given its ledger entry.
-func (s *deliveryState) observe(v *view, e *model.Entry, m mode, now time.Time) {
-	if s.overlays.observe(e.Gen) || s.turn.failures != e.Attempt {
-		s.quorum.onProgress()
+func (s *deliveryState) observe(v *view, e *model.Entry, m turn.Mode, now time.Time) {
+	if s.overlays.observe(e.Gen) {
+		s.turn.Progress()
 	}
-	s.turn.observe(v.tick, e.Attempt, now)
+	s.turn.Observe(v.tick, e.Attempt, m, now)
 	s.backoff.observe(e.Rev, now)
-	s.quorum.observe(m)
 }
 
 // reset forgets the message that was due.
 func (s *deliveryState) reset() {
-	s.turn.reset()
+	s.turn.Reset()
 	s.backoff.reset()
-	s.quorum = quorumWait{}
+	s.lostQuorum, s.tried, s.partnerSince = false, false, time.Time{}
 }
 
 // readLedger fills in the inputs of a decision, most importantly what the receiver knows.
@@ -117,14 +118,14 @@ func (d *delivery) readLedger(v *view, dec *decision) {
 	local := &dec.state.overlays
 	dec.overlays = d.opts.Overlay.Overlays(d.key)
 	dec.marks, dec.lastStamp = marksOf(dec.overlays), ledger.WithOverlays(known, dec.overlays).Stamp
-	if dec.mode.degraded {
+	if dec.mode.NoQuorum {
 		dec.overlays = local.withLast(dec.overlays)
 	}
 	unmerged := local.withoutSuperseded(dec.overlays, d.opts.Node)
 	dec.unmerged = len(unmerged) > 0
 
 	base := ledger.WithOverlays(known, unmerged)
-	if !dec.mode.degraded {
+	if !dec.mode.NoQuorum {
 		base = ledger.WithOverlays(base, local.unsent(dec.entry.Gen))
 	}
 	base = d.group.withoutImported(base) // imported_hashes.go
@@ -180,8 +181,29 @@ func (dec *decision) defersToNextTick(reason model.Reason, v *view) bool {
 	case model.ReasonRepeat:
 		return dec.state.backoff.isRepeatTooEarly(dec.entry.Rev, dec.now)
 	case model.ReasonDoubt:
-		return dec.mode.degraded || dec.state.backoff.resendFailedTick.Equal(v.tick)
+		return dec.mode.NoQuorum || dec.state.backoff.resendFailedTick.Equal(v.tick)
 	default:
 		return false
 	}
+}
+
+// liveClaimWait returns the time until which the delivery waits for a live claim on its key, or the
+// zero time if there is none to wait for.
+func (d *delivery) liveClaimWait(dec *decision) time.Time {
+	c, sends := dec.entry.Claim, d.dispatcher.sends
+	if c == nil {
+		return time.Time{}
+	}
+	return dec.state.turn.ClaimWait(c.Token, sends.isOwn(c.Token) && !sends.has(d.key, c.Token), dec.mode, dec.now)
+}
+
+// takeTurn sets the action of a decision, once nothing but this node's turn can delay the message.
+func (d *delivery) takeTurn(dec *decision) {
+	in := turn.Input{
+		Now: dec.now, Mode: dec.mode, FallbackRank: d.opts.Peers.FallbackRank(d.key), Unmerged: dec.unmerged, PartnerUntil: dec.partnerUntil,
+		News: dec.reason == model.ReasonFirst || dec.reason == model.ReasonNewAlerts || dec.reminds,
+	}
+	in.Rank, in.Nodes = d.opts.Peers.Rank(d.key)
+	next, until := dec.state.turn.Next(in)
+	dec.action, dec.until = action(next), until
 }

@@ -107,14 +107,14 @@ func (g *group) nextTimer(v *view) escalation.Timer {
 // postponeTimer moves an unrecorded start along while a message waits after a quorum loss (I10).
 // It stops at the first attempt, so the group escalates even if the receiver is never reached.
 func (d *delivery) postponeTimer(dec *decision) {
-	turn := &dec.state.turn
-	turn.tried = turn.tried || dec.entry.Claim != nil || dec.entry.Attempt > 0
-	if dec.action == actionConclude || dec.limit.wait || dec.leftToPartner || dec.mode.peersSend || turn.tried {
+	s := &dec.state
+	s.tried = s.tried || dec.entry.Claim != nil || dec.entry.Attempt > 0
+	if dec.action == actionConclude || dec.limit.wait || dec.leftToPartner || dec.mode.PeersSend || s.tried {
 		return
 	}
-	if turn.lostQuorum = turn.lostQuorum || dec.mode.degraded; turn.lostQuorum {
+	if s.lostQuorum = s.lostQuorum || dec.mode.NoQuorum; s.lostQuorum {
 		d.waitedUntil.Store(new(dec.now))
-		turn.tried = dec.action != actionWait
+		s.tried = dec.action != actionWait
 	}
 }
 

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"tocsin/dispatcher/turn"
 )
 
-// A lease is valid for leaseTTL after its last renewal. The leader waits twice as long before it
-// grants the key to another node (I9).
+// A lease is valid for turn.LeaseTTL after its last renewal.
 const (
-	leaseTTL           = 5 * time.Second
 	leaseRenewInterval = 1500 * time.Millisecond
 	renewTimeout       = time.Second
 )
@@ -48,10 +48,10 @@ func (l *lease) remaining() time.Duration {
 	mono, wall := l.clocks()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return leaseTTL - max(mono.Sub(l.mono), wall.Sub(l.wall))
+	return turn.LeaseTTL - max(mono.Sub(l.mono), wall.Sub(l.wall))
 }
 
-// covers reports whether the given past time was less than leaseTTL after the last renewal. The
+// covers reports whether the given past time was less than turn.LeaseTTL after the last renewal. The
 // zero time means now.
 func (l *lease) covers(at time.Time) bool {
 	mono, wall := l.clocks()
@@ -61,7 +61,7 @@ func (l *lease) covers(at time.Time) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(mono.Sub(l.mono), wall.Sub(l.wall)) < leaseTTL
+	return max(mono.Sub(l.mono), wall.Sub(l.wall)) < turn.LeaseTTL
 }
 
 // keepAlive renews the lease until ctx is canceled, and calls abort if the lease expires. The first

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tocsin/dispatcher/turn"
 )
 
 // A message that was sent while the lease was valid stays covered, however late that is checked,
@@ -20,7 +22,7 @@ func TestLeaseCoversEarlierSends(t *testing.T) {
 		}
 		time.Sleep(38 * time.Second)
 		for d, want := range map[time.Duration]bool{
-			0: true, 2 * time.Second: true, leaseTTL - time.Millisecond: true, leaseTTL: false, 39 * time.Second: false,
+			0: true, 2 * time.Second: true, turn.LeaseTTL - time.Millisecond: true, turn.LeaseTTL: false, 39 * time.Second: false,
 		} {
 			if got := l.covers(at(d)); got != want {
 				t.Errorf("covers(start + %v) = %v, want the opposite", d, got)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/turn"
 	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
@@ -272,7 +273,7 @@ func (s *sendTracker) isLive(key model.DeliveryKey, token model.Token) bool {
 
 // report submits a send's settlement or release to the ledger.
 func (s *sendTracker) report(ctx context.Context, send *trackedSend) {
-	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	ctx, cancel := context.WithTimeout(ctx, turn.ClaimTimeout)
 	defer cancel()
 	var err error
 	if send.settlement != nil {

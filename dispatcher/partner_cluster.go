@@ -7,6 +7,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/turn"
 	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
@@ -56,9 +57,8 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 	lastContact, contacted := d.opts.Partner.LastContact()
 	var until time.Time
 	if d.partnerSendsFirst() {
-		turn := &dec.state.turn
-		turn.partnerSince = cmp.Or(turn.partnerSince, dec.now)
-		since := turn.partnerSince
+		dec.state.partnerSince = cmp.Or(dec.state.partnerSince, dec.now)
+		since := dec.state.partnerSince
 		if dec.base.IsOpen() && !d.opts.Partner.IsFailing(d.key) {
 			since = since.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
 		}
@@ -71,7 +71,7 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 	if !until.After(dec.now) {
 		return time.Time{}
 	}
-	return dec.now.Add(checkInterval) // the deadline moves with each contact
+	return dec.now.Add(turn.CheckInterval) // the deadline moves with each contact
 }
 
 // withUnreported adds to base what an unreachable partner may have sent since its last report.

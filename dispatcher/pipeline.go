@@ -94,7 +94,7 @@ func (d *delivery) decide(v *view, now time.Time) decision {
 
 	// Is there a reason to wait?
 	if dec.limit.wait {
-		dec.state.turn.rateLimited = true
+		dec.state.turn.RateLimited()
 		return dec.waitUntil(now.Add(forever)) // the rate limiter wakes the delivery
 	}
 	dec.attempted = dec.entry.Claim != nil || v.isRetried(&dec.entry)

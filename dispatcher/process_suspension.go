@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/turn"
 )
 
 // minStall is the smallest gap between two readings of the clock that counts as a suspension of the
-// process. A running dispatcher reads the clock every checkInterval.
-const minStall = 3 * checkInterval
+// process. A running dispatcher reads the clock every turn.CheckInterval.
+const minStall = 3 * turn.CheckInterval
 
 // stallClock is the dispatcher's wall clock. It also detects stalls, in which the process or its
 // machine was suspended. No source can refresh an alert during a stall, so a timeout in that period
@@ -30,7 +31,7 @@ type stallClock struct {
 	resumeMu sync.Mutex
 }
 
-// start enables stall detection. Afterwards, c.now must be called at least every checkInterval.
+// start enables stall detection. Afterwards, c.now must be called at least every turn.CheckInterval.
 func (c *stallClock) start() { c.last.Store(c.wall().UnixNano()) }
 
 // now returns the time. The caller must not hold a lock of the store.
@@ -40,7 +41,7 @@ func (c *stallClock) now() time.Time {
 	case last == 0:
 	case now.UnixNano()-last >= int64(minStall):
 		c.resume(now)
-	case time.Duration(now.UnixNano()-last).Abs() >= checkInterval/2:
+	case time.Duration(now.UnixNano()-last).Abs() >= turn.CheckInterval/2:
 		c.last.CompareAndSwap(last, now.UnixNano())
 	}
 	return now

@@ -10,6 +10,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/ratelimit"
+	"tocsin/dispatcher/turn"
 	"tocsin/fsm/model"
 )
 
@@ -165,7 +166,7 @@ func (l *rateLimiter) countMessage(d *delivery, stamp model.Millis) {
 	at := earlier(model.AtMillis(stamp).Time, l.run.opts.Now())
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queue.Count(d.key.Group, at, min(d.group.route.GroupInterval/2, leaseTTL))
+	l.queue.Count(d.key.Group, at, min(d.group.route.GroupInterval/2, turn.LeaseTTL))
 	l.schedule.pushEarlier(&l.slot, time.Now().Add(l.limit.Per)) // to expire the record
 }
 
@@ -177,7 +178,7 @@ func (l *rateLimiter) enqueue(d *delivery, t ratelimit.Ticket) {
 	rank, nodes := l.run.opts.Peers.Rank(l.key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t.NotBefore = time.Now().Add(ratelimit.GatherDelay + time.Duration(rank*nodes)*turnInterval)
+	t.NotBefore = time.Now().Add(ratelimit.GatherDelay + time.Duration(rank*nodes)*turn.Interval)
 	if l.queue.Add(d, t) {
 		l.schedule.pushEarlier(&l.slot, t.NotBefore)
 	}
@@ -220,7 +221,7 @@ func (l *rateLimiter) admit() {
 	l.raiseStormAlert(a.Held, now)
 	if n := l.queue.Len(); n > 0 {
 		// Each pass reads the ledger for every ticket, so a long queue gets fewer passes.
-		next := now.Add(max(checkInterval, time.Duration(n)*200*time.Microsecond))
+		next := now.Add(max(turn.CheckInterval, time.Duration(n)*200*time.Microsecond))
 		l.schedule.pushEarlier(&l.slot, earlier(next, cmp.Or(a.Next, next)))
 	}
 }

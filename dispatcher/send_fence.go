@@ -54,7 +54,7 @@ func isOnlyGranted(e *model.Entry, token model.Token) bool {
 // quorum again.
 func (d *delivery) degradedFence(l *lease, dec *decision) *fence {
 	rev, peerMarks := dec.entry.Rev, d.peerMarks(dec.marks)
-	skipsClaim, unanswered := d.state.quorum.skipsClaim(), d.state.quorum.unanswered
+	skipsClaim, unanswered := d.state.turn.SkipsClaim(), d.state.turn.UnansweredClaim()
 	return &fence{validate: func() error {
 		if l.remaining() <= 0 {
 			return errLeaseExpired
@@ -65,7 +65,7 @@ func (d *delivery) degradedFence(l *lease, dec *decision) *fence {
 		if !slices.Equal(peerMarks, d.peerMarks(marksOf(d.opts.Overlay.Overlays(d.key)))) {
 			return errSuperseded
 		}
-		if m := d.dispatcher.mode(); m.peersSend || !skipsClaim && !m.degraded {
+		if m := d.dispatcher.mode(); m.PeersSend || !skipsClaim && !m.NoQuorum {
 			return errSuperseded
 		}
 		return nil

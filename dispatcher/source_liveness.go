@@ -3,6 +3,8 @@ package dispatcher
 import (
 	"sync/atomic"
 	"time"
+
+	"tocsin/dispatcher/turn"
 )
 
 // sourceLiveness decides whether an alert that merely timed out counts as resolved. An alert times
@@ -33,8 +35,8 @@ const syncTimeout = 30 * time.Second
 
 // ignoreTimeouts reports whether to withhold resolved notifications for alerts that merely timed
 // out. They are withheld while this node is isolated or its alerts are out of sync.
-func (l *sourceLiveness) ignoreTimeouts(m mode, now time.Time) bool {
-	if m.isolated {
+func (l *sourceLiveness) ignoreTimeouts(m turn.Mode, now time.Time) bool {
+	if m.Isolated {
 		return true
 	}
 	if l.inSync() {
@@ -43,14 +45,14 @@ func (l *sourceLiveness) ignoreTimeouts(m mode, now time.Time) bool {
 	}
 	at := max(1, int64(now.Sub(l.started)))
 	l.outOfSyncSince.CompareAndSwap(0, at)
-	return m.degraded || time.Duration(at-l.outOfSyncSince.Load()) < syncTimeout
+	return m.NoQuorum || time.Duration(at-l.outOfSyncSince.Load()) < syncTimeout
 }
 
 // asOf returns the time at which timeouts and inhibition are evaluated. That is normally the
 // current time. On an isolated node it is the time of the last post, which freezes alerts and
 // inhibitions: if all sources stop posting at once, the node is probably partitioned from them too.
-func (l *sourceLiveness) asOf(m mode, wall time.Time) time.Time {
-	if !m.isolated {
+func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
+	if !m.Isolated {
 		return wall
 	}
 	if last := time.Unix(0, l.lastPost.Load()); last.Before(wall) {

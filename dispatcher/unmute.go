@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/due"
+	"tocsin/dispatcher/turn"
 	"tocsin/fsm/model"
 )
 
@@ -55,7 +56,7 @@ func (g *group) inspect(tick time.Time) *view {
 		wait := first.Sub(g.opts.Now())
 		if wait <= 0 {
 			// The blocker has just ended, or a clock was set back. Avoid a busy loop.
-			wait = checkInterval
+			wait = turn.CheckInterval
 		}
 		g.dispatcher.schedule.push(&g.unblockSlot, time.Now().Add(wait))
 	} else {

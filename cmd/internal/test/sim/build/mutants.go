@@ -49,11 +49,11 @@ var mutants = []mutant{
 		{"cluster/peers/senderrank.go", "	ownWeight := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	ownWeight := weight(ps.self, key)\n"},
 	}},
 	{"no-grace-period", "all-alone,cut,split", 3, []patch{
-		{"dispatcher/quorum_grace_period.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
+		{"dispatcher/turn/mode.go", "func (t *Tracker) gracePeriod(q model.Quorum) time.Duration {\n", "func (t *Tracker) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
 	}},
 	{"isolated-node-resolves-on-timeout", "isolate", 3, []patch{
 		{"dispatcher/decision.go", "	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)\n", "	dec.ignoreTimeouts = false\n"},
-		{"dispatcher/source_liveness.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
+		{"dispatcher/source_liveness.go", "	if !m.Isolated {\n		return wall\n	}\n", "	if m.Isolated || !m.Isolated {\n		return wall\n	}\n"},
 	}},
 	{"silences-are-not-rechecked", "silence-race,delay", 3, []patch{
 		{"dispatcher/recheck_before_send.go", "		case reason != due.NotMuted &&", "		case reason > 200 &&"},

@@ -1,13 +1,13 @@
-package dispatcher
+package turn
 
 import (
 	"testing"
 	"time"
 )
 
-// TestDegradedTurn checks the turn of a node whose rank changes while it waits. All times are
+// TestFallbackTurn checks the turn of a node whose rank changes while it waits. All times are
 // relative to the start of the first turn.
-func TestDegradedTurn(t *testing.T) {
+func TestFallbackTurn(t *testing.T) {
 	const wait = 15 * time.Second
 	from := time.Now()
 	type step struct {
@@ -25,7 +25,7 @@ func TestDegradedTurn(t *testing.T) {
 		"moves up twice":                       {{0, 3, 45 * time.Second}, {5 * time.Second, 2, 35 * time.Second}, {20 * time.Second, 1, 35 * time.Second}},
 		"up, down, up again":                   {{0, 1, 15 * time.Second}, {20 * time.Second, 0, 15 * time.Second}, {21 * time.Second, 2, 30 * time.Second}, {22 * time.Second, 1, 30 * time.Second}},
 	} {
-		var turn degradedTurn
+		var turn fallbackTurn
 		for i, l := range steps {
 			if got := turn.startsAt(l.rank, from, from.Add(l.at), wait).Sub(from); got != l.turn {
 				t.Errorf("%s: step %d: the turn of rank %d is at %v, want %v", name, i, l.rank, got, l.turn)

@@ -1,0 +1,32 @@
+// Package turn decides whose turn it is to send a message that is due, and whether the node claims
+// it or sends it without a claim. The package is pure: all times are arguments, and are monotonic
+// unless a comment says otherwise.
+//
+// A [Tracker] turns a node's view of the quorum into a [Mode]. A [State] follows one message from
+// the tick at which it became due. [State.Next] holds the rules.
+//
+// # With a quorum
+//
+// Nodes claim in the order of their ranks, [Interval] apart (I12). After each failed send, the next
+// rank goes first. A node waits while another claim is live, and for up to five seconds while
+// notifications that were sent without a claim are merged into the ledger.
+//
+// # Without a claim
+//
+// A node sends without a claim only after the ledger has failed it (I10): there is no quorum, its
+// claim got no response, or the cluster refuses its claims. Even then, it sends nothing while other
+// nodes have both a quorum and its alerts, or while a live claim's lease may still be running.
+//
+// The message first waits for the grace period, 17.5 s by default, because the cause may be a short
+// partition whose other side notifies. The period starts at the loss of the quorum, or with the
+// first unanswered claim. Then the nodes that reach each other take turns by fallback rank, one
+// peer timeout apart. Each tells the others what it sent, so normally only the first sends. A
+// quorum that returns meanwhile always gets one claim first.
+//
+// There are two exceptions to the grace period:
+//
+//   - If the cluster refuses this node's claims, waiting does not help, so the turns start at once.
+//   - If all nodes respond ([Mode.InTouch]), there is no partition, and the cause must be a slow
+//     disk. The first node then waits only for [ClaimTimeout] with news of a firing alert. Because
+//     that node holds no claim, the others take their turns to claim a peer timeout apart.
+package turn

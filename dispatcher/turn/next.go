@@ -1,0 +1,151 @@
+package turn
+
+import (
+	"cmp"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+const (
+	// Interval is how much later than the preceding rank a node may claim.
+	Interval = 500 * time.Millisecond
+	// LeaseTTL is how long the holder of a claim may send after its last renewal. The leader waits
+	// twice as long before it grants the key to another node (I9).
+	LeaseTTL = 5 * time.Second
+	// CheckInterval is the longest wait between two decisions, because a change of the quorum does
+	// not wake a waiting message.
+	CheckInterval = time.Second
+	// mergeTimeout is how long a claim waits for overlays to be merged once there is a quorum.
+	mergeTimeout = 5 * time.Second
+)
+
+// Action is what a node does about a message that is due.
+type Action uint8
+
+// The actions.
+const (
+	// Wait waits, and then decides again.
+	Wait Action = iota
+	// Claim claims the right to send, and sends if it is granted.
+	Claim
+	// SendWithoutClaim sends, and records the message in an overlay.
+	SendWithoutClaim
+)
+
+// Input describes a message and its node at one moment.
+type Input struct {
+	Now  time.Time
+	Mode Mode
+	// Rank is this node's position, from 0, among the Nodes that may claim. FallbackRank is its
+	// position for sending without a claim.
+	Rank, Nodes, FallbackRank int
+	// News is set if the message tells the receiver of a firing alert that it does not know, or is
+	// a step of an escalation.
+	News bool
+	// Unmerged is set if an overlay of the key has yet to be merged into the ledger.
+	Unmerged bool
+	// PartnerUntil is when the wait for the partner cluster ended, or zero.
+	PartnerUntil time.Time
+}
+
+// ClaimWait returns the time until which the message waits for the live claim with this token. A
+// time that is not after now means that it need not wait. unused is set if this process made the
+// claim and is not sending on it.
+func (s *State) ClaimWait(token model.Token, unused bool, m Mode, now time.Time) time.Time {
+	if s.live.token != token {
+		s.live.token, s.live.seen = token, now
+	}
+	switch {
+	case m.Stable:
+		return now.Add(2 * CheckInterval) // the end of the claim wakes the message
+	case !m.NoQuorum:
+		return now.Add(CheckInterval) // a quorum that has just returned may be lost again
+	case unused:
+		return time.Time{}
+	}
+	// Without a quorum the claim can neither be renewed nor expire, so time the lease locally.
+	s.live.end = s.live.seen.Add(LeaseTTL)
+	return earlier(s.live.end, now.Add(CheckInterval))
+}
+
+// Next returns what the node does about a message that nothing but its turn delays. With Wait,
+// until is when to decide again. With Claim, it is when to stop waiting for the response.
+func (s *State) Next(in Input) (a Action, until time.Time) {
+	until = in.Now.Add(CheckInterval)
+	if in.Mode.PeersSend {
+		return Wait, until
+	}
+	ledgerFailed := in.Mode.NoQuorum || s.SkipsClaim()
+	if !ledgerFailed {
+		s.fallback = fallbackTurn{}
+	}
+	fallbackAt := s.fallbackAt(&in)
+	if ledgerFailed {
+		if !fallbackAt.After(in.Now) {
+			return SendWithoutClaim, time.Time{}
+		}
+		until = earlier(until, fallbackAt)
+	}
+	if in.Mode.NoQuorum || s.wait.refused {
+		s.unmergedSince = time.Time{}
+		return Wait, until
+	}
+	if at := s.claimAt(&in); at.After(in.Now) {
+		return Wait, earlier(until, at)
+	}
+	return Claim, fallbackAt
+}
+
+// claimAt returns when this node may claim (I12).
+func (s *State) claimAt(in *Input) time.Time {
+	rank := in.Rank
+	if n := in.Nodes; n > 0 { // after each failure, the next rank goes first
+		rank = ((rank-int(s.failures%uint32(n)))%n + n) % n
+	}
+	at := s.turnsStart.Add(time.Duration(rank) * Interval)
+	if in.Mode.Slow && in.Mode.InTouch && s.failures == 0 {
+		// The first node may be sending without a claim, so a claim would not exclude it.
+		at = s.turnsStart.Add(time.Duration(in.FallbackRank) * in.Mode.PeerTimeout)
+	}
+	if !in.Unmerged {
+		s.unmergedSince = time.Time{}
+		return at
+	}
+	s.unmergedSince = cmp.Or(s.unmergedSince, in.Now)
+	return later(at, s.unmergedSince.Add(mergeTimeout))
+}
+
+// fallbackAt returns when this node sends without a claim, unless the ledger responds before.
+func (s *State) fallbackAt(in *Input) time.Time {
+	since := cmp.Or(s.wait.since, in.Now)
+	deadline := since.Add(in.Mode.GracePeriod)
+	switch {
+	case s.wait.refused:
+		deadline = since
+	case in.FallbackRank > 0 || !in.News || !in.Mode.InTouch:
+		// The full grace period applies.
+	case in.Mode.Slow: // the time spent behind other messages' claims counts too
+		deadline = earlier(deadline, s.dueSince.Add(ClaimTimeout))
+	default:
+		deadline = earlier(deadline, later(since, s.dueSince).Add(ClaimTimeout))
+	}
+	// Start the turns after the waits that all nodes share. Otherwise those waits would use up part
+	// of the first rank's turn.
+	start := later(later(s.dueSince, deadline), later(s.live.end, in.PartnerUntil))
+	return s.fallback.startsAt(in.FallbackRank, start, in.Now, in.Mode.PeerTimeout)
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
