@@ -125,7 +125,7 @@ func (s *State) fallbackAt(in *Input) time.Time {
 		deadline = since
 	case in.FallbackRank > 0 || !in.News || !in.Mode.InTouch:
 		// The full grace period applies.
-	case in.Mode.Slow: // the time spent behind other messages' claims counts too
+	case in.Mode.Slow && !in.Mode.NoQuorum: // the time spent behind other claims counts too
 		deadline = earlier(deadline, s.dueSince.Add(ClaimTimeout))
 	default:
 		deadline = earlier(deadline, later(since, s.dueSince).Add(ClaimTimeout))
