@@ -155,7 +155,11 @@ func (f *forecast) predictOpenings() {
 // openingAt returns when a stage opens, according to a tick at the given time.
 func (f *forecast) openingAt(s *escalation.Stage, at time.Time) escalation.Opening {
 	v := f.viewAt(at)
-	o := v.policy().Opening(s, v.firing)
+	p := v.policy()
+	o := p.Opening(s, v.firing)
+	if level := p.Level(s, v.firing); s == f.memberOnCall() && v.shifts.IsFirstLine(s) && level.At.After(v.tick) {
+		o = level // the stage is open already, but a level that leads to it notifies it again
+	}
 	if !o.At.IsZero() {
 		o.At = later(o.At, v.tick) // the group does not know of the opening any sooner
 	}

@@ -20,6 +20,8 @@ func rotationWhyCases() []whyCase {
 		{name: "waits for group_wait", conf: rotationConfig("", toPhones), scenario: until(5 * sec)},
 		{name: "escalates after a handover", conf: rotationConfig(toSecond, ""), scenario: until(10 * minute)},
 		{name: "escalated after a handover", conf: rotationConfig(toSecond, ""), scenario: until(30 * minute)},
+		{name: "escalates to the first line itself", conf: rotationConfig("escalate: [{after: 7m, to: ann}]", ""), scenario: until(minute)},
+		{name: "escalated to the first line itself", conf: rotationConfig("escalate: [{after: 7m, to: ann}]", ""), scenario: until(10 * minute)},
 		{name: "handed over", conf: rotationConfig("", ""), scenario: until(30 * minute)},
 		{name: "acknowledged", conf: rotationConfig("", ""), withAcks: func(tc *testCluster, acked *acks) {
 			until(5 * minute)(tc)
