@@ -5,6 +5,10 @@
 // A [Tracker] turns a node's view of the quorum into a [Mode]. A [State] follows one message from
 // the tick at which it became due. [State.Next] holds the rules.
 //
+// A rank is a node's position in the order for a delivery key. The rank for claims counts only nodes
+// that have a quorum and the current configuration. The fallback rank also counts the other nodes
+// that respond. An overlay is the record of a message that was sent without a claim.
+//
 // # With a quorum
 //
 // Nodes claim in the order of their ranks, [Interval] apart (I12). After each failed send, the next
@@ -23,10 +27,12 @@
 // peer timeout apart. Each tells the others what it sent, so normally only the first sends. A
 // quorum that returns meanwhile always gets one claim first.
 //
-// There are two exceptions to the grace period:
+// There are three exceptions to the grace period:
 //
+//   - The only voter of a cluster waits only for [ClaimTimeout].
 //   - If the cluster refuses this node's claims, waiting does not help, so the turns start at once.
 //   - If all nodes respond ([Mode.InTouch]), there is no partition, and the cause must be a slow
 //     disk. The first node then waits only for [ClaimTimeout] with news of a firing alert. Because
-//     that node holds no claim, the others take their turns to claim a peer timeout apart.
+//     that node holds no claim, nodes that have found Raft slow ([Mode.Slow]) take their turns to
+//     claim a peer timeout apart. Both rules end once the ledger has recorded a failed send.
 package turn

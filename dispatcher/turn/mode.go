@@ -35,7 +35,7 @@ type Mode struct {
 	// InTouch is model.Quorum.InTouch: all nodes respond, and this node knows their silences.
 	InTouch bool
 	// Slow is set if, within the last grace period, a claim got no response despite a quorum, or the
-	// quorum was missing although all nodes responded.
+	// quorum was missing for longer than an election although all nodes responded.
 	Slow bool
 	// GracePeriod is how long a message waits for the ledger. PeerTimeout is the length of a turn
 	// without a claim.
@@ -85,15 +85,15 @@ func (t *Tracker) Observe(q model.Quorum, now, wall time.Time) Mode {
 // calls.
 func (t *Tracker) observeLoss(q model.Quorum, now, wall time.Time) {
 	t.heldSince = time.Time{}
-	if q.InTouch {
-		t.lastSlow = now // only slow disks cost the quorum on a sound network
-	}
 	if at := now.Add(-age(q.LostAt.Time, wall)); t.lostAt.IsZero() || at.Sub(t.lostAt) > sameLossTolerance {
 		t.lostAt = at
 	}
 	if q.Elsewhere {
 		// The peers notify. The grace period starts when they become unreachable.
 		t.lostAt = later(t.lostAt, now.Add(-age(q.ElsewhereAt, wall)))
+	}
+	if q.InTouch && now.Sub(t.lostAt) >= healDelay {
+		t.lastSlow = now // on a sound network, only slow disks make an election take this long
 	}
 	if q.Reachable <= 1 && (q.Voters > 1 || q.Voters == 0 && now.Sub(t.lostAt) >= ClaimTimeout) {
 		// Zero voters means that they are unknown. That is normal for a moment after a start, so it

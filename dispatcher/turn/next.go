@@ -70,7 +70,8 @@ func (s *State) ClaimWait(token model.Token, unused bool, m Mode, now time.Time)
 }
 
 // Next returns what the node does about a message that nothing but its turn delays. With Wait,
-// until is when to decide again. With Claim, it is when to stop waiting for the response.
+// until is when to decide again. With Claim, it is when this node would send without a claim, which
+// may be in the past. The caller limits its wait for the response accordingly.
 func (s *State) Next(in Input) (a Action, until time.Time) {
 	until = in.Now.Add(CheckInterval)
 	if in.Mode.PeersSend {
@@ -123,7 +124,7 @@ func (s *State) fallbackAt(in *Input) time.Time {
 	switch {
 	case s.wait.refused:
 		deadline = since
-	case in.FallbackRank > 0 || !in.News || !in.Mode.InTouch:
+	case in.FallbackRank > 0 || !in.News || !in.Mode.InTouch || s.failures > 0:
 		// The full grace period applies.
 	case in.Mode.Slow && !in.Mode.NoQuorum: // the time spent behind other claims counts too
 		deadline = earlier(deadline, s.dueSince.Add(ClaimTimeout))

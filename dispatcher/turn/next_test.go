@@ -81,6 +81,12 @@ func TestTurns(t *testing.T) {
 		}
 		return lostAt(0)
 	}
+	election := func(d time.Duration) model.Quorum {
+		if d < sec {
+			return slowDisks
+		}
+		return inTouch
+	}
 	for name, tt := range map[string]struct {
 		scenario
 		claim, send time.Duration
@@ -99,15 +105,35 @@ func TestTurns(t *testing.T) {
 		"only voter":                {scenario{quorum: always(model.Quorum{LostAt: model.At(t0), Voters: 1})}, never, 3 * sec},
 		"returning quorum is tried": {scenario{rank: 1, quorum: returns}, 20 * sec, 32500 * ms},
 
-		"slow leader":                 {scenario{quorum: always(inTouch), news: true}, 0, 3 * sec},
-		"slow leader, repeat":         {scenario{quorum: always(inTouch)}, 0, 17500 * ms},
-		"slow leader, second rank":    {scenario{rank: 1, quorum: always(inTouch), news: true, slow: true}, 15 * sec, 47500 * ms},
-		"slow disks cost the quorum":  {scenario{quorum: always(slowDisks), news: true}, never, 3 * sec},
-		"slow disks, second rank":     {scenario{rank: 1, quorum: always(slowDisks), news: true}, never, 31500 * ms},
-		"slow, but a node is missing": {scenario{rank: 1, quorum: always(held), news: true, slow: true}, 500 * ms, 33 * sec},
+		"slow leader":                  {scenario{quorum: always(inTouch), news: true}, 0, 3 * sec},
+		"slow leader, after a failure": {scenario{failures: 3, quorum: always(inTouch), news: true}, 0, 17500 * ms},
+		"election is not slowness":     {scenario{rank: 1, quorum: election, news: true}, sec, 31500 * ms},
+		"slow leader, repeat":          {scenario{quorum: always(inTouch)}, 0, 17500 * ms},
+		"slow leader, second rank":     {scenario{rank: 1, quorum: always(inTouch), news: true, slow: true}, 15 * sec, 47500 * ms},
+		"slow disks cost the quorum":   {scenario{quorum: always(slowDisks), news: true}, never, 3 * sec},
+		"slow disks, second rank":      {scenario{rank: 1, quorum: always(slowDisks), news: true}, never, 31500 * ms},
+		"slow, but a node is missing":  {scenario{rank: 1, quorum: always(held), news: true, slow: true}, 500 * ms, 33 * sec},
 	} {
 		if claim, send := tt.play(); claim != tt.claim || send != tt.send {
 			t.Errorf("%s: claims at %v and sends without a claim at %v, want %v and %v", name, claim, send, tt.claim, tt.send)
+		}
+	}
+}
+
+// A node whose claims are refused gets another turn after a send has failed (I1).
+func TestRefusedNodeSendsAgain(t *testing.T) {
+	var s turn.State
+	m := turn.Mode{Stable: true, GracePeriod: 17500 * ms, PeerTimeout: 15 * sec}
+	s.Refused(t0)
+	s.Progress()
+	for _, step := range []struct {
+		at   time.Duration
+		want turn.Action
+	}{{time.Minute, turn.Wait}, {time.Minute + m.PeerTimeout, turn.SendWithoutClaim}} {
+		now := t0.Add(step.at)
+		s.Observe(t0, 0, m, now)
+		if got, _ := s.Next(turn.Input{Now: now, Mode: m, FallbackRank: 1}); got != step.want {
+			t.Errorf("at %v: action = %v, want %v", step.at, got, step.want)
 		}
 	}
 }

@@ -76,7 +76,9 @@ func (s *State) Observe(tick time.Time, failures uint32, m Mode, now time.Time) 
 		w.since, w.timedOut = time.Time{}, false
 	case m.NoQuorum:
 		w.since, w.timedOut = cmp.Or(w.since, m.LostAt), false
-	case m.Stable && !s.SkipsClaim():
+	case w.refused: // no further claim will start the wait again
+		w.since = cmp.Or(w.since, now)
+	case m.Stable && !w.timedOut:
 		w.since = time.Time{}
 	}
 }
