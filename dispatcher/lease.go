@@ -51,19 +51,6 @@ func (l *lease) remaining() time.Duration {
 	return turn.LeaseTTL - max(mono.Sub(l.mono), wall.Sub(l.wall))
 }
 
-// covers reports whether the given past time was less than turn.LeaseTTL after the last renewal. The
-// zero time means now.
-func (l *lease) covers(at time.Time) bool {
-	mono, wall := l.clocks()
-	if !at.IsZero() {
-		age := max(0, mono.Sub(at))
-		mono, wall = mono.Add(-age), wall.Add(-age)
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return max(mono.Sub(l.mono), wall.Sub(l.wall)) < turn.LeaseTTL
-}
-
 // keepAlive renews the lease until ctx is canceled, and calls abort if the lease expires. The first
 // renewal is leaseRenewInterval after lastRenewal.
 func (l *lease) keepAlive(ctx context.Context, lastRenewal time.Time, abort context.CancelCauseFunc, renew func(context.Context) error) {

@@ -281,20 +281,3 @@ func TestConnectTimeoutAppliesToTransportRetry(t *testing.T) {
 		t.Errorf("Send took %v, want about the connect timeout", took)
 	}
 }
-
-// SentAt is when the request left, not when the response arrived or was read.
-func TestSentAt(t *testing.T) {
-	const responseDelay = 300 * time.Millisecond
-	var arrivedAt time.Time
-	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		arrivedAt = time.Now()
-		time.Sleep(responseDelay)
-	}))
-	defer s.Close()
-	i := loadIntegrations(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
-	r := i.Send(t.Context(), message())
-	if r.Err != nil || r.SentAt.IsZero() || r.SentAt.After(arrivedAt.Add(responseDelay/2)) {
-		t.Errorf("request arrived at %v, SentAt = %v, error = %v; want SentAt near the arrival, and no error", arrivedAt, r.SentAt, r.Err)
-	}
-}

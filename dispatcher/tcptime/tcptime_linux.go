@@ -7,23 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SinceSent returns the time since the kernel last sent or retransmitted data on c, accurate to a
-// few milliseconds. It returns false if that is unknown, or if c is nil.
-func SinceSent(c *net.TCPConn) (time.Duration, bool) {
-	return since(c, func(i *unix.TCPInfo) uint32 { return i.Last_data_sent })
-}
-
-// SinceReceived is like SinceSent, for the last data received on c.
+// SinceReceived returns the time since the kernel last received data on c, accurate to a few
+// milliseconds. It returns false if that is unknown, or if c is nil.
 func SinceReceived(c *net.TCPConn) (time.Duration, bool) {
-	return since(c, func(i *unix.TCPInfo) uint32 { return i.Last_data_recv })
-}
-
-func since(c *net.TCPConn, field func(*unix.TCPInfo) uint32) (time.Duration, bool) {
 	i := tcpInfo(c)
 	if i == nil {
 		return 0, false
 	}
-	return time.Duration(field(i)) * time.Millisecond, true
+	return time.Duration(i.Last_data_recv) * time.Millisecond, true
 }
 
 // Stalled reports whether the peer has acknowledged nothing for the given duration, although data

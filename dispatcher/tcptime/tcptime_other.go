@@ -7,9 +7,6 @@ import (
 	"time"
 )
 
-// SinceSent always returns false on this system.
-func SinceSent(*net.TCPConn) (time.Duration, bool) { return 0, false }
-
 // SinceReceived always returns false on this system.
 func SinceReceived(*net.TCPConn) (time.Duration, bool) { return 0, false }
 

@@ -9,35 +9,32 @@ import (
 	"tocsin/dispatcher/tcptime"
 )
 
-// The times of the last send and the last receive are independent.
-func TestSince(t *testing.T) {
-	if _, ok := tcptime.SinceSent(nil); ok {
+// The time counts from the arrival of the data, not from the read or from a later write.
+func TestSinceReceived(t *testing.T) {
+	if _, ok := tcptime.SinceReceived(nil); ok {
 		t.Error("got a result for a nil connection")
 	}
 	a, b := connectedPair(t)
-	transfer := func(from, to net.Conn) {
-		t.Helper()
-		if _, err := from.Write([]byte("x")); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := to.Read(make([]byte, 1)); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := b.Write([]byte("x")); err != nil {
+		t.Fatal(err)
 	}
 	const pause = 300 * time.Millisecond
-	transfer(a, b)
-	time.Sleep(pause) // the kernel keeps these times, so a fake clock would not work
-	transfer(b, a)
-	received, receivedOK := tcptime.SinceReceived(a)
-	sent, sentOK := tcptime.SinceSent(a)
+	time.Sleep(pause) // the kernel keeps this time, so a fake clock would not work
+	if _, err := a.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.Write([]byte("y")); err != nil {
+		t.Fatal(err)
+	}
+	age, ok := tcptime.SinceReceived(a)
 	if runtime.GOOS != "linux" {
-		if sentOK || receivedOK {
+		if ok {
 			t.Error("got a result on an unsupported system")
 		}
 		return
 	}
-	if slack := 50 * time.Millisecond; !sentOK || !receivedOK || sent-received < pause-slack {
-		t.Errorf("SinceSent() = %v, %v and SinceReceived() = %v, %v; want both known, and %v apart", sent, sentOK, received, receivedOK, pause)
+	if slack := 50 * time.Millisecond; !ok || age < pause-slack {
+		t.Errorf("SinceReceived() = %v, %v; want at least %v", age, ok, pause)
 	}
 }
 

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"tocsin/dispatcher/tcptime"
 )
 
 // Attempt is the state of one attempt to deliver a message: whether anything was written, and which
@@ -34,8 +32,6 @@ type Attempt struct {
 	ProxySecrets Secrets
 	// OnlyRecipients restricts the email recipients. If it is empty, all recipients get the message.
 	OnlyRecipients []string
-	// StartedAt is the time at which the notifier was called.
-	StartedAt time.Time
 	// Note is a detail for the result. Only the goroutine that calls the notifier uses it.
 	Note string
 
@@ -51,9 +47,6 @@ type Attempt struct {
 	connectTimer *time.Timer
 	// timedOutConnecting is set if connectTimer aborted the attempt.
 	timedOutConnecting bool
-	// wroteAt is when this process finished writing the last request. sentAt estimates when the
-	// last byte of a request left the machine. It is updated when the response arrives.
-	wroteAt, sentAt time.Time
 	// written is set once any part of the message may have left the machine.
 	written bool
 	// abortErr, once set, is returned by every call of MayWrite.
@@ -88,12 +81,11 @@ func AttemptFrom(ctx context.Context) *Attempt {
 	return att
 }
 
-// recordResponse records a response and the time of its arrival.
+// recordResponse records a response that arrived at now.
 func (att *Attempt) recordResponse(resp *http.Response, now time.Time) {
 	att.mu.Lock()
 	defer att.mu.Unlock()
 	att.status = resp.StatusCode
-	att.updateSentAt(now)
 	att.resetOnClose(nil)
 	att.watch(nil)
 	att.retryAfter = parseRetryAfter(resp.Header.Get("Retry-After"), now)
@@ -178,23 +170,12 @@ func (att *Attempt) Undelivered() (warning string, pending []string) {
 	return att.undelivered, att.pending
 }
 
-// SentTime returns when the last byte left the machine, or the current time if that is unknown.
-func (att *Attempt) SentTime() time.Time {
-	att.mu.Lock()
-	defer att.mu.Unlock()
-	if att.sentAt.IsZero() {
-		return time.Now()
-	}
-	return att.sentAt
-}
-
 // guard returns a copy of req that calls MayWrite as soon as the request has a connection, right
 // before it is written. If MayWrite fails, guard cancels the attempt and closes the connection.
 // Closing is the only way to stop the transport from writing the headers.
 func (att *Attempt) guard(req *http.Request) *http.Request {
 	return req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
-		GetConn:      func(string) { att.StartConnecting() },
-		WroteRequest: func(httptrace.WroteRequestInfo) { att.wroteRequest() },
+		GetConn: func(string) { att.StartConnecting() },
 		GotConn: func(got httptrace.GotConnInfo) {
 			err := att.MayWrite()
 			tcp, shared := TCPOf(got.Conn), isHTTP2(got.Conn)
@@ -275,40 +256,6 @@ func (att *Attempt) abortConnecting() {
 	att.mu.Unlock()
 	att.Abort(errNoConnection)
 }
-
-// wroteRequest records that a request was written completely.
-func (att *Attempt) wroteRequest() {
-	att.mu.Lock()
-	defer att.mu.Unlock()
-	att.wroteAt = time.Now()
-}
-
-// updateSentAt records when the last byte of the request left the machine. It is called when the
-// response arrives, and the caller must hold att.mu.
-//
-// It asks the kernel, whose answer is correct even if this process has been suspended since the
-// write. If the connection is already closed, it uses the current time. It cannot use wroteAt then,
-// because wroteAt is recorded before the transport flushes, and may be too early.
-func (att *Attempt) updateSentAt(now time.Time) {
-	at := now
-	if now.Sub(att.StartedAt) < quickResponse {
-		att.sentAt = at
-		return
-	}
-	if age, ok := tcptime.SinceSent(att.conn); ok {
-		at = now.Add(-age)
-	} else if att.conn == nil && !att.wroteAt.IsZero() {
-		at = att.wroteAt
-	}
-	if at.After(att.sentAt) {
-		att.sentAt = at
-	}
-}
-
-// quickResponse is the response time below which updateSentAt does not ask the kernel, and uses the
-// arrival of the response as the send time. This saves a system call and errs on the safe side; see
-// notify.Result.SentAt.
-const quickResponse = 50 * time.Millisecond
 
 // errNoConnection indicates that the connect timeout expired.
 var errNoConnection = errors.New("timed out connecting to the receiver")
