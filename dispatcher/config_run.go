@@ -294,7 +294,9 @@ func (run *configRun) close() map[model.DeliveryKey]*escalation.Timer {
 	run.closed = true
 	run.mu.Unlock()
 	run.dispatcher.schedule.drop(run)
-	run.dispatcher.limiter.drop(run)
+	for _, d := range run.dispatcher.permits.Withdraw(func(d *delivery) bool { return d.run == run }) {
+		d.abandon()
+	}
 	for _, g := range run.closers {
 		g.close()
 	}

@@ -34,7 +34,7 @@ func (d *Dispatcher) registerCollectors(reg prometheus.Registerer) {
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "tocsin_sends_in_flight",
 		Help: "Deliveries that are claiming or sending.",
-	}, func() float64 { return float64(d.limiter.inUse()) })
+	}, func() float64 { return float64(d.permits.InUse()) })
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "tocsin_sends_abandoned",
 		Help: "Attempts that did not return after their deadline and are still running.",

@@ -67,8 +67,8 @@ type Options struct {
 	// PeerTimeout is how long a node without a quorum waits for each node that ranks before it. It
 	// is Alertmanager's --cluster.peer-timeout, and defaults to 15 seconds.
 	PeerTimeout time.Duration
-	// MaxSends is the size of the common pool of concurrent sends, and defaults to 512. Small
-	// reserves come on top; see sendLimiter.
+	// MaxSends is the size of the common pool of concurrent sends, and defaults to 512. Each
+	// integration has one more; see package permit.
 	MaxSends int
 	// Events records events. It may be nil.
 	Events *event.Recorder

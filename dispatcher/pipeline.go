@@ -46,9 +46,8 @@ func (g *group) tick() {
 }
 
 // process works on the delivery until nothing is due, the delivery has to wait, or its run has
-// ended. With a nil permit it never blocks: if it has to send, it requests a permit and returns.
-func (d *delivery) process(p *permit) {
-	d.permit = p
+// ended. Without a permit it never blocks: if it has to send, it requests a permit and returns.
+func (d *delivery) process() {
 	for d.run.ctx.Err() == nil {
 		v := d.beginDecision()
 		dec := d.decide(v, time.Now())
@@ -65,7 +64,7 @@ func (d *delivery) process(p *permit) {
 			if d.park(dec.until) {
 				return
 			}
-		case d.permit == nil:
+		case !d.hasPermit:
 			d.requestPermit() // calls process again
 			return
 		default:

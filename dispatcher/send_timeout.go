@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/permit"
 )
 
 // After a send has timed out, the timeout grows by the factor timeoutGrowth, up to maxGrownTimeout.
@@ -23,26 +25,53 @@ var (
 
 // sendTimeout returns how long the next send may take.
 func (d *delivery) sendTimeout() time.Duration {
-	return max(d.integration.Timeout(), d.state.backoff.minTimeout, d.dispatcher.limiter.minTimeout(d.permit))
+	return max(d.integration.Timeout(), d.state.backoff.minTimeout, d.dispatcher.timeouts.get(d.integrationKey()))
 }
 
 // adjustTimeout sets the timeout of later sends, given the timeout and the duration of the last
 // send. If the send timed out, the timeout grows only for this notification. If it succeeded
 // slowly, the timeout also grows for the integration's other groups.
 func (d *delivery) adjustTimeout(timeout, took time.Duration, res notify.Result) {
-	limiter := d.dispatcher.limiter
+	var shared time.Duration
 	d.state.backoff.minTimeout = 0
 	switch {
 	case took < maxSendTime:
-		limiter.observe(d.permit, paceQuick, 0)
 	case res.Err == nil:
-		limiter.observe(d.permit, paceSlow, min(timeout, timeoutGrowth*took))
+		shared = min(timeout, timeoutGrowth*took)
 	case took < timeout:
 		d.state.backoff.minTimeout = timeout
-		limiter.observe(d.permit, paceSlow, limiter.minTimeout(d.permit))
+		return
 	default:
 		d.state.backoff.minTimeout = min(timeoutGrowth*timeout, maxGrownTimeout)
-		limiter.observe(d.permit, paceSlow, 0)
+	}
+	d.dispatcher.timeouts.set(d.integrationKey(), shared)
+}
+
+// slowTimeouts holds a minimum timeout for each integration whose last send succeeded slowly. The
+// zero value is ready to use, and safe for concurrent use.
+type slowTimeouts struct{ byKey sync.Map }
+
+// get returns the integration's minimum timeout, or 0.
+func (t *slowTimeouts) get(key permit.Key) time.Duration {
+	v, _ := t.byKey.Load(key)
+	timeout, _ := v.(time.Duration)
+	return timeout
+}
+
+func (t *slowTimeouts) set(key permit.Key, timeout time.Duration) {
+	if timeout == 0 {
+		t.byKey.Delete(key)
+		return
+	}
+	t.byKey.Store(key, timeout)
+}
+
+// prune forgets the integrations that are not in s.
+func (t *slowTimeouts) prune(s *Setup) {
+	for k := range t.byKey.Range {
+		if key, _ := k.(permit.Key); !s.hasIntegration(key.Receiver, key.Integration) {
+			t.byKey.Delete(key)
+		}
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 // workerPool runs functions on reused goroutines. It saves CPU in a burst, because every new
 // goroutine would have to grow its stack several times to send a request. It does not limit
-// concurrency; sendLimiter does.
+// concurrency; package permit does.
 type workerPool struct {
 	idle    chan func() // closed by close
 	running sync.WaitGroup

@@ -1,0 +1,12 @@
+// Package permit limits the number of concurrent sends, so that hung receivers do not delay the
+// others.
+//
+// There are three rules:
+//
+//   - Each integration has one permit of its own. So it can always send, if only serially.
+//   - Further permits come from a common pool.
+//   - An integration may hold a quarter of the pool, including its own permit.
+//
+// The number of sends in flight is therefore at most the size of the pool plus the number of
+// integrations. Requests that exceed these limits wait in a queue, and the integrations take turns.
+package permit
