@@ -21,7 +21,7 @@ func TestPurity(t *testing.T) {
 	}
 	// These files define types of the API that contain times. No command contains those types.
 	allowed := map[string]string{
-		"model/backup.go": "time", "model/error.go": "time", "model/joinpolicy.go": "time", "model/quorum.go": "time", "model/time.go": "time",
+		"model/backup.go": "time", "model/error.go": "time", "model/join_policy.go": "time", "model/quorum.go": "time", "model/time.go": "time",
 	}
 	files := 0
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {

@@ -80,7 +80,7 @@ func TestRoleMatrix(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.Pprof = true })
 	for _, r := range n.server.Routes() {
 		if _, ok := access.RequiredRole(r.Method, r.Path); !ok {
-			t.Fatalf("%s %s is not listed in httpapi/access/routeroles.go", r.Method, r.Path)
+			t.Fatalf("%s %s is not listed in httpapi/access/route_roles.go", r.Method, r.Path)
 		}
 	}
 	anonymous := func(*http.Request) {}

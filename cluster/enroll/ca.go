@@ -22,7 +22,7 @@ type Options struct {
 	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
 	// HasPeers is set if the node was started with --cluster.peer. If such a node bootstraps a
-	// cluster, the cluster has no open period (see joinpolicy.go).
+	// cluster, the cluster has no open period (see join_policy.go).
 	HasPeers bool
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token

@@ -7,7 +7,7 @@
 //     joins with an empty Raft log.
 //  3. Joiner.Run imports the silences, acknowledgements and ledger from the old files.
 //
-// Step 1 begins at an operator's request, or automatically (autojoin.go).
+// Step 1 begins at an operator's request, or automatically (auto_join.go).
 //
 // Until the import is done, the old silences and ledger stay in effect on this node, so that it
 // notifies correctly even if it never reaches the new cluster. An unfinished join resumes each time

@@ -28,7 +28,7 @@ const (
 
 // A joining node imports three things: silences, timed records (acknowledgements and overrides) and
 // the ledger. It never imports claims or members. Only an automatic join imports tokens or the
-// configuration; see importsettings.go.
+// configuration; see import_settings.go.
 //
 // Being admitted to a cluster gives a node no role in the cluster's API. Moreover, the single-node
 // cluster may have let anyone create silences. Silences and timed records are therefore imported

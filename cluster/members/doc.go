@@ -3,10 +3,10 @@
 // # Becoming a member
 //
 // A node without a cluster polls its peers (discovery.go). From their responses, package bootstrap
-// decides whether the node joins a cluster (joinloop.go), bootstraps one (bootstrap.go) or waits. An
-// operator can also give the address of a member to join through (joinataddress.go). The only
-// member of a cluster may abandon that cluster and join another (joinothercluster.go), which it can
-// find among its peers (findothercluster.go).
+// decides whether the node joins a cluster (join_loop.go), bootstraps one (bootstrap.go) or waits. An
+// operator can also give the address of a member to join through (join_at_address.go). The only
+// member of a cluster may abandon that cluster and join another (join_other_cluster.go), which it can
+// find among its peers (find_other_cluster.go).
 //
 // A node that has lost its Raft log joins under a new ID, because it may have voted under the old
 // ID and must not vote twice in a term. Its join request includes the old ID, so that the leader
@@ -19,7 +19,7 @@
 // name, removes long-dead members if that is enabled, and transfers leadership to a better connected
 // voter.
 //
-// If automatic recovery is enabled, a node without a quorum polls its peers too (autorecover.go).
+// If automatic recovery is enabled, a node without a quorum polls its peers too (auto_recover.go).
 // Package autorecover decides whether it recovers the cluster.
 //
 // A removed node that keeps running still passes its alerts to the members, but the members refuse

@@ -1,6 +1,6 @@
 // Package access authenticates and authorizes HTTP requests.
 //
-// It defines the roles, the role that each route requires (routeroles.go), API tokens, and the
+// It defines the roles, the role that each route requires (route_roles.go), API tokens, and the
 // policy for anonymous requests. By default a node behaves like Alertmanager: anyone may read, post
 // alerts and change silences. Tocsin's own API is read-only for anonymous requests. A change must
 // carry a token, or arrive on the admin socket.
@@ -10,7 +10,7 @@
 //   - Tokens are looked up in the node's own state, so they work without a quorum. A revoked
 //     token is rejected as soon as the node has applied the revocation.
 //   - An address is not a credential, because a proxy makes strangers look local. The only
-//     exception is a reload of the node's own files (localcaller.go).
+//     exception is a reload of the node's own files (local_caller.go).
 //   - A request on the admin socket has the admin role unless it carries a token, so that operators
 //     cannot lock themselves out.
 //   - The access block of tocsin.yml sets the anonymous role and adds tokens (configured.go).

@@ -82,10 +82,10 @@
 //
 // sites_test.go puts several clusters on one network, with its own faults: whole sites are killed,
 // or partitioned in either direction. forward_test.go checks I23 there, partner_test.go checks I24,
-// and threesites_test.go spreads one cluster over three sites. These runs also take -sim.seed,
+// and three_sites_test.go spreads one cluster over three sites. These runs also take -sim.seed,
 // -sim.runs and -sim.log, but the seed determines only the schedule.
 //
-// autorecover_test.go checks I26 in the same way, on the pods of a simulated StatefulSet
+// auto_recover_test.go checks I26 in the same way, on the pods of a simulated StatefulSet
 // (statefulset_test.go). Only these nodes use TLS and --raft.auto-recover.
 //
 // oncall_test.go uses one such cluster to check what the person on call is told: the predictions of

@@ -43,10 +43,10 @@ var mutants = []mutant{
 		{"cluster/offline/deliveries.go", "	if !d.markSent(o) {\n", "	if false {\n"},
 	}},
 	{"lease-never-ends", "crash,late,kill-all", 3, []patch{
-		{"cluster/consensus/claimexpiry.go", "		if remaining := x.deadline.Sub(now); remaining > 0 {\n", "		if remaining := x.deadline.Sub(now) + time.Hour; remaining > 0 {\n"},
+		{"cluster/consensus/claim_expiry.go", "		if remaining := x.deadline.Sub(now); remaining > 0 {\n", "		if remaining := x.deadline.Sub(now) + time.Hour; remaining > 0 {\n"},
 	}},
 	{"every-node-ranks-first", "split", 4, []patch{
-		{"cluster/peers/senderrank.go", "	ownWeight := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	ownWeight := weight(ps.self, key)\n"},
+		{"cluster/peers/sender_rank.go", "	ownWeight := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	ownWeight := weight(ps.self, key)\n"},
 	}},
 	{"no-grace-period", "all-alone,cut,split", 3, []patch{
 		{"dispatcher/turn/mode.go", "func (t *Tracker) gracePeriod(q model.Quorum) time.Duration {\n", "func (t *Tracker) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
@@ -84,16 +84,16 @@ var mutants = []mutant{
 		{"cluster/members/bootstrap.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},
 	}},
 	{"heartbeats-bypass-main-loop", "suspend", 3, []patch{
-		{"cluster/consensus/holdingtransport.go", "func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}\n", ""},
+		{"cluster/consensus/holding_transport.go", "func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}\n", ""},
 	}},
 	{"write-is-decided-on-stale-state", "apply,apply,cut,cut-leader", 3, []patch{
-		{"httpapi/stalewrites.go", "		if s.needsCurrentState(c) {\n", "		if false {\n"},
+		{"httpapi/stale_writes.go", "		if s.needsCurrentState(c) {\n", "		if false {\n"},
 	}},
 	{"hung-disk-is-not-noticed", "disk-hang", 3, []patch{
-		{"cluster/consensus/diskfailure.go", "time.AfterFunc(w.limit, ", "time.AfterFunc(w.limit+time.Hour, "},
+		{"cluster/consensus/disk_failure.go", "time.AfterFunc(w.limit, ", "time.AfterFunc(w.limit+time.Hour, "},
 	}},
 	{"raft-log-is-not-synced", "power-cut,silence", 3, []patch{
-		{"cluster/consensus/logstore.go", "store.OpenRaftDB(f.LogPath(), store.Options{})", "store.OpenRaftDB(f.LogPath(), store.Options{NoSync: true})"},
+		{"cluster/consensus/log_store.go", "store.OpenRaftDB(f.LogPath(), store.Options{})", "store.OpenRaftDB(f.LogPath(), store.Options{NoSync: true})"},
 	}},
 	{"old-votes-stay", "bootstrap", 3, []patch{
 		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
