@@ -59,8 +59,12 @@ func (s Situation) WithGate(known *model.Entry, gate escalation.Gate) Situation 
 	if gate.Closed {
 		s = s.WithoutNewOrRepeated(known)
 	}
-	if gate.Relieved && len(s.Firing) > 0 {
+	switch {
+	case !gate.Relieved:
+	case len(s.Firing) > 0:
 		s.SendResolved, s.Unfinished = false, false
+	case known.Must.Intersects(s.Muted): // a silence does not end the member's alerts
+		s.Resolved = nil
 	}
 	s.Reminder, s.EndedAckBy = gate.Reminder, gate.AckedBy
 	return s
