@@ -63,7 +63,7 @@ func (v *view) OldestStart() model.Millis {
 func (v *view) Targets() []escalation.Target {
 	all := make([]escalation.Target, len(v.group.deliveries))
 	for i, d := range v.group.deliveries {
-		all[i] = d.target(d.withInherited(v, v.group.withoutImported(d.knownEntry())))
+		all[i] = d.target(d.known(v))
 	}
 	return all
 }

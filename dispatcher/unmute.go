@@ -244,7 +244,7 @@ func (bs *blockers) changed(ids []string, checkAll bool, endsAt func(id string) 
 // of. That excludes an alert that was notified earlier, and merely left out of later messages while
 // it was muted. Such an alert can wait for the next tick.
 func (d *delivery) neverNotified(v *view) bool {
-	base := d.withInherited(v, d.group.withoutImported(d.knownEntry()))
+	base := d.known(v)
 	ignoreTimeouts := d.dispatcher.liveness.ignoreTimeouts(d.dispatcher.mode(), v.tick)
 	firing := d.situation(v, &base, ignoreTimeouts, nil).Firing
 	unknown := firing.Intersect(v.unmuted).Minus(base.Must)
