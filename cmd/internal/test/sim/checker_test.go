@@ -44,6 +44,9 @@ type checker struct {
 	// healthy period before it.
 	faultBegan    time.Time
 	healthyBefore time.Duration
+	// raftSlowed is set if the current faulty period includes a fault that can slow Raft down while
+	// all nodes respond.
+	raftSlowed bool
 	// partitioned holds the pairs of members with a network fault between them.
 	partitioned map[[2]*member]bool
 	// recoveredAt is when each member's last local fault ended. reconnectedAt is when each pair's
@@ -180,8 +183,9 @@ func (c *checker) addFault(kind faultKind, members ...*member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.healthyForLocked() > 0 {
-		c.faultBegan, c.healthyBefore = time.Now(), c.healthyForLocked()
+		c.faultBegan, c.healthyBefore, c.raftSlowed = time.Now(), c.healthyForLocked(), false
 	}
+	c.raftSlowed = c.raftSlowed || kind == faultDisk || kind == faultStall
 	for _, m := range members {
 		if c.faults[m] == nil {
 			c.faults[m] = make(map[faultKind]bool)

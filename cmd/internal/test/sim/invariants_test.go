@@ -394,10 +394,15 @@ func (c *checker) checkI13(rec receipt) {
 // checkHold checks that a node that may be cut off from a majority sends nothing during the hold
 // (I10). A leader assumes that it lost its quorum one leader lease before it noticed, so its hold
 // may end that much earlier. A node that is not in a cluster yet is exempt, because it has already
-// waited at startup. The caller must hold c.mu.
+// waited at startup. If Raft may merely be slow, a firing alert is held only for the claim timeout.
+// The caller must hold c.mu.
 func (c *checker) checkHold(rec receipt) {
 	const lease, margin = time.Second, 100 * time.Millisecond
-	if since := time.Since(c.faultBegan); !rec.noCluster && c.healthyForLocked() == 0 && c.healthyBefore > peerTimeout+electionTime && since < peerTimeout+healTime-lease-margin {
+	hold := peerTimeout + healTime
+	if c.raftSlowed && slices.ContainsFunc(rec.states, func(s alertState) bool { return s.firing }) {
+		hold = claimTimeout
+	}
+	if since := time.Since(c.faultBegan); !rec.noCluster && c.healthyForLocked() == 0 && c.healthyBefore > peerTimeout+electionTime && since < hold-lease-margin {
 		c.sim.violate("I10", "%s sent without a quorum %v after the fault began: %s", rec.from.name, since, rec)
 	}
 }
