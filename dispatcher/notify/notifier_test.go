@@ -260,7 +260,7 @@ receivers: [{name: r, slack_configs: [{api_url: 'https://slack.com/api/chat.post
 	}
 }
 
-// The configured timeout still applies after roundTripper has replaced the request's context.
+// The configured timeout still applies after transport.RoundTripper has replaced the request's context.
 func TestTelegramTimeout(t *testing.T) {
 	s := newSink(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	text := "route: {receiver: r}\nreceivers: [{name: r, telegram_configs: [{api_url: '" + s.URL + "', bot_token: '1:hush', chat_id: 1, timeout: 50ms}]}]\n"
