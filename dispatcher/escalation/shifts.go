@@ -31,7 +31,7 @@ func ShiftsOf(policies map[string]config.Policy, routeReceiver string, stages []
 
 // ShiftFor returns the shift of the named rotation for a group that is routed to routeReceiver. If the
 // rotation's member is already first line, the next member stands in, so that a second person is
-// notified.
+// notified. A member whom the first line covers for is probably away, and so comes last.
 func ShiftFor(policies map[string]config.Policy, routeReceiver, name string, current func(name string) rotation.Shift) rotation.Shift {
 	s := current(name)
 	if name == routeReceiver || policies[routeReceiver].Rotation == nil {
@@ -43,12 +43,16 @@ func ShiftFor(policies map[string]config.Policy, routeReceiver, name string, cur
 	}
 	members := policies[name].Rotation.Members
 	i := slices.Index(members, s.Member)
-	for _, next := range slices.Concat(members[i+1:], members[:i]) {
-		if next != s.Member {
-			return rotation.Shift{Member: next, From: later(s.From, first.From), Until: earlier(s.Until, first.Until)}
-		}
+	others := slices.DeleteFunc(slices.Concat(members[i+1:], members[:i]), func(m string) bool { return m == s.Member })
+	if len(others) == 0 {
+		return s
 	}
-	return s
+	next := 0
+	if o := first.Override; o != nil {
+		away := rotation.At(policies[routeReceiver].Rotation, nil, o.From.Time()).Member
+		next = max(0, slices.IndexFunc(others, func(m string) bool { return m != away }))
+	}
+	return rotation.Shift{Member: others[next], From: later(s.From, first.From), Until: earlier(s.Until, first.Until)}
 }
 
 // NextHandover returns the wall-clock time at which the first shift ends, or the zero time.

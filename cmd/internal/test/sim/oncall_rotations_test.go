@@ -89,7 +89,12 @@ func (n *shift) memberAt(p post, t time.Time) string {
 	member := n.onCall(p.rotation, t)
 	if p.rotation == "db" && n.needsStandIn(p.rule, t) {
 		members := n.rosterAt("db", t).members
-		return members[(slices.Index(members, member)+1)%len(members)]
+		i := slices.Index(members, member)
+		member = members[(i+1)%len(members)]
+		ops := n.rosterAt("ops", t)
+		if o := ops.override("ops", n.overrides, t); o != nil && len(members) > 2 && member == ops.onCall("ops", nil, o.from) {
+			member = members[(i+2)%len(members)] // the first line covers for the next one
+		}
 	}
 	return member
 }

@@ -34,15 +34,23 @@ func (r roster) String() string {
 // onCall returns the member who is on call at t, which must be within an hour of the start. name is
 // the name of the rotation, and overrides is ordered oldest first.
 func (r roster) onCall(name string, overrides []*testOverride, t time.Time) string {
-	for _, o := range slices.Backward(overrides) {
-		if o.rotation == name && !t.Before(o.from) && t.Before(o.until) && slices.Contains(r.members, o.member) {
-			return o.member
-		}
+	if o := r.override(name, overrides, t); o != nil {
+		return o.member
 	}
 	if t.Before(r.start) {
 		return r.members[len(r.members)-1]
 	}
 	return r.members[0]
+}
+
+// override returns the override that is in effect at t, or nil.
+func (r roster) override(name string, overrides []*testOverride, t time.Time) *testOverride {
+	for _, o := range slices.Backward(overrides) {
+		if o.rotation == name && !t.Before(o.from) && t.Before(o.until) && slices.Contains(r.members, o.member) {
+			return o
+		}
+	}
+	return nil
 }
 
 // rotation asks a node about a rotation.
