@@ -86,10 +86,14 @@ func isLiteral(n *yaml.Node) bool {
 	return n != nil && n.Kind == yaml.ScalarNode && n.Value != "" && !strings.Contains(n.Value, "{{")
 }
 
-// warnUnreachableRoutes reports the routes below r that follow a sibling which takes all their alerts.
-// n is the YAML node of r.
+// warnUnreachableRoutes reports the routes below r that contradict their parent, or follow a sibling
+// which takes all their alerts. n is the YAML node of r.
 func (w *walker) warnUnreachableRoutes(r *route.Route, n *yaml.Node) {
 	for i, child := range r.Routes {
+		if contradicts(r.Matchers, child.Matchers) {
+			w.report(entry(n, "routes", i), "this route is never reached, because no alert matches both it and its parent; check its indentation and its matchers")
+			continue
+		}
 		j := slices.IndexFunc(r.Routes[:i], func(earlier *route.Route) bool { return takesAllAlertsOf(earlier, child) })
 		if j < 0 {
 			w.warnUnreachableRoutes(child, entry(n, "routes", i))
@@ -105,17 +109,35 @@ func (w *walker) warnUnreachableRoutes(r *route.Route, n *yaml.Node) {
 }
 
 // takesAllAlertsOf reports whether no alert that matches later gets past its earlier sibling. It
-// compares matchers literally, so it does not notice that one regular expression includes another.
+// does not notice that one regular expression includes another.
 func takesAllAlertsOf(earlier, later *route.Route) bool {
 	if earlier.Continue {
 		return false
 	}
 	for _, m := range earlier.Matchers {
-		if !slices.ContainsFunc(later.Matchers, func(o *labels.Matcher) bool { return o.Name == m.Name && o.Type == m.Type && o.Value == m.Value }) {
+		if !slices.ContainsFunc(later.Matchers, func(o *labels.Matcher) bool { return implies(o, m) }) {
 			return false
 		}
 	}
 	return true
+}
+
+// implies reports whether every alert that matches a certainly matches b.
+func implies(a, b *labels.Matcher) bool {
+	if a.Type == labels.MatchEqual {
+		return a.Name == b.Name && b.Matches(a.Value)
+	}
+	return a.Name == b.Name && a.Type == b.Type && a.Value == b.Value
+}
+
+// contradicts reports whether either list requires a label value that the other list excludes.
+func contradicts(a, b labels.Matchers) bool {
+	excludes := func(m, equal *labels.Matcher) bool {
+		return equal.Type == labels.MatchEqual && m.Name == equal.Name && !m.Matches(equal.Value)
+	}
+	return slices.ContainsFunc(a, func(x *labels.Matcher) bool {
+		return slices.ContainsFunc(b, func(y *labels.Matcher) bool { return excludes(x, y) || excludes(y, x) })
+	})
 }
 
 // minHeartbeatAfter is twice Prometheus's default resend interval.

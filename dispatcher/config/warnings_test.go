@@ -59,14 +59,18 @@ route: {receiver: other}
 func TestUnreachableRouteWarnings(t *testing.T) {
 	const never = "f.yml:5:7: this route is never reached, because the route in line 4 takes all its alerts"
 	for name, c := range map[string]struct{ first, second, want string }{
-		"same matchers":  {"{matchers: [team=db]}", "{match: {team: db}}", never + "; add continue"},
-		"no matchers":    {"{}", "{matchers: [team=db], routes: [{}, {}]}", never},
-		"fewer matchers": {"{matchers: [team=db]}", "{matchers: [severity=page, team=db]}", never},
-		"day and night":  {"{matchers: [team=db], active_time_intervals: [day]}", "{matchers: [team=db]}", never + ", even while it is muted"},
-		"nested":         {"{matchers: [team=web]}", "{routes: [{}, {}]}", "f.yml:5:21: this route is never reached"},
-		"continue":       {"{matchers: [team=db], continue: true}", "{matchers: [team=db]}", ""},
-		"more matchers":  {"{matchers: [severity=page, team=db]}", "{matchers: [team=db]}", ""},
-		"other operator": {"{matchers: [team!=db]}", "{matchers: [team=db]}", ""},
+		"same matchers":    {"{matchers: [team=db]}", "{match: {team: db}}", never + "; add continue"},
+		"no matchers":      {"{}", "{matchers: [team=db], routes: [{}, {}]}", never},
+		"fewer matchers":   {"{matchers: [team=db]}", "{matchers: [severity=page, team=db]}", never},
+		"day and night":    {"{matchers: [team=db], active_time_intervals: [day]}", "{matchers: [team=db]}", never + ", even while it is muted"},
+		"nested":           {"{matchers: [team=web]}", "{routes: [{}, {}]}", "f.yml:5:21: this route is never reached"},
+		"a wider regexp":   {"{matchers: ['team=~db|web']}", "{matchers: [team=db]}", never},
+		"another regexp":   {"{matchers: ['team=~ops|web']}", "{matchers: [team=db]}", ""},
+		"contradiction":    {"{matchers: [team=ops]}", "{matchers: [team=db], routes: [{matchers: [team=web]}]}", "f.yml:5:38: this route is never reached, because no alert matches both"},
+		"a narrower child": {"{matchers: [team=ops]}", "{matchers: ['team=~db|web'], routes: [{matchers: [team=web]}]}", ""},
+		"continue":         {"{matchers: [team=db], continue: true}", "{matchers: [team=db]}", ""},
+		"more matchers":    {"{matchers: [severity=page, team=db]}", "{matchers: [team=db]}", ""},
+		"other operator":   {"{matchers: [team!=db]}", "{matchers: [team=db]}", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := &model.ConfigVersion{YAML: []byte("route:\n  receiver: r\n  routes:\n    - " + c.first + "\n    - " + c.second +
