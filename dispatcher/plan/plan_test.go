@@ -249,6 +249,9 @@ Messages to db that were beyond this limit in the last 24 hours: 1`
 	if m.old = m.load(withExtensions); len(m.plan(withExtensions).Warnings) > 0 {
 		t.Errorf("without a change: %q, want no warnings", m.plan(withExtensions).Warnings)
 	}
+	if got := m.plan(strings.Replace(withExtensions, "[team=db]", "['team=~db|web']", 1)).Warnings; len(got) > 0 {
+		t.Errorf("after a route edit that keeps the receiver: %q, want no warnings", got)
+	}
 }
 
 // An incident is resolved as long as its integration exists, even without a route.

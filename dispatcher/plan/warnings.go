@@ -43,9 +43,12 @@ func keyWarnings(in *Input, before, after *evaluation) (all []string) {
 // a new configuration.
 func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
 	groups := make(map[string]int)
-	for key := range after.groups {
-		alreadyEscalated := before.escalatedTo(in, key)
-		for _, to := range after.escalatedTo(in, key) {
+	for _, g := range after.groups {
+		var alreadyEscalated []string
+		for _, old := range before.audiences[g.audience] { // a route edit changes the group's key
+			alreadyEscalated = append(alreadyEscalated, before.escalatedTo(in, old)...)
+		}
+		for _, to := range after.escalatedTo(in, g) {
 			if !slices.Contains(alreadyEscalated, to) {
 				groups[to]++
 			}
@@ -58,9 +61,8 @@ func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
 }
 
 // escalatedTo returns the receivers that a group would have been escalated to by now.
-func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
-	g := ev.groups[key]
-	if g == nil || !escalation.Escalates(ev.stagesOf(key.receiver)) {
+func (ev *evaluation) escalatedTo(in *Input, g *group) (to []string) {
+	if !escalation.Escalates(ev.stagesOf(g.route.Receiver)) {
 		return nil
 	}
 	p := ev.policy(in, g)
