@@ -14,7 +14,7 @@ import (
 // Bob is second line, and covers for ann as first line.
 func TestStandInDuringAnOverride(t *testing.T) {
 	rotationOf := func(members string) *config.Rotation {
-		return &config.Rotation{Members: strings.Fields(members), Shift: 24 * time.Hour, Start: minute(0), Location: time.UTC}
+		return &config.Rotation{Members: strings.Fields(members), Shift: 24 * time.Hour, WallStart: minute(0).UTC(), Location: time.UTC}
 	}
 	cover := []*model.Override{{Member: "bob", From: model.MillisOf(minute(10)), Until: model.MillisOf(minute(70))}}
 	for second, want := range map[string]string{"bob cem ann": "cem", "bob ann cem": "cem", "bob ann": "ann", "bob": "bob"} {
