@@ -39,9 +39,10 @@ type Outlook struct {
 	Node         model.NodeID
 	SendingSince time.Time
 	// Next is when the next message is due, or zero if none is expected. Reason is why it will be
-	// sent.
-	Next   time.Time
-	Reason model.Reason
+	// sent, and NextFiring holds its firing alerts.
+	Next       time.Time
+	Reason     model.Reason
+	NextFiring model.AlertSet
 	// Opens is set if the next message is an escalation or a fallback, and not a sequel to one.
 	Opens bool
 	// Handover is set if the next message goes to a member who takes over the group from another.
@@ -272,6 +273,7 @@ func (f *forecast) predict(o *Outlook, d *delivery, base *model.Entry, at time.T
 		return false
 	}
 	reminds := s.Reminder != model.ReasonNone
+	o.NextFiring = s.Firing
 	o.Next, o.Opens = later(at, time.UnixMilli(int64(base.NotBefore))), !d.isFirstLine(v) && reminds
 	o.Handover = d.stage != nil && d.isFirstLine(v) && len(s.Firing) > 0 && !s.Acked &&
 		(o.Reason == model.ReasonHandover || d.takesOver(v, base) || !d.isFirstLine(f.viewAt(f.now)))

@@ -21,6 +21,14 @@ func (tc *testCluster) routeToShop() {
 	tc.nodes[0].apply(2, strings.Replace(whyConf, "receiver: team", "receiver: shop", 1))
 }
 
+// silenceOneOfTwo fires two alerts of one group. db1 is silenced for two hours.
+func silenceOneOfTwo(tc *testCluster) {
+	tc.silences.putMatcher("s1", model.Matcher{Name: "instance", Value: "db1"}, tc.t0, tc.t0.Add(2*time.Hour))
+	tc.fire("DiskFull instance=db1")
+	tc.fire("DiskFull instance=db2")
+	tc.sleepUntil(10 * sec)
+}
+
 var whyCases = []whyCase{
 	{
 		name: "notified", matchers: []string{`alertname="DiskFull"`},
@@ -63,6 +71,14 @@ var whyCases = []whyCase{
 			tc.fire("DiskFull severity=critical")
 			tc.sleepUntil(10 * minute)
 		},
+	},
+	{
+		name: "silenced in a group that is notified", matchers: []string{`instance="db1"`},
+		scenario: silenceOneOfTwo,
+	},
+	{
+		name: "notified beside a silenced alert", matchers: []string{`instance="db2"`},
+		scenario: func(tc *testCluster) { silenceOneOfTwo(tc); tc.sleepUntil(10 * minute) },
 	},
 	{
 		name: "in a maintenance window", matchers: []string{`alertname="DiskFull"`},

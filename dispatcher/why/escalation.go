@@ -30,6 +30,7 @@ func (s *stageStatus) name() string {
 // stageStatuses returns the status of each stage of a group.
 func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
 	for _, e := range ex.opts.Dispatcher.Escalations(g.View) {
+		e.Outlooks = withoutOthersMessages(g, e.Outlooks)
 		stage := stageStatus{escalation: &e}
 		for _, o := range e.Outlooks {
 			stage.failed = stage.failed || o.Failures > 0 && !o.Next.IsZero()

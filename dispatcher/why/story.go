@@ -41,7 +41,11 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 		to = append(to, outlooks[len(own)].Key.Receiver+" is on call now")
 	}
 	routed := ex.routeStep(g.View.Route, a.Labels, g.View.Receiver, to)
-	if edit := p.lastEdit(); edit.After(startsAt) && !wasRoutedBefore(run, edit) {
+	switch edit := p.lastEdit(); {
+	case !edit.After(startsAt):
+	case wasRoutedBefore(run, edit): // the history has the receiver, but not the route
+		routed.Note = strings.TrimPrefix(routed.Note+"; the route is that of the current configuration", "; ")
+	default:
 		routed.At = model.At(edit) // it is unknown where earlier versions routed the alert
 	}
 	s.Steps = append(receivedSteps(startsAt, changes), rerouteSteps(run, startsAt, routed)...)
@@ -50,7 +54,9 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
 	}
 	if len(outlooks) == 0 {
-		s.Steps = append(s.Steps, noIntegrationsStep(g.View.Receiver))
+		step := noIntegrationsStep(g.View.Receiver)
+		step.At = model.At(p.lastEdit()) // earlier versions may have had integrations
+		s.Steps = append(s.Steps, step)
 	}
 	var currentMute *timeline.Step
 	if g.Held {
@@ -110,7 +116,7 @@ func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 // leadOutlook returns the group's outlooks from the perspective of its lead alert. If that alert
 // joined the group after an integration's last message, the integration counts as not notified.
 func (ex *Explainer) leadOutlook(g *Group) []dispatcher.Outlook {
-	outlooks := ex.opts.Dispatcher.Outlook(g.View)
+	outlooks := withoutOthersMessages(g, ex.opts.Dispatcher.Outlook(g.View))
 	for i := range outlooks {
 		if o := &outlooks[i]; o.Notified && o.Known != nil && !o.Known.Has(g.Lead.Alert.Hash) {
 			o.Notified, o.Last = false, time.Time{}
@@ -202,7 +208,7 @@ func pathMatchers(from, to *route.Route) []string {
 }
 
 func noIntegrationsStep(receiver string) timeline.Step {
-	return timeline.Step{Kind: timeline.Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing was sent, and nothing will be."}
+	return timeline.Step{Kind: timeline.Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing is sent to it."}
 }
 
 // Ack returns the newest acknowledgement of the group's lead alert if the whole group is

@@ -2,6 +2,7 @@ package why
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,19 @@ func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, outlooks []dispatch
 		steps = append(steps, ex.outlookSteps(g, ack, name, &outlooks[i])...)
 	}
 	return steps
+}
+
+// withoutOthersMessages removes from the outlooks of muted alerts the next messages that only other
+// alerts of their group cause. It modifies and returns outlooks.
+func withoutOthersMessages(g *Group, outlooks []dispatcher.Outlook) []dispatcher.Outlook {
+	for i := range outlooks {
+		o := &outlooks[i]
+		isInMessage := func(a dispatcher.GroupedAlert) bool { return o.NextFiring.Has(a.Alert.Hash) }
+		if g.Held && len(o.NextFiring) > 0 && !slices.ContainsFunc(g.View.Alerts, isInMessage) {
+			o.Next, o.Opens = time.Time{}, false
+		}
+	}
+	return outlooks
 }
 
 // outlookSteps describes the next notification to one integration, if one is expected.
@@ -106,6 +120,8 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 		s.Text, s.Condition = name+" is notified again", unlessAcknowledged
 	case o.Reason == model.ReasonUnmuted:
 		s.Text, s.Condition = name+" is notified again", ifStillFiring+" and is no longer muted"
+	case o.Notified && o.Reason == model.ReasonNewAlerts:
+		s.Text, s.Condition, s.Note = name+" is notified again", ifStillFiring, "The group then has other alerts to report."
 	case g.Held:
 		s.Condition = ifStillFiring + " and nothing else mutes it"
 	case g.View.Route == nil:

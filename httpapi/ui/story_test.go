@@ -47,7 +47,7 @@ func TestStory(t *testing.T) {
 			n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "503"), historyEntry(model.OutcomeFailed, 2*time.Minute, "503"), historyEntry(model.OutcomeFailed, 3*time.Minute, "timeout")}
 		}, []string{"Slack failed 3 times first error: timeout; last error, at", "Slack is tried again in 20 s"}},
 		{"no integrations", func(n *node, _ *dispatcher.GroupedAlert) { n.outlook["team"] = nil }, []string{
-			"Receiver team has no integrations Nothing was sent, and nothing will be.",
+			"Receiver team has no integrations Nothing is sent to it.",
 		}},
 		{"inhibited", func(n *node, a *dispatcher.GroupedAlert) {
 			suppress(a, dispatcher.AlertStatus{InhibitedBy: []string{"00"}})
