@@ -307,6 +307,21 @@ func TestRunOmitsTheAlertsOfAnEarlierRun(t *testing.T) {
 	}
 }
 
+// A group keeps an alert while its resolved notification fails. A later run, which was never notified,
+// must not claim that alert.
+func TestUnnotifiedRunOmitsARetainedAlert(t *testing.T) {
+	p := &past{Sources: history.Sources{Now: at(31)}}
+	earlier, current := down("db1", 0), down("db2", 20)
+	p.first("oncall", 1, earlier)
+	p.resolved("oncall", 10, 9)
+	earlier.EndsAt, current.EndsAt = alert.Nanos(at(9)), alert.Nanos(at(30))
+	p.live("oncall", current)
+	p.Groups[0].Alerts = append(p.Groups[0].Alerts, dispatcher.GroupedAlert{Alert: earlier, Status: &dispatcher.AlertStatus{}})
+	if r := history.Build(&p.Sources, history.Query{}).Runs[1]; !r.Hashes.Has(current.Hash) || r.Hashes.Has(earlier.Hash) {
+		t.Errorf("the second run has the alerts %v, want only db2", r.Alerts)
+	}
+}
+
 func TestOpenRunKnowsWhatStillFires(t *testing.T) {
 	p := &past{Sources: history.Sources{Now: at(100)}}
 	p.first("oncall", 1, down("db1", 0), down("db2", 0))

@@ -187,14 +187,18 @@ func (b *builder) addLiveGroups() {
 		}
 		start, end, open := b.extent(v, s)
 		if s == nil || start > s.end && (!s.isOpenAtReceiver() || start-s.end > maxGap) {
+			if s != nil {
+				v = b.withoutEndedBy(v, s.end) // at least the alert that began at start remains
+			}
 			s = b.newSpan(g, start)
 		}
 		s.live, s.start, s.end, s.open, s.ended = v, min(s.start, start), end, open, !open
 	}
 }
 
-// withoutEndedBy returns v without the alerts that had ended by the given time. A reload routes the
-// resolved alerts of earlier runs again, and they must not become part of the last run.
+// withoutEndedBy returns v without the alerts that had ended by the given time. A group has resolved
+// alerts of earlier runs after a reload, and while their resolved notification fails. They must not
+// become part of the last run.
 func (b *builder) withoutEndedBy(v *dispatcher.GroupView, end model.Millis) *dispatcher.GroupView {
 	ended := func(a dispatcher.GroupedAlert) bool {
 		at, _ := a.Alert.ExpiresAt()
