@@ -306,19 +306,23 @@ func (f *forecast) viewAt(at time.Time) *view {
 }
 
 // recordsAt returns the alerts that are in the group at the given time. The next tick drops those
-// that are resolved and muted, unless a receiver still waits for their resolution.
+// that are resolved, unless a receiver still waits for their resolution.
 func (f *forecast) recordsAt(at time.Time) []*alert.Record {
 	if !at.After(f.tick) {
 		return f.records
 	}
 	v := f.viewAt(f.tick)
-	dropped := v.endedMuted
+	dropped := v.endedMuted.Union(v.resolved)
 	if len(dropped) == 0 {
 		return f.records
 	}
 	for _, d := range f.group.deliveries {
 		base := d.knownEntry()
-		dropped = dropped.Minus(d.situation(v, &base, false, nil).Retain.Alerts)
+		retain := d.situation(v, &base, false, nil).Retain
+		if retain.Resolved {
+			return f.records
+		}
+		dropped = dropped.Minus(retain.Alerts)
 	}
 	return slices.DeleteFunc(slices.Clone(f.records), func(r *alert.Record) bool { return dropped.Has(r.Load().Hash) })
 }
@@ -339,11 +343,14 @@ func (f *forecast) candidateTimes(d *delivery, base *model.Entry) []time.Time {
 			}
 		}
 	}
-	_, blockers := v.blockers()
-	for b := range blockers {
-		if b.silence != "" {
-			end := g.opts.Silences.EndsAt(b.silence)
-			all = append(all, earlier(end.Add(g.route.GroupWait), f.tickFrom(end)))
+	for i := range v.alerts {
+		if a := &v.alerts[i]; a.muted == due.Silenced {
+			end := g.opts.Silences.EndsAt(a.by.silence)
+			at := f.tickFrom(end)
+			if !a.resolved { // the group ticks early for a firing alert
+				at = earlier(at, end.Add(g.route.GroupWait))
+			}
+			all = append(all, at)
 		}
 	}
 	if opens := f.openings[d.stage].At; !opens.IsZero() {
