@@ -162,6 +162,16 @@ func (n *shift) isAcked(a *hostAlert) bool {
 	return slices.ContainsFunc(n.acks, func(ack shiftAck) bool { return ack.until.After(time.Now()) && slices.Contains(ack.alerts, a.firing()) })
 }
 
+// timerRestartedSince reports whether something has restarted the escalation timer of an alert's
+// group after t: the end of an acknowledgement, or an edit that removed the first line from ops.
+func (n *shift) timerRestartedSince(a *hostAlert, t time.Time) bool {
+	if edit := n.rosters[len(n.rosters)-1]; a.rule == rotatedRule && edit.since.After(t) &&
+		!slices.Contains(edit.byName["ops"].members, n.onCall("ops", edit.since.Add(-time.Millisecond))) {
+		return true
+	}
+	return slices.ContainsFunc(n.acks, func(ack shiftAck) bool { return ack.until.After(t) && slices.Contains(ack.alerts, a.firing()) })
+}
+
 // checkOnCallIsNotified checks that whoever is on call has been notified, during this shift, of
 // every alert that is neither acknowledged nor muted. It must be called at least once a second.
 func (n *shift) checkOnCallIsNotified() {
@@ -189,7 +199,7 @@ func (n *shift) checkOnCallIsNotified() {
 			}
 			d, w := duty{a.firing(), rotation}, n.watches[post{rotation, a.rule}]
 			due, known := n.duties[d]
-			if !known {
+			if !known || n.timerRestartedSince(a, due.Add(-delay)) {
 				due = time.Now().Add(delay)
 			}
 			if duties[d] = due; min(time.Since(due), time.Since(w.since), time.Since(w.lastFailing)) <= dutyTime {
