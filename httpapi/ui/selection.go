@@ -37,6 +37,8 @@ type selection struct {
 const maxSelectedRows = 250
 
 func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) selection {
+	// The link in a notification can be newer than the cached groups.
+	vb.groups = vb.ui.svc.Dispatcher.Groups(dispatcher.GroupFilter{})
 	if !q.Has("row") {
 		return vb.selectRow(ctx, q)
 	}
