@@ -306,7 +306,7 @@ func (f *forecast) viewAt(at time.Time) *view {
 }
 
 // recordsAt returns the alerts that are in the group at the given time. The next tick drops those
-// that are resolved, unless a receiver still waits for their resolution.
+// that are resolved, unless a receiver still waits for their resolution, or keeps failing.
 func (f *forecast) recordsAt(at time.Time) []*alert.Record {
 	if !at.After(f.tick) {
 		return f.records
@@ -319,7 +319,7 @@ func (f *forecast) recordsAt(at time.Time) []*alert.Record {
 	for _, d := range f.group.deliveries {
 		base := d.knownEntry()
 		retain := d.situation(v, &base, false, nil).Retain
-		if retain.Resolved {
+		if retain.Resolved || base.Attempt > 0 && d.hasView() {
 			return f.records
 		}
 		dropped = dropped.Minus(retain.Alerts)
