@@ -310,8 +310,9 @@ func pauseScenarios() []Scenario {
 		}}
 	}
 	// The receiver accepted the notification, but only the frozen sender can know that. The next
-	// sender repeats it with the same ID.
-	unconfirmed := Want{Duplicates: 1, SameID: true, First: firstWithin(baseDelay + 12)}
+	// sender repeats it with the same ID. The frozen sender later cannot tell whether its request
+	// arrived before the resolved notification, so that is repeated too.
+	unconfirmed := Want{Duplicates: 2, First: firstWithin(baseDelay + 12)}
 	during := Scenario{Name: "sender frozen 40 s during a send", Plan: Plan{From: faultStart, To: faultStart + 46}, Workload: resolveDuringPause, Want: unconfirmed, Steps: []Step{
 		step(faultStart, "the next sender freezes before the response", func(tb *Testbed) { tb.onNextSend(stop, 5*time.Second) }),
 		{faultStart + 46, "wake", func(_ context.Context, tb *Testbed) error { return tb.Victim.Signal(syscall.SIGCONT) }},
