@@ -438,10 +438,12 @@ func (c *checker) entryChanged(previous, current *model.Entry) {
 // generation, which such a notification increments. The caller must hold c.mu.
 func (c *checker) updateDoubts(previous, current *model.Entry) {
 	key := keyName(current.Key)
-	doubts := c.doubts[key].Intersect(current.Maybe)
+	doubts := c.doubts[key].Intersect(current.Maybe.Union(current.Doubt.Alerts))
 	events := c.events[key]
 	if len(events) > 0 && time.Since(events[len(events)-1].at) < time.Second && (current.Gen == previous.Gen || !events[len(events)-1].at.Before(time.Now())) {
 		doubts = doubts.Union(current.Maybe.Minus(previous.Maybe))
+		// A merge also forgets the resolutions that only one side has notified.
+		doubts = doubts.Union(previous.Resolved.Minus(current.Resolved).Intersect(current.Doubt.Alerts))
 	}
 	c.doubts[key] = doubts
 }
