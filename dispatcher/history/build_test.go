@@ -239,6 +239,13 @@ func TestBuild(t *testing.T) {
 			p.first("chat", 30, again)
 			p.live("chat", again)
 		}, "chat 0-: notified@1 notified@25 rerouted@30 notified@30"},
+		{"route edit of a muted alert", func(p *past) {
+			p.first("oncall", 1, a)
+			p.change(statelog.Inhibited, 2, a)
+			version(p, 2, 5)
+			p.add("oncall", 5, model.Delivery{Outcome: model.OutcomeEnded, Ended: ms(3)}) // of another alert
+			p.live("chat", a)
+		}, "chat 0-: notified@1 rerouted@5 [RackDown 2-100]"},
 		{"route edit and rollback", func(p *past) {
 			p.first("oncall", 1, a)
 			version(p, 2, 5)

@@ -159,10 +159,13 @@ func (s *span) lastDelivery() model.Millis {
 
 // isOpenAtReceiver reports whether the last notification that arrived had firing alerts. The end of
 // such a run would have been recorded.
-func (s *span) isOpenAtReceiver() bool {
+func (s *span) isOpenAtReceiver() bool { return !s.ended && s.lastSentFiring() }
+
+// lastSentFiring is like isOpenAtReceiver, but ignores a recorded end.
+func (s *span) lastSentFiring() bool {
 	for _, d := range slices.Backward(s.deliveries) {
 		if d.Outcome == model.OutcomeSent {
-			return !s.ended && d.Firing > 0
+			return d.Firing > 0
 		}
 	}
 	return false
@@ -316,7 +319,8 @@ func (b *builder) addMuted(a *mutedAlert) {
 		s.ended = true
 	}
 	s.muted = append(s.muted, a)
-	if s.live == nil && (len(s.deliveries) == 0 || !s.ended) {
+	// An end without a notification may concern only the alerts that one receiver knew.
+	if s.live == nil && (len(s.deliveries) == 0 || !s.ended || a.end == 0 && s.lastSentFiring()) {
 		s.end, s.ended = max(s.end, end), s.ended && a.end != 0
 	}
 }
