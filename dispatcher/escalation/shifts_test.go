@@ -27,3 +27,31 @@ func TestStandInDuringAnOverride(t *testing.T) {
 		}
 	}
 }
+
+// Ann's integration has failed since an earlier incident. Her failed attempt in this one has started
+// the timer, and the handover to bob must not restart it.
+func TestTimerOutlastsTheHandoverFromAFailingMember(t *testing.T) {
+	in := &incident{handover: 10, now: 10, policies: map[string]config.Policy{"team": {
+		Rotation: &config.Rotation{Members: []string{"ann", "bob"}},
+		Escalate: []config.Step{{After: 15 * time.Minute, To: "leads"}},
+	}}}
+	stages, firing := escalation.Stages(in.policies, "team"), model.AlertSet{1}
+	var leads *escalation.Stage
+	for i := range stages {
+		to := escalation.Target{Receiver: stages[i].Receiver, Stage: &stages[i]}
+		switch to.Receiver {
+		case "ann":
+			to.Known = model.Entry{Failing: model.MillisOf(minute(-30)), TimerStart: model.MillisOf(minute(1))}
+		case "leads":
+			leads = to.Stage
+		}
+		in.targets = append(in.targets, to)
+	}
+	now := escalation.Instant{Mono: minute(10), Wall: minute(10)}
+	g := escalation.Group{Receiver: "team", Stages: stages, Tick: now, Now: now, Firing: firing, Facts: in}
+	g.Shifts = escalation.ShiftsOf(in.policies, "team", stages, in.shift)
+	g.Timer = g.NextTimer(escalation.Timer{})
+	if got := g.Opening(leads, firing).At; !got.Equal(minute(16)) {
+		t.Errorf("the group escalates after %v, want 16 minutes", got.Sub(minute(0)))
+	}
+}
