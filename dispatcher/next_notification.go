@@ -364,7 +364,9 @@ func (f *forecast) candidateTimes(d *delivery, base *model.Entry) []time.Time {
 	for i := range all {
 		all[i] = f.unmutedFrom(all[i])
 	}
-	return slices.DeleteFunc(all, func(at time.Time) bool { return at.IsZero() || !f.horizon.IsZero() && at.After(f.horizon) })
+	return slices.DeleteFunc(all, func(at time.Time) bool {
+		return at.IsZero() || !f.horizon.IsZero() && millis(at) > millis(f.horizon) // shifts have milliseconds
+	})
 }
 
 // tickFrom returns the group's first tick at or after the given time.
