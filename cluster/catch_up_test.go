@@ -272,7 +272,7 @@ func TestSnapshotDoesNotUndoALaterChangeOfMembers(t *testing.T) {
 		h.noError(err)
 		h.copyEntries(leader, lagging)
 		h.waitFor(5*time.Second, "the log is compacted", func() bool { time.Sleep(200 * time.Millisecond); return h.raftContents(leader).First > 1 })
-		h.noError(leader.Members.AddPeer(h.Context(), "added", ip(4)+":9094"))
+		h.noError(leader.Raft.Term().Add(h.Context(), consensus.Server{ID: "added", Address: ip(4) + ":9094"}))
 		h.copyEntries(leader, lagging)
 		n := h.start(lagging.num, withPeers(1, 2, 3))
 		defer stopAll(n, leader, other)

@@ -17,7 +17,6 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
-	"tocsin/cluster/members"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -230,7 +229,7 @@ func (h *harness) waitFor(timeout time.Duration, condition string, ok func() boo
 
 // remove removes a member, even if that costs the quorum.
 func (n *node) remove(id model.NodeID) error {
-	_, err := n.Members.ChangeMember(n.h.Context(), members.Change{Op: members.OpRemove, Node: id, Force: true})
+	_, err := n.Members.Remove(n.h.Context(), id, true)
 	return err
 }
 

@@ -8,58 +8,39 @@ import (
 	"time"
 
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/members"
 	"tocsin/fsm/model"
 )
 
-// checkChange asks n to change a member. If wantRefusal is empty, the change must succeed with a
+// checkRemove asks n to remove a member. If wantRefusal is empty, the removal must succeed with a
 // message that contains wantMessage. Otherwise it must be refused with an error that contains
 // wantRefusal.
-func (n *node) checkChange(t members.Change, wantMessage, wantRefusal string) {
+func (n *node) checkRemove(id model.NodeID, wantMessage, wantRefusal string) {
 	n.h.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
-	got, err := n.Members.ChangeMember(ctx, t)
+	got, err := n.Members.Remove(ctx, id, false)
 	switch {
 	case wantRefusal == "" && (err != nil || !strings.Contains(got, wantMessage)):
-		n.h.Errorf("%s %s: got %q, %v; want %q", t.Op, t.Node, got, err, wantMessage)
+		n.h.Errorf("remove %s: got %q, %v; want %q", id, got, err, wantMessage)
 	case wantRefusal != "" && (!errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), wantRefusal)):
-		n.h.Errorf("%s %s: got %q, %v; want to be refused with %q", t.Op, t.Node, got, err, wantRefusal)
+		n.h.Errorf("remove %s: got %q, %v; want to be refused with %q", id, got, err, wantRefusal)
 	}
 }
 
-// Any node accepts a change, each change is idempotent, and none may cost the quorum.
-func TestChangeMember(t *testing.T) {
+// Any node accepts a removal. It is idempotent, and must not cost the quorum.
+func TestRemoveMember(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		a, b := except(nodes, leader)[0], except(nodes, leader)[1]
-		a.checkChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "is now a non-voter", "")
-		a.checkChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "nothing to do", "")
-		time.Sleep(5 * time.Second)
-		if isVoter(leader, b.ID()) {
-			h.Error("the autopilot promoted a demoted node")
-		}
-		a.checkChange(members.Change{Op: members.OpDemote, Node: leader.ID()}, "", "is the leader; run")
-		b.checkChange(members.Change{Op: members.OpPromote, Node: b.ID()}, "is now a voter", "")
-		b.checkChange(members.Change{Op: members.OpPromote, Node: b.ID()}, "is already a voter: nothing to do", "")
-		a.checkChange(members.Change{Op: members.OpPromote, Node: "nobody"}, "", "not a member of the cluster")
-		a.checkChange(members.Change{Op: members.OpRemove, Node: "nobody"}, "nothing to do", "")
-		a.checkChange(members.Change{Op: "polish", Node: b.ID()}, "", "unknown member change")
-
-		a.checkChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "", "start it with --raft.advertise-address")
-		a.checkChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: leader.RaftAddress()}, "", "change its address first")
-		a.checkChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
-
+		a.checkRemove("nobody", "nothing to do", "")
 		b.stop()
 		h.waitFor(20*time.Second, "the stopped node counts as dead", func() bool { return leader.Peers.Quorum().Reachable == 2 })
-		leader.checkChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, " to "+ip(9), "")
-		leader.checkChange(members.Change{Op: members.OpRemove, Node: a.ID()}, "", "which is not a quorum; bring back or remove node am")
-		leader.checkChange(members.Change{Op: members.OpDemote, Node: a.ID()}, "", "which is not a quorum")
-		leader.checkChange(members.Change{Op: members.OpRemove, Node: b.ID()}, "removed node am", "")
-		leader.checkChange(members.Change{Op: members.OpRemove, Node: b.ID()}, "nothing to do", "")
-		leader.checkChange(members.Change{Op: members.OpRemove, Node: a.ID()}, "removed", "")
-		leader.checkChange(members.Change{Op: members.OpRemove, Node: leader.ID()}, "", "is the only voter")
+		leader.checkRemove(a.ID(), "", "which is not a quorum; bring back or remove node am")
+		leader.checkRemove(b.ID(), "removed node am", "")
+		leader.checkRemove(b.ID(), "nothing to do", "")
+		leader.checkRemove(a.ID(), "removed", "")
+		leader.checkRemove(leader.ID(), "", "is the only voter")
 		leader.putSilence("alone")
 		stopAll(a, leader)
 	})
@@ -81,64 +62,6 @@ func TestPeersReportTheirProgress(t *testing.T) {
 		}
 		stopAll(nodes...)
 	})
-}
-
-// The autopilot removes a dead member only if that is enabled, enough voters remain, and the delay
-// has passed.
-func TestAutopilotCleanup(t *testing.T) {
-	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes()
-		nodes = append(nodes, h.start(4, withPeers(1, 2, 3)))
-		h.waitFor(10*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 })
-		if a := nodes[0].Members.Autopilot(); a.Cleanup || a.DeadAfterSeconds != 24*3600 || a.MinQuorum != 3 {
-			h.Errorf("default settings = %+v, want no cleanup, 24 hours and three voters", a)
-		}
-		ctx, actor := context.Background(), model.Actor{Name: "local"}
-		for _, bad := range []model.Autopilot{{Cleanup: true, MinQuorum: 3, DeadAfterSeconds: 10}, {MinQuorum: 0, DeadAfterSeconds: 3600}} {
-			if err := nodes[0].Members.SetAutopilot(ctx, actor, bad); !errors.Is(err, members.ErrAutopilot) {
-				h.Errorf("SetAutopilot(%+v) = %v, want ErrAutopilot", bad, err)
-			}
-		}
-		dead := except(nodes, leaderOf(nodes...))
-		rest := except(nodes, dead[0])
-		dead[0].stop()
-		time.Sleep(time.Minute)
-		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
-			h.Fatal("a dead member was removed although cleanup is disabled")
-		}
-		if err := rest[0].Members.SetAutopilot(ctx, actor, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 4}); err != nil {
-			h.Fatal(err)
-		}
-		time.Sleep(10 * time.Minute)
-		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
-			h.Fatal("a dead member was removed although too few voters remain")
-		}
-		if err := rest[0].Members.SetAutopilot(ctx, actor, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 3}); err != nil {
-			h.Fatal(err)
-		}
-		h.waitFor(time.Minute, "the dead member is removed", func() bool { return leaderOf(rest...).Peers.Quorum().Voters == 3 })
-		stopAll(rest...)
-	})
-}
-
-// A node that is demoted while the leader checks whether it has caught up is not promoted.
-func TestDemotionOvertakesPromotion(t *testing.T) {
-	for delay := time.Duration(0); delay < 2*time.Second; delay += 250 * time.Millisecond {
-		inBubble(t, func(h *harness) {
-			a := h.start(1)
-			<-a.Ready()
-			h.net.Delay(ip(1), ip(2), 150*time.Millisecond)
-			b := h.start(2, withPeers(1))
-			defer stopAll(b, a)
-			h.waitFor(20*time.Second, "the node joins", b.Raft.IsMember)
-			time.Sleep(delay)
-			a.checkChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "is now a non-voter", "")
-			time.Sleep(2 * time.Second)
-			if isVoter(a, b.ID()) {
-				h.Errorf("a node that was demoted %v after it joined is a voter, want a non-voter", delay)
-			}
-		})
-	}
 }
 
 // A leader adds a node and loses its quorum before that entry is committed. Only the new node's own
@@ -181,12 +104,11 @@ func TestRemovedNewMemberStaysOut(t *testing.T) {
 	})
 }
 
-func TestRemoveAndAddPeer(t *testing.T) {
+func TestRemovedNodeStaysOut(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		removed, follower := except(nodes, leader)[0], except(nodes, leader)[1]
-		ctx := context.Background()
 		if err := follower.remove(removed.ID()); err != nil {
 			h.Fatal(err)
 		}
@@ -201,11 +123,6 @@ func TestRemoveAndAddPeer(t *testing.T) {
 		if leader.Peers.Quorum().Voters != 2 {
 			h.Error("the removed node came back by itself")
 		}
-		if err := follower.Members.AddPeer(ctx, removed.ID(), removed.RaftAddress()); err != nil {
-			h.Fatal(err)
-		}
-		h.waitFor(10*time.Second, "three voters", func() bool { return leader.Peers.Quorum().Voters == 3 && removed.Peers.Quorum().Held })
-		removed.putSilence("x")
 		if err := follower.remove("nobody"); err != nil {
 			h.Errorf("removing an unknown node: %v, want success", err)
 		}
@@ -229,10 +146,8 @@ func TestNonVoterFollowsAndWrites(t *testing.T) {
 		a := h.start(1)
 		<-a.Ready()
 		b := h.start(2, withPeers(1))
+		b.Peers.SetDraining(true) // keeps it from being promoted
 		<-b.Ready()
-		if _, err := a.Members.ChangeMember(h.Context(), members.Change{Op: members.OpDemote, Node: b.ID()}); err != nil {
-			h.Fatal(err)
-		}
 		b.putSilence("x")
 		time.Sleep(20 * time.Second)
 		if q := a.Peers.Quorum(); q.Voters != 1 {

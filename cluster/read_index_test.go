@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tocsin/cluster"
-	"tocsin/cluster/members"
 )
 
 // A deposed leader still reaches a non-voter, and its lease has not run out. Neither node may
@@ -19,11 +18,9 @@ func TestCatchUpWithADeposedLeader(t *testing.T) {
 		rest := []*node{h.start(2, withPeers(1, 2, 3), withExpect(3)), h.start(3, withPeers(1, 2, 3), withExpect(3))}
 		time.Sleep(20 * time.Second)
 		nonVoter := h.start(4, withPeers(1, 2, 3))
+		nonVoter.Peers.SetDraining(true) // keeps it from being promoted
 		defer stopAll(oldLeader, rest[0], rest[1], nonVoter)
 		h.waitFor(time.Minute, "the fourth node joins", nonVoter.isReady)
-		if _, err := oldLeader.Members.ChangeMember(h.Context(), members.Change{Op: members.OpDemote, Node: nonVoter.ID()}); err != nil {
-			h.Fatal(err)
-		}
 		if err := oldLeader.Members.TransferLeadership(h.Context(), oldLeader.ID()); err != nil {
 			h.Fatal(err)
 		}

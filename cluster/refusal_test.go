@@ -202,19 +202,13 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 		h.waitFor(time.Minute, "the removed node logs the refusal", func() bool {
 			return len(linesContaining(h.log(removed.num), "Peer refused this node", "was removed")) > 0
 		})
-		// The node does not rejoin by itself, with its data directory or with a token, but an
-		// operator can add it again.
+		// The node does not rejoin by itself, with its data directory or with a token.
 		removed.stop()
 		removed = h.start(removed.num, withTLS, withPeers(1, 2, 3))
 		time.Sleep(20 * time.Second)
 		if s := removed.Status(); s.Node.State != model.StateRemoved {
 			h.Errorf("the removed node is %s after a restart, want it still removed", s.Node.State)
 		}
-		if err := leader.Members.AddPeer(context.Background(), removed.ID(), removed.RaftAddress()); err != nil {
-			h.Fatal(err)
-		}
-		h.waitFor(20*time.Second, "the node is a member again", func() bool { return isVoter(leader, removed.ID()) && removed.Peers.Quorum().Held })
-		removed.putSilence("again")
 		stopAll(append(rest, removed)...)
 	})
 }

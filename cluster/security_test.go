@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"tocsin/cluster"
-	"tocsin/cluster/members"
 	"tocsin/cluster/pki"
 	"tocsin/fsm/model"
 )
@@ -96,7 +95,7 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 			h.Errorf("a node with a wrong token waits for %q, want it to report the wrong token", s.Node.Waiting)
 		}
 		// Removing a node warns that it still has the keys.
-		nodes[0].checkChange(members.Change{Op: members.OpRemove, Node: d.ID()}, "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")
+		nodes[0].checkRemove(d.ID(), "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")
 		stopAll(append(nodes, d, noToken, wrongToken)...)
 	})
 }

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -113,12 +112,6 @@ func TestOtherClusterIsRefused(t *testing.T) {
 		}
 		if others := red.Status().OtherClusterNodes; len(others) != 1 || others[0].Peer || others[0].ID != blue.ID() {
 			h.Errorf("red: OtherClusterNodes = %+v, want only blue, not marked as a configured peer", others)
-		}
-		// An operator cannot add a node of the other cluster either.
-		err := red.Members.AddPeer(context.Background(), blue.ID(), blue.RaftAddress())
-		time.Sleep(10 * time.Second)
-		if s := blue.Status(); s.Cluster.Quorum.Voters != 1 {
-			h.Errorf("after AddPeer() = %v, blue has the status %+v; want it still the only voter", err, s)
 		}
 		stopAll(red, blue)
 	})

@@ -167,15 +167,12 @@ func (f *fakes) Export(context.Context, model.Actor, uint64, bool) (*model.Confi
 
 func (f *fakes) History(int) ([]*model.ConfigVersion, error) { return nil, nil }
 
-func (f *fakes) MainFile() string                                                 { return "alertmanager.yml" }
-func (f *fakes) DifferingFile() string                                            { return "" }
-func (f *fakes) Masked(*model.ConfigVersion) (string, error)                      { return "", nil }
-func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems      { return nil }
-func (f *fakes) AddPeer(context.Context, model.Actor, model.NodeID, string) error { return nil }
-func (f *fakes) ProbeAll(context.Context)                                         {}
-func (f *fakes) Autopilot() (a model.Autopilot)                                   { return a }
-func (f *fakes) SetAutopilot(context.Context, model.Actor, model.Autopilot) error { return nil }
-func (f *fakes) Audit(model.AuditQuery) ([]model.AuditEntry, error)               { return nil, nil }
+func (f *fakes) MainFile() string                                            { return "alertmanager.yml" }
+func (f *fakes) DifferingFile() string                                       { return "" }
+func (f *fakes) Masked(*model.ConfigVersion) (string, error)                 { return "", nil }
+func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
+func (f *fakes) ProbeAll(context.Context)                                    {}
+func (f *fakes) Audit(model.AuditQuery) ([]model.AuditEntry, error)          { return nil, nil }
 
 func (f *fakes) Entries() iter.Seq[*model.Entry] { return func(func(*model.Entry) bool) {} }
 
@@ -200,7 +197,7 @@ func (f *fakes) Apply(context.Context, model.Actor, *model.ConfigVersion, uint64
 	return 0, errors.New("not in these tests")
 }
 
-func (f *fakes) ChangePeer(context.Context, model.Actor, string, model.PeerChange) (string, error) {
+func (f *fakes) RemovePeer(context.Context, model.Actor, string, bool) (string, error) {
 	return "", nil
 }
 

@@ -17,18 +17,18 @@ import (
 
 var (
 	ann    = model.Actor{Name: "token:ann"}
-	demote = command.Note("node.demote", "b", "")
+	remove = command.Note("node.remove", "b", "")
 )
 
 func TestUnsuccessfulActionsAreListedUnderTheirAction(t *testing.T) {
 	raft := fsmtest.NewLog(t)
 	raft.Bootstrap("test")
 	log := auditlog.New(raft.Machine, raft, slog.New(slog.DiscardHandler))
-	log.RecordOrLog(t.Context(), ann, demote)
-	log.RecordFailure(t.Context(), ann, demote, consensus.ErrRefused)
-	log.RecordFailure(t.Context(), ann, demote, context.DeadlineExceeded)
+	log.RecordOrLog(t.Context(), ann, remove)
+	log.RecordFailure(t.Context(), ann, remove, consensus.ErrRefused)
+	log.RecordFailure(t.Context(), ann, remove, context.DeadlineExceeded)
 
-	entries, err := log.Audit(model.AuditQuery{Action: "node.demote", Limit: 10})
+	entries, err := log.Audit(model.AuditQuery{Action: "node.remove", Limit: 10})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestUnsuccessfulActionsAreListedUnderTheirAction(t *testing.T) {
 	for _, e := range entries {
 		got = append(got, e.Action+" "+e.Outcome)
 	}
-	if want := []string{"node.demote failed", "node.demote refused", "node.demote ok"}; !slices.Equal(got, want) {
+	if want := []string{"node.remove failed", "node.remove refused", "node.remove ok"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -46,8 +46,8 @@ func TestRecordOrLog(t *testing.T) {
 		raft := fsmtest.NewLog(t)
 		raft.Fail(err)
 		var out strings.Builder
-		auditlog.New(raft.Machine, raft, slog.New(slog.NewTextHandler(&out, nil))).RecordOrLog(t.Context(), ann, demote)
-		if logged := strings.Contains(out.String(), "action=node.demote"); logged != wantLogged {
+		auditlog.New(raft.Machine, raft, slog.New(slog.NewTextHandler(&out, nil))).RecordOrLog(t.Context(), ann, remove)
+		if logged := strings.Contains(out.String(), "action=node.remove"); logged != wantLogged {
 			t.Errorf("after error %q: logged = %t, want %t; log: %q", err, logged, wantLogged, out.String())
 		}
 	}

@@ -35,22 +35,15 @@ func (ca *CA) IsRemoved(id model.NodeID) bool {
 // removed node still has the CA's key and can keep renewing its own certificate.
 const maxRemovals = 256
 
-// SetRemoved adds a node to the list of removed nodes, or deletes it from the list. The caller must
-// serialize calls.
-func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID, removed bool) error {
-	list := ca.Removed()
-	if _, listed := list[id]; listed == removed {
+// MarkRemoved adds a node to the list of removed nodes. The caller must serialize calls.
+func (ca *CA) MarkRemoved(ctx context.Context, t *consensus.Term, id model.NodeID) error {
+	if ca.IsRemoved(id) {
 		return nil
 	}
-	next := maps.Clone(list)
-	if next == nil {
-		next = make(map[model.NodeID]time.Time)
-	}
-	delete(next, id)
-	if removed {
-		trimRemovals(next, maxRemovals-1)
-		next[id] = ca.opts.Now().UTC().Truncate(time.Second)
-	}
+	next := make(map[model.NodeID]time.Time)
+	maps.Copy(next, ca.Removed())
+	trimRemovals(next, maxRemovals-1)
+	next[id] = ca.opts.Now().UTC().Truncate(time.Second)
 	body, err := json.Marshal(next)
 	if err != nil {
 		return err

@@ -7,30 +7,7 @@ import (
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/transport"
-	"tocsin/fsm/model"
 )
-
-// AddPeer adds a member at the given Raft address, or changes the address of an existing member. A
-// new member is a non-voter until it has caught up. AddPeer returns a *consensus.NoQuorumError if
-// there is no leader, and consensus.ErrRefused if the leader refuses.
-func (m *Manager) AddPeer(ctx context.Context, id model.NodeID, raftAddress string) error {
-	body, err := json.Marshal(joinRequest{ID: id, Address: raftAddress, Cluster: m.identity.Get().Cluster, Commands: m.commandVersionOf(id)})
-	if err != nil {
-		return err
-	}
-	_, err = m.raft.CallLeader(ctx, transport.KindJoin, body, m.handleJoin)
-	return err
-}
-
-// commandVersionOf returns the command version of a node that an operator is adding. The node
-// cannot be queried before it is a member, so the version comes from gossip. If gossip has none,
-// the cluster's command version is assumed.
-func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
-	if peer, ok := m.peers.Member(id); ok && peer.Meta.Commands > 0 {
-		return peer.Meta.Commands
-	}
-	return m.raft.CommandVersion()
-}
 
 // handleJoin adds a node as a non-voter, or updates its address. It runs on the leader and is
 // idempotent.
@@ -51,16 +28,13 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 	if m.departing {
 		return nil, errJoiningOther
 	}
-	if req.Member && m.ca.IsRemoved(req.ID) { // without TLS, the transport does not reject removed nodes
+	if m.ca.IsRemoved(req.ID) { // without TLS, the transport does not reject removed nodes
 		return nil, transport.Refusef("%v", errWasRemoved)
 	}
 	if err := m.checkCommandVersion(req); err != nil {
 		return nil, err
 	}
 	if err := m.removeReplaced(ctx, t, cfg, req); err != nil {
-		return nil, err
-	}
-	if err := m.ca.SetRemoved(ctx, t, req.ID, false); err != nil {
 		return nil, err
 	}
 	m.identity.Update(func(identity *datadir.Identity) { identity.HasOthers = true })

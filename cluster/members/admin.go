@@ -3,7 +3,6 @@ package members
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"tocsin/cluster/auditlog"
@@ -32,22 +31,14 @@ func NewAdmin(m *Manager, log *auditlog.Log, stop func()) *Admin {
 	return &Admin{manager: m, audit: log, stop: stop}
 }
 
-// AddPeer adds a node as a non-voter, which is promoted once it has caught up.
-func (a *Admin) AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string) error {
-	return a.runAudited(ctx, actor, command.Note("node.add", string(id), raftAddress), adminChangeTimeout, func(ctx context.Context) error {
-		return a.manager.AddPeer(ctx, id, raftAddress)
-	})
-}
-
-// ChangePeer changes the member with the given ID or name.
-func (a *Admin) ChangePeer(ctx context.Context, actor model.Actor, idOrName string, change model.PeerChange) (message string, err error) {
+// RemovePeer removes the member with the given ID or name; see Manager.Remove.
+func (a *Admin) RemovePeer(ctx context.Context, actor model.Actor, idOrName string, force bool) (message string, err error) {
 	id, err := a.manager.FindPeer(idOrName)
 	if err != nil {
 		return "", err
 	}
-	entry := command.Note("node."+change.Verb, string(id), strings.TrimSpace(change.Address+" "+forceDetail(change.Force)))
-	err = a.runAudited(ctx, actor, entry, adminChangeTimeout, func(ctx context.Context) (err error) {
-		message, err = a.manager.ChangeMember(ctx, Change{Op: Op(change.Verb), Node: id, Address: change.Address, Force: change.Force})
+	err = a.runAudited(ctx, actor, command.Note("node.remove", string(id), forceDetail(force)), adminChangeTimeout, func(ctx context.Context) (err error) {
+		message, err = a.manager.Remove(ctx, id, force)
 		return err
 	})
 	return message, err
@@ -90,14 +81,6 @@ func (a *Admin) Leave(ctx context.Context, actor model.Actor, force bool) (messa
 
 // ProbeAll refreshes this node's information about all other nodes.
 func (a *Admin) ProbeAll(ctx context.Context) { a.manager.peers.ProbeAll(ctx) }
-
-// Autopilot returns the autopilot settings.
-func (a *Admin) Autopilot() model.Autopilot { return a.manager.Autopilot() }
-
-// SetAutopilot replaces the autopilot settings.
-func (a *Admin) SetAutopilot(ctx context.Context, actor model.Actor, settings model.Autopilot) error {
-	return a.manager.SetAutopilot(ctx, actor, settings)
-}
 
 // runAudited calls the change function and records the outcome in the audit log. The removal of
 // this node is recorded beforehand, because a removed node can no longer propose commands.

@@ -21,19 +21,17 @@ type autopilot struct {
 	// unreachableSince records when each member stopped responding. It tracks only members that
 	// have the same name as a new node, and may therefore be replaced by it.
 	unreachableSince map[model.NodeID]time.Time
-	// deadSince records when this leader first saw each member dead.
-	deadSince map[model.NodeID]time.Time
 	// betterLeaderSince is when another voter became better connected than this node, meaning that
 	// it reaches more voters.
 	betterLeaderSince time.Time
 }
 
-// RunAutopilot runs the leader's periodic tasks until the term ends: it promotes, replaces and
-// removes members, raises the command version, and transfers leadership to a better suited voter.
+// RunAutopilot runs the leader's periodic tasks until the term ends: it promotes and replaces
+// members, raises the command version, and transfers leadership to a better suited voter.
 func (m *Manager) RunAutopilot(t *consensus.Term) {
 	a := autopilot{
 		m: m, term: t,
-		caughtUpCount: make(map[model.NodeID]int), unreachableSince: make(map[model.NodeID]time.Time), deadSince: make(map[model.NodeID]time.Time),
+		caughtUpCount: make(map[model.NodeID]int), unreachableSince: make(map[model.NodeID]time.Time),
 	}
 	m.recordPendingRemovals(t.Context(), t)
 	startedAt := time.Now()
@@ -46,7 +44,6 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 		{interval: versionsInterval, run: a.raiseVersion},
 		{interval: rebalanceInterval, run: a.rebalance, initialDelay: firstRebalanceDelay},
 		{interval: rebalanceInterval, run: a.resignIfOutvoted},
-		{interval: cleanupInterval, run: a.cleanUp, initialDelay: cleanupInterval},
 	}
 	for m.raft.Pause(t.Context(), promoteInterval) {
 		for i := range tasks {

@@ -14,10 +14,9 @@
 //
 // # Changing members
 //
-// The leader adds, removes, promotes and demotes members on request (add.go, change.go). Its autopilot
-// (autopilot.go) promotes nodes that have caught up, replaces a dead member with a new node of the same
-// name, removes long-dead members if that is enabled, and transfers leadership to a better connected
-// voter.
+// The leader adds and removes members on request (add.go, remove.go). Its autopilot (autopilot.go)
+// promotes nodes that have caught up, replaces a dead member with a new node of the same name, and
+// transfers leadership to a better connected voter.
 //
 // If automatic recovery is enabled, a node without a quorum polls its peers too (auto_recover.go).
 // Package autorecover decides whether it recovers the cluster.

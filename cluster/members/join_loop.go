@@ -167,8 +167,6 @@ type joinRequest struct {
 	Address  string          `json:"address"`
 	Cluster  model.ClusterID `json:"cluster,omitempty"`
 	Replaces model.NodeID    `json:"replaces,omitempty"`
-	// Member is set if the node's own log has ever listed it as a member.
-	Member bool `json:"member,omitempty"`
 	// Commands is the newest command version that the node supports.
 	Commands uint32 `json:"commands"`
 }
@@ -177,7 +175,7 @@ func (m *Manager) encodeJoinRequest() ([]byte, error) {
 	identity := m.identity.Get()
 	return json.Marshal(joinRequest{
 		ID: m.self, Name: m.opts.Name, Address: m.address(),
-		Cluster: identity.Cluster, Replaces: identity.Replaces, Member: identity.Member, Commands: m.opts.Machine.MaxVersion(),
+		Cluster: identity.Cluster, Replaces: identity.Replaces, Commands: m.opts.Machine.MaxVersion(),
 	})
 }
 

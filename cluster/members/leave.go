@@ -36,7 +36,7 @@ func (m *Manager) checkLeave(force bool) error {
 			"if they are permanently lost, see `tocsin help recover`", consensus.ErrRefused, strings.Join(missing, " or "))
 	}
 	var refusal *transport.RemoteError
-	if errors.As(m.checkQuorumWithout(cfg, self, force, "removing"), &refusal) {
+	if errors.As(m.checkQuorumWithout(cfg, self, force), &refusal) {
 		return fmt.Errorf("%w: %s", consensus.ErrRefused, refusal.Message)
 	}
 	return nil
@@ -44,7 +44,7 @@ func (m *Manager) checkLeave(force bool) error {
 
 // Leave removes this node from its cluster and returns a message for the operator. The node first
 // finishes its notifications, so that no receiver is notified twice, and transfers leadership.
-// Leave returns ErrNotMember or an error of ChangeMember. After an error, the node remains a
+// Leave returns ErrNotMember or an error of Remove. After an error, the node remains a
 // member.
 func (m *Manager) Leave(ctx context.Context, force bool) (message string, err error) {
 	if err := m.checkLeave(force); err != nil {
@@ -62,7 +62,7 @@ func (m *Manager) Leave(ctx context.Context, force bool) (message string, err er
 			return "", fmt.Errorf("transfer leadership: %w", err)
 		}
 	}
-	return m.ChangeMember(ctx, Change{Op: OpRemove, Node: m.self, Force: force})
+	return m.Remove(ctx, m.self, force)
 }
 
 // awaitDrained waits, for at most drainTimeout, until this node holds no claims and has no overlays

@@ -135,7 +135,7 @@ func (m *Manager) FindPeer(idOrName string) (model.NodeID, error) {
 // Handle serves the RPCs about membership. ok is false for any other kind of request.
 func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (response []byte, ok bool, err error) {
 	handler := map[uint8]func(context.Context, *consensus.Term, []byte) ([]byte, error){
-		transport.KindJoin: m.handleJoin, transport.KindTransfer: m.handleTransfer, transport.KindChangeMember: m.handleChange,
+		transport.KindJoin: m.handleJoin, transport.KindTransfer: m.handleTransfer, transport.KindRemove: m.handleRemove,
 		transport.KindCheckJoin: m.handleJoinCheck,
 	}[kind]
 	switch t := m.raft.Term(); {

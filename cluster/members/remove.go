@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -11,6 +12,56 @@ import (
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
+
+// removeRequest is the body of transport.KindRemove.
+type removeRequest struct {
+	Node  model.NodeID `json:"node"`
+	Force bool         `json:"force,omitempty"`
+}
+
+// Remove asks the leader to remove a member, and returns a message for the operator. It succeeds if
+// the node is not a member. Unless force is set, the leader refuses a removal that would cost the
+// quorum. Remove returns a *consensus.NoQuorumError if there is no leader, and consensus.ErrRefused
+// with the reason if the leader refuses.
+func (m *Manager) Remove(ctx context.Context, id model.NodeID, force bool) (message string, err error) {
+	body, err := json.Marshal(removeRequest{Node: id, Force: force})
+	if err != nil {
+		return "", err
+	}
+	b, err := m.raft.CallLeader(ctx, transport.KindRemove, body, m.handleRemove)
+	if err != nil && id == m.self && m.WasRemoved() {
+		// Members close their connections to a removed node, possibly before the response arrives.
+		return "removed " + m.nameAndID(m.self), nil
+	}
+	return string(b), err
+}
+
+// handleRemove serves Remove on the leader.
+func (m *Manager) handleRemove(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
+	var req removeRequest
+	if err := json.Unmarshal(body, &req); err != nil || req.Node == "" {
+		return nil, transport.Refusef("malformed request to remove a member")
+	}
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
+	cfg, name := t.Configuration(), m.nameAndID(req.Node)
+	s, ok := cfg.Find(req.Node)
+	if !ok {
+		return fmt.Appendf(nil, "node %s is not a member of the cluster: nothing to do", req.Node), nil
+	}
+	if cfg.IsLastVoter(s.ID) {
+		return nil, transport.Refusef("%s is the only voter, so removing it would destroy the cluster. To shut the cluster down, stop the node; to move it, add another node first", name)
+	}
+	if err := m.checkQuorumWithout(cfg, s, req.Force); err != nil {
+		return nil, err
+	}
+	if err := m.remove(ctx, t, s.ID); err != nil {
+		return nil, err
+	}
+	m.log.Warn("Operator removed a member", "node", s.ID, "address", s.Address)
+	return fmt.Appendf(nil, "removed %s. If it is still running, stop it; until then it sends notifications only while it cannot reach a node with a quorum. "+
+		"To add it again, start it with an empty data directory%s", name, m.keyRotationAdvice()), nil
+}
 
 // remove removes a member from the Raft configuration and records the removal. The caller must hold
 // m.changeMu.
@@ -29,7 +80,7 @@ func (m *Manager) remove(ctx context.Context, t *consensus.Term, id model.NodeID
 
 // recordRemoval records a node's removal in the replicated state, which revokes its certificate.
 func (m *Manager) recordRemoval(ctx context.Context, t *consensus.Term, id model.NodeID) error {
-	if err := m.ca.SetRemoved(ctx, t, id, true); err != nil {
+	if err := m.ca.MarkRemoved(ctx, t, id); err != nil {
 		return err
 	}
 	_, err := t.Propose(ctx, command.RemoveNode{ID: id})
@@ -57,24 +108,6 @@ func (m *Manager) recordPendingRemovals(ctx context.Context, t *consensus.Term) 
 	}
 }
 
-func (m *Manager) removeMember(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
-	name := m.nameAndID(s.ID)
-	if cfg.IsLastVoter(s.ID) {
-		return "", transport.Refusef("%s is the only voter, so removing it would destroy the cluster. To shut the cluster down, stop the node; to move it, add another node first", name)
-	}
-	if err := m.checkQuorumWithout(cfg, s, c.Force, "removing"); err != nil {
-		return "", err
-	}
-	if err := m.remove(ctx, t, s.ID); err != nil {
-		return "", err
-	}
-	if err := m.setDemoted(ctx, t, s.ID, false); err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("removed %s. If it is still running, stop it; until then it sends notifications only while it cannot reach a node with a quorum. "+
-		"To add it again, start it with an empty data directory%s", name, m.keyRotationAdvice()), nil
-}
-
 // keyRotationAdvice returns a warning that a removed node still has the cluster's keys. It returns
 // "" if any node may join, or if the CA is disabled.
 func (m *Manager) keyRotationAdvice() string {
@@ -87,15 +120,15 @@ func (m *Manager) keyRotationAdvice() string {
 }
 
 // checkQuorumWithout returns an error if the other voters would have no quorum without s. If force
-// is set, it skips the check. The verb, such as "removing", is used in the error message.
-func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Server, force bool, verb string) error {
+// is set, it skips the check.
+func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Server, force bool) error {
 	if !s.Voter || force {
 		return nil
 	}
 	voters, missing := m.countOtherVoters(cfg, s.ID)
 	if reachable := voters - len(missing); reachable <= voters/2 {
-		return transport.Refusef("%s %s would leave %d of %d voters reachable, which is not a quorum; bring back or remove %s first, or use --force",
-			verb, m.nameAndID(s.ID), reachable, voters, strings.Join(missing, " and "))
+		return transport.Refusef("removing %s would leave %d of %d voters reachable, which is not a quorum; bring back or remove %s first, or use --force",
+			m.nameAndID(s.ID), reachable, voters, strings.Join(missing, " and "))
 	}
 	return nil
 }

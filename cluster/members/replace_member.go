@@ -2,9 +2,11 @@ package members
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/transport"
 )
 
 // A node that returns with an empty data directory has a new ID, so it is a new member. If an old
@@ -94,11 +96,29 @@ func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence
 
 // replace removes a dead member in favor of a new node with the same name.
 func (a *autopilot) replace(ctx context.Context, cfg consensus.Configuration, old, replacement consensus.Server) {
-	if err := a.m.checkQuorumWithout(cfg, old, false, "replacing"); err != nil {
-		a.m.log.Debug("Cannot replace dead member yet", "node", old.ID, "new_node", replacement.ID, "err", err)
-		return
-	}
 	if a.removeDead(ctx, cfg, old) {
 		a.m.log.Warn("Removed dead member that a new node with the same name replaces", "node", old.ID, "address", old.Address, "new_node", replacement.ID)
 	}
+}
+
+// removeDead removes the dead member s, unless cfg is stale or the rest would have no quorum. It
+// reports whether it did. After a failure, the autopilot retries in its next round.
+func (a *autopilot) removeDead(ctx context.Context, cfg consensus.Configuration, s consensus.Server) bool {
+	a.m.changeMu.Lock()
+	defer a.m.changeMu.Unlock()
+	if a.hasChanged(cfg) {
+		return false
+	}
+	if err := a.m.checkQuorumWithout(cfg, s, false); err != nil {
+		a.m.log.Debug("Cannot remove dead member yet", "node", s.ID, "err", err)
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	err := a.m.remove(ctx, a.term, s.ID)
+	var refusal *transport.RemoteError
+	if errors.As(err, &refusal) && a.term.Context().Err() == nil {
+		a.m.log.Warn("Failed to remove dead member; will retry", "node", s.ID, "err", err)
+	}
+	return err == nil && a.term.Context().Err() == nil
 }

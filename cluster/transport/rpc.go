@@ -8,26 +8,26 @@ import (
 // The kinds of RPC request. The numbers are part of the wire format. Followers respond to the kinds
 // marked "leader only" with CodeNotLeader.
 const (
-	KindPropose      uint8 = iota + 1 // commit an envelope of commands; leader only
-	KindRenew                         // renew a claim; leader only
-	KindIndex                         // get the leader's applied index
-	KindProgress                      // get the progress of a node's log
-	KindJoin                          // add a member; leader only
-	KindBootstrap                     // agree to bootstrap a cluster
-	KindKeys                          // get the keys that a node uses
-	KindTransfer                      // transfer leadership; leader only
-	KindOverlay                       // deliver an overlay that is too large for gossip
-	KindState                         // get a node's state and wall clock
-	KindAskVoter                      // put an application-defined request to a voter
-	KindOverlays                      // exchange all overlays
-	KindExamine                       // get diagnostics of a node and its machine
-	KindChangeMember                  // change a member; leader only
-	KindIdentify                      // get a node's identity, before joining a cluster
-	KindChecksum                      // get the state checksum at a log index
-	KindReadIndex                     // like KindIndex, but verify leadership first; leader only
-	KindCheckJoin                     // check whether KindJoin would succeed; leader only
-	KindStopping                      // announce that the sender is shutting down
-	KindConfigFiles                   // get the checksums of a node's own configuration files
+	KindPropose     uint8 = iota + 1 // commit an envelope of commands; leader only
+	KindRenew                        // renew a claim; leader only
+	KindIndex                        // get the leader's applied index
+	KindProgress                     // get the progress of a node's log
+	KindJoin                         // add a member; leader only
+	KindBootstrap                    // agree to bootstrap a cluster
+	KindKeys                         // get the keys that a node uses
+	KindTransfer                     // transfer leadership; leader only
+	KindOverlay                      // deliver an overlay that is too large for gossip
+	KindState                        // get a node's state and wall clock
+	KindAskVoter                     // put an application-defined request to a voter
+	KindOverlays                     // exchange all overlays
+	KindExamine                      // get diagnostics of a node and its machine
+	KindRemove                       // remove a member; leader only
+	KindIdentify                     // get a node's identity, before joining a cluster
+	KindChecksum                     // get the state checksum at a log index
+	KindReadIndex                    // like KindIndex, but verify leadership first; leader only
+	KindCheckJoin                    // check whether KindJoin would succeed; leader only
+	KindStopping                     // announce that the sender is shutting down
+	KindConfigFiles                  // get the checksums of a node's own configuration files
 )
 
 // Refusef returns a *RemoteError with CodeRefused, which tells the caller not to retry.

@@ -19,7 +19,7 @@
 // [PlanRestore] is a pure function from two states to ordinary commands. A restore therefore goes
 // through the Raft log like any other change, and can be repeated.
 //
-// A restore takes the silences, the autopilot and backup settings, and the configuration from the
+// A restore takes the silences, the backup schedule and the configuration from the
 // backup. The configuration is stored as a new version, because version numbers never decrease. API
 // tokens are restored only on request, because some may have been revoked since the backup.
 //

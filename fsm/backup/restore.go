@@ -116,28 +116,17 @@ func (p *Plan) putSilence(s *model.Silence, base uint64) {
 	p.Commands = append(p.Commands, command.PutSilence{Silence: c, BaseRev: base})
 }
 
-// settings lists the kinds of record that are restored, with their display names.
-var settings = []struct {
-	kind model.RecordKind
-	name string
-}{
-	{model.RecordAutopilot, "removal of dead nodes (autopilot)"},
-	{model.RecordBackup, "backup schedule"},
-}
-
 func (p *Plan) planRecords(live, backup *fsm.View, tokens bool) {
-	for _, s := range settings {
-		for saved := range backup.Records(s.kind) {
-			if current, exists := live.Record(s.kind, saved.Name); !exists || !bytes.Equal(current.Body, saved.Body) {
-				p.Commands = append(p.Commands, command.PutRecord{Record: s.kind, Name: saved.Name, BaseRev: model.AnyRev, Body: saved.Body})
-				p.Settings = append(p.Settings, s.name+" as in the backup")
-			}
+	for saved := range backup.Records(model.RecordBackup) {
+		if current, exists := live.Record(saved.Kind, saved.Name); !exists || !bytes.Equal(current.Body, saved.Body) {
+			p.Commands = append(p.Commands, command.PutRecord{Record: saved.Kind, Name: saved.Name, BaseRev: model.AnyRev, Body: saved.Body})
+			p.Settings = append(p.Settings, "backup schedule as in the backup")
 		}
-		for current := range live.Records(s.kind) {
-			if _, exists := backup.Record(s.kind, current.Name); !exists {
-				p.Commands = append(p.Commands, command.DropRecord{Record: s.kind, Name: current.Name, BaseRev: model.AnyRev})
-				p.Settings = append(p.Settings, s.name+" removed: the backup has none")
-			}
+	}
+	for current := range live.Records(model.RecordBackup) {
+		if _, exists := backup.Record(current.Kind, current.Name); !exists {
+			p.Commands = append(p.Commands, command.DropRecord{Record: current.Kind, Name: current.Name, BaseRev: model.AnyRev})
+			p.Settings = append(p.Settings, "backup schedule removed: the backup has none")
 		}
 	}
 	if !tokens {

@@ -58,15 +58,9 @@ func (a *API) Register(g *echo.Group) {
 	g.PUT("/config", a.applyConfig, noStore)
 
 	g.GET("/raft/peers", a.listPeers, noStore)
-	g.POST("/raft/peers", a.addPeer, noStore)
-	g.DELETE("/raft/peers/:id", a.changePeer("remove"), noStore)
-	g.POST("/raft/peers/:id/promote", a.changePeer("promote"), noStore)
-	g.POST("/raft/peers/:id/demote", a.changePeer("demote"), noStore)
-	g.PUT("/raft/peers/:id/address", a.changePeer("address"), noStore)
+	g.DELETE("/raft/peers/:id", a.removePeer, noStore)
 	g.POST("/raft/transfer-leadership", a.transferLeadership, noStore)
 	g.POST("/raft/leave", a.leave, noStore)
-	g.GET("/raft/autopilot", a.getAutopilot, noStore)
-	g.PUT("/raft/autopilot", a.setAutopilot, noStore)
 
 	g.POST("/raft/join", a.join, noStore)
 	g.GET("/raft/tokens", a.getJoinTokens, noStore)

@@ -151,7 +151,6 @@ func TestClusterErrors(t *testing.T) {
 		n.fake.err = tc.err
 		n.expect(t, "POST", "/config", `{"yaml":"x"}`, tc.status, tc.want)
 		n.expect(t, "DELETE", "/raft/peers/x", "", tc.status, tc.want)
-		n.expect(t, "POST", "/raft/peers", `{"id":"x","address":"h:1"}`, tc.status, tc.want)
 		w := n.do("POST", "/raft/transfer-leadership", "")
 		if got := w.Header().Get("Retry-After") != ""; got != (tc.status == 503) {
 			t.Errorf("%v: Retry-After = %q, want the header with status 503 only", tc.err, w.Header().Get("Retry-After"))
@@ -162,13 +161,8 @@ func TestClusterErrors(t *testing.T) {
 func TestMembers(t *testing.T) {
 	n := newNode(t)
 	for _, tc := range []struct{ method, target, body string }{
-		{"POST", "/raft/peers", `{"id":"id-e","address":"10.0.0.5:9094"}`},
-		{"POST", "/raft/peers", `{"id":"id-f","address":"[::1]:9094"}`},
 		{"DELETE", "/raft/peers/id-c", ""},
 		{"DELETE", "/raft/peers/c?force=true", ""},
-		{"POST", "/raft/peers/c/promote", ""},
-		{"POST", "/raft/peers/c/demote", ""},
-		{"PUT", "/raft/peers/c/address", `{"address":"[::1]:9094"}`},
 		{"POST", "/raft/transfer-leadership", ""},
 		{"POST", "/raft/transfer-leadership", `{"id":"id-a"}`},
 		{"POST", "/raft/leave", ""},
@@ -179,27 +173,14 @@ func TestMembers(t *testing.T) {
 			t.Errorf("%v: got %d %s, want 200 with the peers", tc, w.Code, w.Body)
 		}
 	}
-	want := "[add id-e 10.0.0.5:9094 add id-f [::1]:9094 remove id-c  false remove c  true promote c  false demote c  false address c [::1]:9094 false transfer  transfer id-a leave false leave true]"
+	want := "[remove id-c false remove c true transfer  transfer id-a leave false leave true]"
 	if got := fmt.Sprint(n.fake.memberCalls); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	for _, body := range []string{`{}`, `{"id":"x"}`, `{"id":"x","address":"nowhere"}`, `{"address":"h:1"}`, `{"id":"` + strings.Repeat("x", 200) + `","address":"h:1"}`} {
-		if w := n.do("POST", "/raft/peers", body); w.Code != http.StatusBadRequest {
-			t.Errorf("POST /raft/peers %s = %d %s, want 400", body, w.Code, w.Body)
-		}
-	}
 }
 
-func TestAutopilotAndAddresses(t *testing.T) {
+func TestListingProbesThePeers(t *testing.T) {
 	n := newNode(t)
-	n.expect(t, "PUT", "/raft/autopilot", `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`, 200,
-		`{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`)
-	n.expect(t, "GET", "/raft/autopilot", "", 200, `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`)
-	for _, address := range []string{"", "h", "h:", ":1", "http://h:1/x", "h:70000", strings.Repeat("x", 300) + ":1"} {
-		if w := n.do("PUT", "/raft/peers/c/address", fmt.Sprintf(`{"address":%q}`, address)); w.Code != http.StatusBadRequest {
-			t.Errorf("address %q: got %d %s, want 400", address, w.Code, w.Body)
-		}
-	}
 	n.do("GET", "/raft/peers", "")
 	if len(n.fake.memberCalls) > 0 || n.fake.probes != 1 {
 		t.Errorf("got membership changes %v and %d probes, want no changes and 1 probe", n.fake.memberCalls, n.fake.probes)

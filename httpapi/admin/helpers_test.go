@@ -131,7 +131,6 @@ type fakeServices struct {
 	backup     string
 	restored   model.RestoreOptions
 	schedule   model.BackupSchedule
-	autopilot  model.Autopilot
 	probes     int
 
 	running     dispatcher.RunningConfig
@@ -228,13 +227,8 @@ func (f *fakeServices) Apply(_ context.Context, _ model.Actor, v *model.ConfigVe
 	return 3, f.err
 }
 
-func (f *fakeServices) AddPeer(_ context.Context, _ model.Actor, id model.NodeID, address string) error {
-	f.memberCalls = append(f.memberCalls, "add "+string(id)+" "+address)
-	return f.err
-}
-
-func (f *fakeServices) ChangePeer(_ context.Context, _ model.Actor, id string, c model.PeerChange) (string, error) {
-	f.memberCalls = append(f.memberCalls, fmt.Sprintf("%s %s %s %v", c.Verb, id, c.Address, c.Force))
+func (f *fakeServices) RemovePeer(_ context.Context, _ model.Actor, id string, force bool) (string, error) {
+	f.memberCalls = append(f.memberCalls, fmt.Sprint("remove ", id, " ", force))
 	return "did it", f.err
 }
 
@@ -249,13 +243,6 @@ func (f *fakeServices) Leave(_ context.Context, _ model.Actor, force bool) (stri
 }
 
 func (f *fakeServices) ProbeAll(context.Context) { f.probes++ }
-
-func (f *fakeServices) Autopilot() model.Autopilot { return f.autopilot }
-
-func (f *fakeServices) SetAutopilot(_ context.Context, _ model.Actor, a model.Autopilot) error {
-	f.autopilot = a
-	return f.err
-}
 
 func (f *fakeServices) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 	f.auditQuery = q

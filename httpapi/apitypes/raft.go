@@ -2,13 +2,6 @@ package apitypes
 
 import "tocsin/fsm/model"
 
-// AddPeerRequest is the body of POST /raft/peers.
-type AddPeerRequest struct {
-	ID model.NodeID `json:"id"`
-	// Address is the node's Raft address, as host:port.
-	Address string `json:"address"`
-}
-
 // ChangeResult is the response to a membership change.
 type ChangeResult struct {
 	// Message describes the outcome in one sentence.

@@ -12,9 +12,8 @@ import (
 // outcome to the operator. Methods that act on a member return model.ErrNotFound if there is no
 // such member.
 type Members interface {
-	// AddPeer adds a node, which becomes a voter once it has caught up.
-	AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string) error
-	ChangePeer(ctx context.Context, actor model.Actor, idOrName string, change model.PeerChange) (message string, err error)
+	// RemovePeer removes a member. Unless force is set, it refuses if that would cost the quorum.
+	RemovePeer(ctx context.Context, actor model.Actor, idOrName string, force bool) (message string, err error)
 	// TransferLeadership makes the target voter the leader. If target is empty, Raft chooses a
 	// voter.
 	TransferLeadership(ctx context.Context, actor model.Actor, target model.NodeID) (message string, err error)
@@ -22,8 +21,6 @@ type Members interface {
 	Leave(ctx context.Context, actor model.Actor, force bool) (message string, err error)
 	// ProbeAll probes every node, so that the next call to Services.Status returns fresh results.
 	ProbeAll(ctx context.Context)
-	Autopilot() model.Autopilot
-	SetAutopilot(context.Context, model.Actor, model.Autopilot) error
 }
 
 // Joining manages which nodes may join the cluster, and the keys that secure traffic between nodes.

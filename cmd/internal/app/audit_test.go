@@ -19,8 +19,10 @@ import (
 func TestAuditOfRefusedChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestCluster(t, 3)
-		a := tc.nodes[0]
-		leader := string(a.Cluster().Status().Cluster.Leader.ID)
+		a, followers := tc.leader()
+		live, dead := string(followers[0].Cluster().ID()), string(followers[1].Cluster().ID())
+		tc.net.Split([]string{a.ip, followers[0].ip}, []string{followers[1].ip})
+		waitFor(t, time.Minute, "a follower counts as dead", func() bool { return a.Cluster().Status().Cluster.Quorum.Reachable == 2 })
 		entries := func(query string) []map[string]any {
 			var out struct{ Audit []map[string]any }
 			if w := a.do("GET", "/api/tocsin/v1/audit?"+query, ""); json.Unmarshal(w.Body.Bytes(), &out) != nil {
@@ -28,30 +30,24 @@ func TestAuditOfRefusedChange(t *testing.T) {
 			}
 			return out.Audit
 		}
-		if w := a.do("POST", "/api/tocsin/v1/raft/peers/"+leader+"/demote", "{}"); w.Code != http.StatusUnprocessableEntity {
-			t.Fatalf("demoting the leader = %d %s, want 422", w.Code, w.Body)
+		if w := a.do("DELETE", "/api/tocsin/v1/raft/peers/"+live, ""); w.Code != http.StatusUnprocessableEntity {
+			t.Fatalf("removing the live follower = %d %s, want 422", w.Code, w.Body)
 		}
-		for _, query := range []string{"", "action=node", "action=node.demote"} {
+		for _, query := range []string{"", "action=node", "action=node.remove"} {
 			got := entries(query)
-			if len(got) != 1 || got[0]["action"] != "node.demote" || got[0]["outcome"] != "refused" || got[0]["target"] != leader ||
-				!strings.Contains(fmt.Sprint(got[0]["detail"]), "transfer-leadership") {
-				t.Errorf("audit query %q = %v, want one refused node.demote of the leader", query, got)
+			if len(got) != 1 || got[0]["action"] != "node.remove" || got[0]["outcome"] != "refused" || got[0]["target"] != live ||
+				!strings.Contains(fmt.Sprint(got[0]["detail"]), "not a quorum") {
+				t.Errorf("audit query %q = %v, want one refused node.remove of the live follower", query, got)
 			}
 		}
-		var follower string
-		for _, n := range tc.nodes {
-			if id := string(n.Cluster().ID()); id != leader {
-				follower = id
-			}
+		if w := a.do("DELETE", "/api/tocsin/v1/raft/peers/"+dead, ""); w.Code != http.StatusOK {
+			t.Fatalf("removing the dead follower = %d %s, want 200", w.Code, w.Body)
 		}
-		if w := a.do("POST", "/api/tocsin/v1/raft/peers/"+follower+"/demote", "{}"); w.Code != http.StatusOK {
-			t.Fatalf("demoting a follower = %d %s, want 200", w.Code, w.Body)
+		got := entries("action=node.remove")
+		if len(got) != 2 || got[0]["outcome"] != "ok" || got[0]["target"] != dead || got[1]["outcome"] != "refused" {
+			t.Errorf("audit entries = %v, want the successful removal and then the refused one", got)
 		}
-		got := entries("action=node.demote")
-		if len(got) != 2 || got[0]["outcome"] != "ok" || got[0]["target"] != follower || got[1]["outcome"] != "refused" {
-			t.Errorf("audit entries = %v, want the successful demotion and then the refused one", got)
-		}
-		if got := entries("action=node.demote&limit=1"); len(got) != 1 || got[0]["target"] != follower {
+		if got := entries("action=node.remove&limit=1"); len(got) != 1 || got[0]["target"] != dead {
 			t.Errorf("audit entries with limit=1 = %v, want only the newest", got)
 		}
 	})
@@ -62,30 +58,29 @@ func TestAuditOfRefusedChange(t *testing.T) {
 func TestAuditSurvivesDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
-		tc := newTestClusterWith(t, 3, func(n *testNode) { n.opts.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		tc := newTestClusterWith(t, 5, func(n *testNode) { n.opts.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		leader, followers := tc.leader()
-		via, follower := followers[0], followers[1]
-		change := func(ctx context.Context, verb string) int {
-			r := httptest.NewRequestWithContext(socketContext(ctx), "POST", "/api/tocsin/v1/raft/peers/"+string(follower.Cluster().ID())+"/"+verb, strings.NewReader("{}"))
-			r.Header.Set("Content-Type", "application/json")
+		via := followers[0]
+		remove := func(ctx context.Context, n *testNode) int {
+			r := httptest.NewRequestWithContext(socketContext(ctx), "DELETE", "/api/tocsin/v1/raft/peers/"+string(n.Cluster().ID()), nil)
 			w := httptest.NewRecorder()
 			via.Handler().ServeHTTP(w, r)
 			return w.Code
 		}
-		hasAuditEntry := func(action string) bool {
-			return strings.Contains(leader.do("GET", "/api/tocsin/v1/audit?action="+action, "").Body.String(), `"outcome":"ok"`)
+		auditEntries := func() int {
+			return strings.Count(leader.do("GET", "/api/tocsin/v1/audit?action=node.remove", "").Body.String(), `"outcome":"ok"`)
 		}
 		tc.net.Delay(via.ip, leader.ip, 100*time.Millisecond)
 		ctx, cancel := context.WithTimeout(t.Context(), 350*time.Millisecond) // one round trip to catch up, and most of the next
 		defer cancel()
-		change(ctx, "demote")
-		waitFor(t, 10*time.Second, "the node is demoted", func() bool { return leader.Cluster().Status().Cluster.Quorum.Voters == 2 })
-		waitFor(t, 10*time.Second, "the change has an audit entry", func() bool { return hasAuditEntry("node.demote") })
+		remove(ctx, followers[1])
+		waitFor(t, 10*time.Second, "the node is removed", func() bool { return leader.Cluster().Status().Cluster.Quorum.Voters == 4 })
+		waitFor(t, 10*time.Second, "the change has an audit entry", func() bool { return auditEntries() == 1 })
 
 		tc.net.Heal()
 		stop := via.Machine().Observe(func(fsm.Change) { time.Sleep(20 * time.Second) })
-		if code := change(t.Context(), "promote"); code != http.StatusOK || !hasAuditEntry("node.promote") {
-			t.Errorf("promotion through a node that is behind = %d, want 200 and an audit entry", code)
+		if code := remove(t.Context(), followers[2]); code != http.StatusOK || auditEntries() != 2 {
+			t.Errorf("removal through a node that is behind = %d, want 200 and an audit entry", code)
 		}
 		stop()
 		if strings.Contains(log.String(), "Failed to record action in the audit log") {

@@ -8,13 +8,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	clustermembers "tocsin/cluster/members"
 )
 
 // remove asks the node via to remove the node removed from the cluster.
 func (tc *testCluster) remove(via, removed *testNode) {
 	tc.t.Helper()
-	if _, err := via.Cluster().Members.ChangeMember(tc.t.Context(), clustermembers.Change{Op: clustermembers.OpRemove, Node: removed.Cluster().ID()}); err != nil {
+	if _, err := via.Cluster().Members.Remove(tc.t.Context(), removed.Cluster().ID(), false); err != nil {
 		tc.t.Fatal(err)
 	}
 }

@@ -32,7 +32,7 @@ func newJoinCmd(r *remote) *cobra.Command {
 			"alerts that they muted are notified.\n\n" +
 			"The command also renews the certificate of a member that the others no longer trust.\n" +
 			"See `tocsin help nodes`.",
-		Args: argsBetween(1, 1, "a member's cluster address (to add another node manually, use `raft add-peer ID ADDRESS`)"),
+		Args: argsBetween(1, 1, "a member's cluster address"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			request := model.JoinRequest{Address: withDefaultPort(args[0])}
 			if request.Token, err = readJoinToken(tokenFile, r.con.stdin); err != nil {

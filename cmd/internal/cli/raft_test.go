@@ -16,14 +16,8 @@ func TestRaft(t *testing.T) {
 	peersResponse := response{body: `{"message":"did it","peers":` + peersJSON + `}`}
 	n := newFakeNode(t, map[string]response{
 		"GET /api/tocsin/v1/raft/peers":                peersResponse,
-		"POST /api/tocsin/v1/raft/peers":               peersResponse,
 		"DELETE /api/tocsin/v1/raft/peers/n3":          peersResponse,
 		"DELETE /api/tocsin/v1/raft/peers/node 3":      peersResponse,
-		"POST /api/tocsin/v1/raft/peers/n3/promote":    peersResponse,
-		"POST /api/tocsin/v1/raft/peers/n3/demote":     peersResponse,
-		"PUT /api/tocsin/v1/raft/peers/n3/address":     peersResponse,
-		"GET /api/tocsin/v1/raft/autopilot":            {body: `{"cleanup_dead_servers":false,"dead_after_seconds":86400,"min_quorum":3}`},
-		"PUT /api/tocsin/v1/raft/autopilot":            {body: `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`},
 		"POST /api/tocsin/v1/raft/transfer-leadership": peersResponse,
 		"POST /api/tocsin/v1/raft/leave":               peersResponse,
 	})
@@ -32,11 +26,8 @@ func TestRaft(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"raft", "add-peer", "n4", "10.0.0.4:9094"}, `{"id":"n4","address":"10.0.0.4:9094"}`},
 		{[]string{"raft", "transfer-leadership"}, `{"id":""}`},
 		{[]string{"raft", "transfer-leadership", "n2"}, `{"id":"n2"}`},
-		{[]string{"raft", "set-address", "n3", "h:1"}, `{"address":"h:1"}`},
-		{[]string{"raft", "autopilot", "set", "--cleanup-dead-servers"}, `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`},
 	} {
 		if got := n.run(c.args...); got.code != 0 {
 			t.Errorf("%v: got %+v, want success", c.args, got)
@@ -44,7 +35,7 @@ func TestRaft(t *testing.T) {
 		assertJSON(t, n.requests[len(n.requests)-1].body, c.want)
 	}
 	for _, args := range [][]string{
-		{"remove-peer", "n3"}, {"remove-peer", "node 3", "--force"}, {"promote", "n3"}, {"demote", "n3"}, {"transfer-leadership"},
+		{"remove-peer", "n3"}, {"remove-peer", "node 3", "--force"}, {"transfer-leadership"},
 	} {
 		if got := n.run(append([]string{"raft"}, args...)...); got.code != 0 || got.out != "did it\n" {
 			t.Errorf("%v: got %+v, want the node's message", args, got)
@@ -52,12 +43,6 @@ func TestRaft(t *testing.T) {
 	}
 	if got := n.run("leave"); got.code != 0 || got.out != "did it\n" {
 		t.Errorf("leave: got %+v, want the node's message", got)
-	}
-	if got := n.run("raft", "autopilot", "get"); got.code != 0 || !strings.Contains(got.out, "Dead after           24h0m0s") {
-		t.Errorf("got %+v, want the autopilot settings", got)
-	}
-	if got := n.run("raft", "autopilot", "set"); got.code != 2 {
-		t.Errorf("got %+v, want a usage error", got)
 	}
 	leaderless := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/raft/peers": {body: strings.Replace(peersResponse.body, `"leader"`, `"voter"`, 1)}})
 	if got := leaderless.run("raft", "list-peers"); got.code != 0 || !strings.Contains(got.err, "no leader, so this is the local view of node node1") {

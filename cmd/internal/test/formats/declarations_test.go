@@ -47,14 +47,14 @@ var notFormats = []string{"recovery.Member", "recovery.NodeState", "recovery.Res
 // name may be a pattern.
 var otherNames = strings.Fields(`
 	access.Token amimport.receipt backup.Fork backup.Manifest rollout.loadState
-	model.Autopilot model.BackupSchedule model.JoinPolicy store.bucket transport.Code transport.Kind*
+	model.BackupSchedule model.JoinPolicy store.bucket transport.Code transport.Kind*
 
 	alert.wireVersion backup.formatVersion command.Version exchange.wireVersion
 	store.Schema store.localSchema store.snapshotFormat
 	transport.ProtocolEnroll transport.ProtocolExchange transport.ProtocolRPC transport.ProtocolRaft transport.magic
 
 	backup.forkRecord enroll.recordAuthorities enroll.recordGossip enroll.recordJoin enroll.recordRemoved
-	incarnation.recordName members.autopilotRecord members.demotedRecord model.AccessPolicyRecord snapshot.scheduleRecord
+	incarnation.recordName model.AccessPolicyRecord snapshot.scheduleRecord
 
 	datadir.CredentialsFile datadir.IdentityFile datadir.LocalFile datadir.RaftDir datadir.StateFile
 

@@ -35,7 +35,7 @@ var recordTypes = []recordType{
 	{model.RecordPKI, "removed", reflect.TypeFor[map[model.NodeID]time.Time](), false},
 	{model.RecordJoinToken, "sample", reflect.TypeFor[pki.Admission](), false},
 	{model.RecordAPIToken, "sample", reflect.TypeFor[access.Token](), false},
-	{model.RecordAutopilot, "settings", reflect.TypeFor[model.Autopilot](), false},
+	{model.RecordAutopilot, "settings", reflect.TypeFor[autopilotSettings](), false},
 	{model.RecordAutopilot, "voteless", reflect.TypeFor[[]model.NodeID](), false},
 	{model.RecordBackup, "schedule", reflect.TypeFor[model.BackupSchedule](), false},
 	{model.RecordPolicy, "join", reflect.TypeFor[model.JoinPolicy](), false},
@@ -45,6 +45,13 @@ var recordTypes = []recordType{
 	{model.RecordNote, "sample", reflect.TypeFor[model.Note](), true},
 	{model.RecordQuorumLoss, "sample", reflect.TypeFor[model.QuorumLoss](), true},
 	{model.RecordOverride, "sample", reflect.TypeFor[model.Override](), true},
+}
+
+// autopilotSettings is the body of a record that only earlier builds wrote.
+type autopilotSettings struct {
+	Cleanup          bool  `json:"cleanup_dead_servers"`
+	DeadAfterSeconds int64 `json:"dead_after_seconds"`
+	MinQuorum        int   `json:"min_quorum"`
 }
 
 // accessPolicy is the body of the record in which earlier builds stored the access policy.
