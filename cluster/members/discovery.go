@@ -37,6 +37,8 @@ type discovery struct {
 	startedAt time.Time  // time of the first poll
 	polledAt  time.Time
 	results   []bootstrap.Peer
+	// clusterSeenAt is the last poll at which a peer had a cluster.
+	clusterSeenAt time.Time
 	// enoughSince is when enough peers for a bootstrap became available. It is zero while there are
 	// too few.
 	enoughSince time.Time
@@ -80,6 +82,20 @@ func (d *discovery) poll(ctx context.Context) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.polledAt, d.results = time.Now(), results
+	if slices.ContainsFunc(results, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) {
+		d.clusterSeenAt = d.polledAt
+	}
+}
+
+// clusterMemory is how long a cluster is remembered after its nodes have stopped responding. They may
+// only be restarting, as they do for an automatic recovery.
+const clusterMemory = 2 * time.Minute
+
+// sawCluster reports whether a peer has had a cluster within clusterMemory.
+func (d *discovery) sawCluster() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Since(d.clusterSeenAt) < clusterMemory
 }
 
 // isDue reports whether the next poll is due. The caller must hold d.mu.

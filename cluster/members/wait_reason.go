@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/pki"
 )
@@ -50,9 +49,9 @@ func (m *Manager) WaitingFor() (event, advice string) {
 }
 
 // SeesCluster reports whether there is a cluster that this node might join. That is the case if a
-// peer has a cluster, or if another node of this node's former cluster is alive.
+// peer recently had a cluster, or if another node of this node's former cluster is alive.
 func (m *Manager) SeesCluster() bool {
 	ownCluster := m.identity.Get().Cluster
-	return slices.ContainsFunc(m.bootstrapView().Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) ||
+	return m.discovery.sawCluster() ||
 		ownCluster != "" && slices.ContainsFunc(m.peers.Members(), func(p gossip.Member) bool { return p.Alive && !p.Self && p.Meta.Cluster == ownCluster })
 }

@@ -64,10 +64,8 @@ func (s *statefulSet) wantOutcome(recoveries uint64, silence string) {
 	s.sim.toggle(s.sim.rules[0])
 	s.sim.advance(3 * groupInterval)
 	s.sim.wantReceiverUpToDate("I1")
+	s.wantSilence(silence)
 	for _, p := range s.pods {
-		if _, ok := p.node.Machine().View().Silence(silence); !ok {
-			s.sim.violate("I26: %s has lost the silence", p.name)
-		}
 		got := p.status().Cluster.Incarnation
 		if got == nil && recoveries > 0 || got != nil && (got.Number != recoveries+1 || !got.Automatic) {
 			s.sim.violate("I26: %s is in incarnation %+v, want %d automatic recoveries", p.name, got, recoveries)

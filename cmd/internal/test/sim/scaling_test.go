@@ -1,0 +1,45 @@
+package sim_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+)
+
+// An empty pod stays unready while the only pod with the state stalls. Otherwise the rolling update
+// would go on, and delete that pod.
+func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
+	t.Parallel()
+	runMultiSite(t, 1, func(sim *multiSite) {
+		s := newStatefulSet(sim, 2)
+		silence := s.pods[0].silence("none")
+		sim.advance(time.Second)
+		s.delete(s.pods[1], true)
+		empty := s.create(1)
+		sim.advance(35 * time.Second)
+		sim.net.Freeze(s.pods[0].host.ip)
+		for range 12 {
+			if sim.advance(time.Second); empty.isReady() {
+				sim.violate("the empty pod is ready, although only the stalled pod has the state")
+			}
+		}
+		sim.net.Thaw(s.pods[0].host.ip)
+		s.awaitWhole("I26", 2*time.Minute)
+		s.wantSilence(silence)
+	})
+}
+
+func (p *pod) isReady() bool {
+	w := httptest.NewRecorder()
+	p.node.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/-/ready", nil))
+	return w.Code == http.StatusOK
+}
+
+func (s *statefulSet) wantSilence(id string) {
+	for _, p := range s.pods {
+		if _, ok := p.node.Machine().View().Silence(id); !ok {
+			s.sim.violate("I26: %s has lost the silence", p.name)
+		}
+	}
+}
