@@ -243,7 +243,7 @@ func TestTokensOnly(t *testing.T) {
 // A node at a known address can test only a few passwords, whether it is the client or the server.
 func TestPasswordGuessesAreLimited(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a := h.start(1, withPasswords("summer"), withPeers(1, 2), withExpect(1))
+		a := h.start(1, withPasswords("summer"), withPeers(1, 2, 3), withExpect(1))
 		<-a.Ready()
 		b := h.start(2, withPasswords("winter"), withPeers(1, 2))
 		time.Sleep(3 * time.Minute)
@@ -251,11 +251,13 @@ func TestPasswordGuessesAreLimited(t *testing.T) {
 			h.Errorf("%d password guesses in three minutes, want at most a burst of ten plus one per minute", n)
 		}
 		h.assertExcluded(b, a)
+		c := h.start(3, withPasswords("summer"), withPeers(1, 2, 3))
+		h.waitFor(10*time.Second, "a node with the right password joins meanwhile", c.isReady)
 		b.stop()
 		// Once its configuration is right, the node joins soon.
 		b = h.start(2, withPasswords("summer"), withPeers(1, 2))
 		h.waitFor(2*time.Minute, "the node joins", b.isReady)
-		stopAll(a, b)
+		stopAll(a, b, c)
 	})
 }
 

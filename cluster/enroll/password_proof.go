@@ -2,56 +2,70 @@ package enroll
 
 import (
 	"context"
+	"maps"
+	"net"
 	"sync"
 	"time"
 
 	"tocsin/cluster/pki"
 )
 
-// Failed password comparisons are limited to one per guessInterval, with a burst of maxGuesses.
+// Failed password comparisons with one host are limited to one per guessInterval, with a burst of
+// maxGuesses. Hosts beyond the first maxGuessingHosts share one limit.
 const (
-	guessInterval = time.Minute
-	maxGuesses    = 10
+	guessInterval    = time.Minute
+	maxGuesses       = 10
+	maxGuessingHosts = 16
 )
 
-// guessLimit rate-limits password comparisons. Each comparison consumes a guess up front, before
-// the peer can learn anything from it. The guess is refunded if the passwords match. An attacker
-// therefore gains nothing from parallel or abandoned connections. The zero value is ready to use,
-// and safe for concurrent use.
+// guessLimit rate-limits password comparisons for each remote host, so that a node with a wrong
+// password cannot lock out the others. Each comparison consumes a guess up front, before the peer
+// can learn anything from it. The guess is refunded if the passwords match. An attacker therefore
+// gains nothing from parallel or abandoned connections. The zero value is ready to use, and safe
+// for concurrent use.
 type guessLimit struct {
 	mu sync.Mutex
-	// fullAt is when all guesses are available again.
-	fullAt time.Time
+	// fullAt is when all guesses of a host are available again. The key "" is the shared limit.
+	fullAt map[string]time.Time
 }
 
-// take consumes a guess if one is available, and reports whether it did.
-func (g *guessLimit) take() bool {
+// take consumes a guess of the host at remote, if one is available. Call refund at most once, if the
+// passwords match.
+func (g *guessLimit) take(remote net.Addr) (refund func(), ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.isAvailableLocked() {
-		return false
+	key, ok := g.find(remote)
+	if !ok {
+		return nil, false
 	}
-	g.fullAt = time.Now().Add(max(0, time.Until(g.fullAt)) + guessInterval)
-	return true
-}
-
-// refund undoes one successful call to take.
-func (g *guessLimit) refund() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.fullAt = g.fullAt.Add(-guessInterval)
+	if g.fullAt == nil {
+		g.fullAt = make(map[string]time.Time)
+	}
+	g.fullAt[key] = time.Now().Add(max(0, time.Until(g.fullAt[key])) + guessInterval)
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.fullAt[key] = g.fullAt[key].Add(-guessInterval)
+	}, true
 }
 
 // isAvailable reports whether take would succeed now.
-func (g *guessLimit) isAvailable() bool {
+func (g *guessLimit) isAvailable(remote net.Addr) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.isAvailableLocked()
+	_, ok := g.find(remote)
+	return ok
 }
 
-// isAvailableLocked implements isAvailable. The caller must hold g.mu.
-func (g *guessLimit) isAvailableLocked() bool {
-	return time.Until(g.fullAt) <= (maxGuesses-1)*guessInterval
+// find returns the key of the limit for remote, and whether it has a guess left. The caller must
+// hold g.mu.
+func (g *guessLimit) find(remote net.Addr) (key string, available bool) {
+	maps.DeleteFunc(g.fullAt, func(_ string, at time.Time) bool { return !at.After(time.Now()) })
+	key, _, _ = net.SplitHostPort(remote.String())
+	if _, known := g.fullAt[key]; !known && len(g.fullAt) >= maxGuessingHosts {
+		key = ""
+	}
+	return key, time.Until(g.fullAt[key]) <= (maxGuesses-1)*guessInterval
 }
 
 // If a configuration has only passwords, two nodes compare them with pki.Pace, which allows no offline
@@ -69,7 +83,7 @@ func (cl *Client) clientCredential(ec *conn, token *pki.Token) (credential, erro
 		return cred, nil
 	}
 	cred.usePasswords = true
-	if !cl.ca.guesses.isAvailable() {
+	if !cl.ca.guesses.isAvailable(ec.RemoteAddr()) {
 		return cred, nil
 	}
 	pace := pki.NewPace(active.Passwords, ec.binding)
@@ -79,12 +93,15 @@ func (cl *Client) clientCredential(ec *conn, token *pki.Token) (credential, erro
 		return cred, err
 	}
 	key, err := pace.Agree(pki.SideClient, resp.Share)
+	if err != nil {
+		return cred, err
+	}
 	// This node's next message lets the server test one password guess, even if the server never
 	// responds. Count the guess now for that reason.
-	if err == nil && cl.ca.guesses.take() {
-		cred.key, cred.onMatch = &key, sync.OnceFunc(cl.ca.guesses.refund)
+	if refund, ok := cl.ca.guesses.take(ec.RemoteAddr()); ok {
+		cred.key, cred.onMatch = &key, sync.OnceFunc(refund)
 	}
-	return cred, err
+	return cred, nil
 }
 
 // handleKeyAgreement is the server side of the key agreement in Client.clientCredential. It
@@ -93,7 +110,7 @@ func (cl *Client) clientCredential(ec *conn, token *pki.Token) (credential, erro
 func (srv *Server) handleKeyAgreement(ctx context.Context, app applicant) error {
 	resp := response{Node: string(srv.self)}
 	active, _ := srv.ca.proofs.get()
-	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.isAvailable() &&
+	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.isAvailable(app.conn.RemoteAddr()) &&
 		(!srv.ca.JoinPolicy().OpenUntil.IsZero() || srv.isExpected(ctx, app)) {
 		pace := pki.NewPace(active.Passwords, app.conn.binding)
 		key, err := pace.Agree(pki.SideServer, app.request.Share)
@@ -112,9 +129,9 @@ func (srv *Server) checkPasswords(app applicant) {
 	if c.agreedKey == nil {
 		return
 	}
-	if srv.ca.guesses.take() {
+	if refund, ok := srv.ca.guesses.take(c.RemoteAddr()); ok {
 		if c.provesKey(app.envelope, *c.agreedKey) {
-			srv.ca.guesses.refund()
+			refund()
 			return
 		}
 		srv.log.Info("Passwords of joining node do not match", "address", c.RemoteAddr())
