@@ -37,18 +37,21 @@ func (n *Node) openData() error {
 
 func (n *Node) openState(path string) error {
 	state, err := openOrReplace(n, path, func() (*store.State, error) {
-		return store.OpenState(path, store.Options{Logger: n.opts.Logger})
+		state, err := store.OpenState(path, store.Options{Logger: n.opts.Logger})
+		if err != nil {
+			return nil, err
+		}
+		// A damaged record shows only when it is decoded.
+		if n.machine, err = fsm.Open(fsm.Options{State: state, Logger: n.opts.Logger, Registerer: n.opts.Registerer}); err != nil {
+			return nil, errors.Join(err, state.Close())
+		}
+		return state, nil
 	})
 	if err != nil {
 		return err
 	}
 	n.state = state
 	n.closers.push(stateFile, closeTimeout, func(context.Context) error { return state.Close() })
-
-	n.machine, err = fsm.Open(fsm.Options{State: state, Logger: n.opts.Logger, Registerer: n.opts.Registerer})
-	if err != nil {
-		return fmt.Errorf("read the state in %s: %w", path, err)
-	}
 	n.closers.push("state machine", closeTimeout, func(context.Context) error { return n.machine.Close() })
 	return nil
 }
