@@ -103,7 +103,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 			h.Errorf("red logged %d refusals, want one of gossip and at most one of a connection:\n%s", got, h.log(1))
 		}
 		// Blue logs the refusal too, and keeps showing it in its status.
-		if got := strings.Count(h.log(2), "Refused node of another cluster"); got != 1 || !strings.Contains(h.log(2), "empty data directory") {
+		if got := strings.Count(h.log(2), "Refused node of another cluster"); got != 1 || !strings.Contains(h.log(2), "the node that runs alone") {
 			h.Errorf("blue logged %d refusals, want one, with advice:\n%s", got, h.log(2))
 		}
 		others := blue.Status().OtherClusterNodes
@@ -127,7 +127,7 @@ func TestAnotherClusterIsNamed(t *testing.T) {
 		blue = h.start(2, withTLS, withPeers(1))
 		<-blue.Ready()
 		time.Sleep(5 * time.Second)
-		if logged := linesContaining(h.log(2), "Refused node of another cluster", "empty data directory", string(red.Status().Cluster.ID)); len(logged) != 1 {
+		if logged := linesContaining(h.log(2), "Refused node of another cluster", "the node that runs alone", string(red.Status().Cluster.ID)); len(logged) != 1 {
 			h.Errorf("blue logged %d times that its peer belongs to another cluster, want once:\n%s", len(logged), h.log(2))
 		}
 		if logged := linesContaining(h.log(1), "Refused incoming cluster connection", "another cluster", string(blue.ID())); len(logged) != 1 {

@@ -138,9 +138,9 @@ func (g *Gossip) recordSighting(toLog []sighting, meta Meta, address string) []s
 
 func (g *Gossip) logOtherClusterNodes(ourCluster model.ClusterID, nodes []sighting) {
 	for _, contact := range nodes {
-		hint := "give each cluster its own peers and --cluster.label; if the node should join this cluster, start it with an empty data directory"
+		hint := "give each cluster its own peers and --cluster.label; to merge them, run `tocsin raft join` on the node that runs alone"
 		if contact.node.Peer {
-			hint = "it is a configured peer of this node; to join its cluster, start this node with an empty data directory"
+			hint = "it is a configured peer of this node; to merge the clusters, run `tocsin raft join` on the node that runs alone"
 		}
 		g.opts.Logger.Error("Refused node of another cluster", slog.Any("node", contact.node.ID), slog.String("name", contact.node.Name), slog.String("address", contact.node.Address),
 			slog.Any("its_cluster", contact.node.Cluster), slog.Any("our_cluster", ourCluster), slog.String("next", hint))
@@ -172,6 +172,6 @@ func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
 		g.logOtherClusterNodes(ourCluster, []sighting{contact})
 	default:
 		g.opts.Logger.Error("Peer encrypts its gossip with an unknown key", "address", address, "our_cluster", ourCluster,
-			"next", "to join the peer's cluster, start this node with an empty data directory; otherwise see `tocsin help cannot-join`")
+			"next", "see `tocsin help cannot-join`")
 	}
 }

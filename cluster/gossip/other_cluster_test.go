@@ -37,7 +37,7 @@ func TestOtherClusterIsReportedOnBothSides(t *testing.T) {
 				t.Errorf("OtherClusterNodes() on blue = %+v, want only the configured peer n1 of cluster red", seenByBlue)
 			}
 		}
-		if got := strings.Count(b.log.String(), "to join its cluster, start this node with an empty data directory"); got != 1 {
+		if got := strings.Count(b.log.String(), "to merge the clusters, run `tocsin raft join` on the node that runs alone"); got != 1 {
 			t.Errorf("blue logged the hint %d times, want once:\n%s", got, b.log)
 		}
 		a.stop()

@@ -10,7 +10,7 @@ var hints = []struct {
 }{
 	{ErrRemoved, "to bring it back, stop it and start it with an empty data directory"},
 	{ErrExpired, "check the clocks of both machines; if they are right, give the node a new certificate with `tocsin raft join ADDRESS --join-token-file FILE` on it"},
-	{ErrOtherCluster, "give each cluster its own peers; to move a node to another cluster, start it with an empty data directory"},
+	{ErrOtherCluster, "give each cluster its own peers; to merge them, run `tocsin raft join` on the node that runs alone"},
 	{ErrUnknownCA, "if the node was down while the CA was replaced, run `tocsin raft join ADDRESS --join-token-file FILE` on it; otherwise the connection may be intercepted"},
 	{ErrProvisional, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrForeign, "nodes with --cluster.tls-config and nodes without it cannot be mixed"},

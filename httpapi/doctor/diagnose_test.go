@@ -155,10 +155,10 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"waiting, without a known next step": {func(a, _, _ *doctor.Facts) { a.Node.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waiting to become", "--cluster.peer"},
 		"peer of another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094", Peer: true}}
-		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) belongs to another cluster (c9)", "empty data directory"},
+		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) belongs to another cluster (c9)", "the node that runs alone"},
 		"contacted by a node of another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094"}}
-		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) belongs to another cluster (c9) and contacts", "start it with an empty data directory"},
+		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) belongs to another cluster (c9) and contacts", "the node that runs alone"},
 		"peer with another key": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{Address: "10.0.0.9:9094", Peer: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "--cluster.join-token-file"},

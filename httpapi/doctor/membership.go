@@ -54,6 +54,10 @@ func checkConfiguredPeers(rep *report, n *Facts) {
 // removedFix is the fix for a node that was removed and is still running.
 const removedFix = "stop it; to let it join again, start it with an empty data directory"
 
+// mergeFix is the fix for two clusters. A node cannot tell which of them has the state that matters,
+// so the advice must not delete any.
+const mergeFix = "to merge them, run `tocsin raft join` on the node that runs alone, or see `tocsin help cannot-join`"
+
 // DescribeOtherCluster returns the finding and the fix for a node of another cluster.
 func DescribeOtherCluster(o *model.OtherClusterNode) (finding, fix string) {
 	name := o.Address
@@ -63,13 +67,13 @@ func DescribeOtherCluster(o *model.OtherClusterNode) (finding, fix string) {
 	switch {
 	case o.Cluster == "":
 		return fmt.Sprintf("peer %s gossips with a key that this node does not have: it belongs to another cluster, or one of the two missed a key rotation", name),
-			"to join that cluster, start this node with an empty data directory and --cluster.join-token-file; `tocsin raft keys show` on both compares keys"
+			"compare `tocsin raft keys show` on both, and see `tocsin help cannot-join`"
 	case o.Peer:
 		return fmt.Sprintf("peer %s belongs to another cluster (%s)", name, o.Cluster),
-			"to join it, start this node with an empty data directory, or run `tocsin raft join` on it if it is a single node; until then both clusters notify people"
+			mergeFix + "; until then both clusters notify people"
 	default:
 		return fmt.Sprintf("node %s belongs to another cluster (%s) and contacts this node", name, o.Cluster),
-			"to make it join this cluster, start it with an empty data directory, or run `tocsin raft join` on it if it is a single node; to keep both, give each its own --cluster.peer"
+			mergeFix + "; to keep both, give each its own --cluster.peer"
 	}
 }
 
