@@ -2,11 +2,14 @@ package app
 
 import (
 	"context"
+	"iter"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 // resolvePeersTimeout is the time allowed for resolving the peers' names at startup.
@@ -14,14 +17,17 @@ const resolvePeersTimeout = 3 * time.Second
 
 // detectAdvertiseAddress finds an address at which the peers can reach this node, and advertises
 // it. An address from the flags takes precedence. Detection runs at every start, so the machine's
-// address is free to change between starts.
-func (o *Options) detectAdvertiseAddress() {
+// address is free to change between starts. members are the cluster's records of its nodes.
+func (o *Options) detectAdvertiseAddress(members iter.Seq[model.Node]) {
 	c := &o.Settings.Cluster
 	interfaces, err := net.InterfaceAddrs()
-	if err != nil || len(c.Peers) == 0 || advertisedHost(c.AdvertiseAddress, c.ListenAddress, nil) != "" || o.Overrides.Transports.Stream != nil {
+	if err != nil || c.ListenAddress == "" || advertisedHost(c.AdvertiseAddress, c.ListenAddress, nil) != "" || o.Overrides.Transports.Stream != nil {
 		return
 	}
 	found := addressFacingPeers(resolvePeers(c.Peers), interfaceIPs(interfaces), sourceAddress)
+	if !found.IsValid() {
+		found = addressWithoutNetwork(members, nodeName(c), sourceAddress)
+	}
 	_, port, err := net.SplitHostPort(c.AdvertiseAddress)
 	if err != nil {
 		port = "0" // the listen port
@@ -45,6 +51,18 @@ func addressFacingPeers(peers, localIPs []netip.Addr, source func(netip.Addr) ne
 	for _, p := range peers {
 		if from := source(p); from.IsValid() && !from.IsLoopback() {
 			return from
+		}
+	}
+	return netip.Addr{}
+}
+
+// addressWithoutNetwork returns the recorded address of the named member, if this machine has no route
+// to it. The network is then probably still starting, and any guess would be worse. Otherwise it
+// returns the zero Addr.
+func addressWithoutNetwork(members iter.Seq[model.Node], name string, source func(netip.Addr) netip.Addr) netip.Addr {
+	for m := range members {
+		if recorded, err := netip.ParseAddrPort(m.Gossip); err == nil && m.Name == name && !source(recorded.Addr()).IsValid() {
+			return recorded.Addr()
 		}
 	}
 	return netip.Addr{}
