@@ -59,7 +59,8 @@ func (n *Node) wire(listeners []net.Listener) error {
 		Changed:          func() { n.Offline.QuorumChanged() },
 	})
 	n.CA = enroll.NewCA(enroll.Options{
-		Self: n.self, DataDir: n.opts.DataDir, Identity: n.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
+		AdmitsSiblings: n.opts.AutoRecover,
+		Self:           n.self, DataDir: n.opts.DataDir, Identity: n.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
 		JoinToken: n.opts.Security.JoinToken, Proofs: n.opts.Security.Proofs, Trust: n.trust, Refusals: refusals,
 		Port: n.port, Client: n.client, Raft: n.Raft, Peers: n.Peers, Now: n.Now, Logger: n.log,
 	})

@@ -73,7 +73,7 @@ func (srv *Server) explainRefusal(ctx context.Context, app applicant, proven boo
 	case srv.isAdmittedAddress(app.request):
 		e.reason = reasonUnreachable
 	case total > 0 && !proven:
-	case !srv.isKnownAddress(ctx, e.address):
+	case !srv.isKnownAddress(ctx, app.request):
 		e.reason = reasonNotAdmitted
 	case !srv.verifyAddress(ctx, app):
 		e.reason = reasonUnreachable
@@ -113,24 +113,35 @@ func (srv *Server) countSecrets(app applicant) (cred credential, proven, total i
 	return cred, proven, total
 }
 
-// isKnownAddress reports whether address belongs to a configured peer or to another member.
-func (srv *Server) isKnownAddress(ctx context.Context, address string) bool {
-	if srv.peers.Gossip() != nil && srv.isPeerAddress(ctx, address) {
+// isKnownAddress reports whether an applicant's address belongs to a configured peer or to another
+// member.
+func (srv *Server) isKnownAddress(ctx context.Context, req request) bool {
+	address := req.Address
+	if srv.peers.Gossip() != nil && srv.isPeerAddress(ctx, req) {
 		return !srv.peers.IsOwnAddress(address)
 	}
 	cfg, raftRunning := srv.raft.Configuration()
 	return raftRunning && slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == address && s.ID != srv.self })
 }
 
-// isPeerAddress reports whether a configured peer resolves to address. If none does, it resolves
-// the names again, because a replaced machine often has a new address.
-func (srv *Server) isPeerAddress(ctx context.Context, address string) bool {
-	peerAddresses, _, _ := srv.peers.Gossip().PeerAddresses()
-	if !slices.Contains(peerAddresses, address) && srv.lookups.Allow() {
-		srv.peers.Gossip().RefreshPeers(ctx)
-		peerAddresses, _, _ = srv.peers.Gossip().PeerAddresses()
+// isPeerAddress reports whether a configured peer resolves to an applicant's address. If none does,
+// it resolves the names again, because a replaced machine often has a new address.
+//
+// On Kubernetes, a further pod of the StatefulSet counts too. The members list it only after they
+// have restarted, and that waits until the new pod is ready.
+func (srv *Server) isPeerAddress(ctx context.Context, req request) bool {
+	g := srv.peers.Gossip()
+	isListed := func() bool {
+		addresses, _, _ := g.PeerAddresses()
+		return slices.Contains(addresses, req.Address)
 	}
-	return slices.Contains(peerAddresses, address)
+	if isListed() || srv.ca.opts.AdmitsSiblings && g.IsSibling(ctx, req.Name, req.Address) {
+		return true
+	}
+	if srv.lookups.Allow() {
+		g.RefreshPeers(ctx)
+	}
+	return isListed()
 }
 
 func (srv *Server) isAdmittedAddress(req request) bool {
@@ -142,7 +153,7 @@ func (srv *Server) isAdmittedAddress(req request) bool {
 // isExpected reports whether an applicant advertises a known or admitted address, and really
 // listens at that address.
 func (srv *Server) isExpected(ctx context.Context, app applicant) bool {
-	return (srv.isKnownAddress(ctx, app.request.Address) || srv.isAdmittedAddress(app.request)) && srv.verifyAddress(ctx, app)
+	return (srv.isKnownAddress(ctx, app.request) || srv.isAdmittedAddress(app.request)) && srv.verifyAddress(ctx, app)
 }
 
 // verifyAddress reports whether the applicant listens at the address that it advertises. It

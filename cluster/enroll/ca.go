@@ -24,6 +24,8 @@ type Options struct {
 	// HasPeers is set if the node was started with --cluster.peer. If such a node bootstraps a
 	// cluster, the cluster has no open period (see join_policy.go).
 	HasPeers bool
+	// AdmitsSiblings makes the addresses of all pods of the peers' StatefulSet count as known.
+	AdmitsSiblings bool
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token
 	// Proofs returns the secrets of the active configuration and of this node's configuration file.

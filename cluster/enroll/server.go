@@ -44,7 +44,7 @@ type Server struct {
 	bootstrapper Bootstrapper
 	log          *slog.Logger
 
-	lookups *rate.Limiter // limits the DNS lookups triggered by applicants with unknown addresses
+	lookups *rate.Limiter // limits how often applicants with unknown addresses cause all peers to be resolved
 	refused refusedNodes
 }
 

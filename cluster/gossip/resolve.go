@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,6 +75,34 @@ func (g *Gossip) AddressesOf(peers []string) (addresses []string) {
 		}
 	}
 	return addresses
+}
+
+// IsSibling reports whether the named node is a further pod of the configured peers' StatefulSet, and
+// its DNS name resolves to address. For the peer am-0.svc:9094, the name of am-3 is am-3.svc.
+func (g *Gossip) IsSibling(ctx context.Context, name, address string) bool {
+	host, port, ok := siblingHost(g.opts.Peers, name)
+	if !ok {
+		return false
+	}
+	ips, _ := g.opts.Resolve(ctx, host) // a name that does not resolve has no addresses
+	return slices.ContainsFunc(ips, func(ip string) bool { return net.JoinHostPort(ip, port) == address })
+}
+
+// podName matches the name of a StatefulSet's pod, and captures the part before the ordinal.
+var podName = regexp.MustCompile(`^([a-z0-9-]+-)[0-9]+$`)
+
+// siblingHost returns the DNS name and the port of the named pod, if one of peers is a pod of the same
+// StatefulSet.
+func siblingHost(peers []string, name string) (host, port string, ok bool) {
+	want := podName.FindStringSubmatch(name)
+	for _, peer := range peers {
+		host, port, _ = net.SplitHostPort(peer)
+		pod, _, _ := strings.Cut(host, ".")
+		if got := podName.FindStringSubmatch(pod); got != nil && want != nil && got[1] == want[1] {
+			return name + host[len(pod):], port, true
+		}
+	}
+	return "", "", false
 }
 
 // RefreshPeers resolves the configured peers again and updates the result of PeerAddresses.

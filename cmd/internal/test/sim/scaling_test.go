@@ -30,6 +30,21 @@ func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
 	})
 }
 
+// New pods join before the old ones list them, because the old ones restart only once the new ones
+// are ready.
+func TestScaleFromThreeToFive(t *testing.T) {
+	t.Parallel()
+	runMultiSite(t, 1, func(sim *multiSite) {
+		s := newStatefulSet(sim, 3)
+		silence := s.pods[0].silence("none")
+		s.replicas, s.pods = 5, append(s.pods, nil, nil)
+		s.create(3)
+		s.create(4)
+		s.awaitWhole("I20", 30*time.Second)
+		s.wantSilence(silence)
+	})
+}
+
 func (p *pod) isReady() bool {
 	w := httptest.NewRecorder()
 	p.node.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/-/ready", nil))
