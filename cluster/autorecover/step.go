@@ -22,7 +22,7 @@ const (
 	Wait Action = iota
 	// Lead makes the node the only voter of a new incarnation.
 	Lead
-	// Rejoin resets the node, so that it joins a newer incarnation under a new ID.
+	// Rejoin resets the node, so that it joins under a new ID.
 	Rejoin
 )
 
@@ -38,11 +38,14 @@ type Step struct {
 
 // Next returns the next step of a node with view v.
 func (v View) Next() Step {
-	if !v.Self.Member || v.Self.Quorum || v.Self.Cluster == "" {
+	if !v.Self.Member && !v.Removed || v.Self.Quorum || v.Self.Cluster == "" {
 		return Step{}
 	}
 	if slices.ContainsFunc(v.Others, func(r Report) bool { return r.Name == v.Self.Name }) {
 		return Step{Reason: "another node has taken this node's name; stop this node"}
+	}
+	if v.Removed {
+		return v.returnAfterRemoval()
 	}
 	if newer := slices.DeleteFunc(slices.Clone(v.Others), func(r Report) bool { return v.relationOf(r) != model.IncarnationNewer }); len(newer) > 0 {
 		return v.rejoin(newer)
@@ -83,6 +86,20 @@ func (v View) rejoin(newer []Report) Step {
 		}
 	}
 	return Step{Action: Rejoin, Reason: "the cluster was recovered without this node"}
+}
+
+// returnAfterRemoval decides for a node that was removed, as a pod with a volume is if its StatefulSet
+// is scaled down and up again. The members may not list it yet, because they restart only once it is
+// ready. If they list it at another address, it has been replaced.
+func (v View) returnAfterRemoval() Step {
+	hasQuorum := func(r Report) bool { return r.Quorum && r.Cluster == v.Self.Cluster }
+	listsAnother := func(r Report) bool {
+		return lists(r.Peers, v.Self.Name) && !slices.Contains(r.PeerAddresses, v.Address)
+	}
+	if !slices.ContainsFunc(v.Others, hasQuorum) || slices.ContainsFunc(v.Others, listsAnother) {
+		return Step{}
+	}
+	return Step{Action: Rejoin, Reason: "this node was removed, but its StatefulSet has started it again"}
 }
 
 // checkResponders returns the reason why a responding node rules out a recovery, or "".
@@ -145,11 +162,15 @@ func (v View) isSuccessor(r Report) bool {
 // uses names, because DNS may omit a node that is merely unreachable.
 func (v View) isPeerListComplete() bool {
 	responders, known := v.responders(), false
+	var names []string
+	for _, r := range responders {
+		names = append(names, r.Name)
+	}
 	for _, witness := range responders {
 		if witness.HasLog() && !witness.FewerPeers && !v.isSuccessor(witness) {
 			continue
 		}
-		if !namesExactly(witness.Peers, responders) {
+		if !NamesExactly(witness.Peers, names) {
 			return false
 		}
 		known = true
@@ -157,19 +178,20 @@ func (v View) isPeerListComplete() bool {
 	return known
 }
 
-// namesExactly reports whether each peer names one of the nodes, and each node is named.
-func namesExactly(peers []string, nodes []Report) bool {
+// NamesExactly reports whether each value of --cluster.peer refers to one of the named nodes, and
+// each node is referred to.
+func NamesExactly(peers, names []string) bool {
 	for _, peer := range peers {
-		if !slices.ContainsFunc(nodes, func(r Report) bool { return namesNode(peer, r.Name) }) {
+		if !slices.ContainsFunc(names, func(name string) bool { return namesNode(peer, name) }) {
 			return false
 		}
 	}
-	for _, r := range nodes {
-		if !slices.ContainsFunc(peers, func(peer string) bool { return namesNode(peer, r.Name) }) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(names, func(name string) bool { return !lists(peers, name) })
+}
+
+// lists reports whether one of peers refers to the named node.
+func lists(peers []string, name string) bool {
+	return slices.ContainsFunc(peers, func(peer string) bool { return namesNode(peer, name) })
 }
 
 // checkAgreement returns a reason to wait unless all responders see the same survivors. Otherwise

@@ -52,7 +52,7 @@ func (m *Manager) AwaitRecovery(ctx context.Context) autorecover.Step {
 
 // recoveryView combines this node's state with the results of the last poll.
 func (m *Manager) recoveryView() autorecover.View {
-	v := autorecover.View{Self: m.ownReport(), Address: m.peers.GossipAddress(), WithoutQuorumFor: m.raft.WithoutQuorumFor()}
+	v := autorecover.View{Self: m.ownReport(), Address: m.peers.GossipAddress(), WithoutQuorumFor: m.raft.WithoutQuorumFor(), Removed: m.WasRemoved()}
 	cfg, _ := m.raft.Configuration()
 	for _, s := range cfg.Servers {
 		v.Members = append(v.Members, autorecover.Member{ID: s.ID, Name: m.peers.NameOf(s.ID), Voter: s.Voter})

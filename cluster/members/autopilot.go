@@ -21,13 +21,15 @@ type autopilot struct {
 	// unreachableSince records when each member stopped responding. It tracks only members that
 	// have the same name as a new node, and may therefore be replaced by it.
 	unreachableSince map[model.NodeID]time.Time
+	// scaledDownSince is when the dead members were first found to be scaled away, or zero.
+	scaledDownSince time.Time
 	// betterLeaderSince is when another voter became better connected than this node, meaning that
 	// it reaches more voters.
 	betterLeaderSince time.Time
 }
 
-// RunAutopilot runs the leader's periodic tasks until the term ends: it promotes and replaces
-// members, raises the command version, and transfers leadership to a better suited voter.
+// RunAutopilot runs the leader's periodic tasks until the term ends: it promotes, replaces and
+// removes members, raises the command version, and transfers leadership to a better suited voter.
 func (m *Manager) RunAutopilot(t *consensus.Term) {
 	a := autopilot{
 		m: m, term: t,
@@ -44,6 +46,7 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 		{interval: versionsInterval, run: a.raiseVersion},
 		{interval: rebalanceInterval, run: a.rebalance, initialDelay: firstRebalanceDelay},
 		{interval: rebalanceInterval, run: a.resignIfOutvoted},
+		{interval: scaleDownInterval, run: a.removeScaledAway},
 	}
 	for m.raft.Pause(t.Context(), promoteInterval) {
 		for i := range tasks {

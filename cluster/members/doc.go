@@ -15,8 +15,9 @@
 // # Changing members
 //
 // The leader adds and removes members on request (add.go, remove.go). Its autopilot (autopilot.go)
-// promotes nodes that have caught up, replaces a dead member with a new node of the same name, and
-// transfers leadership to a better connected voter.
+// promotes nodes that have caught up, replaces a dead member with a new node of the same name,
+// removes pods that were scaled away (scale_down.go), and transfers leadership to a better connected
+// voter.
 //
 // If automatic recovery is enabled, a node without a quorum polls its peers too (auto_recover.go).
 // Package autorecover decides whether it recovers the cluster.

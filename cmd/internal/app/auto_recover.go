@@ -93,7 +93,7 @@ func (n *Node) applyRecovery(dir recovery.DataDir, step autorecover.Step) error 
 	if step.Action == autorecover.Rejoin {
 		result, err := dir.Rejoin()
 		if err == nil {
-			n.opts.Logger.Warn("Rejoining the recovered cluster under a new ID", "new", result.NewID, "backup", result.Backup)
+			n.opts.Logger.Warn("Rejoining the cluster under a new ID", "new", result.NewID, "backup", result.Backup)
 		}
 		return err
 	}

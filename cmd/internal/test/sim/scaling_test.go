@@ -45,6 +45,35 @@ func TestScaleFromThreeToFive(t *testing.T) {
 	})
 }
 
+// Pods that were scaled away stop being voters, and return with their old volumes later.
+func TestScaleFromFiveToThreeAndBack(t *testing.T) {
+	t.Parallel()
+	runMultiSite(t, 1, func(sim *multiSite) {
+		s := newStatefulSet(sim, 5)
+		silence := s.pods[0].silence("none")
+		all := s.pods
+		s.replicas, s.pods = 3, all[:3]
+		for _, p := range all[3:] {
+			s.delete(p, true)
+		}
+		for _, p := range s.pods {
+			s.stop(p)
+			p.peers = s.replicas
+			s.start(p)
+		}
+		s.awaitWhole("I26", 2*time.Minute)
+
+		s.replicas, s.pods = 5, all
+		for _, p := range all[3:] {
+			sim.net.Thaw(p.host.ip)
+			sim.net.Name(p.name+".svc", p.host.ip)
+			s.start(p)
+		}
+		s.awaitWhole("I20", time.Minute)
+		s.wantSilence(silence)
+	})
+}
+
 func (p *pod) isReady() bool {
 	w := httptest.NewRecorder()
 	p.node.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/-/ready", nil))
