@@ -75,8 +75,7 @@ func TestDamagedLocalRecords(t *testing.T) {
 	editBolt(t, path, func(tx *bbolt.Tx) error {
 		return tx.Bucket([]byte("sends")).Put(make([]byte, 16), []byte{0xff})
 	})
-	l := openLocal(t, path, time.Unix(1, 0))
-	if _, err := l.Journal.Sends(); !errors.Is(err, store.ErrDamaged) {
-		t.Errorf("Sends with a corrupt record = %v, want ErrDamaged", err)
+	if _, err := store.OpenLocal(path, store.Options{}); !errors.Is(err, store.ErrDamaged) {
+		t.Errorf("OpenLocal with a corrupt record = %v, want ErrDamaged", err)
 	}
 }

@@ -161,7 +161,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) belongs to another cluster (c9) and contacts", "the node that runs alone"},
 		"peer with another key": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{Address: "10.0.0.9:9094", Peer: true}}
-		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "--cluster.join-token-file"},
+		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "tocsin raft keys show"},
 		"unusable TLS configuration":          {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "restore the files"},
 		"no quorum":                           {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Held, a.Cluster.Quorum.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
 		"quorum tolerates no further failure": {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more failure", "start the nodes"},

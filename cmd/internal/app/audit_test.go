@@ -22,7 +22,7 @@ func TestAuditOfRefusedChange(t *testing.T) {
 		a, followers := tc.leader()
 		live, dead := string(followers[0].Cluster().ID()), string(followers[1].Cluster().ID())
 		tc.net.Split([]string{a.ip, followers[0].ip}, []string{followers[1].ip})
-		waitFor(t, time.Minute, "a follower counts as dead", func() bool { return a.Cluster().Status().Cluster.Quorum.Reachable == 2 })
+		waitFor(t, time.Minute, "a follower counts as dead", func() bool { return !a.Cluster().Peers.IsAlive(followers[1].Cluster().ID()) })
 		entries := func(query string) []map[string]any {
 			var out struct{ Audit []map[string]any }
 			if w := a.do("GET", "/api/tocsin/v1/audit?"+query, ""); json.Unmarshal(w.Body.Bytes(), &out) != nil {

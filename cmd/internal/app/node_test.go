@@ -1,6 +1,7 @@
 package app_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -230,6 +231,30 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 		}
 	}
 	// The Raft log has restored the ledger.
+	postOne(t, n, "A")
+	postOne(t, n, "B")
+	wantNotification(t, got, "B")
+}
+
+// bbolt has no checksums of its values, so a flipped bit shows only when the record is decoded.
+func TestDamagedRecordIsRepaired(t *testing.T) {
+	url, got := newWebhook(t)
+	o := singleNodeOptions(t, hookConfig(url))
+	n := openNode(t, o)
+	postOne(t, n, "A")
+	wantNotification(t, got, "A")
+	closeNode(t, n)
+	path, key := filepath.Join(o.Settings.DataDir, "state.db"), `{}:{alertname="A"}`
+	before, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const cborText = 0x60 // the text's length is added to it
+	after := bytes.ReplaceAll(before, append([]byte{cborText + byte(len(key))}, key...), append([]byte{cborText + byte(len(key)) + 1}, key...))
+	if err := os.WriteFile(path, after, 0o600); err != nil || bytes.Equal(before, after) {
+		t.Fatalf("damaging the ledger entry changed nothing: %v", err)
+	}
+	n = openNode(t, o)
 	postOne(t, n, "A")
 	postOne(t, n, "B")
 	wantNotification(t, got, "B")

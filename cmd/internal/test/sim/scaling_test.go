@@ -10,7 +10,6 @@ import (
 // An empty pod stays unready while the only pod with the state stalls. Otherwise the rolling update
 // would go on, and delete that pod.
 func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
-	t.Parallel()
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := newStatefulSet(sim, 2)
 		silence := s.pods[0].silence("none")
@@ -33,7 +32,6 @@ func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
 // New pods join before the old ones list them, because the old ones restart only once the new ones
 // are ready.
 func TestScaleFromThreeToFive(t *testing.T) {
-	t.Parallel()
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := newStatefulSet(sim, 3)
 		silence := s.pods[0].silence("none")
@@ -47,7 +45,6 @@ func TestScaleFromThreeToFive(t *testing.T) {
 
 // Pods that were scaled away stop being voters, and return with their old volumes later.
 func TestScaleFromFiveToThreeAndBack(t *testing.T) {
-	t.Parallel()
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := newStatefulSet(sim, 5)
 		silence := s.pods[0].silence("none")
