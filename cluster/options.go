@@ -50,7 +50,8 @@ type Options struct {
 	BootstrapExpect int
 	// AutoRecover makes a stopping node announce its shutdown and wait for a pending replacement,
 	// and makes the leader replace such a node without delay. It also enables
-	// members.Manager.AwaitRecovery.
+	// members.Manager.AwaitRecovery, admits further pods of the peers' StatefulSet, and removes those
+	// that were scaled away.
 	AutoRecover bool
 	// Join is the pending join of a node that has left its own cluster; see
 	// members.Manager.PrepareJoin. Such a node never bootstraps a cluster by itself.

@@ -38,13 +38,13 @@ type Step struct {
 
 // Next returns the next step of a node with view v.
 func (v View) Next() Step {
-	if !v.Self.Member && !v.Removed || v.Self.Quorum || v.Self.Cluster == "" {
+	if !v.Self.Member && !v.StartedRemoved || v.Self.Quorum || v.Self.Cluster == "" {
 		return Step{}
 	}
 	if slices.ContainsFunc(v.Others, func(r Report) bool { return r.Name == v.Self.Name }) {
 		return Step{Reason: "another node has taken this node's name; stop this node"}
 	}
-	if v.Removed {
+	if v.StartedRemoved {
 		return v.returnAfterRemoval()
 	}
 	if newer := slices.DeleteFunc(slices.Clone(v.Others), func(r Report) bool { return v.relationOf(r) != model.IncarnationNewer }); len(newer) > 0 {

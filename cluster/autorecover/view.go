@@ -74,8 +74,8 @@ type View struct {
 	// Address is this node's advertised gossip address.
 	Address          string
 	WithoutQuorumFor time.Duration
-	// Removed is set if this node knows that it was removed from its cluster.
-	Removed bool
+	// StartedRemoved is set if this node was removed from its cluster before its process started.
+	StartedRemoved bool
 	// Members is the last Raft configuration in this node's log.
 	Members []Member
 	// Others holds one report for each node that responded at an address of --cluster.peer, and

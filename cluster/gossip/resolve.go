@@ -80,7 +80,7 @@ func (g *Gossip) AddressesOf(peers []string) (addresses []string) {
 // IsSibling reports whether the named node is a further pod of the configured peers' StatefulSet, and
 // its DNS name resolves to address. For the peer am-0.svc:9094, the name of am-3 is am-3.svc.
 func (g *Gossip) IsSibling(ctx context.Context, name, address string) bool {
-	host, port, ok := siblingHost(g.opts.Peers, name)
+	host, port, ok := SiblingHost(g.opts.Peers, name)
 	if !ok {
 		return false
 	}
@@ -89,16 +89,15 @@ func (g *Gossip) IsSibling(ctx context.Context, name, address string) bool {
 }
 
 // podName matches the name of a StatefulSet's pod, and captures the part before the ordinal.
-var podName = regexp.MustCompile(`^([a-z0-9-]+-)[0-9]+$`)
+var podName = regexp.MustCompile(`^([a-z0-9-]+-)[0-9]{1,2}$`)
 
-// siblingHost returns the DNS name and the port of the named pod, if one of peers is a pod of the same
-// StatefulSet.
-func siblingHost(peers []string, name string) (host, port string, ok bool) {
+// SiblingHost returns the DNS name and the port of the named pod, if one of peers is pod 0 of the same
+// StatefulSet. Requiring pod 0 excludes names that are derived from addresses, such as ip-10-0-1-5.
+func SiblingHost(peers []string, name string) (host, port string, ok bool) {
 	want := podName.FindStringSubmatch(name)
 	for _, peer := range peers {
 		host, port, _ = net.SplitHostPort(peer)
-		pod, _, _ := strings.Cut(host, ".")
-		if got := podName.FindStringSubmatch(pod); got != nil && want != nil && got[1] == want[1] {
+		if pod, _, _ := strings.Cut(host, "."); want != nil && pod == want[1]+"0" {
 			return name + host[len(pod):], port, true
 		}
 	}

@@ -27,18 +27,20 @@ func (m *Manager) recoversAutomatically() bool {
 // step. The caller must then stop the node and carry out the step. The action is autorecover.Wait
 // if ctx ends first, or if automatic recovery is disabled.
 func (m *Manager) AwaitRecovery(ctx context.Context) autorecover.Step {
-	logged := ""
+	logged, hadQuorum := "", false
 	for m.recoversAutomatically() && clock.Tick(ctx, recoveryInterval) {
 		if m.raft.HasQuorum() {
 			m.identity.Update(func(identity *datadir.Identity) { identity.PeerCount = len(m.opts.ConfiguredPeers) })
-			logged = ""
+			logged, hadQuorum = "", true
 		}
 		if m.raft.WithoutQuorumFor() < recoveryPollDelay {
 			continue
 		}
 		// A node that cannot recover polls too, because the other nodes need its report.
 		m.discovery.poll(ctx)
-		switch step := m.recoveryView().Next(); {
+		view := m.recoveryView()
+		view.StartedRemoved = m.WasRemoved() && !hadQuorum
+		switch step := view.Next(); {
 		case ctx.Err() != nil: // the poll is incomplete
 		case step.Action != autorecover.Wait:
 			return step
@@ -52,7 +54,7 @@ func (m *Manager) AwaitRecovery(ctx context.Context) autorecover.Step {
 
 // recoveryView combines this node's state with the results of the last poll.
 func (m *Manager) recoveryView() autorecover.View {
-	v := autorecover.View{Self: m.ownReport(), Address: m.peers.GossipAddress(), WithoutQuorumFor: m.raft.WithoutQuorumFor(), Removed: m.WasRemoved()}
+	v := autorecover.View{Self: m.ownReport(), Address: m.peers.GossipAddress(), WithoutQuorumFor: m.raft.WithoutQuorumFor()}
 	cfg, _ := m.raft.Configuration()
 	for _, s := range cfg.Servers {
 		v.Members = append(v.Members, autorecover.Member{ID: s.ID, Name: m.peers.NameOf(s.ID), Voter: s.Voter})

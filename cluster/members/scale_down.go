@@ -6,22 +6,26 @@ import (
 
 	"tocsin/cluster/autorecover"
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/gossip"
 )
 
 // scaleDownInterval is how often the leader looks for members that were scaled away.
 const scaleDownInterval = 5 * time.Second
 
-// removeScaledAway removes one dead member, if automatic recovery is enabled and --cluster.peer has
-// named exactly the live members for autorecover.Delay. Otherwise a StatefulSet that was scaled from
+// removeScaledAway removes one dead pod, if automatic recovery is enabled and --cluster.peer has
+// named exactly the live pods for autorecover.Delay. Otherwise a StatefulSet that was scaled from
 // five pods to three would keep five voters, and lose its quorum with the next pod.
 func (a *autopilot) removeScaledAway(ctx context.Context) {
 	var alive []string
 	var dead []consensus.Server
 	cfg := a.term.Configuration()
 	for _, s := range cfg.Servers {
-		if a.m.peers.IsAlive(s.ID) {
-			alive = append(alive, a.m.peers.NameOf(s.ID))
-		} else {
+		name := a.m.peers.NameOf(s.ID)
+		switch _, _, isPod := gossip.SiblingHost(a.m.opts.ConfiguredPeers, name); {
+		case !isPod: // it was added by hand, and would not return by itself
+		case a.m.peers.IsAlive(s.ID):
+			alive = append(alive, name)
+		default:
 			dead = append(dead, s)
 		}
 	}

@@ -2,14 +2,13 @@ package app
 
 import (
 	"context"
-	"iter"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
-	"tocsin/fsm/model"
+	"tocsin/cluster/datadir"
 )
 
 // resolvePeersTimeout is the time allowed for resolving the peers' names at startup.
@@ -17,16 +16,19 @@ const resolvePeersTimeout = 3 * time.Second
 
 // detectAdvertiseAddress finds an address at which the peers can reach this node, and advertises
 // it. An address from the flags takes precedence. Detection runs at every start, so the machine's
-// address is free to change between starts. members are the cluster's records of its nodes.
-func (o *Options) detectAdvertiseAddress(members iter.Seq[model.Node]) {
+// address is free to change between starts. recorded is the gossip address in the cluster's record of
+// this node, or empty.
+func (o *Options) detectAdvertiseAddress(recorded string) {
 	c := &o.Settings.Cluster
 	interfaces, err := net.InterfaceAddrs()
 	if err != nil || c.ListenAddress == "" || advertisedHost(c.AdvertiseAddress, c.ListenAddress, nil) != "" || o.Overrides.Transports.Stream != nil {
 		return
 	}
 	found := addressFacingPeers(resolvePeers(c.Peers), interfaceIPs(interfaces), sourceAddress)
-	if !found.IsValid() {
-		found = addressWithoutNetwork(members, nodeName(c), sourceAddress)
+	// A node without peers always relies on the guess, so it keeps its record only if there is none.
+	guess, _ := netip.ParseAddr(privateHost(interfaces))
+	if !found.IsValid() && (len(c.Peers) > 0 || !guess.IsPrivate()) {
+		found = addressWithoutNetwork(recorded, sourceAddress)
 	}
 	_, port, err := net.SplitHostPort(c.AdvertiseAddress)
 	if err != nil {
@@ -56,16 +58,24 @@ func addressFacingPeers(peers, localIPs []netip.Addr, source func(netip.Addr) ne
 	return netip.Addr{}
 }
 
-// addressWithoutNetwork returns the recorded address of the named member, if this machine has no route
-// to it. The network is then probably still starting, and any guess would be worse. Otherwise it
-// returns the zero Addr.
-func addressWithoutNetwork(members iter.Seq[model.Node], name string, source func(netip.Addr) netip.Addr) netip.Addr {
-	for m := range members {
-		if recorded, err := netip.ParseAddrPort(m.Gossip); err == nil && m.Name == name && !source(recorded.Addr()).IsValid() {
-			return recorded.Addr()
-		}
+// addressWithoutNetwork returns the host of the recorded address, if this machine has no route to it.
+// The network is then probably still starting, and any guess would be worse. Otherwise it returns the
+// zero Addr.
+func addressWithoutNetwork(recorded string, source func(netip.Addr) netip.Addr) netip.Addr {
+	if a, err := netip.ParseAddrPort(recorded); err == nil && !source(a.Addr()).IsValid() {
+		return a.Addr()
 	}
 	return netip.Addr{}
+}
+
+// recordedAddress returns the gossip address in the cluster's record of this node, or "".
+func (n *Node) recordedAddress() string {
+	identity, err := datadir.LoadIdentity(n.opts.Settings.DataDir)
+	if err != nil {
+		return "" // the node is new, or the cluster layer reports the error
+	}
+	record, _ := n.machine.View().Node(identity.ID)
+	return record.Gossip
 }
 
 // sourceAddress returns the local address from which this machine would send packets to dest. It

@@ -3,10 +3,7 @@ package app
 import (
 	"net"
 	"net/netip"
-	"slices"
 	"testing"
-
-	"tocsin/fsm/model"
 )
 
 func TestAdvertisedHost(t *testing.T) {
@@ -77,16 +74,15 @@ func TestAddressFacingPeers(t *testing.T) {
 }
 
 func TestAddressWithoutNetwork(t *testing.T) {
-	members := slices.Values([]model.Node{{Name: "a", Gossip: "10.0.0.1:9094"}, {Name: "b", Gossip: "10.0.0.2:9094"}})
 	down := func(netip.Addr) netip.Addr { return netip.Addr{} }
 	moved := func(netip.Addr) netip.Addr { return netip.MustParseAddr("10.0.0.9") }
-	if got := addressWithoutNetwork(members, "b", down); got.String() != "10.0.0.2" {
+	if got := addressWithoutNetwork("10.0.0.2:9094", down); got.String() != "10.0.0.2" {
 		t.Errorf("a member without a network advertises %v, want its recorded address", got)
 	}
-	if got := addressWithoutNetwork(members, "b", moved); got.IsValid() {
+	if got := addressWithoutNetwork("10.0.0.2:9094", moved); got.IsValid() {
 		t.Errorf("a member with a new address advertises %v, want its recorded address to be dropped", got)
 	}
-	if got := addressWithoutNetwork(members, "c", down); got.IsValid() {
+	if got := addressWithoutNetwork("", down); got.IsValid() {
 		t.Errorf("a new node advertises %v, want no address", got)
 	}
 }

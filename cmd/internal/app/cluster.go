@@ -24,7 +24,7 @@ const leaveTimeout = 25 * time.Second
 
 // startCluster starts the cluster layer, and creates the services that write to it.
 func (n *Node) startCluster() error {
-	n.opts.detectAdvertiseAddress(n.machine.View().Nodes())
+	n.opts.detectAdvertiseAddress(n.recordedAddress())
 	opts := n.clusterOptions()
 	var err error
 	if opts.Security, err = n.clusterSecurity(); err != nil {

@@ -19,7 +19,8 @@ func newLeaveCmd(s Streams) *cobra.Command {
 			"in flight and transfers leadership. The command fails if the remaining nodes would\n" +
 			"have no quorum.\n\n" +
 			"If the service is started again, the node reports that it was removed. To rejoin, start\n" +
-			"it with an empty data directory. To remove the service too, use `tocsin uninstall`.",
+			"it with an empty data directory. With --raft.auto-recover, as on Kubernetes, it rejoins by\n" +
+			"itself. To remove the service too, use `tocsin uninstall`.",
 		Args: noArgs,
 	}, s)
 	force := cmd.Flags().Bool("force", false, forceQuorumHelp)
