@@ -58,6 +58,8 @@ type naiveClaim struct {
 	firing, resolved model.AlertSet
 	// grantNumber is the value of naiveEntry.grants when the claim was granted.
 	grantNumber int
+	// base is the revision that the request was based on.
+	base uint64
 }
 
 type naiveEnd struct {
@@ -212,7 +214,7 @@ func (n *naiveEntry) applyClaim(q model.ClaimRequest, index uint64, stamp model.
 	}
 	n.advanceIdle()
 	n.grants++
-	n.claim = &naiveClaim{q.Token, q.Node, n.rev, index, q.Firing, q.Resolved, n.grants}
+	n.claim = &naiveClaim{q.Token, q.Node, n.rev, index, q.Firing, q.Resolved, n.grants, q.BaseRev}
 	n.collapseTo(n.current)
 	return model.Granted, index
 }
@@ -337,6 +339,16 @@ func (n *naiveEntry) applyMerge(o model.Overlay) command.Code {
 		n.marks = map[model.NodeID][2]uint64{}
 	}
 	n.marks[o.Origin] = [2]uint64{o.Epoch, o.Seq}
+	// The sender may have given up on a claim that was granted after all.
+	claims := slices.Clone(n.expired)
+	if n.claim != nil {
+		claims = append(claims, *n.claim)
+	}
+	for _, c := range claims {
+		if c.token == o.Delivery.Token && c.node == o.Origin && c.base == o.BaseRev {
+			o.BaseRev = c.rev
+		}
+	}
 	if n.absorbSettlement(o) {
 		return command.CodeOK
 	}
