@@ -19,7 +19,7 @@ import (
 
 // moveFollower restarts a follower on another machine with the same data directory, and waits until
 // the cluster has its new address.
-func (h *harness) moveFollower(nodes []*node, opts ...option) {
+func (h *harness) moveFollower(nodes []*node) {
 	h.Helper()
 	moved := except(nodes, leaderOf(nodes...))[0]
 	id := moved.ID()
@@ -27,7 +27,7 @@ func (h *harness) moveFollower(nodes []*node, opts ...option) {
 	if err := os.Rename(h.dir(moved.num), h.dir(7)); err != nil {
 		h.Fatal(err)
 	}
-	restarted := h.start(7, append(opts, withPeers(1, 2, 3))...)
+	restarted := h.start(7, withPeers(1, 2, 3))
 	<-restarted.Ready()
 	if restarted.ID() != id {
 		h.Fatalf("ID after the move = %s, want %s", restarted.ID(), id)
@@ -49,9 +49,9 @@ func TestAddressChangeIsAMembershipUpdate(t *testing.T) {
 	inBubble(t, func(h *harness) { h.moveFollower(h.startThreeNodes()) })
 }
 
-// A member with a certificate needs no token after it moves.
-func TestAddressChangeOfASecureNode(t *testing.T) {
-	inBubble(t, func(h *harness) { h.moveFollower(h.startThreeNodes(withToken(offlineToken())), withTLS) })
+// A member has the cluster key, so it needs no token at its new address.
+func TestAddressChangeNeedsNoToken(t *testing.T) {
+	inBubble(t, func(h *harness) { h.moveFollower(h.startThreeNodes(withToken(offlineToken()))) })
 }
 
 // All three machines get new addresses, and their host names follow. The quorum returns without
@@ -62,7 +62,7 @@ func TestAddressChangeOfAllNodes(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			h.net.Name(fmt.Sprintf("am%d", i), ip(i))
 		}
-		nodes := h.startThreeNodes(withTLS, byName)
+		nodes := h.startThreeNodes(byName)
 		nodes[0].putSilence("kept")
 		h.assertSameState(nodes...)
 		stopAll(nodes...)
@@ -73,7 +73,7 @@ func TestAddressChangeOfAllNodes(t *testing.T) {
 			h.net.Name(fmt.Sprintf("am%d", i), ip(i+3))
 		}
 		for i := range nodes {
-			nodes[i] = h.start(i+4, withTLS, byName)
+			nodes[i] = h.start(i+4, byName)
 		}
 		defer stopAll(nodes...)
 		if !h.awaitHealthy(nodes) {

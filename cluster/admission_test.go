@@ -1,8 +1,7 @@
 package cluster_test
 
 import (
-	"context"
-	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,36 +9,42 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/enroll"
-	"tocsin/cluster/members"
 	"tocsin/fsm/model"
 )
 
-// withSecrets configures a TLS node whose configuration has the given secrets.
-func withSecrets(secrets ...string) option {
-	return withProof(enroll.Proof{Secrets: secrets, Sensitive: len(secrets) > 0})
-}
-
-func withProof(p enroll.Proof) option {
-	return func(o *cluster.Options) {
-		o.Security.TLSInTests = true
-		o.Security.Proofs = func() (active, file *enroll.Proof) { return nil, &p }
+// secretSet returns a set with each of the values in a place of its own.
+func secretSet(values ...string) enroll.SecretSet {
+	set := make(enroll.SecretSet)
+	for i, v := range values {
+		set[fmt.Sprint("receiver", i)] = v
 	}
+	return set
 }
 
-// withUnusableSecret configures a node whose configuration has a credential, but none that can
-// identify a node.
-var withUnusableSecret = withProof(enroll.Proof{Sensitive: true})
-
-func withPasswords(text string) option {
-	return withProof(enroll.Proof{Passwords: text, Sensitive: true})
+// withSecrets configures a node whose main file has the given secrets.
+func withSecrets(values ...string) option {
+	if len(values) == 0 {
+		return withConfiguration(enroll.Secrets{})
+	}
+	set := secretSet(values...)
+	return withConfiguration(enroll.Secrets{Own: set, Accepted: []enroll.SecretSet{set}, Needed: true})
 }
 
-// assertExcluded checks that n received nothing from the cluster: no certificate, no state and no
+func withConfiguration(s enroll.Secrets) option {
+	return func(o *cluster.Options) { o.Security.Secrets = func() (enroll.Secrets, bool) { return s, true } }
+}
+
+// withTeamSecrets configures a node that has secrets only in a team's file.
+var withTeamSecrets = withConfiguration(enroll.Secrets{Needed: true})
+
+func onKubernetes(o *cluster.Options) { o.Kubernetes = true }
+
+// assertExcluded checks that n received nothing from the cluster: no key, no state and no
 // vote.
 func (h *harness) assertExcluded(n *node, members ...*node) {
 	h.Helper()
-	if s := n.Status(); s.Node.State != model.StateWaiting || s.Cluster.ID != "" || n.machine.View().Index() != 0 {
-		h.Errorf("node %d is %s in cluster %q at index %d (waiting for %q); want it waiting, without a cluster or a state", n.num, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
+	if s := n.Status(); s.Node.State != model.StateWaiting || s.Cluster.ID != "" || n.Enrollment.KeyCluster() != "" || n.machine.View().Index() != 0 {
+		h.Errorf("node %d is %s in cluster %q at index %d (waiting for %q); want it waiting, without a cluster, a key or a state", n.num, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
 	}
 	for _, m := range members {
 		for _, p := range m.Peers.ListPeers() {
@@ -50,213 +55,247 @@ func (h *harness) assertExcluded(n *node, members ...*node) {
 	}
 }
 
-// The expected outcomes of a join. Each refusal is a part of the reason in the refused node's
-// status.
-const (
-	outcomeJoins  = ""
-	tooFewSecrets = "too few of the secrets"
-	notAdmitted   = "has not been admitted"
-	// distrustsCluster means that the node is admitted but does not trust the cluster.
-	distrustsCluster = "is it in the right cluster?"
+// refusal is what a refused node and the member report.
+type refusal struct{ reason, next string }
+
+// tokenCommands returns the commands with which a node joins through the given machine.
+func tokenCommands(member int) string {
+	return "run `tocsin raft token create --out join.token` on a member, copy the file to the node, " +
+		"and run `tocsin raft join " + ip(member) + ":9094 --join-token-file join.token` there"
+}
+
+// unlisted is the refusal of the node on one machine by the member on another.
+func unlisted(machine, member int) refusal {
+	return refusal{"the node's address " + ip(machine) + ":9094 is neither a member's nor listed in --cluster.peer", tokenCommands(member)}
+}
+
+// The refusals by the member on machine 1.
+var (
+	wrongSecrets = refusal{
+		"the node does not have all the secrets of the cluster's configuration",
+		"copy the configuration and its secret files from a member, and reload the node; or " + tokenCommands(1),
+	}
+	unprovable    = refusal{"the cluster holds secrets, but none in its main file or tocsin.yml, so it requires a join token", tokenCommands(1)}
+	tokenRequired = refusal{"the cluster requires a join token", tokenCommands(1)}
 )
 
-// This test covers the table in enroll.Proof, for a cluster whose nodes list each other as peers.
-// Both the refused node and the member must report the reason for a refusal.
-func TestAdmissionByConfiguration(t *testing.T) {
+// assertRefused gives n time to join, and checks that it does not. Both n and the member must report
+// the refusal.
+func (h *harness) assertRefused(n, member *node, want refusal) {
+	h.Helper()
+	time.Sleep(10 * time.Second)
+	h.assertExcluded(n, member)
+	if s := n.Status().Node; !strings.HasSuffix(s.Waiting, want.reason) || s.Next != want.next {
+		h.Errorf("node %d waits for %q with the advice %q, want %q", n.num, s.Waiting, s.Next, want)
+	}
+	wantListed := []model.RefusedNode{{Address: n.RaftAddress(), Reason: want.reason, Next: want.next}}
+	if got := member.Status().RefusedNodes; !slices.Equal(got, wantListed) {
+		h.Errorf("the member reports the refusals %+v, want %+v", got, wantListed)
+	}
+}
+
+// assertUnproven checks that the member marks exactly the given nodes as having joined without a proof.
+func (h *harness) assertUnproven(member *node, want ...*node) {
+	h.Helper()
+	for _, p := range member.Status().Peers {
+		if marked := slices.ContainsFunc(want, func(n *node) bool { return n.ID() == p.ID }); p.Unproven != marked {
+			h.Errorf("node %d: %s is unproven: %v, want %v", member.num, p.Name, p.Unproven, marked)
+		}
+	}
+	if got := member.Enrollment.JoinPolicy().Unproven; len(got) != len(want) {
+		h.Errorf("node %d: unproven nodes are %v, want %d", member.num, got, len(want))
+	}
+}
+
+// startListing starts a single-node cluster on machine 1 that lists machines 2 and 3, and so has no
+// open period.
+func (h *harness) startListing(opts ...option) *node {
+	h.Helper()
+	n := h.start(1, append(opts, withPeers(1, 2, 3), withExpect(1))...)
+	h.waitFor(20*time.Second, "the first node is ready", n.isReady)
+	return n
+}
+
+func TestListedNodeJoinsWithAllSecrets(t *testing.T) {
+	rotating := withConfiguration(enroll.Secrets{
+		Own: secretSet("a", "old"), Accepted: []enroll.SecretSet{secretSet("a", "old"), secretSet("a", "new")}, Needed: true,
+	})
 	for name, c := range map[string]struct {
 		cluster, newcomer option
-		machine           int // node 1 lists machine 3 as a peer, but not machine 4
-		outcome           string
+		unproven          bool
 	}{
-		"two secrets, both known":             {withSecrets("a", "b"), withSecrets("a", "b"), 4, outcomeJoins},
-		"three secrets, two known":            {withSecrets("a", "b", "c"), withSecrets("a", "b", "x"), 4, outcomeJoins},
-		"three secrets, one known":            {withSecrets("a", "b", "c"), withSecrets("a", "x", "y"), 4, tooFewSecrets},
-		"two secrets, one known":              {withSecrets("a", "b"), withSecrets("a", "x"), 4, tooFewSecrets},
-		"two secrets, both known, one extra":  {withSecrets("a", "b"), withSecrets("a", "b", "c"), 4, outcomeJoins},
-		"two secrets, one known, many extra":  {withSecrets("a", "b"), withSecrets("a", "1", "2", "3", "4", "5", "6", "7"), 4, tooFewSecrets},
-		"two secrets, none known":             {withSecrets("a", "b"), withTLS, 4, tooFewSecrets},
-		"one secret, known, unlisted address": {withSecrets("a"), withSecrets("a"), 4, notAdmitted},
-		"one secret, known, listed address":   {withSecrets("a"), withSecrets("a"), 3, outcomeJoins},
-		"one secret, unknown, listed address": {withSecrets("a"), withSecrets("x"), 3, tooFewSecrets},
-		"same passwords, listed address":      {withPasswords("summer"), withPasswords("summer"), 3, outcomeJoins},
-		"same passwords, unlisted address":    {withPasswords("summer"), withPasswords("summer"), 4, notAdmitted},
-		"different passwords":                 {withPasswords("summer"), withPasswords("winter"), 3, tooFewSecrets},
-		"only the cluster has passwords":      {withPasswords("summer"), withTLS, 3, tooFewSecrets},
-		"only the newcomer has passwords":     {withTLS, withPasswords("summer"), 3, distrustsCluster},
-		"only an unusable secret":             {withUnusableSecret, withUnusableSecret, 3, notAdmitted},
-		"no secrets, unlisted address":        {withTLS, withTLS, 4, notAdmitted},
-		"no secrets, listed address":          {withTLS, withTLS, 3, outcomeJoins},
+		"the same secrets":              {cluster: withSecrets("a", "b"), newcomer: withSecrets("a", "b")},
+		"one secret":                    {cluster: withSecrets("a"), newcomer: withSecrets("a")},
+		"further secrets":               {cluster: withSecrets("a", "b"), newcomer: withSecrets("a", "b", "c")},
+		"in other places":               {cluster: withSecrets("a", "b"), newcomer: withSecrets("b", "a")},
+		"secrets of the active version": {cluster: rotating, newcomer: withSecrets("a", "old")},
+		"secrets of the member's files": {cluster: rotating, newcomer: withSecrets("a", "new")},
+		"no secrets":                    {cluster: withSecrets(), newcomer: withSecrets(), unproven: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(h *harness) {
-				nodes := []*node{h.start(1, c.cluster, withPeers(1, 2, 3), withExpect(1))}
-				<-nodes[0].Ready()
-				n := h.start(c.machine, c.newcomer, withPeers(1, 2, 3))
-				if c.outcome == outcomeJoins {
-					h.waitFor(10*time.Second, "the node joins", func() bool { return n.isReady() })
-				} else {
-					time.Sleep(20 * time.Second)
-					h.assertExcluded(n, nodes...)
-					h.assertRefusalReported(n, nodes[0], c.outcome)
+				a := h.startListing(c.cluster)
+				b := h.start(3, c.newcomer, withPeers(1, 2, 3))
+				defer stopAll(a, b)
+				h.awaitOneCluster(10*time.Second, a, b)
+				for _, n := range []*node{a, b} {
+					if c.unproven {
+						h.assertUnproven(n, b)
+					} else {
+						h.assertUnproven(n)
+					}
 				}
-				stopAll(append(nodes, n)...)
 			})
 		})
 	}
 }
 
-// assertRefusalReported checks the reason that a refused node and a member report.
-func (h *harness) assertRefusalReported(n, member *node, wantReason string) {
-	h.Helper()
-	s := n.Status()
-	if !strings.Contains(s.Node.Waiting, wantReason) {
-		h.Errorf("Waiting = %q, want it to contain %q", s.Node.Waiting, wantReason)
-	}
-	if wantReason == distrustsCluster {
-		return
-	}
-	refused := member.Status().RefusedNodes
-	if len(refused) != 1 || refused[0].Address != n.RaftAddress() || !strings.Contains(refused[0].Reason, wantReason) || refused[0].Next != s.Node.Next || s.Node.Next == "" {
-		h.Errorf("the member reports the refusals %+v, want one with the reason %q and the node's own advice %q", refused, wantReason, s.Node.Next)
-	}
-}
-
-// A node that bootstrapped without peers admits nodes from any address until it has three members.
-// Nodes that joined without proof are listed.
-func TestOpenPeriod(t *testing.T) {
-	inBubble(t, func(h *harness) {
-		a := h.start(1, withTLS)
-		<-a.Ready()
-		if a.CA.JoinPolicy().OpenUntil.IsZero() {
-			h.Error("a cluster bootstrapped without peers has no open period")
-		}
-		b, c := h.start(2, withTLS, withPeers(1)), h.start(3, withTLS, withPeers(1, 2))
-		h.waitFor(10*time.Second, "all nodes are ready", func() bool { return b.isReady() && c.isReady() })
-		if p := a.CA.JoinPolicy(); len(p.Unproven) != 2 || !a.CA.JoinPolicy().OpenUntil.IsZero() {
-			h.Errorf("with three members: policy = %+v, open until %v; want two unproven nodes and no open period", p, a.CA.JoinPolicy().OpenUntil)
-		}
-		if err := a.remove(c.ID()); err != nil { // the open period must not resume with two members
-			h.Fatal(err)
-		}
-		d := h.start(4, withTLS, withPeers(1, 2))
-		time.Sleep(20 * time.Second)
-		h.assertExcluded(d, a, b)
-		if _, err := a.Members.Admit(context.Background(), operator, d.RaftAddress()); err != nil {
-			h.Fatal(err)
-		}
-		h.waitFor(5*time.Second, "the admitted node joins", d.isReady)
-		stopAll(a, b, c, d)
-	})
-	inBubble(t, func(h *harness) {
-		a := h.start(1, withTLS)
-		<-a.Ready()
-		b, c := h.start(2, withTLS, withPeers(1)), h.start(3, withTLS, withPeers(1))
-		h.waitFor(10*time.Second, "all nodes are ready", func() bool { return b.isReady() && c.isReady() })
-		expectUnproven := func(want ...*node) {
-			h.Helper()
-			var ids []model.NodeID
-			for _, u := range a.CA.JoinPolicy().Unproven {
-				ids = append(ids, u.Node)
-			}
-			for _, n := range want {
-				if !slices.Contains(ids, n.ID()) || len(ids) != len(want) {
-					h.Errorf("unproven nodes are %v, want %s among %d", ids, n.ID(), len(want))
+// Each refusal names the commands that let the node in, and they work.
+func TestRefusedNodeJoinsWithAToken(t *testing.T) {
+	for name, c := range map[string]struct {
+		cluster, newcomer option
+		machine           int // machine 3 is listed, and machine 4 is not
+		want              refusal
+	}{
+		"one wrong secret":          {withSecrets("a", "b", "c"), withSecrets("a", "b", "x"), 3, wrongSecrets},
+		"one missing secret":        {withSecrets("a", "b", "c"), withSecrets("a", "b"), 3, wrongSecrets},
+		"one secret, many guesses":  {withSecrets("a", "b"), withSecrets("a", "1", "2", "3", "b"), 3, wrongSecrets},
+		"no secrets":                {withSecrets("a", "b"), withSecrets(), 3, wrongSecrets},
+		"secrets of a team only":    {withTeamSecrets, withTeamSecrets, 3, unprovable},
+		"unlisted, with secrets":    {withSecrets("a", "b"), withSecrets("a", "b"), 4, unlisted(4, 1)},
+		"unlisted, without secrets": {withSecrets(), withSecrets(), 4, unlisted(4, 1)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				a := h.startListing(c.cluster)
+				b := h.start(c.machine, c.newcomer, withPeers(1, 2, 3))
+				defer stopAll(a, b)
+				h.assertRefused(b, a, c.want)
+				_, err := b.joinAt(a.RaftAddress(), a.createJoinToken(time.Hour, 1).Text())
+				h.noError(err)
+				h.awaitOneCluster(10*time.Second, a, b)
+				h.assertUnproven(a)
+				if refused := a.Status().RefusedNodes; len(refused) > 0 {
+					h.Errorf("the member still reports the refusals %+v", refused)
 				}
-			}
-			if len(want) == 0 && len(ids) > 0 {
-				h.Errorf("unproven nodes are %v, want none", ids)
-			}
-		}
-		expectUnproven(b, c)
-		if _, err := a.Members.Admit(context.Background(), operator, string(b.ID())); err != nil {
-			h.Fatal(err)
-		}
-		expectUnproven(c)
-		if _, err := a.Members.Admit(context.Background(), operator, "nobody"); !errors.Is(err, members.ErrAdmitAddress) {
-			h.Errorf("Admit() of an unknown name = %v, want ErrAdmitAddress", err)
-		}
-		a.stop()
-		a = h.start(1, withTLS, withPeers(1, 2, 3))
-		h.waitFor(10*time.Second, "the node is back", a.isReady)
-		h.waitFor(10*time.Second, "nodes listed as peers no longer count as unproven", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
-		stopAll(a, b, c)
-	})
+			})
+		})
+	}
+}
+
+// The proof is mutual, so a node with secrets does not join a cluster that lacks them.
+func TestNodeDistrustsAClusterWithoutItsSecrets(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a := h.start(1, withTLS)
-		time.Sleep(time.Hour + time.Minute)
-		b := h.start(2, withTLS, withPeers(1))
-		time.Sleep(20 * time.Second)
+		a := h.startListing()
+		b := h.start(3, withSecrets("a"), withPeers(1, 2, 3))
+		defer stopAll(a, b)
+		time.Sleep(10 * time.Second)
 		h.assertExcluded(b, a)
-		stopAll(a, b)
-	})
-	inBubble(t, func(h *harness) {
-		a := h.start(1, withSecrets("a", "b"))
-		<-a.Ready()
-		if until := a.CA.JoinPolicy().OpenUntil; !until.IsZero() {
-			h.Errorf("OpenUntil = %v, want zero because the configuration has enough secrets", until)
+		if s := b.Status().Node; !strings.Contains(s.Waiting, "is it in the right cluster?") || !strings.Contains(s.Next, tokenCommands(1)) {
+			h.Errorf("the node waits for %q with the advice %q, want it to doubt the cluster", s.Waiting, s.Next)
 		}
-		a.stop()
 	})
 }
 
-// Nodes without a usable secret form a cluster once an operator admits an address.
-func TestAdmit(t *testing.T) {
+// A node cannot borrow a listed address, whether or not another node listens there.
+func TestListedAddressIsVerified(t *testing.T) {
+	for name, occupied := range map[string]bool{"unused address": false, "another node's address": true} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				a := h.startListing()
+				if occupied {
+					defer h.start(3, withPeers(77)).stop()
+				}
+				b := h.start(4, withPeers(1), func(o *cluster.Options) { o.GossipAdvertise = ip(3) + ":9094" })
+				defer stopAll(a, b)
+				h.assertRefused(b, a, refusal{
+					"the node does not respond at its address " + ip(3) + ":9094",
+					"make that address reachable from the members, or start the node with --cluster.advertise-address=IP:PORT",
+				})
+			})
+		})
+	}
+}
+
+// A member's address is listed even if no --cluster.peer names it, until the member is removed.
+func TestAddressOfAMemberIsListed(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a, b := h.start(1, withUnusableSecret, withPeers(1, 2)), h.start(2, withUnusableSecret, withPeers(1, 2))
-		time.Sleep(20 * time.Second)
-		h.assertExcluded(a)
-		h.assertExcluded(b)
-		if s := a.Status().Node.Next; !strings.Contains(s, "tocsin raft admit") {
-			h.Errorf("advice = %q, want it to mention `tocsin raft admit`", s)
-		}
-		result, err := a.Members.Admit(context.Background(), operator, b.RaftAddress())
-		if err != nil || !strings.Contains(result, "bootstrapped a new cluster") {
-			h.Fatalf("Admit() = %q, %v; want it to bootstrap a cluster", result, err)
-		}
-		h.waitFor(10*time.Second, "both nodes are ready", func() bool { return a.isReady() && b.isReady() })
-		// An admitted address is valid for one node only.
-		c := h.start(3, withUnusableSecret, withPeers(1, 2))
-		time.Sleep(10 * time.Second)
-		h.assertExcluded(c, a, b)
-		stopAll(a, b, c)
+		nodes := h.startWithoutPeers(withSecrets("a"))
+		nodes[2].stop()
+		h.wipe(3)
+		nodes[2] = h.start(3, withSecrets("a"), withPeers(1))
+		h.awaitOneCluster(10*time.Second, nodes...)
+
+		h.noError(nodes[0].remove(nodes[2].ID()))
+		nodes[2].stop()
+		h.wipe(3)
+		nodes[2] = h.start(3, withSecrets("a"), withPeers(1))
+		defer stopAll(nodes...)
+		h.assertRefused(nodes[2], nodes[0], unlisted(3, 1))
 	})
+}
+
+// A further pod of the StatefulSet is listed if its name resolves to its address.
+func TestFurtherPodIsListed(t *testing.T) {
+	for name, c := range map[string]struct {
+		kubernetes bool
+		resolvesTo int
+		joins      bool
+	}{
+		"on Kubernetes":   {true, 2, true},
+		"another address": {true, 7, false},
+		"elsewhere":       {false, 2, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				h.net.Name("am-0.service", ip(1))
+				h.net.Name("am-1.service", ip(c.resolvesTo))
+				pod := func(o *cluster.Options) { o.Kubernetes, o.Peers = c.kubernetes, []string{"am-0.service:9094"} }
+				a := h.start(1, pod, withName("am-0"), withExpect(1))
+				<-a.Ready()
+				b := h.start(2, pod, withName("am-1"))
+				defer stopAll(a, b)
+				if c.joins {
+					h.awaitOneCluster(10*time.Second, a, b)
+				} else {
+					h.assertRefused(b, a, unlisted(2, 1))
+				}
+			})
+		})
+	}
 }
 
 // If the policy requires a token, the configuration's secrets admit no node.
 func TestTokensOnly(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a := h.start(1, withSecrets("a", "b"), withPeers(1, 2, 3), withExpect(1))
-		<-a.Ready()
-		if _, err := a.CA.Require(context.Background(), operator, model.RequireToken); err != nil {
-			h.Fatal(err)
-		}
-		if _, err := a.Members.Admit(context.Background(), operator, ip(2)+":9094"); err == nil {
-			h.Error("an address was admitted although the policy ignores addresses")
-		}
+		a := h.startListing(withSecrets("a", "b"))
+		_, err := a.Enrollment.Require(h.Context(), operator, model.RequireToken)
+		h.noError(err)
 		b := h.start(2, withSecrets("a", "b"), withPeers(1, 2, 3))
-		time.Sleep(10 * time.Second)
-		h.assertExcluded(b, a)
-		stopAll(a, b)
+		defer stopAll(a, b)
+		h.assertRefused(b, a, tokenRequired)
+		_, err = a.Enrollment.Require(h.Context(), operator, model.RequireConfiguration)
+		h.noError(err)
+		h.awaitOneCluster(10*time.Second, a, b)
 	})
 }
 
-// A node at a known address can test only a few passwords, whether it is the client or the server.
-func TestPasswordGuessesAreLimited(t *testing.T) {
+// A node at a listed address can test only a few guesses, whether it is the client or the server.
+func TestGuessesAreLimited(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a := h.start(1, withPasswords("summer"), withPeers(1, 2, 3), withExpect(1))
-		<-a.Ready()
-		b := h.start(2, withPasswords("winter"), withPeers(1, 2))
+		a := h.startListing(withSecrets("summer"))
+		b := h.start(2, withSecrets("winter"), withPeers(1, 2))
 		time.Sleep(3 * time.Minute)
-		if n := strings.Count(h.log(1), "Passwords of joining node do not match"); n < 5 || n > 14 {
-			h.Errorf("%d password guesses in three minutes, want at most a burst of ten plus one per minute", n)
+		if n := strings.Count(h.log(1), "Secrets of another node do not match"); n < 5 || n > 10+18 {
+			h.Errorf("%d guesses in three minutes, want at most a burst of ten plus one every ten seconds", n)
 		}
 		h.assertExcluded(b, a)
-		c := h.start(3, withPasswords("summer"), withPeers(1, 2, 3))
-		h.waitFor(10*time.Second, "a node with the right password joins meanwhile", c.isReady)
+		c := h.start(3, withSecrets("summer"), withPeers(1, 2, 3))
+		h.waitFor(10*time.Second, "a node with the right secret joins meanwhile", c.isReady)
 		b.stop()
 		// Once its configuration is right, the node joins soon.
-		b = h.start(2, withPasswords("summer"), withPeers(1, 2))
-		h.waitFor(2*time.Minute, "the node joins", b.isReady)
+		b = h.start(2, withSecrets("summer"), withPeers(1, 2))
+		h.waitFor(30*time.Second, "the node joins", b.isReady)
 		stopAll(a, b, c)
 	})
 }
@@ -265,18 +304,16 @@ func TestPasswordGuessesAreLimited(t *testing.T) {
 // node that has the old secrets.
 func TestNoAdmissionByAMemberThatIsCutOff(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		var nodes []*node
-		for i := 1; i <= 3; i++ {
-			nodes = append(nodes, h.start(i, withSecrets("a", "b"), withPeers(1, 2, 3)))
-		}
-		h.waitFor(15*time.Second, "all nodes are ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
+		nodes := h.startThreeNodes(withSecrets("a", "b"), withPeers(4))
 		stopAll(nodes[1:]...)
 		time.Sleep(10 * time.Second)
 		n := h.start(4, withSecrets("a", "b"), withPeers(1))
+		defer stopAll(nodes[0], n)
 		time.Sleep(20 * time.Second)
-		if !n.CA.HasNoCertificate() {
-			h.Errorf("a member without a quorum gave out a certificate")
+		if n.Enrollment.KeyCluster() != "" {
+			h.Error("a member without a quorum gave out the cluster key")
 		}
-		stopAll(nodes[0], n)
+		defer h.start(2, nodes[1].options...).stop()
+		h.waitFor(20*time.Second, "the node joins once there is a quorum", n.isReady)
 	})
 }

@@ -31,7 +31,7 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 			continue
 		}
 		wg.Go(func() {
-			reason, err := n.client.Call(ctx, m.Meta.Raft, transport.KindAskVoter, body)
+			reason, err := n.client.Call(ctx, m.Meta.Raft, transport.RouteAskVoter, body)
 			var refusal *transport.RemoteError
 			objection := model.Objection{Node: m.Meta.Name, Reason: reason}
 			switch {

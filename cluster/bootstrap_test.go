@@ -72,7 +72,7 @@ func TestBootstrapWithBrokenLinks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(h *harness) {
-				nodes := h.openByID(len(test.peers), withTLS, withPeers(test.peers...))
+				nodes := h.openByID(len(test.peers), withPeers(test.peers...))
 				for _, c := range test.cut {
 					h.net.Cut(ip(nodes[c[0]].num), ip(nodes[c[1]].num))
 				}
@@ -95,7 +95,7 @@ func TestBootstrapWithBrokenLinks(t *testing.T) {
 // member is left with a voter list that can never elect a leader, and must abandon that list (I19).
 func TestInitialMemberLosesItsDisk(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.openByID(2, withTLS, withPeers(1, 2, 3))
+		nodes := h.openByID(2, withPeers(1, 2, 3))
 		h.net.Delay(ip(1), ip(2), 20*time.Millisecond)
 		for _, n := range nodes {
 			n.run()
@@ -106,7 +106,7 @@ func TestInitialMemberLosesItsDisk(t *testing.T) {
 			h.Fatal(err)
 		}
 		h.net.Heal()
-		nodes[1] = h.start(nodes[1].num, withTLS, withPeers(1, 2, 3))
+		nodes[1] = h.start(nodes[1].num, withPeers(1, 2, 3))
 		defer stopAll(nodes...)
 		h.waitFor(40*time.Second, "the cluster is bootstrapped", func() bool { return nodes[0].isReady() && nodes[1].isReady() })
 		nodes[1].putSilence("one")
@@ -137,7 +137,7 @@ func TestInitialMemberKeepsALeadersEntries(t *testing.T) {
 // If all three nodes start together, they bootstrap at once. If only two start, they bootstrap
 // after ten seconds, and the third node joins when it starts.
 func TestBootstrapWithPeers(t *testing.T) {
-	for name, auth := range map[string]option{"same secrets": withSecrets("a", "b", "c"), "nothing to prove": withTLS, "passwords": withPasswords("summer"), "no TLS": func(*cluster.Options) {}} {
+	for name, auth := range map[string]option{"same secrets": withSecrets("a", "b", "c"), "nothing to prove": withSecrets(), "join token": withToken(offlineToken())} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(h *harness) {
 				startedAt := time.Now()
@@ -185,7 +185,7 @@ func TestUntrustedPeerDoesNotBlockBootstrap(t *testing.T) {
 
 // The proposer crashes after writing the voter list, before any other node has it.
 func TestProposerCrashesAfterWritingVoters(t *testing.T) {
-	for name, auth := range map[string]option{"secure": withSecrets("a", "b"), "no TLS": func(*cluster.Options) {}} {
+	for name, auth := range map[string]option{"same secrets": withSecrets("a", "b"), "nothing to prove": withSecrets()} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(h *harness) {
 				all := []*node{h.start(1, auth, withPeers(1, 2, 3)), h.start(2, auth, withPeers(1, 2, 3)), h.start(3, auth, withPeers(1, 2, 3))}
@@ -273,7 +273,7 @@ func TestNodeWithPeersNeverFormsAClusterAlone(t *testing.T) {
 func TestThreeEmptyNodesFormOneClusterOnce(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		startedAt := time.Now()
-		nodes := h.startThreeNodes()
+		nodes := h.startThreeNodes(withPeers(4))
 		h.Logf("three empty nodes ready after %v", time.Since(startedAt))
 		id := nodes[0].Status().Cluster.ID
 		for _, n := range nodes {
@@ -284,7 +284,7 @@ func TestThreeEmptyNodesFormOneClusterOnce(t *testing.T) {
 			n.putSilence("s" + string(n.ID()))
 		}
 		h.assertSameState(nodes...)
-		// A fourth node with the same flags joins the existing cluster.
+		// A fourth node that expects three initial members joins the existing cluster.
 		d := h.start(4, withPeers(1, 2, 3), withExpect(3))
 		<-d.Ready()
 		if got := d.Status().Cluster.ID; got != id {
@@ -341,5 +341,24 @@ func TestBootstrapWithDifferentTokensFails(t *testing.T) {
 			}
 		}
 		stopAll(a, b, c)
+	})
+}
+
+// Nodes that cannot prove their secrets to each other form no cluster, and say how to use a token.
+func TestBootstrapWithoutProvableSecretsNeedsAToken(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		a, b := h.start(1, withTeamSecrets, withPeers(1, 2)), h.start(2, withTeamSecrets, withPeers(1, 2))
+		time.Sleep(20 * time.Second)
+		for _, n := range []*node{a, b} {
+			h.assertExcluded(n)
+			if next := n.Status().Node.Next; !strings.Contains(next, "`tocsin raft token create --offline --out join.token`") {
+				h.Errorf("node %d has the advice %q, want it to create a token", n.num, next)
+			}
+		}
+		stopAll(a, b)
+		token := withToken(offlineToken())
+		a, b = h.start(1, withTeamSecrets, withPeers(1, 2), token), h.start(2, withTeamSecrets, withPeers(1, 2), token)
+		defer stopAll(a, b)
+		h.awaitOneCluster(10*time.Second, a, b)
 	})
 }

@@ -49,6 +49,9 @@ func (h *harness) raftContents(n *node) consensus.Contents {
 // snapshot.
 func (h *harness) compactLogs(nodes ...*node) {
 	h.Helper()
+	// Let a pending snapshot pass. A follower could otherwise take it between storing the last entries
+	// and learning of their commit, and would take no further one.
+	time.Sleep(2 * time.Second)
 	for i := range 12 {
 		nodes[0].putSilence(fmt.Sprint("filler ", i, " at ", time.Now().UnixNano()))
 	}
@@ -317,8 +320,12 @@ func TestRecoveryLeavesOutAStaleTail(t *testing.T) {
 		log, err := h.raftFiles(n.num).OpenLog()
 		h.noError(err)
 		h.noError(errors.Join(log.StoreLog(&raft.Log{Index: c.Snapshot.Index + 1, Term: 1, Data: data}), log.Close()))
-		if result, err := h.dataDir(n.num).MakeOnlyVoter(); err != nil || result.Replayed > 0 || result.LastTerm != c.Snapshot.Term {
-			h.Errorf("%d entries were replayed, the last term is %d, want 0 and %d; %v", result.Replayed, result.LastTerm, c.Snapshot.Term, err)
+		h.recover(n.num)
+		n = h.start(n.num)
+		defer n.stop()
+		<-n.Ready()
+		if n.hasSilence("stale") {
+			h.Error("the recovery applied the stale entry")
 		}
 	})
 }

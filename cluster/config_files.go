@@ -24,7 +24,7 @@ func (n *Node) ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFi
 	for _, p := range others { // also those that seem down, because gossip is slow to see a member return
 		wg.Go(func() {
 			var sums model.ConfigFileSums
-			response, err := n.client.Call(ctx, p.Raft, transport.KindConfigFiles, nil)
+			response, err := n.client.Call(ctx, p.Raft, transport.RouteConfigFiles, nil)
 			if err == nil {
 				err = wire.DecodeKnown(response, &sums)
 			}
@@ -42,7 +42,7 @@ func (n *Node) ConfigFilesOfMembers(ctx context.Context) (files []model.ConfigFi
 }
 
 // handleConfigFiles serves a request from another node's ConfigFilesOfMembers.
-func (n *Node) handleConfigFiles() ([]byte, error) {
+func (n *Node) handleConfigFiles(context.Context, []byte) ([]byte, error) {
 	if n.opts.ConfigFiles == nil {
 		return nil, transport.Refusef("this node has no configuration files")
 	}

@@ -25,7 +25,7 @@ const (
 	compareTimeout = 10 * time.Second
 )
 
-// checksumRequest is the body of transport.KindChecksum. The response is a model.ComparedNode.
+// checksumRequest is the body of transport.RouteChecksum. The response is a model.ComparedNode.
 type checksumRequest struct {
 	// Node is the intended recipient. The receiver checks it, because another node may have taken
 	// over the recipient's address.
@@ -113,7 +113,7 @@ func (n *Node) fetchChecksum(ctx context.Context, id model.NodeID, index uint64)
 	if err != nil {
 		return model.ComparedNode{}, err
 	}
-	if body, err = n.client.Call(ctx, n.Raft.Address(id), transport.KindChecksum, body); err != nil {
+	if body, err = n.client.Call(ctx, n.Raft.Address(id), transport.RouteChecksum, body); err != nil {
 		return model.ComparedNode{}, err
 	}
 	var c model.ComparedNode

@@ -62,11 +62,10 @@ func (h *harness) awaitNoDivergence(nodes ...*node) {
 	})
 }
 
-// rejoin discards the state of a stopped node, and starts it again.
+// rejoin starts a stopped node with an empty data directory.
 func (h *harness) rejoin(i int, opts ...option) *node {
 	h.Helper()
-	_, err := h.dataDir(i).Rejoin()
-	h.noError(err)
+	h.wipe(i)
 	n := h.start(i, append(opts, withPeers(1, 2, 3))...)
 	<-n.Ready()
 	return n
@@ -184,9 +183,8 @@ func TestDivergenceWithoutAMajority(t *testing.T) {
 		h.awaitDivergence(nodes, false, nodes...)
 
 		stopAll(nodes...)
-		_, err := h.dataDir(1).MakeOnlyVoter()
-		h.noError(err)
-		nodes[0] = h.start(1)
+		h.recover(1)
+		nodes[0] = h.start(1, withPeers(1, 2, 3))
 		nodes[1], nodes[2] = h.rejoin(2), h.rejoin(3)
 		defer stopAll(nodes...)
 		time.Sleep(comparisonTimeout)
@@ -218,17 +216,14 @@ func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 		}
 		stopWriting()
 
-		// A recovery leaves two running nodes behind, whose logs have different entries at the same
-		// indexes.
+		// A recovery leaves out two running nodes, whose logs have different entries at the same indexes.
 		nodes[0].stop()
-		_, err := h.dataDir(1).MakeOnlyVoter()
-		h.noError(err)
-		nodes[1].putSilence("only in the old incarnation")
-		nodes[0] = h.start(1)
+		h.recover(1)
+		nodes[1].putSilence("only in the old cluster")
+		nodes[0] = h.start(1, withPeers(1, 2, 3))
 		time.Sleep(step)
 		for i := 1; i < 3; i++ {
-			nodes[i].stop()
-			nodes[i] = h.rejoin(i + 1)
+			nodes[i] = nodes[i].awaitMove(time.Minute)
 			time.Sleep(step)
 		}
 		h.assertSameState(nodes...)

@@ -5,8 +5,7 @@ import (
 	"errors"
 	"net"
 
-	"tocsin/cluster/peers"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
@@ -42,9 +41,8 @@ func (n *Node) ExchangePeers() []ExchangePeer {
 }
 
 // ExchangeListener returns a listener for the connections that other nodes open with DialExchange.
-// Connections arrive once Run has started. The listener refuses nodes of other clusters, but
-// accepts nodes of other incarnations of this cluster. The caller must close the listener before
-// calling ExchangeListener again.
+// Connections arrive once Run has started. The listener refuses nodes of other clusters. The
+// caller must close the listener before calling ExchangeListener again.
 func (n *Node) ExchangeListener() net.Listener {
 	return n.port.Listen(transport.ProtocolExchange)
 }
@@ -55,11 +53,11 @@ func (n *Node) DialExchange(ctx context.Context, address string) (net.Conn, erro
 	return n.port.Dial(ctx, "", address, transport.ProtocolExchange)
 }
 
-// SwapOverlays exchanges all overlays with the node at address. It does nothing if that node is in
-// another incarnation, or if either node was removed. In those cases only gossip carries overlays.
+// SwapOverlays exchanges all overlays with the node at address. It does nothing if either node was
+// removed. In that case only gossip carries overlays.
 func (n *Node) SwapOverlays(ctx context.Context, address string) error {
 	err := n.Offline.Swap(ctx, address)
-	if errors.Is(err, peers.ErrOtherIncarnation) || errors.Is(err, pki.ErrRemoved) {
+	if errors.Is(err, nodeauth.ErrRemoved) {
 		return nil
 	}
 	return err

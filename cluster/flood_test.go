@@ -19,7 +19,7 @@ func (h *harness) flood(target int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for i := range 20 {
-		d := transport.Dialer{Dial: h.net.Host(ip(100 + i)).Dial, TLS: func() (*tls.Config, error) {
+		d := transport.Dialer{Dial: h.net.Host(ip(100 + i)).Dial, TLS: func(string) (*tls.Config, error) {
 			return &tls.Config{InsecureSkipVerify: true}, nil
 		}}
 		for j := range 16 {
@@ -69,7 +69,7 @@ func TestConnectionFlood(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		auth := withSecrets("a", "b", "c")
-		nodes := h.startThreeNodes(auth)
+		nodes := h.startThreeNodes(auth, withPeers(4))
 		time.Sleep(2 * time.Second)
 		nodes = append(nodes, h.start(4, auth, withPeers(1, 2, 3)))
 		h.waitFor(10*time.Second, "a new node joins", nodes[3].isReady)

@@ -17,6 +17,8 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/lifecycle"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -45,6 +47,9 @@ type node struct {
 	local   *store.Local
 	cancel  context.CancelFunc
 	done    chan error
+	options []option
+	// restarts receives the step for which the node wants to be restarted; see awaitRestart.
+	restarts chan lifecycle.Step
 }
 
 // inBubble runs f with a new harness in a synctest bubble, which fails if a goroutine outlives it.
@@ -101,8 +106,14 @@ func (h *harness) open(i int, extra ...option) (*node, error) {
 	if err := os.MkdirAll(h.dir(i), 0o700); err != nil {
 		return nil, err
 	}
-	n := &node{num: i, h: h}
-	var err error
+	if _, err := datadir.FinishReplace(h.dir(i)); err != nil {
+		return nil, err
+	}
+	join, err := datadir.LoadJoin(h.dir(i))
+	if err != nil {
+		return nil, err
+	}
+	n := &node{num: i, h: h, options: extra, restarts: make(chan lifecycle.Step, 1)}
 	if n.state, err = store.OpenState(filepath.Join(h.dir(i), "state.db"), store.Options{NoSync: true}); err != nil {
 		return nil, err
 	}
@@ -124,6 +135,8 @@ func (h *harness) open(i int, extra ...option) (*node, error) {
 		APIAddress: host.Address(9093),
 		Machine:    n.machine,
 		Local:      n.local,
+		Join:       join,
+		Restart:    n.requestRestart,
 		Logger:     slog.New(slog.NewTextHandler(&logWriter{h, i}, &slog.HandlerOptions{Level: logLevel()})),
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: host.Dial, Resolve: host.Resolve},
 	}
@@ -138,6 +151,35 @@ func (h *harness) open(i int, extra ...option) (*node, error) {
 		return nil, err
 	}
 	return n, nil
+}
+
+// requestRestart implements cluster.Options.Restart.
+func (n *node) requestRestart(step lifecycle.Step) {
+	select {
+	case n.restarts <- step:
+	default:
+	}
+}
+
+// awaitRestart waits until n wants to move or fork, and restarts it as the application would. It
+// returns the new node, which has the same options. The node does not import its old data, because
+// that is the application's job.
+func (n *node) awaitRestart(timeout time.Duration, want lifecycle.Action) *node {
+	n.h.Helper()
+	select {
+	case step := <-n.restarts:
+		if step.Action != want {
+			n.h.Fatalf("node %d wants to %s because %s, want it to %s", n.num, step.Action, step.Reason, want)
+		}
+	case <-time.After(timeout):
+		n.h.Fatalf("node %d did not %s within %v: %+v, %+v", n.num, want, timeout, n.Members.Status(), n.Status().Node)
+	}
+	n.shutDown()
+	if want == lifecycle.Fork {
+		_, err := n.h.dataDir(n.num).Fork(model.ForkAutoRecovered)
+		n.h.noError(err)
+	}
+	return n.h.start(n.num, n.options...)
 }
 
 func logLevel() slog.Level {
@@ -174,8 +216,19 @@ func (h *harness) log(i int) string {
 	return h.logs[i].String()
 }
 
-// stop shuts a node down gracefully.
+// stop shuts a node down gracefully. It fails the test if the node wanted to move or fork, and the test
+// has not called awaitRestart.
 func (n *node) stop() {
+	n.h.Helper()
+	n.shutDown()
+	select {
+	case step := <-n.restarts:
+		n.h.Errorf("node %d unexpectedly wanted to %s, because %s", n.num, step.Action, step.Reason)
+	default:
+	}
+}
+
+func (n *node) shutDown() {
 	n.h.Helper()
 	n.cancel()
 	if err := <-n.done; err != nil {
@@ -199,6 +252,12 @@ func (n *node) kill() {
 	}
 	<-n.done
 	n.closeFiles()
+}
+
+// wipe deletes the data directory of a stopped node.
+func (h *harness) wipe(i int) {
+	h.Helper()
+	h.noError(os.RemoveAll(h.dir(i)))
 }
 
 func (n *node) closeFiles() {
@@ -260,6 +319,20 @@ func (h *harness) startThreeNodes(opts ...option) []*node {
 	})
 	return out
 }
+
+// awaitOneCluster waits until the nodes are ready, and are the only members of the first node's cluster.
+func (h *harness) awaitOneCluster(timeout time.Duration, nodes ...*node) {
+	h.Helper()
+	h.waitFor(timeout, "the nodes are the voters of one cluster", func() bool {
+		cfg, _ := nodes[0].Raft.Configuration()
+		return len(cfg.Servers) == len(nodes) && !slices.ContainsFunc(nodes, func(n *node) bool {
+			return !n.isReady() || !n.Raft.HasQuorum() || !cfg.IsVoter(n.ID()) || n.clusterID() != nodes[0].clusterID()
+		})
+	})
+	h.assertSameState(nodes...)
+}
+
+func (n *node) clusterID() model.ClusterID { return n.Status().Cluster.ID }
 
 func leaderOf(nodes ...*node) *node {
 	for _, n := range nodes {

@@ -11,29 +11,31 @@ import (
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/enroll"
 	"tocsin/cluster/members"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/model"
 )
 
 var operator = model.Actor{Name: "tester"}
 
 // createJoinToken creates a join token on n.
-func (n *node) createJoinToken(ttl time.Duration, uses int) pki.Token {
+func (n *node) createJoinToken(ttl time.Duration, uses int) nodeauth.Token {
 	n.h.Helper()
-	created, err := n.CA.CreateJoinToken(context.Background(), operator, ttl, uses)
+	created, err := n.Enrollment.CreateJoinToken(context.Background(), operator, ttl, uses)
 	if err != nil {
 		n.h.Fatal(err)
 	}
-	t, err := pki.ParseToken(created.Text)
+	t, err := nodeauth.ParseToken(created.Text)
 	if err != nil {
 		n.h.Fatal(err)
 	}
 	return t
 }
 
-// joinContext returns a context with the timeout for a join.
-func joinContext() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), 20*time.Second)
+// joinAt does what `tocsin raft join` does on n. The token may be empty.
+func (n *node) joinAt(address, token string) (model.JoinResult, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	return n.Members.JoinAt(ctx, model.JoinRequest{Address: address, Token: token})
 }
 
 func TestJoinTokens(t *testing.T) {
@@ -41,7 +43,7 @@ func TestJoinTokens(t *testing.T) {
 		a := h.start(1, withToken(offlineToken()))
 		<-a.Ready()
 		singleUse, shortLived, revoked := a.createJoinToken(time.Hour, 1), a.createJoinToken(time.Minute, 0), a.createJoinToken(time.Hour, 0)
-		if found, err := a.CA.RevokeJoinToken(context.Background(), operator, revoked.ID.String()); !found || err != nil {
+		if found, err := a.Enrollment.RevokeJoinToken(context.Background(), operator, revoked.ID.String()); !found || err != nil {
 			h.Fatalf("RevokeJoinToken() = %v, %v; want true, nil", found, err)
 		}
 		b := h.start(2, withToken(singleUse), withPeers(1))
@@ -49,7 +51,7 @@ func TestJoinTokens(t *testing.T) {
 		b.putSilence("b")
 		time.Sleep(2 * time.Minute)
 		for i, c := range map[int]struct {
-			token pki.Token
+			token nodeauth.Token
 			want  string
 		}{
 			3: {singleUse, "the join token has been used: 1 of 1 times, last by node " + string(b.ID())},
@@ -75,13 +77,13 @@ func TestJoinTokens(t *testing.T) {
 			return strings.Contains(n.Status().Node.Waiting, "the node does not know its secret")
 		})
 		n.stop()
-		listing := fmt.Sprintf("%+v", a.CA.JoinTokens())
+		listing := fmt.Sprintf("%+v", a.Enrollment.JoinTokens())
 		if key := singleUse.Key(); strings.Contains(listing, fmt.Sprintf("%x", key[:6])) || strings.Contains(listing, fmt.Sprint(key[:6])) ||
-			len(a.CA.JoinTokens()) != 3 {
+			len(a.Enrollment.JoinTokens()) != 3 {
 			h.Errorf("JoinTokens() = %s, want three tokens without their secrets", listing)
 		}
 		for i := 1; i < 8; i++ {
-			for _, tok := range []pki.Token{singleUse, shortLived, revoked, forged} {
+			for _, tok := range []nodeauth.Token{singleUse, shortLived, revoked, forged} {
 				if text := tok.Text(); strings.Contains(h.log(i), text[len(text)-40:]) {
 					h.Errorf("node %d logged a token", i)
 				}
@@ -91,46 +93,38 @@ func TestJoinTokens(t *testing.T) {
 	})
 }
 
-// After a CA rotation, an older token is listed as void. A node that presents it is refused, and
-// does not use it up.
-func TestTokenIsVoidAfterCARotation(t *testing.T) {
-	inBubble(t, func(h *harness) {
-		a := h.start(1, withToken(offlineToken()))
-		<-a.Ready()
-		old := a.createJoinToken(24*time.Hour, 1)
-		findToken := func(id pki.TokenID) (model.JoinToken, bool) {
-			for _, t := range a.CA.JoinTokens() {
-				if t.ID == id.String() {
-					return t, t.Void
+// A token is not tied to the cluster's key or ID. The requirement to have one survives too.
+func TestTokenStaysValid(t *testing.T) {
+	for name, change := range map[string]func(h *harness, n *node) *node{
+		"key rotation": func(h *harness, n *node) *node { h.rotateKey(n); return n },
+		"recovery":     func(h *harness, n *node) *node { n.stop(); h.recover(1); return h.start(1) },
+		"restore": func(h *harness, n *node) *node {
+			backup := n.snapshot()
+			n.stop()
+			h.wipe(1)
+			h.restore(1, backup)
+			return h.start(1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				initial := offlineToken()
+				a := h.start(1, withToken(initial))
+				<-a.Ready()
+				created, oldKey := a.createJoinToken(time.Hour, 1), a.keyStatus().Using
+				a = change(h, a)
+				<-a.Ready()
+				if a.keyStatus().Using == oldKey {
+					h.Error("the cluster has its old key")
 				}
-			}
-			h.Fatalf("there is no token %s", id)
-			return model.JoinToken{}, false
-		}
-		if t, isVoid := findToken(old.ID); isVoid {
-			h.Errorf("a new token is void: %+v", t)
-		}
-		if err := a.CA.RotateKeys(context.Background(), operator, "ca"); err != nil {
-			h.Fatal(err)
-		}
-		h.waitFor(time.Hour, "the old token is void", func() bool { _, isVoid := findToken(old.ID); return isVoid })
-		fresh := a.createJoinToken(time.Hour, 1)
-		if t, isVoid := findToken(fresh.ID); isVoid {
-			h.Errorf("a token of the new CA is void: %+v", t)
-		}
-		b := h.start(2, withToken(old), withPeers(1))
-		h.waitFor(20*time.Second, "the refusal is reported", func() bool { return strings.Contains(b.Status().Node.Waiting, "the join token is void") })
-		if s := b.Status(); !strings.Contains(s.Node.Next, "tocsin raft token create") {
-			h.Errorf("advice = %q, want it to mention `tocsin raft token create`", s.Node.Next)
-		}
-		if t, _ := findToken(old.ID); len(t.Used) != 0 {
-			h.Errorf("a refused token counts as used: %+v", t)
-		}
-		b.stop()
-		b = h.start(2, withToken(fresh), withPeers(1))
-		<-b.Ready()
-		stopAll(b, a)
-	})
+				tokenless := h.start(4, withPeers(1))
+				h.assertRefused(tokenless, a, tokenRequired)
+				b, c := h.start(2, withToken(initial), withPeers(1)), h.start(3, withToken(created), withPeers(1))
+				defer stopAll(a, b, c, tokenless)
+				h.awaitOneCluster(10*time.Second, a, b, c)
+			})
+		})
+	}
 }
 
 func TestJoinAt(t *testing.T) {
@@ -138,12 +132,10 @@ func TestJoinAt(t *testing.T) {
 		a := h.start(1, withToken(offlineToken()))
 		<-a.Ready()
 		a.putSilence("before")
-		waiting := h.start(2, withTLS, withPeers(77)) // its peer is down
-		other := h.start(3, withTLS)
+		waiting := h.start(2, withPeers(77)) // its peer is down
+		other := h.start(3)
 		<-other.Ready()
 		time.Sleep(5 * time.Second)
-		ctx, cancel := joinContext()
-		defer cancel()
 		token := a.createJoinToken(time.Hour, 1)
 		foreignToken := other.createJoinToken(time.Hour, 1)
 		for name, c := range map[string]struct {
@@ -153,24 +145,25 @@ func TestJoinAt(t *testing.T) {
 			want     error
 			wantText string
 		}{
-			"without a token":           {waiting, a.RaftAddress(), "", consensus.ErrRefused, "the cluster is closed"},
-			"another cluster's token":   {waiting, a.RaftAddress(), foreignToken.Text(), consensus.ErrRefused, "the join token is wrong"},
-			"at its own address":        {waiting, waiting.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
-			"at an unused address":      {waiting, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
-			"member of another cluster": {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data directory"},
+			"without a token":             {waiting, a.RaftAddress(), "", consensus.ErrRefused, "the cluster requires a join token; " + tokenCommands(1)},
+			"another cluster's token":     {waiting, a.RaftAddress(), foreignToken.Text(), consensus.ErrRefused, "the join token is wrong"},
+			"at its own address":          {waiting, waiting.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
+			"at an unused address":        {waiting, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
+			"at a node without a cluster": {other, waiting.RaftAddress(), token.Text(), model.ErrInvalid, "not a member of a cluster"},
+			"alone, without a token":      {other, a.RaftAddress(), "", consensus.ErrRefused, "this node is unchanged; " + tokenCommands(1)},
 		} {
-			if result, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.wantText) {
-				h.Errorf("%s: JoinAt() = %q, %v; want %v containing %q", name, result, err, c.want, c.wantText)
+			if result, err := c.node.joinAt(c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.wantText) {
+				h.Errorf("%s: JoinAt() = %+v, %v; want %v containing %q", name, result, err, c.want, c.wantText)
 			}
 		}
-		result, err := waiting.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
-		if err != nil || !strings.Contains(result, "is a member of cluster "+string(a.Status().Cluster.ID)+" now") {
-			h.Fatalf("JoinAt() = %q, %v; want success", result, err)
+		result, err := waiting.joinAt(a.RaftAddress(), token.Text())
+		if err != nil || !strings.Contains(result.Message, "is a member of cluster "+string(a.Status().Cluster.ID)+" now") {
+			h.Fatalf("JoinAt() = %+v, %v; want success", result, err)
 		}
 		// A script repeats the command at once, when the token is used up.
-		result, err = waiting.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
-		if err != nil || !strings.Contains(result, "nothing to do") {
-			h.Errorf("second JoinAt() = %q, %v; want nothing to do", result, err)
+		result, err = waiting.joinAt(a.RaftAddress(), token.Text())
+		if err != nil || !strings.Contains(result.Message, "nothing to do") {
+			h.Errorf("second JoinAt() = %+v, %v; want nothing to do", result, err)
 		}
 		<-waiting.Ready()
 		h.waitFor(5*time.Second, "the node is a voter", func() bool { return isVoter(a, waiting.ID()) })
@@ -182,36 +175,30 @@ func TestJoinAt(t *testing.T) {
 
 func TestJoinRequirement(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
-		ctx, cancel := joinContext()
-		defer cancel()
-		if changed, err := nodes[0].CA.Require(ctx, operator, model.RequireToken); !changed || err != nil {
+		nodes := h.startThreeNodes()
+		ctx := h.Context()
+		if changed, err := nodes[0].Enrollment.Require(ctx, operator, model.RequireToken); !changed || err != nil {
 			h.Fatalf("Require(token) = %v, %v; want true, nil", changed, err)
 		}
-		h.waitFor(5*time.Second, "another node requires a token", func() bool { return nodes[1].CA.JoinPolicy().Require == model.RequireToken })
-		if changed, err := nodes[1].CA.Require(ctx, operator, model.RequireToken); changed || err != nil {
+		h.waitFor(5*time.Second, "another node requires a token", func() bool { return nodes[1].Enrollment.JoinPolicy().Require == model.RequireToken })
+		if changed, err := nodes[1].Enrollment.Require(ctx, operator, model.RequireToken); changed || err != nil {
 			h.Errorf("second Require(token) = %v, %v; want false, nil", changed, err)
 		}
-		if _, err := nodes[1].CA.Require(ctx, operator, "nonsense"); !errors.Is(err, enroll.ErrRequirement) {
+		if _, err := nodes[1].Enrollment.Require(ctx, operator, "nonsense"); !errors.Is(err, enroll.ErrRequirement) {
 			h.Errorf("Require(nonsense) = %v, want ErrRequirement", err)
 		}
-		newcomer := h.start(4, withTLS, withPeers(1, 2, 3))
+		newcomer := h.start(4, withPeers(1, 2, 3))
 		h.waitFor(10*time.Second, "the refusal is reported", func() bool {
-			return strings.Contains(newcomer.Status().Node.Waiting, "the cluster is closed")
+			return strings.Contains(newcomer.Status().Node.Waiting, "the cluster requires a join token")
 		})
 		token := nodes[2].createJoinToken(time.Hour, 1)
-		if _, err := newcomer.Members.JoinAt(ctx, nodes[0].RaftAddress(), token.Text()); err != nil {
+		if _, err := newcomer.joinAt(nodes[0].RaftAddress(), token.Text()); err != nil {
 			h.Fatal(err)
 		}
 		<-newcomer.Ready()
 		newcomer.putSilence("in")
 		nodes = append(nodes, newcomer)
 		h.waitFor(5*time.Second, "the node is a voter", func() bool { return isVoter(nodes[0], newcomer.ID()) })
-		if changed, err := nodes[0].CA.Require(ctx, operator, model.RequireNothing); !changed || err != nil {
-			h.Fatalf("Require(nothing) = %v, %v; want true, nil", changed, err)
-		}
-		tokenless := h.start(5, withTLS, withPeers(1))
-		<-tokenless.Ready()
-		stopAll(append(nodes, tokenless)...)
+		stopAll(nodes...)
 	})
 }

@@ -22,7 +22,7 @@ func (n *node) leave(force bool) (string, error) {
 // and the last node cannot leave.
 func TestLeave(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		all := nodes
 		for remaining := 2; remaining > 0; remaining-- {
 			leader := leaderOf(nodes...)
@@ -32,8 +32,8 @@ func TestLeave(t *testing.T) {
 			}
 			nodes = except(nodes, leader)
 			nodes[0].putSilence("with " + string(leader.ID()) + " gone")
-			if q := nodes[0].Peers.Quorum(); q.Voters != remaining || !q.Held {
-				h.Errorf("quorum %+v, want %d voters", q, remaining)
+			if voters, held := nodes[0].Raft.Voters(), nodes[0].Peers.Quorum().Held; len(voters) != remaining || !held {
+				h.Errorf("voters %v, quorum held: %v; want a quorum of %d voters", voters, held, remaining)
 			}
 			h.waitFor(10*time.Second, "the node knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
 			if _, err := leader.leave(false); !errors.Is(err, members.ErrNotMember) {
@@ -51,7 +51,7 @@ func TestLeave(t *testing.T) {
 // the node that wanted to leave continues as before.
 func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		dead, n := except(nodes, leader)[0], except(nodes, leader)[1]
 		dead.kill()
@@ -75,7 +75,7 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 // A notification in flight is settled before the node is removed, so no other node sends it again.
 func TestLeaveWaitsForNotifications(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		n := except(nodes, leaderOf(nodes...))[0]
 		if g, err := n.claim(key("a"), token(1)); err != nil || g.Denied != model.Granted {
 			h.Fatalf("claim() = %+v, %v; want it granted", g, err)

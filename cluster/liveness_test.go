@@ -47,7 +47,7 @@ func (h *harness) assertAllReachable(d time.Duration, nodes ...*node) {
 // for as long as their reports arrive.
 func TestWaitingNodeLearnsOfTheQuorum(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes()
+		nodes := h.startThreeNodes(withPeers(4))
 		h.net.Split([]string{ip(4)}, []string{ip(leaderOf(nodes...).num)})
 		d := h.start(4, withPeers(1, 2, 3))
 		h.waitFor(10*time.Second, "the node learns of a quorum", func() bool { return d.Peers.Quorum().Elsewhere })
@@ -148,7 +148,7 @@ func TestWithoutUDP(t *testing.T) {
 				h.net.Block(ip(i), ip(j), clustertest.UDP)
 			}
 		}
-		nodes := h.startThreeNodes()
+		nodes := h.startThreeNodes(withPeers(4))
 		h.assertAllReachable(time.Minute, nodes...)
 		h.checkRanks(nodes...)
 		nodes[1].Peers.SetDraining(true)

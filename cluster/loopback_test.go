@@ -16,8 +16,7 @@ import (
 	"tocsin/store"
 )
 
-// startOnLoopback starts three nodes over real TCP and UDP, with synced files. The second has a single
-// port; the others have a separate Raft port.
+// startOnLoopback starts three nodes over real TCP and UDP, with synced files.
 func startOnLoopback(tb testing.TB) []*cluster.Node {
 	tb.Helper()
 	var nodes []*cluster.Node
@@ -38,9 +37,6 @@ func startOnLoopback(tb testing.TB) []*cluster.Node {
 		opts := cluster.Options{DataDir: dir, GossipBind: "127.0.0.1:0", Machine: machine, Local: local}
 		if i > 0 {
 			opts.Peers = []string{nodes[0].Peers.GossipAddress()}
-		}
-		if i != 1 {
-			opts.RaftBind = "127.0.0.1:0"
 		}
 		n, err := cluster.Open(opts)
 		if err != nil {
@@ -95,8 +91,8 @@ func TestThreeNodesOverLoopback(t *testing.T) {
 		if err := claimAndSettle(ctx, n, key(fmt.Sprint(i))); err != nil {
 			t.Errorf("node %d: %v", i+1, err)
 		}
-		if isSinglePort := n.RaftAddress() == n.Peers.GossipAddress(); isSinglePort != (i == 1) {
-			t.Errorf("node %d: Raft at %s, gossip at %s; want the same address on node 2 only", i+1, n.RaftAddress(), n.Peers.GossipAddress())
+		if n.RaftAddress() != n.Peers.GossipAddress() {
+			t.Errorf("node %d: Raft at %s, gossip at %s; want the same address", i+1, n.RaftAddress(), n.Peers.GossipAddress())
 		}
 	}
 }

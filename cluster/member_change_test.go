@@ -71,11 +71,17 @@ func TestLostJoinIsRepeated(t *testing.T) {
 		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
-		h.net.Split([]string{ip(leader.num), ip(4)}, []string{ip(rest[0].num), ip(rest[1].num)})
+		h.copyKey(leader.num, 4) // a leader without a quorum admits no node
+		restIPs := []string{ip(rest[0].num), ip(rest[1].num)}
+		h.net.Split([]string{ip(leader.num)}, restIPs)
 		d := h.start(4, withPeers(leader.num))
 		defer stopAll(append(nodes, d)...)
 		h.waitFor(5*time.Second, "the new node has the entry that adds it", d.Raft.IsMember)
+		h.net.Split([]string{ip(4)}, restIPs)
 		h.waitFor(10*time.Second, "another leader", func() bool { return rest[0].Raft.IsLeader() || rest[1].Raft.IsLeader() })
+		if cfg, _ := leaderOf(rest...).Raft.Configuration(); cfg.Has(d.ID()) {
+			h.Error("the next leader has the entry that adds the node, want it lost")
+		}
 		h.net.Heal()
 		h.waitFor(10*time.Second, "the node is a voter", func() bool { return isVoter(rest[0], d.ID()) && d.Raft.HasQuorum() })
 		d.putSilence("one")
@@ -87,7 +93,7 @@ func TestLostJoinIsRepeated(t *testing.T) {
 func TestRemovedNewMemberStaysOut(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes()
+		nodes := h.startThreeNodes(withPeers(4))
 		leader := leaderOf(nodes...)
 		h.net.Delay(ip(leader.num), ip(4), 50*time.Millisecond)
 		d := h.start(4, withPeers(leader.num))

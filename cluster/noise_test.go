@@ -36,11 +36,11 @@ func (n *noise) bytes(i int) []byte {
 
 // enrollRequest returns a well-formed enrollment request with random contents.
 func (n *noise) enrollRequest() []byte {
-	kinds := []string{"join", "form", "take", "x"}
+	kinds := []string{"join", "describe", "invite", "grant", "challenge", "x"}
 	body, err := json.Marshal(map[string]any{"body": map[string]any{
-		"kind": kinds[n.rng.IntN(len(kinds))], "node": "nX", "request": n.bytes(1), "token": "c71d2fdfb23b",
-		"founders": map[string]any{"cluster": "x", "voters": []map[string]any{{"id": "nX", "address": "y"}}},
-	}, "proof": n.bytes(1)})
+		"kind": kinds[n.rng.IntN(len(kinds))], "node": "nX", "shares": [][]byte{n.bytes(1)}, "token": "c71d2fdfb23b",
+		"proposal": map[string]any{"cluster": "x", "voters": []map[string]any{{"id": "nX", "address": "y"}}},
+	}, "proofs": [][]byte{n.bytes(1)}})
 	if err != nil {
 		panic(err)
 	}
@@ -50,7 +50,7 @@ func (n *noise) enrollRequest() []byte {
 // Random bytes on the cluster port neither disturb a member nor flood its log.
 func TestRandomInputIsHarmless(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		noise := newNoise(42)
 		for i := range 400 {
 			c, err := h.net.Host(ip(50)).Dial(context.Background(), ip(1)+":9094")
@@ -88,7 +88,7 @@ func TestRandomInputIsHarmless(t *testing.T) {
 
 // sendEnrollNoise sends noise on the enrollment protocol, which needs no certificate.
 func sendEnrollNoise(h *harness, noise *noise, times int) {
-	d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
+	d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func(string) (*tls.Config, error) {
 		return &tls.Config{InsecureSkipVerify: true}, nil
 	}}
 	for i := range times {

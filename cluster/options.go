@@ -15,7 +15,8 @@ import (
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/enroll"
 	"tocsin/cluster/gossip"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/lifecycle"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
@@ -43,27 +44,26 @@ type Options struct {
 	// GossipAdvertise is the IP:port that is advertised for gossip. By default it is detected
 	// automatically.
 	GossipAdvertise string
-	// Peers lists the host:port of the other nodes, and may include this node. Package bootstrap
+	// Peers lists the host:port of the other nodes, and may include this node. Package lifecycle
 	// describes how they form a cluster.
 	Peers []string
 	// BootstrapExpect is the number of initial members. Zero means this node and all of Peers.
 	BootstrapExpect int
-	// AutoRecover makes a stopping node announce its shutdown and wait for a pending replacement,
-	// and makes the leader replace such a node without delay. It also enables
-	// members.Manager.AwaitRecovery, admits further pods of the peers' StatefulSet, and removes those
-	// that were scaled away.
+	// AutoRecover enables the rules for pods in package lifecycle. It also makes a stopping node
+	// announce its shutdown and wait for a pending replacement, and makes the leader replace such a
+	// node without delay and remove pods that were scaled away.
 	AutoRecover bool
-	// Join is the pending join of a node that has left its own cluster; see
-	// members.Manager.PrepareJoin. Such a node never bootstraps a cluster by itself.
+	// Kubernetes is set if the node runs in a pod, which AutoRecover implies. See package enroll.
+	Kubernetes bool
+	// Join is the pending move of a node that has left its own cluster.
 	Join datadir.Join
+	// Restart is called for a lifecycle.Move or Fork, and must not block. The application must then
+	// close the node, and call recovery.DataDir.Fork or datadir.FinishReplace before it opens it again.
+	Restart func(lifecycle.Step)
+	// CheckRestart returns the reason why Restart must not be called now, or nil. It may wait until
+	// the application has started. If Restart is nil, the node never moves or forks.
+	CheckRestart func(context.Context) error
 
-	// RaftBind is an optional second host:port to listen on. If it is set, other nodes use it for
-	// all traffic except gossip. GossipBind still accepts that traffic, because some nodes know
-	// only the gossip address.
-	RaftBind string
-	// RaftAdvertise is the host:port that is advertised for all traffic except gossip. It defaults
-	// to the gossip address or, if RaftBind is set, to the gossip host with the port of RaftBind.
-	RaftAdvertise string
 	// APIAddress is the advertised host:port or URL of the HTTP API.
 	APIAddress string
 
@@ -140,6 +140,12 @@ func (o *Options) setDefaults() error {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	if o.CheckRestart == nil {
+		o.CheckRestart = func(context.Context) error { return nil }
+	}
+	if o.Restart == nil {
+		o.CheckRestart = func(context.Context) error { return errors.New("it cannot restart") }
+	}
 	o.Retention = cmp.Or(o.Retention, 120*time.Hour)
 	return o.Timing.SetDefaults()
 }
@@ -148,18 +154,9 @@ func (o *Options) setDefaults() error {
 // based on their addresses alone.
 type Security struct {
 	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
-	JoinToken *pki.Token
-	// ExternalCerts holds operator-supplied certificates. They are used instead of certificates
-	// from the cluster's CA.
-	ExternalCerts *pki.ExternalCerts
-	// TLSInTests enables TLS over Options.Transports, which are otherwise unencrypted.
-	TLSInTests bool
-	// Proofs returns the secrets in the active configuration and in the configuration file; see
-	// enroll.Options.Proofs.
-	Proofs func() (active, file *enroll.Proof)
-}
-
-// wantsTLS reports whether the nodes use TLS.
-func (o *Options) wantsTLS() bool {
-	return o.Transports.Stream == nil || o.Security.TLSInTests
+	JoinToken *nodeauth.Token
+	// ExternalCerts holds the operator's own certificates, which TLS then uses instead of the cluster key.
+	ExternalCerts *nodeauth.ExternalCerts
+	// Secrets is enroll.Options.Secrets.
+	Secrets func() (enroll.Secrets, bool)
 }

@@ -35,13 +35,13 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 		wg      sync.WaitGroup
 	)
 	for _, p := range n.Peers.ListPeers() {
-		if p.Self || !p.IsMember() && !p.Alive || n.Peers.IsOtherIncarnation(p.ID) {
-			continue // a node of another incarnation would refuse; Status reports it
+		if p.Self || !p.IsMember() && !p.Alive {
+			continue
 		}
 		wg.Go(func() {
-			result := Examination{ID: p.ID, Name: p.Name, Removed: !p.IsMember() && n.CA.IsRemoved(p.ID), Err: errNoAddress}
+			result := Examination{ID: p.ID, Name: p.Name, Removed: !p.IsMember() && n.Enrollment.IsRemoved(p.ID), Err: errNoAddress}
 			if p.Raft != "" {
-				result.Body, result.Err = n.client.Call(ctx, p.Raft, transport.KindExamine, body)
+				result.Body, result.Err = n.client.Call(ctx, p.Raft, transport.RouteExamine, body)
 			}
 			mu.Lock()
 			defer mu.Unlock()

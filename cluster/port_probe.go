@@ -11,10 +11,10 @@ import (
 )
 
 // ProbeResult holds the results of probing another node's ports. A nil error means that the port is
-// reachable. GossipTCP is probed only if the gossip address differs from the Raft address.
+// reachable.
 type ProbeResult struct {
-	Peer                          model.Peer
-	RaftTCP, GossipTCP, GossipUDP error
+	Peer     model.Peer
+	TCP, UDP error
 }
 
 // probeTimeout limits ProbePeers. ProbePeers sends up to probePings UDP pings to each node, and a
@@ -33,23 +33,20 @@ func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 	defer cancel()
 	var results []ProbeResult
 	for _, p := range n.Peers.ListPeers() {
-		if !p.Self && (p.IsMember() || p.Alive) && !n.Peers.IsOtherIncarnation(p.ID) {
+		if !p.Self && (p.IsMember() || p.Alive) {
 			results = append(results, ProbeResult{Peer: p})
 		}
 	}
 	var wg sync.WaitGroup
 	for i := range results {
 		r := &results[i]
-		wg.Go(func() { r.RaftTCP = n.probeTCP(ctx, r.Peer.Raft) })
+		wg.Go(func() { r.TCP = n.probeTCP(ctx, r.Peer.Raft) })
 		if n.Peers.Gossip() == nil {
 			continue
 		}
-		if r.Peer.Gossip != r.Peer.Raft {
-			wg.Go(func() { r.GossipTCP = n.probeTCP(ctx, r.Peer.Gossip) })
-		}
 		wg.Go(func() {
 			if !n.Peers.Gossip().Ping(r.Peer.ID, probePings) {
-				r.GossipUDP = errNoPong
+				r.UDP = errNoPong
 			}
 		})
 	}

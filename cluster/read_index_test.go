@@ -17,7 +17,7 @@ func TestCatchUpWithADeposedLeader(t *testing.T) {
 		oldLeader := h.start(1, withPeers(1, 2, 3), withExpect(3), longLease)
 		rest := []*node{h.start(2, withPeers(1, 2, 3), withExpect(3)), h.start(3, withPeers(1, 2, 3), withExpect(3))}
 		time.Sleep(20 * time.Second)
-		nonVoter := h.start(4, withPeers(1, 2, 3))
+		nonVoter := h.start(4, withPeers(1, 2, 3), withToken(oldLeader.createJoinToken(time.Hour, 1)))
 		nonVoter.Peers.SetDraining(true) // keeps it from being promoted
 		defer stopAll(oldLeader, rest[0], rest[1], nonVoter)
 		h.waitFor(time.Minute, "the fourth node joins", nonVoter.isReady)

@@ -16,7 +16,7 @@ const readyTimeout = 5 * time.Second
 // awaitReady closes n.ready under the conditions documented at Ready.
 func (n *Node) awaitReady(ctx context.Context) {
 	deadline := time.Time{}
-	for !n.Peers.IsLeftBehind() {
+	for {
 		n.Members.SaveClusterID()
 		if n.Raft.IsMember() {
 			n.Members.MarkMember()
@@ -56,8 +56,7 @@ func (n *Node) LacksState() bool {
 	if _, ok := n.opts.Machine.View().Node(n.self); ok {
 		return false
 	}
-	admitted := n.Raft.IsMember() || !n.CA.IsDisabled() && !n.CA.HasNoCertificate()
-	return admitted && !n.Peers.IsLeftBehind() && !n.CA.IsRemoved(n.self)
+	return (n.Raft.IsMember() || n.Enrollment.KeyCluster() != "") && !n.Enrollment.IsRemoved(n.self)
 }
 
 // recordInterval is how often a node checks its record in the replicated state.

@@ -5,18 +5,39 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"tocsin/cluster"
+	"tocsin/cluster/lifecycle"
 	"tocsin/cluster/recovery"
+	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/store"
 )
 
 func (h *harness) dataDir(i int) recovery.DataDir { return recovery.DataDir{Path: h.dir(i)} }
+
+// recover does what `tocsin raft recover --lead` does on a stopped node.
+func (h *harness) recover(i int) recovery.Result {
+	h.Helper()
+	result, err := h.dataDir(i).Fork(model.ForkRecovered)
+	h.noError(err)
+	return result
+}
+
+// restore restores a backup to the empty data directory of a machine.
+func (h *harness) restore(i int, backup []byte) {
+	h.Helper()
+	_, err := h.dataDir(i).Bootstrap(bytes.NewReader(backup), permitAll)
+	h.noError(err)
+}
+
+func permitAll(*fsm.View, []recovery.Member) error { return nil }
 
 func (n *node) snapshot() []byte {
 	n.h.Helper()
@@ -46,7 +67,7 @@ func (n *node) recordNotification(k model.DeliveryKey, t model.Token) {
 	}
 }
 
-// Three empty machines continue from a backup under the same cluster ID, and earlier notifications
+// Three empty machines continue from a backup as a new cluster, and earlier notifications
 // are marked uncertain.
 func TestBootstrapFromBackup(t *testing.T) {
 	inBubble(t, func(h *harness) {
@@ -57,15 +78,15 @@ func TestBootstrapFromBackup(t *testing.T) {
 			h.Fatal(err)
 		}
 		h.assertSameState(nodes...)
-		id, backup, view := nodes[0].Status().Cluster.ID, nodes[0].snapshot(), nodes[0].machine.View()
+		id, backup := nodes[0].clusterID(), nodes[0].snapshot()
 		nodes[0].putSilence("after the backup")
 		stopAll(nodes...)
 
-		if _, err := h.dataDir(1).Bootstrap(bytes.NewReader(backup)); !errors.Is(err, recovery.ErrDirInUse) {
+		if _, err := h.dataDir(1).Bootstrap(bytes.NewReader(backup), permitAll); !errors.Is(err, recovery.ErrDirInUse) {
 			h.Errorf("Bootstrap() in a used directory = %v, want ErrDirInUse", err)
 		}
 		for _, bad := range [][]byte{backup[:len(backup)/2], append(bytes.Clone(backup[:len(backup)-1]), 'x'), nil} {
-			if _, err := h.dataDir(4).Bootstrap(bytes.NewReader(bad)); err == nil {
+			if _, err := h.dataDir(4).Bootstrap(bytes.NewReader(bad), permitAll); err == nil {
 				h.Error("a damaged backup was accepted")
 			}
 			if left, _ := os.ReadDir(h.dir(4)); len(left) > 0 {
@@ -74,14 +95,14 @@ func TestBootstrapFromBackup(t *testing.T) {
 		}
 		dir := h.dataDir(4)
 		dir.Actor = model.Actor{Name: "unix:7"}
-		result, err := dir.Bootstrap(bytes.NewReader(backup))
+		result, err := dir.Bootstrap(bytes.NewReader(backup), permitAll)
 		if err != nil {
 			h.Fatal(err)
 		}
-		if result.Cluster != id || result.Index != view.Index() || result.StateHash != view.StateHash() || result.Doubted != 2 || result.Nodes != 3 {
-			h.Errorf("Bootstrap() = %+v, want the backup's cluster and state, 2 uncertain entries and 3 dropped nodes", result)
+		if result.Previous != id || result.Cluster == id || result.Doubted != 2 || result.Dropped != 3 {
+			h.Errorf("Bootstrap() = %+v, want a new cluster that began from the backup's, 2 uncertain entries and 3 dropped nodes", result)
 		}
-		a := h.start(4)
+		a := h.start(4, withPeers(4, 5, 6))
 		<-a.Ready()
 		b, c := h.start(5, withPeers(4)), h.start(6, withPeers(4))
 		<-b.Ready()
@@ -90,11 +111,14 @@ func TestBootstrapFromBackup(t *testing.T) {
 		c.putSilence("new")
 		h.assertSameState(a, b, c)
 		for _, n := range []*node{a, b, c} {
-			if entries, err := n.machine.Audit(model.AuditQuery{Action: "cluster.found"}); err != nil || len(entries) != 1 || entries[0].Who.Name != "unix:7" || entries[0].Node != result.Node {
+			if entries, err := n.machine.Audit(model.AuditQuery{Action: "cluster.fork"}); err != nil || len(entries) != 1 || entries[0].Who.Name != "unix:7" || entries[0].Node != result.Node {
 				h.Errorf("node %d: Audit() = %+v, %v; want one entry by unix:7 on the first node", n.num, entries, err)
 			}
-			if n.Status().Cluster.ID != id || !n.hasSilence("kept") || n.hasSilence("after the backup") || !n.hasSilence("new") {
-				h.Errorf("node %d is in cluster %s, want cluster %s with the silences of the backup and the new one only", n.num, n.Status().Cluster.ID, id)
+			if o := n.Status().Cluster.Origin; o == nil || o.Cluster != id || o.Reason != model.ForkBackup {
+				h.Errorf("node %d: origin = %+v, want a backup of cluster %s", n.num, o, id)
+			}
+			if n.clusterID() != result.Cluster || !n.hasSilence("kept") || n.hasSilence("after the backup") || !n.hasSilence("new") {
+				h.Errorf("node %d is in cluster %s, want cluster %s with the silences of the backup and the new one only", n.num, n.clusterID(), result.Cluster)
 			}
 			for _, name := range []string{"told", "claimed"} {
 				e, ok := n.Ledger.Entry(key(name))
@@ -114,8 +138,7 @@ func TestBootstrapFromBackup(t *testing.T) {
 	})
 }
 
-// Two of three machines are lost. The survivor continues alone with all its data, under the same
-// cluster ID. The recovery is idempotent. If a lost node returns after all, it joins as a new node.
+// Two of three machines are lost. The survivor continues alone with all its data, as a new cluster.
 func TestRecoverFromALostQuorum(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes()
@@ -146,106 +169,86 @@ func TestRecoverFromALostQuorum(t *testing.T) {
 		}
 		dir := h.dataDir(1)
 		dir.Actor = model.Actor{Name: "unix:7"}
-		result, err := dir.MakeOnlyVoter()
-		if err != nil || result.NothingToDo || result.Doubted != 1 {
-			h.Fatalf("MakeOnlyVoter() = %+v, %v; want one uncertain entry", result, err)
+		result, err := dir.Fork(model.ForkRecovered)
+		if err != nil || result.Previous != id || result.Cluster == id || result.Node == self || result.Doubted != 1 || result.Dropped != 3 {
+			h.Fatalf("Fork() = %+v, %v; want new IDs, one uncertain entry and three dropped members", result, err)
 		}
-		if _, err := os.Stat(filepath.Join(result.Backup, "raft", "raft.db")); err != nil {
-			h.Errorf("the backup lacks the Raft log: %v", err)
-		}
-		if repeated, err := h.dataDir(1).MakeOnlyVoter(); err != nil || !repeated.NothingToDo {
-			h.Errorf("second MakeOnlyVoter() = %+v, %v; want nothing to do", repeated, err)
+		if kept, err := (recovery.DataDir{Path: result.KeptIn}).Inspect(); err != nil || kept.Node != self || kept.LastIndex != s.LastIndex {
+			h.Errorf("Inspect() of the previous files = %+v, %v; want %+v", kept, err, s)
 		}
 		h.net.Heal()
 		a := h.start(1)
+		defer a.stop()
 		<-a.Ready()
-		if a.ID() != self || a.Status().Cluster.ID != id || !a.hasSilence("kept") || !a.hasSilence("while one is away") {
-			h.Errorf("restarted as node %s of cluster %s, want the same IDs and both silences", a.ID(), a.Status().Cluster.ID)
+		if a.ID() != result.Node || a.clusterID() != result.Cluster || !a.hasSilence("kept") || !a.hasSilence("while one is away") {
+			h.Errorf("restarted as node %s of cluster %s, want the new IDs and both silences", a.ID(), a.clusterID())
+		}
+		if o := a.Status().Cluster.Origin; o == nil || o.Cluster != id || o.Reason != model.ForkRecovered || o.By != "am1" {
+			h.Errorf("origin = %+v, want a recovery of cluster %s by am1", o, id)
 		}
 		if e, ok := a.Ledger.Entry(key("told")); !ok || len(e.Must) > 0 || len(e.Maybe) != 2 {
 			h.Errorf("ledger entry = %+v, want both alerts in Maybe", e)
 		}
 		a.putSilence("alone")
-		entries, err := a.machine.Audit(model.AuditQuery{Action: "cluster.recover"})
-		if err != nil || len(entries) != 1 || entries[0].Who.Name != "unix:7" || entries[0].Target != string(self) || entries[0].Outcome != "ok" ||
-			!strings.Contains(entries[0].Detail, string(older.Node)) || strings.Contains(entries[0].Detail, string(self)) {
-			h.Errorf("Audit() = %+v, %v; want one entry by unix:7 that lists the nodes left behind", entries, err)
+		entries, err := a.machine.Audit(model.AuditQuery{Action: "cluster.fork"})
+		if err != nil || len(entries) != 1 || entries[0].Who.Name != "unix:7" || entries[0].Target != string(a.ID()) || entries[0].Outcome != "ok" ||
+			!strings.Contains(entries[0].Detail, string(older.Node)) {
+			h.Errorf("Audit() = %+v, %v; want one entry by unix:7 that lists the dropped members", entries, err)
 		}
-
-		rejoined, err := h.dataDir(3).Rejoin()
-		if err != nil || rejoined.NothingToDo || rejoined.NewID == rejoined.Node {
-			h.Fatalf("Rejoin() = %+v, %v; want a new ID", rejoined, err)
-		}
-		if repeated, err := h.dataDir(3).Rejoin(); err != nil || !repeated.NothingToDo || repeated.NewID != rejoined.NewID {
-			h.Errorf("second Rejoin() = %+v, %v; want nothing to do", repeated, err)
-		}
-		c := h.start(3, withPeers(1))
-		<-c.Ready()
-		h.waitFor(20*time.Second, "two voters", func() bool { return a.Peers.Quorum().Voters == 2 })
-		if c.ID() != rejoined.NewID || !c.hasSilence("alone") {
-			h.Errorf("the node rejoined as %s, want %s with the survivor's silence", c.ID(), rejoined.NewID)
-		}
-		h.assertSameState(a, c)
-		stopAll(c, a)
 	})
 }
 
-// After a recovery, nodes whose configuration has no secrets can join as they could after the first
-// bootstrap, no matter how old the cluster is.
-func TestJoinAfterRecovery(t *testing.T) {
-	startOpenCluster := func(h *harness) []*node {
-		a := h.start(1, withTLS)
-		<-a.Ready()
-		b, c := h.start(2, withTLS, withPeers(1)), h.start(3, withTLS, withPeers(1, 2))
-		h.waitFor(10*time.Second, "three voters", func() bool { return b.isReady() && c.isReady() && a.Peers.Quorum().Voters == 3 })
-		h.assertSameState(a, b, c)
-		return []*node{a, b, c}
-	}
-	t.Run("from a backup", func(t *testing.T) {
-		inBubble(t, func(h *harness) {
-			nodes := startOpenCluster(h)
-			backup := nodes[0].snapshot()
-			stopAll(nodes...)
-			time.Sleep(2 * time.Hour)
-			if _, err := h.dataDir(4).Bootstrap(bytes.NewReader(backup)); err != nil {
-				h.Fatal(err)
-			}
-			a := h.start(4, withTLS)
-			<-a.Ready()
-			b, c := h.start(5, withTLS, withPeers(4)), h.start(6, withTLS, withPeers(4, 5))
-			h.waitFor(10*time.Second, "the other nodes join", func() bool { return b.isReady() && c.isReady() })
-			if err := a.remove(c.ID()); err != nil {
-				h.Fatal(err)
-			}
-			if p := a.CA.JoinPolicy(); !p.OpenUntil.IsZero() || len(p.Unproven) != 1 {
-				h.Errorf("after the third node has left: policy = %+v, want no open period and only %s unproven", p, b.ID())
-			}
-			stopAll(a, b, c)
+// The survivor has sent a notification without a quorum. Its overlay reaches the ledger of the new
+// cluster, although the node has a new ID there.
+func TestOverlayIsMergedAfterARecovery(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
+		k := key("x")
+		nodes[0].recordNotification(k, token(1))
+		stopAll(nodes[1:]...)
+		h.waitFor(10*time.Second, "no quorum", func() bool { return !nodes[0].Peers.Quorum().Held })
+		h.noError(nodes[0].Offline.Keep(nodes[0].overlay(k, 1, 7)))
+		nodes[0].stop()
+		h.recover(1)
+		n := h.start(1)
+		defer n.stop()
+		h.waitFor(time.Minute, "the ledger has the overlay", func() bool {
+			e, _ := n.Ledger.Entry(k)
+			return slices.ContainsFunc(e.Merged, func(m model.OverlayMark) bool { return m.Origin == nodes[0].ID() })
 		})
+		if e, _ := n.Ledger.Entry(k); len(e.Must) > 0 || !e.Maybe.Equal(model.NewAlertSet(1, 2, 7)) {
+			h.Errorf("must %v, maybe %v; want all in doubt", e.Must, e.Maybe)
+		}
 	})
-	t.Run("from a survivor", func(t *testing.T) {
-		inBubble(t, func(h *harness) {
-			for _, n := range startOpenCluster(h) {
-				n.kill()
-			}
-			h.net.Heal()
-			time.Sleep(2 * time.Hour)
-			if _, err := h.dataDir(1).MakeOnlyVoter(); err != nil {
-				h.Fatal(err)
-			}
-			a := h.start(1, withTLS)
-			<-a.Ready()
-			for _, i := range []int{2, 3} {
-				if _, err := h.dataDir(i).Rejoin(); err != nil {
-					h.Fatal(err)
-				}
-			}
-			b, c := h.start(2, withTLS, withPeers(1)), h.start(3, withTLS, withPeers(1))
-			h.waitFor(10*time.Second, "the other nodes join", func() bool { return b.isReady() && c.isReady() })
-			if p := a.CA.JoinPolicy(); len(p.Unproven) > 0 {
-				h.Errorf("unproven nodes = %+v, want none", p.Unproven)
-			}
-			stopAll(a, b, c)
-		})
+}
+
+// Two of three pods return with empty disks. The third recovers the cluster, and they join it (I26).
+func TestAutomaticRecovery(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		pod := func(o *cluster.Options) { o.AutoRecover, o.Peers = true, []string{"am1:9094", "am2:9094", "am3:9094"} }
+		for i := 1; i <= 3; i++ {
+			h.net.Name(fmt.Sprint("am", i), ip(i))
+		}
+		nodes := h.startThreeNodes(pod, withSecrets("a"))
+		nodes[0].putSilence("kept")
+		h.assertSameState(nodes...)
+		id := nodes[0].clusterID()
+		nodes[1].crash()
+		nodes[2].crash()
+		// Silent pods prove nothing, because a partition looks the same.
+		time.Sleep(2 * lifecycle.GiveUpDelay)
+		if s := nodes[0].Status().Node; len(nodes[0].restarts) > 0 || !strings.Contains(s.Blocked, "does not respond, and no node has replaced it") {
+			h.Errorf("step = %s, blocked by %q; want the node to wait for the missing pods", s.Step, s.Blocked)
+		}
+		for _, n := range nodes[1:] {
+			h.wipe(n.num)
+			nodes[n.num-1] = h.start(n.num, n.options...)
+		}
+		nodes[0] = nodes[0].awaitRestart(30*time.Second, lifecycle.Fork)
+		defer stopAll(nodes...)
+		h.awaitOneCluster(30*time.Second, nodes...)
+		if o := nodes[2].Status().Cluster.Origin; o == nil || o.Cluster != id || !nodes[2].hasSilence("kept") {
+			h.Errorf("origin = %+v, want a cluster that began from %s and has its silence", o, id)
+		}
 	})
 }

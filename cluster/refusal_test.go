@@ -2,55 +2,40 @@ package cluster_test
 
 import (
 	"context"
-	"crypto/ecdsa"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
-// authorityOf returns the CA of a node's cluster, including its key.
-func authorityOf(t *testing.T, n *node) *pki.CA {
-	t.Helper()
-	h, ok := n.machine.View().Record(model.RecordPKI, "authorities")
-	if !ok {
-		t.Fatal("the state has no CA")
-	}
-	a, err := pki.ParseCARing(h.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, signer, err := a.Open()
-	if err != nil || signer == nil {
-		t.Fatalf("open the CA: %v", err)
-	}
-	return signer
+// certificates returns what n presents to the members.
+func (n *node) certificates() []tls.Certificate {
+	n.h.Helper()
+	return n.h.certificatesFor(n.h.readFile(n.num, datadir.CredentialsFile))
 }
 
-func certificateOf(t *testing.T, a *pki.CA, id model.NodeID, at time.Time) tls.Certificate {
-	t.Helper()
-	key, err := pki.NewKey()
-	if err != nil {
-		t.Fatal(err)
+// certificatesFor returns what a node with the given credentials file presents. nil stands for a node
+// that has not enrolled.
+func (h *harness) certificatesFor(credentials []byte) []tls.Certificate {
+	h.Helper()
+	trust, err := nodeauth.NewTrust(nodeauth.Options{})
+	h.noError(err)
+	if credentials != nil {
+		h.noError(trust.Load(credentials))
 	}
-	c, err := a.Sign(pki.Request{Node: id, Key: &key.PublicKey}, at)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return keyPairOf(c, key)
-}
-
-func keyPairOf(c *x509.Certificate, key *ecdsa.PrivateKey) tls.Certificate {
-	return tls.Certificate{Certificate: [][]byte{c.Raw}, PrivateKey: key}
+	cfg, err := trust.ClientConfig(false)
+	h.noError(err)
+	return cfg.Certificates
 }
 
 // helloResponse is a node's response to a hello.
@@ -72,7 +57,7 @@ func (h *harness) tryHello(fromMachine, toMachine int, protocol string, presente
 // ID claimedID.
 func (h *harness) dialHello(fromMachine, toMachine int, protocol string, presented []tls.Certificate, claimedID model.NodeID) (net.Conn, helloResponse) {
 	h.Helper()
-	d := transport.Dialer{Dial: h.net.Host(ip(fromMachine)).Dial, TLS: func() (*tls.Config, error) {
+	d := transport.Dialer{Dial: h.net.Host(ip(fromMachine)).Dial, TLS: func(string) (*tls.Config, error) {
 		return &tls.Config{InsecureSkipVerify: true, Certificates: presented}, nil
 	}}
 	c, err := d.Connect(context.Background(), ip(toMachine)+":9094", protocol)
@@ -99,44 +84,28 @@ func (h *harness) dialHello(fromMachine, toMachine int, protocol string, present
 // Every kind of bad certificate is tried on every protocol that requires a valid certificate.
 func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a, foreign := h.start(1, withTLS), h.start(9, withTLS)
+		a, foreign := h.start(1), h.start(9)
 		<-a.Ready()
 		<-foreign.Ready()
-		h.waitFor(5*time.Second, "a good certificate is accepted", func() bool {
-			ours := certificateOf(t, authorityOf(t, a), "n7", time.Now())
-			return !h.tryHello(7, 1, transport.ProtocolRPC, []tls.Certificate{ours}, "n7").Refused
-		})
-		ours, theirs := authorityOf(t, a), authorityOf(t, foreign)
-		impostor, err := pki.NewCA(ours.Cluster(), time.Now())
-		if err != nil {
-			t.Fatal(err)
+		if got := h.tryHello(7, 1, transport.ProtocolRPC, a.certificates(), "n7"); got.Refused {
+			h.Errorf("the response to the cluster key is %+v, want no refusal", got)
 		}
-		key, _ := pki.NewKey()
-		provisional, err := pki.NewProvisional("n7", key, time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
+		impostor := nodeauth.Credentials{Cluster: a.clusterID(), Ring: nodeauth.NewRing()}
 		for i, c := range []struct {
 			name      string
 			certs     []tls.Certificate
-			claimedID model.NodeID
 			want      string
 			notLogged bool
 		}{
-			{name: "none", want: "no certificate was presented; a node gets its certificate when it joins"},
-			{name: "expired", certs: []tls.Certificate{certificateOf(t, ours, "n7", time.Now().Add(-91*24*time.Hour))}, claimedID: "n7", want: "node n7 was valid until "},
-			{name: "from another cluster", certs: []tls.Certificate{certificateOf(t, theirs, "n7", time.Now())}, claimedID: "n7", want: "belongs to cluster " + string(theirs.Cluster()) + ", this is cluster " + string(ours.Cluster())},
-			{name: "from an impostor CA", certs: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, claimedID: "n7", want: "no CA of the cluster has signed"},
-			{name: "for another node", certs: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, claimedID: "n8", want: "node n7 claims to be n8"},
-			{name: "the CA's own", certs: []tls.Certificate{keyPairOf(impostor.Certificate, key)}, claimedID: "n7", want: "does not belong to a Tocsin node"},
-			{name: "provisional", certs: []tls.Certificate{keyPairOf(provisional, key)}, claimedID: "n7", want: "not a member of a cluster yet", notLogged: true},
+			{name: "none", want: "no certificate was presented; only Tocsin nodes may use the cluster port"},
+			{name: "from another cluster", certs: foreign.certificates(), want: fmt.Sprintf("the node belongs to another cluster: %q, and this is cluster %s", foreign.clusterID(), a.clusterID())},
+			{name: "with another key", certs: h.certificatesFor(impostor.Encode()), want: "the two nodes have different cluster keys"},
+			{name: "not Tocsin's", certs: []tls.Certificate{h.newAuthority().issue(7)}, want: "the certificate does not belong to a Tocsin node"},
+			{name: "not enrolled", certs: h.certificatesFor(nil), want: "not a member of a cluster yet", notLogged: true},
 		} {
-			if c.name == "the CA's own" {
-				continue // TLS rejects it without its key
-			}
 			fromMachine := 20 + i // the log has one line per peer and minute
 			for _, protocol := range []string{transport.ProtocolRaft, transport.ProtocolRPC} {
-				got := h.tryHello(fromMachine, 1, protocol, c.certs, c.claimedID)
+				got := h.tryHello(fromMachine, 1, protocol, c.certs, "n7")
 				if !got.Refused || !strings.Contains(got.Why, c.want) {
 					h.Errorf("%s, %s: got %+v, want %q", c.name, protocol, got, c.want)
 				}
@@ -156,7 +125,7 @@ func TestBadCertificatesAreRefusedWithAReason(t *testing.T) {
 
 func TestPlainTCPGetsATLSHint(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a := h.start(1, withTLS)
+		a := h.start(1)
 		<-a.Ready()
 		for i, text := range []string{"tcs\x00\x0ctocsin-rpc/1", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "hello hello hello\n"} {
 			c, err := h.net.Host(ip(20+i)).Dial(context.Background(), ip(1)+":9094")
@@ -184,14 +153,14 @@ func TestPlainTCPGetsATLSHint(t *testing.T) {
 
 func TestRemovedNodeIsRefused(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		leader := leaderOf(nodes...)
 		removed := except(nodes, leader)[0]
 		rest := except(nodes, removed)
 		if err := leader.remove(removed.ID()); err != nil {
 			h.Fatal(err)
 		}
-		presented := []tls.Certificate{certificateOf(t, authorityOf(t, leader), removed.ID(), time.Now())}
+		presented := removed.certificates()
 		for _, n := range rest {
 			h.waitFor(5*time.Second, "the removed node is refused", func() bool {
 				got := h.tryHello(removed.num, n.num, transport.ProtocolRPC, presented, removed.ID())
@@ -202,9 +171,9 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 		h.waitFor(time.Minute, "the removed node logs the refusal", func() bool {
 			return len(linesContaining(h.log(removed.num), "Peer refused this node", "was removed")) > 0
 		})
-		// The node does not rejoin by itself, with its data directory or with a token.
+		// The node does not rejoin by itself.
 		removed.stop()
-		removed = h.start(removed.num, withTLS, withPeers(1, 2, 3))
+		removed = h.start(removed.num, withPeers(1, 2, 3))
 		time.Sleep(20 * time.Second)
 		if s := removed.Status(); s.Node.State != model.StateRemoved {
 			h.Errorf("the removed node is %s after a restart, want it still removed", s.Node.State)
@@ -213,11 +182,10 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 	})
 }
 
-// A removed node has the CA's key and can renew its certificate, so it must be remembered for
-// longer than a certificate is valid.
+// A removed node has the cluster key, which does not expire, so it must be remembered.
 func TestRemovedNodesAreNotForgotten(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		var ids []model.NodeID
 		remove := func(members []*node) []*node {
 			leader := leaderOf(members...)
@@ -231,15 +199,15 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 		rest := remove(nodes)
 		time.Sleep(5 * time.Second)
 		stopAll(nodes...)
-		time.Sleep(3 * pki.NodeLifetime)
+		time.Sleep(year)
 		for i, n := range rest {
-			rest[i] = h.start(n.num, withTLS, withPeers(1, 2, 3))
+			rest[i] = h.start(n.num, withPeers(1, 2, 3))
 		}
 		h.waitFor(20*time.Second, "the nodes are ready", func() bool { return rest[0].isReady() && rest[1].isReady() })
 		last := remove(rest)[0]
 		time.Sleep(5 * time.Second)
 		for _, id := range ids {
-			presented := []tls.Certificate{certificateOf(t, authorityOf(t, last), id, time.Now())}
+			presented := last.certificates()
 			if got := h.tryHello(9, last.num, transport.ProtocolRPC, presented, id); !got.Refused || !strings.Contains(got.Why, "was removed") {
 				h.Errorf("the response to removed node %s is %+v, want a refusal", id, got)
 			}
@@ -251,10 +219,10 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 // A removed leader cannot record its own removal, so the next leader does.
 func TestRemovedLeaderIsRefused(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		removed := leaderOf(nodes...)
 		rest := except(nodes, removed)
-		presented := []tls.Certificate{certificateOf(t, authorityOf(t, removed), removed.ID(), time.Now())}
+		presented := removed.certificates()
 		if err := rest[0].remove(removed.ID()); err != nil {
 			h.Fatal(err)
 		}
@@ -275,9 +243,9 @@ func TestRemovedLeaderIsRefused(t *testing.T) {
 // Repeated connections without a certificate do not use up the slots that members need.
 func TestUntrustedConnectionsDoNotBlockMembers(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a := h.start(1, withTLS)
+		a := h.start(1)
 		<-a.Ready()
-		d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func() (*tls.Config, error) {
+		d := transport.Dialer{Dial: h.net.Host(ip(50)).Dial, TLS: func(string) (*tls.Config, error) {
 			return &tls.Config{InsecureSkipVerify: true}, nil
 		}}
 		for range 100 {
@@ -287,7 +255,7 @@ func TestUntrustedConnectionsDoNotBlockMembers(t *testing.T) {
 			}
 			defer c.Close()
 		}
-		presented := []tls.Certificate{certificateOf(t, authorityOf(t, a), "member", time.Now())}
+		presented := a.certificates()
 		if got := h.tryHello(9, 1, transport.ProtocolRPC, presented, "member"); got.Refused {
 			h.Errorf("the response to a member is %+v, want no refusal", got)
 		}

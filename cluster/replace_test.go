@@ -24,9 +24,9 @@ func (n *node) voters() (out []string) {
 // even before that node has been noticed as dead.
 func TestKilledNodeIsReplaced(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS, withPeers(4))
+		nodes := h.startThreeNodes(withPeers(4))
 		nodes[0].kill()
-		restarted := h.start(4, withTLS, withPeers(2, 3, 4), withName(nodes[0].Name()))
+		restarted := h.start(4, withPeers(2, 3, 4), withName(nodes[0].Name()))
 		h.waitFor(5*time.Second, "the node follows", func() bool { return restarted.Status().Node.State == model.StateFollower })
 		// A machine that only reboots must not be replaced.
 		time.Sleep(50 * time.Second)
@@ -47,7 +47,7 @@ func TestKilledNodeIsReplaced(t *testing.T) {
 // A new node does not replace a live node of the same name, nor a partitioned node of another name.
 func TestLiveNodesAreNotReplaced(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes()
+		nodes := h.startThreeNodes(withPeers(4))
 		leader := leaderOf(nodes...)
 		rest := except(nodes, leader)
 		h.partition(rest[0], nodes)

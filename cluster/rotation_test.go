@@ -2,50 +2,42 @@ package cluster_test
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/enroll"
-	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
-	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
 
-// awaitRotations waits until no node reports a rotation in progress.
-func (h *harness) awaitRotations(nodes ...*node) {
+func (n *node) keyStatus() model.KeyStatus { return n.Enrollment.Security(context.Background()).Key }
+
+// awaitRotation waits until no node reports a rotation in progress.
+func (h *harness) awaitRotation(nodes ...*node) {
 	h.Helper()
-	h.waitFor(30*time.Second, "rotations complete", func() bool {
-		for _, n := range nodes {
-			for _, k := range n.CA.Security(context.Background()).Keys {
-				if k.Changing {
-					return false
-				}
-			}
-		}
-		return true
+	h.waitFor(30*time.Second, "the rotation completes", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *node) bool { return n.keyStatus().Changing })
 	})
 }
 
-func activeKey(n *node, kind model.KeyKind) string {
-	for _, k := range n.CA.Security(context.Background()).Keys {
-		if k.Kind == kind {
-			return k.Using
-		}
-	}
-	return ""
+// rotateKey replaces the key of n's cluster.
+func (h *harness) rotateKey(n *node) {
+	h.Helper()
+	h.noError(n.Enrollment.RotateKey(h.Context(), operator))
+	h.awaitRotation(n)
 }
 
-// All keys are rotated while the nodes write, and gossip must see every node throughout.
+// The key is rotated while the nodes write, and gossip must see every node throughout.
 func TestKeyRotationUnderLoad(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		nodes := h.startThreeNodes(withToken(offlineToken()))
@@ -73,26 +65,21 @@ func TestKeyRotationUnderLoad(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Second)
-		for i, kind := range []model.KeyKind{model.KeyGossip, model.KeyCA, model.KeyCertificates, model.KeyGossip} {
-			before, issued := activeKey(nodes[0], kind), nodes[1].CA.Security(ctx).Certificate.Issued
-			if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); err != nil {
-				h.Fatalf("rotate %s: %v", kind, err)
-			}
-			if kind != model.KeyCertificates {
-				if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); !errors.Is(err, enroll.ErrRotationInProgress) {
-					h.Errorf("second RotateKeys(%s) = %v, want ErrRotationInProgress", kind, err)
-				}
+		for _, n := range nodes {
+			before := n.keyStatus().Using
+			h.noError(n.Enrollment.RotateKey(ctx, operator))
+			if err := n.Enrollment.RotateKey(ctx, operator); !errors.Is(err, enroll.ErrRotationInProgress) {
+				h.Errorf("second RotateKey() = %v, want ErrRotationInProgress", err)
 			}
 			time.Sleep(3 * time.Second)
-			h.awaitRotations(nodes...)
-			if kind != model.KeyCertificates && activeKey(nodes[0], kind) == before {
-				h.Errorf("the active %s key is unchanged after its rotation", kind)
-			}
-			if kind != model.KeyGossip && !nodes[1].CA.Security(ctx).Certificate.Issued.After(issued.Time) {
-				h.Errorf("after rotating %s a node has its old certificate", kind)
+			h.awaitRotation(nodes...)
+			for _, other := range nodes {
+				if got := other.keyStatus().Using; got == before || got != n.keyStatus().Using {
+					h.Errorf("node %d uses the key %s after the rotation from %s to %s", other.num, got, before, n.keyStatus().Using)
+				}
 			}
 		}
-		// New connections and restarted nodes use the new keys too.
+		// New connections and restarted nodes use the new key too.
 		restarted := except(nodes, leaderOf(nodes...))[0]
 		cancel()
 		wg.Wait()
@@ -118,32 +105,32 @@ func TestKeyRotationUnderLoad(t *testing.T) {
 	})
 }
 
-// An attacker with the CA's key can issue certificates. Rotating the CA closes the connections that
-// use them.
-func TestCARotationClosesConnections(t *testing.T) {
+// Whoever has stolen the cluster key can act as a member. A rotation closes the thief's connections,
+// and the key no longer opens new ones.
+func TestRotationLocksOutTheOldKey(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a := h.start(1, withTLS)
+		a := h.start(1)
 		<-a.Ready()
 		alerts := a.ExchangeListener()
-		stolen := []tls.Certificate{certificateOf(t, authorityOf(t, a), "thief", time.Now())}
+		stolen := a.certificates()
 		open := make(map[string]net.Conn)
 		for _, protocol := range []string{transport.ProtocolRPC, transport.ProtocolRaft, transport.ProtocolExchange} {
 			c, resp := h.dialHello(7, 1, protocol, stolen, "thief")
 			if resp.Refused {
-				h.Errorf("%s: refused before the CA was rotated: %+v", protocol, resp)
+				h.Errorf("%s: refused before the key was rotated: %+v", protocol, resp)
 			}
 			open[protocol] = c
 		}
-		if err := a.CA.RotateKeys(context.Background(), operator, model.KeyCA); err != nil {
-			h.Fatal(err)
-		}
-		h.awaitRotations(a)
+		h.rotateKey(a)
 		for protocol, c := range open {
 			_ = c.SetReadDeadline(time.Now().Add(time.Second))
-			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+			if _, err := io.Copy(io.Discard, c); err != nil {
 				h.Errorf("%s: the connection is still open: %v", protocol, err)
 			}
 			_ = c.Close()
+			if got := h.tryHello(7, 1, protocol, stolen, "thief"); !got.Refused || !strings.Contains(got.Why, "different cluster keys") {
+				h.Errorf("%s: the response to the old key is %+v, want a refusal", protocol, got)
+			}
 		}
 		_ = alerts.Close()
 		a.stop()
@@ -156,51 +143,40 @@ func TestRotationWaitsForUnreachableMembers(t *testing.T) {
 		stopped := except(nodes, leaderOf(nodes...))[0]
 		rest := except(nodes, stopped)
 		stopped.stop()
-		for _, kind := range []model.KeyKind{model.KeyCA, model.KeyGossip} {
-			if err := rest[0].CA.RotateKeys(context.Background(), operator, kind); err != nil {
-				h.Fatal(err)
-			}
-		}
+		h.noError(rest[0].Enrollment.RotateKey(h.Context(), operator))
 		time.Sleep(time.Minute)
-		for _, k := range rest[1].CA.Security(context.Background()).Keys {
-			if !k.Changing || len(k.Waits) != 1 || k.Waits[0] != fmt.Sprintf("am%d", stopped.num) || !strings.Contains(k.Step, "accept") {
-				h.Errorf("key status = %+v, want a rotation that waits for the stopped node to accept the key", k)
-			}
+		if k := rest[1].keyStatus(); !k.Changing || !slices.Equal(k.Waits, []string{stopped.Name()}) || !strings.Contains(k.Step, "accept") {
+			h.Errorf("key status = %+v, want a rotation that waits for the stopped node to accept the key", k)
 		}
 		stopped = h.start(stopped.num, withToken(offlineToken()), withPeers(1, 2, 3))
 		<-stopped.Ready()
-		h.awaitRotations(append(rest, stopped)...)
+		h.awaitRotation(append(rest, stopped)...)
 		stopped.putSilence("back")
 		stopAll(append(rest, stopped)...)
 	})
 }
 
-// All machines were off for longer than their certificates are valid.
-func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
+// The cluster key does not expire.
+func TestMachinesThatWereOffForYears(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		h.assertSameState(nodes...)
 		stopAll(nodes...)
-		time.Sleep(2 * pki.NodeLifetime)
+		time.Sleep(20 * year)
 		for i := range nodes {
-			nodes[i] = h.start(i+1, withTLS, withPeers(1, 2, 3))
+			nodes[i] = h.start(i+1, withPeers(1, 2, 3))
 		}
-		h.waitFor(20*time.Second, "the nodes are ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
-		for _, n := range nodes {
-			n.putSilence("again" + string(n.ID()))
-			if s := n.CA.Security(context.Background()); time.Until(s.Certificate.Ends.Time) < pki.NodeLifetime/2 {
-				h.Errorf("node %d has a certificate until %s, want a renewed one", n.num, s.Certificate.Ends)
-			}
-		}
-		stopAll(nodes...)
+		defer stopAll(nodes...)
+		h.awaitOneCluster(20*time.Second, nodes...)
 	})
 }
 
-// A node whose certificate is unreadable starts anyway, and issues itself a new certificate with
-// the CA in its state.
-func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
+const year = 365 * 24 * time.Hour
+
+// A node whose key file is unreadable starts anyway, and takes the key from its state.
+func TestNodeWithoutAReadableKeyStarts(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
+		nodes := h.startThreeNodes()
 		h.assertSameState(nodes...)
 		damaged := except(nodes, leaderOf(nodes...))[0]
 		i := damaged.num
@@ -209,7 +185,7 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 		if err := errors.Join(os.Remove(file), os.Mkdir(file, 0o700)); err != nil {
 			h.Fatal(err)
 		}
-		restarted, err := h.open(i, withTLS, withPeers(1, 2, 3))
+		restarted, err := h.open(i, withPeers(1, 2, 3))
 		if err != nil {
 			h.Errorf("Open() = %v, want success", err)
 			stopAll(except(nodes, damaged)...)
@@ -218,35 +194,28 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 		restarted.run()
 		h.waitFor(20*time.Second, "the nodes are ready", func() bool { return restarted.isReady() && restarted.Peers.Quorum().Held })
 		restarted.putSilence("again")
-		if len(linesContaining(h.log(i), "Failed to read", "certificate")) == 0 {
+		if len(linesContaining(h.log(i), "Failed to read the cluster key")) == 0 {
 			h.Errorf("the log does not report the problem:\n%s", h.log(i))
 		}
 		stopAll(append(except(nodes, damaged), restarted)...)
 	})
 }
 
-// A leader that cannot advance a rotation logs that once, and resumes when it can.
-func TestUnreadableKeysAreLoggedOnce(t *testing.T) {
+// A node has enrolled, but the key is rotated before it joins. It must enroll again.
+func TestNewNodeWithAnOldKeyEnrollsAgain(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		a := h.start(1, withTLS)
-		<-a.Ready()
-		time.Sleep(time.Second)
-		intact, ok := a.machine.View().Record(model.RecordPKI, "authorities")
-		if !ok {
-			h.Fatal("the cluster has no CA")
-		}
-		put := func(body []byte) {
-			if _, err := a.Raft.Propose(context.Background(), command.PutRecord{Record: model.RecordPKI, Name: "authorities", BaseRev: model.AnyRev, Body: body}); err != nil {
-				h.Fatal(err)
-			}
-		}
-		put(pki.CARing{Ring: pki.Ring{Items: []pki.Item{{ID: "x", Public: []byte("no certificate")}}, Using: "x"}}.Encode())
-		time.Sleep(10 * time.Minute)
-		if logged := strings.Count(h.log(1), "Failed to advance key rotation"); logged != 1 {
-			h.Errorf("logged %d times in ten minutes, want once", logged)
-		}
-		put(intact.Body)
-		h.waitFor(time.Minute, "the rotation resumes", func() bool { return strings.Contains(h.log(1), "Key rotation resumed") })
-		stopAll(a)
+		a := h.startListing()
+		h.copyKey(1, 2)
+		h.rotateKey(a)
+		b := h.start(2, withPeers(1))
+		defer stopAll(a, b)
+		h.awaitOneCluster(10*time.Second, a, b)
 	})
+}
+
+// copyKey gives the key of one machine to another, as if a new node there had already enrolled.
+func (h *harness) copyKey(from, to int) {
+	h.Helper()
+	h.noError(os.MkdirAll(h.dir(to), 0o700))
+	h.writeFile(to, datadir.CredentialsFile, h.readFile(from, datadir.CredentialsFile))
 }

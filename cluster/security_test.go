@@ -6,58 +6,34 @@ import (
 	"time"
 
 	"tocsin/cluster"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/model"
 )
 
-// withTLS enables TLS over the in-memory network.
-func withTLS(o *cluster.Options) { o.Security.TLSInTests = true }
-
-// withToken enables TLS and sets a join token.
-func withToken(t pki.Token) option {
-	return func(o *cluster.Options) { o.Security.TLSInTests, o.Security.JoinToken = true, &t }
+func withToken(t nodeauth.Token) option {
+	return func(o *cluster.Options) { o.Security.JoinToken = &t }
 }
 
-// offlineToken returns a token that is not tied to a CA.
-func offlineToken() pki.Token { return pki.NewToken(pki.Fingerprint{}, time.Time{}) }
+// offlineToken returns a token that no cluster has stored yet.
+func offlineToken() nodeauth.Token { return nodeauth.NewToken(time.Time{}) }
 
-func TestOpenClusterUsesTLSFromTheStart(t *testing.T) {
+func TestJoinedNodeKeepsTheClusterKey(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		startedAt := time.Now()
-		a := h.start(1, withTLS)
+		a := h.start(1)
 		<-a.Ready()
-		if took := time.Since(startedAt); took > time.Second {
-			h.Errorf("ready after %v, want within a second", took)
-		}
-		a.putSilence("before")
-		startedAt = time.Now()
-		b := h.start(2, withTLS, withPeers(1))
-		<-b.Ready()
-		h.waitFor(2*time.Second, "the node is a voter", func() bool { return isVoter(b, b.ID()) })
-		if took := time.Since(startedAt); took > 2*time.Second {
-			h.Errorf("joining took %v, want within 2 s", took)
-		}
-		b.putSilence("after")
-		h.assertSameState(a, b)
-		if !strings.Contains(h.log(2), `trusted_by="peer address"`) {
-			h.Errorf("the new node does not log why it trusts the cluster:\n%s", h.log(2))
+		b := h.start(2, withPeers(1))
+		h.awaitOneCluster(2*time.Second, a, b)
+		if len(linesContaining(h.log(1), "Admitted a node", string(b.ID()), "listed address, without a proof")) != 1 {
+			h.Errorf("the member does not log why it has admitted the node:\n%s", h.log(1))
 		}
 		stopAll(b, a)
-		a, b = h.start(1, withTLS), h.start(2, withTLS, withPeers(1))
-		h.waitFor(10*time.Second, "both nodes are ready again", func() bool { return a.isReady() && b.isReady() })
+		a, b = h.start(1), h.start(2, withPeers(1))
+		h.awaitOneCluster(10*time.Second, a, b)
 		b.putSilence("again")
-		stopAll(b, a)
-	})
-}
-
-func TestEmptyNodesFormAnOpenCluster(t *testing.T) {
-	inBubble(t, func(h *harness) {
-		nodes := h.startThreeNodes(withTLS)
-		for _, n := range nodes {
-			n.putSilence("s" + string(n.ID()))
+		if got := strings.Count(h.log(2), "Received the cluster key"); got != 1 {
+			h.Errorf("the node enrolled %d times, want once", got)
 		}
-		h.assertSameState(nodes...)
-		stopAll(nodes...)
+		stopAll(b, a)
 	})
 }
 
@@ -72,17 +48,16 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 		// A node with the token joins. A node with no token or another token does not.
 		d := h.start(4, withToken(token), withPeers(1, 2, 3))
 		<-d.Ready()
-		noToken := h.start(5, withTLS, withPeers(1, 2, 3))
+		noToken := h.start(5, withPeers(1, 2, 3))
 		wrongToken := h.start(6, withToken(offlineToken()), withPeers(1, 2, 3))
 		time.Sleep(30 * time.Second)
 		for _, n := range []*node{noToken, wrongToken} {
 			if s := n.Status(); s.Node.State != model.StateWaiting {
 				h.Errorf("node %d is %s, want waiting", n.num, s.Node.State)
 			}
-			h.Logf("node %d waits for: %s", n.num, n.Status().Node.Waiting)
 		}
-		if s := noToken.Status(); !strings.Contains(s.Node.Waiting, "the cluster is closed and no join token was presented") ||
-			!strings.Contains(s.Node.Next, "--cluster.join-token-file") {
+		if s := noToken.Status(); !strings.Contains(s.Node.Waiting, "the cluster requires a join token") ||
+			!strings.Contains(s.Node.Next, "--join-token-file") {
 			h.Errorf("a node without a token waits for %q, want it to ask for a join token", s.Node.Waiting)
 		}
 		if logged := strings.Count(h.log(1), "Refused a joining node"); logged < 1 || logged > 2 {
@@ -94,8 +69,8 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 		if s := wrongToken.Status(); !strings.Contains(s.Node.Waiting, "join token is wrong") {
 			h.Errorf("a node with a wrong token waits for %q, want it to report the wrong token", s.Node.Waiting)
 		}
-		// Removing a node warns that it still has the keys.
-		nodes[0].checkRemove(d.ID(), "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")
+		// Removing a node warns that it still has the key.
+		nodes[0].checkRemove(d.ID(), "`tocsin raft keys rotate`", "")
 		stopAll(append(nodes, d, noToken, wrongToken)...)
 	})
 }

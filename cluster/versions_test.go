@@ -66,7 +66,7 @@ func (newerCommand) Since() uint32 { return command.Version + 1 }
 // names that member. All other commands work. Once the member is upgraded, the command succeeds.
 func TestOldMemberHoldsNewCommandsBack(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		opts := []option{withPeers(1, 2, 3), withExpect(3)}
+		opts := []option{withPeers(1, 2, 3, 4), withExpect(3)}
 		old := h.start(3, opts...)
 		h.commandVersion = command.Version + 1
 		nodes := []*node{h.start(1, opts...), h.start(2, opts...), old}

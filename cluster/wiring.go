@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"crypto/tls"
 	"net"
 	"time"
 
@@ -8,8 +9,8 @@ import (
 	"tocsin/cluster/enroll"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/members"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/peers"
-	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
@@ -20,23 +21,26 @@ const dialTimeout = 2 * time.Second
 
 // wire creates the node's parts. Some parts depend on a part that is created later, and reach it
 // through a closure. These closures must not be called before wire returns.
-func (n *Node) wire(listeners []net.Listener) error {
+func (n *Node) wire(listener net.Listener) error {
 	isKnownHost := func(host string) bool { return n.Peers.IsKnownHost(host) }
-	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTimeout}
-	options := transport.MuxOptions{Listeners: listeners, IsKnownHost: isKnownHost, Logger: n.log}
-	if n.trust != nil {
-		dialer.TLS, options.TLS = n.trust.ClientConfig, n.trust.ServerConfig
-		options.OnHandshakeError = func(from net.Addr, err error) { n.port.HandshakeFailed(from, err) }
+	dialer := transport.Dialer{
+		Dial: n.opts.Transports.Dial, Timeout: dialTimeout,
+		TLS: func(protocol string) (*tls.Config, error) {
+			return n.trust.ClientConfig(protocol == transport.ProtocolEnroll)
+		},
 	}
-	n.mux = transport.NewMux(options)
-	refusals := &pki.Refusals{Logger: n.log}
+	n.mux = transport.NewMux(transport.MuxOptions{
+		Listener: listener, IsKnownHost: isKnownHost, Logger: n.log,
+		TLS: func(protocol string) (*tls.Config, error) {
+			return n.trust.ServerConfig(protocol == transport.ProtocolEnroll)
+		},
+		OnHandshakeError: func(from net.Addr, err error) { n.port.HandshakeFailed(from, err) },
+	})
+	refusals := &nodeauth.Refusals{Logger: n.log}
 	n.port = transport.NewPort(transport.PortOptions{
 		Mux: n.mux, Dialer: dialer, Trust: n.trust, Refusals: refusals,
-		Self: func() transport.Hello { return n.Peers.Hello() },
-		Check: func(h transport.Hello, from string, alertsOnly bool) (string, error) {
-			return n.Peers.CheckHello(h, from, alertsOnly)
-		},
-		Removed:     func() map[model.NodeID]time.Time { return n.CA.Removed() },
+		Self:        func() transport.Hello { return n.Peers.Hello() },
+		Removed:     func() map[model.NodeID]time.Time { return n.Enrollment.Removed() },
 		IsKnownHost: isKnownHost, Now: n.Now, Logger: n.log,
 	})
 	n.client = &transport.Client{Dial: n.port.DialRPC, OnDisconnect: func(string) { n.Peers.ConnectionLost() }}
@@ -47,37 +51,38 @@ func (n *Node) wire(listeners []net.Listener) error {
 		InitCluster: func(t *consensus.Term) error { return n.Members.InitCluster(t) },
 		LeaderTasks: []func(*consensus.Term){
 			func(t *consensus.Term) { n.Members.RunAutopilot(t) },
-			func(t *consensus.Term) { n.CA.RunRotation(t) },
+			func(t *consensus.Term) { n.Enrollment.RunRotation(t) },
 		},
 		OnChange: func() { n.Peers.Refresh(); n.Peers.PublishMeta() },
 	})
 	n.Peers = peers.New(peers.Options{
-		Self: n.staticMeta(), Bind: n.opts.GossipBind, TLS: n.trust != nil, Identity: n.identity, Machine: n.opts.Machine,
+		Self: n.staticMeta(), Bind: n.opts.GossipBind, Identity: n.identity, Machine: n.opts.Machine,
 		Clock: n.clock, Client: n.client, Raft: n.Raft, Logger: n.log,
-		HasNoCertificate: func() bool { return n.CA.HasNoCertificate() },
-		WasRemoved:       func() bool { return n.Members.WasRemoved() },
-		Changed:          func() { n.Offline.QuorumChanged() },
+		HasNoKey:   func() bool { return n.trust.Cluster() == "" && !n.trust.IsExternal() },
+		WasRemoved: func() bool { return n.Members.WasRemoved() },
+		Changed:    func() { n.Offline.QuorumChanged() },
 	})
-	n.CA = enroll.NewCA(enroll.Options{
-		AdmitsSiblings: n.opts.AutoRecover,
-		Self:           n.self, DataDir: n.opts.DataDir, Identity: n.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
-		JoinToken: n.opts.Security.JoinToken, Proofs: n.opts.Security.Proofs, Trust: n.trust, Refusals: refusals,
+	n.Enrollment = enroll.NewManager(enroll.Options{
+		Self: n.self, DataDir: n.opts.DataDir, Machine: n.opts.Machine, ConfiguredPeers: n.opts.Peers,
+		HasOpenPeriod: len(n.opts.Peers) == 0 && !n.stateLost, Kubernetes: n.opts.Kubernetes || n.opts.AutoRecover,
+		JoinToken: n.opts.Security.JoinToken, Secrets: n.opts.Security.Secrets, Trust: n.trust, Refusals: refusals,
 		Port: n.port, Client: n.client, Raft: n.Raft, Peers: n.Peers, Now: n.Now, Logger: n.log,
 	})
 	n.Ledger = n.Raft.Ledger()
-	n.enrollClient = enroll.NewClient(n.CA, n.opts.Name, dialer)
+	n.enrollClient = enroll.NewClient(n.Enrollment, n.opts.Name, dialer)
 	n.Members = members.New(members.Options{
 		Self: n.self, Name: n.opts.Name, DataDir: n.opts.DataDir, ClusterLabel: n.opts.ClusterLabel,
-		BootstrapExpect: n.opts.BootstrapExpect, Join: n.opts.Join, HasPeers: len(n.opts.Peers) > 0, BootstrapAlone: n.stateLost,
+		BootstrapExpect: n.opts.BootstrapExpect, Join: n.opts.Join, BootstrapAlone: n.stateLost,
 		ElectionTimeout: n.opts.Timing.ElectionTimeout, ConfiguredPeers: n.opts.Peers, AutoRecover: n.opts.AutoRecover,
 		Machine: n.opts.Machine, Identity: n.identity, Files: n.files, Dialer: dialer, Port: n.port, Client: n.client,
-		Raft: n.Raft, Peers: n.Peers, CA: n.CA, Enroller: n.enrollClient,
+		Raft: n.Raft, Peers: n.Peers, Enrollment: n.Enrollment, Enroller: n.enrollClient, ExternalCerts: n.opts.Security.ExternalCerts,
+		Restart: n.opts.Restart, CheckRestart: n.opts.CheckRestart,
 		Ready:           n.ready,
 		PendingOverlays: func() int { return n.Offline.Pending() },
 		IsOutvoted:      n.isOutvoted,
 		Now:             n.Now, WallNow: n.opts.Now, Logger: n.log,
 	})
-	n.enrollServer = enroll.NewServer(n.CA, n.mux, dialer, n.Members)
+	n.enrollServer = enroll.NewServer(n.Enrollment, n.mux, dialer, n.Members)
 	return n.openOffline()
 }
 
@@ -85,7 +90,6 @@ func (n *Node) wire(listeners []net.Listener) error {
 func (n *Node) staticMeta() gossip.Meta {
 	return gossip.Meta{
 		ID: n.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.MaxVersion(),
-		Flags: gossip.FlagVoter,
 	}
 }
 

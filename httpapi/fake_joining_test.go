@@ -22,10 +22,6 @@ func (fakeJoining) RevokeJoinToken(context.Context, model.Actor, string) (bool, 
 
 func (fakeJoining) JoinPolicy() model.JoinPolicy { return model.JoinPolicy{} }
 
-func (fakeJoining) Admit(context.Context, model.Actor, string) (string, error) {
-	return "admitted", nil
-}
-
 func (fakeJoining) Require(context.Context, model.Actor, model.Requirement) (bool, error) {
 	return true, nil
 }
@@ -36,4 +32,4 @@ func (fakeJoining) Join(context.Context, model.JoinRequest) (model.JoinResult, e
 
 func (fakeJoining) Security(context.Context) model.Security { return model.Security{} }
 
-func (fakeJoining) RotateKeys(context.Context, model.Actor, model.KeyKind) error { return nil }
+func (fakeJoining) RotateKey(context.Context, model.Actor) error { return nil }

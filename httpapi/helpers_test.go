@@ -78,7 +78,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 			Index: oncall.NewOverrideIndex(func() ack.RecordView { return n.records }, time.Now, slog.New(slog.DiscardHandler)),
 		}),
 		Silences: oncall.NewSilences(f, catchUp, 0, time.Now),
-		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Admit: fakeJoining{}.Admit, Join: fakeJoining{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.accessStore,
+		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Join: fakeJoining{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.accessStore,
 		Config:   func() *backend.Config { return nil },
 		Status:   func() model.Status { return n.status },
 		Revision: func() uint64 { return 0 },

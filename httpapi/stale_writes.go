@@ -58,7 +58,6 @@ var worksWithoutQuorum = map[string]bool{
 	// These must also work on a node without a cluster. Their handlers check for a quorum if they
 	// need one.
 	"/-/reload":                true,
-	admin.Path + "/raft/admit": true,
 	admin.Path + "/raft/join":  true,
 	admin.Path + "/raft/leave": true,
 

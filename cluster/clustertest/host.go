@@ -46,8 +46,8 @@ func (h *Host) Resolve(_ context.Context, host string) ([]string, error) {
 	}
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	ips, ok := h.net.names[host]
-	if !ok {
+	ips := h.net.names[host]
+	if len(ips) == 0 {
 		return nil, fmt.Errorf("lookup %s: no such host", host)
 	}
 	return ips, nil

@@ -47,7 +47,7 @@ func (r *Raft) readIndex(ctx context.Context) (uint64, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*r.opts.Timing.ElectionTimeout)
 	defer cancel()
-	return r.requestIndex(ctx, transport.KindReadIndex)
+	return r.requestIndex(ctx, transport.RouteReadIndex)
 }
 
 // readIndex proves that this node still leads, and returns its applied index.
@@ -73,7 +73,7 @@ func (r *Raft) IsInSync(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if !r.IsLeader() {
-		index, err := r.requestIndex(ctx, transport.KindIndex)
+		index, err := r.requestIndex(ctx, transport.RouteIndex)
 		if err != nil || r.opts.Machine.WaitApplied(ctx, index) != nil {
 			return false
 		}
@@ -81,8 +81,8 @@ func (r *Raft) IsInSync(ctx context.Context) bool {
 	return r.opts.Machine.View().Cluster() != ""
 }
 
-func (r *Raft) requestIndex(ctx context.Context, kind uint8) (uint64, error) {
-	b, err := r.callRemoteLeader(ctx, kind, nil)
+func (r *Raft) requestIndex(ctx context.Context, route transport.Route) (uint64, error) {
+	b, err := r.callRemoteLeader(ctx, route, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	progressTimeout = time.Second // for a transport.KindProgress request
+	progressTimeout = time.Second // for a transport.RouteProgress request
 	maxLag          = 100         // entries that a node may lack and still count as caught up
 )
 
@@ -40,14 +40,14 @@ func (t *Term) awaitCaughtUp(ctx context.Context, s Server) bool {
 // has failed.
 func (t *Term) lastIndexOf(ctx context.Context, s Server) uint64 {
 	var p progress
-	b, err := t.r.opts.Client.Call(ctx, s.Address, transport.KindProgress, nil)
+	b, err := t.r.opts.Client.Call(ctx, s.Address, transport.RouteProgress, nil)
 	if err != nil || json.Unmarshal(b, &p) != nil || p.Storage != "" {
 		return 0
 	}
 	return p.LastIndex
 }
 
-// progress is the response to transport.KindProgress.
+// progress is the response to transport.RouteProgress.
 type progress struct {
 	LastIndex uint64 `json:"last_index"`
 	Applied   uint64 `json:"applied"`

@@ -33,15 +33,12 @@ var errNotLeader = errors.New("this node is not the leader")
 // errNoLeader means that nothing was proposed because no leader is known.
 var errNoLeader = errors.New("no leader known")
 
-// errRetired means that nothing was proposed because Retire was called.
-var errRetired = errors.New("this node has left Raft")
-
 // notAppliedErrors guarantee that the proposal was never appended to a log. Raft returns
 // ErrEnqueueTimeout if its queue never accepted the proposal. It returns ErrNotLeader and
 // ErrLeadershipTransferInProgress before it appends the proposal.
 var notAppliedErrors = []error{
 	raft.ErrNotLeader, raft.ErrLeadershipTransferInProgress, raft.ErrEnqueueTimeout, raft.ErrAbortedByRestore,
-	transport.ErrNotSent, errNotLeader, errNoLeader, errRetired,
+	transport.ErrNotSent, errNotLeader, errNoLeader,
 }
 
 // notRetryableErrors are returned before anything is proposed, and are not retried.

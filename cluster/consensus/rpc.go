@@ -14,24 +14,22 @@ import (
 
 // callRemoteLeader sends one request to the leader, which must be another node. The recipient never
 // forwards it: a node that is no longer the leader responds with CodeNotLeader.
-func (r *Raft) callRemoteLeader(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
+func (r *Raft) callRemoteLeader(ctx context.Context, route transport.Route, body []byte) ([]byte, error) {
 	id, address := r.Leader()
 	switch {
-	case r.isRetired():
-		return nil, fmt.Errorf("%w: %w", errRetired, r.retireCause)
 	case address == "":
 		return nil, errNoLeader
 	case id == r.opts.Self:
 		return nil, errNotLeader
 	}
-	return r.opts.Client.Call(ctx, address, kind, body)
+	return r.opts.Client.Call(ctx, address, route, body)
 }
 
 // CallLeader sends a request to the leader. If this node is the leader, it calls handleLocally
 // instead. It retries until the request succeeds or is refused, or until ctx is done
 // (Timing.ProposeTimeout if ctx has no deadline). The error is a *NoQuorumError or wraps
 // ErrRefused.
-func (r *Raft) CallLeader(ctx context.Context, kind uint8, body []byte, handleLocally func(context.Context, *Term, []byte) ([]byte, error)) ([]byte, error) {
+func (r *Raft) CallLeader(ctx context.Context, route transport.Route, body []byte, handleLocally func(context.Context, *Term, []byte) ([]byte, error)) ([]byte, error) {
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	for try := 0; ; try++ {
@@ -40,7 +38,7 @@ func (r *Raft) CallLeader(ctx context.Context, kind uint8, body []byte, handleLo
 		if t := r.term.Load(); t != nil {
 			b, err = handleLocally(ctx, t, body)
 		} else {
-			b, err = r.callRemoteLeader(ctx, kind, body)
+			b, err = r.callRemoteLeader(ctx, route, body)
 		}
 		var remoteErr *transport.RemoteError
 		switch {
@@ -57,24 +55,15 @@ func (r *Raft) CallLeader(ctx context.Context, kind uint8, body []byte, handleLo
 	}
 }
 
-// Handle handles an RPC request from another node. If this package does not handle that kind of
-// request, ok is false.
-func (r *Raft) Handle(ctx context.Context, kind uint8, body []byte) (response []byte, ok bool, err error) {
-	switch kind {
-	case transport.KindPropose:
-		response, err = r.handlePropose(ctx, body)
-	case transport.KindRenew:
-		err = r.handleRenew(body)
-	case transport.KindIndex:
-		response, err = r.handleIndex()
-	case transport.KindReadIndex:
-		response, err = r.handleReadIndex(ctx)
-	case transport.KindProgress:
-		response, err = json.Marshal(r.progress())
-	default:
-		return nil, false, nil
+// Routes returns the handlers for the requests that other nodes send to this package.
+func (r *Raft) Routes() transport.Routes {
+	return transport.Routes{
+		transport.RoutePropose:   r.handlePropose,
+		transport.RouteRenew:     func(_ context.Context, body []byte) ([]byte, error) { return nil, r.handleRenew(body) },
+		transport.RouteIndex:     func(context.Context, []byte) ([]byte, error) { return r.handleIndex() },
+		transport.RouteReadIndex: func(ctx context.Context, _ []byte) ([]byte, error) { return r.handleReadIndex(ctx) },
+		transport.RouteProgress:  func(context.Context, []byte) ([]byte, error) { return json.Marshal(r.progress()) },
 	}
-	return response, true, err
 }
 
 // NotLeaderError returns a follower's response to a leader-only request.
@@ -126,7 +115,7 @@ func (r *Raft) handleRenew(body []byte) error {
 	return nil
 }
 
-// handleIndex handles transport.KindIndex.
+// handleIndex handles transport.RouteIndex.
 func (r *Raft) handleIndex() ([]byte, error) {
 	if !r.IsLeader() {
 		return nil, r.NotLeaderError()
@@ -134,7 +123,7 @@ func (r *Raft) handleIndex() ([]byte, error) {
 	return binary.AppendUvarint(nil, r.opts.Machine.View().Index()), nil
 }
 
-// handleReadIndex handles transport.KindReadIndex.
+// handleReadIndex handles transport.RouteReadIndex.
 func (r *Raft) handleReadIndex(ctx context.Context) ([]byte, error) {
 	t := r.term.Load()
 	if t == nil {

@@ -43,14 +43,9 @@ func (s *Startup) Identify() (Identity, error) {
 	if s.raft, s.raftErr = s.Raft.Read(); s.raftErr != nil && !errors.Is(s.raftErr, store.ErrDamaged) {
 		return Identity{}, s.raftErr
 	}
-	src, err := readIdentitySources(s.Dir, s.raft)
-	if err != nil {
-		return Identity{}, err
-	}
-	s.identity = src.resolve(s.Machine)
-	problem := src.checkFile(s.identity)
-	if problem == nil {
-		return s.identity, nil
+	id, problem, err := FindIdentity(s.Dir, s.raft, s.Machine.View())
+	if s.identity = id; problem == nil {
+		return id, err
 	}
 	if s.identity.ID == "" {
 		s.isNewID, s.identity.ID = true, NewNodeID()

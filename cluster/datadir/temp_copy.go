@@ -103,7 +103,7 @@ func (c *TempCopy) copyDir(dir string) error {
 		case err != nil:
 		case info.Mode().IsRegular():
 			c.copied[name] = info
-			err = copyFile(filepath.Join(c.Dir, name), filepath.Join(c.Original, name))
+			err = CopyFile(filepath.Join(c.Dir, name), filepath.Join(c.Original, name))
 		case info.IsDir() && (name == RaftDir || dir != "."):
 			err = c.copyDir(name)
 		}

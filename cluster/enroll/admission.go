@@ -1,159 +1,116 @@
 package enroll
 
 import (
+	"bytes"
 	"context"
-	"crypto/ecdsa"
+	"crypto/tls"
 	"fmt"
 	"slices"
 
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
+	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
-
-// A node without a join token is admitted if it proves that it knows most secrets of the
-// configuration. Such a node learns nothing new by joining. If the configuration has too few
-// secrets for this proof, the node is identified by its address instead. An operator must have
-// admitted or configured that address, and the server connects back to verify it.
 
 // applicant is a node that has sent an enrollment request.
 type applicant struct {
 	conn     *conn
 	request  request
 	envelope envelope
+	// secretsKey is set if the applicant has proved that it has the secrets of the configuration.
+	secretsKey *nodeauth.ProofKey
 }
 
-// admitWithoutToken applies the join policy to an applicant that has neither a token nor a
-// certificate. It returns the credential for authenticating this node's response, and the reason
-// for admission. If it refuses the applicant, the error is an *unprovenError or pki.ErrTokenNeeded.
-func (srv *Server) admitWithoutToken(ctx context.Context, app applicant) (cred credential, reason string, err error) {
-	switch srv.ca.JoinPolicy().Require {
-	case model.RequireNothing:
-		cred, _, _ = srv.countSecrets(app)
-		return cred, "the cluster is open", nil
-	case model.RequireConfiguration:
-		return srv.authenticate(ctx, app)
+// The grounds for admission, for the log.
+const (
+	byCertificate = "own certificate"
+	bySecrets     = "configuration secrets"
+	byAddress     = "listed address, without a proof"
+)
+
+// admit applies the rules in the package documentation. It returns the key for authenticating this
+// node's response, which may be nil, and the ground for admission.
+func (srv *Server) admit(ctx context.Context, app applicant) (key *nodeauth.ProofKey, ground string, err error) {
+	switch {
+	case srv.m.IsRemoved(app.request.Node):
+		return nil, "", fmt.Errorf("%w: %s", nodeauth.ErrRemoved, app.request.Node)
+	case srv.m.UsesExternalCertificates():
+		return nil, byCertificate, nil // the TLS handshake has verified it
+	case app.request.Token != "":
+		key, err := srv.useToken(ctx, app)
+		return key, "join token " + app.request.Token, err
+	case !srv.raft.IsInSync(ctx): // this node may still accept secrets or a policy that the cluster has replaced
+		return nil, "", errBehind
+	}
+	if err := srv.checkWithoutToken(ctx, app); err != nil {
+		return nil, "", err
+	}
+	if app.secretsKey != nil {
+		return app.secretsKey, bySecrets, nil
+	}
+	return nil, byAddress, srv.m.recordUnproven(ctx, app.request.Node)
+}
+
+// checkWithoutToken applies the second rule. The error is a *refusal or errNoConfiguration.
+func (srv *Server) checkWithoutToken(ctx context.Context, app applicant) error {
+	secrets, known := srv.m.opts.Secrets()
+	if !known {
+		return errNoConfiguration
+	}
+	switch err := srv.checkAddress(ctx, app); {
+	case err != nil:
+		return err
+	case app.secretsKey != nil || !secrets.Needed:
+		return nil
+	case len(secrets.Accepted) == 0:
+		return srv.refuse(app, reasonUnprovable)
 	default:
-		return credential{}, "", pki.ErrTokenNeeded
+		return srv.refuse(app, reasonSecrets)
 	}
 }
 
-// authenticate checks that an applicant belongs to the cluster, using the rules documented at
-// Proof. Its results have the same meaning as those of admitWithoutToken.
-func (srv *Server) authenticate(ctx context.Context, app applicant) (cred credential, reason string, err error) {
-	active, _ := srv.ca.proofs.get()
-	if active == nil {
-		return cred, "", errNoConfiguration
-	}
-	cred, count, total := srv.countSecrets(app)
-	proven := 2*count > total
-	switch {
-	case proven && total > 1:
-		return cred, "configuration secrets", nil
-	case srv.isAdmittedAddress(app.request) && srv.verifyAddress(ctx, app):
-		return cred, "admitted address", srv.bindAdmittedAddress(ctx, app.request)
-	case total > 0 && !proven:
-		return cred, "", fmt.Errorf("%w (it knows %d of %d)", srv.explainRefusal(ctx, app, proven, total), count, total)
-	case total == 0 && active.Sensitive:
-		return cred, "", srv.explainRefusal(ctx, app, proven, total)
-	case srv.isExpected(ctx, app):
-		return cred, "known address", nil
-	case !srv.ca.JoinPolicy().OpenUntil.IsZero():
-		return cred, "open period of a new cluster", srv.recordUnproven(ctx, app, proven)
-	}
-	return cred, "", srv.explainRefusal(ctx, app, proven, total)
-}
-
-// explainRefusal returns the error for an applicant that authenticate has refused.
-func (srv *Server) explainRefusal(ctx context.Context, app applicant, proven bool, total int) error {
-	e := &unprovenError{reason: reasonSecrets, address: app.request.Address}
-	active, _ := srv.ca.proofs.get()
-	switch {
-	case srv.isAdmittedAddress(app.request):
-		e.reason = reasonUnreachable
-	case total > 0 && !proven:
-	case !srv.isKnownAddress(ctx, app.request):
-		e.reason = reasonNotAdmitted
+// checkAddress returns a *refusal unless an applicant's address lets it join without a token.
+func (srv *Server) checkAddress(ctx context.Context, app applicant) error {
+	switch policy := srv.m.JoinPolicy(); {
+	case policy.Require != model.RequireConfiguration:
+		return srv.refuse(app, reasonTokenRequired)
+	case policy.OpenUntil.IsZero() && !srv.isListed(ctx, app.request):
+		return srv.refuse(app, reasonUnlisted)
 	case !srv.verifyAddress(ctx, app):
-		e.reason = reasonUnreachable
-	case active.Passwords == "":
-		e.reason = reasonNotAdmitted
+		return srv.refuse(app, reasonUnreachable)
 	}
-	return e
+	return nil
 }
 
-// countSecrets returns how many of the configuration's secrets an applicant has proved that it
-// knows, and the total number of secrets. It also returns a credential made of those secrets, for
-// the response.
-//
-// It tries the active configuration first. If the applicant knows too few of its secrets, it tries
-// this node's configuration file, which may be about to become the active configuration.
-func (srv *Server) countSecrets(app applicant) (cred credential, proven, total int) {
-	switch {
-	case app.conn.agreedKey != nil:
-		return credential{key: app.conn.agreedKey, usePasswords: true}, 1, 1
-	case app.conn.wrongPasswords:
-		return credential{usePasswords: true}, 0, 1
-	}
-	active, file := srv.ca.proofs.get()
-	for _, p := range []*Proof{active, file} {
-		if p == nil || cred.shared != nil && len(p.Secrets) < total {
-			continue
-		}
-		keys := pki.NewSharedKeys(p.Secrets)
-		count := keys.CountProven(app.envelope.Shared, app.conn.remoteSide, app.conn.binding, app.envelope.Body)
-		if cred.shared == nil || 2*count > len(keys) {
-			cred, proven, total = credential{shared: keys}, count, len(keys)
-		}
-		if 2*proven > total {
-			break
-		}
-	}
-	return cred, proven, total
+func (srv *Server) refuse(app applicant, reason refusalReason) error {
+	return &refusal{reason: reason, applicant: app.request.Address, member: srv.m.address()}
 }
 
-// isKnownAddress reports whether an applicant's address belongs to a configured peer or to another
-// member.
-func (srv *Server) isKnownAddress(ctx context.Context, req request) bool {
-	address := req.Address
-	if srv.peers.Gossip() != nil && srv.isPeerAddress(ctx, req) {
-		return !srv.peers.IsOwnAddress(address)
-	}
-	cfg, raftRunning := srv.raft.Configuration()
-	return raftRunning && slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == address && s.ID != srv.self })
-}
-
-// isPeerAddress reports whether a configured peer resolves to an applicant's address. If none does,
-// it resolves the names again, because a replaced machine often has a new address.
+// isListed reports whether an applicant's address belongs to another member or to a configured peer.
+// Before it returns false it resolves the peers again, because a replaced machine often has a new
+// address.
 //
 // On Kubernetes, a further pod of the StatefulSet counts too. The members list it only after they
 // have restarted, and that waits until the new pod is ready.
-func (srv *Server) isPeerAddress(ctx context.Context, req request) bool {
+func (srv *Server) isListed(ctx context.Context, req request) bool {
 	g := srv.peers.Gossip()
-	isListed := func() bool {
-		addresses, _, _ := g.PeerAddresses()
-		return slices.Contains(addresses, req.Address)
+	if g == nil || srv.peers.IsOwnAddress(req.Address) {
+		return false
 	}
-	if isListed() || srv.ca.opts.AdmitsSiblings && g.IsSibling(ctx, req.Name, req.Address) {
+	isPeer := func() bool { return slices.Contains(g.AddressesOf(srv.m.opts.ConfiguredPeers), req.Address) }
+	cfg, _ := srv.raft.Configuration()
+	if isPeer() || slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == req.Address }) {
+		return true
+	}
+	if srv.m.opts.Kubernetes && g.IsSibling(ctx, req.Name, req.Address) {
 		return true
 	}
 	if srv.lookups.Allow() {
 		g.RefreshPeers(ctx)
 	}
-	return isListed()
-}
-
-func (srv *Server) isAdmittedAddress(req request) bool {
-	return slices.ContainsFunc(srv.ca.JoinPolicy().Admitted, func(admission model.Admitted) bool {
-		return admission.Address == req.Address && srv.ca.opts.Now().Before(admission.Until) && (admission.Node == "" || admission.Node == req.Node)
-	})
-}
-
-// isExpected reports whether an applicant advertises a known or admitted address, and really
-// listens at that address.
-func (srv *Server) isExpected(ctx context.Context, app applicant) bool {
-	return (srv.isKnownAddress(ctx, app.request) || srv.isAdmittedAddress(app.request)) && srv.verifyAddress(ctx, app)
+	return isPeer()
 }
 
 // verifyAddress reports whether the applicant listens at the address that it advertises. It
@@ -162,122 +119,60 @@ func (srv *Server) isExpected(ctx context.Context, app applicant) bool {
 // forwarded.
 func (srv *Server) verifyAddress(ctx context.Context, app applicant) bool {
 	if app.conn.addressVerified == nil {
-		key, err := srv.keyAt(ctx, app.request.Address)
+		c, err := srv.dialer.Connect(ctx, app.request.Address, transport.ProtocolEnroll)
 		if err != nil {
 			srv.log.Info("Joining node does not respond at its advertised address",
-				"node", truncate(string(app.request.Node)), "address", app.request.Address, "err", err)
+				"node", truncate(string(app.request.Node)), "address", truncate(app.request.Address), "err", err)
+			app.conn.addressVerified = new(false)
+			return false
 		}
-		ok := err == nil && len(app.conn.tls.PeerCertificates) > 0 && key.Equal(app.conn.tls.PeerCertificates[0].PublicKey)
-		app.conn.addressVerified = &ok
+		defer c.Close()
+		app.conn.addressVerified = new(haveSameKey(transport.TLSState(c), app.conn.tls))
 	}
 	return *app.conn.addressVerified
 }
 
-// keyAt returns the public key of the node that listens at address.
-func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey, error) {
-	c, err := certificateAt(ctx, srv.dialer, address, transport.ProtocolEnroll)
-	if err != nil {
-		return nil, err
-	}
-	key, ok := c.PublicKey.(*ecdsa.PublicKey)
-	if !ok {
-		return nil, pki.ErrForeign
-	}
-	return key, nil
+// haveSameKey reports whether the peers of two connections have presented the same public key.
+func haveSameKey(a, b tls.ConnectionState) bool {
+	return len(a.PeerCertificates) > 0 && len(b.PeerCertificates) > 0 &&
+		bytes.Equal(a.PeerCertificates[0].RawSubjectPublicKeyInfo, b.PeerCertificates[0].RawSubjectPublicKeyInfo)
 }
 
-// authorize decides whether a node gets a certificate. It returns the credential for authenticating
-// this node's response, and the reason for admission.
-func (srv *Server) authorize(ctx context.Context, app applicant, node model.NodeID) (credential, string, error) {
-	if srv.ca.IsRemoved(node) {
-		return credential{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
-	}
-	if token := app.request.Token; token != "" {
-		key, err := srv.useToken(ctx, app, node)
-		return credential{key: key}, "join token " + token, err
-	}
-	if presented := app.conn.tls; len(presented.PeerCertificates) > 0 {
-		if name, err := srv.ca.opts.Trust.Verify(presented); err == nil {
-			if name.Node != node && srv.hasMember(node) {
-				return credential{}, "", errIsMember
-			}
-			cred, _, _ := srv.countSecrets(app)
-			return cred, "certificate of node " + string(name.Node), nil
-		}
-	}
-	// A server that is behind may still accept secrets or a policy that the cluster has replaced,
-	// so it makes the applicant wait. However, a member that has lost its certificate is served
-	// even without a quorum, because the cluster may need that member to regain its quorum.
-	if !srv.raft.IsInSync(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
-		return credential{}, "", errBehind
-	}
-	cred, reason, err := srv.admitWithoutToken(ctx, app)
-	if err == nil {
-		err = srv.checkID(ctx, app, node)
-	}
-	return cred, reason, err
-}
-
-// checkID keeps an applicant from taking the ID of a running member. It accepts a member's ID if
-// the member is unreachable, or if the applicant has the same key as the node at the member's
-// address.
-func (srv *Server) checkID(ctx context.Context, app applicant, node model.NodeID) error {
-	if !srv.hasMember(node) {
-		return nil
-	}
-	key, err := srv.keyAt(ctx, srv.raft.Address(node))
-	if err != nil || len(app.conn.tls.PeerCertificates) > 0 && key.Equal(app.conn.tls.PeerCertificates[0].PublicKey) {
-		return nil
-	}
-	return fmt.Errorf("%w: %s", errIsMember, node)
-}
-
-func (srv *Server) hasMember(id model.NodeID) bool {
-	cfg, raftRunning := srv.raft.Configuration()
-	return !raftRunning || cfg.Has(id) // while Raft is down, assume that id is a member
-}
-
-// useToken checks a join token and records its use. If the token is unknown, it first catches up
-// with the leader, because another node may just have created it.
-func (srv *Server) useToken(ctx context.Context, app applicant, node model.NodeID) (*pki.TokenKey, error) {
+// useToken checks a join token and records its use. It first catches up with the leader, because
+// another node may just have created or revoked the token.
+func (srv *Server) useToken(ctx context.Context, app applicant) (*nodeauth.ProofKey, error) {
 	req := app.request
-	if _, ok := srv.tokenRecord(req.Token); !ok {
-		srv.raft.IsInSync(ctx)
+	if !srv.raft.IsInSync(ctx) {
+		return nil, errBehind
 	}
 	for {
-		r, ok := srv.tokenRecord(req.Token)
-		if !ok {
-			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked or belongs to another cluster", pki.ErrWrongToken, req.Token)
-		}
-		admission, err := pki.ParseAdmission(r.Body)
+		admission, key, rev, err := srv.storedToken(req.Token)
 		if err != nil {
 			return nil, err
 		}
-		key, err := admission.TokenKey()
+		next, err := admission.Admit(req.Node, app.conn.provesKey(app.envelope, key), srv.m.opts.Now())
 		if err != nil {
 			return nil, err
 		}
-		next, err := admission.Admit(node, app.conn.provesKey(app.envelope, key), srv.ca.opts.Now())
-		if err != nil {
-			return nil, err
-		}
-		if authorities, _, _ := srv.ca.authorities(); admission.IsVoid(authorities) {
-			return nil, pki.ErrTokenVoid // the applicant would not trust the current CA
-		}
-		if len(next.Used) == len(admission.Used) && next.Used[len(next.Used)-1] == admission.Used[len(admission.Used)-1] {
+		if slices.Equal(next.Used, admission.Used) {
 			return &key, nil // a retry by the same node
 		}
-		stored, err := srv.ca.putRecord(ctx, model.RecordJoinToken, req.Token, r.Rev, next.Encode())
-		if err != nil || stored {
+		put := command.PutRecord{Record: model.RecordJoinToken, Name: req.Token, BaseRev: rev, Body: next.Encode()}
+		if stored, err := srv.m.putRecord(ctx, put); err != nil || stored {
 			return &key, err
 		}
 		// Another node used the token meanwhile. Try again.
 	}
 }
 
-func (srv *Server) tokenRecord(token string) (model.Record, bool) {
-	if _, err := pki.ParseTokenID(token); err != nil {
-		return model.Record{}, false
+// storedToken returns the cluster's record of the token with the given ID, its key and its revision.
+func (srv *Server) storedToken(id string) (a nodeauth.Admission, key nodeauth.ProofKey, rev uint64, err error) {
+	r, ok := srv.m.opts.Machine.View().Record(model.RecordJoinToken, id)
+	if !ok {
+		return a, key, 0, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked or belongs to another cluster", nodeauth.ErrWrongToken, id)
 	}
-	return srv.ca.opts.Machine.View().Record(model.RecordJoinToken, token)
+	if a, err = nodeauth.ParseAdmission(r.Body); err == nil {
+		key, err = a.ProofKey()
+	}
+	return a, key, r.Rev, err
 }

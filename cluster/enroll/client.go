@@ -3,14 +3,12 @@ package enroll
 import (
 	"cmp"
 	"context"
-	"crypto/ecdsa"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"time"
 
-	"tocsin/cluster/bootstrap"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/lifecycle"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
@@ -21,275 +19,178 @@ const enrollTimeout = 5 * time.Second
 // errRefused wraps a server's reason for not enrolling this node.
 var errRefused = errors.New("enrollment refused")
 
-// Client requests certificates from other nodes, and asks them to describe themselves. It is safe
+// Client requests the cluster key from other nodes, and asks them to describe themselves. It is safe
 // for concurrent use.
 //
-// Authentication is mutual, so that a node cannot join the wrong cluster: the server must prove
-// that it knows the same join token, or most of the same configuration secrets. A node that has
-// neither a token nor secrets trusts its configured peers.
+// Authentication is mutual, so that a node cannot join the wrong cluster: the server must prove that
+// it knows the same join token, or the secrets that it has asked for. A node that has neither a token
+// nor secrets trusts the addresses that it was given.
 type Client struct {
-	ca     *CA
-	self   model.NodeID
+	m      *Manager
 	name   string
-	trust  *pki.Trust
-	token  *pki.Token // Options.JoinToken
 	dialer transport.Dialer
 }
 
-// NewClient returns a Client that introduces this node with the given name, and installs the
-// certificates that it obtains in ca.
-func NewClient(ca *CA, name string, dialer transport.Dialer) *Client {
-	return &Client{ca: ca, self: ca.opts.Self, name: name, trust: ca.opts.Trust, token: ca.opts.JoinToken, dialer: dialer}
+// NewClient returns a Client that introduces this node with the given name.
+func NewClient(m *Manager, name string, dialer transport.Dialer) *Client {
+	return &Client{m: m, name: name, dialer: dialer}
 }
 
-// NeedsCertificate reports whether this node must enroll before it can join targetCluster.
-// targetCluster may be empty if the cluster's ID is unknown.
-func (cl *Client) NeedsCertificate(targetCluster model.ClusterID) bool {
-	if cl.ca.IsDisabled() {
-		return false
-	}
-	certCluster := cl.trust.Cluster()
-	ownCluster := cl.ca.cluster()
-	switch {
-	case certCluster == "":
-		return true
-	case ownCluster != "":
-		return certCluster != ownCluster
-	default:
-		// The certificate may come from a cluster that the node never joined.
-		return targetCluster != "" && certCluster != targetCluster && !cl.ca.opts.Identity.Get().Member
-	}
+func (cl *Client) newRequest(kind string) request {
+	return request{Kind: kind, Node: cl.m.opts.Self, Name: cl.name, Address: cl.m.address()}
 }
 
-// EnrollAtAny tries the given addresses in order, and returns the address at which this node
-// enrolled. The text of its error completes the sentence "the node is waiting for …".
-func (cl *Client) EnrollAtAny(ctx context.Context, members []string) (enrolledAt string, err error) {
-	err = errors.New("the address of a member")
-	for _, address := range members {
-		if address == cl.ca.address() {
-			continue
-		}
-		if err = cl.Enroll(ctx, address, cl.token); err == nil {
-			return address, nil
-		}
-		err = fmt.Errorf("a certificate from %s: %w", address, err)
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	return "", err
-}
-
-// Enroll obtains a certificate from the member at address and installs it. token may be nil.
-func (cl *Client) Enroll(ctx context.Context, address string, token *pki.Token) error {
-	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
-	defer cancel()
-	ec, closeConn, err := cl.dial(ctx, address)
-	if err != nil {
-		return err
-	}
-	defer closeConn()
-	g, members, err := cl.requestGrant(ec, token, pki.Name{Cluster: cl.ca.cluster(), Node: cl.self})
-	if err != nil {
-		return err
-	}
-	return cl.ca.installGrant(g, members, token, address)
-}
-
-// requestGrant requests a certificate for wantName. If wantName.Cluster is empty, any cluster is
-// acceptable. It returns the verified grant and the members' gossip addresses.
-func (cl *Client) requestGrant(ec *conn, token *pki.Token, wantName pki.Name) (g pki.Grant, members []string, err error) {
-	key, err := pki.NewKey()
-	if err != nil {
-		return g, nil, err
-	}
-	csr, err := pki.NewRequest(wantName.Node, key)
-	if err != nil {
-		return g, nil, err
-	}
-	cred, err := cl.clientCredential(ec, token)
-	if err != nil {
-		return g, nil, err
-	}
-	req := request{Kind: kindJoin, Node: wantName.Node, Name: cl.name, Address: cl.ca.address(), Cluster: wantName.Cluster, CSR: csr}
-	resp, proven, err := ec.roundTrip(req, cred)
-	if err == nil {
-		err = cred.checkPeer(proven)
-	}
-	if err != nil {
-		return g, nil, err
-	}
-	if resp.Grant == nil {
-		return g, nil, fmt.Errorf("%w: the response has no certificate", errRefused)
-	}
-	g, err = cl.checkGrant(ec, resp.Grant, key, token, wantName)
-	return g, resp.Grant.Members, err
-}
-
-// dial opens an enrollment connection, and returns a function that closes it.
-func (cl *Client) dial(ctx context.Context, address string) (*conn, func(), error) {
+// dial opens an enrollment connection, which is closed when ctx ends.
+func (cl *Client) dial(ctx context.Context, address string) (*conn, error) {
 	c, err := cl.dialer.Connect(ctx, address, transport.ProtocolEnroll)
-	if err != nil {
-		return nil, nil, err
-	}
-	deadline, _ := ctx.Deadline()
-	err = c.SetDeadline(deadline)
-	var ec *conn
-	if err == nil {
-		ec, err = newConn(c, true)
-	}
-	if err != nil {
-		_ = c.Close()
-		return nil, nil, err
-	}
-	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	return ec, func() { stop(); _ = c.Close() }, nil
-}
-
-// checkGrant verifies a grant before this node uses any of it.
-func (cl *Client) checkGrant(ec *conn, g *grantMessage, key *ecdsa.PrivateKey, token *pki.Token, wantName pki.Name) (pki.Grant, error) {
-	bundle, err := pki.ParseBundle(g.Bundle)
-	if err != nil {
-		return pki.Grant{}, err
-	}
-	cluster := bundle.Cluster()
-	pinned := cl.trust.Bundle()
-	verifyOpts := pki.VerifyOptions{Cluster: cluster, Now: cl.ca.opts.Now()}
-	if token != nil && !token.CA.IsZero() && !bundle.Has(token.CA) {
-		return pki.Grant{}, fmt.Errorf("%w: it does not match the remote CA; the token belongs to another cluster, or the CA has been rotated",
-			pki.ErrWrongToken)
-	}
-	if ownCluster := wantName.Cluster; ownCluster != "" && ownCluster != cluster {
-		return pki.Grant{}, fmt.Errorf("%w: this node belongs to cluster %s, the remote node to cluster %s", transport.ErrOtherCluster, ownCluster, cluster)
-	}
-	if _, err := bundle.Verify(ec.tls.PeerCertificates, verifyOpts); err != nil {
-		return pki.Grant{}, err
-	}
-	// A node that already has its cluster's CA accepts a different CA only if a join token vouches
-	// for it.
-	if token == nil && wantName.Cluster != "" && pinned.Cluster() == cluster {
-		if _, err := pinned.Verify(ec.tls.PeerCertificates, verifyOpts); err != nil {
-			return pki.Grant{}, err
-		}
-	}
-	c, err := x509.ParseCertificate(g.Certificate)
-	if err != nil {
-		return pki.Grant{}, fmt.Errorf("parse certificate: %w", err)
-	}
-	name, err := bundle.Verify([]*x509.Certificate{c}, verifyOpts)
-	if err != nil {
-		return pki.Grant{}, fmt.Errorf("verify the issued certificate: %w", err)
-	}
-	if name.Node != wantName.Node || !key.PublicKey.Equal(c.PublicKey) {
-		return pki.Grant{}, fmt.Errorf("%w: the certificate was issued for another node", errRefused)
-	}
-	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip, Rev: g.Rev}, nil
-}
-
-func certificateAt(ctx context.Context, dialer transport.Dialer, address, protocol string) (*x509.Certificate, error) {
-	c, err := dialer.Connect(ctx, address, protocol)
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close()
-	s, ok := transport.TLSState(c)
-	if !ok || len(s.PeerCertificates) == 0 {
-		return nil, pki.ErrNoCertificate
+	context.AfterFunc(ctx, func() { _ = c.Close() })
+	ec, err := newConn(c, true)
+	if err != nil {
+		return nil, err
 	}
-	return s.PeerCertificates[0], nil
+	ec.dialed = address
+	return ec, nil
 }
 
-// Identify returns the node and cluster IDs from the certificate at address, or empty IDs if there
-// is none. A node of another cluster logs the attempt as a refused connection.
-func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, model.ClusterID) {
-	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
-	defer cancel()
-	c, err := certificateAt(ctx, cl.dialer, address, transport.ProtocolRPC)
-	if err != nil {
-		return "", ""
-	}
-	name, err := pki.NameOf(c)
-	if err != nil {
-		return "", "" // the node has no cluster yet
-	}
-	return name.Node, name.Cluster
+// Application describes a request for a cluster's key.
+type Application struct {
+	// Node is the ID under which this node will join. It defaults to its current ID.
+	Node model.NodeID
+	// Token defaults to Options.JoinToken.
+	Token *nodeauth.Token
+	// Automatic is set if this node is about to give up its own cluster without an operator. The
+	// member must then prove all that this node would demand of an applicant.
+	Automatic bool
 }
 
-// Describe asks the node at address to describe itself. The description is trusted if the remote
-// node proved that it has the same token or configuration, or if this node has no secrets to check.
-func (cl *Client) Describe(ctx context.Context, address string) (node bootstrap.Node, trusted bool, err error) {
-	ec, closeConn, err := cl.dial(ctx, address)
-	if err != nil {
-		return node, false, err
-	}
-	defer closeConn()
-	cred, err := cl.clientCredential(ec, cl.token)
-	if err != nil {
-		return node, false, err
-	}
-	resp, proven, err := ec.roundTrip(request{Kind: kindDescribe, Node: cl.self, Address: cl.ca.address()}, cred)
-	if err != nil || resp.Description == nil {
-		return node, false, err
-	}
-	return *resp.Description, cred.checkPeer(proven) == nil && (proven || cl.ca.proofs.isEmpty()), nil
-}
-
-// Errors of EnrollElsewhere.
-var (
-	// ErrSelf reports that the node at the address has this node's ID.
-	ErrSelf = errors.New("the remote node has this node's ID")
-	// ErrOwnCluster reports that the node at the address belongs to this node's cluster.
-	ErrOwnCluster = errors.New("the remote node belongs to this node's cluster")
-)
-
-// EnrollElsewhere obtains a certificate for the given node ID from a member of another cluster,
-// under the same admission rules as Enroll. This node's own certificate stays in use. If token is
-// nil, Options.JoinToken is used.
+// Apply requests the cluster key from the member at address. It does not change this node.
 //
-// It returns a Trust with the new certificate, and the content of the matching credentials file. If
-// the CA is disabled, it returns this node's own Trust and no credentials.
-func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
-	if cl.ca.IsDisabled() {
-		return cl.trust, nil, nil
+// The token of Options.JoinToken may be one that this node has used up long ago. If the member knows
+// that token but refuses it, Apply tries again without it.
+func (cl *Client) Apply(ctx context.Context, address string, a Application) (Grant, error) {
+	g, proof, err := cl.apply(ctx, address, a, cmp.Or(a.Token, cl.m.opts.JoinToken))
+	if errors.Is(err, errRefused) && proof == provedAll && a.Token == nil && cl.m.opts.JoinToken != nil {
+		if g, _, retryErr := cl.apply(ctx, address, a, nil); retryErr == nil {
+			return g, nil
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
-	defer cancel()
-	ec, closeConn, err := cl.dial(ctx, address)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer closeConn()
-	switch name, err := cl.trust.Verify(ec.tls); {
-	case err == nil && name.Node == cl.self:
-		return nil, nil, ErrSelf
-	case err == nil:
-		return nil, nil, ErrOwnCluster
-	}
-	grant, _, err := cl.requestGrant(ec, cmp.Or(token, cl.token), pki.Name{Node: node})
-	if errors.Is(err, errUnprovenPeer) {
-		err = pki.WithHint(err, "if it is, run `tocsin raft token create` on a member and pass the token with --join-token-file")
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	trust, err = pki.Open(pki.Options{
-		Node: node, Save: func(b []byte) error { credentials = b; return nil }, Now: cl.ca.opts.Now, Logger: cl.ca.opts.Logger,
-	})
-	if err == nil {
-		err = trust.Adopt(grant)
-	}
-	return trust, credentials, err
+	return g, err
 }
 
-// CheckReachable checks that a node accepts connections at address. The node need not be a member.
-func (cl *Client) CheckReachable(ctx context.Context, address string) error {
-	protocol := transport.ProtocolEnroll
-	if cl.ca.IsDisabled() {
-		protocol = transport.ProtocolRPC
+// apply makes one attempt with the given token, which may be nil. It returns the member's proof even
+// if the member refuses.
+func (cl *Client) apply(ctx context.Context, address string, a Application, token *nodeauth.Token) (Grant, peerProof, error) {
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
+	defer cancel()
+	ec, err := cl.dial(ctx, address)
+	if err != nil {
+		return Grant{}, provedNothing, err
 	}
-	c, err := cl.dialer.Connect(ctx, address, protocol)
-	if err == nil {
-		_ = c.Close()
+	cred, err := cl.newCredential(ec, token)
+	if err != nil {
+		return Grant{}, provedNothing, err
 	}
-	return err
+	req, want := cl.newRequest(kindJoin), provedSome
+	req.Node = cmp.Or(a.Node, req.Node)
+	resp, proof, err := ec.roundTrip(req, cred)
+	if err != nil {
+		return Grant{}, proof, err
+	}
+	if a.Automatic {
+		want, proof = provedAll, cl.byOwnPolicy(cred, proof)
+	}
+	if err := cred.check(proof, want); err != nil {
+		return Grant{}, proof, nodeauth.WithHint(err, "if it is, "+tokenAdvice(address))
+	}
+	if resp.Grant == nil || resp.Grant.Credentials.Cluster == "" {
+		return Grant{}, proof, fmt.Errorf("%w: the response has no key", errRefused)
+	}
+	return *resp.Grant, proof, nil
+}
+
+// byOwnPolicy discounts a peer's proof if this node would demand a token of an applicant, and has
+// used none.
+func (cl *Client) byOwnPolicy(cred credential, proof peerProof) peerProof {
+	secrets, _ := cl.m.opts.Secrets()
+	needsToken := cl.m.JoinPolicy().Require == model.RequireToken || secrets.Needed && len(secrets.Own) == 0
+	if needsToken && cred.token == "" && !cl.m.UsesExternalCertificates() {
+		return provedNothing
+	}
+	return proof
+}
+
+// Enroll obtains the cluster key from the member at address, and starts to use it. token may be nil.
+func (cl *Client) Enroll(ctx context.Context, address string, token *nodeauth.Token) error {
+	g, err := cl.Apply(ctx, address, Application{Token: token})
+	if err != nil {
+		return err
+	}
+	return cl.m.install(g, address)
+}
+
+// install saves a grant and starts to use it. It adds the members' addresses to gossip as seeds.
+func (m *Manager) install(g Grant, from string) error {
+	if err := m.adopt(g.Credentials); err != nil {
+		return fmt.Errorf("save the cluster key: %w", err)
+	}
+	m.opts.Logger.Info("Received the cluster key", "cluster", g.Credentials.Cluster, "from", from)
+	if gossip := m.opts.Peers.Gossip(); gossip != nil {
+		gossip.AddSeeds(g.Members)
+	}
+	return nil
+}
+
+// Describe asks the node at address to describe itself. The description is trusted if that node has
+// given all the proof that this node would demand of an applicant.
+func (cl *Client) Describe(ctx context.Context, address string) (node lifecycle.Node, trusted bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
+	defer cancel()
+	ec, err := cl.dial(ctx, address)
+	if err != nil {
+		return node, false, err
+	}
+	cred, err := cl.newCredential(ec, cl.m.opts.JoinToken)
+	if err != nil {
+		return node, false, err
+	}
+	node, proof, err := describe(ec, cl.newRequest(kindDescribe), cred)
+	return node, err == nil && cl.byOwnPolicy(cred, proof) == provedAll, err
+}
+
+// Identify is like Describe, but neither gives nor checks any proof.
+func (cl *Client) Identify(ctx context.Context, address string) (lifecycle.Node, error) {
+	return cl.identify(ctx, address, cl.newRequest(kindDescribe))
+}
+
+// Call is like Identify, and also tells the node that this node's cluster expects a member at its
+// address; see Lifecycle.CalledBy.
+func (cl *Client) Call(ctx context.Context, address string) (lifecycle.Node, error) {
+	req := cl.newRequest(kindDescribe)
+	req.Cluster = cl.m.KeyCluster()
+	return cl.identify(ctx, address, req)
+}
+
+func (cl *Client) identify(ctx context.Context, address string, req request) (lifecycle.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
+	defer cancel()
+	ec, err := cl.dial(ctx, address)
+	if err != nil {
+		return lifecycle.Node{}, err
+	}
+	node, _, err := describe(ec, req, credential{})
+	return node, err
+}
+
+func describe(ec *conn, req request, cred credential) (lifecycle.Node, peerProof, error) {
+	resp, proof, err := ec.roundTrip(req, cred)
+	if err == nil && resp.Description == nil {
+		err = fmt.Errorf("%w: the response has no description", errRefused)
+	}
+	if err != nil {
+		return lifecycle.Node{}, provedNothing, err
+	}
+	return *resp.Description, proof, nil
 }

@@ -1,13 +1,16 @@
-// Package enroll issues the certificates with which nodes authenticate each other.
+// Package enroll decides which nodes get the cluster key, and gives it to them.
 //
-// A node without a certificate uses a [Client] to request one from a member's [Server]. The node
-// must present a join token, or prove that it has the cluster's configuration (see [Proof]). The
-// node that bootstraps a cluster creates the CA and issues the certificates of the other initial
-// members.
+// The rules for admission are:
 //
-// [CA] manages the CA keys, gossip keys, join tokens and join policy, which are all records in the
-// replicated state. Every member has the CA's key and can sign certificates. If only the leader
-// signed, a cluster without a quorum could never renew expired certificates.
+//  1. A node joins with a join token, or with the operator's own certificates.
+//  2. Unless tokens are required, a node at a listed address may instead prove that it has all the
+//     secrets of the configuration. An address is listed if it is a member's own, or is in
+//     --cluster.peer.
+//  3. A brand-new node that was started without peers treats every address as listed, for an hour or
+//     until it has three members; but never after a restore or a recovery, with a closed API, or on
+//     Kubernetes.
 //
-// Package members adds an enrolled node to Raft. Packages transport and pki verify connections.
+// A node uses a [Client] to ask a member's [Server] for the key. [Manager] keeps the key, the join
+// tokens and the join policy, which are all records in the replicated state. Package members adds an
+// enrolled node to Raft.
 package enroll

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -16,12 +16,9 @@ import (
 const maxJoinTokens = 256
 
 var (
-	// ErrExternalCertificates means that the operator supplies the certificates, so the cluster has
-	// no CA or join tokens of its own.
-	ErrExternalCertificates = model.Errorf(model.ErrInvalid, "the nodes use external certificates (--cluster.tls-config), so the cluster has no CA and no join tokens")
-	// ErrRotationInProgress means that a key rotation is in progress, or that the same record was
-	// changed concurrently.
-	ErrRotationInProgress = model.Errorf(model.ErrConflict, "a key rotation is in progress; see `tocsin raft keys show`")
+	// ErrExternalCertificates means that the operator supplies the certificates, which replace
+	// join tokens and the join policy.
+	ErrExternalCertificates = model.Errorf(model.ErrInvalid, "nodes join this cluster with your own certificates (--cluster.tls-config), so it has no join tokens")
 	// errTooManyTokens means that the cluster already has maxJoinTokens tokens.
 	errTooManyTokens = model.Errorf(model.ErrLimit, "too many join tokens; revoke some")
 )
@@ -30,33 +27,25 @@ var (
 // of 0 means no limit. The token's text appears only in the result, and cannot be retrieved later.
 // CreateJoinToken returns ErrExternalCertificates, an error of consensus.Raft.Propose, or
 // model.ErrLimit if there are too many tokens.
-func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, maxUses int) (model.JoinToken, error) {
-	a, err := ca.requireAuthorities()
-	if err != nil {
+func (m *Manager) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, maxUses int) (model.JoinToken, error) {
+	if err := m.checkAdmitsByPolicy(); err != nil {
 		return model.JoinToken{}, err
 	}
-	if ca.opts.Machine.View().RecordCount(model.RecordJoinToken) >= maxJoinTokens {
+	if m.opts.Machine.View().RecordCount(model.RecordJoinToken) >= maxJoinTokens {
 		return model.JoinToken{}, errTooManyTokens
 	}
-	_, signer, err := a.Open()
-	if err != nil {
-		return model.JoinToken{}, err
-	}
-	if signer == nil {
-		return model.JoinToken{}, errNoCA
-	}
-	now := ca.opts.Now()
-	t := pki.NewToken(signer.Fingerprint(), now.Add(ttl))
-	admission := pki.NewAdmission(t, maxUses, actor.Name, now)
+	now := m.opts.Now()
+	t := nodeauth.NewToken(now.Add(ttl))
+	admission := nodeauth.NewAdmission(t, maxUses, actor.Name, now)
 	out := describeToken(t.ID.String(), admission)
 	out.Text = t.Text()
 	cmd := command.PutRecord{Record: model.RecordJoinToken, Name: out.ID, Body: admission.Encode()}
 	detail := fmt.Sprintf("for %d nodes, until %s", maxUses, t.Expires.UTC().Format(time.RFC3339))
-	return out, ca.changeRecord(ctx, actor, command.As(cmd, "join_token.create", out.ID, detail))
+	return out, m.changeRecord(ctx, actor, command.As(cmd, "join_token.create", out.ID, detail))
 }
 
 // describeToken returns the description of a token, which omits the secret.
-func describeToken(id string, a pki.Admission) model.JoinToken {
+func describeToken(id string, a nodeauth.Admission) model.JoinToken {
 	out := model.JoinToken{ID: id, Created: model.At(a.Created), CreatedBy: a.By, Expires: model.At(a.Expires), Uses: a.Uses, Used: []model.JoinUse{}}
 	for _, u := range a.Used {
 		out.Used = append(out.Used, model.JoinUse{Node: u.Node, At: model.At(u.At)})
@@ -65,17 +54,16 @@ func describeToken(id string, a pki.Admission) model.JoinToken {
 }
 
 // JoinTokens returns the cluster's tokens, newest first and without their secrets.
-func (ca *CA) JoinTokens() []model.JoinToken {
+func (m *Manager) JoinTokens() []model.JoinToken {
 	out := []model.JoinToken{}
-	authorities, _, _ := ca.authorities()
-	for r := range ca.opts.Machine.View().Records(model.RecordJoinToken) {
-		a, err := pki.ParseAdmission(r.Body)
+	for r := range m.opts.Machine.View().Records(model.RecordJoinToken) {
+		a, err := nodeauth.ParseAdmission(r.Body)
 		if err != nil {
-			ca.opts.Logger.Error("Failed to read join token", "token", r.Name, "err", err)
+			m.opts.Logger.Error("Failed to read join token", "token", r.Name, "err", err)
 			continue
 		}
 		t := describeToken(r.Name, a)
-		t.Expired, t.Void = a.IsExpired(ca.opts.Now()), a.IsVoid(authorities)
+		t.Expired = a.IsExpired(m.opts.Now())
 		out = append(out, t)
 	}
 	slices.SortFunc(out, func(a, b model.JoinToken) int {
@@ -85,10 +73,10 @@ func (ca *CA) JoinTokens() []model.JoinToken {
 }
 
 // RevokeJoinToken deletes a token and reports whether it existed.
-func (ca *CA) RevokeJoinToken(ctx context.Context, actor model.Actor, id string) (found bool, err error) {
-	if _, ok := ca.opts.Machine.View().Record(model.RecordJoinToken, id); !ok {
+func (m *Manager) RevokeJoinToken(ctx context.Context, actor model.Actor, id string) (found bool, err error) {
+	if _, ok := m.opts.Machine.View().Record(model.RecordJoinToken, id); !ok {
 		return false, nil
 	}
 	cmd := command.DropRecord{Record: model.RecordJoinToken, Name: id, BaseRev: model.AnyRev}
-	return true, ca.changeRecord(ctx, actor, command.As(cmd, "join_token.revoke", id, ""))
+	return true, m.changeRecord(ctx, actor, command.As(cmd, "join_token.revoke", id, ""))
 }

@@ -8,28 +8,29 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 
-	"tocsin/cluster/bootstrap"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/lifecycle"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
-// Enrollment has its own protocol on the cluster port, because a new node has no certificate yet.
-// Messages are JSON, so that newer versions can add fields. Each message carries proofs that its
-// sender knows the join token or the secrets of the configuration.
+// Enrollment is a handshake on the cluster port, because a new node does not have the cluster key yet,
+// and because its proofs are bound to one connection. Messages are JSON, so that newer versions can
+// add fields. Each message carries proofs that its sender knows the join token or the secrets of the
+// configuration.
 
 const maxMessageBytes = 64 << 10
 
 // The kinds of requests.
 const (
-	kindJoin     = "join" // a new node requests a certificate from a member
-	kindInvite   = "form" // the proposer of a cluster requests a promise
-	kindGrant    = "take" // the proposer then sends the certificate
-	kindDescribe = "who"  // a node without a cluster discovers a peer
-	// kindAgree starts a key agreement. It precedes another request if the configuration's only
-	// secrets are passwords.
-	kindAgree = "agree"
+	kindDescribe = "describe" // a node asks a peer to describe itself
+	kindJoin     = "join"     // a new node requests the cluster key from a member
+	kindInvite   = "invite"   // the proposer of a cluster requests a promise
+	kindGrant    = "grant"    // the proposer then sends the cluster key
+	// kindChallenge precedes the other kinds if the client has secrets and no token.
+	kindChallenge = "challenge"
 )
 
 // request is a message from a Client.
@@ -39,44 +40,34 @@ type request struct {
 	Name string       `json:"name,omitempty"`
 	// Address is the client's advertised address, to which the server may connect back.
 	Address string `json:"address,omitempty"`
-	// Cluster is the client's cluster, if it has one.
+	// Cluster is set by Client.Call.
 	Cluster model.ClusterID `json:"cluster,omitempty"`
 	// Token is the ID of the join token, if there is one.
 	Token string `json:"token,omitempty"`
-	// Share is the client's part of the key agreement, for kindAgree; see pki.Pace.
-	Share []byte `json:"share,omitempty"`
-	// CSR is a DER-encoded certificate request, for kindJoin.
-	CSR []byte `json:"request,omitempty"`
+	// Shares holds the answer to each of response.Challenges.
+	Shares [][]byte `json:"shares,omitempty"`
 	// Proposal is set for kindInvite, and Grant for kindGrant.
-	Proposal *bootstrap.Proposal `json:"founders,omitempty"`
-	Grant    *grantMessage       `json:"grant,omitempty"`
+	Proposal *lifecycle.Proposal `json:"proposal,omitempty"`
+	Grant    *Grant              `json:"grant,omitempty"`
 }
 
 // response is a message from a Server. It is a refusal if Refused or Reason is set.
 type response struct {
-	Refused      string `json:"refused,omitempty"`
-	Advice       string `json:"next,omitempty"`  // advice for the operator
-	Busy         bool   `json:"busy,omitempty"`  // a later retry may succeed
-	OtherCluster bool   `json:"other,omitempty"` // the client belongs to another cluster
-	// Reason is set if the client is refused for lack of proof.
-	Reason refusalReason `json:"lacks,omitempty"`
-	Node   string        `json:"node,omitempty"`
-	Share  []byte        `json:"share,omitempty"`
-	// Description is the response to kindDescribe.
-	Description *bootstrap.Node `json:"who,omitempty"`
-	Grant       *grantMessage   `json:"grant,omitempty"`
-	// CSR is the server's certificate request, in response to kindInvite.
-	CSR []byte `json:"request,omitempty"`
+	Refused string `json:"refused,omitempty"`
+	Advice  string `json:"advice,omitempty"` // advice for the operator
+	// Reason is set if the rules for admission refuse the client.
+	Reason refusalReason `json:"reason,omitempty"`
+
+	Node        model.NodeID    `json:"node,omitempty"`        // in response to kindInvite
+	Challenges  []challenge     `json:"challenges,omitempty"`  // in response to kindChallenge
+	Description *lifecycle.Node `json:"description,omitempty"` // in response to kindDescribe
+	Grant       *Grant          `json:"grant,omitempty"`       // in response to kindJoin
 }
 
-// grantMessage holds a certificate and everything else that a node needs to connect.
-type grantMessage struct {
-	Certificate []byte   `json:"certificate"`
-	Bundle      [][]byte `json:"bundle"`
-	Gossip      pki.Ring `json:"gossip"`
-	// Rev is the revision of the replicated CA record; see pki.Grant.Rev.
-	Rev uint64 `json:"rev,omitempty"`
-	// Members are the gossip addresses of the cluster's nodes.
+// Grant holds everything that a node needs to connect to a cluster. It is secret.
+type Grant struct {
+	Credentials nodeauth.Credentials `json:"credentials"`
+	// Members are the addresses of the cluster's live nodes.
 	Members []string `json:"members,omitempty"`
 }
 
@@ -85,28 +76,22 @@ type conn struct {
 	net.Conn
 	tls        tls.ConnectionState
 	binding    []byte
-	localSide  pki.Side
-	remoteSide pki.Side
-	// agreedKey is the key that both sides derive if they know the same passwords. It is nil before
-	// the key agreement.
-	agreedKey *pki.TokenKey
-	// wrongPasswords is set if the applicant failed to prove that it knows agreedKey.
-	wrongPasswords bool
+	localSide  nodeauth.Side
+	remoteSide nodeauth.Side
+	// dialed is the address that a client has connected to.
+	dialed string
 	// addressVerified caches the result of Server.verifyAddress.
 	addressVerified *bool
 }
 
 // newConn wraps a connection whose TLS handshake is complete.
 func newConn(c net.Conn, isClient bool) (*conn, error) {
-	state, ok := transport.TLSState(c)
-	if !ok {
-		return nil, pki.ErrNoTLS
-	}
-	binding, err := pki.Binding(state)
+	state := transport.TLSState(c)
+	binding, err := nodeauth.Binding(state)
 	if err != nil {
 		return nil, fmt.Errorf("compute TLS channel binding: %w", err)
 	}
-	ec := &conn{Conn: c, tls: state, binding: binding, localSide: pki.SideServer, remoteSide: pki.SideClient}
+	ec := &conn{Conn: c, tls: state, binding: binding, localSide: nodeauth.SideServer, remoteSide: nodeauth.SideClient}
 	if isClient {
 		ec.localSide, ec.remoteSide = ec.remoteSide, ec.localSide
 	}
@@ -117,8 +102,7 @@ func newConn(c net.Conn, isClient bool) (*conn, error) {
 // configuration's secrets.
 type envelope struct {
 	Body   json.RawMessage `json:"body"`
-	Proof  []byte          `json:"proof,omitempty"`
-	Shared [][]byte        `json:"shared,omitempty"`
+	Proofs [][]byte        `json:"proofs,omitempty"`
 }
 
 // send writes the message v, together with proofs that this node knows cred.
@@ -127,9 +111,9 @@ func (ec *conn) send(v any, cred credential) error {
 	if err != nil {
 		return err
 	}
-	env := envelope{Body: body, Shared: cred.shared.Proofs(ec.localSide, ec.binding, body)}
-	if cred.key != nil {
-		env.Proof = cred.key.Proof(ec.localSide, ec.binding, body)
+	env := envelope{Body: body}
+	for _, k := range cred.keys {
+		env.Proofs = append(env.Proofs, k.key.Proof(ec.localSide, ec.binding, body))
 	}
 	b, err := json.Marshal(env)
 	if err != nil {
@@ -164,43 +148,29 @@ func (ec *conn) receive(v any) (envelope, error) {
 	return env, json.Unmarshal(env.Body, v)
 }
 
-// provesKey reports whether the sender of env knows key.
-func (ec *conn) provesKey(env envelope, key pki.TokenKey) bool {
-	return key.Verify(env.Proof, ec.remoteSide, ec.binding, env.Body)
+// provesKey reports whether the sender of env knows key. A message has at most one proof for each
+// challenge, because every proof tests a guess.
+func (ec *conn) provesKey(env envelope, key nodeauth.ProofKey) bool {
+	return len(env.Proofs) <= maxChallenges &&
+		slices.ContainsFunc(env.Proofs, func(proof []byte) bool { return key.Verify(proof, ec.remoteSide, ec.binding, env.Body) })
 }
 
-// provesCredential reports whether the sender of env knows cred's key or, if cred has no key, most
-// of cred's secrets.
-func (ec *conn) provesCredential(env envelope, cred credential) bool {
-	if cred.key != nil {
-		return ec.provesKey(env, *cred.key)
-	}
-	return 2*cred.shared.CountProven(env.Shared, ec.remoteSide, ec.binding, env.Body) > len(cred.shared)
-}
-
-// roundTrip sends req and reads the response. It also reports whether the server proved that it
-// knows cred. If the server refuses, the error is transport.ErrOtherCluster or errRefused; the
-// latter may wrap an *unprovenError.
-func (ec *conn) roundTrip(req request, cred credential) (resp response, proven bool, err error) {
-	if cred.token != nil {
-		req.Token = cred.token.ID.String()
-	}
+// roundTrip sends req, and returns the response and how much of cred the server has proved. If the
+// server refuses, the error wraps errRefused.
+func (ec *conn) roundTrip(req request, cred credential) (resp response, proof peerProof, err error) {
+	req.Token, req.Shares = cred.token, cred.shares
 	if err := ec.send(req, cred); err != nil {
-		return resp, false, fmt.Errorf("send enrollment request: %w", err)
+		return resp, provedNothing, fmt.Errorf("send enrollment request: %w", err)
 	}
 	env, err := ec.receive(&resp)
-	if proven = err == nil && ec.provesCredential(env, cred); proven && cred.onMatch != nil {
-		cred.onMatch()
+	if err != nil {
+		return resp, provedNothing, fmt.Errorf("read enrollment response: %w", err)
 	}
-	switch {
-	case err != nil:
-		return resp, false, fmt.Errorf("read enrollment response: %w", err)
-	case resp.OtherCluster:
-		return resp, false, pki.WithHint(fmt.Errorf("%w: %s", transport.ErrOtherCluster, resp.Refused), resp.Advice)
+	switch proof = cred.proofOf(ec, env); {
 	case resp.Reason != "":
-		return resp, false, fmt.Errorf("%w: %w", errRefused, &unprovenError{resp.Reason, req.Address})
+		err = fmt.Errorf("%w: %w", errRefused, &refusal{reason: resp.Reason, applicant: req.Address, member: ec.dialed})
 	case resp.Refused != "":
-		return resp, false, pki.WithHint(fmt.Errorf("%w: %s", errRefused, resp.Refused), resp.Advice)
+		err = nodeauth.WithHint(fmt.Errorf("%w: %s", errRefused, resp.Refused), resp.Advice)
 	}
-	return resp, proven, nil
+	return resp, proof, err
 }

@@ -4,31 +4,35 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 )
 
 // A man in the middle who does not know the token can respond without a proof, with the client's
 // own proof, or with a valid proof from another connection. The client must reject all three.
 func TestImpostorIsRejected(t *testing.T) {
-	token := pki.NewToken(pki.Fingerprint{}, time.Time{})
-	key, otherKey := token.Key(), pki.NewToken(pki.Fingerprint{}, time.Time{}).Key()
-	credentialFor := func(k pki.TokenKey) credential { return credential{key: &k} }
+	token := nodeauth.NewToken(time.Time{})
+	key, otherKey := token.Key(), nodeauth.NewToken(time.Time{}).Key()
+	credentialFor := func(k nodeauth.ProofKey) credential { return keyCredential(&k) }
 	for name, c := range map[string]struct {
 		respond func(e *conn) error
 		want    error
 	}{
 		"valid proof":   {func(e *conn) error { return e.send(response{Node: "x"}, credentialFor(key)) }, nil},
-		"no proof":      {func(e *conn) error { return e.send(response{Node: "x"}, credential{}) }, pki.ErrWrongToken},
-		"another token": {func(e *conn) error { return e.send(response{Node: "x"}, credentialFor(otherKey)) }, pki.ErrWrongToken},
+		"no proof":      {func(e *conn) error { return e.send(response{Node: "x"}, credential{}) }, nodeauth.ErrWrongToken},
+		"another token": {func(e *conn) error { return e.send(response{Node: "x"}, credentialFor(otherKey)) }, nodeauth.ErrWrongToken},
 		"the client's proof": {func(e *conn) error {
 			e.localSide = e.remoteSide
 			return e.send(response{Node: "x"}, credentialFor(key))
-		}, pki.ErrWrongToken},
-		"other connection": {func(e *conn) error { e.binding = []byte("x"); return e.send(response{Node: "x"}, credentialFor(key)) }, pki.ErrWrongToken},
-		"refusal":          {func(e *conn) error { return e.send(response{Refused: "no"}, credential{}) }, errRefused},
+		}, nodeauth.ErrWrongToken},
+		"other connection": {func(e *conn) error { e.binding = []byte("x"); return e.send(response{Node: "x"}, credentialFor(key)) }, nodeauth.ErrWrongToken},
+		"too many proofs": {func(e *conn) error {
+			return e.send(response{Node: "x"}, credential{keys: slices.Repeat([]proofKey{{key: key}}, maxChallenges+1)})
+		}, nodeauth.ErrWrongToken},
+		"refusal": {func(e *conn) error { return e.send(response{Refused: "no"}, credential{}) }, errRefused},
 	} {
 		clientConn, server := connPair(t)
 		done := make(chan error, 1)
@@ -40,10 +44,11 @@ func TestImpostorIsRejected(t *testing.T) {
 			}
 			done <- c.respond(server)
 		}()
-		cred := credential{token: &token, key: &key}
+		cred := keyCredential(&key)
+		cred.token = token.ID.String()
 		_, proven, err := clientConn.roundTrip(request{Kind: kindJoin}, cred)
 		if err == nil {
-			err = cred.checkPeer(proven)
+			err = cred.check(proven, provedSome)
 		}
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: got error %v, want %v", name, err, c.want)
@@ -57,17 +62,17 @@ func TestImpostorIsRejected(t *testing.T) {
 // connPair returns both ends of a connection.
 func connPair(t *testing.T) (clientConn, serverConn *conn) {
 	t.Helper()
-	key, err := pki.NewKey()
+	trust, err := nodeauth.NewTrust(nodeauth.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := pki.NewProvisional("x", key, time.Now())
+	serverConfig, err := trust.ServerConfig(true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	clientEnd, serverEnd := net.Pipe()
 	t.Cleanup(func() { clientEnd.Close(); serverEnd.Close() })
-	server := tls.Server(serverEnd, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{c.Raw}, PrivateKey: key}}, SessionTicketsDisabled: true})
+	server := tls.Server(serverEnd, serverConfig)
 	client := tls.Client(clientEnd, &tls.Config{InsecureSkipVerify: true})
 	done := make(chan error, 1)
 	go func() { done <- server.HandshakeContext(t.Context()) }()

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -13,46 +13,27 @@ import (
 // Names of the replicated records. recordJoin is a model.RecordPolicy; the others are
 // model.RecordPKI.
 const (
-	recordAuthorities = "authorities"
-	recordGossip      = "gossip"
-	recordRemoved     = "removed"
-	recordJoin        = "join"
+	// recordKeys holds a nodeauth.Ring. Its name dates from when the ring was used only for gossip.
+	recordKeys    = "gossip"
+	recordRemoved = "removed"
+	recordJoin    = "join"
 )
 
-// authorities returns the CAs in the replicated state, their revision, and whether there are any.
-func (ca *CA) authorities() (pki.CARing, uint64, bool) {
-	rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordAuthorities)
+// storedCredentials returns the cluster key in the replicated state, and whether there is a readable
+// one. The revision is set even if the record is unreadable.
+func (m *Manager) storedCredentials() (nodeauth.Credentials, bool) {
+	v := m.opts.Machine.View()
+	rec, ok := v.Record(model.RecordPKI, recordKeys)
 	if !ok {
-		return pki.CARing{}, 0, false
+		return nodeauth.Credentials{}, false
 	}
-	a, err := pki.ParseCARing(rec.Body)
-	if err != nil {
-		ca.opts.Logger.Error("Failed to read the cluster CA", "err", err)
-		return pki.CARing{}, rec.Rev, false
-	}
-	return a, rec.Rev, true
+	ring, err := nodeauth.ParseRing(rec.Body)
+	return nodeauth.Credentials{Cluster: v.Cluster(), Ring: ring, Rev: rec.Rev}, err == nil
 }
 
-// IsInitialized reports whether the replicated state has a CA, so that other nodes can join.
-func (ca *CA) IsInitialized() bool { _, _, ok := ca.authorities(); return ok }
-
-// gossipRing returns the gossip keys in the replicated state, if any, and their revision.
-func (ca *CA) gossipRing() (pki.Ring, uint64) {
-	rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordGossip)
-	if !ok {
-		return pki.Ring{}, 0
-	}
-	ring, err := pki.ParseRing(rec.Body)
-	if err != nil {
-		ca.opts.Logger.Error("Failed to read the gossip keys", "err", err)
-	}
-	return ring, rec.Rev
-}
-
-// putRecord writes a record if its current revision is baseRev, which is 0 for a new record. It
-// returns false on a conflict.
-func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string, baseRev uint64, body []byte) (done bool, err error) {
-	results, err := ca.opts.Raft.Propose(ctx, command.PutRecord{Record: kind, Name: name, BaseRev: baseRev, Body: body})
+// putRecord proposes put. It returns false on a conflict.
+func (m *Manager) putRecord(ctx context.Context, put command.PutRecord) (done bool, err error) {
+	results, err := m.opts.Raft.Propose(ctx, put)
 	if err != nil {
 		return false, err
 	}
@@ -66,21 +47,22 @@ func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string,
 	}
 }
 
-// requireAuthorities returns the cluster's CAs, or an error that explains why there are none.
-func (ca *CA) requireAuthorities() (pki.CARing, error) {
-	if ca.IsDisabled() {
-		return pki.CARing{}, ErrExternalCertificates
+// checkAdmitsByPolicy returns an error unless join tokens and the join policy apply to this cluster.
+func (m *Manager) checkAdmitsByPolicy() error {
+	if m.UsesExternalCertificates() {
+		return ErrExternalCertificates
 	}
-	a, _, ok := ca.authorities()
-	if !ok {
-		return a, ca.opts.Raft.NoQuorum(errNoCA)
+	if _, ok := m.storedCredentials(); !ok {
+		return m.opts.Raft.NoQuorum(errNoKey)
 	}
-	return a, nil
+	return nil
 }
 
-// changeRecord proposes cmds on behalf of actor. It returns ErrRotationInProgress on a conflict.
-func (ca *CA) changeRecord(ctx context.Context, actor model.Actor, cmds ...command.Command) error {
-	results, err := ca.opts.Raft.ProposeAs(ctx, actor, cmds...)
+var errChanged = model.Errorf(model.ErrConflict, "another change was made at the same time; try again")
+
+// changeRecord proposes cmds on behalf of actor. It returns errChanged on a conflict.
+func (m *Manager) changeRecord(ctx context.Context, actor model.Actor, cmds ...command.Command) error {
+	results, err := m.opts.Raft.ProposeAs(ctx, actor, cmds...)
 	if err != nil {
 		return err
 	}
@@ -88,7 +70,7 @@ func (ca *CA) changeRecord(ctx context.Context, actor model.Actor, cmds ...comma
 		switch {
 		case r.OK():
 		case r.Code == command.CodeConflict:
-			return ErrRotationInProgress
+			return errChanged
 		default:
 			return fmt.Errorf("%w: %s", consensus.ErrRejected, r.Detail)
 		}

@@ -5,57 +5,74 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/model"
 )
 
 // The server and the applicant show the same text for a refusal in their logs and status. The
 // server sends only the refusalReason, and each side derives the text from it.
 
-// refusalReason classifies a refusal. It hides how many secrets matched, because an attacker must
-// not learn that some guesses were right. A reason may imply that enough secrets matched. That is
-// harmless, because the server's own proofs reveal it anyway.
+// refusalReason names the rule that refused an applicant.
 type refusalReason string
 
 const (
-	reasonSecrets     refusalReason = "secrets"
-	reasonNotAdmitted refusalReason = "admission"
-	reasonUnreachable refusalReason = "answer"
+	reasonTokenRequired refusalReason = "token"
+	reasonUnlisted      refusalReason = "unlisted"
+	reasonUnreachable   refusalReason = "unreachable"
+	reasonUnprovable    refusalReason = "unprovable"
+	reasonSecrets       refusalReason = "secrets"
 )
 
-// unprovenError means that an applicant did not prove that it belongs to the cluster.
-type unprovenError struct {
+// refusal means that an applicant without a token was not admitted.
+type refusal struct {
 	reason refusalReason
-	// address is the applicant's advertised address, which is untrusted.
-	address string
+	// applicant and member are the addresses of the two nodes. Neither is trusted.
+	applicant, member string
 }
 
-func (e *unprovenError) Error() string {
+func (e *refusal) Error() string {
 	switch e.reason {
-	case reasonNotAdmitted:
-		return fmt.Sprintf("the cluster's configuration has too few secrets to identify a node, and the node's address %s has not been admitted", sanitizeAddress(e.address))
+	case reasonUnlisted:
+		return fmt.Sprintf("the node's address %s is neither a member's nor listed in --cluster.peer", sanitizeAddress(e.applicant))
 	case reasonUnreachable:
-		return fmt.Sprintf("the node does not respond at its address %s", sanitizeAddress(e.address))
+		return fmt.Sprintf("the node does not respond at its address %s", sanitizeAddress(e.applicant))
+	case reasonUnprovable:
+		return "the cluster holds secrets, but none in its main file or tocsin.yml, so it requires a join token"
+	case reasonSecrets:
+		return "the node does not have all the secrets of the cluster's configuration"
 	default:
-		return "the node's --config.file has too few of the secrets in the cluster's configuration"
+		return "the cluster requires a join token"
 	}
 }
 
-// Hint returns advice for the operator; see pki.Hint.
-func (e *unprovenError) Hint() string {
+// Hint returns the commands that let the applicant in; see nodeauth.Hint.
+func (e *refusal) Hint() string {
 	switch e.reason {
-	case reasonNotAdmitted:
-		return fmt.Sprintf("run `tocsin raft admit %s` on a member", sanitizeAddress(e.address))
 	case reasonUnreachable:
 		return "make that address reachable from the members, or start the node with --cluster.advertise-address=IP:PORT"
+	case reasonSecrets:
+		return "copy the configuration and its secret files from a member, and reload the node; or " + tokenAdvice(e.member)
 	default:
-		return "copy the file from a member; or run `tocsin raft token create` on a member, and `tocsin raft join ADDRESS --join-token-file FILE` on the node"
+		return tokenAdvice(e.member)
 	}
 }
+
+// tokenAdvice returns the commands with which a node joins through the given member.
+func tokenAdvice(member string) string {
+	if !hostPort.MatchString(member) {
+		member = sanitizeAddress(member)
+	}
+	return fmt.Sprintf("run `tocsin raft token create --out join.token` on a member, copy the file to the node, "+
+		"and run `tocsin raft join %s --join-token-file join.token` there", member)
+}
+
+// hostPort matches the addresses with a host name that are safe to copy into a shell.
+var hostPort = regexp.MustCompile(`^\w[\w.-]*:\d+$`)
 
 // sanitizeAddress returns s if it is a plain IP:port, and a placeholder otherwise. The address is
 // untrusted, and appears in commands that operators copy into a shell.
@@ -92,7 +109,7 @@ func (r *refusedNodes) add(app applicant, err error) {
 	if _, err := netip.ParseAddrPort(node.Address); err != nil {
 		node.Address, _, _ = net.SplitHostPort(app.conn.RemoteAddr().String())
 	}
-	node.Reason, node.Next = pki.Explain(err)
+	node.Reason, node.Next = nodeauth.Explain(err)
 	node.Reason = cmp.Or(node.Reason, "see the log of the node that refused it")
 	r.mu.Lock()
 	defer r.mu.Unlock()

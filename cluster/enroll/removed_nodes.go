@@ -14,36 +14,36 @@ import (
 )
 
 // Removed returns the removed nodes, with the time of each removal.
-func (ca *CA) Removed() map[model.NodeID]time.Time {
+func (m *Manager) Removed() map[model.NodeID]time.Time {
 	var out map[model.NodeID]time.Time
-	if rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordRemoved); ok {
+	if rec, ok := m.opts.Machine.View().Record(model.RecordPKI, recordRemoved); ok {
 		if err := json.Unmarshal(rec.Body, &out); err != nil {
-			ca.opts.Logger.Error("Failed to read the list of removed nodes", "err", err)
+			m.opts.Logger.Error("Failed to read the list of removed nodes", "err", err)
 		}
 	}
 	return out
 }
 
 // IsRemoved reports whether a node was removed from the cluster.
-func (ca *CA) IsRemoved(id model.NodeID) bool {
-	_, ok := ca.Removed()[id]
+func (m *Manager) IsRemoved(id model.NodeID) bool {
+	_, ok := m.Removed()[id]
 	return ok
 }
 
 // maxRemovals limits the list of removed nodes so that its record fits model.MaxRecordBytes. When
 // the list is full, the oldest entries are dropped. Entries never expire otherwise, because a
-// removed node still has the CA's key and can keep renewing its own certificate.
+// removed node still has the cluster key.
 const maxRemovals = 256
 
 // MarkRemoved adds a node to the list of removed nodes. The caller must serialize calls.
-func (ca *CA) MarkRemoved(ctx context.Context, t *consensus.Term, id model.NodeID) error {
-	if ca.IsRemoved(id) {
+func (m *Manager) MarkRemoved(ctx context.Context, t *consensus.Term, id model.NodeID) error {
+	if m.IsRemoved(id) {
 		return nil
 	}
 	next := make(map[model.NodeID]time.Time)
-	maps.Copy(next, ca.Removed())
+	maps.Copy(next, m.Removed())
 	trimRemovals(next, maxRemovals-1)
-	next[id] = ca.opts.Now().UTC().Truncate(time.Second)
+	next[id] = m.opts.Now().UTC().Truncate(time.Second)
 	body, err := json.Marshal(next)
 	if err != nil {
 		return err

@@ -2,11 +2,11 @@ package enroll
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/lifecycle"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
@@ -24,45 +24,54 @@ import (
 // maxConcurrentEnrollments limits the open enrollment connections; see transport.ConnLimit.
 const maxConcurrentEnrollments = 64
 
+// These errors are temporary, and are not logged as refusals.
 var (
-	errNoCA     = errors.New("this node does not have the cluster CA yet")
-	errBehind   = errors.New("this node has no quorum, or is behind the cluster")
-	errIsMember = errors.New("a member already has this ID")
-	// errNoConfiguration means that this node cannot check an applicant's proofs yet.
+	errNoKey  = errors.New("this node is not a member of a cluster yet")
+	errBehind = nodeauth.WithHint(errors.New("this node has no quorum, or is behind the cluster"),
+		"start the missing members; if most of them are permanently lost, see `tocsin help recover`")
 	errNoConfiguration = errors.New("this node has not loaded a configuration yet")
 )
 
-// Server admits new nodes: it checks their proofs against the join policy and signs their
-// certificates. It is safe for concurrent use.
+// Lifecycle is the part of members.Manager that a Server uses.
+type Lifecycle interface {
+	// Describe returns this node's response to a discovery request.
+	Describe() lifecycle.Node
+	// Promise accepts a proposal to bootstrap a cluster, or returns the reason for refusing it.
+	Promise(lifecycle.Proposal) error
+	// IsPromised reports whether this node's promise to join the given cluster still holds.
+	IsPromised(model.ClusterID) bool
+	// CalledBy reports that a node of another cluster has called during the open period. The address
+	// is not verified.
+	CalledBy(address string)
+}
+
+// Server admits new nodes: it checks their proofs against the join policy, and gives them the cluster
+// key. It is safe for concurrent use.
 type Server struct {
-	ca           *CA
-	self         model.NodeID
-	raft         *consensus.Raft
-	peers        Peers
-	mux          *transport.Mux
-	dialer       transport.Dialer
-	bootstrapper Bootstrapper
-	log          *slog.Logger
+	m         *Manager
+	raft      *consensus.Raft
+	peers     Peers
+	listener  net.Listener
+	dialer    transport.Dialer
+	lifecycle Lifecycle
+	log       *slog.Logger
 
 	lookups *rate.Limiter // limits how often applicants with unknown addresses cause all peers to be resolved
 	refused refusedNodes
 }
 
-// NewServer returns a Server that accepts connections from mux and signs certificates with ca. It uses
-// dialer to connect back to applicants. Nothing runs before Run.
-func NewServer(ca *CA, mux *transport.Mux, dialer transport.Dialer, b Bootstrapper) *Server {
+// NewServer returns a Server that accepts connections from mux. It uses dialer to connect back to
+// applicants. Nothing runs before Run.
+func NewServer(m *Manager, mux *transport.Mux, dialer transport.Dialer, l Lifecycle) *Server {
 	return &Server{
-		ca: ca, self: ca.opts.Self, raft: ca.opts.Raft, peers: ca.opts.Peers, log: ca.opts.Logger,
-		mux: mux, dialer: dialer, bootstrapper: b, lookups: rate.NewLimiter(rate.Every(time.Second), 1),
+		m: m, raft: m.opts.Raft, peers: m.opts.Peers, log: m.opts.Logger,
+		listener: mux.Protocol(transport.ProtocolEnroll), dialer: dialer, lifecycle: l, lookups: rate.NewLimiter(rate.Every(time.Second), 1),
 	}
 }
 
-// Run serves enrollment requests until ctx ends. It returns at once if the CA is disabled.
+// Run serves enrollment requests until ctx ends.
 func (srv *Server) Run(ctx context.Context) {
-	if srv.ca.IsDisabled() {
-		return
-	}
-	l := srv.mux.Protocol(transport.ProtocolEnroll)
+	l := srv.listener
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -105,33 +114,34 @@ func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.C
 	if err == nil {
 		return
 	}
-	busy := errors.Is(err, errNoCA) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, bootstrap.ErrNotReady)
+	busy := slices.ContainsFunc([]error{errNoKey, errBehind, errNoConfiguration, consensus.ErrNoQuorum, lifecycle.ErrNotReady},
+		func(temporary error) bool { return errors.Is(err, temporary) })
 	if !busy {
-		srv.ca.opts.Refusals.Log("Refused a joining node", c.RemoteAddr(), err, "node", truncate(string(app.request.Node)), "name", truncate(app.request.Name))
+		srv.m.opts.Refusals.Log("Refused a joining node", c.RemoteAddr(), err, "node", truncate(string(app.request.Node)), "name", truncate(app.request.Name))
 		if app.request.Kind == kindJoin {
 			srv.refused.add(app, err)
 		}
 	}
-	// If the applicant had the right passwords, authenticate the refusal with the agreed key. The
-	// applicant then sees that the passwords matched, and does not count the attempt as a failed
-	// guess.
-	if ec.send(refusalResponse(err, busy), credential{key: ec.agreedKey}) == nil {
+	// If the applicant had the right secrets or token, authenticate the refusal. The applicant then
+	// does not count the attempt as a failed guess.
+	if ec.send(refusalResponse(err), keyCredential(srv.provenKey(app))) == nil {
 		transport.Linger(c)
 	}
 }
 
-// readRequest reads an applicant's request, after the key agreement if there is one.
+// readRequest reads an applicant's request, after the challenges if it asks for them.
 func (srv *Server) readRequest(ctx context.Context, ec *conn) (app applicant, err error) {
 	app.conn = ec
-	if app.envelope, err = ec.receive(&app.request); err != nil || app.request.Kind != kindAgree {
+	if app.envelope, err = ec.receive(&app.request); err != nil || app.request.Kind != kindChallenge {
 		return app, err
 	}
-	if err := srv.handleKeyAgreement(ctx, app); err != nil {
+	paces, err := srv.sendChallenges(ctx, app)
+	if err != nil {
 		return app, err
 	}
 	app.request = request{}
 	if app.envelope, err = ec.receive(&app.request); err == nil {
-		srv.checkPasswords(app)
+		app.secretsKey = srv.checkAnswers(app, paces)
 	}
 	return app, err
 }
@@ -139,6 +149,9 @@ func (srv *Server) readRequest(ctx context.Context, ec *conn) (app applicant, er
 func (srv *Server) handleRequest(ctx context.Context, app applicant) error {
 	if strings.ContainsFunc(app.request.Name, unicode.IsControl) {
 		return errors.New("the node's name contains a control character; set another with --cluster.peer-name")
+	}
+	if app.request.Node == "" || len(app.request.Node) > maxLoggedBytes {
+		return fmt.Errorf("%w node ID", nodeauth.ErrMalformed)
 	}
 	switch app.request.Kind {
 	case kindDescribe:
@@ -153,11 +166,11 @@ func (srv *Server) handleRequest(ctx context.Context, app applicant) error {
 }
 
 // refusalResponse converts err to a response.
-func refusalResponse(err error, busy bool) response {
-	if ec, ok := errors.AsType[*unprovenError](err); ok {
-		return response{Reason: ec.reason}
+func refusalResponse(err error) response {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return response{Reason: r.reason}
 	}
-	return response{Refused: err.Error(), Advice: pki.Hint(err), Busy: busy, OtherCluster: errors.Is(err, pki.ErrOtherCluster)}
+	return response{Refused: err.Error(), Advice: nodeauth.Hint(err)}
 }
 
 // maxLoggedBytes limits untrusted text in the log.
@@ -170,94 +183,63 @@ func truncate(s string) string {
 	return s[:maxLoggedBytes] + "…"
 }
 
-// handleDescribe serves kindDescribe. Any node gets the description, since the certificate reveals
-// this node's identity anyway. Only a node that sent valid proofs gets proofs in return.
+// handleDescribe serves kindDescribe. Any node gets the description. Only a node that has sent a valid
+// proof gets a proof in return and, unless there is nothing to prove, the names of this node's peers.
 func (srv *Server) handleDescribe(app applicant) error {
-	cred, _, _ := srv.countSecrets(app)
+	req, key := app.request, srv.provenKey(app)
+	policy := srv.m.JoinPolicy()
+	if req.Cluster != "" && req.Cluster != srv.m.KeyCluster() && !policy.OpenUntil.IsZero() {
+		srv.lifecycle.CalledBy(req.Address)
+	}
+	node := srv.lifecycle.Describe()
+	secrets, known := srv.m.opts.Secrets()
+	needsProof := !known || secrets.Needed || policy.Require == model.RequireToken
+	if key == nil && needsProof && !srv.m.UsesExternalCertificates() {
+		node.Pod = nil
+	}
+	return app.conn.send(response{Description: &node}, keyCredential(key))
+}
+
+// provenKey returns the key of the token or the secrets that the applicant has proved, or nil.
+func (srv *Server) provenKey(app applicant) *nodeauth.ProofKey {
 	if app.request.Token != "" {
-		cred = srv.tokenCredential(app.request.Token)
+		return srv.provenTokenKey(app)
 	}
-	if !app.conn.provesCredential(app.envelope, cred) {
-		cred = credential{}
-	}
-	node := srv.bootstrapper.Describe()
-	if cred.key == nil && len(cred.shared) == 0 && !srv.ca.proofs.isEmpty() {
-		node.Recovery = nil // it names the node's peers
-	}
-	return app.conn.send(response{Node: string(srv.self), Description: &node}, cred)
+	return app.secretsKey
 }
 
-// tokenCredential returns a credential for the token with the given ID. The credential is empty if
-// the token is unknown.
-func (srv *Server) tokenCredential(id string) credential {
-	if t := srv.ca.opts.JoinToken; t != nil && t.ID.String() == id {
-		key := t.Key()
-		return credential{key: &key}
+// provenTokenKey returns the key of the applicant's token, if this node knows the token and the
+// applicant has proved that it has it. It does not check whether the token is still valid.
+func (srv *Server) provenTokenKey(app applicant) *nodeauth.ProofKey {
+	_, key, _, err := srv.storedToken(app.request.Token)
+	if t := srv.m.opts.JoinToken; t != nil && t.ID.String() == app.request.Token {
+		key, err = t.Key(), nil
 	}
-	if r, ok := srv.tokenRecord(id); ok {
-		if a, err := pki.ParseAdmission(r.Body); err == nil {
-			if key, err := a.TokenKey(); err == nil {
-				return credential{key: &key}
-			}
-		}
+	if err != nil || !app.conn.provesKey(app.envelope, key) {
+		return nil
 	}
-	return credential{}
+	return &key
 }
 
-// handleJoin issues a certificate to an applicant that is allowed to join.
+// maxGrantMembers limits Grant.Members.
+const maxGrantMembers = 16
+
+// handleJoin gives the cluster key to an applicant that is allowed to join.
 func (srv *Server) handleJoin(ctx context.Context, app applicant) error {
-	req := app.request
-	r, err := pki.ParseRequest(req.CSR)
+	if _, ok := srv.m.storedCredentials(); !ok || !srv.raft.IsMember() {
+		return errNoKey
+	}
+	key, ground, err := srv.admit(ctx, app)
 	if err != nil {
 		return err
 	}
-	a, rev, ok := srv.ca.authorities()
-	if !ok || !srv.raft.IsMember() {
-		return errNoCA
-	}
-	if ownCluster := srv.ca.cluster(); req.Cluster != "" && req.Cluster != ownCluster {
-		return fmt.Errorf("%w: node %s belongs to cluster %s, but this is cluster %s", pki.ErrOtherCluster, r.Node, req.Cluster, ownCluster)
-	}
-	bundle, signer, err := a.Open()
-	if err != nil {
-		return err
-	}
-	if signer == nil {
-		return errNoCA
-	}
-	cred, reason, err := srv.authorize(ctx, app, r.Node)
-	if err != nil {
-		return err
-	}
-	c, err := signer.Sign(r, srv.ca.opts.Now())
-	if err != nil {
-		return err
-	}
-	grant := srv.newGrant(c, bundle, rev)
-	srv.log.Info("Issued a certificate", "node", r.Node, "name", truncate(req.Name), "address", app.conn.RemoteAddr(), "admitted_by", reason)
-	return app.conn.send(response{Node: string(srv.self), Grant: grant}, cred)
-}
-
-// newGrant combines a certificate with the CAs, gossip keys and member addresses.
-func (srv *Server) newGrant(c *x509.Certificate, bundle pki.Bundle, rev uint64) *grantMessage {
-	g := &grantMessage{Certificate: c.Raw, Bundle: bundle.Raw(), Rev: rev}
-	g.Gossip, _ = srv.ca.gossipRing()
+	var g Grant
+	g.Credentials, _ = srv.m.storedCredentials() // admit has caught up with the leader
 	for _, m := range srv.peers.Members() {
 		if m.Alive && m.Address != "" && len(g.Members) < maxGrantMembers {
 			g.Members = append(g.Members, m.Address)
 		}
 	}
-	return g
-}
-
-const maxGrantMembers = 16
-
-// Bootstrapper is the part of members.Manager that a Server uses before the node has a cluster.
-type Bootstrapper interface {
-	// Describe returns this node's response to a discovery request.
-	Describe() bootstrap.Node
-	// Promise accepts a proposal to bootstrap a cluster, or returns the reason for refusing it.
-	Promise(bootstrap.Proposal) error
-	// IsPromised reports whether this node's promise to join the given cluster still holds.
-	IsPromised(model.ClusterID) bool
+	srv.log.Info("Admitted a node", "node", app.request.Node, "name", truncate(app.request.Name), "address", app.conn.RemoteAddr(), "admitted_by", ground)
+	return app.conn.send(response{Grant: &g}, keyCredential(key))
 }

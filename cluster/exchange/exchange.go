@@ -39,7 +39,7 @@ func New(opts Options) *Exchange {
 	}
 	x.links.Store(new([]*link))
 	x.metrics = newMetrics(x)
-	x.client = &transport.Client{Dial: opts.Dial, WriteTimeout: opts.Timeout, IdleTimeout: idleTimeout}
+	x.client = &transport.Client{Dial: opts.Dial, WriteTimeout: opts.Timeout}
 	return x
 }
 
@@ -97,7 +97,7 @@ func (x *Exchange) sinceLastPoll() time.Duration {
 func (x *Exchange) Run(ctx context.Context) error {
 	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var server, links sync.WaitGroup
-	s := &transport.Server{Handler: x.serve, MaxRunning: 4, MaxConns: 32, WriteTimeout: x.opts.Timeout, IdleTimeout: idleTimeout, Logger: x.opts.Logger}
+	s := &transport.Server{Routes: x.routes(), MaxRunning: 4, MaxConns: 32, WriteTimeout: x.opts.Timeout, IdleTimeout: idleTimeout, Logger: x.opts.Logger}
 	server.Go(func() { s.Serve(serveCtx, x.opts.Listener) })
 	x.pollPeers(ctx, &links)
 	links.Wait()

@@ -151,7 +151,7 @@ func (l *link) call(ctx context.Context, kind uint8, request []byte) (*reader, e
 	address := l.address
 	l.mu.Unlock()
 	l.x.metrics.sent(kind, request)
-	response, err := l.x.client.Call(ctx, address, kind, request)
+	response, err := l.x.client.Call(ctx, address, routeOf(kind), request)
 	if err != nil {
 		if remoteErr := (*transport.RemoteError)(nil); errors.As(err, &remoteErr) {
 			l.x.metrics.received(kind, nil)

@@ -69,21 +69,13 @@ func (x *Exchange) countBehind() float64 {
 }
 
 func (m *metrics) sent(kind uint8, body []byte)     { m.sentBy[kind].count(body) }
-func (m *metrics) received(kind uint8, body []byte) { m.receivedBy[validKind(kind)].count(body) }
+func (m *metrics) received(kind uint8, body []byte) { m.receivedBy[kind].count(body) }
 
 func (t *traffic) count(body []byte) {
 	if t.messages != nil {
 		t.messages.Inc()
 		t.bytes.Add(float64(len(body)))
 	}
-}
-
-// validKind returns kind if it exists, and otherwise 0, which is not counted.
-func validKind(kind uint8) uint8 {
-	if kind > kindPull {
-		return 0
-	}
-	return kind
 }
 
 // countComparison counts a completed comparison.

@@ -9,8 +9,20 @@ import (
 	"tocsin/cluster/transport"
 )
 
+// routeOf returns the route for a kind of request.
+func routeOf(kind uint8) transport.Route { return transport.Route("/alerts/" + kindNames[kind]) }
+
+// routes returns the handlers for all kinds of request.
+func (x *Exchange) routes() transport.Routes {
+	routes := make(transport.Routes)
+	for kind := range kindNames {
+		routes[routeOf(kind)] = func(_ context.Context, body []byte) ([]byte, error) { return x.serve(kind, body) }
+	}
+	return routes
+}
+
 // serve handles a peer's request.
-func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, error) {
+func (x *Exchange) serve(kind uint8, body []byte) ([]byte, error) {
 	x.metrics.received(kind, body)
 	r := &reader{rest: body}
 	if h := r.header(); r.err == nil {
@@ -28,8 +40,6 @@ func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, er
 		response = x.serveCompare(response, r)
 	case kindPull:
 		response = x.servePull(response, r)
-	default:
-		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: "unknown request kind"}
 	}
 	if r.err != nil {
 		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: r.err.Error()}

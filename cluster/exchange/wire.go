@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// The kinds of request. The numbers are part of the wire format.
+// The kinds of request. Their kindNames are part of the wire format.
 const (
 	// kindPush carries alerts with their bodies. The response is empty.
 	kindPush uint8 = iota + 1

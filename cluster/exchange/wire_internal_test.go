@@ -99,7 +99,7 @@ func FuzzServe(f *testing.F) {
 	f.Add(kindRefresh, appendState(h, State{Hash: 1}))
 	x := New(Options{Store: emptyStore{}})
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
-		out, err := x.serve(t.Context(), kind, body)
+		out, err := x.serve(kindPush+(kind-kindPush)%kindPull, body)
 		if (err == nil) != (len(out) > 0) {
 			t.Fatalf("serve returned %d bytes and error %v, want either a response or an error", len(out), err)
 		}

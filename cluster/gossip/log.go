@@ -87,7 +87,7 @@ func (w *logWriter) logUnreadable(text string) {
 	}
 	if otherKey {
 		w.logger.Warn("Refused gossip that is unencrypted or uses an unknown key", "address", from,
-			"next", "if the sender should join this cluster, start it with --cluster.join-token-file; otherwise give each cluster its own peers")
+			"next", "if the sender should join this cluster, run `tocsin raft join ADDRESS` on it; otherwise give each cluster its own peers")
 		return
 	}
 	w.logger.Warn("Refused malformed gossip", "address", from, "next", "check whether another program sends to this port, or a node has a different --cluster.label")

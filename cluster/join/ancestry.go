@@ -1,6 +1,8 @@
 package join
 
 import (
+	"math"
+
 	"tocsin/dispatcher/oncall"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
@@ -8,8 +10,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ancestry describes the past that two clusters share because a node once continued alone (see
-// recovery.DataDir.ContinueAlone). If one cluster still has a silence or timed record from that
+// ancestry describes the past that two clusters share because one began from the state of the other (see
+// package recovery). If one cluster still has a silence or timed record from that
 // past and the other does not, the other has ended it, and it must not come back.
 type ancestry struct {
 	// returning is set if the previous cluster began from the state of the cluster being joined.
@@ -27,6 +29,9 @@ type ancestry struct {
 func ancestryOf(previous, joined *fsm.View) (a ancestry) {
 	if previous == nil {
 		return a
+	}
+	if previous.Cluster() == joined.Cluster() { // a removed node returns; the cluster has all that was replicated
+		return ancestry{stale: backup.Fork{Cluster: joined.Cluster(), Index: previous.Index(), At: math.MaxInt64}}
 	}
 	ours, theirs := backup.ForksOf(previous), backup.ForksOf(joined)
 	if fork, ok := forkFrom(joined.Cluster(), ours); ok {
@@ -54,6 +59,8 @@ func forkFrom(cluster model.ClusterID, forks []backup.Fork) (backup.Fork, bool) 
 	}
 	return backup.Fork{}, false
 }
+
+func (a ancestry) isShared() bool { return a.isStale() || a.returning.Cluster != "" }
 
 func (a ancestry) isStale() bool { return a.stale.Cluster != "" }
 

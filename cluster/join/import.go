@@ -30,11 +30,11 @@ const (
 // the ledger. It never imports claims or members. Only an automatic join imports tokens or the
 // configuration; see import_settings.go.
 //
-// Being admitted to a cluster gives a node no role in the cluster's API. Moreover, the single-node
+// Being admitted to a cluster gives a node no role in the cluster's API. Moreover, the previous
 // cluster may have let anyone create silences. Silences and timed records are therefore imported
 // with the permissions of an API token of the new cluster. Without such a token, they are imported
-// with the permissions of an anonymous request. An automatic join needs no permission if both
-// clusters have the same tokens and tocsin.yml.
+// with the permissions of an anonymous request. No permission is needed if both clusters have the
+// same tokens and tocsin.yml, and either share a past or were joined automatically.
 
 // The values of model.RefusedImport.Kind.
 const (
@@ -91,8 +91,8 @@ func (j *Joiner) importAll(ctx context.Context) error {
 		if err := im.importSettings(ctx); err != nil {
 			return err
 		}
-		im.trusted = im.hasSameAccess()
 	}
+	im.trusted = (j.state.current().Automatic || im.ancestry.isShared()) && im.hasSameAccess()
 	active, old := j.opts.Machine.View().Config(), j.state.PreviousConfig()
 	im.report.ConfigVersion, im.report.ConfigChanged = revOf(active), old != nil && active != nil && old.Sum() != active.Sum()
 	if im.report.ConfigChanged {
@@ -144,7 +144,7 @@ func (j *Joiner) recordImport(report model.JoinImport) error {
 		j.opts.Logger.Warn("Import refused", "kind", r.Kind, "id", r.ID, "summary", r.Summary, "reason", r.Reason)
 	}
 	return j.state.update(func(record *datadir.Join) {
-		record.Phase, record.ImportToken, record.Import = datadir.JoinDone, "", &report
+		record.ImportToken, record.Import = "", &report
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/members"
 	"tocsin/dispatcher/oncall"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
@@ -28,10 +27,7 @@ const (
 
 // Members admits this node to another cluster. *members.Manager implements it.
 type Members interface {
-	IsAlone() bool
-	FindOtherCluster(ctx context.Context) (members.OtherCluster, bool)
-	PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Join, error)
-	JoinAt(ctx context.Context, address, token string) (message string, err error)
+	JoinAt(ctx context.Context, r model.JoinRequest) (model.JoinResult, error)
 }
 
 // Cluster is the part of *cluster.Node that a Joiner uses.
@@ -66,8 +62,6 @@ type Options struct {
 	// AccessEffects describes how replacing one tocsin.yml with another opens the API or rejects
 	// alerts, in one sentence each.
 	AccessEffects func(ctx context.Context, before, after []byte) ([]string, error)
-	// AutoJoin makes the only member of a cluster join the cluster of its configured peers.
-	AutoJoin bool
 	// Authorize returns the owner of an API token of the new cluster. It returns an error if the
 	// token lacks the operator role. An empty token stands for an anonymous request.
 	Authorize func(ctx context.Context, token string) (oncall.Caller, error)
@@ -75,12 +69,10 @@ type Options struct {
 	MaxSilences uint32
 	// SilencesChanged is called when the previous cluster's silences stop being in effect.
 	SilencesChanged func()
-	// Restart asks the application to close the node and open it again. It must not block.
-	Restart func()
-	Logger  *slog.Logger
+	Logger          *slog.Logger
 }
 
-// Joiner performs the steps of a join. It is safe for concurrent use.
+// Joiner serves `tocsin raft join`, and imports the data of the previous cluster. It is safe for concurrent use.
 type Joiner struct {
 	state *State
 	opts  Options
@@ -93,18 +85,13 @@ func New(state *State, o Options) *Joiner {
 	return &Joiner{state: state, opts: o, busy: make(chan struct{}, 1)}
 }
 
-// Run performs step 3 of a join (see the package documentation) if a join is pending. With
-// Options.AutoJoin it then watches for a cluster to join. It returns nil when it has nothing left to
-// do or ctx ends.
+// Run performs a pending import. It returns nil when that is done or ctx ends.
 func (j *Joiner) Run(ctx context.Context) error {
 	if j.state.IsPending() {
 		var wg sync.WaitGroup
 		wg.Go(func() { j.releaseAlerts(ctx) })
 		j.finish(ctx)
 		wg.Wait()
-	}
-	if j.opts.AutoJoin {
-		j.autoJoin(ctx)
 	}
 	return nil
 }
@@ -155,9 +142,9 @@ func (j *Joiner) releaseAlerts(ctx context.Context) {
 
 // Join makes this node join the cluster of the node at r.Address. It is idempotent.
 //
-// If the node is the only member of its own cluster, Join calls Options.Restart and returns a
-// result with Pending set. The reopened node completes the join by itself; call Join again after
-// the restart to get the outcome. The errors are those of Options.Members.
+// If the node has to move, it restarts, and the result has Pending set. The reopened node completes
+// the move by itself; call Join again after the restart to get the outcome.
+// The errors are those of Options.Members.
 func (j *Joiner) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	select {
 	case j.busy <- struct{}{}:
@@ -165,38 +152,14 @@ func (j *Joiner) Join(ctx context.Context, r model.JoinRequest) (model.JoinResul
 	case <-ctx.Done():
 		return model.JoinResult{}, ctx.Err()
 	}
-	switch record := j.state.current(); {
-	case record.Phase == datadir.JoinAdmitted:
-		return admittedResult(record), nil
-	case j.state.IsPending():
+	if j.state.IsPending() {
 		return j.resume(ctx, r)
-	case j.opts.Members.IsAlone():
-		return j.begin(ctx, r)
 	}
-	message, err := j.opts.Members.JoinAt(ctx, r.Address, r.Token)
-	if err != nil {
-		return model.JoinResult{}, err
+	result, err := j.opts.Members.JoinAt(ctx, r)
+	if err != nil || result.Pending {
+		return result, err
 	}
-	return j.outcome(ctx, message, r.ImportToken)
-}
-
-func admittedResult(record datadir.Join) model.JoinResult {
-	return model.JoinResult{Pending: true, Message: "the cluster at " + record.Address + " has admitted this node, which is restarting to join it"}
-}
-
-// begin performs step 1 of a join (see the package documentation).
-func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
-	if j.state.hasInherited() {
-		return model.JoinResult{}, model.Errorf(model.ErrUnavailable, "this node is still importing Alertmanager's data; retry in a moment")
-	}
-	record, err := j.opts.Members.PrepareJoin(ctx, r)
-	if err != nil {
-		return model.JoinResult{}, err
-	}
-	j.state.setRecord(record)
-	j.opts.Logger.Info("Admitted to another cluster; restarting to join it", "address", r.Address, "new_id", record.Node, "automatic", r.Automatic)
-	j.opts.Restart()
-	return admittedResult(record), nil
+	return j.outcome(ctx, result.Message, r.ImportToken)
 }
 
 // resume waits briefly for a pending join to finish. If r names a new address, the join continues
@@ -205,8 +168,8 @@ func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResu
 func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	record := j.state.current()
 	if r.Address != record.Address {
-		if _, err := j.opts.Members.JoinAt(ctx, r.Address, r.Token); err != nil {
-			return model.JoinResult{}, err
+		if result, err := j.opts.Members.JoinAt(ctx, r); err != nil || result.Pending {
+			return result, err
 		}
 	}
 	if r.Address != record.Address || r.ImportToken != "" && r.ImportToken != record.ImportToken {
@@ -223,7 +186,7 @@ func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 		// The node at the address may have been reinstalled, and needs to admit this one again.
 		retryCtx, cancel := context.WithTimeout(ctx, pendingJoinTimeout)
 		defer cancel()
-		if _, err := j.opts.Members.JoinAt(retryCtx, r.Address, r.Token); err != nil {
+		if _, err := j.opts.Members.JoinAt(retryCtx, r); err != nil {
 			j.opts.Logger.Warn("Failed to repeat the request to join", "address", r.Address, "err", err)
 		}
 	}

@@ -4,53 +4,69 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/join"
+	"tocsin/fsm/fsmtest"
 	"tocsin/fsm/model"
 )
 
-// singleNode is the only member of its cluster. The other cluster responds with err.
-type singleNode struct {
-	join.Members
-	err      error
-	requests int
+// fakeNode is a node that is waiting for a member. It responds to JoinAt with result and err.
+type fakeNode struct {
+	join.Cluster
+	result model.JoinResult
+	err    error
 }
 
-func (*singleNode) IsAlone() bool { return true }
-
-func (n *singleNode) PrepareJoin(_ context.Context, r model.JoinRequest) (datadir.Join, error) {
-	n.requests++
-	return datadir.Join{Phase: datadir.JoinAdmitted, Address: r.Address}, n.err
+func (n *fakeNode) JoinAt(context.Context, model.JoinRequest) (model.JoinResult, error) {
+	return n.result, n.err
 }
 
-func TestJoinRestartsOnceAfterAdmission(t *testing.T) {
-	var (
-		inherited atomic.Pointer[model.Inherited]
-		restarts  int
-		node      = &singleNode{err: errors.New("the cluster is closed")}
-		request   = model.JoinRequest{Address: "node1:9094"}
-	)
-	state := join.NewState(datadir.Join{}, join.StateOptions{Inherited: &inherited})
-	j := join.New(state, join.Options{Members: node, Restart: func() { restarts++ }, Logger: slog.New(slog.DiscardHandler)})
+func (*fakeNode) Status() (s model.Status) {
+	s.Node.Waiting = "a member"
+	return s
+}
 
-	if _, err := j.Join(t.Context(), request); !errors.Is(err, node.err) || restarts != 0 {
-		t.Fatalf("refused join: got error %v and %d restarts, want the refusal and no restart", err, restarts)
+func newJoiner(t *testing.T, node *fakeNode, record datadir.Join) (j *join.Joiner, dir string) {
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	state := join.NewState(record, join.StateOptions{
+		DataDir: dir, LocalFile: datadir.LocalFile, Inherited: new(atomic.Pointer[model.Inherited]), Now: time.Now, Logger: log,
+	})
+	return join.New(state, join.Options{Cluster: node, Members: node, Machine: fsmtest.NewLog(t).Machine, Logger: log}), dir
+}
+
+func TestJoinReportsRefusalAndRestart(t *testing.T) {
+	node, request := &fakeNode{err: errors.New("the cluster is closed")}, model.JoinRequest{Address: "node1:9094"}
+	j, _ := newJoiner(t, node, datadir.Join{})
+	if _, err := j.Join(t.Context(), request); !errors.Is(err, node.err) {
+		t.Errorf("refused join: got error %v, want the refusal", err)
 	}
-	node.err = nil
-	inherited.Store(model.NewInherited())
-	if _, err := j.Join(t.Context(), request); !errors.Is(err, model.ErrUnavailable) || restarts != 0 {
-		t.Fatalf("join during an import from Alertmanager: got error %v and %d restarts, want ErrUnavailable and no restart", err, restarts)
+	node.result.Pending, node.err = true, nil
+	if result, err := j.Join(t.Context(), request); err != nil || !result.Pending {
+		t.Errorf("admitted join: Join() = %+v, %v; want a pending result", result, err)
 	}
-	inherited.Store(nil)
-	for range 2 {
-		if result, err := j.Join(t.Context(), request); err != nil || !result.Pending {
-			t.Fatalf("admitted join: Join() = %+v, %v; want a pending result", result, err)
+}
+
+// The member that has admitted a node may fail before the node has joined.
+func TestPendingJoinContinuesAtAnotherAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, request := &fakeNode{err: errors.New("the cluster is closed")}, model.JoinRequest{Address: "node2:9094"}
+		j, dir := newJoiner(t, node, datadir.Join{Address: "node1:9094", KeptIn: "previous", ImportToken: "secret"})
+		_, err := j.Join(t.Context(), request)
+		if saved, _ := datadir.LoadJoin(dir); !errors.Is(err, node.err) || saved.Address == request.Address {
+			t.Errorf("refused: got error %v and the record %+v, want the refusal and no change", err, saved)
 		}
-	}
-	if restarts != 1 || node.requests != 2 {
-		t.Errorf("got %d restarts and %d requests, want 1 and 2", restarts, node.requests)
-	}
+		node.err = nil
+		if result, err := j.Join(t.Context(), request); err != nil || !result.Pending || !strings.Contains(result.Message, "waiting for a member") {
+			t.Errorf("admitted: Join() = %+v, %v; want a pending result with the reason", result, err)
+		}
+		if saved, err := datadir.LoadJoin(dir); err != nil || saved.Address != request.Address || saved.ImportToken != "secret" || !saved.IsPending() {
+			t.Errorf("LoadJoin() = %+v, %v; want the pending join with the new address", saved, err)
+		}
+	})
 }

@@ -15,7 +15,7 @@ import (
 	"tocsin/store"
 )
 
-// previousCluster is the data of the single-node cluster that a node has left. It is immutable.
+// previousCluster is the data of the cluster that a node has left. It is immutable.
 type previousCluster struct {
 	dir string
 	// err is set if the data cannot be read. The fields below are then empty.

@@ -40,7 +40,7 @@ type State struct {
 	record datadir.Join
 }
 
-// NewState returns the state for a record from datadir.ResumeJoin. If the join is pending, it loads
+// NewState returns the state for a record from datadir.LoadJoin. If the join is pending, it loads
 // the data that remains to be imported.
 func NewState(record datadir.Join, o StateOptions) *State {
 	s := &State{opts: o, done: make(chan struct{}), record: record}
@@ -88,13 +88,6 @@ func (s *State) PendingRecord() datadir.Join {
 	return s.current()
 }
 
-// setRecord replaces the record in memory. The caller must already have saved the new record.
-func (s *State) setRecord(record datadir.Join) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.record = record
-}
-
 // markImported ends a pending join: the previous cluster's data is no longer in effect.
 func (s *State) markImported() {
 	s.opts.Inherited.Store(nil)
@@ -102,9 +95,6 @@ func (s *State) markImported() {
 	s.alertsHeld.Store(false)
 	close(s.done)
 }
-
-// hasInherited reports whether any data is waiting to be imported.
-func (s *State) hasInherited() bool { return s.opts.Inherited.Load() != nil }
 
 // update changes the record and its file. After an error both are unchanged.
 func (s *State) update(change func(*datadir.Join)) error {

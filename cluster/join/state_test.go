@@ -15,9 +15,12 @@ import (
 
 // The previous cluster's files are missing here, which must not stop the join.
 func TestPendingJoinHoldsAlertsBack(t *testing.T) {
-	for phase, wantPending := range map[datadir.JoinPhase]bool{"": false, datadir.JoinImporting: true, datadir.JoinDone: false} {
+	for phase, record := range map[string]datadir.Join{
+		"never moved": {}, "importing": {KeptIn: "previous"}, "imported": {KeptIn: "previous", Import: &model.JoinImport{}},
+	} {
+		wantPending := phase == "importing"
 		var inherited atomic.Pointer[model.Inherited]
-		s := join.NewState(datadir.Join{Phase: phase, KeptIn: "previous"}, join.StateOptions{
+		s := join.NewState(record, join.StateOptions{
 			DataDir: t.TempDir(), LocalFile: "local.db", Inherited: &inherited, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 		})
 		dialed := false

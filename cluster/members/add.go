@@ -25,11 +25,8 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 	if s, ok := cfg.Find(req.ID); ok {
 		return nil, m.setAddress(ctx, t, s, req.Address)
 	}
-	if m.departing {
+	if m.departing.Load() {
 		return nil, errJoiningOther
-	}
-	if m.ca.IsRemoved(req.ID) { // without TLS, the transport does not reject removed nodes
-		return nil, transport.Refusef("%v", errWasRemoved)
 	}
 	if err := m.checkCommandVersion(req); err != nil {
 		return nil, err
@@ -41,7 +38,7 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 	if err := m.identity.Save(); err != nil {
 		return nil, &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 	}
-	if err := m.ca.CloseIfComplete(ctx, len(t.Configuration().Servers)+1); err != nil {
+	if err := m.enrollment.CloseIfComplete(ctx, len(t.Configuration().Servers)+1); err != nil {
 		return nil, &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 	}
 	err := t.Add(ctx, consensus.Server{ID: req.ID, Address: req.Address})

@@ -76,7 +76,7 @@ func (a *Admin) Leave(ctx context.Context, actor model.Actor, force bool) (messa
 		return "", err
 	}
 	a.stop()
-	return a.describeNode(self) + " has left the cluster and is stopping. To let it join again, start it with an empty data directory", nil
+	return a.describeNode(self) + " has left the cluster and is stopping. To add it again, start it and run `tocsin raft join ADDRESS`", nil
 }
 
 // ProbeAll refreshes this node's information about all other nodes.

@@ -3,7 +3,6 @@ package members
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,18 +10,17 @@ import (
 
 	"github.com/google/uuid"
 
-	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/lifecycle"
 	"tocsin/cluster/transport"
-	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/store"
 )
 
-// Package bootstrap decides which node proposes a new cluster, and with which voters. Before the
-// proposer starts Raft, every other initial member must have received its certificate and promised
+// Package lifecycle decides which node proposes a new cluster, and with which voters. Before the
+// proposer starts Raft, every other initial member must have received the cluster key and promised
 // to reject all other proposals. Two nodes with different views of their peers therefore cannot
 // bootstrap two clusters.
 
@@ -36,43 +34,37 @@ type promise struct {
 	expiresAt time.Time
 }
 
-// bootstrapWith bootstraps a cluster of the given initial members. The first of them is this node.
-func (m *Manager) bootstrapWith(ctx context.Context, initial []bootstrap.Peer) waitReason {
-	proposal := bootstrap.Proposal{Cluster: m.proposedClusterID()}
-	for _, p := range initial {
-		proposal.Voters = append(proposal.Voters, bootstrap.Voter{ID: p.Node.ID, Address: p.Node.Address})
-	}
-	if err := m.gatherPromises(ctx, proposal, initial); err != nil {
-		return waitFor(fmt.Errorf("all initial members to accept the bootstrap: %w", err))
-	}
+// bootstrap begins a cluster of the given initial members. The first of them is this node.
+func (m *Manager) bootstrap(ctx context.Context, initial []lifecycle.Peer) error {
+	proposal := lifecycle.Proposal{Cluster: m.proposedClusterID()}
 	var voters []consensus.Server
-	for _, v := range proposal.Voters {
-		voters = append(voters, consensus.Server{ID: v.ID, Address: v.Address, Voter: true})
+	for _, p := range initial {
+		proposal.Voters = append(proposal.Voters, lifecycle.Voter{ID: p.Node.ID, Address: p.Node.Address})
+		voters = append(voters, consensus.Server{ID: p.Node.ID, Address: p.Node.Address, Voter: true})
+	}
+	if !m.bootstrapsAlone() {
+		if err := m.gatherPromises(ctx, proposal, initial); err != nil {
+			return fmt.Errorf("all initial members to accept the bootstrap: %w", err)
+		}
 	}
 	err := m.bootstrapRaft(ctx, voters)
 	if err == nil {
-		m.discovery.setEnough(false) // firstElectionTimeout starts now
+		m.enough.set(false) // firstElectionTimeout starts now
 	}
-	return waitFor(err)
+	return err
 }
 
-func (m *Manager) gatherPromises(ctx context.Context, proposal bootstrap.Proposal, initial []bootstrap.Peer) error {
+func (m *Manager) gatherPromises(ctx context.Context, proposal lifecycle.Proposal, initial []lifecycle.Peer) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	body, err := json.Marshal(proposal)
-	if err != nil {
-		return err
-	}
 	if err := m.Promise(proposal); err != nil {
 		return err
 	}
+	if err := m.enrollment.CreateKey(proposal.Cluster); err != nil {
+		return err
+	}
 	for i, v := range proposal.Voters[1:] {
-		if !m.ca.IsDisabled() {
-			err = m.enroller.Invite(ctx, initial[i+1].Address, v, proposal)
-		} else {
-			_, err = m.client.Call(ctx, initial[i+1].Address, transport.KindBootstrap, body)
-		}
-		if err != nil {
+		if err := m.enroller.Invite(ctx, initial[i+1].Address, v, proposal); err != nil {
 			return fmt.Errorf("node %s: %w", v.ID, err)
 		}
 	}
@@ -80,11 +72,11 @@ func (m *Manager) gatherPromises(ctx context.Context, proposal bootstrap.Proposa
 }
 
 // Promise accepts a proposal to bootstrap a cluster, or returns the reason for refusing it.
-func (m *Manager) Promise(proposal bootstrap.Proposal) error {
+func (m *Manager) Promise(proposal lifecycle.Proposal) error {
 	if proposal.Cluster == "" || len(proposal.Voters) == 0 {
 		return transport.Refusef("malformed bootstrap proposal")
 	}
-	if err := m.recordPromise(proposal, m.bootstrapView()); err != nil {
+	if err := m.recordPromise(proposal, m.view()); err != nil {
 		return err
 	}
 	// The promise must survive a restart, because it keeps the node from voting in another
@@ -95,19 +87,19 @@ func (m *Manager) Promise(proposal bootstrap.Proposal) error {
 	return nil
 }
 
-func (m *Manager) recordPromise(proposal bootstrap.Proposal, v bootstrap.View) error {
+func (m *Manager) recordPromise(proposal lifecycle.Proposal, v lifecycle.View) error {
 	candidates, initial := v.Candidates(), v.InitialMembers()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
-	case !m.isEmpty():
+	case !m.isEmpty() || v.Committed:
 		return transport.Refusef("this node already has a cluster or a Raft log")
-	case !slices.ContainsFunc(proposal.Voters, func(v bootstrap.Voter) bool { return v.ID == m.self }):
+	case !slices.ContainsFunc(proposal.Voters, func(v lifecycle.Voter) bool { return v.ID == m.self }):
 		return transport.Refusef("this node is not one of the proposed members")
-	case v.Expect == 0 && !bootstrap.IsEnough(len(proposal.Voters), v.ExpectedSize()), v.Expect > 0 && len(proposal.Voters) != v.Expect:
+	case v.Expect == 0 && !lifecycle.IsEnough(len(proposal.Voters), v.ExpectedSize()), v.Expect > 0 && len(proposal.Voters) != v.Expect:
 		return transport.Refusef("%d initial members are not enough for this node, which expects %d nodes", len(proposal.Voters), v.ExpectedSize())
-	case slices.ContainsFunc(proposal.Voters, func(v bootstrap.Voter) bool { return !isAmong(candidates, v.ID) }):
-		return bootstrap.ErrNotReady
+	case slices.ContainsFunc(proposal.Voters, func(v lifecycle.Voter) bool { return !isAmong(candidates, v.ID) }):
+		return lifecycle.ErrNotReady
 	case initial != nil && initial[0].Node.ID < proposal.Voters[0].ID:
 		return transport.Refusef("node %s has a lower ID and must bootstrap the cluster", initial[0].Node.ID)
 	case m.promise.cluster != "" && m.promise.cluster != proposal.Cluster && time.Now().Before(m.promise.expiresAt):
@@ -118,8 +110,8 @@ func (m *Manager) recordPromise(proposal bootstrap.Proposal, v bootstrap.View) e
 	return nil
 }
 
-func isAmong(peers []bootstrap.Peer, id model.NodeID) bool {
-	return slices.ContainsFunc(peers, func(p bootstrap.Peer) bool { return p.Node.ID == id })
+func isAmong(peers []lifecycle.Peer, id model.NodeID) bool {
+	return slices.ContainsFunc(peers, func(p lifecycle.Peer) bool { return p.Node.ID == id })
 }
 
 // bootstrapID returns the ID of the cluster being bootstrapped. If this node has accepted a
@@ -143,7 +135,7 @@ func (m *Manager) isEmpty() bool {
 	return raftRunning && len(cfg.Servers) == 0 && m.identity.Get().Cluster == ""
 }
 
-// InitCluster writes the cluster's ID and CA to the replicated state, unless an earlier leader has
+// InitCluster writes the cluster's ID and key to the replicated state, unless an earlier leader has
 // done so. Raft calls it at the start of each term that this node leads.
 func (m *Manager) InitCluster(t *consensus.Term) error {
 	if m.opts.Machine.View().Cluster() == "" {
@@ -156,31 +148,7 @@ func (m *Manager) InitCluster(t *consensus.Term) error {
 		}
 		m.log.Info("Bootstrapped a new cluster", "cluster", m.opts.Machine.View().Cluster())
 	}
-	return m.ca.InitState(t)
-}
-
-// Describe returns this node's response to a peer's discovery request.
-func (m *Manager) Describe() bootstrap.Node {
-	node := bootstrap.Node{ID: m.self, Name: m.opts.Name, Address: m.address(), Commands: m.opts.Machine.MaxVersion(), Empty: m.isEmpty()}
-	if m.raft.IsMember() {
-		cfg, _ := m.raft.Configuration()
-		node.Cluster, node.Members = m.identity.Get().Cluster, len(cfg.Servers)
-		for _, fork := range backup.ForksOf(m.opts.Machine.View()) {
-			node.Origins = append(node.Origins, fork.Cluster)
-		}
-	}
-	if ids := m.discovery.respondingIDs(); ids != nil {
-		node.Peers = append([]model.NodeID{m.self}, ids...)
-	}
-	if m.recoversAutomatically() {
-		node.Recovery, _ = json.Marshal(m.recoveryView().Self) // a Report always encodes
-	}
-	return node
-}
-
-// bootstrapView returns the latest discovery results.
-func (m *Manager) bootstrapView() bootstrap.View {
-	return m.discovery.view(m.Describe(), m.opts.BootstrapExpect)
+	return m.enrollment.InitState(t)
 }
 
 // An initial member may crash or lose its disk before the first log entry is committed. The other
@@ -211,15 +179,15 @@ func (m *Manager) abortBootstrap(ctx context.Context) bool {
 	if promised == "" || m.raft.HasQuorum() {
 		return false
 	}
-	m.discovery.poll(ctx)
-	v := m.bootstrapView()
-	if slices.ContainsFunc(v.Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" && p.Node.Cluster != promised }) {
+	m.discovery.poll(ctx, nil)
+	v := m.view()
+	if slices.ContainsFunc(v.Peers, func(p lifecycle.Peer) bool { return p.Node.Cluster != "" && p.Node.Cluster != promised }) {
 		m.resetRaft(errBootstrapAborted)
 		return true
 	}
-	v.Self.Empty = m.identity.Get().Cluster == "" && len(m.raft.Voters()) > 1 // as it would be after a reset
-	enough := v.Next().Enough
-	m.discovery.setEnough(enough)
+	v.State, v.Self.Empty = lifecycle.Empty, m.identity.Get().Cluster == "" && len(m.raft.Voters()) > 1 // as after a reset
+	enough := lifecycle.Next(v).Enough
+	m.enough.set(enough)
 	return enough && v.EnoughFor >= firstElectionTimeout &&
 		m.raft.ResetIfNeverLed(errNoFirstLeader, func() { m.setLogAside(errNoFirstLeader) })
 }
@@ -230,7 +198,7 @@ func (m *Manager) resetRaft(cause error) {
 }
 
 // setLogAside moves the Raft log of an aborted bootstrap out of the way. It also drops this node's
-// certificate and promise. If the cause is errVotedInAborted it keeps both, because they already
+// key and promise. If the cause is errVotedInAborted it keeps both, because they already
 // belong to the next bootstrap.
 func (m *Manager) setLogAside(cause error) {
 	dropPromise := !errors.Is(cause, errVotedInAborted)
@@ -240,7 +208,7 @@ func (m *Manager) setLogAside(cause error) {
 		return
 	}
 	if err = m.opts.Files.CreateDir(); dropPromise {
-		err = errors.Join(err, m.ca.DeleteCertificate())
+		err = errors.Join(err, m.enrollment.ForgetKey())
 		// The node has forgotten its votes. A new cluster ID keeps it from voting in the aborted
 		// cluster again.
 		next := m.renewProposedClusterID()
@@ -270,17 +238,9 @@ func (m *Manager) renewProposedClusterID() model.ClusterID {
 	return m.proposedID
 }
 
-// shouldBootstrapAlone reports whether this node, if it is not a member, should bootstrap a
-// single-node cluster.
-func (m *Manager) shouldBootstrapAlone() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.bootstrapsAlone || m.identity.Get().Cluster == "" && !m.opts.HasPeers && m.opts.BootstrapExpect < 2 && m.opts.Join.Address == ""
-}
-
-// bootstrapRaft issues this node's certificate and starts Raft with the given voters.
+// bootstrapRaft creates the cluster key if necessary, and starts Raft with the given voters.
 func (m *Manager) bootstrapRaft(ctx context.Context, voters []consensus.Server) error {
-	if err := m.ca.IssueOwnCertificate(m.bootstrapID()); err != nil {
+	if err := m.enrollment.CreateKey(m.bootstrapID()); err != nil {
 		return fmt.Errorf("bootstrap cluster: %w", err)
 	}
 	err := m.raft.Bootstrap(ctx, voters)

@@ -2,7 +2,6 @@ package members
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"path/filepath"
@@ -11,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/lifecycle"
 	"tocsin/cluster/peers"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
@@ -37,9 +36,9 @@ func TestCommonVersion(t *testing.T) {
 		"the non-voter is older": {2, 1, 1},
 		"a version is unknown":   {2, 0, 0},
 	} {
-		m.discovery.results = []bootstrap.Peer{
-			{Node: bootstrap.Node{ID: "voter", Commands: test.voter}},
-			{Node: bootstrap.Node{ID: "non-voter", Commands: test.nonVoter}},
+		m.discovery.listed = []lifecycle.Peer{
+			{Node: lifecycle.Node{ID: "voter", Commands: test.voter}},
+			{Node: lifecycle.Node{ID: "non-voter", Commands: test.nonVoter}},
 		}
 		if got := m.commonVersion(); got != test.want {
 			t.Errorf("%s: commonVersion() = %d, want %d", name, got, test.want)
@@ -60,24 +59,29 @@ func stoppedRaft(t *testing.T, machine *fsm.Machine, members ...raft.Server) *co
 
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
 	opts := consensus.Options{
-		Self: "self", Files: files, Machine: machine, Port: isolatedPort{listener}, Peers: &peers.Peers{},
+		Self: "self", Files: files, Machine: machine, Port: isolatedPort{listener, stop}, Peers: &peers.Peers{},
 		Now: time.Now, Logger: logger, OnChange: func() {},
 	}
 	check(t, opts.Timing.SetDefaults())
 	r := consensus.New(opts)
 	t.Cleanup(r.Close)
-	r.Retire(errors.New("stopped by the test")) // makes Run return once it knows the members
-	check(t, r.Run(t.Context()))
+	check(t, r.Run(ctx)) // returns once it asks another member for its vote
 	return r
 }
 
 // isolatedPort is a consensus.Port that reaches no other node.
-type isolatedPort struct{ listener net.Listener }
+type isolatedPort struct {
+	listener net.Listener
+	onDial   func()
+}
 
 func (p isolatedPort) ListenRaft() net.Listener { return p.listener }
 
-func (isolatedPort) DialRaft(context.Context, model.NodeID, string) (net.Conn, error) {
+func (p isolatedPort) DialRaft(context.Context, model.NodeID, string) (net.Conn, error) {
+	p.onDial()
 	return nil, net.ErrClosed
 }
 

@@ -2,20 +2,20 @@ package members
 
 import (
 	"context"
-	"encoding/json"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
-	"tocsin/cluster/bootstrap"
+	"tocsin/cluster/consensus"
 	"tocsin/cluster/enroll"
+	"tocsin/cluster/lifecycle"
 	"tocsin/cluster/peers"
-	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
-// A node without a cluster discovers its peers by querying them on the cluster port. It cannot rely
-// on gossip, because gossip is not authenticated yet and the UDP port may be blocked.
+// A node discovers other clusters by querying its peers on the cluster port. It cannot rely on gossip,
+// because that needs the other cluster's key, and the UDP port may be blocked.
 
 const (
 	// discoveryInterval is the time between two polls. It grows to slowDiscoveryInterval after
@@ -26,80 +26,142 @@ const (
 	discoveryTimeout      = 2 * time.Second
 )
 
-// discovery polls the configured peers and keeps their latest responses.
+// discovery polls other nodes and keeps their latest responses. It is safe for concurrent use.
 type discovery struct {
-	peers    *peers.Peers
-	ca       *enroll.CA
-	enroller *enroll.Client
-	client   *transport.Client
+	peers      *peers.Peers
+	enroller   *enroll.Client
+	configured []string // the values of --cluster.peer
 
 	mu        sync.Mutex // guards the fields below
 	startedAt time.Time  // time of the first poll
 	polledAt  time.Time
-	results   []bootstrap.Peer
-	// clusterSeenAt is the last poll at which a peer had a cluster.
+	// listed and others are lifecycle.View.Peers and Others. They are shared and immutable.
+	listed, others []lifecycle.Peer
+	// clusterSeenAt is the start of clusterMemory.
 	clusterSeenAt time.Time
-	// enoughSince is when enough peers for a bootstrap became available. It is zero while there are
-	// too few.
-	enoughSince time.Time
+	// caller is the argument of the last CalledBy.
+	caller   string
+	calledAt time.Time
 }
 
-// poll queries all peers, unless the last poll is too recent.
-func (d *discovery) poll(ctx context.Context) {
-	if d.peers.Gossip() == nil {
+// poll queries the configured peers and the extra addresses, unless the last poll is too recent.
+func (d *discovery) poll(ctx context.Context, extra []string) {
+	g := d.peers.Gossip()
+	if g == nil || !d.isDue() {
 		return
 	}
-	d.mu.Lock()
-	due := d.isDue()
-	d.mu.Unlock()
-	addresses, unresolved, ok := d.peers.Gossip().PeerAddresses()
-	if !due || !ok {
+	known, unresolved, settled := g.PeerAddresses()
+	if !settled {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
-	defer cancel()
-	results := make([]bootstrap.Peer, 0, len(addresses)+len(unresolved))
-	for _, address := range addresses {
-		if !d.peers.IsOwnAddress(address) {
-			results = append(results, bootstrap.Peer{Address: address})
-		}
-	}
-	var wg sync.WaitGroup
-	for i := range results {
-		wg.Go(func() { d.describePeer(ctx, &results[i]) })
-	}
-	wg.Wait()
-	for i := range results {
-		if d.peers.IsSelf(results[i].Node.ID) {
-			// The address is forwarded back to this node. Count it as a peer that is down, so that
-			// the required majority does not shrink.
-			results[i].Node = bootstrap.Node{}
+	addresses := slices.DeleteFunc(slices.Concat(known, extra), func(a string) bool { return a == "" || d.peers.IsOwnAddress(a) })
+	slices.Sort(addresses)
+	configured := g.AddressesOf(d.configured)
+	var listed, others []lifecycle.Peer
+	hasCluster, hasQuorum := false, false
+	for _, p := range d.describeAll(ctx, slices.Compact(addresses)) {
+		hasCluster, hasQuorum = hasCluster || p.Node.Cluster != "", hasQuorum || p.Node.Quorum
+		if slices.Contains(configured, p.Address) {
+			listed = append(listed, p)
+		} else {
+			others = append(others, p)
 		}
 	}
 	for _, name := range unresolved {
-		results = append(results, bootstrap.Peer{Address: name})
+		listed = append(listed, lifecycle.Peer{Address: name})
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.polledAt, d.results = time.Now(), results
-	if slices.ContainsFunc(results, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) {
+	d.polledAt, d.listed, d.others = time.Now(), listed, others
+	allRespond := !slices.ContainsFunc(listed, func(p lifecycle.Peer) bool { return p.Node.ID == "" })
+	if hasCluster && (hasQuorum || allRespond || d.clusterSeenAt.IsZero()) {
 		d.clusterSeenAt = d.polledAt
 	}
 }
 
-// clusterMemory is how long a cluster is remembered after its nodes have stopped responding. They may
-// only be restarting, as they do for an automatic recovery.
+// describeAll queries all addresses in parallel.
+func (d *discovery) describeAll(ctx context.Context, addresses []string) []lifecycle.Peer {
+	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	defer cancel()
+	results := make([]lifecycle.Peer, len(addresses))
+	var wg sync.WaitGroup
+	for i, address := range addresses {
+		wg.Go(func() {
+			p := lifecycle.Peer{Address: address}
+			if p.Node, p.Trusted, p.Err = d.enroller.Describe(ctx, address); d.peers.IsSelf(p.Node.ID) {
+				// The address is forwarded back to this node. Count it as a peer that is down, so that
+				// the required majority does not shrink.
+				p.Node = lifecycle.Node{}
+			}
+			results[i] = p
+		})
+	}
+	wg.Wait()
+	return results
+}
+
+// otherAddresses returns the addresses to poll besides --cluster.peer, which may be empty: those of
+// further pods, of the members, of the cluster that this node was sent to, and of a caller.
+func (m *Manager) otherAddresses(cfg consensus.Configuration) []string {
+	listed, _ := m.discovery.lastResults()
+	addresses := append(lifecycle.AddressesOfPods(listed), m.discovery.recentCaller())
+	for _, s := range cfg.Servers {
+		addresses = append(addresses, m.raft.Address(s.ID))
+	}
+	if cfg.Has(m.self) {
+		return addresses
+	}
+	if requested := m.requested.Load(); requested != nil {
+		addresses = append(addresses, *requested)
+	}
+	for _, peer := range m.peers.Members() {
+		if peer.Alive {
+			addresses = append(addresses, peer.Meta.Raft)
+		}
+	}
+	return slices.Concat(addresses, m.opts.Join.Members, []string{m.opts.Join.Address})
+}
+
+// callerTTL is how long a caller is remembered. A cluster calls a missing member every ten seconds.
+const callerTTL = 30 * time.Second
+
+// CalledBy records that a node of another cluster has called during this node's open period.
+func (m *Manager) CalledBy(address string) {
+	if _, err := netip.ParseAddrPort(address); err != nil {
+		return
+	}
+	m.discovery.mu.Lock()
+	defer m.discovery.mu.Unlock()
+	m.discovery.caller, m.discovery.calledAt = address, time.Now()
+}
+
+// recentCaller returns the address of the last caller within callerTTL, or "".
+func (d *discovery) recentCaller() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.calledAt) > callerTTL {
+		return ""
+	}
+	return d.caller
+}
+
+// clusterMemory is how long a node still counts on a cluster that has stopped responding, or that
+// lacks both a quorum and one of the peers. The missing nodes may only be restarting, as they do for an
+// automatic recovery. But a StatefulSet may also be waiting for this pod to be ready, before it
+// creates the missing pod or gives it a cluster port.
 const clusterMemory = 2 * time.Minute
 
-// sawCluster reports whether a peer has had a cluster within clusterMemory.
+// sawCluster reports whether clusterMemory is running.
 func (d *discovery) sawCluster() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return time.Since(d.clusterSeenAt) < clusterMemory
 }
 
-// isDue reports whether the next poll is due. The caller must hold d.mu.
+// isDue reports whether the next poll is due.
 func (d *discovery) isDue() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if d.startedAt.IsZero() {
 		d.startedAt = time.Now()
 	}
@@ -109,36 +171,23 @@ func (d *discovery) isDue() bool {
 	return time.Since(d.polledAt) >= discoveryInterval
 }
 
-// describePeer queries the peer at p.Address and fills in the rest of p.
-func (d *discovery) describePeer(ctx context.Context, p *bootstrap.Peer) {
-	if !d.ca.IsDisabled() {
-		p.Node, p.Trusted, p.Err = d.enroller.Describe(ctx, p.Address)
-		return
-	}
-	// The TLS handshake has verified the operator's certificate, so the response is trusted.
-	var b []byte
-	if b, p.Err = d.client.Call(ctx, p.Address, transport.KindIdentify, nil); p.Err == nil {
-		p.Trusted, p.Err = true, json.Unmarshal(b, &p.Node)
-	}
-}
-
 // lastResponse returns a peer's response to the last poll, or the zero Node.
-func (d *discovery) lastResponse(id model.NodeID) bootstrap.Node {
+func (d *discovery) lastResponse(id model.NodeID) lifecycle.Node {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, p := range d.results {
+	for _, p := range d.listed {
 		if p.Node.ID == id {
 			return p.Node
 		}
 	}
-	return bootstrap.Node{}
+	return lifecycle.Node{}
 }
 
 // lastResults returns the results of the last poll. They are shared and must not be modified.
-func (d *discovery) lastResults() []bootstrap.Peer {
+func (d *discovery) lastResults() (listed, others []lifecycle.Peer) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.results
+	return d.listed, d.others
 }
 
 // respondingIDs returns the IDs of the peers that responded to the last poll. It returns nil before
@@ -150,35 +199,10 @@ func (d *discovery) respondingIDs() (out []model.NodeID) {
 		return nil
 	}
 	out = []model.NodeID{}
-	for _, p := range d.results {
+	for _, p := range d.listed {
 		if p.Node.ID != "" {
 			out = append(out, p.Node.ID)
 		}
 	}
 	return out
-}
-
-// view combines the peers' responses with this node's own description.
-func (d *discovery) view(self bootstrap.Node, expect int) bootstrap.View {
-	v := bootstrap.View{Self: self, Expect: expect}
-	v.RequiredProof, v.ProofAdvice = d.enroller.RequiredProof()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	v.Peers = slices.Clone(d.results)
-	if !d.enoughSince.IsZero() {
-		v.EnoughFor = time.Since(d.enoughSince)
-	}
-	return v
-}
-
-// setEnough records whether enough peers for a bootstrap are available.
-func (d *discovery) setEnough(enough bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	switch {
-	case !enough:
-		d.enoughSince = time.Time{}
-	case d.enoughSince.IsZero():
-		d.enoughSince = time.Now()
-	}
 }

@@ -3,106 +3,108 @@ package members
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/lifecycle"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
-// Errors of JoinAt and PrepareJoin.
-var (
-	// ErrJoinSelf means that the address is this node's own.
-	ErrJoinSelf = model.Errorf(model.ErrInvalid, "that is this node's own address; use the cluster address of another node")
-	// ErrAlreadyMember means that this node shares a cluster with other nodes.
-	ErrAlreadyMember = model.Errorf(model.ErrInvalid, "this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data directory")
-	// errWasRemoved means that this node was removed from its cluster.
-	errWasRemoved = model.Errorf(model.ErrInvalid, "this node was removed from its cluster; stop it and start it with an empty data directory")
-)
+// ErrJoinSelf means that the address of a join is this node's own.
+var ErrJoinSelf = model.Errorf(model.ErrInvalid, "that is this node's own address; use the cluster address of another node")
 
-// JoinAt joins the cluster of the node at address. It blocks until this node is a member or ctx
-// ends, and returns a message for the operator. tokenText is a join token, or empty if none is
-// needed. The call is idempotent. If this node is already a member but its certificate is no longer
-// trusted, JoinAt obtains a new certificate. The only member of a cluster must use PrepareJoin
-// instead.
+var errClusteringDisabled = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
+
+// JoinAt makes this node a member of the cluster of the node at r.Address. It is idempotent.
 //
-// It returns ErrJoinSelf, ErrAlreadyMember, consensus.ErrRefused with the other node's reason, or
-// an error of pki.ParseToken. It also fails if this node was removed from its cluster.
-func (m *Manager) JoinAt(ctx context.Context, address, tokenText string) (string, error) {
-	token, err := parseJoinToken(tokenText)
+// An empty node joins at once, and JoinAt blocks until it is a member or ctx ends. Any other node has
+// to move, so JoinAt calls Options.Restart and returns a result with Pending set. After an error, such
+// a node is unchanged.
+//
+// It returns ErrJoinSelf, model.ErrInvalid if this node must not leave its cluster,
+// consensus.ErrRefused with the other node's reason, or a disk error.
+func (m *Manager) JoinAt(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
+	token, err := parseJoinToken(r.Token)
 	if err != nil {
-		return "", err
+		return model.JoinResult{}, err
 	}
-	if m.peers.IsOwnAddress(address) {
-		return "", ErrJoinSelf
+	if m.departing.Load() { // the move is committed, whether or not r.Address still responds
+		return model.JoinResult{Pending: true, Message: "this node is restarting to join another cluster"}, nil
 	}
-	if m.identity.Get().Member {
-		return m.renewAt(ctx, address, token)
+	step, err := m.answerRequest(ctx, r.Address)
+	if err != nil {
+		return model.JoinResult{}, err
 	}
-	if !m.ca.IsDisabled() {
-		if err := m.enroller.Enroll(ctx, address, token); err != nil {
-			return "", explainEnrollError(address, err)
+	switch step.Action {
+	case lifecycle.Stay:
+		return model.JoinResult{Message: fmt.Sprintf("nothing to do: this node is already a member of cluster %s", m.dataCluster())}, nil
+	case lifecycle.Join:
+		return m.joinOnRequest(ctx, step.Peers[0], token)
+	case lifecycle.Move:
+		if err := m.move(ctx, step, datadir.Join{Address: r.Address, ImportToken: r.ImportToken}, token); err != nil {
+			if hint := nodeauth.Hint(err); hint != "" {
+				err = fmt.Errorf("%w; %s", err, hint)
+			}
+			return model.JoinResult{}, err
+		}
+		return model.JoinResult{Pending: true, Message: "the cluster at " + r.Address + " has admitted this node, which is restarting to join it"}, nil
+	default:
+		return model.JoinResult{}, model.Errorf(model.ErrInvalid, "%s; %s", step.Reason, step.Advice)
+	}
+}
+
+// answerRequest returns the step with which this node follows a request to join at address.
+func (m *Manager) answerRequest(ctx context.Context, address string) (lifecycle.Step, error) {
+	switch {
+	case m.peers.Gossip() == nil:
+		return lifecycle.Step{}, errClusteringDisabled
+	case m.peers.IsOwnAddress(address):
+		return lifecycle.Step{}, ErrJoinSelf
+	}
+	// The response needs no proof, because enrollment authenticates both nodes.
+	node, err := m.enroller.Identify(ctx, address)
+	switch {
+	case err != nil:
+		return lifecycle.Step{}, fmt.Errorf("%w; this node is unchanged", explainEnrollError(address, err))
+	case node.ID == m.self:
+		return lifecycle.Step{}, fmt.Errorf("%w (if that is another machine, its data directory is a copy of this node's: empty one of the two)", ErrJoinSelf)
+	}
+	v := m.view()
+	v.Request = &lifecycle.Peer{Address: address, Node: node}
+	return lifecycle.Next(v), nil
+}
+
+// joinOnRequest enrolls an empty node at target, and waits until Run has made it a member.
+func (m *Manager) joinOnRequest(ctx context.Context, target lifecycle.Peer, token *nodeauth.Token) (model.JoinResult, error) {
+	if token != nil || m.enrollment.KeyCluster() != target.Node.Cluster {
+		if err := m.enroller.Enroll(ctx, target.Address, token); err != nil {
+			return model.JoinResult{}, explainEnrollError(target.Address, err)
 		}
 	}
-	m.setJoinAddress(address)
-	// Wait for the conditions that a repeated call tests. Otherwise it would enroll again, with a
-	// token that may be used up.
+	m.requested.Store(&target.Address)
 	for !m.identity.Get().Member || !m.raft.HasQuorum() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
-			event, _ := m.WaitingFor()
-			return "", fmt.Errorf("%w: this node has a certificate but has not joined yet: it is waiting for %s", consensus.ErrRefused, cmp.Or(event, "a quorum"))
+			return model.JoinResult{}, fmt.Errorf("%w: this node was admitted but has not joined yet: it is waiting for %s",
+				consensus.ErrRefused, cmp.Or(m.Status().Waiting, "a quorum"))
 		}
 	}
-	return fmt.Sprintf("this node is a member of cluster %s now", m.ca.Cluster()), nil
+	return model.JoinResult{Message: fmt.Sprintf("this node is a member of cluster %s now", m.enrollment.KeyCluster())}, nil
 }
 
 // parseJoinToken parses a join token. It returns nil if tokenText is empty.
-func parseJoinToken(tokenText string) (*pki.Token, error) {
+func parseJoinToken(tokenText string) (*nodeauth.Token, error) {
 	if tokenText == "" {
 		return nil, nil
 	}
-	t, err := pki.ParseToken(tokenText)
+	t, err := nodeauth.ParseToken(tokenText)
 	if err != nil {
-		return nil, fmt.Errorf("%w; %s", err, pki.Hint(err))
+		return nil, fmt.Errorf("%w; %s", err, nodeauth.Hint(err))
 	}
 	return &t, nil
-}
-
-// renewAt implements JoinAt for a node that is or was a member.
-func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token) (string, error) {
-	isMemberAddress := false
-	for _, p := range m.peers.ListPeers() {
-		isMemberAddress = isMemberAddress || p.Raft == address
-	}
-	if !isMemberAddress { // Ask the node, because address may be a member's host name. Only nodes of this cluster respond.
-		callCtx, cancel := context.WithTimeout(ctx, joinTimeout)
-		node, err := describeNode(callCtx, m.client, address)
-		cancel()
-		if node.ID == m.self {
-			return "", ErrJoinSelf
-		}
-		cfg, _ := m.raft.Configuration()
-		isMemberAddress = err == nil && cfg.Has(node.ID)
-	}
-	switch {
-	case !m.raft.IsMember():
-		return "", errWasRemoved
-	case isMemberAddress && m.raft.HasQuorum():
-		return fmt.Sprintf("nothing to do: this node is already a member of cluster %s", m.identity.Get().Cluster), nil
-	case m.ca.IsDisabled() || token == nil:
-		return "", fmt.Errorf("%w (%s)", ErrAlreadyMember, m.identity.Get().Cluster)
-	}
-	err := m.enroller.Enroll(ctx, address, token)
-	if errors.Is(err, transport.ErrOtherCluster) {
-		return "", fmt.Errorf("%w: %w", ErrAlreadyMember, err)
-	}
-	if err != nil {
-		return "", explainEnrollError(address, err)
-	}
-	return fmt.Sprintf("this node is already a member of cluster %s, and now has a new certificate", m.identity.Get().Cluster), nil
 }
 
 func explainEnrollError(address string, err error) error {

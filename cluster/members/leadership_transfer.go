@@ -92,7 +92,7 @@ func (m *Manager) TransferLeadership(ctx context.Context, target model.NodeID) e
 		if cfg, raftRunning := m.raft.Configuration(); raftRunning && target != "" && !cfg.IsVoter(target) {
 			return fmt.Errorf("transfer leadership to %s: %w", target, consensus.ErrUnknownPeer)
 		}
-		if _, err := m.raft.CallLeader(ctx, transport.KindTransfer, []byte(target), m.handleTransfer); err != nil {
+		if _, err := m.raft.CallLeader(ctx, transport.RouteTransfer, []byte(target), m.handleTransfer); err != nil {
 			return err
 		}
 		for end := time.Now().Add(2 * m.opts.ElectionTimeout); time.Now().Before(end); {

@@ -2,18 +2,19 @@ package members
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 
-	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/enroll"
+	"tocsin/cluster/lifecycle"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/peers"
 	"tocsin/cluster/transport"
 	"tocsin/fsm"
@@ -24,13 +25,10 @@ import (
 type Options struct {
 	Self            model.NodeID
 	Name            string
-	Version         string
 	DataDir         string
 	ClusterLabel    string
 	BootstrapExpect int
 	Join            datadir.Join
-	// HasPeers is set if the node was started with --cluster.peer.
-	HasPeers bool
 	// ConfiguredPeers holds the values of --cluster.peer.
 	ConfiguredPeers []string
 	AutoRecover     bool
@@ -39,19 +37,22 @@ type Options struct {
 	// ElectionTimeout is Raft's election timeout.
 	ElectionTimeout time.Duration
 
-	Machine  *fsm.Machine
-	Identity *datadir.IdentityStore
-	Files    consensus.Files
-	Dialer   transport.Dialer
-	Port     *transport.Port
-	Client   *transport.Client
-	Raft     *consensus.Raft
-	Peers    *peers.Peers
-	CA       *enroll.CA
-	Enroller *enroll.Client
+	Machine       *fsm.Machine
+	Identity      *datadir.IdentityStore
+	Files         consensus.Files
+	Dialer        transport.Dialer
+	Port          *transport.Port
+	Client        *transport.Client
+	Raft          *consensus.Raft
+	Peers         *peers.Peers
+	Enrollment    *enroll.Manager
+	ExternalCerts *nodeauth.ExternalCerts // may be nil
+	Enroller      *enroll.Client
 
 	// Ready is closed when the node has caught up with its cluster.
-	Ready <-chan struct{}
+	Ready        <-chan struct{}
+	CheckRestart func(context.Context) error
+	Restart      func(lifecycle.Step)
 	// PendingOverlays returns the number of overlays that have yet to be merged into the ledger.
 	PendingOverlays func() int
 	// IsOutvoted reports whether a member's state differs from the majority's.
@@ -66,44 +67,51 @@ type Options struct {
 // Manager makes this node a member of a cluster and, while the node leads, changes the cluster's
 // members. It is safe for concurrent use.
 type Manager struct {
-	opts     Options
-	self     model.NodeID
-	log      *slog.Logger
-	identity *datadir.IdentityStore
-	client   *transport.Client
-	raft     *consensus.Raft
-	peers    *peers.Peers
-	ca       *enroll.CA
-	enroller *enroll.Client
+	opts       Options
+	self       model.NodeID
+	log        *slog.Logger
+	identity   *datadir.IdentityStore
+	client     *transport.Client
+	raft       *consensus.Raft
+	peers      *peers.Peers
+	enrollment *enroll.Manager
+	enroller   *enroll.Client
 
-	waiting   waitState
 	discovery discovery
-	// enrollDelay grows with each failed attempt to enroll. Only the goroutine of Run uses it.
-	enrollDelay time.Duration
-	// changeMu serializes membership changes.
-	changeMu consensus.ChanMutex
-	// expected holds the nodes that are about to join this cluster. departing is set once this node
-	// is committed to joining another cluster. Both are guarded by changeMu.
-	expected  map[model.NodeID]expectedNode
-	departing bool
+	status    atomic.Pointer[Status]
+	// requested is the address at which JoinAt has enrolled this node, or nil.
+	requested atomic.Pointer[string]
+	// hadQuorum, enough and outranks feed lifecycle.View.
+	hadQuorum        atomic.Bool
+	enough, outranks stopwatch
+	// retryAt and retryDelay belong to backOff. Only the goroutine of Run uses them.
+	retryAt    time.Time
+	retryDelay time.Duration
 
-	mu              sync.Mutex      // guards the fields below
-	proposedID      model.ClusterID // the cluster ID that this node would bootstrap; new at each start
-	promise         promise
-	joinAddress     string    // address of a member to join through, even if gossip does not know it
-	bootstrapsAlone bool      // whether to bootstrap a single-node cluster despite peers
-	lastRebalance   time.Time // last leadership transfer by the autopilot, in any term
+	// moveMu serializes moves. departing is set, under changeMu, once one is committed.
+	moveMu    consensus.ChanMutex
+	departing atomic.Bool
+	// changeMu serializes membership changes, and guards expected: the nodes that are about to join.
+	changeMu consensus.ChanMutex
+	expected map[model.NodeID]expectedNode
+
+	mu            sync.Mutex      // guards the fields below
+	proposedID    model.ClusterID // the cluster ID that this node would bootstrap; new at each start
+	promise       promise
+	lastRebalance time.Time // last leadership transfer by the autopilot, in any term
 }
 
 // New returns a Manager. Nothing runs before Run.
 func New(opts Options) *Manager {
-	return &Manager{
+	m := &Manager{
 		opts: opts, self: opts.Self, log: opts.Logger, identity: opts.Identity, client: opts.Client,
-		raft: opts.Raft, peers: opts.Peers, ca: opts.CA, enroller: opts.Enroller,
-		discovery: discovery{peers: opts.Peers, ca: opts.CA, enroller: opts.Enroller, client: opts.Client},
-		changeMu:  consensus.NewChanMutex(), expected: make(map[model.NodeID]expectedNode),
-		proposedID: model.ClusterID(uuid.NewString()), joinAddress: opts.Join.Address, bootstrapsAlone: opts.BootstrapAlone,
+		raft: opts.Raft, peers: opts.Peers, enrollment: opts.Enrollment, enroller: opts.Enroller,
+		discovery: discovery{peers: opts.Peers, enroller: opts.Enroller, configured: opts.ConfiguredPeers},
+		moveMu:    consensus.NewChanMutex(), changeMu: consensus.NewChanMutex(), expected: make(map[model.NodeID]expectedNode),
+		proposedID: model.ClusterID(uuid.NewString()),
 	}
+	m.status.Store(&Status{Action: lifecycle.Wait})
+	return m
 }
 
 // address returns this node's advertised Raft address.
@@ -132,29 +140,21 @@ func (m *Manager) FindPeer(idOrName string) (model.NodeID, error) {
 	}
 }
 
-// Handle serves the RPCs about membership. ok is false for any other kind of request.
-func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (response []byte, ok bool, err error) {
-	handler := map[uint8]func(context.Context, *consensus.Term, []byte) ([]byte, error){
-		transport.KindJoin: m.handleJoin, transport.KindTransfer: m.handleTransfer, transport.KindRemove: m.handleRemove,
-		transport.KindCheckJoin: m.handleJoinCheck,
-	}[kind]
-	switch t := m.raft.Term(); {
-	case kind == transport.KindBootstrap: // sent instead of an invitation if the CA is disabled
-		var proposal bootstrap.Proposal
-		if json.Unmarshal(body, &proposal) != nil {
-			return nil, true, transport.Refusef("malformed bootstrap proposal")
+// Routes returns the handlers for the requests that other nodes send to this package.
+func (m *Manager) Routes() transport.Routes {
+	onLeader := func(handle func(context.Context, *consensus.Term, []byte) ([]byte, error)) transport.Handler {
+		return func(ctx context.Context, body []byte) ([]byte, error) {
+			if t := m.raft.Term(); t != nil {
+				return handle(ctx, t, body)
+			}
+			return nil, m.raft.NotLeaderError()
 		}
-		return nil, true, m.Promise(proposal)
-	case kind == transport.KindIdentify:
-		response, err = json.Marshal(m.Describe())
-		return response, true, err
-	case handler == nil:
-		return nil, false, nil
-	case t == nil:
-		return nil, true, m.raft.NotLeaderError()
-	default:
-		response, err = handler(ctx, t, body)
-		return response, true, err
+	}
+	return transport.Routes{
+		transport.RouteJoin:      onLeader(m.handleJoin),
+		transport.RouteCheckJoin: onLeader(m.handleJoinCheck),
+		transport.RouteRemove:    onLeader(m.handleRemove),
+		transport.RouteTransfer:  onLeader(m.handleTransfer),
 	}
 }
 

@@ -48,7 +48,7 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 // isPromotable reports whether a node is alive, has a working disk and is not stopping.
 func (m *Manager) isPromotable(id model.NodeID) bool {
 	peer, ok := m.peers.Member(id)
-	return ok && peer.Alive && peer.Meta.Has(gossip.FlagVoter) && !peer.Meta.Has(gossip.FlagStorageFailed) && !peer.Meta.Has(gossip.FlagDraining)
+	return ok && peer.Alive && !peer.Meta.Has(gossip.FlagStorageFailed) && !peer.Meta.Has(gossip.FlagDraining)
 }
 
 // promote makes s a voter. It does nothing if cfg is stale or s is no longer promotable.

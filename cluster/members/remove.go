@@ -13,7 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// removeRequest is the body of transport.KindRemove.
+// removeRequest is the body of transport.RouteRemove.
 type removeRequest struct {
 	Node  model.NodeID `json:"node"`
 	Force bool         `json:"force,omitempty"`
@@ -28,7 +28,7 @@ func (m *Manager) Remove(ctx context.Context, id model.NodeID, force bool) (mess
 	if err != nil {
 		return "", err
 	}
-	b, err := m.raft.CallLeader(ctx, transport.KindRemove, body, m.handleRemove)
+	b, err := m.raft.CallLeader(ctx, transport.RouteRemove, body, m.handleRemove)
 	if err != nil && id == m.self && m.WasRemoved() {
 		// Members close their connections to a removed node, possibly before the response arrives.
 		return "removed " + m.nameAndID(m.self), nil
@@ -60,7 +60,8 @@ func (m *Manager) handleRemove(ctx context.Context, t *consensus.Term, body []by
 	}
 	m.log.Warn("Operator removed a member", "node", s.ID, "address", s.Address)
 	return fmt.Appendf(nil, "removed %s. If it is still running, stop it; until then it sends notifications only while it cannot reach a node with a quorum. "+
-		"To add it again, start it with an empty data directory%s", name, m.keyRotationAdvice()), nil
+		"To add it again, run `tocsin raft join ADDRESS` on it. It still has the cluster key and the configuration's secrets. "+
+		"If it may be compromised, run `tocsin raft token require on`, revoke its join tokens, and run `tocsin raft keys rotate`", name), nil
 }
 
 // remove removes a member from the Raft configuration and records the removal. The caller must hold
@@ -78,9 +79,9 @@ func (m *Manager) remove(ctx context.Context, t *consensus.Term, id model.NodeID
 	return m.recordRemoval(ctx, t, id)
 }
 
-// recordRemoval records a node's removal in the replicated state, which revokes its certificate.
+// recordRemoval records a node's removal in the replicated state, so that members refuse it.
 func (m *Manager) recordRemoval(ctx context.Context, t *consensus.Term, id model.NodeID) error {
-	if err := m.ca.MarkRemoved(ctx, t, id); err != nil {
+	if err := m.enrollment.MarkRemoved(ctx, t, id); err != nil {
 		return err
 	}
 	_, err := t.Propose(ctx, command.RemoveNode{ID: id})
@@ -106,17 +107,6 @@ func (m *Manager) recordPendingRemovals(ctx context.Context, t *consensus.Term) 
 		}
 		m.log.Info("Recorded node removal", "node", node.ID, "name", node.Name)
 	}
-}
-
-// keyRotationAdvice returns a warning that a removed node still has the cluster's keys. It returns
-// "" if any node may join, or if the CA is disabled.
-func (m *Manager) keyRotationAdvice() string {
-	if m.ca.IsDisabled() || m.ca.JoinPolicy().Require == model.RequireNothing {
-		return ""
-	}
-	return ". It still has the cluster's CA key and gossip key. If it may be compromised, run " +
-		"`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`. It can also join again with the configuration's secrets: " +
-		"replace them, or run `tocsin raft token require on`"
 }
 
 // checkQuorumWithout returns an error if the other voters would have no quorum without s. If force

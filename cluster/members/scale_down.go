@@ -4,16 +4,16 @@ import (
 	"context"
 	"time"
 
-	"tocsin/cluster/autorecover"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/gossip"
+	"tocsin/cluster/lifecycle"
 )
 
 // scaleDownInterval is how often the leader looks for members that were scaled away.
 const scaleDownInterval = 5 * time.Second
 
 // removeScaledAway removes one dead pod, if automatic recovery is enabled and --cluster.peer has
-// named exactly the live pods for autorecover.Delay. Otherwise a StatefulSet that was scaled from
+// named exactly the live pods for lifecycle.GiveUpDelay. Otherwise a StatefulSet that was scaled from
 // five pods to three would keep five voters, and lose its quorum with the next pod.
 func (a *autopilot) removeScaledAway(ctx context.Context) {
 	var alive []string
@@ -30,11 +30,11 @@ func (a *autopilot) removeScaledAway(ctx context.Context) {
 		}
 	}
 	switch {
-	case !a.m.recoversAutomatically() || len(dead) == 0 || !autorecover.NamesExactly(a.m.opts.ConfiguredPeers, alive):
+	case !a.m.recoversAutomatically() || len(dead) == 0 || !lifecycle.NamesExactly(a.m.opts.ConfiguredPeers, alive):
 		a.scaledDownSince = time.Time{}
 	case a.scaledDownSince.IsZero():
 		a.scaledDownSince = time.Now()
-	case time.Since(a.scaledDownSince) >= autorecover.Delay && a.removeDead(ctx, cfg, dead[0]):
+	case time.Since(a.scaledDownSince) >= lifecycle.GiveUpDelay && a.removeDead(ctx, cfg, dead[0]):
 		a.m.log.Warn("Removed dead member that --cluster.peer no longer lists", "node", dead[0].ID, "address", dead[0].Address)
 	}
 }

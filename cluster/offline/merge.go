@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
+	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -146,11 +146,11 @@ func (d *Deliveries) shouldPostpone(p pendingOverlay) bool {
 
 // rebase returns o in a form that this node's ledger can merge. An overlay's base is the ledger
 // revision that its node had seen. After a recovery, a non-member's revision numbers may refer to
-// the old incarnation, so the base of its overlay is cleared. A member's overlay keeps its base.
+// the previous cluster, so the base of its overlay is cleared. A member's overlay keeps its base.
 // Without a base, the ledger could not be sure what the receiver knows, and the notification would
 // be resent repeatedly.
 func (d *Deliveries) rebase(o model.Overlay) model.Overlay {
-	if incarnation.WasRecovered(d.opts.Machine.View()) && o.Origin != d.opts.Self && !d.opts.Ledger.HasMember(o.Origin) {
+	if len(backup.ForksOf(d.opts.Machine.View())) > 0 && o.Origin != d.opts.Self && !d.opts.Ledger.HasMember(o.Origin) {
 		o.BaseRev, o.BaseGen = 0, 0
 	}
 	return o

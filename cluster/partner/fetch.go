@@ -40,7 +40,7 @@ func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
 			if s.failure.Swap(nil) != nil {
 				l.opts.Logger.Info("Partner is reachable again", "partner", c.Name)
 			}
-			return report.More
+			return report.More || old.cluster != "" && old.cluster != report.Cluster
 		}
 		failures = append(failures, hostOf(address)+": "+err.Error())
 		s.nextURL++
@@ -92,8 +92,11 @@ func fetch(ctx context.Context, client *http.Client, address string, sums []byte
 }
 
 // withReport returns a copy of r, updated with a report that arrived at the given time.
+//
+// A recovery gives the partner a new cluster ID, and may reuse its revisions, so the old buckets are
+// dropped. The partner still counts as contacted, or else this cluster would take over at once.
 func (r *replica) withReport(report *Report, now time.Time) *replica {
-	next := &replica{cluster: report.Cluster, terms: report.Terms, lastContact: time.Now()}
+	next := &replica{cluster: report.Cluster, terms: report.Terms, lastContact: time.Now(), complete: r.complete}
 	if r.cluster == report.Cluster || r.cluster == "" {
 		next.state, next.complete = r.state, r.complete || !report.More
 	}

@@ -46,7 +46,7 @@ func (r *replica) overlay(v *fsm.View, s *reportedEntry) (model.Overlay, bool) {
 	if s.Stamp > 0 {
 		o.Stamp = s.Stamp - model.Millis(r.clockAhead.Milliseconds())
 	}
-	if self := selfOf(v); e.OwnRev == 0 || isCovered(model.Overlay{Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev}, s.Seen) {
+	if e.OwnRev == 0 || isCovered(model.Overlay{Origin: selfOf(v), Seq: e.OwnRev}, s.Seen) {
 		o.BaseRev, o.BaseGen = e.Rev, e.Gen
 		// This cluster's failed attempts may have reached the receiver anyway. The partner does not
 		// know about them, so keep their alerts in Maybe.

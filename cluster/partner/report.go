@@ -6,7 +6,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
@@ -100,19 +99,12 @@ func stateOf(v *fsm.View, isShared func(model.DeliveryKey) bool) *state {
 	return s
 }
 
-// selfOf returns the origin and epoch of this cluster's overlays. Each recovery starts a new epoch,
-// because revision numbers may be reused afterwards.
-func selfOf(v *fsm.View) model.OverlayMark {
-	self := model.OverlayMark{Origin: model.PartnerOrigin(v.Cluster())}
-	if r, ok := incarnation.FromState(v); ok && !r.Incarnation.IsFirst() {
-		self.Epoch = uint64(r.Incarnation.StartedAt().Unix())
-	}
-	return self
-}
+// selfOf returns the origin of this cluster's overlays.
+func selfOf(v *fsm.View) model.NodeID { return model.PartnerOrigin(v.Cluster()) }
 
-func (b *bucket) addEntry(self model.OverlayMark, e *model.Entry) {
+func (b *bucket) addEntry(self model.NodeID, e *model.Entry) {
 	s := reportedEntry{Failing: e.Attempt > 0, Overlay: model.Overlay{
-		Key: e.Key, Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev,
+		Key: e.Key, Origin: self, Seq: e.OwnRev,
 		Stamp: e.Stamp, Must: e.Must, Maybe: e.Maybe, Resolved: e.Resolved, Doubt: e.Doubt, Data: e.Data,
 	}}
 	for _, m := range e.Merged {
@@ -121,7 +113,7 @@ func (b *bucket) addEntry(self model.OverlayMark, e *model.Entry) {
 		}
 	}
 	b.Sent = append(b.Sent, s)
-	b.addToSum(e.Key.String(), self.Epoch, e.OwnRev, e.Gen, uint64(min(e.Attempt, 1)))
+	b.addToSum(e.Key.String(), e.OwnRev, e.Gen, uint64(min(e.Attempt, 1)))
 }
 
 // find returns the entry for key, or nil.

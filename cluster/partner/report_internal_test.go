@@ -16,7 +16,7 @@ func TestLargeStateTakesSeveralReports(t *testing.T) {
 	partnerState := new(state)
 	add := func(i int) model.DeliveryKey {
 		e := &model.Entry{Key: model.DeliveryKey{Group: fmt.Sprintf("%0100d", i)}, OwnRev: 1}
-		partnerState.bucketOf(e.Key.Group).addEntry(model.OverlayMark{}, e)
+		partnerState.bucketOf(e.Key.Group).addEntry("", e)
 		return e.Key
 	}
 	for i := range 10_000 {
@@ -40,7 +40,7 @@ func TestLargeStateTakesSeveralReports(t *testing.T) {
 	if n := fetch("us"); n != 1 || r.state.find(key) == nil {
 		t.Errorf("%d buckets were sent for one change; the entry is %v; want 1 bucket with the new entry", n, r.state.find(key))
 	}
-	if fetch("another"); r.complete || r.state.find(key) != nil {
+	if fetch("another"); r.state.find(key) != nil {
 		t.Error("the old state was kept after the partner's cluster ID changed")
 	}
 }

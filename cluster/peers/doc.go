@@ -6,10 +6,6 @@
 // or TCP is blocked, and a killed node is noticed at once. A node that regains its quorum resumes
 // sending only after it has caught up and compared clocks.
 //
-// After a recovery, nodes of different incarnations exchange only alerts. A node of the older
-// incarnation leaves Raft. If neither incarnation is older, both nodes report that the cluster is
-// split.
-//
 // The package never changes membership or proposes a command. It upholds I10 (nodes with the same view
 // compute the same ranks) and, by correcting the clock, I16; see `tocsin help invariants`.
 package peers

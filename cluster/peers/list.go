@@ -11,14 +11,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// FillStatus adds the peers, the quorum and the incarnation to s. It works without a leader.
+// FillStatus adds the peers and the quorum to s. It works without a leader.
 func (ps *Peers) FillStatus(s *model.Status) {
 	// Quorum checks for a quorum again, so it must come first. Otherwise this node's entry in the
 	// list would show the result of the previous check.
 	s.Cluster.Enabled, s.Cluster.Quorum = ps.gossip != nil, ps.Quorum()
 	s.Peers = ps.ListPeers()
 	s.Cluster.Quorum.Reachable = ps.countFollowers(s.Cluster.Quorum.Reachable, s.Peers)
-	s.Cluster.Incarnation, s.Cluster.SplitClusterNodes = ps.incarnationStatus(), ps.splitClusterNodes()
 	if ps.gossip != nil {
 		s.OtherClusterNodes, s.DuplicateNodes = ps.gossip.OtherClusterNodes(), ps.gossip.Duplicates()
 	}

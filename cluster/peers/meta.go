@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"tocsin/cluster/gossip"
+	"tocsin/cluster/transport"
 	"tocsin/fsm"
 )
 
@@ -54,9 +55,6 @@ func currentRev(m *fsm.Machine) uint64 {
 func (ps *Peers) Meta() gossip.Meta {
 	m, id, hasQuorum := ps.opts.Self, ps.opts.Identity.Get(), ps.opts.Raft.HasQuorum()
 	m.Raft, m.Cluster, m.ConfigRev = ps.address, id.Cluster, currentRev(ps.opts.Machine)
-	if r, ok := ps.currentIncarnation(); ok {
-		m.Incarnation = r.Incarnation.Encode()
-	}
 	_, storageErr := ps.opts.Raft.DiskFailure()
 	ps.local.mu.Lock()
 	defer ps.local.mu.Unlock()
@@ -87,4 +85,10 @@ func (ps *Peers) PublishMeta() {
 	if err := ps.gossip.UpdateMeta(func(m *gossip.Meta) { *m = meta }); err != nil {
 		ps.log.Error("Failed to publish node metadata", "err", err)
 	}
+}
+
+// Hello returns the message with which this node introduces itself on a new connection.
+func (ps *Peers) Hello() transport.Hello {
+	id := ps.opts.Identity.Get()
+	return transport.Hello{Node: ps.self, Name: ps.opts.Self.Name, Cluster: id.Cluster, Bootstrap: id.Bootstrapping}
 }

@@ -2,13 +2,15 @@ package peers
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/cluster/clock"
+	"tocsin/fsm/model"
 )
 
-// Metrics returns the collectors for voters, replication lag, split clusters and clocks.
+// Metrics returns the collectors for voters, replication lag and clocks.
 func (ps *Peers) Metrics() []prometheus.Collector {
 	gauge := func(name, help string, f func() int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(f()) })
@@ -19,17 +21,16 @@ func (ps *Peers) Metrics() []prometheus.Collector {
 			alive, _ := ps.countVoters()
 			return ps.countFollowers(alive, ps.ListPeers())
 		}),
-		gauge("tocsin_cluster_split_brain_nodes", "Number of reachable nodes that have this cluster's ID but belong to a second cluster.", func() int {
-			return len(ps.splitClusterNodes())
-		}),
-		gauge("tocsin_cluster_left_behind", "Whether the cluster was recovered without this node, which therefore no longer takes part in it.", func() int {
-			if ps.IsLeftBehind() {
-				return 1
-			}
-			return 0
-		}),
+		gauge("tocsin_cluster_foreign_peers", "Number of configured peers and former members that belong to another cluster.", ps.countForeignPeers),
 		newLagMetrics(ps), newClockMetrics(ps.opts.Clock),
 	}
+}
+
+func (ps *Peers) countForeignPeers() int {
+	if ps.gossip == nil {
+		return 0
+	}
+	return len(slices.DeleteFunc(ps.gossip.OtherClusterNodes(), func(n model.OtherClusterNode) bool { return !n.Peer || n.Cluster == "" }))
 }
 
 // clockMetrics reports clock skew.

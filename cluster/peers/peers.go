@@ -21,16 +21,14 @@ type Options struct {
 	// Self is the constant part of this node's metadata: its ID, name, version and API address.
 	Self gossip.Meta
 	// Bind is the host:port of the cluster port, or empty if clustering is disabled.
-	Bind string
-	// TLS is set if nodes accept connections only from nodes with a certificate.
-	TLS      bool
+	Bind     string
 	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
 	Clock    *clock.Clock
 	Client   *transport.Client
 	Raft     *consensus.Raft
-	// HasNoCertificate reports whether this node still lacks the certificate that other nodes require.
-	HasNoCertificate func() bool
+	// HasNoKey reports whether this node still lacks the cluster key that other nodes require.
+	HasNoKey func() bool
 	// WasRemoved reports whether this node was removed from its cluster.
 	WasRemoved func() bool
 	// Changed is called when the quorum is lost or regained, and again when this node has caught up
@@ -50,8 +48,6 @@ type Peers struct {
 
 	probes       *probes
 	hosts        knownHosts
-	split        splitDetector
-	supersededBy atomic.Pointer[sighting] // the node that revealed a newer incarnation
 	ranks        atomic.Pointer[candidates]
 	fallback     atomic.Pointer[candidates]
 	caughtUp     atomic.Bool // set once this process has caught up with a leader
@@ -64,12 +60,10 @@ type Peers struct {
 
 // New returns a Peers. Call Start and then Run.
 func New(opts Options) *Peers {
-	ps := &Peers{
+	return &Peers{
 		opts: opts, self: opts.Self.ID, log: opts.Logger,
 		probes: newProbes(), clockSettled: make(chan struct{}), regained: make(chan struct{}, 1),
 	}
-	ps.split.ps = ps
-	return ps
 }
 
 // Start sets this node's gossip instance and its advertised Raft address, and publishes the node's
@@ -91,7 +85,6 @@ func (ps *Peers) Run(ctx context.Context) {
 	wg.Go(func() { ps.pollQuorum(ctx) })
 	wg.Go(func() { ps.runProbes(ctx) })
 	wg.Go(func() { ps.runCatchUp(ctx) })
-	wg.Go(func() { ps.split.run(ctx) })
 	wg.Wait()
 }
 
@@ -149,4 +142,10 @@ func (ps *Peers) NameOf(id model.NodeID) string {
 	m, _ := ps.Member(id)
 	r, _ := ps.opts.Machine.View().Node(id)
 	return cmp.Or(m.Meta.Name, r.Name)
+}
+
+// isMember reports whether a node is in this node's Raft configuration.
+func (ps *Peers) isMember(id model.NodeID) bool {
+	cfg, _ := ps.opts.Raft.Configuration()
+	return cfg.Has(id)
 }

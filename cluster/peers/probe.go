@@ -215,7 +215,7 @@ func (ps *Peers) runProbes(ctx context.Context) {
 	defer settled()
 	var skew skewLog
 	for {
-		known := (ps.gossip == nil || ps.gossip.Settled()) && !ps.opts.HasNoCertificate()
+		known := (ps.gossip == nil || ps.gossip.Settled()) && !ps.opts.HasNoKey()
 		overdue := ps.ProbeAll(ctx)
 		skew.observe(ps, ps.compareClocks())
 		if known {
@@ -243,13 +243,13 @@ func (ps *Peers) runProbes(ctx context.Context) {
 // otherwise two lost packets in a row would make the node count as dead.
 func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 	ps.probes.prune()
-	if ps.opts.HasNoCertificate() {
+	if ps.opts.HasNoKey() {
 		return false // no node would accept the connection
 	}
 	var anyOverdue atomic.Bool
 	var wg sync.WaitGroup
 	for _, p := range ps.ListPeers() {
-		if p.Self || p.Raft == "" || !p.IsMember() && (!p.Alive || ps.opts.TLS && p.Waiting) {
+		if p.Self || p.Raft == "" || !p.IsMember() && (!p.Alive || p.Waiting) {
 			continue
 		}
 		wg.Go(func() {
@@ -292,7 +292,7 @@ func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string)
 			continue
 		case took >= probeTimeout:
 			return false
-		case errors.As(err, &refusal) || errors.Is(err, ErrOtherIncarnation):
+		case errors.As(err, &refusal):
 			return true
 		case errors.Is(err, syscall.ECONNREFUSED):
 			refusals++
@@ -322,7 +322,7 @@ func (ps *Peers) checkGone(ctx context.Context, id model.NodeID) {
 	ps.Refresh()
 }
 
-// probeResponse is the response to transport.KindState.
+// probeResponse is the response to transport.RouteState.
 type probeResponse struct {
 	Clock clock.Report `json:"clock"`
 	// Meta is the node's encoded gossip.Meta.
@@ -343,7 +343,7 @@ type probeResponse struct {
 func (ps *Peers) sendProbe(ctx context.Context, address string) (probeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	b, err := ps.opts.Client.Call(ctx, address, transport.KindState, nil)
+	b, err := ps.opts.Client.Call(ctx, address, transport.RouteState, nil)
 	if err != nil {
 		return probeResponse{}, err
 	}
@@ -355,8 +355,8 @@ func (ps *Peers) sendProbe(ctx context.Context, address string) (probeResponse, 
 	return s, err
 }
 
-// HandleProbe serves transport.KindState.
-func (ps *Peers) HandleProbe() ([]byte, error) {
+// HandleProbe serves transport.RouteState.
+func (ps *Peers) HandleProbe(context.Context, []byte) ([]byte, error) {
 	meta, err := ps.Meta().Encode()
 	if err != nil {
 		return nil, err

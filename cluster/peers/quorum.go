@@ -39,12 +39,7 @@ func (ps *Peers) Quorum() model.Quorum {
 // majority was last seen alive. A node without a quorum can see such a majority for two reasons.
 // Either it can gossip but cannot take part in Raft, or gossip has not yet noticed a partition,
 // which takes five to ten seconds.
-//
-// A quorum in another incarnation counts too, because those nodes also send notifications.
 func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
-	if contact, ok := ps.split.quorumInOtherIncarnation(); ok {
-		return contact, true
-	}
 	voters := ps.opts.Raft.Voters()
 	if len(voters) == 0 || ps.opts.WasRemoved() {
 		return ps.quorumOfMembers()

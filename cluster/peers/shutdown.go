@@ -14,7 +14,7 @@ import (
 // Gossip alone is not enough, because the message with which a node leaves replaces its pending
 // metadata. AnnounceShutdown blocks for at most a second, and ignores members that do not respond.
 func (ps *Peers) AnnounceShutdown(ctx context.Context) {
-	body, err := ps.HandleProbe()
+	body, err := ps.HandleProbe(ctx, nil)
 	if err != nil {
 		return // PublishMeta has logged the error
 	}
@@ -26,7 +26,7 @@ func (ps *Peers) AnnounceShutdown(ctx context.Context) {
 			continue
 		}
 		wg.Go(func() {
-			if _, err := ps.opts.Client.Call(ctx, p.Raft, transport.KindStopping, body); err != nil {
+			if _, err := ps.opts.Client.Call(ctx, p.Raft, transport.RouteStopping, body); err != nil {
 				ps.log.Debug("Failed to announce shutdown", "node", p.ID, "err", err)
 			}
 		})
@@ -34,20 +34,20 @@ func (ps *Peers) AnnounceShutdown(ctx context.Context) {
 	wg.Wait()
 }
 
-// HandleShutdown serves transport.KindStopping, whose body is a probe response.
-func (ps *Peers) HandleShutdown(body []byte) error {
+// HandleShutdown serves transport.RouteStopping, whose body is a probe response.
+func (ps *Peers) HandleShutdown(_ context.Context, body []byte) ([]byte, error) {
 	var resp probeResponse
 	err := json.Unmarshal(body, &resp)
 	if err == nil {
 		resp.meta, err = gossip.DecodeMeta(resp.Meta)
 	}
 	if err != nil {
-		return transport.Refusef("malformed shutdown announcement")
+		return nil, transport.Refusef("malformed shutdown announcement")
 	}
 	if ps.isMember(resp.meta.ID) && ps.probes.recordResponse(resp.meta.ID, resp) {
 		ps.Refresh()
 	}
-	return nil
+	return nil, nil
 }
 
 // HasAnnouncedShutdown reports whether a node was draining when this node last heard from it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,23 +16,26 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Tracker holds the secrets of the active configuration and of this node's configuration file. The
-// node uses them to authenticate other nodes and itself. Readers get the result of the last
-// Refresh, so they never wait for a disk. It is safe for concurrent use.
-type Tracker struct {
-	files   config.Paths
-	baseDir string
-	machine *fsm.Machine
-	log     *slog.Logger
+// Options configure a Tracker. All fields are required.
+type Options struct {
+	Files   config.Paths
+	Machine *fsm.Machine
+	// Kubernetes makes the secrets in Files count even if the cluster has a configuration. A new pod
+	// has the current files, which may be newer than the active version.
+	Kubernetes bool
+	// IsAPIClosed reports whether anonymous requests may do less than by default. It may read files.
+	IsAPIClosed func() bool
+	Logger      *slog.Logger
+}
 
+// Tracker holds the secrets of the active configuration and of this node's files. Readers get the
+// result of the last Refresh, so they never wait for a disk. It is safe for concurrent use.
+type Tracker struct {
+	opts Options
 	last atomic.Pointer[snapshot]
 
-	mu              sync.Mutex // guards the fields below
-	active, ownFile configProof
-	// withdrawn holds the secrets from before the active version arrived: those of the previous
-	// version, and those that this node's file had at that time. Such a secret remains valid only
-	// if the active version has it too.
-	withdrawn []string
+	mu            sync.Mutex // guards the fields below
+	active, files secretSource
 	// secretFree holds the hashes of the stored configuration files that are known to have no
 	// secrets.
 	secretFree map[[sha256.Size]byte]bool
@@ -40,39 +44,27 @@ type Tracker struct {
 	historyRev        uint64
 }
 
-// New returns a Tracker for the node's configuration files and for the configuration versions in
-// the state machine. Relative paths in a configuration start at baseDir. New reads the secrets once
-// before it returns.
-func New(files config.Paths, baseDir string, machine *fsm.Machine, logger *slog.Logger) *Tracker {
-	p := &Tracker{files: files, baseDir: baseDir, machine: machine, log: logger}
+// New returns a Tracker. It reads the secrets once before it returns.
+func New(opts Options) *Tracker {
+	p := &Tracker{opts: opts}
 	p.Refresh()
 	return p
 }
 
 // snapshot is the result of Refresh for the configuration version rev. It is immutable.
 type snapshot struct {
-	rev          uint64
-	active, file *enroll.Proof
+	rev     uint64
+	secrets enroll.Secrets
 }
 
-// configProof is the proof that is derived from one configuration.
-type configProof struct {
-	proof *enroll.Proof
-	// sum identifies the files that the proof was derived from. problem is the text of the last
-	// error from reading them.
-	sum     [sha256.Size]byte
-	problem string
-}
-
-// Proofs returns the proofs of the active version and of this node's file. Both are nil between the
-// arrival of a new version and the next Refresh, because the new version may have replaced the
-// secrets.
-func (p *Tracker) Proofs() (active, file *enroll.Proof) {
-	r := p.last.Load()
-	if r == nil || r.rev != revOf(p.machine.View().Config()) {
-		return nil, nil
+// Secrets implements enroll.Options.Secrets. It returns false between the arrival of a new version
+// and the next Refresh, because the new version may have replaced the secrets.
+func (p *Tracker) Secrets() (enroll.Secrets, bool) {
+	s := p.last.Load()
+	if s.rev != revOf(p.opts.Machine.View().Config()) {
+		return enroll.Secrets{}, false
 	}
-	return r.active, r.file
+	return s.secrets, true
 }
 
 // refreshInterval is how often the files that hold secrets are read again.
@@ -82,7 +74,7 @@ const refreshInterval = time.Minute
 // holds a secret can change without a new version. It returns nil when ctx is done.
 func (p *Tracker) Run(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
-	defer p.machine.Observe(func(ch fsm.Change) {
+	defer p.opts.Machine.Observe(func(ch fsm.Change) {
 		if !ch.Config {
 			return
 		}
@@ -104,47 +96,25 @@ func (p *Tracker) Run(ctx context.Context) error {
 	}
 }
 
-// Refresh reads the secrets of the active version and of the node's file again.
+// Refresh reads the secrets of the active version and of the node's files again.
 func (p *Tracker) Refresh() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v, before := p.machine.View().Config(), p.active
+	v := p.opts.Machine.View().Config()
+	s := enroll.Secrets{ClosedAPI: p.opts.IsAPIClosed()}
 	if v != nil {
-		p.active.update(&model.ConfigVersion{YAML: v.YAML, Tocsin: v.Tocsin}, p.baseDir, p.log)
+		p.active.update(&model.ConfigVersion{YAML: v.YAML, Tocsin: v.Tocsin}, p.opts)
+		p.active.addTo(&s)
+		s.Needed = s.Needed || p.stateHasSecrets(v.Rev)
 	}
-	if text, err := config.ReadFile(p.files.Main); err == nil { // otherwise keep the previous proof
-		extensions, _ := p.files.ReadExtensions() // a reload reports the error
-		if fileVersion := (&model.ConfigVersion{YAML: text, Tocsin: extensions}); fileVersion.Sum() == p.active.sum {
-			p.ownFile = p.active
-		} else {
-			p.ownFile.update(fileVersion, p.baseDir, p.log)
+	if v == nil || p.opts.Kubernetes {
+		if text, err := config.ReadFile(p.opts.Files.Main); err == nil { // otherwise keep the previous secrets
+			extensions, _ := p.opts.Files.ReadExtensions() // a reload reports the error
+			p.files.update(&model.ConfigVersion{YAML: text, Tocsin: extensions}, p.opts)
 		}
+		p.files.addTo(&s)
 	}
-	if p.active.sum != before.sum {
-		p.withdrawn = slices.Concat(before.secrets(), p.ownFile.secrets())
-	}
-	r := &snapshot{rev: revOf(v), active: p.active.proof, file: p.fileProof()}
-	if v != nil && r.active == nil {
-		r.active = r.file // this node cannot read the active version's secrets
-	}
-	if v != nil && r.active != nil && !r.active.Sensitive && p.stateHasSecrets(v.Rev) {
-		r.active = &enroll.Proof{Sensitive: true}
-	}
-	p.last.Store(r)
-}
-
-// fileProof returns the proof of this node's file, without the withdrawn secrets. A secret that
-// appears only in the file thus counts only if it was written after the active version arrived.
-// This matches a reload, which also uses the file only if it has changed since then.
-func (p *Tracker) fileProof() *enroll.Proof {
-	if p.ownFile.proof == nil {
-		return nil
-	}
-	newer := *p.ownFile.proof
-	newer.Secrets = slices.DeleteFunc(slices.Clone(newer.Secrets), func(s string) bool {
-		return slices.Contains(p.withdrawn, s) && !slices.Contains(p.active.secrets(), s)
-	})
-	return &newer
+	p.last.Store(&snapshot{rev: revOf(v), secrets: s})
 }
 
 // stateHasSecrets reports whether any stored version may contain a secret. Old versions matter
@@ -153,9 +123,9 @@ func (p *Tracker) stateHasSecrets(rev uint64) bool {
 	if p.historyRev == rev {
 		return p.historyHasSecrets
 	}
-	versions, err := p.machine.ConfigHistory(0)
+	versions, err := p.opts.Machine.ConfigHistory(0)
 	if err != nil {
-		p.log.Warn("Failed to read the configuration history; new nodes need a proof", "err", err)
+		p.opts.Logger.Warn("Failed to read the configuration history; new nodes need a proof", "err", err)
 		return true
 	}
 	secretFree := make(map[[sha256.Size]byte]bool)
@@ -172,39 +142,42 @@ func (p *Tracker) stateHasSecrets(rev uint64) bool {
 	return p.historyHasSecrets
 }
 
-// IsUnprovable reports whether the cluster has credentials to protect, but none of them is suitable
-// for authenticating a new node.
+// IsUnprovable reports whether the cluster holds secrets, but none that a new node could prove.
 func (p *Tracker) IsUnprovable() bool {
-	active, _ := p.Proofs()
-	return active != nil && active.Sensitive && len(active.Secrets) == 0 && active.Passwords == ""
+	s, _ := p.Secrets()
+	return s.Needed && len(s.Accepted) == 0
 }
 
-func (cp *configProof) secrets() []string {
-	if cp.proof == nil {
-		return nil
-	}
-	return cp.proof.Secrets
+// secretSource holds the secrets of one configuration.
+type secretSource struct {
+	set enroll.SecretSet
+	// sum identifies the configuration. problem is the text of the last error from reading its secrets.
+	sum     [sha256.Size]byte
+	problem string
 }
 
-// update derives the proof of v. After an error it keeps the previous secrets, and it may set the
-// Sensitive flag but never clears it.
-func (cp *configProof) update(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
-	found, err := config.ProofOf(v, baseDir)
-	proof, old := enroll.Proof(found), cp.proof
+// update reads the secrets of v. If a file has become unreadable, it keeps the previous secrets,
+// because the file is probably being rewritten.
+func (src *secretSource) update(v *model.ConfigVersion, opts Options) {
+	set, err := opts.Files.Secrets(v)
 	if err == nil {
-		cp.problem = ""
-		if old != nil && cp.sum == v.Sum() && len(proof.Secrets) < len(old.Secrets) {
-			return // a file that holds a secret is probably being rewritten; keep the old proof
-		}
-		cp.sum, cp.proof = v.Sum(), &proof
+		*src = secretSource{set: set, sum: v.Sum()}
 		return
 	}
-	if cp.problem != err.Error() {
-		cp.problem = err.Error()
-		log.Warn("Failed to read secrets of the configuration; authenticating nodes with the previous ones", "err", err)
+	if src.problem != err.Error() {
+		src.problem = err.Error()
+		opts.Logger.Warn("Failed to read secrets of the configuration; new nodes may need a join token", "err", err)
 	}
-	if old != nil && proof.Sensitive && !old.Sensitive {
-		cp.proof = &enroll.Proof{Secrets: old.Secrets, Sensitive: true}
+	if src.sum != v.Sum() {
+		src.set, src.sum = set, v.Sum()
+	}
+}
+
+// addTo makes s accept the source's secrets, and prove them to other nodes.
+func (src *secretSource) addTo(s *enroll.Secrets) {
+	s.Needed = s.Needed || len(src.set) > 0 || src.problem != ""
+	if len(src.set) > 0 && !maps.Equal(src.set, s.Own) {
+		s.Own, s.Accepted = src.set, append(s.Accepted, src.set)
 	}
 }
 

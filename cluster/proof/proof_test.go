@@ -3,114 +3,134 @@ package proof
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"tocsin/cluster/enroll"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/command"
 	"tocsin/fsm/fsmtest"
 	"tocsin/fsm/model"
 )
 
-// TestErrorsNeverRemoveSecrets damages a file with a secret in several ways.
-func TestErrorsNeverRemoveSecrets(t *testing.T) {
-	if err := config.InitMode(config.ModeDefault, nil); err != nil {
-		t.Fatal(err)
+func configWithKey(key string) string {
+	return "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: " + key + "}]}]\n"
+}
+
+// expectSecrets checks the values of the accepted sets. The node proves the last of them.
+func expectSecrets(t *testing.T, when string, p *Tracker, needed bool, accepted ...string) {
+	t.Helper()
+	values := func(set enroll.SecretSet) string { return strings.Join(slices.Sorted(maps.Values(set)), ",") }
+	s, known := p.Secrets()
+	var got []string
+	own := ""
+	for _, set := range s.Accepted {
+		got, own = append(got, values(set)), values(set)
 	}
+	if !known || s.Needed != needed || !slices.Equal(got, accepted) || values(s.Own) != own {
+		t.Errorf("%s: Secrets() = %+v, %t; want Needed = %t and the secrets %q", when, s, known, needed, accepted)
+	}
+}
+
+// TestErrorsNeverOpenTheCluster damages a file with a secret in several ways.
+func TestErrorsNeverOpenTheCluster(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")
-	write := func(configWithKey string) {
-		t.Helper()
-		if err := os.WriteFile(path, []byte(configWithKey), 0o600); err != nil {
+	withKeyFile := "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key_file: " + path + "}]}]\n"
+	fixture := newProofFixture(t, withKeyFile)
+	p := New(fixture.options())
+	expectSecrets(t, "before the key file exists", p, true)
+	for _, step := range []struct {
+		name     string
+		change   func() error
+		needed   bool
+		accepted []string
+	}{
+		{"written", func() error { return os.WriteFile(path, []byte("first\n"), 0o600) }, true, []string{"first"}},
+		{"empty", func() error { return os.WriteFile(path, nil, 0o600) }, true, []string{"first"}},
+		{"rewritten", func() error { return os.WriteFile(path, []byte("second"), 0o600) }, true, []string{"second"}},
+		{"deleted", func() error { return os.Remove(path) }, true, []string{"second"}},
+		{"main file deleted", func() error { return os.Remove(fixture.file) }, true, []string{"second"}},
+		{"invalid YAML", func() error { fixture.write("route: {"); return nil }, true, nil},
+		{"no secrets", func() error { fixture.write("route: {receiver: r}\nreceivers: [{name: r}]\n"); return nil }, false, nil},
+		{"unreadable from the start", func() error { fixture.write(withKeyFile); return nil }, true, nil},
+	} {
+		if err := step.change(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	const key = "7b1c92f04ad84e6fb3350d9ea8c6f217"
-	withKeyFile := []byte("route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key_file: " + path + "}]}]\n")
-	var cp configProof
-	update := func(configWithKey []byte) {
-		cp.update(&model.ConfigVersion{YAML: configWithKey}, "", slog.New(slog.DiscardHandler))
-	}
-
-	update(withKeyFile)
-	if cp.proof != nil {
-		t.Fatal("got a proof before the key file exists, want none")
-	}
-	write(key)
-	update(withKeyFile)
-	for name, destroy := range map[string]func(){
-		"truncated": func() { write(key[:9]) },
-		"empty":     func() { write("") },
-		"deleted":   func() { os.Remove(path) },
-	} {
-		destroy()
-		update(withKeyFile)
-		if p := cp.proof; p == nil || len(p.Secrets) != 1 || !p.Sensitive {
-			t.Errorf("%s key file: proof = %v, want it to keep its one secret", name, p)
-		}
-	}
-	update([]byte("route: {"))
-	if p := cp.proof; len(p.Secrets) != 1 {
-		t.Errorf("invalid YAML: proof = %v, want it to keep its one secret", p)
-	}
-
-	noSecrets := []byte("route: {receiver: r}\nreceivers: [{name: r}]\n")
-	update(noSecrets)
-	if p := cp.proof; p.Sensitive || len(p.Secrets) != 0 {
-		t.Errorf("version without secrets: proof = %v, want an empty proof", p)
-	}
-	os.Remove(path)
-	if update(withKeyFile); !cp.proof.Sensitive {
-		t.Error("version with an unreadable secret: Sensitive = false, want true")
+		p.Refresh()
+		expectSecrets(t, step.name, p, step.needed, step.accepted...)
 	}
 }
 
 // TestRunTracksChanges starts without a cluster, then joins one, and then changes the file.
 func TestRunTracksChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const first, second = "7b1c92f04ad84e6fb3350d9ea8c6f217", "c40d1ea97f3b42d58a6e20f7b91c5d38"
-		configWithKey := func(key string) string {
-			return "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: " + key + "}]}]\n"
-		}
-		fixture := newProofFixture(t, configWithKey(first))
-		p := &Tracker{files: config.Paths{Main: fixture.file}, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- p.Run(ctx) }()
-		defer func() { cancel(); <-done }()
-		expectProofs := func(when, active, file string) {
-			t.Helper()
-			synctest.Wait()
-			a, f := p.Proofs()
-			if active == "" && a != nil || active != "" && (a == nil || !slices.Equal(a.Secrets, []string{active})) || f == nil || !slices.Equal(f.Secrets, []string{file}) {
-				t.Errorf("%s: Proofs() = %v, %v; want the secrets %q and %q", when, a, f, active, file)
+	for kubernetes, beforeReload := range map[bool][]string{false: {"first"}, true: {"first", "second"}} {
+		synctest.Test(t, func(t *testing.T) {
+			fixture := newProofFixture(t, configWithKey("first"))
+			opts := fixture.options()
+			opts.Kubernetes = kubernetes
+			p := New(opts)
+			ctx, cancel := context.WithCancel(t.Context())
+			done := make(chan error, 1)
+			go func() { done <- p.Run(ctx) }()
+			defer func() { cancel(); <-done }()
+			expect := func(when string, accepted ...string) {
+				t.Helper()
+				synctest.Wait()
+				expectSecrets(t, fmt.Sprintf("%s, Kubernetes = %t", when, kubernetes), p, true, accepted...)
 			}
-		}
-		expectProofs("without a cluster", "", first)
-		fixture.applyFile()
-		expectProofs("with a cluster", first, first)
-		fixture.write(configWithKey(second))
-		time.Sleep(refreshInterval)
-		expectProofs("a minute after the file was changed", first, second)
-		fixture.applyFile()
-		expectProofs("after a reload", second, second)
-	})
+			expect("without a cluster", "first")
+			fixture.applyFile()
+			expect("with a cluster", "first")
+			fixture.write(configWithKey("second"))
+			time.Sleep(refreshInterval)
+			expect("a minute after the file was changed", beforeReload...)
+			fixture.applyFile()
+			expect("after a reload", "second")
+		})
+	}
 }
 
 // A credential in tocsin.yml counts wherever the file is.
-func TestProofFromExtensionsFile(t *testing.T) {
-	fixture := newProofFixture(t, "route: {receiver: r}\nreceivers: [{name: r}]\n")
-	files := config.Paths{Main: fixture.file, Extensions: filepath.Join(t.TempDir(), "extra.yaml")}
-	const text = "receivers: {r: {forward: {to: ['https://am.example.com'], http_config: {authorization: {credentials: 7b1c92f04ad84e6fb335}}}}}\n"
-	if err := os.WriteFile(files.Extensions, []byte(text), 0o600); err != nil {
+func TestSecretsOfExtensionsFile(t *testing.T) {
+	opts := newProofFixture(t, configWithKey("key")).options()
+	opts.Files.Extensions = filepath.Join(t.TempDir(), "extra.yaml")
+	const text = "receivers: {r: {forward: {to: ['http://b'], http_config: {authorization: {credentials: token}}}}}\n"
+	if err := os.WriteFile(opts.Files.Extensions, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, file := New(files, "", fixture.log.Machine, slog.New(slog.DiscardHandler)).Proofs(); file == nil || file.Passwords == "" {
-		t.Errorf("the file's proof is %v, want one with the credential", file)
+	expectSecrets(t, "at the start", New(opts), true, "key,token")
+}
+
+func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
+	fixture := newProofFixture(t, configWithKey("old"))
+	fixture.applyFile()
+	p := New(fixture.options())
+	expectSecrets(t, "at first", p, true, "old")
+	fixture.apply(model.ConfigVersion{YAML: []byte(configWithKey("current"))})
+	if s, known := p.Secrets(); known || len(s.Accepted) > 0 {
+		t.Errorf("before Refresh of a new version: Secrets() = %+v, %t; want none", s, known)
+	}
+	p.Refresh()
+	expectSecrets(t, "after the replacement", p, true, "current")
+	expectSecrets(t, "after a restart", New(fixture.options()), true, "current")
+}
+
+func TestClosedAPIIsReported(t *testing.T) {
+	opts := newProofFixture(t, configWithKey("key")).options()
+	for _, closed := range []bool{false, true} {
+		opts.IsAPIClosed = func() bool { return closed }
+		if s, _ := New(opts).Secrets(); s.ClosedAPI != closed {
+			t.Errorf("ClosedAPI = %t, want %t", s.ClosedAPI, closed)
+		}
 	}
 }
 
@@ -126,6 +146,13 @@ func newProofFixture(t *testing.T, yaml string) *proofFixture {
 	fixture := &proofFixture{t: t, log: fsmtest.NewLog(t), file: filepath.Join(t.TempDir(), "alertmanager.yml")}
 	fixture.write(yaml)
 	return fixture
+}
+
+func (fixture *proofFixture) options() Options {
+	return Options{
+		Files: config.Paths{Main: fixture.file}, Machine: fixture.log.Machine,
+		IsAPIClosed: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
+	}
 }
 
 func (fixture *proofFixture) write(yaml string) {
@@ -151,39 +178,6 @@ func (fixture *proofFixture) applyFile() {
 	fixture.apply(*v)
 }
 
-func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const old, current, next = "7b1c92f04ad84e6fb3350d9ea8c6f217", "c40d1ea97f3b42d58a6e20f7b91c5d38", "91e7d03bc5a84f62b7d1e9405ac3f826"
-		configWithKey := func(key string) string {
-			return "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: " + key + "}]}]\n"
-		}
-		fixture := newProofFixture(t, configWithKey(old))
-		fixture.applyFile()
-		start := func() *Tracker {
-			return &Tracker{files: config.Paths{Main: fixture.file}, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
-		}
-		expectFileSecrets := func(when string, p *Tracker, file ...string) {
-			t.Helper()
-			p.Refresh()
-			if _, f := p.Proofs(); !slices.Equal(f.Secrets, file) {
-				t.Errorf("%s: secrets of the file = %v, want %v", when, f.Secrets, file)
-			}
-		}
-		p := start()
-		expectFileSecrets("at first", p, old)
-		fixture.apply(model.ConfigVersion{YAML: []byte(configWithKey(current))})
-		if a, f := p.Proofs(); a != nil || f != nil {
-			t.Errorf("before Refresh of a new version: Proofs() = %v, %v; want nil, nil", a, f)
-		}
-		expectFileSecrets("after the replacement", p)
-		expectFileSecrets("after a restart", start())
-		fixture.write("# a comment\n" + configWithKey(old))
-		expectFileSecrets("after an unrelated edit", p)
-		fixture.write(configWithKey(next))
-		expectFileSecrets("before the next reload", p, next)
-	})
-}
-
 func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 	const (
 		open   = "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://10.0.0.5/'}]}]\n"
@@ -198,8 +192,8 @@ func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 		Tocsin: []byte("receivers: {r: {forward: {to: ['http://b'], http_config: {authorization: {credentials: c}}}}}"),
 	}
 	for name, c := range map[string]struct {
-		versions              []model.ConfigVersion
-		sensitive, unprovable bool
+		versions           []model.ConfigVersion
+		needed, unprovable bool
 	}{
 		"no secret":      {[]model.ConfigVersion{team(open)}, false, false},
 		"a team's file":  {[]model.ConfigVersion{team(secret)}, true, true},
@@ -209,14 +203,13 @@ func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fixture := newProofFixture(t, open)
 			fixture.applyFile()
-			p := &Tracker{files: config.Paths{Main: fixture.file}, machine: fixture.log.Machine, log: slog.New(slog.DiscardHandler)}
-			p.Refresh()
+			p := New(fixture.options())
 			for _, v := range c.versions {
 				fixture.apply(v)
 			}
 			p.Refresh()
-			if a, _ := p.Proofs(); a.Sensitive != c.sensitive || p.IsUnprovable() != c.unprovable {
-				t.Errorf("%s: got proof %+v and unprovable %t, want sensitive %t and unprovable %t", name, a, p.IsUnprovable(), c.sensitive, c.unprovable)
+			if a, _ := p.Secrets(); a.Needed != c.needed || p.IsUnprovable() != c.unprovable {
+				t.Errorf("%s: got secrets %+v and unprovable %t, want needed %t and unprovable %t", name, a, p.IsUnprovable(), c.needed, c.unprovable)
 			}
 		})
 	}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"errors"
-	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -19,7 +17,6 @@ import (
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/store"
-	"tocsin/store/atomicfile"
 )
 
 // DataDir is the data directory of a stopped node. Its methods fail with store.ErrLocked if the
@@ -29,15 +26,8 @@ type DataDir struct {
 	Path   string
 	Now    func() time.Time // defaults to time.Now
 	Logger *slog.Logger     // defaults to no logging
-	// Actor is recorded in the audit entries that MakeOnlyVoter and Bootstrap write. If its name is
-	// empty, they write no audit entry.
+	// Actor is the author of the new cluster's first audit entry. If its name is empty, there is none.
 	Actor model.Actor
-	// Automatic is set if no operator is present who could repeat an interrupted recovery. RollBack
-	// can then undo it, and only the newest backups are kept.
-	Automatic bool
-	// Permit, if set, is called by Bootstrap with the backup's state and members before any file
-	// is moved into place. An error aborts the bootstrap.
-	Permit func(*fsm.View, []Member) error
 }
 
 // Member is a node of a Raft configuration, with its name and addresses from the state.
@@ -49,12 +39,12 @@ type Member struct {
 	Voter bool         `json:"voter"`
 }
 
-func idsOf(members []Member) []model.NodeID {
-	out := make([]model.NodeID, len(members))
-	for i, m := range members {
-		out[i] = m.ID
+// membersInState returns the nodes that have a record in v.
+func membersInState(v *fsm.View) (members []Member) {
+	for n := range v.Nodes() {
+		members = append(members, Member{ID: n.ID, Name: n.Name, Raft: n.Raft, API: n.API})
 	}
-	return out
+	return members
 }
 
 // stoppedNode is a stopped node whose state file is open.
@@ -109,31 +99,22 @@ func (d DataDir) apply(m *fsm.Machine, cmds []command.Command) error {
 	return m.Sync() // the commands are in no Raft log, so they could not be replayed after a crash
 }
 
-// auditedCommand is a command with its audit entry.
-type auditedCommand struct {
-	command        command.Command
-	action, detail string
-	node           model.NodeID
-}
-
-// withAudit attaches an audit entry to the command, with d.Actor as its author. The entry is stored
+// withAudit attaches the audit entry of a fork to c, with d.Actor as its author. The entry is stored
 // in the state, because no node is running that could log it.
-func (d DataDir) withAudit(c auditedCommand) command.Command {
+func (d DataDir) withAudit(c command.Command, node model.NodeID, detail string) command.Command {
 	if d.Actor.Name == "" {
-		return c.command
+		return c
 	}
 	var token model.Token
 	_, _ = rand.Read(token[:]) // never fails
-	return command.SignedBy(d.Actor, c.node, token, command.As(c.command, c.action, string(c.node), c.detail))
+	return command.SignedBy(d.Actor, node, token, command.As(c, "cluster.fork", string(node), detail))
 }
 
-// formatMembers lists the members' names and IDs, leaving out the excluded node.
-func formatMembers(members []Member, excluded model.NodeID) string {
+// formatMembers lists the members' names and IDs.
+func formatMembers(members []Member) string {
 	var names []string
 	for _, m := range members {
-		if m.ID != excluded {
-			names = append(names, strings.TrimSpace(m.Name+" "+string(m.ID)))
-		}
+		names = append(names, strings.TrimSpace(m.Name+" "+string(m.ID)))
 	}
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
@@ -141,32 +122,4 @@ func formatMembers(members []Member, excluded model.NodeID) string {
 func (d DataDir) exists(name string) bool {
 	_, err := os.Lstat(filepath.Join(d.Path, name))
 	return err == nil
-}
-
-// rewrittenFiles lists the files that a recovery changes.
-var rewrittenFiles = []string{datadir.IdentityFile, datadir.StateFile, datadir.RaftDir}
-
-// backUp copies rewrittenFiles into a new subdirectory, and returns its path.
-func (d DataDir) backUp() (string, error) {
-	prefix := "before-recovery-"
-	if d.Automatic {
-		prefix = automaticBackupPrefix
-		if err := d.pruneBackups(prefix); err != nil {
-			return "", err
-		}
-	}
-	dir := filepath.Join(d.Path, prefix+d.now().UTC().Format("20060102T150405.000Z"))
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return "", err
-	}
-	for _, name := range rewrittenFiles {
-		err := datadir.CopyTree(filepath.Join(dir, name), filepath.Join(d.Path, name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", errors.Join(fmt.Errorf("back up %s: %w", name, err), os.RemoveAll(dir))
-		}
-	}
-	if err := errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(d.Path)); err != nil || !d.Automatic {
-		return dir, err
-	}
-	return dir, atomicfile.Write(filepath.Join(d.Path, unfinishedFile), []byte(filepath.Base(dir)))
 }

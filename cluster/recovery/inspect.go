@@ -1,16 +1,19 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 )
+
+// ErrNoNode means that a directory does not contain a node's data.
+var ErrNoNode = errors.New("the directory contains no node data")
 
 // NodeState describes a stopped node.
 type NodeState struct {
@@ -30,15 +33,13 @@ type NodeState struct {
 	Entries   int    `json:"entries"`
 	// Members is the last Raft configuration in the log.
 	Members []Member `json:"members"`
-	// Incarnation is the node's incarnation, formatted for display.
-	Incarnation string `json:"incarnation"`
 	// Alone is set if the node is the only voter, and so has a quorum by itself.
 	Alone bool `json:"alone"`
 	// LogMissing is set if there is a state file but no Raft log.
 	LogMissing bool `json:"log_missing,omitempty"`
 }
 
-// Inspect describes the node without changing it. It returns datadir.ErrNoNode if the directory
+// Inspect describes the node without changing it. It returns ErrNoNode if the directory
 // contains no node.
 func (d DataDir) Inspect() (NodeState, error) {
 	n, s, _, err := d.openAndInspect()
@@ -49,17 +50,14 @@ func (d DataDir) Inspect() (NodeState, error) {
 }
 
 func (d DataDir) openAndInspect() (n *stoppedNode, s NodeState, raft consensus.Contents, err error) {
-	switch {
-	case !d.exists(datadir.IdentityFile) && !d.exists(datadir.RaftDir):
-		return nil, s, raft, fmt.Errorf("%w: %s is missing", datadir.ErrNoNode, datadir.IdentityFile)
-	case !d.exists(datadir.StateFile):
-		return nil, s, raft, fmt.Errorf("%w: %s is missing", datadir.ErrNoNode, datadir.StateFile)
+	if !d.exists(datadir.StateFile) {
+		return nil, s, raft, fmt.Errorf("%w: %s is missing", ErrNoNode, datadir.StateFile)
 	}
 	if n, err = d.open(d.Path); err != nil {
 		return nil, s, raft, err
 	}
 	if raft, err = n.raft.Read(); err == nil {
-		n.identity, err = datadir.ReadIdentity(d.Path, raft, n.machine)
+		n.identity, _, err = datadir.FindIdentity(d.Path, raft, n.machine.View())
 	}
 	if err != nil {
 		return nil, s, raft, errors.Join(err, n.close())
@@ -70,7 +68,7 @@ func (d DataDir) openAndInspect() (n *stoppedNode, s NodeState, raft consensus.C
 func inspect(n *stoppedNode, raft consensus.Contents) NodeState {
 	v := n.machine.View()
 	s := NodeState{
-		Cluster: n.identity.Cluster, Node: n.identity.ID,
+		Cluster: cmp.Or(n.identity.Cluster, v.Cluster()), Node: n.identity.ID,
 		LastTerm: v.Term(), LastIndex: v.Index(), Applied: v.Index(), StateHash: v.StateHash(),
 		Silences: v.SilenceCount(), Entries: v.EntryCount(), LogMissing: !raft.HasLog,
 	}
@@ -82,9 +80,6 @@ func inspect(n *stoppedNode, raft consensus.Contents) NodeState {
 	}
 	if raft.Last > 0 && raft.Last >= s.LastIndex {
 		s.LastTerm, s.LastIndex = raft.LastTerm, raft.Last
-	}
-	if r, ok := incarnation.FromState(v); ok {
-		s.Incarnation = r.Incarnation.String()
 	}
 	voters := 0
 	for _, m := range raft.Servers {
@@ -103,9 +98,8 @@ func inspect(n *stoppedNode, raft consensus.Contents) NodeState {
 	return s
 }
 
-// FinalState returns the state of a node that was the only member of its cluster. It first applies
-// the whole log, because after a crash the state file lags behind the log. It returns the same
-// errors as Inspect.
+// FinalState returns the state of a node that has left its cluster. It first applies the whole log,
+// because the state file may lag behind it. It returns the same errors as Inspect.
 func (d DataDir) FinalState() (*fsm.View, error) {
 	n, _, raft, err := d.openAndInspect()
 	if err != nil {
@@ -113,4 +107,16 @@ func (d DataDir) FinalState() (*fsm.View, error) {
 	}
 	_, err = n.raft.Replay(n.machine, raft, raft.Last)
 	return n.machine.View(), errors.Join(err, n.close())
+}
+
+// HasOtherMembers reports whether the node belongs to a cluster in which it has no quorum by itself.
+// It returns false if the files are unreadable, unless the identity file says so.
+func (d DataDir) HasOtherMembers() bool {
+	id, _ := datadir.LoadIdentity(d.Path) // a node repairs its identity when it starts
+	s, err := d.Inspect()
+	if err != nil {
+		return id.HasOthers && !errors.Is(err, ErrNoNode)
+	}
+	// The identity knows of the other members if the log is lost, but lags behind a bootstrap.
+	return (id.HasOthers || len(s.Members) > 1) && !s.Alone && s.LastIndex > 0
 }

@@ -35,11 +35,11 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 		return result, err
 	}
 	ownCluster := s.opts.Machine.View().Cluster()
-	result.Foreign = m.Cluster != ownCluster
+	result.Foreign = !backup.SharesPast(s.opts.Machine.View(), m.Cluster)
 	if result.Foreign && !o.Force {
 		return result, model.Errorf(model.ErrInvalid,
 			"the backup belongs to cluster %[1]s, but this is cluster %[2]s: pass --force to restore its configuration and silences here anyway; "+
-				"to continue as cluster %[1]s on new machines, restore it into an empty directory with --storage.path", m.Cluster, ownCluster)
+				"to begin a new cluster from it, restore it into an empty directory with --storage.path", m.Cluster, ownCluster)
 	}
 	backupState, closeBackup, err := openBackup(dir)
 	if err != nil {
@@ -68,7 +68,7 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *f
 		Now: s.opts.Node.Now(), IsAncestor: isAncestor, Tokens: o.Tokens,
 		Name: result.Created.UTC().Format("2006-01-02 15:04:05 MST"), Author: actor.Name,
 	})
-	result.OtherIncarnation, result.ConfigFrom = !isAncestor && !result.Foreign, plan.ConfigFrom
+	result.Diverged, result.ConfigFrom = !isAncestor && !result.Foreign, plan.ConfigFrom
 	result.SilencesCreated, result.SilencesChanged, result.SilencesExpired = plan.Created, plan.Changed, plan.Expired
 	result.EndedSilences, result.Doubted, result.Settings, result.Tokens = plan.Ended, plan.Doubted, plan.Settings, plan.Tokens
 	result.StoredAnonymousRole = backup.StoredAnonymousRole(backupState.View())

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"testing"
 	"time"
 
+	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	"tocsin/fsm/fsmtest"
 	"tocsin/fsm/model"
@@ -107,6 +109,36 @@ func TestRestoreOfAnotherClusterNeedsForce(t *testing.T) {
 	}
 	if got, err := n.service.Restore(t.Context(), admin, bytes.NewReader(saved), model.RestoreOptions{Force: true}); err != nil || !got.Foreign || n.activeYAML() != "theirs" {
 		t.Errorf("with Force: Restore() = %+v, %v with %q active; want the other cluster's configuration", got, err, n.activeYAML())
+	}
+}
+
+// A recovery changes the cluster's ID, but its earlier backups remain its own.
+func TestRestoreOfPredecessorNeedsNoForce(t *testing.T) {
+	old, n := newTestNode(t, "c1"), newTestNode(t, "c2")
+	old.configure("old")
+	before := old.save(t)
+	fork, err := backup.NewFork(old.log.Machine.View(), 1).Command()
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.configure("old")
+	n.log.MustApply(fork)
+	n.configure("new")
+	for i := range 10 {
+		old.configure(fmt.Sprint("lost ", i))
+	}
+	for _, c := range []struct {
+		saved    []byte
+		want     string
+		diverged bool
+	}{{before, "old", false}, {old.save(t), "lost 9", true}} {
+		got, err := n.service.Restore(t.Context(), admin, bytes.NewReader(c.saved), model.RestoreOptions{})
+		if err != nil || got.Foreign || got.Diverged != c.diverged || n.activeYAML() != c.want {
+			t.Errorf("Restore() = %+v, %v with %q active; want %q, and Diverged = %t", got, err, n.activeYAML(), c.want, c.diverged)
+		}
+	}
+	if _, err := old.service.Restore(t.Context(), admin, bytes.NewReader(n.save(t)), model.RestoreOptions{}); !errors.Is(err, model.ErrInvalid) {
+		t.Errorf("a backup of the successor: Restore() = %v, want ErrInvalid", err)
 	}
 }
 

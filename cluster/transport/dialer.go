@@ -12,13 +12,16 @@ import (
 // DialFunc opens a stream to host:port.
 type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 
+// TLSFunc returns the TLS configuration for one connection of the given protocol.
+type TLSFunc func(protocol string) (*tls.Config, error)
+
 // Dialer connects to the Mux of another node.
 type Dialer struct {
 	// Dial opens the underlying connection. The default is TCP.
 	Dial DialFunc
 	// TLS returns the configuration for each handshake. The Dialer sets NextProtos, and ServerName
-	// defaults to the dialed host. If TLS is nil, connections are not encrypted.
-	TLS func() (*tls.Config, error)
+	// defaults to the dialed host.
+	TLS TLSFunc
 	// Timeout limits the dial and the handshake together. The default is 5 s.
 	Timeout time.Duration
 }
@@ -40,7 +43,7 @@ func (d *Dialer) Connect(ctx context.Context, address, protocol string) (net.Con
 		return nil, fmt.Errorf("dial %s: %w", address, err)
 	}
 	tuneRetransmits(raw)
-	c, err := d.negotiate(ctx, raw, address, protocol)
+	c, err := d.clientTLS(ctx, raw, address, protocol)
 	if err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("open %s to %s: %w", protocol, address, err)
@@ -48,22 +51,8 @@ func (d *Dialer) Connect(ctx context.Context, address, protocol string) (net.Con
 	return c, nil
 }
 
-func (d *Dialer) negotiate(ctx context.Context, raw net.Conn, address, protocol string) (net.Conn, error) {
-	if d.TLS != nil {
-		return d.clientTLS(ctx, raw, address, protocol)
-	}
-	deadline, _ := ctx.Deadline()
-	if err := raw.SetDeadline(deadline); err != nil {
-		return nil, err
-	}
-	if err := writePreamble(raw, protocol); err != nil {
-		return nil, err
-	}
-	return raw, setTimeout(raw, 0)
-}
-
 func (d *Dialer) clientTLS(ctx context.Context, raw net.Conn, address, protocol string) (net.Conn, error) {
-	cfg, err := d.TLS()
+	cfg, err := d.TLS(protocol)
 	if err != nil {
 		return nil, fmt.Errorf("load tls configuration: %w", err)
 	}

@@ -2,12 +2,12 @@
 // the meaning of the messages.
 //
 // It has three layers: Mux and Dialer select a protocol, Port decides who may connect, and Client
-// and Server implement RPC.
+// and Server exchange requests over HTTP/2.
 //
 // # Multiplexing
 //
-// A connection names its protocol through ALPN or, without TLS, through a short preamble. Gossip
-// streams use neither, and are recognized by their first byte. The Mux loads the TLS configuration
+// A connection names its protocol through ALPN. Gossip streams are encrypted by memberlist instead of
+// TLS, and are recognized by their first byte. The Mux loads the TLS configuration
 // for every handshake, so certificates can be replaced without a restart. UDP is used only by
 // gossip.
 //
@@ -18,13 +18,12 @@
 //
 // Every connection of a Port starts with an exchange of Hello messages. Raft's own messages do not
 // name their cluster, so this exchange is where unwanted nodes are refused: those of another
-// cluster or incarnation, and removed ones. The peer needs a valid certificate of this cluster (see
-// package pki), and the certificate must match the ID in the peer's hello. If a node is removed
-// later, its connections are closed.
+// cluster, and removed ones. The peer needs the cluster key or the operator's certificate (see
+// package nodeauth). If a node is removed later, its connections are closed.
 //
-// # RPC
+// # Requests
 //
-// A Client keeps one connection per peer and multiplexes requests on it by ID. Every call ends in
+// A Client keeps one connection per peer. Every call ends in
 // a response, in ErrNotSent (the peer cannot have received the request) or in ErrNoResponse (it
 // may have). Callers rely on this distinction to decide whether a retry is safe.
 package transport

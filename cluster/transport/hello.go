@@ -11,7 +11,7 @@ import (
 	"net"
 	"time"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/model"
 )
 
@@ -35,11 +35,6 @@ type Hello struct {
 	Removed bool `json:"removed,omitempty"`
 	// Reason is a human-readable explanation of a refusal.
 	Reason string `json:"why,omitempty"`
-	// Incarnation identifies the incarnation of the sender's cluster, encoded in hexadecimal. It is
-	// empty in the first incarnation, and if the sender is not a member.
-	Incarnation string `json:"line,omitempty"`
-	// OtherIncarnation is set if the peer is refused because of its incarnation.
-	OtherIncarnation bool `json:"other_generation,omitempty"`
 }
 
 // isOtherCluster reports whether both nodes know their cluster and the clusters differ.
@@ -108,8 +103,7 @@ func (p *Port) greet(ctx context.Context, c net.Conn, alertsOnly bool) (Hello, e
 
 // exchangeHellos sends this node's hello and validates the response.
 func (p *Port) exchangeHellos(c net.Conn, alertsOnly bool) (Hello, error) {
-	certifiedID, err := p.verifyPeer(c, alertsOnly)
-	if err != nil {
+	if err := p.opts.Trust.Verify(TLSState(c)); err != nil {
 		return Hello{}, p.refuse(c, "Refused outgoing cluster connection", err)
 	}
 	local := p.opts.Self()
@@ -120,14 +114,11 @@ func (p *Port) exchangeHellos(c net.Conn, alertsOnly bool) (Hello, error) {
 	if err != nil {
 		return Hello{}, fmt.Errorf("read hello: %w", err)
 	}
-	if _, err := p.opts.Check(remote, c.RemoteAddr().String(), alertsOnly); err != nil {
-		return Hello{}, err
-	}
 	if remote.Refused && remote.Reason != "" {
 		return Hello{}, p.handleRefusal(remote, c.RemoteAddr())
 	}
-	if certifiedID != "" && certifiedID != remote.Node {
-		return Hello{}, fmt.Errorf("node %s claims to be %s: %w", certifiedID, remote.Node, ErrOtherNode)
+	if err := p.checkRemoved(remote.Node, alertsOnly); err != nil {
+		return Hello{}, err
 	}
 	if remote.Refused || remote.isOtherCluster(local) {
 		return Hello{}, p.otherClusterError(remote, c.RemoteAddr())
@@ -144,8 +135,7 @@ func (p *Port) acceptHello(c net.Conn, protocol string) (net.Conn, error) {
 		return nil, err
 	}
 	alertsOnly := protocol == ProtocolExchange
-	certifiedID, err := p.verifyPeer(c, alertsOnly)
-	if err != nil {
+	if err := p.opts.Trust.Verify(TLSState(c)); err != nil {
 		return nil, p.refuse(c, msgRefusedIncoming, err)
 	}
 	remote, err := readHello(c)
@@ -155,15 +145,10 @@ func (p *Port) acceptHello(c net.Conn, protocol string) (net.Conn, error) {
 	if remote.Refused {
 		return nil, p.handleRefusal(remote, c.RemoteAddr())
 	}
-	if err := p.checkNode(remote.Node, certifiedID, alertsOnly); err != nil {
+	if err := p.checkRemoved(remote.Node, alertsOnly); err != nil {
 		return nil, p.refuse(c, msgRefusedIncoming, err)
 	}
 	local := p.opts.Self()
-	if reason, err := p.opts.Check(remote, c.RemoteAddr().String(), alertsOnly); err != nil {
-		local.Refused, local.OtherIncarnation, local.Reason = true, true, reason
-		p.sendRefusal(c, local)
-		return nil, err
-	}
 	local.Refused = local.isOtherCluster(remote) || protocol == ProtocolRaft && local.hasOtherBootstrap(remote)
 	if err := writeHello(c, local); err != nil {
 		return nil, fmt.Errorf("write hello: %w", err)
@@ -174,64 +159,32 @@ func (p *Port) acceptHello(c net.Conn, protocol string) (net.Conn, error) {
 	return p.conns.add(c, remote.Node, alertsOnly), c.SetDeadline(time.Time{})
 }
 
-// checkNode returns an error if the ID that a node claims differs from the one in its certificate,
-// or if the node was removed. For certificates of the cluster's CA, verifyPeer has already checked
-// for removal. Operator-provided certificates name no node, so checkNode checks the claimed ID for
-// removal instead.
-func (p *Port) checkNode(claimedID, certifiedID model.NodeID, alertsOnly bool) error {
-	if certifiedID != "" && certifiedID != claimedID {
-		return fmt.Errorf("node %s claims to be %s: %w", certifiedID, claimedID, ErrOtherNode)
-	}
-	if t := p.opts.Trust; t == nil || !t.IsExternal() || alertsOnly {
-		return nil
-	}
-	if _, removed := p.opts.Removed()[claimedID]; removed {
-		return fmt.Errorf("%w: %s", pki.ErrRemoved, claimedID)
+// checkRemoved returns an error if the node was removed from the cluster. If alertsOnly is set, a
+// removed node is accepted, so that it can hand its alerts to the remaining nodes.
+func (p *Port) checkRemoved(id model.NodeID, alertsOnly bool) error {
+	if _, removed := p.opts.Removed()[id]; removed && !alertsOnly {
+		return fmt.Errorf("%w: %s", nodeauth.ErrRemoved, id)
 	}
 	return nil
-}
-
-// verifyPeer checks the certificate of c's peer and returns its node ID. The ID is empty without
-// TLS and for operator-provided certificates. If alertsOnly is set, a removed node is accepted, so
-// that it can hand its alerts to the remaining nodes.
-func (p *Port) verifyPeer(c net.Conn, alertsOnly bool) (model.NodeID, error) {
-	if p.opts.Trust == nil {
-		return "", nil
-	}
-	s, ok := TLSState(c)
-	if !ok {
-		return "", pki.ErrNoTLS
-	}
-	name, err := p.opts.Trust.Verify(s)
-	if alertsOnly && errors.Is(err, pki.ErrRemoved) {
-		err = nil
-	}
-	return name.Node, err
 }
 
 // refuse logs msg, sends the reason to the peer, and returns the reason.
 func (p *Port) refuse(c net.Conn, msg string, reason error) error {
 	// These two errors are routine while a node is joining.
-	if !errors.Is(reason, pki.ErrProvisional) && !errors.Is(reason, pki.ErrNotEnrolled) {
+	if !errors.Is(reason, nodeauth.ErrProvisional) && !errors.Is(reason, nodeauth.ErrNotEnrolled) {
 		p.opts.Refusals.Log(msg, c.RemoteAddr(), reason)
 	}
 	local := p.opts.Self()
-	local.Refused, local.Removed, local.Reason = true, errors.Is(reason, pki.ErrRemoved), WithHint(reason)
-	p.sendRefusal(c, local)
-	return reason
-}
-
-// sendRefusal sends a refusing hello and gives the peer time to read it before the connection is
-// closed.
-func (p *Port) sendRefusal(c net.Conn, local Hello) {
+	local.Refused, local.Removed, local.Reason = true, errors.Is(reason, nodeauth.ErrRemoved), WithHint(reason)
 	if writeHello(c, local) == nil {
 		Linger(c)
 	}
+	return reason
 }
 
 // WithHint returns the error's text, followed by its hint if it has one.
 func WithHint(reason error) string {
-	if next := pki.Hint(reason); next != "" {
+	if next := nodeauth.Hint(reason); next != "" {
 		return reason.Error() + "; " + next
 	}
 	return reason.Error()
@@ -243,9 +196,9 @@ func (p *Port) handleRefusal(remote Hello, from net.Addr) error {
 	err := fmt.Errorf("%w: %s: %s", errRefusedByPeer, name, remote.Reason)
 	if remote.Removed {
 		p.reportedRemoved.Store(true)
-		err = fmt.Errorf("%w: %s: %w", errRefusedByPeer, name, pki.ErrRemoved)
+		err = fmt.Errorf("%w: %s: %w", errRefusedByPeer, name, nodeauth.ErrRemoved)
 	}
-	if p.opts.Trust != nil && p.opts.Trust.Certificate() != nil {
+	if p.opts.Trust.Cluster() != "" || p.opts.Trust.IsExternal() {
 		p.opts.Refusals.Log("Peer refused this node", from, err, "node", remote.Node)
 	}
 	return err

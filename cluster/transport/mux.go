@@ -15,12 +15,10 @@ import (
 
 // MuxOptions configures a Mux.
 type MuxOptions struct {
-	// Listeners accept the connections. Each one serves all protocols. NewMux takes ownership of
-	// them.
-	Listeners []net.Listener
-	// TLS returns the configuration for each handshake. The Mux sets NextProtos. If TLS is nil,
-	// connections are not encrypted.
-	TLS func() (*tls.Config, error)
+	// Listener accepts the connections. NewMux takes ownership of it.
+	Listener net.Listener
+	// TLS returns the configuration for each handshake. The Mux sets NextProtos.
+	TLS TLSFunc
 	// HandshakeTimeout limits how long a connection may take to name its protocol. The default is 5
 	// s.
 	HandshakeTimeout time.Duration
@@ -58,7 +56,7 @@ const (
 	maxAcceptDelay = time.Second
 )
 
-// NewMux returns a Mux for opts.Listeners. It accepts no connections until Run is called.
+// NewMux returns a Mux for opts.Listener. It accepts no connections until Run is called.
 func NewMux(opts MuxOptions) *Mux {
 	if opts.HandshakeTimeout <= 0 {
 		opts.HandshakeTimeout = 5 * time.Second
@@ -82,8 +80,8 @@ func NewMux(opts MuxOptions) *Mux {
 	}
 }
 
-// Addr returns the address of the first listener.
-func (m *Mux) Addr() net.Addr { return m.opts.Listeners[0].Addr() }
+// Addr returns the address of the listener.
+func (m *Mux) Addr() net.Addr { return m.opts.Listener.Addr() }
 
 // Protocol returns a listener for the named protocol. Closing the listener affects neither the Mux
 // nor accepted connections, and frees the name. Protocol panics if the name is in use.
@@ -107,11 +105,7 @@ func (m *Mux) Protocol(name string) net.Listener {
 func (m *Mux) Run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = m.Close() })
 	defer stop()
-	var accepting sync.WaitGroup
-	for _, l := range m.opts.Listeners {
-		accepting.Go(func() { m.accept(l) })
-	}
-	accepting.Wait()
+	m.accept(m.opts.Listener)
 	err := m.Close()
 	m.wg.Wait()
 	return err
@@ -190,13 +184,10 @@ func (m *Mux) handshake(raw net.Conn) (net.Conn, string, error) {
 		return nil, "", err
 	case isGossip(peeked.first[0]):
 		return peeked, ProtocolGossip, nil
-	case m.opts.TLS == nil:
-		protocol, err := readPreamble(peeked)
-		return raw, protocol, err
 	}
 	c := tls.Server(peeked, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return m.serverConfig() },
+		GetConfigForClient: m.serverConfig,
 	})
 	if err := c.Handshake(); err != nil {
 		var header tls.RecordHeaderError
@@ -206,37 +197,34 @@ func (m *Mux) handshake(raw net.Conn) (net.Conn, string, error) {
 		}
 		return nil, "", fmt.Errorf("tls handshake: %w", err)
 	}
-	protocol := c.ConnectionState().NegotiatedProtocol
-	if protocol == "" {
-		return nil, "", fmt.Errorf("tls handshake without ALPN: %w", errUnknownProtocol)
-	}
-	return c, protocol, nil
+	return c, c.ConnectionState().NegotiatedProtocol, nil
 }
 
-// serverConfig returns the current TLS configuration, offering the protocols that have a listener.
-func (m *Mux) serverConfig() (*tls.Config, error) {
-	cfg, err := m.opts.TLS()
+// serverConfig returns the TLS configuration for the protocol that the client asks for. The
+// handshake fails if that protocol has no listener.
+func (m *Mux) serverConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if len(hello.SupportedProtos) != 1 || hello.SupportedProtos[0] == ProtocolGossip || m.listener(hello.SupportedProtos[0]) == nil {
+		return nil, errUnknownProtocol
+	}
+	cfg, err := m.opts.TLS(hello.SupportedProtos[0])
 	if err != nil {
 		return nil, fmt.Errorf("load tls configuration: %w", err)
 	}
 	cfg = cfg.Clone()
-	cfg.NextProtos = nil
+	cfg.NextProtos = hello.SupportedProtos
+	return cfg, nil
+}
+
+func (m *Mux) listener(protocol string) *protocolListener {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for name := range m.listeners {
-		if name != ProtocolGossip {
-			cfg.NextProtos = append(cfg.NextProtos, name)
-		}
-	}
-	return cfg, nil
+	return m.listeners[protocol]
 }
 
 // route passes c to the listener for protocol. It reports false if there is no listener, or if the
 // listener does not accept c within the handshake timeout.
 func (m *Mux) route(c net.Conn, protocol string) bool {
-	m.mu.Lock()
-	l := m.listeners[protocol]
-	m.mu.Unlock()
+	l := m.listener(protocol)
 	if l == nil {
 		m.opts.Logger.Debug("Connection refused", "remote", c.RemoteAddr(), "protocol", protocol, "err", errUnknownProtocol)
 		return false
@@ -260,7 +248,7 @@ func (m *Mux) Refused() uint64 {
 	return m.refused
 }
 
-// Close closes the listeners and all connections. It is idempotent.
+// Close closes the listener and all connections. It is idempotent.
 func (m *Mux) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -275,11 +263,7 @@ func (m *Mux) Close() error {
 	for c := range m.conns {
 		_ = c.Close()
 	}
-	var err error
-	for _, l := range m.opts.Listeners {
-		err = errors.Join(err, l.Close())
-	}
-	return err
+	return m.opts.Listener.Close()
 }
 
 func (m *Mux) track(c net.Conn) bool {

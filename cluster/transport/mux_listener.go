@@ -6,15 +6,9 @@ import (
 	"sync"
 )
 
-// TLSState returns the TLS state of a connection from a Mux or a Dialer. It reports false if the
-// connection does not use TLS.
-func TLSState(c net.Conn) (tls.ConnectionState, bool) {
-	t, ok := unwrapConn(c).(*tls.Conn)
-	if !ok {
-		return tls.ConnectionState{}, false
-	}
-	return t.ConnectionState(), true
-}
+// TLSState returns the TLS state of a connection from a Mux or a Dialer. It panics for a gossip
+// stream, which has none.
+func TLSState(c net.Conn) tls.ConnectionState { return unwrapConn(c).(*tls.Conn).ConnectionState() }
 
 func unwrapConn(c net.Conn) net.Conn {
 	if t, ok := c.(*trackedConn); ok {

@@ -79,13 +79,22 @@ func loopback(t *testing.T) net.Listener {
 	return l
 }
 
+// serverTLS returns the configuration of a server that accepts any client.
+func serverTLS(t *testing.T) transport.TLSFunc {
+	t.Helper()
+	leaf := newTestCA(t).leaf(t, 1)
+	return func(string) (*tls.Config, error) { return &tls.Config{Certificates: []tls.Certificate{leaf}}, nil }
+}
+
+func anyServer(string) (*tls.Config, error) { return &tls.Config{InsecureSkipVerify: true}, nil }
+
 func TestProtocolsOverLoopback(t *testing.T) {
-	m := transport.NewMux(transport.MuxOptions{Listeners: []net.Listener{loopback(t)}})
+	m := transport.NewMux(transport.MuxOptions{Listener: loopback(t), TLS: serverTLS(t)})
 	var wg sync.WaitGroup
 	echo(&wg, m.Protocol(transport.ProtocolRaft), "raft ")
 	echo(&wg, m.Protocol(transport.ProtocolRPC), "rpc ")
 	stop := start(t, m)
-	d := transport.Dialer{}
+	d := transport.Dialer{TLS: anyServer}
 	for protocol, want := range map[string]string{transport.ProtocolRaft: "raft hello", transport.ProtocolRPC: "rpc hello"} {
 		c, err := d.Connect(t.Context(), m.Addr().String(), protocol)
 		if err != nil {
@@ -99,21 +108,24 @@ func TestProtocolsOverLoopback(t *testing.T) {
 	wg.Wait()
 }
 
-func TestUnknownProtocolIsClosed(t *testing.T) {
-	m := transport.NewMux(transport.MuxOptions{Listeners: []net.Listener{loopback(t)}})
-	_ = m.Protocol(transport.ProtocolRaft)
+func TestUnknownProtocolIsRefused(t *testing.T) {
+	refusals := make(chan error, 1)
+	m := transport.NewMux(transport.MuxOptions{
+		Listener: loopback(t), TLS: serverTLS(t), OnHandshakeError: func(_ net.Addr, err error) { refusals <- err },
+	})
+	_, _ = m.Protocol(transport.ProtocolRaft), m.Protocol(transport.ProtocolGossip)
 	defer start(t, m)()
-	d := transport.Dialer{}
-	c, err := d.Connect(t.Context(), m.Addr().String(), "tocsin-nobody/9")
-	if err != nil {
-		t.Fatal(err)
+	d := transport.Dialer{TLS: anyServer}
+	for _, protocol := range []string{"tocsin-nobody/9", transport.ProtocolGossip} {
+		if _, err := d.Connect(t.Context(), m.Addr().String(), protocol); err == nil {
+			t.Fatalf("negotiated %s", protocol)
+		}
+		if err := <-refusals; !strings.Contains(err.Error(), "unknown protocol") {
+			t.Errorf("%s was refused with %v, want an unknown protocol", protocol, err)
+		}
 	}
-	defer c.Close()
-	if b, err := io.ReadAll(c); err == nil && len(b) > 0 {
-		t.Errorf("got %q from a protocol without a listener", b)
-	}
-	if m.Refused() != 1 {
-		t.Errorf("refused %d, want 1", m.Refused())
+	if m.Refused() != 2 {
+		t.Errorf("refused %d, want 2", m.Refused())
 	}
 }
 
@@ -124,7 +136,7 @@ func TestSilentConnectionIsClosedAfterTheHandshakeTimeout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := transport.NewMux(transport.MuxOptions{Listeners: []net.Listener{l}, MaxUnidentified: 4})
+		m := transport.NewMux(transport.MuxOptions{Listener: l, TLS: serverTLS(t), MaxUnidentified: 4})
 		defer start(t, m)()
 		begin := time.Now()
 		var conns []net.Conn
@@ -176,15 +188,16 @@ func TestMuxRetriesFailedAccept(t *testing.T) {
 		}
 		var log bytes.Buffer
 		m := transport.NewMux(transport.MuxOptions{
-			Listeners: []net.Listener{failingListener{l, time.Now().Add(time.Hour)}},
-			Logger:    slog.New(slog.NewTextHandler(&log, nil)),
+			Listener: failingListener{l, time.Now().Add(time.Hour)},
+			TLS:      serverTLS(t),
+			Logger:   slog.New(slog.NewTextHandler(&log, nil)),
 		})
 		stop := start(t, m)
 		var wg sync.WaitGroup
 		raft := m.Protocol(transport.ProtocolRaft)
 		echo(&wg, raft, "raft:")
 		time.Sleep(time.Hour + 2*time.Second)
-		c, err := (&transport.Dialer{Dial: host.Dial}).Connect(t.Context(), "10.0.0.1:9094", transport.ProtocolRaft)
+		c, err := (&transport.Dialer{Dial: host.Dial, TLS: anyServer}).Connect(t.Context(), "10.0.0.1:9094", transport.ProtocolRaft)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -200,10 +213,10 @@ func TestMuxRetriesFailedAccept(t *testing.T) {
 }
 
 func TestCloseEndsConnections(t *testing.T) {
-	m := transport.NewMux(transport.MuxOptions{Listeners: []net.Listener{loopback(t)}})
+	m := transport.NewMux(transport.MuxOptions{Listener: loopback(t), TLS: serverTLS(t)})
 	l := m.Protocol(transport.ProtocolRaft)
 	stop := start(t, m)
-	d := transport.Dialer{}
+	d := transport.Dialer{TLS: anyServer}
 	c, err := d.Connect(t.Context(), m.Addr().String(), transport.ProtocolRaft)
 	if err != nil {
 		t.Fatal(err)
@@ -223,7 +236,7 @@ func TestCloseEndsConnections(t *testing.T) {
 }
 
 func TestListenerCanBeReopened(t *testing.T) {
-	m := transport.NewMux(transport.MuxOptions{Listeners: []net.Listener{loopback(t)}})
+	m := transport.NewMux(transport.MuxOptions{Listener: loopback(t), TLS: serverTLS(t)})
 	defer start(t, m)()
 	first := m.Protocol(transport.ProtocolRaft)
 	if err := first.Close(); err != nil {
@@ -232,7 +245,7 @@ func TestListenerCanBeReopened(t *testing.T) {
 	var wg sync.WaitGroup
 	second := m.Protocol(transport.ProtocolRaft)
 	echo(&wg, second, "again ")
-	d := transport.Dialer{}
+	d := transport.Dialer{TLS: anyServer}
 	c, err := d.Connect(t.Context(), m.Addr().String(), transport.ProtocolRaft)
 	if err != nil {
 		t.Fatal(err)
@@ -301,8 +314,8 @@ func TestMutualTLSWithReload(t *testing.T) {
 	first, second := ca.leaf(t, 100), ca.leaf(t, 200)
 	current.Store(&first)
 	m := transport.NewMux(transport.MuxOptions{
-		Listeners: []net.Listener{loopback(t)},
-		TLS: func() (*tls.Config, error) {
+		Listener: loopback(t),
+		TLS: func(string) (*tls.Config, error) {
 			return &tls.Config{
 				Certificates: []tls.Certificate{*current.Load()},
 				ClientAuth:   tls.RequireAndVerifyClientCert,
@@ -315,7 +328,7 @@ func TestMutualTLSWithReload(t *testing.T) {
 	echo(&wg, m.Protocol(transport.ProtocolRPC), "rpc ")
 	stop := start(t, m)
 	var serial atomic.Int64
-	client := func() (*tls.Config, error) {
+	client := func(string) (*tls.Config, error) {
 		return &tls.Config{
 			Certificates: []tls.Certificate{first},
 			RootCAs:      ca.pool,
@@ -348,21 +361,21 @@ func TestTLSRefusesUnknownClients(t *testing.T) {
 	ca, other := newTestCA(t), newTestCA(t)
 	leaf, stranger := ca.leaf(t, 1), other.leaf(t, 1)
 	m := transport.NewMux(transport.MuxOptions{
-		Listeners: []net.Listener{loopback(t)},
-		TLS: func() (*tls.Config, error) {
+		Listener: loopback(t),
+		TLS: func(string) (*tls.Config, error) {
 			return &tls.Config{Certificates: []tls.Certificate{leaf}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.pool}, nil
 		},
 	})
 	var wg sync.WaitGroup
 	echo(&wg, m.Protocol(transport.ProtocolRaft), "")
 	stop := start(t, m)
-	config := func(cert tls.Certificate) func() (*tls.Config, error) {
-		return func() (*tls.Config, error) {
+	config := func(cert tls.Certificate) transport.TLSFunc {
+		return func(string) (*tls.Config, error) {
 			return &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: ca.pool, ServerName: "node.test"}, nil
 		}
 	}
 	for name, d := range map[string]transport.Dialer{
-		"no tls":              {},
+		"no certificate":      {TLS: anyServer},
 		"foreign certificate": {TLS: config(stranger)},
 		"known certificate":   {TLS: config(leaf)},
 	} {
@@ -400,8 +413,8 @@ func TestGossipSharesThePort(t *testing.T) {
 		t.Errorf("TCP listens on %s, UDP on %s", tcp, udp)
 	}
 	m := transport.NewMux(transport.MuxOptions{
-		Listeners: []net.Listener{streams},
-		TLS:       func() (*tls.Config, error) { return &tls.Config{Certificates: []tls.Certificate{leaf}}, nil },
+		Listener: streams,
+		TLS:      func(string) (*tls.Config, error) { return &tls.Config{Certificates: []tls.Certificate{leaf}}, nil },
 	})
 	var wg sync.WaitGroup
 	echo(&wg, m.Protocol(transport.ProtocolGossip), "gossip ")
@@ -420,7 +433,7 @@ func TestGossipSharesThePort(t *testing.T) {
 		}
 		_ = c.Close()
 	}
-	d := transport.Dialer{TLS: func() (*tls.Config, error) { return &tls.Config{RootCAs: ca.pool, ServerName: "node.test"}, nil }}
+	d := transport.Dialer{TLS: func(string) (*tls.Config, error) { return &tls.Config{RootCAs: ca.pool, ServerName: "node.test"}, nil }}
 	c, err := d.Connect(t.Context(), m.Addr().String(), transport.ProtocolRaft)
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/model"
 )
 
@@ -27,18 +27,14 @@ var (
 	ErrOtherNode = errors.New("another node has its address")
 )
 
-// PortOptions configures a Port. All fields except Trust are required.
+// PortOptions configures a Port. All fields are required.
 type PortOptions struct {
-	Mux    *Mux
-	Dialer Dialer
-	// Trust is nil if TLS is disabled.
-	Trust    *pki.Trust
-	Refusals *pki.Refusals
+	Mux      *Mux
+	Dialer   Dialer
+	Trust    *nodeauth.Trust
+	Refusals *nodeauth.Refusals
 	// Self returns this node's current hello.
 	Self func() Hello
-	// Check returns an error if h comes from another incarnation of the cluster, along with a
-	// reason to send to that node. alertsOnly is set for connections of the alert exchange.
-	Check func(h Hello, from string, alertsOnly bool) (reason string, err error)
 	// Removed returns the nodes that were removed from the cluster, with the time of removal.
 	Removed func() map[model.NodeID]time.Time
 	// IsKnownHost reports whether host belongs to a member or a configured peer. See ConnLimit.
@@ -66,7 +62,7 @@ func NewPort(opts PortOptions) *Port { return &Port{opts: opts} }
 func (p *Port) IsReportedRemoved() bool { return p.reportedRemoved.Load() }
 
 // Dial connects to the node with the given ID at address. An empty id accepts any node. Errors
-// include ErrOtherNode, ErrOtherCluster and those of PortOptions.Check.
+// include ErrOtherNode, ErrOtherCluster and those of nodeauth.Trust.Verify.
 func (p *Port) Dial(ctx context.Context, id model.NodeID, address, protocol string) (net.Conn, error) {
 	c, err := p.opts.Dialer.Connect(ctx, address, protocol)
 	if err != nil {
@@ -101,16 +97,16 @@ func (p *Port) ListenRaft() net.Listener { return p.Listen(ProtocolRaft) }
 // removal.
 const closeDelay = time.Second
 
-// CloseRefused closes connections that would now be refused, because the peer was removed or its
-// certificate was issued by a retired CA. A peer that was removed less than closeDelay ago keeps
+// CloseRefused closes connections that would now be refused, because the peer was removed or used
+// a key that has been replaced. A peer that was removed less than closeDelay ago keeps
 // its connections for now, and CloseRefused returns the delay after which to call it again.
 // Otherwise it returns 0.
 func (p *Port) CloseRefused() (retryAfter time.Duration) {
 	removed, now := p.opts.Removed(), p.opts.Now()
 	for _, c := range p.conns.all() {
 		removedAt, isRemoved := removed[c.node]
-		switch _, err := p.verifyPeer(c.Conn, c.alertsOnly); {
-		case errors.Is(err, pki.ErrUnknownCA):
+		switch {
+		case errors.Is(p.opts.Trust.Verify(TLSState(c.Conn)), nodeauth.ErrUnknownKey):
 		case !isRemoved || c.alertsOnly:
 			continue
 		case now.Sub(removedAt) < closeDelay:
@@ -127,7 +123,7 @@ func (p *Port) CloseRefused() (retryAfter time.Duration) {
 // HandshakeFailed logs a failed TLS handshake if the operator should know about it. With
 // operator-provided certificates, an expired certificate fails at this stage.
 func (p *Port) HandshakeFailed(from net.Addr, err error) {
-	if errors.Is(err, errNotTLS) || p.opts.Trust.IsExternal() && !errors.Is(err, io.EOF) {
+	if errors.Is(err, errNotTLS) || p.opts.Trust.IsExternal() && !errors.Is(err, io.EOF) && !errors.Is(err, errUnknownProtocol) {
 		p.opts.Refusals.Log(msgRefusedIncoming, from, err)
 	}
 }

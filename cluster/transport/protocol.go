@@ -12,54 +12,18 @@ import (
 // with older nodes.
 const (
 	ProtocolRaft     = "tocsin-raft/1"
-	ProtocolRPC      = "tocsin-rpc/1"
-	ProtocolExchange = "tocsin-exchange/1"
-	// ProtocolEnroll is used by nodes that have no certificate yet.
-	ProtocolEnroll = "tocsin-enrol/1"
+	ProtocolRPC      = "tocsin-rpc/2"
+	ProtocolExchange = "tocsin-exchange/2"
+	// ProtocolEnroll is used by nodes that do not have the cluster key.
+	ProtocolEnroll = "tocsin-enroll/2"
 )
 
-// maxProtocolBytes limits the protocol name in the preamble. ALPN allows 255.
-const maxProtocolBytes = 64
-
-// magic starts the preamble of a connection without TLS. A length byte and the protocol name
-// follow. The first byte differs from that of a TLS record and of a gossip stream, so a mismatch is
-// detected immediately.
-const magic = "tcs\x00"
-
 var (
-	// errBadPreamble means that a connection did not start with the preamble, for example because
-	// the peer uses TLS and this node does not.
-	errBadPreamble = errors.New("not a tocsin connection")
 	// errUnknownProtocol means that the protocol has no listener.
 	errUnknownProtocol = errors.New("unknown protocol")
 	// errMuxClosed means that the Mux or the protocol's listener was closed.
 	errMuxClosed = fmt.Errorf("mux closed: %w", net.ErrClosed)
 )
-
-func writePreamble(w io.Writer, protocol string) error {
-	if len(protocol) == 0 || len(protocol) > maxProtocolBytes {
-		return fmt.Errorf("protocol %q: %w", protocol, errUnknownProtocol)
-	}
-	b := append([]byte(magic), byte(len(protocol)))
-	_, err := w.Write(append(b, protocol...))
-	return err
-}
-
-func readPreamble(r io.Reader) (string, error) {
-	var head [len(magic) + 1]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return "", fmt.Errorf("read preamble: %w", err)
-	}
-	n := int(head[len(magic)])
-	if string(head[:len(magic)]) != magic || n == 0 || n > maxProtocolBytes {
-		return "", errBadPreamble
-	}
-	name := make([]byte, n)
-	if _, err := io.ReadFull(r, name); err != nil {
-		return "", fmt.Errorf("read preamble: %w", err)
-	}
-	return string(name), nil
-}
 
 // setTimeout sets c's deadline to d from now, or clears it if d is 0.
 func setTimeout(c net.Conn, d time.Duration) error {
@@ -69,12 +33,12 @@ func setTimeout(c net.Conn, d time.Duration) error {
 	return c.SetDeadline(time.Now().Add(d))
 }
 
-// ProtocolGossip identifies memberlist's streams. They have neither TLS nor a preamble, and are
+// ProtocolGossip identifies memberlist's streams. They do not use TLS, and are
 // recognized by their first byte.
 const ProtocolGossip = "gossip"
 
 // A memberlist stream starts with a message type (the highest in use is 13) or with a label marker.
-// TLS starts with 22, and HTTP and the preamble start with a letter.
+// TLS starts with 22, and HTTP starts with a letter.
 const (
 	lastGossipKind = 15
 	gossipLabel    = 244

@@ -3,58 +3,70 @@ package transport
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 )
 
-// The kinds of RPC request. The numbers are part of the wire format. Followers respond to the kinds
-// marked "leader only" with CodeNotLeader.
+// Route is the URL path of a request between nodes. It is part of the wire format.
+type Route string
+
+// The routes of ProtocolRPC. Followers respond to those marked "leader only" with CodeNotLeader.
 const (
-	KindPropose     uint8 = iota + 1 // commit an envelope of commands; leader only
-	KindRenew                        // renew a claim; leader only
-	KindIndex                        // get the leader's applied index
-	KindProgress                     // get the progress of a node's log
-	KindJoin                         // add a member; leader only
-	KindBootstrap                    // agree to bootstrap a cluster
-	KindKeys                         // get the keys that a node uses
-	KindTransfer                     // transfer leadership; leader only
-	KindOverlay                      // deliver an overlay that is too large for gossip
-	KindState                        // get a node's state and wall clock
-	KindAskVoter                     // put an application-defined request to a voter
-	KindOverlays                     // exchange all overlays
-	KindExamine                      // get diagnostics of a node and its machine
-	KindRemove                       // remove a member; leader only
-	KindIdentify                     // get a node's identity, before joining a cluster
-	KindChecksum                     // get the state checksum at a log index
-	KindReadIndex                    // like KindIndex, but verify leadership first; leader only
-	KindCheckJoin                    // check whether KindJoin would succeed; leader only
-	KindStopping                     // announce that the sender is shutting down
-	KindConfigFiles                  // get the checksums of a node's own configuration files
+	RoutePropose     Route = "/raft/propose"       // commit an envelope of commands; leader only
+	RouteRenew       Route = "/raft/renew"         // renew a claim; leader only
+	RouteIndex       Route = "/raft/index"         // get the leader's applied index; leader only
+	RouteReadIndex   Route = "/raft/read-index"    // like RouteIndex, but verify leadership first
+	RouteProgress    Route = "/raft/progress"      // get the progress of a node's log
+	RouteJoin        Route = "/members/join"       // add a member; leader only
+	RouteCheckJoin   Route = "/members/check-join" // check whether RouteJoin would succeed; leader only
+	RouteRemove      Route = "/members/remove"     // remove a member; leader only
+	RouteTransfer    Route = "/members/transfer"   // transfer leadership; leader only
+	RouteOverlay     Route = "/offline/overlay"    // deliver an overlay that is too large for gossip
+	RouteOverlays    Route = "/offline/swap"       // exchange all overlays
+	RouteState       Route = "/node/state"         // get a node's state and wall clock
+	RouteStopping    Route = "/node/stopping"      // announce that the sender is shutting down
+	RouteKeys        Route = "/node/keys"          // get the IDs of the cluster keys that a node has
+	RouteAskVoter    Route = "/node/ask"           // put an application-defined request to a voter
+	RouteExamine     Route = "/node/examine"       // get diagnostics of a node and its machine
+	RouteChecksum    Route = "/node/checksum"      // get the state checksum at a log index
+	RouteConfigFiles Route = "/node/config-files"  // get the checksums of a node's configuration files
 )
+
+// MaxBody is the maximum size of a request or response in bytes. It leaves space for the largest
+// log entry and its envelope.
+const MaxBody = 9 << 20
+
+// http2 returns the protocols of Client and Server. To net/http the connections look unencrypted,
+// because the Port has already completed the TLS handshake and the hello exchange.
+func http2() *http.Protocols {
+	var p http.Protocols
+	p.SetUnencryptedHTTP2(true)
+	return &p
+}
 
 // Refusef returns a *RemoteError with CodeRefused, which tells the caller not to retry.
 func Refusef(format string, args ...any) error {
 	return &RemoteError{Code: CodeRefused, Message: fmt.Sprintf(format, args...)}
 }
 
-// Code is the status of an RPC response. The numbers are part of the wire format.
-type Code uint8
+// Code is the HTTP status of a failed request.
+type Code int
 
 // Response codes.
 const (
-	// CodeOK means that the request succeeded. The body is the result.
-	CodeOK Code = iota
 	// CodeNotLeader means that the request had no effect. The body is the leader's address, if the
 	// node knows it.
-	CodeNotLeader
+	CodeNotLeader Code = http.StatusMisdirectedRequest
 	// CodeUnknown means that the request may have taken effect.
-	CodeUnknown
+	CodeUnknown Code = http.StatusInternalServerError
 	// CodeRefused means that the request had no effect and must not be retried. The body is the
 	// reason.
-	CodeRefused
+	CodeRefused Code = http.StatusBadRequest
 	// CodeBusy means that the request had no effect and may be retried later.
-	CodeBusy
+	CodeBusy Code = http.StatusServiceUnavailable
 )
 
-// RemoteError is a response with a code other than CodeOK.
+// RemoteError is a response with a status other than 200.
 type RemoteError struct {
 	Code Code
 	// Message is the reason or, for CodeNotLeader, the leader's address.
@@ -88,3 +100,13 @@ var (
 func notSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }
 
 func noResponse(err error) error { return fmt.Errorf("%w: %w", ErrNoResponse, err) }
+
+// readBody reads a request or response body of the declared length.
+func readBody(r io.Reader, length int64) ([]byte, error) {
+	if length < 0 || length > MaxBody {
+		return nil, fmt.Errorf("the length of the body is missing or above %d bytes", MaxBody)
+	}
+	body := make([]byte, length)
+	_, err := io.ReadFull(r, body)
+	return body, err
+}

@@ -1,133 +1,107 @@
 package transport
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"net"
-	"sync"
+	"net/http"
+	"strconv"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 )
 
-// Handler handles one RPC request. It must return soon after ctx is canceled. A *RemoteError is
-// sent to the caller unchanged, and any other error is sent as CodeUnknown.
-type Handler func(ctx context.Context, kind uint8, body []byte) ([]byte, error)
+// bodyTimeout limits the time from the header of a request or response to the end of its body.
+const bodyTimeout = 10 * time.Second
 
-// Server serves RPC requests from other nodes.
+// Handler handles one request. It must return soon after ctx is canceled, which happens if the caller
+// gives up. A *RemoteError is sent to the caller unchanged, and any other error is sent as
+// CodeUnknown.
+type Handler func(ctx context.Context, body []byte) ([]byte, error)
+
+// Routes maps each route to its handler.
+type Routes map[Route]Handler
+
+// Server serves requests from other nodes.
 type Server struct {
-	Handler Handler
-	// MaxRunning limits the concurrent handlers per connection. At the limit, the server stops
-	// reading from the connection. The default is 256.
+	Routes Routes
+	// MaxRunning limits the concurrent requests per connection. The default is 256.
 	MaxRunning int
 	// MaxConns limits the open connections. Further ones are closed immediately. The default is 64.
 	MaxConns int
-	// WriteTimeout limits the time to send one response. The default is 10 s.
+	// MaxBytes limits the total size of the requests that are being read or handled. A request that
+	// would exceed the limit gets CodeBusy. The default is 64 MiB.
+	MaxBytes int64
+	// WriteTimeout limits the time for which a write may make no progress. The default is 10 s.
 	WriteTimeout time.Duration
 	// IdleTimeout is how long a connection stays open without a request. The default is 10 min.
 	IdleTimeout time.Duration
-	// FrameTimeout limits the time from the first to the last byte of a request. The default is 10
-	// s.
-	FrameTimeout time.Duration
-	// MaxBytes limits the total size of the requests that are being read or handled. If a request
-	// would exceed the limit, its connection is closed. The default is 64 MiB.
-	MaxBytes int
-	Logger   *slog.Logger // default: discard
+	Logger      *slog.Logger // default: discard
 }
 
 // Serve handles connections from l until ctx is canceled or l is closed. It returns after all
 // handlers have returned.
 func (s *Server) Serve(ctx context.Context, l net.Listener) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
-	defer stop()
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	conns := make(chan struct{}, orDefault(s.MaxConns, 64))
-	quota := newBudget(orDefault(s.MaxBytes, 64<<20))
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		select {
-		case conns <- struct{}{}:
-			wg.Go(func() {
-				defer func() { <-conns }()
-				s.serveConn(ctx, c, quota)
-			})
-		default:
-			_ = c.Close()
-		}
+	maxBytes := cmp.Or(s.MaxBytes, 64<<20)
+	budget := semaphore.NewWeighted(maxBytes)
+	mux := http.NewServeMux()
+	for route, h := range s.Routes {
+		mux.Handle(http.MethodPost+" "+string(route), serveRoute(ctx, h, budget))
 	}
-}
-
-func (s *Server) serveConn(ctx context.Context, c net.Conn, quota *budget) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	defer stop()
-	defer c.Close()
-	running := make(chan struct{}, orDefault(s.MaxRunning, 256))
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	w := &frameWriter{conn: c, timeout: orDefault(s.WriteTimeout, 10*time.Second)}
-	r := bufio.NewReaderSize(c, 64<<10)
-	for {
-		f, err := s.readRequest(c, r, quota)
-		if err != nil {
-			if (errors.Is(err, errBadFrame) || errors.Is(err, errOverBudget)) && s.Logger != nil {
-				s.Logger.Warn("Closing RPC connection", "remote", c.RemoteAddr(), "err", err)
+	var conns atomic.Int64
+	srv := &http.Server{
+		Handler: mux, Protocols: http2(), ReadTimeout: bodyTimeout, IdleTimeout: cmp.Or(s.IdleTimeout, 10*time.Minute),
+		HTTP2:       &http.HTTP2Config{MaxConcurrentStreams: cmp.Or(s.MaxRunning, 256), WriteByteTimeout: cmp.Or(s.WriteTimeout, 10*time.Second)},
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ConnState: func(c net.Conn, state http.ConnState) {
+			if state == http.StateClosed {
+				conns.Add(-1)
+			} else if state == http.StateNew && conns.Add(1) > int64(cmp.Or(s.MaxConns, 64)) {
+				_ = c.Close()
 			}
-			return
+		},
+		ErrorLog: slog.NewLogLogger(cmp.Or(s.Logger, slog.New(slog.DiscardHandler)).Handler(), slog.LevelDebug),
+	}
+	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+	_ = srv.Serve(l) // returns only once l is closed
+	cancel()
+	_ = srv.Close()
+	// Close does not wait for handlers, but each of them holds a part of the budget.
+	_ = budget.Acquire(context.WithoutCancel(ctx), maxBytes)
+}
+
+// serveRoute adapts h to net/http. The request counts against budget until h has returned.
+func serveRoute(ctx context.Context, h Handler, budget *semaphore.Weighted) http.HandlerFunc {
+	handle := func(r *http.Request) ([]byte, error) {
+		cost := 1 + min(max(0, r.ContentLength), MaxBody)
+		if ctx.Err() != nil || !budget.TryAcquire(cost) {
+			return nil, &RemoteError{Code: CodeBusy, Message: "the node is stopping, or has too many bytes of requests in memory"}
 		}
-		select {
-		case running <- struct{}{}:
-		case <-ctx.Done():
-			quota.release(len(f.body))
-			return
+		defer budget.Release(cost)
+		body, err := readBody(r.Body, r.ContentLength)
+		if err != nil {
+			return nil, &RemoteError{Code: CodeBusy, Message: "read the request: " + err.Error()}
 		}
-		wg.Go(func() {
-			defer func() { <-running; quota.release(len(f.body)) }()
-			if _, err := w.write(s.handle(ctx, f)); err != nil {
-				cancel()
+		return h(r.Context(), body)
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		body, err := handle(r)
+		status := http.StatusOK
+		if err != nil {
+			remote, ok := errors.AsType[*RemoteError](err)
+			if !ok {
+				remote = &RemoteError{Code: CodeUnknown, Message: err.Error()}
 			}
-		})
+			status, body = int(remote.Code), []byte(remote.Message)
+		}
+		w.Header().Set("Content-Type", "application/octet-stream")
+		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(bodyTimeout)) // HTTP/2 supports it
+		w.WriteHeader(status)
+		_, _ = w.Write(body) // the caller reports a lost response
 	}
-}
-
-// readRequest reads the next request from c.
-func (s *Server) readRequest(c net.Conn, r *bufio.Reader, quota *budget) (frame, error) {
-	if err := c.SetReadDeadline(time.Now().Add(orDefault(s.IdleTimeout, 10*time.Minute))); err != nil {
-		return frame{}, err
-	}
-	if _, err := r.Peek(1); err != nil {
-		return frame{}, err
-	}
-	if err := c.SetReadDeadline(time.Now().Add(orDefault(s.FrameTimeout, 10*time.Second))); err != nil {
-		return frame{}, err
-	}
-	return readFrame(r, quota)
-}
-
-func (s *Server) handle(ctx context.Context, f frame) frame {
-	body, err := s.Handler(ctx, f.kind, f.body)
-	if err == nil && len(body) <= MaxBody {
-		return frame{id: f.id, kind: uint8(CodeOK), body: body}
-	}
-	remoteErr := &RemoteError{Code: CodeUnknown, Message: "response too large"}
-	if err != nil && !errors.As(err, &remoteErr) {
-		remoteErr.Message = err.Error()
-	}
-	return frame{id: f.id, kind: uint8(remoteErr.Code), body: []byte(remoteErr.Message)}
-}
-
-func orDefault[T int | time.Duration](v, d T) T {
-	if v <= 0 {
-		return d
-	}
-	return v
 }

@@ -15,12 +15,15 @@ import (
 // forkRecord names the model.RecordPolicy record that holds a Fork.
 const forkRecord = "fork"
 
-// Fork describes the state from which a node that left its cluster began a new one. If the two
+// Fork describes the state of another cluster from which a cluster began. If the two
 // clusters are joined later, it tells which side has changed what. The zero value stands for a
 // cluster that began empty.
 type Fork struct {
 	// Cluster is the cluster that the node left.
 	Cluster model.ClusterID `json:"cluster"`
+	// Reason says why it left, and By is its name.
+	Reason model.ForkReason `json:"reason,omitempty"`
+	By     string           `json:"by,omitempty"`
 	// Index is the last log entry that the node knew to be committed, and At is when it left.
 	Index uint64       `json:"index"`
 	At    model.Millis `json:"at"`
@@ -85,4 +88,9 @@ func AccessSum(v *fsm.View) string {
 		fmt.Fprintf(h, "%d %q %x\n", r.Kind, r.Name, r.Body)
 	}
 	return hex.EncodeToString(h.Sum(nil))
+}
+
+// SharesPast reports whether cluster is the cluster of v, or one that it began from.
+func SharesPast(v *fsm.View, cluster model.ClusterID) bool {
+	return v.Cluster() == cluster || slices.ContainsFunc(ForksOf(v), func(f Fork) bool { return f.Cluster == cluster })
 }

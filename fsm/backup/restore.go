@@ -176,11 +176,11 @@ func Batches(cmds []command.Command) [][]command.Command {
 }
 
 // IsAncestor reports whether the backup is an earlier state of the live cluster, rather than a
-// state of another cluster or incarnation. It does so by checking that the backup's latest
+// state of another cluster, or one that a recovery has lost. It does so by checking that the backup's latest
 // deliveries are also in the live history. The lookup function returns the live delivery with a
 // given sequence number.
 func IsAncestor(live, backup *fsm.View, latestDeliveries []model.Delivery, lookup func(seq uint64) (model.Delivery, bool)) bool {
-	if live.Cluster() != backup.Cluster() || backup.Index() > live.Index() {
+	if !SharesPast(live, backup.Cluster()) || backup.Index() > live.Index() {
 		return false
 	}
 	for _, delivery := range latestDeliveries {

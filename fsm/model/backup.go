@@ -45,11 +45,11 @@ type RestoreResult struct {
 	Cluster ClusterID `json:"cluster_id"`
 	Index   uint64    `json:"index"`
 	Created time.Time `json:"created"`
-	// Foreign is set if the backup belongs to another cluster. OtherIncarnation is set if the
-	// backup has this cluster's ID but is not an earlier state of this cluster, for example after a
-	// recovery. In both cases, the backup's ledger is restored with all of its alerts in doubt.
-	Foreign          bool `json:"foreign,omitempty"`
-	OtherIncarnation bool `json:"other_incarnation,omitempty"`
+	// Foreign is set if the backup belongs neither to this cluster nor to one that it began from.
+	// Diverged is set if it does, but has writes that a recovery has lost. In both cases, the backup's
+	// ledger is restored with all of its alerts in doubt.
+	Foreign  bool `json:"foreign,omitempty"`
+	Diverged bool `json:"diverged,omitempty"`
 	// ConfigFrom is the version in the backup that was restored as ConfigRev. Both are 0 if the
 	// active version already matches the backup.
 	ConfigFrom uint64 `json:"config_from,omitempty"`

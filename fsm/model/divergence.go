@@ -51,7 +51,7 @@ func FindDivergence(index uint64, compared []ComparedNode, clusterSize int) *Div
 	list := strings.Join(names, ", ")
 	if d.Majority {
 		d.Problem = fmt.Sprintf("the state of %s differs from the majority's: silences, configuration or the notification log may be wrong there", list)
-		d.Repair = fmt.Sprintf("stop %s, run `tocsin raft recover --rejoin --storage.path DIR` there, and restart with `--cluster.peer`; see `tocsin help divergence`", list)
+		d.Repair = fmt.Sprintf("stop %s, and start it with an empty data directory and `--cluster.peer`; see `tocsin help divergence`", list)
 	} else {
 		d.Problem = fmt.Sprintf("the states of %s differ, and no majority agrees, so it is not known which is right", list)
 		d.Repair = "start all members that are down; if there is still no majority, choose the state to keep as `tocsin help divergence` describes"

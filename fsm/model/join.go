@@ -9,8 +9,6 @@ type JoinRequest struct {
 	// ImportToken is an API token of the target cluster. The node imports its silences and
 	// acknowledgements with this token's role, or anonymously if the token is empty.
 	ImportToken string `json:"import_token,omitempty"`
-	// Automatic is set if the node has decided to join by itself. Clients cannot set it.
-	Automatic bool `json:"-"`
 }
 
 // JoinResult is the response to a JoinRequest.
@@ -19,12 +17,11 @@ type JoinResult struct {
 	Message string `json:"message"`
 	// Pending reports that the join is in progress. Repeat the request to get its outcome.
 	Pending bool `json:"pending,omitempty"`
-	// Import is set if the node previously ran as a single-node cluster.
+	// Import is set if the node has moved from another cluster.
 	Import *JoinImport `json:"import,omitempty"`
 }
 
-// JoinImport describes the data that a node imported from its old single-node cluster when it
-// joined.
+// JoinImport describes the data that a node imported from its previous cluster.
 type JoinImport struct {
 	Cluster ClusterID `json:"cluster_id"`
 	// Silences, Acks and Notifications count the node's items that are now in the cluster:

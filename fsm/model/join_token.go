@@ -2,15 +2,13 @@ package model
 
 // JoinToken describes a token that admits nodes to the cluster.
 type JoinToken struct {
-	ID        string `json:"id"`
-	Created   Time   `json:"created,omitzero"`
-	CreatedBy string `json:"created_by,omitempty"`
-	Expires   Time   `json:"expires,omitzero"` // zero if it never expires
-	Expired   bool   `json:"expired,omitempty"`
-	// Void is set if the token is no longer valid because the CA that it pins has been replaced.
-	Void bool      `json:"void,omitempty"`
-	Uses int       `json:"uses"` // number of allowed uses; 0 means unlimited
-	Used []JoinUse `json:"used"`
+	ID        string    `json:"id"`
+	Created   Time      `json:"created,omitzero"`
+	CreatedBy string    `json:"created_by,omitempty"`
+	Expires   Time      `json:"expires,omitzero"` // zero if it never expires
+	Expired   bool      `json:"expired,omitempty"`
+	Uses      int       `json:"uses"` // number of allowed uses; 0 means unlimited
+	Used      []JoinUse `json:"used"`
 	// Text is the secret token itself. It is set only in the response that creates it.
 	Text string `json:"token,omitempty"`
 }

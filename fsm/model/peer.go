@@ -26,6 +26,8 @@ type Peer struct {
 	// Unanswering is set for a voter that does not respond to the leader, and so does not count
 	// toward the quorum.
 	Unanswering bool `json:"unanswering,omitempty"`
+	// Unproven is set for a member that was admitted for its address alone; see JoinPolicy.
+	Unproven bool `json:"without_proof,omitempty"`
 	// Silent is set if the node has not started sending notifications yet.
 	Silent   bool `json:"silent,omitempty"`
 	Draining bool `json:"draining,omitempty"`

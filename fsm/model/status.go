@@ -28,13 +28,17 @@ type NodeStatus struct {
 	State NodeState `json:"state"`
 	// Ready is set once the node is a member and has caught up with the cluster's state.
 	Ready bool `json:"ready"`
-	// Waiting is set while the node is not a member, and describes what it is waiting for. Next
-	// suggests what the operator can do about it.
+	// Step is the last step of the node's lifecycle: stay, wait, join, bootstrap, move or fork.
+	Step string `json:"step,omitempty"`
+	// Waiting is set while the node is not a member, and describes what it is waiting for. Blocked is
+	// its counterpart for a member that cannot move or recover. Next suggests what the operator can do
+	// about either.
 	Waiting string `json:"waiting,omitempty"`
+	Blocked string `json:"blocked,omitempty"`
 	Next    string `json:"-"`
 	// Joining is set if the node is a member but is still catching up: it either has no vote yet,
 	// or has not reached the state that the leader had when the node started. SeesCluster is set if
-	// a waiting node has discovered a cluster.
+	// the node can expect to vote in a cluster soon.
 	Joining     bool `json:"-"`
 	SeesCluster bool `json:"-"`
 	// NoCluster describes how a node without a cluster sends notifications, and what it is waiting
@@ -90,14 +94,13 @@ type NodeState string
 
 // The states.
 const (
-	StateWaiting    NodeState = "waiting"        // not a member yet
-	StateLeader     NodeState = "leader"         // the Raft leader
-	StateFollower   NodeState = "follower"       // a member with a leader
-	StateCandidate  NodeState = "candidate"      // a member without a leader
-	StateRemoved    NodeState = "removed"        // a former member
-	StateLeftBehind NodeState = "left-behind"    // its cluster was recovered without it
-	StateStorage    NodeState = "storage-failed" // its disk has failed
-	StateStopped    NodeState = "stopped"
+	StateWaiting   NodeState = "waiting"        // not a member yet
+	StateLeader    NodeState = "leader"         // the Raft leader
+	StateFollower  NodeState = "follower"       // a member with a leader
+	StateCandidate NodeState = "candidate"      // a member without a leader
+	StateRemoved   NodeState = "removed"        // a former member
+	StateStorage   NodeState = "storage-failed" // its disk has failed
+	StateStopped   NodeState = "stopped"
 )
 
 // ClusterStatus describes the cluster.
@@ -110,11 +113,8 @@ type ClusterStatus struct {
 	// Leader is nil if none is known.
 	Leader *Peer  `json:"leader"`
 	Quorum Quorum `json:"quorum"`
-	// Incarnation is nil for the first incarnation.
-	Incarnation *Incarnation `json:"line,omitempty"`
-	// SplitClusterNodes lists the nodes that have this cluster's ID but are in a different Raft
-	// group.
-	SplitClusterNodes []SplitClusterNode `json:"split_cluster_nodes,omitempty"`
+	// Origin is nil if the cluster began empty.
+	Origin *Origin `json:"origin,omitempty"`
 	// Divergence is nil unless this node has found members with different states.
 	Divergence *Divergence `json:"divergence,omitempty"`
 }

@@ -54,19 +54,35 @@ func (g *Gate) credentialOf(r *http.Request) credential {
 type basicAuthUsers struct{ file string }
 
 func (u basicAuthUsers) has(name string) bool {
-	if u.file == "" || name == "" {
+	if name == "" {
 		return false
 	}
-	text, err := os.ReadFile(u.file)
-	if err != nil {
-		return false
-	}
-	var web struct {
-		Users map[string]string `yaml:"basic_auth_users"`
-	}
-	if yaml.Unmarshal(text, &web) != nil {
-		return false
-	}
-	_, ok := web.Users[name]
+	_, ok := readWebConfig(u.file).Users[name]
 	return ok
+}
+
+// webConfig is the part of exporter-toolkit's configuration file that restricts access.
+type webConfig struct {
+	Users map[string]string `yaml:"basic_auth_users"`
+	TLS   struct {
+		ClientAuth string `yaml:"client_auth_type"`
+	} `yaml:"tls_server_config"`
+}
+
+// readWebConfig returns the zero webConfig if there is no usable file. The toolkit reports the error.
+func readWebConfig(file string) (web webConfig) {
+	if file == "" {
+		return web
+	}
+	if text, err := os.ReadFile(file); err != nil || yaml.Unmarshal(text, &web) != nil {
+		return webConfig{}
+	}
+	return web
+}
+
+// RequiresLogin reports whether exporter-toolkit's configuration file, which may be "", demands a
+// password or a client certificate.
+func RequiresLogin(webConfigFile string) bool {
+	web := readWebConfig(webConfigFile)
+	return len(web.Users) > 0 || strings.HasPrefix(web.TLS.ClientAuth, "Require")
 }

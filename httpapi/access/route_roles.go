@@ -140,7 +140,6 @@ var routeTable = [...]Route{
 	{"GET", adminPath + "/partner/report", Partner},
 	{"GET", adminPath + "/raft/peers", Viewer},
 	{"DELETE", adminPath + "/raft/peers/:id", Admin},
-	{"POST", adminPath + "/raft/admit", Admin},
 	{"POST", adminPath + "/raft/join", Admin},
 	{"PUT", adminPath + "/raft/join-policy", Admin},
 	{"POST", adminPath + "/raft/keys/rotate", Admin},

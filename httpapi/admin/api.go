@@ -67,7 +67,6 @@ func (a *API) Register(g *echo.Group) {
 	g.POST("/raft/tokens", a.createJoinToken, noStore)
 	g.DELETE("/raft/tokens/:id", a.revokeJoinToken, noStore)
 	g.PUT("/raft/join-policy", a.setJoinPolicy, noStore)
-	g.POST("/raft/admit", a.admit, noStore)
 	g.GET("/raft/security", a.getSecurity, noStore)
 	g.POST("/raft/keys/rotate", a.rotateKeys, noStore)
 

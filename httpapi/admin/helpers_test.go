@@ -66,7 +66,7 @@ func newNode(t *testing.T) *node {
 		History: history.NewReader(history.Options{Deliveries: n.fake.Deliveries, Groups: fakeDispatcher{groups: &n.groups}.Groups, Now: func() time.Time { return now }}),
 
 		Audit: n.fake, Receivers: n.fake, Access: keys,
-		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.joining, Admit: n.joining.Admit, Join: n.joining.Join, Ledger: n.fake, Backups: n.fake,
+		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.joining, Join: n.joining.Join, Ledger: n.fake, Backups: n.fake,
 		Silences: oncall.NewSilences(noSilences{}, nil, 0, nil), Dispatcher: fakeDispatcher{groups: &n.groups},
 		Acks: oncall.NewAcks(
 			ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),

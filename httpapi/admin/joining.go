@@ -72,23 +72,6 @@ func (a *API) setJoinPolicy(c echo.Context) error {
 	return nil
 }
 
-func (a *API) admit(c echo.Context) error {
-	var p struct {
-		Address string `json:"address"`
-	}
-	if err := readBody(c, &p); err != nil {
-		return err
-	}
-	ctx := c.Request().Context()
-	message, err := a.svc.Admit(ctx, access.Actor(ctx), p.Address)
-	if err != nil {
-		return err
-	}
-	a.logger.Info("Admitted node", "node", p.Address, "from", c.RealIP())
-	respond.JSON(c.Response(), http.StatusOK, map[string]string{"message": message})
-	return nil
-}
-
 // maxTokenBytes limits each token in a join request.
 const maxTokenBytes = 1024
 
@@ -121,17 +104,11 @@ func (a *API) getSecurity(c echo.Context) error {
 }
 
 func (a *API) rotateKeys(c echo.Context) error {
-	var r struct {
-		Kind model.KeyKind `json:"kind"`
-	}
-	if err := readBody(c, &r); err != nil {
-		return err
-	}
 	ctx := c.Request().Context()
-	if err := a.svc.Joining.RotateKeys(ctx, access.Actor(ctx), r.Kind); err != nil {
+	if err := a.svc.Joining.RotateKey(ctx, access.Actor(ctx)); err != nil {
 		return err
 	}
-	a.logger.Info("Started key rotation", "kind", r.Kind, "from", c.RealIP())
+	a.logger.Info("Started key rotation", "from", c.RealIP())
 	return a.getSecurity(c)
 }
 

@@ -37,22 +37,20 @@ func (f *fakeJoining) Require(_ context.Context, _ model.Actor, requirement mode
 	return changed, f.err
 }
 
-func (f *fakeJoining) Admit(_ context.Context, _ model.Actor, address string) (string, error) {
-	f.calls = append(f.calls, "admit "+address)
-	return "admitted", f.err
-}
-
 func (f *fakeJoining) Join(_ context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	f.calls = append(f.calls, "join "+r.Address+" "+r.Token)
 	return model.JoinResult{Message: "joined", Import: &model.JoinImport{Refused: []model.RefusedImport{{Kind: "silence", Summary: "a"}}}}, f.err
 }
 
 func (f *fakeJoining) Security(context.Context) model.Security {
-	return model.Security{TLS: true, Certificate: &model.Certificate{Ends: model.At(now)}, Keys: []model.KeyStatus{{Kind: "ca", Using: "k", Changing: true, Step: "s", Waits: []string{"b"}}}}
+	return model.Security{
+		Own: true, CertificateEnds: model.At(now), Join: model.JoinPolicy{Require: model.RequireConfiguration, Unproven: []model.NodeID{"n2"}},
+		Key: model.KeyStatus{Using: "k", Changing: true, Step: "s", Waits: []string{"b"}},
+	}
 }
 
-func (f *fakeJoining) RotateKeys(_ context.Context, _ model.Actor, kind model.KeyKind) error {
-	f.calls = append(f.calls, "rotate "+string(kind))
+func (f *fakeJoining) RotateKey(context.Context, model.Actor) error {
+	f.calls = append(f.calls, "rotate")
 	return f.err
 }
 
@@ -69,14 +67,13 @@ func TestJoinTokensOverHTTP(t *testing.T) {
 	n.expectContains(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":true`)
 	n.expectContains(t, "PUT", "/raft/join-policy", `{"require":"token"}`, 200, `"changed":false`)
 	n.expectContains(t, "GET", "/raft/tokens", "", 200, `"require":"token"`)
-	n.expectContains(t, "POST", "/raft/admit", `{"address":"10.0.0.4:9094"}`, 200, "admitted")
 	n.expectContains(t, "POST", "/raft/join", `{"address":"10.0.0.1:9094","token":"x"}`, 200, "joined")
 	n.expectContains(t, "POST", "/raft/join", `{"address":"10.0.0.1"}`, 400, "host:port")
 	n.expectContains(t, "POST", "/raft/join", `{"address":"a:1","token":"`+strings.Repeat("x", 2000)+`"}`, 400, "not a join token")
-	n.expectContains(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 200, `"waits_for":["b"]`)
+	n.expectContains(t, "POST", "/raft/keys/rotate", "", 200, `"waits_for":["b"]`)
 	n.joining.err = model.Errorf(model.ErrConflict, "under way")
-	n.expectContains(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 409, "under way")
-	want := []string{"create 1m0s 3", "create 1h0m0s 1", "admit 10.0.0.4:9094", "join 10.0.0.1:9094 x", "rotate ca", "rotate ca"}
+	n.expectContains(t, "POST", "/raft/keys/rotate", "", 409, "under way")
+	want := []string{"create 1m0s 3", "create 1h0m0s 1", "join 10.0.0.1:9094 x", "rotate", "rotate"}
 	if got := n.joining.calls; fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("calls = %q, want %q", got, want)
 	}

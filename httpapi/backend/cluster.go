@@ -23,7 +23,7 @@ type Members interface {
 	ProbeAll(ctx context.Context)
 }
 
-// Joining manages which nodes may join the cluster, and the keys that secure traffic between nodes.
+// Joining manages which nodes may join the cluster, and the key that secures traffic between nodes.
 type Joining interface {
 	JoinTokens() []model.JoinToken
 	// CreateJoinToken creates a token that admits up to maxUses nodes. A maxUses of 0 means no
@@ -33,10 +33,10 @@ type Joining interface {
 	JoinPolicy() model.JoinPolicy
 	// Require sets the credential that a node needs in order to join.
 	Require(ctx context.Context, actor model.Actor, r model.Requirement) (changed bool, err error)
-	// Security returns the state of the certificates and gossip keys.
+	// Security returns the state of the cluster key and the join policy.
 	Security(ctx context.Context) model.Security
-	// RotateKeys starts a key rotation.
-	RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyKind) error
+	// RotateKey starts a key rotation.
+	RotateKey(ctx context.Context, actor model.Actor) error
 }
 
 // Backups saves and restores the replicated state.

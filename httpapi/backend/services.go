@@ -66,8 +66,6 @@ type Services struct {
 	LacksState func() bool `backend:"optional"`
 	Members    Members
 	Joining    Joining
-	// Admit allows one node at address to join the cluster, and returns a message for the operator.
-	Admit func(ctx context.Context, actor model.Actor, address string) (message string, err error)
 	// Join makes this node join a cluster. It is idempotent.
 	Join    func(context.Context, model.JoinRequest) (model.JoinResult, error)
 	Backups Backups

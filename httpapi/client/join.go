@@ -39,29 +39,18 @@ func (c *Client) SetJoinRequirement(ctx context.Context, requirement model.Requi
 	return out.Changed, err
 }
 
-// Admit allows one node to join from the given address within the next hour. If the argument is a
-// member's ID or name instead, Admit marks that member as trusted. It returns a description of the
-// outcome.
-func (c *Client) Admit(ctx context.Context, address string) (message string, err error) {
-	var out struct {
-		Message string `json:"message"`
-	}
-	err = c.do(ctx, request{method: http.MethodPost, path: raftPath("admit"), body: map[string]string{"address": address}}, &out)
-	return out.Message, err
-}
-
 // Join makes the node join a cluster. Repeat the call while the result is pending. The client must
 // have a single address.
 func (c *Client) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	return call[model.JoinResult](ctx, c, request{method: http.MethodPost, path: raftPath("join"), body: r, singleNode: true})
 }
 
-// Security returns the state of the cluster's certificates and keys.
+// Security returns the state of the cluster key and the join policy.
 func (c *Client) Security(ctx context.Context) (model.Security, error) {
 	return call[model.Security](ctx, c, request{method: http.MethodGet, path: raftPath("security")})
 }
 
-// RotateKeys starts a key rotation. Poll [Client.Security] to see when it has finished.
-func (c *Client) RotateKeys(ctx context.Context, kind model.KeyKind) (model.Security, error) {
-	return call[model.Security](ctx, c, request{method: http.MethodPost, path: raftPath("keys", "rotate"), body: map[string]any{"kind": kind}})
+// RotateKey starts a key rotation. Poll [Client.Security] to see when it has finished.
+func (c *Client) RotateKey(ctx context.Context) (model.Security, error) {
+	return call[model.Security](ctx, c, request{method: http.MethodPost, path: raftPath("keys", "rotate")})
 }

@@ -14,34 +14,32 @@ func checkAdvertisedAddress(rep *report, n *Facts, all []*Facts) {
 		return
 	}
 	name := n.name()
-	for _, a := range []struct{ flag, address string }{{"--cluster.advertise-address", n.Self.Gossip}, {"--raft.advertise-address", n.Self.Raft}} {
-		ip, err := netip.ParseAddrPort(a.address)
-		if err != nil || a.address == n.Self.Gossip && a.flag != "--cluster.advertise-address" {
-			continue // Host names are covered by checkPorts, and a shared address is checked once.
-		}
-		reason := ""
-		switch host := ip.Addr(); {
-		case host.IsUnspecified():
-			reason = "which is not the address of any machine"
-		case host.IsLoopback() && !allLoopback(all):
-			reason = "which is a loopback address"
-		case host.IsLinkLocalUnicast():
-			reason = "which is a link-local address"
-		case host.IsMulticast():
-			reason = "which is a multicast address"
-		}
-		if reason != "" {
-			rep.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, %s", a.address, reason),
-				fmt.Sprintf("start it with %s=IP:PORT, using an address that the other nodes can reach (its machine has %s)", a.flag, strings.Join(routableAddresses(n.OwnAddresses), ", ")))
-			continue
-		}
-		if !slices.Contains(n.OwnAddresses, ip.Addr().String()) && unreachableFromAll(n, all) {
-			rep.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, which is not an address of its machine, and the other nodes cannot reach it there", a.address),
-				fmt.Sprintf("restart it to detect its machine's address again (%s); if the address is set by a flag, or the node is behind NAT, correct %s",
-					strings.Join(routableAddresses(n.OwnAddresses), ", "), a.flag))
-		}
+	ip, err := netip.ParseAddrPort(n.Self.Gossip)
+	if err != nil {
+		return
 	}
-	rep.okIfUnreported(CheckAddress, name, n.Self.Gossip+", "+n.Self.Raft)
+	reason := ""
+	switch host := ip.Addr(); {
+	case host.IsUnspecified():
+		reason = "which is not the address of any machine"
+	case host.IsLoopback() && !allLoopback(all):
+		reason = "which is a loopback address"
+	case host.IsLinkLocalUnicast():
+		reason = "which is a link-local address"
+	case host.IsMulticast():
+		reason = "which is a multicast address"
+	}
+	if reason != "" {
+		rep.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, %s", n.Self.Gossip, reason),
+			fmt.Sprintf("start it with --cluster.advertise-address=IP:PORT, using an address that the other nodes can reach (its machine has %s)", strings.Join(routableAddresses(n.OwnAddresses), ", ")))
+		return
+	}
+	if !slices.Contains(n.OwnAddresses, ip.Addr().String()) && unreachableFromAll(n, all) {
+		rep.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, which is not an address of its machine, and the other nodes cannot reach it there", n.Self.Gossip),
+			fmt.Sprintf("restart it to detect its machine's address again (%s); if the address is set by a flag, or the node is behind NAT, correct --cluster.advertise-address",
+				strings.Join(routableAddresses(n.OwnAddresses), ", ")))
+	}
+	rep.okIfUnreported(CheckAddress, name, n.Self.Gossip)
 }
 
 // allLoopback reports whether every node advertises a loopback address. That is normal for a
@@ -84,7 +82,7 @@ func unreachableFromAll(n *Facts, all []*Facts) bool {
 			if p.ID != string(n.Node.ID) {
 				continue
 			}
-			if p.RaftTCP == "" {
+			if p.TCP == "" {
 				return false
 			}
 			probed = true

@@ -42,7 +42,6 @@ func Diagnose(responses []Response) []Check {
 	}
 	checkAnonymousRole(&rep, nodes)
 	checkRefusedNodes(&rep, nodes)
-	checkSplitCluster(&rep, nodes)
 	checkPorts(&rep, nodes, hung)
 	checkVersions(&rep, nodes)
 	checkDivergence(&rep, nodes)

@@ -143,14 +143,14 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		},
 		"new node refused admission": {
 			func(a, b, _ *doctor.Facts) {
-				a.RefusedNodes = []model.RefusedNode{{Address: "10.0.0.4:9094", Reason: "nobody has admitted it", Next: "run `tocsin raft admit 10.0.0.4:9094` on a member"}}
+				a.RefusedNodes = []model.RefusedNode{{Address: "10.0.0.4:9094", Reason: "the cluster requires a join token", Next: "run `tocsin raft token create` on a member"}}
 				b.RefusedNodes = a.RefusedNodes
 			},
-			doctor.CheckJoinPolicy, "", doctor.Warn, "a node at 10.0.0.4:9094 was refused admission to the cluster: nobody has admitted it", "if it is yours, run `tocsin raft admit 10.0.0.4:9094`",
+			doctor.CheckJoinPolicy, "", doctor.Warn, "a node at 10.0.0.4:9094 was refused admission to the cluster: the cluster requires a join token", "if it is yours, run `tocsin raft token create`",
 		},
 		"waiting, with a known next step": {
-			func(a, _, _ *doctor.Facts) { a.Node.Waiting, a.Next = "a certificate", "copy the file" },
-			doctor.CheckMember, "a", doctor.Fail, "a certificate", "copy the file",
+			func(a, _, _ *doctor.Facts) { a.Node.Waiting, a.Next = "a join token", "copy the file" },
+			doctor.CheckMember, "a", doctor.Fail, "a join token", "copy the file",
 		},
 		"waiting, without a known next step": {func(a, _, _ *doctor.Facts) { a.Node.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waiting to become", "--cluster.peer"},
 		"peer of another cluster": {func(a, _, _ *doctor.Facts) {
@@ -165,37 +165,23 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"unusable TLS configuration":          {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "restore the files"},
 		"no quorum":                           {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Held, a.Cluster.Quorum.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
 		"quorum tolerates no further failure": {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more failure", "start the nodes"},
-		"left behind": {func(a, _, _ *doctor.Facts) {
-			a.Node.State, a.Cluster.Quorum.Held = "left-behind", false
-			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Incarnation: model.Incarnation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
-		}, doctor.CheckMember, "a", doctor.Fail, "recovered without this node: n2 at 10.0.0.9:9094 is in a newer incarnation (incarnation 2, started 2026-11-21 08:00:00 UTC)", "tocsin raft recover --rejoin"},
-		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.Node.State, a.Cluster.Quorum.Held = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "no other node is reachable", "restart this node"},
-		"newer incarnation seen only by gossip": {func(a, _, _ *doctor.Facts) {
-			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Incarnation: model.Incarnation{Number: 2}, Relation: "newer", Quorum: true}}
-		}, doctor.CheckSplitCluster, "a", doctor.Fail, "unreachable over TCP", "TCP 9094"},
-		"peer in an older incarnation": {func(a, _, _ *doctor.Facts) {
-			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 1}, Relation: "older"}}
-		}, doctor.CheckSplitCluster, "a", doctor.Fail, "n2 is still in an older incarnation of this cluster (incarnation 1)", "stop n2, run `tocsin raft recover --rejoin`"},
-		"peer in an unrelated incarnation": {func(_, b, _ *doctor.Facts) {
-			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 2, Begun: model.At(now)}, Relation: "apart", Quorum: true}}
-		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters have this ID: n2", "stop all nodes of the cluster that you discard"},
-		"separate quorum in the same incarnation": {func(_, b, _ *doctor.Facts) {
-			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 1}, Relation: "same", Quorum: true}}
-		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters have this ID: n2", "--rejoin"},
-		"two leaders":         {func(a, _, c *doctor.Facts) { a.Node.State, c.Node.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all claim to be the leader", "tocsin help recover"},
-		"storage error":       {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
-		"TCP port blocked":    {func(a, _, _ *doctor.Facts) { a.Peers[0].RaftTCP = "timed out" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
-		"UDP port blocked":    {func(_, _, c *doctor.Facts) { c.Peers[1].GossipUDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},
-		"connection refused":  {func(a, _, _ *doctor.Facts) { a.Peers[1].RaftTCP = "connection refused" }, doctor.CheckPorts, "a", doctor.Fail, "c at", "start c"},
-		"advertises loopback": {func(a, _, _ *doctor.Facts) { a.Self.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "a loopback address", "--cluster.advertise-address=IP:PORT, using an address that the other nodes can reach (its machine has 10.0.0.1)"},
-		"advertises 0.0.0.0":  {func(a, _, _ *doctor.Facts) { a.Self.Raft = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "not the address of any machine", "--raft.advertise-address"},
-		"small clock skew":    {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
-		"large clock skew":    {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
-		"clock unknown":       {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not been compared", "try again"},
-		"file is invalid":     {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckConfigFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
-		"file is outdated":    {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Outdated, a.Config.Dir = true, true, "/etc/a" }, doctor.CheckConfigFile, "a", doctor.Warn, "is outdated", "`tocsin config export /etc/a`"},
-		"file was edited":     {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckConfigFile, "a", doctor.Warn, "has an edit that has not been applied", "reload"},
-		"versions differ":     {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
+		"member that cannot move": {func(a, _, _ *doctor.Facts) {
+			a.Node.Blocked, a.Next = "its move to cluster c2", "run `tocsin raft join`"
+		}, doctor.CheckMember, "a", doctor.Fail, "waiting for its move to cluster c2", "run `tocsin raft join`"},
+		"blocked member without advice": {func(a, _, _ *doctor.Facts) { a.Node.Blocked = "its move" }, doctor.CheckMember, "a", doctor.Fail, "waiting for its move", "log"},
+		"storage error":                 {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
+		"TCP port blocked":              {func(a, _, _ *doctor.Facts) { a.Peers[0].TCP = "timed out" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
+		"UDP port blocked":              {func(_, _, c *doctor.Facts) { c.Peers[1].UDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},
+		"connection refused":            {func(a, _, _ *doctor.Facts) { a.Peers[1].TCP = "connection refused" }, doctor.CheckPorts, "a", doctor.Fail, "c at", "start c"},
+		"advertises loopback":           {func(a, _, _ *doctor.Facts) { a.Self.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "a loopback address", "--cluster.advertise-address=IP:PORT, using an address that the other nodes can reach (its machine has 10.0.0.1)"},
+		"advertises 0.0.0.0":            {func(a, _, _ *doctor.Facts) { a.Self.Gossip = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "not the address of any machine", "--cluster.advertise-address"},
+		"small clock skew":              {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
+		"large clock skew":              {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
+		"clock unknown":                 {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not been compared", "try again"},
+		"file is invalid":               {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckConfigFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
+		"file is outdated":              {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Outdated, a.Config.Dir = true, true, "/etc/a" }, doctor.CheckConfigFile, "a", doctor.Warn, "is outdated", "`tocsin config export /etc/a`"},
+		"file was edited":               {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckConfigFile, "a", doctor.Warn, "has an edit that has not been applied", "reload"},
+		"versions differ":               {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
 		"one duplicated alert": {func(a, _, _ *doctor.Facts) {
 			a.ReplicaLabels = []doctor.ReplicaLabel{{Label: "replica", Alerts: 1}}
 		}, doctor.CheckReplicas, "", doctor.Warn, "1 alert is duplicated", "labeldrop"},
@@ -225,7 +211,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		}, doctor.CheckModes, "a", doctor.Warn, "state.db (0644)", "chmod 0600 /var/lib/tocsin/state.db"},
 		"low open-file limit":            {func(a, _, _ *doctor.Facts) { a.Machine.FilesLimit = 1024 }, doctor.CheckOpenFiles, "a", doctor.Warn, "1024 files", "LimitNOFILE"},
 		"open-file limit nearly reached": {func(a, _, _ *doctor.Facts) { a.Machine.OpenFiles = 60000 }, doctor.CheckOpenFiles, "a", doctor.Fail, "60000 of 65536", "LimitNOFILE"},
-		"certificate expires soon":       {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "log"},
+		"certificate expires soon":       {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "--cluster.tls-config"},
 		"certificate expired":            {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help cannot-join"},
 		"backup old":                     {func(a, _, _ *doctor.Facts) { a.LastBackup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
 	} {
@@ -332,7 +318,7 @@ func TestBehindNAT(t *testing.T) {
 		t.Error("an address that the other nodes can reach is reported as a problem")
 	}
 	for _, n := range nodes[1:] {
-		n.Peers[0].RaftTCP = "timed out"
+		n.Peers[0].TCP = "timed out"
 	}
 	checks := doctor.Diagnose(responses(nodes))
 	if !slices.ContainsFunc(checks, func(c doctor.Check) bool {

@@ -20,11 +20,11 @@ func checkCertificatesAndBackup(rep *report, n *Facts) {
 	}
 	if n.CertificateExpiry != nil {
 		remaining := n.CertificateExpiry.Sub(n.Time)
-		switch text := "the node's earliest certificate expiry is " + n.CertificateExpiry.UTC().Format("2006-01-02 15:04 MST"); {
+		switch text := "the node's certificate expires at " + n.CertificateExpiry.UTC().Format("2006-01-02 15:04 MST"); {
 		case remaining <= 0:
 			rep.fail(CheckCertificate, name, text, "the other nodes reject the certificate; see this node's log and `tocsin help cannot-join`")
 		case remaining < minCertificateValidity:
-			rep.warn(CheckCertificate, name, text, "certificates are renewed automatically; see the node's log for why this one was not")
+			rep.warn(CheckCertificate, name, text, "replace the files that --cluster.tls-config names; no restart is needed")
 		default:
 			rep.ok(CheckCertificate, name, text)
 		}

@@ -73,7 +73,7 @@ type Facts struct {
 	// ApplyP99 is the 99th percentile of the time to apply a batch of log entries, in seconds,
 	// rounded down to a histogram bucket. It is 0 if there are too few samples.
 	ApplyP99 float64 `json:"apply_p99_seconds,omitempty"`
-	// CertificateExpiry is the earliest expiry of the node's certificates, and LastBackup is the
+	// CertificateExpiry is the expiry of the operator's certificate, and LastBackup is the
 	// time of its last successful backup. Each is nil if there is none.
 	CertificateExpiry *time.Time `json:"certificate_expiry,omitempty"`
 	LastBackup        *time.Time `json:"last_backup,omitempty"`
@@ -88,12 +88,11 @@ type PeerProbe struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	// Alive is set if the gossip protocol considers the peer alive.
-	Alive     bool   `json:"alive"`
-	Raft      string `json:"raft_address"`
-	Gossip    string `json:"gossip_address"`
-	RaftTCP   string `json:"raft_tcp_error,omitempty"`
-	GossipTCP string `json:"gossip_tcp_error,omitempty"`
-	GossipUDP string `json:"gossip_udp_error,omitempty"`
+	Alive  bool   `json:"alive"`
+	Raft   string `json:"raft_address"`
+	Gossip string `json:"gossip_address"`
+	TCP    string `json:"tcp_error,omitempty"`
+	UDP    string `json:"udp_error,omitempty"`
 }
 
 // Target is the result of connecting to the address of an integration.

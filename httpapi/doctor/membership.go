@@ -14,19 +14,19 @@ func checkMembership(rep *report, n *Facts) {
 	switch {
 	case n.Node.NoCluster != "":
 		rep.fail(CheckMember, name, strings.TrimSuffix(n.Node.NoCluster, "."), next)
-	case n.Node.State == model.StateLeftBehind:
-		reportLeftBehind(rep, n)
 	case n.Node.State == model.StateRemoved:
 		rep.fail(CheckMember, name, cmp.Or(n.Node.Waiting, "this node was removed from the cluster"), cmp.Or(n.Next, removedFix))
 	case n.Node.Waiting != "":
 		rep.fail(CheckMember, name, "the node is waiting to become a member: "+n.Node.Waiting, next)
+	case n.Node.Blocked != "":
+		rep.fail(CheckMember, name, "the node is waiting for "+n.Node.Blocked, cmp.Or(n.Next, "see the node's log"))
 	default:
 		if len(n.OtherClusterNodes) == 0 && len(n.DuplicateNodes) == 0 {
 			rep.ok(CheckMember, name, string(n.Node.State))
 		}
 	}
 	switch spare := n.Cluster.Quorum.Reachable - (n.Cluster.Quorum.Voters/2 + 1); {
-	case n.Node.Waiting != "" || n.Node.State == model.StateLeftBehind || n.Node.State == model.StateRemoved:
+	case n.Node.Waiting != "" || n.Node.State == model.StateRemoved:
 	case !n.Cluster.Quorum.Held:
 		rep.fail(CheckQuorum, name, fmt.Sprintf("the node reaches %d of %d voters and no leader: new silences last at most an hour, the configuration cannot be changed, and notifications are delayed by up to 20 s and may be duplicated", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
 			"start the nodes that are down; if they are running, see the \"cluster port\" check; if a majority is permanently lost, see `tocsin help recover`")
@@ -52,11 +52,11 @@ func checkConfiguredPeers(rep *report, n *Facts) {
 }
 
 // removedFix is the fix for a node that was removed and is still running.
-const removedFix = "stop it; to let it join again, start it with an empty data directory"
+const removedFix = "stop it, or add it again with `tocsin raft join ADDRESS`"
 
 // mergeFix is the fix for two clusters. A node cannot tell which of them has the state that matters,
 // so the advice must not delete any.
-const mergeFix = "to merge them, run `tocsin raft join` on the node that runs alone, or see `tocsin help cannot-join`"
+const mergeFix = "to merge them, run `tocsin raft join` on the node that runs alone or has no quorum, or see `tocsin help cannot-join`"
 
 // DescribeOtherCluster returns the finding and the fix for a node of another cluster.
 func DescribeOtherCluster(o *model.OtherClusterNode) (finding, fix string) {

@@ -43,7 +43,7 @@ func checkPeerPorts(rep *report, n *Facts, p *PeerProbe, udp udpLosses) {
 	var failures, openCommands []string
 	from, _, _ := net.SplitHostPort(n.Self.Raft)
 	for _, w := range []struct{ address, proto, err string }{
-		{p.Raft, "tcp", p.RaftTCP}, {p.Gossip, "tcp", p.GossipTCP}, {p.Gossip, "udp", p.GossipUDP},
+		{p.Raft, "tcp", p.TCP}, {p.Gossip, "udp", p.UDP},
 	} {
 		if w.err == "" {
 			continue
@@ -61,7 +61,7 @@ func checkPeerPorts(rep *report, n *Facts, p *PeerProbe, udp udpLosses) {
 		rep.warn(CheckPorts, n.name(), finding+"; TCP is enough, but gossip is faster with both", udp.fix(n, p, peer))
 		return
 	}
-	if p.RaftTCP == connectionRefused {
+	if p.TCP == connectionRefused {
 		fix = fmt.Sprintf("nothing is listening there: start %s, or run `ss -lntu` on its machine to see its listen address", peer)
 	}
 	rep.fail(CheckPorts, n.name(), finding, fix)
@@ -114,7 +114,7 @@ func findUDPLosses(nodes []*Facts) udpLosses {
 	return p
 }
 
-func (r *PeerProbe) onlyUDP() bool { return r.GossipUDP != "" && r.GossipTCP == "" && r.RaftTCP == "" }
+func (r *PeerProbe) onlyUDP() bool { return r.UDP != "" && r.TCP == "" }
 
 // lostElsewhere reports whether UDP is lost between node and any peer other than exceptPeer.
 func (p udpLosses) lostElsewhere(node, exceptPeer string) bool {
@@ -129,7 +129,7 @@ func (p udpLosses) lostElsewhere(node, exceptPeer string) bool {
 // pingSucceeded reports whether node fromID pinged node toID and received a reply.
 func (p udpLosses) pingSucceeded(fromID, toID string) bool {
 	n := p.responded[fromID]
-	return n != nil && slices.ContainsFunc(n.Peers, func(r PeerProbe) bool { return r.ID == toID && r.GossipUDP == "" })
+	return n != nil && slices.ContainsFunc(n.Peers, func(r PeerProbe) bool { return r.ID == toID && r.UDP == "" })
 }
 
 // fix returns the fix for a ping that was lost between n and the peer with the given name.

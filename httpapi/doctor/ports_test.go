@@ -29,9 +29,9 @@ func TestUDPLossIsAttributed(t *testing.T) {
 				for _, n := range nodes {
 					for i := range n.Peers {
 						if p := &n.Peers[i]; string(n.Node.ID) == link[:1] && p.ID == link[1:2] {
-							p.GossipUDP = "no answer to a ping"
+							p.UDP = "no answer to a ping"
 							if link[2:] == "!" {
-								p.GossipTCP, p.RaftTCP = "timed out", "timed out"
+								p.TCP = "timed out"
 							}
 						}
 					}
@@ -58,7 +58,7 @@ func TestUDPLossIsAttributed(t *testing.T) {
 	}
 	// Without the facts of b, either machine may be the cause.
 	nodes := healthyNodes()
-	nodes[0].Peers[0].GossipUDP = "no answer to a ping"
+	nodes[0].Peers[0].UDP = "no answer to a ping"
 	for _, got := range doctor.Diagnose(responses(nodes[:1])) {
 		if strings.Contains(got.Finding, "9094/udp") && !strings.Contains(got.Fix, "both machines") {
 			t.Errorf("without the facts of b: fix = %q, want it to name both machines", got.Fix)

@@ -28,11 +28,11 @@ func inferFailure(resp *Response, nodes []*Facts) failureMode {
 			p := &n.Peers[i]
 			switch {
 			case p.ID != resp.ID:
-			case p.RaftTCP == connectionRefused:
+			case p.TCP == connectionRefused:
 				return nodeDown
-			case p.RaftTCP == "" && resp.TimedOut:
+			case p.TCP == "" && resp.TimedOut:
 				return nodeHung
-			case p.RaftTCP == timedOut:
+			case p.TCP == timedOut:
 				out = nodeUnreachable
 			}
 		}
@@ -71,7 +71,7 @@ func checkUnresponsive(rep *report, resp *Response, nodes []*Facts) {
 // list.
 func allNonMembers(nodes []*Facts) bool {
 	for _, n := range nodes {
-		if n.Node.Waiting == "" && n.Node.State != model.StateRemoved && n.Node.State != model.StateLeftBehind {
+		if n.Node.Waiting == "" && n.Node.State != model.StateRemoved {
 			return false
 		}
 	}

@@ -11,24 +11,24 @@ import (
 // A stopped, a hung and a partitioned node get different findings, and no firewall is blamed
 // for the first two.
 func TestFailureModes(t *testing.T) {
-	type probeErrors struct{ raft, gossip, udp string }
+	type probeErrors struct{ tcp, udp string }
 	for name, c := range map[string]struct {
 		probes       probeErrors
 		timedOut     bool
 		finding, fix string
 		firewall     bool
 	}{
-		"down":                   {probeErrors{"connection refused", "connection refused", "no answer to a ping"}, false, "the node is down", "systemctl start tocsin", false},
-		"hung":                   {probeErrors{"", "", "no answer to a ping"}, true, "hung or suspended", "kill -CONT", false},
-		"partitioned":            {probeErrors{"timed out", "timed out", "no answer to a ping"}, true, "unreachable", "cluster port", true},
-		"responds with an error": {probeErrors{"", "", ""}, false, "sent no diagnostics: because", "journalctl", false},
-		"UDP blocked":            {probeErrors{"", "", "no answer to a ping"}, false, "sent no diagnostics: because", "journalctl", true},
+		"down":                   {probeErrors{"connection refused", "no answer to a ping"}, false, "the node is down", "systemctl start tocsin", false},
+		"hung":                   {probeErrors{"", "no answer to a ping"}, true, "hung or suspended", "kill -CONT", false},
+		"partitioned":            {probeErrors{"timed out", "no answer to a ping"}, true, "unreachable", "cluster port", true},
+		"responds with an error": {probeErrors{"", ""}, false, "sent no diagnostics: because", "journalctl", false},
+		"UDP blocked":            {probeErrors{"", "no answer to a ping"}, false, "sent no diagnostics: because", "journalctl", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := healthyNodes()
 			for _, n := range nodes[:2] {
 				p := &n.Peers[len(n.Peers)-1]
-				p.RaftTCP, p.GossipTCP, p.GossipUDP = c.probes.raft, c.probes.gossip, c.probes.udp
+				p.TCP, p.UDP = c.probes.tcp, c.probes.udp
 			}
 			all := append(responses(nodes[:2]), doctor.Response{ID: "c", Name: "c", Error: "because", TimedOut: c.timedOut})
 			checks := doctor.Diagnose(all)

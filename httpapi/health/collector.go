@@ -49,7 +49,7 @@ type CollectorOptions struct {
 	// That happens if the cluster holds secrets, but the configuration file contains no secret that
 	// is suitable as a proof.
 	IsUnprovable func() bool
-	// CertificateExpiry returns the earliest expiry of the node's certificates, and LastBackup the
+	// CertificateExpiry returns the expiry of the operator's certificate, and LastBackup the
 	// time of its last scheduled backup. Each returns the zero time if there is none.
 	CertificateExpiry, LastBackup func() time.Time
 	// DialReceiver replaces the network in tests. If it is nil, the real network is used.
@@ -179,7 +179,7 @@ func (r *Reporter) rejectedSenders() []doctor.RejectedSender {
 func toPeerProbe(r *cluster.ProbeResult) doctor.PeerProbe {
 	return doctor.PeerProbe{
 		ID: string(r.Peer.ID), Name: r.Peer.Name, Alive: r.Peer.Alive, Raft: r.Peer.Raft, Gossip: r.Peer.Gossip,
-		RaftTCP: doctor.DescribeNetError(r.RaftTCP), GossipTCP: doctor.DescribeNetError(r.GossipTCP), GossipUDP: doctor.DescribeNetError(r.GossipUDP),
+		TCP: doctor.DescribeNetError(r.TCP), UDP: doctor.DescribeNetError(r.UDP),
 	}
 }
 
@@ -256,10 +256,10 @@ func (c *Collector) statusFacts() *doctor.Facts {
 	f.Node.Paused, f.Node.PausedUntil = r.describePause(), model.At(r.pausedUntil())
 	if r.usesJoinPolicy(&s) {
 		policy := r.opts.Admission.JoinPolicy()
-		f.JoinWarnings = joinWarnings(policy, r.opts.Cluster.Now())
+		f.JoinWarnings = joinWarnings(policy)
 		if policy.Require == model.RequireConfiguration && c.opts.IsUnprovable() {
-			f.JoinWarnings = append(f.JoinWarnings, "a new or replaced node will need `tocsin raft admit ADDRESS` or a join token: "+
-				"the cluster holds secrets, but --config.file has none by which a node could prove itself")
+			f.JoinWarnings = append(f.JoinWarnings, "a new or replaced node will need a join token: "+
+				"the cluster holds secrets, but none in --config.file or tocsin.yml")
 		}
 	}
 	if s.Node.State == model.StateWaiting {

@@ -14,13 +14,10 @@ func TestJoinWarnings(t *testing.T) {
 		policy model.JoinPolicy
 		want   []string
 	}{
-		"closed":                 {model.JoinPolicy{Require: model.RequireConfiguration}, nil},
-		"open":                   {model.JoinPolicy{Require: model.RequireNothing}, []string{"gets all secrets"}},
-		"new cluster":            {model.JoinPolicy{Require: model.RequireConfiguration, OpenUntil: now.Add(time.Hour)}, []string{"until 16:00 UTC"}},
-		"recent unproven member": {model.JoinPolicy{Require: model.RequireConfiguration, Unproven: []model.Unproven{{Node: "x", Address: "10.0.0.9:1", At: now}}}, []string{"node x joined from 10.0.0.9:1"}},
-		"old unproven member":    {model.JoinPolicy{Require: model.RequireConfiguration, Unproven: []model.Unproven{{Node: "x", At: now.Add(-25 * time.Hour)}}}, nil},
+		"closed":      {model.JoinPolicy{Require: model.RequireConfiguration}, nil},
+		"new cluster": {model.JoinPolicy{Require: model.RequireConfiguration, OpenUntil: now.Add(time.Hour)}, []string{"until 16:00 UTC"}},
 	} {
-		got := joinWarnings(c.policy, now)
+		got := joinWarnings(c.policy)
 		if len(got) != len(c.want) || len(got) > 0 && !strings.Contains(got[0], c.want[0]) {
 			t.Errorf("%s: joinWarnings = %q, want %q", name, got, c.want)
 		}

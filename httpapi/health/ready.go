@@ -22,14 +22,15 @@ var (
 // forever for the others.
 //
 // A node that has discovered a cluster becomes ready once it is a voter. If it were ready earlier,
-// a rolling update could take down the majority.
+// a rolling update could take down the majority. It stops waiting if the cluster has no quorum
+// while a peer stays absent, because that peer may be started only after this node is ready.
 //
 // A former member is ready while it sends notifications. It does so whenever it cannot reach a node
 // that has a quorum.
 func (r *Reporter) Ready() error {
 	s := r.opts.Cluster.Status()
 	notifying := !r.opts.Dispatcher.DegradedSince().IsZero() && !r.opts.Dispatcher.DefersToPeers() && r.opts.Configs.Running() != nil
-	if s.Node.Joining {
+	if s.Node.Joining && (!notifying || s.Node.SeesCluster) {
 		return fmt.Errorf("%w: it is waiting for the latest state and for its vote", errWaiting)
 	}
 	switch s.Node.State {
@@ -37,7 +38,7 @@ func (r *Reporter) Ready() error {
 		if !notifying || s.Node.SeesCluster {
 			return fmt.Errorf("%w: it is waiting for %s", errWaiting, cmp.Or(s.Node.Waiting, "the other nodes"))
 		}
-	case model.StateRemoved, model.StateLeftBehind:
+	case model.StateRemoved:
 		if !notifying {
 			return errNotMember
 		}

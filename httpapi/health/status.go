@@ -25,6 +25,9 @@ func (r *Reporter) Status() model.Status {
 		s.Node.NoCluster = withNextStep(r.describeNoCluster(s.Node.Waiting), s.Node.Next)
 	}
 	s.Node.Waiting = withNextStep(s.Node.Waiting, s.Node.Next)
+	if s.Node.Blocked != "" {
+		s.Node.Blocked = withNextStep(s.Node.Blocked, s.Node.Next)
+	}
 	return s
 }
 
@@ -38,7 +41,7 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 		all = append(all, fmt.Sprintf("a node at %s was refused admission to the cluster: %s", n.Address, withNextStep(n.Reason, doctor.RefusedNodeFix(n.Next))))
 	}
 	if r.usesJoinPolicy(s) {
-		all = append(all, joinWarnings(r.opts.Admission.JoinPolicy(), r.opts.Cluster.Now())...)
+		all = append(all, joinWarnings(r.opts.Admission.JoinPolicy())...)
 	}
 	if p := s.Partner; p != nil && p.TakenOver {
 		all = append(all, "partner "+p.Name+" is unreachable, so this cluster also notifies for its alerts; if it is still running, they are sent twice; run `tocsin doctor` for details")
@@ -99,8 +102,8 @@ func Summarize(s model.Status) string {
 		return "notifying without the cluster: the disk failed: " + s.Node.Storage
 	case s.Node.State == model.StateRemoved:
 		return "removed from the cluster"
-	case s.Node.Waiting != "":
-		return "waiting for " + s.Node.Waiting
+	case s.Node.Waiting != "" || s.Node.Blocked != "":
+		return "waiting for " + s.Node.Waiting + s.Node.Blocked
 	case !s.Cluster.Enabled:
 		return "serving as a single node"
 	case !q.Held && q.Reachable > q.Voters/2:

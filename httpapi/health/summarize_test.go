@@ -21,3 +21,11 @@ func TestSummarizeWithoutLeader(t *testing.T) {
 		}
 	}
 }
+
+func TestSummarizeBlockedMember(t *testing.T) {
+	var s model.Status
+	s.Cluster.Enabled, s.Cluster.Quorum.Held, s.Node.Blocked = true, true, "its move to cluster c2"
+	if got, want := health.Summarize(s), "waiting for its move to cluster c2"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

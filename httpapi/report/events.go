@@ -37,8 +37,8 @@ func (s *Summary) clusterEvents(h *history.History) (events []apitypes.ReportEve
 			Kind: apitypes.EventQuorumLoss, At: model.At(from), Until: model.At(s.Now), Text: "This node has had no quorum for " + Length(s.Now.Sub(from)) + " so far.",
 		})
 	}
-	if r := s.Recovery; r != nil && s.contains(r.Begun.Time) {
-		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventRecovery, At: r.Begun, Text: recoveryText(r)})
+	if r := s.Recovery; r != nil && s.contains(r.At.Time) {
+		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventRecovery, At: r.At, Text: recoveryText(r)})
 	}
 	for _, o := range h.Outages {
 		if !o.Until.Before(s.Since) && !o.From.After(s.Until) {
@@ -72,16 +72,7 @@ func versionText(v *history.Version) string {
 }
 
 // recoveryText gives no length of a quorum loss, because a recovery discards the log that dates it.
-func recoveryText(r *model.Incarnation) string {
-	switch {
-	case r.FromBackup:
-		return "The cluster was bootstrapped from a backup on " + r.By + "."
-	case r.Automatic:
-		return "The cluster recovered automatically, with " + r.By + " as its only voter."
-	default:
-		return "The cluster was recovered by hand, with " + r.By + " as its only voter."
-	}
-}
+func recoveryText(o *model.Origin) string { return "The cluster " + o.Describe() + "." }
 
 func outageText(o *history.Outage) string {
 	text := why.IntegrationName(o.Integration) + " of " + o.Receiver + " failed"

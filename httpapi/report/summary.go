@@ -43,7 +43,7 @@ type Options struct {
 	// Next describes what is due next for a firing group, or returns "". It may be nil.
 	Next func(groupID string) string
 	// Recovery describes the cluster's latest recovery, or is nil if it had none.
-	Recovery *model.Incarnation
+	Recovery *model.Origin
 	// Partner is the name of the partner cluster, or "" if there is none.
 	Partner string
 	// Shifts holds the shifts of the period, by rotation.

@@ -30,7 +30,11 @@ func TestHealth(t *testing.T) {
 			s.Node.DegradedSince = model.At(now.Add(-time.Second))
 		}},
 		{"3 of 3 nodes up", "The disk of this node failed. full", func(s *model.Status) { s.Node.Storage = "full" }},
-		{"3 of 3 nodes up", "am9 belongs to the other one", func(s *model.Status) { s.Cluster.SplitClusterNodes = []model.SplitClusterNode{{Name: "am9"}} }},
+		{"3 of 3 nodes up", "This node may notify separately from the others. It is waiting for its move", func(s *model.Status) { s.Node.Blocked = "its move" }},
+		{"1 of 3 nodes up", "It is waiting for its move", func(s *model.Status) {
+			down("b", "c")(s)
+			s.Node.Blocked = "its move"
+		}},
 		{"3 of 3 nodes up", "The state of c differs. Stop c.", func(s *model.Status) {
 			s.Cluster.Divergence = &model.Divergence{Problem: "the state of c differs", Repair: "stop c"}
 		}},

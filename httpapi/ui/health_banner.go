@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -68,8 +67,8 @@ func worstNotice(s *model.Status, up, total int, down []string) notice {
 	switch {
 	case s.Node.Storage != "":
 		return notice{"crit", "The disk of this node failed.", s.Node.Storage + ". It still sends notifications, on its own."}
-	case len(s.Cluster.SplitClusterNodes) > 0:
-		return notice{"crit", "There are two clusters with the same ID.", cmp.Or(s.Cluster.SplitClusterNodes[0].Name, string(s.Cluster.SplitClusterNodes[0].ID)) + " belongs to the other one. Run `tocsin doctor` for the fix."}
+	case s.Node.Blocked != "":
+		return notice{"crit", "This node may notify separately from the others.", "It is waiting for " + s.Node.Blocked}
 	case s.Node.NoCluster != "":
 		return notice{"crit", "This node has no cluster.", s.Node.NoCluster}
 	case s.Node.Waiting != "":

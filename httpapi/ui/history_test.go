@@ -139,13 +139,13 @@ func TestHistoryEscapes(t *testing.T) {
 func TestHistoryShowsARecovery(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical", "No database answers", time.Hour)
-	n.status.Cluster.Incarnation = &model.Incarnation{Number: 2, Begun: model.At(now.Add(-time.Hour)), By: "a", Automatic: true}
+	n.status.Cluster.Origin = &model.Origin{Cluster: "c0", Reason: model.ForkAutoRecovered, At: model.At(now.Add(-time.Hour)), By: "a"}
 	p := n.page(t, "/history")
-	p.expectText("#events", "The cluster recovered automatically, with a as its only voter.")
+	p.expectText("#events", "The cluster recovered automatically, with a as its only member.")
 	if strings.Contains(p.body, "no quorum loss on record") {
 		t.Error("the view denies a quorum loss in spite of the recovery")
 	}
-	n.status.Cluster.Incarnation.Begun = model.At(now.Add(-48 * time.Hour))
+	n.status.Cluster.Origin.At = model.At(now.Add(-48 * time.Hour))
 	if strings.Contains(n.page(t, "/history").body, "recovered automatically") {
 		t.Error("the view shows a recovery from before its period")
 	}

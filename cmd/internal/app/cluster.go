@@ -67,8 +67,9 @@ func (n *Node) clusterOptions() cluster.Options {
 		BootstrapExpect: s.Raft.BootstrapExpect,
 		AutoRecover:     s.Raft.AutoRecover,
 		Join:            n.joinState.PendingRecord(),
-		RaftBind:        s.Raft.ListenAddress,
-		RaftAdvertise:   s.Raft.AdvertiseAddress,
+		Kubernetes:      s.Kubernetes,
+		Restart:         n.restartFor,
+		CheckRestart:    n.checkRestart,
 		APIAddress:      n.apiAddress(),
 		Gossip:          c.Gossip,
 		Timing:          n.opts.Overrides.Timing,
@@ -105,21 +106,13 @@ func nodeName(c *ClusterSettings) string {
 	}
 }
 
-// explainClusterError adds context to an error from opening the cluster. It tries to bind each
-// listen address, and if one fails, returns an error that names the flag to change. Otherwise it
-// wraps err.
+// explainClusterError adds context to an error from opening the cluster. If the listen address cannot
+// be bound, the error names the flag to change.
 func (o *Options) explainClusterError(err error) error {
-	s := &o.Settings
-	for flag, address := range map[string]string{
-		"--cluster.listen-address": s.Cluster.ListenAddress,
-		"--raft.listen-address":    s.Raft.ListenAddress,
-	} {
-		if address == "" || o.Overrides.Transports.Stream != nil {
-			continue
-		}
-		l, perr := net.Listen("tcp", address)
-		if perr != nil {
-			return listenError(flag, address, perr)
+	if address := o.Settings.Cluster.ListenAddress; address != "" && o.Overrides.Transports.Stream == nil {
+		l, listenErr := net.Listen("tcp", address)
+		if listenErr != nil {
+			return listenError("--cluster.listen-address", address, listenErr)
 		}
 		l.Close() // only a probe
 	}

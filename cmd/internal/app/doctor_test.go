@@ -77,13 +77,14 @@ receivers:
 		tc := newTestClusterWith(t, 3, func(n *testNode) {
 			dir := t.TempDir()
 			n.opts.Settings.ConfigFile = filepath.Join(dir, "alertmanager.yml")
-			token := map[bool]string{true: "old-token", false: "new-token\n"}[n.ip == "10.0.0.2"]
-			for name, text := range map[string]string{"alertmanager.yml": config, "token": token} {
+			for name, text := range map[string]string{"alertmanager.yml": config, "token": "old-token"} {
 				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
 		})
+		tc.nodes[0].writeBesideConfig(t, "token", "new-token\n")
+		tc.nodes[2].writeBesideConfig(t, "token", "new-token\n")
 		var digests []string
 		for range 2 {
 			responses := tc.nodes[0].Examine(t.Context())

@@ -200,7 +200,7 @@ func TestEndedAckStaysEnded(t *testing.T) {
 // A silence that is created on a removed node has no effect on the cluster.
 func TestRemovedNodeSilencesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := newTestClusterWith(t, 3, withTLS)
+		tc := newTestCluster(t, 3)
 		leader, followers := tc.leader()
 		removed := followers[0]
 		tc.remove(leader, removed)

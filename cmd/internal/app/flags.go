@@ -112,8 +112,6 @@ func (s *Flags) registerCluster(fs flagSet) {
 
 func (s *Flags) registerRaft(fs flagSet) {
 	r := &s.Settings.Raft
-	fs.stringVar(&r.ListenAddress, "raft.listen-address", "Separate TCP listen address for all traffic between members except gossip. Joining nodes still connect to --cluster.listen-address. By default there is none.")
-	fs.stringVar(&r.AdvertiseAddress, "raft.advertise-address", "host:port at which the other nodes reach --raft.listen-address. Defaults to the host of --cluster.advertise-address and the port of --raft.listen-address.")
 	fs.intVar(&r.BootstrapExpect, "raft.bootstrap-expect", "Number of nodes that bootstrap a new cluster. Defaults to this node and all that --cluster.peer names. If 1, this node bootstraps the cluster alone.")
 	fs.boolVar(&r.AutoRecover, "raft.auto-recover", "Repair the membership without an operator after nodes were replaced or scaled. Recent writes may be lost. Defaults to true only inside Kubernetes. See 'tocsin help recover'.")
 }

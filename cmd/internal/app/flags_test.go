@@ -76,9 +76,9 @@ func TestParse(t *testing.T) {
 			},
 		},
 		"raft": {
-			[]string{"--raft.listen-address=:7", "--raft.advertise-address=a:7", "--raft.bootstrap-expect=3", "--raft.auto-recover"},
+			[]string{"--raft.bootstrap-expect=3", "--raft.auto-recover"},
 			func(s *app.Settings) {
-				s.Raft = app.RaftSettings{ListenAddress: ":7", AdvertiseAddress: "a:7", BootstrapExpect: 3, AutoRecover: true}
+				s.Raft = app.RaftSettings{BootstrapExpect: 3, AutoRecover: true}
 			},
 		},
 	} {

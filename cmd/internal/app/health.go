@@ -28,7 +28,7 @@ func (n *Node) trackSenders() {
 func (n *Node) startReporter() error {
 	n.reporter = health.NewReporter(health.ReporterOptions{
 		Cluster:         n.cluster,
-		Admission:       n.cluster.CA,
+		Admission:       n.cluster.Enrollment,
 		Dispatcher:      n.dispatcher,
 		Configs:         n.rollout,
 		Partner:         n.partner,
@@ -50,7 +50,7 @@ func (n *Node) startReporter() error {
 		Sources:           n.sources,
 		Losses:            n.losses.Recent,
 		IsUnprovable:      n.proofs.IsUnprovable,
-		CertificateExpiry: n.cluster.CA.CertificateExpiry,
+		CertificateExpiry: n.cluster.Enrollment.CertificateExpiry,
 		LastBackup:        n.backups.LastSuccess,
 		DialReceiver:      n.opts.Overrides.ReceiverDial,
 		ProbeIssuer:       n.issuers.Probe,

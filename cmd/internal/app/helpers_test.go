@@ -97,9 +97,6 @@ func newTestClusterWith(t *testing.T, size int, configure func(*testNode)) *test
 	return tc
 }
 
-// withTLS makes a node use TLS between nodes, as it does outside of tests.
-func withTLS(n *testNode) { n.opts.Overrides.Security.TLSInTests = true }
-
 func (tc *testCluster) newNode(i, size int, file string) *testNode {
 	ip := fmt.Sprintf("10.0.0.%d", i+1)
 	n := &testNode{ip: ip, host: tc.net.Host(ip)}

@@ -29,7 +29,6 @@ func newLoneNodes(t *testing.T, size int, changes ...func(*testNode)) *testClust
 		s.Cluster.Peers, s.Raft.BootstrapExpect = nil, 0
 		s.ConfigFile = filepath.Join(t.TempDir(), "alertmanager.yml")
 		n.writeConfig(t, testConfig)
-		withTLS(n)
 		for _, change := range changes {
 			change(n)
 		}
@@ -169,63 +168,59 @@ func (tc *testCluster) wantNotifications(when string, want map[string]int) {
 }
 
 func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
-	for _, tls := range []bool{true, false} {
-		t.Run(fmt.Sprint("tls=", tls), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				tc := newLoneNodes(t, 3, func(n *testNode) { n.opts.Overrides.Security.TLSInTests = tls })
-				first := tc.nodes[0]
-				for _, n := range tc.nodes {
-					n.addSilence(t, "alertname", "Muted"+n.ip)
-					n.fire(t, "Muted"+n.ip, "a")
-					n.fire(t, "Own"+n.ip, "a")
-					n.fire(t, "Everywhere", "a")
-					n.fire(t, "SameGroup", n.ip)
-				}
-				time.Sleep(time.Minute)
-				tc.nodes[1].ack(t, "Everywhere")
-				want := map[string]int{"Everywhere": 3, "SameGroup": 3}
-				for _, n := range tc.nodes {
-					want["Muted"+n.ip], want["Own"+n.ip] = 0, 1
-				}
-				tc.wantNotifications("before the join", want)
+	synctest.Test(t, func(t *testing.T) {
+		tc := newLoneNodes(t, 3)
+		first := tc.nodes[0]
+		for _, n := range tc.nodes {
+			n.addSilence(t, "alertname", "Muted"+n.ip)
+			n.fire(t, "Muted"+n.ip, "a")
+			n.fire(t, "Own"+n.ip, "a")
+			n.fire(t, "Everywhere", "a")
+			n.fire(t, "SameGroup", n.ip)
+		}
+		time.Sleep(time.Minute)
+		tc.nodes[1].ack(t, "Everywhere")
+		want := map[string]int{"Everywhere": 3, "SameGroup": 3}
+		for _, n := range tc.nodes {
+			want["Muted"+n.ip], want["Own"+n.ip] = 0, 1
+		}
+		tc.wantNotifications("before the join", want)
 
-				var wg sync.WaitGroup
-				for i, n := range tc.nodes[1:] {
-					wg.Go(func() {
-						result, refusal := tc.tryJoin(n, joinAt("node1"))
-						imported := result.Import
-						if imported == nil || imported.Silences != 1 || imported.Acks != 1-i || imported.Notifications != 3 || len(imported.Refused) > 0 || imported.ConfigChanged {
-							t.Errorf("join of %s: refusal %q, import %+v; want its silence, acknowledgements and ledger entries imported", n.ip, refusal, imported)
-						}
-					})
+		var wg sync.WaitGroup
+		for i, n := range tc.nodes[1:] {
+			wg.Go(func() {
+				result, refusal := tc.tryJoin(n, joinAt("node1"))
+				imported := result.Import
+				if imported == nil || imported.Silences != 1 || imported.Acks != 1-i || imported.Notifications != 3 || len(imported.Refused) > 0 || imported.ConfigChanged {
+					t.Errorf("join of %s: refusal %q, import %+v; want its silence, acknowledgements and ledger entries imported", n.ip, refusal, imported)
 				}
-				wg.Wait()
-				tc.awaitOneCluster(tc.nodes...)
-				tc.nodes[2].fire(t, "New", "a")
-				want["New"] = 1
-				time.Sleep(2 * time.Minute)
-				tc.wantNotifications("after the join", want)
-				if alerts := first.mustDo(t, http.MethodGet, "/api/v2/alerts", ""); !strings.Contains(alerts, "Own10.0.0.3") {
-					t.Errorf("node1 lacks the alerts of node3: %s", alerts)
-				}
-
-				if again, refusal := tc.nodes[1].askToJoin(joinAt("node1")); !strings.HasPrefix(again.Message, "nothing to do") || again.Import == nil {
-					t.Errorf("repeated join = %+v, refusal %q; want nothing to do", again, refusal)
-				}
-
-				for _, n := range tc.nodes {
-					tc.closeNode(n)
-				}
-				for _, n := range slices.Backward(tc.nodes) {
-					tc.start(n)
-				}
-				tc.awaitOneCluster(tc.nodes...)
-				time.Sleep(time.Minute)
-				tc.wantNotifications("after a restart of all nodes", want)
-				waitFor(t, time.Minute, "the states are equal", tc.isSettled)
 			})
-		})
-	}
+		}
+		wg.Wait()
+		tc.awaitOneCluster(tc.nodes...)
+		tc.nodes[2].fire(t, "New", "a")
+		want["New"] = 1
+		time.Sleep(2 * time.Minute)
+		tc.wantNotifications("after the join", want)
+		if alerts := first.mustDo(t, http.MethodGet, "/api/v2/alerts", ""); !strings.Contains(alerts, "Own10.0.0.3") {
+			t.Errorf("node1 lacks the alerts of node3: %s", alerts)
+		}
+
+		if again, refusal := tc.nodes[1].askToJoin(joinAt("node1")); !strings.HasPrefix(again.Message, "nothing to do") || again.Import == nil {
+			t.Errorf("repeated join = %+v, refusal %q; want nothing to do", again, refusal)
+		}
+
+		for _, n := range tc.nodes {
+			tc.closeNode(n)
+		}
+		for _, n := range slices.Backward(tc.nodes) {
+			tc.start(n)
+		}
+		tc.awaitOneCluster(tc.nodes...)
+		time.Sleep(time.Minute)
+		tc.wantNotifications("after a restart of all nodes", want)
+		waitFor(t, time.Minute, "the states are equal", tc.isSettled)
+	})
 }
 
 func TestRefusedJoinChangesNothing(t *testing.T) {
@@ -245,14 +240,14 @@ func TestRefusedJoinChangesNothing(t *testing.T) {
 				t.Fatalf("join at %s: %q, want %q", r.Address, refusal, want)
 			}
 		}
-		refused(n, joinAt("node1"), "the cluster is closed")
+		refused(n, joinAt("node1"), "the cluster requires a join token")
 		refused(n, joinAt("node2"), "own address")
 		refused(n, joinAt("10.0.0.2"), "own address")
 		refused(n, joinAt("10.0.0.9"), "this node is unchanged")
-		refused(member, joinAt("node2"), "member of a cluster with other nodes")
+		refused(member, joinAt("node2"), "which has other members and a quorum")
 		refused(member, joinAt("node3"), "own address")
 
-		// The next two attempts get a certificate, which uses up the single-use token.
+		// The next two attempts get the cluster key, which uses up the single-use token.
 		n.opts.Settings.Cluster.AdvertiseAddress = "10.0.0.77:9094"
 		tc.reopen(n)
 		refused(n, withToken, "cannot reach the joining node at 10.0.0.77:9094")
@@ -260,7 +255,7 @@ func TestRefusedJoinChangesNothing(t *testing.T) {
 		tc.reopen(n)
 		tc.closeNode(member)
 		time.Sleep(10 * time.Second)
-		refused(n, withToken, "no leader")
+		refused(n, withToken, "has no quorum")
 
 		n.fire(t, "Muted", "a")
 		n.fire(t, "Disk", "a")
@@ -357,6 +352,8 @@ func TestImportPassesTheAccessPolicy(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		n.ack(t, "Disk")
 
+		r := joinAt("node1")
+		r.Token = target.createToken(t, "raft/tokens", "")
 		for _, c := range []struct {
 			token, reason           string
 			silences, acks, refused int
@@ -367,7 +364,6 @@ func TestImportPassesTheAccessPolicy(t *testing.T) {
 			{target.createToken(t, "tokens", `{"name":"db","role":"operator","team":"db"}`), "does not have the matchers", 1, 0, 2},
 			{target.createToken(t, "tokens", `{"name":"op","role":"operator"}`), "", 2, 1, 0},
 		} {
-			r := joinAt("node1")
 			r.ImportToken = c.token
 			imported := tc.mustJoin(n, r)
 			named := slices.ContainsFunc(imported.Refused, func(r model.RefusedImport) bool { return r.ID == foreign && strings.Contains(r.Reason, c.reason) })
@@ -418,8 +414,8 @@ func TestStalledJoin(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		want := map[string]int{"Before": 1, "Muted": 0, "During": 1}
 		tc.wantNotifications("while the join is stalled", want)
-		if result, refusal := n.askToJoin(joinAt("node1")); !result.Pending || !strings.Contains(result.Message, "waiting for a leader") {
-			t.Errorf("join request during the stall = %+v, refusal %q; want it pending and waiting for a leader", result, refusal)
+		if result, refusal := n.askToJoin(joinAt("node1")); !result.Pending || !strings.Contains(result.Message, "no response from 10.0.0.1:9094") {
+			t.Errorf("join request during the stall = %+v, refusal %q; want it pending and waiting for the other node", result, refusal)
 		}
 		if got := n.remoteStatus(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusForbidden {
 			t.Errorf("anonymous read: %d; the previous access policy must still apply", got)
@@ -530,12 +526,13 @@ func TestJoinAfterCrash(t *testing.T) {
 // A machine replaces a dead member at its address, and the follower that admits it fails.
 func TestLoneNodeReplacesDeadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := newTestClusterWith(t, 5, withTLS)
+		tc := newTestCluster(t, 5)
 		_, followers := tc.leader()
 		n, via := followers[0], followers[1]
 		tc.closeNode(n)
 		s := &n.opts.Settings
 		s.DataDir, s.Cluster.Peers, s.Raft.BootstrapExpect = t.TempDir(), nil, 0
+		s.Kubernetes = true // without an open period, the node does not move by itself
 		tc.start(n)
 		time.Sleep(5 * time.Second)
 		if result, refusal := n.askToJoin(joinAt(via.ip)); !result.Pending {
@@ -545,6 +542,24 @@ func TestLoneNodeReplacesDeadMember(t *testing.T) {
 		tc.mustJoin(n, joinAt(via.ip))
 		tc.start(via)
 		tc.awaitOneCluster(tc.nodes...)
+	})
+}
+
+// A machine is rebuilt with the flags of a first node, which has no peers. It must not split the cluster.
+func TestRebuiltFirstNodeMovesByItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, 3)
+		n := tc.nodes[0]
+		cluster, silence := n.clusterID(), n.addSilence(t, "a", "b")
+		tc.closeNode(n)
+		s := &n.opts.Settings
+		s.DataDir, s.Cluster.Peers, s.Raft.BootstrapExpect = t.TempDir(), nil, 0
+		tc.start(n)
+		tc.awaitMerge(tc.nodes...)
+		n.wantSilences(t, map[string]bool{silence: true})
+		if got := n.clusterID(); got != cluster {
+			t.Errorf("the nodes ended in cluster %s, want %s", got, cluster)
+		}
 	})
 }
 
@@ -581,7 +596,11 @@ func TestOldPermissionsEndWithTheJoin(t *testing.T) {
 		target, n := tc.nodes[0], tc.nodes[1]
 		target.setAnonymousRole(t, "none")
 		oldToken := n.createToken(t, "tokens", `{"name":"old","role":"admin"}`)
-		n.askToJoin(joinAt("node1"))
+		request := joinAt("node1")
+		request.Token = target.createToken(t, "raft/tokens", "")
+		if result, refusal := n.askToJoin(request); !result.Pending {
+			t.Fatal(refusal)
+		}
 		tc.net.Split([]string{target.ip}, []string{n.ip})
 		tc.reopen(n)
 		time.Sleep(time.Second)

@@ -12,9 +12,9 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/auditlog"
-	"tocsin/cluster/autorecover"
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/join"
+	"tocsin/cluster/lifecycle"
 	"tocsin/cluster/partner"
 	"tocsin/cluster/proof"
 	"tocsin/cluster/proposer"
@@ -54,8 +54,8 @@ type Node struct {
 	leaveOnce   sync.Once
 	restart     chan struct{}
 	restartOnce sync.Once
-	// stranded is set if the node must leave its cluster when it closes.
-	stranded atomic.Bool
+	// opened is closed once Open has started all parts.
+	opened chan struct{}
 
 	// Storage.
 	state   *store.State
@@ -72,8 +72,8 @@ type Node struct {
 	joinState *join.State
 	joiner    *join.Joiner
 	inherited atomic.Pointer[model.Inherited] // nil unless an import is pending
-	// recoveryStep is carried out when the node closes. It is nil unless a recovery is due.
-	recoveryStep atomic.Pointer[autorecover.Step]
+	// forkStep is carried out when the node closes. It is nil unless a recovery is due.
+	forkStep atomic.Pointer[lifecycle.Step]
 
 	// Configuration.
 	loadOpts   config.Options
@@ -124,13 +124,12 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err := o.dropEmptyPeers(); err != nil {
 		return nil, err
 	}
-	n := &Node{opts: o, failed: make(chan error, 1), left: make(chan struct{}), restart: make(chan struct{})}
+	n := &Node{opts: o, failed: make(chan error, 1), left: make(chan struct{}), restart: make(chan struct{}), opened: make(chan struct{})}
 	for _, step := range []func() error{
 		n.deferTempCopyClose,
 		n.openListeners,
-		n.prepareRecovery,
-		func() error { return markUnwritable(n.resumeJoin()) },
-		func() error { return markUnwritable(n.continueAlone()) },
+		func() error { return markUnwritable(n.replaceFiles()) },
+		func() error { return markUnwritable(n.loadJoin()) },
 		func() error { return markUnwritable(n.openData()) },
 		n.readOwnExtensions,
 		n.checkFirstConfig,
@@ -143,7 +142,6 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.startButtons,
 		n.startRollout,
 		n.startJoiner,
-		n.startAutoRecovery,
 		n.startBackups,
 		n.startReporter,
 		n.startSilenceRules,
@@ -160,6 +158,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 			return nil, err
 		}
 	}
+	close(n.opened)
 	return n, nil
 }
 
@@ -171,7 +170,7 @@ func (n *Node) Close(ctx context.Context) error { return n.closers.closeAll(ctx)
 func (n *Node) Left() <-chan struct{} { return n.left }
 
 // Restart returns a channel that is closed when the caller must close the node and open it again. A
-// restart is needed to complete a join or an automatic recovery, or to switch back to a data
+// restart is needed to complete a move or a fork, or to switch back to a data
 // directory that has become writable again.
 func (n *Node) Restart() <-chan struct{} { return n.restart }
 

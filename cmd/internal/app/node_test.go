@@ -181,9 +181,6 @@ func TestPortInUse(t *testing.T) {
 	for flag, set := range map[string]func(*app.Settings){
 		"--web.listen-address":     func(s *app.Settings) { s.Web.ListenAddresses = []string{taken} },
 		"--cluster.listen-address": func(s *app.Settings) { s.Cluster.ListenAddress = taken },
-		"--raft.listen-address": func(s *app.Settings) {
-			s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", taken
-		},
 	} {
 		o := singleNodeOptions(t, hookConfig("http://127.0.0.1:1"))
 		set(&o.Settings)

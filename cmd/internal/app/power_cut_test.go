@@ -6,11 +6,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 const restartConfig = `route:
@@ -47,6 +50,14 @@ func newPowerCutCluster(t *testing.T, configure func(*testNode)) *powerCutCluste
 		configure(n)
 	})}
 	t.Cleanup(p.shutdowns.Wait)
+	// An alert that arrives before a dispatcher runs the cluster's configuration has a shorter group wait.
+	for _, n := range p.nodes {
+		waitFor(t, time.Minute, "the node notifies with the cluster's configuration", func() bool {
+			synctest.Wait()
+			s := n.status(t)
+			return s.Node.ConfigRev > 0 && !slices.ContainsFunc(s.Peers, func(p model.Peer) bool { return p.Silent })
+		})
+	}
 	p.t0 = time.Now()
 	return p
 }

@@ -21,7 +21,7 @@ func (tc *testCluster) remove(via, removed *testNode) {
 // that they have a quorum. It sends notifications itself only when it can reach none of them.
 func TestRemovedNodeIsQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := newTestClusterWith(t, 3, withTLS)
+		tc := newTestCluster(t, 3)
 		ends := time.Now().Add(time.Hour)
 		tc.post(`{"alertname":"Before"}`, ends)
 		time.Sleep(time.Minute)
@@ -53,7 +53,7 @@ func TestRemovedNodeIsQuiet(t *testing.T) {
 // removal from the other nodes, and reports it.
 func TestNodeRemovedWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := newTestClusterWith(t, 3, withTLS)
+		tc := newTestCluster(t, 3)
 		leader, followers := tc.leader()
 		removed := followers[0]
 		if err := removed.Close(context.Background()); err != nil {
@@ -78,7 +78,7 @@ func TestNodeRemovedWhileDown(t *testing.T) {
 // notifications.
 func TestLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := newTestClusterWith(t, 2, withTLS)
+		tc := newTestCluster(t, 2)
 		ends := time.Now().Add(time.Hour)
 		tc.post(`{"alertname":"Before"}`, ends)
 		time.Sleep(time.Minute)

@@ -22,7 +22,6 @@ func (p statefulSet) start(i int, n *testNode) {
 		n.opts.Settings.Cluster.Peers = append(n.opts.Settings.Cluster.Peers, fmt.Sprintf("am-%d:%d", pod, clusterPort))
 	}
 	n.opts.Settings.Cluster.PeerName = fmt.Sprintf("am-%d", i)
-	withTLS(n)
 	p.net.Name(n.opts.Settings.Cluster.PeerName, n.ip)
 	p.nodes[i] = n
 	p.testCluster.start(n)

@@ -26,16 +26,7 @@ func newPods(t *testing.T, size int) *testCluster {
 	tc := newPartitionedCluster(t, size)
 	tc.net.Heal()
 	for _, n := range tc.nodes {
-		withTLS(n)
 		n.opts.Settings.Raft.AutoRecover = true
-	}
-	return tc
-}
-
-// withoutTLS makes a test much faster if its nodes poll each other for minutes.
-func (tc *testCluster) withoutTLS() *testCluster {
-	for _, n := range tc.nodes {
-		n.opts.Overrides.Security.TLSInTests = false
 	}
 	return tc
 }
@@ -109,44 +100,37 @@ func (n *testNode) wantTokens(t *testing.T, want map[string]int) {
 }
 
 func TestScaleFromOneToThree(t *testing.T) {
-	for _, tls := range []bool{true, false} {
-		t.Run(fmt.Sprint("tls=", tls), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				tc := newPods(t, 3)
-				for _, n := range tc.nodes {
-					n.opts.Overrides.Security.TLSInTests = tls
-				}
-				first, second := tc.nodes[0], tc.nodes[1]
-				tc.startPods(1, first)
-				silence := first.addSilence(t, "alertname", "Muted")
-				token := first.createToken(t, "tokens", `{"name":"ann","role":"operator"}`)
-				first.setAnonymousRole(t, "viewer")
-				first.fire(t, "Muted", "a")
-				first.fire(t, "Before", "a")
-				tc.startPods(3, tc.nodes[1:]...)
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 3)
+		first, second := tc.nodes[0], tc.nodes[1]
+		tc.startPods(1, first)
+		silence := first.addSilence(t, "alertname", "Muted")
+		token := first.createToken(t, "tokens", `{"name":"ann","role":"operator"}`)
+		first.setAnonymousRole(t, "viewer")
+		first.fire(t, "Muted", "a")
+		first.fire(t, "Before", "a")
+		tc.startPods(3, tc.nodes[1:]...)
 
-				first.opts.Settings.Raft.AutoRecover = false
-				tc.startPods(3, first)
-				time.Sleep(20 * time.Second)
-				for _, n := range tc.nodes {
-					if others := n.Cluster().Status().OtherClusterNodes; len(others) == 0 || !others[0].Peer || isClosed(n.Restart()) {
-						t.Fatalf("without the flag, %s reports %+v; want a peer of another cluster, and no join", n.ip, others)
-					}
-				}
+		first.opts.Settings.Raft.AutoRecover = false
+		tc.startPods(3, first)
+		time.Sleep(20 * time.Second)
+		for _, n := range tc.nodes {
+			if others := n.Cluster().Status().OtherClusterNodes; len(others) == 0 || !others[0].Peer || isClosed(n.Restart()) {
+				t.Fatalf("without the flag, %s reports %+v; want a peer of another cluster, and no join", n.ip, others)
+			}
+		}
 
-				first.opts.Settings.Raft.AutoRecover = true
-				tc.startPods(3, first)
-				tc.awaitMerge(tc.nodes...)
-				second.wantSilences(t, map[string]bool{silence: true})
-				second.wantTokens(t, map[string]int{token: http.StatusOK, "": http.StatusUnauthorized})
-				if others := second.Cluster().Status().OtherClusterNodes; len(others) > 0 {
-					t.Errorf("after the join, the status still lists %+v", others)
-				}
-				time.Sleep(40 * time.Second)
-				tc.wantNotifications("after the join", map[string]int{"Muted": 0, "Before": 1})
-			})
-		})
-	}
+		first.opts.Settings.Raft.AutoRecover = true
+		tc.startPods(3, first)
+		tc.awaitMerge(tc.nodes...)
+		second.wantSilences(t, map[string]bool{silence: true})
+		second.wantTokens(t, map[string]int{token: http.StatusOK, "": http.StatusUnauthorized})
+		if others := second.Cluster().Status().OtherClusterNodes; len(others) > 0 {
+			t.Errorf("after the join, the status still lists %+v", others)
+		}
+		time.Sleep(40 * time.Second)
+		tc.wantNotifications("after the join", map[string]int{"Muted": 0, "Before": 1})
+	})
 }
 
 func TestAutomaticJoinRespectsTheClustersAccessSettings(t *testing.T) {
@@ -217,8 +201,8 @@ func TestScaleFromThreeToOneAndBack(t *testing.T) {
 			t.Fatalf("status = %+v, want a quorum in a new cluster", first.Cluster().Status().Cluster)
 		}
 		first.wantSilences(t, map[string]bool{kept: true, expired: true, forgotten: true})
-		if audit := first.mustDo(t, http.MethodGet, "/api/tocsin/v1/audit", ""); !strings.Contains(audit, "cluster.continue_alone") {
-			t.Errorf("audit log = %s, want cluster.continue_alone", audit)
+		if audit := first.mustDo(t, http.MethodGet, "/api/tocsin/v1/audit", ""); !strings.Contains(audit, "cluster.fork") {
+			t.Errorf("audit log = %s, want cluster.fork", audit)
 		}
 		first.mustDo(t, http.MethodDelete, "/api/v2/silence/"+forgotten, "")
 		waitFor(t, time.Hour, "the expired silence is deleted", func() bool { return first.Machine().View().SilenceCount() == 2 })
@@ -313,13 +297,27 @@ func TestContinuingAloneSurvivesACrash(t *testing.T) {
 		old, silence := n.clusterID(), n.addSilence(t, "a", "b")
 		tc.stopPods(tc.nodes...)
 		prepared := n.opts.Settings.DataDir
-		result, err := recovery.DataDir{Path: prepared}.ContinueAlone()
+		result, err := recovery.DataDir{Path: prepared}.Fork(model.ForkAlone)
 		if err != nil {
 			t.Fatal(err)
 		}
-		renames := [][2]string{{datadir.CredentialsFile, ".alone/" + datadir.CredentialsFile}}
-		for _, name := range []string{datadir.IdentityFile, datadir.StateFile, datadir.RaftDir} {
-			renames = append(renames, [2]string{name, ".alone/" + name}, [2]string{".alone/new/" + name, name})
+		kept := filepath.Base(result.KeptIn)
+		pending := kept + ".pending/"
+		var renames [][2]string
+		for _, name := range []string{datadir.StateFile, datadir.RaftDir, datadir.CredentialsFile, datadir.IdentityFile} {
+			renames = append(renames, [2]string{name, pending + name})
+		}
+		renames = append(renames, [2]string{pending + "new", pending + "incoming"})
+		for _, name := range []string{datadir.IdentityFile, datadir.RaftDir, datadir.StateFile} {
+			renames = append(renames, [2]string{pending + "incoming/" + name, name})
+		}
+		// Undo the swap, back to the moment at which the fork was committed.
+		err = errors.Join(os.Rename(result.KeptIn, filepath.Join(prepared, pending)), os.Mkdir(filepath.Join(prepared, pending, "incoming"), 0o700))
+		for _, r := range slices.Backward(renames) {
+			err = errors.Join(err, os.Rename(filepath.Join(prepared, r[1]), filepath.Join(prepared, r[0])))
+		}
+		if err != nil {
+			t.Fatal(err)
 		}
 		for done := range len(renames) + 1 {
 			dir := t.TempDir()
@@ -334,7 +332,7 @@ func TestContinuingAloneSurvivesACrash(t *testing.T) {
 			n.opts.Settings.DataDir = dir
 			tc.startPods(1, n)
 			n.wantSilences(t, map[string]bool{silence: true})
-			backups, _ := filepath.Glob(filepath.Join(dir, "before-alone-*"))
+			backups, _ := filepath.Glob(filepath.Join(dir, "before-recovery-*"))
 			if n.clusterID() != result.Cluster || !n.Cluster().Peers.Quorum().Held || len(backups) != 1 {
 				t.Fatalf("after %d renames: status %+v, backups %v; want a quorum in cluster %s and one backup", done, n.Cluster().Status().Cluster, backups, result.Cluster)
 			}
@@ -390,7 +388,7 @@ func TestFailedRecoveryIsRetriedRarely(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				tc := newPods(t, 2).withoutTLS()
+				tc := newPods(t, 2)
 				first, second := tc.nodes[0], tc.nodes[1]
 				second.opts.SetDefaults()
 				tc.startPods(2, tc.nodes...)
@@ -430,7 +428,7 @@ func TestScaleDownDuringAJoin(t *testing.T) {
 		tc := newPods(t, 3)
 		first := tc.nodes[0]
 		tc.startPods(1, first)
-		own, silence := first.clusterID(), first.addSilence(t, "a", "b")
+		silence := first.addSilence(t, "a", "b")
 		tc.startPods(3, tc.nodes[1:]...)
 		tc.startPods(3, first)
 		waitFor(t, time.Minute, "the first node is admitted", func() bool { return isClosed(first.Restart()) })
@@ -439,9 +437,8 @@ func TestScaleDownDuringAJoin(t *testing.T) {
 		time.Sleep(5 * time.Second)
 
 		tc.startPods(1, first)
-		if !first.Cluster().Peers.Quorum().Held || first.clusterID() != own {
-			t.Fatalf("status = %+v, want a quorum in cluster %s", first.Cluster().Status().Cluster, own)
-		}
+		tc.awaitMerge(first)
+		first.wantSilences(t, map[string]bool{silence: true})
 		added := first.addSilence(t, "a", "added")
 		tc.startPods(3, tc.nodes[1:]...)
 		tc.startPods(3, first)
@@ -462,8 +459,8 @@ func TestScaleDownBeforeTheImport(t *testing.T) {
 		tc.startPods(3, first)
 		tc.awaitMerge(tc.nodes...)
 		tc.stopPods(tc.nodes...)
-		record, err := datadir.ResumeJoin(first.opts.Settings.DataDir)
-		record.Phase, record.Import = datadir.JoinImporting, nil
+		record, err := datadir.LoadJoin(first.opts.Settings.DataDir)
+		record.Import = nil
 		if err := errors.Join(err, record.Save(first.opts.Settings.DataDir)); err != nil {
 			t.Fatal(err)
 		}
@@ -477,7 +474,7 @@ func TestScaleDownBeforeTheImport(t *testing.T) {
 // The third pod's volume waits while the first pod continues alone twice.
 func TestScaleDownToOneTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := newPods(t, 3).withoutTLS()
+		tc := newPods(t, 3)
 		first, second, third := tc.nodes[0], tc.nodes[1], tc.nodes[2]
 		first.opts.Settings.Retention = time.Minute
 		tc.startPods(3, tc.nodes...)
@@ -494,8 +491,8 @@ func TestScaleDownToOneTwice(t *testing.T) {
 			tc.stopPods(second)
 			tc.startPods(1, first)
 		}
-		if backups, _ := filepath.Glob(filepath.Join(first.opts.Settings.DataDir, "before-alone-*")); len(backups) != 2 {
-			t.Errorf("the backups are %v, want the last two", backups)
+		if backups, _ := filepath.Glob(filepath.Join(first.opts.Settings.DataDir, "before-recovery-*")); len(backups) != 3 {
+			t.Errorf("the backups are %v, want one for each fork", backups)
 		}
 
 		tc.startPods(3, tc.nodes...)
@@ -508,7 +505,7 @@ func TestScaleDownToOneTwice(t *testing.T) {
 // the other had from their cluster.
 func TestJoinOfSiblingsKeepsTheChangesOfBoth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := newPods(t, 3).withoutTLS()
+		tc := newPods(t, 3)
 		first, second := tc.nodes[0], tc.nodes[1]
 		second.opts.Settings.Retention = time.Minute
 		tc.startPods(3, tc.nodes...)

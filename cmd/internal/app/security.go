@@ -1,23 +1,30 @@
 package app
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"tocsin/cluster"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/proof"
 	"tocsin/cluster/tlsfile"
+	"tocsin/dispatcher/config"
+	"tocsin/httpapi/access"
 )
 
 // clusterSecurity loads the credentials with which nodes authenticate each other.
 func (n *Node) clusterSecurity() (cluster.Security, error) {
 	s := n.opts.Overrides.Security
-	n.proofs = proof.New(n.opts.Settings.configFiles(), n.loadOpts.BaseDir, n.machine, n.opts.Logger)
+	n.proofs = proof.New(proof.Options{
+		Files: n.opts.Settings.configFiles(), Machine: n.machine, IsAPIClosed: n.isAPIClosed, Logger: n.opts.Logger,
+		Kubernetes: n.opts.Settings.Kubernetes || n.opts.Settings.Raft.AutoRecover,
+	})
 	n.startTask("proofs", closeTimeout, n.proofs.Run)
-	s.Proofs = n.proofs.Proofs
+	s.Secrets = n.proofs.Secrets
 	c := &n.opts.Settings.Cluster
 	if c.TLSConfigFile != "" {
 		certs, err := n.loadExternalCerts(c.TLSConfigFile)
@@ -32,27 +39,34 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 	if s.ExternalCerts != nil {
 		return s, errors.New("--cluster.join-token-file and --cluster.tls-config are mutually exclusive: nodes with your own certificates need no token")
 	}
-	t, err := pki.ReadTokenFile(c.JoinTokenFile)
+	t, err := nodeauth.ReadTokenFile(c.JoinTokenFile)
 	if err == nil {
 		s.JoinToken = &t
 		return s, nil
 	}
 	err = fmt.Errorf("--cluster.join-token-file: %w", err)
-	if _, statErr := os.Stat(filepath.Join(n.opts.Settings.DataDir, "credentials.json")); statErr == nil {
-		n.opts.Logger.Warn("Failed to read the join token; continuing with the existing certificate", "err", err)
+	if _, statErr := os.Stat(filepath.Join(n.opts.Settings.DataDir, datadir.CredentialsFile)); statErr == nil {
+		n.opts.Logger.Warn("Failed to read the join token; continuing with the cluster key", "err", err)
 		return s, nil
 	}
-	if next := pki.Hint(err); next != "" {
+	if next := nodeauth.Hint(err); next != "" {
 		err = fmt.Errorf("%w; %s", err, next)
 	}
 	return s, err
+}
+
+// isAPIClosed reports whether the operator has restricted anonymous requests. An invalid access block
+// denies them.
+func (n *Node) isAPIClosed() bool {
+	block, err := config.ParseAccess(context.Background(), n.accessFile(), n.loadOpts.ExtensionsDir)
+	return err != nil || block.IsClosed() || access.RequiresLogin(n.opts.Settings.Web.Server.ConfigFile)
 }
 
 // loadExternalCerts loads --cluster.tls-config. As in Alertmanager, an unusable file stops a new
 // node from starting, so that the operator sees the error during installation. A node that already
 // has a cluster configuration starts anyway, and notifies without a quorum until the files are
 // restored.
-func (n *Node) loadExternalCerts(path string) (*pki.ExternalCerts, error) {
+func (n *Node) loadExternalCerts(path string) (*nodeauth.ExternalCerts, error) {
 	n.tlsFile = tlsfile.New(path)
 	err := n.tlsFile.Check()
 	if err != nil && n.machine.View().Config() == nil {
@@ -64,5 +78,5 @@ func (n *Node) loadExternalCerts(path string) (*pki.ExternalCerts, error) {
 			"err", err, "next", "restore the files; they are read for each connection, so no restart is needed")
 	}
 	n.startTask("TLS file check", closeTimeout, n.tlsFile.Run)
-	return &pki.ExternalCerts{ServerConfig: n.tlsFile.ServerConfig, ClientConfig: n.tlsFile.ClientConfig}, nil
+	return &nodeauth.ExternalCerts{ServerConfig: n.tlsFile.ServerConfig, ClientConfig: n.tlsFile.ClientConfig}, nil
 }

@@ -13,14 +13,12 @@ import (
 	"log/slog"
 	"math/big"
 	"net"
-	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"tocsin/cmd/internal/app"
@@ -104,7 +102,7 @@ func openOnLoopbackWithLogger(t *testing.T, logger *slog.Logger, configure func(
 	if err := os.WriteFile(s.ConfigFile, []byte("route: {receiver: x}\nreceivers: [{name: x}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", "127.0.0.1:0"
+	s.Cluster.ListenAddress = "127.0.0.1:0"
 	configure(&s)
 	n, err := app.Open(t.Context(), app.Options{Settings: s, Logger: logger, Overrides: app.Overrides{NoWeb: true}})
 	if err == nil {
@@ -131,12 +129,12 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 	if x, y := a.Cluster().Status().Cluster.ID, b.Cluster().Status().Cluster.ID; x != y || x == "" {
 		t.Errorf("cluster IDs are %q and %q, want the same", x, y)
 	}
-	if s := b.Cluster().CA.Security(t.Context()); !s.Own || s.Certificate == nil {
+	if s := b.Cluster().Enrollment.Security(t.Context()); !s.Own || s.CertificateEnds.IsZero() {
 		t.Errorf("Security() = %+v, want the operator's own certificate", s)
 	}
 	// A client without a certificate is refused, and that is logged, because certificates expire
 	// unnoticed.
-	if conn, err := tls.Dial("tcp", a.Cluster().RaftAddress(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tocsin-raft/1"}}); err == nil {
+	if conn, err := tls.Dial("tcp", a.GossipAddress(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tocsin-raft/1"}}); err == nil {
 		_, err = conn.Read(make([]byte, 1))
 		_ = conn.Close()
 		if err == nil {
@@ -148,7 +146,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 			t.Fatalf("the refusal was not logged:\n%s", log.String())
 		}
 	}
-	// A node with certificates from Tocsin's own CA cannot join.
+	// A node without the operator's certificates cannot join.
 	c, err := openOnLoopback(t, func(s *app.Settings) { s.Cluster.Peers = []string{a.GossipAddress()} })
 	if err != nil {
 		t.Fatal(err)
@@ -299,20 +297,4 @@ func statusOf(t *testing.T, n *app.Node) string {
 	w := httptest.NewRecorder()
 	n.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/api/tocsin/v1/status", nil))
 	return w.Body.String()
-}
-
-// A node that is still waiting for its peers has no quorum with which to record an admission.
-// Admitting a peer therefore makes that node bootstrap the cluster.
-func TestAdmitOnNodeWithoutCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		tc := newTestCluster(t, 0)
-		n := tc.newNode(0, 3, filepath.Join(t.TempDir(), "alertmanager.yml"))
-		n.writeConfig(t, testConfig)
-		withTLS(n)
-		tc.nodes = append(tc.nodes, n)
-		tc.start(n)
-		time.Sleep(5 * time.Second)
-		n.mustDo(t, http.MethodPost, "/api/tocsin/v1/raft/admit", `{"address":"10.0.0.2:9094"}`)
-		tc.awaitOneCluster(n)
-	})
 }

@@ -20,7 +20,7 @@ func TestStopWhileStarting(t *testing.T) {
 	if err := os.WriteFile(s.ConfigFile, []byte("route: {receiver: x}\nreceivers: [{name: x}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", "127.0.0.1:0"
+	s.Cluster.ListenAddress = "127.0.0.1:0"
 	s.Cluster.Peers = []string{"127.0.0.1:1"}
 	serve := func(ctx context.Context, log *logBuffer) error {
 		return app.Serve(ctx, app.Options{Settings: s, Logger: slog.New(slog.NewTextHandler(log, nil)), Overrides: app.Overrides{NoWeb: true}}, nil)
@@ -59,7 +59,7 @@ func TestStopWhileStarting(t *testing.T) {
 func TestClusterFlagsOfKubernetesTools(t *testing.T) {
 	for name, configure := range map[string]func(*app.Settings){
 		"peers without a listen address": func(s *app.Settings) {
-			s.Cluster.ListenAddress, s.Raft.ListenAddress, s.Cluster.Peers = "", "", []string{"am-0.invalid:9094"}
+			s.Cluster.ListenAddress, s.Cluster.Peers = "", []string{"am-0.invalid:9094"}
 		},
 		"brackets around IPv4": func(s *app.Settings) {
 			s.Cluster.ListenAddress, s.Cluster.AdvertiseAddress = "[127.0.0.1]:0", "[127.0.0.1]:0"

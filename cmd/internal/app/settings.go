@@ -33,6 +33,8 @@ type Settings struct {
 	MemLimitRatio float64
 	// MemLimitRefresh is the interval at which the limit is detected again. 0 means never.
 	MemLimitRefresh time.Duration
+	// Kubernetes is set if the process runs in a pod. It has no flag, and Raft.AutoRecover implies it.
+	Kubernetes bool
 
 	Silences SilenceSettings
 	Alerts   AlertSettings
@@ -101,9 +103,6 @@ type ClusterSettings struct {
 
 // RaftSettings configures Raft.
 type RaftSettings struct {
-	// ListenAddress is an optional second host:port, for all traffic except gossip.
-	ListenAddress    string
-	AdvertiseAddress string
 	// BootstrapExpect is the number of nodes that bootstrap a new cluster. 0 means this node plus
 	// all nodes in ClusterSettings.Peers.
 	BootstrapExpect int

@@ -76,7 +76,9 @@ func TestChangesWithoutQuorumAreCheckedAgainstTheCurrentPolicy(t *testing.T) {
 // to the cluster that only the default policy allowed while the node was waiting to join.
 func TestNewNodeAndTheAccessPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tc := newTestCluster(t, 3)
+		tc := newTestClusterWith(t, 3, func(n *testNode) {
+			n.opts.Settings.Cluster.Peers = append(n.opts.Settings.Cluster.Peers, "10.0.0.4:9094")
+		})
 		first := tc.nodes[0]
 		for range 150 { // so that the policy is not in the first batch that the new node applies
 			tc.silenceFor(first, "Private", time.Hour)

@@ -135,7 +135,7 @@ func TestReloadWithoutQuorum(t *testing.T) {
 
 func TestRevokedTokenOnANodeThatIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newTestClusterWith(t, 3, withTLS))
+		s := newScenario(newTestCluster(t, 3))
 		leader, followers := s.leader()
 		behind := followers[0]
 		leaked := behind.createToken(t, "tokens", `{"name":"leaked","role":"admin"}`)

@@ -69,8 +69,6 @@ func (s *Settings) validateCluster(errs *flagErrors) {
 	errs.checkPositive("--cluster.reconnect-timeout", c.Gossip.ReconnectTimeout)
 	errs.checkHostPort("--cluster.listen-address", c.ListenAddress)
 	errs.checkIPPort("--cluster.advertise-address", c.AdvertiseAddress)
-	errs.checkHostPort("--raft.listen-address", r.ListenAddress)
-	errs.checkHostPort("--raft.advertise-address", r.AdvertiseAddress)
 	if strings.ContainsFunc(c.PeerName, unicode.IsControl) {
 		errs.addf("--cluster.peer-name %q has a control character", c.PeerName)
 	}

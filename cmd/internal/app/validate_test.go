@@ -31,10 +31,10 @@ func TestValidate(t *testing.T) {
 		},
 		"invalid addresses": {
 			func(s *Settings) {
-				s.Cluster.ListenAddress, s.Cluster.AdvertiseAddress, s.Raft.ListenAddress = "nine", "host:9094", "x"
+				s.Cluster.ListenAddress, s.Cluster.AdvertiseAddress = "nine", "host:9094"
 				s.Cluster.Peers = []string{"10.0.0.1"}
 			},
-			[]string{"--cluster.listen-address", "--cluster.advertise-address", "--raft.listen-address", "--cluster.peer"},
+			[]string{"--cluster.listen-address", "--cluster.advertise-address", "--cluster.peer"},
 		},
 		"advertise address with only a port": {func(s *Settings) { s.Cluster.AdvertiseAddress = ":9094" }, nil},
 		"invalid web settings": {

@@ -16,7 +16,7 @@ func TestRecoverRunsAsTheOwner(t *testing.T) {
 	const childVariable, serviceUser = "TEST_RECOVER_CHILD", 65534
 	if os.Getenv(childVariable) != "" {
 		// The switch cannot be undone, so the command gets a process of its own.
-		r := run("", "raft", "recover", "--rejoin", "--storage.path", ".")
+		r := run("", "raft", "recover", "--lead", "--storage.path", ".")
 		if uid := os.Getuid(); uid != serviceUser {
 			t.Errorf("ran as user %d with the result %+v, want user %d", uid, r, serviceUser)
 		}
@@ -26,11 +26,11 @@ func TestRecoverRunsAsTheOwner(t *testing.T) {
 		t.Skip("needs root")
 	}
 	data, other := t.TempDir(), t.TempDir()
-	private := filepath.Join(other, "raft")
+	private, pending := filepath.Join(other, "raft"), filepath.Join(data, "before-recovery-1.pending")
 	if err := errors.Join(
 		os.Mkdir(private, 0o700),
-		os.Symlink(other, filepath.Join(data, "before-auto-recovery-1")),
-		os.WriteFile(filepath.Join(data, "unfinished-recovery"), []byte("before-auto-recovery-1"), 0o644),
+		os.Mkdir(pending, 0o755),
+		os.Symlink(other, filepath.Join(pending, "incoming")),
 		os.Chown(data, serviceUser, serviceUser),
 	); err != nil {
 		t.Fatal(err)

@@ -18,8 +18,8 @@ func newLeaveCmd(s Streams) *cobra.Command {
 		Long: "Remove this node from its cluster and stop it. The node first finishes the notifications\n" +
 			"in flight and transfers leadership. The command fails if the remaining nodes would\n" +
 			"have no quorum.\n\n" +
-			"If the service is started again, the node reports that it was removed. To rejoin, start\n" +
-			"it with an empty data directory. With --raft.auto-recover, as on Kubernetes, it rejoins by\n" +
+			"If the service is started again, the node reports that it was removed. To rejoin, run\n" +
+			"`tocsin raft join ADDRESS` on it. With --raft.auto-recover, as on Kubernetes, it rejoins by\n" +
 			"itself. To remove the service too, use `tocsin uninstall`.",
 		Args: noArgs,
 	}, s)

@@ -40,7 +40,7 @@ func (r *remote) checkMembersStopped(ctx context.Context, s *recovery.NodeState,
 		case running && probe.quorum != nil:
 			q := probe.quorum
 			if s.Node != "" && !probe.members[s.Node] {
-				hint = "this node is no longer a member; rejoin with `tocsin raft recover --rejoin`"
+				hint = "this node is no longer a member; start it, and run `tocsin raft join ADDRESS`"
 			}
 			return nil, fmt.Errorf("the cluster has a quorum: node %s at %s is one of %d reachable voters of %d\nHint: %s", probe.name, m.API, q.Reachable, q.Voters, hint)
 		case running && !force:
@@ -77,6 +77,9 @@ func probeMember(ctx context.Context, id model.ClusterID, m *recovery.Member) (p
 			for i := range st.Peers {
 				probe.members[st.Peers[i].ID] = st.Peers[i].IsMember()
 			}
+			return probe, true
+		case err == nil && st.Cluster.Origin != nil && st.Cluster.Origin.Cluster == id:
+			probe.detail = fmt.Sprintf("at %s has already continued as cluster %s; start this node instead, so that it moves there", m.API, st.Cluster.ID)
 			return probe, true
 		case err == nil && st.Cluster.ID == id:
 			probe.detail = fmt.Sprintf("at %s is running without a quorum", m.API)

@@ -23,15 +23,17 @@ func newJoinCmd(r *remote) *cobra.Command {
 		Short: "Join this node to a cluster",
 		Long: "Join this node to the cluster of the node at ADDRESS (host or host:port; the default\n" +
 			"port is 9094). Run the command on the joining node. It is safe to repeat.\n\n" +
-			"The node must be waiting for a cluster, or be the only member of its own, as it is\n" +
-			"when started without peers. It then imports its silences, acknowledgements and\n" +
-			"notification log, and adopts the cluster's configuration, API tokens and access\n" +
-			"settings. Its old data stays in the data directory. A refused join changes nothing.\n\n" +
+			"The cluster admits a node that has a join token. Without one, the node needs all secrets\n" +
+			"of the configuration, and an address that is a member's or is in a member's\n" +
+			"--cluster.peer. During its first hour, a node that was started without peers accepts\n" +
+			"any address. See `tocsin help security-nodes`.\n\n" +
+			"A node that has a cluster moves, unless that cluster has other members and a quorum.\n" +
+			"It imports its silences, acknowledgements and notification log, and adopts the new\n" +
+			"cluster's configuration, API tokens and access settings. Its old data stays in the\n" +
+			"data directory. A refused join changes nothing.\n\n" +
 			"If the cluster does not let anonymous requests create silences, pass one of its API\n" +
 			"tokens with --import-token-file. Otherwise the node's silences are refused, and the\n" +
-			"alerts that they muted are notified.\n\n" +
-			"The command also renews the certificate of a member that the others no longer trust.\n" +
-			"See `tocsin help nodes`.",
+			"alerts that they muted are notified. See `tocsin help nodes`.",
 		Args: argsBetween(1, 1, "a member's cluster address"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			request := model.JoinRequest{Address: withDefaultPort(args[0])}
@@ -141,26 +143,4 @@ func withDefaultPort(address string) string {
 		return address
 	}
 	return net.JoinHostPort(strings.Trim(address, "[]"), defaultClusterPort)
-}
-
-func newAdmitCmd(r *remote) *cobra.Command {
-	return &cobra.Command{
-		Use:   "admit ADDRESS|ID|NAME",
-		Short: "Allow the node at an address to join, or mark a member as trusted",
-		Long: "Allow one node to join from ADDRESS, its advertised IP:port, within the next hour. Use\n" +
-			"this for a node at a new address if the configuration has too few secrets to\n" +
-			"authenticate it. On a node that has no cluster yet, the command bootstraps one.\n\n" +
-			"Given a member's ID or name, it clears the warning that the member joined without\n" +
-			"a proof.",
-		Args: argsBetween(1, 1, "a new node's IP:port, or a member's ID or name"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				message, err := c.Admit(ctx, args[0])
-				if err != nil {
-					return err
-				}
-				return r.con.print(map[string]string{"message": message}, func(t *table) { t.row(message) })
-			})
-		},
-	}
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cmd/internal/cli"
 	"tocsin/fsm/model"
 )
@@ -53,7 +53,7 @@ func TestRaftJoinAwaitsOutcome(t *testing.T) {
 
 // --token-file is the API token for every command, including the one that also takes a join token.
 func TestRaftJoinTokenFlags(t *testing.T) {
-	joinToken := pki.NewToken(pki.Fingerprint{}, time.Time{}).Text()
+	joinToken := nodeauth.NewToken(time.Time{}).Text()
 	dir := writeFiles(t, "api", "api-secret\n", "join", joinToken+"\n")
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var got model.JoinRequest

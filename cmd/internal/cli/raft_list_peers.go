@@ -104,6 +104,9 @@ func formatMemberNotes(p *model.Peer) string {
 	if p.Self {
 		out = append(out, "(this node)")
 	}
+	if p.Unproven {
+		out = append(out, "joined without a proof")
+	}
 	if text := formatClockSkew(p); text != "" {
 		out = append(out, text)
 	}

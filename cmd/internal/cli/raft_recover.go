@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/cluster/datadir"
 	"tocsin/cluster/recovery"
 	"tocsin/fsm/model"
 	"tocsin/store"
@@ -26,29 +25,26 @@ func newRecoverCmd(r *remote) *cobra.Command {
 			"the data directory of a stopped node. If run as root, it switches to the directory's owner.\n\n" +
 			"  1. Stop all surviving nodes.\n" +
 			"  2. Run the command without flags on each of them. It only shows the node's state.\n" +
-			"  3. Run it with --lead on the node with the highest term, then index. Start that node.\n" +
-			"  4. Run it with --rejoin on the other nodes. Start them with --cluster.peer.\n\n" +
-			"--lead makes the node the only voter and keeps its whole log. Changes stored only on\n" +
-			"the lost nodes are gone, including records of sent notifications, so every firing\n" +
-			"group is notified once more. The previous data is kept in a backup directory.\n\n" +
+			"  3. Run it with --lead on the node with the highest term, then index.\n" +
+			"  4. Start all nodes.\n\n" +
+			"--lead makes the node the only member of a new cluster, with a new ID and key, and keeps\n" +
+			"its whole log. The other survivors move into that cluster and bring their silences. They\n" +
+			"need a join token unless the recovered node lists them in --cluster.peer.\n\n" +
+			"Changes stored only on the lost nodes are gone, including records of sent notifications,\n" +
+			"so every firing group is notified once more. The previous data is kept in a subdirectory.\n\n" +
 			"--lead fails while another member is running. Stop that member or, if it has no quorum,\n" +
 			"pass --force. Type the cluster ID, or pass it with --confirm, to confirm that the\n" +
-			"unreachable nodes are stopped. Recovery starts a new incarnation of the cluster, which\n" +
-			"rejects nodes that return with data from the old one.",
+			"unreachable nodes are stopped.",
 		Args: noArgs,
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&o.dir, "storage.path", "data/", "Data directory of the node.")
-	fs.BoolVar(&o.lead, "lead", false, "Make this node the only voter of its cluster.")
-	fs.BoolVar(&o.rejoin, "rejoin", false, "Reset this node's cluster state so that it joins the recovered cluster.")
+	fs.BoolVar(&o.lead, "lead", false, "Make this node the only member of a new cluster that has its data.")
 	fs.StringVar(&o.confirm, "confirm", "", "Cluster ID, to confirm without a prompt that unreachable members are stopped.")
 	fs.BoolVar(&o.force, "force", false, "Proceed even if another member is running, unless it reports a quorum.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := r.con.checkOutput(); err != nil {
 			return err
-		}
-		if o.lead && o.rejoin {
-			return usageErrorf("--lead and --rejoin are mutually exclusive: use --lead on one node and --rejoin on the others")
 		}
 		return r.recoverNode(cmd.Context(), &o)
 	}
@@ -57,8 +53,8 @@ func newRecoverCmd(r *remote) *cobra.Command {
 
 // recoverOptions holds the flags of `raft recover`.
 type recoverOptions struct {
-	dir, confirm        string
-	lead, rejoin, force bool
+	dir, confirm string
+	lead, force  bool
 }
 
 func (r *remote) recoverNode(ctx context.Context, o *recoverOptions) error {
@@ -66,9 +62,6 @@ func (r *remote) recoverNode(ctx context.Context, o *recoverOptions) error {
 	dir := recovery.DataDir{Path: o.dir, Actor: localActor()}
 	if err := switchToOwnerOf(o.dir); err != nil {
 		return err
-	}
-	if o.rejoin {
-		return r.rejoin(dir, o)
 	}
 	s, err := dir.Inspect()
 	if err != nil {
@@ -86,21 +79,20 @@ func (r *remote) recoverNode(ctx context.Context, o *recoverOptions) error {
 		return err
 	}
 	if len(unreachable) > 0 {
-		fmt.Fprintf(r.con.stderr, "Warning: no response from %s. Make sure that they are stopped: a running node is left behind, and changes that only it has are lost. "+
-			"If one of them was already recovered with --lead, run --rejoin here instead, or there will be two clusters.\n", strings.Join(unreachable, ", "))
+		fmt.Fprintf(r.con.stderr, "Warning: no response from %s. Make sure that they are stopped: a running node moves into the new cluster, and its changes to the configuration are lost. "+
+			"If one of them was already recovered with --lead, just start this node instead, or there will be two clusters.\n", strings.Join(unreachable, ", "))
 	}
-	if err := r.confirmClusterID(&s, o.confirm, "makes this node the only voter"); err != nil {
+	if err := r.confirmClusterID(&s, o.confirm); err != nil {
 		return err
 	}
-	result, err := dir.MakeOnlyVoter()
+	result, err := dir.Fork(model.ForkRecovered)
 	if err != nil {
 		return withDataDirHint(o.dir, err)
 	}
-	r.con.printf("node %s is the only voter of cluster %s now\n", cmp.Or(s.Name, string(s.Node)), s.Cluster)
-	r.con.printf("its incarnation is %s; former members are rejected until they rejoin\n", result.Incarnation)
-	r.con.printf("log entries replayed: %d; groups in doubt, which are notified again if firing: %d\n", result.Replayed, result.Doubted)
+	r.con.printf("node %s is the only member of the new cluster %s now\n", cmp.Or(s.Name, string(result.Node)), result.Cluster)
+	r.con.printf("groups in doubt, which are notified again if firing: %d\n", result.Doubted)
 	r.con.printf("the previous data is kept in %s\n"+
-		"next: start this node; then run `tocsin raft recover --rejoin` on the other survivors, and start them with --cluster.peer naming this one\n", result.Backup)
+		"next: start all nodes; if one does not join within a minute, `tocsin status` there prints the commands that let it in\n", result.KeptIn)
 	return r.con.printIfJSON(result)
 }
 
@@ -112,35 +104,9 @@ func localActor() model.Actor {
 	return model.Actor{Name: "local"}
 }
 
-func (r *remote) rejoin(dir recovery.DataDir, o *recoverOptions) error {
-	s, err := dir.Inspect()
-	if err != nil && !errors.Is(err, datadir.ErrNoNode) {
-		return withDataDirHint(o.dir, err)
-	}
-	if err == nil {
-		if err := r.confirmClusterID(&s, o.confirm, "sets aside this node's state"); err != nil {
-			return err
-		}
-	}
-	result, err := dir.Rejoin()
-	if err != nil {
-		return withDataDirHint(o.dir, err)
-	}
-	if result.NothingToDo {
-		r.con.printf("this node is ready to join as %s already: nothing to do; start it with --cluster.peer\n", result.NewID)
-		return r.con.printIfJSON(result)
-	}
-	r.con.printf("this node joins cluster %s as %s when it is started; it was %s\n"+
-		"the previous data is kept in %s\n"+
-		"next: start it with --cluster.peer naming a member of the cluster\n",
-		result.Cluster, result.NewID, result.Node, result.Backup)
-	return r.con.printIfJSON(result)
-}
-
 func writeNodeStateRows(t *table, s *recovery.NodeState) {
 	t.row("Cluster", string(s.Cluster))
 	t.row("Node", strings.TrimSpace(s.Name+" "+string(s.Node)))
-	t.row("Incarnation", s.Incarnation)
 	t.row("Log ends", fmt.Sprintf("at term %d, index %d", s.LastTerm, s.LastIndex))
 	if s.LogMissing {
 		t.row("Log", "MISSING: only the state is left")
@@ -164,9 +130,9 @@ func writeNodeStateRows(t *table, s *recovery.NodeState) {
 
 // confirmClusterID makes the user confirm a destructive action by entering the cluster's ID. If
 // enteredID is empty, it prompts for the ID.
-func (r *remote) confirmClusterID(s *recovery.NodeState, enteredID, action string) error {
+func (r *remote) confirmClusterID(s *recovery.NodeState, enteredID string) error {
 	if enteredID == "" {
-		fmt.Fprintf(r.con.stderr, "This %s of cluster %s, index %d. Type the cluster's ID to continue: ", action, s.Cluster, s.LastIndex)
+		fmt.Fprintf(r.con.stderr, "This replaces cluster %s with a new one that begins at this node's index %d. Type the old ID to continue: ", s.Cluster, s.LastIndex)
 		line, err := bufio.NewReader(r.con.stdin).ReadString('\n')
 		if err != nil && line == "" {
 			fmt.Fprintln(r.con.stderr)
@@ -185,7 +151,7 @@ func withDataDirHint(dir string, err error) error {
 	switch {
 	case errors.Is(err, store.ErrLocked):
 		return fmt.Errorf("%w\nHint: the node is running; stop it first, or inspect it with `tocsin status`", err)
-	case errors.Is(err, datadir.ErrNoNode):
+	case errors.Is(err, recovery.ErrNoNode):
 		return fmt.Errorf("%w\nHint: %s is not a node's data directory; set --storage.path", err, dir)
 	}
 	return err

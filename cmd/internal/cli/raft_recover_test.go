@@ -1,14 +1,14 @@
 package cli_test
 
 import (
-	"bytes"
-	"io"
+	"encoding/json"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/recovery"
-	"tocsin/fsm/backup"
 )
 
 // TestRecover checks that `tocsin raft recover` shows the node's state, requires the cluster ID,
@@ -18,28 +18,32 @@ func TestRecover(t *testing.T) {
 	if got := run("", "raft", "recover", "--storage.path", dir); got.code != 1 || !strings.Contains(got.err, "is not a node's data directory; set --storage.path") {
 		t.Errorf("got %+v, want a hint to set --storage.path", got)
 	}
-	_, err := backup.Read(bytes.NewReader(newBackup(t)), backup.Key{}, func(_ backup.Manifest, in io.Reader) error {
-		_, err := recovery.DataDir{Path: dir}.Bootstrap(in)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+	var restored recovery.Result
+	got := run("", "snapshot", "restore", filepath.Join(writeFiles(t, "b", string(newBackup(t))), "b"), "--storage.path", dir, "-o", "json")
+	if err := json.Unmarshal([]byte(got.out), &restored); err != nil || restored.Previous != "c1" || restored.Cluster == "c1" {
+		t.Fatalf("got %+v (%v), want a new cluster that began from c1", got, err)
 	}
-	if got := run("", "raft", "recover", "--storage.path", dir); got.code != 0 || !strings.Contains(got.out, "nothing to recover") || !strings.Contains(got.out, "c1") {
-		t.Errorf("got %+v, want nothing to recover in cluster c1", got)
+	id := string(restored.Cluster)
+	if got := run("", "raft", "recover", "--storage.path", dir); got.code != 0 || !strings.Contains(got.out, "nothing to recover") || !strings.Contains(got.out, id) {
+		t.Errorf("got %+v, want nothing to recover in cluster %s", got, id)
 	}
-	if got := run("", "raft", "recover", "--lead", "--storage.path", dir); got.code != 0 || !strings.Contains(got.out, "already: nothing to do") {
+	lead := func(in string) result { return run(in, "raft", "recover", "--lead", "--storage.path", dir) }
+	if got := lead(""); got.code != 0 || !strings.Contains(got.out, "already: nothing to do") {
 		t.Errorf("got %+v, want nothing to do", got)
 	}
-	for in, want := range map[string]string{"": "confirmation required", "c2\n": `the cluster is c1, not "c2"`} {
-		if got := run(in, "raft", "recover", "--rejoin", "--storage.path", dir); got.code != 1 || !strings.Contains(got.err, want) {
+
+	if err := os.RemoveAll(filepath.Join(dir, datadir.RaftDir)); err != nil {
+		t.Fatal(err)
+	}
+	for in, want := range map[string]string{"": "confirmation required", "c2\n": "the cluster is " + id + `, not "c2"`} {
+		if got := lead(in); got.code != 1 || !strings.Contains(got.err, want) {
 			t.Errorf("typed %q: got %+v, want a failed confirmation", in, got)
 		}
 	}
-	if got := run("c1\n", "raft", "recover", "--rejoin", "--storage.path", dir); got.code != 0 || !strings.Contains(got.out, "kept in") {
-		t.Errorf("got %+v, want success and the location of the old data", got)
+	if got := lead(id + "\n"); got.code != 0 || !strings.Contains(got.out, "kept in "+filepath.Join(dir, "before-recovery-")) || !strings.Contains(got.out, "start all nodes") {
+		t.Errorf("got %+v, want success, the location of the old data and the next step", got)
 	}
-	if got := run("", "raft", "recover", "--rejoin", "--storage.path", dir); got.code != 0 || !strings.Contains(got.out, "nothing to do") {
-		t.Errorf("got %+v, want nothing to do", got)
+	if got := lead(""); got.code != 0 || !strings.Contains(got.out, "nothing to do") || strings.Contains(got.out, id) {
+		t.Errorf("got %+v, want nothing to do in a new cluster", got)
 	}
 }

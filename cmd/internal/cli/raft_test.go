@@ -44,6 +44,10 @@ func TestRaft(t *testing.T) {
 	if got := n.run("leave"); got.code != 0 || got.out != "did it\n" {
 		t.Errorf("leave: got %+v, want the node's message", got)
 	}
+	unproven := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/raft/peers": {body: strings.Replace(peersResponse.body, `"id":"n2",`, `"id":"n2","without_proof":true,`, 1)}})
+	if got := unproven.run("raft", "list-peers"); strings.Count(got.out, "joined without a proof") != 1 {
+		t.Errorf("got %+v, want one member that joined without a proof", got)
+	}
 	leaderless := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/raft/peers": {body: strings.Replace(peersResponse.body, `"leader"`, `"voter"`, 1)}})
 	if got := leaderless.run("raft", "list-peers"); got.code != 0 || !strings.Contains(got.err, "no leader, so this is the local view of node node1") {
 		t.Errorf("got %+v, want a warning that there is no leader", got)

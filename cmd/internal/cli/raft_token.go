@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -33,8 +33,8 @@ func newJoinTokenCreateCmd(r *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create",
 		Short: "Create a join token",
-		Long: "Create a join token and print it. The token cannot be shown again. It contains a secret\n" +
-			"and the fingerprint of the cluster's CA, so its holder joins only this cluster.\n\n" +
+		Long: "Create a join token and print it. The token cannot be shown again. It stays valid\n" +
+			"through a recovery, a restore and a key rotation.\n\n" +
 			"Use --offline to create a token before the cluster exists, and pass it to all initial\n" +
 			"members with --cluster.join-token-file. The cluster then requires a token, and accepts\n" +
 			"this one until it expires or is revoked.",
@@ -80,7 +80,7 @@ func (r *remote) createOfflineJoinToken(cmd *cobra.Command, o joinTokenFlags) er
 	if err != nil {
 		return err
 	}
-	t := pki.NewToken(pki.Fingerprint{}, expires)
+	t := nodeauth.NewToken(expires)
 	return r.con.printJoinToken(model.JoinToken{ID: t.ID.String(), Expires: model.At(t.Expires), Text: t.Text(), Used: []model.JoinUse{}}, secretOut)
 }
 
@@ -145,11 +145,8 @@ func (con *console) printJoinTokens(all client.JoinTokens) error {
 		t.row("ID", "CREATED", "BY", "EXPIRES", "USED", "LAST NODE")
 		for _, k := range all.Tokens {
 			expires := formatTime(k.Expires)
-			switch {
-			case k.Expired:
+			if k.Expired {
 				expires = "expired"
-			case k.Void:
-				expires = "void: the CA was replaced"
 			}
 			limit, last := "", "-"
 			if k.Uses > 0 {
@@ -187,26 +184,24 @@ func newJoinTokenRevokeCmd(r *remote) *cobra.Command {
 
 // joinRequirements maps the arguments of `raft token require` to their API values.
 var joinRequirements = map[string]model.Requirement{
-	"on": model.RequireToken, "configuration": model.RequireConfiguration, "off": model.RequireNothing,
+	"on": model.RequireToken, "configuration": model.RequireConfiguration,
 }
 
 func newJoinTokenRequireCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use:   "require on|configuration|off",
+		Use:   "require on|configuration",
 		Short: "Set what a node needs in order to join",
 		Long: "Set what a node needs in order to join the cluster.\n\n" +
 			"  on             a join token\n" +
-			"  configuration  a join token, or a --config.file that contains the secrets of the\n" +
-			"                 active configuration (the default)\n" +
-			"  off            nothing: anyone who can reach the cluster port can join and read\n" +
-			"                 all secrets in the configuration\n\n" +
+			"  configuration  a join token, or a listed address and all secrets of the\n" +
+			"                 configuration (the default)\n\n" +
 			"See `tocsin help security-nodes`.",
-		Args:      argsBetween(1, 1, "on, configuration or off"),
-		ValidArgs: []string{"on", "configuration", "off"},
+		Args:      argsBetween(1, 1, "on or configuration"),
+		ValidArgs: []string{"on", "configuration"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			requirement, ok := joinRequirements[strings.ToLower(args[0])]
 			if !ok {
-				return usageErrorf("%s requires on, configuration or off, not %q", cmd.CommandPath(), args[0])
+				return usageErrorf("%s requires on or configuration, not %q", cmd.CommandPath(), args[0])
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				changed, err := c.SetJoinRequirement(ctx, requirement)
@@ -225,36 +220,20 @@ func formatRequireResult(requirement model.Requirement, changed bool) string {
 	if !changed {
 		return "Nothing to do. " + formatJoinPolicy(model.JoinPolicy{Require: requirement})
 	}
-	text := formatJoinPolicy(model.JoinPolicy{Require: requirement})
-	if requirement != model.RequireNothing {
-		text += " Existing members are not affected. If `tocsin raft list-peers` shows unknown nodes, remove them " +
-			"and run `tocsin raft keys rotate ca`."
-	}
-	return text
+	return formatJoinPolicy(model.JoinPolicy{Require: requirement}) +
+		" Existing members are not affected. If `tocsin raft list-peers` shows unknown nodes, remove them and run `tocsin raft keys rotate`."
 }
 
 // formatJoinPolicy describes which nodes may join.
 func formatJoinPolicy(p model.JoinPolicy) string {
-	var text string
+	const byConfiguration = "Nodes need a join token, or a listed address and all secrets of the configuration."
 	switch {
 	case p.Require == model.RequireToken:
-		text = "Nodes need a join token."
-	case p.Require == model.RequireNothing:
-		text = "Anyone who can reach the cluster port can join and read all secrets in the configuration. " +
-			"To prevent this, run `tocsin raft token require configuration`."
-	case !p.OpenUntil.IsZero():
-		text = fmt.Sprintf("Nodes need the secrets of the configuration or a join token. If it has too few secrets, nodes may join from anywhere until %s or "+
-			"until there are three, because this cluster was bootstrapped by a node without --cluster.peer.", formatTime(p.OpenUntil))
+		return "Nodes need a join token."
+	case p.OpenUntil.IsZero():
+		return byConfiguration
 	default:
-		text = "Nodes need the secrets of the configuration, or a join token."
+		return fmt.Sprintf("%s Every address counts as listed until %s or until there are three members, "+
+			"because this cluster was bootstrapped by a node without --cluster.peer.", byConfiguration, formatTime(p.OpenUntil))
 	}
-	for _, a := range p.Admitted {
-		if a.Node == "" {
-			text += fmt.Sprintf(" One node may join at %s until %s.", a.Address, formatTime(a.Until))
-		}
-	}
-	for _, u := range p.Unproven {
-		text += fmt.Sprintf(" Node %s joined from %s without a proof.", u.Name, u.Address)
-	}
-	return text
 }

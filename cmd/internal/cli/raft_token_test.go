@@ -27,12 +27,12 @@ func TestJoinTokenCreateKeepsExistingFile(t *testing.T) {
 	}
 }
 
-// A token invalidated by a CA rotation is not shown with its expiry.
+// An expired token is not shown with its expiry.
 func TestJoinTokenList(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/raft/tokens": {body: `{"required":true,"tokens":[
-		{"id":"a","expires":"2036-01-01T00:00:00Z","uses":1,"used":[]},{"id":"b","expires":"2036-01-01T00:00:00Z","void":true,"uses":1,"used":[]}]}`}})
+		{"id":"a","expires":"2036-01-01T00:00:00Z","uses":1,"used":[]},{"id":"b","expires":"2036-01-01T00:00:00Z","expired":true,"uses":1,"used":[]}]}`}})
 	got := n.run("raft", "token", "list")
-	if got.code != 0 || strings.Count(got.out, "2036-01-01") != 1 || strings.Count(got.out, "void: the CA was replaced") != 1 {
-		t.Errorf("got %+v, want one expiry date and one void token", got)
+	if got.code != 0 || strings.Count(got.out, "2036-01-01") != 1 || strings.Count(got.out, "expired") != 1 {
+		t.Errorf("got %+v, want one expiry date and one expired token", got)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 )
 
 // maxTokenBytes limits how much of a token file is read.
@@ -51,12 +51,12 @@ func readJoinToken(path string, stdin io.Reader) (string, error) {
 		defer f.Close()
 		in = f
 	}
-	b, err := io.ReadAll(io.LimitReader(in, pki.MaxTokenText+1))
+	b, err := io.ReadAll(io.LimitReader(in, nodeauth.MaxTokenText+1))
 	if err != nil {
 		return "", fmt.Errorf("read join token: %w", err)
 	}
-	if _, err := pki.ParseToken(string(b)); err != nil {
-		return "", fmt.Errorf("read join token from %s: %w\nHint: %s", path, err, pki.Hint(err))
+	if _, err := nodeauth.ParseToken(string(b)); err != nil {
+		return "", fmt.Errorf("read join token from %s: %w\nHint: %s", path, err, nodeauth.Hint(err))
 	}
 	return strings.TrimSpace(string(b)), nil
 }

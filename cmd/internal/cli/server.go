@@ -30,8 +30,9 @@ func newServerCmd(s Streams) *cobra.Command {
 	}
 	cmd.SetVersionTemplate(version.Print("tocsin") + "\n")
 	fs := app.RegisterFlags(cmd.Flags())
+	fs.Settings.Kubernetes = os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 	// Automatic recovery relies on a StatefulSet's guarantee that each name belongs to one pod.
-	fs.Settings.Raft.AutoRecover = os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+	fs.Settings.Raft.AutoRecover = fs.Settings.Kubernetes
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := fs.Settings.Validate(); err != nil {
 			return usageError{err}

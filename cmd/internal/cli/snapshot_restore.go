@@ -28,15 +28,15 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 		Use:   "restore FILE",
 		Short: "Restore a backup to a running cluster, or bootstrap a cluster from it",
 		Long: "Restore a backup to the running cluster. The backup's configuration becomes a new\n" +
-			"version, and its silences and settings replace the current ones. The members, CA,\n" +
+			"version, and its silences and settings replace the current ones. The members, key,\n" +
 			"history, audit log and notification state are kept. The command shows the changes\n" +
 			"and asks for confirmation unless you pass --yes. If the access block of tocsin.yml\n" +
 			"would change, the command fails unless you pass --change-access.\n\n" +
-			"With --storage.path, the command instead bootstraps the first node of a cluster in an\n" +
-			"empty data directory, with the backup's cluster ID. It fails if a node listed in the\n" +
-			"backup is still running. Start the restored node, then start the others with empty\n" +
-			"data directories and --cluster.peer. Notifications sent after the backup are unknown,\n" +
-			"so firing groups are notified again.\n\n" +
+			"With --storage.path, the command instead bootstraps the first node of a new cluster in\n" +
+			"an empty data directory. It fails if a node listed in the backup is still running.\n" +
+			"Start the restored node, then start the others with empty data directories and\n" +
+			"--cluster.peer. They need a join token unless the restored node lists them too.\n" +
+			"Notifications sent after the backup are unknown, so firing groups are notified again.\n\n" +
 			"The whole backup is verified before anything is changed. If FILE is -, the backup is\n" +
 			"read from standard input, and restoring to a running cluster requires --yes or --dry-run.",
 		Args: argsBetween(1, 1, "a file name"),
@@ -200,7 +200,7 @@ func formatRestoreResult(d *model.RestoreResult) string {
 	if len(d.Tokens) > 0 {
 		fmt.Fprintf(&b, "API tokens that are valid again: %s\n", strings.Join(d.Tokens, ", "))
 	}
-	if d.Foreign || d.OtherIncarnation {
+	if d.Foreign || d.Diverged {
 		fmt.Fprintf(&b, "notifications: %s in doubt; firing groups are notified again\n", wording.Count(d.Doubted, "group"))
 	} else {
 		b.WriteString("notification history: kept, because it is newer than the backup\n")
@@ -215,7 +215,7 @@ type bootstrapOptions struct {
 }
 
 // bootstrapFromBackup creates a data directory from a backup. It fails if the original cluster is
-// still running, because two clusters with the same ID would both notify.
+// still running, because both clusters would notify.
 func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, src *backupSource) error {
 	dir, m := o.dir, &src.manifest
 	if o.dryRun {
@@ -232,17 +232,20 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, sr
 		return err
 	}
 	done := r.con.startProgress("bootstrapping the cluster")
-	var result recovery.BootstrapResult
+	var result recovery.Result
 	var unreachable []string
 	var anonymousRole string
 	_, err = backup.Read(f, src.key, func(_ backup.Manifest, state io.Reader) (err error) {
-		result, err = recovery.DataDir{Path: dir, Actor: actor, Permit: func(saved *fsm.View, old []recovery.Member) (err error) {
+		result, err = recovery.DataDir{Path: dir, Actor: actor}.Bootstrap(state, func(saved *fsm.View, old []recovery.Member) (err error) {
+			if hash := fmt.Sprintf("%016x", saved.StateHash()); saved.Index() != m.Index || hash != m.StateHash {
+				return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", saved.Index(), hash, m.Index, m.StateHash)
+			}
 			if anonymousRole, err = checkBootstrapAccess(ctx, saved, installedExtensions, o.changeAccess); err != nil {
 				return err
 			}
 			unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: saved.Cluster(), Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
 			return err
-		}}.Bootstrap(state)
+		})
 		return err
 	})
 	done()
@@ -252,35 +255,26 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, sr
 	case err != nil:
 		return withBackupHint(src.name, err)
 	}
-	if hash := fmt.Sprintf("%016x", result.StateHash); result.Index != m.Index || hash != m.StateHash {
-		return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", result.Index, hash, m.Index, m.StateHash)
-	}
 	if len(unreachable) > 0 {
 		fmt.Fprintf(r.con.stderr, "Warning: no response from %s. Make sure that they are stopped before you start this node. "+
-			"Otherwise, two clusters with the same ID will both send notifications.\n", strings.Join(unreachable, ", "))
+			"Otherwise, two clusters will send notifications.\n", strings.Join(unreachable, ", "))
 	}
-	return r.printBootstrapped(dir, anonymousRole, &result)
+	return r.printBootstrapped(dir, anonymousRole, m, &result)
 }
 
 // printBootstrapped prints the result of bootstrapFromBackup and the next steps.
-func (r *remote) printBootstrapped(dir, anonymousRole string, result *recovery.BootstrapResult) error {
-	hash := fmt.Sprintf("%016x", result.StateHash)
-	r.con.printf("bootstrapped in %s: the first node of cluster %s, at the backup's index %d and hash %s\n"+
+func (r *remote) printBootstrapped(dir, anonymousRole string, m *backup.Manifest, result *recovery.Result) error {
+	r.con.printf("bootstrapped in %s: the first node of cluster %s, from the backup of cluster %s at index %d and hash %s\n"+
 		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+
 		"role of anonymous requests, from the backup's configuration: %s\n"+
-		"next: start this node with its usual flags; then start the others with empty data directories, --cluster.peer, and a join token from `tocsin raft token create`\n",
-		dir, result.Cluster, result.Index, hash, result.Nodes, result.Doubted, anonymousRole)
-	if r.con.output == formatJSON {
-		return printJSON(r.con.stdout, struct {
-			Dir       string `json:"dir"`
-			Cluster   string `json:"cluster_id"`
-			Node      string `json:"node_id"`
-			Index     uint64 `json:"index"`
-			StateHash string `json:"state_hash"`
-			Doubted   int    `json:"doubted"`
-			Nodes     int    `json:"nodes_forgotten"`
-			Anonymous string `json:"anonymous_role"`
-		}{dir, string(result.Cluster), string(result.Node), result.Index, hash, result.Doubted, result.Nodes, anonymousRole})
-	}
-	return nil
+		"next: start this node with its usual flags; then start the others with empty data directories and --cluster.peer. "+
+		"Unless this node lists them too, they need a token from `tocsin raft token create`\n",
+		dir, result.Cluster, result.Previous, m.Index, m.StateHash, result.Dropped, result.Doubted, anonymousRole)
+	return r.con.printIfJSON(struct {
+		Dir string `json:"dir"`
+		*recovery.Result
+		Index     uint64 `json:"index"`
+		StateHash string `json:"state_hash"`
+		Anonymous string `json:"anonymous_role"`
+	}{dir, result, m.Index, m.StateHash, anonymousRole})
 }

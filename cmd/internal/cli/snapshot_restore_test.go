@@ -31,6 +31,10 @@ func TestRestoreRejectsRunningCluster(t *testing.T) {
 	if entries, err := os.ReadDir(dir + "/data"); err != nil || len(entries) > 0 {
 		t.Errorf("the directory holds %v, %v; want it empty", entries, err)
 	}
+	n.responses["GET /api/tocsin/v1/status"] = response{body: `{"cluster":{"id":"c2","origin":{"cluster_id":"c1"},"quorum":{"held":true,"reachable":1,"voters":1}}}`}
+	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data"); got.code != 1 || !strings.Contains(got.err, "has already continued as cluster c2") {
+		t.Errorf("got %+v, want an error that node2 was recovered", got)
+	}
 	n.responses["GET /api/tocsin/v1/status"] = response{body: `{"cluster":{"id":"c1","quorum":{"held":false,"reachable":1,"voters":3}}}`}
 	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data"); got.code != 1 || !strings.Contains(got.err, "node2") || !strings.Contains(got.err, "is running without a quorum\nHint: stop it first") {
 		t.Errorf("got %+v, want an error that node2 is running", got)

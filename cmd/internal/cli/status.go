@@ -44,9 +44,10 @@ func formatStatus(st *model.Status, verbose bool) string {
 		fmt.Fprintf(&b, "%-10s %s\n", name, strings.Map(flattenRune, fmt.Sprintf(format, args...)))
 	}
 	line("Node", "%s, %s, Tocsin %s", cmp.Or(st.Node.Name, string(st.Node.ID)), st.Node.State, cmp.Or(st.Build.Version, "of unknown version"))
-	if text := cmp.Or(st.Node.NoCluster, st.Node.Waiting); st.Node.State == model.StateRemoved {
+	if text := cmp.Or(st.Node.NoCluster, st.Node.Waiting, st.Node.Blocked); st.Node.State == model.StateRemoved {
 		line("REMOVED", "%s", text)
 	} else if text != "" {
+		line("Step", "%s", st.Node.Step)
 		line("Waiting", "%s", text)
 	}
 	if st.Node.Storage != "" {
@@ -59,13 +60,8 @@ func formatStatus(st *model.Status, verbose bool) string {
 		line("Warning", "%s", w)
 	}
 	line("Quorum", "%s", formatQuorum(st))
-	if incarnation := st.Cluster.Incarnation; incarnation != nil {
-		line("Recovered", "%s", formatIncarnation(incarnation))
-	}
-	for i := range st.Cluster.SplitClusterNodes {
-		finding, fix := doctor.DescribeSplitCluster(&st.Cluster.SplitClusterNodes[i], st.Node.State)
-		line("WRONG", "%s", finding)
-		line("Next", "%s", fix)
+	if o := st.Cluster.Origin; o != nil {
+		line("Origin", "at %s, cluster %s %s", formatTime(o.At), o.Cluster, o.Describe())
 	}
 	for _, d := range st.DuplicateNodes {
 		finding, fix := doctor.DescribeDuplicate(d)
@@ -119,18 +115,6 @@ func formatPending(n *model.NodeStatus) string {
 	return text
 }
 
-// formatIncarnation describes the recovery that started the cluster's current incarnation.
-func formatIncarnation(incarnation *model.Incarnation) string {
-	format := "when %s was made the only voter"
-	if incarnation.FromBackup {
-		format = "when the cluster was bootstrapped from a backup on %s"
-	}
-	if incarnation.Automatic {
-		format = "when %s recovered the cluster automatically; writes made shortly before may have been lost"
-	}
-	return fmt.Sprintf("incarnation %d began at %s, "+format, incarnation.Number, formatTime(incarnation.Begun), cmp.Or(incarnation.By, "a node"))
-}
-
 // electionGracePeriod is how long after losing the quorum the status assumes that an election is in
 // progress.
 const electionGracePeriod = 5 * time.Second
@@ -144,8 +128,6 @@ func formatQuorum(st *model.Status) string {
 		return "alone: clustering is off"
 	case st.Node.State == model.StateRemoved:
 		return "none here: this node was removed from the cluster"
-	case st.Node.State == model.StateLeftBehind:
-		return "none here: the cluster was recovered without this node. See WRONG and Next, or `tocsin doctor`"
 	case st.Node.Waiting != "":
 		return "none yet: this node is waiting to become a member, see Waiting"
 	case !q.Held:

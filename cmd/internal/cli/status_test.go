@@ -60,6 +60,22 @@ func TestStatus(t *testing.T) {
 	}
 }
 
+func TestStatusOfBlockedMember(t *testing.T) {
+	body := statusJSON(`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":1,"voters":3}`, `,"step":"move","blocked":"its move to cluster c2"`)
+	got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: body}}).run("status").out
+	if want := "Step       move\nWaiting    its move to cluster c2\n"; !strings.Contains(got, want) {
+		t.Errorf("want %q in\n%s", want, got)
+	}
+}
+
+func TestStatusShowsOrigin(t *testing.T) {
+	body := statusJSON(`{"held":true,"reachable":3,"voters":3},"origin":{"cluster_id":"c0","reason":"recovered","at":"2026-11-20T08:00:00.000Z","by":"node2"}`, "")
+	got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: body}}).run("status").out
+	if want := "cluster c0 was recovered by hand, with node2 as its only member\n"; !strings.Contains(got, "Origin     at 2026-11-20") || !strings.Contains(got, want) {
+		t.Errorf("want an Origin line with %q in\n%s", want, got)
+	}
+}
+
 func TestStatusIsHealthyIfOnlyADeadNodeReportedNoQuorum(t *testing.T) {
 	body := strings.NewReplacer(`"degraded":true,`, "", `"alive":false`, `"alive":false,"degraded":true`).Replace(healthyStatus.body)
 	got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: body}}).run("status").out
@@ -72,7 +88,6 @@ func TestStatusIsHealthyIfOnlyADeadNodeReportedNoQuorum(t *testing.T) {
 func TestStatusOfNonMember(t *testing.T) {
 	for node, want := range map[string]string{
 		`{"id":"n1","state":"removed"}`:                     "this node was removed",
-		`{"id":"n1","state":"left-behind"}`:                 "recovered without this node",
 		`{"id":"n1","state":"waiting","waiting":"a token"}`: "is waiting to become a member",
 	} {
 		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: `{"node":` + node + `,"cluster":{"id":"c1","enabled":true,

@@ -3,6 +3,7 @@ package formats_test
 import (
 	"fmt"
 	"go/ast"
+	"go/constant"
 	"go/parser"
 	"go/token"
 	"go/types"
@@ -47,14 +48,14 @@ var notFormats = []string{"recovery.Member", "recovery.NodeState", "recovery.Res
 // name may be a pattern.
 var otherNames = strings.Fields(`
 	access.Token amimport.receipt backup.Fork backup.Manifest rollout.loadState
-	model.BackupSchedule model.JoinPolicy store.bucket transport.Code transport.Kind*
+	model.BackupSchedule model.JoinPolicy store.bucket transport.Code transport.Route
 
 	alert.wireVersion backup.formatVersion command.Version exchange.wireVersion
 	store.Schema store.localSchema store.snapshotFormat
-	transport.ProtocolEnroll transport.ProtocolExchange transport.ProtocolRPC transport.ProtocolRaft transport.magic
+	transport.ProtocolEnroll transport.ProtocolExchange transport.ProtocolRPC transport.ProtocolRaft
 
-	backup.forkRecord enroll.recordAuthorities enroll.recordGossip enroll.recordJoin enroll.recordRemoved
-	incarnation.recordName model.AccessPolicyRecord snapshot.scheduleRecord
+	backup.forkRecord enroll.recordJoin enroll.recordKeys enroll.recordRemoved
+	model.AccessPolicyRecord snapshot.scheduleRecord
 
 	datadir.CredentialsFile datadir.IdentityFile datadir.LocalFile datadir.RaftDir datadir.StateFile
 
@@ -109,6 +110,7 @@ func (s *source) parse(t *testing.T, dir, tag string) (tagged []string) {
 	check(t, err)
 	fset, pkg := token.NewFileSet(), filepath.Base(dir)
 	var files []*ast.File
+	expressions := make(map[string]string) // the source text of the values
 	for _, path := range paths {
 		if strings.HasSuffix(path, "_test.go") {
 			continue
@@ -117,6 +119,9 @@ func (s *source) parse(t *testing.T, dir, tag string) (tagged []string) {
 		check(t, err)
 		files = append(files, file)
 		for n := range ast.Preorder(file) {
+			if spec, ok := n.(*ast.ValueSpec); ok && len(spec.Values) == 1 {
+				expressions[spec.Names[0].Name] = types.ExprString(spec.Values[0])
+			}
 			if spec, ok := n.(*ast.TypeSpec); ok {
 				s.types[pkg+"."+spec.Name.Name] = spec.Type
 				if hasTag(spec.Type, "cbor:") || hasTag(spec.Type, tag) {
@@ -125,12 +130,16 @@ func (s *source) parse(t *testing.T, dir, tag string) (tagged []string) {
 			}
 		}
 	}
-	// The constants need no imports, so the errors about missing packages do not matter.
+	// Few constants need an import, so the errors about missing packages do not matter.
 	config := types.Config{IgnoreFuncBodies: true, Error: func(error) {}}
 	checked, _ := config.Check(pkg, fset, files, nil)
 	for _, name := range checked.Scope().Names() {
 		if c, ok := checked.Scope().Lookup(name).(*types.Const); ok {
-			line := fmt.Sprintf("%s.%s = %s", pkg, name, c.Val().ExactString())
+			value := c.Val().ExactString()
+			if c.Val().Kind() == constant.Unknown {
+				value = expressions[name]
+			}
+			line := fmt.Sprintf("%s.%s = %s", pkg, name, value)
 			for _, key := range []string{pkg + "." + name, c.Type().String()} {
 				s.constants[key] = append(s.constants[key], line)
 			}

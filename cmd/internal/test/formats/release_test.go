@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/recovery"
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
@@ -161,6 +162,15 @@ func checkBackup(t *testing.T, dir string) {
 		t.Error("a new backup of the state differs from backup.tar.gz")
 	}
 
+	dataDir := recovery.DataDir{Path: t.TempDir()}
+	_, err = backup.Read(bytes.NewReader(archive), backup.Key{}, func(_ backup.Manifest, r io.Reader) error {
+		_, err := dataDir.Bootstrap(r, func(*fsm.View, []recovery.Member) error { return nil })
+		return err
+	})
+	check(t, err)
+	bootstrapped, err := dataDir.FinalState()
+	check(t, err)
+
 	// A running cluster restores a backup by proposing commands.
 	live := fsmtest.NewLog(t)
 	live.Bootstrap("other")
@@ -174,6 +184,9 @@ func checkBackup(t *testing.T, dir string) {
 	}
 	if got, want := summary(live.Machine.View()), summary(m.View()); got != want {
 		t.Errorf("a running cluster restored %s, want %s", got, want)
+	}
+	if got, want := summary(bootstrapped), summary(m.View()); got != want {
+		t.Errorf("a new cluster restored %s, want %s", got, want)
 	}
 }
 

@@ -8,8 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster/incarnation"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
@@ -30,28 +29,18 @@ type recordType struct {
 }
 
 var recordTypes = []recordType{
-	{model.RecordPKI, "authorities", reflect.TypeFor[pki.CARing](), false},
-	{model.RecordPKI, "gossip", reflect.TypeFor[pki.Ring](), false},
+	{model.RecordPKI, "gossip", reflect.TypeFor[nodeauth.Ring](), false},
 	{model.RecordPKI, "removed", reflect.TypeFor[map[model.NodeID]time.Time](), false},
-	{model.RecordJoinToken, "sample", reflect.TypeFor[pki.Admission](), false},
+	{model.RecordJoinToken, "sample", reflect.TypeFor[nodeauth.Admission](), false},
 	{model.RecordAPIToken, "sample", reflect.TypeFor[access.Token](), false},
-	{model.RecordAutopilot, "settings", reflect.TypeFor[autopilotSettings](), false},
 	{model.RecordAutopilot, "voteless", reflect.TypeFor[[]model.NodeID](), false},
 	{model.RecordBackup, "schedule", reflect.TypeFor[model.BackupSchedule](), false},
 	{model.RecordPolicy, "join", reflect.TypeFor[model.JoinPolicy](), false},
 	{model.RecordPolicy, "fork", reflect.TypeFor[backup.Fork](), false},
-	{model.RecordPolicy, "line", reflect.TypeFor[incarnation.Record](), false},
 	{model.RecordAck, "sample", reflect.TypeFor[model.Ack](), true},
 	{model.RecordNote, "sample", reflect.TypeFor[model.Note](), true},
 	{model.RecordQuorumLoss, "sample", reflect.TypeFor[model.QuorumLoss](), true},
 	{model.RecordOverride, "sample", reflect.TypeFor[model.Override](), true},
-}
-
-// autopilotSettings is the body of a record that only earlier builds wrote.
-type autopilotSettings struct {
-	Cleanup          bool  `json:"cleanup_dead_servers"`
-	DeadAfterSeconds int64 `json:"dead_after_seconds"`
-	MinQuorum        int   `json:"min_quorum"`
 }
 
 // accessPolicy is the body of the record in which earlier builds stored the access policy.

@@ -21,6 +21,7 @@ func TestWrongValues(t *testing.T) {
 		"config=alertmanager.yml":           "--set-file config=alertmanager.yml",
 		"extensions=./tocsin.yml":           "--set-file extensions=./tocsin.yml",
 		"serviceMonitor.tokenSecret.name=a": "key",
+		"joinTokenSecret.name=a":            "key",
 	} {
 		if _, err := run(t.Context(), "", "helm", "template", chart, "--set", value); err == nil {
 			t.Errorf("%s was accepted", value)
@@ -39,6 +40,7 @@ replicas: 5
 image: {pullSecrets: [registry]}
 files: {slack.tmpl: text}
 secrets: [pagerduty]
+joinTokenSecret: {name: join, key: reusable}
 externalURL: https://example.com:8443/alerts/
 extraArgs: [--log.level=debug]
 persistence: {storageClass: fast}
@@ -57,7 +59,11 @@ ingress: {enabled: true, className: nginx, tlsSecret: tls, annotations: {team: s
 	if _, err := run(t.Context(), objects, "kubectl", "create", "--dry-run=server", "--filename=-"); err != nil {
 		t.Error(err)
 	}
-	for _, want := range []string{`"/alerts/-/ready"`, `host: "example.com"`, "tocsin-4."} {
+	for _, want := range []string{
+		`"/alerts/-/ready"`, `host: "example.com"`, "tocsin-4.",
+		"--cluster.join-token-file=/etc/alertmanager/join/token", "mountPath: /etc/alertmanager/join,",
+		`{secretName: "join", items: [{key: "reusable", path: token}]}`,
+	} {
 		if !strings.Contains(objects, want) {
 			t.Errorf("the objects do not contain %s", want)
 		}

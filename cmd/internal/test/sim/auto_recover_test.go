@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster/autorecover"
+	"tocsin/cluster/lifecycle"
+	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
 )
 
@@ -66,13 +67,13 @@ func (s *statefulSet) wantOutcome(recoveries uint64, silence string) {
 	s.sim.wantReceiverUpToDate("I1")
 	s.wantSilence(silence)
 	for _, p := range s.pods {
-		got := p.status().Cluster.Incarnation
-		if got == nil && recoveries > 0 || got != nil && (got.Number != recoveries+1 || !got.Automatic) {
-			s.sim.violate("I26: %s is in incarnation %+v, want %d automatic recoveries", p.name, got, recoveries)
+		forks := backup.ForksOf(p.node.Machine().View())
+		if uint64(len(forks)) != recoveries || slices.ContainsFunc(forks, func(f backup.Fork) bool { return f.Reason != model.ForkAutoRecovered }) {
+			s.sim.violate("I26: %s has the origins %+v, want %d automatic recoveries", p.name, forks, recoveries)
 		}
 	}
 	var log struct{ Audit []struct{ Who string } }
-	s.pods[0].call("GET", "/api/tocsin/v1/audit?action=cluster.recover", nil, &log)
+	s.pods[0].call("GET", "/api/tocsin/v1/audit?action=cluster.fork", nil, &log)
 	if uint64(len(log.Audit)) != recoveries {
 		s.sim.violate("I26: the audit log has %+v, want %d recoveries", log.Audit, recoveries)
 	}
@@ -94,11 +95,11 @@ func (s *statefulSet) enoughToLoseQuorum() int {
 	return least + s.sim.rng.IntN(s.replicas-least)
 }
 
-// awaitRecovery expects a recovery no earlier than autorecover.Delay after the quorum was lost.
+// awaitRecovery expects a recovery no earlier than lifecycle.GiveUpDelay after the quorum was lost.
 func (s *statefulSet) awaitRecovery(lostAt time.Time) {
-	s.awaitWhole("I26", max(0, time.Until(lostAt.Add(autorecover.Delay)))+rejoinTime)
+	s.awaitWhole("I26", max(0, time.Until(lostAt.Add(lifecycle.GiveUpDelay)))+rejoinTime)
 	// A node dates the loss from its last contact with a leader.
-	if after := s.recoveredAt.Sub(lostAt); after < autorecover.Delay-2*time.Second {
+	if after := s.recoveredAt.Sub(lostAt); after < lifecycle.GiveUpDelay-2*time.Second {
 		s.sim.violate("I26: the cluster was recovered %v after it lost its quorum", after)
 	}
 }
@@ -125,7 +126,7 @@ func (s *statefulSet) loseMajority() uint64 {
 		s.start(p)
 		due = time.Now()
 	}
-	s.sim.advance(min(time.Until(due.Add(autorecover.Delay)), due.Sub(lostAt)))
+	s.sim.advance(min(time.Until(due.Add(lifecycle.GiveUpDelay)), due.Sub(lostAt)))
 	s.awaitRecovery(lostAt)
 	return 1
 }
@@ -155,7 +156,7 @@ func (s *statefulSet) partition() uint64 {
 		s.delete(s.pods[cut[0]], false)
 		s.create(cut[0])
 	}
-	s.sim.advance(autorecover.Delay + 20*time.Second)
+	s.sim.advance(lifecycle.GiveUpDelay + 20*time.Second)
 	s.sim.logf("heal")
 	s.sim.net.Heal()
 	for _, p := range s.pods {
@@ -184,13 +185,12 @@ func (s *statefulSet) forceDelete() (recoveries uint64) {
 		s.create(i)
 		s.sim.advance(s.sim.randomDuration(5 * time.Second))
 	}
-	want := model.StateRemoved
 	if count == 1 {
 		s.awaitWhole("I26", replaceTime)
 	} else {
 		old[0].silence("lost")
 		s.awaitRecovery(lostAt)
-		want, recoveries = model.StateLeftBehind, 1
+		recoveries = 1
 	}
 	s.sim.logf("heal")
 	s.sim.net.Heal()
@@ -198,10 +198,11 @@ func (s *statefulSet) forceDelete() (recoveries uint64) {
 		// Without their successors in sight, the old pods must still not take their places.
 		s.sim.net.Split(ipsOf(old), ipsOf(slices.DeleteFunc(slices.Clone(s.pods), func(p *pod) bool { return slices.Contains(survivors, p) })))
 	}
-	s.sim.advance(autorecover.Delay + 10*time.Second)
+	s.sim.advance(lifecycle.GiveUpDelay + 10*time.Second)
 	for _, p := range old {
-		if st := p.status(); st.Node.State != want || st.Cluster.Quorum.Held {
-			s.sim.violate("I26: the deleted pod %s is %s with quorum %+v, want it %s", p.name, st.Node.State, st.Cluster.Quorum, want)
+		st := p.status()
+		if count == 1 && st.Node.State != model.StateRemoved || count > 1 && st.Cluster.ID == s.pods[0].status().Cluster.ID {
+			s.sim.violate("I26: the deleted pod %s is %s in cluster %s", p.name, st.Node.State, st.Cluster.ID)
 		}
 	}
 	s.awaitWhole("I26", 0)

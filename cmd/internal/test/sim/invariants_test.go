@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/bootstrap"
+	"tocsin/cluster/lifecycle"
 	"tocsin/cmd/internal/app"
 	"tocsin/fsm"
 	"tocsin/fsm/ledger"
@@ -305,7 +305,7 @@ func (sim *simulation) checkI19Majority() {
 		disconnected := func(m *member) bool {
 			return slices.ContainsFunc(group, func(o *member) bool { return sim.checker.connectedForLocked(m, o) <= bootstrapTime })
 		}
-		if bootstrap.IsEnough(len(group), len(sim.members)) && !slices.ContainsFunc(group, disconnected) &&
+		if lifecycle.IsEnough(len(group), len(sim.members)) && !slices.ContainsFunc(group, disconnected) &&
 			!slices.ContainsFunc(group, func(m *member) bool { return m.lacksMajority(group) }) {
 			sim.violateOnce("I19", "%d nodes have been connected for %v, but have not bootstrapped a cluster", len(group), bootstrapTime)
 			return

@@ -31,6 +31,8 @@ type host struct {
 	// root is the disk. It has one data directory for each boot.
 	root string
 	boot int
+	// noClusterPort starts the node with an empty --cluster.listen-address.
+	noClusterPort bool
 	// clockOffset is how far the clock is ahead, in nanoseconds.
 	clockOffset atomic.Int64
 }
@@ -43,15 +45,23 @@ func (h *host) now() time.Time { return time.Now().Add(time.Duration(h.clockOffs
 // open opens a node on the host's network and disk.
 func (h *host) open(o app.Options) (*app.Node, error) {
 	endpoint := h.network.Host(h.ip)
-	stream, packets, err := endpoint.Bind(clusterPort)
+	port := clusterPort
+	if h.noClusterPort {
+		port++ // stands for a free loopback port
+	}
+	stream, packets, err := endpoint.Bind(port)
 	if err != nil {
 		return nil, err
 	}
 	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.dataDir(), endpoint.Address(clusterPort), peerTimeout
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return endpoint.Dial(ctx, address) }
 	o.Overrides = app.Overrides{
-		NoWeb: true, LogLimit: o.Overrides.LogLimit, Security: o.Overrides.Security, ReceiverDial: dial,
+		NoWeb: true, LogLimit: o.Overrides.LogLimit, ReceiverDial: dial,
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: endpoint.Dial, Resolve: endpoint.Resolve},
+	}
+	if h.noClusterPort {
+		_ = packets.Close()
+		o.Settings.Cluster.ListenAddress, o.Overrides.Transports.Packets = "", nil
 	}
 	node, err := app.Open(context.Background(), o)
 	if err != nil {

@@ -13,14 +13,16 @@ import (
 )
 
 // statefulSet runs a site as Kubernetes would. A new pod has the name of its predecessor, but a new
-// address and an empty disk.
+// address and, unless there are volumes, an empty disk.
 type statefulSet struct {
 	*site
 	replicas int
+	// volumes holds the last pod of each name, whose disk the next one gets. It is nil without volumes.
+	volumes map[int]*pod
 	// pods holds the current pod of each name. The site's machines also include deleted pods.
 	pods []*pod
 	all  []*pod
-	// recoveredAt is when a node first started in a new incarnation.
+	// recoveredAt is when a node first started in a recovered cluster.
 	recoveredAt time.Time
 }
 
@@ -46,6 +48,13 @@ func newStatefulSet(sim *multiSite, replicas int) *statefulSet {
 func (s *statefulSet) create(i int) *pod {
 	ip := fmt.Sprintf("10.1.0.%d", len(s.all)+1)
 	p := &pod{machine: &machine{site: s.site, host: host{network: s.sim.net, ip: ip, root: filepath.Join(s.dir, ip)}}, name: fmt.Sprint("am-", i), peers: s.replicas}
+	p.host.noClusterPort = s.replicas == 1 // as the Prometheus operator does
+	if previous := s.volumes[i]; previous != nil {
+		p.host.root, p.host.boot = previous.host.root, previous.host.boot
+	}
+	if s.volumes != nil {
+		s.volumes[i] = p
+	}
 	s.pods[i], s.all, s.machines = p, append(s.all, p), append(s.machines, p.machine)
 	s.sim.logf("create %s at %s", p.name, ip)
 	s.sim.net.Name(p.name+".svc", ip)
@@ -64,8 +73,7 @@ func (s *statefulSet) nextIPs(n int) (ips []string) {
 func (s *statefulSet) start(p *pod) {
 	o := app.Options{Settings: app.DefaultSettings()}
 	o.Settings.ConfigFile, o.Settings.Cluster.PeerName, o.Settings.Raft.AutoRecover = filepath.Join(s.dir, "alertmanager.yml"), p.name, true
-	o.Overrides.Security.TLSInTests = true
-	for i := range p.peers {
+	for i := 0; i < p.peers && !p.host.noClusterPort; i++ {
 		o.Settings.Cluster.Peers = append(o.Settings.Cluster.Peers, fmt.Sprintf("am-%d.svc:%d", i, clusterPort))
 	}
 	if *simLog {
@@ -74,7 +82,7 @@ func (s *statefulSet) start(p *pod) {
 	var err error
 	p.node, err = p.host.open(o)
 	s.sim.must(err)
-	if s.recoveredAt.IsZero() && p.status().Cluster.Incarnation != nil {
+	if s.recoveredAt.IsZero() && p.status().Cluster.Origin != nil {
 		s.recoveredAt = time.Now()
 	}
 }

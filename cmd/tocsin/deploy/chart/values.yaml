@@ -31,6 +31,10 @@ files: {}
 # Names of existing Secrets, each mounted at /etc/alertmanager/secrets/NAME.
 secrets: []
 
+# The existing Secret and key of a reusable join token, as {name: tocsin-join, key: join-token}.
+# A new cluster then requires this token. For a running one, see `tocsin help kubernetes`.
+joinTokenSecret: {}
+
 # The URL at which people reach the web UI, for links in notifications. If it has a path, every
 # endpoint is served under that path.
 externalURL: ""

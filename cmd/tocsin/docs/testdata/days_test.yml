@@ -10,13 +10,12 @@ tests:
   - { series: 'tocsin_config_file_differs{job="tocsin",instance="a"}', values: '1x900' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="a"}', values: '60x900' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="b"}', values: '0x900' }
-  - { series: 'tocsin_certificate_expiry_timestamp_seconds{job="tocsin",instance="a",kind="node"}', values: '432000x900' }
-  - { series: 'tocsin_certificate_expiry_timestamp_seconds{job="tocsin",instance="a",kind="ca"}', values: '432000000x900' }
+  - { series: 'tocsin_certificate_expiry_timestamp_seconds{job="tocsin",instance="a"}', values: '432000x900' }
   promql_expr_test:
   - eval_time: 72h
-    expr: count by (alertname, job, kind) (ALERTS{alertstate="firing"})
+    expr: count by (alertname, job) (ALERTS{alertstate="firing"})
     exp_samples:
     - { labels: '{alertname="TocsinTeamFileLeftOut",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinConfigFileDiffers",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinBackupTooOld",job="tocsin"}', value: 1 }
-    - { labels: '{alertname="TocsinCertificateEnding",job="tocsin",kind="node"}', value: 1 }
+    - { labels: '{alertname="TocsinCertificateEnding",job="tocsin"}', value: 1 }

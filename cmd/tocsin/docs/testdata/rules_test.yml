@@ -43,7 +43,7 @@ tests:
   - { series: 'tocsin_exchange_peers_behind{job="tocsin",instance="a"}', values: '0x180' }
   - { series: 'tocsin_config_file_differs{job="tocsin",instance="a"}', values: '0x180' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="a"}', values: '0x180' }
-  - { series: 'tocsin_certificate_expiry_timestamp_seconds{job="tocsin",instance="a",kind="node"}', values: '2592000x180' }
+  - { series: 'tocsin_certificate_expiry_timestamp_seconds{job="tocsin",instance="a"}', values: '2592000x180' }
   - { series: 'up{job="node",instance="elsewhere"}', values: '0x180' }
   promql_expr_test:
   - { eval_time: 30m, expr: 'ALERTS{alertstate="firing"}', exp_samples: [] }
@@ -315,11 +315,9 @@ tests:
 - name: a node of the old members came back after a recovery
   interval: 1m
   input_series:
-  - { series: 'tocsin_cluster_split_brain_nodes{job="tocsin",instance="a"}', values: '0x10 1x40' }
-  - { series: 'tocsin_cluster_left_behind{job="tocsin",instance="a"}', values: '0x50' }
-  - { series: 'tocsin_cluster_split_brain_nodes{job="tocsin",instance="b"}', values: '0x50' }
-  - { series: 'tocsin_cluster_left_behind{job="tocsin",instance="b"}', values: '0x10 1x40' }
-  - { series: 'tocsin_cluster_split_brain_nodes{job="tocsin",instance="c"}', values: '0x50' }
+  - { series: 'tocsin_cluster_foreign_peers{job="tocsin",instance="a"}', values: '0x10 1x40' }
+  - { series: 'tocsin_cluster_foreign_peers{job="tocsin",instance="b"}', values: '0x10 1x40' }
+  - { series: 'tocsin_cluster_foreign_peers{job="tocsin",instance="c"}', values: '0x50' }
   promql_expr_test:
   - { eval_time: 9m, expr: 'ALERTS{alertstate="firing"}', exp_samples: [] }
   - eval_time: 30m

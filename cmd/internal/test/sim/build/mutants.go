@@ -99,7 +99,7 @@ var mutants = []mutant{
 		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
 	}},
 	{"unreachable-counts-as-lost", "partition", 0, []patch{
-		{"cluster/autorecover/step.go", "		if !responds && !v.hasSuccessor(m) &&", "		if voters < 0 && !responds && !v.hasSuccessor(m) &&"},
+		{"cluster/lifecycle/fork.go", "		if !responds && !v.hasSuccessor(s) &&", "		if voters < 0 && !responds && !v.hasSuccessor(s) &&"},
 	}},
 }
 

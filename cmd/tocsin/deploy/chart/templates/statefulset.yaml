@@ -63,6 +63,9 @@ spec:
             - --cluster.peer={{ $name }}-{{ . }}.{{ $name }}-peers:9094
             {{- end }}
             {{- end }}
+            {{- if .Values.joinTokenSecret }}
+            - --cluster.join-token-file=/etc/alertmanager/join/token
+            {{- end }}
             {{- with .Values.externalURL }}
             - {{ printf "--web.external-url=%s" . | quote }}
             {{- end }}
@@ -96,12 +99,19 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /alertmanager}
             - {name: config, mountPath: /etc/alertmanager/config, readOnly: true}
+            {{- if .Values.joinTokenSecret }}
+            - {name: join-token, mountPath: /etc/alertmanager/join, readOnly: true}
+            {{- end }}
             {{- range $i, $secret := .Values.secrets }}
             - {name: secret-{{ $i }}, mountPath: "/etc/alertmanager/secrets/{{ $secret }}", readOnly: true}
             {{- end }}
       volumes:
         - name: config
           secret: {secretName: {{ $name }}}
+        {{- with .Values.joinTokenSecret }}
+        - name: join-token
+          secret: {secretName: {{ quote .name }}, items: [{key: {{ quote .key }}, path: token}]}
+        {{- end }}
         {{- range $i, $secret := .Values.secrets }}
         - name: secret-{{ $i }}
           secret: {secretName: {{ quote $secret }}}

@@ -1,0 +1,156 @@
+package enroll
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"tocsin/cluster/nodeauth"
+)
+
+// Secrets may be as weak as a mail password, so nodes compare them with nodeauth.Pace, which allows no
+// offline guessing. The server sends a challenge that names the places of its secrets in the
+// configuration. The client answers with the values that it has in the same places, so it passes even
+// if it has further secrets. Each side can test one guess per challenge; see guessLimit.
+
+// Secrets describes the secrets of a node's configuration. It is shared and immutable.
+type Secrets struct {
+	// Own holds the secrets that this node proves to others.
+	Own SecretSet
+	// Accepted lists the non-empty sets of which an applicant must have one.
+	Accepted []SecretSet
+	// Needed is set if the cluster holds any secret, even if only in a team's file or an old version.
+	// If Accepted is empty then, an applicant needs a token.
+	Needed bool
+	// ClosedAPI is set if anonymous requests may do less than by default.
+	ClosedAPI bool
+}
+
+// SecretSet maps the place of each secret in a configuration to its value.
+type SecretSet map[string]string
+
+// password combines the secrets into one string, which does not depend on their places.
+func (s SecretSet) password() string {
+	return strings.Join(slices.Compact(slices.Sorted(maps.Values(s))), "\x00")
+}
+
+// placeID identifies a place on one connection.
+func placeID(place string, binding []byte) uint32 {
+	sum := sha256.Sum256(append([]byte(place), binding...))
+	return binary.BigEndian.Uint32(sum[:])
+}
+
+// maxPlaces limits the places in a challenge, so that two challenges fit in a message. With more
+// secrets than that, an applicant must have exactly the same ones.
+const maxPlaces = 2048
+
+// places returns the sorted IDs of the places in s.
+func (s SecretSet) places(binding []byte) (ids []uint32) {
+	if len(s) > maxPlaces {
+		return nil
+	}
+	for place := range s {
+		ids = append(ids, placeID(place, binding))
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// at returns the secrets in the given places. If a place is missing, as it is after a receiver was
+// renamed, it returns all secrets.
+func (s SecretSet) at(ids []uint32, binding []byte) SecretSet {
+	subset := maps.Clone(s)
+	maps.DeleteFunc(subset, func(place, _ string) bool {
+		_, found := slices.BinarySearch(ids, placeID(place, binding))
+		return !found
+	})
+	if len(subset) == 0 || len(subset) < len(ids) {
+		return s
+	}
+	return subset
+}
+
+// challenge asks a client to prove that it has one set of secrets.
+type challenge struct {
+	Places []uint32 `json:"places,omitempty"`
+	Share  []byte   `json:"share"`
+}
+
+// maxChallenges is the number of sets that a server may accept: those of the active version, and of
+// its files.
+const maxChallenges = 2
+
+// requestChallenges asks the server for its challenges, and returns a credential that answers them.
+// The credential has no keys if the server declines, or after too many failed attempts.
+func (cl *Client) requestChallenges(ec *conn, own SecretSet) (credential, error) {
+	cred := credential{needsProof: true}
+	if !cl.m.guesses.isAvailable(ec.RemoteAddr()) {
+		return cred, nil
+	}
+	resp, _, err := ec.roundTrip(cl.newRequest(kindChallenge), credential{})
+	if err != nil || len(resp.Challenges) == 0 || len(resp.Challenges) > maxChallenges {
+		return cred, err
+	}
+	// This node's next message lets the server test its guesses, even if the server never responds.
+	refund, ok := cl.m.guesses.take(ec.RemoteAddr())
+	if !ok {
+		return cred, nil
+	}
+	cred.onMatch = sync.OnceFunc(refund)
+	for _, c := range resp.Challenges {
+		password := own.at(c.Places, ec.binding).password()
+		pace := nodeauth.NewPace(password, ec.binding)
+		key, err := pace.Agree(nodeauth.SideClient, c.Share)
+		if err != nil {
+			return credential{}, err
+		}
+		cred.shares = append(cred.shares, pace.Share())
+		cred.keys = append(cred.keys, proofKey{key: key, partial: password != own.password()})
+	}
+	return cred, nil
+}
+
+// sendChallenges serves kindChallenge, and returns this node's side of each exchange. It sends no
+// challenge to an applicant that secrets would not admit.
+func (srv *Server) sendChallenges(ctx context.Context, app applicant) (paces []*nodeauth.Pace, err error) {
+	var resp response
+	secrets, _ := srv.m.opts.Secrets()
+	if len(secrets.Accepted) > 0 && srv.m.guesses.isAvailable(app.conn.RemoteAddr()) && srv.checkAddress(ctx, app) == nil {
+		resp.Challenges, paces = newChallenges(secrets.Accepted, app.conn.binding)
+	}
+	return paces, app.conn.send(resp, credential{})
+}
+
+// newChallenges returns a challenge for each set, and this node's side of each exchange.
+func newChallenges(sets []SecretSet, binding []byte) (challenges []challenge, paces []*nodeauth.Pace) {
+	for _, set := range sets {
+		pace := nodeauth.NewPace(set.password(), binding)
+		paces = append(paces, pace)
+		challenges = append(challenges, challenge{Places: set.places(binding), Share: pace.Share()})
+	}
+	return challenges, paces
+}
+
+// checkAnswers returns the key of the first challenge that the applicant has answered correctly, or
+// nil. No response may reveal more about a wrong answer than that it was wrong.
+func (srv *Server) checkAnswers(app applicant, paces []*nodeauth.Pace) *nodeauth.ProofKey {
+	if len(paces) == 0 || len(app.request.Shares) != len(paces) {
+		return nil
+	}
+	refund, ok := srv.m.guesses.take(app.conn.RemoteAddr())
+	if !ok {
+		return nil
+	}
+	for i, pace := range paces {
+		if key, err := pace.Agree(nodeauth.SideServer, app.request.Shares[i]); err == nil && app.conn.provesKey(app.envelope, key) {
+			refund()
+			return &key
+		}
+	}
+	srv.log.Info("Secrets of another node do not match", "address", app.conn.RemoteAddr())
+	return nil
+}

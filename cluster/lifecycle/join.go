@@ -1,0 +1,56 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+)
+
+// joinOrBootstrap decides for a node that has no cluster's data.
+func (v View) joinOrBootstrap() Step {
+	members := v.members()
+	if own := v.membersOf(v.KeyCluster); slices.ContainsFunc(own, hasQuorum) {
+		return Step{Action: Join, Peers: own}
+	}
+	if v.Committed {
+		members = slices.DeleteFunc(members, func(p Peer) bool { return p.Node.Cluster != v.KeyCluster && !p.Node.descendsFrom(v.KeyCluster) })
+	}
+	switch {
+	case len(members) > 0:
+		return Step{Action: Join, Peers: v.membersOf(members[0].Node.Cluster)}
+	case v.Committed:
+		return wait(fmt.Sprintf("a member of cluster %s, which has admitted this node%s", v.KeyCluster, describeUnreachable(v.Others)),
+			"start a member, or run `tocsin raft join ADDRESS` with the address of another one")
+	default:
+		return v.bootstrap()
+	}
+}
+
+// rejoin decides for a node that has a cluster's data but is not a member. It has lost its Raft log,
+// or is still replicating it.
+func (v View) rejoin() Step {
+	if own := v.membersOf(v.Cluster); len(own) > 0 {
+		return Step{Action: Join, Peers: own}
+	}
+	return wait(fmt.Sprintf("a member of cluster %s, because this node has lost its Raft log", v.Cluster),
+		"list the members with --cluster.peer; if none is left, stop this node and run `tocsin raft recover`")
+}
+
+// answerRequest decides how a node follows `tocsin raft join`. Wait is a refusal, and its Reason is a
+// whole sentence.
+func (v View) answerRequest(target Peer) Step {
+	same := target.Node.Cluster == v.Cluster
+	working := v.State == Member && (v.Self.Quorum || v.WithoutQuorumFor < ElectionDelay)
+	switch {
+	case target.Node.Cluster == "":
+		return wait("the remote node is not a member of a cluster", "run `tocsin status` there to see why")
+	case v.State == Empty && !v.BootstrapsAlone && (v.Cluster == "" || same):
+		return Step{Action: Join, Peers: []Peer{target}}
+	case working && same:
+		return Step{Action: Stay}
+	case working && v.Self.Members > 1 && !target.Node.wasRecoveredFrom(v.Cluster):
+		return wait(fmt.Sprintf("this node is a member of cluster %s, which has other members and a quorum", v.Cluster),
+			"to move it, run `tocsin leave` first, and start it again")
+	default:
+		return Step{Action: Move, Peers: []Peer{target}, Reason: "an operator has asked for it"}
+	}
+}

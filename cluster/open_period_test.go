@@ -1,0 +1,131 @@
+package cluster_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"tocsin/cluster"
+	"tocsin/cluster/enroll"
+	"tocsin/fsm/model"
+)
+
+// startWithoutPeers starts a first node that has no peers, and two nodes that join it during its open
+// period.
+func (h *harness) startWithoutPeers(opts ...option) []*node {
+	h.Helper()
+	a := h.start(1, opts...)
+	<-a.Ready()
+	opts = append(slices.Clip(opts), withPeers(1))
+	nodes := []*node{a, h.start(2, opts...), h.start(3, opts...)}
+	h.awaitOneCluster(10*time.Second, nodes...)
+	return nodes
+}
+
+func (h *harness) assertNoOpenPeriod(n *node) {
+	h.Helper()
+	if until := n.Enrollment.JoinPolicy().OpenUntil; !until.IsZero() {
+		h.Errorf("node %d has an open period until %v, want none", n.num, until)
+	}
+}
+
+func TestOpenPeriodEndsWithThreeMembers(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startWithoutPeers()
+		defer stopAll(nodes...)
+		a := nodes[0]
+		h.assertUnproven(a, nodes[1:]...)
+		h.assertNoOpenPeriod(a)
+		h.noError(a.remove(nodes[2].ID())) // the open period must not resume with two members
+		d := h.start(4, withPeers(1))
+		defer d.stop()
+		h.assertRefused(d, a, unlisted(4, 1))
+		if got := a.Enrollment.JoinPolicy().Unproven; !slices.Equal(got, []model.NodeID{nodes[1].ID()}) {
+			h.Errorf("unproven nodes are %v, want only the remaining member", got)
+		}
+	})
+}
+
+// A restart does not extend the open period.
+func TestOpenPeriodEndsAfterAnHour(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		a := h.start(1)
+		<-a.Ready()
+		if left := time.Until(a.Enrollment.JoinPolicy().OpenUntil); left.Round(time.Minute) != time.Hour {
+			h.Errorf("the open period lasts for %v, want an hour", left)
+		}
+		a.stop()
+		time.Sleep(59 * time.Minute)
+		a = h.start(1)
+		b := h.start(2, withPeers(1))
+		h.awaitOneCluster(10*time.Second, a, b)
+		time.Sleep(time.Minute)
+		h.assertNoOpenPeriod(a)
+		c := h.start(3, withPeers(1))
+		defer stopAll(a, b, c)
+		time.Sleep(10 * time.Second)
+		h.assertExcluded(c, a, b)
+	})
+}
+
+// The open period only lists addresses. A node must still prove the secrets.
+func TestOpenPeriodRequiresTheSecrets(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		a := h.start(1, withSecrets("a", "b"))
+		<-a.Ready()
+		stranger := h.start(9, withSecrets("a", "x"), withPeers(1))
+		h.assertRefused(stranger, a, wrongSecrets)
+		stranger.stop()
+		b := h.start(2, withSecrets("a", "b"), withPeers(1))
+		defer stopAll(a, b)
+		h.awaitOneCluster(10*time.Second, a, b)
+		h.assertUnproven(a)
+	})
+}
+
+// Each of these single-node clusters is less than an hour old.
+func TestNoOpenPeriod(t *testing.T) {
+	startWith := func(opts ...option) func(*harness) *node {
+		return func(h *harness) *node { return h.start(1, opts...) }
+	}
+	restartAfter := func(change func(h *harness, backup []byte)) func(*harness) *node {
+		return func(h *harness) *node {
+			n := h.start(1)
+			<-n.Ready()
+			time.Sleep(time.Second)
+			backup := n.snapshot()
+			n.stop()
+			change(h, backup)
+			return h.start(1)
+		}
+	}
+	for name, c := range map[string]struct {
+		start func(*harness) *node
+		want  refusal
+	}{
+		"with peers":              {startWith(withPeers(1, 2), withExpect(1)), unlisted(4, 1)},
+		"with a closed API":       {startWith(withConfiguration(enroll.Secrets{ClosedAPI: true})), unlisted(4, 1)},
+		"on Kubernetes":           {startWith(onKubernetes), unlisted(4, 1)},
+		"with automatic recovery": {startWith(func(o *cluster.Options) { o.AutoRecover = true }), unlisted(4, 1)},
+		"with a join token":       {startWith(withToken(offlineToken())), tokenRequired},
+		"after a recovery":        {restartAfter(func(h *harness, _ []byte) { h.recover(1) }), unlisted(4, 1)},
+		"after a restore":         {restartAfter(func(h *harness, backup []byte) { h.wipe(1); h.restore(1, backup) }), unlisted(4, 1)},
+		"after losing its state": {restartAfter(func(h *harness, _ []byte) {
+			h.damageLog(1, truncateFile)
+			h.noError(os.Remove(filepath.Join(h.dir(1), "state.db")))
+		}), unlisted(4, 1)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				a := c.start(h)
+				<-a.Ready()
+				h.assertNoOpenPeriod(a)
+				b := h.start(4, withPeers(1))
+				defer stopAll(a, b)
+				h.assertRefused(b, a, c.want)
+			})
+		})
+	}
+}

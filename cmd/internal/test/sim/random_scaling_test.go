@@ -1,0 +1,250 @@
+package sim_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// TestRandomScaling scales, updates, wipes, stalls and restarts the pods of a StatefulSet whose
+// controller honors their readiness. The pods must end in one cluster. A rolling update must not lose
+// a silence, and any other fault only if it wipes every disk that held it.
+func TestRandomScaling(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
+	t.Parallel()
+	forEachSeed(t, func(sim *multiSite) {
+		c := newController(sim)
+		c.awaitSettled()
+		for range 2 + sim.rng.IntN(3) {
+			c.addSilence()
+			oneOf(sim, []func(){c.scale, c.scale, c.update, c.wipe, c.wipe, c.stall, c.crash})()
+			if sim.rng.IntN(4) == 0 {
+				c.awaitSettled()
+			} else {
+				sim.advance(sim.randomDuration(30 * time.Second))
+			}
+		}
+		c.awaitSettled()
+		for id, disks := range c.holders {
+			if len(disks) > 0 {
+				c.wantSilence(id)
+			}
+		}
+	})
+}
+
+// controller imitates the StatefulSet controller. Its pods slice has a nil entry for a missing pod.
+type controller struct {
+	*statefulSet
+	// ordered is the pod management policy OrderedReady, rather than Parallel.
+	ordered bool
+	// outdated holds the pods that a rolling update has yet to replace.
+	outdated     map[*pod]bool
+	stalledUntil map[*pod]time.Time
+	// holders maps each silence to the disks that have held it, by their root directory.
+	holders map[string]map[string]bool
+}
+
+const maxReplicas = 5
+
+func newController(sim *multiSite) *controller {
+	c := &controller{
+		statefulSet: &statefulSet{site: sim.newSite("pods", 0), replicas: oneOf(sim, []int{1, 2, 3, 3, 3, 4, 5})},
+		ordered:     sim.rng.IntN(2) == 0, outdated: map[*pod]bool{}, stalledUntil: map[*pod]time.Time{}, holders: map[string]map[string]bool{},
+	}
+	if sim.rng.IntN(2) == 0 {
+		c.volumes = map[int]*pod{}
+	}
+	sim.logf("%d replicas; ordered: %v; volumes: %v", c.replicas, c.ordered, c.volumes != nil)
+	c.writeFile("alertmanager.yml", hookConfig)
+	sim.everySecond = c.reconcile
+	return c
+}
+
+// reconcile makes at most one change. As in Kubernetes, scaling comes before updating.
+func (c *controller) reconcile() {
+	c.serveRestarts()
+	c.recordHolders()
+	for p, until := range c.stalledUntil {
+		if time.Now().After(until) {
+			c.sim.logf("%s resumes", p.name)
+			c.sim.net.Thaw(p.host.ip)
+			delete(c.stalledUntil, p)
+		}
+	}
+	for len(c.pods) < c.replicas {
+		c.pods = append(c.pods, nil)
+	}
+	allReady := true
+	for i, p := range c.pods[:c.replicas] {
+		if p == nil && (allReady || !c.ordered) {
+			c.create(i)
+			return
+		}
+		allReady = allReady && p != nil && c.stalledUntil[p].IsZero() && p.isReady()
+	}
+	if last := len(c.pods) - 1; last >= c.replicas {
+		if allReady || !c.ordered {
+			c.forget(last)
+			c.remove(last, true)
+			c.pods = c.pods[:last]
+		}
+		return
+	}
+	for i := c.replicas - 1; i >= 0 && allReady; i-- {
+		if c.outdated[c.pods[i]] {
+			c.replace(i)
+			return
+		}
+	}
+}
+
+// replace deletes a pod for a rolling update.
+func (c *controller) replace(i int) {
+	p := c.pods[i]
+	c.remove(i, true)
+	if c.volumes != nil {
+		return
+	}
+	c.recordHolders()
+	for id, disks := range c.holders {
+		// A single pod has no cluster port, so it cannot hand anything over.
+		if len(disks) == 1 && disks[p.host.root] && c.replicas > 1 && !p.host.noClusterPort {
+			c.sim.violate("I25: the rolling update has deleted %s, the only pod with silence %s", p.name, id)
+		}
+		delete(disks, p.host.root)
+	}
+}
+
+// remove deletes the pod with the given ordinal, if it exists.
+func (c *controller) remove(i int, graceful bool) {
+	if p := c.pods[i]; p != nil {
+		c.delete(p, graceful && c.stalledUntil[p].IsZero())
+		delete(c.stalledUntil, p)
+		delete(c.outdated, p)
+		c.pods[i] = nil
+	}
+}
+
+// forget stops expecting anything of the disk of the given ordinal, which is wiped or scaled away.
+func (c *controller) forget(i int) {
+	if p := cmp.Or(c.pods[i], c.volumes[i]); p != nil {
+		for _, disks := range c.holders {
+			delete(disks, p.host.root)
+		}
+	}
+}
+
+func (c *controller) recordHolders() {
+	for id, disks := range c.holders {
+		for _, p := range c.pods {
+			if p == nil {
+				continue
+			}
+			if _, ok := p.node.Machine().View().Silence(id); ok {
+				disks[p.host.root] = true
+			}
+		}
+	}
+}
+
+// randomPod returns the ordinal of a running pod that is not stalled, or -1.
+func (c *controller) randomPod() int {
+	for _, i := range c.sim.rng.Perm(len(c.pods)) {
+		if p := c.pods[i]; p != nil && c.stalledUntil[p].IsZero() {
+			return i
+		}
+	}
+	return -1
+}
+
+// addSilence creates a silence, if a random pod accepts it, and lets it replicate.
+func (c *controller) addSilence() {
+	i := c.randomPod()
+	if i < 0 || !c.pods[i].status().Cluster.Quorum.Held {
+		return
+	}
+	body, err := json.Marshal(testkit.NewSilence("alertname", fmt.Sprint("a", len(c.holders)), 24*time.Hour))
+	c.sim.must(err)
+	var created struct{ SilenceID string }
+	if w := callAPI(c.pods[i].node, "POST", "/api/v2/silences", string(body)); json.Unmarshal(w.Body.Bytes(), &created) == nil && created.SilenceID != "" {
+		c.sim.logf("%s creates silence %s", c.pods[i].name, created.SilenceID)
+		c.holders[created.SilenceID] = map[string]bool{c.pods[i].host.root: true}
+	}
+	c.sim.advance(time.Second)
+}
+
+// scale changes the replicas, and with them the arguments of all pods.
+func (c *controller) scale() {
+	c.replicas = 1 + (c.replicas+c.sim.rng.IntN(maxReplicas-1))%maxReplicas
+	c.sim.logf("scale to %d", c.replicas)
+	c.update()
+}
+
+func (c *controller) update() {
+	c.sim.logf("start a rolling update")
+	for _, p := range c.pods {
+		if p != nil {
+			c.outdated[p] = true
+		}
+	}
+}
+
+// wipe deletes one or two pods with their disks.
+func (c *controller) wipe() {
+	for range 1 + c.sim.rng.IntN(2) {
+		if i := c.randomPod(); i >= 0 {
+			c.sim.logf("wipe %s", c.pods[i].name)
+			c.forget(i)
+			c.remove(i, c.sim.rng.IntN(2) == 0)
+			delete(c.volumes, i)
+		}
+	}
+}
+
+func (c *controller) stall() {
+	if i := c.randomPod(); i >= 0 {
+		p := c.pods[i]
+		c.stalledUntil[p] = time.Now().Add(5*time.Second + c.sim.randomDuration(90*time.Second))
+		c.sim.logf("%s stalls for %v", p.name, time.Until(c.stalledUntil[p]))
+		c.sim.net.Freeze(p.host.ip)
+	}
+}
+
+func (c *controller) crash() {
+	if i := c.randomPod(); i >= 0 {
+		c.sim.logf("%s crashes", c.pods[i].name)
+		c.pods[i].kill()
+		c.start(c.pods[i])
+	}
+}
+
+// convergeTime allows for a stall, a recovery, a move and a rolling update, one after another.
+const convergeTime = 8 * time.Minute
+
+// awaitSettled waits until the controller has nothing left to do, and the pods are one cluster.
+func (c *controller) awaitSettled() {
+	isSettled := func() bool {
+		return len(c.pods) == c.replicas && len(c.outdated)+len(c.stalledUntil) == 0 && !slices.Contains(c.pods, nil) &&
+			c.isWhole() && !slices.ContainsFunc(c.pods, func(p *pod) bool { return !p.isReady() })
+	}
+	for began := time.Now(); !isSettled(); c.sim.advance(time.Second) {
+		if time.Since(began) <= convergeTime {
+			continue
+		}
+		for _, p := range slices.DeleteFunc(slices.Clone(c.pods), func(p *pod) bool { return p == nil }) {
+			s := p.status()
+			c.sim.logf("%s with %d peers is %s in %.8s, ready: %v, voters: %d, step: %s %s%s", p.name, p.peers, s.Node.State, s.Cluster.ID, p.isReady(),
+				s.Cluster.Quorum.Voters, s.Node.Step, s.Node.Waiting, s.Node.Blocked)
+		}
+		c.sim.violate("I26: the pods are not one cluster after %v", convergeTime)
+	}
+	c.sim.logf("settled")
+}
