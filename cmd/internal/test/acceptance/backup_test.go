@@ -34,7 +34,10 @@ type nodeState struct {
 		StateHash string `json:"state_hash"`
 	} `json:"node"`
 	Cluster struct {
-		ID string `json:"id"`
+		ID     string `json:"id"`
+		Origin struct {
+			ID string `json:"cluster_id"`
+		} `json:"origin"`
 	} `json:"cluster"`
 }
 
@@ -162,15 +165,19 @@ func checkRestoredCluster(t *testing.T, dir string, hook *testkit.Sink, s saveRe
 	first := testkit.StartNode(t, testkit.NodeOptions{Name: "first", Dir: dir, Config: cfg})
 	nodes := []*testkit.Node{first}
 	for i := range 2 {
-		nodes = append(nodes, testkit.StartNode(t, testkit.NodeOptions{Name: fmt.Sprint("joined", i), Config: cfg, Flags: []string{"--cluster.peer=" + first.Peer}}))
+		token := filepath.Join(t.TempDir(), "token") // a restored cluster has no open period
+		mustRunTocsin(t, "raft", "token", "create", "--out", token, "--address", first.AdminAddress())
+		nodes = append(nodes, testkit.StartNode(t, testkit.NodeOptions{
+			Name: fmt.Sprint("joined", i), Config: cfg, Flags: []string{"--cluster.peer=" + first.Peer, "--cluster.join-token-file=" + token},
+		}))
 	}
 	var state nodeState
 	ok := testkit.Eventually(30*time.Second, 100*time.Millisecond, func() bool {
 		state = stateOf(t, nodes[0])
 		return stateOf(t, nodes[1]) == state && stateOf(t, nodes[2]) == state
 	})
-	if !ok || state.Cluster.ID != s.Manifest.Cluster || state.Node.Applied <= s.Manifest.Index {
-		t.Errorf("the nodes of the new cluster differ, or have the wrong cluster ID: %+v", state)
+	if !ok || state.Cluster.ID == s.Manifest.Cluster || state.Cluster.Origin.ID != s.Manifest.Cluster || state.Node.Applied <= s.Manifest.Index {
+		t.Errorf("the nodes of the new cluster differ, or have the wrong cluster ID or origin: %+v", state)
 	}
 	got := snapshot(t, "save", filepath.Join(t.TempDir(), "again"), "--address", nodes[2].AdminAddress()).Manifest.Counts
 	if got["silences"] != s.Manifest.Counts["silences"] || got["silences"] < uint64(silences) || got["history"] != s.Manifest.Counts["history"] || got["entries"] != s.Manifest.Counts["entries"] {

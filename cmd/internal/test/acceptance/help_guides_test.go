@@ -170,8 +170,8 @@ pings: [{receiver: leads, every: 1m}]`, steps: []step{
 	"backup": {nodes: 1, steps: []step{
 		{command: "snapshot save", before: do(sh(addSilence))},
 		{command: "--dry-run", before: do(sh("tocsin silence add Later -c later"))},
-		{command: "token create", before: do(voters(1))},
-		{command: "--join-token-file", on: "node2 node3"},
+		{command: "install --peers node1,node2,node3 --no-start", on: allNodes},
+		{command: "install", before: do(voters(1)), on: "node2 node3"},
 		{command: "list-peers", before: do(voters(3)), want: "node1 … node2 … node3"},
 		{command: "silence query", want: "Saved"},
 	}},
@@ -182,7 +182,7 @@ pings: [{receiver: leads, every: 1m}]`, steps: []step{
 	"sso": {nodes: 1},
 	"security-nodes": {nodes: 1, steps: []step{
 		{command: "--join-token-file", before: do(kill("node1"), sh("rm -r /var/lib/tocsin")), on: allNodes},
-		{command: "rotate ca", before: do(voters(3))},
+		{command: "keys rotate", before: do(voters(3))},
 		{command: "remove-peer", then: "tocsin status", want: "2 of 2 nodes up"},
 	}},
 
@@ -229,24 +229,21 @@ pings: [{receiver: leads, every: 1m}]`, steps: []step{
 	}},
 	"cannot-join": {nodes: 1, steps: []step{
 		{command: "status", on: "node4", before: do(sh("tocsin raft token require on"), on("node4", "tocsin install --peers node1,node4"))},
-		{command: "raft join", on: "node4"},
-		{command: "raft admit", before: do(voters(2), sh("tocsin raft token require configuration"))},
-		{command: "stop", on: "node4", before: do(sh("tocsin raft remove-peer node4"))},
-		{command: "mv", on: "node4"},
-		{command: "install", before: do(sh(createToken)), on: "node4", then: "tocsin status", want: "2 of 2 nodes up"},
+		{command: "raft join", on: "node4", then: "tocsin status", want: "2 of 2 nodes up"},
 	}},
 	"recover": {nodes: 3, steps: []step{
-		{command: "status", before: do(kill("node2 node3"))},
+		{command: "status", before: do(sh(addSilence), kill("node2 node3"))},
+		{command: "stop"},
 		{command: "tocsin raft recover"},
 		{command: "tocsin raft recover", with: typeID, varies: "node3, node2"},
-		{command: "tocsin raft recover", with: typeID, before: do(voters(1)), on: "node2"},
-		{command: "install", before: do(sh(createToken)), on: "node2", then: "tocsin status", want: "2 of 2 nodes up"},
+		{command: "start", on: "node1 node2"},
+		{command: "list-peers", before: do(voters(2)), then: "tocsin silence query", want: "Saved"},
 	}},
 	"divergence": {nodes: 3, steps: []step{
 		{command: "status", skip: "needs a damaged state; TestDivergence runs it"},
 		{command: "stop", on: "node3"},
-		{command: "tocsin raft recover", with: typeID, on: "node3"},
-		{command: "start", on: "node3", then: "tocsin status", want: "3 of 3 nodes up"},
+		{command: "mv", on: "node3"},
+		{command: "install", on: "node3", then: "tocsin status", want: "3 of 3 nodes up"},
 	}},
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // TestClosedCluster bootstraps three nodes with one join token, admits a fourth only with a token,
-// rotates all keys, sends random bytes to the cluster port, and restarts all nodes without a token.
+// rotates the key, sends random bytes to the cluster port, and restarts all nodes without a token.
 func TestClosedCluster(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "join tokens")
@@ -50,7 +50,7 @@ func TestClosedCluster(t *testing.T) {
 	host := testkit.Loopback()
 	outsider := testkit.Launch(t, testkit.NodeOptions{Name: "outsider", Config: config(hook, routing{}), Flags: flagsOf(host)})
 	if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool {
-		return strings.Contains(outsider.Log.Text(), "the cluster is closed and no join token was presented")
+		return strings.Contains(outsider.Log.Text(), "the cluster requires a join token")
 	}) {
 		t.Errorf("the outsider does not log why it was rejected:\n%s", outsider.Log.Text())
 	}
@@ -77,9 +77,8 @@ func TestClosedCluster(t *testing.T) {
 			}
 		}
 	}
-	for _, kind := range []string{"gossip", "ca", "certs"} {
-		mustRunTocsin(t, "raft", "keys", "rotate", kind, "--address", api)
-	}
+	oldKey := showKeys(t, api).Key.Using
+	mustRunTocsin(t, "raft", "keys", "rotate", "--address", api)
 	sendNoise(t, hosts[0])
 	c.AwaitAgreement(t, 5*time.Second)
 
@@ -98,24 +97,24 @@ func TestClosedCluster(t *testing.T) {
 	}
 	c.AwaitMembers(t, 4, 15*time.Second)
 	c.Nodes[3].MustSilence(t, testkit.NewSilence("a", "b", time.Hour))
-	if got := showKeys(t, api); got.Join.Require != "token" || got.Keys[0].Changing || got.Keys[1].Changing {
-		t.Errorf("raft keys show = %+v, want a token required and no rotation in progress", got)
+	if got := showKeys(t, api); got.Join.Require != "token" || got.Key.Changing || got.Key.Using == oldKey {
+		t.Errorf("raft keys show = %+v, want a token required, a new key and no rotation in progress", got)
 	}
 	c.Terminate(t)
 }
 
 type keyStatus struct {
 	Join struct{ Require string }
-	Keys []struct {
-		Kind     string
+	Key  struct {
+		Using    string
 		Changing bool
-	} `json:"keys"`
+	}
 }
 
 func showKeys(t *testing.T, api string) (s keyStatus) {
 	t.Helper()
-	if err := json.Unmarshal([]byte(mustRunTocsin(t, "raft", "keys", "show", "--address", api, "-o", "json")), &s); err != nil || len(s.Keys) != 2 {
-		t.Fatalf("raft keys show = %+v, %v; want two keys", s, err)
+	if err := json.Unmarshal([]byte(mustRunTocsin(t, "raft", "keys", "show", "--address", api, "-o", "json")), &s); err != nil || s.Key.Using == "" {
+		t.Fatalf("raft keys show = %+v, %v; want a key", s, err)
 	}
 	return s
 }

@@ -22,11 +22,8 @@ func TestPortInUse(t *testing.T) {
 	}
 	defer taken.Close()
 	addr := taken.Addr().String()
-	for _, flag := range []string{"--web.listen-address", "--cluster.listen-address", "--raft.listen-address"} {
+	for _, flag := range []string{"--web.listen-address", "--cluster.listen-address"} {
 		t.Run(flag, func(t *testing.T) {
-			if flag == "--raft.listen-address" {
-				testkit.SkipOracle(t, 0, flag)
-			}
 			n := testkit.Launch(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{}), Flags: []string{flag + "=" + addr}})
 			checkExitsWithError(t, n.Process)
 			if !testkit.Containing("address already in use", addr[strings.LastIndex(addr, ":"):])(n.Log.Text()) {

@@ -4,7 +4,6 @@ package e2e_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,8 +22,9 @@ func TestDivergence(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "comparing the states of nodes")
 	hook := testkit.NewSink(t, "hook")
-	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: "route: { receiver: hook, group_by: [alertname], group_wait: 0s }\n" +
-		"receivers: [{ name: hook, webhook_configs: [{ url: '" + hook.URL + "' }] }]\n"})
+	config := "route: { receiver: hook, group_by: [alertname], group_wait: 0s }\n" +
+		"receivers: [{ name: hook, webhook_configs: [{ url: '" + hook.URL + "' }] }]\n"
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config})
 	prom := monitorCluster(t, c)
 	victim := c.Nodes[2]
 	silence := victim.MustSilence(t, testkit.NewSilence("service", "original", time.Hour))
@@ -39,7 +39,7 @@ func TestDivergence(t *testing.T) {
 	}
 	victim.Restart(t)
 
-	const problem, repair = "state of n3 differs from the majority", "tocsin raft recover --rejoin"
+	const problem, repair = "state of n3 differs from the majority", "start it with an empty data directory"
 	awaitStatus := func(diverged bool) {
 		t.Helper()
 		for _, n := range c.Nodes {
@@ -60,7 +60,7 @@ func TestDivergence(t *testing.T) {
 	outputs["status -o json"], _ = runTocsin(t, "status", "-o", "json", "--address", healthy.AdminAddress())
 	for name, out := range outputs {
 		if !strings.Contains(out, problem) || !strings.Contains(out, repair) {
-			t.Errorf("%s does not name the diverged node or the repair command:\n%s", name, out)
+			t.Errorf("%s does not name the diverged node or the repair:\n%s", name, out)
 		}
 	}
 	var firing map[string]time.Time
@@ -86,14 +86,10 @@ func TestDivergence(t *testing.T) {
 		t.Errorf("%d notifications for %d groups, %d of them from the altered node; want one per group, and some from that node", got, len(alerts), senders[victim])
 	}
 
-	var status struct{ Cluster struct{ ID string } }
-	if err := json.Unmarshal([]byte(outputs["status -o json"]), &status); err != nil {
-		t.Fatal(err)
-	}
 	victim.Terminate(t, 15*time.Second)
-	if out, err := runTocsin(t, "raft", "recover", "--rejoin", "--storage.path", victim.Dir, "--confirm", status.Cluster.ID); err != nil {
-		t.Fatalf("raft recover --rejoin: %v\n%s", err, out)
-	}
+	noError(t, os.Rename(victim.Dir, filepath.Join(t.TempDir(), "old")))
+	noError(t, os.Mkdir(victim.Dir, 0o700))
+	victim.WriteConfig(t, config)
 	victim.Restart(t)
 	c.AwaitVoters(t, 3, 30*time.Second)
 	awaitStatus(false)

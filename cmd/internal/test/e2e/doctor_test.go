@@ -197,7 +197,7 @@ func TestDoctorAddress(t *testing.T) {
 	testkit.SkipOracle(t, 0, "doctor")
 	c := &doctorFixture{lan: testkit.NewLAN(t, "da", "198.51.105"), t: t, hostPrefixes: map[string][]string{}}
 	c.hook = testkit.NewSinkAt(t, "hook", c.lan.Addr(1)+":0")
-	c.start("n1", 11, nil, "--raft.advertise-address=127.0.0.1:9094")
+	c.start("n1", 11, nil, "--cluster.advertise-address=127.0.0.1:9094")
 	c.noWait = true
 	c.start("n2", 12, nil)
 	var findings []doctor.Check

@@ -5,9 +5,12 @@ package e2e_test
 import (
 	"context"
 	"net"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
+
+	"tocsin/cmd/internal/test/testkit"
 )
 
 // TestIdleConnections holds 16 idle connections from each of 20 addresses to every node's cluster
@@ -23,13 +26,17 @@ func TestIdleConnections(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		holdConnections(t, sources, 16, s.lan.Addr(10+i)+":9094")
 	}
-	config := configWithSecrets(s.hook.URL, secrets) // the third node joins from an address that is in no peer list
+	config := configWithSecrets(s.hook.URL, secrets)
 	s.launch(1, config, 1, 2)
 	s.launch(2, config, 1, 2)
 	if took := s.awaitCluster(20*time.Second, 2); took > 10*time.Second {
 		t.Errorf("bootstrapping took %v, want at most 10 s", took)
 	}
-	s.launch(3, config, 1, 2)
+	// No member lists the third node, so its connections get no preference.
+	token := filepath.Join(t.TempDir(), "token")
+	s.mustRun(viaAdminSocket(s.cluster.Nodes[0], "raft", "token", "create", "--out", token)...)
+	o := testkit.NodeOptions{Name: "n3", Config: config, Flags: []string{"--cluster.join-token-file=" + token}}
+	s.cluster.Nodes = append(s.cluster.Nodes, s.launchAt(s.lan.AddHost("n3", 13), 13, o, 1, 2))
 	if took := s.awaitCluster(20*time.Second, 3); took > 10*time.Second {
 		t.Errorf("joining took %v, want at most 10 s", took)
 	}

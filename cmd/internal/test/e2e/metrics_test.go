@@ -129,7 +129,11 @@ func checkSameLabels(t *testing.T, f *dto.MetricFamily, want []string) {
 }
 
 // absentMetrics are used by rules or panels, but not exported by this test's node.
-var absentMetrics = map[string]string{"up": "made by the scraping Prometheus", "tocsin_team_config_ok": "only with teams"}
+var absentMetrics = map[string]string{
+	"up":                    "made by the scraping Prometheus",
+	"tocsin_team_config_ok": "only with teams",
+	"tocsin_certificate_expiry_timestamp_seconds": "only with --cluster.tls-config",
+}
 
 // checkQueriedMetrics checks that every metric used by a rule or a panel exists.
 func checkQueriedMetrics(t *testing.T, families map[string]*dto.MetricFamily) {

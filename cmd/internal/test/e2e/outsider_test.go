@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -134,8 +135,8 @@ func (s *fixture) mustRun(args ...string) string {
 	return out
 }
 
-// forgeGossip gossips without a key from the test's address until stop is called. It claims to be a
-// voter in a cluster with a quorum.
+// forgeGossip gossips with a wrong key from the test's address until stop is called. It claims to be
+// a member of a cluster with a quorum.
 func (s *fixture) forgeGossip(id model.NodeID, cluster string) (stop func()) {
 	s.t.Helper()
 	streams, packets, err := transport.Listen(s.lan.Addr(1) + ":9094")
@@ -143,8 +144,9 @@ func (s *fixture) forgeGossip(id model.NodeID, cluster string) (stop func()) {
 		s.t.Fatal(err)
 	}
 	g, err := gossip.Open(gossip.Options{
-		Meta:    gossip.Meta{ID: id, Cluster: model.ClusterID(cluster), Flags: gossip.FlagQuorum | gossip.FlagVoter, Raft: s.lan.Addr(1) + ":9094"},
+		Meta:    gossip.Meta{ID: id, Cluster: model.ClusterID(cluster), Flags: gossip.FlagQuorum, Raft: s.lan.Addr(1) + ":9094"},
 		Sockets: gossip.Sockets{Streams: streams, Packets: packets},
+		Keys:    [][]byte{make([]byte, 32)},
 		Peers:   []string{s.lan.Addr(11) + ":9094", s.lan.Addr(12) + ":9094"},
 	})
 	if err != nil {
@@ -176,6 +178,10 @@ func TestReplayedJoin(t *testing.T) {
 	o := testkit.NodeOptions{Name: "n2", Config: config, Flags: []string{"--cluster.peer=" + proxy.address}}
 	s.cluster.Nodes = append(s.cluster.Nodes, s.launchAt(s.lan.AddHost("n2", 12), 12, o))
 	s.awaitCluster(10*time.Second, 2)
+	admitted := testkit.Containing("Admitted a node")
+	if _, logged := first.Log.Wait(0, admitted); !logged {
+		t.Fatal("the real join was not logged")
+	}
 	mark := first.Log.Mark()
 	responses := proxy.replay()
 	if len(responses) < 2 {
@@ -186,14 +192,14 @@ func TestReplayedJoin(t *testing.T) {
 			t.Errorf("a response has the secret %s", secret)
 		}
 	}
-	if line, logged := first.Log.WaitAfter(mark, 0, testkit.Containing("Issued a certificate")); logged {
-		t.Errorf("a replayed join got a certificate: %s", line)
+	if line, logged := first.Log.WaitAfter(mark, 0, admitted); logged {
+		t.Errorf("a replayed join was admitted: %s", line)
 	}
 	s.checkNotMember("nobody", 2)
 }
 
 // TestStolenDataDir gives an attacker the data directory and the old secrets of a removed node. The
-// attacker must get no vote and no newer secrets, even with an empty directory. After the keys are
+// attacker must get no vote and no newer secrets, even with an empty directory. After the key is
 // rotated, its alerts must be ignored too.
 func TestStolenDataDir(t *testing.T) {
 	t.Parallel()
@@ -227,8 +233,7 @@ func TestStolenDataDir(t *testing.T) {
 	if found := findInNode(t, thief, newSecrets...); len(found) > 0 {
 		t.Errorf("the thief has the new secrets %q", found)
 	}
-	s.mustRun(viaAdminSocket(first, "raft", "keys", "rotate", "gossip")...)
-	s.mustRun(viaAdminSocket(first, "raft", "keys", "rotate", "ca")...)
+	s.mustRun(viaAdminSocket(first, "raft", "keys", "rotate")...)
 	time.Sleep(time.Second) // each node closes the attacker's connections on its own
 	s.post("decoy", thief)
 	time.Sleep(5 * time.Second)
@@ -251,18 +256,18 @@ func TestOpenPeriod(t *testing.T) {
 	config := trioConfig(s.hook.URL)
 	first := s.launch(1, config)
 	s.awaitCluster(10*time.Second, 1)
+	const unproven = "joined without a proof"
 	for i, name := range []string{"second", "third"} {
 		n := s.launchAt(s.lan.AddHost(name, 20+i), 20+i, testkit.NodeOptions{Name: name, Config: config, Flags: []string{"--cluster.peer-name=" + name}}, 1)
 		s.cluster.Nodes = append(s.cluster.Nodes, n)
 		s.awaitCluster(10*time.Second, 2+i)
-		for _, args := range [][]string{{"status"}, {"raft", "token", "list"}} {
-			if out := s.mustRun(viaAdminSocket(first, args...)...); !strings.Contains(out, name) || !strings.Contains(out, "without a proof") {
-				t.Errorf("tocsin %s does not say that %s joined without a proof:\n%s", strings.Join(args, " "), name, out)
-			}
+		out := s.mustRun(viaAdminSocket(first, "raft", "list-peers")...)
+		if !slices.ContainsFunc(strings.Split(out, "\n"), testkit.Containing(name, unproven)) || strings.Count(out, unproven) != i+1 {
+			t.Errorf("list-peers does not mark %s, or marks the first node too:\n%s", name, out)
 		}
 	}
-	if _, logged := first.Log.Wait(0, testkit.Containing("Issued a certificate", "second", "open period")); !logged {
-		t.Error("the log does not say that the second node joined during the open period")
+	if _, logged := first.Log.Wait(0, testkit.Containing("Admitted a node", "second", "without a proof")); !logged {
+		t.Error("the log does not say that the second node was admitted without a proof")
 	}
 	fourth := s.launchOutsider("fourth", 22)
 	time.Sleep(5 * time.Second)
