@@ -80,7 +80,7 @@ func TestAddressChangeOfAllNodes(t *testing.T) {
 			return
 		}
 		for _, n := range nodes {
-			n.putSilence("on " + n.RaftAddress())
+			n.putSilence("on " + n.Address())
 		}
 		h.waitFor(10*time.Second, "the new addresses in the configuration", func() bool {
 			for _, p := range nodes[0].Peers.ListPeers() {

@@ -88,7 +88,7 @@ func (h *harness) assertRefused(n, member *node, want refusal) {
 	if s := n.Status().Node; !strings.HasSuffix(s.Waiting, want.reason) || s.Next != want.next {
 		h.Errorf("node %d waits for %q with the advice %q, want %q", n.num, s.Waiting, s.Next, want)
 	}
-	wantListed := []model.RefusedNode{{Address: n.RaftAddress(), Reason: want.reason, Next: want.next}}
+	wantListed := []model.RefusedNode{{Address: n.Address(), Reason: want.reason, Next: want.next}}
 	if got := member.Status().RefusedNodes; !slices.Equal(got, wantListed) {
 		h.Errorf("the member reports the refusals %+v, want %+v", got, wantListed)
 	}
@@ -171,7 +171,7 @@ func TestRefusedNodeJoinsWithAToken(t *testing.T) {
 				b := h.start(c.machine, c.newcomer, withPeers(1, 2, 3))
 				defer stopAll(a, b)
 				h.assertRefused(b, a, c.want)
-				_, err := b.joinAt(a.RaftAddress(), a.createJoinToken(time.Hour, 1).Text())
+				_, err := b.joinAt(a.Address(), a.createJoinToken(time.Hour, 1).Text())
 				h.noError(err)
 				h.awaitOneCluster(10*time.Second, a, b)
 				h.assertUnproven(a)

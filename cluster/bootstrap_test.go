@@ -183,6 +183,27 @@ func TestUntrustedPeerDoesNotBlockBootstrap(t *testing.T) {
 	}
 }
 
+// A node without secrets trusts its peers, so it may propose a bootstrap that they refuse. It must not
+// count as admitted afterwards, or it would refuse remote API requests.
+func TestRefusedProposerIsNotAdmitted(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.openByID(2, withTeamSecrets, withPeers(1, 2)) // only to learn which has the lower ID
+		for _, n := range nodes {
+			n.run()
+		}
+		stopAll(nodes...)
+		proposer, other := h.start(nodes[0].num, withSecrets(), withPeers(1, 2)), h.start(nodes[1].num, withSecrets("a"), withPeers(1, 2))
+		defer stopAll(proposer, other)
+		h.waitFor(20*time.Second, "the proposal is refused", func() bool {
+			return strings.Contains(proposer.Status().Node.Waiting, "accept the bootstrap: node "+string(other.ID())+": enrollment refused")
+		})
+		h.assertExcluded(proposer)
+		if proposer.LacksState() {
+			h.Error("the proposer counts as admitted")
+		}
+	})
+}
+
 // The proposer crashes after writing the voter list, before any other node has it.
 func TestProposerCrashesAfterWritingVoters(t *testing.T) {
 	for name, auth := range map[string]option{"same secrets": withSecrets("a", "b"), "nothing to prove": withSecrets()} {

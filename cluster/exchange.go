@@ -16,7 +16,7 @@ import (
 // ExchangePeer is a node with which this node exchanges alerts.
 type ExchangePeer struct {
 	ID model.NodeID
-	// Address is the node's advertised Raft address.
+	// Address is the node's advertised address.
 	Address string
 	// Alive is set if the node is known to be alive. If it is not set, the node may still be
 	// reachable.

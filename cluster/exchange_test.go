@@ -27,7 +27,7 @@ func TestExchangePeers(t *testing.T) {
 			b, _ := io.ReadAll(c)
 			received <- string(b)
 		}()
-		c, err := nodes[1].DialExchange(context.Background(), nodes[0].RaftAddress())
+		c, err := nodes[1].DialExchange(context.Background(), nodes[0].Address())
 		if err != nil {
 			t.Fatal(err)
 		}

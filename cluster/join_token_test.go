@@ -127,6 +127,26 @@ func TestTokenStaysValid(t *testing.T) {
 	}
 }
 
+// A machine keeps its --cluster.join-token-file when it loses its disk. If that token is used up, the
+// node joins as if it had none.
+func TestWipedNodeWithAUsedTokenJoinsBySecrets(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		a := h.startListing(withSecrets("a"))
+		token := a.createJoinToken(time.Hour, 1)
+		b, c := h.start(2, withSecrets("a"), withPeers(1, 2, 3)), h.start(3, withSecrets("a"), withPeers(1, 2, 3), withToken(token))
+		h.awaitOneCluster(10*time.Second, a, b, c)
+		if len(linesContaining(h.log(1)+h.log(2), "Admitted a node", string(c.ID()), token.ID.String())) == 0 {
+			h.Error("the node did not use its token")
+		}
+		c.stop()
+		h.wipe(3)
+		c = h.start(3, c.options...)
+		defer stopAll(a, b, c)
+		h.awaitOneCluster(30*time.Second, a, b, c)
+		h.assertUnproven(a)
+	})
+}
+
 func TestJoinAt(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		a := h.start(1, withToken(offlineToken()))
@@ -145,23 +165,23 @@ func TestJoinAt(t *testing.T) {
 			want     error
 			wantText string
 		}{
-			"without a token":             {waiting, a.RaftAddress(), "", consensus.ErrRefused, "the cluster requires a join token; " + tokenCommands(1)},
-			"another cluster's token":     {waiting, a.RaftAddress(), foreignToken.Text(), consensus.ErrRefused, "the join token is wrong"},
-			"at its own address":          {waiting, waiting.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
+			"without a token":             {waiting, a.Address(), "", consensus.ErrRefused, "the cluster requires a join token; " + tokenCommands(1)},
+			"another cluster's token":     {waiting, a.Address(), foreignToken.Text(), consensus.ErrRefused, "the join token is wrong"},
+			"at its own address":          {waiting, waiting.Address(), token.Text(), members.ErrJoinSelf, ""},
 			"at an unused address":        {waiting, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
-			"at a node without a cluster": {other, waiting.RaftAddress(), token.Text(), model.ErrInvalid, "not a member of a cluster"},
-			"alone, without a token":      {other, a.RaftAddress(), "", consensus.ErrRefused, "this node is unchanged; " + tokenCommands(1)},
+			"at a node without a cluster": {other, waiting.Address(), token.Text(), model.ErrInvalid, "not a member of a cluster"},
+			"alone, without a token":      {other, a.Address(), "", consensus.ErrRefused, "this node is unchanged; " + tokenCommands(1)},
 		} {
 			if result, err := c.node.joinAt(c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.wantText) {
 				h.Errorf("%s: JoinAt() = %+v, %v; want %v containing %q", name, result, err, c.want, c.wantText)
 			}
 		}
-		result, err := waiting.joinAt(a.RaftAddress(), token.Text())
+		result, err := waiting.joinAt(a.Address(), token.Text())
 		if err != nil || !strings.Contains(result.Message, "is a member of cluster "+string(a.Status().Cluster.ID)+" now") {
 			h.Fatalf("JoinAt() = %+v, %v; want success", result, err)
 		}
 		// A script repeats the command at once, when the token is used up.
-		result, err = waiting.joinAt(a.RaftAddress(), token.Text())
+		result, err = waiting.joinAt(a.Address(), token.Text())
 		if err != nil || !strings.Contains(result.Message, "nothing to do") {
 			h.Errorf("second JoinAt() = %+v, %v; want nothing to do", result, err)
 		}
@@ -192,7 +212,7 @@ func TestJoinRequirement(t *testing.T) {
 			return strings.Contains(newcomer.Status().Node.Waiting, "the cluster requires a join token")
 		})
 		token := nodes[2].createJoinToken(time.Hour, 1)
-		if _, err := newcomer.joinAt(nodes[0].RaftAddress(), token.Text()); err != nil {
+		if _, err := newcomer.joinAt(nodes[0].Address(), token.Text()); err != nil {
 			h.Fatal(err)
 		}
 		<-newcomer.Ready()

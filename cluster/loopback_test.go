@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -36,7 +37,7 @@ func startOnLoopback(tb testing.TB) []*cluster.Node {
 		}
 		opts := cluster.Options{DataDir: dir, GossipBind: "127.0.0.1:0", Machine: machine, Local: local}
 		if i > 0 {
-			opts.Peers = []string{nodes[0].Peers.GossipAddress()}
+			opts.Peers = []string{nodes[0].Address()}
 		}
 		n, err := cluster.Open(opts)
 		if err != nil {
@@ -91,8 +92,8 @@ func TestThreeNodesOverLoopback(t *testing.T) {
 		if err := claimAndSettle(ctx, n, key(fmt.Sprint(i))); err != nil {
 			t.Errorf("node %d: %v", i+1, err)
 		}
-		if n.RaftAddress() != n.Peers.GossipAddress() {
-			t.Errorf("node %d: Raft at %s, gossip at %s; want the same address", i+1, n.RaftAddress(), n.Peers.GossipAddress())
+		if p := n.Peers.ListPeers(); !slices.ContainsFunc(p, func(p model.Peer) bool { return p.ID == n.ID() && p.Raft == n.Address() && p.Gossip == p.Raft }) {
+			t.Errorf("node %d lists %+v, want itself with Raft and gossip at %s", i+1, p, n.Address())
 		}
 	}
 }

@@ -9,9 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"tocsin/cluster"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/lifecycle"
+	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/recovery"
+	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
 
@@ -42,7 +45,7 @@ func (n *node) awaitMove(timeout time.Duration) *node {
 // moveTo runs `tocsin raft join` on a node that has a cluster's data, and returns the restarted node.
 func (n *node) moveTo(member *node, token string) *node {
 	n.h.Helper()
-	if result, err := n.joinAt(member.RaftAddress(), token); err != nil || !result.Pending {
+	if result, err := n.joinAt(member.Address(), token); err != nil || !result.Pending {
 		n.h.Fatalf("node %d: JoinAt() = %+v, %v; want a pending move", n.num, result, err)
 	}
 	return n.awaitMove(time.Second)
@@ -100,6 +103,76 @@ func TestOldMembersMoveIntoTheRecoveredCluster(t *testing.T) {
 	}
 }
 
+// Whoever holds a token that the cluster no longer accepts cannot attract the members that were started
+// with it, even from a listed address and with a copy of the cluster's state.
+func TestInvalidTokenAttractsNoMember(t *testing.T) {
+	for name, c := range map[string]struct {
+		ttl    time.Duration
+		revoke bool
+	}{
+		"revoked": {ttl: time.Hour, revoke: true},
+		"expired": {ttl: time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				token := offlineToken()
+				token.Expires = time.Now().Add(c.ttl).UTC().Truncate(time.Second)
+				nodes := h.startThreeNodes(withToken(token))
+				members := nodes[:2]
+				if c.revoke {
+					_, err := members[0].Enrollment.RevokeJoinToken(h.Context(), operator, token.ID.String())
+					h.noError(err)
+				}
+				h.assertSameState(nodes...)
+				nodes[2].stop()
+				recovered := h.recover(3)
+				time.Sleep(2 * time.Minute)
+				// The thief's clock is behind and its cluster stores the token again, so it would admit the members.
+				thief := h.start(3, withToken(token), withPeers(1, 2, 3), func(o *cluster.Options) {
+					o.Now = func() time.Time { return time.Now().Add(-time.Hour) }
+				})
+				defer stopAll(thief, members[0], members[1])
+				<-thief.Ready()
+				_, err := thief.Raft.Propose(h.Context(), command.PutRecord{
+					Record: model.RecordJoinToken, Name: token.ID.String(), BaseRev: model.AnyRev, Body: nodeauth.NewAdmission(token, 0, "", time.Now()).Encode(),
+				})
+				h.noError(err)
+				time.Sleep(2 * lifecycle.GiveUpDelay)
+				for _, n := range members {
+					if s := n.Status().Node; len(n.restarts) > 0 || !strings.Contains(s.Blocked, string(recovered.Cluster)) || !strings.Contains(s.Blocked, "has not proved") {
+						h.Errorf("node %d has the step %s and is blocked by %q, want it to distrust the other cluster", n.num, s.Step, s.Blocked)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A node that was removed while it was down knows nothing of that. Recovering it must not roll back
+// the cluster that lives on, even when a member of that cluster restarts.
+func TestRecoveredStaleNodeAttractsNoMember(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withSecrets("a"))
+		h.assertSameState(nodes...)
+		nodes[2].stop()
+		_, err := nodes[0].Members.Remove(h.Context(), nodes[2].ID(), false)
+		h.noError(err)
+		h.assertSameState(nodes[:2]...)
+		h.recover(3)
+		stale := h.start(3, nodes[2].options...)
+		nodes[1].stop()
+		time.Sleep(2 * lifecycle.ElectionDelay)
+		nodes[1] = h.start(2, nodes[1].options...)
+		defer stopAll(stale, nodes[0], nodes[1])
+		time.Sleep(2 * lifecycle.GiveUpDelay)
+		for _, n := range nodes[:2] {
+			if s := n.Status(); len(n.restarts) > 0 || s.Node.Step != string(lifecycle.Stay) || len(s.OtherClusterNodes) == 0 {
+				h.Errorf("node %d has the step %s and sees %+v, want it to stay and report the other cluster", n.num, s.Node.Step, s.OtherClusterNodes)
+			}
+		}
+	})
+}
+
 func TestOldMemberWithoutAQuorumMoves(t *testing.T) {
 	for name, damage := range map[string]func(string) error{
 		"with its log":    func(string) error { return nil },
@@ -109,7 +182,7 @@ func TestOldMemberWithoutAQuorumMoves(t *testing.T) {
 			inBubble(t, func(h *harness) {
 				old := h.stopForRecovery(withSecrets("a"))
 				h.recover(1)
-				a := h.start(1, old[0].options...)
+				a := h.start(1, withSecrets("a")) // without peers, it knows the other node only as a former member
 				a.putSilence("after")
 				h.damageLog(3, damage)
 				c := h.start(3, old[2].options...).awaitMove(20 * time.Second)
@@ -124,8 +197,8 @@ func TestOldMemberWithoutAQuorumMoves(t *testing.T) {
 	}
 }
 
-// The recovered node lists no peers, so it does not admit the old members. They keep their data and
-// say what to do, and the two clusters do not disturb each other.
+// The recovered node lists no peers, so it does not admit the old members after a day. They keep their
+// data and say what to do, and the two clusters do not disturb each other.
 func TestOldMembersThatAreNotAdmittedAreBlocked(t *testing.T) {
 	for name, c := range map[string]struct {
 		auth option
@@ -138,6 +211,7 @@ func TestOldMembersThatAreNotAdmittedAreBlocked(t *testing.T) {
 			inBubble(t, func(h *harness) {
 				old := h.stopForRecovery(c.auth)
 				recovered := h.recover(1)
+				time.Sleep(24 * time.Hour)
 				a := h.start(1, c.auth)
 				<-a.Ready()
 				term := a.Status().Node.Term
@@ -148,7 +222,7 @@ func TestOldMembersThatAreNotAdmittedAreBlocked(t *testing.T) {
 					if s.Cluster.ID != recovered.Previous || len(n.restarts) > 0 || !strings.Contains(s.Node.Blocked, string(recovered.Cluster)) || !strings.Contains(s.Node.Blocked, c.want) {
 						h.Errorf("node %d is in cluster %s and blocked by %q, want it in the old cluster and blocked by %q", n.num, s.Cluster.ID, s.Node.Blocked, c.want)
 					}
-					for _, command := range []string{"`tocsin raft token create --out join.token`", "`tocsin raft join " + a.RaftAddress() + " --join-token-file join.token`"} {
+					for _, command := range []string{"`tocsin raft token create --out join.token`", "`tocsin raft join " + a.Address() + " --join-token-file join.token`"} {
 						if !strings.Contains(s.Node.Next, command) {
 							h.Errorf("node %d has the advice %q, want it to contain %s", n.num, s.Node.Next, command)
 						}
@@ -251,7 +325,7 @@ func TestJoinMovesOnlyANodeWithoutAWorkingCluster(t *testing.T) {
 		nodes = append([]*node{leader}, except(nodes, leader)...) // removing the leader would cause an election
 		other := h.start(4)
 		<-other.Ready()
-		if _, err := nodes[2].joinAt(other.RaftAddress(), ""); !errors.Is(err, model.ErrInvalid) || !strings.Contains(err.Error(), "`tocsin leave`") {
+		if _, err := nodes[2].joinAt(other.Address(), ""); !errors.Is(err, model.ErrInvalid) || !strings.Contains(err.Error(), "`tocsin leave`") {
 			h.Errorf("JoinAt() of a member = %v, want a refusal that mentions `tocsin leave`", err)
 		}
 		h.noError(nodes[0].remove(nodes[2].ID()))

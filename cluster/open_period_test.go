@@ -4,10 +4,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
-	"tocsin/cluster"
 	"tocsin/cluster/enroll"
 	"tocsin/fsm/model"
 )
@@ -105,13 +105,12 @@ func TestNoOpenPeriod(t *testing.T) {
 		start func(*harness) *node
 		want  refusal
 	}{
-		"with peers":              {startWith(withPeers(1, 2), withExpect(1)), unlisted(4, 1)},
-		"with a closed API":       {startWith(withConfiguration(enroll.Secrets{ClosedAPI: true})), unlisted(4, 1)},
-		"on Kubernetes":           {startWith(onKubernetes), unlisted(4, 1)},
-		"with automatic recovery": {startWith(func(o *cluster.Options) { o.AutoRecover = true }), unlisted(4, 1)},
-		"with a join token":       {startWith(withToken(offlineToken())), tokenRequired},
-		"after a recovery":        {restartAfter(func(h *harness, _ []byte) { h.recover(1) }), unlisted(4, 1)},
-		"after a restore":         {restartAfter(func(h *harness, backup []byte) { h.wipe(1); h.restore(1, backup) }), unlisted(4, 1)},
+		"with peers":        {startWith(withPeers(1, 2), withExpect(1)), unlisted(4, 1)},
+		"with a closed API": {startWith(withConfiguration(enroll.Secrets{ClosedAPI: true})), unlisted(4, 1)},
+		"on Kubernetes":     {startWith(onKubernetes), unlisted(4, 1)},
+		"with a join token": {startWith(withToken(offlineToken())), tokenRequired},
+		"after a recovery":  {restartAfter(func(h *harness, _ []byte) { h.recover(1) }), unlisted(4, 1)},
+		"after a restore":   {restartAfter(func(h *harness, backup []byte) { h.wipe(1); h.restore(1, backup) }), unlisted(4, 1)},
 		"after losing its state": {restartAfter(func(h *harness, _ []byte) {
 			h.damageLog(1, truncateFile)
 			h.noError(os.Remove(filepath.Join(h.dir(1), "state.db")))
@@ -128,4 +127,14 @@ func TestNoOpenPeriod(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The open period begins with the cluster. Otherwise it would never end on a node that has none.
+func TestNoOpenPeriodWithoutAJoinPolicy(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		n := h.start(1, withExpect(2))
+		defer n.stop()
+		h.waitFor(10*time.Second, "the node waits for a second one", func() bool { return strings.Contains(n.Status().Node.Waiting, "1 of 2 nodes") })
+		h.assertNoOpenPeriod(n)
+	})
 }

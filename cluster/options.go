@@ -41,8 +41,8 @@ type Options struct {
 	// optionally UDP for gossip. Empty disables clustering: the node is the only voter, there is no
 	// gossip, and Raft listens on a free loopback port.
 	GossipBind string
-	// GossipAdvertise is the IP:port that is advertised for gossip. By default it is detected
-	// automatically.
+	// GossipAdvertise is the IP:port at which other nodes reach the cluster port. By default it is
+	// detected automatically.
 	GossipAdvertise string
 	// Peers lists the host:port of the other nodes, and may include this node. Package lifecycle
 	// describes how they form a cluster.
@@ -53,7 +53,7 @@ type Options struct {
 	// announce its shutdown and wait for a pending replacement, and makes the leader replace such a
 	// node without delay and remove pods that were scaled away.
 	AutoRecover bool
-	// Kubernetes is set if the node runs in a pod, which AutoRecover implies. See package enroll.
+	// Kubernetes is set if the node runs in a pod. It must be set if AutoRecover is. See package enroll.
 	Kubernetes bool
 	// Join is the pending move of a node that has left its own cluster.
 	Join datadir.Join
@@ -62,7 +62,7 @@ type Options struct {
 	Restart func(lifecycle.Step)
 	// CheckRestart returns the reason why Restart must not be called now, or nil. It may wait until
 	// the application has started. If Restart is nil, the node never moves or forks.
-	CheckRestart func(context.Context) error
+	CheckRestart func(context.Context, lifecycle.Action) error
 
 	// APIAddress is the advertised host:port or URL of the HTTP API.
 	APIAddress string
@@ -141,10 +141,10 @@ func (o *Options) setDefaults() error {
 		o.Now = time.Now
 	}
 	if o.CheckRestart == nil {
-		o.CheckRestart = func(context.Context) error { return nil }
+		o.CheckRestart = func(context.Context, lifecycle.Action) error { return nil }
 	}
 	if o.Restart == nil {
-		o.CheckRestart = func(context.Context) error { return errors.New("it cannot restart") }
+		o.CheckRestart = func(context.Context, lifecycle.Action) error { return errors.New("it cannot restart") }
 	}
 	o.Retention = cmp.Or(o.Retention, 120*time.Hour)
 	return o.Timing.SetDefaults()
@@ -157,6 +157,7 @@ type Security struct {
 	JoinToken *nodeauth.Token
 	// ExternalCerts holds the operator's own certificates, which TLS then uses instead of the cluster key.
 	ExternalCerts *nodeauth.ExternalCerts
-	// Secrets is enroll.Options.Secrets.
-	Secrets func() (enroll.Secrets, bool)
+	// Secrets and OnMismatch are those of enroll.Options.
+	Secrets    func() (enroll.Secrets, bool)
+	OnMismatch func()
 }

@@ -146,7 +146,7 @@ func TestOverlaysAreSwapped(t *testing.T) {
 			}
 		}
 		h.net.Unblock(ip(1), ip(2), clustertest.TCP)
-		if err := nodes[0].SwapOverlays(context.Background(), nodes[1].RaftAddress()); err != nil {
+		if err := nodes[0].SwapOverlays(context.Background(), nodes[1].Address()); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range nodes[:2] {

@@ -38,7 +38,7 @@ func (n *Node) awaitReady(ctx context.Context) {
 		}
 	}
 	n.Peers.Refresh()
-	n.readyOnce.Do(func() { close(n.ready) })
+	close(n.ready)
 }
 
 func (n *Node) isReady() bool {
@@ -76,8 +76,11 @@ func (n *Node) maintainRecord(ctx context.Context) {
 // up to date.
 func (n *Node) putRecord(ctx context.Context) bool {
 	want := model.Node{
-		ID: n.self, Name: n.opts.Name, API: n.opts.APIAddress, Raft: n.RaftAddress(),
-		Gossip: n.Peers.GossipAddress(), Version: n.opts.Version, Commands: n.opts.Machine.MaxVersion(),
+		ID: n.self, Name: n.opts.Name, API: n.opts.APIAddress, Raft: n.Address(),
+		Version: n.opts.Version, Commands: n.opts.Machine.MaxVersion(),
+	}
+	if n.Peers.Gossip() != nil {
+		want.Gossip = want.Raft
 	}
 	if stored, ok := n.opts.Machine.View().Node(n.self); ok && stored == want {
 		return true

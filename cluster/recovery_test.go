@@ -229,7 +229,7 @@ func TestAutomaticRecovery(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			h.net.Name(fmt.Sprint("am", i), ip(i))
 		}
-		nodes := h.startThreeNodes(pod, withSecrets("a"))
+		nodes := h.startThreeNodes(pod, onKubernetes, withSecrets("a"))
 		nodes[0].putSilence("kept")
 		h.assertSameState(nodes...)
 		id := nodes[0].clusterID()

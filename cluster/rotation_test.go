@@ -156,6 +156,29 @@ func TestRotationWaitsForUnreachableMembers(t *testing.T) {
 	})
 }
 
+// The key file of a single node that has lost its state is of a later revision than the new state.
+func TestRotationAfterTheStateWasLost(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		n := h.start(1)
+		<-n.Ready()
+		for i := range 20 { // more entries than the new log will have
+			n.putSilence(fmt.Sprint("lost-", i))
+		}
+		h.rotateKey(n)
+		n.stop()
+		h.damageLog(1, truncateFile)
+		h.noError(os.Remove(filepath.Join(h.dir(1), datadir.StateFile)))
+		n = h.start(1)
+		defer n.stop()
+		<-n.Ready()
+		before := n.keyStatus().Using
+		h.rotateKey(n)
+		if n.keyStatus().Using == before || n.hasSilence("lost-0") {
+			h.Errorf("key status = %+v, want another key than %s in a new state", n.keyStatus(), before)
+		}
+	})
+}
+
 // The cluster key does not expire.
 func TestMachinesThatWereOffForYears(t *testing.T) {
 	inBubble(t, func(h *harness) {

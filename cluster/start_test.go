@@ -40,8 +40,8 @@ func TestClusteringDisabled(t *testing.T) {
 		})
 		<-n.Ready()
 		n.putSilence("s1")
-		if n.Peers.GossipAddress() != "" {
-			h.Errorf("gossip at %s, want none", n.Peers.GossipAddress())
+		if record, _ := n.machine.View().Node(n.ID()); record.Gossip != "" || peerOf(n, n.ID()).Gossip != "" {
+			h.Errorf("the node has the record %+v and is listed as %+v, want no gossip address", record, peerOf(n, n.ID()))
 		}
 		if got := len(n.Peers.ListPeers()); got != 1 {
 			h.Errorf("%d peers, want this node only", got)
@@ -100,7 +100,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 			h.Errorf("red logged %d refusals, want one:\n%s", len(logged), h.log(1))
 		}
 		// Blue logs the refusal too, and keeps showing it in its status.
-		if logged := linesContaining(h.log(2), "Refused node of another cluster", "the node that runs alone", string(red.clusterID())); len(logged) != 1 {
+		if logged := linesContaining(h.log(2), "Refused node of another cluster", "whose configuration you give up", string(red.clusterID())); len(logged) != 1 {
 			h.Errorf("blue logged %d refusals, want one, with advice:\n%s", len(logged), h.log(2))
 		}
 		others := blue.Status().OtherClusterNodes

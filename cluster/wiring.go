@@ -64,8 +64,9 @@ func (n *Node) wire(listener net.Listener) error {
 	})
 	n.Enrollment = enroll.NewManager(enroll.Options{
 		Self: n.self, DataDir: n.opts.DataDir, Machine: n.opts.Machine, ConfiguredPeers: n.opts.Peers,
-		HasOpenPeriod: len(n.opts.Peers) == 0 && !n.stateLost, Kubernetes: n.opts.Kubernetes || n.opts.AutoRecover,
-		JoinToken: n.opts.Security.JoinToken, Secrets: n.opts.Security.Secrets, Trust: n.trust, Refusals: refusals,
+		HasOpenPeriod: len(n.opts.Peers) == 0 && !n.stateLost, Kubernetes: n.opts.Kubernetes,
+		JoinToken: n.opts.Security.JoinToken, Secrets: n.opts.Security.Secrets, OnMismatch: n.opts.Security.OnMismatch,
+		Trust: n.trust, Refusals: refusals,
 		Port: n.port, Client: n.client, Raft: n.Raft, Peers: n.Peers, Now: n.Now, Logger: n.log,
 	})
 	n.Ledger = n.Raft.Ledger()
@@ -96,10 +97,10 @@ func (n *Node) staticMeta() gossip.Meta {
 // raftPeers gives Node.Raft access to Node.Peers, which is created later.
 type raftPeers struct{ n *Node }
 
-// Address implements consensus.Others.
+// Address implements consensus.Peers.
 func (p raftPeers) Address(id model.NodeID) string { return p.n.Peers.Address(id) }
 
-// CanLead implements consensus.Others.
+// CanLead implements consensus.Peers.
 func (p raftPeers) CanLead(id model.NodeID) bool {
 	return p.n.Peers.CanLead(id) && !p.n.isOutvoted(id)
 }

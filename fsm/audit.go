@@ -75,9 +75,6 @@ func loadRecentAudit(tx *store.Tx) (recent []auditRef, err error) {
 	return recent, nil
 }
 
-// AuditCount returns the number of audit entries ever written.
-func (v *View) AuditCount() uint64 { return v.auditSeq }
-
 // HasApplied reports whether the audited change with token t succeeded. It covers only the most
 // recent 512 changes.
 func (v *View) HasApplied(t model.Token) bool {

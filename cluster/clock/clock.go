@@ -93,8 +93,6 @@ type Report struct {
 	Believed  int64 `json:"believed"`
 	Confirmed bool  `json:"sure,omitempty"`
 	Corrected bool  `json:"corrected,omitempty"`
-	// Skew is the node's own estimate of how far its clock is ahead of the median, in nanoseconds.
-	Skew int64 `json:"skew,omitempty"`
 }
 
 // Report returns the current reading, to be sent to another node.
@@ -109,7 +107,6 @@ func (c *Clock) Report() Report {
 	defer c.mu.Unlock()
 	return Report{
 		Wall: wall.UnixNano(), Believed: believed, Confirmed: c.verdict.Belief.Confirmed, Corrected: c.verdict.Belief.Corrected,
-		Skew: int64(machineBase.Sub(c.verdict.Median)),
 	}
 }
 

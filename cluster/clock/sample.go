@@ -14,11 +14,10 @@ const (
 
 // sample is one measurement of another node's clock.
 type sample struct {
-	vote         Vote
-	roundTrip    time.Duration
-	at           time.Duration // value of Elapsed when the response arrived
-	corrected    bool
-	reportedSkew time.Duration
+	vote      Vote
+	roundTrip time.Duration
+	at        time.Duration // value of Elapsed when the response arrived
+	corrected bool
 }
 
 // newSample converts a report to a sample, assuming that the peer read its clock halfway through
@@ -31,7 +30,7 @@ func newSample(report Report, sent, received time.Duration) (sample, bool) {
 	middle := int64(sent + trip/2)
 	return sample{
 		vote:      Vote{Wall: Base(report.Wall - middle), Believed: Base(report.Believed - middle), Confirmed: report.Confirmed},
-		roundTrip: trip, at: received, corrected: report.Corrected, reportedSkew: time.Duration(report.Skew),
+		roundTrip: trip, at: received, corrected: report.Corrected,
 	}, true
 }
 

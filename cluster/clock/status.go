@@ -25,10 +25,8 @@ type PeerClock struct {
 	Offset, Skew time.Duration
 	// Error is the maximum measurement error, half of the round-trip time.
 	Error time.Duration
-	// Corrected is set if the peer uses a corrected time instead of its machine's. Reported is the
-	// peer's own estimate of its skew.
+	// Corrected is set if the peer uses a corrected time instead of its machine's.
 	Corrected bool
-	Reported  time.Duration
 }
 
 // Status returns the current status.
@@ -50,7 +48,7 @@ func (c *Clock) Status() Status {
 		}
 		s.Peers[id] = PeerClock{
 			Offset: measured.vote.Wall.Sub(machineBase), Skew: measured.vote.Wall.Sub(v.Median), Error: measured.roundTrip / 2,
-			Corrected: measured.corrected, Reported: measured.reportedSkew,
+			Corrected: measured.corrected,
 		}
 	}
 	return s

@@ -44,6 +44,9 @@ var clusterFiles = []string{StateFile, RaftDir, CredentialsFile, IdentityFile}
 //
 // After an error the node is unchanged, unless only the final sync failed.
 func Replace(dir, prefix string, now time.Time, build func(newDir, keptIn string) error) error {
+	if pending, _ := listDirs(dir, "", pendingSuffix); len(pending) > 0 {
+		return fmt.Errorf("%s has yet to take effect; restart the node", filepath.Join(dir, pending[0]))
+	}
 	staging, keptIn := filepath.Join(dir, stagingDir), prefix+now.UTC().Format("20060102T150405.000Z")
 	if err := errors.Join(os.RemoveAll(staging), pruneKept(dir, prefix)); err != nil {
 		return err

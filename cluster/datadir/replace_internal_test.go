@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -145,6 +146,16 @@ func TestCrashBeforeTheCommitChangesNothing(t *testing.T) {
 	expectFiles(t, dir, partial)
 
 	must(t, Replace(dir, "before-", now, buildNew))
+	expectFinish(t, dir)
+}
+
+func TestReplaceRefusesWhileAnotherIsPending(t *testing.T) {
+	dir := newOldDir(t)
+	must(t, Replace(dir, "before-", now, buildNew))
+	err := Replace(dir, "another-", now.Add(time.Hour), func(dir, _ string) error { return files{IdentityFile: "second"}.write(dir) })
+	if err == nil || !strings.Contains(err.Error(), keptName+pendingSuffix) {
+		t.Errorf("second Replace() = %v, want an error that names the pending directory", err)
+	}
 	expectFinish(t, dir)
 }
 

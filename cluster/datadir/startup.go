@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -166,6 +167,10 @@ func (s *Startup) rebuildAlone(raft consensus.Contents, oldRaftDir string) (id I
 		if err := (consensus.Files{Dir: oldRaftDir, Logger: s.Raft.Logger}).Restore(s.Machine, raft.Snapshot.ID); err != nil {
 			s.Logger.Error("Failed to restore the newest snapshot", "err", err)
 		}
+	}
+	// The saved key may be of a later revision than the state will ever reach. The state's key counts.
+	if err := os.Remove(filepath.Join(s.Dir, CredentialsFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return s.identity, false, err
 	}
 	id = s.identity
 	index := s.Machine.View().Index()

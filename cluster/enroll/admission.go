@@ -6,10 +6,12 @@ import (
 	"crypto/tls"
 	"fmt"
 	"slices"
+	"time"
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
+	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -101,7 +103,7 @@ func (srv *Server) isListed(ctx context.Context, req request) bool {
 	}
 	isPeer := func() bool { return slices.Contains(g.AddressesOf(srv.m.opts.ConfiguredPeers), req.Address) }
 	cfg, _ := srv.raft.Configuration()
-	if isPeer() || slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == req.Address }) {
+	if isPeer() || srv.wasMemberAddress(req.Address) || slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == req.Address }) {
 		return true
 	}
 	if srv.m.opts.Kubernetes && g.IsSibling(ctx, req.Name, req.Address) {
@@ -111,6 +113,16 @@ func (srv *Server) isListed(ctx context.Context, req request) bool {
 		g.RefreshPeers(ctx)
 	}
 	return isPeer()
+}
+
+// formerMemberTTL is how long after a recovery the addresses of the previous members stay listed.
+const formerMemberTTL = 24 * time.Hour
+
+// wasMemberAddress reports whether address was a member's before a recent recovery. The recovered node
+// may have no --cluster.peer by which to recognize the other survivors.
+func (srv *Server) wasMemberAddress(address string) bool {
+	forks := backup.ForksOf(srv.m.opts.Machine.View())
+	return len(forks) > 0 && srv.m.opts.Now().Sub(forks[0].At.Time()) < formerMemberTTL && slices.Contains(forks[0].Addresses, address)
 }
 
 // verifyAddress reports whether the applicant listens at the address that it advertises. It

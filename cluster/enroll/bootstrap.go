@@ -3,6 +3,7 @@ package enroll
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/lifecycle"
@@ -24,7 +25,8 @@ func (m *Manager) CreateKey(cluster model.ClusterID) error {
 }
 
 // Invite asks the initial member v, at the given address, for its promise, and then gives it the
-// cluster key. The caller must have called Manager.CreateKey.
+// cluster key. It creates the key only after a promise, because a node with a key counts as admitted,
+// and refuses remote API requests until it has the cluster's state.
 func (cl *Client) Invite(ctx context.Context, address string, v lifecycle.Voter, proposal lifecycle.Proposal) error {
 	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
@@ -47,6 +49,9 @@ func (cl *Client) Invite(ctx context.Context, address string, v lifecycle.Voter,
 	}
 	if resp.Node != v.ID {
 		return fmt.Errorf("%w: %s", transport.ErrOtherNode, resp.Node)
+	}
+	if err := cl.m.CreateKey(proposal.Cluster); err != nil {
+		return err
 	}
 	req = cl.newRequest(kindGrant)
 	req.Grant = &Grant{Credentials: cl.m.opts.Trust.Credentials()}
@@ -118,6 +123,9 @@ func (m *Manager) InitState(t *consensus.Term) error {
 	cmds := []command.Command{ringCommand(m.opts.Trust.Credentials().Ring, stored.Rev)}
 	policy, rev := m.storedPolicy()
 	if rev == 0 {
+		if m.opts.HasOpenPeriod && policy.Require == model.RequireConfiguration {
+			policy.OpenUntil = m.opts.Now().Add(openTTL).UTC().Truncate(time.Second)
+		}
 		cmds = append(cmds, policyCommand(policy, 0))
 	}
 	if token := m.opts.JoinToken; rev == 0 && token != nil {

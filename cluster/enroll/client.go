@@ -61,7 +61,7 @@ type Application struct {
 	Node model.NodeID
 	// Token defaults to Options.JoinToken.
 	Token *nodeauth.Token
-	// Automatic is set if this node is about to give up its own cluster without an operator. The
+	// Automatic is set if this node has a cluster's data, and no operator has named the member. The
 	// member must then prove all that this node would demand of an applicant.
 	Automatic bool
 }
@@ -71,8 +71,12 @@ type Application struct {
 // The token of Options.JoinToken may be one that this node has used up long ago. If the member knows
 // that token but refuses it, Apply tries again without it.
 func (cl *Client) Apply(ctx context.Context, address string, a Application) (Grant, error) {
-	g, proof, err := cl.apply(ctx, address, a, cmp.Or(a.Token, cl.m.opts.JoinToken))
-	if errors.Is(err, errRefused) && proof == provedAll && a.Token == nil && cl.m.opts.JoinToken != nil {
+	own := cl.m.opts.JoinToken
+	if a.Automatic {
+		own = cl.trustedToken()
+	}
+	g, proof, err := cl.apply(ctx, address, a, cmp.Or(a.Token, own))
+	if errors.Is(err, errRefused) && proof == provedAll && a.Token == nil && own != nil {
 		if g, _, retryErr := cl.apply(ctx, address, a, nil); retryErr == nil {
 			return g, nil
 		}
@@ -111,6 +115,20 @@ func (cl *Client) apply(ctx context.Context, address string, a Application, toke
 	return *resp.Grant, proof, nil
 }
 
+// trustedToken returns Options.JoinToken, unless this node's cluster does not accept it. Otherwise a
+// revoked token would still let its holder attract this node to another cluster.
+func (cl *Client) trustedToken() *nodeauth.Token {
+	token, v := cl.m.opts.JoinToken, cl.m.opts.Machine.View()
+	if token == nil || v.Cluster() == "" {
+		return token
+	}
+	_, stored := v.Record(model.RecordJoinToken, token.ID.String())
+	if !stored || !token.Expires.IsZero() && cl.m.opts.Now().After(token.Expires) {
+		return nil
+	}
+	return token
+}
+
 // byOwnPolicy discounts a peer's proof if this node would demand a token of an applicant, and has
 // used none.
 func (cl *Client) byOwnPolicy(cred credential, proof peerProof) peerProof {
@@ -122,9 +140,9 @@ func (cl *Client) byOwnPolicy(cred credential, proof peerProof) peerProof {
 	return proof
 }
 
-// Enroll obtains the cluster key from the member at address, and starts to use it. token may be nil.
-func (cl *Client) Enroll(ctx context.Context, address string, token *nodeauth.Token) error {
-	g, err := cl.Apply(ctx, address, Application{Token: token})
+// Enroll obtains the cluster key from the member at address, and starts to use it.
+func (cl *Client) Enroll(ctx context.Context, address string, a Application) error {
+	g, err := cl.Apply(ctx, address, a)
 	if err != nil {
 		return err
 	}
@@ -152,7 +170,7 @@ func (cl *Client) Describe(ctx context.Context, address string) (node lifecycle.
 	if err != nil {
 		return node, false, err
 	}
-	cred, err := cl.newCredential(ec, cl.m.opts.JoinToken)
+	cred, err := cl.newCredential(ec, cl.trustedToken())
 	if err != nil {
 		return node, false, err
 	}

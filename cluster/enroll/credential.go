@@ -22,8 +22,8 @@ type credential struct {
 	token string
 	// shares holds the client's answer to each challenge.
 	shares [][]byte
-	// onMatch, if set, is called when the peer proves that it has a key.
-	onMatch func()
+	// refund, if set, returns the guess that the exchange has cost.
+	refund func()
 }
 
 // proofKey is a key of a credential. partial is set if it covers only some of this node's secrets.
@@ -60,8 +60,9 @@ func (c credential) proofOf(ec *conn, env envelope) peerProof {
 	if i < 0 {
 		return provedNothing
 	}
-	if c.onMatch != nil {
-		c.onMatch()
+	// A peer that knows some secrets could spend its other challenge on guessing a further one.
+	if c.refund != nil && (!c.keys[i].partial || len(c.keys) == 1) {
+		c.refund()
 	}
 	if c.keys[i].partial {
 		return provedSome

@@ -5,7 +5,7 @@
 //  1. A node joins with a join token, or with the operator's own certificates.
 //  2. Unless tokens are required, a node at a listed address may instead prove that it has all the
 //     secrets of the configuration. An address is listed if it is a member's own, or is in
-//     --cluster.peer.
+//     --cluster.peer. A recovery leaves the previous members' addresses listed for a day.
 //  3. A brand-new node that was started without peers treats every address as listed, for an hour or
 //     until it has three members; but never after a restore or a recovery, with a closed API, or on
 //     Kubernetes.

@@ -47,16 +47,12 @@ func (m *Manager) storedPolicy() (p model.JoinPolicy, rev uint64) {
 	return p, r.Rev
 }
 
-// initialPolicy returns the policy of a cluster that this node bootstraps.
+// initialPolicy returns the policy of a node whose state has none.
 func (m *Manager) initialPolicy() model.JoinPolicy {
 	if m.opts.JoinToken != nil {
 		return model.JoinPolicy{Require: model.RequireToken}
 	}
-	p := model.JoinPolicy{Require: model.RequireConfiguration}
-	if m.opts.HasOpenPeriod {
-		p.OpenUntil = m.opts.Now().Add(openTTL).UTC().Truncate(time.Second)
-	}
-	return p
+	return model.JoinPolicy{Require: model.RequireConfiguration}
 }
 
 // CloseIfComplete ends the open period if the cluster is about to have memberCount members, and that

@@ -29,6 +29,9 @@ type Options struct {
 	// Secrets returns the current secrets of the configuration, or false while they are unknown. It
 	// must not block, and must be safe for concurrent use. If it is nil, there are no secrets.
 	Secrets func() (Secrets, bool)
+	// OnMismatch, if set, is called when an applicant has other secrets, which may be newer. It must
+	// not block.
+	OnMismatch func()
 
 	Trust    *nodeauth.Trust
 	Refusals *nodeauth.Refusals

@@ -100,7 +100,7 @@ func (cl *Client) requestChallenges(ec *conn, own SecretSet) (credential, error)
 	if !ok {
 		return cred, nil
 	}
-	cred.onMatch = sync.OnceFunc(refund)
+	cred.refund = sync.OnceFunc(refund)
 	for _, c := range resp.Challenges {
 		password := own.at(c.Places, ec.binding).password()
 		pace := nodeauth.NewPace(password, ec.binding)
@@ -152,5 +152,8 @@ func (srv *Server) checkAnswers(app applicant, paces []*nodeauth.Pace) *nodeauth
 		}
 	}
 	srv.log.Info("Secrets of another node do not match", "address", app.conn.RemoteAddr())
+	if srv.m.opts.OnMismatch != nil {
+		srv.m.opts.OnMismatch()
+	}
 	return nil
 }

@@ -160,6 +160,32 @@ func TestParallelGuessesShareTheLimit(t *testing.T) {
 	})
 }
 
+// A server that knows some secrets can answer one challenge with them, and guess a further secret in
+// the other. Such an exchange must count against the client's limit.
+func TestOnlyExchangesWithoutAGuessAreRefunded(t *testing.T) {
+	own, some, guess := SecretSet{"mail": "summer", "chat": "winter"}, SecretSet{"mail": "summer"}, SecretSet{"chat": "spring"}
+	for name, c := range map[string]struct {
+		accepted []SecretSet
+		want     int
+	}{
+		"some secrets, two challenges": {[]SecretSet{some, guess}, maxGuesses},
+		"some secrets, one challenge":  {[]SecretSet{some}, 2 * maxGuesses},
+		"all secrets, two challenges":  {[]SecretSet{guess, own}, 2 * maxGuesses},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cl, matches := newTestClient(), 0
+			for range 2 * maxGuesses {
+				if _, proof := answer(t, cl, own, c.accepted...).finish(newTestServer()); proof != provedNothing {
+					matches++
+				}
+			}
+			if matches != c.want {
+				t.Errorf("%s: the client took part in %d exchanges, want %d", name, matches, c.want)
+			}
+		})
+	}
+}
+
 // A malicious server can test one guess against each proof that it receives, without ever
 // responding. The client must therefore limit the proofs that it sends.
 func TestProofsOfSecretsAreLimited(t *testing.T) {

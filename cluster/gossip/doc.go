@@ -7,5 +7,5 @@
 // Alertmanager's cluster flags keep their meaning: missing peers are resolved and joined again
 // until they respond. Nodes of other clusters are refused. Gossip also works if UDP is blocked.
 //
-// If keys are set, all traffic is encrypted, and unencrypted traffic is rejected.
+// All traffic is encrypted, and unencrypted traffic is rejected.
 package gossip

@@ -6,24 +6,19 @@ import (
 	"slices"
 )
 
-// SetKeys replaces the encryption keys. The first key encrypts, and all keys decrypt. The shared
-// argument indicates that other nodes have the keys too; this node starts joining peers only once
-// it is true. SetKeys does nothing if gossip was opened without keys.
+// SetKeys replaces the encryption keys, of which there must be at least one. The first key encrypts,
+// and all keys decrypt. The shared argument indicates that other nodes have the keys too; this node
+// starts joining peers only once it is true.
 func (g *Gossip) SetKeys(keys [][]byte, shared bool) error {
-	if g.keyring != nil {
-		g.mu.Lock()
-		newlyShared := shared && !g.keysShared
-		g.keysShared = shared
-		g.mu.Unlock()
-		if newlyShared {
-			defer g.triggerJoin()
-		}
+	g.mu.Lock()
+	newlyShared := shared && !g.keysShared
+	g.keysShared = shared
+	g.mu.Unlock()
+	if newlyShared {
+		defer g.triggerJoin()
 	}
 	g.keysMu.Lock()
 	defer g.keysMu.Unlock()
-	if g.keyring == nil || len(keys) == 0 {
-		return nil
-	}
 	for _, k := range keys {
 		if err := g.keyring.AddKey(k); err != nil {
 			return fmt.Errorf("add a gossip key: %w", err)

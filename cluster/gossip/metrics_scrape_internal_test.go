@@ -27,7 +27,9 @@ func TestScrapeWhileNodesJoin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, err := Open(Options{Meta: Meta{ID: "n"}, Sockets: Sockets{streams, packets, host.Dial}, Resolve: host.Resolve, Registerer: reg})
+	g, err := Open(Options{
+		Meta: Meta{ID: "n"}, Sockets: Sockets{streams, packets, host.Dial}, Keys: [][]byte{make([]byte, 32)}, Resolve: host.Resolve, Registerer: reg,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ type Options struct {
 	// Alone is set if only this node has Keys so far. See SetKeys.
 	Alone bool
 	// Keys are AES keys of 16, 24 or 32 bytes. The first encrypts, and all of them decrypt.
-	// Without keys, gossip is not encrypted.
+	// At least one is required.
 	Keys [][]byte
 	// Receive is called with each message that another node broadcasts. It must not block or retain
 	// b.

@@ -37,7 +37,7 @@ func TestOtherClusterIsReportedOnBothSides(t *testing.T) {
 				t.Errorf("OtherClusterNodes() on blue = %+v, want only the configured peer n1 of cluster red", seenByBlue)
 			}
 		}
-		if got := strings.Count(b.log.String(), "to merge the clusters, run `tocsin raft join` on the node that runs alone"); got != 1 {
+		if got := strings.Count(b.log.String(), "to merge the clusters, run `tocsin raft join` on each node of the cluster whose configuration you give up"); got != 1 {
 			t.Errorf("blue logged the hint %d times, want once:\n%s", got, b.log)
 		}
 		a.stop()
@@ -51,7 +51,7 @@ func TestOtherClusterIsReportedOnBothSides(t *testing.T) {
 	})
 }
 
-// If another cluster encrypts its gossip, only the peer's address is known.
+// If another cluster has another key, only the peer's address is known.
 func TestPeerWithAnotherKeyIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(1)

@@ -5,12 +5,14 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
+	"tocsin/cluster/clustertest"
 	"tocsin/cluster/gossip"
 )
 
@@ -74,4 +76,24 @@ func TestPullState(t *testing.T) {
 			})
 		})
 	}
+}
+
+// PullState does not encrypt, so a Tocsin node must reject it.
+func TestUnencryptedGossipIsRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.New(1)
+		var served atomic.Bool
+		a := open(t, n, 1, nil, func(o *gossip.Options) { o.State = func() []byte { served.Store(true); return nil } })
+		defer clustertest.Drain()
+		defer a.stop()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		conn, err := n.Host("10.0.0.2").Dial(ctx, a.Address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := gossip.PullState(ctx, conn, ""); err == nil || served.Load() {
+			t.Errorf("PullState() = %v, and the node sent its state: %t; want a rejection", err, served.Load())
+		}
+	})
 }

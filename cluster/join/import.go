@@ -74,6 +74,11 @@ func (j *Joiner) importAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, importTimeout)
 	defer cancel()
 	previous := j.state.previous.Load()
+	if datadir.IsUnwritable(previous.err) { // reading replays the old log, which needs a working disk
+		if previous = j.state.readPrevious(); datadir.IsUnwritable(previous.err) {
+			return previous.err
+		}
+	}
 	// Catch up even though the node is ready. It may have become ready without a leader, and the
 	// import must use the current access policy.
 	if err := j.opts.Raft.CatchUp(ctx); err != nil {

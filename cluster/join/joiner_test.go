@@ -35,7 +35,7 @@ func (*fakeNode) Status() (s model.Status) {
 func newJoiner(t *testing.T, node *fakeNode, record datadir.Join) (j *join.Joiner, dir string) {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	state := join.NewState(record, join.StateOptions{
-		DataDir: dir, LocalFile: datadir.LocalFile, Inherited: new(atomic.Pointer[model.Inherited]), Now: time.Now, Logger: log,
+		DataDir: dir, Inherited: new(atomic.Pointer[model.Inherited]), Now: time.Now, Logger: log,
 	})
 	return join.New(state, join.Options{Cluster: node, Members: node, Machine: fsmtest.NewLog(t).Machine, Logger: log}), dir
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/offline"
 	"tocsin/cluster/recovery"
 	"tocsin/dispatcher/oncall"
@@ -48,7 +49,7 @@ func (p *previousCluster) read(o *StateOptions) (err error) {
 	if p.state, err = (recovery.DataDir{Path: p.dir, Now: o.Now, Logger: o.Logger}).FinalState(); err != nil {
 		return err
 	}
-	local, err := store.OpenLocal(filepath.Join(p.dir, o.LocalFile), store.Options{Now: o.Now, Logger: o.Logger})
+	local, err := store.OpenLocal(filepath.Join(p.dir, datadir.LocalFile), store.Options{Now: o.Now, Logger: o.Logger})
 	if err != nil {
 		return err
 	}

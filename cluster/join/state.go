@@ -17,8 +17,6 @@ import (
 // StateOptions configures a [State]. All fields are required.
 type StateOptions struct {
 	DataDir string
-	// LocalFile is the name of the node's store.Local file in DataDir.
-	LocalFile string
 	// Inherited receives the previous cluster's data while the import is pending.
 	Inherited *atomic.Pointer[model.Inherited]
 	Now       func() time.Time

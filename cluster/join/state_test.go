@@ -21,7 +21,7 @@ func TestPendingJoinHoldsAlertsBack(t *testing.T) {
 		wantPending := phase == "importing"
 		var inherited atomic.Pointer[model.Inherited]
 		s := join.NewState(record, join.StateOptions{
-			DataDir: t.TempDir(), LocalFile: "local.db", Inherited: &inherited, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+			DataDir: t.TempDir(), Inherited: &inherited, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 		})
 		dialed := false
 		_, err := s.GateDial(func(context.Context, string) (net.Conn, error) {

@@ -149,3 +149,16 @@ func TestFork(t *testing.T) {
 		}
 	}
 }
+
+// Pod 0 still runs with the peers of two replicas. It counts pod 2 only if pod 1 lists it, because any
+// other responder may be a deleted pod.
+func TestFurtherPodCountsIfAnotherPodListsIt(t *testing.T) {
+	for listed, want := range map[string]string{"10.0.0.3:9094": "fork", "10.0.0.9:9094": "wait: am-2 does not respond"} {
+		v := twoOfThreeLost()
+		v.Self.Pod.Peers, v.Peers, v.Others = peersOf(2), v.Peers[:1], v.Peers[1:]
+		v.Others[0].Address = "10.0.0.3:9094"
+		pod := v.Peers[0].Node.Pod
+		pod.PeerAddresses = append(pod.PeerAddresses, listed)
+		expectStep(t, "pod 1 lists "+listed, v, want)
+	}
+}

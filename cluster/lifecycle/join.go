@@ -47,8 +47,8 @@ func (v View) answerRequest(target Peer) Step {
 		return Step{Action: Join, Peers: []Peer{target}}
 	case working && same:
 		return Step{Action: Stay}
-	case working && v.Self.Members > 1 && !target.Node.wasRecoveredFrom(v.Cluster):
-		return wait(fmt.Sprintf("this node is a member of cluster %s, which has other members and a quorum", v.Cluster),
+	case working && v.Self.Members > 1 && !target.Node.descendsFrom(v.Cluster):
+		return wait(fmt.Sprintf("this node is a member of cluster %s, which has other members and a quorum, or had one seconds ago", v.Cluster),
 			"to move it, run `tocsin leave` first, and start it again")
 	default:
 		return Step{Action: Move, Peers: []Peer{target}, Reason: "an operator has asked for it"}

@@ -81,7 +81,7 @@ func TestJoinRequest(t *testing.T) {
 		"alone":                              {alone, other, moves},
 		"healthy, to its own cluster":        {healthy, own, "stay"},
 		"healthy, to another cluster":        {healthy, other, refused},
-		"healthy, to a restored copy":        {healthy, forkedFrom("x", other), refused},
+		"healthy, to a restored copy":        {healthy, forkedFrom("x", other), "move b"},
 		"healthy, to the recovered cluster":  {healthy, recoveredFrom("x", other), moves},
 		"in an election, to its own cluster": {electing, own, "stay"},
 		"in an election, to another cluster": {electing, other, refused},

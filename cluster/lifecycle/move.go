@@ -49,7 +49,8 @@ func (v View) reasonToMove(target Node) string {
 			return "this node was removed, but its StatefulSet has started it again"
 		}
 	case target.Cluster == v.Cluster:
-	case target.wasRecoveredFrom(v.Cluster):
+	case slices.Contains(target.Origins, Origin{Cluster: v.Cluster, Recovered: true, Settings: v.Settings}):
+		// Other settings would mean that a stale or removed node was recovered, and this cluster lives on.
 		return "that cluster was recovered from this node's"
 	case v.isAlone() && v.Auto:
 		return "this node is alone, and a peer has another cluster"

@@ -11,6 +11,8 @@ func auto(v *lifecycle.View) { v.Auto = true }
 
 func called(v *lifecycle.View) { v.Called = true }
 
+func otherSettings(v *lifecycle.View) { v.Settings = "changed since the fork" }
+
 func startedRemoved(v *lifecycle.View) { v.StartedRemoved = true }
 
 func removed(v *lifecycle.View) {
@@ -44,6 +46,9 @@ func TestReasonsToMove(t *testing.T) {
 
 		"recovered":                             {with(viewOf(self, trusted(recovered)), noQuorumFor(0)), "move b: was recovered"},
 		"recovered, but this node has a quorum": {viewOf(self, trusted(own), trusted(recovered)), "move b: was recovered"},
+		"recovered from a stale node":           {with(viewOf(self, trusted(own), trusted(recovered)), otherSettings), "stay"},
+		"stale, and just no quorum":             {with(viewOf(self, trusted(recovered)), otherSettings, notYet), noQuorum},
+		"stale, and no quorum for long":         {with(viewOf(self, trusted(recovered)), otherSettings, givenUp), "move b: began from its state"},
 		"recovered twice":                       {viewOf(self, trusted(recoveredFrom("x", recoveredFrom("w", other)))), "move b: was recovered"},
 		"recovered from another cluster":        {with(viewOf(self, trusted(recoveredFrom("w", other))), givenUp), noQuorum},
 		"recovered, but without a quorum":       {with(viewOf(self, trusted(withoutQuorum(recovered))), givenUp), noQuorum},

@@ -16,7 +16,7 @@ type Proposal struct {
 	Voters  []Voter         `json:"voters"` // ordered by ID; the first is the proposer
 }
 
-// Voter is an initial member and its Raft address.
+// Voter is an initial member and its advertised address.
 type Voter struct {
 	ID      model.NodeID `json:"id"`
 	Address string       `json:"address"`

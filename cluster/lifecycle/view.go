@@ -50,6 +50,8 @@ type Origin struct {
 	Cluster model.ClusterID `json:"cluster"`
 	// Recovered is set if it was forked because it had lost its quorum.
 	Recovered bool `json:"recovered,omitempty"`
+	// Settings is what View.Settings was at the time.
+	Settings string `json:"settings,omitempty"`
 }
 
 func (n Node) descendsFrom(cluster model.ClusterID) bool {
@@ -57,7 +59,7 @@ func (n Node) descendsFrom(cluster model.ClusterID) bool {
 }
 
 func (n Node) wasRecoveredFrom(cluster model.ClusterID) bool {
-	return slices.Contains(n.Origins, Origin{Cluster: cluster, Recovered: true})
+	return slices.ContainsFunc(n.Origins, func(o Origin) bool { return o.Cluster == cluster && o.Recovered })
 }
 
 // Peer is the result of querying one address.
@@ -80,6 +82,8 @@ type View struct {
 	Cluster model.ClusterID
 	// KeyCluster is the cluster whose key this node has.
 	KeyCluster model.ClusterID
+	// Settings is a checksum of the part of the state that a move would lose; see backup.SettingsSum.
+	Settings string
 	// Servers is the last Raft configuration in this node's log.
 	Servers          []Server
 	WithoutQuorumFor time.Duration

@@ -2,7 +2,6 @@ package members
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"tocsin/cluster/auditlog"
@@ -52,14 +51,14 @@ func (a *Admin) TransferLeadership(ctx context.Context, actor model.Actor, targe
 			return "", err
 		}
 		if leader, _ := a.manager.raft.Leader(); leader == target {
-			return a.describeNode(target) + " is already the leader", nil
+			return a.manager.nameAndID(target) + " is already the leader", nil
 		}
 	}
 	err = a.runAudited(ctx, actor, command.Note("leadership.transfer", string(target), ""), adminChangeTimeout, func(ctx context.Context) error {
 		return a.manager.TransferLeadership(ctx, target)
 	})
 	leader, _ := a.manager.raft.Leader()
-	return a.describeNode(leader) + " is now the leader", err
+	return a.manager.nameAndID(leader) + " is now the leader", err
 }
 
 // Leave removes this node from the cluster, and then stops it.
@@ -76,7 +75,7 @@ func (a *Admin) Leave(ctx context.Context, actor model.Actor, force bool) (messa
 		return "", err
 	}
 	a.stop()
-	return a.describeNode(self) + " has left the cluster and is stopping. To add it again, start it and run `tocsin raft join ADDRESS`", nil
+	return a.manager.nameAndID(self) + " has left the cluster and is stopping. To add it again, start it and run `tocsin raft join ADDRESS`", nil
 }
 
 // ProbeAll refreshes this node's information about all other nodes.
@@ -110,14 +109,4 @@ func forceDetail(force bool) string {
 		return "by force"
 	}
 	return ""
-}
-
-// describeNode returns the name and ID of a node, for use in a message.
-func (a *Admin) describeNode(id model.NodeID) string {
-	for _, p := range a.manager.peers.ListPeers() {
-		if p.ID == id && p.Name != "" && p.Name != string(id) {
-			return fmt.Sprintf("node %s (%s)", p.Name, id)
-		}
-	}
-	return "node " + string(id)
 }

@@ -60,9 +60,6 @@ func (m *Manager) gatherPromises(ctx context.Context, proposal lifecycle.Proposa
 	if err := m.Promise(proposal); err != nil {
 		return err
 	}
-	if err := m.enrollment.CreateKey(proposal.Cluster); err != nil {
-		return err
-	}
 	for i, v := range proposal.Voters[1:] {
 		if err := m.enroller.Invite(ctx, initial[i+1].Address, v, proposal); err != nil {
 			return fmt.Errorf("node %s: %w", v.ID, err)

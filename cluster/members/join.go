@@ -10,6 +10,7 @@ import (
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/enroll"
 	"tocsin/cluster/lifecycle"
 	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
@@ -80,7 +81,7 @@ func (m *Manager) join(ctx context.Context, members []lifecycle.Peer) error {
 // the first error that comes with advice, or else the last one.
 func (m *Manager) enrollAtAny(ctx context.Context, addresses []string) (err error) {
 	for _, address := range addresses {
-		failure := m.enroller.Enroll(ctx, address, nil)
+		failure := m.enroller.Enroll(ctx, address, enroll.Application{Automatic: m.identity.Get().Cluster != ""})
 		if failure == nil {
 			return nil
 		}

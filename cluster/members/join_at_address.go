@@ -8,6 +8,7 @@ import (
 	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/enroll"
 	"tocsin/cluster/lifecycle"
 	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
@@ -81,7 +82,7 @@ func (m *Manager) answerRequest(ctx context.Context, address string) (lifecycle.
 // joinOnRequest enrolls an empty node at target, and waits until Run has made it a member.
 func (m *Manager) joinOnRequest(ctx context.Context, target lifecycle.Peer, token *nodeauth.Token) (model.JoinResult, error) {
 	if token != nil || m.enrollment.KeyCluster() != target.Node.Cluster {
-		if err := m.enroller.Enroll(ctx, target.Address, token); err != nil {
+		if err := m.enroller.Enroll(ctx, target.Address, enroll.Application{Token: token}); err != nil {
 			return model.JoinResult{}, explainEnrollError(target.Address, err)
 		}
 	}

@@ -51,7 +51,7 @@ type Options struct {
 
 	// Ready is closed when the node has caught up with its cluster.
 	Ready        <-chan struct{}
-	CheckRestart func(context.Context) error
+	CheckRestart func(context.Context, lifecycle.Action) error
 	Restart      func(lifecycle.Step)
 	// PendingOverlays returns the number of overlays that have yet to be merged into the ledger.
 	PendingOverlays func() int
@@ -114,7 +114,7 @@ func New(opts Options) *Manager {
 	return m
 }
 
-// address returns this node's advertised Raft address.
+// address returns this node's advertised address.
 func (m *Manager) address() string { return m.peers.Address(m.self) }
 
 // FindPeer returns the ID of the member with the given ID or, failing that, the given name. It

@@ -82,7 +82,7 @@ func (m *Manager) move(ctx context.Context, step lifecycle.Step, j datadir.Join,
 			return m.raft.NoQuorum(ctx.Err())
 		}
 	}
-	if err := m.checkRestart(ctx); err != nil {
+	if err := m.checkRestart(ctx, step.Action); err != nil {
 		return model.Errorf(model.ErrUnavailable, "this node cannot move now, because %v", err)
 	}
 	before, _ := m.raft.Configuration()
@@ -107,11 +107,11 @@ func (m *Manager) move(ctx context.Context, step lifecycle.Step, j datadir.Join,
 }
 
 // checkRestart returns the reason why the node's files must not be replaced now, or nil.
-func (m *Manager) checkRestart(ctx context.Context) error {
+func (m *Manager) checkRestart(ctx context.Context, action lifecycle.Action) error {
 	if _, err := m.raft.DiskFailure(); err != nil {
 		return fmt.Errorf("its disk has failed: %w", err)
 	}
-	return m.opts.CheckRestart(ctx)
+	return m.opts.CheckRestart(ctx, action)
 }
 
 // nextID returns the ID under which this node joins another cluster. Retries use the same ID,

@@ -10,7 +10,7 @@ import (
 )
 
 // A new member is promoted after it has reported twice in a row that it has caught up. The leader
-// requests these reports at the member's Raft address, so a member with a mistyped address never
+// requests these reports at the member's address, so a member with a mistyped address never
 // becomes a voter. If the new member replaces an old member, the old member is removed first.
 const (
 	promoteInterval = 150 * time.Millisecond

@@ -67,7 +67,9 @@ func (m *Manager) step(ctx context.Context, cfg consensus.Configuration) {
 		m.discovery.poll(ctx, m.otherAddresses(cfg))
 	}
 	v := m.view()
-	if !polled {
+	if polled {
+		v.Settings = backup.SettingsSum(m.opts.Machine.View())
+	} else {
 		v.Peers, v.Others = nil, nil // they may be hours old
 	}
 	step := lifecycle.Next(v)
@@ -100,7 +102,7 @@ func (m *Manager) perform(ctx context.Context, step lifecycle.Step) error {
 	case lifecycle.Move:
 		return m.moveAutomatically(ctx, step)
 	case lifecycle.Fork:
-		if err := m.checkRestart(ctx); err != nil {
+		if err := m.checkRestart(ctx, step.Action); err != nil {
 			return nodeauth.WithHint(fmt.Errorf("a quorum; it cannot recover the cluster, because %w", err), "see this node's log")
 		}
 		m.opts.Restart(step)
@@ -166,7 +168,7 @@ func (m *Manager) Describe() lifecycle.Node {
 		node.Cluster, node.Members, node.Quorum = m.identity.Get().Cluster, len(cfg.Servers), m.raft.HasQuorum()
 	}
 	for _, fork := range backup.ForksOf(m.opts.Machine.View()) {
-		node.Origins = append(node.Origins, lifecycle.Origin{Cluster: fork.Cluster, Recovered: fork.Reason.IsRecovery()})
+		node.Origins = append(node.Origins, lifecycle.Origin{Cluster: fork.Cluster, Recovered: fork.Reason.IsRecovery(), Settings: fork.Settings})
 	}
 	if ids := m.discovery.respondingIDs(); ids != nil {
 		node.Peers = append([]model.NodeID{m.self}, ids...)

@@ -8,8 +8,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Admission is the cluster's record of a join token. It suffices to verify the token but not to
-// reconstruct it. Its methods do not modify the receiver.
+// Admission is the cluster's record of a join token. It does not reveal the token's text, but its
+// key suffices to join, so it is secret. Its methods do not modify the receiver.
 type Admission struct {
 	Key     []byte    `json:"key"`
 	Created time.Time `json:"created"`

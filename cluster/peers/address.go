@@ -9,16 +9,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// GossipAddress returns this node's advertised gossip address, or "" if clustering is disabled.
-func (ps *Peers) GossipAddress() string {
-	if ps.gossip == nil {
-		return ""
-	}
-	return ps.gossip.Address()
-}
-
-// Address returns the Raft address that a node advertises, or "" if the node is unknown. id may be
-// this node's ID.
+// Address returns the address that a node advertises, or "" if the node is unknown. id may be this
+// node's ID.
 func (ps *Peers) Address(id model.NodeID) string {
 	if id == ps.self {
 		return ps.address
@@ -29,7 +21,7 @@ func (ps *Peers) Address(id model.NodeID) string {
 
 // IsOwnAddress reports whether this node listens at address.
 func (ps *Peers) IsOwnAddress(address string) bool {
-	if address == ps.address || address == ps.GossipAddress() {
+	if address == ps.address {
 		return true
 	}
 	interfaces, err := net.InterfaceAddrs()

@@ -130,7 +130,10 @@ func (ps *Peers) ListPeers() []model.Peer {
 	ps.probes.fillContacts(peers)
 	self := peerFor(ps.self)
 	self.Applied, self.Contact = ps.opts.Machine.View().Index(), model.At(time.Now())
-	self.Alive, self.Gossip = true, ps.GossipAddress()
+	self.Alive, self.Gossip = true, ""
+	if ps.gossip != nil {
+		self.Gossip = ps.address
+	}
 	fillFromMeta(self, ps.Meta())
 	out := make([]model.Peer, 0, len(peers))
 	for _, p := range peers {

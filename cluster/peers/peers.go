@@ -43,7 +43,7 @@ type Peers struct {
 	opts    Options
 	self    model.NodeID
 	log     *slog.Logger
-	address string         // this node's advertised Raft address
+	address string         // this node's advertised address
 	gossip  *gossip.Gossip // nil if clustering is disabled
 
 	probes       *probes
@@ -66,7 +66,7 @@ func New(opts Options) *Peers {
 	}
 }
 
-// Start sets this node's gossip instance and its advertised Raft address, and publishes the node's
+// Start sets this node's gossip instance and its advertised address, and publishes the node's
 // metadata. g is nil if clustering is disabled. Start must be called before Run, and before the
 // Peers is shared between goroutines.
 func (ps *Peers) Start(g *gossip.Gossip, address string) {

@@ -33,6 +33,7 @@ type Options struct {
 type Tracker struct {
 	opts Options
 	last atomic.Pointer[snapshot]
+	wake chan struct{}
 
 	mu            sync.Mutex // guards the fields below
 	active, files secretSource
@@ -46,7 +47,7 @@ type Tracker struct {
 
 // New returns a Tracker. It reads the secrets once before it returns.
 func New(opts Options) *Tracker {
-	p := &Tracker{opts: opts}
+	p := &Tracker{opts: opts, wake: make(chan struct{}, 1)}
 	p.Refresh()
 	return p
 }
@@ -73,14 +74,9 @@ const refreshInterval = time.Minute
 // Run calls Refresh for each new version. It also calls Refresh periodically, because a file that
 // holds a secret can change without a new version. It returns nil when ctx is done.
 func (p *Tracker) Run(ctx context.Context) error {
-	changed := make(chan struct{}, 1)
 	defer p.opts.Machine.Observe(func(ch fsm.Change) {
-		if !ch.Config {
-			return
-		}
-		select {
-		case changed <- struct{}{}:
-		default:
+		if ch.Config {
+			p.RefreshSoon()
 		}
 	})()
 	tick := time.NewTicker(refreshInterval)
@@ -90,9 +86,17 @@ func (p *Tracker) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-changed:
+		case <-p.wake:
 		case <-tick.C:
 		}
+	}
+}
+
+// RefreshSoon makes Run call Refresh. It does not block.
+func (p *Tracker) RefreshSoon() {
+	select {
+	case p.wake <- struct{}{}:
+	default:
 	}
 }
 

@@ -87,6 +87,7 @@ func (d DataDir) copyState(dir string, log consensus.Files, raft consensus.Conte
 	if origin.Cluster = n.machine.View().Cluster(); origin.Cluster == "" {
 		return origin, fmt.Errorf("%w: this node was never a member of a cluster", ErrNoNode)
 	}
+	origin.Settings = backup.SettingsSum(n.machine.View())
 	return origin, n.machine.Sync()
 }
 
@@ -102,12 +103,17 @@ func (d DataDir) beginCluster(dir string, origin backup.Fork, term uint64) (resu
 		return result, err
 	}
 	defer func() { err = errors.Join(err, n.close()) }()
+	v := n.machine.View()
+	dropped := membersInState(v)
+	for _, m := range dropped {
+		if origin.Reason.IsRecovery() {
+			origin.Addresses = append(origin.Addresses, m.Raft)
+		}
+	}
 	putOrigin, err := origin.Command()
 	if err != nil {
 		return result, err
 	}
-	v := n.machine.View()
-	dropped := membersInState(v)
 	detail := fmt.Sprintf("%s: began from cluster %s at index %d; dropped members: %s", origin.Reason, origin.Cluster, origin.Index, formatMembers(dropped))
 	cmds, doubted := backup.ForNewCluster(v)
 	cmds = append(append(cmds, dropKeys(v)...), d.withAudit(putOrigin, result.Node, detail))

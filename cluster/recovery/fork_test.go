@@ -61,7 +61,8 @@ func newMemberDir(t *testing.T) recovery.DataDir {
 	for i, cmds := range [][]command.Command{
 		{
 			command.BootstrapCluster{ID: "old"},
-			command.PutNode{Node: model.Node{ID: "n1", Name: "am-1"}}, command.PutNode{Node: model.Node{ID: "n2", Name: "am-2"}},
+			command.PutNode{Node: model.Node{ID: "n1", Name: "am-1"}},
+			command.PutNode{Node: model.Node{ID: "n2", Name: "am-2"}},
 			command.MergeOverlay{Overlay: model.Overlay{Key: testKey, Origin: "n2", Seq: 1, Must: model.NewAlertSet(1)}},
 			record(model.RecordPKI, "gossip"), record(model.RecordPKI, "removed"), record(model.RecordJoinToken, "early"),
 		},

@@ -44,7 +44,6 @@ type Mux struct {
 	mu        sync.Mutex // guards the fields below
 	listeners map[string]*protocolListener
 	conns     map[net.Conn]struct{}
-	refused   uint64
 	closed    bool
 }
 
@@ -130,7 +129,6 @@ func (m *Mux) accept(l net.Listener) {
 		delay = minAcceptDelay
 		tuneRetransmits(c)
 		if !m.unidentified.Add(c) {
-			m.countRefused()
 			_ = c.Close()
 			continue
 		}
@@ -152,7 +150,6 @@ func (m *Mux) serve(raw net.Conn) {
 	}
 	if err != nil {
 		m.opts.Logger.Debug("Connection refused", "remote", raw.RemoteAddr(), "err", err)
-		m.countRefused()
 		if m.opts.OnHandshakeError != nil {
 			m.opts.OnHandshakeError(raw.RemoteAddr(), err)
 		}
@@ -161,7 +158,6 @@ func (m *Mux) serve(raw net.Conn) {
 	}
 	tracked := &trackedConn{Conn: c, release: func() { m.gossip.Remove(raw); m.untrack(raw) }}
 	if !m.route(tracked, protocol) {
-		m.countRefused()
 		_ = tracked.Close()
 	}
 }
@@ -241,13 +237,6 @@ func (m *Mux) route(c net.Conn, protocol string) bool {
 	return false
 }
 
-// Refused returns the number of connections that were closed before a protocol accepted them.
-func (m *Mux) Refused() uint64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.refused
-}
-
 // Close closes the listener and all connections. It is idempotent.
 func (m *Mux) Close() error {
 	m.mu.Lock()
@@ -285,12 +274,6 @@ func (m *Mux) untrack(c net.Conn) {
 func (m *Mux) drop(c net.Conn) {
 	m.untrack(c)
 	_ = c.Close()
-}
-
-func (m *Mux) countRefused() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.refused++
 }
 
 // sleep waits for d and reports whether the Mux is still open.

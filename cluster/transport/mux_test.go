@@ -124,9 +124,6 @@ func TestUnknownProtocolIsRefused(t *testing.T) {
 			t.Errorf("%s was refused with %v, want an unknown protocol", protocol, err)
 		}
 	}
-	if m.Refused() != 2 {
-		t.Errorf("refused %d, want 2", m.Refused())
-	}
 }
 
 func TestSilentConnectionIsClosedAfterTheHandshakeTimeout(t *testing.T) {

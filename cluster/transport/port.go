@@ -27,7 +27,8 @@ var (
 	ErrOtherNode = errors.New("another node has its address")
 )
 
-// PortOptions configures a Port. All fields are required.
+// PortOptions configures a Port. Mux and IsKnownHost are needed only to listen. All other fields are
+// required.
 type PortOptions struct {
 	Mux      *Mux
 	Dialer   Dialer

@@ -12,7 +12,7 @@
 // read-only transaction, so taking a backup does not block writes.
 //
 // The manifest contains no secrets, but the state includes the configuration, token hashes and the
-// CA's key. Files therefore have mode 0600, and should be encrypted.
+// cluster key. Files therefore have mode 0600, and should be encrypted.
 //
 // # Restoring
 //
@@ -23,7 +23,7 @@
 // backup. The configuration is stored as a new version, because version numbers never decrease. API
 // tokens are restored only on request, because some may have been revoked since the backup.
 //
-// The running cluster keeps its ID, members, CA, join tokens, policies, history and audit log. If
+// The running cluster keeps its ID, members, key, join tokens, policies, history and audit log. If
 // the backup is an earlier state of the same cluster, the cluster also keeps its own ledger, which
 // is more recent. Otherwise the backup's ledger is merged in. All of its alerts are marked as in
 // doubt, so that receivers are notified again of both firing and resolved alerts. A notification

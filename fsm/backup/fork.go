@@ -30,6 +30,10 @@ type Fork struct {
 	// ConfigRev is the version of the configuration at that time, and Access the AccessSum.
 	ConfigRev uint64 `json:"config"`
 	Access    string `json:"access,omitempty"`
+	// Settings is the SettingsSum at that time.
+	Settings string `json:"settings,omitempty"`
+	// Addresses lists the members' addresses at that time, if Reason is a recovery.
+	Addresses []string `json:"addresses,omitempty"`
 	// Earlier lists the forks that led to Cluster, newest first. Their own Earlier is empty.
 	Earlier []Fork `json:"earlier,omitempty"`
 }
@@ -40,6 +44,9 @@ const maxEarlierForks = 15
 // NewFork returns the Fork of a cluster that begins from v at the given time.
 func NewFork(v *fsm.View, at model.Millis) Fork {
 	earlier := ForksOf(v)
+	for i := range earlier {
+		earlier[i].Addresses = nil
+	}
 	f := Fork{Cluster: v.Cluster(), Index: v.Index(), At: at, Access: AccessSum(v), Earlier: earlier[:min(len(earlier), maxEarlierForks)]}
 	if c := v.Config(); c != nil {
 		f.ConfigRev = c.Rev
@@ -93,4 +100,20 @@ func AccessSum(v *fsm.View) string {
 // SharesPast reports whether cluster is the cluster of v, or one that it began from.
 func SharesPast(v *fsm.View, cluster model.ClusterID) bool {
 	return v.Cluster() == cluster || slices.ContainsFunc(ForksOf(v), func(f Fork) bool { return f.Cluster == cluster })
+}
+
+// SettingsSum returns a checksum of all that a node does not bring along when it moves into a recovered
+// cluster: the configuration, the tokens, the join policy and the removed nodes. It covers the cluster
+// key too, so it reveals nothing, and a node that a key rotation has locked out cannot compute it.
+func SettingsSum(v *fsm.View) string {
+	h := sha256.New()
+	if c := v.Config(); c != nil {
+		fmt.Fprintf(h, "%x\n", c.Sum())
+	}
+	for _, kind := range []model.RecordKind{model.RecordPKI, model.RecordJoinToken, model.RecordAPIToken, model.RecordPolicy} {
+		for r := range v.Records(kind) {
+			fmt.Fprintf(h, "%d %q %x\n", r.Kind, r.Name, r.Body)
+		}
+	}
+	return hex.EncodeToString(h.Sum(nil)[:16])
 }

@@ -73,7 +73,7 @@ func routableAddresses(addresses []string) []string {
 	return out
 }
 
-// unreachableFromAll reports whether n's Raft port was probed at least once, and every probe
+// unreachableFromAll reports whether n's cluster port was probed at least once, and every probe
 // failed.
 func unreachableFromAll(n *Facts, all []*Facts) bool {
 	probed := false

@@ -52,7 +52,7 @@ func checkLag(rep *report, nodes []*Facts) {
 	}
 	for _, n := range nodes {
 		if missing := newest - n.Node.Applied; missing > maxLag {
-			rep.warn(CheckLag, n.name(), fmt.Sprintf("the node is %d log entries behind", missing), "if it does not catch up within a minute, check its ports and disk")
+			rep.warn(CheckLag, n.name(), fmt.Sprintf("the node is %d log entries behind", missing), "if it does not catch up within a minute, check its cluster port and disk")
 		}
 	}
 	if len(nodes) > 1 {

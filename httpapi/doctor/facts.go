@@ -82,7 +82,7 @@ type Facts struct {
 // name returns the node's name, or its ID if it has no name.
 func (f *Facts) name() string { return cmp.Or(f.Node.Name, string(f.Node.ID)) }
 
-// PeerProbe is the result of probing another member's ports. An empty error means that the probe
+// PeerProbe is the result of probing another member's cluster port. An empty error means that the probe
 // succeeded.
 type PeerProbe struct {
 	ID   string `json:"id"`

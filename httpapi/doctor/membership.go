@@ -56,7 +56,7 @@ const removedFix = "stop it, or add it again with `tocsin raft join ADDRESS`"
 
 // mergeFix is the fix for two clusters. A node cannot tell which of them has the state that matters,
 // so the advice must not delete any.
-const mergeFix = "to merge them, run `tocsin raft join` on the node that runs alone or has no quorum, or see `tocsin help cannot-join`"
+const mergeFix = "to merge them, run `tocsin raft join` on each node of the cluster whose configuration you give up, or see `tocsin help cannot-join`"
 
 // DescribeOtherCluster returns the finding and the fix for a node of another cluster.
 func DescribeOtherCluster(o *model.OtherClusterNode) (finding, fix string) {

@@ -53,11 +53,11 @@ func checkUnresponsive(rep *report, resp *Response, nodes []*Facts) {
 		rep.fail(CheckNode, name, "the node is down: no process listens on its port ("+resp.Error+")",
 			"run `systemctl start tocsin` on its machine; if it does not stay up, see "+logs)
 	case nodeHung:
-		rep.fail(CheckNode, name, "the node is hung or suspended: its ports accept connections, but it does not respond ("+resp.Error+")",
+		rep.fail(CheckNode, name, "the node is hung or suspended: its cluster port accepts connections, but it does not respond ("+resp.Error+")",
 			"restart it, or run `ps -o stat,wchan -C tocsin` on its machine: in state T, resume it with `kill -CONT PID`; in state D, it is waiting for the disk")
 	case nodeUnreachable:
-		rep.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+resp.Error+")",
-			"check that the machine is up; if it is, open the ports that the \"cluster port\" check lists")
+		rep.fail(CheckNode, name, "the node is unreachable: its machine is down, or its cluster port is blocked ("+resp.Error+")",
+			"check that the machine is up; if it is, open that port as the \"cluster port\" check describes")
 	default:
 		if allNonMembers(nodes) {
 			rep.unknown(CheckNode, name, "the node responds only to members: "+resp.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")

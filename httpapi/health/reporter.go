@@ -26,7 +26,7 @@ type Cluster interface {
 	Now() time.Time
 }
 
-// Admission describes which nodes may join. *enroll.CA implements it.
+// Admission describes which nodes may join. *enroll.Manager implements it.
 type Admission interface {
 	UsesExternalCertificates() bool
 	JoinPolicy() model.JoinPolicy

@@ -50,6 +50,8 @@ func TestReady(t *testing.T) {
 		"follower":                      {fakeNode{status: status{State: model.StateFollower}}, true},
 		"member without a leader":       {fakeNode{status: status{State: model.StateCandidate}}, true},
 		"member without a vote":         {fakeNode{status: status{State: model.StateFollower, Joining: true}}, false},
+		"no vote, notifying":            {fakeNode{status: status{State: model.StateFollower, Joining: true}, degraded: true, running: loaded}, true},
+		"about to get a vote":           {fakeNode{status: status{State: model.StateFollower, Joining: true, SeesCluster: true}, degraded: true, running: loaded}, false},
 		"no cluster, not yet notifying": {fakeNode{status: status{State: model.StateWaiting}, running: loaded}, false},
 		"no cluster, no configuration":  {fakeNode{status: status{State: model.StateWaiting}, degraded: true}, false},
 		"no cluster, notifying":         {fakeNode{status: status{State: model.StateWaiting}, degraded: true, running: loaded}, true},

@@ -25,9 +25,7 @@ func (r *Reporter) Status() model.Status {
 		s.Node.NoCluster = withNextStep(r.describeNoCluster(s.Node.Waiting), s.Node.Next)
 	}
 	s.Node.Waiting = withNextStep(s.Node.Waiting, s.Node.Next)
-	if s.Node.Blocked != "" {
-		s.Node.Blocked = withNextStep(s.Node.Blocked, s.Node.Next)
-	}
+	s.Node.Blocked = withNextStep(s.Node.Blocked, s.Node.Next)
 	return s
 }
 
@@ -86,9 +84,10 @@ func (r *Reporter) failingStatus() (all []model.FailingIntegration) {
 	return all
 }
 
-// withNextStep appends the suggested next step to the text, as a separate sentence.
+// withNextStep appends the suggested next step to the text, as a separate sentence. An empty text
+// stays empty.
 func withNextStep(text, next string) string {
-	if next == "" {
+	if text == "" || next == "" {
 		return text
 	}
 	return strings.TrimSuffix(text, ".") + ". " + strings.ToUpper(next[:1]) + next[1:] + "."

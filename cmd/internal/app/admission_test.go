@@ -35,7 +35,8 @@ func TestOpenPeriod(t *testing.T) {
 			const users = "basic_auth_users: {ann: $2y$10$QOauhQNbBCuQDKes6eFzPeMqBSjb7Mr5DUmpZ/VcEd00UAV/LDeSi}"
 			n.opts.Settings.Web.Server.ConfigFile = n.writeBesideConfig(tc.t, "web.yml", users)
 		}},
-		"Kubernetes": {beforeStart: func(_ *testCluster, n *testNode) { n.opts.Settings.Kubernetes = true }},
+		"Kubernetes":         {beforeStart: func(_ *testCluster, n *testNode) { n.opts.Settings.Kubernetes = true }},
+		"automatic recovery": {beforeStart: func(_ *testCluster, n *testNode) { n.opts.Settings.Raft.AutoRecover = true }},
 		"restored": {afterStart: func(tc *testCluster, n *testNode) {
 			archive := n.mustDo(tc.t, http.MethodGet, "/api/tocsin/v1/snapshot", "")
 			tc.stopPods(n)

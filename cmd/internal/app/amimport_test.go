@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -20,6 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"tocsin/cluster/clustertest"
+	"tocsin/cluster/lifecycle"
 	"tocsin/dispatcher/alert"
 )
 
@@ -163,5 +165,33 @@ func TestRollingUpdateFromAlertmanager(t *testing.T) {
 		time.Sleep(time.Minute)
 		wantNotified("Kept", 0)
 		wantNotified("Expired", 1)
+	})
+}
+
+// A node that has yet to import Alertmanager's data does not move. It does once its cluster has the data.
+func TestNoMoveDuringAnImportFromAlertmanager(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newLoneNodes(t, 3)
+		n, partner, target := tc.nodes[0], tc.nodes[1], tc.nodes[2]
+		tc.mustJoin(partner, joinAt(n.ip))
+		tc.awaitOneCluster(n, partner)
+		awaitNoQuorum := func() {
+			waitFor(t, time.Minute, "the quorum is lost", func() bool { return n.Cluster().Raft.WithoutQuorumFor() > lifecycle.ElectionDelay })
+		}
+		tc.net.Split([]string{n.ip}, []string{partner.ip})
+		writeAlertmanagerData(t, n.opts.Settings.DataDir, "Silenced")
+		tc.reopen(n)
+		awaitNoQuorum()
+		if result, refusal := n.askToJoin(joinAt(target.ip)); !strings.Contains(refusal, "still importing Alertmanager's data") || isClosed(n.Restart()) {
+			t.Fatalf("join = %+v, %q; want a refusal because of the import", result, refusal)
+		}
+
+		tc.net.Heal()
+		waitFor(t, time.Minute, "the cluster has the silence", func() bool { return n.Machine().View().SilenceCount() == 1 })
+		tc.net.Split([]string{n.ip}, []string{partner.ip})
+		awaitNoQuorum()
+		if imported := tc.mustJoin(n, joinAt(target.ip)); imported.Silences != 1 {
+			t.Errorf("the move imported %+v, want one silence", imported)
+		}
 	})
 }

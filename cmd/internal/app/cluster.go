@@ -67,7 +67,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		BootstrapExpect: s.Raft.BootstrapExpect,
 		AutoRecover:     s.Raft.AutoRecover,
 		Join:            n.joinState.PendingRecord(),
-		Kubernetes:      s.Kubernetes,
+		Kubernetes:      s.isPod(),
 		Restart:         n.restartFor,
 		CheckRestart:    n.checkRestart,
 		APIAddress:      n.apiAddress(),

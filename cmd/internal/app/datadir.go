@@ -8,17 +8,14 @@ import (
 	"path/filepath"
 	"time"
 
+	"tocsin/cluster/datadir"
 	"tocsin/fsm"
 	"tocsin/store"
 )
 
-// Names of files in the data directory. The directory may also hold Alertmanager's silences and
-// nflog files; see package amimport.
-const (
-	stateFile  = "state.db"
-	localFile  = "local.db"
-	alertsFile = "alerts.wal"
-)
+// alertsFile holds the saved alerts in the data directory. Package datadir names the cluster's files.
+// The directory may also hold Alertmanager's silences and nflog files; see package amimport.
+const alertsFile = "alerts.wal"
 
 // closeTimeout is the default time allowed for closing a file or stopping a task.
 const closeTimeout = 5 * time.Second
@@ -29,10 +26,10 @@ func (n *Node) openData() error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create --storage.path: %w", err)
 	}
-	if err := n.openState(filepath.Join(dir, stateFile)); err != nil {
+	if err := n.openState(filepath.Join(dir, datadir.StateFile)); err != nil {
 		return err
 	}
-	return n.openLocal(filepath.Join(dir, localFile))
+	return n.openLocal(filepath.Join(dir, datadir.LocalFile))
 }
 
 func (n *Node) openState(path string) error {
@@ -51,7 +48,7 @@ func (n *Node) openState(path string) error {
 		return err
 	}
 	n.state = state
-	n.closers.push(stateFile, closeTimeout, func(context.Context) error { return state.Close() })
+	n.closers.push(datadir.StateFile, closeTimeout, func(context.Context) error { return state.Close() })
 	n.closers.push("state machine", closeTimeout, func(context.Context) error { return n.machine.Close() })
 	return nil
 }
@@ -64,7 +61,7 @@ func (n *Node) openLocal(path string) error {
 		return err
 	}
 	n.local = local
-	n.closers.push(localFile, closeTimeout, func(context.Context) error { return local.Close() })
+	n.closers.push(datadir.LocalFile, closeTimeout, func(context.Context) error { return local.Close() })
 	return nil
 }
 

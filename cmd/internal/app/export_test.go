@@ -33,3 +33,6 @@ func (o *Options) SetDefaults() { o.setDefaults() }
 
 // AwaitConfig waits for a configuration, as a node with listeners does before it serves requests.
 func (n *Node) AwaitConfig(ctx context.Context) { n.awaitConfig(ctx) }
+
+// Left returns a channel that is closed when the node has left its cluster and must be stopped.
+func (n *Node) Left() <-chan struct{} { return n.left }

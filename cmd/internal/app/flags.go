@@ -104,7 +104,7 @@ func (s *Flags) registerCluster(fs flagSet) {
 	fs.durationVar(&c.SettleTimeout, "cluster.settle-timeout", "Ignored. A node waits until it is a member and has the current state.")
 	fs.durationVar(&c.Gossip.ReconnectInterval, "cluster.reconnect-interval", "Interval between attempts to reconnect to lost peers.")
 	fs.durationVar(&c.Gossip.ReconnectTimeout, "cluster.reconnect-timeout", "How long to keep trying to reconnect to a lost peer.")
-	fs.stringVar(&c.TLSConfigFile, "cluster.tls-config", "File with tls_server_config and tls_client_config, in Alertmanager's format. Nodes then use your certificates instead of the cluster's CA.")
+	fs.stringVar(&c.TLSConfigFile, "cluster.tls-config", "File with tls_server_config and tls_client_config, in Alertmanager's format. Nodes then use your certificates instead of the cluster key for TLS.")
 	fs.boolVar(&s.ignored.insecurePublic, "cluster.allow-insecure-public-advertise-address-discovery", "Ignored. Set a public address with --cluster.advertise-address.")
 	fs.stringVar(&c.Label, "cluster.label", "Label on every gossip packet and stream, to keep clusters apart.")
 	fs.stringVar(&c.JoinTokenFile, "cluster.join-token-file", "File with a join token. It lets this node into a closed cluster, or closes the cluster that this node bootstraps. See 'tocsin raft token'.")

@@ -18,7 +18,7 @@ func (n *Node) loadJoin() error {
 		return err
 	}
 	n.joinState = join.NewState(record, join.StateOptions{
-		DataDir: dir, LocalFile: localFile, Inherited: &n.inherited, Now: n.opts.Now, Logger: n.opts.Logger,
+		DataDir: dir, Inherited: &n.inherited, Now: n.opts.Now, Logger: n.opts.Logger,
 	})
 	return nil
 }

@@ -84,7 +84,7 @@ func (n *Node) fork(dir recovery.DataDir, reason model.ForkReason, explanation s
 }
 
 // checkRestart implements cluster.Options.CheckRestart.
-func (n *Node) checkRestart(ctx context.Context) error {
+func (n *Node) checkRestart(ctx context.Context, action lifecycle.Action) error {
 	select {
 	case <-n.opened:
 	case <-ctx.Done():
@@ -93,7 +93,7 @@ func (n *Node) checkRestart(ctx context.Context) error {
 	switch {
 	case n.opts.temp != nil:
 		return errors.New("its data directory is unwritable")
-	case n.inherited.Load() != nil && !n.joinState.IsPending():
+	case action == lifecycle.Move && n.inherited.Load() != nil && !n.joinState.IsPending():
 		return errors.New("it is still importing Alertmanager's data")
 	case !n.opts.recoveryBackoff.isOver():
 		return fmt.Errorf("it failed to rewrite its data directory within the last %v", recoveryRetryDelay)

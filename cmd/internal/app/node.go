@@ -166,9 +166,6 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 // called more than once.
 func (n *Node) Close(ctx context.Context) error { return n.closers.closeAll(ctx) }
 
-// Left returns a channel that is closed when the node has left its cluster and must be stopped.
-func (n *Node) Left() <-chan struct{} { return n.left }
-
 // Restart returns a channel that is closed when the caller must close the node and open it again. A
 // restart is needed to complete a move or a fork, or to switch back to a data
 // directory that has become writable again.
@@ -177,7 +174,7 @@ func (n *Node) Restart() <-chan struct{} { return n.restart }
 // requestRestart closes the Restart channel.
 func (n *Node) requestRestart() { n.restartOnce.Do(func() { close(n.restart) }) }
 
-// requestStop closes the Left channel.
+// requestStop tells Serve that the node has left its cluster and must be stopped.
 func (n *Node) requestStop() { n.leaveOnce.Do(func() { close(n.left) }) }
 
 // Ready returns a channel that is closed once the node is a member of a cluster and has caught up.
@@ -193,9 +190,6 @@ func (n *Node) WebAddress() string {
 	}
 	return n.listeners[0].Addr().String()
 }
-
-// GossipAddress returns the address that other nodes pass to --cluster.peer to reach this node.
-func (n *Node) GossipAddress() string { return n.cluster.Peers.GossipAddress() }
 
 // Cluster returns the node's cluster layer.
 func (n *Node) Cluster() *cluster.Node { return n.cluster }

@@ -88,14 +88,15 @@ func TestRecoverOneNodeThenStartAll(t *testing.T) {
 	})
 }
 
-// The recovered node does not list the old member. That member says so everywhere, with commands
-// that work.
+// The recovered node does not list the old member, which returns a day later. That member says so
+// everywhere, with commands that work.
 func TestUnlistedMemberIsBlockedAfterARecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestCluster(t, 3)
 		first, second := tc.nodes[0], tc.nodes[1]
 		tc.stopPods(tc.nodes...)
 		first.recoverStopped(t)
+		time.Sleep(24 * time.Hour)
 		first.opts.Settings.Cluster.Peers, first.opts.Settings.Raft.BootstrapExpect = nil, 0
 		tc.start(first)
 		tc.start(second)

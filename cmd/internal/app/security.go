@@ -21,10 +21,10 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 	s := n.opts.Overrides.Security
 	n.proofs = proof.New(proof.Options{
 		Files: n.opts.Settings.configFiles(), Machine: n.machine, IsAPIClosed: n.isAPIClosed, Logger: n.opts.Logger,
-		Kubernetes: n.opts.Settings.Kubernetes || n.opts.Settings.Raft.AutoRecover,
+		Kubernetes: n.opts.Settings.isPod(),
 	})
 	n.startTask("proofs", closeTimeout, n.proofs.Run)
-	s.Secrets = n.proofs.Secrets
+	s.Secrets, s.OnMismatch = n.proofs.Secrets, n.proofs.RefreshSoon
 	c := &n.opts.Settings.Cluster
 	if c.TLSConfigFile != "" {
 		certs, err := n.loadExternalCerts(c.TLSConfigFile)

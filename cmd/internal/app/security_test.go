@@ -120,7 +120,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 	}
 	<-a.Ready()
 	b, err := openOnLoopback(t, func(s *app.Settings) {
-		s.Cluster.TLSConfigFile, s.Cluster.Peers = tlsConfig, []string{a.GossipAddress()}
+		s.Cluster.TLSConfigFile, s.Cluster.Peers = tlsConfig, []string{a.Cluster().Address()}
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 	}
 	// A client without a certificate is refused, and that is logged, because certificates expire
 	// unnoticed.
-	if conn, err := tls.Dial("tcp", a.GossipAddress(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tocsin-raft/1"}}); err == nil {
+	if conn, err := tls.Dial("tcp", a.Cluster().Address(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tocsin-raft/1"}}); err == nil {
 		_, err = conn.Read(make([]byte, 1))
 		_ = conn.Close()
 		if err == nil {
@@ -147,7 +147,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 		}
 	}
 	// A node without the operator's certificates cannot join.
-	c, err := openOnLoopback(t, func(s *app.Settings) { s.Cluster.Peers = []string{a.GossipAddress()} })
+	c, err := openOnLoopback(t, func(s *app.Settings) { s.Cluster.Peers = []string{a.Cluster().Address()} })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +221,7 @@ func TestMissingOwnCertificates(t *testing.T) {
 	var log logBuffer
 	start := func() (*app.Node, error) {
 		return openOnLoopbackWithLogger(t, slog.New(slog.NewTextHandler(&log, nil)), func(s *app.Settings) {
-			s.DataDir, s.Cluster.TLSConfigFile, s.Cluster.Peers = dir, path, []string{a.GossipAddress()}
+			s.DataDir, s.Cluster.TLSConfigFile, s.Cluster.Peers = dir, path, []string{a.Cluster().Address()}
 		})
 	}
 	if _, err := start(); err == nil || !strings.Contains(err.Error(), "no such file") || !strings.Contains(err.Error(), "tls-b.yml") || !strings.Contains(err.Error(), "put the file in place") {

@@ -33,7 +33,7 @@ type Settings struct {
 	MemLimitRatio float64
 	// MemLimitRefresh is the interval at which the limit is detected again. 0 means never.
 	MemLimitRefresh time.Duration
-	// Kubernetes is set if the process runs in a pod. It has no flag, and Raft.AutoRecover implies it.
+	// Kubernetes is set if the process runs in a pod. It has no flag. See isPod.
 	Kubernetes bool
 
 	Silences SilenceSettings
@@ -165,3 +165,6 @@ func (s *Settings) adminSocketPath() string {
 
 // IsClustered reports whether the node listens for other nodes.
 func (s *Settings) IsClustered() bool { return s.Cluster.ListenAddress != "" }
+
+// isPod reports whether the node counts as a pod of a StatefulSet, which --raft.auto-recover implies.
+func (s *Settings) isPod() bool { return s.Kubernetes || s.Raft.AutoRecover }

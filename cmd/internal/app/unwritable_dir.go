@@ -48,7 +48,7 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 	}
 	n.startTask("data directory probe", closeTimeout, func(ctx context.Context) error {
 		for wait := firstProbe; clock.Sleep(ctx, wait); wait = probeInterval {
-			if temp.Probe(stateFile, localFile, alertsFile) == nil {
+			if temp.Probe(datadir.StateFile, datadir.LocalFile, alertsFile) == nil {
 				o.Logger.Info("Data directory is writable again; restarting on it", "dir", temp.Original)
 				n.requestRestart()
 				break
@@ -65,7 +65,7 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 func (n *Node) deferTempCopyClose() error {
 	if temp := n.opts.temp; temp != nil {
 		n.closers.push("temporary copy of the data directory", closeTimeout, func(context.Context) error {
-			if err := temp.Close(localFile, alertsFile); err != nil {
+			if err := temp.Close(datadir.LocalFile, alertsFile); err != nil {
 				n.opts.Logger.Warn("Failed to save recent alerts and notifications; some may be sent again", "err", err)
 			}
 			return nil

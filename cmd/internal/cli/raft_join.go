@@ -27,10 +27,11 @@ func newJoinCmd(r *remote) *cobra.Command {
 			"of the configuration, and an address that is a member's or is in a member's\n" +
 			"--cluster.peer. During its first hour, a node that was started without peers accepts\n" +
 			"any address. See `tocsin help security-nodes`.\n\n" +
-			"A node that has a cluster moves, unless that cluster has other members and a quorum.\n" +
-			"It imports its silences, acknowledgements and notification log, and adopts the new\n" +
-			"cluster's configuration, API tokens and access settings. Its old data stays in the\n" +
-			"data directory. A refused join changes nothing.\n\n" +
+			"A node that has a cluster moves. If that cluster has other members and a quorum, the\n" +
+			"node moves only to a cluster that was recovered or restored from it. The node imports\n" +
+			"its silences, acknowledgements and notification log, and adopts the new cluster's\n" +
+			"configuration, API tokens and access settings. Its old data stays in the data directory.\n" +
+			"A refused join changes nothing.\n\n" +
 			"If the cluster does not let anonymous requests create silences, pass one of its API\n" +
 			"tokens with --import-token-file. Otherwise the node's silences are refused, and the\n" +
 			"alerts that they muted are notified. See `tocsin help nodes`.",

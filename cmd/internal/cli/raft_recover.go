@@ -29,7 +29,8 @@ func newRecoverCmd(r *remote) *cobra.Command {
 			"  4. Start all nodes.\n\n" +
 			"--lead makes the node the only member of a new cluster, with a new ID and key, and keeps\n" +
 			"its whole log. The other survivors move into that cluster and bring their silences. They\n" +
-			"need a join token unless the recovered node lists them in --cluster.peer.\n\n" +
+			"need a join token if the cluster requires tokens or their secrets differ. After a day,\n" +
+			"they also need one unless a member lists them in --cluster.peer.\n\n" +
 			"Changes stored only on the lost nodes are gone, including records of sent notifications,\n" +
 			"so every firing group is notified once more. The previous data is kept in a subdirectory.\n\n" +
 			"--lead fails while another member is running. Stop that member or, if it has no quorum,\n" +

@@ -52,7 +52,7 @@ func TestStatus(t *testing.T) {
 
 	withOtherCluster := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":true,"reachable":1,"voters":1}`, ""),
 		`"peers":`, `"other_cluster_nodes":[{"id":"n9","name":"am9","cluster":"c9","address":"10.0.0.9:9094","peer":true}],"peers":`, 1)}})
-	if got, want := withOtherCluster.run("status"), "Foreign    peer 10.0.0.9:9094 (am9) belongs to another cluster (c9): to merge them, run `tocsin raft join` on the node that runs alone"; !strings.Contains(got.out, want) {
+	if got, want := withOtherCluster.run("status"), "Foreign    peer 10.0.0.9:9094 (am9) belongs to another cluster (c9): to merge them, run `tocsin raft join` on each node of the cluster whose configuration you give up"; !strings.Contains(got.out, want) {
 		t.Errorf("want %q in\n%s", want, got.out)
 	}
 	if got := withOtherCluster.run("status"); strings.Contains(got.out, "healthy") || !strings.Contains(got.out, "10.0.0.9:9094 is in cluster c9") {

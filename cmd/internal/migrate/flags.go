@@ -112,7 +112,7 @@ func (r *findings) checkCluster(s *app.Settings, set *pflag.FlagSet) {
 		r.add(Same, "cluster", "", "nodes that list each other in --cluster.peer (this one has %d) form a cluster automatically if they have the same configuration", n)
 	}
 	if set.Changed("cluster.tls-config") {
-		r.add(Todo, "cluster", "test it on one node first; without the flag, nodes issue their own certificates", "--cluster.tls-config applies to the cluster port, but gossip does not use TLS")
+		r.add(Todo, "cluster", "test it on one node first; without the flag, nodes authenticate each other with the cluster key", "--cluster.tls-config applies to the cluster port, but gossip does not use TLS")
 	}
 	if set.Changed("cluster.peer-timeout") {
 		r.add(Changes, "cluster", "", "--cluster.peer-timeout=%s applies only without a quorum; otherwise the next node takes over within seconds", s.Cluster.PeerTimeout)
