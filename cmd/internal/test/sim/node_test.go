@@ -124,6 +124,9 @@ var logLimits = []int64{1, 1, 1 << 10, 0}
 func (m *member) start() {
 	s := app.DefaultSettings()
 	s.ConfigFile, s.Cluster.PeerName = m.configFile(), m.name
+	if m.sim.schedule.initialMembers() < len(m.sim.members) { // the initial members do not list the others
+		s.Cluster.JoinTokenFile = m.sim.joinTokenFile()
+	}
 	for _, peer := range m.sim.members[:max(m.index+1, m.sim.schedule.initialMembers())] {
 		s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("%s:%d", peer.name, clusterPort))
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tocsin/cluster/clustertest"
+	"tocsin/cluster/nodeauth"
 	"tocsin/fsm/model"
 )
 
@@ -59,6 +60,8 @@ type simulation struct {
 	rng    *rand.Rand
 	// counts is how often each fault took effect.
 	counts map[string]int
+
+	joinTokenOnce sync.Once
 }
 
 // draw returns a number in [0, n), determined by the seed.
@@ -327,6 +330,16 @@ func (m *member) writeConfig(v int) {
 	if err := os.WriteFile(m.configFile(), []byte(configText(v)), 0o600); err != nil {
 		panic(err)
 	}
+}
+
+// joinTokenFile returns the path of a reusable join token, which it creates on its first call.
+func (sim *simulation) joinTokenFile() string {
+	sim.joinTokenOnce.Do(func() {
+		if err := os.WriteFile(filepath.Join(sim.dir, "join.token"), []byte(nodeauth.NewToken(time.Time{}).Text()), 0o600); err != nil {
+			panic(err)
+		}
+	})
+	return filepath.Join(sim.dir, "join.token")
 }
 
 // leader returns the leader, or nil if there is none.
