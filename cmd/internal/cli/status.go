@@ -61,7 +61,7 @@ func formatStatus(st *model.Status, verbose bool) string {
 	}
 	line("Quorum", "%s", formatQuorum(st))
 	if o := st.Cluster.Origin; o != nil {
-		line("Origin", "at %s, cluster %s %s", formatTime(o.At), o.Cluster, o.Describe())
+		line("Origin", "at %s, the cluster %s; its previous ID was %s", formatTime(o.At), o.Describe(), o.Cluster)
 	}
 	for _, d := range st.DuplicateNodes {
 		finding, fix := doctor.DescribeDuplicate(d)

@@ -71,7 +71,7 @@ func TestStatusOfBlockedMember(t *testing.T) {
 func TestStatusShowsOrigin(t *testing.T) {
 	body := statusJSON(`{"held":true,"reachable":3,"voters":3},"origin":{"cluster_id":"c0","reason":"recovered","at":"2026-11-20T08:00:00.000Z","by":"node2"}`, "")
 	got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: body}}).run("status").out
-	if want := "cluster c0 was recovered by hand, with node2 as its only member\n"; !strings.Contains(got, "Origin     at 2026-11-20") || !strings.Contains(got, want) {
+	if want := "the cluster was recovered by hand, with node2 as its only member; its previous ID was c0\n"; !strings.Contains(got, "Origin     at 2026-11-20") || !strings.Contains(got, want) {
 		t.Errorf("want an Origin line with %q in\n%s", want, got)
 	}
 }
