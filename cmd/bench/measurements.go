@@ -64,7 +64,7 @@ var measurements = []measurement{
 	{name: "burst3", nodes: 3, measure: measureBurst, rows: burstRows("three nodes", 0)},
 	{name: "single", measure: measureSingleAlert, rows: []row{{"one alert to its webhook, p50, ms", 2}}},
 	{name: "silence", measure: measureSilence, rows: []row{{"making a silence, p50, ms", 3}}},
-	{name: "idle", nodes: 3, measure: measureIdle, rows: []row{{"idle, three nodes, millicores per node", 3}}},
+	{name: "idle", nodes: 3, measure: measureIdle, rows: []row{{"idle, three nodes, millicores per node", 0}}},
 	{name: "silences", tocsinOnly: true, measure: measureSilenceChanges, rows: []row{{changeCost, 0}, {listingAfterChanges, 0}}},
 	{name: "alerts-view", tocsinOnly: true, measure: measureAlertsView, rows: []row{
 		{viewOfAlerts, 0},
