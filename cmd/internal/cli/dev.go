@@ -15,11 +15,14 @@ func newDevCmd(s Streams) *cobra.Command {
 		Short: "Run a three-node demo cluster on this machine",
 		Long: "Run a three-node demo cluster with temporary data, receivers that print their\n" +
 			"notifications, and a simulated incident that escalates unless you acknowledge it.\n" +
-			"Use the keyboard to kill and restart nodes, and to break a receiver.\n" +
+			"In a terminal, you can press keys to kill and restart nodes, and to break a receiver.\n" +
 			"Ctrl-C stops the cluster and removes its data.",
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.Program, o.Keys = os.Args[0], s.In
+			o.Program = os.Args[0]
+			if out := unescaped(s.Out); isTerminal(s.In) && isTerminal(out) {
+				o.Keys, o.Terminal = s.In, out
+			}
 			return dev.Run(cmd.Context(), o)
 		},
 	}

@@ -22,8 +22,11 @@ type Options struct {
 	LogLevel string
 	// Quiet disables the simulated incident.
 	Quiet bool
-	// Keys is the keyboard input. It may be nil.
-	Keys     io.Reader
+	// Keys is the keyboard input, or nil to run without keys.
+	Keys io.Reader
+	// Terminal is required with Keys. It is the terminal behind Out, and must pass on control
+	// sequences, which Out may escape.
+	Terminal io.Writer
 	Out, Err io.Writer
 }
 
@@ -57,7 +60,7 @@ func Run(ctx context.Context, o Options) error {
 			return fmt.Errorf("locate the running binary: %w", err)
 		}
 	}
-	d := &demo{opts: o, screen: &screen{out: o.Out}, dir: dir, config: filepath.Join(dir, "alertmanager.yml")}
+	d := &demo{opts: o, screen: &screen{out: o.Out, terminal: o.Terminal}, dir: dir, config: filepath.Join(dir, "alertmanager.yml")}
 	defer d.stop()
 	start := time.Now()
 	if err := d.start(ctx); err != nil {
@@ -66,13 +69,17 @@ func Run(ctx context.Context, o Options) error {
 		}
 		return err
 	}
-	d.screen.print(d.welcomeText(time.Since(start)))
+	d.screen.print(fmt.Sprintf("Three Tocsin nodes formed a cluster in %.1f s.\n", time.Since(start).Seconds()) + d.helpText())
 	d.interact(ctx)
 	d.screen.print("\nstopping\n")
 	return nil
 }
 
 func (d *demo) start(ctx context.Context) error {
+	var err error
+	if d.nodes, err = newNodes(d.dir); err != nil {
+		return err
+	}
 	address, err := d.startSink()
 	if err != nil {
 		return err
@@ -81,9 +88,6 @@ func (d *demo) start(ctx context.Context) error {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			return fmt.Errorf("write demo configuration: %w", err)
 		}
-	}
-	if d.nodes, err = newNodes(d.dir); err != nil {
-		return err
 	}
 	for _, n := range d.nodes {
 		if err := d.startNode(n); err != nil {
@@ -106,7 +110,7 @@ func (d *demo) startSink() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("start the receiver: %w", err)
 	}
-	d.sink = &sink{screen: d.screen, now: time.Now}
+	d.sink = &sink{screen: d.screen, nodes: d.nodes, now: time.Now}
 	d.server = &http.Server{Handler: d.sink, ReadHeaderTimeout: time.Minute}
 	go func() { _ = d.server.Serve(l) }() // returns when stop closes the server
 	return l.Addr().String(), nil
@@ -124,41 +128,29 @@ func (d *demo) stop() {
 	}
 }
 
-// welcomeText returns the nodes' URLs and some commands to try.
-func (d *demo) welcomeText(took time.Duration) string {
+// helpText returns the nodes' URLs and some commands to try. With the start of the incident, it fits
+// on a screen of 80 by 24 characters.
+func (d *demo) helpText() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Three Tocsin nodes formed a cluster in %.1f s. Each serves the same web UI:\n\n", took.Seconds())
+	b.WriteString("\nEach node serves the same web UI:\n")
 	var addresses []string
 	for _, n := range d.nodes {
 		fmt.Fprintf(&b, "  %s   %s\n", n.name, n.url())
 		addresses = append(addresses, n.socketAddress())
 	}
-	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n\n")
+	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n")
 	fmt.Fprintf(&b, "  export TOCSIN_ADDRESS=%s\n", strings.Join(addresses, ","))
-	for _, c := range []struct{ args, comment string }{
-		{"alert query", "list the firing alerts"},
-		{"why " + diskAlmostFull.name, "who was notified, and who is next"},
-		{"ack " + diskAlmostFull.name + ` -c "on it"`, "stop the escalation"},
-		{"silence add " + podCrashing.name + ` -d 10m -c "known"`, "mute alerts"},
-		{"alert add DiskFull instance=db9 severity=critical", "three nodes, one notification"},
-		{"status", "how many nodes may fail"},
-		{"report", "what happened"},
+	for _, args := range []string{
+		"alert query",
+		"why " + diskAlmostFull.name,
+		"ack " + diskAlmostFull.name + ` -c "on it"`,
+		"silence add " + podCrashing.name + ` -d 10m -c "known"`,
+		"alert add DiskFull instance=db9 severity=critical",
+		"status",
+		"report",
+		"config apply " + d.config,
 	} {
-		fmt.Fprintf(&b, "  %s %-50s # %s\n", d.opts.Program, c.args, c.comment)
+		fmt.Fprintf(&b, "  %s %s\n", d.opts.Program, args)
 	}
-	fmt.Fprintf(&b, "\nTo change the configuration, edit alertmanager.yml or the tocsin.yml next to it, then run:\n\n  %s config apply %s\n", d.opts.Program, d.config)
-	b.WriteString("\n" + keysHelp + "\n")
 	return b.String()
-}
-
-// screen serializes the output of several goroutines.
-type screen struct {
-	mu  sync.Mutex
-	out io.Writer // guarded by mu
-}
-
-func (s *screen) print(text string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, _ = io.WriteString(s.out, text)
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"sync"
@@ -55,9 +56,9 @@ func (s *screen) waitFor(t *testing.T, pattern string) []string {
 	}
 }
 
-// TestMain lets the test binary act as the nodes.
+// TestMain lets the test binary act as the demo and its nodes.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == "server" {
+	if len(os.Args) > 1 && (os.Args[1] == "server" || os.Args[1] == "dev") {
 		os.Exit(cli.Main(os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
 	}
 	os.Exit(m.Run())
@@ -73,12 +74,12 @@ func TestDemo(t *testing.T) {
 	defer keyboard.Close()
 	done := make(chan error, 1)
 	go func() {
-		done <- dev.Run(ctx, dev.Options{Program: "tocsin", LogLevel: "error", Keys: keys, Out: out, Err: io.Discard})
+		done <- dev.Run(ctx, dev.Options{Program: "tocsin", LogLevel: "error", Keys: keys, Terminal: out, Out: out, Err: io.Discard})
 	}()
 
 	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
 	addresses := out.waitFor(t, `(?s)export TOCSIN_ADDRESS=(\S+,\S+,\S+)\n.*tocsin alert query.*tocsin why .*tocsin ack .*tocsin report`)[1]
-	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu instance=`)
+	out.waitFor(t, `NOTIFICATION FIRING from node[123] to team \(first notification\)\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu instance=`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +96,11 @@ func TestDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
-	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +Other instance=db1\n`)
+	out.waitFor(t, `NOTIFICATION FIRING from node[23] to team \(first notification\)\n +firing +Other instance=db1\n[^\n]*h help \| q quit`)
+	if _, err := io.WriteString(keyboard, "h"); err != nil {
+		t.Fatal(err)
+	}
+	out.waitFor(t, `(?s)Killed node1.*export TOCSIN_ADDRESS`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -119,5 +124,27 @@ func TestDemo(t *testing.T) {
 	entries, err := os.ReadDir(temp)
 	if err != nil || len(entries) > 0 {
 		t.Errorf("temporary directory holds %v, %v; want it empty", entries, err)
+	}
+}
+
+// startCommand runs `tocsin dev` in a new process until the test ends.
+func startCommand(t *testing.T, stdin io.Reader, stdout io.Writer) {
+	t.Helper()
+	t.Setenv("TMPDIR", t.TempDir())
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "dev")
+	cmd.Stdin, cmd.Stdout = stdin, stdout
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // the error is the cancellation
+}
+
+func TestNoKeysWithoutTerminal(t *testing.T) {
+	out := &screen{wrote: make(chan struct{}, 1)}
+	startCommand(t, nil, out)
+	out.waitFor(t, `Simulating an incident`)
+	if got := out.String(); strings.Contains(got, "quit") || strings.Contains(got, "\x1b") {
+		t.Errorf("the output has keys or control sequences:\n%q", got)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-const keysHelp = "Press 1, 2 or 3 to kill or restart that node, f to break or repair the receiver oncall,\n" +
-	"i to simulate an incident, and q to quit."
+// keysHelp is the footer of the screen. It must fit in 80 columns.
+const keysHelp = "1 2 3 kill/restart node | f break/repair oncall | i incident | h help | q quit"
 
 // interact handles key presses and sends alerts until ctx is canceled or the user quits.
 func (d *demo) interact(ctx context.Context) {
@@ -21,6 +21,8 @@ func (d *demo) interact(ctx context.Context) {
 	}
 	keys := make(chan byte)
 	if d.opts.Keys != nil {
+		d.screen.setFooter(keysHelp)
+		defer d.screen.setFooter("")
 		go readKeys(ctx, d.opts.Keys, keys)
 	}
 	if !d.opts.Quiet {
@@ -65,6 +67,8 @@ func (d *demo) handleKey(ctx context.Context, key byte) {
 	case key == 'i':
 		d.startIncident()
 		d.sendAlerts(ctx, time.Now())
+	case key == 'h':
+		d.screen.print(d.helpText())
 	case key == 'f':
 		d.toggleReceiver()
 	case key >= '1' && key < '1'+clusterSize:

@@ -76,7 +76,8 @@ func (d *demo) startNode(n *node) error {
 		args = append(args, "--cluster.peer="+p)
 	}
 	cmd := exec.Command(d.opts.Binary, args...)
-	cmd.Stdout, cmd.Stderr = d.opts.Err, d.opts.Err
+	log := &logWriter{d.screen, d.opts.Err}
+	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = childAttr()
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)

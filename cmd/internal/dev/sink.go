@@ -14,6 +14,7 @@ import (
 // sink is a webhook receiver that prints its notifications.
 type sink struct {
 	screen *screen
+	nodes  []*node
 	now    func() time.Time
 	// broken makes the notifications to the receiver oncall fail.
 	broken atomic.Bool
@@ -24,7 +25,9 @@ type webhookMessage struct {
 	Status   string `json:"status"`
 	Receiver string `json:"receiver"`
 	Reason   string `json:"notification_reason"`
-	Alerts   []struct {
+	// ExternalURL identifies the sender, because each node of the demo has its own.
+	ExternalURL string `json:"externalURL"`
+	Alerts      []struct {
 		Status string            `json:"status"`
 		Labels map[string]string `json:"labels"`
 	} `json:"alerts"`
@@ -43,18 +46,25 @@ func (s *sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "simulated outage", http.StatusServiceUnavailable)
 		return
 	}
-	s.screen.print(m.format(s.now(), r.Header.Get("Idempotency-Key")))
+	s.screen.print(m.format(s.now(), s.senderOf(&m)))
+}
+
+// senderOf returns the name of the node that sent m.
+func (s *sink) senderOf(m *webhookMessage) string {
+	for _, n := range s.nodes {
+		if n.url() == strings.TrimSuffix(m.ExternalURL, "/")+"/" {
+			return n.name
+		}
+	}
+	return "an unknown node"
 }
 
 // format renders m for the terminal.
-func (m *webhookMessage) format(now time.Time, id string) string {
+func (m *webhookMessage) format(now time.Time, sender string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%s  NOTIFICATION %s to %s", now.Format(time.TimeOnly), strings.ToUpper(m.Status), m.Receiver)
+	fmt.Fprintf(&b, "\n%s  NOTIFICATION %s from %s to %s", now.Format(time.TimeOnly), strings.ToUpper(m.Status), sender, m.Receiver)
 	if m.Reason != "" {
 		fmt.Fprintf(&b, " (%s)", m.Reason)
-	}
-	if id != "" {
-		fmt.Fprintf(&b, ", delivery %s", id[:min(len(id), 12)])
 	}
 	b.WriteByte('\n')
 	for _, name := range []string{"escalation", "summary"} {

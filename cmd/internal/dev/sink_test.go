@@ -13,14 +13,14 @@ func TestSinkPrintsNotifications(t *testing.T) {
 	var out bytes.Buffer
 	s := &sink{screen: &screen{out: &out}, now: func() time.Time { return time.Date(2026, 11, 20, 8, 0, 0, 0, time.UTC) }}
 	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"version":"4","status":"firing","receiver":"team","notification_reason":"first notification",
-		"commonAnnotations":{"summary":"Disk is full.","escalation":"Nobody acknowledged."},
+		"externalURL":"http://127.0.0.1:9193","commonAnnotations":{"summary":"Disk is full.","escalation":"Nobody acknowledged."},
 		"alerts":[{"status":"firing","labels":{"severity":"critical","alertname":"DiskFull","instance":"db1"}},
 		{"status":"resolved","labels":{"alertname":"Slow"}}]}`))
-	r.Header.Set("Idempotency-Key", "0123456789abcdef")
+	s.nodes = []*node{{name: "node1", apiAddress: "127.0.0.1:9093"}, {name: "node2", apiAddress: "127.0.0.1:9193"}}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
 	want := `
-08:00:00  NOTIFICATION FIRING to team (first notification), delivery 0123456789ab
+08:00:00  NOTIFICATION FIRING from node2 to team (first notification)
           Nobody acknowledged.
           Disk is full.
           firing   DiskFull instance=db1 severity=critical
