@@ -138,7 +138,7 @@ func newNfpmConfig(b *build, arch string) *nfpmConfig {
 // addFiles writes files to dir and adds them to the package.
 func (d *nfpmConfig) addFiles(dir string, files []install.File) error {
 	for i, f := range files {
-		c := content{Dst: f.Path, Info: fileInfo{uint32(f.Mode.Perm()), cmp.Or(f.Owner, "root"), cmp.Or(f.Group, "root")}}
+		c := content{Dst: f.Path, Info: fileInfo{f.UnixMode(), cmp.Or(f.Owner, "root"), cmp.Or(f.Group, "root")}}
 		switch {
 		case f.IsDir():
 			c.Type = "dir"

@@ -18,7 +18,7 @@ import (
 type fileStep struct{ file File }
 
 func (s fileStep) String() string {
-	return fmt.Sprintf("create %s %s (%04o %s:%s)", s.file.Description, s.file.Path, s.file.Mode.Perm(), cmp.Or(s.file.Owner, "root"), cmp.Or(s.file.Group, "root"))
+	return fmt.Sprintf("create %s %s (%04o %s:%s)", s.file.Description, s.file.Path, s.file.UnixMode(), cmp.Or(s.file.Owner, "root"), cmp.Or(s.file.Group, "root"))
 }
 
 // Done implements Step.
@@ -33,7 +33,7 @@ func (s fileStep) Done(_ context.Context, m *Machine) (bool, error) {
 		return false, fmt.Errorf("%s exists but is not a %s", s.file.Path, fileKind(s.file.Mode))
 	case s.file.Preserve && !s.file.IsDir():
 		return true, nil
-	case info.Mode().Perm() != s.file.Mode.Perm() || !s.hasOwner(m, info):
+	case info.Mode()&modeBits != s.file.Mode&modeBits || !s.hasOwner(m, info):
 		return false, nil
 	case s.file.IsDir():
 		return true, nil
@@ -94,7 +94,7 @@ func (s fileStep) write(m *Machine, path string, saved *savedFile) error {
 			return err
 		}
 	}
-	return os.Chmod(path, s.file.Mode.Perm())
+	return os.Chmod(path, s.file.Mode&modeBits)
 }
 
 // makeDirs creates dir and any missing parents. It returns the directories that it created,
@@ -172,7 +172,7 @@ func (r *savedFile) restore(path string) error {
 			return err
 		}
 	}
-	return os.Chmod(path, r.info.Mode().Perm())
+	return os.Chmod(path, r.info.Mode()&modeBits)
 }
 
 // removeStep removes a file or directory.

@@ -3,6 +3,8 @@ package install_test
 import (
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +53,21 @@ func TestInstallIsIdempotent(t *testing.T) {
 	}
 	if unit := fake.read("/etc/systemd/system/tocsin.service"); !strings.Contains(unit, "ExecStart=/usr/local/bin/tocsin server ") {
 		t.Errorf("unit:\n%s, want ExecStart to run the installed binary", unit)
+	}
+}
+
+// Without the setgid bit, the service cannot read a file with mode 0640 that root has copied.
+func TestConfigDirPassesOnItsGroup(t *testing.T) {
+	fake := newFakeMachine(t)
+	fake.write(install.ConfigFile, "route: {receiver: ops}\n")
+	if err := os.Chmod(filepath.Join(fake.machine.Root, install.ConfigDir), 0o750); err != nil {
+		t.Fatal(err)
+	}
+	if err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, nil).Steps, new(outcomes).report); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fake.tree()[install.ConfigDir], "dgrwxr-x--- "; got != want {
+		t.Errorf("mode of %s = %q, want %q", install.ConfigDir, got, want)
 	}
 }
 

@@ -119,11 +119,24 @@ type File struct {
 // IsDir reports whether f is a directory.
 func (f File) IsDir() bool { return f.Mode.IsDir() }
 
+// modeBits selects the bits of a file's mode that an installation sets.
+const modeBits = fs.ModePerm | fs.ModeSetgid
+
+// UnixMode returns the mode of f as the number that chmod takes, such as 0o2750.
+func (f File) UnixMode() uint32 {
+	mode := uint32(f.Mode.Perm())
+	if f.Mode&fs.ModeSetgid != 0 {
+		mode |= 0o2000
+	}
+	return mode
+}
+
 // Files returns all files and directories of an installation. Each directory precedes its contents.
 // The binary argument is the content of the executable.
 func Files(l Layout, binary []byte, docs []Doc) []File {
 	files := []File{
-		{Path: ConfigDir, Description: "configuration directory", Mode: fs.ModeDir | 0o750, Group: accountName, Preserve: true},
+		// With the setgid bit, a file that root copies here gets the group that the service can read.
+		{Path: ConfigDir, Description: "configuration directory", Mode: fs.ModeDir | fs.ModeSetgid | 0o750, Group: accountName, Preserve: true},
 		{Path: DataDir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: accountName, Group: accountName, Preserve: true},
 		{Path: ConfigFile, Description: "initial configuration", Mode: 0o640, Group: accountName, Text: []byte(configText), Preserve: true},
 		{Path: EnvFile, Description: "flags", Mode: 0o640, Group: accountName, Text: []byte(envText), Preserve: true},

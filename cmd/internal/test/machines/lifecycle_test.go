@@ -186,7 +186,7 @@ func (s *fixture) checkSandbox() {
 	}
 	m.mustRun("systemd-analyze security --no-pager --threshold=20 tocsin.service")
 	for path, want := range map[string]string{
-		"/etc/tocsin": "750 root:tocsin", "/etc/tocsin/tocsin.env": "640 root:tocsin",
+		"/etc/tocsin": "2750 root:tocsin", "/etc/tocsin/tocsin.env": "640 root:tocsin",
 		"/var/lib/tocsin": "700 tocsin:tocsin", "/var/lib/tocsin/state.db": "600 tocsin:tocsin",
 	} {
 		if got := m.mustRun("stat -c '%a %U:%G' " + path); got != want {
