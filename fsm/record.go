@@ -33,6 +33,12 @@ func (v *View) Records(k model.RecordKind) iter.Seq[model.Record] {
 	}
 }
 
+// IsShadow reports whether this is the state of a shadow; see model.ShadowRecord.
+func (v *View) IsShadow() bool {
+	_, marked := v.Record(model.RecordPolicy, model.ShadowRecord)
+	return marked
+}
+
 // RecordRev returns a number that changes whenever any record does: the log index of the last
 // change, or the index at which the state was loaded.
 func (v *View) RecordRev() uint64 { return v.recordRev }

@@ -72,6 +72,8 @@ var worksWithoutQuorum = map[string]bool{
 	"/silence-renew":              true,
 	"/ack":                        true,
 	"/ack-end":                    true,
+	"/override":                   true,
+	"/override-end":               true,
 	admin.Path + "/acks":          true,
 	admin.Path + "/acks/:id":      true,
 	admin.Path + "/overrides":     true,

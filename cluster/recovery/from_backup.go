@@ -18,7 +18,7 @@ var ErrDirInUse = errors.New("the directory already contains a node's data")
 // cluster. It first calls permit with the backup's state and members, and changes nothing if that
 // returns an error.
 //
-// It returns ErrDirInUse, an error of store.State.Restore or permit, or a disk error.
+// It returns ErrDirInUse, backup.ErrShadow, an error of store.State.Restore or permit, or a disk error.
 func (d DataDir) Bootstrap(state io.Reader, permit func(*fsm.View, []Member) error) (result Result, err error) {
 	if err = d.checkEmpty(); err == nil {
 		err = datadir.Replace(d.Path, "before-restore-", d.now(), func(dir, _ string) error {
@@ -63,6 +63,9 @@ func (d DataDir) restoreState(dir string, state io.Reader, permit func(*fsm.View
 	v := n.machine.View()
 	if v.Cluster() == "" {
 		return origin, errors.New("the backup was made before its node had a cluster")
+	}
+	if v.IsShadow() {
+		return origin, backup.ErrShadow
 	}
 	origin = backup.NewFork(v, model.MillisOf(d.now()))
 	origin.Reason = model.ForkBackup

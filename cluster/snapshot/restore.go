@@ -31,6 +31,14 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 		return model.RestoreResult{}, explainBackupError(err)
 	}
 	result := model.RestoreResult{DryRun: o.DryRun, Cluster: m.Cluster, Index: m.Index, Created: m.Created}
+	backupState, closeBackup, err := openBackup(dir)
+	if err != nil {
+		return result, explainBackupError(err)
+	}
+	defer closeBackup()
+	if backupState.View().IsShadow() {
+		return result, backup.ErrShadow
+	}
 	if err := s.opts.Proposer.CatchUp(ctx); err != nil { // the upload may have taken a long time
 		return result, err
 	}
@@ -41,11 +49,6 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 			"the backup belongs to cluster %[1]s, but this is cluster %[2]s: pass --force to restore its configuration and silences here anyway; "+
 				"to begin a new cluster from it, restore it into an empty directory with --storage.path", m.Cluster, ownCluster)
 	}
-	backupState, closeBackup, err := openBackup(dir)
-	if err != nil {
-		return result, explainBackupError(err)
-	}
-	defer closeBackup()
 	err = s.restore(ctx, actor, backupState, &result, o)
 	return result, err
 }

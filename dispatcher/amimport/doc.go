@@ -4,6 +4,9 @@
 // that are still running during a rolling update ([Importer.CopyFromPeers]). The same copy brings
 // the silences of a single Tocsin node to the new pods when a StatefulSet is scaled up.
 //
+// A [Shadow] imports no notifications. It keeps following an Alertmanager's silences, and counts the
+// notifications of both systems.
+//
 // # Corrupt files
 //
 // Alertmanager refuses to start if a file ends in the middle of a record. This package imports

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/prometheus/alertmanager/silence/silencepb"
@@ -26,12 +27,15 @@ const (
 	maxStatusBytes   = 8 << 20
 	maxSilencesBytes = 32 << 20
 	maxSilenceBytes  = 1 << 20
+	maxMetricsBytes  = 32 << 20
 )
 
-// peerAPI is a client for the HTTP API of a peer. It follows no redirects.
+// peerAPI is a client for the HTTP API of a peer. It sends only GET requests, and follows no redirects.
 type peerAPI struct {
 	transport http.RoundTripper
-	url       string
+	// url appears in errors, so any credentials for basic authentication are in user.
+	url  string
+	user *url.Userinfo
 	// findUnclustered is PeerOptions.Unclustered.
 	findUnclustered bool
 }
@@ -122,6 +126,11 @@ func (a peerAPI) silences(ctx context.Context, add func(*silencepb.MeshSilence) 
 
 // decode requests path, and passes a decoder for at most maxBytes of the response to read.
 func (a peerAPI) decode(ctx context.Context, path string, maxBytes int64, read func(*json.Decoder) error) error {
+	return a.download(ctx, path, maxBytes, func(body io.Reader) error { return read(json.NewDecoder(body)) })
+}
+
+// download requests path, and passes at most maxBytes of the response to read.
+func (a peerAPI) download(ctx context.Context, path string, maxBytes int64, read func(io.Reader) error) error {
 	resp, err := a.get(ctx, path)
 	if err != nil {
 		return err
@@ -130,7 +139,7 @@ func (a peerAPI) decode(ctx context.Context, path string, maxBytes int64, read f
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("GET %s%s: unexpected status %d", a.url, path, resp.StatusCode)
 	}
-	if err := read(json.NewDecoder(io.LimitReader(resp.Body, maxBytes))); err != nil {
+	if err := read(io.LimitReader(resp.Body, maxBytes)); err != nil {
 		return fmt.Errorf("read up to %d MiB from %s%s: %w", maxBytes>>20, a.url, path, err)
 	}
 	return nil
@@ -140,6 +149,10 @@ func (a peerAPI) get(ctx context.Context, path string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.url+path, nil)
 	if err != nil {
 		return nil, err
+	}
+	if a.user != nil {
+		password, _ := a.user.Password()
+		req.SetBasicAuth(a.user.Username(), password)
 	}
 	return a.transport.RoundTrip(req)
 }

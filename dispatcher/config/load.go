@@ -24,6 +24,12 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	if ps := c.result(); len(ps) > 0 {
 		return nil, ps
 	}
+	if o.Shadow {
+		// Every client of a configuration connects through this dialer. So even an integration that
+		// escapes the dry run reaches no one.
+		o.Dial = notify.RefuseDial
+		c.extensions.Partner = nil // otherwise notifications would wait for it
+	}
 	l := loader{version: v, options: o, checker: c}
 	if err := l.prepare(); err != nil {
 		return nil, err
@@ -134,6 +140,7 @@ func (l *loader) buildOptions(receiver string) notify.Options {
 		Form:       l.config.Extensions.Receivers[receiver].Form,
 		Logger:     l.options.Logger,
 		Dial:       l.options.Dial,
+		Shadow:     l.options.Shadow,
 		Metrics:    l.options.Metrics,
 		Events:     l.options.Events,
 

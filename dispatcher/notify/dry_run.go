@@ -19,6 +19,7 @@ import (
 	"sync"
 
 	"tocsin/dispatcher/notify/transport"
+	"tocsin/fsm/model"
 )
 
 // dryRun is like Send, but opens no connection and returns the requests in Result.Requests. It
@@ -39,10 +40,28 @@ func (i *Integration) dryRun(ctx context.Context, m Message) Result {
 	}
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	return Result{Err: r.Err, Skipped: r.Skipped, Warning: r.Warning, Note: r.Note, Took: r.Took, Requests: rec.requests}
+	return Result{
+		Err: r.Err, Reason: r.Reason, Retryable: r.Retryable, Unsent: r.Err != nil, Skipped: r.Skipped,
+		Warning: r.Warning, Note: r.Note, Took: r.Took, Requests: rec.requests,
+	}
 }
 
-var errDryRun = errors.New("a dry run opens no connections")
+// sendInShadow stands in for Send in a shadow. It renders m in a dry run, so that a broken template
+// or an unreadable secret fails as it would in a real send. SNS has no dry run, and always succeeds.
+func (i *Integration) sendInShadow(ctx context.Context, m *Message) (r Result) {
+	if i.Name() == "sns" {
+		r.Skipped = len(m.alertsToSend(i.SendResolved())) == 0
+	} else {
+		r = i.dryRun(ctx, *m)
+	}
+	r.Note, r.Data, r.Requests = model.ShadowNote, m.Data, nil
+	return r
+}
+
+// RefuseDial is the DialFunc of dry runs and shadows. It always fails.
+func RefuseDial(context.Context, string, string) (net.Conn, error) {
+	return nil, errors.New("a dry run or a shadow opens no connections")
+}
 
 // recordingTo returns a copy of i that writes to rec instead of the network, or nil if i is nil. The
 // copy builds its own notifiers, so that a made-up access token never reaches a real send.
@@ -63,7 +82,7 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 			if n.mail != nil {
 				n.mail.Record = rec.addEmail
 			}
-			n.conns.Dialer = newDialer(Options{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errDryRun }})
+			n.conns.Dialer = newDialer(Options{Dial: RefuseDial})
 			if n.transport != nil {
 				// This also bypasses the layers of http_config, so no OAuth 2.0 token is fetched.
 				n.transport.Next = rec

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
@@ -106,4 +107,24 @@ func dryRunMessage() *notify.Message {
 	m := message()
 	m.DryRun = true
 	return m
+}
+
+// Probes and bots do not go through Send, so only the dialer stops them.
+func TestShadowOpensNoConnectionOutsideSend(t *testing.T) {
+	c, err := config.Load(&model.ConfigVersion{
+		YAML:   []byte("{route: {receiver: r, routes: [{receiver: f}]}, receivers: [{name: f}, {name: r, telegram_configs: [{bot_token: '1:x', chat_id: 1}]}]}"),
+		Tocsin: []byte("receivers: {f: {forward: {to: ['http://other.example']}}}"),
+	}, config.Options{Shadow: true, Dial: func(_ context.Context, _, address string) (net.Conn, error) {
+		t.Errorf("a shadow connected to %s", address)
+		return nil, net.ErrClosed
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if probes := c.Receivers["f"].Integrations[0].Probe(t.Context(), time.Now); probes[0].Err == nil {
+		t.Error("the probe of a forwarding target succeeded")
+	}
+	if _, err := c.Receivers["r"].Integrations[0].Bot().Dial(t.Context(), "tcp", "chat.example:443"); err == nil {
+		t.Error("the bot connected")
+	}
 }

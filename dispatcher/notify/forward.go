@@ -59,7 +59,7 @@ func (*forwarder) SendResolved() bool { return true }
 func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, error) {
 	sum := sha256.Sum256([]byte(alert.NewLabels(f.Labels).String()))
 	i := &Integration{
-		identity: fmt.Sprintf("%s/%x", forwardType, sum[:5]), receiver: receiver, metrics: o.Metrics, observed: true,
+		identity: fmt.Sprintf("%s/%x", forwardType, sum[:5]), receiver: receiver, metrics: o.Metrics, observed: true, shadow: o.Shadow,
 		logger:  cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("receiver", receiver, "integration", forwardType),
 		forward: &forwarder{f},
 	}

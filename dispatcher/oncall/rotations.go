@@ -94,7 +94,7 @@ func (s *Rotations) IsPending(id string) bool { return s.opts.IsPending(id) }
 
 // AddOverride stores a new override with the Rotation, Member, From, Until, By and Comment of o. A
 // start in the past, including 0, means now. The errors include model.ErrNotFound for an unknown
-// rotation, model.ErrInvalid and model.ErrLimit.
+// rotation, model.ErrLimit, and an *OverrideFieldError that wraps model.ErrInvalid.
 func (s *Rotations) AddOverride(ctx context.Context, caller Caller, o model.Override) (*model.Override, error) {
 	teams, err := caller.authorizeRotation(o.Rotation)
 	if err != nil {
@@ -127,19 +127,34 @@ func (s *Rotations) AddOverride(ctx context.Context, caller Caller, o model.Over
 	return &o, nil
 }
 
+// OverrideFieldError says which field of a new override is invalid, so that a form can show the
+// reason beside it.
+type OverrideFieldError struct {
+	// Field is "member", "until" or "comment".
+	Field string
+	Err   error
+}
+
+// Error returns the text of Err.
+func (e *OverrideFieldError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *OverrideFieldError) Unwrap() error { return e.Err }
+
 func (r Rotation) checkOverride(o *model.Override, now time.Time) error {
+	invalid := func(field, message, hint string) error {
+		return &OverrideFieldError{field, &model.Error{Kind: model.ErrInvalid, Message: message, Hint: hint}}
+	}
+	local := func(t model.Millis) string { return t.Time().In(r.Config.Location).Format("Mon 2006-01-02 15:04 MST") }
 	switch members := r.Config.Members; {
 	case !slices.Contains(members, o.Member):
-		return &model.Error{
-			Kind: model.ErrInvalid, Message: fmt.Sprintf("%.100q is not a member of %s", o.Member, r.Name) + config.DidYouMean(o.Member, members),
-			Hint: "the members are " + strings.Join(members, ", "),
-		}
+		return invalid("member", fmt.Sprintf("%.100q is not a member of %s", o.Member, r.Name)+config.DidYouMean(o.Member, members), "the members are "+strings.Join(members, ", "))
 	case o.Until <= o.From:
-		return model.Errorf(model.ErrInvalid, "the override would end at %s, but it begins at %s", o.Until.Time().Format(time.RFC3339), o.From.Time().Format(time.RFC3339))
+		return invalid("until", fmt.Sprintf("the override would end at %s, but it begins at %s", local(o.Until), local(o.From)), "")
 	case o.Until > model.MillisOf(now.Add(maxOverrideAhead)):
-		return &model.Error{Kind: model.ErrInvalid, Message: "an override must end within a year", Hint: "for a lasting change, edit the members in " + config.ExtensionsFile}
+		return invalid("until", "an override must end within a year", "for a lasting change, edit the members in "+config.ExtensionsFile)
 	case len(o.By)+len(o.Comment) > maxOverrideText:
-		return model.Errorf(model.ErrInvalid, "the author and the comment are longer than %d bytes", maxOverrideText)
+		return invalid("comment", fmt.Sprintf("the author and the comment are longer than %d bytes", maxOverrideText), "")
 	case len(r.Unended(now)) >= maxOverrides:
 		return &model.Error{Kind: model.ErrLimit, Message: fmt.Sprintf("%s already has %d overrides", r.Name, maxOverrides), Hint: "end one with `tocsin oncall end`"}
 	}

@@ -69,17 +69,26 @@ func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, erro
 // leaves the first set unchanged, Put keeps the other sets, so that the client does not remove them
 // by accident.
 func (s *Silences) Put(ctx context.Context, caller Caller, requested model.Silence, singleSet bool) (id string, err error) {
-	return s.put(ctx, caller, requested, singleSet, uuid.NewString)
+	return s.put(ctx, caller, requested, singleSet, nil, uuid.NewString)
+}
+
+// ErrSilenceChanged is returned by Update if the caller has not seen the latest version.
+var ErrSilenceChanged = errors.New("the silence has changed since it was read")
+
+// Update is like Put for the existing silence requested.ID. seen is the UpdatedAt of the version
+// that the caller edited. If the silence has changed since, Update returns ErrSilenceChanged.
+func (s *Silences) Update(ctx context.Context, caller Caller, requested model.Silence, seen model.Millis) (id string, err error) {
+	return s.put(ctx, caller, requested, false, &seen, uuid.NewString)
 }
 
 // Create creates a silence with the given ID; requested.ID must be empty. With a quorum, it returns
 // model.ErrConflict if the ID is taken.
 func (s *Silences) Create(ctx context.Context, caller Caller, id string, requested model.Silence) error {
-	_, err := s.put(ctx, caller, requested, false, func() string { return id })
+	_, err := s.put(ctx, caller, requested, false, nil, func() string { return id })
 	return err
 }
 
-func (s *Silences) put(ctx context.Context, caller Caller, requested model.Silence, singleSet bool, newID func() string) (id string, err error) {
+func (s *Silences) put(ctx context.Context, caller Caller, requested model.Silence, singleSet bool, seen *model.Millis, newID func() string) (id string, err error) {
 	requested.CreatedBy = caller.Actor.Author(requested.CreatedBy)
 	err = retryOnConflict(func() (err error) {
 		requested := requested
@@ -97,6 +106,9 @@ func (s *Silences) put(ctx context.Context, caller Caller, requested model.Silen
 		}
 		if err := caller.AuthorizeSilence(existing); err != nil {
 			return err
+		}
+		if seen != nil && (existing == nil || existing.UpdatedAt != *seen) {
+			return ErrSilenceChanged
 		}
 		if n := encodedSize(&requested); s.maxBytes > 0 && n > s.maxBytes {
 			return fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, s.maxBytes)

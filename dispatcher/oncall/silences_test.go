@@ -23,6 +23,22 @@ func TestPutRetriesAfterConcurrentChange(t *testing.T) {
 	}
 }
 
+func TestUpdateKeepsConcurrentChange(t *testing.T) {
+	n := newNode(t)
+	s := n.mustPut(t, ann, newSilence("job", "db", time.Hour))
+	theirs := s
+	theirs.Comment, theirs.Rev, theirs.UpdatedAt = "theirs", 0, s.UpdatedAt+1
+	n.log.BeforeNext(func() { n.log.MustApply(command.PutSilence{Silence: theirs, BaseRev: s.Rev}) })
+	s.Comment = "mine"
+	_, err := n.silences.Update(t.Context(), ann, s, s.UpdatedAt)
+	if got, _ := n.silences.Silence(s.ID); !errors.Is(err, oncall.ErrSilenceChanged) || got.Comment != "theirs" {
+		t.Errorf("got %v and the comment %q, want ErrSilenceChanged and theirs", err, got.Comment)
+	}
+	if _, err := n.silences.Update(t.Context(), ann, s, theirs.UpdatedAt); err != nil {
+		t.Errorf("updating the latest version: %v", err)
+	}
+}
+
 func TestPutRejectsLargeSilence(t *testing.T) {
 	s := newSilence("job", "db", time.Hour)
 	s.Comment = strings.Repeat("x", 1000)

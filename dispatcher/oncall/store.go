@@ -38,6 +38,8 @@ type StoreOptions struct {
 	Proposer Proposer
 	// MaxSilences limits the number of silences, including expired ones. 0 means no limit.
 	MaxSilences uint32
+	// RefuseSilences, if set, returns the error with which every change of a silence fails.
+	RefuseSilences func() error
 	// LogSilences enables a log message for each change of a silence.
 	LogSilences bool
 	// Events records the changes of silences. It may be nil.
@@ -87,6 +89,9 @@ func (s *Store) IsPending(id string) bool {
 // WriteSilence applies a change in one log entry. Without a quorum it applies the change as an
 // emergency silence.
 func (s *Store) WriteSilence(ctx context.Context, actor model.Actor, change silence.Change) error {
+	if s.opts.RefuseSilences != nil {
+		return s.opts.RefuseSilences()
+	}
 	var cmds []command.Command
 	if change.Expire != "" {
 		cmds = append(cmds, command.ExpireSilence{ID: change.Expire, At: change.At})

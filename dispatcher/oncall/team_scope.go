@@ -73,6 +73,12 @@ func (c Caller) authorizeRotation(name string) (teams model.TeamSet, err error) 
 	return "", c.Scope.Deny("the names of its rotations begin with " + c.Scope.Names() + "/")
 }
 
+// MayOverride reports whether the caller's teams allow overrides of the named rotation.
+func (c Caller) MayOverride(name string) bool {
+	_, err := c.authorizeRotation(name)
+	return err == nil
+}
+
 // AuthorizeSilence checks that the caller may change s. For a caller with teams, every matcher set
 // of s must include the matchers of one team, so that s affects only their alerts. s may be nil.
 func (c Caller) AuthorizeSilence(s *model.Silence) error {

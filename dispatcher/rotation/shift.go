@@ -69,7 +69,7 @@ func beats(o, other *model.Override) bool {
 // scheduled returns the shift that contains t if there are no overrides.
 func scheduled(r *config.Rotation, t time.Time) Shift {
 	first, length := r.WallStart.UnixMilli(), r.Shift.Milliseconds()
-	begin := func(turn int64) time.Time { return firstInstant(time.UnixMilli(first+turn*length), r.Location) }
+	begin := func(turn int64) time.Time { return FirstInstant(time.UnixMilli(first+turn*length), r.Location) }
 	turn := (t.Add(offset(t.In(r.Location))).UnixMilli() - first) / length
 	for begin(turn).After(t) {
 		turn--
@@ -81,9 +81,9 @@ func scheduled(r *config.Rotation, t time.Time) Shift {
 	return Shift{Member: r.Members[(turn%n+n)%n], From: begin(turn), Until: begin(turn + 1)}
 }
 
-// firstInstant returns the first instant at which the clocks in a zone show at least the time that
+// FirstInstant returns the first instant at which the clocks in a zone show at least the time that
 // wall has in UTC. Unlike time.Date, it is monotonic where clocks skip or repeat an hour.
-func firstInstant(wall time.Time, zone *time.Location) time.Time {
+func FirstInstant(wall time.Time, zone *time.Location) time.Time {
 	dayBefore := wall.Add(-24 * time.Hour).In(zone)
 	t := wall.Add(-offset(dayBefore))
 	_, change := dayBefore.ZoneBounds()

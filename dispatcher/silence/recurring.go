@@ -23,6 +23,9 @@ const (
 // ruleAnnotations lists the annotations that make up a rule.
 var ruleAnnotations = []string{model.SilenceRepeat, model.SilenceZone, model.SilenceLength, model.SilenceSince, model.SilenceUntil}
 
+// IsRuleAnnotation reports whether an annotation is part of a silence's rule.
+func IsRuleAnnotation(p model.Pair) bool { return slices.Contains(ruleAnnotations, p.Name) }
+
 // Window is one period in which a repeating silence is active.
 type Window struct{ Start, End time.Time }
 

@@ -24,7 +24,7 @@ const MaxStories = 3
 func (ex *Explainer) Ask(ms []*labels.Matcher) timeline.Answer {
 	filter := match.NewFilter(ms)
 	selects := func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(a.Labels) }
-	answer := timeline.Answer{Now: model.At(ex.opts.Now()), Stories: []timeline.Explanation{}}
+	answer := timeline.Answer{Now: model.At(ex.opts.Now()), Shadow: ex.opts.IsShadow, Stories: []timeline.Explanation{}}
 	firing := ex.opts.Dispatcher.Groups(dispatcher.GroupFilter{Alert: selects})
 	groups := make([]Group, len(firing))
 	for i := range firing {
@@ -63,7 +63,7 @@ func (ex *Explainer) explain(g *Group) timeline.Explanation {
 	case g.Held:
 		out.Verdict = ex.mutedVerdict(g)
 	default:
-		out.Verdict = ex.withEscalation(g, outlookVerdict(g.View.Receiver, ex.leadOutlook(g), ex.opts.Now()))
+		out.Verdict = ex.notifiedVerdict(g, ex.leadOutlook(g))
 	}
 	return out
 }

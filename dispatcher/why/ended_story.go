@@ -91,7 +91,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		g := &Group{View: e.view}
 		s.Steps = slices.Concat(s.Steps, ex.upcomingSteps(g, nil, ex.opts.Dispatcher.Outlook(e.view)), ex.escalationSteps(g, nil))
 	}
-	verdict := timeline.Verdict{Summary: "Over", Detail: outcome.text()}
+	verdict := timeline.Verdict{Summary: "Over", Detail: ex.reword(outcome.text())}
 	if e.receiver == "" || outcome.gap != "" {
 		verdict.Detail = "no notification of it is on record"
 	}

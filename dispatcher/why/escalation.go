@@ -67,6 +67,7 @@ func (ex *Explainer) escalationSteps(g *Group, ack *model.Ack) (steps []timeline
 		if !stage.failed && !stage.lastSent.IsZero() {
 			s.Text += " again"
 		}
+		s.Text = ex.reword(s.Text)
 		steps = append(steps, s)
 	}
 	return steps

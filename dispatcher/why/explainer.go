@@ -10,6 +10,7 @@ import (
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 )
 
@@ -46,8 +47,10 @@ type Options struct {
 	// permission. The time is zero if it never did.
 	LastRefused func() (time.Time, string)
 	Status      func() model.Status
-	Logger      *slog.Logger
-	Now         func() time.Time
+	// IsShadow makes verdicts and steps say what would have been sent.
+	IsShadow bool
+	Logger   *slog.Logger
+	Now      func() time.Time
 }
 
 // Explainer builds the stories of alerts. It is safe for concurrent use.
@@ -55,3 +58,6 @@ type Explainer struct{ opts Options }
 
 // New returns an Explainer.
 func New(o Options) *Explainer { return &Explainer{o} }
+
+// reword adapts a sentence about notifications to a shadow, if this node is one.
+func (ex *Explainer) reword(text string) string { return wording.InShadow(ex.opts.IsShadow, text) }

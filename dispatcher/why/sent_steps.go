@@ -11,6 +11,7 @@ import (
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/why/timeline"
+	"tocsin/dispatcher/wording"
 	"tocsin/fsm/model"
 )
 
@@ -158,12 +159,19 @@ func deliveryStep(d *model.Delivery, name string, aboutGroup bool) timeline.Step
 	switch d.Outcome {
 	case model.OutcomeSent:
 		s.Kind, s.Text = timeline.Sent, name+" notified"
+		if d.Rotation != "" {
+			s.Text = OnCallName(d.Key.Receiver, d.Rotation) + " notified via " + IntegrationName(d.Key.Integration)
+		}
 		if notify.IsForward(d.Key.Integration) {
 			s.Text = "Forwarded to " + d.Key.Receiver
 		}
 		s.Note = MessageText(d)
 		if aboutGroup {
 			s.Note += " in its group"
+		}
+		if d.Note == model.ShadowNote {
+			s.Text, s.Note = wording.InShadow(true, s.Text), strings.TrimSuffix(s.Note+". "+d.Error, ". ")
+			break
 		}
 		s.Note += fmt.Sprintf(", accepted in %d ms", d.Took)
 		if d.Degraded {

@@ -70,6 +70,7 @@ func (ex *Explainer) outlookSteps(g *Group, ack *model.Ack, name string, o *disp
 			s.Note = strings.TrimSpace(s.Note + " The notification waits if " + o.Key.Receiver + " is at its limit then.")
 		}
 		s = withPartner(s, &o.Partner)
+		s.Text = ex.reword(s.Text)
 	}
 	return []timeline.Step{about(o, s)}
 }

@@ -17,7 +17,14 @@ func (ex *Explainer) Verdict(g *Group) timeline.Verdict {
 	if g.Held {
 		return ex.mutedVerdict(g)
 	}
-	return ex.withEscalation(g, outlookVerdict(g.View.Receiver, ex.opts.Dispatcher.Outlook(g.View), ex.opts.Now()))
+	return ex.notifiedVerdict(g, ex.opts.Dispatcher.Outlook(g.View))
+}
+
+// notifiedVerdict returns the verdict for a group that is not muted.
+func (ex *Explainer) notifiedVerdict(g *Group, outlooks []dispatcher.Outlook) timeline.Verdict {
+	v := ex.withEscalation(g, outlookVerdict(g.View.Receiver, outlooks, ex.opts.Now()))
+	v.Detail = ex.reword(v.Detail)
+	return v
 }
 
 const noOneReached = "No one reached: "

@@ -1,6 +1,10 @@
 package backup
 
-import "errors"
+import (
+	"errors"
+
+	"tocsin/fsm/model"
+)
 
 // Errors from reading a backup.
 var (
@@ -15,3 +19,7 @@ var (
 	// ErrWrongKey reports a key that does not decrypt the file.
 	ErrWrongKey = errors.New("the passphrase or key does not decrypt the backup")
 )
+
+// ErrShadow refuses to restore the backup of a shadow. It has the kind model.ErrInvalid.
+var ErrShadow = model.Errorf(model.ErrInvalid, "the backup is from a shadow, whose record of unsent notifications would suppress real ones: "+
+	"start with an empty data directory instead, as in `tocsin help migrating`")

@@ -76,6 +76,8 @@ type NodeStatus struct {
 	RateLimited int `json:"rate_limited_deliveries,omitempty"`
 	// Buttons is nil unless a receiver has buttons.
 	Buttons *ButtonStatus `json:"buttons,omitempty"`
+	// Shadow is nil unless the node is a shadow.
+	Shadow *ShadowStatus `json:"shadow,omitempty"`
 }
 
 // FailingIntegration is an integration whose recent notifications have failed.

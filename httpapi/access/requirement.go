@@ -29,6 +29,8 @@ var formRoutes = map[string]string{
 	"POST /ack-end":        "DELETE " + acksPath + "/:id",
 	"POST /note":           "POST " + notesPath,
 	"POST /note-remove":    "DELETE " + notesPath + "/:id",
+	"POST /override":       "POST " + overridesPath,
+	"POST /override-end":   "DELETE " + overridesPath + "/:id",
 	"POST /silences":       "POST /api/v2/silences",
 	"POST /silence-extend": "POST /api/v2/silences",
 	"POST /silence-skip":   "POST /api/v2/silences",

@@ -19,7 +19,7 @@ var teamRoutes = []string{
 	"POST /silences", "POST /silence-expire", "POST /silence-extend", "POST /silence-renew", "POST /silence-skip",
 	"POST " + acksPath, "DELETE " + acksPath + "/:id", "GET /ack", "POST /ack", "POST /ack-end",
 	"POST " + notesPath, "DELETE " + notesPath + "/:id", "GET /note", "POST /note", "POST /note-remove",
-	"POST " + overridesPath, "DELETE " + overridesPath + "/:id",
+	"POST " + overridesPath, "DELETE " + overridesPath + "/:id", "GET /override", "POST /override", "POST /override-end",
 	"POST " + adminPath + "/receivers/:name/test", "GET /receiver-test", "POST /receiver-test",
 	"POST " + adminPath + "/config", "PUT " + adminPath + "/config", "POST " + adminPath + "/config/check", "POST " + adminPath + "/config/plan",
 	"GET " + adminPath + "/audit",

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
+	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
@@ -71,7 +73,7 @@ func (a *API) addAck(c echo.Context) error {
 	created, err := a.svc.Acks.Add(ctx, access.Caller(ctx), author, req.Comment, alerts, time.Duration(req.TTL)*time.Second)
 	switch {
 	case errors.Is(err, ack.ErrInvalid) && len(alerts) == 0:
-		return &apiError{http.StatusNotFound, errorBody{Error: err.Error(), Hint: "silenced, inhibited and muted alerts cannot be acknowledged; `tocsin alert query -asi` lists all alerts"}}
+		return &apiError{http.StatusNotFound, errorBody{Error: err.Error(), Hint: a.noAlertHint(matchers)}}
 	case errors.Is(err, ack.ErrInvalid):
 		return badRequest(err.Error(), "")
 	case err != nil:
@@ -81,6 +83,17 @@ func (a *API) addAck(c echo.Context) error {
 	acked := slices.DeleteFunc(alerts, func(x *alert.Alert) bool { return !created.Alerts.Has(x.Hash) })
 	respond.JSON(c.Response(), http.StatusCreated, newAck(created, acked))
 	return nil
+}
+
+// noAlertHint returns the likely reason why there is no alert to acknowledge. If the matchers select
+// no known alert, it is the explanation of `tocsin why`, which suggests similar names.
+func (a *API) noAlertHint(matchers []*labels.Matcher) string {
+	if len(matchers) > 0 {
+		if hints := a.why.Ask(matchers).NoMatchHints; len(hints) > 0 {
+			return strings.Join(hints, " ")
+		}
+	}
+	return "resolved, silenced, inhibited and muted alerts cannot be acknowledged; `tocsin alert query -asi` lists all alerts"
 }
 
 func (a *API) endAck(c echo.Context) error {

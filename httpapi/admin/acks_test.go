@@ -79,6 +79,16 @@ func TestAckOfAnAmbiguousFingerprint(t *testing.T) {
 	}
 }
 
+func TestAckWithoutAlertsSaysWhy(t *testing.T) {
+	n := newNode(t)
+	for name, hint := range map[string]string{"diskfull": "No such alert. Similar: DiskFull.", "Muted": "cannot be acknowledged"} {
+		w := n.do("POST", "/acks", `{"by":"ann","matchers":["alertname=`+name+`"]}`)
+		if w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), hint) {
+			t.Errorf("%s: got %d %s, want 404 with the hint %q", name, w.Code, w.Body, hint)
+		}
+	}
+}
+
 func TestInvalidAcks(t *testing.T) {
 	n := newNode(t)
 	n.addAlert("DiskFull", "db1", dispatcher.StateActive)

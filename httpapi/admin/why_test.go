@@ -11,6 +11,9 @@ import (
 )
 
 func (f *fakeServices) Ask(ms []*labels.Matcher) timeline.Answer {
+	if ms[0].Value == "diskfull" {
+		return timeline.Answer{NoMatchHints: []string{"No such alert.", "Similar: DiskFull."}}
+	}
 	return timeline.Answer{Now: model.At(now), Stories: []timeline.Explanation{{Story: timeline.Story{Receiver: ms[len(ms)-1].String()}}}}
 }
 

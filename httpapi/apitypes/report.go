@@ -14,6 +14,8 @@ type Report struct {
 	// Partner names the partner cluster, if there is one. The report lacks the notifications that the
 	// partner sent, and so the incidents that only the partner notified.
 	Partner string `json:"partner,omitempty"`
+	// Shadow is set if the node is a shadow, which has sent none of the notifications.
+	Shadow bool `json:"shadow,omitempty"`
 	// Groups counts the groups that fired.
 	Groups int `json:"groups"`
 	// Notifications counts the notifications of firing alerts. A notification that went to several

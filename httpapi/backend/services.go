@@ -54,6 +54,8 @@ type Services struct {
 
 	// ExternalURL is the base URL of links to the web UI.
 	ExternalURL *url.URL `backend:"optional"`
+	// IsShadow is set if the node records notifications without sending them.
+	IsShadow bool `backend:"optional"`
 	// Status returns the current state of the node and its cluster. It must be cheap.
 	Status func() model.Status
 	// Ready returns the reason why the node cannot accept alerts, or nil.
@@ -86,7 +88,7 @@ type Services struct {
 func (s *Services) Validate() error {
 	v := reflect.ValueOf(s).Elem()
 	for i := range v.NumField() {
-		if f := v.Type().Field(i); v.Field(i).IsNil() && f.Tag.Get("backend") != "optional" {
+		if f := v.Type().Field(i); f.Tag.Get("backend") != "optional" && v.Field(i).IsNil() {
 			return fmt.Errorf("service %s is not set", f.Name)
 		}
 	}

@@ -109,6 +109,7 @@ const (
 	CheckHeartbeats  = "heartbeats"
 	CheckPings       = "pings"
 	CheckButtons     = "buttons"
+	CheckShadow      = "shadow"
 	CheckPaused      = "notifications"
 	CheckJoinPolicy  = "join policy"
 	CheckSignIn      = "sign-in"

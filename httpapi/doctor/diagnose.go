@@ -12,17 +12,18 @@ func Diagnose(responses []Response) []Check {
 			rep.ok(CheckNode, resp.Facts.name(), "the node responds")
 		}
 	}
-	hung := map[string]bool{}
+	failures := map[string]failureMode{}
 	for i := range responses {
 		if resp := &responses[i]; resp.Facts == nil {
 			checkUnresponsive(&rep, resp, nodes)
-			hung[resp.ID] = inferFailure(resp, nodes) == nodeHung
+			failures[resp.ID] = inferFailure(resp, nodes)
 		}
 	}
 	allPaused := !slices.ContainsFunc(nodes, func(n *Facts) bool { return n.Node.PausedUntil.IsZero() })
 	for _, n := range nodes {
 		checkMembership(&rep, n)
 		checkPaused(&rep, n, allPaused)
+		checkShadow(&rep, n)
 		checkJoinPolicy(&rep, n)
 		checkOtherClusters(&rep, n)
 		checkDuplicateNodes(&rep, n)
@@ -42,7 +43,7 @@ func Diagnose(responses []Response) []Check {
 	}
 	checkAnonymousRole(&rep, nodes)
 	checkRefusedNodes(&rep, nodes)
-	checkPorts(&rep, nodes, hung)
+	checkPorts(&rep, nodes, failures)
 	checkVersions(&rep, nodes)
 	checkDivergence(&rep, nodes)
 	checkLag(&rep, nodes)

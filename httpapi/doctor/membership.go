@@ -29,10 +29,10 @@ func checkMembership(rep *report, n *Facts) {
 	case n.Node.Waiting != "" || n.Node.State == model.StateRemoved:
 	case !n.Cluster.Quorum.Held:
 		rep.fail(CheckQuorum, name, fmt.Sprintf("the node reaches %d of %d voters and no leader: new silences last at most an hour, the configuration cannot be changed, and notifications are delayed by up to 20 s and may be duplicated", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
-			"start the nodes that are down; if they are running, see the \"cluster port\" check; if a majority is permanently lost, see `tocsin help recover`")
+			"start the nodes that are down; if they are running, check their cluster port; if a majority is permanently lost, see `tocsin help recover`")
 	case n.Cluster.Quorum.Voters > 1 && spare < 1:
 		rep.warn(CheckQuorum, name, fmt.Sprintf("%d of %d voters respond to the leader: one more failure loses the quorum", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
-			"start the nodes that are down, and see the \"cluster port\" check; a cluster needs three nodes to survive a failure")
+			"start the nodes that are down, or check their cluster port; a cluster needs three nodes to survive a failure")
 	default:
 		rep.ok(CheckQuorum, name, fmt.Sprintf("%d of %d voters respond to the leader", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters))
 	}

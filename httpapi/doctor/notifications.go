@@ -15,6 +15,8 @@ func checkPaused(rep *report, n *Facts, allPaused bool) {
 	const fix = "wait for the pause to end; to end a start delay now, restart the node without the flag"
 	text := strings.TrimSuffix(n.Node.Paused, ".")
 	switch {
+	case n.Node.Paused == "" && n.Node.Shadow != nil:
+		rep.ok(CheckPaused, n.name(), "the node is a shadow: it records notifications, but sends none")
 	case n.Node.Paused == "":
 		rep.ok(CheckPaused, n.name(), "the node sends notifications")
 	case n.Node.PausedUntil.IsZero():
@@ -24,6 +26,17 @@ func checkPaused(rep *report, n *Facts, allPaused bool) {
 	default:
 		rep.warn(CheckPaused, n.name(), text, fix)
 	}
+}
+
+// checkShadow reports a shadow that cannot follow its Alertmanager.
+func checkShadow(rep *report, n *Facts) {
+	if n.Node.Shadow == nil {
+		return
+	}
+	for _, w := range n.Node.Shadow.Warnings() {
+		rep.warn(CheckShadow, n.name(), w, "check that Alertmanager is running, and the URLs and credentials in --shadow")
+	}
+	rep.okIfUnreported(CheckShadow, n.name(), "the node follows Alertmanager's silences")
 }
 
 // endpoint is an address that notifications are sent to.
@@ -140,5 +153,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 				"check the receiver; a send that reaches its deadline is retried, and `tocsin deliveries` shows it")
 		}
 	}
-	rep.okIfUnreportedAnywhere(CheckDeliveries, "recent notifications were delivered")
+	if newest.Node.Shadow == nil {
+		rep.okIfUnreportedAnywhere(CheckDeliveries, "recent notifications were delivered")
+	}
 }

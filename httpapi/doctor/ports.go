@@ -12,26 +12,36 @@ import (
 	"syscall"
 )
 
-// checkPorts reports the ports of its peers that each node cannot reach. hungIDs is the set of hung
-// nodes.
-func checkPorts(rep *report, nodes []*Facts, hungIDs map[string]bool) {
+// checkPorts reports the ports of its peers that each node cannot reach. failures holds, by ID, the
+// nodes that sent no facts. It skips those to which no node can connect, because checkUnresponsive
+// reports each of them once.
+func checkPorts(rep *report, nodes []*Facts, failures map[string]failureMode) {
 	udp := findUDPLosses(nodes)
-	udp.hung = hungIDs
+	udp.failures = failures
 	for _, n := range nodes {
+		skipped := false
 		for i := range n.Peers {
+			if id := n.Peers[i].ID; failures[id] != failureUnknown && !anyConnects(nodes, id) {
+				skipped = true
+				continue
+			}
 			checkPeerPorts(rep, n, &n.Peers[i], udp)
 		}
-		if n.Cluster.Enabled && len(n.Peers) > 0 {
+		if n.Cluster.Enabled && len(n.Peers) > 0 && !skipped {
 			rep.okIfUnreported(CheckPorts, n.name(), fmt.Sprintf("the node reaches all peers (%d)", len(n.Peers)))
 		}
 	}
 }
 
-// DescribeNetError returns these descriptions, and some checks compare against them.
-const (
-	connectionRefused = "connection refused"
-	timedOut          = "timed out"
-)
+// anyConnects reports whether one of the nodes can open a TCP connection to the given peer.
+func anyConnects(nodes []*Facts, peerID string) bool {
+	return slices.ContainsFunc(nodes, func(n *Facts) bool {
+		return slices.ContainsFunc(n.Peers, func(p PeerProbe) bool { return p.ID == peerID && p.Raft != "" && p.TCP == "" })
+	})
+}
+
+// connectionRefused is a result of DescribeNetError that some checks compare against.
+const connectionRefused = "connection refused"
 
 // checkPeerPorts reports the ports of peer p that node n cannot reach.
 func checkPeerPorts(rep *report, n *Facts, p *PeerProbe, udp udpLosses) {
@@ -77,7 +87,7 @@ func DescribeNetError(err error) string {
 	case errors.As(err, &dns):
 		return "the name " + dns.Name + " cannot be resolved"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return timedOut
+		return "timed out"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return connectionRefused
 	}
@@ -97,8 +107,8 @@ type udpLosses struct {
 	lost map[link]bool
 	// responded holds the facts of the nodes that responded, by ID.
 	responded map[string]*Facts
-	// hung holds the IDs of the hung nodes. They do not reply to pings, even if the network works.
-	hung map[string]bool
+	// failures holds the nodes that sent no facts, by ID.
+	failures map[string]failureMode
 }
 
 func findUDPLosses(nodes []*Facts) udpLosses {
@@ -139,7 +149,7 @@ func (p udpLosses) fix(n *Facts, r *PeerProbe, peer string) string {
 		_, port, _ := net.SplitHostPort(to)
 		return fmt.Sprintf("`ufw allow proto udp from %s to any port %s`", host, port)
 	}
-	if p.hung[r.ID] {
+	if p.failures[r.ID] == nodeHung {
 		return fmt.Sprintf("%s is hung, so it does not reply to pings; see the \"node responds\" check", peer)
 	}
 	const firewalld = " (with firewalld: `firewall-cmd --permanent --add-port=PORT/udp`)"

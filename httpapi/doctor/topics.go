@@ -29,6 +29,7 @@ var topics = map[string]string{
 	CheckHeartbeats:  "heartbeats",
 	CheckPings:       "heartbeats",
 	CheckButtons:     "buttons",
+	CheckShadow:      "shadow",
 	CheckPaused:      "not-notified",
 	CheckJoinPolicy:  "security-nodes",
 	CheckSignIn:      "sso",

@@ -16,7 +16,7 @@ const (
 	nodeDown
 	// nodeHung means that the kernel accepts connections, but the process does not respond.
 	nodeHung
-	// nodeUnreachable means that connection attempts time out.
+	// nodeUnreachable means that connection attempts time out or find no route.
 	nodeUnreachable
 )
 
@@ -27,12 +27,12 @@ func inferFailure(resp *Response, nodes []*Facts) failureMode {
 		for i := range n.Peers {
 			p := &n.Peers[i]
 			switch {
-			case p.ID != resp.ID:
+			case p.ID != resp.ID || p.Raft == "":
 			case p.TCP == connectionRefused:
 				return nodeDown
 			case p.TCP == "" && resp.TimedOut:
 				return nodeHung
-			case p.TCP == timedOut:
+			case p.TCP != "":
 				out = nodeUnreachable
 			}
 		}
@@ -57,7 +57,7 @@ func checkUnresponsive(rep *report, resp *Response, nodes []*Facts) {
 			"restart it, or run `ps -o stat,wchan -C tocsin` on its machine: in state T, resume it with `kill -CONT PID`; in state D, it is waiting for the disk")
 	case nodeUnreachable:
 		rep.fail(CheckNode, name, "the node is unreachable: its machine is down, or its cluster port is blocked ("+resp.Error+")",
-			"check that the machine is up; if it is, open that port as the \"cluster port\" check describes")
+			"check that the machine is up; if it is, open its cluster port for TCP and UDP to each other node, as in `ufw allow from ADDRESS to any port 9094`")
 	default:
 		if allNonMembers(nodes) {
 			rep.unknown(CheckNode, name, "the node responds only to members: "+resp.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")

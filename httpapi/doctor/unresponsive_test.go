@@ -21,6 +21,7 @@ func TestFailureModes(t *testing.T) {
 		"down":                   {probeErrors{"connection refused", "no answer to a ping"}, false, "the node is down", "systemctl start tocsin", false},
 		"hung":                   {probeErrors{"", "no answer to a ping"}, true, "hung or suspended", "kill -CONT", false},
 		"partitioned":            {probeErrors{"timed out", "no answer to a ping"}, true, "unreachable", "cluster port", true},
+		"powered off":            {probeErrors{"connect: no route to host", "no answer to a ping"}, false, "unreachable", "machine is up", true},
 		"responds with an error": {probeErrors{"", ""}, false, "sent no diagnostics: because", "journalctl", false},
 		"UDP blocked":            {probeErrors{"", "no answer to a ping"}, false, "sent no diagnostics: because", "journalctl", true},
 	} {
@@ -36,11 +37,26 @@ func TestFailureModes(t *testing.T) {
 			if got := checks[i]; got.Result != doctor.Fail || !strings.Contains(got.Finding, c.finding) || !strings.Contains(got.Fix, c.fix) {
 				t.Errorf("got %+v, want a failure with finding %q and fix %q", got, c.finding, c.fix)
 			}
+			if c.probes.tcp != "" && slices.ContainsFunc(checks, func(x doctor.Check) bool { return x.Name == doctor.CheckPorts }) {
+				t.Errorf("the port check repeats the finding, or passes: %+v", checks)
+			}
 			firewall := slices.ContainsFunc(checks, func(x doctor.Check) bool { return strings.Contains(x.Fix, "ufw") })
 			if firewall != c.firewall {
 				t.Errorf("firewall blamed = %v, want %v: %+v", firewall, c.firewall, checks)
 			}
 		})
+	}
+}
+
+// If only some nodes cannot connect, the port check names them.
+func TestPartlyUnreachableNode(t *testing.T) {
+	nodes := healthyNodes()
+	nodes[0].Peers[1].TCP = "timed out"
+	checks := doctor.Diagnose(append(responses(nodes[:2]), doctor.Response{ID: "c", Name: "c", Error: "because"}))
+	if !slices.ContainsFunc(checks, func(c doctor.Check) bool {
+		return c.Name == doctor.CheckPorts && c.Node == "a" && c.Result == doctor.Fail
+	}) {
+		t.Errorf("got %+v, want a failed port check on a", checks)
 	}
 }
 

@@ -207,9 +207,12 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 			f.Peers = append(f.Peers, toPeerProbe(&p))
 		}
 	})
-	wg.Go(func() { f.Receivers = c.probeReceivers(ctx) })
+	if f.Node.Shadow == nil { // a shadow contacts no receiver
+		wg.Go(func() { f.Receivers = c.probeReceivers(ctx) })
+		wg.Go(func() { f.Forwards = c.probeForwards(ctx) })
+		f.Pings = r.opts.Dispatcher.Pings()
+	}
 	wg.Go(func() { f.SignIn = c.probeSignIn(ctx) })
-	wg.Go(func() { f.Forwards = c.probeForwards(ctx) })
 	wg.Go(func() { f.ReplicaLabels = findReplicaLabels(c.firingAlerts()) })
 	f.Partner = r.partnerFacts()
 	f.Sources = c.opts.Sources.List()
@@ -227,7 +230,6 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 			f.LostHeartbeats = append(f.LostHeartbeats, h)
 		}
 	}
-	f.Pings = r.opts.Dispatcher.Pings()
 	f.Failing = r.failingIntegrations()
 	for _, s := range r.opts.Dispatcher.SlowSends() {
 		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
@@ -251,7 +253,7 @@ func (c *Collector) statusFacts() *doctor.Facts {
 		Node: s.Node, Cluster: s.Cluster, Version: r.opts.Build.Version, Time: r.opts.Now(), Next: s.Node.Next,
 		RefusedNodes: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes, DuplicateNodes: s.DuplicateNodes, AbsentPeers: s.AbsentPeers,
 	}
-	f.Node.Buttons = r.opts.Buttons(s.Peers)
+	f.Node.Buttons, f.Node.Shadow = r.opts.Buttons(s.Peers), r.opts.Shadow()
 	f.Node.Started = model.At(r.opts.Started)
 	f.Node.Paused, f.Node.PausedUntil = r.describePause(), model.At(r.pausedUntil())
 	if r.usesJoinPolicy(&s) {

@@ -73,6 +73,8 @@ type ReporterOptions struct {
 	RejectedSenders func() []apitypes.AlertSender
 	// Buttons describes the listening for button presses, or returns nil.
 	Buttons func([]model.Peer) *model.ButtonStatus
+	// Shadow compares a shadow with its Alertmanager. It returns nil if the node is not a shadow.
+	Shadow func() *model.ShadowStatus
 	// TLSProblem describes why --cluster.tls-config is unusable, or returns "".
 	TLSProblem func() string
 	Build      model.Build

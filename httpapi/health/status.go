@@ -18,7 +18,7 @@ func (r *Reporter) Status() model.Status {
 	s.Node.PausedUntil, s.Node.Paused = model.At(r.pausedUntil()), r.describePause()
 	s.Node.RateLimited = r.opts.Dispatcher.RateLimited()
 	s.Partner = r.partnerStatus()
-	s.Node.Buttons = r.opts.Buttons(s.Peers)
+	s.Node.Buttons, s.Node.Shadow = r.opts.Buttons(s.Peers), r.opts.Shadow()
 	s.Node.Failing = r.failingStatus()
 	s.Node.Warnings = r.warnings(&s)
 	if s.Node.State == model.StateWaiting {
@@ -32,6 +32,7 @@ func (r *Reporter) Status() model.Status {
 // warnings returns one sentence for each problem that the other fields of the status do not convey.
 // The sentences omit the addresses of alert senders, because any viewer can read them.
 func (r *Reporter) warnings(s *model.Status) (all []string) {
+	all = s.Node.Shadow.Warnings()
 	for _, p := range s.AbsentPeers {
 		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))
 	}
@@ -53,7 +54,7 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 			"nobody is notified of these alerts; run `tocsin doctor` for details", rejected))
 	}
 	for _, p := range r.opts.Dispatcher.Pings() {
-		if p.Held != "" {
+		if p.Held != "" && s.Node.Shadow == nil {
 			all = append(all, fmt.Sprintf("no pings are sent to %s, so it will raise an alarm: %s", p.Receiver, p.Held))
 		}
 	}
@@ -103,6 +104,8 @@ func Summarize(s model.Status) string {
 		return "removed from the cluster"
 	case s.Node.Waiting != "" || s.Node.Blocked != "":
 		return "waiting for " + s.Node.Waiting + s.Node.Blocked
+	case s.Node.Shadow != nil:
+		return "running as a shadow; no notifications are sent"
 	case !s.Cluster.Enabled:
 		return "serving as a single node"
 	case !q.Held && q.Reachable > q.Voters/2:

@@ -44,6 +44,7 @@ func (s *Summary) Describe(runs []*Run) apitypes.ReportEntry {
 	} else {
 		s.describeFold(&e, runs)
 	}
+	e.Outcome, e.Detail = wording.InShadow(s.IsShadow, e.Outcome), wording.InShadow(s.IsShadow, e.Detail)
 	return e
 }
 
@@ -166,6 +167,8 @@ func (s *Summary) notifiedText(runs []*Run) string {
 		}
 	}
 	switch forwarded := receivers(runs, history.Forwarded); {
+	case len(to) > 0 && s.IsShadow:
+		return "Would have notified " + list(to) + " " + wording.Count(countNotifications(runs), "time")
 	case len(to) > 0:
 		return wording.Count(countNotifications(runs), "notification") + " to " + list(to)
 	case slices.ContainsFunc(runs, (*Run).Reached):

@@ -93,9 +93,17 @@ func outageText(o *history.Outage) string {
 
 // EventText describes an event of a run, without its time.
 func EventText(e *history.Event) string {
+	return wording.InShadow(e.Delivery != nil && e.Delivery.Note == model.ShadowNote, eventText(e))
+}
+
+func eventText(e *history.Event) string {
 	var to string
 	if d := e.Delivery; d != nil {
-		if to = why.IntegrationName(d.Key.Integration) + " of " + why.OnCallName(d.Key.Receiver, d.Rotation); d.Degraded {
+		to = why.IntegrationName(d.Key.Integration) + " of " + d.Key.Receiver
+		if d.Rotation != "" {
+			to = why.OnCallName(d.Key.Receiver, d.Rotation) + " via " + why.IntegrationName(d.Key.Integration)
+		}
+		if d.Degraded {
 			to += ", without a quorum"
 		}
 	}

@@ -46,6 +46,8 @@ type Options struct {
 	Recovery *model.Origin
 	// Partner is the name of the partner cluster, or "" if there is none.
 	Partner string
+	// IsShadow is set if the notifications were recorded, but not sent.
+	IsShadow bool
 	// Shifts holds the shifts of the period, by rotation.
 	Shifts map[string][]history.Shift
 }
@@ -65,7 +67,7 @@ type Summary struct {
 // Summarize summarizes h, whose runs must overlap the period. It leaves out the report's URL and
 // silences.
 func Summarize(h *history.History, o Options) *Summary {
-	s := &Summary{Options: o, Report: apitypes.Report{Since: model.At(o.Since), Until: model.At(o.Until), Partner: o.Partner}}
+	s := &Summary{Options: o, Report: apitypes.Report{Since: model.At(o.Since), Until: model.At(o.Until), Partner: o.Partner, Shadow: o.IsShadow}}
 	var firing, past, other []*Run
 	for _, run := range h.Runs {
 		r := newRun(run, &o)

@@ -47,10 +47,7 @@ func (n *Node) copyFromAlertmanagers(importer *amimport.Importer) {
 			host, _, _ := net.SplitHostPort(address)
 			return (&url.URL{Scheme: "http", Host: net.JoinHostPort(host, port), Path: prefix}).String()
 		},
-		Transport: &http.Transport{
-			DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return n.dialPeer(ctx, address) },
-			DisableKeepAlives: true,
-		},
+		Transport: n.peerTransport(),
 		PullState: func(ctx context.Context, address string) ([]byte, error) {
 			state, err := n.pullState(ctx, address, s.Cluster.Label)
 			if err != nil && s.Cluster.Label != "" {
@@ -65,6 +62,15 @@ func (n *Node) copyFromAlertmanagers(importer *amimport.Importer) {
 		importer.CopyFromPeers(ctx, options)
 		return nil
 	})
+}
+
+// peerTransport returns a transport for requests to Alertmanagers. It keeps no connection open.
+func (n *Node) peerTransport() http.RoundTripper {
+	return &http.Transport{
+		DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return n.dialPeer(ctx, address) },
+		TLSHandshakeTimeout: 5 * peerDialTimeout,
+		DisableKeepAlives:   true,
+	}
 }
 
 func (n *Node) pullState(ctx context.Context, address, label string) ([]byte, error) {

@@ -55,6 +55,16 @@ func (n *Node) startRollout() error {
 		AccessEffects: access.DescribeChange,
 		DeployedFiles: n.opts.Settings.Raft.AutoRecover,
 	})
+	if n.shadow != nil {
+		// A shadow imports nothing: Alertmanager's notification log would suppress its own decisions.
+		nothing := make(chan struct{})
+		close(nothing)
+		n.startTask("configuration", closeTimeout, func(ctx context.Context) error {
+			n.rollout.Run(ctx, nothing)
+			return nil
+		})
+		return nil
+	}
 	importer := n.importer()
 	n.copyFromAlertmanagers(importer)
 	n.startTask("configuration", closeTimeout, func(ctx context.Context) error {
@@ -76,6 +86,7 @@ func (n *Node) loadOptions() config.Options {
 		OwnURL:      selfURLMatcher(n.externalURL, n.listeners),
 		Logger:      n.opts.Logger,
 		Dial:        n.opts.Overrides.ReceiverDial,
+		Shadow:      n.opts.Settings.isShadow(),
 		Metrics:     notify.NewMetrics(notify.MetricsOptions{Registerer: n.opts.Registerer, ReceiverNames: n.opts.Features.EnableReceiverNamesInMetrics()}),
 	})
 }
@@ -123,6 +134,10 @@ func (n *Node) applyConfig(c *config.Config) error {
 	n.loadOpts.Metrics.Prepare(slices.Collect(maps.Values(c.Receivers)))
 	if err := n.dispatcher.Apply(c, n.loadOpts.Metrics); err != nil {
 		return err
+	}
+	if n.shadow != nil {
+		// The remaining parts all connect to other systems, and some bypass the configuration's dialer.
+		return nil
 	}
 	n.buttons.Apply(c)
 	if err := n.tracing.Apply(c.Upstream.TracingConfig); err != nil {

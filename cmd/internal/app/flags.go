@@ -44,6 +44,7 @@ func (s *Flags) registerData(fs flagSet) {
 	fs.stringVar(&c.ConfigFile, "config.file", "Configuration file. A new cluster starts with it; after that, a reload proposes it to the cluster.")
 	fs.stringVar(&c.ExtensionsFile, "config.extensions-file", "Path of tocsin.yml, which must then exist. By default, the file is optional and is next to --config.file, or in ../config if that directory is named config_out.")
 	fs.stringVar(&c.DataDir, "storage.path", "Base path for data storage.")
+	fs.stringsVar(&c.Shadow, "shadow", "URL of an Alertmanager to run beside, without sending notifications. Repeat it, or separate URLs with commas, for each instance of its cluster. See 'tocsin help shadow'.")
 	fs.durationVar(&c.Retention, "data.retention", "How long to keep expired silences, ended acknowledgements, and the entries and history of the notification log.")
 	fs.durationVar(&c.MaintenanceInterval, "data.maintenance-interval", "Ignored. Expired data is removed every minute.")
 	fs.intVar(&c.Silences.Max, "silences.max-silences", "Maximum number of silences, including expired ones. If negative or zero, no limit is set.")
@@ -124,7 +125,13 @@ func (s *Flags) Warnings() []string {
 			out = append(out, "--"+w.flag+" "+w.message)
 		}
 	}
-	if !s.Settings.IsClustered() && len(s.Settings.Cluster.Peers) > 0 {
+	if s.Settings.isShadow() {
+		s.set.Visit(func(f *pflag.Flag) {
+			if strings.HasPrefix(f.Name, "raft.") || strings.HasPrefix(f.Name, "cluster.") && f.Name != "cluster.peer-name" {
+				out = append(out, "--"+f.Name+" has no effect: a shadow runs alone, without a cluster port")
+			}
+		})
+	} else if !s.Settings.IsClustered() && len(s.Settings.Cluster.Peers) > 0 {
 		out = append(out, "--cluster.peer has no effect: --cluster.listen-address is empty, so this node runs alone")
 	}
 	return out

@@ -35,6 +35,7 @@ func (n *Node) startReporter() error {
 		History:         n.machine.History,
 		RejectedSenders: n.posters.Refused,
 		Buttons:         n.buttonStatus,
+		Shadow:          n.shadow.Status,
 		TLSProblem:      n.tlsFile.Problem,
 		Build:           buildInfo(),
 		Started:         n.opts.Started,

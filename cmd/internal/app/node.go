@@ -23,6 +23,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/amimport"
 	"tocsin/dispatcher/button"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
@@ -94,6 +95,7 @@ type Node struct {
 	dispatcher *dispatcher.Dispatcher
 	buttons    *button.Service
 	partner    *partner.Link
+	shadow     *amimport.Shadow // nil without --shadow
 
 	// Observability.
 	reporter       *health.Reporter
@@ -120,6 +122,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err := o.Settings.Validate(); err != nil {
 		return nil, err
 	}
+	o.Settings.isolateShadow()
 	o.Settings.Cluster.normalize()
 	if err := o.dropEmptyPeers(); err != nil {
 		return nil, err
@@ -131,9 +134,12 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		func() error { return markUnwritable(n.replaceFiles()) },
 		func() error { return markUnwritable(n.loadJoin()) },
 		func() error { return markUnwritable(n.openData()) },
+		n.checkShadowMark,
 		n.readOwnExtensions,
 		n.checkFirstConfig,
 		n.startCluster,
+		n.checkShadowMark, // again, because starting the cluster may have rebuilt a lost state
+		func() error { return n.startShadow(ctx) },
 		n.startTracing,
 		n.openEvents,
 		n.openSilences,

@@ -33,6 +33,8 @@ type Settings struct {
 	MemLimitRatio float64
 	// MemLimitRefresh is the interval at which the limit is detected again. 0 means never.
 	MemLimitRefresh time.Duration
+	// Shadow holds the values of --shadow, each a comma-separated list of URLs. They may have passwords.
+	Shadow []string
 	// Kubernetes is set if the process runs in a pod. It has no flag. See isPod.
 	Kubernetes bool
 
@@ -164,7 +166,7 @@ func (s *Settings) adminSocketPath() string {
 }
 
 // IsClustered reports whether the node listens for other nodes.
-func (s *Settings) IsClustered() bool { return s.Cluster.ListenAddress != "" }
+func (s *Settings) IsClustered() bool { return s.Cluster.ListenAddress != "" && !s.isShadow() }
 
 // isPod reports whether the node counts as a pod of a StatefulSet, which --raft.auto-recover implies.
 func (s *Settings) isPod() bool { return s.Kubernetes || s.Raft.AutoRecover }

@@ -11,16 +11,21 @@ import (
 // openSilences creates the store of silences and acknowledgements.
 func (n *Node) openSilences() error {
 	s := &n.opts.Settings.Silences
+	var refuse func() error
+	if n.shadow != nil {
+		refuse = n.shadow.RefuseSilence
+	}
 	n.silences = oncall.NewStore(oncall.StoreOptions{
 		View: func() oncall.View {
 			return oncall.View{State: n.machine.View(), Offline: n.cluster.Offline.Writes.Changes(), Inherited: n.inherited.Load()}
 		},
-		Proposer:    n.proposer,
-		MaxSilences: uint32(max(0, s.Max)),
-		LogSilences: s.Log,
-		Events:      n.events,
-		Now:         n.cluster.Now,
-		Logger:      n.opts.Logger,
+		Proposer:       n.proposer,
+		MaxSilences:    uint32(max(0, s.Max)),
+		RefuseSilences: refuse,
+		LogSilences:    s.Log,
+		Events:         n.events,
+		Now:            n.cluster.Now,
+		Logger:         n.opts.Logger,
 	})
 	if n.opts.Registerer != nil {
 		if err := n.opts.Registerer.Register(n.silences); err != nil {
@@ -33,6 +38,9 @@ func (n *Node) openSilences() error {
 // startSilenceRules starts the loop in which the leader maintains recurring silences, and silences
 // that last until their alerts resolve.
 func (n *Node) startSilenceRules() error {
+	if n.shadow != nil {
+		return nil // only Alertmanager changes its silences
+	}
 	isLeader := func() bool { return n.cluster.Status().Node.State == model.StateLeader }
 	n.startTask("silence rules", closeTimeout, func(ctx context.Context) error {
 		return n.silences.RunSilenceRules(ctx, n.alerts, isLeader)

@@ -43,7 +43,12 @@ func (s *Settings) Validate() error {
 	if !s.Web.SystemdSocket && len(s.Web.ListenAddresses) == 0 {
 		errs.addf("--web.listen-address must name an address, unless --web.systemd-socket is set")
 	}
-	s.validateCluster(&errs)
+	if _, err := s.shadowURLs(); err != nil {
+		errs.addf("%w", err)
+	}
+	if !s.isShadow() {
+		s.validateCluster(&errs)
+	}
 	return errors.Join(errs...)
 }
 

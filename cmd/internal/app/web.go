@@ -82,6 +82,10 @@ func (n *Node) webOptions() httpapi.Options {
 		Decoder: n.newDecoder(), Dispatcher: n.dispatcher, ResolveTimeout: svc.ResolveTimeout, Changes: n.changes, Losses: n.losses,
 		Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
+	if svc.IsShadow = n.shadow != nil; svc.IsShadow {
+		// A partner would take the shadow's notifications for real ones.
+		svc.Join, svc.Partner = refuseJoin, nil
+	}
 	svc.ExternalURL = n.externalURL
 	svc.Acks.Groups = n.dispatcher.Groups
 	svc.Rotations = oncall.NewRotations(oncall.RotationsOptions{
@@ -96,7 +100,7 @@ func (n *Node) webOptions() httpapi.Options {
 	svc.Why = why.New(why.Options{
 		Dispatcher: n.dispatcher, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
 		History: svc.History, Changes: n.changes, Losses: n.losses.Recent, LastRefused: n.posters.LastRefused,
-		Status: svc.Status, Logger: n.opts.Logger, Now: n.cluster.Now,
+		Status: svc.Status, IsShadow: svc.IsShadow, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
 	return httpapi.Options{
 		Web: n.webSettings(), Services: svc, Docs: docs.HTML,

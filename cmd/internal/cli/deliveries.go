@@ -15,6 +15,7 @@ import (
 
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/wording"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -112,7 +113,11 @@ func (con *console) writeDeliveryRows(t *table, rows []apitypes.Delivery) {
 			seq = strconv.FormatUint(d.Seq, 10)
 		}
 		took := (time.Duration(d.TookMillis) * time.Millisecond).String()
-		t.row(seq, con.formatTime(d.At), d.Outcome, d.Receiver, d.Integration, con.formatGroup(d.Group),
+		outcome := d.Outcome
+		if d.Note == model.ShadowNote {
+			outcome = "would have notified"
+		}
+		t.row(seq, con.formatTime(d.At), outcome, d.Receiver, d.Integration, con.formatGroup(d.Group),
 			strconv.FormatUint(uint64(d.Firing), 10), strconv.FormatUint(uint64(d.Resolved), 10), d.Reason,
 			cmp.Or(d.NodeName, string(d.Node)), took, formatDeliveryNotes(d))
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -12,7 +13,7 @@ type periodFlags struct {
 	start, end, duration string
 	// noun names the object in messages.
 	noun string
-	// zone, if set, is the time zone of a start or an end in wallTimeLayout.
+	// zone is the time zone of a start or an end in wallTimeLayout. It must be set if needsZone is true.
 	zone *time.Location
 }
 
@@ -27,20 +28,22 @@ func (times *periodFlags) needsZone() bool {
 }
 
 func (times *periodFlags) parse(flag, text string) (time.Time, error) {
-	if times.zone != nil {
-		if t, err := time.ParseInLocation(wallTimeLayout, text, times.zone); err == nil {
-			return t, nil
-		}
+	if _, err := time.Parse(wallTimeLayout, text); err == nil {
+		return time.ParseInLocation(wallTimeLayout, text, times.zone)
 	}
-	return parseTime(flag, text)
+	t, err := parseTime(flag, text)
+	if err != nil {
+		return t, fmt.Errorf("%w or %q", err, wallTimeLayout)
+	}
+	return t, nil
 }
 
 func (times *periodFlags) register(cmd *cobra.Command, noun, duration string) {
 	times.noun = noun
 	fs := cmd.Flags()
 	fs.StringVarP(&times.duration, "duration", "d", duration, "Duration of the "+noun+", such as 1h30m or 2d, from now or from a future start.")
-	fs.StringVar(&times.start, "start", "", "Start time of the "+noun+", such as 2006-01-02T15:04:05Z.")
-	fs.StringVar(&times.end, "end", "", "End time of the "+noun+", such as 2006-01-02T15:04:05Z. Overrides --duration.")
+	fs.StringVar(&times.start, "start", "", "Start time of the "+noun+`, such as "2006-01-02 15:04" or 2006-01-02T15:04:05Z.`)
+	fs.StringVar(&times.end, "end", "", "End time of the "+noun+", in the format of --start. Overrides --duration.")
 }
 
 // apply updates startsAt and endsAt from the flags. If the period has already started, --duration

@@ -47,6 +47,12 @@ func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet) error {
 		return usageErrorf("--rrule requires a time of day\nHint: append ;BYHOUR=22, or pass --start")
 	case repeat != "":
 		flags.annotations = append(flags.annotations, model.SilenceRepeat+"="+repeat, model.SilenceZone+"="+cmp.Or(f.zone, "UTC"))
+		if flags.times.needsZone() {
+			var err error
+			if flags.times.zone, err = time.LoadLocation(f.zone); err != nil {
+				return usageErrorf("--zone %q is not a time zone such as Europe/Berlin", f.zone)
+			}
+		}
 	case f.untilResolved:
 		flags.annotations = append(flags.annotations, model.SilenceUntil+"="+model.UntilResolved)
 		if !fs.Changed("duration") && !fs.Changed("for") {

@@ -46,6 +46,24 @@ func TestSilenceQuery(t *testing.T) {
 	}
 }
 
+func TestSilenceStartWithoutOffset(t *testing.T) {
+	t.Setenv("TZ", "Asia/Tokyo")
+	for flags, want := range map[string]string{
+		"":                   "2126-11-20T09:00:00+09:00",
+		"--utc":              "2126-11-20T09:00:00Z",
+		"--rrule FREQ=DAILY": "2126-11-20T09:00:00Z",
+		"--rrule FREQ=DAILY --zone Europe/Berlin": "2126-11-20T09:00:00+01:00",
+	} {
+		n := newFakeNode(t, map[string]response{
+			"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500}, "GET /api/v2/alerts": {body: "[]"},
+		})
+		got := n.run(append([]string{"silence", "add", "DiskFull", "-c", "x", "--start", "2126-11-20 09:00"}, strings.Fields(flags)...)...)
+		if got.code != 0 || !strings.Contains(n.requests[0].body, `"startsAt":"`+want+`"`) {
+			t.Errorf("%q: got %+v after %v, want a start at %s", flags, got, n.requests, want)
+		}
+	}
+}
+
 func TestSilenceAdd(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/alerts": {body: twoAlerts}})
 	n.responses["GET /api/v2/silence/abc"] = response{code: 500} // the command must still succeed

@@ -19,6 +19,7 @@ func newSilenceUpdateCmd(r *remote) *cobra.Command {
 		Short: "Update the start, end or comment of silences",
 		Long:  "Update the start, end or comment of silences.\n\n" + silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, selectors []string) error {
+			times.zone = r.con.zone()
 			return r.changeSilences(cmd, selectors, silenceChange{write: r.putSilence, edit: func(s *client.Silence) error {
 				s.Comment = cmp.Or(comment, s.Comment)
 				return times.apply(&s.StartsAt, &s.EndsAt, r.con.now())

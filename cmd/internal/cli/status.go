@@ -31,6 +31,9 @@ func newStatusCmd(s Streams) *cobra.Command {
 				return err
 			}
 			r.con.printf("%s", formatStatus(&st, *verbose))
+			if shadow := st.Node.Shadow; shadow != nil {
+				return r.con.print(st, func(t *table) { writeShadowRows(t, shadow.Counts) })
+			}
 			return r.con.print(st, func(t *table) { writePeerRows(t, st.Peers) })
 		})
 	}
@@ -49,6 +52,10 @@ func formatStatus(st *model.Status, verbose bool) string {
 	} else if text != "" {
 		line("Step", "%s", st.Node.Step)
 		line("Waiting", "%s", text)
+	}
+	if s := st.Node.Shadow; s != nil {
+		line("SHADOW", "nothing is sent; create silences at %s", s.SilencesURL())
+		line("Counts", "since %s; Alertmanager's are for %s", formatTime(s.Since), strings.Join(s.URLs(), ", "))
 	}
 	if st.Node.Storage != "" {
 		line("Storage", "FAILED: %s", st.Node.Storage)
@@ -177,6 +184,13 @@ func formatConfigVersion(st *model.Status) string {
 		}
 	}
 	return text
+}
+
+func writeShadowRows(t *table, counts []model.ShadowCount) {
+	t.row("INTEGRATION", "SHADOW WOULD HAVE NOTIFIED", "ALERTMANAGER SENT", "ALERTMANAGER TOTAL")
+	for _, c := range counts {
+		t.row(c.Integration, fmt.Sprint(c.Shadow), fmt.Sprint(c.AlertmanagerSent), fmt.Sprint(c.AlertmanagerTotal))
+	}
 }
 
 func writePeerRows(t *table, peers []model.Peer) {

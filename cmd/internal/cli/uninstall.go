@@ -94,7 +94,7 @@ type leaveStep struct {
 	force bool
 }
 
-func (leaveStep) String() string { return "this node is not a cluster member" }
+func (leaveStep) String() string { return "remove this node from its cluster" }
 
 // Done implements install.Step.
 func (leaveStep) Done(context.Context, *install.Machine) (bool, error) { return false, nil }

@@ -8,7 +8,7 @@ import (
 
 // contents is the table of contents: the title of each section, and its topics in reading order.
 var contents = []struct{ title, names string }{
-	{"Start", "tutorial deploy install kubernetes compose-ansible migrating"},
+	{"Start", "tutorial deploy install kubernetes compose-ansible shadow migrating"},
 	{"On call", "on-call why silences maintenance web-ui"},
 	{"Configure", "config config-tests templates escalation rotations buttons phones heartbeats teams forwarding federation"},
 	{"Operate", "monitoring nodes upgrade backup access sso security-nodes two-sites three-sites"},

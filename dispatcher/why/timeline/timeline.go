@@ -7,6 +7,8 @@ type Answer struct {
 	// Now is the time of the query on the node's clock.
 	Now     model.Time    `json:"now"`
 	Stories []Explanation `json:"stories"`
+	// Shadow is set if the node is a shadow, which has sent none of the notifications.
+	Shadow bool `json:"shadow,omitempty"`
 	// More is the number of matching groups that are omitted from Stories.
 	More int `json:"more_groups,omitempty"`
 	// NoMatchHints is set if this node knows no matching alert. It holds sentences that suggest

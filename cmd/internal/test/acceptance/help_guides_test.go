@@ -86,6 +86,10 @@ var guides = map[string]guide{
 		{command: "tocsin status", before: do(file("tocsin.yml", "access: {anonymous: none}"), sh("tocsin config reload"))},
 	}},
 	"compose-ansible": {nodes: 1},
+	"shadow": {steps: []step{
+		{command: "server", skip: "needs an incident in both systems; TestShadow runs it"},
+		{command: "status", skip: "needs an incident in both systems; TestShadow runs it"},
+	}},
 	"migrating": {steps: []step{
 		{command: "http://127.0.0.1:9093 --config /etc/prometheus/alertmanager.yml", before: do(startAlertmanager), with: "http://am1:9093 --config old.yml"},
 		{command: "install --peers node1,node2", before: do(voters(1)), on: "node2"},

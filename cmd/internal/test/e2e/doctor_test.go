@@ -175,7 +175,9 @@ func TestDoctor(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		findings, code := c.runDoctor("n1")
 		c.checkFinding(findings, doctor.CheckNode, "n3", doctor.Fail, "the node is down")
-		c.checkFinding(findings, doctor.CheckPorts, "n1", doctor.Fail, "connection refused")
+		if slices.ContainsFunc(findings, func(d doctor.Check) bool { return d.Name == doctor.CheckPorts }) {
+			t.Errorf("want no finding about the ports of a node that is down: %+v", findings)
+		}
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)
 		}

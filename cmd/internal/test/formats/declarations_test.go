@@ -47,7 +47,7 @@ var notFormats = []string{"recovery.Member", "recovery.NodeState", "recovery.Res
 // otherNames holds the types and constants that are part of a format, but have no such tag. A
 // name may be a pattern.
 var otherNames = strings.Fields(`
-	access.Token amimport.receipt backup.Fork backup.Manifest rollout.loadState
+	access.Token amimport.receipt amimport.trial backup.Fork backup.Manifest rollout.loadState
 	model.BackupSchedule model.JoinPolicy store.bucket transport.Code transport.Route
 
 	alert.wireVersion backup.formatVersion command.Version exchange.wireVersion
@@ -55,7 +55,7 @@ var otherNames = strings.Fields(`
 	transport.ProtocolEnroll transport.ProtocolExchange transport.ProtocolRPC transport.ProtocolRaft
 
 	backup.forkRecord enroll.recordJoin enroll.recordKeys enroll.recordRemoved
-	model.AccessPolicyRecord snapshot.scheduleRecord
+	model.AccessPolicyRecord model.ShadowNote model.ShadowRecord snapshot.scheduleRecord
 
 	datadir.CredentialsFile datadir.IdentityFile datadir.LocalFile datadir.RaftDir datadir.StateFile
 

@@ -21,7 +21,7 @@ config: |
     - name: nobody
 
 # The text of tocsin.yml: --set-file extensions=tocsin.yml
-# If an upgrade omits it, all its settings are removed, including the access block.
+# If an upgrade omits it, all its settings are removed, unless that would open the API.
 extensions: ""
 
 # More files for the directory of alertmanager.yml, such as templates, by file name.
