@@ -1,20 +1,30 @@
 package httpapi_test
 
 import (
+	"context"
+	"iter"
+	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/oncall"
+	"tocsin/dispatcher/silence"
+	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/access/accesstest"
 	"tocsin/httpapi/backend"
 )
 
@@ -26,7 +36,7 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 		o.Web.Pprof = true
 		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": {Name: "db"}}} }
 	})
-	teamRoutes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-skip)|/ack(-end)?|/note(-remove)?|/api/tocsin/v1/(acks|overrides|notes|audit|silences/matchers)(/:id)?)$`)
+	teamRoutes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-skip)|/ack(-end)?|/override(-end)?|/note(-remove)?|/api/tocsin/v1/(acks|overrides|notes|audit|silences/matchers)(/:id)?)$`)
 	for _, team := range []string{"db", "gone"} {
 		_, secret, err := n.accessStore.Create(t.Context(), access.TokenSpec{Name: team, Role: access.Admin, Team: team})
 		if err != nil {
@@ -82,3 +92,83 @@ func TestSilencePreviewOfATeam(t *testing.T) {
 		}
 	}
 }
+
+func TestOverrideFormOfATeam(t *testing.T) {
+	t.Parallel()
+	r := config.Rotations([]byte("receivers: {ops: {rotation: {members: [ann, bob], start: 2026-01-05 09:00}}}"))["ops"]
+	records := new(accesstest.Records)
+	n := newNode(t, func(o *httpapi.Options) {
+		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": {Name: "db"}}} }
+		o.Services.Rotations = oncall.NewRotations(oncall.RotationsOptions{
+			Policies: func() map[string]config.Policy {
+				return map[string]config.Policy{"ops": {Rotation: r}, "db/ops": {Rotation: r}}
+			},
+			Index:  oncall.NewOverrideIndex(func() ack.RecordView { return records }, time.Now, slog.New(slog.DiscardHandler)),
+			Writer: records, IsPending: func(string) bool { return false }, CatchUp: o.Services.CatchUp, Now: time.Now,
+		})
+	})
+	_, secret, err := n.accessStore.Create(t.Context(), access.TokenSpec{Name: "db", Role: access.Operator, Team: "db"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	request := func(method, target string) *httptest.ResponseRecorder {
+		req, w := httptest.NewRequest(method, target, nil), httptest.NewRecorder()
+		bearer(secret)(req)
+		n.server.Handler().ServeHTTP(w, req)
+		return w
+	}
+	list, until := request("GET", "/on-call").Body.String(), time.Now().AddDate(0, 0, 2).Format("2006-01-02T15:04")
+	for name, want := range map[string]int{"db%2Fops": http.StatusSeeOther, "ops": http.StatusForbidden} {
+		if got := request("POST", "/override?member=bob&until="+until+"&rotation="+name).Code; got != want {
+			t.Errorf("override of %s = %d, want %d", name, got, want)
+		}
+		if offered := strings.Contains(list, "override?rotation="+name); offered != (want == http.StatusSeeOther) {
+			t.Errorf("override of %s is offered: %t, but its status is %d", name, offered, want)
+		}
+	}
+}
+
+func TestTeamEditsOnlyItsSilences(t *testing.T) {
+	t.Parallel()
+	db := &config.Team{Name: "db"}
+	db.Matchers.List = labels.Matchers{{Name: "team", Value: "db"}}
+	end := model.MillisOf(time.Now().Add(time.Hour))
+	store := fixedSilences{}
+	for _, team := range []string{"db", "shop"} {
+		store[team] = &model.Silence{ID: team, StartsAt: 1, EndsAt: end, UpdatedAt: 1, MatcherSets: [][]model.Matcher{{{Name: "team", Value: team}}}}
+	}
+	n := newNode(t, func(o *httpapi.Options) {
+		o.Services.Dispatcher = fixedGroups{o.Services.Dispatcher, nil}
+		o.Services.Silences = oncall.NewSilences(store, func(context.Context) error { return nil }, 0, time.Now)
+		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": db}} }
+	})
+	_, secret, err := n.accessStore.Create(t.Context(), access.TokenSpec{Name: "ann", Role: access.Operator, Team: "db"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	send := func(method, target, form string) *httptest.ResponseRecorder {
+		r, w := httptest.NewRequest(method, target, strings.NewReader(form)), httptest.NewRecorder()
+		r.Header.Set("Authorization", "Bearer "+secret)
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		n.server.Handler().ServeHTTP(w, r)
+		return w
+	}
+	list := send(http.MethodGet, "/silences", "").Body.String()
+	for id, want := range map[string]int{"db": http.StatusSeeOther, "shop": http.StatusForbidden} {
+		if offered := strings.Contains(list, "edit="+id); offered != (id == "db") {
+			t.Errorf("the list offers to edit the silence of team %s: %t", id, offered)
+		}
+		if w := send(http.MethodPost, "/silences", "version=1&matcher=team%3Ddb&for=1h&comment=x&edit="+id); w.Code != want {
+			t.Errorf("editing the silence of team %s: got %d, want %d", id, w.Code, want)
+		}
+	}
+}
+
+// fixedSilences holds silences by ID, and discards changes.
+type fixedSilences map[string]*model.Silence
+
+func (f fixedSilences) Silence(id string) (*model.Silence, bool) { return f[id], f[id] != nil }
+
+func (f fixedSilences) Silences() iter.Seq[*model.Silence] { return maps.Values(f) }
+
+func (fixedSilences) WriteSilence(context.Context, model.Actor, silence.Change) error { return nil }

@@ -63,7 +63,7 @@ func (u *UI) ackForm(ctx context.Context, q url.Values) frame {
 		return frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b}
 	}
 	chosen := vb.selectAlerts(ctx, q).alerts
-	b.Preview = newPreview(chosen, false, vb)
+	b.Preview = newPreview(chosen, vb)
 	switch existing := vb.ackOfAll(chosen); {
 	case len(chosen) == 0:
 		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."

@@ -2,38 +2,29 @@ package ui
 
 import (
 	"fmt"
-	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
 	prommodel "github.com/prometheus/common/model"
 )
 
-// silenceEnd returns the end time that a silence form specifies. A time of day is read in the
-// browser's time zone: app.js sets the parameter "zone" to the offset from UTC, in minutes.
-func silenceEnd(q url.Values, now time.Time) (time.Time, error) {
-	minutes, err := strconv.Atoi(q.Get("zone"))
-	if err != nil || minutes < -14*60 || minutes > 14*60 {
-		minutes = 0
-	}
-	return parseUntil(lengthText(q), now.In(time.FixedZone("", minutes*60)))
-}
+const (
+	// wallLayout is how a form shows and accepts a date with a time.
+	wallLayout = "2006-01-02 15:04"
+	// zonedLayout shows a time with its offset, because abbreviations such as IST are ambiguous.
+	zonedLayout = "Mon Jan 2 2006 15:04 (UTC-07:00)"
+)
 
-// lengthText returns the selected or typed length of a silence.
-func lengthText(q url.Values) string {
-	if text := q.Get("for"); text != "other" && text != "" {
-		return text
-	}
-	return q.Get("until")
-}
-
-// parseUntil parses a duration such as "2h" or "3d", or a time such as "09:00" or "Fri 18:00". A
-// duration is added to the current time, and a time means its next occurrence.
-func parseUntil(text string, now time.Time) (time.Time, error) {
+// parseUntil parses a duration such as "2h" or "3d", or a time such as "09:00", "Fri 18:00" or
+// "2027-01-09 18:00", in the time zone of from. A duration is added to from, and a time without a
+// date means its next occurrence. A date may be before from. Errors wrap errForm.
+func parseUntil(text string, from time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	if d, err := parseDuration(text); err == nil && d > 0 {
-		return now.Add(d), nil
+		return from.Add(d), nil
+	}
+	if wall, err := time.Parse(wallLayout, text); err == nil {
+		return inZone(wall, from.Location())
 	}
 	day, clock, found := strings.Cut(text, " ")
 	if !found {
@@ -41,15 +32,32 @@ func parseUntil(text string, now time.Time) (time.Time, error) {
 	}
 	at, err := time.Parse("15:04", strings.TrimSpace(clock))
 	if err != nil {
-		return time.Time{}, fmt.Errorf("%w: enter a duration such as 2h or 3d, or a time such as 18:00 or Fri 18:00", errForm)
+		return time.Time{}, fmt.Errorf("%w: enter a duration such as 2h or 3d, or a time such as 18:00, Fri 18:00 or %s 18:00", errForm, from.Format(time.DateOnly))
 	}
 	for i := range 8 {
-		end := time.Date(now.Year(), now.Month(), now.Day()+i, at.Hour(), at.Minute(), 0, 0, now.Location())
-		if end.After(now) && (day == "" || len(day) >= 2 && strings.HasPrefix(strings.ToLower(end.Weekday().String()), strings.ToLower(day))) {
-			return end, nil
+		wall := time.Date(from.Year(), from.Month(), from.Day()+i, at.Hour(), at.Minute(), 0, 0, time.UTC)
+		t, err := inZone(wall, from.Location())
+		if t.After(from) && (day == "" || len(day) >= 2 && strings.HasPrefix(strings.ToLower(wall.Weekday().String()), strings.ToLower(day))) {
+			return t, err
 		}
 	}
-	return time.Time{}, fmt.Errorf("%w: %q is not a day of the week", errForm, day)
+	return time.Time{}, fmt.Errorf("%w: %q is not a day of the week, or a date such as %s", errForm, day, from.Format(time.DateOnly))
+}
+
+// inZone returns the time at which the clocks of a zone show the date and time of wall. If a clock
+// change skips or repeats that time, inZone returns a nearby time and an error that wraps errForm.
+func inZone(wall time.Time, zone *time.Location) (time.Time, error) {
+	t := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), 0, 0, zone)
+	text := wall.Format(wallLayout)
+	if t.Format(wallLayout) != text {
+		return t, fmt.Errorf("%w: the clocks skip %s in %s; choose another time", errForm, text, zone)
+	}
+	_, before := t.Add(-24 * time.Hour).Zone()
+	_, after := t.Add(24 * time.Hour).Zone()
+	if shift := time.Duration(before-after) * time.Second; shift > 0 && (t.Add(shift).Format(wallLayout) == text || t.Add(-shift).Format(wallLayout) == text) {
+		return t, fmt.Errorf("%w: %s occurs twice in %s; choose another time, or use UTC", errForm, text, zone)
+	}
+	return t, nil
 }
 
 // parseDuration parses a duration in the configuration's syntax, such as 1h30m or 2d.

@@ -16,8 +16,12 @@ import (
 // showSilenceError responds to a failed change with the silences view and the reason.
 func (u *UI) showSilenceError(c echo.Context, err error) error {
 	status, text := u.describeError(err)
+	return u.showSilencesWith(c, status, text)
+}
+
+func (u *UI) showSilencesWith(c echo.Context, status int, text string) error {
 	return u.show(c, "silences", frame{
-		Status: status, Title: "Silences", Tab: "Silences", Toast: &toast{Text: text}, Body: u.buildSilencesBody(c.Request().Context(), "", false),
+		Status: status, Title: "Silences", Tab: "Silences", Toast: &toast{Text: text}, Body: u.buildSilencesBody(c.Request().Context(), nil),
 	})
 }
 
@@ -34,6 +38,8 @@ func (u *UI) describeError(err error) (int, string) {
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return http.StatusNotFound, "Not saved: this silence no longer exists."
+	case errors.Is(err, oncall.ErrSilenceChanged):
+		return http.StatusConflict, "Not saved: this silence changed while you were editing it."
 	case errors.Is(err, silence.ErrEndInPast), errors.Is(err, silence.ErrEndBeforeStart):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, oncall.ErrTooLarge), errors.Is(err, oncall.ErrInvalidNote), errors.Is(err, errForm):

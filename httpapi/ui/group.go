@@ -125,7 +125,7 @@ func (b groupBody) Story() []storyLine {
 		case step.Kind == timeline.Routed:
 			out[i].Link, out[i].LinkText = buildURL("routing", "labels", labelMatchers(s.Labels, " ")), "Show the route"
 		case step.Silence != "":
-			out[i].Link, out[i].LinkText = "silences", "Show the silences"
+			out[i].Link, out[i].LinkText = buildURL("silence", "id", step.Silence), "Show the silence"
 		case step.By != nil:
 			out[i].Link, out[i].LinkText = buildURL("./", "q", labelMatchers(step.By, ",")), "Show that alert"
 		}

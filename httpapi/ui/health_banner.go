@@ -15,6 +15,8 @@ type health struct {
 	// State is "live" or "degraded". Text is a short caption.
 	State, Text string
 	Notices     []notice
+	// Shadow is nil unless the node is a shadow.
+	Shadow *model.ShadowStatus
 	// Failures is filled in by UI.render.
 	Failures []failureNotice
 }
@@ -39,6 +41,9 @@ func clusterHealth(s *model.Status) health {
 	h := health{Node: s.Node.Name, State: "live", Text: fmt.Sprintf("%d of %d nodes up", up, total)}
 	if total <= 1 {
 		h.State, h.Text = "degraded", "Single node"
+	}
+	if h.Shadow = s.Node.Shadow; h.Shadow != nil {
+		h.Text = "Shadow"
 	}
 	if n := worstNotice(s, up, total, down); n.Lead != "" {
 		h.State, h.Notices = "degraded", []notice{n}

@@ -269,6 +269,8 @@ func (n *node) handler(tb testing.TB) http.Handler {
 		Rotations: oncall.NewRotations(oncall.RotationsOptions{
 			Policies: func() map[string]config.Policy { return n.running.Policies },
 			Index:    oncall.NewOverrideIndex(func() ack.RecordView { return &n.records }, clock, slog.New(slog.DiscardHandler)),
+			Writer:   &n.records, IsPending: func(string) bool { return !n.status.Cluster.Quorum.Held },
+			CatchUp: func(context.Context) error { return nil }, Now: clock,
 		}),
 		Revision: n.revision.Load, Status: func() model.Status { return n.status },
 	}, n, "", slog.New(slog.DiscardHandler), clock)

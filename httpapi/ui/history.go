@@ -207,7 +207,7 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 	for _, period := range []struct {
 		text  string
 		hours int
-	}{{"12 h", 12}, {"24 h", 24}, {"5 d", 5 * 24}} {
+	}{{"1 h", 1}, {"12 h", 12}, {"24 h", 24}, {"5 d", 5 * 24}} {
 		link := periodLink{period.text, q.URL("hours", strconv.Itoa(period.hours)), period.hours == hours}
 		if b.Periods = append(b.Periods, link); period.hours > hours {
 			b.Longer = link.URL

@@ -209,7 +209,7 @@ func (b *notificationsBody) countIntegrations(ctx context.Context, vb *viewBuild
 			bar.Class = cmp.Or(bar.Class, "ok")
 			continue
 		}
-		r.Failed++
+		r.Failed += max(1, int(d.Tries))
 		bar.Class = "no"
 	}
 	for _, r := range rowByKey {
@@ -238,6 +238,9 @@ func (vb *viewBuilder) historyRow(d *model.Delivery) historyRow {
 		At: d.At.Time(), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
 		ID: model.GroupID(d.Key.Routed()), Title: groupTitle(d.Key.Group), Message: why.MessageText(d),
 		Result: "delivered", Took: fmt.Sprintf("%d ms", d.Took), Bad: d.Outcome != model.OutcomeSent,
+	}
+	if d.Note == model.ShadowNote {
+		r.Result = "would have notified"
 	}
 	switch d.Outcome {
 	case model.OutcomeFailed:

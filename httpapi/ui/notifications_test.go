@@ -20,9 +20,10 @@ func TestNotifications(t *testing.T) {
 	n.running.Integrations = map[string][]string{"team": {"slack/1a2b", "pagerduty/3c"}, "quiet": nil}
 	n.entries = []*model.Entry{{Key: historyEntry(0, 0, "").Key, Attempt: 3}}
 	n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "503 <b>down</b>"), historyEntry(model.OutcomeSent, 5*time.Hour, ""), historyEntry(model.OutcomeSent, 30*time.Hour, "")}
+	n.history[0].Tries = 3
 	p := n.page(t, "/notifications")
 	p.expectText("crit", "Slack of team is not accepting notifications: 503 <b>down</b> 1 notification waiting, next attempt in 20 s. Nobody can pay reached PagerDuty")
-	p.expectText("stack", "Slack team 1 1 5 h ago", "PagerDuty team 0 0 none", "none: no one is notified quiet")
+	p.expectText("stack", "Slack team 1 3 5 h ago", "PagerDuty team 0 0 none", "none: no one is notified quiet")
 	p.expectText("#history", "Slack team", "503 <b>down</b>", "delivered 64 ms")
 	expectSafeHTML(t, p.body)
 	if got := text(n.page(t, "/notifications?outcome=failed").all("#history")[0]); strings.Contains(got, "delivered") {

@@ -11,6 +11,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
 
@@ -26,6 +27,9 @@ func (u *UI) getReceiverTest(c echo.Context) error {
 	if slices.Contains(u.svc.Receivers.RunningConfig().Integrations[receiver], integration) {
 		b.Lead, b.Hint = "Send a test to "+name+"?", "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident."
 		b.Action, b.Button = testURL(receiver, integration), "Send the test"
+		if u.svc.IsShadow {
+			b.Hint = "This is a shadow, so the test is rendered, but not sent."
+		}
 	}
 	return u.show(c, "comment", frame{Title: "Test", Tab: "Notifications", Body: b})
 }
@@ -61,6 +65,9 @@ func describeTestResults(results []dispatcher.TestResult) string {
 	for i := range results {
 		t := &results[i]
 		parts[i] = fmt.Sprintf("%s accepted the test notification in %d ms.", why.IntegrationName(t.Integration), t.Result.Took.Milliseconds())
+		if t.Result.Note == model.ShadowNote {
+			parts[i] = "This shadow would have notified " + why.IntegrationName(t.Integration) + ". Nothing was sent."
+		}
 		if t.Result.Err != nil {
 			parts[i] = fmt.Sprintf("%s failed: %s.", why.IntegrationName(t.Integration), strings.TrimSuffix(clip(t.Result.Err.Error()), "."))
 		}

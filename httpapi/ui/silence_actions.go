@@ -71,15 +71,6 @@ func (u *UI) putSilence(c echo.Context, want model.Silence, toastParams ...strin
 	return c.Redirect(http.StatusSeeOther, buildURL("silences", append(toastParams, "id", id)...))
 }
 
-func (u *UI) findSilence(id string) *model.Silence {
-	for s := range u.svc.Silences.Silences() {
-		if s.ID == id {
-			return s
-		}
-	}
-	return nil
-}
-
 // skipWindow skips the current or next window of a repeating silence.
 func (u *UI) skipWindow(c echo.Context) error {
 	s, err := u.svc.Silences.Current(c.Request().Context(), c.QueryParam("id"))
@@ -112,8 +103,8 @@ func silenceActions(s *model.Silence) []action {
 // silenceToast returns the toast for the previous silence action, from the query parameters.
 func (u *UI) silenceToast(c echo.Context) *toast {
 	id, end := c.QueryParam("id"), c.QueryParam("end")
-	s := u.findSilence(id)
-	if c.QueryParam("done") == "" || s == nil || !access.May(c.Request().Context(), access.Operator) {
+	s, found := u.svc.Silences.Silence(id)
+	if c.QueryParam("done") == "" || !found || !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
 	remaining := timeline.Span(s.EndsAt.Time().Sub(u.now()))
@@ -128,6 +119,8 @@ func (u *UI) silenceToast(c echo.Context) *toast {
 			when = "until resolved, " + when + " at most"
 		}
 		return &toast{"Silenced " + when + ".", buildURL("silence-expire", "id", id)}
+	case "edited":
+		return &toast{"Saved. This silence is active " + when + ".", ""}
 	case "extended":
 		return &toast{"This silence expires in " + remaining + ".", undo}
 	case "skipped":

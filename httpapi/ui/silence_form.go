@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -15,57 +16,68 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/silence"
-	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
 
-// silenceBody holds the data for silence.html, the form for a new silence.
+// silenceBody holds the data for silence.html, the form that creates, edits or copies a silence.
 type silenceBody struct {
+	silenceOrigin
 	// Matchers are the selected matchers. Narrow holds further labels of the matching alerts, which
 	// the user can add to narrow the silence.
 	Matchers, Narrow []choice
-	// InvalidMatcher is a matcher that could not be parsed.
+	// InvalidMatcher is the text that could not be parsed.
 	InvalidMatcher string
-	For            []choice
-	Until          string
-	Repeat         repetition
+	Schedule       silenceSchedule
 	Comment        string
 	// Name is the author. It cannot be edited if SignedIn is set.
 	Name     string
 	SignedIn bool
 	Preview  preview
+	Problems silenceProblems
 	// CanWrite is set if the caller may create silences.
 	CanWrite bool
+
+	// draft is the silence that the form describes. It is incomplete if there are Problems.
+	draft model.Silence
+	now   time.Time
 }
+
+// silenceProblems says what is wrong with each field of the form. It is zero if the form is valid.
+type silenceProblems struct {
+	// Matchers is only a flag, because the preview below that field explains the problem.
+	Matchers                                 bool
+	Start, Zone, Until, Every, Comment, Name string
+}
+
+// Title returns the heading of the form.
+func (b *silenceBody) Title() string {
+	if b.IsEdit {
+		return "Edit silence"
+	}
+	return "New silence"
+}
+
+// StartsLater reports whether the silence would not be active yet.
+func (b *silenceBody) StartsLater() bool { return b.draft.StartsAt.Time().After(b.now) }
+
+// Repeats reports whether the silence would repeat.
+func (b *silenceBody) Repeats() bool { return b.draft.Annotation(model.SilenceRepeat) != "" }
+
+// IsUntilResolved reports whether the silence would end early if its alerts resolve.
+func (b *silenceBody) IsUntilResolved() bool { return silence.IsUntilResolved(&b.draft) }
+
+// IsMultiline reports whether the comment has line breaks, which a one-line field would remove.
+func (b *silenceBody) IsMultiline() bool { return strings.Contains(b.Comment, "\n") }
 
 // choice is a checkbox, radio button or option. N counts the alerts that it applies to.
 type choice struct {
 	Value, Text string
 	N           int
 	Selected    bool
-}
-
-// preview describes the alerts that a silence would mute now.
-type preview struct {
-	Problem string
-	// Denied says why the caller's teams rule out the silence. Team holds the matchers that they add.
-	Denied, Team string
-	N, Critical  int
-	// Extra counts the unsuppressed alerts that would be silenced although the user did not select them.
-	Extra     int
-	Rows      []previewRow
-	More      int
-	Empty     bool
-	NearlyAll bool
-}
-
-type previewRow struct {
-	Kind, Title string
-	Where       location
 }
 
 // Limits of the silence form.
@@ -79,79 +91,112 @@ const (
 // errForm is returned for invalid form input.
 var errForm = errors.New("invalid input")
 
-func (u *UI) getSilence(c echo.Context) error {
-	return u.show(c, "silence", frame{Title: "New silence", Tab: "Silences", Body: u.silenceForm(c, c.QueryParams())})
+func (u *UI) getSilenceForm(c echo.Context) error {
+	q := c.QueryParams()
+	original, found := u.svc.Silences.Silence(originID(q))
+	if !found && originID(q) != "" && !q.Has("version") {
+		return u.showMissingSilence(c)
+	}
+	b := u.silenceForm(c, q, original)
+	return u.show(c, "silence", frame{Title: b.Title(), Tab: "Silences", Body: b})
 }
 
-// silenceForm fills in the form from query parameters or posted values.
-func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
-	vb := u.newBuilder(c.Request().Context())
-	user := access.SignedIn(access.Actor(c.Request().Context()))
-	b := silenceBody{
-		CanWrite: vb.canWrite, Comment: q.Get("comment"), Name: cmp.Or(user, q.Get("name")), SignedIn: user != "", Until: q.Get("until"),
-		For: durationChoices(cmp.Or(q.Get("for"), "4h")), Repeat: previewRepetition(q, vb.now),
-	}
-	texts := formMatchers(q)
-	ms, err := match.Parse(texts)
-	if err != nil {
-		b.Preview.Problem, b.InvalidMatcher = err.Error(), texts[len(texts)-1]
-		return b
-	}
+// silenceForm fills in the form from query parameters or posted values. original is the silence
+// that the form edits or copies, or nil.
+func (u *UI) silenceForm(c echo.Context, q url.Values, original *model.Silence) *silenceBody {
+	ctx := c.Request().Context()
+	vb, user := u.newBuilder(ctx), access.SignedIn(access.Actor(ctx))
 	var picked selection
-	if !q.Has("filter") {
-		picked = vb.selectAlerts(c.Request().Context(), q)
+	if isFirstDisplay := !q.Has("for"); isFirstDisplay && original == nil && !q.Has("filter") {
+		picked = vb.selectAlerts(ctx, q)
+	}
+	origin := newOrigin(original, q, vb.now)
+	q = maps.Clone(q)
+	origin.prefill(q, formZone(c.Request()), vb.now)
+	b := &silenceBody{
+		silenceOrigin: origin, draft: origin.newDraft(), now: vb.now, CanWrite: vb.canWrite,
+		Comment: strings.TrimSpace(strings.ReplaceAll(q.Get("comment"), "\r\n", "\n")),
+		Name:    cmp.Or(user, strings.TrimSpace(q.Get("name"))), SignedIn: user != "",
+	}
+	b.draft.Comment, b.draft.CreatedBy = b.Comment, b.Name
+	if b.KeptRule == "" {
+		b.readSchedule(q, vb.now)
+	}
+	b.readMatchers(ctx, vb, formMatchers(q), picked)
+	return b
+}
+
+// readMatchers sets the matchers of b.draft, and previews the alerts that they match. If the user
+// picked alerts, their matchers replace texts.
+func (b *silenceBody) readMatchers(ctx context.Context, vb *viewBuilder, texts []string, picked selection) {
+	ms, err := parseFormMatchers(texts)
+	if err != nil {
+		// The typed text comes last. Keep the checked matchers before it, if they are valid.
+		b.Preview.Problem, b.Problems.Matchers, b.InvalidMatcher = problemText(err), true, texts[len(texts)-1]
+		if ms, err = parseFormMatchers(texts[:len(texts)-1]); err != nil {
+			b.InvalidMatcher = strings.Join(texts, ", ")
+		}
+		b.Matchers = vb.matcherChoices(ms)
+		return
 	}
 	if len(picked.alerts) > 0 {
 		ms = vb.selectionMatchers(picked)
 	}
-	s := newSilence(ms)
-	added, err := restrictToTeam(c.Request().Context(), s)
-	if err != nil {
-		b.Matchers = vb.matcherChoices(ms)
-		_, b.Preview.Denied = u.describeError(err)
-		return b
+	if b.KeptMatchers == nil {
+		b.draft.MatcherSets, b.Matchers = matcherSets(ms), vb.matcherChoices(ms)
 	}
-	found, err := vb.matchingAlerts(s)
+	added, err := b.restrictToTeam(ctx)
 	if err != nil {
-		b.Preview.Problem = err.Error()
-		return b
+		_, b.Preview.Denied = vb.ui.describeError(err)
+		return
 	}
-	b.Matchers, b.Narrow = vb.matcherChoices(ms), narrowingChoices(ms, found)
-	b.Preview = newPreview(found, len(ms) == 0, vb)
+	s := &model.Silence{MatcherSets: b.draft.MatcherSets, StartsAt: 1, EndsAt: 1} // readSchedule checks the times
+	if len(s.MatcherSets) == 0 {
+		b.Preview.Empty = true
+		return
+	}
+	var found []*dispatcher.GroupedAlert
+	if err = silence.Validate(s); err == nil {
+		found, err = vb.matchingAlerts(s)
+	}
+	if err != nil {
+		b.Preview.Problem, b.Problems.Matchers = problemText(err), true
+		return
+	}
+	b.Narrow, b.Preview = narrowingChoices(ms, found), newPreview(found, vb)
 	b.Preview.Team = added
 	if len(picked.alerts) > 0 {
 		b.Preview.Extra = countUnselected(found, picked.alerts)
 	}
-	return b
 }
 
-// restrictToTeam adds to a result of newSilence the matchers that the caller's team would add, and
-// returns their text.
-func restrictToTeam(ctx context.Context, s *model.Silence) (added string, _ error) {
-	if len(s.MatcherSets) == 0 {
-		return "", nil
+// silenceWriter returns the caller with the teams that it has when it saves a silence.
+func silenceWriter(ctx context.Context) (oncall.Caller, error) {
+	return access.CallerAt(ctx, "POST /silences")
+}
+
+// restrictToTeam adds to b.draft the matchers that the caller's team would add, and returns their
+// text. It fails if the caller's teams rule out the silence.
+func (b *silenceBody) restrictToTeam(ctx context.Context) (string, error) {
+	caller, err := silenceWriter(ctx)
+	if err == nil && b.IsEdit {
+		err = caller.AuthorizeSilence(b.Original)
 	}
-	caller, err := access.CallerAt(ctx, "POST /silences")
 	if err != nil {
 		return "", err
 	}
-	own := len(s.MatcherSets[0])
-	if s.MatcherSets[0], err = caller.RestrictMatchers(s.MatcherSets[0]); err != nil || len(s.MatcherSets[0]) == own {
-		return "", err
+	var added model.Silence
+	sets := slices.Clone(b.draft.MatcherSets)
+	for i, own := range b.draft.MatcherSets {
+		if sets[i], err = caller.RestrictMatchers(own); err != nil {
+			return "", err
+		}
+		if len(sets[i]) > len(own) {
+			added.MatcherSets = append(added.MatcherSets, sets[i][len(own):])
+		}
 	}
-	return (&model.Silence{MatcherSets: [][]model.Matcher{s.MatcherSets[0][own:]}}).MatcherText(), nil
-}
-
-// countUnselected counts the unsuppressed alerts in found that are not in selected.
-func countUnselected(found, selected []*dispatcher.GroupedAlert) (n int) {
-	isSelected := make(map[model.AlertHash]bool, len(selected))
-	for _, a := range selected {
-		isSelected[a.Alert.Hash] = true
-	}
-	for _, a := range found {
-		n += btoi(why.StateOf(a) == why.Firing && !isSelected[a.Alert.Hash])
-	}
-	return n
+	b.draft.MatcherSets = sets
+	return added.MatcherText(), nil
 }
 
 // matcherChoices returns each matcher with the number of alerts that it matches.
@@ -175,180 +220,81 @@ func formMatchers(q url.Values) []string {
 	if len(texts) == 0 && !q.Has("for") {
 		texts = slices.Clone(q["filter"])
 	}
-	return texts[:min(len(texts), maxMatchers)]
+	return texts
 }
 
-func durationChoices(selected string) []choice {
-	all := []choice{
-		{Value: "30m", Text: "30 min"},
-		{Value: "1h", Text: "1 h"},
-		{Value: "4h", Text: "4 h"},
-		{Value: "1d", Text: "1 day"},
-		{Value: "1w", Text: "1 week"},
-		{Value: model.UntilResolved, Text: "until resolved"},
-		{Value: "other", Text: "other"},
+func parseFormMatchers(texts []string) ([]*labels.Matcher, error) {
+	ms, err := match.Parse(texts)
+	if len(ms) > maxMatchers {
+		return nil, fmt.Errorf("the form takes at most %d matchers", maxMatchers)
 	}
-	for i := range all {
-		all[i].Selected = all[i].Value == selected
-	}
-	return all
+	return ms, err
 }
 
-// newSilence returns a silence with only its matchers set.
-func newSilence(ms []*labels.Matcher) *model.Silence {
-	var set []model.Matcher
-	for _, m := range ms {
-		set = append(set, match.ToModel(m))
+// matcherSets returns the matchers as the only set of a silence, or nil if there are none.
+func matcherSets(ms []*labels.Matcher) [][]model.Matcher {
+	if len(ms) == 0 {
+		return nil
 	}
-	if len(set) == 0 {
-		return &model.Silence{}
+	set := make([]model.Matcher, len(ms))
+	for i, m := range ms {
+		set[i] = match.ToModel(m)
 	}
-	return &model.Silence{MatcherSets: [][]model.Matcher{set}}
+	return [][]model.Matcher{set}
 }
 
-// narrowingChoices returns labels that would narrow the silence, most common first.
-func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
-	alertCounts := make(map[string]int)
-	for _, a := range found {
-		for n, v := range a.Alert.Labels.All() {
-			if !slices.ContainsFunc(ms, func(m *labels.Matcher) bool { return m.Name == n && m.Type == labels.MatchEqual }) && len(v) <= maxText {
-				alertCounts[matcherText(n, v)]++
-			}
-		}
-	}
-	out := make([]choice, 0, len(alertCounts))
-	for text, n := range alertCounts {
-		out = append(out, choice{Value: text, Text: clip(text), N: n})
-	}
-	slices.SortFunc(out, func(a, b choice) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.Value, b.Value)) })
-	return out[:min(len(out), maxNarrow)]
-}
-
-func newPreview(found []*dispatcher.GroupedAlert, empty bool, vb *viewBuilder) preview {
-	pr := preview{N: len(found), Empty: empty}
-	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int {
-		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt))
-	})
-	for _, a := range found {
-		pr.Critical += btoi(why.SeverityOf(a) == alert.Critical)
-	}
-	rows, severities := previewRows(found)
-	pr.More = pr.N
-	for i, where := range alert.WhereEach(rows) {
-		class, _ := severityMark(severities[i], hasUnknownSeverity(rows[i]))
-		pr.Rows = append(pr.Rows, previewRow{class, clip(alert.Title(rows[i])), newLocation(where)})
-		pr.More -= len(rows[i])
-	}
-	all := 0
-	vb.eachAlert(func(*dispatcher.GroupedAlert) { all++ })
-	pr.NearlyAll = silence.MatchesNearlyAll(pr.N, all)
-	return pr
-}
-
-// previewRows returns the alerts and the severity of at most maxPreview rows. If there are too many
-// alerts for a row each, the alerts of one rule and severity share a row.
-func previewRows(found []*dispatcher.GroupedAlert) (rows [][]*alert.Alert, severities []alert.Severity) {
-	type key struct {
-		rule     string
-		severity alert.Severity
-	}
-	var keys []key
-	for _, a := range found {
-		k := key{a.Alert.Labels.Get("alertname"), why.SeverityOf(a)}
-		if i := slices.Index(keys, k); i >= 0 && len(found) > maxPreview {
-			rows[i] = append(rows[i], a.Alert)
-		} else if len(rows) < maxPreview {
-			keys, rows, severities = append(keys, k), append(rows, []*alert.Alert{a.Alert}), append(severities, k.severity)
-		}
-	}
-	return rows, severities
-}
-
-// Summary describes the affected alerts, such as "3 critical alerts".
-func (p preview) Summary() string {
-	if p.Critical == p.N {
-		return count(p.N, "critical alert")
-	}
-	return count(p.N, "alert")
-}
-
-// postSilence creates a silence. On failure, the form shows the error and keeps its input.
+// postSilence saves the form. On failure, the form shows the error and keeps its input.
 func (u *UI) postSilence(c echo.Context) error {
 	q, err := c.FormParams()
 	if err != nil {
 		return u.showSilenceError(c, fmt.Errorf("%w: %w", errForm, err))
 	}
-	id, err := u.createSilence(c, q)
+	ctx := c.Request().Context()
+	var original *model.Silence
+	if id := originID(q); id != "" {
+		original, err = u.svc.Silences.Current(ctx, id)
+	}
+	b, id := u.silenceForm(c, q, original), ""
 	if err == nil {
-		u.cache.invalidate()
-		return c.Redirect(http.StatusSeeOther, buildURL("silences", "done", "created", "id", id))
+		id, err = u.saveSilence(ctx, b, parseMillis(q.Get("version")))
 	}
-	status, text := u.describeError(err)
-	return u.show(c, "silence", frame{Title: "New silence", Tab: "Silences", Status: status, Toast: &toast{Text: text}, Body: u.silenceForm(c, q)})
-}
-
-func (u *UI) createSilence(c echo.Context, q url.Values) (string, error) {
-	ms, err := match.Parse(formMatchers(q))
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", errForm, err)
-	}
-	comment, name := strings.TrimSpace(q.Get("comment")), cmp.Or(access.SignedIn(access.Actor(c.Request().Context())), strings.TrimSpace(q.Get("name")))
-	switch {
-	case len(ms) == 0:
-		return "", fmt.Errorf("%w: choose at least one label", errForm)
-	case comment == "" || len(comment) > maxComment:
-		return "", fmt.Errorf("%w: enter a reason of at most %d characters", errForm, maxComment)
-	case name == "" || len(name) > maxText:
-		return "", fmt.Errorf("%w: enter your name", errForm)
-	}
-	s := newSilence(ms)
-	if err := setTimes(s, q, u.now()); err != nil {
-		return "", err
-	}
-	s.CreatedBy, s.Comment = name, comment
-	return u.svc.Silences.Put(c.Request().Context(), access.Caller(c.Request().Context()), *s, false)
-}
-
-// setTimes sets the start and end of a new silence from its form. If the silence repeats or lasts
-// until resolved, setTimes also sets the annotations for that.
-func setTimes(s *model.Silence, q url.Values, now time.Time) error {
-	end, err := silenceEnd(q, now)
-	switch every := strings.TrimSpace(q.Get("every")); {
-	case every != "":
-		if _, err := parseDuration(lengthText(q)); err != nil {
-			return fmt.Errorf("%w: enter the length of each window, such as 2h", errForm)
+		status, text := u.describeError(err)
+		f := frame{Title: b.Title(), Tab: "Silences", Status: status, Body: b}
+		if !b.HasChanged && b.Problems == (silenceProblems{}) { // otherwise a toast would only cover the explanation
+			f.Toast = &toast{Text: text}
 		}
-		s.Annotations = []model.Pair{{Name: model.SilenceRepeat, Value: every}, {Name: model.SilenceZone, Value: cmp.Or(strings.TrimSpace(q.Get("tz")), "UTC")}}
-	case q.Get("for") == model.UntilResolved:
-		end, err = now.Add(silence.MaxUntilResolved), nil
-		s.Annotations = []model.Pair{{Name: model.SilenceUntil, Value: model.UntilResolved}}
+		return u.show(c, "silence", f)
 	}
-	s.StartsAt, s.EndsAt = model.MillisOf(now), model.MillisOf(end)
-	return err
+	u.cache.invalidate()
+	if b.IsEdit {
+		return c.Redirect(http.StatusSeeOther, buildURL("silence", "done", "edited", "id", id))
+	}
+	return c.Redirect(http.StatusSeeOther, buildURL("silences", "done", "created", "id", id))
 }
 
-// repetition is the part of the form for a repeating silence.
-type repetition struct {
-	Every, Zone string
-	// Windows are the first few windows. If there are none, Problem explains why.
-	Windows []silence.Window
-	Problem string
-}
-
-// previewRepetition computes the first windows of the silence in the form.
-func previewRepetition(q url.Values, now time.Time) repetition {
-	r := repetition{Every: strings.TrimSpace(q.Get("every")), Zone: q.Get("tz")}
-	if r.Every == "" {
-		return r
+// saveSilence writes the silence that b describes, and returns its ID. seen is the UpdatedAt of the
+// silence that the user edited. If a field is invalid, saveSilence says why in b.Problems.
+func (u *UI) saveSilence(ctx context.Context, b *silenceBody, seen model.Millis) (string, error) {
+	limit := maxComment
+	if b.Original != nil {
+		limit = max(limit, len(b.Original.Comment)) // the API allows longer comments
 	}
-	var s model.Silence
-	err := setTimes(&s, q, now)
-	if err == nil {
-		r.Windows, err = silence.FirstWindows(&s, now)
+	if b.Comment == "" || len(b.Comment) > limit {
+		b.Problems.Comment = fmt.Sprintf("Enter a reason of at most %d characters.", limit)
 	}
-	if err != nil {
-		r.Problem = err.Error()
+	if b.Name == "" || len(b.Name) > maxText {
+		b.Problems.Name = "Enter your name."
 	}
-	r.Windows = r.Windows[:min(len(r.Windows), 3)]
-	return r
+	b.Problems.Matchers = b.Problems.Matchers || b.Preview.Empty
+	switch {
+	case b.HasChanged:
+		return "", oncall.ErrSilenceChanged
+	case b.Problems != silenceProblems{}:
+		return "", errForm
+	case b.IsEdit:
+		return u.svc.Silences.Update(ctx, access.Caller(ctx), b.draft, seen)
+	default:
+		return u.svc.Silences.Put(ctx, access.Caller(ctx), b.draft, false)
+	}
 }

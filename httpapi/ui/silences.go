@@ -3,13 +3,17 @@ package ui
 import (
 	"cmp"
 	"context"
+	"maps"
+	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
@@ -18,19 +22,20 @@ import (
 
 // silencesBody holds the data for silences.html.
 type silencesBody struct {
-	Sections []silenceSection
+	// Query is the search. Show is the name of the selected filter, or empty.
+	Query    *alertQuery
+	Show     string
 	Filters  []countChip
-	// CanWrite is set if the caller may change silences.
+	Sections []silenceSection
+	Pager    pager
+	// CanWrite is set if the caller may create silences.
 	CanWrite bool
-	Total    int
 }
 
-// silenceSection holds the silences in one state. If Closed is set, it starts collapsed.
+// silenceSection holds the silences of one page that are in one state.
 type silenceSection struct {
 	Title, Note string
-	Closed      bool
 	Rows        []silenceRow
-	More        int
 }
 
 type silenceRow struct {
@@ -45,70 +50,79 @@ type silenceRow struct {
 	// then, followed by Suffix, as in "9 min left".
 	At      time.Time
 	Suffix  string
+	Expired bool
 	Actions []action
-	// Again is the URL of the form for a similar silence, or empty.
-	Again string
+	// Form opens the form that edits or recreates the silence. It is nil if the caller may not.
+	Form *action
 }
 
 // action is a button in a row.
 type action struct{ Text, URL, Class string }
 
-// Limits of the silences view.
-const (
-	maxSilences = 100
-	// expiryWarning is how long before its end a silence is listed as expiring soon.
-	expiryWarning = 30 * time.Minute
-	// expiredTTL is how long an expired silence is listed.
-	expiredTTL = 24 * time.Hour
-)
+// expiryWarning is how long before its end a silence is listed as expiring soon.
+const expiryWarning = 30 * time.Minute
 
 func (u *UI) getSilences(c echo.Context) error {
-	body := u.buildSilencesBody(c.Request().Context(), c.QueryParam("by"), c.QueryParams().Has("unused"))
+	body := u.buildSilencesBody(c.Request().Context(), c.QueryParams())
 	return u.show(c, "silences", frame{Title: "Silences", Tab: "Silences", Live: true, Toast: u.silenceToast(c), Body: body})
 }
 
-func (u *UI) buildSilencesBody(ctx context.Context, author string, unused bool) silencesBody {
+// listedSilence is a silence with the section that lists it.
+type listedSilence struct {
+	*model.Silence
+	section int
+}
+
+// buildSilencesBody returns one page of the list. It reads the parameters q, show and page.
+func (u *UI) buildSilencesBody(ctx context.Context, q url.Values) silencesBody {
 	vb := u.newBuilder(ctx)
-	muted := vb.muteCounts()
-	b := silencesBody{CanWrite: vb.canWrite}
-	now := model.MillisOf(vb.now)
-	sections := []silenceSection{{Title: "Expiring soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired in the last 24 hours", Closed: true}}
-	critical, mine, idle := 0, 0, 0
+	b := silencesBody{CanWrite: vb.canWrite, Query: parseAlertQuery(q), Show: q.Get("show")}
+	muted, found := vb.muteCounts(), vb.searchSilences(ctx, b.Query)
 	user := access.SignedIn(access.Actor(ctx))
-	for _, s := range vb.sortedSilences() {
-		sectionIndex := silenceSectionOf(s, now)
-		h := muted[s.ID]
-		row := vb.silenceRow(s, sectionIndex, h)
-		if sectionIndex != sectionExpired {
-			b.Total++
-			mine += btoi(user != "" && s.CreatedBy == user)
-			idle += btoi(row.Unused)
+	shown := found
+	for _, f := range []struct {
+		name, label string
+		selects     func(listedSilence) bool
+	}{
+		{"", "All", func(listedSilence) bool { return true }},
+		{"active", "Active", func(s listedSilence) bool { return s.section <= sectionActive }},
+		{"pending", "Start later", func(s listedSilence) bool { return s.section == sectionPending }},
+		{"expired", "Expired", func(s listedSilence) bool { return s.section == sectionExpired }},
+		{"mine", "Mine", func(s listedSilence) bool { return user != "" && s.CreatedBy == user }},
+		{"unused", "Matching nothing", func(s listedSilence) bool { return s.section <= sectionActive && muted[s.ID].alerts == 0 }},
+	} {
+		selected := slices.DeleteFunc(slices.Clone(found), func(s listedSilence) bool { return !f.selects(s) })
+		if f.name == b.Show {
+			shown = selected
 		}
-		if author != "" && s.CreatedBy != author || unused && (!row.Unused || sectionIndex == sectionExpired) {
-			continue
+		if len(selected) > 0 || f.name == "" || f.name == b.Show {
+			b.Filters = append(b.Filters, countChip{Label: f.label, N: len(selected), URL: silencesURL(b.Query.Text, f.name, ""), Selected: f.name == b.Show})
 		}
-		if sectionIndex == sectionExpiring {
-			critical += h.critical
+	}
+
+	sections := []silenceSection{{Title: "Expiring soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired"}}
+	critical := 0
+	for _, s := range shown {
+		if s.section == sectionExpiring {
+			critical += muted[s.ID].critical
 		}
-		sec := &sections[sectionIndex]
-		if len(sec.Rows) == maxSilences {
-			sec.More++
-			continue
-		}
-		sec.Rows = append(sec.Rows, row)
 	}
 	if critical > 0 {
-		sections[0].Note = "Then " + count(critical, "critical alert") + " will notify again"
+		sections[sectionExpiring].Note = "Then " + count(critical, "critical alert") + " will notify again"
+	}
+	shown, b.Pager = paginate(shown, q.Get("page"), func(page string) string { return silencesURL(b.Query.Text, b.Show, page) })
+	for _, s := range shown {
+		sections[s.section].Rows = append(sections[s.section].Rows, vb.silenceRow(ctx, s, muted[s.ID]))
 	}
 	b.Sections = slices.DeleteFunc(sections, func(s silenceSection) bool { return len(s.Rows) == 0 })
-	b.Filters = []countChip{{Label: "All", N: b.Total, URL: "silences", Selected: author == "" && !unused}}
-	if mine > 0 {
-		b.Filters = append(b.Filters, countChip{Label: "Mine", N: mine, URL: buildURL("silences", "by", user), Selected: author == user})
-	}
-	if idle > 0 {
-		b.Filters = append(b.Filters, countChip{Label: "Matching nothing", N: idle, URL: "silences?unused", Selected: unused})
-	}
 	return b
+}
+
+// silencesURL returns the URL of the list. It leaves out empty parameters.
+func silencesURL(search, show, page string) string {
+	q := url.Values{"q": {search}, "show": {show}, "page": {page}}
+	maps.DeleteFunc(q, func(_ string, v []string) bool { return v[0] == "" })
+	return strings.TrimSuffix("silences?"+q.Encode(), "?")
 }
 
 func btoi(b bool) int {
@@ -140,28 +154,45 @@ func silenceSectionOf(s *model.Silence, now model.Millis) int {
 	}
 }
 
-// sortedSilences returns the silences to list. Unexpired silences come first, starting with the
-// next to end. Expired silences follow, starting with the most recent.
-func (vb *viewBuilder) sortedSilences() []*model.Silence {
-	now := model.MillisOf(vb.now)
-	var all []*model.Silence
+// searchSilences returns the silences that the search finds, by section. In each section, the next
+// silence to end or to start comes first, or the one that expired last. It stops early if ctx ends,
+// because matchers can be expensive.
+func (vb *viewBuilder) searchSilences(ctx context.Context, query *alertQuery) []listedSilence {
+	var found []listedSilence
 	for s := range vb.ui.svc.Silences.Silences() {
-		if s.Repeats() || now-s.EndsAt < model.Millis(expiredTTL.Milliseconds()) {
-			all = append(all, s)
+		if ctx.Err() == nil && query.findsSilence(s) {
+			found = append(found, listedSilence{s, silenceSectionOf(s, model.MillisOf(vb.now))})
 		}
 	}
-	slices.SortFunc(all, func(a, b *model.Silence) int {
-		x, y := a.State(now) == model.SilenceExpired, b.State(now) == model.SilenceExpired
-		switch {
-		case x != y:
-			return btoi(x) - btoi(y)
-		case x:
-			return cmp.Compare(b.EndsAt, a.EndsAt)
-		default:
-			return cmp.Or(cmp.Compare(a.EndsAt, b.EndsAt), cmp.Compare(a.ID, b.ID))
-		}
+	order := func(s listedSilence) model.Millis {
+		return [...]model.Millis{sectionExpiring: s.EndsAt, sectionActive: s.EndsAt, sectionPending: s.StartsAt, sectionExpired: -s.EndsAt}[s.section]
+	}
+	slices.SortFunc(found, func(a, b listedSilence) int {
+		return cmp.Or(cmp.Compare(a.section, b.section), cmp.Compare(order(a), order(b)), cmp.Compare(a.ID, b.ID))
 	})
-	return all
+	return found
+}
+
+// findsSilence reports whether each word of the search occurs in the ID, author, comment or matchers
+// of s, and whether one of its sets has each matcher of the search. A search for a=~"b.*" finds both
+// that matcher and a="bc".
+func (a *alertQuery) findsSilence(s *model.Silence) bool {
+	if len(a.words) > 0 {
+		text := strings.ToLower(s.ID + " " + s.CreatedBy + " " + s.Comment + " " + s.MatcherText())
+		if slices.ContainsFunc(a.words, func(word string) bool { return !strings.Contains(text, word) }) {
+			return false
+		}
+	}
+	return slices.ContainsFunc(s.MatcherSets, func(set []model.Matcher) bool {
+		for _, wanted := range a.parsed {
+			if !slices.ContainsFunc(set, func(m model.Matcher) bool {
+				return m == match.ToModel(wanted) || m.Name == wanted.Name && m.Type == model.MatchEqual && match.MatchesValue(wanted, m.Value)
+			}) {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // muteCount describes the alerts that one silence mutes now.
@@ -186,28 +217,28 @@ func (vb *viewBuilder) muteCounts() map[string]muteCount {
 	return out
 }
 
-func (vb *viewBuilder) silenceRow(s *model.Silence, sectionIndex int, h muteCount) silenceRow {
+func (vb *viewBuilder) silenceRow(ctx context.Context, s listedSilence, h muteCount) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
-		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Suffix: "left", Rule: clip(silence.RuleText(s)),
+		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Suffix: "left", Rule: clip(silence.RuleText(s.Silence)),
 	}
-	switch sectionIndex {
+	switch s.section {
 	case sectionPending:
 		r.At, r.Suffix = s.StartsAt.Time(), "to go"
 		if !r.At.After(vb.now) {
 			r.Alerts, r.At, r.Suffix = "next window not set yet", s.EndsAt.Time(), "ago"
 		}
 	case sectionExpired:
-		r.Suffix = "ago"
-		if len(s.MatcherSets) == 1 && vb.canWrite {
-			r.Again = buildURL("silence-new", "filter", s.MatcherText())
+		r.Suffix, r.Expired = "ago", true
+		if vb.canWrite {
+			r.Form = &action{Text: "Recreate", URL: buildURL("silence-new", "copy", s.ID)}
 		}
 		return r
 	default:
 		r.Alerts, r.Unused = count(h.alerts, "alert")+" now", h.alerts == 0
 	}
-	if vb.canWrite {
-		r.Actions = silenceActions(s)
+	if caller, err := silenceWriter(ctx); vb.canWrite && err == nil && caller.AuthorizeSilence(s.Silence) == nil {
+		r.Actions, r.Form = silenceActions(s.Silence), &action{Text: "Edit", URL: buildURL("silence-new", "edit", s.ID)}
 	}
 	return r
 }

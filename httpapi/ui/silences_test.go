@@ -1,8 +1,11 @@
 package ui_test
 
 import (
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -27,17 +30,25 @@ func TestSilences(t *testing.T) {
 	}
 	suppress(n.add("Down severity=critical instance=db4", "db4 is down", time.Minute), dispatcher.AlertStatus{SilencedBy: []string{"s1"}})
 	p := n.page(t, "/silences")
-	p.expectText("chips", "All 3", "Mine 2", "Matching nothing 1")
+	p.expectText("chips", "All 5", "Active 2", "Start later 1", "Expired 2", "Mine 2", "Matching nothing 1")
 	p.expectText("sec", "Expiring soon Then 1 critical alert will notify again", "db4 is being rebuilt", `instance="db4"`, "1 alert now by ben", "9 min left")
 	p.expectText("#s-s2", "matches nothing by ann", "9 h left")
 	p.expectText("#s-s3", "60 min to go")
-	p.expectText("#expired", "load test", "60 min ago", "Renew")
-	if strings.Contains(p.body, "long over") {
-		t.Error("the page shows a silence that expired 30 hours ago")
+	p.expectText("#s-s4", "load test", "60 min ago", "Recreate")
+	for query, want := range map[string]string{
+		"": "s1 s2 s3 s4 s5", "show=mine": "s2 s3", "show=active": "s1 s2", "show=pending": "s3", "show=expired": "s4 s5", "show=unused": "s2",
+		"q=BEN": "s1 s4", "q=ben+rebuilt": "s1", "q=ben&show=expired": "s4", "q=s3": "s3", "q=db4": "s1", "q=nothing": "",
+		"q=host%3Dx": "s3", "q=host%3D~x|y": "s3 s4", "q=host%3Dx+instance%3Ddb4": "",
+	} {
+		var got []string
+		for _, row := range n.page(t, "/silences?"+query).all("sil") {
+			got = append(got, strings.TrimPrefix(attr(row, "id"), "s-"))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("/silences?%s lists %q, want %q", query, got, want)
+		}
 	}
-	if rows := len(n.page(t, "/silences?by=ann").all("sil")); rows != 2 {
-		t.Errorf("got %d silences by ann, want 2", rows)
-	}
+	n.page(t, "/silences?q=a%3D~%22(%22").expectText("#groups", "Invalid matcher")
 	n.role = access.Viewer
 	if p := n.page(t, "/silences"); strings.Contains(p.body, "silence-expire") || strings.Contains(p.body, "silence-new") {
 		t.Error("a viewer is offered to create or expire silences")
@@ -115,17 +126,48 @@ func TestSilenceByForms(t *testing.T) {
 func TestInvalidSilence(t *testing.T) {
 	n := newNode()
 	h := n.handler(t)
-	for form, want := range map[string]string{
-		"matcher=a%3Db&for=4h":                             "enter a reason",
-		"matcher=&for=4h&comment=x":                        "choose at least one label",
-		"matcher=a%3Db&for=other&until=tomorrow&comment=x": "enter a duration such as 2h or 3d",
-		"matcher=a%3D~%22%28%22&for=4h&comment=x":          "Not saved",
+	for _, c := range []struct{ field, value, place, want string }{
+		{"comment", "", "#comment-problem", "Enter a reason"},
+		{"matcher", "", "#preview", "Choose at least one label"},
+		{"matcher", `a=~"("`, "#preview", "Invalid matcher"},
+		{"matcher", `a=~".*"`, "#preview", "must not match the empty string"},
+		{"matcher", strings.Repeat("a=b,", 50) + "c=d", "#preview", "at most 50 matchers"},
+		{"until", "tomorrow", "#until-problem", "Enter a duration such as 2h or 3d"},
+		{"until", "2026-11-21 21:00", "#until-problem", "Enter an end after 2026-11-21 22:00"},
+		{"start", "tonight", "#start-problem", "or a time such as 18:00"},
+		{"start", "2026-11-20 22:00", "#start-problem", "This time has passed"},
+		{"start", "2027-03-28 02:30", "#start-problem", "The clocks skip"},
+		{"start", "2027-10-31 02:30", "#start-problem", "occurs twice in Europe/Berlin"},
+		{"tz", "Berlin", "#tz-problem", "Enter a time zone"},
+		{"tz", "Local", "#tz-problem", "Enter a time zone"},
+		{"every", "sometimes", "#every-problem", "."},
 	} {
-		w := post(h, "/silences", form)
+		form := url.Values{"matcher": {`a="b"`}, "start": {"22:00"}, "tz": {"Europe/Berlin"}, "for": {"other"}, "until": {"2h"}, "comment": {"x"}}
+		form.Set(c.field, c.value)
+		w := post(h, "/silences", form.Encode())
 		if w.Code != http.StatusBadRequest {
-			t.Errorf("POST %s = %d, want 400", form, w.Code)
+			t.Errorf("%s=%s: got %d, want 400", c.field, c.value, w.Code)
 		}
-		parsePage(t, w).expectText("#toast", want)
+		p := parsePage(t, w)
+		p.expectText(c.place, c.want)
+		var marked []string
+		for _, input := range p.all("<input>") {
+			if attr(input, "aria-invalid") != "" {
+				marked = append(marked, attr(input, "name"))
+			}
+		}
+		if !slices.Equal(marked, []string{c.field}) {
+			t.Errorf("%s=%s: the marked fields are %q", c.field, c.value, marked)
+		}
+		for name := range form {
+			if got := p.silenceFields().Get(name); got != form.Get(name) && c.place != "#preview" {
+				t.Errorf("%s=%s: the form lost %s: got %q", c.field, c.value, name, got)
+			}
+		}
+	}
+	kept := parsePage(t, post(h, "/silences", "matcher=a%3Db&matcher=c%3D~(&for=4h&comment=x")).silenceFields()["matcher"]
+	if want := []string{`a="b"`, "c=~("}; !slices.Equal(kept, want) {
+		t.Errorf("after an invalid matcher, the form has %q, want %q", kept, want)
 	}
 	n.writeErr = model.NoQuorum("")
 	w := post(h, "/silences", "matcher=a%3Db&for=4h&comment=keep+this")
@@ -142,8 +184,8 @@ func TestSilencesWithRules(t *testing.T) {
 	h := n.handler(t)
 	const form = "matcher=cluster%3Ddb&comment=patches&tz=Europe/Berlin&every=tue+22:00&for="
 	parsePage(t, get(h, "/silence-new?"+form+"4h")).expectText("#windows", "Tue Nov 24 22:00 to Wed Nov 25 02:00 CET", "Tue Dec 8")
-	parsePage(t, post(h, "/silences", form+"1w")).expectText("#toast", "Not saved", "until the next begins")
-	parsePage(t, post(h, "/silences", form+"resolved")).expectText("#toast", "the length of each window")
+	parsePage(t, post(h, "/silences", form+"1w")).expectText("#every-problem", "until the next begins")
+	parsePage(t, post(h, "/silences", form+"resolved")).expectText("#until-problem", "the length of each window")
 	post(h, "/silences", form+"4h")
 	p := parsePage(t, get(h, "/silences"))
 	p.expectText("sil", "every tue 22:00 for 4h, Europe/Berlin", "4 d to go")
@@ -154,4 +196,57 @@ func TestSilencesWithRules(t *testing.T) {
 
 	post(h, "/silences", "matcher=a%3Db&comment=disk&for=resolved")
 	parsePage(t, get(h, "/silences")).expectText("sil", "until resolved", "7 d left")
+}
+
+func TestPagesOfSilences(t *testing.T) {
+	n := newNode()
+	for i := range 2500 {
+		n.silences = append(n.silences, &model.Silence{ID: strconv.Itoa(i), EndsAt: millis(time.Hour), Comment: []string{"even", "odd"}[i%2], MatcherSets: matcher("a", "b")})
+	}
+	h, seen := n.handler(t), make(map[string]int)
+	for next := "silences?q=odd"; next != ""; {
+		p := parsePage(t, get(h, "/"+next))
+		for _, row := range p.all("sil") {
+			seen[attr(row, "id")]++
+		}
+		next = p.link("Next")
+	}
+	if len(seen) != 1250 || slices.Max(slices.Collect(maps.Values(seen))) != 1 {
+		t.Errorf("the pages list %d silences, want each of 1250 once", len(seen))
+	}
+	p := parsePage(t, get(h, "/silences?page=9223372036854775807"))
+	if p.expectText("#groups", "2,481–2,500 of 2,500"); p.link("Previous") != "silences?page=62" {
+		t.Errorf("the last page leads back to %q, want page 62", p.link("Previous"))
+	}
+}
+
+func TestOneSilence(t *testing.T) {
+	n := newNode()
+	n.silences = []*model.Silence{
+		{ID: "s1", StartsAt: millis(-time.Hour), EndsAt: millis(time.Hour), CreatedBy: "ben", Comment: "see https://example.com/1", MatcherSets: append(matcher("team", "db"), matcher("a", "b")...)},
+		{ID: "s2", StartsAt: millis(time.Hour), EndsAt: millis(2 * time.Hour), MatcherSets: matcher("instance", "db7")},
+	}
+	for i := range 41 {
+		suppress(n.add("Down team=db instance=db"+strconv.Itoa(i), "It is down", time.Duration(i)*time.Minute), dispatcher.AlertStatus{SilencedBy: []string{"s1"}})
+	}
+	n.add("Slow team=shop", "It is slow", time.Minute)
+	h := n.handler(t)
+	p := parsePage(t, get(h, "/silence?id=s1", "Cookie", "tocsin_zone=Asia/Kolkata"))
+	p.expectText("<article>", "Active", `team="db" or a="b"`, "Sat Nov 21 2026 08:33 (UTC+05:30)", "ben", "Mutes 41 alerts")
+	if p.link("https://example.com/1") == "" {
+		t.Error("the URL in the comment is not a link")
+	}
+	p = parsePage(t, get(h, "/"+p.link("Next")))
+	p.expectText("matched", `instance="db40"`)
+	parsePage(t, get(h, attr(p.all("what")[0], "href")[1:])).expectText("row", "db40")
+	parsePage(t, get(h, "/silence?id=s2")).expectText("<article>", "Starts later", "Matches 1 firing alert, but mutes nothing now")
+	for _, target := range []string{"/silence?id=gone", "/silence-new?edit=gone"} {
+		if w := get(h, target); w.Code != http.StatusNotFound {
+			t.Errorf("GET %s = %d, want 404", target, w.Code)
+		}
+	}
+	n.role = access.Viewer
+	if p := n.page(t, "/silence?id=s1"); strings.Contains(p.body, "silence-expire") || strings.Contains(p.body, "silence-new") {
+		t.Error("a viewer is offered to change the silence")
+	}
 }

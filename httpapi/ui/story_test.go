@@ -58,7 +58,7 @@ func TestStory(t *testing.T) {
 		{"silenced", func(n *node, a *dispatcher.GroupedAlert) {
 			suppress(a, dispatcher.AlertStatus{SilencedBy: []string{"s1"}})
 			n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(6 * time.Hour), CreatedBy: "ben", Comment: "new disk"}}
-		}, []string{"Silenced by ben until 08:03 UTC (6 h) new disk · Show the silences"}},
+		}, []string{"Silenced by ben until 08:03 UTC (6 h) new disk · Show the silence"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newNode()

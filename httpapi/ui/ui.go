@@ -17,6 +17,7 @@ import (
 
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/why/timeline"
+	"tocsin/dispatcher/wording"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/backend"
 	"tocsin/httpapi/report"
@@ -56,6 +57,7 @@ var tabs = []tab{
 	{"Alerts", "./"},
 	{"History", "history"},
 	{"Silences", "silences"},
+	{"On call", "on-call"},
 	{"Notifications", "notifications"},
 	{"Routing", "routing"},
 	{"Configuration", "config"},
@@ -70,7 +72,7 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		templates: make(map[string]func() *template.Template),
 		summarize: func(q history.Query, now time.Time) (*report.Summary, error) { return report.Read(svc, q, now) },
 	}
-	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "notifications", "history", "routing", "config", "cluster", "docs", "sign-in", "wall"} {
+	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "silence-detail", "on-call", "override", "notifications", "history", "routing", "config", "cluster", "docs", "sign-in", "wall"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // the wall board uses its row templates
@@ -98,10 +100,13 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 
 func (u *UI) funcs() template.FuncMap {
 	return template.FuncMap{
+		"isShadow": func() bool { return u.svc.IsShadow },
+		"reword":   func(text string) string { return wording.InShadow(u.svc.IsShadow, text) },
 		"isFuture": func(t time.Time) bool { return t.After(u.now()) },
+		"zoned":    func(t time.Time) string { return t.Format(zonedLayout) },
 
 		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": thousands, "span": timeline.Span, "markCode": markCode, "linkify": linkify,
-		"linkTopics": linkTopics,
+		"linkTopics": linkTopics, "shiftTime": shiftTime,
 	}
 }
 
@@ -118,11 +123,16 @@ func (u *UI) Register(g *echo.Group) {
 	g.POST("/note-remove", u.removeNote)
 	g.GET("/silences", u.getSilences, gzip)
 	g.POST("/silences", u.postSilence)
-	g.GET("/silence-new", u.getSilence, u.followReroute("silence-new"), gzip)
+	g.GET("/silence", u.getSilence, gzip)
+	g.GET("/silence-new", u.getSilenceForm, u.followReroute("silence-new"), gzip)
 	g.POST("/silence-expire", u.expireSilence)
 	g.POST("/silence-extend", u.extendSilence)
 	g.POST("/silence-skip", u.skipWindow)
 	g.POST("/silence-renew", u.renewSilence)
+	g.GET("/on-call", u.getOnCall, gzip)
+	g.GET("/override", u.getOverride, gzip)
+	g.POST("/override", u.postOverride)
+	g.POST("/override-end", u.endOverride)
 	g.GET("/notifications", u.getNotifications, gzip)
 	g.GET("/history", u.getHistory, gzip)
 	g.GET("/receiver-test", u.getReceiverTest, gzip)

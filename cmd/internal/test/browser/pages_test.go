@@ -34,14 +34,14 @@ func TestPages(t *testing.T) {
 	c := startCluster(t)
 	n := c.Nodes[0]
 	c.Post(t, sampleAlerts()...)
-	n.MustSilence(t, testkit.NewSilence("alertname", "Muted", time.Hour))
+	silence := n.MustSilence(t, testkit.NewSilence("alertname", "Muted", time.Hour))
 
 	p := openTab(t, siteURL(t, n)+"/")
 	p.signInAsAdmin(n)
 	p.awaitText("#groups", hostileLabel[:20])
 	group := p.eval(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, page := range []string{
-		"", group, strings.Replace(group, "group?id=", "?group=", 1), "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
+		"", group, strings.Replace(group, "group?id=", "?group=", 1), "?by=cluster", "?q=disk", "silences", "silence?id=" + silence, "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
 		"config", "cluster", "wall", "history", "history?q=nothing-matches", "history?group=" + group[strings.LastIndexByte(group, '=')+1:], "sign-in", "ack?q=disk",
 	} {
 		p.do(chromedp.Navigate(siteURL(t, n) + "/" + page))

@@ -51,7 +51,7 @@ func TestSilence(t *testing.T) {
 	p.click(`[formaction^="silence-extend"]`)
 	p.awaitText("#groups", "5 h left")
 	p.click(`.sil [formaction^="silence-expire"]`)
-	p.awaitText("#groups", "Expired in the last")
+	p.awaitText("#groups", "Recreate")
 	p.click("#toast button")
 	p.awaitText("#groups", "5 h left")
 

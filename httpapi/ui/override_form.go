@@ -1,0 +1,126 @@
+package ui
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/dispatcher/oncall"
+	"tocsin/dispatcher/rotation"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+)
+
+// formTimeLayout is the format of a datetime-local field.
+const formTimeLayout = "2006-01-02T15:04"
+
+// overrideForm holds the data for override.html.
+type overrideForm struct {
+	Rotation oncall.Rotation
+	// Now is the current time in the rotation's time zone.
+	Now time.Time
+	// These hold the input. From and Until are in the rotation's time zone.
+	Member, From, Until, Comment, Name string
+	// Problems says what is wrong with the input, by field name.
+	Problems map[string]string
+}
+
+// readOverrideForm fills in the form from query parameters or posted values. It returns
+// model.ErrNotFound for an unknown rotation.
+func (u *UI) readOverrideForm(c echo.Context) (*overrideForm, error) {
+	r, err := u.svc.Rotations.Get(c.FormValue("rotation"))
+	if err != nil {
+		return nil, err
+	}
+	now := u.now().In(r.Config.Location)
+	return &overrideForm{
+		Rotation: r, Now: now, Problems: make(map[string]string),
+		Member: c.FormValue("member"), From: cmp.Or(c.FormValue("from"), now.Format(formTimeLayout)), Until: c.FormValue("until"),
+		Comment: strings.TrimSpace(c.FormValue("comment")), Name: strings.TrimSpace(c.FormValue("name")),
+	}, nil
+}
+
+// parseTime parses the text of a field, and records a problem if it is invalid. A time that the
+// clocks show twice means the first one, as it does for a handover.
+func (f *overrideForm) parseTime(field, text string) model.Millis {
+	wall, err := time.Parse(formTimeLayout, text)
+	if err != nil {
+		f.Problems[field] = "Enter a date and a time."
+		return 0
+	}
+	zone := f.Rotation.Config.Location
+	t := rotation.FirstInstant(wall, zone).In(zone)
+	if t.Format(formTimeLayout) != wall.Format(formTimeLayout) {
+		f.Problems[field] = "The clocks in " + zone.String() + " skip this time. The next valid time is " + shiftTime(t) + "."
+	}
+	return model.MillisOf(t)
+}
+
+func (f *overrideForm) frame(status int, t *toast) frame {
+	return frame{Title: "New override", Tab: "On call", Status: status, Toast: t, Body: f}
+}
+
+func (u *UI) getOverride(c echo.Context) error {
+	f, err := u.readOverrideForm(c)
+	if err != nil {
+		return u.showOnCallError(c, err)
+	}
+	return u.show(c, "override", f.frame(0, nil))
+}
+
+// postOverride adds an override. On failure, the form keeps its input.
+func (u *UI) postOverride(c echo.Context) error {
+	f, err := u.readOverrideForm(c)
+	if err != nil {
+		return u.showOnCallError(c, err)
+	}
+	ctx := c.Request().Context()
+	o := model.Override{
+		Rotation: f.Rotation.Name, Member: f.Member, From: f.parseTime("from", f.From), Until: f.parseTime("until", f.Until),
+		By: cmp.Or(access.SignedIn(access.Actor(ctx)), f.Name), Comment: f.Comment,
+	}
+	if f.Member == "" {
+		f.Problems["member"] = "Choose a member."
+	}
+	if len(f.Problems) > 0 {
+		return u.show(c, "override", f.frame(http.StatusBadRequest, nil))
+	}
+	var invalid *oncall.OverrideFieldError
+	switch added, err := u.svc.Rotations.AddOverride(ctx, access.Caller(ctx), o); {
+	case err == nil:
+		u.cache.invalidate()
+		return c.Redirect(http.StatusSeeOther, buildURL("on-call", "changed", added.ID))
+	case errors.As(err, &invalid):
+		f.Problems[invalid.Field] = sentence(invalid.Error())
+		return u.show(c, "override", f.frame(http.StatusBadRequest, nil))
+	case errors.Is(err, model.ErrNotFound):
+		return u.showOnCallError(c, err)
+	default:
+		status, text := u.describeError(err)
+		return u.show(c, "override", f.frame(status, &toast{Text: text}))
+	}
+}
+
+func (u *UI) endOverride(c echo.Context) error {
+	ctx := c.Request().Context()
+	ended, err := u.svc.Rotations.EndOverride(ctx, access.Caller(ctx), c.QueryParam("id"))
+	if err != nil {
+		return u.showOnCallError(c, err)
+	}
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, buildURL("on-call", "changed", ended.ID))
+}
+
+// showOnCallError responds with the On call view and the reason for a failure.
+func (u *UI) showOnCallError(c echo.Context, err error) error {
+	f := u.onCallFrame(c.Request().Context())
+	f.Status, f.Toast = http.StatusNotFound, &toast{Text: "This rotation or override no longer exists."}
+	if !errors.Is(err, model.ErrNotFound) {
+		f.Status, f.Toast.Text = u.describeError(err)
+	}
+	return u.show(c, "on-call", f)
+}

@@ -1,0 +1,92 @@
+package ui
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/wording"
+	"tocsin/fsm/model"
+)
+
+// silenceDetail holds the data for silence-detail.html, which shows one silence and its alerts.
+type silenceDetail struct {
+	Row silenceRow
+	// Comment is the whole comment, if the heading does not show it properly.
+	Comment     string
+	State       string
+	IsActive    bool
+	MatcherSets []string
+	// Start, End and Updated are formatted in the time zone named Zone.
+	Start, End, Updated, Zone string
+	Annotations               []model.Pair
+	// Copy is the URL of the form for a similar silence, or empty.
+	Copy   string
+	Alerts []matchedAlert
+	Pager  pager
+}
+
+// matchedAlert is a firing alert that a silence matches. URL is empty if it would be too long.
+type matchedAlert struct{ Kind, Severity, Title, Labels, URL string }
+
+// maxHeading is the length in bytes of the longest comment that serves as a heading.
+const maxHeading = 120
+
+func (u *UI) getSilence(c echo.Context) error {
+	s, found := u.svc.Silences.Silence(c.QueryParam("id"))
+	if !found {
+		return u.showMissingSilence(c)
+	}
+	ctx, zone := c.Request().Context(), formZone(c.Request())
+	vb := u.newBuilder(ctx)
+	section := silenceSectionOf(s, model.MillisOf(vb.now))
+	format := func(t model.Millis) string { return t.Time().In(zone).Format(zonedLayout) }
+	b := silenceDetail{
+		Row: vb.silenceRow(ctx, listedSilence{s, section}, muteCount{}), MatcherSets: matcherSetTexts(s), IsActive: section <= sectionActive,
+		State: [...]string{sectionExpiring: "Active", sectionActive: "Active", sectionPending: "Starts later", sectionExpired: "Expired"}[section],
+		Start: format(s.StartsAt), End: format(s.EndsAt), Updated: format(s.UpdatedAt), Zone: zone.String(),
+		Annotations: slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation),
+	}
+	if len(s.Comment) > maxHeading || strings.Contains(s.Comment, "://") {
+		b.Row.Comment, b.Comment = wording.Truncate(b.Row.Comment, maxHeading), s.Comment
+	}
+	if vb.canWrite && !b.Row.Expired {
+		b.Copy = buildURL("silence-new", "copy", s.ID)
+	}
+	alerts, err := vb.matchingAlerts(s)
+	if err != nil {
+		return err
+	}
+	sortByUrgency(alerts)
+	alerts, b.Pager = paginate(alerts, c.QueryParam("page"), func(page string) string { return buildURL("silence", "id", s.ID, "page", page) })
+	for _, a := range alerts {
+		b.Alerts = append(b.Alerts, newMatchedAlert(a))
+	}
+	return u.show(c, "silence-detail", frame{Title: "Silence: " + b.Row.Comment, Tab: "Silences", Live: true, Toast: u.silenceToast(c), Body: b})
+}
+
+func newMatchedAlert(a *dispatcher.GroupedAlert) matchedAlert {
+	labelText := labelMatchers(maps.Collect(a.Alert.Labels.All()), ", ")
+	m := matchedAlert{Title: clip(alert.Title([]*alert.Alert{a.Alert})), Labels: clip(labelText)}
+	m.Kind, m.Severity = severityMark(why.SeverityOf(a), alert.HasUnknownSeverity(a.Alert.Labels))
+	query := alertQuery{Text: labelText}
+	if state := why.StateOf(a); state != why.Firing {
+		query.State = state // otherwise the alerts view would fold the alert away
+	}
+	if m.URL = query.With("page", ""); len(m.URL) > maxURLBytes {
+		m.URL = ""
+	}
+	return m
+}
+
+// showMissingSilence responds to a link to an unknown silence with the list.
+func (u *UI) showMissingSilence(c echo.Context) error {
+	return u.showSilencesWith(c, http.StatusNotFound, "There is no such silence. It may have expired long ago, and been deleted.")
+}

@@ -1,0 +1,135 @@
+package ui
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+	prommodel "github.com/prometheus/common/model"
+
+	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/silence"
+	"tocsin/fsm/model"
+)
+
+// silenceOrigin describes the silence that a form edits or copies. It is zero for a new silence.
+type silenceOrigin struct {
+	Original *model.Silence
+	// IsEdit is set if saving changes Original. An expired silence can only be copied.
+	IsEdit bool
+	// HasChanged is set if Original has changed or ended since the user began to edit it.
+	HasChanged bool
+	// KeptMatchers holds the matcher sets as text, if the form cannot represent them. KeptRule
+	// describes the rule of an edited silence, whose times the leader manages. The form shows both
+	// instead of their fields, and saves them unchanged.
+	KeptMatchers []string
+	KeptRule     string
+}
+
+// originID returns the ID of the silence that a form edits or copies, or "".
+func originID(q url.Values) string { return cmp.Or(q.Get("edit"), q.Get("copy")) }
+
+// newOrigin returns the origin of a form. s is the silence with the form's originID, or nil. The
+// parameter "version" is the UpdatedAt that the user saw. It is missing until the form is displayed.
+func newOrigin(s *model.Silence, q url.Values, now time.Time) silenceOrigin {
+	if s == nil {
+		return silenceOrigin{}
+	}
+	o := silenceOrigin{Original: s, IsEdit: q.Has("edit") && !s.IsOver(model.MillisOf(now))}
+	o.HasChanged = q.Has("edit") && q.Has("version") && (!o.IsEdit || parseMillis(q.Get("version")) != s.UpdatedAt)
+	if editableMatchers(s) == nil {
+		o.KeptMatchers = matcherSetTexts(s)
+	}
+	if o.IsEdit {
+		o.KeptRule = clip(silence.RuleText(s))
+	}
+	return o
+}
+
+// newDraft returns the parts of the original that saving does not take from the form.
+func (o silenceOrigin) newDraft() model.Silence {
+	if o.Original == nil {
+		return model.Silence{}
+	}
+	s := *o.Original
+	if !o.IsEdit {
+		s.ID, s.StartsAt, s.EndsAt = "", 0, 0
+	}
+	if o.KeptRule == "" {
+		s.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation)
+	}
+	return s
+}
+
+// prefill adds to q the original's values for the fields that the user has not seen yet.
+func (o silenceOrigin) prefill(q url.Values, zone *time.Location, now time.Time) {
+	if !q.Has("tz") && !q.Has("for") {
+		q.Set("tz", zone.String())
+	}
+	s := o.Original
+	if s == nil {
+		return
+	}
+	if !q.Has("version") {
+		q["matcher"] = editableMatchers(s)
+		q.Set("comment", s.Comment)
+	}
+	if q.Has("for") {
+		return
+	}
+	length := s.EndsAt.Time().Sub(s.StartsAt.Time()).Round(time.Minute)
+	switch {
+	case silence.IsUntilResolved(s):
+		q.Set("for", model.UntilResolved)
+	case s.Annotation(model.SilenceRepeat) != "":
+		q.Set("every", s.Annotation(model.SilenceRepeat))
+		q.Set("tz", s.Annotation(model.SilenceZone))
+		setLength(q, s.Annotation(model.SilenceLength))
+	case o.IsEdit:
+		q.Set("tz", zone.String())
+		if start := s.StartsAt.Time(); start.After(now) {
+			q.Set("start", start.In(zone).Format(wallLayout))
+		}
+		setLength(q, s.EndsAt.Time().In(zone).Format(wallLayout))
+	case length > 0 && s.UpdatedAt < s.EndsAt: // if it was expired early, its planned length is unknown
+		setLength(q, prommodel.Duration(length).String())
+	}
+}
+
+// setLength selects the choice for a length or an end, or else puts it into the text field.
+func setLength(q url.Values, text string) {
+	q.Set("for", text)
+	if !slices.ContainsFunc(durationChoices(text), func(c choice) bool { return c.Selected }) {
+		q.Set("for", "other")
+		q.Set("until", text)
+	}
+}
+
+// editableMatchers returns the matchers of s as form values. It returns nil unless the form would
+// send back exactly the same matchers. Browsers change line breaks and NUL characters, for example.
+func editableMatchers(s *model.Silence) []string {
+	if len(s.MatcherSets) != 1 {
+		return nil
+	}
+	var texts []string
+	for _, m := range s.MatcherSets[0] {
+		texts = append(texts, (&labels.Matcher{Type: match.UpstreamType(m.Type), Name: m.Name, Value: m.Value}).String())
+	}
+	ms, err := parseFormMatchers(texts)
+	if err != nil || strings.ContainsAny(strings.Join(texts, ""), "\r\x00") || !slices.EqualFunc(matcherSets(ms), s.MatcherSets, slices.Equal) {
+		return nil
+	}
+	return texts
+}
+
+// matcherSetTexts returns each matcher set of s as display text.
+func matcherSetTexts(s *model.Silence) []string {
+	texts := make([]string, len(s.MatcherSets))
+	for i := range texts {
+		texts[i] = stripControls((&model.Silence{MatcherSets: s.MatcherSets[i : i+1]}).MatcherText())
+	}
+	return texts
+}

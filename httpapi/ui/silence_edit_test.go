@@ -1,0 +1,171 @@
+package ui_test
+
+import (
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"golang.org/x/net/html"
+
+	"tocsin/fsm/model"
+)
+
+// silenceFields returns the values that a browser would send for the page's form.
+func (p page) silenceFields() url.Values {
+	q := url.Values{}
+	for _, e := range p.all("<input>") {
+		isChoice := attr(e, "type") == "radio" || attr(e, "type") == "checkbox"
+		if !isChoice || slices.ContainsFunc(e.Attr, func(a html.Attribute) bool { return a.Key == "checked" }) {
+			q.Add(attr(e, "name"), attr(e, "value"))
+		}
+	}
+	for _, e := range p.all("<textarea>") {
+		q.Add(attr(e, "name"), e.FirstChild.Data)
+	}
+	return q
+}
+
+// link returns the target of the first link with the given text, or "".
+func (p page) link(caption string) string {
+	for _, a := range p.all("<a>") {
+		if text(a) == caption {
+			return attr(a, "href")
+		}
+	}
+	return ""
+}
+
+// openForm returns the fields of a silence form, as a user in Berlin gets them.
+func (n *node) openForm(t *testing.T, query string) url.Values {
+	t.Helper()
+	return parsePage(t, get(n.handler(t), "/silence-new?"+query, "Cookie", "tocsin_zone=Europe/Berlin")).silenceFields()
+}
+
+// saveForm posts a silence form, and returns the silence that was written.
+func (n *node) saveForm(t *testing.T, form url.Values) model.Silence {
+	t.Helper()
+	if w := post(n.handler(t), "/silences", form.Encode()); w.Code != http.StatusSeeOther {
+		t.Fatalf("POST %v = %d, want 303: %s", form, w.Code, text(parsePage(t, w).all("<body>")[0]))
+	}
+	return *n.silences[len(n.silences)-1]
+}
+
+func TestSilenceThatStartsLater(t *testing.T) {
+	start := time.Date(2026, 11, 21, 21, 0, 0, 0, time.UTC)
+	for _, c := range [][2]string{{"22:00", "06:00"}, {"Sat 22:00", "8h"}, {"2026-11-21 22:00", "2026-11-22 06:00"}} {
+		n := newNode()
+		form := n.openForm(t, "filter=a%3Db&comment=tonight")
+		form["start"], form["for"], form["until"] = []string{c[0]}, []string{"other"}, []string{c[1]}
+		n.page(t, "/silence-new?"+form.Encode()).expectText("#windows", "From Sat Nov 21 2026 22:00 (UTC+01:00) until Sun Nov 22 2026 06:00 (UTC+01:00)")
+		if s := n.saveForm(t, form); s.StartsAt != model.MillisOf(start) || s.EndsAt != model.MillisOf(start.Add(8*time.Hour)) {
+			t.Errorf("%q: the silence runs from %v to %v, want 8 h from %v", c, s.StartsAt.Time(), s.EndsAt.Time(), start)
+		}
+	}
+}
+
+// Editing the reason must leave everything else as it is, including what the form cannot show.
+func TestEditKeepsTheRest(t *testing.T) {
+	weekly := []model.Pair{
+		{Name: model.SilenceLength, Value: "2h"},
+		{Name: model.SilenceRepeat, Value: "tue 22:00"},
+		{Name: model.SilenceSince, Value: "2026-01-01T00:00:00Z"},
+		{Name: model.SilenceZone, Value: "Asia/Tokyo"},
+	}
+	for name, change := range map[string]func(*model.Silence){
+		"active":  func(*model.Silence) {},
+		"pending": func(s *model.Silence) { s.StartsAt = millis(time.Hour) },
+		"end in a repeated hour": func(s *model.Silence) {
+			s.EndsAt = model.MillisOf(time.Date(2027, 10, 31, 0, 30, 0, 0, time.UTC))
+		},
+		"several sets":    func(s *model.Silence) { s.MatcherSets = append(s.MatcherSets, matcher("c", "d")...) },
+		"many matchers":   func(s *model.Silence) { s.MatcherSets[0] = slices.Repeat(s.MatcherSets[0], 60) },
+		"odd value":       func(s *model.Silence) { s.MatcherSets = matcher("a", "\"x\\, y\n") },
+		"carriage return": func(s *model.Silence) { s.MatcherSets = matcher("a", "x\ry") },
+		"several lines":   func(s *model.Silence) { s.Comment = "one\ntwo" },
+		"annotation":      func(s *model.Silence) { s.Annotations = []model.Pair{{Name: "ticket", Value: "7"}} },
+		"until resolved": func(s *model.Silence) {
+			s.Annotations = []model.Pair{{Name: model.SilenceUntil, Value: model.UntilResolved}}
+		},
+		"recurring": func(s *model.Silence) { s.StartsAt, s.Annotations = millis(time.Hour), weekly },
+	} {
+		t.Run(name, func(t *testing.T) {
+			want := model.Silence{ID: "s1", StartsAt: millis(-time.Hour), EndsAt: millis(3 * time.Hour), UpdatedAt: 1, CreatedBy: "ben", Comment: "old", MatcherSets: matcher("a", "b")}
+			change(&want)
+			n := newNode()
+			n.silences = []*model.Silence{new(want)}
+			form := n.openForm(t, "edit=s1")
+			form.Set("comment", form.Get("comment")+" and new")
+			want.Comment, want.CreatedBy, want.UpdatedAt = want.Comment+" and new", "ann", millis(0)
+			if got := n.saveForm(t, form); !reflect.DeepEqual(got, want) {
+				t.Errorf("saved %+v, want %+v", got, want)
+			}
+		})
+	}
+}
+
+func TestEditMatchersAndEnd(t *testing.T) {
+	n := newNode()
+	n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(time.Hour), UpdatedAt: 1, Comment: "x", MatcherSets: matcher("a", "b")}}
+	form := n.openForm(t, "edit=s1")
+	form.Set("for", "1d")
+	if s := n.saveForm(t, form); s.ID != "s1" || s.StartsAt != 1 || s.EndsAt != millis(24*time.Hour) {
+		t.Errorf("saved %+v, want the same silence, until a day from now", s)
+	}
+	form = n.openForm(t, "edit=s1")
+	form.Add("matcher", "c=d")
+	if s := n.saveForm(t, form); s.MatcherText() != `a="b", c="d"` || s.EndsAt != millis(24*time.Hour) || !n.silences[0].IsOver(millis(0)) {
+		t.Errorf("saved %+v, want it to replace the old silence", s)
+	}
+}
+
+func TestEditAfterAnotherChange(t *testing.T) {
+	for _, c := range []struct {
+		name, notice string
+		end          time.Duration
+		wantSilences int
+	}{{"changed", "by ben: “theirs”", time.Hour, 1}, {"expired", "expired or was replaced", -time.Second, 2}} {
+		t.Run(c.name, func(t *testing.T) {
+			n := newNode()
+			s := model.Silence{ID: "s1", StartsAt: 1, EndsAt: millis(2 * time.Hour), UpdatedAt: 1, CreatedBy: "ben", Comment: "old", MatcherSets: matcher("a", "b")}
+			n.silences = []*model.Silence{new(s)}
+			form := n.openForm(t, "edit=s1")
+			form.Set("comment", "mine")
+			s.Comment, s.EndsAt, s.UpdatedAt = "theirs", millis(c.end), 2
+			n.silences[0] = &s
+
+			w := post(n.handler(t), "/silences", form.Encode())
+			if w.Code != http.StatusConflict || len(n.silences) != 1 || n.silences[0].Comment != "theirs" {
+				t.Fatalf("got %d and %+v, want 409 and no change", w.Code, n.silences[0])
+			}
+			p := parsePage(t, w)
+			p.expectText("#changed", c.notice)
+			if got := n.saveForm(t, p.silenceFields()); got.Comment != "mine" || len(n.silences) != c.wantSilences {
+				t.Errorf("the second attempt saved %+v, as one of %d silences", got, len(n.silences))
+			}
+		})
+	}
+}
+
+func TestRecreateSilence(t *testing.T) {
+	n := newNode()
+	sets := append(matcher("a", "b"), matcher("c", "d")...)
+	n.silences = []*model.Silence{
+		{ID: "s1", StartsAt: millis(-50 * time.Hour), EndsAt: millis(-47 * time.Hour), Comment: "load test", MatcherSets: sets},
+		{ID: "s2", StartsAt: 1, EndsAt: 2, UpdatedAt: 2, Comment: "patches", MatcherSets: matcher("a", "b"), Annotations: []model.Pair{
+			{Name: model.SilenceLength, Value: "2h"}, {Name: model.SilenceRepeat, Value: "tue 22:00"}, {Name: model.SilenceZone, Value: "Asia/Tokyo"},
+		}},
+	}
+	s := n.saveForm(t, n.openForm(t, "copy=s1"))
+	if s.ID == "s1" || s.Comment != "load test" || s.StartsAt != millis(0) || s.EndsAt != millis(3*time.Hour) || !reflect.DeepEqual(s.MatcherSets, sets) {
+		t.Errorf("recreated %+v, want the same matchers and reason for 3 h from now", s)
+	}
+	n.silences[0].UpdatedAt = n.silences[0].EndsAt
+	if got := n.openForm(t, "copy=s1").Get("for"); got != "4h" {
+		t.Errorf("a silence that was expired early is recreated for %s, want the default", got)
+	}
+	s = n.saveForm(t, n.openForm(t, "copy=s2"))
+	n.page(t, "/silence?id="+s.ID).expectText("facts", "every tue 22:00 for 2h, Asia/Tokyo", "Tue Nov 24 2026 13:00 (UTC+00:00)")
+}

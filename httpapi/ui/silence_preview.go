@@ -1,0 +1,116 @@
+package ui
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
+)
+
+// preview describes the alerts that a silence would mute now.
+type preview struct {
+	Problem string
+	// Denied says why the caller's teams rule out the silence. Team holds the matchers that they add.
+	Denied, Team string
+	N, Critical  int
+	// Extra counts the unsuppressed alerts that would be silenced although the user did not select them.
+	Extra     int
+	Rows      []previewRow
+	More      int
+	Empty     bool
+	NearlyAll bool
+}
+
+type previewRow struct {
+	Kind, Title string
+	Where       location
+}
+
+func newPreview(found []*dispatcher.GroupedAlert, vb *viewBuilder) preview {
+	pr := preview{N: len(found)}
+	sortByUrgency(found)
+	for _, a := range found {
+		pr.Critical += btoi(why.SeverityOf(a) == alert.Critical)
+	}
+	rows, severities := previewRows(found)
+	pr.More = pr.N
+	for i, where := range alert.WhereEach(rows) {
+		class, _ := severityMark(severities[i], hasUnknownSeverity(rows[i]))
+		pr.Rows = append(pr.Rows, previewRow{class, clip(alert.Title(rows[i])), newLocation(where)})
+		pr.More -= len(rows[i])
+	}
+	all := 0
+	vb.eachAlert(func(*dispatcher.GroupedAlert) { all++ })
+	pr.NearlyAll = silence.MatchesNearlyAll(pr.N, all)
+	return pr
+}
+
+// previewRows returns the alerts and the severity of at most maxPreview rows. If there are too many
+// alerts for a row each, the alerts of one rule and severity share a row.
+func previewRows(found []*dispatcher.GroupedAlert) (rows [][]*alert.Alert, severities []alert.Severity) {
+	type key struct {
+		rule     string
+		severity alert.Severity
+	}
+	var keys []key
+	for _, a := range found {
+		k := key{a.Alert.Labels.Get("alertname"), why.SeverityOf(a)}
+		if i := slices.Index(keys, k); i >= 0 && len(found) > maxPreview {
+			rows[i] = append(rows[i], a.Alert)
+		} else if len(rows) < maxPreview {
+			keys, rows, severities = append(keys, k), append(rows, []*alert.Alert{a.Alert}), append(severities, k.severity)
+		}
+	}
+	return rows, severities
+}
+
+// Summary describes the affected alerts, such as "3 critical alerts".
+func (p preview) Summary() string {
+	if p.Critical == p.N {
+		return count(p.N, "critical alert")
+	}
+	return count(p.N, "alert")
+}
+
+// countUnselected counts the unsuppressed alerts in found that are not in selected.
+func countUnselected(found, selected []*dispatcher.GroupedAlert) (n int) {
+	isSelected := make(map[model.AlertHash]bool, len(selected))
+	for _, a := range selected {
+		isSelected[a.Alert.Hash] = true
+	}
+	for _, a := range found {
+		n += btoi(why.StateOf(a) == why.Firing && !isSelected[a.Alert.Hash])
+	}
+	return n
+}
+
+// narrowingChoices returns labels that would narrow the silence, most common first.
+func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
+	alertCounts := make(map[string]int)
+	for _, a := range found {
+		for n, v := range a.Alert.Labels.All() {
+			if !slices.ContainsFunc(ms, func(m *labels.Matcher) bool { return m.Name == n && m.Type == labels.MatchEqual }) && len(v) <= maxText {
+				alertCounts[matcherText(n, v)]++
+			}
+		}
+	}
+	out := make([]choice, 0, len(alertCounts))
+	for text, n := range alertCounts {
+		out = append(out, choice{Value: text, Text: clip(text), N: n})
+	}
+	slices.SortFunc(out, func(a, b choice) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.Value, b.Value)) })
+	return out[:min(len(out), maxNarrow)]
+}
+
+// sortByUrgency sorts alerts by severity, and then the newest first.
+func sortByUrgency(found []*dispatcher.GroupedAlert) {
+	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int {
+		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt))
+	})
+}
