@@ -41,6 +41,17 @@ const maxFileBytes = 1 << 30
 // maxLoggedSkips limits how many skipped records are logged individually.
 const maxLoggedSkips = 100
 
+// HasFiles reports whether dir contains Alertmanager's data. Alertmanager first writes it after 15
+// minutes, or when it stops.
+func HasFiles(dir string) bool {
+	for _, name := range []string{silencesFile, notificationLogFile} {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // Importer imports the files that an Alertmanager has left in the data directory. Until the import
 // is committed, their data takes effect on this node alone, so that silenced alerts stay silenced
 // and notifications are not repeated.

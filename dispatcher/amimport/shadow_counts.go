@@ -56,6 +56,9 @@ func (a peerAPI) counters(ctx context.Context) (counters, error) {
 		if err != nil {
 			return err
 		}
+		if families["tocsin_build_info"] != nil { // for example the shadow itself, at localhost:9093
+			return errors.New("this is a Tocsin node, not an Alertmanager")
+		}
 		if families["alertmanager_config_hash"] == nil {
 			return errors.New("these are not the metrics of an Alertmanager")
 		}

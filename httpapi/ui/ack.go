@@ -155,8 +155,12 @@ func (u *UI) ackToast(c echo.Context) *toast {
 	case c.QueryParam("done") == "stopped":
 		return &toast{"Acknowledgement ended. Notifications resume.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
+		effect := "Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(u.now())) + "."
+		if u.svc.IsShadow {
+			effect = "This is a shadow, so Alertmanager still notifies."
+		}
 		return &toast{
-			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(u.now())) + ".",
+			"You are on " + count(len(a.Alerts), "alert") + ". " + effect,
 			buildURL("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
 		}
 	default:

@@ -272,7 +272,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 			Writer:   &n.records, IsPending: func(string) bool { return !n.status.Cluster.Quorum.Held },
 			CatchUp: func(context.Context) error { return nil }, Now: clock,
 		}),
-		Revision: n.revision.Load, Status: func() model.Status { return n.status },
+		Revision: n.revision.Load, Status: func() model.Status { return n.status }, IsShadow: n.status.Node.Shadow != nil,
 	}, n, "", slog.New(slog.DiscardHandler), clock)
 	if err != nil {
 		tb.Fatal(err)

@@ -114,7 +114,7 @@ func (p *plot) axis() template.HTML {
 	for _, days := range []bool{true, false} { // days have first pick of the room
 		for _, t := range ticks {
 			x := p.x(t)
-			if isMidnight(t) != days || x < 3 || x > 93 {
+			if isMidnight(t) != days || x < 3 || x > 93 || days && x > 90 { // a day's label is wider
 				continue
 			}
 			class, layout := "", "15:04"

@@ -157,3 +157,12 @@ func TestHistoryNamesPartner(t *testing.T) {
 	n.status.Partner = &model.PartnerStatus{Name: "us"}
 	n.page(t, "/history").expectText("#partner", "Partner us has its own history.")
 }
+
+func TestHistoryAxisLeavesRoomForItsEnd(t *testing.T) {
+	n := newNode()
+	n.add("DiskFull", "Disk is full", 48*time.Hour)
+	p := parsePage(t, get(n.handler(t), "/history?hours=24&until=2026-11-20T01:45:00Z", "Cookie", "tocsin_zone=UTC"))
+	if got := text(p.all("axis")[0]); strings.Contains(got, "Fri 20") || !strings.Contains(got, "01:45") {
+		t.Errorf("axis = %q, want 01:45 without the label of the midnight just before it", got)
+	}
+}

@@ -57,7 +57,7 @@ func (u *UI) getSilence(c echo.Context) error {
 	if len(s.Comment) > maxHeading || strings.Contains(s.Comment, "://") {
 		b.Row.Comment, b.Comment = wording.Truncate(b.Row.Comment, maxHeading), s.Comment
 	}
-	if vb.canWrite && !b.Row.Expired {
+	if vb.canWrite && !b.Row.Expired && !u.svc.IsShadow {
 		b.Copy = buildURL("silence-new", "copy", s.ID)
 	}
 	alerts, err := vb.matchingAlerts(s)

@@ -98,7 +98,28 @@ func (u *UI) getSilenceForm(c echo.Context) error {
 		return u.showMissingSilence(c)
 	}
 	b := u.silenceForm(c, q, original)
+	if shadow := u.svc.Status().Node.Shadow; shadow != nil {
+		// Every link that creates, edits or copies a silence leads here, and a shadow would refuse the form.
+		return c.Redirect(http.StatusSeeOther, shadow.SilencesURL()+b.alertmanagerPath())
+	}
 	return u.show(c, "silence", frame{Title: b.Title(), Tab: "Silences", Body: b})
+}
+
+// alertmanagerPath returns the counterpart of the form in Alertmanager's web UI, relative to its list
+// of silences. The view of an existing silence there has buttons to edit, expire and recreate it.
+func (b *silenceBody) alertmanagerPath() string {
+	if b.Original != nil {
+		return "/" + url.PathEscape(b.Original.ID)
+	}
+	if len(b.Matchers) == 0 {
+		return "/new"
+	}
+	texts := make([]string, len(b.Matchers))
+	for i, m := range b.Matchers {
+		texts[i] = m.Value
+	}
+	// Alertmanager's web UI does not decode "+" as a space.
+	return "/new?filter=" + strings.ReplaceAll(url.QueryEscape("{"+strings.Join(texts, ",")+"}"), "+", "%20")
 }
 
 // silenceForm fills in the form from query parameters or posted values. original is the silence

@@ -239,6 +239,9 @@ func (vb *viewBuilder) silenceRow(ctx context.Context, s listedSilence, h muteCo
 	}
 	if caller, err := silenceWriter(ctx); vb.canWrite && err == nil && caller.AuthorizeSilence(s.Silence) == nil {
 		r.Actions, r.Form = silenceActions(s.Silence), &action{Text: "Edit", URL: buildURL("silence-new", "edit", s.ID)}
+		if vb.ui.svc.IsShadow { // getSilenceForm redirects
+			r.Actions, r.Form.Text = nil, "Edit in Alertmanager"
+		}
 	}
 	return r
 }

@@ -130,6 +130,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{opts: o, failed: make(chan error, 1), left: make(chan struct{}), restart: make(chan struct{}), opened: make(chan struct{})}
 	for _, step := range []func() error{
 		n.deferTempCopyClose,
+		n.checkShadowDir,
 		n.openListeners,
 		func() error { return markUnwritable(n.replaceFiles()) },
 		func() error { return markUnwritable(n.loadJoin()) },

@@ -45,6 +45,15 @@ func (s *Settings) isolateShadow() {
 	}
 }
 
+// checkShadowDir keeps a shadow out of Alertmanager's data directory. Its mark would block the migration
+// of that directory, and deleting the shadow's data would delete Alertmanager's silences.
+func (n *Node) checkShadowDir() error {
+	if dir := n.opts.storagePath(); n.opts.Settings.isShadow() && amimport.HasFiles(dir) {
+		return fmt.Errorf("--storage.path=%s has Alertmanager's data: use an empty directory for the shadow, which reads the silences over HTTP", dir)
+	}
+	return nil
+}
+
 // checkShadowMark keeps the data of shadows and of real nodes apart. A shadow is marked before it has
 // a configuration, so a configuration without the mark belongs to a real node.
 func (n *Node) checkShadowMark() error {

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +21,7 @@ import (
 type shadowed struct {
 	mu            sync.Mutex
 	down          bool
+	isTocsin      bool
 	silences      string
 	started, sent int
 }
@@ -35,6 +38,8 @@ func (a *shadowed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case a.down:
 		w.WriteHeader(http.StatusBadGateway)
+	case r.URL.Path == "/metrics" && a.isTocsin:
+		fmt.Fprint(w, "alertmanager_config_hash 1\ntocsin_build_info 1\n")
 	case r.URL.Path == "/metrics":
 		fmt.Fprintf(w, `alertmanager_config_hash 1
 # TYPE process_start_time_seconds gauge
@@ -112,6 +117,9 @@ func TestShadowFollowsSeveralInstances(t *testing.T) {
 
 		first.set(func() { first.silences = kept })
 		check("the silence is back", "new", 0, sent(29))
+
+		second.set(func() { second.isTocsin = true })
+		check("an instance is a Tocsin node", "new", 1, sent(29))
 	})
 }
 
@@ -122,5 +130,19 @@ func TestShadowFlagErrorsHidePasswords(t *testing.T) {
 		if err := s.Validate(); err == nil || !strings.Contains(err.Error(), "--shadow") || strings.Contains(err.Error(), "hush") {
 			t.Errorf("--shadow=%s: got %v, want an error without the password", value, err)
 		}
+	}
+}
+
+func TestShadowRefusesAlertmanagersDirectory(t *testing.T) {
+	s := app.DefaultSettings()
+	s.Shadow, s.DataDir = []string{"http://am:9093"}, t.TempDir()
+	if err := os.WriteFile(filepath.Join(s.DataDir, "nflog"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := app.Open(t.Context(), app.Options{Settings: s}); err == nil || !strings.Contains(err.Error(), "has Alertmanager's data") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	if files, err := os.ReadDir(s.DataDir); err != nil || len(files) != 1 {
+		t.Errorf("the directory has %v, %v; want only nflog", files, err)
 	}
 }

@@ -113,3 +113,15 @@ func TestDeliveries(t *testing.T) {
 		t.Errorf("got %+v, want a usage error", got)
 	}
 }
+
+func TestEmptyDeliveriesNameAShadow(t *testing.T) {
+	for status, isShadow := range map[string]bool{`{"node":{"shadow":{}}}`: true, `{"node":{}}`: false} {
+		n := newFakeNode(t, map[string]response{
+			"GET /api/tocsin/v1/deliveries": {body: `{"deliveries":[]}`},
+			"GET /api/tocsin/v1/status":     {body: status},
+		})
+		if got := n.run("deliveries"); got.code != 0 || strings.Contains(got.out, "is a shadow") != isShadow {
+			t.Errorf("with the status %s: got %+v", status, got)
+		}
+	}
+}
