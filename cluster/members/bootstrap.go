@@ -55,7 +55,8 @@ func (m *Manager) bootstrap(ctx context.Context, initial []lifecycle.Peer) error
 }
 
 func (m *Manager) gatherPromises(ctx context.Context, proposal lifecycle.Proposal, initial []lifecycle.Peer) error {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	// Each invitation takes up to seven round trips, and the nodes may be at distant sites.
+	ctx, cancel := context.WithTimeout(ctx, promiseTTL/2)
 	defer cancel()
 	if err := m.Promise(proposal); err != nil {
 		return err
