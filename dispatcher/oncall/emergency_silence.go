@@ -49,7 +49,11 @@ func (s *Store) putEmergency(ctx context.Context, actor model.Actor, change *sil
 			return model.Errorf(model.ErrLimit, "there are too many silences")
 		}
 	}
-	if err := s.limitDuration(&change.Put); err != nil {
+	latest := model.MillisOf(s.opts.Now().Add(maxEmergencyTTL))
+	if old, ok := s.Silence(change.Expire); ok && min(old.EndsAt, change.Put.EndsAt) > latest {
+		return model.Errorf(model.ErrUnavailable, "without a quorum this change would replace the silence with one that lasts an hour at most; nothing was written")
+	}
+	if err := s.limitDuration(&change.Put, latest); err != nil {
 		return err
 	}
 	return s.putOffline(ctx, actor, change.Put, action)
@@ -64,10 +68,9 @@ func (s *Store) isFull() bool {
 	return s.opts.MaxSilences > 0 && count >= s.opts.MaxSilences
 }
 
-// limitDuration shortens the silence so that it ends within maxEmergencyTTL. An existing silence
+// limitDuration shortens the silence so that it ends by latest. An existing silence
 // that already ends later keeps its end time, but cannot be extended.
-func (s *Store) limitDuration(put *model.Silence) error {
-	latest := model.MillisOf(s.opts.Now().Add(maxEmergencyTTL))
+func (s *Store) limitDuration(put *model.Silence, latest model.Millis) error {
 	if old, ok := s.Silence(put.ID); ok && old.EndsAt > latest {
 		if put.EndsAt > old.EndsAt {
 			return model.Errorf(model.ErrUnavailable, "without a quorum a silence can be extended to an hour from now at most, and this one ends later already; nothing was written")

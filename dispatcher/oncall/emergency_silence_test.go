@@ -33,6 +33,11 @@ func TestLongSilenceCannotBeExtendedWithoutQuorum(t *testing.T) {
 	if _, err := n.silences.Put(t.Context(), ann, longer, false); !errors.Is(err, model.ErrUnavailable) || len(n.offline) != 0 {
 		t.Fatalf("extending: err = %v, %d offline writes; want ErrUnavailable and no write", err, len(n.offline))
 	}
+	replaced := s
+	replaced.MatcherSets = newSilence("job", "web", time.Hour).MatcherSets
+	if _, err := n.silences.Put(t.Context(), ann, replaced, false); !errors.Is(err, model.ErrUnavailable) || len(n.offline) != 0 {
+		t.Fatalf("changing the matchers: err = %v, %d offline writes; want ErrUnavailable and no write", err, len(n.offline))
+	}
 	s.Comment = "edited"
 	if _, err := n.silences.Put(t.Context(), ann, s, false); err != nil {
 		t.Fatalf("editing: %v", err)

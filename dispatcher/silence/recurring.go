@@ -44,7 +44,7 @@ func RuleText(s *model.Silence) string {
 		return "until resolved"
 	case text == "":
 		return ""
-	case !isRRule(text):
+	case !IsRRule(text):
 		text = "every " + text
 	}
 	return text + " for " + s.Annotation(model.SilenceLength) + ", " + cmp.Or(s.Annotation(model.SilenceZone), "UTC")
@@ -110,7 +110,7 @@ func parseRule(s *model.Silence) (calendar, time.Duration, error) {
 		return calendar{}, 0, fmt.Errorf("a rule starts at a time such as 2027-01-05T22:00:00Z, from 1970 to 2200, not %.50q", s.Annotation(model.SilenceSince))
 	}
 	text := s.Annotation(model.SilenceRepeat)
-	if !isRRule(text) {
+	if !IsRRule(text) {
 		since = since.Add(-length) // include a window that has already started
 	}
 	days, err := newCalendar(text, since.In(zone))

@@ -37,8 +37,8 @@ const (
 // ruleParts lists the supported parts of an RFC 5545 rule.
 var ruleParts = []string{"FREQ", "INTERVAL", "COUNT", "UNTIL", "BYMONTH", "BYMONTHDAY", "BYDAY", "BYSETPOS", "BYHOUR", "BYMINUTE", "WKST"}
 
-// isRRule reports whether text is an RFC 5545 rule, as opposed to the short form "tue 22:00".
-func isRRule(text string) bool { return strings.Contains(text, "=") }
+// IsRRule reports whether text is an RFC 5545 rule, as opposed to the short form "tue 22:00".
+func IsRRule(text string) bool { return strings.Contains(text, "=") }
 
 // newCalendar parses a rule that takes effect at ruleStart, and uses the time zone of ruleStart.
 func newCalendar(text string, ruleStart time.Time) (calendar, error) {
@@ -46,7 +46,7 @@ func newCalendar(text string, ruleStart time.Time) (calendar, error) {
 		return calendar{}, fmt.Errorf("the rule is longer than %d bytes", maxRuleBytes)
 	}
 	o, err := parseWeekly(text)
-	if isRRule(text) {
+	if IsRRule(text) {
 		o, err = parseRRule(text, ruleStart.Location())
 	}
 	if err != nil {

@@ -88,6 +88,9 @@ func (o silenceOrigin) prefill(q url.Values, zone *time.Location, now time.Time)
 		q.Set("every", s.Annotation(model.SilenceRepeat))
 		q.Set("tz", s.Annotation(model.SilenceZone))
 		setLength(q, s.Annotation(model.SilenceLength))
+		if !o.IsEdit && silence.IsRRule(q.Get("every")) {
+			q.Set("start", nextStart(s, now))
+		}
 	case o.IsEdit:
 		q.Set("tz", zone.String())
 		if start := s.StartsAt.Time(); start.After(now) {
@@ -97,6 +100,16 @@ func (o silenceOrigin) prefill(q url.Values, zone *time.Location, now time.Time)
 	case length > 0 && s.UpdatedAt < s.EndsAt: // if it was expired early, its planned length is unknown
 		setLength(q, prommodel.Duration(length).String())
 	}
+}
+
+// nextStart returns the start of the first window of s that has not begun, in the rule's zone, or "".
+// An RRULE takes its weekday, time and phase from its start, so a copy must begin with a window.
+func nextStart(s *model.Silence, now time.Time) string {
+	rule := &model.Silence{StartsAt: model.MillisOf(now), EndsAt: model.MillisOf(now), Annotations: s.Annotations}
+	if next, _ := silence.NextWindows(rule, now, 1); len(next) > 0 {
+		return next[0].Start.Format(wallLayout)
+	}
+	return ""
 }
 
 // setLength selects the choice for a length or an end, or else puts it into the text field.

@@ -169,3 +169,17 @@ func TestRecreateSilence(t *testing.T) {
 	s = n.saveForm(t, n.openForm(t, "copy=s2"))
 	n.page(t, "/silence?id="+s.ID).expectText("facts", "every tue 22:00 for 2h, Asia/Tokyo", "Tue Nov 24 2026 13:00 (UTC+00:00)")
 }
+
+func TestCopyOfAnRRuleKeepsItsWindows(t *testing.T) {
+	n := newNode()
+	first := millis(-9*24*time.Hour + 5*time.Hour - 4*time.Second)
+	n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: 2, Comment: "patches", MatcherSets: matcher("a", "b"), Annotations: []model.Pair{
+		{Name: model.SilenceLength, Value: "2h"},
+		{Name: model.SilenceRepeat, Value: "FREQ=WEEKLY;INTERVAL=2"},
+		{Name: model.SilenceSince, Value: first.Time().UTC().Format(time.RFC3339)},
+		{Name: model.SilenceZone, Value: "Asia/Tokyo"},
+	}}}
+	if s, want := n.saveForm(t, n.openForm(t, "copy=s1")), first.Time().Add(14*24*time.Hour); !s.StartsAt.Time().Equal(want) {
+		t.Errorf("the copy starts at %v, want the original's next window at %v", s.StartsAt.Time(), want)
+	}
+}
