@@ -4,6 +4,7 @@ package machines_test
 
 import (
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -39,7 +40,7 @@ func TestPackagesMatchInstall(t *testing.T) {
 		"/usr/share/licenses/tocsin/NOTICE":  "-rw-r--r-- root/root",
 	}
 	for _, f := range install.Files(install.PackageLayout(), nil, docs) {
-		want[f.Path] = fmt.Sprint(f.Mode, " ", orRoot(f.Owner), "/", orRoot(f.Group))
+		want[f.Path] = fmt.Sprint(listedMode(f.Mode), " ", orRoot(f.Owner), "/", orRoot(f.Group))
 	}
 	for name, command := range map[string][]string{
 		debOf(oldVersion): {"dpkg-deb", "-c"},
@@ -62,6 +63,15 @@ func TestPackagesMatchInstall(t *testing.T) {
 			}
 		}
 	}
+}
+
+// listedMode formats a mode as ls does, which shows the setgid bit in place of the group's x.
+func listedMode(mode fs.FileMode) string {
+	text := (mode &^ fs.ModeSetgid).String()
+	if mode&fs.ModeSetgid != 0 {
+		text = text[:6] + "s" + text[7:]
+	}
+	return text
 }
 
 func orRoot(account string) string {
