@@ -66,7 +66,7 @@ func TestChaos(t *testing.T) {
 		}
 		results = recorded
 	}
-	publish(t, chaos.Table(results))
+	publish(t, versions(t)+"\n"+chaos.Summary(results)+"\n"+chaos.Table(results))
 }
 
 // logDir returns -chaos.logs, or a temporary directory that is removed if the test passes.
@@ -189,6 +189,19 @@ func systems(t *testing.T) []chaos.System {
 		}
 	}
 	return out
+}
+
+// versions returns a Markdown list of the versions of the selected systems.
+func versions(t *testing.T) (list string) {
+	for _, sys := range systems(t) {
+		out, err := exec.CommandContext(t.Context(), sys.Argv[0], "--version").CombinedOutput()
+		if err != nil {
+			t.Errorf("%s --version: %v", sys.Argv[0], err)
+		}
+		line, _, _ := strings.Cut(string(out), "\n")
+		list += "- " + line + "\n"
+	}
+	return list
 }
 
 func publish(t *testing.T, table string) {

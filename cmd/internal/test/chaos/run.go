@@ -13,9 +13,9 @@ import (
 
 // Result is the outcome of one run.
 type Result struct {
-	System, Scenario string
-	Verdict          Verdict
-	Posts            PostSummary
+	System, Scenario, Kind string
+	Verdict                Verdict
+	Posts                  PostSummary
 	// Violations lists the unmet expectations. It is empty if the run passed.
 	Violations []string
 	// Err is set if the run could not be completed.
@@ -35,7 +35,7 @@ type Workspace struct {
 
 // Run runs a scenario on a system.
 func Run(ctx context.Context, sc Scenario, sys System, ws Workspace) Result {
-	result := Result{System: sys.Name, Scenario: sc.Name, Logs: ws.Logs}
+	result := Result{System: sys.Name, Scenario: sc.Name, Kind: sc.Kind, Logs: ws.Logs}
 	if result.Err = os.MkdirAll(ws.Logs, 0o700); result.Err != nil {
 		return result
 	}

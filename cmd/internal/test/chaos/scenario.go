@@ -8,6 +8,8 @@ import "context"
 // result.
 type Scenario struct {
 	Name string
+	// Kind names the kind of fault, under which [Summary] adds up the results.
+	Kind string
 	// Plan sets the timing of the workload.
 	Plan Plan
 	// Workload, if set, replaces the standard workload.

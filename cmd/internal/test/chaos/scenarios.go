@@ -16,7 +16,26 @@ import (
 
 // All returns all scenarios, in the order in which the result table lists them.
 func All() []Scenario {
-	return slices.Concat(healthyScenarios(), crashScenarios(), partitionScenarios(), lossScenarios(), sourceScenarios(), receiverScenarios(), pauseScenarios(), changeScenarios(), hostScenarios())
+	return slices.Concat(
+		ofKind("No fault", healthyScenarios()),
+		ofKind("Crashes and restarts", crashScenarios()),
+		ofKind("Frozen processes", pauseScenarios()),
+		ofKind("Lasting partitions", partitionScenarios(), changeScenarios()),
+		ofKind("Brief partitions and other network faults", briefPartitionScenarios(), poorNetworkScenarios()),
+		ofKind("Alert sources cut off, or a failing receiver", sourceScenarios(), receiverScenarios()),
+		ofKind("Full, failing or slow disks", diskScenarios(), slowDiskScenarios()),
+		ofKind("Wrong clocks", clockScenarios()),
+		ofKind("A load balancer", []Scenario{{Name: "load balancer", Plan: longPlan, Balanced: true, Want: noAnomalies(baseDelay)}}),
+	)
+}
+
+// ofKind concatenates the lists, and sets the Kind of each scenario.
+func ofKind(kind string, lists ...[]Scenario) []Scenario {
+	scenarios := slices.Concat(lists...)
+	for i := range scenarios {
+		scenarios[i].Kind = kind
+	}
+	return scenarios
 }
 
 // The times at which faults start and end, in seconds. A brief fault ends before an isolated node
@@ -69,9 +88,6 @@ func healthyScenarios() []Scenario {
 	return []Scenario{
 		{Name: "healthy", Plan: longPlan, Want: noAnomalies(baseDelay), Short: true},
 		{Name: "healthy, group_interval 10 s", Plan: Plan{From: 15, To: 60}, Interval: 10, Want: noAnomalies(baseDelay)},
-		{Name: "slow network: 100 ms each way", Plan: longPlan, Want: noAnomalies(baseDelay + 0.5), Steps: []Step{
-			step(5, "slow links", func(tb *Testbed) { tb.SetNodeLinks(Link{Delay: 100 * time.Millisecond}) }),
-		}},
 	}
 }
 
@@ -196,12 +212,26 @@ func partitionScenarios() []Scenario {
 		Posts: &PostWant{Span{faultStart, faultEnd}, 0.050},
 	}
 	cutOff := Link{Cut: true}
+	// A one-way loss breaks every protocol that needs responses.
+	dropIncoming := step(faultStart, "drop traffic to the victim", func(tb *Testbed) {
+		for _, o := range tb.OtherNodes(tb.Victim) {
+			tb.Net.Set(o.Host.Octet, tb.Victim.Host.Octet, Link{Cut: true})
+		}
+	})
 	return []Scenario{
 		{Name: "minority cut", Plan: longPlan, Arrange: pickFollower, Steps: []Step{isolateVictim(faultStart, cutOff), heal(faultEnd)}, Want: minorityRepeats(1.5)},
 		{Name: "leader cut", Plan: longPlan, Arrange: pickLeader, Steps: []Step{isolateVictim(faultStart, cutOff), heal(faultEnd)}, Want: minorityRepeats(3)},
-		{Name: "minority cut, heals in 15 s", Plan: briefPlan, Arrange: pickFollower, Steps: []Step{isolateVictim(faultStart, cutOff), heal(briefFaultEnd)}, Want: noAnomalies(baseDelay + 1.5)},
-		{Name: "leader cut, heals in 15 s", Plan: briefPlan, Arrange: pickLeader, Steps: []Step{isolateVictim(faultStart, cutOff), heal(briefFaultEnd)}, Want: noAnomalies(baseDelay + 3)},
 		{Name: "every node alone", Plan: longPlan, Steps: []Step{isolateAll(faultStart), heal(faultEnd)}, Want: alone, Short: true},
+		{Name: "one-way loss: leader receives nothing", Plan: longPlan, Arrange: pickLeader, Steps: []Step{dropIncoming, heal(faultEnd)}, Want: minorityRepeats(3)},
+		{Name: "one-way loss: follower receives nothing", Plan: longPlan, Arrange: pickFollower, Steps: []Step{dropIncoming, heal(faultEnd)}, Want: minorityRepeats(3)},
+	}
+}
+
+// briefPartitionScenarios returns the partitions that heal before a node sends without a quorum.
+func briefPartitionScenarios() []Scenario {
+	return []Scenario{
+		{Name: "minority cut, heals in 15 s", Plan: briefPlan, Arrange: pickFollower, Steps: []Step{isolateVictim(faultStart, Link{Cut: true}), heal(briefFaultEnd)}, Want: noAnomalies(baseDelay + 1.5)},
+		{Name: "leader cut, heals in 15 s", Plan: briefPlan, Arrange: pickLeader, Steps: []Step{isolateVictim(faultStart, Link{Cut: true}), heal(briefFaultEnd)}, Want: noAnomalies(baseDelay + 3)},
 		{Name: "every node alone, heals in 15 s", Plan: briefPlan, Steps: []Step{isolateAll(faultStart), heal(briefFaultEnd)}, Want: noAnomalies(20)},
 		flapping(),
 	}
@@ -216,20 +246,16 @@ func flapping() Scenario {
 	return s
 }
 
-func lossScenarios() []Scenario {
-	dropIncoming := step(faultStart, "drop traffic to the victim", func(tb *Testbed) {
-		for _, o := range tb.OtherNodes(tb.Victim) {
-			tb.Net.Set(o.Host.Octet, tb.Victim.Host.Octet, Link{Cut: true})
-		}
-	})
-	// A one-way loss breaks every protocol that needs responses.
-	oneWay := Want{PerState: 1, SameID: true, QuietFrom: faultEnd + 1, First: firstWithin(baseDelay + 3)}
+// poorNetworkScenarios returns the scenarios in which the links between nodes delay or drop some
+// of the traffic.
+func poorNetworkScenarios() []Scenario {
 	mesh := func(name string, l Link, want Want) Scenario {
 		return Scenario{Name: name, Plan: longPlan, Steps: []Step{step(faultStart, name, func(tb *Testbed) { tb.SetNodeLinks(l) }), heal(faultEnd)}, Want: want}
 	}
 	return []Scenario{
-		{Name: "one-way loss: leader receives nothing", Plan: longPlan, Arrange: pickLeader, Steps: []Step{dropIncoming, heal(faultEnd)}, Want: oneWay},
-		{Name: "one-way loss: follower receives nothing", Plan: longPlan, Arrange: pickFollower, Steps: []Step{dropIncoming, heal(faultEnd)}, Want: oneWay},
+		{Name: "slow network: 100 ms each way", Plan: longPlan, Want: noAnomalies(baseDelay + 0.5), Steps: []Step{
+			step(5, "slow links", func(tb *Testbed) { tb.SetNodeLinks(Link{Delay: 100 * time.Millisecond}) }),
+		}},
 		mesh("30 % loss between nodes", Link{Loss: 0.3}, noAnomalies(15)),
 		mesh("no UDP", Link{Block: UDP}, noAnomalies(baseDelay)),
 		mesh("9094/tcp blocked, UDP open", Link{Block: ClusterTCP}, Want{PerState: 2, SameID: true, QuietFrom: faultEnd + 1, First: firstWithin(20)}),
@@ -250,7 +276,6 @@ func sourceScenarios() []Scenario {
 		}
 	}
 	return []Scenario{
-		{Name: "load balancer", Plan: longPlan, Balanced: true, Want: noAnomalies(baseDelay)},
 		{Name: "sources reach one node only", Plan: longPlan, Arrange: reachOnly(pickFollower), Want: noAnomalies(baseDelay), Short: true},
 		{Name: "each source reaches a different single node", Plan: longPlan, Want: noAnomalies(baseDelay + 0.5), Arrange: func(_ context.Context, tb *Testbed) error {
 			for i := range byte(sourceCount) {
@@ -393,11 +418,6 @@ func frozenBeforeSend(pause float64, workload func(Plan) Workload) Scenario {
 			}},
 		},
 	}
-}
-
-// hostScenarios returns the scenarios with disk and clock faults.
-func hostScenarios() []Scenario {
-	return slices.Concat(diskScenarios(), slowDiskScenarios(), clockScenarios())
 }
 
 // restartAll shuts all nodes down gracefully and starts them again.

@@ -16,6 +16,7 @@ func Random(seed uint64) Scenario {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	const allFaultsEnd = 80.0
 	s := Scenario{
+		Kind: "Random faults",
 		Name: fmt.Sprintf("random %d", seed),
 		Plan: Plan{From: faultStart, To: allFaultsEnd},
 		// Under any faults, nothing is missed or falsely resolved, and each of the three nodes

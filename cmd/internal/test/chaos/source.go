@@ -13,13 +13,14 @@ import (
 	"time"
 )
 
-// The sources mimic a Prometheus with short intervals. Untyped times are in seconds.
+// The sources mimic Prometheus. Untyped times are in seconds.
 const (
-	// resendInterval is how often an alert is posted again.
+	// resendInterval is how often an alert is posted again. Prometheus's default is a minute, which
+	// is longer than most faults here.
 	resendInterval = 5.0
-	// validity is how long a posted alert stays valid. Prometheus uses four times its evaluation
-	// interval or its resend delay, whichever is larger.
-	validity = 4 * resendInterval
+	// validity is how long a posted alert stays valid, as with Prometheus's defaults. A shorter time
+	// would expire the alerts of a frozen node, which would then report them as resolved.
+	validity = 240.0
 	// resolvedResendPeriod is how long a source keeps resending an alert after it has resolved.
 	resolvedResendPeriod = 900.0
 	postTimeout          = 10 * time.Second

@@ -29,33 +29,35 @@ func Table(results []Result) string {
 				alertmanager = &results[i]
 			}
 		}
-		writeLine(&b, r.Scenario, tocsin, alertmanager)
+		writeLine(&b, r.Scenario, tocsin.cells(), alertmanager.cells())
 	}
 	return b.String()
 }
 
-// writeLine writes a line of the table. Either result may be nil.
-func writeLine(b *strings.Builder, name string, tocsin, alertmanager *Result) {
-	tocsinCells, alertmanagerCells := tocsin.cells(), alertmanager.cells()
+// writeLine writes a line of a table. The cells of either system may be nil. The first cell is the
+// same for both systems, and is written once.
+func writeLine(b *strings.Builder, name string, tocsin, alertmanager []string) {
 	fmt.Fprintf(b, "| %s |", name)
-	for i := range tocsinCells {
+	for i := range max(len(tocsin), len(alertmanager)) {
 		switch {
-		case alertmanager == nil || i == 0 && tocsin != nil:
-			fmt.Fprintf(b, " %s |", tocsinCells[i])
+		case tocsin == nil:
+			fmt.Fprintf(b, " [%s] |", alertmanager[i])
+		case alertmanager == nil || i == 0:
+			fmt.Fprintf(b, " %s |", tocsin[i])
 		default:
-			fmt.Fprintf(b, " %s [%s] |", tocsinCells[i], alertmanagerCells[i])
+			fmt.Fprintf(b, " %s [%s] |", tocsin[i], alertmanager[i])
 		}
 	}
 	b.WriteByte('\n')
 }
 
-// cells returns the figures for the table.
-func (r *Result) cells() [7]string {
+// cells returns the figures for the table, or nil if r is nil.
+func (r *Result) cells() []string {
 	if r == nil {
-		return [7]string{}
+		return nil
 	}
 	if r.Err != nil {
-		return [7]string{"did not run", "", "", "", "", "", ""}
+		return []string{"did not run", "", "", "", "", "", ""}
 	}
 	v := r.Verdict
 	p50, longest := v.Delays(Span{-1, forever})
@@ -63,7 +65,7 @@ func (r *Result) cells() [7]string {
 	if v.SameID > 0 {
 		duplicates += fmt.Sprintf(" (%d same ID)", v.SameID)
 	}
-	return [7]string{
+	return []string{
 		fmt.Sprint(v.Groups), fmt.Sprint(len(v.Missed)), duplicates, fmt.Sprint(len(v.FalseResolves)), fmt.Sprint(len(v.Unresolved)),
 		fmt.Sprintf("%.1f / %.1f", p50, longest), fmt.Sprintf("%.0f", r.Posts.P99*1000),
 	}

@@ -3,6 +3,8 @@
 package chaos_test
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,5 +28,28 @@ func TestTable(t *testing.T) {
 	}
 	if len(lines) != 4 || lines[2] != want[0] || lines[3] != want[1] {
 		t.Errorf("Table() =\n%s\nwant these lines\n%s", got, strings.Join(want, "\n"))
+	}
+}
+
+func TestSummary(t *testing.T) {
+	t.Parallel()
+	slow := chaos.Verdict{Duplicates: make([]chaos.Anomaly, 2), First: []chaos.FirstDelay{{Delay: 12}}}
+	wrong := chaos.Verdict{Missed: make([]chaos.Anomaly, 1), FalseResolves: make([]chaos.Anomaly, 3), Unresolved: make([]chaos.Anomaly, 4), First: []chaos.FirstDelay{{Delay: 2}}}
+	got := chaos.Summary([]chaos.Result{
+		{System: chaos.Tocsin, Scenario: "one killed", Kind: "Crashes", Verdict: slow},
+		{System: chaos.Alertmanager, Scenario: "one killed", Kind: "Crashes", Verdict: wrong},
+		{System: chaos.Tocsin, Scenario: "two killed", Kind: "Crashes", Verdict: slow},
+		{System: chaos.Alertmanager, Scenario: "two killed", Kind: "Crashes", Verdict: slow},
+		// A scenario that one system did not complete counts for neither.
+		{System: chaos.Tocsin, Scenario: "all killed", Kind: "Crashes", Err: errors.New("no leader")},
+		{System: chaos.Alertmanager, Scenario: "all killed", Kind: "Crashes", Verdict: wrong},
+		{System: chaos.Alertmanager, Scenario: "cut", Kind: "Partitions", Verdict: slow},
+	})
+	want := []string{
+		"| Crashes | 2 | 0 [1] | 4 [2] | 0 [3] | 0 [4] | 12.0 [12.0] |",
+		"| Partitions | [1] | [0] | [2] | [0] | [0] | [12.0] |",
+	}
+	if lines := strings.Split(strings.TrimSpace(got), "\n"); !slices.Equal(lines[2:], want) {
+		t.Errorf("Summary() =\n%s\nwant these lines\n%s", got, strings.Join(want, "\n"))
 	}
 }
