@@ -55,6 +55,16 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	if p.soakDuration > 0 {
 		return soak(ctx, p.setup, p.soakDuration, out)
 	}
+	for _, program := range []server.Program{p.setup.program, p.baseline} {
+		if program.Path == "" {
+			continue
+		}
+		version, err := program.Version(ctx)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(out, version)
+	}
 	t := newTable(out, "work", p.baseline.Name, p.setup.program.Name, "ratio", "goal", "reached")
 	for _, m := range measurements {
 		if err == nil && slices.Contains(p.selected, m.name) {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -30,6 +32,16 @@ func Tocsin(path string) Program {
 
 // Alertmanager returns the Program for an Alertmanager binary.
 func Alertmanager(path string) Program { return Program{Name: "alertmanager", Path: path} }
+
+// Version returns the first line that the program prints for --version.
+func (p Program) Version(ctx context.Context) (string, error) {
+	out, err := exec.CommandContext(ctx, p.Path, "--version").CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s --version: %w", p.Path, err)
+	}
+	line, _, _ := strings.Cut(string(out), "\n")
+	return line, nil
+}
 
 // Server is one running server.
 type Server struct {
