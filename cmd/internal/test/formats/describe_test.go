@@ -115,36 +115,18 @@ func addAll[T any](d *description, label string, values []T) {
 // addRecord describes r and its decoded body. It also checks that the body encodes as before.
 func (d *description) addRecord(t *testing.T, r model.Record) {
 	t.Helper()
-	today, body := reencode(t, recordTypes, r)
-	if !bytes.Equal(today, r.Body) {
-		switch earlier, earlierBody := reencode(t, earlierRecordTypes, r); {
-		case body == nil && earlierBody == nil:
-			d.add("record", r)
-			return
-		case !bytes.Equal(earlier, r.Body):
-			t.Fatalf("the %v record %q is now written as\n%q, want\n%q", r.Kind, r.Name, today, r.Body)
-		case body != nil:
-			checkKeptFields(t, today, earlier)
-			fallthrough
-		default:
-			body = earlierBody
-		}
+	i := slices.IndexFunc(recordTypes, func(rt recordType) bool { return rt.kind == r.Kind && rt.name == r.Name })
+	if i < 0 {
+		d.add("record", r)
+		return
+	}
+	body := reflect.New(recordTypes[i].body).Interface()
+	check(t, recordTypes[i].decode(r.Body, body))
+	if today := recordTypes[i].encode(t, body); !bytes.Equal(today, r.Body) {
+		t.Fatalf("the %v record %q is now written as\n%q, want\n%q", r.Kind, r.Name, today, r.Body)
 	}
 	r.Body = nil
 	d.add("record "+d.format(reflect.ValueOf(r)), body)
-}
-
-// reencode decodes the body of r with its entry in types, and encodes it again. Both results are nil
-// if there is no entry.
-func reencode(t *testing.T, types []recordType, r model.Record) (encoded []byte, body any) {
-	t.Helper()
-	i := slices.IndexFunc(types, func(rt recordType) bool { return rt.kind == r.Kind && rt.name == r.Name })
-	if i < 0 {
-		return nil, nil
-	}
-	body = reflect.New(types[i].body).Interface()
-	check(t, types[i].decode(r.Body, body))
-	return types[i].encode(t, body), body
 }
 
 // addNode describes the files in dir that belong to one node alone.

@@ -149,11 +149,7 @@ func checkDescription(t *testing.T, dir, name string, d *description) {
 
 func checkBackup(t *testing.T, dir string) {
 	archive := readFile(t, dir, "backup.tar.gz")
-	manifest, err := backup.Check(bytes.NewReader(archive), backup.Key{})
-	check(t, err)
-	m := fsmtest.NewLog(t).Machine
-	_, err = backup.Read(bytes.NewReader(archive), backup.Key{}, func(_ backup.Manifest, r io.Reader) error { return m.Restore(r) })
-	check(t, err)
+	m, manifest := checkRestore(t, archive)
 	checkState(t, dir, m)
 
 	// The compressed bytes depend on the version of Go, so only the tar archives are compared.
@@ -161,6 +157,27 @@ func checkBackup(t *testing.T, dir string) {
 	if !bytes.Equal(gunzip(t, again), gunzip(t, archive)) {
 		t.Error("a new backup of the state differs from backup.tar.gz")
 	}
+}
+
+// A backup of a development build has records and fields that no release writes, such as a CA and
+// the settings of an autopilot.
+func TestDevelopmentBackup(t *testing.T) {
+	explainFailure(t)
+	m, _ := checkRestore(t, readFile(t, releasesDir, "development.tar.gz"))
+	v := m.View()
+	if rev, silences, tokens := v.Config().Rev, v.SilenceCount(), v.RecordCount(model.RecordAPIToken); rev != 2 || silences != 1 || tokens != 1 {
+		t.Errorf("the backup has configuration %d, %d silences and %d API tokens, want 2, 1 and 1", rev, silences, tokens)
+	}
+}
+
+// checkRestore checks that a new cluster and a running one can restore the archive. It returns the
+// archive's state and manifest.
+func checkRestore(t *testing.T, archive []byte) (*fsm.Machine, backup.Manifest) {
+	manifest, err := backup.Check(bytes.NewReader(archive), backup.Key{})
+	check(t, err)
+	m := fsmtest.NewLog(t).Machine
+	_, err = backup.Read(bytes.NewReader(archive), backup.Key{}, func(_ backup.Manifest, r io.Reader) error { return m.Restore(r) })
+	check(t, err)
 
 	dataDir := recovery.DataDir{Path: t.TempDir()}
 	_, err = backup.Read(bytes.NewReader(archive), backup.Key{}, func(_ backup.Manifest, r io.Reader) error {
@@ -188,6 +205,7 @@ func checkBackup(t *testing.T, dir string) {
 	if got, want := summary(bootstrapped), summary(m.View()); got != want {
 		t.Errorf("a new cluster restored %s, want %s", got, want)
 	}
+	return m, manifest
 }
 
 func checkRaftDB(t *testing.T, dir string) {
