@@ -109,6 +109,25 @@ func TestOldViewDoesNotEndTheGroup(t *testing.T) {
 	})
 }
 
+// I3: an old view does not omit an alert that a peer has just notified, which would then be notified
+// again. Each node has one of the alerts at its first tick, as when a partition heals.
+func TestOldViewDoesNotOmitANotifiedAlert(t *testing.T) {
+	withCluster(t, 2, simpleConfig("1s", "60s", "4h"), func(tc *testCluster) {
+		for rank, n := range tc.nodes {
+			n.ledger.mu.Lock()
+			n.ledger.rank = rank
+			n.ledger.mu.Unlock()
+		}
+		tc.nodes[0].fire("a")
+		tc.nodes[1].fire("b")
+		tc.sleepUntil(2 * sec)
+		tc.expect("1s hook firing a")
+		tc.fire("a", "b")
+		tc.sleepUntil(30 * time.Minute)
+		tc.expect("1m1s hook firing a,b")
+	})
+}
+
 // I17: an old view does not end a group in which another alert is in doubt. Alert b fires between
 // the ticks of the two nodes. In the first case, the response to the notification of b is lost. In
 // the second, the sender notifies alert a before it learns that a has resolved.
