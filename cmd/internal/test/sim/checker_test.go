@@ -139,6 +139,7 @@ type configRecord struct {
 type silenceRecord struct {
 	id, alert                string
 	requestedAt, confirmedAt time.Time
+	createdOn                *member
 	// unmergedAtWipe is set by excuseUnmergedSilences.
 	unmergedAtWipe bool
 	index          uint64
@@ -503,7 +504,7 @@ func (c *checker) recordSilence(m *member, node *app.Node, alert string, request
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.silences[resp.SilenceID] = &silenceRecord{id: resp.SilenceID, alert: alert, requestedAt: requestedAt, confirmedAt: time.Now(), index: v.Index(), emergency: !committed}
+	c.silences[resp.SilenceID] = &silenceRecord{id: resp.SilenceID, alert: alert, createdOn: m, requestedAt: requestedAt, confirmedAt: time.Now(), index: v.Index(), emergency: !committed}
 	// The response may have been on its way when the disk was wiped.
 	c.silences[resp.SilenceID].unmergedAtWipe = !committed && m == c.wipedMember && !requestedAt.After(c.wipedAt)
 }

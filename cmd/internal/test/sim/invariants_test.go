@@ -487,13 +487,14 @@ func (c *checker) checkI14(m *member, node *app.Node, id string) {
 }
 
 // excuseUnmergedSilences is called when a disk is wiped. It excuses the loss of the emergency
-// silences that the cluster has not merged yet, because that disk may have had their only copy.
+// silences that were created on that disk and are not merged yet, because it may have had their only
+// copy.
 func (sim *simulation) excuseUnmergedSilences(wiped *member) {
 	sim.checker.mu.Lock()
 	defer sim.checker.mu.Unlock()
 	sim.checker.wipedMember, sim.checker.wipedAt = wiped, time.Now()
 	for id, s := range sim.checker.silences {
-		if s.emergency && sim.checker.latest != nil {
+		if s.emergency && s.createdOn == wiped && sim.checker.latest != nil {
 			_, merged := sim.checker.latest.Silence(id)
 			s.unmergedAtWipe = !merged
 		}

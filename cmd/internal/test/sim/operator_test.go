@@ -130,6 +130,7 @@ func (sim *simulation) finishRemoval(m *member) {
 // data directory.
 func (sim *simulation) resetRemoved(m *member) {
 	m.stop()
+	sim.excuseUnmergedSilences(m)
 	m.discardDisk()
 	m.setRemoval(notRemoved)
 	sim.checker.clearFault(faultRemoved, m)
