@@ -174,7 +174,8 @@ func (n *Network) Kill(ip string) {
 
 // ResetOnClose changes what happens when a client closes a stream that it dialed to ip: undelivered
 // data is discarded, as with SO_LINGER and a zero timeout. By default, that data arrives when the
-// link heals.
+// link heals. Such a stream also closes by itself if a cut holds its data for five seconds. Both
+// imitate the socket options and the watchdog that a notifier uses on real TCP connections.
 func (n *Network) ResetOnClose(ip string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -35,7 +35,20 @@ func newPipe(n *Network, from, address string) (*conn, *conn) {
 func (c *conn) Read(p []byte) (int, error) { return c.in.read(p, c.readDeadline) }
 
 // Write implements net.Conn.
-func (c *conn) Write(p []byte) (int, error) { return c.out.write(p, c.writeDeadline) }
+func (c *conn) Write(p []byte) (int, error) {
+	if c.out.resetOnClose && c.out.isCut() {
+		time.AfterFunc(deadStreamTimeout, func() {
+			if c.out.isCut() && c.out.hasData() {
+				_ = c.Close() // never fails
+			}
+		})
+	}
+	return c.out.write(p, c.writeDeadline)
+}
+
+// deadStreamTimeout is how long a notifier on Linux waits for TCP acknowledgements before it closes
+// a connection.
+const deadStreamTimeout = 5 * time.Second
 
 // Close closes both directions. The peer can still read the data already sent.
 func (c *conn) Close() error {
@@ -96,6 +109,17 @@ func newDirection(n *Network, l link) *direction {
 func (h *direction) wakeLocked() {
 	close(h.changed)
 	h.changed = make(chan struct{})
+}
+
+func (h *direction) isCut() bool {
+	f, _ := h.net.streamState(h)
+	return f.cut
+}
+
+func (h *direction) hasData() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.chunks) > 0
 }
 
 func (h *direction) finish() {

@@ -133,10 +133,6 @@ func TestPartners(t *testing.T) {
 	}
 	t.Parallel()
 	forEachSeed(t, func(sim *multiSite) {
-		// On Linux, a node abandons a connection whose data is not acknowledged within seconds. The
-		// simulated network cannot report that, so a request on a reused connection would stay in
-		// flight throughout a fault, and arrive when it heals.
-		sim.sink.DisableKeepAlives()
 		newPartners(sim, 3, oneOf(sim, []time.Duration{0, 0, time.Hour, -time.Hour}))
 		for _, n := range sim.rng.Perm(len(partnerFaults) / 2) {
 			i := sim.rng.IntN(2)
