@@ -166,7 +166,12 @@ func (sim *simulation) checkHistory(m *fsm.Machine) {
 	defer sim.checker.mu.Unlock()
 	for _, rec := range sim.checker.duplicates {
 		deliveries := entries[rec.id]
-		if len(deliveries) > 0 && !slices.ContainsFunc(deliveries, func(d model.Delivery) bool { return d.Reason == model.ReasonDoubt || d.Degraded }) {
+		explains := func(d model.Delivery) bool {
+			// After an error response, I3 marks the next attempt as a retry. That attempt is a duplicate
+			// if the refused notification was a resolved one, and the alert fires again.
+			return d.Reason == model.ReasonDoubt || d.Degraded || d.Reason == model.ReasonRetry && rec.afterRefusedResolution
+		}
+		if len(deliveries) > 0 && !slices.ContainsFunc(deliveries, explains) {
 			sim.violate("I3", "the history gives a duplicate the reason %q: %s", deliveries[0].Reason, rec)
 			return
 		}

@@ -34,6 +34,9 @@ type receiver struct {
 	inFlight map[*request]struct{}
 	// refused has the sender and delivery ID of each request that got an error status.
 	refused map[string]bool
+	// refusedResolution has the alerts whose resolved notification got an error status, and that
+	// were in no accepted notification since.
+	refusedResolution map[string]bool
 }
 
 // responseMode determines how a receiver responds.
@@ -75,6 +78,8 @@ type receipt struct {
 	late bool
 	// retry is set if the receiver has rejected the same notification from the same node before.
 	retry bool
+	// afterRefusedResolution is set if one of the alerts was in receiver.refusedResolution.
+	afterRefusedResolution bool
 	// unconfirmed is set if the sender was killed before the response.
 	unconfirmed bool
 	// unmerged is set if the sender had an unmerged overlay for the key, or if a merge left it
@@ -101,7 +106,10 @@ type request struct {
 }
 
 func (sim *simulation) newReceiver(name, ip string) *receiver {
-	r := &receiver{sim: sim, name: name, ip: ip, beliefs: make(map[string]belief), inFlight: make(map[*request]struct{}), refused: make(map[string]bool)}
+	r := &receiver{
+		sim: sim, name: name, ip: ip, beliefs: make(map[string]belief), inFlight: make(map[*request]struct{}),
+		refused: make(map[string]bool), refusedResolution: make(map[string]bool),
+	}
 	listener, err := sim.net.Host(ip).Listen(80)
 	if err != nil {
 		panic(err)
@@ -151,6 +159,11 @@ func (r *receiver) ServeHTTP(resp http.ResponseWriter, req *http.Request) {
 	attempt := rec.from.name + " " + rec.id
 	rec.retry = r.refused[attempt]
 	r.refused[attempt] = rec.retry || m.status != 0
+	for _, s := range rec.states {
+		if m.status != 0 && !s.firing {
+			r.refusedResolution[s.alert] = true
+		}
+	}
 	r.inFlight[inFlight] = struct{}{}
 	r.mu.Unlock()
 	defer func() {
@@ -258,6 +271,8 @@ func (r *receiver) accept(rec receipt) {
 			rec.novel = true
 		}
 		r.sim.checkOrder(r, rec, s, b)
+		rec.afterRefusedResolution = rec.afterRefusedResolution || s.firing && r.refusedResolution[s.alert]
+		delete(r.refusedResolution, s.alert)
 	}
 	for _, s := range rec.states {
 		r.beliefs[s.alert] = belief{s.firing, s.seq, rec.at, rec.from, rec.degraded}
