@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,11 +75,15 @@ func fallBehind(s *scenario, detach func(*testNode)) (behind *testNode, writes [
 
 // stallState keeps a follower in Raft, but stops it from applying entries until resume is called.
 func stallState(s *scenario, n *testNode) (resume func()) {
-	resumed := make(chan struct{})
-	stop := n.Machine().Observe(func(fsm.Change) { <-resumed })
+	stalled, resumed := make(chan struct{}), make(chan struct{})
+	markStalled := sync.OnceFunc(func() { close(stalled) })
+	stop := n.Machine().Observe(func(fsm.Change) {
+		markStalled()
+		<-resumed
+	})
 	leader, _ := s.leader()
 	s.silenceFor(leader, "Stall", time.Hour)
-	time.Sleep(200 * time.Millisecond) // until the follower learns of the commit
+	<-stalled // otherwise the follower could apply later entries in the same batch
 	return func() { close(resumed); stop() }
 }
 
