@@ -20,10 +20,6 @@ const (
 	pingTimeout  = 2 * time.Second
 )
 
-// idleTimeout is shorter than Server.IdleTimeout. A server takes a second to close an idle connection,
-// and requests would fail meanwhile.
-const idleTimeout = 5 * time.Minute
-
 var (
 	errClientClosed    = errors.New("rpc client is closed")
 	errRequestTooLarge = errors.New("request too large")
@@ -56,6 +52,17 @@ type clientConn struct {
 	dialed  chan struct{} // closed once conn or dialErr is set
 	conn    *http.ClientConn
 	dialErr error
+}
+
+// isDrained reports whether the connection is still open, but has no requests and accepts none. A
+// server leaves an idle connection in that state for a second before it closes it.
+func (p *clientConn) isDrained() bool {
+	select {
+	case <-p.dialed:
+		return p.dialErr == nil && p.conn.Available() == 0 && p.conn.InFlight() == 0 && p.conn.Err() == nil
+	default:
+		return false
+	}
 }
 
 // Call sends a request to the node at address and waits for the response. The error is a
@@ -120,6 +127,9 @@ func (c *Client) connect(ctx context.Context, address string) (*http.ClientConn,
 		c.peers = make(map[string]*clientConn)
 	}
 	p := c.peers[address]
+	if p != nil && p.isDrained() {
+		p.cancel()
+	}
 	if p == nil || p.ctx.Err() != nil {
 		p = &clientConn{dialed: make(chan struct{})}
 		p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -138,9 +148,11 @@ func (c *Client) connect(ctx context.Context, address string) (*http.ClientConn,
 // run dials, and owns the connection until it fails or p.ctx is canceled.
 func (c *Client) run(p *clientConn, address string) {
 	defer c.forget(p, address)
+	// Only the server closes idle connections. net/http measures IdleConnTimeout on the wall clock, so
+	// a step of that clock would make all connections unusable at once.
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return c.Dial(ctx, address) },
-		Protocols:   http2(), DisableCompression: true, IdleConnTimeout: idleTimeout,
+		Protocols:   http2(), DisableCompression: true,
 		HTTP2: &http.HTTP2Config{
 			SendPingTimeout: pingInterval, PingTimeout: pingTimeout, WriteByteTimeout: cmp.Or(c.WriteTimeout, 2*time.Second),
 		},

@@ -187,7 +187,7 @@ func TestIdleConnectionIsReplaced(t *testing.T) {
 			time.Sleep(idle)
 			c.expectEcho()
 		}
-		c.expectCounts(2, 1)
+		c.expectCounts(2, 0)
 	})
 }
 

@@ -5,6 +5,7 @@ package e2e_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -14,7 +15,7 @@ import (
 
 // TestClockSteps steps the wall clock of the leader and of a follower by an hour in each direction,
 // and then corrects it. No notification may be missed or repeated, no firing alert may be reported
-// as resolved, and a silence must stay in effect (I16).
+// as resolved, a silence must stay in effect (I16), and the node must keep reaching its peers.
 func TestClockSteps(t *testing.T) {
 	t.Parallel()
 	s := newLoopbackFixture(t, "")
@@ -55,8 +56,15 @@ func (s *fixture) fireAndResolve(name string, victim *testkit.Node) string {
 	if r := victim.PostAlerts(testkit.A("alertname", name).From(now).API(s.t0)); r.Code != http.StatusOK {
 		s.t.Errorf("POST %s: %v", name, r)
 	}
+	// A node that cannot reach its peers still notifies, so the notification does not show that it can.
+	s.await(3*time.Second, "the other nodes have "+name, func() bool {
+		return !slices.ContainsFunc(s.peersOf(victim), func(n *testkit.Node) bool {
+			alerts, err := n.Alerts("filter=alertname=" + name)
+			return err != nil || len(alerts) == 0
+		})
+	})
 	// Allow for group_wait and at most one group_interval.
-	s.awaitNotified(name, 6*time.Second, 1, 1)
+	s.awaitNotified(name, 6*time.Second-time.Since(began), 1, 1)
 	s.t.Logf("%s: notified after %.1f s", name, time.Since(began).Seconds())
 	s.resolve(name)
 	s.awaitNotified(name, 8*time.Second, 2, 2)
