@@ -26,7 +26,7 @@ type Network struct {
 	opened      uint64
 	names       map[string][]string
 	generations map[string]int // number of times each host was killed
-	resets      map[string]bool
+	receivers   map[string]bool
 	frozen      map[string]bool
 	holds       []*hold
 	changed     chan struct{} // closed when a link changes
@@ -65,7 +65,7 @@ func New(seed uint64) *Network {
 		conns:       make(map[*conn]uint64),
 		names:       make(map[string][]string),
 		generations: make(map[string]int),
-		resets:      make(map[string]bool),
+		receivers:   make(map[string]bool),
 		frozen:      make(map[string]bool),
 		changed:     make(chan struct{}),
 	}
@@ -172,14 +172,14 @@ func (n *Network) Kill(ip string) {
 	n.Crash(ip)
 }
 
-// ResetOnClose changes what happens when a client closes a stream that it dialed to ip: undelivered
-// data is discarded, as with SO_LINGER and a zero timeout. By default, that data arrives when the
-// link heals. Such a stream also closes by itself if a cut holds its data for five seconds. Both
-// imitate the socket options and the watchdog that a notifier uses on real TCP connections.
-func (n *Network) ResetOnClose(ip string) {
+// MarkReceiver makes the streams that are dialed to ip behave like a notifier's TCP connections.
+// Closing such a stream discards its undelivered data, as with SO_LINGER and a zero timeout, and the
+// stream closes by itself if a cut holds its data for five seconds. On other streams, that data
+// arrives when the link heals.
+func (n *Network) MarkReceiver(ip string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.resets[ip] = true
+	n.receivers[ip] = true
 }
 
 // Freeze cuts all links to and from a host until Thaw is called. The host's timers keep running.

@@ -25,7 +25,7 @@ type conn struct {
 func newPipe(n *Network, from, address string) (*conn, *conn) {
 	to := hostOf(address)
 	forward, backward := newDirection(n, link{from, to, TCP}), newDirection(n, link{to, from, TCP})
-	forward.resetOnClose = n.resets[to]
+	forward.toReceiver = n.receivers[to]
 	a := &conn{net: n, local: from, remote: to, in: backward, out: forward, readDeadline: newDeadline(), writeDeadline: newDeadline()}
 	b := &conn{net: n, local: to, remote: from, in: forward, out: backward, readDeadline: newDeadline(), writeDeadline: newDeadline()}
 	return a, b
@@ -36,7 +36,7 @@ func (c *conn) Read(p []byte) (int, error) { return c.in.read(p, c.readDeadline)
 
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (int, error) {
-	if c.out.resetOnClose && c.out.isCut() {
+	if c.out.toReceiver && c.out.isCut() {
 		time.AfterFunc(deadStreamTimeout, func() {
 			if c.out.isCut() && c.out.hasData() {
 				_ = c.Close() // never fails
@@ -85,8 +85,8 @@ func (c *conn) SetWriteDeadline(t time.Time) error { c.writeDeadline.set(t); ret
 type direction struct {
 	net  *Network
 	link link
-	// resetOnClose is set if undelivered data is discarded when the writer closes.
-	resetOnClose bool
+	// toReceiver is set if the stream was dialed to a receiver. See Network.MarkReceiver.
+	toReceiver bool
 
 	mu        sync.Mutex // guards the fields below
 	chunks    []chunk
@@ -127,7 +127,7 @@ func (h *direction) finish() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.finished = true
-	if h.resetOnClose {
+	if h.toReceiver {
 		h.chunks = slices.DeleteFunc(h.chunks, func(c chunk) bool { return f.cut || c.ready.After(time.Now()) })
 	}
 	h.wakeLocked()

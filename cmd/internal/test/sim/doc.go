@@ -37,7 +37,7 @@
 // the totals.
 //
 // A killed node restarts with its files as they were at a moment when none of its goroutines ran. A
-// request that its sender has abandoned does not arrive later (clustertest.Network.ResetOnClose).
+// request that its sender has abandoned does not arrive later (clustertest.Network.MarkReceiver).
 //
 // # Stalls
 //

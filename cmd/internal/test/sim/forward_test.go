@@ -28,7 +28,7 @@ type ring struct {
 func newRing(sim *multiSite) *ring {
 	r := &ring{sim: sim, home: sim.newSite("home", 3), target: sim.newSite("target", 1)}
 	r.target.noAlerts = true
-	sim.net.ResetOnClose(r.target.ips()[0])
+	sim.net.MarkReceiver(r.target.ips()[0])
 	for i, s := range sim.sites {
 		// The intervals are Alertmanager's defaults, which are far longer than forwardValid.
 		s.writeFile("alertmanager.yml", "route: {receiver: next, group_by: [region], group_wait: 1s}\nreceivers: [{name: next}]\n")

@@ -114,7 +114,7 @@ func (sim *simulation) newReceiver(name, ip string) *receiver {
 	if err != nil {
 		panic(err)
 	}
-	sim.net.ResetOnClose(ip)
+	sim.net.MarkReceiver(ip)
 	r.server = &http.Server{Handler: r}
 	go func() { _ = r.server.Serve(listener) }() // returns when the receiver is closed
 	return r

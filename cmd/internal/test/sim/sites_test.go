@@ -93,7 +93,7 @@ func runMultiSite(t *testing.T, seed uint64, play func(*multiSite)) {
 		sim := &multiSite{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), startTime: time.Now(), net: clustertest.New(seed)}
 		l, err := sim.net.Host(sinkIP).Listen(80)
 		sim.must(err)
-		sim.net.ResetOnClose(sinkIP)
+		sim.net.MarkReceiver(sinkIP)
 		sim.sink = testkit.NewSinkOn("team", l)
 		defer sim.close()
 		play(sim)
