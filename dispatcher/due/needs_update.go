@@ -66,6 +66,8 @@ const maxClockSkew = model.Millis(60_000)
 //   - Escalation can ask for a reminder.
 //   - An entry more than a repeat interval in the future counts as old, so a wrong clock cannot
 //     delay a repeat forever.
+//   - A stale view waits for the next tick if another node has sent since the last tick, unless a
+//     reminder is due.
 //
 // If some recipients missed the last message, it returns ReasonDoubt at a later tick, and the
 // message is sent to those recipients only.
