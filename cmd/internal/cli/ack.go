@@ -68,6 +68,9 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.Crea
 	if a.Title != "" {
 		fmt.Fprintln(r.con.stderr, "  "+sanitize(strings.TrimSpace(a.Title+" "+a.Where)))
 	}
+	if isShadow(ctx, c) {
+		fmt.Fprintln(r.con.stderr, "This node is a shadow: Alertmanager still repeats the notifications.")
+	}
 	return nil
 }
 

@@ -12,7 +12,10 @@ const ackJSON = `{"id":"5a1b2c3d4e","by":"ann","comment":"deleting old logs","at
  "alerts":[{"fingerprint":"0000000000000001","labels":{"alertname":"DiskFull","instance":"db1"}},{"fingerprint":"0000000000000002","labels":{"alertname":"DiskFull"}}]}`
 
 func TestAck(t *testing.T) {
-	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/acks": {code: 201, body: ackJSON}})
+	n := newFakeNode(t, map[string]response{
+		"POST /api/tocsin/v1/acks":  {code: 201, body: ackJSON},
+		"GET /api/tocsin/v1/status": {body: `{"node":{}}`},
+	})
 	got := n.run("ack", "DiskFull", "instance=~db.*", "-a", "ann", "-c", "deleting old logs", "-d", "2h")
 	if got.code != 0 || got.out != "5a1b2c3d4e\n" || !strings.Contains(got.err, "ann acknowledged 2 alerts until 2026-11-20 10:00:00 UTC") {
 		t.Fatalf("got %+v, want the ID on stdout and a summary on stderr", got)
@@ -20,11 +23,12 @@ func TestAck(t *testing.T) {
 	assertJSON(t, n.requests[0].body, `{"matchers":["alertname=\"DiskFull\"","instance=~db.*"],"by":"ann","comment":"deleting old logs","ttl_seconds":7200}`)
 
 	t.Setenv("SUDO_USER", "ben")
+	n.requests = nil
 	if got := n.run("ack", "DiskFull"); got.code != 0 {
 		t.Fatalf("got %+v, want success", got)
 	}
 	var sent apitypes.CreateAckRequest
-	if err := json.Unmarshal([]byte(n.requests[1].body), &sent); err != nil || sent.By != "ben" || sent.TTL != 8*3600 {
+	if err := json.Unmarshal([]byte(n.requests[0].body), &sent); err != nil || sent.By != "ben" || sent.TTL != 8*3600 {
 		t.Errorf("defaults: got %+v, %v; want the sudo user as author and 8h", sent, err)
 	}
 	for _, args := range [][]string{{"ack"}, {"ack", "DiskFull", "-d", "soon"}, {"ack", "DiskFull", "--nonsense"}, {"ack", "a=b", "c"}} {
@@ -35,6 +39,18 @@ func TestAck(t *testing.T) {
 	n.responses["POST /api/tocsin/v1/acks"] = response{code: 404, body: `{"error":"not acknowledged: no alert","hint":"look"}`}
 	if got := n.run("ack", "DiskFull"); got.code != 1 || !strings.Contains(got.err, "not acknowledged: no alert") {
 		t.Errorf("got %+v, want the node's error", got)
+	}
+}
+
+func TestAckNamesAShadow(t *testing.T) {
+	for status, isShadow := range map[string]bool{`{"node":{"shadow":{}}}`: true, `{"node":{}}`: false} {
+		n := newFakeNode(t, map[string]response{
+			"POST /api/tocsin/v1/acks":  {code: 201, body: ackJSON},
+			"GET /api/tocsin/v1/status": {body: status},
+		})
+		if got := n.run("ack", "DiskFull"); got.code != 0 || strings.Contains(got.err, "is a shadow") != isShadow {
+			t.Errorf("status %s: got %+v, want a notice = %t", status, got, isShadow)
+		}
 	}
 }
 

@@ -73,11 +73,9 @@ func newDeliveriesCmd(s Streams) *cobra.Command {
 			if err := r.con.print(rows, func(t *table) { r.con.writeDeliveryRows(t, rows) }); err != nil {
 				return err
 			}
-			if len(rows) == 0 && r.con.output != formatJSON {
-				// Otherwise the rows say so. The table is valid without this line, so errors are ignored.
-				if st, err := c.Status(ctx); err == nil && st.Node.Shadow != nil {
-					r.con.printf("\nThis node is a shadow: it lists whom it would have notified, not what Alertmanager sent.\n")
-				}
+			// If there are rows, they name the shadow themselves.
+			if len(rows) == 0 && r.con.output != formatJSON && isShadow(ctx, c) {
+				r.con.printf("\nThis node is a shadow: it lists the notifications that it would have sent, not Alertmanager's.\n")
 			}
 			if text := filter.undecidedNotice(); text != "" {
 				fmt.Fprintln(r.con.stderr, text)

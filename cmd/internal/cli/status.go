@@ -240,3 +240,10 @@ func formatClockSkew(p *model.Peer) string {
 	}
 	return text
 }
+
+// isShadow reports whether the node is a shadow. Callers only add a notice to output that is valid
+// without it, so isShadow returns false if the request fails.
+func isShadow(ctx context.Context, c *client.Client) bool {
+	st, err := c.Status(ctx)
+	return err == nil && st.Node.Shadow != nil
+}
