@@ -18,7 +18,7 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	const layout = "Mon 2 Jan 15:04"
 	m.line("# On call, %s to %s\n", r.Since.In(now.Location()).Format(layout), r.Until.In(now.Location()).Format(layout+" MST"))
 	if r.Shadow {
-		m.line("This report is from a shadow. It shows whom Tocsin would have notified; nothing was sent.\n")
+		m.line("This report is from a shadow. It shows which receivers Tocsin would have notified; nothing was sent.\n")
 	}
 	if text := PartnerText(r); text != "" {
 		m.line("%s\n", escape(text))

@@ -21,7 +21,7 @@ func (a *Answer) Write(w io.Writer, zone *time.Location) error {
 	var b strings.Builder
 	now := a.Now.In(zone)
 	if a.Shadow {
-		b.WriteString("This node is a shadow: it shows whom it would have notified, and sends nothing.\n\n")
+		b.WriteString("This node is a shadow: it shows which receivers it would have notified, and sends nothing.\n\n")
 	}
 	for _, text := range a.NoMatchHints {
 		wrap(&b, "", text)
