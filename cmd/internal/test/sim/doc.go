@@ -11,8 +11,7 @@
 //
 // Most runs start with a formed cluster. The others start with stopped machines and empty disks:
 // alerts fire from the first second, machines and their DNS names appear late, and initial members
-// are killed between any two messages, some losing their disks (drawBootstrap). There is no TLS
-// between nodes, so only the bootstrap protocol keeps them from forming two clusters. With
+// are killed between any two messages, some losing their disks (drawBootstrap). With
 // -sim.menu=bootstrap-cut the faults outlast the bootstrap (drawCutBootstrap).
 //
 // # Faults

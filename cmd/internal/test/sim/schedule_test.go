@@ -43,11 +43,14 @@ type step struct {
 	// After is the delay since the previous step.
 	After time.Duration
 	Op    op
-	// A and B are node indexes, and Alert is an alert index.
+	// A and B are node indexes, and Alert is an alert index. A may also be lastProposer.
 	A, B, Alert int
 	// N is a magnitude from 0 to 3.
 	N int
 }
+
+// lastProposer stands for the node that proposed the bootstrap that opPromised saw last.
+const lastProposer = -1
 
 // op is the kind of a step. -sim.menu takes these names.
 type op string
@@ -181,10 +184,10 @@ func drawBootstrap(t *rapid.T, nodes int) []step {
 		steps = append(steps, step{After: after(stepDelays[:6]), Op: opStart, A: (first + i) % nodes, N: draw(t, 4)})
 	}
 	for range draw(t, 4) {
-		a := draw(t, nodes)
+		a := drawVictim(t, nodes)
 		steps = append(steps,
 			step{Op: opPromised},
-			step{After: after(killDelays), Op: []op{opCrash, opCrash, opWipe}[draw(t, 3)], A: a},
+			step{After: drawKillDelay(t, nodes), Op: []op{opCrash, opCrash, opWipe}[draw(t, 3)], A: a},
 			step{After: after(downtimes), Op: opStart, A: a})
 	}
 	for i := range late {
@@ -204,17 +207,29 @@ func drawCutBootstrap(t *rapid.T, nodes int) []step {
 	for i := range early {
 		steps = append(steps, step{Op: opStart, A: i, N: draw(t, 4)})
 	}
-	moment := time.Duration(killDelays[draw(t, len(killDelays))]) * time.Millisecond
+	moment := drawKillDelay(t, nodes)
 	return append(steps,
 		step{Op: opPromised},
-		step{After: moment, Op: []op{opCrash, opWipe, opCut, opOneWay}[draw(t, 4)], A: draw(t, early), B: draw(t, nodes)},
+		step{After: moment, Op: []op{opCrash, opWipe, opCut, opOneWay}[draw(t, 4)], A: drawVictim(t, early), B: draw(t, nodes)},
 		step{After: time.Second, Op: opStart, A: draw(t, nodes)},
 		step{After: bootstrapTime + joinTime, Op: opResolve})
 }
 
-// killDelays are the possible milliseconds from the first promise until a node is killed. They are
-// spaced so that the kill can fall between any two messages of a bootstrap (see bootstrapLatency).
-var killDelays = []int{0, 0, 20, 40, 60, 80, 100, 120, 140, 160, 180, 200, 250, 300, 400, 500, 700, 1000}
+// drawVictim draws the node that fails during a bootstrap. Losing the proposer leaves the most
+// unfinished work, so it is chosen half of the time.
+func drawVictim(t *rapid.T, nodes int) int {
+	return []int{lastProposer, draw(t, nodes)}[draw(t, 2)]
+}
+
+// drawKillDelay draws the time from the first promise until a node is killed. The kill can fall
+// between any two messages of a bootstrap. If the protocol gets longer than these counts say, the
+// mutant old-votes-stay survives.
+func drawKillDelay(t *rapid.T, nodes int) time.Duration {
+	// These are numbers of consecutive messages, including handshakes. The proposer invites the other
+	// nodes one by one, wins the election, and commits the cluster's ID and key.
+	const invitation, election, firstCommits = 12, 8, 10
+	return time.Duration(draw(t, invitation*(nodes-1)+election+firstCommits+1)) * bootstrapLatency
+}
 
 // downtimes are the milliseconds for which an initial member is down. Its peers wait up to ten
 // seconds for it, and keep a promise for twenty.
@@ -249,7 +264,11 @@ func (s schedule) String() string {
 }
 
 func (x step) String() string {
-	return fmt.Sprintf("%-10s A=n%d B=n%d alert=%s N=%d", x.Op, x.A+1, x.B+1, alertNames[x.Alert], x.N)
+	a := fmt.Sprint("n", x.A+1)
+	if x.A == lastProposer {
+		a = "proposer"
+	}
+	return fmt.Sprintf("%-10s A=%s B=n%d alert=%s N=%d", x.Op, a, x.B+1, alertNames[x.Alert], x.N)
 }
 
 // GoString formats the schedule as a Go literal.

@@ -52,8 +52,10 @@ type simulation struct {
 	dying, tasks, timers sync.WaitGroup
 	quit                 chan struct{}
 	beliefs              beliefs
-	// bootstraps holds the bootstrap attempts that doPromised has seen.
+	// bootstraps holds the bootstrap attempts that doPromised has seen. proposer is the index of the
+	// node that proposed the last one.
 	bootstraps map[model.ClusterID]bool
+	proposer   int
 	checker    checker
 
 	drawMu sync.Mutex // guards the rest

@@ -28,6 +28,9 @@ const (
 
 // perform executes a step.
 func (sim *simulation) perform(x step) {
+	if x.A == lastProposer {
+		x.A = sim.proposer
+	}
 	sim.logf("STEP %s", x)
 	if !slices.Contains([]op{opFire, opResolve, opFlap, opSourceOff, opStart, opPromised}, x.Op) {
 		defer sim.checker.markDisturbed()
@@ -196,7 +199,7 @@ func (sim *simulation) doPromised(step, *member, *member, *source) {
 				continue
 			}
 			if id := node.Cluster().Peers.Hello().Bootstrap; id != "" && !sim.bootstraps[id] {
-				sim.bootstraps[id] = true
+				sim.bootstraps[id], sim.proposer = true, m.index // the proposer promises first
 				sim.logf("%s has promised to be part of a new cluster", m.name)
 				return
 			}

@@ -95,7 +95,7 @@ var mutants = []mutant{
 	{"raft-log-is-not-synced", "power-cut,silence", 3, []patch{
 		{"cluster/consensus/log_store.go", "store.OpenRaftDB(f.LogPath(), store.Options{})", "store.OpenRaftDB(f.LogPath(), store.Options{NoSync: true})"},
 	}},
-	{"old-votes-stay", "bootstrap", 3, []patch{
+	{"old-votes-stay", "bootstrap-cut", 3, []patch{
 		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
 	}},
 	{"unreachable-counts-as-lost", "partition", 0, []patch{
