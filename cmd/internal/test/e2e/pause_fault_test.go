@@ -18,8 +18,8 @@ import (
 const pauseDuration = 40 * time.Second
 
 // The three tests below suspend a sender at different points of an alert's first notification. The
-// alert resolves meanwhile. Other nodes must send both notifications, and the sender must send
-// nothing after it resumes (I1, I9, I17).
+// alert resolves meanwhile. Other nodes must send both notifications, and the sender must not send
+// the firing notification after it resumes (I1, I9, I17).
 
 // TestPausedBeforeSend suspends the sender after it has the claim but before it connects. The
 // notification must arrive once.
@@ -59,7 +59,9 @@ func TestPausedDuringSend(t *testing.T) {
 }
 
 // TestPausedAfterSend suspends the sender before it reads the receiver's response. The notification
-// may be repeated with the same ID.
+// may be repeated with the same ID. When the sender resumes, it either abandons the request because
+// its lease has expired, or reads the response first. In the second case it cannot tell whether its
+// request arrived before the resolved notification, so that is repeated too.
 func TestPausedAfterSend(t *testing.T) {
 	t.Parallel()
 	s := newLoopbackFixture(t, "")
@@ -100,7 +102,11 @@ func (s *fixture) checkTakeover(trap *fault.Trap, maxFiring int) {
 	time.Sleep(8 * time.Second) // two group intervals, plus any send that the sender had pending
 	s.awaitHealthy(20 * time.Second)
 
-	s.checkOrder(maxFiring)
+	resolved := 1
+	if s.hasLoggedFiringSent(trap.PausedPID()) {
+		resolved = 2
+	}
+	s.checkOrder(maxFiring, resolved)
 	s.cluster.AwaitAgreement(s.t, 10*time.Second)
 }
 
@@ -113,9 +119,17 @@ func (s *fixture) sentByAnother(status string, pausedPID int) bool {
 	})
 }
 
+// hasLoggedFiringSent reports whether a process has read the response to a firing notification.
+func (s *fixture) hasLoggedFiringSent(pid int) bool {
+	return slices.ContainsFunc(s.cluster.Nodes, func(n *testkit.Node) bool {
+		lines := strings.Split(n.Log.Text(), "\n")
+		return n.PID() == pid && slices.ContainsFunc(lines, testkit.Containing("Notification sent", "firing=1"))
+	})
+}
+
 // checkOrder checks that the receiver got up to maxFiring firing notifications with one ID, and
-// then one resolved notification. Firing must never follow resolved (I17).
-func (s *fixture) checkOrder(maxFiring int) {
+// then the given number of resolved notifications. Firing must never follow resolved (I17).
+func (s *fixture) checkOrder(maxFiring, resolved int) {
 	s.t.Helper()
 	var statuses, ids []string
 	for _, a := range s.arrivals() {
@@ -124,9 +138,9 @@ func (s *fixture) checkOrder(maxFiring int) {
 			ids = append(ids, a.Header.Get("Idempotency-Key"))
 		}
 	}
-	want := append(slices.Repeat([]string{"firing"}, len(ids)), "resolved")
+	want := append(slices.Repeat([]string{"firing"}, len(ids)), slices.Repeat([]string{"resolved"}, resolved)...)
 	if len(ids) < 1 || len(ids) > maxFiring || !slices.Equal(statuses, want) {
-		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved once", statuses, maxFiring)
+		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved %d times", statuses, maxFiring, resolved)
 	}
 	if slices.ContainsFunc(ids, func(id string) bool { return id != ids[0] }) {
 		s.t.Errorf("the firing notifications have the IDs %q, want the same ID", ids)
