@@ -110,6 +110,8 @@ type node struct {
 	gone    atomic.Bool
 	// beforeSend runs on the delivery's own goroutine, between the grant and the first attempt.
 	beforeSend func()
+	// notifications and failures stand for Alertmanager's counters.
+	notifications, failures atomic.Int64
 	// changes is the node's history, or nil.
 	changes *statelog.Log
 }
@@ -288,16 +290,17 @@ func (w *webhook) Identity() string {
 	return fmt.Sprintf("webhook/%d", w.index)
 }
 
-func (w *webhook) SendResolved() bool  { return w.sendResolved }
-func (w *webhook) CountFailure(string) {}
+func (w *webhook) SendResolved() bool { return w.sendResolved }
 
-// Timeout is that of a real webhook, which TestWebhookRequests checks.
-func (w *webhook) Timeout() time.Duration { return 55 * sec }
+func (w *webhook) CountNotification()  { w.node.notifications.Add(1) }
+func (w *webhook) CountFailure(string) { w.node.failures.Add(1) }
 
-func (w *webhook) CountNotification() {
+// Timeout is that of a real webhook, which TestWebhookRequests checks. It is called before each send.
+func (w *webhook) Timeout() time.Duration {
 	if w.node.beforeSend != nil {
 		w.node.beforeSend()
 	}
+	return 55 * sec
 }
 
 func (w *webhook) Send(ctx context.Context, m *notify.Message) notify.Result {

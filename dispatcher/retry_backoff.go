@@ -29,6 +29,8 @@ type backoffState struct {
 	pausedUntil time.Time
 	// lastSend is when this node last sent, and nextSend is when it may retry after a failure.
 	lastSend, nextSend time.Time
+	// failingSince is when this node's first failed send of the message began.
+	failingSince time.Time
 	// degradedFailures counts the failed sends without a quorum.
 	degradedFailures int
 	// minTimeout is the minimum timeout of the next send. It is set after a slow send has failed.
@@ -46,7 +48,10 @@ func (b *backoffState) observe(rev uint64, now time.Time) {
 
 // reset forgets the failures of the message that was due.
 func (b *backoffState) reset() {
-	b.degradedFailures, b.nextSend, b.minTimeout = 0, time.Time{}, 0
+	b.degradedFailures = 0
+	b.failingSince = time.Time{}
+	b.nextSend = time.Time{}
+	b.minTimeout = 0
 }
 
 // pause delays the next action by at least d.

@@ -66,8 +66,8 @@ func NewMetrics(o MetricsOptions) *Metrics {
 	}
 	m := &Metrics{
 		perReceiver:    o.ReceiverNames,
-		notifications:  counter("notifications_total", "Notifications attempted, not counting retries."),
-		failed:         counter("notifications_failed_total", "Notifications that failed and were not retried further.", "reason"),
+		notifications:  counter("notifications_total", "Notifications that were delivered or have failed."),
+		failed:         counter("notifications_failed_total", "Notifications that were rejected, or kept failing for a group_interval.", "reason"),
 		requests:       counter("notification_requests_total", "Attempts to send a notification."),
 		requestsFailed: counter("notification_requests_failed_total", "Failed attempts to send a notification."),
 		latency: factory.NewHistogramVec(prometheus.HistogramOpts{
@@ -128,15 +128,14 @@ func (m *Metrics) prepare(values ...string) {
 	}
 }
 
-// CountNotification counts a notification. Call it once, regardless of retries.
+// CountNotification counts a notification that was delivered or has failed.
 func (m *Metrics) CountNotification(i *Integration) {
 	if m != nil {
 		m.notifications.WithLabelValues(m.values(i)...).Inc()
 	}
 }
 
-// CountFailure counts a notification that this node has given up on. The reason comes from
-// Result.Reason.
+// CountFailure counts a failed notification. The reason comes from Result.Reason.
 func (m *Metrics) CountFailure(i *Integration, reason string) {
 	if m != nil {
 		m.failed.WithLabelValues(append(m.values(i), reason)...).Inc()
