@@ -25,6 +25,9 @@ func (s *Server) handleError(err error, c echo.Context) {
 	if c.Response().Committed {
 		return
 	}
+	if s.isMisdirectedPost(c) {
+		s.svc.Ingester.RecordWrongPath(c.Request(), s.prefix+"/api/v2/alerts")
+	}
 	path := trimRoutePrefix(s.prefix, c.Request().URL.Path)
 	for _, f := range s.errorHandlers {
 		if path == f.basePath || strings.HasPrefix(path, f.basePath+"/") {
@@ -43,6 +46,13 @@ func (s *Server) handleError(err error, c echo.Context) {
 		}
 	}
 	writePlainError(err, c)
+}
+
+// isMisdirectedPost reports whether the request appears to post alerts, but matches no route. That
+// happens when a sender lacks the route prefix, or has one too many.
+func (s *Server) isMisdirectedPost(c echo.Context) bool {
+	r := c.Request()
+	return r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/alerts") && !s.gate.Routed(c)
 }
 
 // writePlainError writes a plain-text error for a path outside the APIs. It uses the same texts as

@@ -55,6 +55,27 @@ func TestWrongContentTypeIsRecorded(t *testing.T) {
 	}
 }
 
+func TestWrongPathIsRecorded(t *testing.T) {
+	for _, c := range []struct{ prefix, method, path, want string }{
+		{"/am", "POST", "/api/v2/alerts", `posted to "/api/v2/alerts" instead of "/am/api/v2/alerts"`},
+		{"/am", "POST", "/api/v1/alerts/", `instead of "/am/api/v2/alerts"`},
+		{"/am", "POST", "/am/am/api/v2/alerts", `instead of "/am/api/v2/alerts"`},
+		{"", "POST", "/alertmanager/api/v2/alerts", `instead of "/api/v2/alerts"`},
+		{"", "POST", "/api/v2/alerts/api/v2/alerts", `instead of "/api/v2/alerts"`},
+		{"", "POST", "/api/v2/alerts", ""},
+		{"/am", "GET", "/api/v2/alerts", ""},
+		{"", "POST", "/wp-login.php", ""},
+	} {
+		n := newNode(t, func(o *httpapi.Options) { o.Web.RoutePrefix = c.prefix })
+		n.do(c.method, c.path, `[{"labels":{"alertname":"a"}}]`)
+		got := n.losses.Recent()
+		isRecorded := len(got) == 1 && got[0].Reason == model.LossWrongPath && strings.Contains(got[0].Example, c.want)
+		if isRecorded != (c.want != "") {
+			t.Errorf("%+v: losses = %+v", c, got)
+		}
+	}
+}
+
 func TestSignInBodyIsLimited(t *testing.T) {
 	if w := newNode(t, nil).do("POST", "/sign-in", strings.Repeat("x", 20<<10)); w.Code != http.StatusRequestEntityTooLarge {
 		t.Errorf("got %d, want 413", w.Code)

@@ -140,6 +140,8 @@ func (ex *Explainer) describeDrops(now time.Time) (out []string) {
 			continue
 		case model.LossRequest:
 			description = "Requests dropped as unreadable"
+		case model.LossWrongPath:
+			description = "Requests to the wrong path"
 		case model.LossAlertnameLimit:
 			description = "Alerts dropped at --alerts.per-alertname-limit"
 		case model.LossTeamLimit:

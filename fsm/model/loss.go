@@ -10,6 +10,8 @@ const (
 	// LossRequest means that a whole request was unreadable. The request counts as one loss,
 	// however many alerts it contained.
 	LossRequest LossReason = "unreadable_request"
+	// LossWrongPath means that a request was posted to a path that does not exist. It counts as one loss.
+	LossWrongPath LossReason = "wrong_path"
 	// LossAlertnameLimit and LossTeamLimit mean that too many alerts of that name or team are
 	// firing.
 	LossAlertnameLimit LossReason = "alertname_limit"

@@ -119,6 +119,11 @@ func (in *Ingester) RecordRejected(r *http.Request, err error) {
 	in.recordLoss(r, model.LossRequest, 1, err.Error())
 }
 
+// RecordWrongPath records that r posted alerts to a path other than the API's, which is rightPath.
+func (in *Ingester) RecordWrongPath(r *http.Request, rightPath string) {
+	in.recordLoss(r, model.LossWrongPath, 1, fmt.Sprintf("posted to %.100q instead of %q", r.URL.Path, rightPath))
+}
+
 // recordLoss counts n losses, and logs them at most once per lossLogInterval for each reason.
 func (in *Ingester) recordLoss(r *http.Request, reason model.LossReason, n int, example string) {
 	if n > 0 && in.opts.Losses.record(reason, n, host(r.RemoteAddr), example) {

@@ -43,9 +43,9 @@ func NewLosses(now func() time.Time, reg prometheus.Registerer) *Losses {
 		Name: "tocsin_alerts_repaired_total", Help: "Posted alerts that were accepted without their invalid generatorURL, or with a corrected start.",
 	})}
 	dropped := f.NewCounterVec(prometheus.CounterOpts{
-		Name: "tocsin_alerts_dropped_total", Help: "Posted alerts that were dropped, by reason. An unreadable request counts as one.",
+		Name: "tocsin_alerts_dropped_total", Help: "Posted alerts that were dropped, by reason. A rejected request counts as one.",
 	}, []string{"reason"})
-	for _, reason := range []model.LossReason{model.LossInvalid, model.LossRequest, model.LossAlertnameLimit, model.LossTeamLimit} {
+	for _, reason := range []model.LossReason{model.LossInvalid, model.LossRequest, model.LossWrongPath, model.LossAlertnameLimit, model.LossTeamLimit} {
 		l.counters[reason] = dropped.WithLabelValues(string(reason))
 	}
 	return l
