@@ -61,7 +61,7 @@ var worksWithoutQuorum = map[string]bool{
 	admin.Path + "/raft/join":  true,
 	admin.Path + "/raft/leave": true,
 
-	// Silences, acknowledgements and overrides are accepted in an emergency, without a quorum.
+	// Silences, acknowledgements and overrides are accepted without a quorum.
 	// Package oncall tries to catch up before it reads an existing one.
 	"/api/v2/silences":            true,
 	"/api/v2/silence/:silenceID":  true,

@@ -106,7 +106,7 @@ func (m *Manager) countRemainingVoters() (voters, remaining int) {
 // logs nothing if all nodes stop together.
 func (m *Manager) WarnQuorumLost() {
 	if voters, remaining := m.countRemainingVoters(); remaining > 0 && remaining <= voters/2 {
-		m.log.Warn("Remaining nodes have no quorum; they still send notifications, but new silences last at most one hour and the configuration cannot be changed",
+		m.log.Warn("Remaining nodes have no quorum; they still send notifications, but the configuration cannot be changed",
 			"voters", voters, "remaining", remaining)
 	}
 }

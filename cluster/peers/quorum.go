@@ -187,7 +187,7 @@ func (ps *Peers) logQuorum(held bool) {
 	case !held && min(ps.opts.Raft.WithoutQuorumFor(), memberFor) > lossLogDelay && !ps.isDraining() && !ps.loss.set(true):
 		alive, voters := ps.countVoters()
 		// The dispatcher logs when it starts to send notifications without a quorum.
-		ps.log.Info("Quorum lost; new silences last at most one hour and the configuration cannot be changed", "voters", voters, "reachable", alive)
+		ps.log.Info("Quorum lost; notifications may be late or duplicated, and the configuration cannot be changed", "voters", voters, "reachable", alive)
 	}
 }
 

@@ -200,16 +200,13 @@ func (s *Service) silence(ctx context.Context, r *request) (Answer, error) {
 	if err := s.opts.Silences.Create(ctx, r.caller, id, *written); err != nil {
 		return Answer{}, err
 	}
-	if stored, ok := s.opts.Silences.Silence(id); ok {
-		written = stored // an emergency silence is shorter
-	}
 	return Answer{Done, fmt.Sprintf("Silenced by %s until %s: %.300s.", r.by, r.format(written.EndsAt), labels.Matchers(matchers).String())}, nil
 }
 
 // isAsLong reports whether a silence was made for as long as a new one of duration d would be.
 func (s *Service) isAsLong(id string, d time.Duration) bool {
 	old, ok := s.opts.Silences.Silence(id)
-	return ok && (old.EndsAt.Time().Sub(old.StartsAt.Time()) >= d-min(d/2, time.Minute) || oncall.IsEmergencyComment(old.Comment) && !s.opts.HasQuorum())
+	return ok && old.EndsAt.Time().Sub(old.StartsAt.Time()) >= d-min(d/2, time.Minute)
 }
 
 // matchers returns the matchers of a silence for the alerts. Nobody reviews them, so they include

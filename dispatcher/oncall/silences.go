@@ -51,7 +51,7 @@ func (s *Silences) Silence(id string) (*model.Silence, bool) { return s.store.Si
 func (s *Silences) Silences() iter.Seq[*model.Silence] { return s.store.Silences() }
 
 // Current returns the latest version of a silence that the caller is about to change, or
-// silence.ErrNotFound. Without a quorum it returns this node's copy, so that an emergency change is
+// silence.ErrNotFound. Without a quorum it returns this node's copy, so that an offline change is
 // possible. If this node has no copy either, the silence may still exist, so Current returns the
 // error from the failed attempt to catch up.
 func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, error) {

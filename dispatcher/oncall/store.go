@@ -86,8 +86,8 @@ func (s *Store) IsPending(id string) bool {
 	return pending
 }
 
-// WriteSilence applies a change in one log entry. Without a quorum it applies the change as an
-// emergency silence.
+// WriteSilence applies a change in one log entry. Without a quorum it applies the change on the
+// reachable nodes, which commit it later.
 func (s *Store) WriteSilence(ctx context.Context, actor model.Actor, change silence.Change) error {
 	if s.opts.RefuseSilences != nil {
 		return s.opts.RefuseSilences()
@@ -103,7 +103,7 @@ func (s *Store) WriteSilence(ctx context.Context, actor model.Actor, change sile
 	}
 	results, err := s.opts.Proposer.Propose(ctx, actor, cmds...)
 	if isNoQuorum(err) {
-		change, err = s.writeEmergency(ctx, actor, change)
+		err = s.writeOffline(ctx, actor, change)
 	}
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func checkMembership(rep *report, n *Facts) {
 	switch spare := n.Cluster.Quorum.Reachable - (n.Cluster.Quorum.Voters/2 + 1); {
 	case n.Node.Waiting != "" || n.Node.State == model.StateRemoved:
 	case !n.Cluster.Quorum.Held:
-		rep.fail(CheckQuorum, name, fmt.Sprintf("the node reaches %d of %d voters and no leader: new silences last at most an hour, the configuration cannot be changed, and notifications are delayed by up to 20 s and may be duplicated", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
+		rep.fail(CheckQuorum, name, fmt.Sprintf("the node reaches %d of %d voters and no leader: the configuration cannot be changed, and notifications are delayed by up to 20 s and may be duplicated", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
 			"start the nodes that are down; if they are running, check their cluster port; if a majority is permanently lost, see `tocsin help recover`")
 	case n.Cluster.Quorum.Voters > 1 && spare < 1:
 		rep.warn(CheckQuorum, name, fmt.Sprintf("%d of %d voters respond to the leader: one more failure loses the quorum", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),

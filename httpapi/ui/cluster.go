@@ -81,7 +81,7 @@ func describeTolerance(up, voters int) (title, effect string) {
 	case voters <= 1:
 		return "Single node", "If it fails, no one is notified. Add two nodes."
 	case spare < 0:
-		return title, "Notifications are still sent, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."
+		return title, "Notifications are still sent, but may be delayed or duplicated. New silences apply only on the reachable nodes, and the configuration cannot be changed."
 	case spare == 0:
 		return title, "If one more fails, notifications may be delayed or duplicated."
 	case spare == 1:

@@ -79,9 +79,9 @@ func worstNotice(s *model.Status, up, total int, down []string) notice {
 	case s.Node.Waiting != "":
 		return notice{"warn", "This node is not a member of a cluster yet.", s.Node.Waiting}
 	case !s.Node.DegradedSince.IsZero() && missing != "":
-		return notice{"crit", headline, "Down: " + missing + ". Notifications are still sent, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."}
+		return notice{"crit", headline, "Down: " + missing + ". Notifications are still sent, but may be delayed or duplicated. New silences apply only on the reachable nodes, and the configuration cannot be changed."}
 	case !s.Cluster.Quorum.Held && missing != "":
-		return notice{"crit", headline, "Down: " + missing + ". Notifications wait a few seconds for the other nodes, and are then sent. Silences last an hour at most, and the configuration cannot be changed."}
+		return notice{"crit", headline, "Down: " + missing + ". Notifications wait a few seconds for the other nodes, and are then sent. New silences apply only on the reachable nodes, and the configuration cannot be changed."}
 	case !s.Cluster.Quorum.Held:
 		return notice{"warn", "The nodes are electing a leader.", "The configuration cannot be changed for a moment. Notifications are still sent."}
 	case missing != "":

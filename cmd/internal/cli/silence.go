@@ -3,11 +3,9 @@ package cli
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/silence"
 	"tocsin/httpapi/client"
 )
@@ -21,17 +19,13 @@ func newSilenceCmd(s Streams) *cobra.Command {
 
 // putSilence stores s and prints its ID. It then replaces s with the stored silence, whose times
 // can differ from the requested ones. For example, a recurring silence is moved to its first
-// window, and a silence created without a quorum lasts at most an hour.
+// window.
 func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
 	id, err := c.PutSilence(ctx, *s)
 	if err != nil {
 		return err
 	}
 	if stored, err := c.Silence(ctx, id); err == nil { // the silence is stored even if this fails
-		if oncall.IsEmergencyComment(stored.Comment) && s.EndsAt.Sub(stored.EndsAt) > time.Second {
-			fmt.Fprintf(r.con.stderr, "Warning: the silence was shortened, because without a quorum it can last an hour at most.\n"+
-				"Hint: when the quorum is back, run `tocsin silence update %s --end %s`\n", id, s.EndsAt.UTC().Format(time.RFC3339))
-		}
 		*s = stored
 	}
 	return r.con.print(map[string]string{"silenceID": id}, func(t *table) { t.row(id) })

@@ -272,7 +272,7 @@ func TestSilenceMatchersSelectSeveral(t *testing.T) {
 	}
 }
 
-// The node may restrict a new silence to a team, shorten it, or move it to a later window.
+// The node may restrict a new silence to a team, or move it to a later window.
 func TestSilenceAddExplainsStoredSilence(t *testing.T) {
 	token := filepath.Join(writeFiles(t, "token", "tocsin_x_y"), "token")
 	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/alerts": {body: "[]"}})
@@ -283,10 +283,6 @@ func TestSilenceAddExplainsStoredSilence(t *testing.T) {
 	got := add(`{"matchers":[{"name":"a","value":"b"},{"name":"team","value":"db"}]}`)
 	if !strings.Contains(got.err, `your team: a="b" team="db"`) || !strings.Contains(n.requests[2].line, "filter=team%3D%22db%22") || !strings.Contains(n.requests[0].body, `"createdBy":""`) {
 		t.Errorf("team: got %+v after %+v, want no author, and the team's alerts counted", got, n.requests)
-	}
-	got = add(`{"endsAt":"2126-11-20T09:00:00Z","comment":"x (emergency silence: made without a quorum, so it lasts an hour at most, and nodes that were not reached did not know of it)"}`)
-	if !strings.Contains(got.err, "shortened, because without a quorum") || !strings.Contains(got.err, "silence update abc --end 2126-11-20T12:00:00Z") {
-		t.Errorf("no quorum: got %+v, want the reason and the fix", got)
 	}
 	if got := add(`{"status":{"state":"pending"},"startsAt":"2126-11-20T08:00:00Z","endsAt":"2126-11-20T09:00:00Z"}`); got.code != 0 || strings.Contains(got.err, "Warning") {
 		t.Errorf("future window: got %+v, want no warning", got)

@@ -145,7 +145,7 @@ func formatQuorum(st *model.Status) string {
 		case enough:
 			next = "enough voters are up, but this node cannot reach a leader: `tocsin doctor` shows which ports are blocked"
 		}
-		return fmt.Sprintf("LOST since %s, %d of %d voters reachable, so silences last an hour at most and the configuration cannot be changed: %s", formatTime(q.LostAt), q.Reachable, q.Voters, next)
+		return fmt.Sprintf("LOST since %s, %d of %d voters reachable, so the configuration cannot be changed: %s", formatTime(q.LostAt), q.Reachable, q.Voters, next)
 	}
 	for _, o := range st.OtherClusterNodes {
 		if o.Peer && o.Cluster != "" {

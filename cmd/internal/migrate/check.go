@@ -29,7 +29,7 @@ func (r *findings) checkState(am *Alertmanager) {
 	switch {
 	case am.Members == 2:
 		r.add(Todo, "cluster", "add a third node: a two-node cluster has no quorum while one node is down",
-			"it is one of two instances: with two nodes, the configuration cannot be changed while one is down, and silences last an hour at most; notifications still go out")
+			"it is one of two instances: with two nodes, the configuration cannot be changed while one is down; notifications still go out")
 	case am.Members > 2 && am.Members%2 == 0:
 		r.add(Changes, "cluster", "", "it is one of %d instances: an even number of nodes tolerates no more failures than one node fewer", am.Members)
 	case am.Members > 1:

@@ -89,7 +89,7 @@ func TestWaitsForPeer(t *testing.T) {
 		t.Errorf("POST alerts to a waiting node: %v", r)
 	}
 	if committed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); committed || r.Code != http.StatusOK {
-		t.Errorf("POST silence to a waiting node: %v (committed: %v), want an emergency silence", r, committed)
+		t.Errorf("POST silence to a waiting node: %v (committed: %v), want an offline silence", r, committed)
 	}
 	if _, logged := n.Log.Wait(15*time.Second, testkit.Containing("This node has no cluster", "no response from "+host+":9094")); !logged {
 		t.Error("the output does not name the missing peers")

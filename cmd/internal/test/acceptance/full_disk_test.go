@@ -86,7 +86,7 @@ func TestFullDisk(t *testing.T) {
 		return !committed
 	})
 	if !full || last.Code != 200 && last.Code != 503 {
-		t.Errorf("a write while the disk is full: %v, want 503 or an emergency silence", last)
+		t.Errorf("a write while the disk is full: %v, want 503 or an offline silence", last)
 	}
 	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 1 {
 		t.Errorf("the metric tocsin_degraded is %v (%v), want 1", v, ok)

@@ -63,7 +63,7 @@ func TestWithoutQuorum(t *testing.T) {
 }
 
 // checkDegraded checks that a node without a quorum rejects writes immediately, but still accepts
-// emergency silences and serves reads.
+// silences and serves reads.
 func checkDegraded(t *testing.T, n *testkit.Node) {
 	t.Helper()
 	began := time.Now()
@@ -72,7 +72,7 @@ func checkDegraded(t *testing.T, n *testkit.Node) {
 		t.Errorf("a new token without a quorum: %v with Retry-After %q, want 503 with that header", r, r.Header.Get("Retry-After"))
 	}
 	if committed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", time.Hour)); committed || r.Code != http.StatusOK {
-		t.Errorf("POST silence without a quorum: %v (committed: %v), want an emergency silence", r, committed)
+		t.Errorf("POST silence without a quorum: %v (committed: %v), want an offline silence", r, committed)
 	}
 	if took := time.Since(began); took > 2*time.Second {
 		t.Errorf("the two writes took %v, want at most 2 s", took)

@@ -34,12 +34,12 @@ func TestNodeDies(t *testing.T) {
 	}
 	other.Kill()
 	p.awaitText("#banner", "Only 1 of 3") // wait for this first, because the text below also appears during the election
-	p.awaitText("#banner", "an hour at most")
+	p.awaitText("#banner", "only on the reachable nodes")
 	p.click("#pane [data-key=s]")
 	p.write("dialog [name=name]", "ann")
 	p.write("dialog [name=comment]", "being replaced\r")
 	p.awaitText("#toast", "Silenced for 60 min")
-	p.awaitText("#pane", "emergency silence")
+	p.awaitText("#pane", "being replaced")
 	p.click("#sec-held summary")
 
 	serving.Kill()

@@ -96,7 +96,7 @@ func (s *fixture) checkIsolated(n *testkit.Node) {
 		s.t.Errorf("tocsin_degraded of %s is %v (%v) while it is cut off, want 1", n.Name, v, ok)
 	}
 	if committed, r := n.PutReplicatedSilence(testkit.NewSilence("a", "b", 2*time.Hour)); committed || r.Code != http.StatusOK {
-		s.t.Errorf("POST silence to the cut-off node: %v (committed: %v), want an emergency silence", r, committed)
+		s.t.Errorf("POST silence to the cut-off node: %v (committed: %v), want an offline silence", r, committed)
 	}
 	for _, other := range s.cluster.Nodes[:2] {
 		if v, ok := other.Metric("tocsin_degraded"); !ok || v != 0 {

@@ -543,7 +543,7 @@ func (c *checker) isMuted(alert string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.silences {
-		if s.alert == alert && s.emergency && !s.ending && time.Since(s.confirmedAt) <= time.Hour {
+		if s.alert == alert && s.emergency && !s.ending {
 			return true
 		}
 	}

@@ -58,9 +58,9 @@ func (n *testNode) silence(id string) *silence {
 	return &s
 }
 
-// Without a quorum a silence takes effect on the reachable nodes, for at most an hour. The other
-// nodes get it after the heal, and the audit log names its author.
-func TestEmergencySilence(t *testing.T) {
+// Without a quorum a silence takes effect on the reachable nodes. The other nodes get it after the
+// heal, with the same end, and the audit log names its author.
+func TestSilenceWithoutQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScenario(newTestCluster(t, 5))
 		minority, majority := s.nodes[:2], s.nodes[2:]
@@ -69,15 +69,15 @@ func TestEmergencySilence(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 
+		end := time.Now().Add(4 * time.Hour).Truncate(time.Millisecond)
 		id := s.silenceFor(minority[0], "Loud", 4*time.Hour)
-		latest := time.Now().Add(time.Hour)
 		for _, n := range minority {
 			got := n.silence(id)
 			if got == nil {
 				t.Fatalf("%s does not know of the silence", n.ip)
 			}
-			if got.EndsAt.After(latest) || !strings.Contains(got.Comment, "loud (emergency silence") {
-				t.Errorf("%s: ends at %s, want %s at the latest; comment %q", n.ip, got.EndsAt, latest, got.Comment)
+			if !got.EndsAt.Equal(end) || got.Comment != "loud" {
+				t.Errorf("%s: silence = %+v, want it to end at %s, with its own comment", n.ip, got, end)
 			}
 		}
 		if majority[0].silence(id) != nil {
@@ -114,40 +114,12 @@ func TestEmergencySilence(t *testing.T) {
 			return true
 		})
 		time.Sleep(time.Minute)
+		if got := majority[0].silence(id); !got.EndsAt.Equal(end) {
+			t.Errorf("after the heal, the silence ends at %s, want %s", got.EndsAt, end)
+		}
 		entries, err := majority[0].Machine().Audit(model.AuditQuery{Action: "silence.create", Limit: 10})
 		if err != nil || len(entries) != 1 || entries[0].Target != id || !strings.Contains(entries[0].Detail, "created by ann") {
 			t.Errorf("audit: %+v, %v; want the silence %s once", entries, err, id)
-		}
-	})
-}
-
-// Without a quorum, a silence with more than an hour left can be edited, but not extended.
-func TestLongSilenceWithoutQuorum(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newScenario(newTestCluster(t, 3))
-		n := s.nodes[0]
-		id := s.silenceFor(n, "Loud", 4*time.Hour)
-		s.partition(n, s.nodes[1:])
-		time.Sleep(30 * time.Second)
-		end := n.silence(id).EndsAt
-		var edit map[string]any
-		if err := json.Unmarshal(n.do(http.MethodGet, "/api/v2/silence/"+id, "").Body.Bytes(), &edit); err != nil {
-			t.Fatal(err)
-		}
-		for _, c := range []struct {
-			by      time.Duration
-			code    int
-			comment string
-		}{{2 * time.Hour, http.StatusServiceUnavailable, "loud"}, {0, http.StatusOK, "edited"}} {
-			edit["endsAt"], edit["comment"] = end.Add(c.by), "edited"
-			body, err := json.Marshal(edit)
-			if err != nil {
-				t.Fatal(err)
-			}
-			w := n.do(http.MethodPost, "/api/v2/silences", string(body))
-			if got := n.silence(id); w.Code != c.code || got.Comment != c.comment || !got.EndsAt.Equal(end) {
-				t.Errorf("extending by %s = %d %s, and the silence is %+v; want status %d and an unchanged end", c.by, w.Code, w.Body, got, c.code)
-			}
 		}
 	})
 }
