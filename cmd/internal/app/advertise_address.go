@@ -24,11 +24,12 @@ func (o *Options) detectAdvertiseAddress(recorded string) {
 	if err != nil || c.ListenAddress == "" || advertisedHost(c.AdvertiseAddress, c.ListenAddress, nil) != "" || o.Overrides.Transports.Stream != nil {
 		return
 	}
-	found := addressFacingPeers(resolvePeers(c.Peers), interfaceIPs(interfaces), sourceAddress)
+	localIPs := interfaceIPs(interfaces)
+	found := addressFacingPeers(resolvePeers(c.Peers), localIPs, sourceAddress)
 	// A node without peers always relies on the guess, so it keeps its record only if there is none.
 	guess, _ := netip.ParseAddr(privateHost(interfaces))
 	if !found.IsValid() && (len(c.Peers) > 0 || !guess.IsPrivate()) {
-		found = addressWithoutNetwork(recorded, sourceAddress)
+		found = keptAddress(recorded, localIPs, sourceAddress)
 	}
 	_, port, err := net.SplitHostPort(c.AdvertiseAddress)
 	if err != nil {
@@ -58,12 +59,18 @@ func addressFacingPeers(peers, localIPs []netip.Addr, source func(netip.Addr) ne
 	return netip.Addr{}
 }
 
-// addressWithoutNetwork returns the host of the recorded address, if this machine has no route to it.
-// The network is then probably still starting, and any guess would be worse. Otherwise it returns the
-// zero Addr.
-func addressWithoutNetwork(recorded string, source func(netip.Addr) netip.Addr) netip.Addr {
-	if a, err := netip.ParseAddrPort(recorded); err == nil && !source(a.Addr()).IsValid() {
-		return a.Addr()
+// keptAddress returns the host of the recorded address if it is better than a guess, and otherwise the
+// zero Addr. It is for a node whose peers don't resolve, or have no route. The record is better if the
+// machine still has that address, or has no route to it because the network is still starting.
+func keptAddress(recorded string, localIPs []netip.Addr, source func(netip.Addr) netip.Addr) netip.Addr {
+	addrPort, err := netip.ParseAddrPort(recorded)
+	if err != nil {
+		return netip.Addr{}
+	}
+	ip := addrPort.Addr()
+	isLocal := slices.Contains(localIPs, ip) && !ip.IsLoopback()
+	if isLocal || !source(ip).IsValid() {
+		return ip
 	}
 	return netip.Addr{}
 }

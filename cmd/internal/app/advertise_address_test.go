@@ -73,16 +73,23 @@ func TestAddressFacingPeers(t *testing.T) {
 	}
 }
 
-func TestAddressWithoutNetwork(t *testing.T) {
+func TestKeptAddress(t *testing.T) {
 	down := func(netip.Addr) netip.Addr { return netip.Addr{} }
-	moved := func(netip.Addr) netip.Addr { return netip.MustParseAddr("10.0.0.9") }
-	if got := addressWithoutNetwork("10.0.0.2:9094", down); got.String() != "10.0.0.2" {
-		t.Errorf("a member without a network advertises %v, want its recorded address", got)
-	}
-	if got := addressWithoutNetwork("10.0.0.2:9094", moved); got.IsValid() {
-		t.Errorf("a member with a new address advertises %v, want its recorded address to be dropped", got)
-	}
-	if got := addressWithoutNetwork("", down); got.IsValid() {
-		t.Errorf("a new node advertises %v, want no address", got)
+	up := func(netip.Addr) netip.Addr { return netip.MustParseAddr("192.168.1.15") }
+	local := []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("192.168.1.15"), netip.MustParseAddr("10.0.0.2")}
+	for name, c := range map[string]struct {
+		recorded string
+		source   func(netip.Addr) netip.Addr
+		kept     bool
+	}{
+		"the network is still starting": {"10.0.0.3:9094", down, true},
+		"only DNS is down":              {"10.0.0.2:9094", up, true},
+		"the machine has a new address": {"10.0.0.3:9094", up, false},
+		"the record is a loopback IP":   {"127.0.0.1:9094", up, false},
+		"the node is new":               {"", down, false},
+	} {
+		if got := keptAddress(c.recorded, local, c.source); got.IsValid() != c.kept || c.kept && got.String()+":9094" != c.recorded {
+			t.Errorf("%s: got %v, want the record %q to be kept: %t", name, got, c.recorded, c.kept)
+		}
 	}
 }
