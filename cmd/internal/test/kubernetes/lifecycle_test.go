@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -16,7 +17,11 @@ func TestLifecycle(t *testing.T) {
 			r := newRelease(t, name)
 			r.step(t, "install", func(t *testing.T) {
 				r.deploy(t, 3, r.config("first"), fmt.Sprintf("persistence.enabled=%t", persistent), "networkPolicy.enabled=true")
-				t.Log("\n" + r.kubectl(t, "", "exec", "tocsin-0", "--", "tocsin", "status"))
+				status := r.kubectl(t, "", "exec", "tocsin-0", "--", "tocsin", "status")
+				t.Log("\n" + status)
+				if !strings.Contains(status, "slack.shop.text") {
+					t.Error("the status does not report the broken template")
+				}
 			})
 			r.step(t, "alert", func(t *testing.T) {
 				r.silence(t)

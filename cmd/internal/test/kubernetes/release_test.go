@@ -148,7 +148,8 @@ func (r *release) kubectl(t *testing.T, stdin string, args ...string) string {
 }
 
 // config returns an alertmanager.yml that sends the alert Rerouted to the given receiver, which is
-// "first" or "second", and all other alerts to "first".
+// "first" or "second", and all other alerts to "first". A third receiver has a broken template, which
+// must affect no other receiver.
 func (r *release) config(rerouteTo string) string {
 	return fmt.Sprintf(`
 route:
@@ -156,10 +157,13 @@ route:
   group_by: [alertname]
   group_wait: 1s
   group_interval: 5s
-  routes: [{matchers: [alertname=Rerouted], receiver: %s}]
+  routes:
+    - {matchers: [alertname=Rerouted], receiver: %s}
+    - {matchers: [team=shop], receiver: broken}
 receivers:
   - {name: first, webhook_configs: [{url: %[2]q}]}
   - {name: second, webhook_configs: [{url: %[2]q}]}
+  - {name: broken, slack_configs: [{api_url: %[2]q, text: '{{ template "slack.shop.text" . }}'}]}
 `, rerouteTo, r.sink.URL)
 }
 
