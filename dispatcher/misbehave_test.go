@@ -299,8 +299,11 @@ func misbehave(tc *testCluster, s testedIntegration, m *misbehavior, secretFile 
 	case sent && m.http == nil && p.messages() == 0:
 		t.Error("the notification counts as sent, but the receiver did not get it")
 	}
-	if m.wantError == timedOut && !slices.Contains(subjectIntegration.reasons(), "contextDeadlineExceeded") {
-		t.Errorf("the timeout is counted as %v, want contextDeadlineExceeded", subjectIntegration.reasons())
+	if m.wantError == timedOut {
+		tc.sleepUntil(began + 15*minute) // a failure counts once it has lasted for group_interval
+		if !slices.Contains(subjectIntegration.reasons(), "contextDeadlineExceeded") {
+			t.Errorf("the timeout is counted as %v, want contextDeadlineExceeded", subjectIntegration.reasons())
+		}
 	}
 	if s.name == "email" && m.name != "hangs after it has the message" && p.messages() > skip+1 {
 		t.Errorf("the server got %d mails, want no duplicate", p.messages())
