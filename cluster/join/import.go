@@ -33,8 +33,8 @@ const (
 // Being admitted to a cluster gives a node no role in the cluster's API. Moreover, the previous
 // cluster may have let anyone create silences. Silences and timed records are therefore imported
 // with the permissions of an API token of the new cluster. Without such a token, they are imported
-// with the permissions of an anonymous request. No permission is needed if both clusters have the
-// same tokens and tocsin.yml, and either share a past or were joined automatically.
+// with the permissions of an anonymous request. No permission is needed if the clusters share a past or
+// were joined automatically, and the previous one had a closed API or the same tocsin.yml.
 
 // The values of model.RefusedImport.Kind.
 const (
@@ -90,14 +90,14 @@ func (j *Joiner) importAll(ctx context.Context) error {
 	}
 	im := importAttempt{
 		opts: &j.opts, previous: previous, ancestry: ancestryOf(previous.state, v),
-		report: model.JoinImport{Cluster: v.Cluster(), KeptIn: previous.dir},
+		report: model.JoinImport{Cluster: v.Cluster(), At: model.At(j.opts.Cluster.Now()), KeptIn: previous.dir},
 	}
 	if j.state.current().Automatic {
 		if err := im.importSettings(ctx); err != nil {
 			return err
 		}
 	}
-	im.trusted = (j.state.current().Automatic || im.ancestry.isShared()) && im.hasSameAccess()
+	im.trusted = (j.state.current().Automatic || im.ancestry.isShared()) && im.wereWritesAuthorized(ctx)
 	active, old := j.opts.Machine.View().Config(), j.state.PreviousConfig()
 	im.report.ConfigVersion, im.report.ConfigChanged = revOf(active), old != nil && active != nil && old.Sum() != active.Sum()
 	if im.report.ConfigChanged {

@@ -116,12 +116,13 @@ func (im *importAttempt) reportAccessEffects(ctx context.Context, old, active *m
 	im.report.AccessWarnings = effects
 }
 
-// hasSameAccess reports whether both clusters have the same API tokens and tocsin.yml. The cluster
-// would then have accepted the previous cluster's writes too.
-func (im *importAttempt) hasSameAccess() bool {
+// wereWritesAuthorized reports whether the previous cluster checked the authors of its writes, or
+// else was as open as this cluster is. An invalid access block counts as a missing one.
+func (im *importAttempt) wereWritesAuthorized(ctx context.Context) bool {
 	v, previous := im.opts.Machine.View(), im.previous.state
 	if previous == nil || v.Config() == nil || previous.Config() == nil {
 		return false
 	}
-	return backup.AccessSum(v) == backup.AccessSum(previous) && bytes.Equal(v.Config().Tocsin, previous.Config().Tocsin)
+	access, _ := config.ParseAccess(ctx, previous.Config().Tocsin, "/")
+	return access.IsClosed() || bytes.Equal(v.Config().Tocsin, previous.Config().Tocsin)
 }

@@ -86,6 +86,19 @@ func (s *State) PendingRecord() datadir.Join {
 	return s.current()
 }
 
+// refusalTTL is how long a node reports the items that it could not import.
+const refusalTTL = 24 * time.Hour
+
+// RefusedImports returns the items that the cluster refused when this node moved into it, for a day
+// after the move. Nobody watches an automatic move, and the alerts of a refused silence are notified.
+func (s *State) RefusedImports() []model.RefusedImport {
+	report := s.current().Import
+	if report == nil || s.opts.Now().Sub(report.At.Time) > refusalTTL {
+		return nil
+	}
+	return report.Refused
+}
+
 // markImported ends a pending join: the previous cluster's data is no longer in effect.
 func (s *State) markImported() {
 	s.opts.Inherited.Store(nil)

@@ -50,6 +50,7 @@ func (v View) reasonToMove(target Node) string {
 		}
 	case target.Cluster == v.Cluster:
 	case slices.Contains(target.Origins, Origin{Cluster: v.Cluster, Recovered: true, Settings: v.Settings}):
+		// The node moves even with a quorum: pods that were scaled away can return with their volumes.
 		// Other settings would mean that a stale or removed node was recovered, and this cluster lives on.
 		return "that cluster was recovered from this node's"
 	case v.isAlone() && v.Auto:

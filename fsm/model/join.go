@@ -24,6 +24,8 @@ type JoinResult struct {
 // JoinImport describes the data that a node imported from its previous cluster.
 type JoinImport struct {
 	Cluster ClusterID `json:"cluster_id"`
+	// At is when the node imported the data.
+	At Time `json:"at,omitzero"`
 	// Silences, Acks and Notifications count the node's items that are now in the cluster:
 	// unexpired silences, unexpired acknowledgements and ledger entries.
 	Silences      int `json:"silences"`

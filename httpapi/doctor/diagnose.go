@@ -26,6 +26,7 @@ func Diagnose(responses []Response) []Check {
 		checkShadow(&rep, n)
 		checkJoinPolicy(&rep, n)
 		checkOtherClusters(&rep, n)
+		checkRefusedImports(&rep, n)
 		checkDuplicateNodes(&rep, n)
 		checkConfiguredPeers(&rep, n)
 		checkAdvertisedAddress(&rep, n, nodes)

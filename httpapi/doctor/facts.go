@@ -24,6 +24,8 @@ type Facts struct {
 	JoinWarnings []string `json:"join_warnings,omitempty"`
 	// RefusedNodes lists the nodes that asked to join the cluster and were refused.
 	RefusedNodes []model.RefusedNode `json:"refused_nodes,omitempty"`
+	// RefusedImports lists the items that the node recently failed to bring from another cluster.
+	RefusedImports []model.RefusedImport `json:"refused_imports,omitempty"`
 	// TLSProblem describes why --cluster.tls-config cannot be used. It is empty if there is no
 	// problem.
 	TLSProblem string `json:"tls_problem,omitempty"`

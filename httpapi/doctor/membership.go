@@ -21,7 +21,7 @@ func checkMembership(rep *report, n *Facts) {
 	case n.Node.Blocked != "":
 		rep.fail(CheckMember, name, "the node is waiting for "+n.Node.Blocked, cmp.Or(n.Next, "see the node's log"))
 	default:
-		if len(n.OtherClusterNodes) == 0 && len(n.DuplicateNodes) == 0 {
+		if len(n.OtherClusterNodes) == 0 && len(n.DuplicateNodes) == 0 && len(n.RefusedImports) == 0 {
 			rep.ok(CheckMember, name, string(n.Node.State))
 		}
 	}
@@ -86,6 +86,22 @@ func checkOtherClusters(rep *report, n *Facts) {
 		} else {
 			rep.warn(CheckMember, n.name(), finding, fix)
 		}
+	}
+}
+
+// DescribeRefusedImports returns the finding and the fix for the items that a node failed to bring
+// from another cluster. refused must not be empty.
+func DescribeRefusedImports(refused []model.RefusedImport) (finding, fix string) {
+	first := refused[0]
+	finding = fmt.Sprintf("this node moved from another cluster, and %s not imported, such as the %s %s: %s",
+		count(len(refused), "item was", "items were"), first.Kind, cmp.Or(first.Summary, first.ID), first.Reason)
+	return finding, "to list them, run `tocsin raft join MEMBER` on this node; to import silences, add --import-token-file with an operator token"
+}
+
+func checkRefusedImports(rep *report, n *Facts) {
+	if len(n.RefusedImports) > 0 {
+		finding, fix := DescribeRefusedImports(n.RefusedImports)
+		rep.warn(CheckMember, n.name(), finding, fix)
 	}
 }
 

@@ -218,6 +218,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	f.Sources = c.opts.Sources.List()
 	f.Rejected = r.rejectedSenders()
 	f.Losses = c.opts.Losses()
+	f.RefusedImports = r.opts.RefusedImports()
 	f.OwnAddresses = doctor.OwnAddresses()
 	file := r.opts.Configs.FileStatus()
 	f.Config = doctor.ConfigFile{Path: file.Path, LeftOut: r.opts.Configs.Teams().SkippedFiles(), Differs: file.Differs, Invalid: file.Invalid}

@@ -71,6 +71,8 @@ type ReporterOptions struct {
 	History func(model.HistoryQuery) ([]model.Delivery, error)
 	// RejectedSenders returns the senders whose alerts were recently rejected, newest first.
 	RejectedSenders func() []apitypes.AlertSender
+	// RefusedImports returns the items that this node recently failed to bring from another cluster.
+	RefusedImports func() []model.RefusedImport
 	// Buttons describes the listening for button presses, or returns nil.
 	Buttons func([]model.Peer) *model.ButtonStatus
 	// Shadow compares a shadow with its Alertmanager. It returns nil if the node is not a shadow.

@@ -39,6 +39,9 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 	for _, n := range s.RefusedNodes {
 		all = append(all, fmt.Sprintf("a node at %s was refused admission to the cluster: %s", n.Address, withNextStep(n.Reason, doctor.RefusedNodeFix(n.Next))))
 	}
+	if refused := r.opts.RefusedImports(); len(refused) > 0 {
+		all = append(all, withNextStep(doctor.DescribeRefusedImports(refused)))
+	}
 	if r.usesJoinPolicy(s) {
 		all = append(all, joinWarnings(r.opts.Admission.JoinPolicy())...)
 	}

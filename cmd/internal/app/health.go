@@ -34,6 +34,7 @@ func (n *Node) startReporter() error {
 		Partner:         n.partner,
 		History:         n.machine.History,
 		RejectedSenders: n.posters.Refused,
+		RefusedImports:  n.joinState.RefusedImports,
 		Buttons:         n.buttonStatus,
 		Shadow:          n.shadow.Status,
 		TLSProblem:      n.tlsFile.Problem,

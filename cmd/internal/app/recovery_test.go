@@ -88,6 +88,30 @@ func TestRecoverOneNodeThenStartAll(t *testing.T) {
 	})
 }
 
+// A node is cut off and recovered, while the others keep their quorum and confirm a silence. Their API
+// was closed, so the silence needs no token, although the recovered cluster has changed since.
+func TestMoveKeepsTheSilencesOfAClosedCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, 3)
+		first, second := tc.nodes[0], tc.nodes[1]
+		first.setAnonymousRole(t, "viewer")
+		tc.stopPods(first)
+		time.Sleep(10 * time.Second)
+		silence := second.addSilence(t, "alertname", "Muted")
+		tc.stopPods(tc.nodes...)
+
+		first.recoverStopped(t)
+		tc.start(first)
+		tc.awaitMerge(first)
+		first.createToken(t, "tokens", `{"name":"ann","role":"operator"}`)
+		first.setAnonymousRole(t, "none")
+		tc.start(second)
+		tc.start(tc.nodes[2])
+		tc.awaitMerge(tc.nodes...)
+		first.wantSilences(t, map[string]bool{silence: true})
+	})
+}
+
 // The recovered node does not list the old member, which returns a day later. That member says so
 // everywhere, with commands that work.
 func TestUnlistedMemberIsBlockedAfterARecovery(t *testing.T) {

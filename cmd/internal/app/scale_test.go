@@ -16,6 +16,7 @@ import (
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/recovery"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
 )
 
 // These tests check that a StatefulSet with volumes can be scaled without an operator (I25).
@@ -141,12 +142,32 @@ func TestAutomaticJoinRespectsTheClustersAccessSettings(t *testing.T) {
 		silence := first.addSilence(t, "alertname", "Muted")
 		token := first.createToken(t, "tokens", `{"name":"ann","role":"admin"}`)
 		tc.startPods(3, tc.nodes[1:]...)
-		second.createToken(t, "tokens", `{"name":"bob","role":"admin"}`)
+		clusterToken := second.createToken(t, "tokens", `{"name":"bob","role":"admin"}`)
 		second.setAnonymousRole(t, "viewer")
 		tc.startPods(3, first)
 		tc.awaitMerge(tc.nodes...)
 		second.wantSilences(t, map[string]bool{silence: false})
 		second.wantTokens(t, map[string]int{token: http.StatusUnauthorized, "": http.StatusUnauthorized})
+
+		// The refusal is reported, also after a restart, with a command that imports the silence.
+		tc.startPods(3, first)
+		namesSilence := func(text string) bool {
+			return strings.Contains(text, `not imported, such as the silence alertname="Muted"`)
+		}
+		if warnings := first.status(t).Node.Warnings; !slices.ContainsFunc(warnings, namesSilence) {
+			t.Errorf("warnings = %q, want the refused silence", warnings)
+		}
+		checks := doctor.Diagnose(second.Examine(t.Context()))
+		if !slices.ContainsFunc(checks, func(c doctor.Check) bool { return c.Result == doctor.Warn && namesSilence(c.Finding) }) {
+			t.Errorf("doctor reports %+v, want the refused silence", checks)
+		}
+		request := joinAt(second.ip)
+		request.ImportToken = clusterToken
+		tc.mustJoin(first, request)
+		first.wantSilences(t, map[string]bool{silence: true})
+		if warnings := first.status(t).Node.Warnings; slices.ContainsFunc(warnings, namesSilence) {
+			t.Errorf("after the import, warnings = %q", warnings)
+		}
 	})
 }
 

@@ -71,6 +71,35 @@ func TestScaleFromFiveToThreeAndBack(t *testing.T) {
 	})
 }
 
+// The three pods that were scaled away return with their volumes, and have a quorum in the old cluster.
+// Unless they move into the recovered cluster by themselves, both clusters notify for good (I25).
+func TestScaleFromFiveToTwoAndBack(t *testing.T) {
+	runMultiSite(t, 1, func(sim *multiSite) {
+		s := newStatefulSet(sim, 5)
+		all := s.pods
+		s.replicas, s.pods = 2, all[:2]
+		for _, p := range all[2:] {
+			s.delete(p, true)
+		}
+		for _, p := range s.pods {
+			s.stop(p)
+			p.peers = s.replicas
+			s.start(p)
+		}
+		s.awaitWhole("I26", 3*time.Minute)
+		silence := s.pods[0].silence("none")
+
+		s.replicas, s.pods = 5, all
+		for _, p := range all[2:] {
+			sim.net.Thaw(p.host.ip)
+			sim.net.Name(p.name+".svc", p.host.ip)
+			s.start(p)
+		}
+		s.awaitWhole("I25", 3*time.Minute)
+		s.wantSilence(silence)
+	})
+}
+
 func (p *pod) isReady() bool {
 	w := httptest.NewRecorder()
 	p.node.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/-/ready", nil))
