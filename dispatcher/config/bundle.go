@@ -20,8 +20,9 @@ func Bundle(path string) (*model.ConfigVersion, error) { return Paths{Main: path
 // there is no tocsin.yml, which is an error only if p.Extensions is set.
 //
 // Templates are named by their path relative to the main file's directory, or by their full path if
-// they are outside it. As in Alertmanager, a pattern that matches nothing is not an error. A file
-// that cannot be parsed is bundled without templates; use Check to find out why.
+// they are outside it, or if their pattern is absolute; see also [OutsideDir]. As in Alertmanager, a
+// pattern that matches nothing is not an error. A file that cannot be parsed is bundled without
+// templates; use Check to find out why.
 func (p Paths) Bundle() (*model.ConfigVersion, error) {
 	text, err := ReadFile(p.Main)
 	if err != nil {
@@ -59,24 +60,28 @@ func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
 	var files []model.ConfigFile
 	seen := make(map[string]bool)
 	for _, g := range globs {
-		if !filepath.IsAbs(g) {
-			g = filepath.Join(dir, g)
-		}
-		paths, err := filepath.Glob(g)
+		originals, copies, err := findTemplates(dir, g)
 		if err != nil {
-			return nil, fmt.Errorf("find templates %s: %w", g, err)
+			return nil, err
 		}
-		for _, p := range paths {
-			name := relativeName(dir, p)
-			if seen[name] {
+		found := originals
+		if lastModified(copies).After(lastModified(originals)) {
+			found = copies
+		}
+		for _, f := range found {
+			original := f.name
+			if !filepath.IsAbs(original) {
+				original = filepath.Join(dir, original)
+			}
+			if seen[original] {
 				continue
 			}
-			seen[name] = true
-			text, err := readNamedFile(p)
+			seen[original] = true
+			text, err := readNamedFile(f.path)
 			if err != nil {
 				return nil, fmt.Errorf("read template: %w", err)
 			}
-			files = append(files, model.ConfigFile{Name: name, Text: text})
+			files = append(files, model.ConfigFile{Name: f.name, Text: text})
 		}
 	}
 	slices.SortFunc(files, func(a, b model.ConfigFile) int { return strings.Compare(a.Name, b.Name) })

@@ -29,8 +29,12 @@ func (a *API) exportConfig(c echo.Context) error {
 	if err != nil {
 		return err
 	}
+	mainFile, err := filepath.Abs(a.svc.Versions.MainFile())
+	if err != nil {
+		return err
+	}
 	respond.JSON(c.Response(), http.StatusOK, apitypes.ConfigFiles{
-		Rev: v.Rev, MainFile: filepath.Base(a.svc.Versions.MainFile()),
+		Rev: v.Rev, MainFile: filepath.Base(mainFile), Dir: filepath.Dir(mainFile),
 		Main: v.YAML, Templates: originalFiles(v.Templates), Tocsin: v.Tocsin, Teams: originalFiles(v.Teams),
 	})
 	return nil

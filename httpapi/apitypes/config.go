@@ -17,8 +17,8 @@ type ConfigVersion struct {
 	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
 	// ConfigEffects compares the version with its predecessor. Only POST /config sets it.
 	ConfigEffects
-	// DifferingFile is set if the responding node's configuration file differs from the active
-	// version. It holds the file's path. Only GET /config sets it.
+	// DifferingFile is set if the responding node's configuration file has a change that has not
+	// been applied. It holds the file's path. Only GET /config sets it.
 	DifferingFile string `json:"differing_file,omitempty"`
 	// YAML is the text of alertmanager.yml.
 	YAML      string `json:"yaml,omitempty"`
@@ -48,7 +48,9 @@ type File struct {
 type ConfigFiles struct {
 	Rev uint64 `json:"rev"`
 	// MainFile is the name that the main file has on the responding node, without its directory.
-	MainFile  string         `json:"main_file"`
+	MainFile string `json:"main_file"`
+	// Dir is the absolute path of that directory.
+	Dir       string         `json:"dir"`
 	Main      []byte         `json:"main"`
 	Templates []OriginalFile `json:"templates,omitempty"`
 	Tocsin    []byte         `json:"tocsin,omitempty"`

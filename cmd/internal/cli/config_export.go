@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -26,7 +27,9 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 			"To bring a node up to date, run the command on that node, and name its configuration\n" +
 			"directory. Files that differ are moved to a subdirectory, so no edit is lost. New files\n" +
 			"get the owner and mode of the main file there; in an empty directory, the mode is 0600.\n" +
-			"Files that the configuration only names, such as certificates, are not included.",
+			"Files that the configuration only names, such as certificates, are not included.\n\n" +
+			"On a node, templates with an absolute path are updated where they are. Elsewhere, they\n" +
+			"are copied to outside/, and Tocsin reads the copies until an original is modified.",
 		Args: argsBetween(1, 1, "a directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -34,7 +37,7 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				result, err := configdir.Write(args[0], files.MainFile, exportedVersion(files))
+				result, err := configdir.Write(args[0], files.MainFile, exportedVersion(files), isSameFile(args[0], files.Dir))
 				if err != nil {
 					return fmt.Errorf("export the configuration to %s: %w", args[0], err)
 				}
@@ -54,6 +57,13 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 	cmd.Flags().Uint64Var(&rev, "rev", 0, "Version to export. Defaults to the active version.")
 	cmd.Flags().BoolVar(&stale, "stale", false, "Use the node's own state, which needs no quorum.")
 	return cmd
+}
+
+// isSameFile reports whether two paths exist, and lead to the same file or directory.
+func isSameFile(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 func exportedVersion(files apitypes.ConfigFiles) *model.ConfigVersion {
@@ -84,8 +94,8 @@ func (con *console) printExport(rev uint64, result configdir.Result) error {
 		con.printf("The previous files are in %s.\n", result.KeptIn)
 	}
 	for _, f := range result.Files {
-		if f.BelongsAt != "" {
-			con.printf("Hint: the configuration reads %s from %s; copy it there.\n", f.Path, f.BelongsAt)
+		if f.CopyOf != "" {
+			con.printf("%s stands in for %s.\n", f.Path, f.CopyOf)
 		}
 	}
 	return nil

@@ -10,13 +10,11 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
-
-// outsideDir holds the templates that the configuration reads from outside its directory.
-const outsideDir = "outside"
 
 // Action is the effect of Write on one file.
 type Action string
@@ -33,8 +31,8 @@ const (
 type File struct {
 	Path   string `json:"path"`
 	Action Action `json:"action"`
-	// BelongsAt is set for a template that the configuration reads from this path instead.
-	BelongsAt string `json:"belongs_at,omitempty"`
+	// CopyOf is set for a template that the configuration names by this path; see config.OutsideDir.
+	CopyOf string `json:"copy_of,omitempty"`
 }
 
 // Result describes the effects of Write.
@@ -46,18 +44,25 @@ type Result struct {
 
 // entry is a file to write.
 type entry struct {
-	// name is relative to the directory, with slashes.
-	name      string
-	text      []byte
-	belongsAt string
+	// name is relative to the directory, with slashes. It is absolute for a template that is updated
+	// outside the directory.
+	name   string
+	text   []byte
+	copyOf string
 }
 
 // Write makes dir hold the files of v, with the main file under mainName. It creates dir if needed.
 // It also removes the files that a reload would add to v: a tocsin.yml, and further templates.
 //
+// isNodeDir says that a node reads dir. The templates that it reads elsewhere are then updated where
+// they are, if that is safe; see mayUpdate. Otherwise they are copied to [config.OutsideDir].
+//
 // A replaced file keeps its owner and mode. A new file gets those of the existing main file, or mode
 // 0600 if there is none. After an error, some files may have been written; repeat the call.
-func Write(dir, mainName string, v *model.ConfigVersion) (Result, error) {
+func Write(dir, mainName string, v *model.ConfigVersion, isNodeDir bool) (Result, error) {
+	if !filepath.IsLocal(mainName) {
+		return Result{}, fmt.Errorf("the main file has the invalid name %q", mainName)
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return Result{}, err
 	}
@@ -68,14 +73,20 @@ func Write(dir, mainName string, v *model.ConfigVersion) (Result, error) {
 	defer root.Close()
 	w := &writer{root: root}
 	w.main, _ = root.Stat(mainName) // nil in a new directory
+	if w.dir, err = filepath.Abs(dir); err != nil {
+		return Result{}, err
+	}
+	w.inPlace = isNodeDir && !slices.ContainsFunc(v.Templates, func(t model.ConfigFile) bool {
+		return !filepath.IsLocal(w.nameOf(t.Name)) && !mayUpdate(t.Name)
+	})
 
-	entries := entriesOf(mainName, v)
+	entries := w.entriesOf(mainName, v)
 	for _, e := range entries {
 		if err := w.write(e); err != nil {
 			return w.result, err
 		}
 	}
-	extra, err := extraFiles(filepath.Join(dir, mainName))
+	extra, err := w.extraFiles(mainName, v)
 	if err != nil {
 		return w.result, err
 	}
@@ -90,15 +101,16 @@ func Write(dir, mainName string, v *model.ConfigVersion) (Result, error) {
 	return w.result, nil
 }
 
-func entriesOf(mainName string, v *model.ConfigVersion) []entry {
+func (w *writer) entriesOf(mainName string, v *model.ConfigVersion) []entry {
 	entries := []entry{{name: mainName, text: v.YAML}}
 	if len(v.Tocsin) > 0 {
 		entries = append(entries, entry{name: config.ExtensionsFile, text: v.Tocsin})
 	}
 	for _, t := range v.Templates {
-		e := entry{name: t.Name, text: t.Text}
-		if !filepath.IsLocal(t.Name) {
-			e.name, e.belongsAt = path.Join(outsideDir, path.Clean("/"+t.Name)), t.Name
+		e := entry{name: w.nameOf(t.Name), text: t.Text}
+		if !filepath.IsLocal(e.name) && !w.inPlace {
+			e.name = path.Join(config.OutsideDir, path.Clean("/"+t.Name))
+			e.copyOf = t.Name
 		}
 		entries = append(entries, e)
 	}
@@ -108,51 +120,80 @@ func entriesOf(mainName string, v *model.ConfigVersion) []entry {
 	return entries
 }
 
-// extraFiles returns the relative names of the files that a node would read together with mainFile.
-func extraFiles(mainFile string) ([]string, error) {
-	onDisk, err := config.Bundle(mainFile)
-	if err != nil {
-		return nil, err
-	}
+// extraFiles returns the names of the files that a node could read together with the main file of v,
+// and that w may remove.
+func (w *writer) extraFiles(mainName string, v *model.ConfigVersion) ([]string, error) {
 	var names []string
-	if _, err := os.Stat(filepath.Join(filepath.Dir(mainFile), config.ExtensionsFile)); err == nil && len(onDisk.Tocsin) > 0 {
+	if info, err := w.root.Stat(config.ExtensionsFile); err == nil && info.Size() > 0 {
 		names = append(names, config.ExtensionsFile)
 	}
-	for _, t := range onDisk.Templates {
-		if filepath.IsLocal(t.Name) {
-			names = append(names, t.Name)
+	templates, err := config.TemplatePaths(filepath.Join(w.dir, mainName), v.YAML)
+	for _, file := range templates {
+		if name := w.nameOf(file); filepath.IsLocal(name) || w.inPlace && mayUpdate(name) {
+			names = append(names, name)
 		}
 	}
-	return names, nil
+	return names, err
 }
 
 // writer changes the files below root, and collects the result.
 type writer struct {
 	root *os.Root
+	// dir is the absolute path of root.
+	dir string
+	// inPlace is set if the templates outside root are updated too.
+	inPlace bool
 	// main describes the main file that was there before, or is nil.
 	main   fs.FileInfo
 	result Result
 }
 
+// nameOf makes an absolute path relative if it is in the directory.
+func (w *writer) nameOf(file string) string {
+	if rel, err := filepath.Rel(w.dir, file); err == nil && filepath.IsLocal(rel) {
+		return filepath.ToSlash(rel)
+	}
+	return file
+}
+
+// open returns the root that holds the named file, and the file's name in it. The caller must close
+// the root.
+func (w *writer) open(name string) (root *os.Root, rel string, err error) {
+	if filepath.IsAbs(name) {
+		root, err = os.OpenRoot(filepath.Dir(name))
+		return root, filepath.Base(name), err
+	}
+	root, err = w.root.OpenRoot(".")
+	return root, name, err
+}
+
 func (w *writer) write(e entry) error {
-	old, err := w.root.ReadFile(e.name)
+	root, name, err := w.open(e.name)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	old, err := root.ReadFile(name)
 	action, like := Replaced, w.main
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		action, err = Created, w.mkdirAll(path.Dir(e.name))
+		action, err = Created, w.mkdirAll(path.Dir(name))
 	case err != nil:
 	case bytes.Equal(old, e.text):
 		w.record(e, Unchanged)
+		if e.copyOf != "" { // a copy counts only if it is newer than the original
+			return root.Chtimes(name, time.Time{}, time.Now())
+		}
 		return nil
 	default:
-		if like, err = w.root.Stat(e.name); err == nil {
+		if like, err = root.Stat(name); err == nil {
 			err = w.keep(e.name, old)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if err := w.replace(e.name, e.text, like); err != nil {
+	if err := replace(root, name, e.text, like); err != nil {
 		return err
 	}
 	w.record(e, action)
@@ -160,12 +201,17 @@ func (w *writer) write(e entry) error {
 }
 
 func (w *writer) remove(name string) error {
-	old, err := w.root.ReadFile(name)
+	root, rel, err := w.open(name)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	old, err := root.ReadFile(rel)
 	if err == nil {
 		err = w.keep(name, old)
 	}
 	if err == nil {
-		err = w.root.Remove(name)
+		err = root.Remove(rel)
 	}
 	if err == nil {
 		w.record(entry{name: name}, Removed)
@@ -174,7 +220,11 @@ func (w *writer) remove(name string) error {
 }
 
 func (w *writer) record(e entry, action Action) {
-	w.result.Files = append(w.result.Files, File{Path: filepath.Join(w.root.Name(), e.name), Action: action, BelongsAt: e.belongsAt})
+	file := e.name
+	if !filepath.IsAbs(file) {
+		file = filepath.Join(w.root.Name(), file)
+	}
+	w.result.Files = append(w.result.Files, File{Path: file, Action: action, CopyOf: e.copyOf})
 }
 
 // keep saves the previous text of the named file. The suffix keeps it from matching a pattern such
@@ -189,28 +239,28 @@ func (w *writer) keep(name string, text []byte) (err error) {
 	if err := w.root.MkdirAll(path.Dir(kept), 0o700); err != nil {
 		return err
 	}
-	return w.replace(kept, text, nil)
+	return replace(w.root, kept, text, nil)
 }
 
 // replace writes the named file atomically, so that a node never reads a part of it. The file gets
 // the owner and mode of like, which may be nil.
-func (w *writer) replace(name string, text []byte, like fs.FileInfo) error {
+func replace(root *os.Root, name string, text []byte, like fs.FileInfo) error {
 	temp := name + ".exporting"
-	_ = w.root.Remove(temp) // left by an interrupted export; OpenFile reports a failure
-	f, err := w.root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	_ = root.Remove(temp) // left by an interrupted export; OpenFile reports a failure
+	f, err := root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(text)
 	err = cmp.Or(err, f.Sync(), f.Close())
 	if err == nil && like != nil {
-		err = w.setAccess(temp, like, like.Mode().Perm())
+		err = setAccess(root, temp, like, like.Mode().Perm())
 	}
 	if err == nil {
-		err = w.root.Rename(temp, name)
+		err = root.Rename(temp, name)
 	}
 	if err != nil {
-		_ = w.root.Remove(temp) // the first error is the one to report
+		_ = root.Remove(temp) // the first error is the one to report
 	}
 	return err
 }
@@ -227,12 +277,12 @@ func (w *writer) mkdirAll(name string) error {
 		return err
 	}
 	readers := w.main.Mode().Perm() & 0o044
-	return w.setAccess(name, w.main, 0o700|readers|readers>>2)
+	return setAccess(w.root, name, w.main, 0o700|readers|readers>>2)
 }
 
-func (w *writer) setAccess(name string, owner fs.FileInfo, mode fs.FileMode) error {
-	if err := copyOwner(w.root, name, owner); err != nil {
+func setAccess(root *os.Root, name string, owner fs.FileInfo, mode fs.FileMode) error {
+	if err := copyOwner(root, name, owner); err != nil {
 		return fmt.Errorf("keep the owner of the files: %w", err)
 	}
-	return w.root.Chmod(name, mode)
+	return root.Chmod(name, mode)
 }

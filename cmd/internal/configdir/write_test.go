@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
@@ -53,7 +54,7 @@ func TestWriteUpdatesAConfigurationDirectory(t *testing.T) {
 	}
 	v := &model.ConfigVersion{YAML: []byte(mainYAML), Templates: []model.ConfigFile{{Name: "t/new.tmpl", Text: []byte("new")}}}
 
-	result, err := Write(dir, "am.yml", v)
+	result, err := Write(dir, "am.yml", v, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +72,7 @@ func TestWriteUpdatesAConfigurationDirectory(t *testing.T) {
 		expectFile(t, filepath.Join(result.KeptIn, name+".old"), text, 0o600)
 	}
 
-	if again, err := Write(dir, "am.yml", v); err != nil || again.KeptIn != "" {
+	if again, err := Write(dir, "am.yml", v, true); err != nil || again.KeptIn != "" {
 		t.Errorf("a second Write = %+v, %v; want no replaced files", again, err)
 	}
 }
@@ -81,22 +82,132 @@ func TestWriteStaysInTheDirectory(t *testing.T) {
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "out")
 	v := &model.ConfigVersion{YAML: []byte(mainYAML), Templates: []model.ConfigFile{{Name: "../escaped.tmpl", Text: []byte("x")}}}
-	if _, err := Write(dir, "am.yml", v); err != nil {
+	if _, err := Write(dir, "am.yml", v, true); err != nil {
 		t.Fatal(err)
 	}
-	expectFile(t, filepath.Join(dir, outsideDir, "escaped.tmpl"), "x", 0o600)
+	expectFile(t, filepath.Join(dir, config.OutsideDir, "escaped.tmpl"), "x", 0o600)
 
-	if _, err := Write(dir, "../escaped.yml", v); err == nil {
+	if _, err := Write(dir, "../escaped.yml", v, true); err == nil {
 		t.Error("Write accepted a main file outside the directory")
 	}
 	if err := os.Symlink(parent, filepath.Join(dir, "t")); err != nil {
 		t.Fatal(err)
 	}
 	v.Templates[0].Name = "t/escaped.tmpl"
-	if _, err := Write(dir, "am.yml", v); err == nil {
+	if _, err := Write(dir, "am.yml", v, true); err == nil {
 		t.Error("Write followed a link out of the directory")
 	}
 	if entries, err := os.ReadDir(parent); err != nil || len(entries) != 1 {
 		t.Errorf("the parent directory holds %v, %v; want only the export", entries, err)
+	}
+}
+
+// withTemplates returns a version whose pattern is absolute. texts holds pairs of a base name and a text.
+func withTemplates(dir string, texts ...string) *model.ConfigVersion {
+	v := &model.ConfigVersion{YAML: []byte("templates: ['" + dir + "/*.tmpl']\n")}
+	for i := 0; i < len(texts); i += 2 {
+		v.Templates = append(v.Templates, model.ConfigFile{Name: filepath.Join(dir, texts[i]), Text: []byte(texts[i+1])})
+	}
+	return v
+}
+
+func expectBundle(t *testing.T, dir string, want *model.ConfigVersion) {
+	t.Helper()
+	got, err := config.Bundle(filepath.Join(dir, "am.yml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got.Sum() != want.Sum() {
+		t.Errorf("%s has the templates %q, want %q", dir, got.Templates, want.Templates)
+	}
+}
+
+// writeOldTemplate writes a file that is clearly older than the export.
+func writeOldTemplate(t *testing.T, name, text string) {
+	t.Helper()
+	writeFile(t, name, text, 0o644)
+	if err := os.Chtimes(name, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+const oldTemplate, newTemplate = `{{ define "a" }}old{{ end }}`, `{{ define "a" }}new{{ end }}`
+
+// The cluster has changed, added and deleted a template. The node's are outdated.
+func TestWriteWithAnAbsolutePattern(t *testing.T) {
+	for _, place := range []string{"elsewhere", "node/templates"} {
+		t.Run(place, func(t *testing.T) {
+			parent := t.TempDir()
+			node, fresh, templates := filepath.Join(parent, "node"), filepath.Join(parent, "fresh"), filepath.Join(parent, place)
+			changed := filepath.Join(templates, "changed.tmpl")
+			writeOldTemplate(t, changed, oldTemplate)
+			writeOldTemplate(t, filepath.Join(templates, "deleted.tmpl"), oldTemplate)
+			v := withTemplates(templates, "added.tmpl", "text", "changed.tmpl", newTemplate)
+
+			// Any other directory gets copies, and the node's files stay as they are.
+			if _, err := Write(fresh, "am.yml", v, false); err != nil {
+				t.Fatal(err)
+			}
+			expectBundle(t, fresh, v)
+			expectFile(t, changed, oldTemplate, 0o644)
+
+			result, err := Write(node, "am.yml", v, true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			expectBundle(t, node, v)
+			expectFile(t, changed, newTemplate, 0o644)
+			kept := changed
+			if place != "elsewhere" {
+				kept = "templates/changed.tmpl"
+			}
+			expectFile(t, filepath.Join(result.KeptIn, kept+".old"), oldTemplate, 0o600)
+		})
+	}
+}
+
+// The node lacks the templates' directory at first. Later, a deployment creates it.
+func TestCopiesStandInUntilTheOriginalChanges(t *testing.T) {
+	dir, templates := t.TempDir(), filepath.Join(t.TempDir(), "templates")
+	v := withTemplates(templates, "a.tmpl", oldTemplate)
+	if _, err := Write(dir, "am.yml", v, true); err != nil {
+		t.Fatal(err)
+	}
+	expectBundle(t, dir, v)
+
+	original := filepath.Join(templates, "a.tmpl")
+	writeFile(t, original, newTemplate, 0o600)
+	expectBundle(t, dir, withTemplates(templates, "a.tmpl", newTemplate))
+
+	// Another export counts again, although the copy has the right text already.
+	writeOldTemplate(t, original, newTemplate)
+	if err := os.Chtimes(filepath.Join(dir, config.OutsideDir, original), time.Time{}, time.Unix(1, 0)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Write(dir, "am.yml", v, false); err != nil {
+		t.Fatal(err)
+	}
+	expectBundle(t, dir, v)
+}
+
+func TestWriteChangesOnlyTemplatesOutsideTheDirectory(t *testing.T) {
+	etc := t.TempDir()
+	writeFile(t, filepath.Join(etc, "a.tmpl"), oldTemplate, 0o600)
+	target := filepath.Join(etc, "system.conf")
+	writeFile(t, target, "important", 0o600)
+	if err := os.Symlink("system.conf", filepath.Join(etc, "link.tmpl")); err != nil {
+		t.Fatal(err)
+	}
+	for _, templates := range [][]model.ConfigFile{
+		{{Name: target, Text: []byte(newTemplate)}},
+		{{Name: filepath.Join(etc, "link.tmpl"), Text: []byte(newTemplate)}},
+		nil, // the pattern matches a file that the version lacks
+	} {
+		v := &model.ConfigVersion{YAML: []byte("templates: ['" + etc + "/*.conf']\n"), Templates: templates}
+		if _, err := Write(t.TempDir(), "am.yml", v, true); err != nil {
+			t.Error(err)
+		}
+		expectFile(t, target, "important", 0o600)
+		expectFile(t, filepath.Join(etc, "link.tmpl"), "important", 0o600)
 	}
 }
