@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -52,7 +53,8 @@ func (s *Server) quorum(c echo.Context) error {
 }
 
 func (s *Server) reload(c echo.Context) error {
-	if err := s.svc.Reload(c.Request().Context()); err != nil {
+	leftOut, err := s.svc.Reload(c.Request().Context())
+	if err != nil {
 		status := http.StatusInternalServerError
 		// Alertmanager responds to every failed reload with 500. A conflict and a missing quorum
 		// get their own status, because the file is not at fault.
@@ -61,6 +63,10 @@ func (s *Server) reload(c echo.Context) error {
 			respond.SetRetryAfter(c.Response(), e)
 		}
 		http.Error(c.Response(), fmt.Sprintf("failed to reload config: %s", err), status)
+		return nil
+	}
+	if len(leftOut) > 0 { // otherwise the response is empty, as in Alertmanager
+		return writeText(c, http.StatusOK, strings.Join(leftOut, "\n")+"\n")
 	}
 	return nil
 }

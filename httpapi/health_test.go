@@ -63,6 +63,10 @@ func TestReload(t *testing.T) {
 	if w := get(n, "/-/reload"); w.Code != http.StatusMethodNotAllowed || n.reloads != 1 {
 		t.Errorf("GET = %d %q after %d reloads, want 405 and no further reload", w.Code, w.Body, n.reloads)
 	}
+	n.leftOut = []string{"am.yml was left out", "tocsin.yml is waiting"}
+	if w := n.do("POST", "/-/reload", ""); w.Code != http.StatusOK || w.Body.String() != "am.yml was left out\ntocsin.yml is waiting\n" {
+		t.Errorf("outdated files: got %d %q, want 200 with a line for each", w.Code, w.Body)
+	}
 	n.reloadErr = errors.New("am.yml:3: no such receiver")
 	if w := n.do("POST", "/-/reload", ""); w.Code != 500 || w.Body.String() != "failed to reload config: am.yml:3: no such receiver\n" {
 		t.Errorf("invalid file: got %d %q, want 500 with the error", w.Code, w.Body)

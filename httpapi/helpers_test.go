@@ -41,6 +41,7 @@ type node struct {
 	registry    *prometheus.Registry
 	status      model.Status
 	readyErr    error
+	leftOut     []string
 	reloadErr   error
 	reloads     int
 	records     *accesstest.Records
@@ -82,7 +83,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		Config:   func() *backend.Config { return nil },
 		Status:   func() model.Status { return n.status },
 		Revision: func() uint64 { return 0 },
-		Reload:   func(context.Context) error { n.reloads++; return n.reloadErr },
+		Reload:   func(context.Context) ([]string, error) { n.reloads++; return n.leftOut, n.reloadErr },
 		Ready:    func() error { return n.readyErr },
 	}
 	logger := slog.New(slog.DiscardHandler)

@@ -19,8 +19,8 @@ type Versions interface {
 	History(limit int) ([]*model.ConfigVersion, error)
 	// Masked returns the YAML of a version, with its secrets masked.
 	Masked(*model.ConfigVersion) (string, error)
-	// DifferingFile returns the path of this node's configuration file if it differs from the
-	// active version, and otherwise "".
+	// DifferingFile returns the path of this node's configuration file if it has a change that has
+	// not been applied, and otherwise "".
 	DifferingFile() string
 	// MainFile returns the path of this node's main configuration file.
 	MainFile() string

@@ -47,8 +47,9 @@ type Services struct {
 	Config   func() *Config
 	Versions Versions
 	Planner  Planner
-	// Reload reloads the configuration file. The text of its error is shown to the caller.
-	Reload func(context.Context) error
+	// Reload reloads the configuration file, and returns a message for each file that it has left out.
+	// The messages and the text of the error are shown to the caller.
+	Reload func(context.Context) (leftOut []string, err error)
 
 	// The node and its cluster.
 

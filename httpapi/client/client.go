@@ -72,7 +72,7 @@ func call[T any](ctx context.Context, c *Client, r request) (T, error) {
 }
 
 // do sends r and decodes the response into result. If result is nil, the response body is
-// discarded.
+// discarded. A *string receives the body as it is.
 func (c *Client) do(ctx context.Context, r request, result any) error {
 	resp, err := c.failover.send(ctx, r)
 	if err != nil {
@@ -87,6 +87,10 @@ func (c *Client) do(ctx context.Context, r request, result any) error {
 		return responseError(resp, body)
 	}
 	if result == nil {
+		return nil
+	}
+	if text, ok := result.(*string); ok {
+		*text = string(body)
 		return nil
 	}
 	if err := json.Unmarshal(body, result); err != nil {

@@ -42,10 +42,10 @@ func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]apitypes.Confi
 // reloadErrorPrefix is the prefix of a reload error, as in Alertmanager.
 const reloadErrorPrefix = "failed to reload config: "
 
-// Reload makes the node reload its configuration file. It returns nil once the active configuration
-// matches the file. The client must have a single address.
-func (c *Client) Reload(ctx context.Context) error {
-	err := c.do(ctx, request{method: http.MethodPost, path: []string{"-", "reload"}, singleNode: true}, nil)
+// Reload makes the node reload its configuration file. It returns a line for each file that was
+// left out, or "" if the active configuration matches the files. The client must have a single address.
+func (c *Client) Reload(ctx context.Context) (leftOut string, err error) {
+	leftOut, err = call[string](ctx, c, request{method: http.MethodPost, path: []string{"-", "reload"}, singleNode: true})
 	var apiErr *Error
 	if errors.As(err, &apiErr) {
 		apiErr.Message = strings.TrimPrefix(apiErr.Message, reloadErrorPrefix)
@@ -53,7 +53,7 @@ func (c *Client) Reload(ctx context.Context) error {
 			apiErr.Hint = "" // the message already contains the fix
 		}
 	}
-	return err
+	return strings.TrimSpace(leftOut), err
 }
 
 // ApplyConfig applies p to all nodes and returns the active version. If p is invalid, the [Error]

@@ -207,6 +207,12 @@ func (n *Node) Machine() *fsm.Machine { return n.machine }
 // Reload proposes the configuration file to the cluster. If the file is unchanged, it restarts the
 // timers of all groups instead. It returns once the configuration is in effect on this node.
 func (n *Node) Reload(ctx context.Context) error {
+	_, err := n.reload(ctx) // the log names the files that were left out
+	return err
+}
+
+// reload is like Reload, but also returns a message for each file that was left out.
+func (n *Node) reload(ctx context.Context) (leftOut []string, err error) {
 	n.proofs.Refresh() // the file may now contain the secrets that this node needs to join
 	return n.rollout.Reload(ctx, access.Actor(ctx))
 }

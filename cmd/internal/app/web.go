@@ -75,7 +75,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Access:     n.newAccessStore(),
 		Posters:    n.posters,
 		Backups:    n.backups,
-		Reload:     n.Reload,
+		Reload:     n.reload,
 		Ready:      n.reporter.Ready,
 	}
 	svc.Ingester = ingest.New(ingest.Options{

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A file is edited on one node, which is then replaced by one with the old file and no data.
-func TestEditSurvivesItsNode(t *testing.T) {
+// A change reaches one node, and is taken back while that node is replaced by one without data.
+func TestChangeTakenBackWhileANodeIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := statefulSet{newPartitionedCluster(t, 3)}
 		p.net.Heal()
@@ -27,15 +27,17 @@ func TestEditSurvivesItsNode(t *testing.T) {
 		if err := p.nodes[0].Reload(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		if err := p.nodes[1].Reload(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if rev := p.nodes[1].Machine().View().Config().Rev; rev != 2 {
+			t.Fatalf("version %d is active after a reload of a file that two of three nodes have, want 2", rev)
+		}
 
 		writeFile(t, file, testConfig)
 		p.replace(0)
-		time.Sleep(2 * time.Minute)
-		if err := p.nodes[1].Reload(t.Context()); err != nil {
-			t.Error(err)
-		}
-		if got := p.nodes[1].Machine().View().Config(); got.Rev != 2 {
-			t.Errorf("version %d is active, want the edit to stay:\n%s", got.Rev, got.YAML)
-		}
+		waitFor(t, time.Minute, "the cluster runs the file that all nodes have", func() bool {
+			return string(p.nodes[1].Machine().View().Config().YAML) == testConfig
+		})
 	})
 }
