@@ -58,9 +58,10 @@ func (n *Node) wire(listener net.Listener) error {
 	n.Peers = peers.New(peers.Options{
 		Self: n.staticMeta(), Bind: n.opts.GossipBind, Identity: n.identity, Machine: n.opts.Machine,
 		Clock: n.clock, Client: n.client, Raft: n.Raft, Logger: n.log,
-		HasNoKey:   func() bool { return n.trust.Cluster() == "" && !n.trust.IsExternal() },
-		WasRemoved: func() bool { return n.Members.WasRemoved() },
-		Changed:    func() { n.Offline.QuorumChanged() },
+		HasNoKey:     func() bool { return n.trust.Cluster() == "" && !n.trust.IsExternal() },
+		WasRemoved:   func() bool { return n.Members.WasRemoved() },
+		MemberSeenAt: func() time.Time { return n.Members.MemberSeenAt() },
+		Changed:      func() { n.Offline.QuorumChanged() },
 	})
 	n.Enrollment = enroll.NewManager(enroll.Options{
 		Self: n.self, DataDir: n.opts.DataDir, Machine: n.opts.Machine, ConfiguredPeers: n.opts.Peers,

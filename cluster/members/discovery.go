@@ -39,6 +39,8 @@ type discovery struct {
 	listed, others []lifecycle.Peer
 	// clusterSeenAt is the start of clusterMemory.
 	clusterSeenAt time.Time
+	// memberSeenAt is when one of the listed peers last responded as a member.
+	memberSeenAt time.Time
 	// caller is the argument of the last CalledBy.
 	caller   string
 	calledAt time.Time
@@ -76,6 +78,9 @@ func (d *discovery) poll(ctx context.Context, extra []string) {
 	allRespond := !slices.ContainsFunc(listed, func(p lifecycle.Peer) bool { return p.Node.ID == "" })
 	if hasCluster && (hasQuorum || allRespond || d.clusterSeenAt.IsZero()) {
 		d.clusterSeenAt = d.polledAt
+	}
+	if slices.ContainsFunc(listed, func(p lifecycle.Peer) bool { return p.Node.Cluster != "" }) {
+		d.memberSeenAt = d.polledAt
 	}
 }
 
@@ -156,6 +161,18 @@ func (d *discovery) sawCluster() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return time.Since(d.clusterSeenAt) < clusterMemory
+}
+
+// MemberSeenAt implements model.Quorum.MemberSeenAt, on the monotonic clock. The member need not be
+// trusted, because it may have yet to receive a rotated secret. Two nodes never wait for each other:
+// a node responds as a member only once it knows its cluster, and then it no longer waits.
+func (m *Manager) MemberSeenAt() time.Time {
+	if m.identity.Get().Cluster != "" {
+		return time.Time{}
+	}
+	m.discovery.mu.Lock()
+	defer m.discovery.mu.Unlock()
+	return m.discovery.memberSeenAt
 }
 
 // isDue reports whether the next poll is due.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
@@ -31,6 +32,8 @@ type Options struct {
 	HasNoKey func() bool
 	// WasRemoved reports whether this node was removed from its cluster.
 	WasRemoved func() bool
+	// MemberSeenAt returns model.Quorum.MemberSeenAt, on the monotonic clock.
+	MemberSeenAt func() time.Time
 	// Changed is called when the quorum is lost or regained, and again when this node has caught up
 	// after regaining it. It must not block.
 	Changed func()

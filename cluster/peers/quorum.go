@@ -32,6 +32,9 @@ func (ps *Peers) Quorum() model.Quorum {
 	if contact, ok := ps.quorumElsewhere(); ok {
 		q.Elsewhere, q.ElsewhereAt = true, ps.opts.Clock.Now().Add(-time.Since(contact))
 	}
+	if seen := ps.opts.MemberSeenAt(); !seen.IsZero() {
+		q.MemberSeenAt = ps.opts.Clock.Now().Add(-time.Since(seen))
+	}
 	return q
 }
 

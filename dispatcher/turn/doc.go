@@ -19,7 +19,8 @@
 //
 // A node sends without a claim only after the ledger has failed it (I10): there is no quorum, its
 // claim got no response, or the cluster refuses its claims. Even then, it sends nothing while other
-// nodes have both a quorum and its alerts, or while a live claim's lease may still be running.
+// nodes have both a quorum and its alerts, or while a live claim's lease may still be running. A new
+// node has neither silences nor a ledger, so for [AdmissionTimeout] any responding member is enough (I28).
 //
 // The message first waits for the grace period, 17.5 s by default, because the cause may be a short
 // partition whose other side notifies. The period starts at the loss of the quorum, or with the

@@ -17,6 +17,11 @@ const (
 	isolationTTL = 15 * time.Second
 	// sameLossTolerance is how much two values of LostAt may differ and still describe the same loss.
 	sameLossTolerance = 100 * time.Millisecond
+	// AdmissionTimeout is how long after its start a new node may leave notifications to a member (I28).
+	// It covers an automatic recovery, and the time that Kubernetes takes to update a Secret in all pods.
+	AdmissionTimeout = 2 * time.Minute
+	// memberSeenTTL is how long a new node counts on a member after its last response.
+	memberSeenTTL = 10 * time.Second
 )
 
 // Mode describes how a node sends notifications at one moment.
@@ -28,8 +33,11 @@ type Mode struct {
 	// expected to get a response.
 	Stable bool
 	// PeersSend is set if this node has no quorum, but other nodes have both a quorum and this
-	// node's alerts. They notify, and this node does not.
+	// node's alerts, or if MemberSendsUntil is set. They notify, and this node does not.
 	PeersSend bool
+	// MemberSendsUntil is set while this node is not admitted yet, and leaves notifications to a member
+	// that may lack its alerts. It is the latest time at which that ends.
+	MemberSendsUntil time.Time
 	// Isolated is set if this node cannot reach any other voter, or could not until recently.
 	Isolated bool
 	// InTouch is model.Quorum.InTouch: all nodes respond, and this node knows their silences.
@@ -48,6 +56,8 @@ type Mode struct {
 type Tracker struct {
 	// PeerTimeout is the value of --cluster.peer-timeout.
 	PeerTimeout time.Duration
+	// StartedAt is the start of AdmissionTimeout.
+	StartedAt time.Time
 
 	// lostAt is when the quorum was lost, or zero while it is held. heldSince is when it was last
 	// regained, or zero while it is lost.
@@ -70,7 +80,7 @@ func (t *Tracker) Observe(q model.Quorum, now, wall time.Time) Mode {
 		t.observeLoss(q, now, wall)
 	}
 	grace := t.gracePeriod(q)
-	return Mode{
+	m := Mode{
 		NoQuorum: !q.Held, LostAt: t.lostAt, GracePeriod: grace, PeerTimeout: t.PeerTimeout,
 		Stable:    q.Held && now.Sub(t.heldSince) >= ClaimTimeout,
 		PeersSend: !q.Held && q.Elsewhere,
@@ -78,6 +88,13 @@ func (t *Tracker) Observe(q model.Quorum, now, wall time.Time) Mode {
 		InTouch:   q.InTouch,
 		Slow:      now.Sub(t.lastSlow) < grace,
 	}
+	end := t.StartedAt.Add(AdmissionTimeout)
+	memberResponds := !q.MemberSeenAt.IsZero() && age(q.MemberSeenAt, wall) < memberSeenTTL
+	if m.NoQuorum && !m.PeersSend && memberResponds && now.Before(end) {
+		m.PeersSend = true
+		m.MemberSendsUntil = end
+	}
+	return m
 }
 
 // observeLoss records that there is no quorum. Each loss gets its own grace period, because peers
@@ -91,6 +108,11 @@ func (t *Tracker) observeLoss(q model.Quorum, now, wall time.Time) {
 	if q.Elsewhere {
 		// The peers notify. The grace period starts when they become unreachable.
 		t.lostAt = later(t.lostAt, now.Add(-age(q.ElsewhereAt, wall)))
+	}
+	if !q.MemberSeenAt.IsZero() {
+		// Likewise for a member, which may only be restarting. But the period ends with AdmissionTimeout.
+		latestStart := t.StartedAt.Add(AdmissionTimeout - t.gracePeriod(q))
+		t.lostAt = later(t.lostAt, earlier(now.Add(-age(q.MemberSeenAt, wall)), latestStart))
 	}
 	if q.InTouch && now.Sub(t.lostAt) >= healDelay {
 		t.lastSlow = now // on a sound network, only slow disks make an election take this long

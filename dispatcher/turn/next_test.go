@@ -31,11 +31,11 @@ type scenario struct {
 func (sc scenario) play() (claim, send time.Duration) {
 	claim = never
 	var s turn.State
-	tracker := turn.Tracker{PeerTimeout: 15 * sec}
+	tracker := turn.Tracker{PeerTimeout: 15 * sec, StartedAt: t0}
 	if sc.slow {
 		tracker.MarkSlow(t0)
 	}
-	for now := t0; now.Before(t0.Add(2 * time.Minute)); {
+	for now := t0; now.Before(t0.Add(3 * time.Minute)); {
 		m := tracker.Observe(sc.quorum(now.Sub(t0)), now, now)
 		s.Observe(t0, sc.failures, m, now)
 		action, until := s.Next(turn.Input{Now: now, Mode: m, Rank: sc.rank, Nodes: 3, FallbackRank: sc.rank, News: sc.news, Unmerged: sc.unmerged})
@@ -176,6 +176,38 @@ func TestStartIsNotIsolated(t *testing.T) {
 	} {
 		if got := tracker.Observe(step.quorum, t0.Add(step.at), t0.Add(step.at)).Isolated; got != step.want {
 			t.Errorf("%s: Isolated = %v, want %v", step.name, got, step.want)
+		}
+	}
+}
+
+// A node that is not admitted yet waits while a member responds, but not beyond two minutes (I28).
+func TestWaitForAMember(t *testing.T) {
+	const grace = 17500 * ms
+	for name, test := range map[string]struct {
+		// The member responds between from and until, except during the gap that begins after a minute.
+		from, until, gap time.Duration
+		want             time.Duration
+	}{
+		"no member":                     {from: never, want: grace},
+		"the member keeps responding":   {until: never, want: 2 * time.Minute},
+		"the member is found late":      {from: 15 * sec, until: never, want: 2 * time.Minute},
+		"the member restarts":           {until: never, gap: 15 * sec, want: 2 * time.Minute},
+		"the member dies":               {until: 30 * sec, want: 30*sec + grace},
+		"the member dies near the end":  {until: 105 * sec, want: 2 * time.Minute},
+		"the member is gone for longer": {until: never, gap: 30 * sec, want: time.Minute + grace},
+	} {
+		_, got := scenario{news: true, quorum: func(at time.Duration) model.Quorum {
+			q := model.Quorum{LostAt: model.At(t0)}
+			if at > time.Minute && at < time.Minute+test.gap {
+				at = time.Minute
+			}
+			if at >= test.from {
+				q.MemberSeenAt = t0.Add(min(at, test.until))
+			}
+			return q
+		}}.play()
+		if got != test.want {
+			t.Errorf("%s: sent after %v, want %v", name, got, test.want)
 		}
 	}
 }

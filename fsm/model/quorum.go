@@ -26,4 +26,7 @@ type Quorum struct {
 	// ElsewhereAt is the time of the last such report, or zero. Callers need it to judge how fresh
 	// Elsewhere is, because it takes several seconds to notice that a node has become unreachable.
 	ElsewhereAt time.Time `json:"-"`
+	// MemberSeenAt is when a member among the configured peers last responded, with or without a
+	// quorum. It is zero if none has, or if this node has ever had a cluster's state.
+	MemberSeenAt time.Time `json:"-"`
 }

@@ -28,6 +28,8 @@ func (r *Reporter) describeNotifying() string {
 	when := "once it reaches no other node that has a quorum"
 	if until := r.pausedUntil(); !until.IsZero() {
 		when = "from " + formatTime(until) + " on"
+	} else if until := r.opts.Dispatcher.DefersToMemberUntil(); !until.IsZero() {
+		when = "from " + formatTime(until) + " on, and until then leaves notifications to a member that responds"
 	} else if since := r.opts.Dispatcher.DegradedSince(); !since.IsZero() {
 		when = "since " + formatTime(since)
 	}

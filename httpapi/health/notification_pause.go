@@ -21,11 +21,14 @@ func (r *Reporter) pausedUntil() time.Time {
 // not.
 func (r *Reporter) describePause() string {
 	delayEnd, pauseEnd := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
-	switch {
+	switch memberUntil := r.opts.Dispatcher.DefersToMemberUntil(); {
 	case !delayEnd.IsZero() && !pauseEnd.After(delayEnd):
 		return r.describeStartDelay(delayEnd)
 	case !pauseEnd.IsZero():
 		return fmt.Sprintf("This node sends no notifications until %s: it is waiting for a quorum. If there is none by then, it sends without one.", formatTime(pauseEnd))
+	case !memberUntil.IsZero():
+		return fmt.Sprintf("This node is not admitted yet and lacks the silences, so it leaves notifications to a member among its peers. "+
+			"It will send from %s on, or sooner if no member responds.", formatTime(memberUntil))
 	case r.opts.Dispatcher.DefersToPeers():
 		return "This node has no quorum and leaves notifications to the other nodes, which have one. It will send if it can no longer reach them."
 	default:

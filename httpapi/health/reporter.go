@@ -35,6 +35,7 @@ type Admission interface {
 // Dispatcher is the part of *dispatcher.Dispatcher that this package uses.
 type Dispatcher interface {
 	DefersToPeers() bool
+	DefersToMemberUntil() time.Time
 	DegradedSince() time.Time
 	HasTakenOver() bool
 	Heartbeats() *heartbeat.Watcher

@@ -23,11 +23,12 @@ type fakeNode struct {
 	running  *config.Config
 }
 
-func (n *fakeNode) Status() model.Status     { return model.Status{Node: n.status} }
-func (n *fakeNode) Now() time.Time           { return time.Now() }
-func (n *fakeNode) DefersToPeers() bool      { return n.defers }
-func (n *fakeNode) StartDelayEnd() time.Time { return time.Time{} }
-func (n *fakeNode) Running() *config.Config  { return n.running }
+func (n *fakeNode) Status() model.Status           { return model.Status{Node: n.status} }
+func (n *fakeNode) Now() time.Time                 { return time.Now() }
+func (n *fakeNode) DefersToMemberUntil() time.Time { return time.Time{} }
+func (n *fakeNode) DefersToPeers() bool            { return n.defers }
+func (n *fakeNode) StartDelayEnd() time.Time       { return time.Time{} }
+func (n *fakeNode) Running() *config.Config        { return n.running }
 
 func (n *fakeNode) DegradedSince() time.Time {
 	if n.degraded {

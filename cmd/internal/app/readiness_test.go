@@ -38,8 +38,8 @@ func TestStatusOfNodeWithoutCluster(t *testing.T) {
 	})
 }
 
-// A node that sees a cluster but cannot join it yet sends notifications, but does not report ready.
-// Otherwise a rolling update would continue and take down the majority.
+// A node that sees a cluster but cannot join it yet does not report ready. Otherwise a rolling update
+// would continue and take down the majority.
 func TestNotReadyBeforeItJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newPartitionedCluster(t, 3)
@@ -55,7 +55,7 @@ func TestNotReadyBeforeItJoins(t *testing.T) {
 		time.Sleep(time.Minute)
 		tc.start(late)
 		late.wantReady(t, time.Minute, false)
-		late.wantStatus(t, `It notifies using its own file since`)
+		late.wantStatus(t, `until then leaves notifications to a member`)
 		if s := late.Cluster().Status(); !strings.Contains(s.Node.Next, "tocsin help recover") {
 			t.Errorf("the node waits for %s and suggests %q, want a suggestion of `tocsin help recover`", s.Node.Waiting, s.Node.Next)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,6 +87,47 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 		}
 		if c := p.nodes[0].Machine().View().Config(); c == nil || c.Rev != 1 {
 			t.Errorf("the configuration is %+v, want the first version", c)
+		}
+	})
+}
+
+// A pod that the members refuse leaves notifications to them for two minutes, and says so. It then
+// sends the alert that has reached only itself (I28).
+func TestRefusedPodLeavesNotificationsToMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := statefulSet{newPartitionedCluster(t, 3)}
+		p.net.Heal()
+		for i, n := range p.nodes {
+			p.start(i, n)
+		}
+		for _, n := range p.nodes {
+			p.awaitReady(n)
+		}
+		if _, err := p.nodes[0].Cluster().Enrollment.Require(t.Context(), model.Actor{Name: "ann"}, model.RequireToken); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.nodes[2].Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		refused := p.newNode(10, 3, p.nodes[2].opts.Settings.ConfigFile)
+		p.start(2, refused)
+		began := time.Now()
+		p.post(`{"alertname":"Everywhere"}`, began.Add(time.Hour))
+		p.postTo(refused, "OnlyThere", began, began.Add(time.Hour))
+
+		time.Sleep(115 * time.Second)
+		if got := p.receiver.notifications(); len(got) != 1 {
+			t.Errorf("notifications = %+v, want only that of the members", got)
+		}
+		status := refused.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String()
+		for _, want := range []string{"This node is not admitted yet", "until then leaves notifications to a member"} {
+			if !strings.Contains(status, want) {
+				t.Errorf("the status lacks %q: %s", want, status)
+			}
+		}
+		time.Sleep(6 * time.Second)
+		if got := p.receiver.notificationsFor("OnlyThere", "firing"); len(got) != 1 {
+			t.Errorf("after two minutes, the refused pod has notified %d times, want once", len(got))
 		}
 	})
 }

@@ -30,6 +30,8 @@ const (
 	isolationTime = 20 * time.Second
 	// joinTime is how long a node takes to join an existing cluster.
 	joinTime = 10 * time.Second
+	// admissionTime is how long after its start a new node may leave notifications to a member.
+	admissionTime = 2 * time.Minute
 	// bootstrapTime is how long a bootstrap may take once enough nodes are connected. They first
 	// wait for the missing nodes, and possibly for a promise to expire.
 	bootstrapTime = 40 * time.Second
@@ -136,7 +138,7 @@ func (sim *simulation) checkI1Now(s *source) {
 		if since.IsZero() || !up || sim.cannotNotify(m) || sim.missedResolution(m, node, s, b.from) {
 			continue
 		}
-		for _, c := range []time.Time{disturbedAt, t.changedAt} {
+		for _, c := range []time.Time{disturbedAt, t.changedAt, m.graceStartOf(node)} {
 			if c.After(since) {
 				since = c
 			}
@@ -155,6 +157,17 @@ func (sim *simulation) checkI1Now(s *source) {
 			return
 		}
 	}
+}
+
+// graceStartOf returns when the grace period of a node starts that has left notifications to a member
+// (I28). It returns the zero time for any other node.
+func (m *member) graceStartOf(node *app.Node) time.Time {
+	_, started := m.runningNode()
+	seen, latest := node.Cluster().Members.MemberSeenAt(), started.Add(admissionTime-peerTimeout-healTime)
+	if seen.After(latest) {
+		return latest
+	}
+	return seen
 }
 
 // missedResolution reports whether m cannot know that an alert needs another notification: its
