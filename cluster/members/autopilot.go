@@ -28,8 +28,8 @@ type autopilot struct {
 	betterLeaderSince time.Time
 }
 
-// RunAutopilot runs the leader's periodic tasks until the term ends: it promotes, replaces and
-// removes members, raises the command version, and transfers leadership to a better suited voter.
+// RunAutopilot runs the leader's periodic tasks until the term ends: it promotes, demotes, replaces
+// and removes members, raises the command version, and transfers leadership to a better suited voter.
 func (m *Manager) RunAutopilot(t *consensus.Term) {
 	a := autopilot{
 		m: m, term: t,
@@ -43,6 +43,7 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 		next                   time.Time
 	}{
 		{interval: promoteInterval, run: a.promoteNext},
+		{interval: promoteInterval, run: a.demoteStopping},
 		{interval: versionsInterval, run: a.raiseVersion},
 		{interval: rebalanceInterval, run: a.rebalance, initialDelay: firstRebalanceDelay},
 		{interval: rebalanceInterval, run: a.resignIfOutvoted},

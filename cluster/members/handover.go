@@ -22,6 +22,7 @@ func (m *Manager) HandOver(ctx context.Context) {
 	defer cancel()
 	m.awaitNextVoters(ctx)
 	m.raft.HandOver(ctx)
+	m.awaitDemotion(ctx)
 }
 
 const (
@@ -48,9 +49,7 @@ func (m *Manager) awaitReplacement(ctx context.Context) {
 // it. It returns false if another voter is stopping too, as when the whole cluster shuts down.
 func (m *Manager) isNeededForReplacement() bool {
 	cfg, _ := m.raft.Configuration()
-	// An election does not end the wait.
-	hasQuorum := m.raft.WithoutQuorumFor() < 3*m.opts.ElectionTimeout
-	if voters, remaining := m.countRemainingVoters(); remaining > voters/2 || !cfg.IsVoter(m.self) || !hasQuorum || m.peers.Gossip() == nil {
+	if voters, remaining := m.countRemainingVoters(); remaining > voters/2 || !cfg.IsVoter(m.self) || !m.hasRecentQuorum() || m.peers.Gossip() == nil {
 		return false
 	}
 	expected := false
@@ -61,16 +60,24 @@ func (m *Manager) isNeededForReplacement() bool {
 		peer, _ := m.peers.Member(s.ID)
 		// A node that has left gossip still counts as alive for a few seconds after its last probe.
 		inGossip, _ := m.peers.Gossip().Member(s.ID)
-		switch draining := m.peers.HasAnnouncedShutdown(s.ID); {
-		case !s.Voter:
-			expected = expected || m.isPromotable(s.ID)
-		case draining && peer.Alive && inGossip.Alive:
+		draining := m.peers.HasAnnouncedShutdown(s.ID)
+		stopping := draining && peer.Alive && inGossip.Alive
+		switch {
+		case stopping && s.Voter:
 			return false
-		case draining || !peer.Alive:
-			expected = true
+		case stopping:
+		case s.Voter:
+			expected = expected || draining || !peer.Alive
+		default: // it is new, or has given up its vote and stopped
+			expected = expected || draining || m.isPromotable(s.ID)
 		}
 	}
 	return expected
+}
+
+// hasRecentQuorum reports whether this node has a quorum, or is only waiting for an election.
+func (m *Manager) hasRecentQuorum() bool {
+	return m.raft.WithoutQuorumFor() < 3*m.opts.ElectionTimeout
 }
 
 // awaitNextVoters waits until recently added nodes are promoted. It waits only if the other voters

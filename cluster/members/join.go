@@ -30,8 +30,10 @@ func (m *Manager) maintainMembership(ctx context.Context, cfg consensus.Configur
 	if len(cfg.Servers) > 1 {
 		m.identity.Update(func(identity *datadir.Identity) { identity.HasOthers = true })
 	}
-	if m.raft.HasQuorum() && m.recoversAutomatically() {
+	if m.raft.HasQuorum() {
 		m.hadQuorum.Store(true)
+	}
+	if m.raft.HasQuorum() && m.recoversAutomatically() {
 		m.identity.Update(func(identity *datadir.Identity) { identity.PeerCount = len(m.opts.ConfiguredPeers) })
 	}
 	if cfg.IsLastVoter(m.self) {

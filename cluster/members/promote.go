@@ -48,7 +48,8 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 // isPromotable reports whether a node is alive, has a working disk and is not stopping.
 func (m *Manager) isPromotable(id model.NodeID) bool {
 	peer, ok := m.peers.Member(id)
-	return ok && peer.Alive && !peer.Meta.Has(gossip.FlagStorageFailed) && !peer.Meta.Has(gossip.FlagDraining)
+	stopping := peer.Meta.Has(gossip.FlagDraining) || m.peers.HasAnnouncedShutdown(id)
+	return ok && peer.Alive && !peer.Meta.Has(gossip.FlagStorageFailed) && !stopping
 }
 
 // promote makes s a voter. It does nothing if cfg is stale or s is no longer promotable.

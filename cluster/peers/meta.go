@@ -37,7 +37,8 @@ func (ps *Peers) updateLocal(change func()) {
 	ps.refreshRanks()
 }
 
-func (ps *Peers) isDraining() bool {
+// IsDraining returns the value of the last SetDraining.
+func (ps *Peers) IsDraining() bool {
 	ps.local.mu.Lock()
 	defer ps.local.mu.Unlock()
 	return ps.local.draining

@@ -25,6 +25,7 @@ func (ps *Peers) Quorum() model.Quorum {
 		q.LostAt = model.At(ps.opts.Clock.Now().Add(-lostFor))
 	}
 	q.Reachable, q.Voters = ps.countVoters()
+	q.NonVoter = !slices.Contains(ps.opts.Raft.Voters(), ps.self)
 	if q.Held {
 		ps.lastHeld.Store(&heldQuorum{q, time.Now()})
 		return q
@@ -187,7 +188,7 @@ func (ps *Peers) logQuorum(held bool) {
 	switch {
 	case held && ps.loss.set(false):
 		ps.log.Info("Quorum regained")
-	case !held && min(ps.opts.Raft.WithoutQuorumFor(), memberFor) > lossLogDelay && !ps.isDraining() && !ps.loss.set(true):
+	case !held && min(ps.opts.Raft.WithoutQuorumFor(), memberFor) > lossLogDelay && !ps.IsDraining() && !ps.loss.set(true):
 		alive, voters := ps.countVoters()
 		// The dispatcher logs when it starts to send notifications without a quorum.
 		ps.log.Info("Quorum lost; notifications may be late or duplicated, and the configuration cannot be changed", "voters", voters, "reachable", alive)

@@ -109,7 +109,7 @@ func (d DataDir) FinalState() (*fsm.View, error) {
 	return n.machine.View(), errors.Join(err, n.close())
 }
 
-// HasOtherMembers reports whether the node belongs to a cluster in which it has no quorum by itself.
+// HasOtherMembers reports whether the node belongs to a cluster with other members, voters or not.
 // It returns false if the files are unreadable, unless the identity file says so.
 func (d DataDir) HasOtherMembers() bool {
 	id, _ := datadir.LoadIdentity(d.Path) // a node repairs its identity when it starts
@@ -118,5 +118,5 @@ func (d DataDir) HasOtherMembers() bool {
 		return id.HasOthers && !errors.Is(err, ErrNoNode)
 	}
 	// The identity knows of the other members if the log is lost, but lags behind a bootstrap.
-	return (id.HasOthers || len(s.Members) > 1) && !s.Alone && s.LastIndex > 0
+	return (len(s.Members) > 1 || id.HasOthers && !s.Alone) && s.LastIndex > 0
 }

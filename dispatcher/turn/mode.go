@@ -117,10 +117,20 @@ func (t *Tracker) observeLoss(q model.Quorum, now, wall time.Time) {
 	if q.InTouch && now.Sub(t.lostAt) >= healDelay {
 		t.lastSlow = now // on a sound network, only slow disks make an election take this long
 	}
-	if q.Reachable <= 1 && (q.Voters > 1 || q.Voters == 0 && now.Sub(t.lostAt) >= ClaimTimeout) {
-		// Zero voters means that they are unknown. That is normal for a moment after a start, so it
-		// counts as isolation only after ClaimTimeout.
+	if isIsolated(q, now.Sub(t.lostAt)) {
 		t.lastIsolated = now
+	}
+}
+
+// isIsolated reports whether a node that has had no quorum for lostFor reaches no other voter.
+func isIsolated(q model.Quorum, lostFor time.Duration) bool {
+	switch q.Voters {
+	case 0: // they are unknown, which is normal for a moment after a start
+		return lostFor >= ClaimTimeout
+	case 1:
+		return q.NonVoter && q.Reachable == 0
+	default:
+		return q.Reachable <= 1
 	}
 }
 
@@ -135,7 +145,7 @@ func (t *Tracker) MarkSlow(now time.Time) { t.lastSlow = now }
 // peers to wait for. A node that does not know the voters yet gets the full period, because it may
 // be a member of a larger cluster that has lost its Raft log.
 func (t *Tracker) gracePeriod(q model.Quorum) time.Duration {
-	if q.Voters != 1 {
+	if q.Voters != 1 || q.NonVoter {
 		return max(ClaimTimeout, t.PeerTimeout+healDelay)
 	}
 	return ClaimTimeout

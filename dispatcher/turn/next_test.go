@@ -211,3 +211,13 @@ func TestWaitForAMember(t *testing.T) {
 		}
 	}
 }
+
+// A node that has given up its vote is not alone, although its cluster has only one voter. That voter
+// may be notifying, and may have newer alerts (I10).
+func TestNonVoterIsNotTheOnlyVoter(t *testing.T) {
+	tracker := turn.Tracker{PeerTimeout: 15 * sec}
+	m := tracker.Observe(model.Quorum{Voters: 1, NonVoter: true, LostAt: model.At(t0)}, t0, t0)
+	if m.GracePeriod != 17500*ms || !m.Isolated {
+		t.Errorf("mode = %+v, want the full grace period, and isolation", m)
+	}
+}

@@ -14,6 +14,8 @@ type Quorum struct {
 	// is the total.
 	Reachable int `json:"reachable"`
 	Voters    int `json:"voters"`
+	// NonVoter is set if this node is not one of the Voters.
+	NonVoter bool `json:"-"`
 	// InTouch is set if the network is evidently sound: every other voter has responded to all
 	// probes of the last six seconds, and this node has applied the silences and acknowledgements
 	// that they had at the last probe. It is never set before this process has caught up with a

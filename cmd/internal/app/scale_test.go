@@ -413,7 +413,9 @@ func TestFailedRecoveryIsRetriedRarely(t *testing.T) {
 				first, second := tc.nodes[0], tc.nodes[1]
 				second.opts.SetDefaults()
 				tc.startPods(2, tc.nodes...)
+				tc.partition(first, tc.nodes) // or it would give up its vote
 				tc.stopPods(first)
+				tc.net.Heal()
 				loseQuorum(tc)
 				tc.stopPods(first)
 				first.opts.Settings.Cluster = second.opts.Settings.Cluster

@@ -109,7 +109,8 @@ func (s *statefulSet) loseMajority() uint64 {
 	lost, survivors := s.pick(s.enoughToLoseQuorum())
 	lostAt := time.Now()
 	for _, i := range lost {
-		s.delete(s.pods[i], s.sim.rng.IntN(3) == 0)
+		graceful := s.sim.rng.IntN(3) == 0 && s.replicas > 2 // one of two would give up its vote
+		s.delete(s.pods[i], graceful)
 	}
 	due := time.Now()
 	for _, i := range lost {

@@ -14,7 +14,7 @@ func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
 		s := newStatefulSet(sim, 2)
 		silence := s.pods[0].silence("none")
 		sim.advance(time.Second)
-		s.delete(s.pods[1], true)
+		s.delete(s.pods[1], false)
 		empty := s.create(1)
 		sim.advance(35 * time.Second)
 		sim.net.Freeze(s.pods[0].host.ip)
