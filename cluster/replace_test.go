@@ -62,3 +62,122 @@ func TestLiveNodesAreNotReplaced(t *testing.T) {
 		stopAll(append(nodes, fourth)...)
 	})
 }
+
+// peersName is a DNS name that lists several nodes.
+const peersName = "peers"
+
+// startListed starts nodes that find each other through peersName, and waits until they are one cluster.
+func (h *harness) startListed(machines ...int) (nodes []*node) {
+	h.list(machines...)
+	for _, i := range machines {
+		nodes = append(nodes, h.start(i, withPeerName(peersName)))
+	}
+	h.awaitOneCluster(time.Minute, nodes...)
+	return nodes
+}
+
+func (h *harness) list(machines ...int) {
+	var ips []string
+	for _, i := range machines {
+		ips = append(ips, ip(i))
+	}
+	h.net.Name(peersName, ips...)
+}
+
+func withPeerName(name string) option {
+	return func(o *cluster.Options) { o.Peers = append(o.Peers, name+":9094") }
+}
+
+// A node with a new name replaces a dead member whose address has left the peers' DNS name, whichever of
+// the two comes first.
+func TestDelistedNodeIsReplaced(t *testing.T) {
+	t.Run("the old node stops first", func(t *testing.T) {
+		inBubble(t, func(h *harness) {
+			nodes := h.startListed(1, 2, 3)
+			nodes[0].kill()
+			h.list(2, 3, 4)
+			nodes[0] = h.start(4, withPeerName(peersName))
+			h.waitFor(90*time.Second, "the node is a voter", func() bool { return isVoter(nodes[0], nodes[0].ID()) })
+			if got := nodes[0].voters(); len(got) != 3 {
+				t.Errorf("voters: %v, want three", got)
+			}
+			stopAll(nodes...)
+		})
+	})
+	t.Run("the new node starts first", func(t *testing.T) {
+		inBubble(t, func(h *harness) {
+			nodes := h.startListed(1, 2, 3)
+			h.list(1, 2, 3, 4)
+			nodes = append(nodes, h.start(4, withPeerName(peersName)))
+			h.awaitOneCluster(time.Minute, nodes...)
+			nodes[0].kill()
+			h.list(2, 3, 4)
+			h.awaitOneCluster(90*time.Second, nodes[1:]...)
+			stopAll(nodes[1:]...)
+		})
+	})
+}
+
+// A member that is down stays a member, unless there is evidence that another node has taken its place.
+func TestDeadMemberStaysWithoutEvidence(t *testing.T) {
+	for name, test := range map[string]struct {
+		// change alters DNS after node 3 has died and, if joins is set, node 4 has been listed.
+		change func(h *harness)
+		joins  bool
+	}{
+		"no new node":            {change: func(h *harness) { h.list(1, 2) }},
+		"it is still listed":     {joins: true, change: func(h *harness) { h.list(1, 2, 3, 4) }},
+		"the lookup fails":       {joins: true, change: func(h *harness) { h.list() }},
+		"a live node is missing": {joins: true, change: func(h *harness) { h.list(1, 4) }},
+		"another lookup fails": {joins: true, change: func(h *harness) {
+			h.list(1, 2, 4)
+			h.net.Name("other")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				h.net.Name("other", ip(1))
+				h.list(1, 2, 3)
+				var nodes []*node
+				for i := 1; i <= 3; i++ {
+					nodes = append(nodes, h.start(i, withPeerName(peersName), withPeerName("other")))
+				}
+				h.awaitOneCluster(time.Minute, nodes...)
+				dead := nodes[2]
+				dead.kill()
+				nodes = nodes[:2]
+				if test.joins {
+					h.list(1, 2, 4)
+					nodes = append(nodes, h.start(4, withPeerName(peersName)))
+					h.waitFor(30*time.Second, "the node is a member", nodes[2].Raft.IsMember)
+				}
+				test.change(h)
+				time.Sleep(3 * time.Minute)
+				if !isVoter(nodes[0], dead.ID()) || len(nodes[0].voters()) != len(nodes)+1 {
+					t.Errorf("voters: %v, want all nodes and the dead one", nodes[0].voters())
+				}
+				stopAll(nodes...)
+			})
+		})
+	}
+}
+
+// A member that the peers' name has never listed has not left it.
+func TestUnlistedMemberIsNotReplaced(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.list(1, 2)
+		nodes := []*node{
+			h.start(1, withPeerName(peersName), withPeers(3)), h.start(2, withPeerName(peersName), withPeers(3)), h.start(3, withPeers(1, 2, 3)),
+		}
+		h.awaitOneCluster(time.Minute, nodes...)
+		dead := nodes[2]
+		dead.kill()
+		h.list(1, 2, 4)
+		nodes[2] = h.start(4, withPeerName(peersName))
+		time.Sleep(3 * time.Minute)
+		if got := nodes[0].voters(); len(got) != 4 {
+			t.Errorf("voters: %v, want four", got)
+		}
+		stopAll(nodes...)
+	})
+}

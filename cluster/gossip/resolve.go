@@ -91,6 +91,9 @@ func (g *Gossip) IsSibling(ctx context.Context, name, address string) bool {
 // podName matches the name of a StatefulSet's pod, and captures the part before the ordinal.
 var podName = regexp.MustCompile(`^([a-z0-9-]+-)[0-9]{1,2}$`)
 
+// IsStatefulSetPod reports whether a node's name ends in an ordinal, as that of a StatefulSet's pod does.
+func IsStatefulSetPod(name string) bool { return podName.MatchString(name) }
+
 // SiblingHost returns the DNS name and the port of the named pod, if one of peers is pod 0 of the same
 // StatefulSet. Requiring pod 0 excludes names that are derived from addresses, such as ip-10-0-1-5.
 func SiblingHost(peers []string, name string) (host, port string, ok bool) {
@@ -149,6 +152,7 @@ func (g *Gossip) setConfigured(configured []ConfiguredPeer) {
 	for _, p := range configured {
 		g.peerAddresses = append(g.peerAddresses, p.Addresses...)
 	}
+	g.recordListings(configured)
 	maps.DeleteFunc(g.reached, func(a string, _ bool) bool { return !slices.Contains(g.peerAddresses, a) })
 }
 

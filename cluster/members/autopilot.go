@@ -19,7 +19,7 @@ type autopilot struct {
 	// caughtUpCount counts the consecutive checks in which each non-voter was caught up.
 	caughtUpCount map[model.NodeID]int
 	// unreachableSince records when each member stopped responding. It tracks only members that
-	// have the same name as a new node, and may therefore be replaced by it.
+	// a new node may replace.
 	unreachableSince map[model.NodeID]time.Time
 	// scaledDownSince is when the dead members were first found to be scaled away, or zero.
 	scaledDownSince time.Time

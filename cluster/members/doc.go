@@ -14,8 +14,8 @@
 //
 // The leader adds and removes members on request (add.go, remove.go). Its autopilot (autopilot.go)
 // promotes nodes that have caught up, demotes pods that stop (demote.go), replaces a dead member with
-// a new node of the same name, removes pods that were scaled away (scale_down.go), and transfers
-// leadership to a better connected voter.
+// a new node of the same name or under the same DNS name (delisted.go), removes pods that were scaled
+// away (scale_down.go), and transfers leadership to a better connected voter.
 //
 // A removed node that keeps running still passes its alerts to the members, but the members refuse
 // all its other requests. It sends notifications only while it cannot reach a node with a quorum.

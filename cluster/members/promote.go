@@ -33,6 +33,9 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 			continue
 		}
 		replaced, wait := chooseReplaced(a.sameNameMembers(ctx, cfg, s))
+		if replaced == nil && !wait {
+			replaced, wait = a.findPredecessor(ctx, cfg, s)
+		}
 		if wait {
 			continue
 		}

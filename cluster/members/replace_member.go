@@ -94,10 +94,10 @@ func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence
 	return presenceDead
 }
 
-// replace removes a dead member in favor of a new node with the same name.
+// replace removes a dead member in favor of a new node.
 func (a *autopilot) replace(ctx context.Context, cfg consensus.Configuration, old, replacement consensus.Server) {
 	if a.removeDead(ctx, cfg, old) {
-		a.m.log.Warn("Removed dead member that a new node with the same name replaces", "node", old.ID, "address", old.Address, "new_node", replacement.ID)
+		a.m.log.Warn("Removed dead member that a new node replaces", "node", old.ID, "address", old.Address, "new_node", replacement.ID)
 	}
 }
 

@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"tocsin/cluster/consensus"
@@ -12,13 +13,30 @@ import (
 // scaleDownInterval is how often the leader looks for members that were scaled away.
 const scaleDownInterval = 5 * time.Second
 
-// removeScaledAway removes one dead pod, if automatic recovery is enabled and --cluster.peer has
-// named exactly the live pods for lifecycle.GiveUpDelay. Otherwise a StatefulSet that was scaled from
-// five pods to three would keep five voters, and lose its quorum with the next pod.
+// removeScaledAway removes one dead member that --cluster.peer has not listed for
+// lifecycle.GiveUpDelay. Otherwise a StatefulSet that was scaled from five pods to three would keep five
+// voters, and lose its quorum with the next pod.
 func (a *autopilot) removeScaledAway(ctx context.Context) {
+	cfg := a.term.Configuration()
+	dead := a.findScaledAwayPod(cfg)
+	if dead == nil && slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return !a.m.peers.IsAlive(s.ID) }) {
+		dead = a.findLeftover(ctx, cfg)
+	}
+	switch {
+	case dead == nil:
+		a.scaledDownSince = time.Time{}
+	case a.scaledDownSince.IsZero():
+		a.scaledDownSince = time.Now()
+	case time.Since(a.scaledDownSince) >= lifecycle.GiveUpDelay && a.removeDead(ctx, cfg, *dead):
+		a.m.log.Warn("Removed dead member that --cluster.peer no longer lists", "node", dead.ID, "address", dead.Address)
+	}
+}
+
+// findScaledAwayPod returns a dead pod of a StatefulSet, if automatic recovery is enabled and
+// --cluster.peer names exactly the live pods. Otherwise it returns nil.
+func (a *autopilot) findScaledAwayPod(cfg consensus.Configuration) *consensus.Server {
 	var alive []string
 	var dead []consensus.Server
-	cfg := a.term.Configuration()
 	for _, s := range cfg.Servers {
 		name := a.m.peers.NameOf(s.ID)
 		switch _, _, isPod := gossip.SiblingHost(a.m.opts.ConfiguredPeers, name); {
@@ -29,12 +47,8 @@ func (a *autopilot) removeScaledAway(ctx context.Context) {
 			dead = append(dead, s)
 		}
 	}
-	switch {
-	case !a.m.recoversAutomatically() || len(dead) == 0 || !lifecycle.NamesExactly(a.m.opts.ConfiguredPeers, alive):
-		a.scaledDownSince = time.Time{}
-	case a.scaledDownSince.IsZero():
-		a.scaledDownSince = time.Now()
-	case time.Since(a.scaledDownSince) >= lifecycle.GiveUpDelay && a.removeDead(ctx, cfg, dead[0]):
-		a.m.log.Warn("Removed dead member that --cluster.peer no longer lists", "node", dead[0].ID, "address", dead[0].Address)
+	if !a.m.recoversAutomatically() || len(dead) == 0 || !lifecycle.NamesExactly(a.m.opts.ConfiguredPeers, alive) {
+		return nil
 	}
+	return &dead[0]
 }

@@ -1,0 +1,137 @@
+package members
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"tocsin/cluster/consensus"
+	"tocsin/cluster/gossip"
+)
+
+// A Deployment or an autoscaling group gives each replacement a new name, and lists its nodes under one
+// DNS name in --cluster.peer. A member is delisted if the leader has seen its address under a name, and
+// a fresh lookup no longer returns it. That alone removes no member, because many names omit a node
+// that is merely down. The member must also be dead, and another node must have taken its place:
+//
+//   - If the old node stops first, the new one replaces it before it is promoted (findPredecessor).
+//   - If the new node starts first, it already votes, and the old one is left over (findLeftover).
+
+// lookupTimeout is short, because the autopilot does nothing else meanwhile.
+const lookupTimeout = 2 * time.Second
+
+// listedMember is a member with what the leader knows about its address. The Listing is zero if no
+// name has resolved to the address.
+type listedMember struct {
+	consensus.Server
+	gossip.Listing
+	// staying is set if the member is alive and has not announced its shutdown.
+	staying bool
+}
+
+func (l listedMember) isDelisted() bool { return l.Peer != "" && !l.Current }
+
+// lookUpMembers resolves --cluster.peer. It returns the members, or nil if a lookup fails. hasStrangers
+// is set if a name also resolves to an address that no staying member has.
+func (a *autopilot) lookUpMembers(ctx context.Context, cfg consensus.Configuration) (members []listedMember, hasStrangers bool) {
+	g := a.m.peers.Gossip()
+	if g == nil {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	listings := g.Listings(ctx, a.m.opts.ConfiguredPeers)
+	if listings == nil {
+		return nil, false
+	}
+	var staying []string
+	for _, s := range cfg.Servers {
+		address := a.m.raft.Address(s.ID)
+		member := listedMember{s, listings[address], a.m.peers.IsAlive(s.ID) && !a.m.peers.HasAnnouncedShutdown(s.ID)}
+		member.Peer = cmp.Or(member.Peer, a.m.nameOfAllPods())
+		members = append(members, member)
+		if member.staying {
+			staying = append(staying, address)
+		}
+	}
+	for address, l := range listings {
+		hasStrangers = hasStrangers || l.Current && !slices.Contains(staying, address)
+	}
+	return members, hasStrangers
+}
+
+// nameOfAllPods returns the only value of --cluster.peer, if that is a DNS name and automatic recovery is
+// enabled, or else "". That mode requires every node to be listed, so the name must have listed each
+// member, even one that died before this process started.
+func (m *Manager) nameOfAllPods() string {
+	if !m.opts.AutoRecover || len(m.opts.ConfiguredPeers) != 1 {
+		return ""
+	}
+	if _, err := netip.ParseAddrPort(m.opts.ConfiguredPeers[0]); err == nil {
+		return ""
+	}
+	return m.opts.ConfiguredPeers[0]
+}
+
+// findPredecessor returns a dead member that has left the name under which the new node s is listed, or
+// nil. wait is set if such a member may still come back.
+func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (old *consensus.Server, wait bool) {
+	members, _ := a.lookUpMembers(ctx, cfg)
+	i := slices.IndexFunc(members, func(l listedMember) bool { return l.ID == s.ID })
+	if i < 0 || !members[i].Current {
+		return nil, false
+	}
+	for _, other := range members {
+		if !other.isDelisted() || other.Peer != members[i].Peer {
+			continue
+		}
+		switch a.presenceOf(ctx, other.Server) {
+		case presenceAlive:
+			return nil, false // the response is incomplete
+		case presenceUnreachable:
+			wait = true
+		case presenceDead:
+			old = &other.Server
+		}
+	}
+	return old, wait && old == nil
+}
+
+// findLeftover returns a dead and delisted member that the cluster has no use for, or nil. The names
+// must resolve to exactly the staying members: any other address may be that of a returning member.
+func (a *autopilot) findLeftover(ctx context.Context, cfg consensus.Configuration) *consensus.Server {
+	members, hasStrangers := a.lookUpMembers(ctx, cfg)
+	if hasStrangers || slices.ContainsFunc(members, func(l listedMember) bool { return l.staying && l.isDelisted() }) {
+		return nil
+	}
+	for _, l := range members {
+		isGone := l.isDelisted() && !a.m.peers.IsAlive(l.ID)
+		if isGone && (isSpare(l.Server, members) || a.hasLeftForGood(l.Server)) {
+			return &l.Server
+		}
+	}
+	return nil
+}
+
+// isSpare reports whether at least three voters stay, and tolerate as many failures without the member s
+// as they would with it.
+func isSpare(s consensus.Server, members []listedMember) bool {
+	voters, staying := 0, 0
+	for _, l := range members {
+		if l.Voter {
+			voters++
+		}
+		if l.Voter && l.staying {
+			staying++
+		}
+	}
+	return staying >= 3 && (!s.Voter || voters%2 == 0)
+}
+
+// hasLeftForGood reports whether s is a pod that was shut down, and whose name no other pod will get.
+func (a *autopilot) hasLeftForGood(s consensus.Server) bool {
+	wasShutDown := !s.Voter || a.m.peers.HasAnnouncedShutdown(s.ID)
+	return a.m.opts.AutoRecover && wasShutDown && !gossip.IsStatefulSetPod(a.m.peers.NameOf(s.ID))
+}
