@@ -11,9 +11,12 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// TestRandomScaling scales, updates, wipes, stalls and restarts the pods of a StatefulSet whose
-// controller honors their readiness. The pods must end in one cluster. A rolling update must not lose
-// a silence, and any other fault only if it wipes every disk that held it.
+// TestRandomScaling scales, updates, wipes, stalls and restarts the pods of a StatefulSet or a
+// Deployment whose controller honors their readiness. The pods must end in one cluster, without dead
+// members. A rolling update must not lose a silence, and any other fault only if it wipes every disk that
+// held it.
+//
+// Pods with new names do not recover from the loss of a majority, so a Deployment never suffers one.
 func TestRandomScaling(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds of CPU time")
@@ -40,11 +43,15 @@ func TestRandomScaling(t *testing.T) {
 	})
 }
 
-// controller imitates the StatefulSet controller. Its pods slice has a nil entry for a missing pod.
+// controller imitates the controller of a StatefulSet or a Deployment. Its pods slice has a nil entry for
+// a missing pod.
 type controller struct {
 	*statefulSet
 	// ordered is the pod management policy OrderedReady, rather than Parallel.
 	ordered bool
+	// surge makes a rolling update start each new pod first. retiring is the pod that it then deletes.
+	surge    bool
+	retiring *pod
 	// outdated holds the pods that a rolling update has yet to replace.
 	outdated     map[*pod]bool
 	stalledUntil map[*pod]time.Time
@@ -59,10 +66,15 @@ func newController(sim *multiSite) *controller {
 		statefulSet: &statefulSet{site: sim.newSite("pods", 0), replicas: oneOf(sim, []int{1, 2, 3, 3, 3, 4, 5})},
 		ordered:     sim.rng.IntN(2) == 0, outdated: map[*pod]bool{}, stalledUntil: map[*pod]time.Time{}, holders: map[string]map[string]bool{},
 	}
-	if sim.rng.IntN(2) == 0 {
+	switch sim.rng.IntN(3) {
+	case 0:
 		c.volumes = map[int]*pod{}
+	case 1:
+		c.newNames = true
+		c.ordered = false
+		c.surge = sim.rng.IntN(2) == 0
 	}
-	sim.logf("%d replicas; ordered: %v; volumes: %v", c.replicas, c.ordered, c.volumes != nil)
+	sim.logf("%d replicas; ordered: %v; volumes: %v; new names: %v; surge: %v", c.replicas, c.ordered, c.volumes != nil, c.newNames, c.surge)
 	c.writeFile("alertmanager.yml", hookConfig)
 	sim.everySecond = c.reconcile
 	return c
@@ -90,6 +102,13 @@ func (c *controller) reconcile() {
 		}
 		allReady = allReady && p != nil && c.stalledUntil[p].IsZero() && p.isReady()
 	}
+	if c.retiring != nil {
+		if allReady {
+			c.retire(c.retiring)
+			c.retiring = nil
+		}
+		return
+	}
 	if last := len(c.pods) - 1; last >= c.replicas {
 		if allReady || !c.ordered {
 			c.forget(last)
@@ -106,17 +125,29 @@ func (c *controller) reconcile() {
 	}
 }
 
-// replace deletes a pod for a rolling update.
+// replace begins the rolling update of one pod.
 func (c *controller) replace(i int) {
 	p := c.pods[i]
-	c.remove(i, true)
+	delete(c.outdated, p)
+	if c.surge || c.newNames && c.replicas == 1 {
+		c.retiring = p
+		c.create(i)
+		return
+	}
+	c.pods[i] = nil
+	c.retire(p)
+}
+
+// retire deletes a pod for a rolling update.
+func (c *controller) retire(p *pod) {
+	c.delete(p, true)
 	if c.volumes != nil {
 		return
 	}
 	c.recordHolders()
 	for id, disks := range c.holders {
 		// A single pod has no cluster port, so it cannot hand anything over.
-		if len(disks) == 1 && disks[p.host.root] && c.replicas > 1 && !p.host.noClusterPort {
+		if len(disks) == 1 && disks[p.host.root] && (c.replicas > 1 || c.newNames) && !p.host.noClusterPort {
 			c.sim.violate("I25: the rolling update has deleted %s, the only pod with silence %s", p.name, id)
 		}
 		delete(disks, p.host.root)
@@ -181,12 +212,28 @@ func (c *controller) addSilence() {
 	c.sim.advance(time.Second)
 }
 
-// scale changes the replicas, and with them the arguments of all pods.
+// scale changes the replicas, and with them the arguments of a StatefulSet's pods.
 func (c *controller) scale() {
-	c.replicas = 1 + (c.replicas+c.sim.rng.IntN(maxReplicas-1))%maxReplicas
+	replicas := 1 + (c.replicas+c.sim.rng.IntN(maxReplicas-1))%maxReplicas
+	if c.newNames {
+		c.scaleDeployment(replicas)
+		return
+	}
+	c.replicas = replicas
 	c.sim.logf("scale to %d", c.replicas)
 	c.update()
 }
+
+// scaleDeployment scales as the help advises: down by less than half, and with no other change meanwhile.
+func (c *controller) scaleDeployment(replicas int) {
+	c.awaitSettled()
+	c.replicas = max(replicas, c.replicas-c.spareVoters())
+	c.sim.logf("scale to %d", c.replicas)
+	c.awaitSettled()
+}
+
+// spareVoters returns how many pods a settled cluster can lose at once.
+func (c *controller) spareVoters() int { return (c.replicas - 1) / 2 }
 
 func (c *controller) update() {
 	c.sim.logf("start a rolling update")
@@ -199,7 +246,12 @@ func (c *controller) update() {
 
 // wipe deletes one or two pods with their disks.
 func (c *controller) wipe() {
-	for range 1 + c.sim.rng.IntN(2) {
+	count := 1 + c.sim.rng.IntN(2)
+	if c.newNames {
+		c.awaitSettled()
+		count = min(count, c.spareVoters())
+	}
+	for range count {
 		if i := c.randomPod(); i >= 0 {
 			c.sim.logf("wipe %s", c.pods[i].name)
 			c.forget(i)
@@ -232,7 +284,7 @@ const convergeTime = 8 * time.Minute
 // awaitSettled waits until the controller has nothing left to do, and the pods are one cluster.
 func (c *controller) awaitSettled() {
 	isSettled := func() bool {
-		return len(c.pods) == c.replicas && len(c.outdated)+len(c.stalledUntil) == 0 && !slices.Contains(c.pods, nil) &&
+		return len(c.pods) == c.replicas && len(c.outdated)+len(c.stalledUntil) == 0 && c.retiring == nil && !slices.Contains(c.pods, nil) &&
 			c.isWhole() && !slices.ContainsFunc(c.pods, func(p *pod) bool { return !p.isReady() })
 	}
 	for began := time.Now(); !isSettled(); c.sim.advance(time.Second) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"tocsin/cluster/lifecycle"
 	"tocsin/cmd/internal/app"
 	"tocsin/fsm/model"
 )
@@ -17,6 +18,9 @@ import (
 type statefulSet struct {
 	*site
 	replicas int
+	// newNames makes it a Deployment instead: each pod has a new name, and one DNS name lists all pods.
+	newNames bool
+	listed   []string
 	// volumes holds the last pod of each name, whose disk the next one gets. It is nil without volumes.
 	volumes map[int]*pod
 	// pods holds the current pod of each name. The site's machines also include deleted pods.
@@ -34,21 +38,39 @@ type pod struct {
 }
 
 func newStatefulSet(sim *multiSite, replicas int) *statefulSet {
-	s := &statefulSet{site: sim.newSite("pods", 0), replicas: replicas, pods: make([]*pod, replicas)}
+	return (&statefulSet{replicas: replicas}).deploy(sim)
+}
+
+// deploy creates all pods, and waits until they are one cluster.
+func (s *statefulSet) deploy(sim *multiSite) *statefulSet {
+	s.site = sim.newSite("pods", 0)
+	s.pods = make([]*pod, s.replicas)
 	s.writeFile("alertmanager.yml", hookConfig)
 	sim.everySecond = s.serveRestarts
-	for i := range replicas {
+	for i := range s.replicas {
 		s.create(i)
+	}
+	if s.replicas == 1 {
+		sim.advance(lifecycle.AloneDelay)
 	}
 	s.awaitWhole("I19", time.Minute)
 	return s
 }
 
+// deploymentName is the DNS name of all pods, if they have newNames.
+const deploymentName = "am.svc"
+
 // create starts a new pod with the given ordinal, whether or not its predecessor still runs.
 func (s *statefulSet) create(i int) *pod {
 	ip := fmt.Sprintf("10.1.0.%d", len(s.all)+1)
 	p := &pod{machine: &machine{site: s.site, host: host{network: s.sim.net, ip: ip, root: filepath.Join(s.dir, ip)}}, name: fmt.Sprint("am-", i), peers: s.replicas}
-	p.host.noClusterPort = s.replicas == 1 // as the Prometheus operator does
+	if s.newNames {
+		p.name = fmt.Sprintf("am-7d9c5-x%04d", len(s.all)+1)
+		s.listed = append(s.listed, ip)
+		s.sim.net.Name(deploymentName, slices.Clone(s.listed)...)
+	} else {
+		p.host.noClusterPort = s.replicas == 1 // as the Prometheus operator does
+	}
 	if previous := s.volumes[i]; previous != nil {
 		p.host.root, p.host.boot = previous.host.root, previous.host.boot
 	}
@@ -76,6 +98,9 @@ func (s *statefulSet) start(p *pod) {
 	for i := 0; i < p.peers && !p.host.noClusterPort; i++ {
 		o.Settings.Cluster.Peers = append(o.Settings.Cluster.Peers, fmt.Sprintf("am-%d.svc:%d", i, clusterPort))
 	}
+	if s.newNames {
+		o.Settings.Cluster.Peers = []string{fmt.Sprint(deploymentName, ":", clusterPort)}
+	}
 	if *simLog {
 		o.Logger = slog.New(slog.NewTextHandler(s.sim.t.Output(), nil)).With("pod", p.name, "ip", p.host.ip)
 	}
@@ -98,6 +123,8 @@ func (s *statefulSet) stop(p *pod) {
 func (s *statefulSet) delete(p *pod, graceful bool) {
 	s.sim.logf("delete %s at %s, graceful: %v", p.name, p.host.ip, graceful)
 	s.sim.net.Name(p.name + ".svc")
+	s.listed = slices.DeleteFunc(s.listed, func(ip string) bool { return ip == p.host.ip })
+	s.sim.net.Name(deploymentName, slices.Clone(s.listed)...)
 	if graceful {
 		s.stop(p)
 	} else {
@@ -131,8 +158,8 @@ func ipsOf(pods []*pod) (ips []string) {
 	return ips
 }
 
-// isWhole reports whether the current pods, and no other nodes, are the voters of one cluster with
-// a quorum.
+// isWhole reports whether the current pods, and no other nodes, are the members of one cluster with
+// a quorum, and all of them vote.
 func (s *statefulSet) isWhole() bool {
 	var want []model.NodeID
 	for _, p := range s.pods {
@@ -141,7 +168,8 @@ func (s *statefulSet) isWhole() bool {
 	slices.Sort(want)
 	return !slices.ContainsFunc(s.pods, func(p *pod) bool {
 		raft := p.node.Cluster().Raft
-		return !raft.HasQuorum() || p.node.Machine().View().Config() == nil || !slices.Equal(slices.Sorted(slices.Values(raft.Voters())), want)
+		cfg, _ := raft.Configuration()
+		return !raft.HasQuorum() || len(cfg.Servers) != len(want) || p.node.Machine().View().Config() == nil || !slices.Equal(slices.Sorted(slices.Values(raft.Voters())), want)
 	})
 }
 
