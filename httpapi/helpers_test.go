@@ -168,12 +168,14 @@ func (f *fakes) Export(context.Context, model.Actor, uint64, bool) (*model.Confi
 
 func (f *fakes) History(int) ([]*model.ConfigVersion, error) { return nil, nil }
 
-func (f *fakes) MainFile() string                                            { return "alertmanager.yml" }
-func (f *fakes) DifferingFile() string                                       { return "" }
-func (f *fakes) Masked(*model.ConfigVersion) (string, error)                 { return "", nil }
-func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
-func (f *fakes) ProbeAll(context.Context)                                    {}
-func (f *fakes) Audit(model.AuditQuery) ([]model.AuditEntry, error)          { return nil, nil }
+func (f *fakes) MainFile() string                            { return "alertmanager.yml" }
+func (f *fakes) DifferingFile() string                       { return "" }
+func (f *fakes) Masked(*model.ConfigVersion) (string, error) { return "", nil }
+func (f *fakes) Check(context.Context, *model.ConfigVersion, model.ConfigSource) config.Problems {
+	return nil
+}
+func (f *fakes) ProbeAll(context.Context)                           {}
+func (f *fakes) Audit(model.AuditQuery) ([]model.AuditEntry, error) { return nil, nil }
 
 func (f *fakes) Entries() iter.Seq[*model.Entry] { return func(func(*model.Entry) bool) {} }
 

@@ -109,7 +109,7 @@ func (cl *Client) RequiredProof() (proof, advice string) {
 	case !known:
 		return "a configuration, which this node has not loaded yet", "see this node's log"
 	case secrets.Needed && len(secrets.Accepted) == 0:
-		return "a join token, which they need because this node cannot read the secrets of its configuration", useToken
+		return "a join token, which they need because this node cannot read the secrets of its configuration", "create the missing secret file on all nodes; or " + useToken
 	default:
 		return "the same secrets in the configuration", "give all nodes the same configuration and secret files; or " + useToken
 	}

@@ -42,7 +42,7 @@ func (e *refusal) Error() string {
 	case reasonUnreachable:
 		return fmt.Sprintf("the node does not respond at its address %s", sanitizeAddress(e.applicant))
 	case reasonUnprovable:
-		return "the cluster holds secrets, but none in its main file or tocsin.yml, so it requires a join token"
+		return "the cluster holds secrets, but none in its main file or tocsin.yml that the member can read, so it requires a join token"
 	case reasonSecrets:
 		return "the node does not have all the secrets of the cluster's configuration"
 	default:
@@ -57,6 +57,8 @@ func (e *refusal) Hint() string {
 		return "make that address reachable from the members, or start the node with --cluster.advertise-address=IP:PORT"
 	case reasonSecrets:
 		return "copy the configuration and its secret files from a member, and reload the node; or " + tokenAdvice(e.member)
+	case reasonUnprovable:
+		return "create any missing secret file on all nodes; or " + tokenAdvice(e.member)
 	default:
 		return tokenAdvice(e.member)
 	}

@@ -83,6 +83,7 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *f
 		if err := s.opts.Configs.CheckOnAllVoters(ctx, &plan.Config.Version, source); err != nil {
 			return err
 		}
+		result.ConfigWarnings = s.opts.Configs.Warnings(&plan.Config.Version)
 		if result.AccessChange, err = s.opts.Configs.AccessChange(ctx, &plan.Config.Version); err != nil {
 			return err
 		}

@@ -39,6 +39,8 @@ type Configs interface {
 	// CheckOnAllVoters returns an error if any reachable voter cannot load v, or if a version from
 	// source may not change the access block as v does.
 	CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error
+	// Warnings describes the parts of v that cannot work.
+	Warnings(v *model.ConfigVersion) []string
 	// AccessChange describes how the access block of v differs from the active one, if it does.
 	AccessChange(ctx context.Context, v *model.ConfigVersion) (string, error)
 	// WaitLoaded waits until this node runs version rev or a newer one.

@@ -46,6 +46,8 @@ func (*testNode) ID() model.NodeID                         { return "n1" }
 func (*testNode) Name() string                             { return "node.1" }
 func (*testNode) Now() time.Time                           { return time.Now() }
 func (*testNode) WaitLoaded(context.Context, uint64) error { return nil }
+func (*testNode) Warnings(*model.ConfigVersion) []string   { return nil }
+
 func (n *testNode) CheckOnAllVoters(context.Context, *model.ConfigVersion, model.ConfigSource) error {
 	return n.objection
 }

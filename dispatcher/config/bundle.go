@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,14 +24,22 @@ func Bundle(path string) (*model.ConfigVersion, error) { return Paths{Main: path
 // they are outside it, or if their pattern is absolute; see also [OutsideDir]. As in Alertmanager, a
 // pattern that matches nothing is not an error. A file that cannot be parsed is bundled without
 // templates; use Check to find out why.
-func (p Paths) Bundle() (*model.ConfigVersion, error) {
+func (p Paths) Bundle() (*model.ConfigVersion, error) { return p.bundle(nil) }
+
+// BundleReadable is like [Paths.Bundle], but logs and skips the template files that cannot be read.
+func (p Paths) BundleReadable(log *slog.Logger) (*model.ConfigVersion, error) {
+	return p.bundle(func(err error) { log.Warn("Skipped a template file", "err", err) })
+}
+
+// bundle implements Bundle. skip is as for readTemplates.
+func (p Paths) bundle(skip func(error)) (*model.ConfigVersion, error) {
 	text, err := ReadFile(p.Main)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
 	v := &model.ConfigVersion{YAML: text}
 	if d, _ := newDocument(p.Main, text); d != nil {
-		if v.Templates, err = readTemplates(filepath.Dir(p.Main), globsOf(d.root)); err != nil {
+		if v.Templates, err = readTemplates(filepath.Dir(p.Main), globsOf(d.root), skip); err != nil {
 			return nil, err
 		}
 	}
@@ -55,8 +64,9 @@ func IsExtensions(text []byte) bool {
 	return d != nil && lookup(d.root, "route") == nil && hasExtensionsKey(d.root)
 }
 
-// readTemplates reads each file that matches any of the globs, and returns them sorted by name.
-func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
+// readTemplates reads each file that matches any of the globs, and returns them sorted by name. An
+// unreadable file is an error if skip is nil. Otherwise the error is passed to skip.
+func readTemplates(dir string, globs []string, skip func(error)) ([]model.ConfigFile, error) {
 	var files []model.ConfigFile
 	seen := make(map[string]bool)
 	for _, g := range globs {
@@ -78,6 +88,10 @@ func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
 			}
 			seen[original] = true
 			text, err := readNamedFile(f.path)
+			if err != nil && skip != nil {
+				skip(err)
+				continue
+			}
 			if err != nil {
 				return nil, fmt.Errorf("read template: %w", err)
 			}
@@ -106,7 +120,7 @@ func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []stri
 	}
 	globs := globsOf(d.root)
 	for _, g := range globs {
-		if found, err := readTemplates(filepath.Dir(path), []string{g}); err != nil || len(found) == 0 {
+		if found, err := readTemplates(filepath.Dir(path), []string{g}, nil); err != nil || len(found) == 0 {
 			empty = append(empty, g)
 		}
 	}
@@ -152,7 +166,7 @@ func templatesDeleted(dir, pattern string) bool {
 	if _, err := os.ReadDir(fixed); err != nil {
 		return false
 	}
-	found, err := readTemplates(dir, []string{pattern})
+	found, err := readTemplates(dir, []string{pattern}, nil)
 	return err == nil && len(found) == 0
 }
 

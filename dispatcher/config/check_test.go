@@ -37,8 +37,8 @@ func TestBroken(t *testing.T) {
 		for _, problem := range problems {
 			fmt.Fprintln(&got, problem)
 		}
-		if _, err := config.Load(&model.ConfigVersion{YAML: text}, config.Options{}); err == nil {
-			t.Errorf("%s: Load succeeded", p)
+		if c, err := config.Load(&model.ConfigVersion{YAML: text}, config.Options{}); err == nil && len(c.Defects()) == 0 {
+			t.Errorf("%s: Load succeeded without defects", p)
 		}
 	}
 	if bytes.Contains(got.Bytes(), []byte("hush")) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
@@ -15,7 +14,6 @@ import (
 
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
-	"tocsin/dispatcher/sandbox"
 )
 
 // A short file can be expensive to build: aliases repeat values, routes repeat their parents'
@@ -136,27 +134,6 @@ func maxDeliveries(r *amconfig.Route, inherited string, integrations map[string]
 		}
 	}
 	return largest
-}
-
-// dryRunTemplates renders each template of the routes and receivers once for a sample alert, and
-// reports the first template that exceeds its budget.
-//
-// The templates are taken from the parsed configuration instead of the YAML document, because the
-// document could hide a template by encoding it, for example as !!binary.
-func (c *checker) dryRunTemplates(box *sandbox.Sandbox) {
-	w, data, seen, failed := c.walker, sampleData(), make(map[string]bool), false
-	active := c.activeConfig()
-	eachString(reflect.ValueOf([]any{active.Route, active.Receivers}), "", func(_, text string) {
-		if failed || seen[text] || !strings.Contains(text, "{{") || w.stopped() {
-			return
-		}
-		seen[text] = true
-		if err := box.Check(w.ctx, text, data); errors.Is(err, sandbox.ErrBudget) {
-			failed = true
-			w.report(cmp.Or(findValue(w.doc.root, text), w.doc.root), "%v for one small alert; simplify it", err)
-		}
-	})
-	w.stopped()
 }
 
 // sampleData returns template data for one firing alert.

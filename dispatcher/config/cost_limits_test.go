@@ -44,7 +44,7 @@ func TestATeamCanWriteUsualTemplates(t *testing.T) {
 	const text = `[{{ .Status | toUpper }}] {{ template "__subject" . }} {{ routeLabels "a" }} {{ index .Alerts 7 }}
 {{ define "one" }}{{ .a.Labels.instance | reReplaceAll "(.*):.*" "$1" }}{{ end }}
 {{ $n := 0 }}{{ range .Alerts.Firing }}{{ $n = 1 }}{{ template "one" dict "a" . }}{{ end }}`
-	const defaults = "\n  slack_configs: [{api_url: 'http://x'}]\n  pagerduty_configs: [{routing_key: 'a{{b'}]"
+	const defaults = "\n  slack_configs: [{api_url: 'http://x'}]\n  pagerduty_configs: [{routing_key: a, http_config: {bearer_token: 'a{{b'}}]"
 	wantProblems(t, config.CheckTeam("b.yml", append(withPayload(fmt.Sprintf("a: %q", text)), defaults...)))
 }
 

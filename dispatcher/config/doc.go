@@ -12,6 +12,12 @@
 // known keys are derived from Alertmanager's types by reflection, so this package does not list
 // them.
 //
+// # Defects
+//
+// A mistake that breaks only one part of a configuration, such as a receiver with an undefined
+// template or a missing secret file, is a [Defect]. Load accepts all defects, and [Config.Defects]
+// lists them. Whether CheckVersion reports one depends on its [Purpose].
+//
 // # Additional keys
 //
 // Many guides show the keys subject and body in email_configs, although Alertmanager rejects them.

@@ -63,14 +63,15 @@ func HasSecrets(name string, text []byte) bool {
 	return d == nil || len(writtenSecrets(name, d)) > 0
 }
 
-// writtenSecrets returns the masked values of the named document, except those that isPublicURL.
+// writtenSecrets returns the masked values of the named document, except those that anyone can
+// guess: the placeholder of a masked secret, and those that isPublicURL.
 func writtenSecrets(name string, d *document) []secret {
 	typ := configType
 	if name == ExtensionsFile {
 		typ = extensionsType
 	}
 	_, all := mask(d.root, typ)
-	return slices.DeleteFunc(all, func(s secret) bool { return s.isURL && isPublicURL(name, s.path, s.text) })
+	return slices.DeleteFunc(all, func(s secret) bool { return s.text == secretMark || s.isURL && isPublicURL(name, s.path, s.text) })
 }
 
 // isPublicURL reports whether a value is only the address of an internal webhook. Alertmanager masks

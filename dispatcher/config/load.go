@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"crypto/md5"
 	"encoding/binary"
 	"fmt"
@@ -17,7 +18,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Load compiles a version. If the version is invalid, the error has type Problems.
+// Load compiles a version, even if it has defects; see [Config.Defects]. If the version is invalid,
+// the error has type Problems.
 func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	c := newChecker(MainFile, v.YAML)
 	c.checkVersionFiles(v, o)
@@ -36,12 +38,6 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	}
 	l.addTeams() // problems are recorded in Team.Problem
 	if err := l.compile(); err != nil {
-		return nil, err
-	}
-	if err := l.addForwards(); err != nil {
-		return nil, err
-	}
-	if err := l.addPartner(); err != nil {
 		return nil, err
 	}
 	return l.config, nil
@@ -65,11 +61,7 @@ func (l *loader) prepare() error {
 	if err != nil {
 		return err
 	}
-	for _, f := range inLoadOrder(l.version.Templates, c.Upstream.Templates) {
-		if err := t.add(f); err != nil {
-			return fmt.Errorf("template %s: %w", f.Name, err)
-		}
-	}
+	t.addFiles(inLoadOrder(l.version.Templates, c.Upstream.Templates)) // the checker has recorded the defects
 	if l.checker.extensions.Messages == messagesTocsin {
 		if err := t.useLayouts(); err != nil {
 			return fmt.Errorf("use Tocsin's templates: %w", err)
@@ -97,7 +89,7 @@ func (c *Config) fileSettings() []any {
 	return []any{c.Upstream, c.Extensions.clients(), c.Extensions.Access, c.Extensions.Slack}
 }
 
-// compile builds the routes, time intervals and active receivers.
+// compile builds the routes, time intervals, active receivers, and clients for other clusters.
 func (l *loader) compile() error {
 	c := l.config
 	var err error
@@ -112,22 +104,20 @@ func (l *loader) compile() error {
 		c.ReceiverNames = append(c.ReceiverNames, ReceiverName{Name: rc.Name, Labels: rc.Labels})
 	}
 	for _, rc := range l.checker.activeConfig().Receivers {
-		r, err := notify.Build(rc, l.buildOptions(rc.Name))
-		switch {
-		case err == nil:
-			c.Receivers[rc.Name] = r
-		case !l.options.Elsewhere || unreadablePath(err) == "":
-			return l.redactError(err)
+		if l.checker.walker.stopped() {
+			return context.Cause(l.checker.ctx)
 		}
+		c.Receivers[rc.Name] = l.buildReceiver(rc.Name, rc, l.buildOptions(rc.Name))
 	}
 	l.keepUnrouted()
 	c.Routes = c.Routes.WithStormRoutes(slices.Sorted(maps.Keys(c.Receivers)))
-	return nil
-}
-
-// redactError returns err without the configuration's secrets.
-func (l *loader) redactError(err error) error {
-	return Problems{{File: l.checker.name, Message: l.checker.redact(err.Error())}}
+	c.defects = slices.Clip(l.checker.defects)
+	if w := l.checker.extWalker; w != nil {
+		l.depend(w, w.doc.root, c.Extensions.Slack, dependency{name: "slack"})
+	}
+	l.depend(l.checker.walker, l.checker.walker.doc.root, []any{c.Upstream.TracingConfig, c.Upstream.EventRecorder}, dependency{name: "telemetry"})
+	l.addPartner()
+	return l.addForwards()
 }
 
 func (l *loader) buildOptions(receiver string) notify.Options {

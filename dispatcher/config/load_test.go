@@ -165,17 +165,11 @@ receivers:
     webhook_configs: [{url: 'http://x.example', http_config: {tls_config: {ca_file: not-there.pem}}}]
 `)}
 	localOptions, elsewhereOptions := config.Options{BaseDir: sampleDir, NeedFiles: true}, config.Options{BaseDir: sampleDir, Elsewhere: true}
-	for _, o := range []config.Options{localOptions, {BaseDir: sampleDir}} {
-		ps := config.CheckVersion("x.yml", v, o)
-		if len(ps) != 1 || ps[0].Line != 6 || !strings.Contains(ps[0].Message, "not-there.pem") {
-			t.Errorf("CheckVersion() = %v, want one problem about not-there.pem in line 6", ps)
-		}
+	if ps := config.CheckVersion("x.yml", v, localOptions); len(ps) != 1 || ps[0].Line != 6 || !strings.Contains(ps[0].Message, "not-there.pem") {
+		t.Errorf("CheckVersion() = %v, want one problem about not-there.pem in line 6", ps)
 	}
-	if _, err := config.Load(v, localOptions); err == nil {
-		t.Error("Load succeeded although the CA file is missing")
-	}
-	if c, err := config.Load(v, elsewhereOptions); err != nil || len(c.Receivers) != 0 || len(config.CheckVersion("x.yml", v, elsewhereOptions)) != 0 {
-		t.Errorf("Load(Elsewhere): error = %v, config = %+v; want no receivers, no error and no problems", err, c)
+	if ps := config.CheckVersion("x.yml", v, elsewhereOptions); len(ps) != 0 {
+		t.Errorf("CheckVersion(Elsewhere) = %v, want no problems", ps)
 	}
 	v.YAML = bytes.Replace(v.YAML, []byte("receiver: b"), []byte("receiver: a"), 1)
 	if _, err := config.Load(v, localOptions); err != nil || len(config.CheckVersion("x.yml", v, localOptions)) != 0 {

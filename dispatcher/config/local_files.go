@@ -152,6 +152,8 @@ func unreadablePath(err error) string {
 	return ""
 }
 
+const createFileAdvice = "create the file on every node, readable by the user that tocsin runs as"
+
 // requireFiles reports each unreadable file at its first mention.
 func (w *walker) requireFiles(files []File) {
 	for _, f := range files {
@@ -162,6 +164,6 @@ func (w *walker) requireFiles(files []File) {
 		if at == nil {
 			at = w.doc.root
 		}
-		w.report(at, "%v: create the file on every node first, readable by the user that tocsin runs as", f.Err)
+		w.report(at, "%v: %s", f.Err, createFileAdvice)
 	}
 }

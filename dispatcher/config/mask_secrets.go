@@ -218,10 +218,26 @@ func (w *walker) checkMaskedValue(p position) {
 	switch {
 	case p.node.Kind != yaml.ScalarNode:
 	case isSecret(p.typ) && p.node.Value == secretMark:
-		// Alertmanager would use the placeholder as the secret, and every notification would fail.
-		w.report(p.node, "%s: replace the placeholder %s with the real value", p.key, secretMark)
+		w.masked = append(w.masked, p)
 	case isURL(p.typ) && strings.Contains(p.node.Value, ":"+urlMark+"@"):
 		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, p.key+": replace the placeholder "+urlMark+" with the real password"))
+	}
+}
+
+// checkMaskedSecrets records a defect for each secret that is only the placeholder of a masked one.
+// Alertmanager would use the placeholder as the secret, and every notification would fail.
+func (c *checker) checkMaskedSecrets() {
+	var active map[string]bool
+	if c.upstream != nil {
+		active = c.activeReceivers()
+	}
+	for _, w := range c.walkers() {
+		for _, p := range w.masked {
+			d := Defect{Receiver: valueOf[string](lookup(p.receiver, "name")), kind: unusableSetting, cause: "masked " + p.key}
+			if isUnused := active != nil && d.Receiver != "" && !active[d.Receiver]; !isUnused {
+				c.addDefect(w, p.node, d, "%s: replace the placeholder %s with the real value", p.key, secretMark)
+			}
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	commoncfg "github.com/prometheus/common/config"
 	"gopkg.in/yaml.v3"
@@ -35,18 +36,22 @@ func (r *extensionsReader) checkForwarders() {
 func (c *checker) checkRemoteClusters(o Options) {
 	for name, p := range c.extensions.Receivers {
 		if p.Forward != nil {
-			c.extWalker.checkRemoteCluster(lookup(lookup(lookup(c.extWalker.doc.root, "receivers"), name), "forward"), p.Forward.HTTPConfig, o)
+			c.extWalker.rejectOwnURLs(c.extWalker.forwardNode(name), o)
 		}
 	}
-	if p := c.extensions.Partner; p != nil {
-		c.extWalker.checkRemoteCluster(lookup(c.extWalker.doc.root, "partner"), p.HTTPConfig, o)
+	if c.extensions.Partner != nil {
+		c.extWalker.rejectOwnURLs(lookup(c.extWalker.doc.root, "partner"), o)
 	}
 }
 
-func (w *walker) checkRemoteCluster(n *yaml.Node, client *commoncfg.HTTPClientConfig, o Options) {
-	if _, err := commoncfg.NewClientFromConfig(*client, "check"); err != nil && (unreadablePath(err) == "" || !o.NeedFiles && !o.Elsewhere) {
-		w.report(n, "http_config: %v", err)
-	}
+// forwardNode returns the forward settings of a receiver in tocsin.yml.
+func (w *walker) forwardNode(receiver string) *yaml.Node {
+	return lookup(lookup(lookup(w.doc.root, "receivers"), receiver), "forward")
+}
+
+// rejectOwnURLs reports the addresses below n that point to this node. Alerts that a cluster forwards
+// to itself would never resolve.
+func (w *walker) rejectOwnURLs(n *yaml.Node, o Options) {
 	if o.OwnURL == nil || !o.NeedFiles {
 		return
 	}
@@ -67,12 +72,13 @@ func (l *loader) addForwards() error {
 		if f == nil {
 			continue
 		}
-		switch i, err := f.build(name, l.buildOptions(name)); {
-		case err == nil:
-			r.Integrations = append(r.Integrations, i)
-		case !l.options.Elsewhere || unreadablePath(err) == "":
-			return l.redactError(err)
+		i, err := f.build(name, l.buildOptions(name))
+		if err != nil {
+			return Problems{{File: ExtensionsFile, Message: l.checker.redact(err.Error())}}
 		}
+		r.Integrations = append(r.Integrations, i)
+		w := l.checker.extWalker
+		l.depend(w, w.forwardNode(name), f.HTTPConfig, dependency{receiver: name, name: "forward", build: i.BuildError})
 	}
 	for r := range c.Routes.All() {
 		if f := c.Extensions.Receivers[r.Receiver].Forward; f != nil {
@@ -91,23 +97,57 @@ func (f *Forward) build(receiver string, o notify.Options) (*notify.Integration,
 		}
 		forward.To = append(forward.To, u)
 	}
-	return notify.BuildForward(receiver, forward, o)
+	return notify.BuildForward(receiver, forward, o), nil
 }
 
-func (l *loader) addPartner() error {
+// addPartner builds the client for the partner cluster, if there is one.
+func (l *loader) addPartner() {
 	p := l.config.Extensions.Partner
-	if p == nil || l.options.Elsewhere {
-		return nil
+	if p == nil {
+		return
 	}
-	client, err := commoncfg.NewClientFromConfig(*p.HTTPConfig, "partner", commoncfg.WithDialContextFunc(l.options.Dial))
+	dial := commoncfg.WithDialContextFunc(l.options.Dial)
+	transport := &lazyTransport{build: func() (http.RoundTripper, error) {
+		return commoncfg.NewRoundTripperFromConfig(*p.HTTPConfig, "partner", dial)
+	}}
+	l.config.PartnerClient = &http.Client{
+		Transport: transport,
+		// Do not follow redirects: only the configured addresses are trusted to report which
+		// notifications were sent.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	w := l.checker.extWalker
+	l.depend(w, lookup(w.doc.root, "partner"), p.HTTPConfig, dependency{name: "partner", build: func() error {
+		_, err := transport.get()
+		return err
+	}})
+}
+
+// lazyTransport builds its transport when it is needed, so that a missing certificate fails only the
+// requests, and only until the file appears. It is safe for concurrent use.
+type lazyTransport struct {
+	build func() (http.RoundTripper, error)
+	built atomic.Pointer[http.RoundTripper]
+}
+
+func (t *lazyTransport) get() (http.RoundTripper, error) {
+	if t.built.Load() == nil {
+		next, err := t.build()
+		if err != nil {
+			return nil, err
+		}
+		t.built.CompareAndSwap(nil, &next)
+	}
+	return *t.built.Load(), nil
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *lazyTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	next, err := t.get()
 	if err != nil {
-		return l.redactError(fmt.Errorf("build the client for partner %q: %w", p.Name, err))
+		return nil, err
 	}
-	// Do not follow redirects: only the configured addresses are trusted to report which
-	// notifications were sent.
-	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	l.config.PartnerClient = client
-	return nil
+	return next.RoundTrip(req)
 }
 
 // RoutesHash returns a hash of the routes and their integrations, leaving out those that forward.

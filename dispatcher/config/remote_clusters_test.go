@@ -15,7 +15,6 @@ func TestInvalidRemoteClusters(t *testing.T) {
 		`receivers: {sms: {fallback: {after: 1m, to: global}}, global: {forward: {to: ["http://a"]}}}`: `1:45: the receiver "global" forwards, so only a route`,
 		`receivers: {global: {forward: {to: ["http://self"]}}}`:                                        `1:37: self is a node of this cluster`,
 		`partner: {name: us, to: ["http://self"], home: [alertname="a"]}`:                              `1:26: self is a node of this cluster`,
-		`receivers: {global: {forward: {to: ["http://a"], http_config: {tls_config: {ca: no PEM}}}}}`:  `1:31: http_config: `,
 	} {
 		if err := config.CheckVersion(config.MainFile, withExtensions(text), o).Err(); err == nil || !strings.Contains(err.Error(), "tocsin.yml:"+want) {
 			t.Errorf("%s\n got %v\nwant %s", text, err, want)

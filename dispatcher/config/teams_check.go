@@ -33,8 +33,9 @@ func CheckTeam(name string, text []byte) Problems {
 	c := newTeamChecker(context.Background(), name, text)
 	if c.dryRun = true; c.walker != nil {
 		c.checkTemplates(nil, false)
+		c.checkMaskedSecrets()
 	}
-	return c.result()
+	return c.resultWith(c.defects)
 }
 
 // newTeamChecker is like newChecker, for a team's file.

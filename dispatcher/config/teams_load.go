@@ -9,7 +9,6 @@ import (
 	amconfig "github.com/prometheus/alertmanager/config"
 	amcommon "github.com/prometheus/alertmanager/config/common"
 
-	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -93,32 +92,28 @@ func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 	}
 	c.dryRun = l.checker.dryRun && !l.isActive(model.ConfigFile{Name: t.Name, Text: text})
 	c.checkTeamReceivers(t, &l.config.Extensions)
-	c.walker.checkForms(&l.config.Extensions, t.Name+"/")
+	c.checkForms(&l.config.Extensions, t.Name+"/")
 	c.walker.checkTeamScope(t, c.upstream)
 	c.checkTemplates(l.version.Templates, true)
-	for i, p := range c.walker.problems {
-		if p.File != c.name {
-			c.walker.problems[i] = Problem{File: c.name, Message: "it calls a broken template: " + p.String()}
-		}
+	c.checkMaskedSecrets()
+	if len(c.problems()) > 0 {
+		return nil, c.resultWith(c.defects)
+	}
+	for _, d := range c.defects {
+		t.prefix(&d.Receiver)
+		l.checker.defects = append(l.checker.defects, d)
 	}
 	teamLoader := loader{options: l.options, checker: c, config: l.config}
-	routed, built := c.activeReceivers(), make(map[string]*notify.Receiver)
+	routed := c.activeReceivers()
 	t.applyScope(c.upstream)
 	for _, rc := range c.upstream.Receivers {
 		if name := strings.TrimPrefix(rc.Name, t.Name+"/"); routed[name] {
-			var err error
 			o := teamLoader.buildOptions(name)
 			o.Team, o.LocalAddresses = true, t.LocalReceivers
-			o.Form = l.config.Extensions.Receivers[rc.Name].Form
-			if built[rc.Name], err = notify.Build(rc, o); err != nil {
-				c.walker.report(receiverNode(c.walker.doc.root, name), "%v", err)
-			}
+			o.Form = c.forms[name]
+			l.config.Receivers[rc.Name] = teamLoader.buildReceiver(name, rc, o)
 		}
 	}
-	if problems := c.result(); len(problems) > 0 {
-		return nil, problems
-	}
-	maps.Copy(l.config.Receivers, built)
 	return c.upstream, nil
 }
 

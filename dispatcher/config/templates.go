@@ -13,7 +13,6 @@ import (
 	texttemplate "text/template"
 	"text/template/parse"
 
-	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/template"
 	"gopkg.in/yaml.v3"
 
@@ -115,52 +114,25 @@ func matchesGlob(glob, name string) bool {
 	return ok && err == nil
 }
 
-// addFiles parses the template files of a version, and reports whether all are valid.
-func (w *walker) addFiles(t *templates, files []model.ConfigFile) bool {
-	allValid := true
-	for _, f := range inLoadOrder(files, globsOf(w.doc.root)) {
+// addFiles adds the template files in the given order. It skips each file that does not parse, and
+// returns a problem for it.
+func (t *templates) addFiles(files []model.ConfigFile) (invalid Problems) {
+	for _, f := range files {
 		if err := t.add(f); err != nil {
 			line, column, message := splitTemplateError(err)
-			w.problems = append(w.problems, Problem{File: f.Name, Line: line, Column: column, Message: message})
-			allValid = false
+			invalid = append(invalid, Problem{File: f.Name, Line: line, Column: column, Message: message})
 		}
 	}
-	return allValid
-}
-
-// findUndefined finds the calls of undefined templates in the given files. The first result has the
-// calls that the configuration can reach, which would fail a notification. The second has the
-// remaining calls, which are harmless for now.
-func (t *templates) findUndefined(files []model.ConfigFile, c *amconfig.Config) (broken, unused Problems) {
-	var used map[string]bool
-	for _, f := range files {
-		missing, _ := t.undefinedCalls(path.Base(f.Name), string(f.Text)) // the file has already been parsed successfully
-		for _, m := range missing {
-			if used == nil {
-				used = t.reachable(c)
-			}
-			// A later file may have replaced the definition.
-			stillCalled := slices.ContainsFunc(callsOf(t.text.Lookup(m.caller)), func(h call) bool { return h.name == m.name })
-			p := Problem{File: f.Name, Line: m.line, Message: t.undefinedMessage(m.name)}
-			if stillCalled && used[m.caller] {
-				broken = append(broken, p)
-				continue
-			}
-			p.Message += fmt.Sprintf("; it is called in %q, which no receiver uses", m.caller)
-			unused = append(unused, p)
-		}
-	}
-	return broken, unused
+	return invalid
 }
 
 func (t *templates) undefinedMessage(name string) string {
 	return fmt.Sprintf("there is no template %q%s", name, DidYouMean(name, t.names()))
 }
 
-// checkInlineTemplates parses the templates in the YAML, and reports whether any of them calls an
-// undefined template. It checks calls only if haveAllFiles is set, meaning that t has all template
-// files.
-func (w *walker) checkInlineTemplates(t *templates, texts []position, haveAllFiles bool) (hasUndefined bool) {
+// checkInlineTemplates reports the mistakes in templates of the YAML document. It checks calls only
+// if haveAllFiles is set, meaning that t has all template files.
+func (w *walker) checkInlineTemplates(t *templates, texts []position, haveAllFiles bool) {
 	for _, p := range texts {
 		n := p.node
 		if w.failed[n] || w.stopped() {
@@ -169,29 +141,27 @@ func (w *walker) checkInlineTemplates(t *templates, texts []position, haveAllFil
 		missing, err := t.undefinedCalls("", n.Value)
 		if err != nil {
 			line, _, message := splitTemplateError(err)
-			w.reportInText(n, line, message)
+			w.problems = append(w.problems, w.problemInText(n, line, message))
 			continue
 		}
 		if !haveAllFiles {
 			continue
 		}
 		for _, c := range missing[:min(len(missing), maxProblems)] {
-			w.reportInText(n, c.line, t.undefinedMessage(c.name))
-			hasUndefined = true
+			w.problems = append(w.problems, w.problemInText(n, c.line, t.undefinedMessage(c.name)))
 		}
 	}
-	return hasUndefined
 }
 
-// reportInText reports a problem at a line within a string value. That line can be located in the
+// problemInText returns a problem at a line within a string value. That line can be located in the
 // file only if the string is a literal block (|). For other strings, the problem points to the
 // start of the string.
-func (w *walker) reportInText(n *yaml.Node, line int, message string) {
+func (w *walker) problemInText(n *yaml.Node, line int, message string) Problem {
 	p := w.doc.problem(n, message)
 	if n.Style&yaml.LiteralStyle != 0 && line > 0 {
 		p.Line, p.Column = n.Line+line, 0
 	}
-	w.problems = append(w.problems, p)
+	return p
 }
 
 var templateErrorPosition = regexp.MustCompile(`(?s)template: [^:]*:(\d+)(?::(\d+))?: (.*)$`)
@@ -292,7 +262,7 @@ func calls(n parse.Node) []call {
 	}
 }
 
-// reachable returns the templates that a configuration can call, directly or indirectly, including
+// reachable returns the templates that a configuration or a text can call, directly or indirectly, including
 // through Alertmanager's default values.
 func (t *templates) reachable(configuration any) map[string]bool {
 	found := make(map[string]bool)

@@ -352,19 +352,22 @@ func ReadAccessSecret(path string) (string, error) {
 	return secret, nil
 }
 
-// checkAccessFiles runs the node-specific checks on the access block, which may be nil. Unreadable
-// files are left to requireFiles.
+// checkAccessFiles runs the node-specific checks on the access block, which may be nil. Its problems
+// are never mere defects, because a node would then reject Prometheus while it looks healthy.
 func (w *walker) checkAccessFiles(a *Access, o Options) {
 	if a == nil {
 		return
 	}
 	n := lookup(w.doc.root, "access")
 	if a.OIDC != nil {
-		w.checkRemoteCluster(lookup(n, "oidc"), a.OIDC.HTTPConfig, o)
+		if _, err := commoncfg.NewClientFromConfig(*a.OIDC.HTTPConfig, "check"); err != nil && unreadablePath(err) == "" {
+			w.report(lookup(n, "oidc"), "http_config: %v", err)
+		}
 	}
 	if !o.NeedFiles {
 		return
 	}
+	w.requireFiles(localFiles(a, o.extensionsDir()))
 	owners := make(map[string]string)
 	check := func(at *yaml.Node, path, owner, fix string) {
 		switch secret, err := ReadAccessSecret(path); {

@@ -11,13 +11,13 @@ import (
 	"tocsin/dispatcher/route"
 )
 
-// The checks in this file compare tocsin.yml with the routes. They apply only to a proposed
-// version. Load skips them, so that an active version still loads.
-
-// crossCheck checks a valid tocsin.yml against a valid main file.
-func (c *checker) crossCheck() {
+// checkHeartbeatRoutes checks a valid tocsin.yml against a valid main file.
+func (c *checker) checkHeartbeatRoutes() {
+	if len(c.extensions.Heartbeats) == 0 {
+		return
+	}
 	tree, err := route.New(c.upstream.Route)
-	if c.extWalker == nil || err != nil {
+	if err != nil {
 		return
 	}
 	w := c.extWalker
@@ -38,7 +38,8 @@ func (c *checker) checkLossNotified(tree *route.Tree, h *Heartbeat, at *yaml.Nod
 	lost := alert.NewLabels(lostLabels)
 	routes := tree.Match(lost)
 	if !slices.ContainsFunc(routes, func(r *route.Route) bool { return c.notifies(r.Receiver) || c.forwards(r.Receiver) }) {
-		c.extWalker.report(at, "no one would be notified if this heartbeat is lost: %s goes to the receiver %q, which has no integrations; add labels here, or a route for it", lost, routes[0].Receiver)
+		d := Defect{kind: unusableSetting, cause: "heartbeat " + h.Name}
+		c.addDefect(c.extWalker, at, d, "no one would be notified if this heartbeat is lost: %s goes to the receiver %q, which has no integrations; add labels here, or a route for it", lost, routes[0].Receiver)
 	}
 }
 

@@ -65,7 +65,7 @@ func (c *checker) readExtensionsAs(name string, text []byte) {
 	c.extWalker, c.extensions = r.w, r.readAll(d.root)
 	c.targets = c.extensions.targets()
 	if c.walker != nil {
-		c.walker.checkForms(&c.extensions, "")
+		c.checkForms(&c.extensions, "")
 	}
 }
 

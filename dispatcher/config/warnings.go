@@ -16,7 +16,7 @@ import (
 
 // Warnings returns the parts of a valid version that cannot work or are probably mistakes. Examples
 // are unusable email addresses, unexpanded environment variables, additional YAML documents, errors
-// in unused templates, unreachable routes, and settings in tocsin.yml that have no effect or may
+// in templates, unreachable routes, and settings in tocsin.yml that have no effect or may
 // cause false alerts. name is the file name to use in the warnings.
 func Warnings(name string, v *model.ConfigVersion) Problems {
 	c := newChecker(name, v.YAML)
@@ -24,7 +24,7 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 	if w == nil || c.upstream == nil {
 		return nil
 	}
-	c.readExtensions(v.Tocsin)
+	c.checkVersionFiles(v, Options{})
 	w.warnEmailAddresses()
 	w.warnBypassedProxies()
 	c.warnPayloads()
@@ -40,13 +40,8 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 	}
 	w.reportSecondDocument(v.YAML)
 	w.problems = slices.Concat(w.problems, w.doc.warnings, w.doc.hiddenByMerge)
-	if t, err := newTemplates(); err == nil && w.addFiles(t, v.Templates) {
-		_, unused := t.findUndefined(v.Templates, c.activeConfig())
-		w.problems = append(w.problems, unused...)
-		_, unrouted := c.splitByActive(w.templates)
-		w.checkInlineTemplates(t, unrouted, true)
-	}
-	return c.result()
+	c.warnUnusedTemplates(v.Templates)
+	return c.resultWith(c.defects)
 }
 
 // reportSecondDocument reports a second YAML document in text.

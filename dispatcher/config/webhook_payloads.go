@@ -10,12 +10,16 @@ import (
 
 // checkForms checks the payloads of the file's receivers that have "form: true". prefix is what
 // precedes their names in tocsin.yml.
-func (w *walker) checkForms(e *Extensions, prefix string) {
+func (c *checker) checkForms(e *Extensions, prefix string) {
+	w := c.walker
+	c.forms = make(map[string]bool)
 	const because = ExtensionsFile + " sets form: true for this receiver, so "
 	for _, receiver := range elements(lookup(w.doc.root, "receivers")) {
-		if !e.Receivers[prefix+valueOf[string](lookup(receiver, "name"))].Form {
+		name := valueOf[string](lookup(receiver, "name"))
+		if !e.Receivers[prefix+name].Form {
 			continue
 		}
+		c.forms[name] = true
 		webhooks := elements(lookup(receiver, "webhook_configs"))
 		if len(webhooks) == 0 {
 			w.report(receiver, because+"it needs webhook_configs; add a webhook with a payload, or remove form")

@@ -31,8 +31,8 @@ type walker struct {
 	// problems.
 	secrets []secret
 	// templates are the values that contain a template. placeholders are the values that refer to
-	// an environment variable.
-	templates, placeholders []position
+	// an environment variable. masked are the secrets whose value is secretMark.
+	templates, placeholders, masked []position
 	// forbiddenReason, if set, is called for each known key. It returns the reason why the key at p
 	// is forbidden, or "" if it is allowed.
 	forbiddenReason func(parent, p position) string
@@ -239,12 +239,24 @@ func (w *walker) list(p position) {
 	}
 	for _, n := range p.node.Content {
 		if isNull(n) && deref(elem).Kind() == reflect.Struct && deref(elem) != inhibitType {
-			w.report(n, "this entry of %s is empty; fill it in or remove it", cmp.Or(p.key, "the list"))
-			w.discard(n)
+			w.reportEmptyEntry(n, p.key, elem)
 			continue
 		}
 		w.visit(position{node: n, typ: elem, templated: p.templated, receiver: p.receiver})
 	}
+}
+
+// reportEmptyEntry reports an empty entry of the list under key. Alertmanager ignores an entry of its
+// main file that is not a pointer, so that is only a warning.
+func (w *walker) reportEmptyEntry(n *yaml.Node, key string, typ reflect.Type) {
+	message := fmt.Sprintf("this entry of %s is empty; fill it in or remove it", cmp.Or(key, "the list"))
+	inMainFile := w.forbiddenReason == nil && w.decodeAs == nil
+	if inMainFile && typ.Kind() == reflect.Struct {
+		w.doc.warnings = append(w.doc.warnings, w.doc.problem(n, message))
+		return
+	}
+	w.report(n, "%s", message)
+	w.discard(n)
 }
 
 // scalar collects templates and placeholders for later checks.

@@ -97,10 +97,7 @@ func TestShortFormIsBounded(t *testing.T) {
 	}))
 	defer target.Close()
 	to, _ := url.Parse(target.URL)
-	forward, err := notify.BuildForward("r", notify.ForwardConfig{To: []*url.URL{to}, TTL: time.Hour}, notify.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	forward := notify.BuildForward("r", notify.ForwardConfig{To: []*url.URL{to}, TTL: time.Hour}, notify.Options{})
 	for shape, m := range messages {
 		forwarded.Reset()
 		if r := forward.Send(t.Context(), m); r.Err != nil || strings.Count(forwarded.String(), `"alertname"`) != len(m.Alerts) {

@@ -54,12 +54,7 @@ func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) fu
 				v.Field(f).Set(reflect.Append(v.Field(f), stripped))
 			}
 		}
-		r, err := buildIntegrations(single, o)
-		if err != nil {
-			o.Logger.Warn("Failed to build the integration without optional fields", "receiver", rc.Name, "type", name, "err", err)
-			return nil
-		}
-		return r.Integrations[0]
+		return buildIntegrations(single, o).Integrations[0]
 	})
 }
 

@@ -56,7 +56,7 @@ func (*forwarder) SendResolved() bool { return true }
 // The integration's identity depends only on the labels, because different labels produce different
 // alerts at the target. A changed address needs no new identity: it receives all alerts with the
 // next refresh.
-func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, error) {
+func BuildForward(receiver string, f ForwardConfig, o Options) *Integration {
 	sum := sha256.Sum256([]byte(alert.NewLabels(f.Labels).String()))
 	i := &Integration{
 		identity: fmt.Sprintf("%s/%x", forwardType, sum[:5]), receiver: receiver, metrics: o.Metrics, observed: true, shadow: o.Shadow,
@@ -75,11 +75,8 @@ func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, er
 		n.wrapTransport(forwardType, &f.HTTP).FollowsRedirects = false
 		return n, nil
 	}
-	var err error
-	if i.notifiers.current, err = i.notifiers.build(); err != nil {
-		return nil, fmt.Errorf("build receiver %q: %w", receiver, err)
-	}
-	return i, nil
+	i.notifiers.start()
+	return i
 }
 
 // ForwardTTL returns how long a forwarded alert keeps firing at the target unless it is posted

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -114,7 +115,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Optio
 		n.upstream = upstream.NewIntegration(values, conf.(upstream.ResolvedSender), name, 0, rc.Name)
 	}
 	if c, ok := conf.(*slack.SlackConfig); ok {
-		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, render.TemplatesIn(c), o}, c, name, 0, rc.Name)
+		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, render.TemplatesIn(c), hasOptional(reflect.ValueOf(c).Elem(), name), o}, c, name, 0, rc.Name)
 	}
 	n.webhook = newWebhookSender(conf, n.client, o)
 	return n, nil
@@ -163,10 +164,32 @@ func checksum(files []string) (sum [sha256.Size]byte) {
 // safe for concurrent use.
 type notifierCache struct {
 	build func() (*notifier, error)
+	// failedAtStart is set if the first notifier could not be built.
+	failedAtStart bool
 
 	mu sync.Mutex
 	// current is nil after a failure.
 	current *notifier
+}
+
+// start builds and returns the first notifier, or nil if that fails. It must be called before the
+// cache is shared.
+func (cache *notifierCache) start() *notifier {
+	n, err := cache.build()
+	if cache.failedAtStart = err != nil; err == nil {
+		cache.current = n
+	}
+	return cache.current
+}
+
+// BuildError returns the reason why the integration could not be built, unless it can be built now.
+// The error may contain secrets.
+func (i *Integration) BuildError() error {
+	if !i.notifiers.failedAtStart {
+		return nil
+	}
+	_, err := i.notifiers.build() // a new notifier has no connections to close
+	return err
 }
 
 // turnTimeout is how long an attempt waits for a notifier that serializes attempts. After that, it

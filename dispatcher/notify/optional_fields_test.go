@@ -141,18 +141,36 @@ func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
 		}
 		_, conf := load()
 		for path, set := range stringSetters(conf.Type(), "", failingTemplate) {
-			if slices.Contains(strings.Fields(c.required), path) || strings.Contains(path, "URL.") {
+			if strings.Contains(path, "URL.") {
 				continue
 			}
 			rc, conf := load()
 			set(conf)
-			r, err := notify.Build(rc, notify.Options{Template: tmpl, Identities: func(string, int) string { return c.name + "/1" }, Dial: dialOf(server, c.name)})
-			if err != nil {
-				t.Fatalf("%s %s: %v", c.name, path, err)
+			if slices.Contains(strings.Fields(c.required), path) {
+				if slices.ContainsFunc(notify.TextsOf(c.name, conf.Interface(), false), func(t notify.Text) bool { return t.Path == path && !t.Required }) {
+					t.Errorf("%s %s: TextsOf does not mark it as required", c.name, path)
+				}
+				continue
 			}
+			r := notify.Build(rc, notify.Options{Template: tmpl, Identities: func(string, int) string { return c.name + "/1" }, Dial: dialOf(server, c.name)})
 			if r := r.Integrations[0].Send(t.Context(), message()); r.Err != nil {
 				t.Errorf("%s %s: %v", c.name, path, r.Err)
 			}
+		}
+	}
+}
+
+// Alertmanager's Slack notifier leaves all fields empty that follow a failed one, such as the text and
+// the channel.
+func TestPlainSlackMessageKeepsItsChannel(t *testing.T) {
+	for _, field := range []string{"text", "color", "title_link"} {
+		text := "route: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: 'http://a.example', channel: '#shop', " +
+			field + `: '{{ template "gone" . }}'}]}]`
+		m := message()
+		m.DryRun = true
+		r := loadIntegrations(t, text, config.Options{})[0].Send(t.Context(), m)
+		if r.Err != nil || len(r.Requests) != 1 || !strings.Contains(r.Requests[0], "#shop") || strings.Contains(r.Requests[0], `"text":""`) {
+			t.Errorf("broken %s: error %v, requests %q; want one message with a text to #shop", field, r.Err, r.Requests)
 		}
 	}
 }

@@ -21,13 +21,15 @@ type slackNotifier struct {
 	next upstream.Integration
 	// templates is the concatenation of all templates in the configuration.
 	templates string
-	options   Options
+	// hasOptional is set if there is a simpler form of the configuration, without optional fields.
+	hasOptional bool
+	options     Options
 }
 
 // Notify implements upstream.Notifier. It first executes the templates to detect errors. It skips
-// that check for a plain message, because an incomplete fallback is better than none.
+// that check for the simplest form of a message, because an incomplete fallback is better than none.
 func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
-	if labels, _ := upstream.RouteLabels(ctx); labels[render.LabelPlain] == "" {
+	if labels, _ := upstream.RouteLabels(ctx); labels[render.LabelPlain] == "" || n.hasOptional {
 		data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
 		if _, err := n.options.Template.ExecuteTextString(n.templates, data); err != nil {
 			return upstream.Unrecoverable(err, upstream.DefaultReason)

@@ -15,17 +15,21 @@ import (
 // disk.
 const proposedFile = config.MainFile
 
-// Check returns the problems that prevent this node from running v. A file that v refers to and
-// that is missing on this node is such a problem.
-func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion) config.Problems {
-	return config.CheckVersionContext(ctx, proposedFile, v, requireFiles(m.opts.Load))
+// Check returns the problems for which this node refuses v. They include the defects that the active
+// version lacks, but a version that has been active before may have broken templates.
+func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) config.Problems {
+	purpose := config.ForRestore
+	if source == model.SourceEdit {
+		purpose = config.ForApply
+	}
+	return config.CheckVersionContext(ctx, proposedFile, v, m.checkOptions(purpose))
 }
 
 // CheckOnAllVoters returns a *config.InvalidError if this node or another reachable voter cannot
-// load v. It also returns the errors of [CheckAccess]. It is for callers that propose a version
-// themselves, together with other commands.
+// load v. It also returns the errors of [CheckAccess]. It is for callers that propose a version from
+// a backup or from another cluster themselves, so it accepts broken templates.
 func (m *Manager) CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error {
-	if problems := m.Check(ctx, v); len(problems) > 0 {
+	if problems := config.CheckVersionContext(ctx, proposedFile, v, m.checkOptions(config.ForRestore)); len(problems) > 0 {
 		return &config.InvalidError{Problems: problems}
 	}
 	if err := CheckAccess(ctx, m.active(), v, source); err != nil {
@@ -62,12 +66,14 @@ func (m *Manager) Objections(ctx context.Context, v *model.ConfigVersion) []conf
 
 // Vote checks a version that another node is about to propose. It returns the encoded problems that
 // prevent this node from loading it, or nil if there are none. It changes nothing.
+//
+// Templates are the same on every node, so Vote leaves their defects to the proposer.
 func Vote(ctx context.Context, load config.Options, request []byte) (objection []byte, err error) {
 	var v model.ConfigVersion
 	if err := wire.Decode(request, &v); err != nil {
 		return nil, errors.New("cannot decode the proposed configuration; check that all nodes run the same release")
 	}
-	problems := config.CheckVersionContext(ctx, proposedFile, &v, requireFiles(load))
+	problems := config.CheckVersionContext(ctx, proposedFile, &v, checkOptions(load, config.ForRestore))
 	if len(problems) == 0 {
 		return nil, nil
 	}
@@ -93,9 +99,17 @@ func (m *Manager) checkLostTemplates(v *model.ConfigVersion) error {
 	return &config.InvalidError{Problems: lost}
 }
 
-// requireFiles returns the options for checking a new version: every file that it refers to must
-// exist. An active version, by contrast, loads even if such files are missing, as in Alertmanager.
-func requireFiles(load config.Options) config.Options {
+// checkOptions returns the options for checking a version, and the files that it refers to, on this
+// node.
+func checkOptions(load config.Options, purpose config.Purpose) config.Options {
 	load.NeedFiles = true
+	load.Purpose = purpose
+	return load
+}
+
+// checkOptions is like the function, but compares with the node's own version if the cluster has none.
+func (m *Manager) checkOptions(purpose config.Purpose) config.Options {
+	load := checkOptions(m.opts.Load, purpose)
+	load.Active = m.Active
 	return load
 }

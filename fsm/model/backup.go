@@ -54,6 +54,8 @@ type RestoreResult struct {
 	// active version already matches the backup.
 	ConfigFrom uint64 `json:"config_from,omitempty"`
 	ConfigRev  uint64 `json:"config_rev,omitempty"`
+	// ConfigWarnings lists the parts of the restored configuration that cannot work.
+	ConfigWarnings []string `json:"config_warnings,omitempty"`
 	// AccessChange describes how the access block changes, if it does.
 	AccessChange string `json:"access_change,omitempty"`
 	// StoredAnonymousRole is the role of anonymous requests that an earlier build stored outside the

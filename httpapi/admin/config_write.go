@@ -55,7 +55,7 @@ func (a *API) checkConfig(c echo.Context) error {
 	}
 	out := struct {
 		Problems config.Problems `json:"problems"`
-	}{a.svc.Versions.Check(c.Request().Context(), v)}
+	}{a.svc.Versions.Check(c.Request().Context(), v, sourceOf(&p))}
 	if out.Problems == nil {
 		out.Problems = config.Problems{}
 	}
@@ -174,6 +174,11 @@ func parseChange(p *apitypes.ConfigProposal) (rollout.Change, error) {
 		return rollout.Change{}, err
 	}
 	return rollout.Change{Files: proposalFiles(p), FromRev: p.FromRev, ChangeAccess: p.ChangeAccess, Team: p.Team, Author: p.Author, Comment: p.Comment}, nil
+}
+
+// sourceOf returns the source of the version that p proposes.
+func sourceOf(p *apitypes.ConfigProposal) model.ConfigSource {
+	return rollout.Change{FromRev: p.FromRev, ChangeAccess: p.ChangeAccess}.Source()
 }
 
 // proposalFiles returns a version with the files that p sets. The other files are nil.

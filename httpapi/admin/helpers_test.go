@@ -218,7 +218,7 @@ func (f *fakeServices) Masked(v *model.ConfigVersion) (string, error) {
 	return strings.ReplaceAll(string(v.YAML), "hunter2", "<secret>"), f.err
 }
 
-func (f *fakeServices) Check(context.Context, *model.ConfigVersion) config.Problems {
+func (f *fakeServices) Check(context.Context, *model.ConfigVersion, model.ConfigSource) config.Problems {
 	return f.problems
 }
 

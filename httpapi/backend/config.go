@@ -28,7 +28,7 @@ type Versions interface {
 	// that in the audit log. It needs a quorum unless allowStale is set.
 	Export(ctx context.Context, actor model.Actor, rev uint64, allowStale bool) (*model.ConfigVersion, error)
 	// Check validates a proposed version. Only its file fields need to be set.
-	Check(context.Context, *model.ConfigVersion) config.Problems
+	Check(context.Context, *model.ConfigVersion, model.ConfigSource) config.Problems
 	// Apply makes v the active version, and returns its revision once this node runs it.
 	// baseRev must equal the active revision, or Apply returns model.ErrConflict. If a voter cannot
 	// load v, Apply returns a *config.InvalidError.

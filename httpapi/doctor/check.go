@@ -101,6 +101,7 @@ const (
 	CheckLag         = "same state"
 	CheckConfigFile  = "configuration file"
 	CheckTeams       = "teams"
+	CheckDefects     = "broken receivers"
 	CheckLocalFiles  = "receiver files"
 	CheckReceivers   = "receivers"
 	CheckForwards    = "forwarding"

@@ -174,6 +174,8 @@ type ConfigFile struct {
 	Dir string `json:"dir,omitempty"`
 	// LeftOut describes the team files that were skipped because they failed to load.
 	LeftOut []string `json:"teams_left_out,omitempty"`
+	// Defects describes the broken parts of the running configuration.
+	Defects []string `json:"defects,omitempty"`
 	// Differs is set if the file differs from the active version.
 	Differs bool `json:"differs"`
 	// Outdated is set if the file lacks a change to the cluster's copy.

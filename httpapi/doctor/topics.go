@@ -21,6 +21,7 @@ var topics = map[string]string{
 	CheckLag:         "divergence",
 	CheckConfigFile:  "reload-failed",
 	CheckTeams:       "teams",
+	CheckDefects:     "reload-failed",
 	CheckLocalFiles:  "config",
 	CheckReceivers:   "not-notified",
 	CheckForwards:    "forwarding",

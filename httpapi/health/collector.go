@@ -223,6 +223,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	file := r.opts.Configs.FileStatus()
 	f.Config = doctor.ConfigFile{Path: file.Path, LeftOut: r.opts.Configs.Teams().SkippedFiles(), Differs: file.Differs, Invalid: file.Invalid}
 	f.Config.Dir, f.Config.Outdated = file.Dir, file.Outdated
+	f.Config.Defects = config.DescribeDefects(r.opts.Configs.Defects())
 	if file.Err != nil {
 		f.Config.Error = file.Err.Error()
 	}

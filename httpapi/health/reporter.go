@@ -53,6 +53,7 @@ type Configs interface {
 	// Running returns the configuration that the node runs, or nil.
 	Running() *config.Config
 	Teams() config.Teams
+	Defects() []config.Defect
 	FileStatus() rollout.FileStatus
 }
 

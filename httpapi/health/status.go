@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
@@ -49,6 +50,7 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 		all = append(all, "partner "+p.Name+" is unreachable, so this cluster also notifies for its alerts; if it is still running, they are sent twice; run `tocsin doctor` for details")
 	}
 	all = append(all, r.opts.Configs.Teams().SkippedFiles()...)
+	all = append(all, config.DescribeDefects(r.opts.Configs.Defects())...)
 	if problem := r.opts.TLSProblem(); problem != "" {
 		all = append(all, problem)
 	}

@@ -98,7 +98,9 @@ func (n *node) Version(rev uint64) (*model.ConfigVersion, bool, error) {
 	return nil, false, nil
 }
 
-func (n *node) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
+func (n *node) Check(context.Context, *model.ConfigVersion, model.ConfigSource) config.Problems {
+	return nil
+}
 
 func (n *node) Apply(context.Context, model.Actor, *model.ConfigVersion, uint64, model.ConfigSource) (uint64, error) {
 	return 0, errors.New("the web UI does not change the configuration")

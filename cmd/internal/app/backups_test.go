@@ -113,6 +113,7 @@ func TestRestoreOfAnotherCluster(t *testing.T) {
 		backup := foreignCluster.nodes[0].mustDo(t, "GET", adminPath+"/snapshot", "")
 		tc := newTestCluster(t, 1)
 		n := tc.nodes[0]
+		waitFor(t, time.Minute, "the first version is stored", func() bool { return n.Machine().View().Config() != nil })
 		if w := n.do("POST", adminPath+"/snapshot/restore", backup); w.Code != 422 || !strings.Contains(w.Body.String(), "pass --force") {
 			t.Errorf("restore without force = %d %s, want 422 that suggests --force", w.Code, w.Body)
 		}

@@ -99,24 +99,20 @@ func (n *Node) openListeners() error {
 	return nil
 }
 
-// openAdminSocket opens the admin socket, or returns nil if it is disabled. With the default path,
-// a failure is only logged, because the data directory's path may be too long for a Unix socket.
-// With a path that the operator chose, a failure is an error.
-func (n *Node) openAdminSocket() (net.Listener, error) {
+// openAdminSocket opens the admin socket, or returns nil if it is disabled. A failure is only logged,
+// because notifications do not need the socket.
+func (n *Node) openAdminSocket() net.Listener {
 	settings := n.opts.Settings
 	settings.DataDir = n.opts.storagePath() // where clients look for the socket
 	path := settings.adminSocketPath()
 	if path == "" || n.opts.Overrides.Listeners != nil {
-		return nil, nil
+		return nil
 	}
 	l, err := httpapi.ListenSocket(path)
 	if err == nil {
 		n.opts.Logger.Info("Opened admin socket", "socket", path)
-		return l, nil
-	}
-	if n.opts.Settings.Web.AdminSocket != DefaultAdminSocket {
-		return nil, err
+		return l
 	}
 	n.opts.Logger.Warn("Failed to open admin socket; administration needs a token", "err", err, "next", "set a shorter or writable path with --web.admin-socket")
-	return nil, nil
+	return nil
 }

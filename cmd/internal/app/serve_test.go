@@ -107,21 +107,22 @@ func TestEmptyPeers(t *testing.T) {
 	}
 }
 
-// A node does not bootstrap a cluster with a configuration whose files are missing. A member starts
-// without them, so that it can report the problem.
-func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
+// A node does not bootstrap a cluster without the files of the access block. A member starts without
+// them, so that it can report the problem.
+func TestFirstConfigurationNeedsItsAccessFiles(t *testing.T) {
 	dir := t.TempDir()
-	hook, file := filepath.Join(dir, "hook"), filepath.Join(dir, "c.yml")
-	writeFile(t, file, "route: {receiver: x}\nreceivers:\n  - name: x\n    webhook_configs:\n      - url_file: "+hook+"\n")
+	secret, file, extensions := filepath.Join(dir, "secret"), filepath.Join(dir, "c.yml"), filepath.Join(dir, "tocsin.yml")
+	writeFile(t, file, "route: {receiver: x}\nreceivers: [{name: x}]\n")
+	writeFile(t, extensions, "access: {tokens: [{name: a, role: ingest, secret_file: secret}]}")
 	start := func() (*app.Node, error) {
 		return openOnLoopback(t, func(s *app.Settings) { s.DataDir, s.ConfigFile = filepath.Join(dir, "data"), file })
 	}
 	_, err := start()
 	if err == nil || !strings.Contains(err.Error(), "cannot be the first configuration") ||
-		!strings.Contains(err.Error(), file+":5:19: read file: open "+hook) || !strings.Contains(err.Error(), "create the file on every node") {
+		!strings.Contains(err.Error(), extensions+":1:56: read file: open "+secret) || !strings.Contains(err.Error(), "create the file on every node") {
 		t.Fatalf("starting without a file that the configuration needs = %v, want an error that names the file and the fix", err)
 	}
-	writeFile(t, hook, "http://127.0.0.1:1/")
+	writeFile(t, secret, "a secret of some length")
 	n, err := start()
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +131,7 @@ func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 	if err := n.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(hook); err != nil {
+	if err := os.Remove(secret); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := start(); err != nil {

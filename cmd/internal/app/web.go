@@ -40,11 +40,7 @@ func (n *Node) startWeb(ctx context.Context) error {
 		return nil
 	}
 	n.awaitConfig(ctx)
-	socket, err := n.openAdminSocket()
-	if err != nil {
-		return err
-	}
-	n.serveWeb(socket)
+	n.serveWeb(n.openAdminSocket())
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -15,16 +16,16 @@ import (
 
 func newConfigCheckCmd(r *remote) *cobra.Command {
 	var team, extensions string
+	var allowMissing bool
 	cmd := &cobra.Command{
 		Use:   "check FILE...",
 		Short: "Validate configuration files offline",
 		Long: "Validate configuration files without contacting a node. A main file is checked\n" +
 			"together with its tocsin.yml, which is located as `tocsin server` does.\n\n" +
 			"Referenced files (url_file, password_file, ca_file, templates) are read on this\n" +
-			"machine as the current user. They may exist only on the nodes, so an unreadable\n" +
-			"file is a warning (\"missing_files\" with -o json) and does not affect the exit code.\n" +
-			"It is an error for `tocsin config apply`, `tocsin config plan` and a node that\n" +
-			"bootstraps a cluster.\n\n" +
+			"machine as the current user. If they exist only on the nodes, as in a CI job, pass\n" +
+			"--allow-missing-files. An unreadable file is then a warning (\"missing_files\" with\n" +
+			"-o json), and does not affect the exit code.\n\n" +
 			"Settings that are valid but cannot work are also warnings (\"warnings\"): undeliverable\n" +
 			"email addresses, unexpanded placeholders such as ${NAME}, a second YAML document,\n" +
 			"and references to missing templates that no receiver uses.",
@@ -33,7 +34,10 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 			if err := config.InitMode(config.ModeDefault, nil); err != nil {
 				return err
 			}
-			failed, check := 0, func(file string) error { return r.checkConfigFile(config.Paths{Main: file, Extensions: extensions}) }
+			failed := 0
+			check := func(file string) error {
+				return r.checkConfigFile(config.Paths{Main: file, Extensions: extensions}, allowMissing)
+			}
 			if team != "" {
 				check = r.checkTeamFile
 			}
@@ -54,6 +58,7 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 	}
 	addTeamFlag(cmd, &team)
 	cmd.Flags().StringVar(&extensions, "config.extensions-file", "", "Path of tocsin.yml, if it is not in its default location.")
+	cmd.Flags().BoolVar(&allowMissing, "allow-missing-files", false, "Only warn about referenced files that this machine lacks.")
 	return cmd
 }
 
@@ -70,10 +75,10 @@ func (r *remote) checkTeamFile(file string) error {
 
 // checkConfigFile validates a configuration file and prints a summary. If the file is invalid, the
 // returned error lists all problems.
-func (r *remote) checkConfigFile(files config.Paths) error {
+func (r *remote) checkConfigFile(files config.Paths, allowMissing bool) error {
 	file := files.Main
 	if text, ok := readExtensionsFile(file); ok {
-		return r.checkExtensionsFile(file, text)
+		return r.checkExtensionsFile(file, text, allowMissing)
 	}
 	v, err := files.Bundle()
 	if err != nil {
@@ -87,7 +92,12 @@ func (r *remote) checkConfigFile(files config.Paths) error {
 	if err != nil {
 		return err
 	}
-	missing, warnings := missingFiles(files, v, o), append(files.Warnings(v), misnamedExtensions(files)...)
+	missing := missingFiles(files, v, o)
+	if len(missing) > 0 && !allowMissing {
+		return fmt.Errorf("%w\nHint: if these files exist only on the nodes, pass --allow-missing-files", missing)
+	}
+	warnings := slices.DeleteFunc(files.Warnings(v), func(p config.Problem) bool { return slices.Contains(missing, p) })
+	warnings = append(warnings, misnamedExtensions(files)...)
 	r.con.printWarnings("warning: on this machine: ", missing)
 	r.con.printWarnings("warning: ", warnings)
 	return r.con.print(checkSummary(file, v, loaded, missing, warnings), func(t *table) {
@@ -115,10 +125,10 @@ func misnamedExtensions(files config.Paths) config.Problems {
 
 // checkExtensionsFile validates a tocsin.yml, together with the main file in the same directory if
 // there is one.
-func (r *remote) checkExtensionsFile(file, text string) error {
+func (r *remote) checkExtensionsFile(file, text string, allowMissing bool) error {
 	mainPath := filepath.Join(filepath.Dir(file), config.MainFile)
 	if _, err := os.Stat(mainPath); err == nil {
-		return r.checkConfigFile(config.Paths{Main: mainPath, Extensions: file})
+		return r.checkConfigFile(config.Paths{Main: mainPath, Extensions: file}, allowMissing)
 	}
 	if err := config.CheckExtensions(file, []byte(text)).Err(); err != nil {
 		return err

@@ -63,7 +63,7 @@ func TestConfigCheck(t *testing.T) {
 }
 
 // A referenced file may exist only on the nodes, so a missing one is a warning, not an error.
-func TestConfigCheckWarnsOfMissingFiles(t *testing.T) {
+func TestConfigCheckOfMissingFiles(t *testing.T) {
 	dir := writeFiles(t, "hook", "http://127.0.0.1:1/", "c.yml", "")
 	file, missingPath := filepath.Join(dir, "c.yml"), filepath.Join(dir, "gone")
 	write := func(path string) {
@@ -74,21 +74,24 @@ func TestConfigCheckWarnsOfMissingFiles(t *testing.T) {
 		}
 	}
 	write(missingPath)
-	got := run("", "config", "check", file)
+	if got := run("", "config", "check", file); got.code != 1 || !strings.HasPrefix(got.err, file+":5:19: ") || !strings.Contains(got.err, "--allow-missing-files") {
+		t.Errorf("got %+v, want a failure at the missing path that names the flag", got)
+	}
+	got := run("", "config", "check", "--allow-missing-files", file)
 	if got.code != 0 || !strings.Contains(got.out, ": valid") || !strings.HasPrefix(got.err, file+":5:19: warning: ") || !strings.Contains(got.err, missingPath) {
 		t.Errorf("got %+v, want a valid file and a warning at the missing path", got)
 	}
-	if got := run("", "config", "check", file, "-o", "json"); got.err != "" || !strings.Contains(got.out, `"missing_files"`) || !strings.Contains(got.out, missingPath) {
+	if got := run("", "config", "check", "--allow-missing-files", file, "-o", "json"); got.err != "" || !strings.Contains(got.out, `"missing_files"`) || !strings.Contains(got.out, missingPath) {
 		t.Errorf("got %+v, want missing_files in the JSON and nothing on stderr", got)
 	}
 	write(filepath.Join(dir, "hook"))
-	if got := run("", "config", "check", file); got.code != 0 || got.err != "" {
+	if got := run("", "config", "check", "--allow-missing-files", file); got.code != 0 || got.err != "" {
 		t.Errorf("existing file: got %+v, want no warning", got)
 	}
 	// A missing CA file is also only a warning, although a node could not build the receiver
 	// without it.
 	write(filepath.Join(dir, "hook") + "\n        http_config: {tls_config: {ca_file: " + missingPath + "}}")
-	if got := run("", "config", "check", file); got.code != 0 || !strings.HasPrefix(got.err, file+":6:45: warning: on this machine: ") {
+	if got := run("", "config", "check", "--allow-missing-files", file); got.code != 0 || !strings.HasPrefix(got.err, file+":6:45: warning: on this machine: ") {
 		t.Errorf("got %+v, want a warning at the ca_file", got)
 	}
 }

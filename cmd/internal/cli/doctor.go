@@ -197,7 +197,7 @@ func (f *doctorFlags) checkLocalConfig() doctor.Check {
 		c.Result, c.Finding, c.Fix = doctor.Unknown, err.Error(), "pass the same --config.file as the unit file"
 		return c
 	}
-	problems := f.files.Check(file, f.files.Options(config.Options{}))
+	problems := f.files.Check(file, f.files.Options(config.Options{Purpose: config.ForStart}))
 	if err := problems.Err(); err != nil {
 		c.Result, c.Finding = doctor.Fail, fmt.Sprintf("%s, starting with: %s", wording.Count(len(problems), "problem"), problems[0])
 		args := f.files.Main

@@ -25,7 +25,8 @@ func MainAs(program string, args []string, s Streams) int {
 			fmt.Fprint(s.Err, amtoolNotice)
 			return exitUsage
 		}
-		args = slices.Concat([]string{"config", "check"}, args[1:])
+		// amtool reads no secret files, and tools run it before they have copied them.
+		args = slices.Concat([]string{"config", "check", "--allow-missing-files"}, args[1:])
 	}
 	return Main(args, s)
 }

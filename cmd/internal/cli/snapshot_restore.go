@@ -155,6 +155,9 @@ func (r *remote) uploadBackup(ctx context.Context, c *client.Client, src *backup
 }
 
 func (con *console) printRestored(result *model.RestoreResult) error {
+	for _, w := range result.ConfigWarnings {
+		fmt.Fprintf(con.stderr, "Warning: %s\n", w)
+	}
 	if role := result.StoredAnonymousRole; role != "" {
 		fmt.Fprintf(con.stderr, "Warning: the backup has the anonymous role %s in a stored policy, which is no longer supported. Set access.anonymous in tocsin.yml instead.\n", role)
 	}

@@ -32,10 +32,15 @@ func (r *findings) checkConfig(am *Alertmanager) {
 		v = bundled
 		problems = config.CheckVersion(am.ConfigFile, v, config.Paths{Main: am.ConfigFile}.Options(config.Options{Elsewhere: true}))
 	}
+	_, loadErr := config.Load(v, config.Paths{Main: am.ConfigFile}.Options(config.Options{Elsewhere: true}))
 	hasBlocker := false
 	for _, p := range problems {
 		if am.Masked && strings.Contains(p.Message, "<secret>") {
 			continue // the API masks secrets
+		}
+		if loadErr == nil {
+			r.add(Todo, "config", "correct it; until then, this part fails as it does in Alertmanager", "%s", p)
+			continue
 		}
 		hasBlocker = true
 		r.add(Blocker, "config", "correct it", "%s", p)

@@ -130,8 +130,9 @@ func checkSameLabels(t *testing.T, f *dto.MetricFamily, want []string) {
 
 // absentMetrics are used by rules or panels, but not exported by this test's node.
 var absentMetrics = map[string]string{
-	"up":                    "made by the scraping Prometheus",
-	"tocsin_team_config_ok": "only with teams",
+	"up":                     "made by the scraping Prometheus",
+	"tocsin_receiver_broken": "only with a broken receiver",
+	"tocsin_team_config_ok":  "only with teams",
 	"tocsin_certificate_expiry_timestamp_seconds": "only with --cluster.tls-config",
 }
 

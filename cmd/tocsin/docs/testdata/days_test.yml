@@ -7,6 +7,7 @@ tests:
   interval: 5m
   input_series:
   - { series: 'tocsin_team_config_ok{job="tocsin",instance="a",team="db"}', values: '0x900' }
+  - { series: 'tocsin_receiver_broken{job="tocsin",instance="a",receiver="shop",effect="silent"}', values: '1x900' }
   - { series: 'tocsin_config_file_differs{job="tocsin",instance="a"}', values: '1x900' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="a"}', values: '60x900' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="b"}', values: '0x900' }
@@ -16,6 +17,7 @@ tests:
     expr: count by (alertname, job) (ALERTS{alertstate="firing"})
     exp_samples:
     - { labels: '{alertname="TocsinTeamFileLeftOut",job="tocsin"}', value: 1 }
+    - { labels: '{alertname="TocsinReceiverBroken",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinConfigFileDiffers",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinBackupTooOld",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinCertificateEnding",job="tocsin"}', value: 1 }

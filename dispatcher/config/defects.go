@@ -1,0 +1,172 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// Defect is a problem that breaks one part of a configuration, usually one integration. The
+// configuration still loads, and all its other parts work.
+type Defect struct {
+	Problem
+	// Receiver names the broken receiver. It is empty if the defect belongs to none.
+	Receiver string
+
+	kind defectKind
+	// cause tells the defect from the others of its receiver. It has no position, so that an edit
+	// elsewhere in the file does not make a defect new. It may hold secrets.
+	cause string
+}
+
+// defectKind classifies a defect by its cost, and by whether it depends on the node.
+type defectKind uint8
+
+const (
+	// brokenText is a template that a plain message can do without.
+	brokenText defectKind = iota
+	// brokenTemplateFile is a template file that does not parse. Alertmanager refuses to reload it too.
+	brokenTemplateFile
+	// missingTemplates is a pattern that matches no file, while a template is undefined.
+	missingTemplates
+	// brokenDestination is a template for a destination or a key.
+	brokenDestination
+	// unusableSetting is any other setting that cannot work, such as an invalid certificate.
+	unusableSetting
+	// unreadableFile is a secret or a certificate that this node cannot read.
+	unreadableFile
+)
+
+// Silences reports whether the defect keeps notifications from their recipient.
+func (d Defect) Silences() bool { return d.kind >= brokenDestination }
+
+// Describe returns one sentence with the effect, the position and the cause of the defect.
+func (d Defect) Describe() string {
+	switch {
+	case d.Receiver == "":
+		return "a part of the configuration cannot work: " + d.Problem.String()
+	case d.Silences():
+		return fmt.Sprintf("the receiver %q is broken, and misses notifications: %s", d.Receiver, d.Problem)
+	default:
+		return fmt.Sprintf("the receiver %q has a broken template, and gets plain messages: %s", d.Receiver, d.Problem)
+	}
+}
+
+// Purpose says why a version is checked, and so which defects make it unacceptable. A defect is new
+// if the active version lacks it.
+type Purpose uint8
+
+// The purposes, from the strictest to the most lenient.
+const (
+	// ForReview refuses every defect.
+	ForReview Purpose = iota
+	// ForApply refuses every new defect, because a person reads the response.
+	ForApply
+	// ForReload is like ForApply, but accepts a broken text. Reloads are often automatic, so one
+	// author's mistake would block the changes of all others.
+	ForReload
+	// ForRestore accepts all defects of templates, because the version has run with them before.
+	ForRestore
+	// ForStart accepts all defects, because there is no better version to keep.
+	ForStart
+)
+
+// refuses reports whether p refuses a new defect of the given kind.
+func (p Purpose) refuses(kind defectKind) bool {
+	switch p {
+	case ForReview, ForApply:
+		return true
+	case ForReload:
+		return kind != brokenText
+	case ForRestore:
+		return kind == unusableSetting || kind == unreadableFile
+	default:
+		return false
+	}
+}
+
+// refusedDefects returns the defects for which o.Purpose refuses the version.
+func (c *checker) refusedDefects(o Options) []Defect {
+	isRefused := func(d Defect) bool { return o.Purpose.refuses(d.kind) && (d.kind != unreadableFile || o.NeedFiles) }
+	defects := slices.Clone(c.defects)
+	if o.Purpose != ForReview && o.Active != nil && slices.ContainsFunc(defects, isRefused) {
+		if active := o.Active(); active != nil {
+			defects = checkVersion(c.ctx, c.name, active, o).withoutKnownDefects(defects)
+		}
+	}
+	// The broken texts show which templates the missing files should define.
+	lacksFiles := slices.ContainsFunc(defects, func(d Defect) bool { return d.kind == missingTemplates && isRefused(d) })
+	return slices.DeleteFunc(defects, func(d Defect) bool {
+		isExplanation := lacksFiles && d.kind == brokenText
+		return !isRefused(d) && !isExplanation
+	})
+}
+
+// withoutKnownDefects removes those defects of another version that c's version has too.
+func (c *checker) withoutKnownDefects(defects []Defect) []Defect {
+	// Count the known defects, because a second integration can break in the same way as the first.
+	type identity struct{ receiver, cause string }
+	known := make(map[identity]int)
+	for _, d := range c.defects {
+		known[identity{d.Receiver, d.cause}]++
+	}
+	defects = slices.DeleteFunc(defects, func(d Defect) bool {
+		id := identity{d.Receiver, d.cause}
+		known[id]--
+		return known[id] >= 0
+	})
+	// Deployments often list a pattern that matches nothing. It is to blame only if it is new or has
+	// lost its files, and a template has broken at the same time.
+	breaksTemplate := slices.ContainsFunc(defects, func(d Defect) bool { return d.kind == brokenText || d.kind == brokenDestination })
+	return slices.DeleteFunc(defects, func(d Defect) bool {
+		return d.kind == missingTemplates && (!breaksTemplate || slices.Contains(c.emptyGlobs, d.cause))
+	})
+}
+
+// addDefect records a defect at a node of w's file.
+func (c *checker) addDefect(w *walker, at *yaml.Node, d Defect, format string, args ...any) {
+	d.Problem = w.doc.problem(at, c.redact(fmt.Sprintf(format, args...)))
+	c.defects = append(c.defects, d)
+}
+
+// problemsOf returns the problems of the defects.
+func problemsOf(defects []Defect) (all Problems) {
+	for _, d := range defects {
+		all = append(all, d.Problem)
+	}
+	return all
+}
+
+// Defects returns the current defects of the configuration, sorted by receiver, and with the most
+// costly defect of each receiver first. It reads the files that the configuration names, because
+// they can come and go while it runs. It is safe for concurrent use.
+func (c *Config) Defects() []Defect {
+	all := append(c.probeDependencies(), c.defects...)
+	// An empty pattern is only a possible cause of the other defects, and often a harmless one.
+	all = slices.DeleteFunc(all, func(d Defect) bool { return d.kind == missingTemplates })
+	slices.SortStableFunc(all, func(a, b Defect) int {
+		return cmp.Or(strings.Compare(a.Receiver, b.Receiver), cmp.Compare(b.kind, a.kind))
+	})
+	return all
+}
+
+// maxDescribed limits the result of DescribeDefects, because one mistake in a shared template can
+// break hundreds of receivers.
+const maxDescribed = 10
+
+// DescribeDefects returns a sentence for each broken receiver, and for each other defect. The
+// defects must be sorted as by [Config.Defects]. Defects that silence a receiver come first.
+func DescribeDefects(defects []Defect) (all []string) {
+	shown := slices.CompactFunc(slices.Clone(defects), func(a, b Defect) bool { return a.Receiver == b.Receiver && a.Receiver != "" })
+	slices.SortStableFunc(shown, func(a, b Defect) int { return cmp.Compare(b.kind, a.kind) })
+	for _, d := range shown[:min(len(shown), maxDescribed)] {
+		all = append(all, d.Describe())
+	}
+	if hidden := len(shown) - len(all); hidden > 0 {
+		all = append(all, fmt.Sprintf("further broken parts of the configuration: %d; the node's log lists them", hidden))
+	}
+	return all
+}

@@ -1,0 +1,168 @@
+package config_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+var purposes = map[config.Purpose]string{
+	config.ForReview: "review", config.ForApply: "apply", config.ForReload: "reload", config.ForRestore: "restore", config.ForStart: "start",
+}
+
+// refusals names the purposes for which v is refused while active runs.
+func refusals(v, active *model.ConfigVersion) string {
+	var all []string
+	for p := config.ForReview; p <= config.ForStart; p++ {
+		o := config.Options{Purpose: p, NeedFiles: true, Active: func() *model.ConfigVersion { return active }}
+		if len(config.CheckVersion("a.yml", v, o)) > 0 {
+			all = append(all, purposes[p])
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+// withShop returns a version whose only routed receiver, shop, has the given settings.
+func withShop(settings, rest string) *model.ConfigVersion {
+	return &model.ConfigVersion{YAML: []byte("route: {receiver: shop}\nreceivers:\n- {name: shop, " + settings + "}\n" + rest)}
+}
+
+func TestDefectsByPurpose(t *testing.T) {
+	const (
+		plain       = "review apply"
+		destination = "review apply reload"
+		unusable    = "review apply reload restore"
+		gone        = `'{{ template "gone" . }}'`
+		slack       = "slack_configs: [{api_url: 'http://a', "
+		mail        = "email_configs: [{from: a@b, smarthost: 'a:25', "
+		hook        = "webhook_configs: [{url: 'http://a', "
+	)
+	for _, c := range []struct{ receiver, rest, template, extensions, want string }{
+		{receiver: slack + "text: " + gone + "}]", want: plain},
+		{receiver: slack + "color: '{{ nope }}'}]", want: plain},
+		{receiver: slack + "fields: [{title: '{{ end }}', value: a}]}]", want: plain},
+		{receiver: slack + `text: '{{ printf "%9999999s" "" }}'}]`, want: plain},
+		{receiver: slack + "}]", rest: "templates: [a.tmpl]", template: `{{ define "slack.default.text" }}{{ template "gone" }}{{ end }}`, want: plain},
+		{receiver: mail + "to: a@b, headers: {Subject: " + gone + "}}]", want: plain},
+		{receiver: hook + "payload: {a: " + gone + "}}]", want: plain},
+		{receiver: hook + "payload: {Body: " + gone + "}}]", extensions: "receivers: {shop: {form: true}}", want: plain},
+
+		{receiver: hook + "payload: {To: " + gone + "}}]", extensions: "receivers: {shop: {form: true}}", want: destination},
+		{receiver: slack + "channel: " + gone + "}]", want: destination},
+		{receiver: mail + "to: " + gone + "}]", want: destination},
+		{receiver: mail + `to: '{{ template "to" }}'}]`, rest: "templates: [a.tmpl]", template: `{{ define "to" }}{{ template "gone" }}{{ end }}`, want: destination},
+		{receiver: `webhook_configs: [{url: 'http://a/{{ template "gone" . }}'}]`, want: destination},
+		{receiver: "pagerduty_configs: [{routing_key: '{{ hush }}'}]", want: destination},
+		{receiver: "opsgenie_configs: [{}]", rest: "global: {opsgenie_api_key: '{{ hush }}'}", want: destination},
+		{receiver: "opsgenie_configs: [{api_key: a, responders: [{type: team, name: " + gone + "}]}]", want: destination},
+
+		{receiver: "webhook_configs: [{url_file: gone}]", want: unusable},
+		{receiver: "slack_configs: [{}]", rest: "global: {slack_api_url_file: gone}", want: unusable},
+		{receiver: mail + "to: a@b}]", rest: "global: {smtp_auth_password_file: gone}", want: unusable},
+		{receiver: hook + "}]", rest: "global: {http_config: {tls_config: {ca_file: gone}}}", want: unusable},
+		{receiver: hook + "http_config: {tls_config: {ca: no PEM}}}]", want: unusable},
+		{receiver: "rocketchat_configs: [{token_file: gone, token_id: a}]", want: unusable},
+		{receiver: "pagerduty_configs: [{routing_key: <secret>}]", want: unusable},
+		{extensions: "receivers: {shop: {forward: {to: ['https://a'], http_config: {tls_config: {ca_file: gone}}}}}", want: unusable},
+	} {
+		v := withShop(c.receiver, c.rest)
+		v.Tocsin = []byte(c.extensions)
+		if c.template != "" {
+			v.Templates = []model.ConfigFile{{Name: "a.tmpl", Text: []byte(c.template)}}
+		}
+		if got := refusals(v, withShop("", "")); got != c.want {
+			t.Errorf("%+v is refused for %q", c, got)
+		}
+		// The defect is known, although its position differs.
+		moved := *v
+		moved.YAML = append([]byte("\n\n"), v.YAML...)
+		if got := refusals(&moved, v); got != "review" {
+			t.Errorf("%+v, if already active, is refused for %q, want only review", c, got)
+		}
+		defects := loadVersion(t, v).Defects()
+		if strings.Contains(c.receiver, "printf") {
+			continue // Load renders nothing
+		}
+		if len(defects) != 1 || defects[0].Receiver != "shop" || defects[0].Silences() != (c.want != plain) || strings.Contains(defects[0].Describe(), "hush") {
+			t.Errorf("%+v has the defects %v, want one of shop, without secrets", c, defects)
+		}
+	}
+}
+
+func TestOnlyNewDefectsAreRefused(t *testing.T) {
+	const (
+		missing = "{url_file: gone}"
+		working = "{url: 'http://a'}"
+		text    = `slack_configs: [{api_url: 'http://a', text: '{{ template "shop" . }}'}]`
+		pattern = "templates: [dir/*.tmpl]"
+	)
+	hooks := func(list ...string) *model.ConfigVersion {
+		return withShop("webhook_configs: ["+strings.Join(list, ",")+"]", "")
+	}
+	withFile := func(content string) *model.ConfigVersion {
+		v := withShop(text, pattern)
+		v.Templates = []model.ConfigFile{{Name: "dir/a.tmpl", Text: []byte(content)}}
+		return v
+	}
+	intact := withFile(`{{ define "shop" }}a{{ end }}`)
+	partner := withShop("", "")
+	partner.Tocsin = []byte(`partner: {name: us, home: [a="b"], to: ['https://a'], http_config: {tls_config: {ca_file: gone}}}`)
+	for name, c := range map[string]struct {
+		active, next *model.ConfigVersion
+		want         string
+	}{
+		"a working integration comes first":  {hooks(missing), hooks(working, missing), "review"},
+		"a second integration breaks alike":  {hooks(missing, working), hooks(missing, missing), "review apply reload restore"},
+		"an unused receiver breaks":          {hooks(), withShop("", "- {name: b, webhook_configs: ["+missing+"]}"), ""},
+		"an unused global file is missing":   {hooks(), withShop("", "global: {slack_api_url_file: gone}"), ""},
+		"the partner's CA is missing":        {hooks(), partner, "review apply reload restore"},
+		"the pattern has always been empty":  {withShop("", pattern), withShop(text, pattern), "review apply"},
+		"an empty pattern is added later":    {withShop(text, ""), withShop(text, pattern), "review"},
+		"the new template files are missing": {hooks(), withShop(text, pattern), "review apply reload"},
+		"the template files have gone":       {intact, withShop(text, pattern), "review apply reload"},
+		"a template is renamed":              {intact, withFile(`{{ define "other" }}a{{ end }}`), "review apply"},
+		"a template file stops parsing":      {intact, withFile(`{{ define "shop" }}`), "review apply reload"},
+		"a template file has never parsed":   {withFile(`{{ define "shop" }}`), withFile("\n" + `{{ define "shop" }}`), "review"},
+	} {
+		if got := refusals(c.next, c.active); got != c.want {
+			t.Errorf("%s: refused for %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// A team keeps its routes if one of its receivers is broken.
+func TestDefectInTeamFile(t *testing.T) {
+	for integration, want := range map[string]string{
+		`slack_configs: [{api_url: 'http://x', title: '{{ template "gone" }}'}]`:   "review apply",
+		`webhook_configs: [{url: 'http://x', http_config: {tls_config: {ca: x}}}]`: "review apply reload restore",
+	} {
+		v := withTeam(teamHead + "  " + integration)
+		if got, known := refusals(v, withTeam(teamFile)), refusals(v, v); got != want || known != "review" {
+			t.Errorf("%s: refused for %q, and if active for %q; want %q and review", integration, got, known, want)
+		}
+		c := loadVersion(t, v)
+		if got := c.Defects(); len(got) != 1 || got[0].Receiver != "b/r" || got[0].File != "teams/b.yml" || c.Receivers["b/r"] == nil {
+			t.Errorf("%s: defects = %v, want one of the running receiver b/r", integration, got)
+		}
+	}
+}
+
+// One mistake that hundreds of receivers share neither stops the load nor floods the status.
+func TestManyDefects(t *testing.T) {
+	var routes, receivers strings.Builder
+	for i := range 150 {
+		fmt.Fprintf(&routes, "{receiver: r%d},", i)
+		fmt.Fprintf(&receivers, `- {name: r%d, slack_configs: [{api_url: 'http://a', text: '{{ nope }}', title: '{{ nope }}'}]}`+"\n", i)
+	}
+	missing := filepath.Join(t.TempDir(), "gone")
+	c := load(t, "route: {receiver: z, routes: ["+routes.String()+"]}\nreceivers:\n"+receivers.String()+"- {name: z, webhook_configs: [{url_file: "+missing+"}]}")
+	got := config.DescribeDefects(c.Defects())
+	if len(got) != 11 || !strings.Contains(got[0], missing) || !slices.Contains(strings.Fields(got[10]), "141;") {
+		t.Errorf("DescribeDefects() = %q, want the silent receiver, nine others, and the number of the rest", got)
+	}
+}

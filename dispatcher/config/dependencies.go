@@ -1,0 +1,112 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"reflect"
+	"slices"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/notify"
+)
+
+// dependency is a part of a configuration that can fail or recover without a new version, because
+// it reads files on this node.
+type dependency struct {
+	// receiver is the receiver that the part belongs to, or "". name tells the part from the
+	// receiver's other parts, such as "slack".
+	receiver, name string
+	// place is the position of the part, and files has the position of each path that it names.
+	place Problem
+	files map[string]Problem
+	// build returns an error if the part cannot be built. It may be nil.
+	build func() error
+	// redact removes secrets from a message.
+	redact func(string) string
+}
+
+// depend records a dependency on the files that conf names. at is the node of conf in w's file.
+func (l *loader) depend(w *walker, at *yaml.Node, conf any, d dependency) {
+	d.place = w.doc.problem(at, "")
+	d.redact = l.checker.redact
+	d.files = make(map[string]Problem)
+	for path := range namedFiles(conf) {
+		d.files[path] = w.doc.problem(w.locate(at, path), "")
+	}
+	l.config.dependencies = append(l.config.dependencies, d)
+}
+
+// locate returns the node of a value that is set below at, or inherited from the global section. It
+// returns at for a default value.
+func (w *walker) locate(at *yaml.Node, value string) *yaml.Node {
+	if n := findValue(at, value); n != nil {
+		return n
+	}
+	return cmp.Or(findValue(cmp.Or(lookup(w.doc.root, "global"), at), value), at)
+}
+
+// buildReceiver builds rc, and records the dependencies of its integrations. name is the name of the
+// receiver in its file.
+func (l *loader) buildReceiver(name string, rc amconfig.Receiver, o notify.Options) *notify.Receiver {
+	r, w := notify.Build(rc, o), l.checker.walker
+	for in := range integrationsOf(rc, receiverNode(w.doc.root, name)) {
+		i := slices.IndexFunc(r.Integrations, func(i *notify.Integration) bool { return i.Name() == in.kind && i.Index() == in.index })
+		l.depend(w, in.node, in.conf, dependency{receiver: rc.Name, name: in.kind, build: r.Integrations[i].BuildError})
+	}
+	return r
+}
+
+// probeDependencies returns the defects that the dependencies of c have now.
+func (c *Config) probeDependencies() (all []Defect) {
+	for _, d := range c.dependencies {
+		all = append(all, d.probe()...)
+	}
+	return all
+}
+
+// probe returns a defect for each unreadable file, or else for an error from building the part.
+func (d dependency) probe() (all []Defect) {
+	add := func(at Problem, kind defectKind, cause, message string) {
+		at.Message = d.redact(message)
+		all = append(all, Defect{Problem: at, Receiver: d.receiver, kind: kind, cause: d.name + " " + cause})
+	}
+	for _, path := range slices.Sorted(maps.Keys(d.files)) {
+		if _, err := readNamedFile(path); err != nil {
+			add(d.files[path], unreadableFile, path, fmt.Sprintf("read file: %v: %s", err, createFileAdvice))
+		}
+	}
+	if len(all) > 0 || d.build == nil {
+		return all
+	}
+	if err := d.build(); err != nil {
+		add(d.place, unusableSetting, "build", fmt.Sprintf("build %s: %v", d.name, err))
+	}
+	return all
+}
+
+// integration is one entry in a receiver's list of integrations.
+type integration struct {
+	// kind is the type, such as "slack", and index is the position in that type's list.
+	kind  string
+	index int
+	conf  any
+	node  *yaml.Node
+}
+
+// integrationsOf returns the integrations of rc, which was parsed from the node at.
+func integrationsOf(rc amconfig.Receiver, at *yaml.Node) iter.Seq[integration] {
+	return func(yield func(integration) bool) {
+		for field, list := range reflect.ValueOf(rc).Fields() {
+			kind, ok := integrationKey(yamlName(field))
+			for i := 0; ok && i < list.Len(); i++ {
+				if !yield(integration{kind: kind, index: i, conf: list.Index(i).Interface(), node: entry(at, yamlName(field), i)}) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package rollout
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// defectInterval is how often the files that the running configuration names are read, to notice one
+// that has appeared or vanished.
+const defectInterval = 15 * time.Second
+
+// Defects returns the latest known defects of the running configuration, as [config.Config.Defects]
+// sorts them. It reads no file. The result is shared and must not be modified.
+func (m *Manager) Defects() []config.Defect {
+	if defects := m.defects.Load(); defects != nil {
+		return *defects
+	}
+	return nil
+}
+
+// Warnings describes the parts of v that cannot work on any node, such as broken templates.
+func (*Manager) Warnings(v *model.ConfigVersion) (all []string) {
+	for _, p := range config.Warnings(proposedFile, v) {
+		all = append(all, p.String())
+	}
+	return all
+}
+
+// findDefects updates the result of Defects and its metric, and logs the changes.
+func (m *Manager) findDefects() {
+	m.loadMu.Lock()
+	defer m.loadMu.Unlock()
+	m.findDefectsLocked()
+}
+
+// findDefectsLocked is like findDefects. The caller must hold m.loadMu.
+func (m *Manager) findDefectsLocked() {
+	running := m.Running()
+	if running == nil {
+		return
+	}
+	before, now := m.Defects(), running.Defects()
+	if slices.Equal(before, now) {
+		return
+	}
+	m.defects.Store(&now)
+	m.metrics.recordDefects(now)
+	for _, d := range now {
+		if !slices.Contains(before, d) {
+			m.log.Warn("A part of the running configuration is broken", "receiver", d.Receiver, "problem", d.Describe())
+		}
+	}
+	if len(now) == 0 {
+		m.log.Info("No part of the running configuration is broken any more")
+	}
+}
