@@ -14,18 +14,26 @@ import (
 
 // Two pods without volumes survive a rolling update, whichever goes first.
 func TestRollingUpdateOfTwoPods(t *testing.T) {
-	for _, leaderFirst := range []bool{true, false} {
-		for _, probed := range []bool{true, false} {
-			t.Run(fmt.Sprintf("leader first=%v,readiness probe=%v", leaderFirst, probed), func(t *testing.T) {
+	for name, update := range map[string]func(s *statefulSet, first, second int){
+		"with a readiness probe": (*statefulSet).replaceInOrder,
+		"the second stops before the first is replaced": func(s *statefulSet, first, second int) {
+			s.delete(s.pods[first], true)
+			var wg sync.WaitGroup
+			s.beginShutdown(&wg, s.pods[second])
+			time.Sleep(5 * time.Second)
+			s.create(first)
+			wg.Wait()
+			s.delete(s.pods[second], true)
+			s.create(second)
+		},
+	} {
+		for _, leaderFirst := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s,leader first=%v", name, leaderFirst), func(t *testing.T) {
 				runMultiSite(t, 1, func(sim *multiSite) {
 					s := newStatefulSet(sim, 2)
 					wantUndisturbed := s.fireTwoAlerts()
-					for _, i := range s.order(leaderFirst) {
-						s.delete(s.pods[i], true)
-						if p := s.create(i); probed {
-							s.awaitReady(p, 10*time.Second)
-						}
-					}
+					order := s.order(leaderFirst)
+					update(s, order[0], order[1])
 					s.awaitWhole("I20", 10*time.Second)
 					wantUndisturbed()
 				})
@@ -37,12 +45,7 @@ func TestRollingUpdateOfTwoPods(t *testing.T) {
 // Two pods with volumes restart without being admitted again, even if both are down at once.
 func TestRestartOfTwoPodsWithVolumes(t *testing.T) {
 	for name, restart := range map[string]func(s *statefulSet, first, second int){
-		"one after the other": func(s *statefulSet, first, second int) {
-			for _, i := range []int{first, second} {
-				s.delete(s.pods[i], true)
-				s.awaitReady(s.create(i), 10*time.Second)
-			}
-		},
+		"one after the other": (*statefulSet).replaceInOrder,
 		"the first to stop returns first": func(s *statefulSet, first, second int) {
 			s.delete(s.pods[first], true)
 			s.delete(s.pods[second], true)
@@ -56,11 +59,7 @@ func TestRestartOfTwoPodsWithVolumes(t *testing.T) {
 		"both stop together": func(s *statefulSet, first, second int) {
 			var wg sync.WaitGroup
 			for _, p := range s.pods {
-				wg.Go(func() {
-					if err := p.node.Close(context.Background()); err != nil {
-						s.sim.t.Error(err)
-					}
-				})
+				s.beginShutdown(&wg, p)
 			}
 			wg.Wait()
 			s.delete(s.pods[first], true)
@@ -158,11 +157,32 @@ func (s *statefulSet) order(leaderFirst bool) []int {
 	return []int{1, 0}
 }
 
-// createInOrder creates each pod once the previous one is ready, as the policy OrderedReady does.
-func (s *statefulSet) createInOrder(ordinals ...int) {
-	for _, i := range ordinals {
+// beginShutdown closes a pod's node in the background.
+func (s *statefulSet) beginShutdown(wg *sync.WaitGroup, p *pod) {
+	wg.Go(func() {
+		if err := p.node.Close(context.Background()); err != nil {
+			s.sim.t.Error(err)
+		}
+	})
+}
+
+// replaceInOrder replaces the second pod as soon as the replacement of the first is ready.
+func (s *statefulSet) replaceInOrder(first, second int) {
+	for _, i := range []int{first, second} {
+		s.delete(s.pods[i], true)
 		s.awaitReady(s.create(i), 10*time.Second)
 	}
+}
+
+// createInOrder creates the second pod once the first is ready, as the policy OrderedReady does. The
+// first must not keep it waiting for the whole grace period.
+func (s *statefulSet) createInOrder(first, second int) {
+	p := s.create(first)
+	s.awaitReady(p, 10*time.Second)
+	if !p.node.DegradedSince().IsZero() {
+		s.sim.violate("%s was not ready before it began to send without a quorum", p.name)
+	}
+	s.awaitReady(s.create(second), 10*time.Second)
 }
 
 // awaitReady returns within a moment of the pod becoming ready.
