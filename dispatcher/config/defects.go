@@ -43,9 +43,12 @@ const (
 // Silences reports whether the defect keeps notifications from their recipient.
 func (d Defect) Silences() bool { return d.kind >= brokenDestination }
 
-// Describe returns one sentence with the effect, the position and the cause of the defect.
+// Describe returns one sentence with the effect, the position and the cause of the defect. Any viewer
+// may read it.
 func (d Defect) Describe() string {
 	switch {
+	case d.kind == brokenTemplateFile: // the parser quotes the file, which only admins may read
+		return "a template file is skipped: " + d.Place() + ": bad template; `tocsin config check` shows why"
 	case d.Receiver == "":
 		return "a part of the configuration cannot work: " + d.Problem.String()
 	case d.Silences():

@@ -121,6 +121,9 @@ func (a *API) getDiff(c echo.Context) error {
 	out := apitypes.ConfigDiff{From: revOf(from), To: revOf(to), ConfigDiff: diff}
 	if to.Rev == revOf(a.svc.Versions.Active()) {
 		out.ConfigEffects = a.changeEffects(ctx, from, to)
+		if access.May(ctx, access.Admin) { // the warnings may quote templates
+			out.FileWarnings = config.Warnings(config.MainFile, to)
+		}
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil

@@ -71,6 +71,8 @@ type ConfigDiff struct {
 	model.ConfigDiff
 	// ConfigEffects is set only if To is the active version.
 	ConfigEffects
+	// FileWarnings lists the parts of To that cannot work, if it is active and the client is an admin.
+	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
 }
 
 // ConfigProposal is the body of POST /config, /config/check and /config/plan. Omitted files keep

@@ -62,8 +62,13 @@ func clusterHealth(s *model.Status) health {
 	return h
 }
 
-// sentence capitalizes text, which must not be empty, and adds a period.
-func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
+// sentence capitalizes text, which must not be empty, and adds a period unless it ends in a question.
+func sentence(text string) string {
+	if !strings.HasSuffix(text, "?") {
+		text += "."
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}
 
 // worstNotice returns the notice for the cluster's most serious problem, or the zero notice.
 func worstNotice(s *model.Status, up, total int, down []string) notice {

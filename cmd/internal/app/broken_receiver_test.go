@@ -198,15 +198,18 @@ func TestStartsWithBrokenTemplateFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestClusterWith(t, 1, func(n *testNode) {
 			dir := filepath.Dir(n.opts.Settings.ConfigFile)
-			writeFile(t, filepath.Join(dir, "shop.tmpl"), `{{ define "shop" }}no end`)
+			writeFile(t, filepath.Join(dir, "shop.tmpl"), `{{ define "shop" }}{{ hush }}{{ end }}`)
 			if err := os.Mkdir(filepath.Join(dir, "unreadable.tmpl"), 0o700); err != nil {
 				t.Fatal(err)
 			}
 			writeFile(t, n.opts.Settings.ConfigFile, withShop(`webhook_configs: [{url: "`+hookURL+`", payload: '{{ template "shop" . }}'}]`)+"templates: ['*.tmpl']\n")
 		})
 		tc.wantNotification("Shop")
-		if status := tc.nodes[0].statusText(); !strings.Contains(status, "shop.tmpl:1: bad template") {
-			t.Errorf("the status does not name the file: %s", status)
+		if status := tc.nodes[0].statusText(); !strings.Contains(status, "shop.tmpl:1: bad template") || strings.Contains(status, "hush") {
+			t.Errorf("want the status to name the file, and not to quote it: %s", status)
+		}
+		if diff := tc.nodes[0].mustDo(t, http.MethodGet, adminPath+"/config/diff", ""); !strings.Contains(diff, `function \"hush\" not defined`) {
+			t.Errorf("an admin's diff lacks the warning that config reload prints: %s", diff)
 		}
 	})
 }
