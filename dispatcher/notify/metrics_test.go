@@ -81,7 +81,7 @@ alertmanager_notification_requests_failed_total{integration="webhook"LABEL} 1
 # HELP alertmanager_notification_requests_total Attempts to send a notification.
 # TYPE alertmanager_notification_requests_total counter
 alertmanager_notification_requests_total{integration="webhook"LABEL} 1
-# HELP alertmanager_notifications_total Notifications attempted, not counting retries.
+# HELP alertmanager_notifications_total Notifications that were delivered or have failed.
 # TYPE alertmanager_notifications_total counter
 alertmanager_notifications_total{integration="webhook"LABEL} 1
 `, "LABEL", label)
