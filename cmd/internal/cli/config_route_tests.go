@@ -78,7 +78,7 @@ func loadForTests(files config.Paths, team, file string) (*config.Config, error)
 		return nil, err
 	}
 	v.Teams = teams
-	o := files.Options(config.Options{Elsewhere: true})
+	o := files.Options(config.Options{Elsewhere: true, Purpose: config.ForStart})
 	if problems := files.Check(v, o); len(problems) > 0 {
 		for i := range problems {
 			problems[i].File = sourcePaths{config.TeamFile(team): file}.path(problems[i].File)

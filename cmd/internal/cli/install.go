@@ -131,7 +131,7 @@ func checkInitialConfig(file string) error {
 	if err != nil {
 		return err
 	}
-	if err := config.CheckVersion(file, v, config.Options{BaseDir: filepath.Dir(file)}).Err(); err != nil {
+	if err := config.CheckVersion(file, v, config.Options{BaseDir: filepath.Dir(file), Purpose: config.ForStart}).Err(); err != nil {
 		return fmt.Errorf("nothing was installed: invalid configuration: %w", err)
 	}
 	return nil
