@@ -160,7 +160,7 @@ func (w *writer) nameOf(file string) string {
 // the root.
 func (w *writer) open(name string) (root *os.Root, rel string, err error) {
 	if filepath.IsAbs(name) {
-		root, err = os.OpenRoot(filepath.Dir(name))
+		root, err = openTemplateDir(name)
 		return root, filepath.Base(name), err
 	}
 	root, err = w.root.OpenRoot(".")
