@@ -26,9 +26,6 @@ type configRun struct {
 	watchers  watchers
 	// calendars maps a *route.Route to its *muteCalendar.
 	calendars sync.Map
-	// unreachableSince maps the permit.Key of an integration to the time since which this node has
-	// failed to connect to it.
-	unreachableSince sync.Map
 	// stages holds the escalation stages of each receiver. rateLimiters is keyed by receiver and
 	// integration.
 	stages       map[string][]escalation.Stage

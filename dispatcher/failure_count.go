@@ -16,31 +16,18 @@ const minFailureDelay = 10 * time.Second
 // countOutcome updates Alertmanager's notification counters for a send that began at the given time.
 // It does not count a failure that may be temporary.
 func (d *delivery) countOutcome(res notify.Result, began time.Time) {
-	failingSince := d.trackFailure(res, began)
-	switch {
-	case res.Err == nil:
+	b := &d.state.backoff
+	if res.Err == nil {
+		b.failingSince = time.Time{}
 		d.integration.CountNotification()
-	case !res.Retryable, time.Since(failingSince) >= max(d.group.route.GroupInterval, minFailureDelay):
+		return
+	}
+	if b.failingSince.IsZero() {
+		b.failingSince = began
+	}
+	isLasting := time.Since(b.failingSince) >= max(d.group.route.GroupInterval, minFailureDelay)
+	if isLasting || !res.Retryable {
 		d.integration.CountNotification()
 		d.integration.CountFailure(res.Reason)
 	}
-}
-
-// trackFailure records the outcome of a send. After a failure, it returns since when this node has
-// failed to send this message, or else to connect to the integration, whichever is earlier. The latter
-// shows a node that always has to leave its messages to the others.
-func (d *delivery) trackFailure(res notify.Result, began time.Time) time.Time {
-	b := &d.state.backoff
-	switch {
-	case res.Err == nil:
-		b.failingSince = time.Time{}
-	case b.failingSince.IsZero():
-		b.failingSince = began
-	}
-	if isUnreachable := res.Err != nil && (res.Unsent || res.Unreached); !isUnreachable {
-		d.run.unreachableSince.Delete(d.integrationKey())
-		return b.failingSince
-	}
-	since, _ := d.run.unreachableSince.LoadOrStore(d.integrationKey(), began)
-	return earlier(b.failingSince, since.(time.Time))
 }

@@ -54,22 +54,3 @@ func TestFailureCount(t *testing.T) {
 		}
 	}
 }
-
-// A firewall blocks one node. The other node delivers each message within a second.
-func TestNodeThatCannotConnectCountsFailures(t *testing.T) {
-	withCluster(t, 2, simpleConfig("1s", "1m", "1m"), func(tc *testCluster) {
-		blocked, other := tc.nodes[0], tc.nodes[1]
-		blocked.respond = func(context.Context, int, *notify.Message) notify.Result {
-			return notify.Result{Err: errRefused, Retryable: true, Unsent: true}
-		}
-		tc.fire("a")
-		tc.sleepUntil(30 * sec)
-		if notifications, failures := tc.counters(); notifications != 1 || failures != 0 {
-			t.Errorf("at first: %d notifications and %d failures, want 1 and 0", notifications, failures)
-		}
-		tc.sleepUntil(5 * minute)
-		if blocked.failures.Load() == 0 || other.failures.Load() != 0 {
-			t.Errorf("failures: %d on the blocked node and %d on the other, want some and none", blocked.failures.Load(), other.failures.Load())
-		}
-	})
-}
