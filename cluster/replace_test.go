@@ -118,6 +118,23 @@ func TestDelistedNodeIsReplaced(t *testing.T) {
 	})
 }
 
+// Two of five machines reboot slowly, and the name omits them meanwhile.
+func TestNewNodeReplacesOnlyOneVoter(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startListed(1, 2, 3, 4, 5)
+		nodes[0].kill()
+		nodes[1].kill()
+		h.list(3, 4, 5, 6)
+		newcomer := h.start(6, withPeerName(peersName))
+		h.waitFor(90*time.Second, "the node is a voter", func() bool { return isVoter(newcomer, newcomer.ID()) })
+		time.Sleep(3 * time.Minute)
+		if got := newcomer.voters(); len(got) != 5 {
+			t.Errorf("voters: %v, want five", got)
+		}
+		stopAll(append(nodes[2:], newcomer)...)
+	})
+}
+
 // A member that is down stays a member, unless there is evidence that another node has taken its place.
 func TestDeadMemberStaysWithoutEvidence(t *testing.T) {
 	for name, test := range map[string]struct {

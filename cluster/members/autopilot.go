@@ -21,6 +21,8 @@ type autopilot struct {
 	// unreachableSince records when each member stopped responding. It tracks only members that
 	// a new node may replace.
 	unreachableSince map[model.NodeID]time.Time
+	// hasReplacedVoter holds the new nodes that have taken a voter's place. Each takes at most one.
+	hasReplacedVoter map[model.NodeID]bool
 	// scaledDownSince is when the dead members were first found to be scaled away, or zero.
 	scaledDownSince time.Time
 	// betterLeaderSince is when another voter became better connected than this node, meaning that
@@ -34,6 +36,7 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 	a := autopilot{
 		m: m, term: t,
 		caughtUpCount: make(map[model.NodeID]int), unreachableSince: make(map[model.NodeID]time.Time),
+		hasReplacedVoter: make(map[model.NodeID]bool),
 	}
 	m.recordPendingRemovals(t.Context(), t)
 	startedAt := time.Now()

@@ -33,7 +33,7 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 			continue
 		}
 		replaced, wait := chooseReplaced(a.sameNameMembers(ctx, cfg, s))
-		if replaced == nil && !wait {
+		if replaced == nil && !wait && !a.hasReplacedVoter[s.ID] {
 			replaced, wait = a.findPredecessor(ctx, cfg, s)
 		}
 		if wait {

@@ -97,6 +97,9 @@ func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence
 // replace removes a dead member in favor of a new node.
 func (a *autopilot) replace(ctx context.Context, cfg consensus.Configuration, old, replacement consensus.Server) {
 	if a.removeDead(ctx, cfg, old) {
+		if old.Voter {
+			a.hasReplacedVoter[replacement.ID] = true
+		}
 		a.m.log.Warn("Removed dead member that a new node replaces", "node", old.ID, "address", old.Address, "new_node", replacement.ID)
 	}
 }
