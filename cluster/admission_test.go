@@ -75,7 +75,10 @@ var (
 		"the node does not have all the secrets of the cluster's configuration",
 		"copy the configuration and its secret files from a member, and reload the node; or " + tokenCommands(1),
 	}
-	unprovable    = refusal{"the cluster holds secrets, but none in its main file or tocsin.yml, so it requires a join token", tokenCommands(1)}
+	unprovable = refusal{
+		"the cluster holds secrets, but none in its main file or tocsin.yml that the member can read, so it requires a join token",
+		"create any missing secret file on all nodes; or " + tokenCommands(1),
+	}
 	tokenRequired = refusal{"the cluster requires a join token", tokenCommands(1)}
 )
 

@@ -8,8 +8,8 @@
 // It guarantees the following (see also `tocsin help invariants`):
 //
 //   - A POST of alerts never waits for the cluster or for a disk.
-//   - Reads need no quorum. Without a quorum, a node still accepts acknowledgements, and silences
-//     of up to an hour. Other writes fail with 503 and Retry-After.
+//   - Reads need no quorum. Without a quorum, a node still accepts acknowledgements and silences.
+//     Other writes fail with 503 and Retry-After.
 //   - A write is never decided on stale state (stale_writes.go).
 //   - An acknowledged write is visible on this node at once (I14).
 //   - Slow or idle clients cannot lock out other clients, health checks or the admin socket.

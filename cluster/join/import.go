@@ -30,8 +30,8 @@ const (
 // the ledger. It never imports claims or members. Only an automatic join imports tokens or the
 // configuration; see import_settings.go.
 //
-// Being admitted to a cluster gives a node no role in the cluster's API. Moreover, the previous
-// cluster may have let anyone create silences. Silences and timed records are therefore imported
+// The previous cluster may have let anyone create silences, and a move must not become a way around
+// the new cluster's access policy. Silences and timed records are therefore imported
 // with the permissions of an API token of the new cluster. Without such a token, they are imported
 // with the permissions of an anonymous request. No permission is needed if the clusters share a past or
 // were joined automatically, and the previous one had a closed API or the same tocsin.yml.

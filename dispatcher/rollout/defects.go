@@ -50,10 +50,10 @@ func (m *Manager) findDefectsLocked() {
 	m.metrics.recordDefects(now)
 	for _, d := range now {
 		if !slices.Contains(before, d) {
-			m.log.Warn("A part of the running configuration is broken", "receiver", d.Receiver, "problem", d.Describe())
+			m.log.Warn("Configuration is partly broken", "receiver", d.Receiver, "problem", d.Describe())
 		}
 	}
 	if len(now) == 0 {
-		m.log.Info("No part of the running configuration is broken any more")
+		m.log.Info("Configuration is no longer broken")
 	}
 }

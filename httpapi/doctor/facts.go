@@ -176,7 +176,7 @@ type ConfigFile struct {
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Defects describes the broken parts of the running configuration.
 	Defects []string `json:"defects,omitempty"`
-	// Differs is set if the file differs from the active version.
+	// Differs is set if the file has a change that has not been applied.
 	Differs bool `json:"differs"`
 	// Outdated is set if the file lacks a change to the cluster's copy.
 	Outdated bool `json:"outdated,omitempty"`
