@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"tocsin/fsm/model"
 )
 
 // Defect is a problem that breaks one part of a configuration, usually one integration. The
@@ -30,7 +32,8 @@ const (
 	brokenText defectKind = iota
 	// brokenTemplateFile is a template file that does not parse. Alertmanager refuses to reload it too.
 	brokenTemplateFile
-	// missingTemplates is a pattern that matches no file, while a template is undefined.
+	// missingTemplates is a pattern that matches no file, or a file that is gone, while
+	// a template is undefined.
 	missingTemplates
 	// brokenDestination is a template for a destination or a key.
 	brokenDestination
@@ -95,10 +98,15 @@ func (p Purpose) refuses(kind defectKind) bool {
 func (c *checker) refusedDefects(o Options) []Defect {
 	isRefused := func(d Defect) bool { return o.Purpose.refuses(d.kind) && (d.kind != unreadableFile || o.NeedFiles) }
 	defects := slices.Clone(c.defects)
-	if o.Purpose != ForReview && o.Active != nil && slices.ContainsFunc(defects, isRefused) {
-		if active := o.Active(); active != nil {
-			defects = checkVersion(c.ctx, c.name, active, o).withoutKnownDefects(defects)
-		}
+	var active *model.ConfigVersion
+	if o.Purpose != ForReview && o.Active != nil {
+		active = o.Active()
+	}
+	if active != nil {
+		defects = append(defects, c.lostFile(active)...)
+	}
+	if active != nil && slices.ContainsFunc(defects, isRefused) {
+		defects = checkVersion(c.ctx, c.name, active, o).withoutKnownDefects(defects)
 	}
 	// The broken texts show which templates the missing files should define.
 	lacksFiles := slices.ContainsFunc(defects, func(d Defect) bool { return d.kind == missingTemplates && isRefused(d) })
@@ -106,6 +114,21 @@ func (c *checker) refusedDefects(o Options) []Defect {
 		isExplanation := lacksFiles && d.kind == brokenText
 		return !isRefused(d) && !isExplanation
 	})
+}
+
+// lostFile returns a defect for the first template file of the active version that c's version lacks,
+// if a template is undefined. Otherwise a file that one node has lost would vanish from all nodes.
+func (c *checker) lostFile(active *model.ConfigVersion) []Defect {
+	if !c.hasUndefined {
+		return nil
+	}
+	for _, old := range active.Templates {
+		if !slices.ContainsFunc(c.templateFiles, func(f model.ConfigFile) bool { return f.Name == old.Name }) {
+			message := "the template file " + old.Name + " of the active version is missing; restore it, or stop using its templates"
+			return []Defect{{Problem: Problem{File: c.name, Message: message}, kind: missingTemplates, cause: "lost " + old.Name}}
+		}
+	}
+	return nil
 }
 
 // withoutKnownDefects removes those defects of another version that c's version has too.

@@ -110,6 +110,10 @@ func TestOnlyNewDefectsAreRefused(t *testing.T) {
 		return v
 	}
 	intact := withFile(`{{ define "shop" }}a{{ end }}`)
+	otherFile := withShop(text, pattern)
+	otherFile.Templates = []model.ConfigFile{{Name: "dir/b.tmpl"}}
+	twoFiles := withShop(text, pattern)
+	twoFiles.Templates = slices.Concat(intact.Templates, otherFile.Templates)
 	partner := withShop("", "")
 	partner.Tocsin = []byte(`partner: {name: us, home: [a="b"], to: ['https://a'], http_config: {tls_config: {ca_file: gone}}}`)
 	for name, c := range map[string]struct {
@@ -125,6 +129,8 @@ func TestOnlyNewDefectsAreRefused(t *testing.T) {
 		"an empty pattern is added later":    {withShop(text, ""), withShop(text, pattern), "review"},
 		"the new template files are missing": {hooks(), withShop(text, pattern), "review apply reload"},
 		"the template files have gone":       {intact, withShop(text, pattern), "review apply reload"},
+		"one of two files has gone":          {twoFiles, otherFile, "review apply reload"},
+		"an unused file is deleted":          {twoFiles, intact, ""},
 		"a template is renamed":              {intact, withFile(`{{ define "other" }}a{{ end }}`), "review apply"},
 		"a template file stops parsing":      {intact, withFile(`{{ define "shop" }}`), "review apply reload"},
 		"a template file has never parsed":   {withFile(`{{ define "shop" }}`), withFile("\n" + `{{ define "shop" }}`), "review"},

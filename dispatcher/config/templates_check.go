@@ -29,9 +29,8 @@ type textChecker struct {
 	inFiles []fileCall
 	// mistakes caches the results of inspect, because most texts are defaults.
 	mistakes map[string][]mistake
-	// hasUndefined is set once a text calls an undefined template, and tooCostly once a text has
-	// exceeded its budget.
-	hasUndefined, tooCostly bool
+	// tooCostly is set once a text has exceeded its budget.
+	tooCostly bool
 }
 
 // mistake is a reason why a text fails.
@@ -50,6 +49,7 @@ const causeBudget = "budget"
 // haveAllFiles is false if the list of template files may be incomplete.
 func (c *checker) checkTemplates(files []model.ConfigFile, haveAllFiles bool) {
 	w := c.walker
+	c.templateFiles = files
 	set, err := newTemplates()
 	if err != nil {
 		w.report(w.doc.root, "%v", err)
