@@ -104,6 +104,21 @@ func TestDelistedNodeIsReplaced(t *testing.T) {
 			stopAll(nodes...)
 		})
 	})
+	t.Run("the name lags", func(t *testing.T) {
+		inBubble(t, func(h *harness) {
+			nodes := h.startListed(1, 2, 3)
+			nodes[0].kill()
+			h.list(1, 2, 3, 4)
+			nodes[0] = h.start(4, withPeerName(peersName))
+			time.Sleep(90 * time.Second)
+			if got := nodes[1].voters(); len(got) != 3 {
+				t.Errorf("voters while the dead node is listed: %v, want three", got)
+			}
+			h.list(2, 3, 4)
+			h.awaitOneCluster(10*time.Second, nodes...)
+			stopAll(nodes...)
+		})
+	})
 	t.Run("the new node starts first", func(t *testing.T) {
 		inBubble(t, func(h *harness) {
 			nodes := h.startListed(1, 2, 3)

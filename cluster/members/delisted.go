@@ -19,8 +19,12 @@ import (
 //   - If the old node stops first, the new one replaces it before it is promoted (findPredecessor).
 //   - If the new node starts first, it already votes, and the old one is left over (findLeftover).
 
-// lookupTimeout is short, because the autopilot does nothing else meanwhile.
-const lookupTimeout = 2 * time.Second
+const (
+	// lookupTimeout is short, because the autopilot does nothing else meanwhile.
+	lookupTimeout = 2 * time.Second
+	// listingDelay is how long a name may keep listing a machine that is gone, because of caches.
+	listingDelay = 2 * time.Minute
+)
 
 // listedMember is a member with what the leader knows about its address. The Listing is zero if no
 // name has resolved to the address.
@@ -76,7 +80,7 @@ func (m *Manager) nameOfAllPods() string {
 }
 
 // findPredecessor returns a dead member that has left the name under which the new node s is listed, or
-// nil. wait is set if such a member may still come back.
+// nil. wait is set if such a member may still come back, or if a dead one may still leave the name.
 func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (old *consensus.Server, wait bool) {
 	members, _ := a.lookUpMembers(ctx, cfg)
 	i := slices.IndexFunc(members, func(l listedMember) bool { return l.ID == s.ID })
@@ -84,7 +88,11 @@ func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configura
 		return nil, false
 	}
 	for _, other := range members {
-		if !other.isDelisted() || other.Peer != members[i].Peer {
+		if other.Peer != members[i].Peer {
+			continue
+		}
+		if !other.isDelisted() {
+			wait = wait || a.mayLeaveSoon(ctx, other.Server)
 			continue
 		}
 		switch a.presenceOf(ctx, other.Server) {
@@ -97,6 +105,12 @@ func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configura
 		}
 	}
 	return old, wait && old == nil
+}
+
+// mayLeaveSoon reports whether s is a voter that has stopped responding less than listingDelay ago. If a
+// new node were promoted beside each such voter, the dead ones would soon cost the quorum.
+func (a *autopilot) mayLeaveSoon(ctx context.Context, s consensus.Server) bool {
+	return s.Voter && a.presenceOf(ctx, s) != presenceAlive && time.Since(a.unreachableSince[s.ID]) < listingDelay
 }
 
 // findLeftover returns a dead and delisted member that the cluster has no use for, or nil. The names
