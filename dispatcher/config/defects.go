@@ -65,7 +65,7 @@ func (d Defect) Describe() string {
 // if the active version lacks it.
 type Purpose uint8
 
-// The purposes, from the strictest to the most lenient.
+// The purposes, with the strictest first.
 const (
 	// ForReview refuses every defect.
 	ForReview Purpose = iota
@@ -76,6 +76,9 @@ const (
 	ForReload
 	// ForRestore accepts all defects of templates, because the version has run with them before.
 	ForRestore
+	// ForRestart is for a file that has changed while a member was down. It accepts broken receivers, as
+	// Alertmanager does, but keeps the cluster's template files from being replaced by unusable ones.
+	ForRestart
 	// ForStart accepts all defects, because there is no better version to keep.
 	ForStart
 )
@@ -89,6 +92,8 @@ func (p Purpose) refuses(kind defectKind) bool {
 		return kind != brokenText
 	case ForRestore:
 		return kind == unusableSetting || kind == unreadableFile
+	case ForRestart:
+		return kind == brokenTemplateFile || kind == missingTemplates
 	default:
 		return false
 	}

@@ -13,6 +13,7 @@ import (
 
 var purposes = map[config.Purpose]string{
 	config.ForReview: "review", config.ForApply: "apply", config.ForReload: "reload", config.ForRestore: "restore", config.ForStart: "start",
+	config.ForRestart: "restart",
 }
 
 // refusals names the purposes for which v is refused while active runs.
@@ -127,12 +128,12 @@ func TestOnlyNewDefectsAreRefused(t *testing.T) {
 		"the partner's CA is missing":        {hooks(), partner, "review apply reload restore"},
 		"the pattern has always been empty":  {withShop("", pattern), withShop(text, pattern), "review apply"},
 		"an empty pattern is added later":    {withShop(text, ""), withShop(text, pattern), "review"},
-		"the new template files are missing": {hooks(), withShop(text, pattern), "review apply reload"},
-		"the template files have gone":       {intact, withShop(text, pattern), "review apply reload"},
-		"one of two files has gone":          {twoFiles, otherFile, "review apply reload"},
+		"the new template files are missing": {hooks(), withShop(text, pattern), "review apply reload restart"},
+		"the template files have gone":       {intact, withShop(text, pattern), "review apply reload restart"},
+		"one of two files has gone":          {twoFiles, otherFile, "review apply reload restart"},
 		"an unused file is deleted":          {twoFiles, intact, ""},
 		"a template is renamed":              {intact, withFile(`{{ define "other" }}a{{ end }}`), "review apply"},
-		"a template file stops parsing":      {intact, withFile(`{{ define "shop" }}`), "review apply reload"},
+		"a template file stops parsing":      {intact, withFile(`{{ define "shop" }}`), "review apply reload restart"},
 		"a template file has never parsed":   {withFile(`{{ define "shop" }}`), withFile("\n" + `{{ define "shop" }}`), "review"},
 	} {
 		if got := refusals(c.next, c.active); got != c.want {

@@ -8,9 +8,6 @@ import (
 	"tocsin/fsm/model"
 )
 
-// atStartKey marks the context of the reload at startup.
-type atStartKey struct{}
-
 // checkIssuer rejects v if it introduces an OpenID Connect issuer that does not respond, which is
 // probably a typing error. An outage of the provider must not block anything else, so the provider
 // is not asked at startup, nor if a retained version has the same issuer.
@@ -19,7 +16,7 @@ func (m *Manager) checkIssuer(ctx context.Context, v *model.ConfigVersion) error
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if next == nil || m.opts.ProbeIssuer == nil || ctx.Value(atStartKey{}) != nil {
+	if next == nil || m.opts.ProbeIssuer == nil || isAtStart(ctx) {
 		return nil
 	}
 	history, err := m.History(0)

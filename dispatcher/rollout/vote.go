@@ -50,7 +50,7 @@ func (m *Manager) checkOnVoters(ctx context.Context, v *model.ConfigVersion) err
 // An unreachable voter does not object, because a dead node must not block a change.
 func (m *Manager) Objections(ctx context.Context, v *model.ConfigVersion) []config.InvalidError {
 	var out []config.InvalidError
-	for _, o := range m.opts.Cluster.AskVoters(ctx, wire.Encode(v)) {
+	for _, o := range m.opts.Cluster.AskVoters(ctx, wire.Encode(voteRequest{Version: *v, AtStart: isAtStart(ctx)})) {
 		invalid := config.InvalidError{Node: o.Node}
 		err := o.Err
 		if err == nil {
@@ -64,16 +64,27 @@ func (m *Manager) Objections(ctx context.Context, v *model.ConfigVersion) []conf
 	return out
 }
 
+// voteRequest is the request that Vote handles.
+type voteRequest struct {
+	Version model.ConfigVersion `cbor:"1,keyasint"`
+	// AtStart is set if the proposer has started with these files. A missing secret is then no objection.
+	AtStart bool `cbor:"2,keyasint,omitempty"`
+}
+
 // Vote checks a version that another node is about to propose. It returns the encoded problems that
 // prevent this node from loading it, or nil if there are none. It changes nothing.
 //
 // Templates are the same on every node, so Vote leaves their defects to the proposer.
 func Vote(ctx context.Context, load config.Options, request []byte) (objection []byte, err error) {
-	var v model.ConfigVersion
-	if err := wire.Decode(request, &v); err != nil {
+	var r voteRequest
+	if err := wire.Decode(request, &r); err != nil {
 		return nil, errors.New("cannot decode the proposed configuration; check that all nodes run the same release")
 	}
-	problems := config.CheckVersionContext(ctx, proposedFile, &v, checkOptions(load, config.ForRestore))
+	purpose := config.ForRestore
+	if r.AtStart {
+		purpose = config.ForStart
+	}
+	problems := config.CheckVersionContext(ctx, proposedFile, &r.Version, checkOptions(load, purpose))
 	if len(problems) == 0 {
 		return nil, nil
 	}

@@ -17,7 +17,7 @@ func TestVote(t *testing.T) {
 		v := &model.ConfigVersion{YAML: []byte(yaml)}
 		voter := config.Options{BaseDir: t.TempDir()}
 
-		reason, err := Vote(t.Context(), voter, wire.Encode(v))
+		reason, err := Vote(t.Context(), voter, wire.Encode(voteRequest{Version: *v}))
 		if err != nil || len(reason) == 0 {
 			t.Fatalf("Vote() without url.txt = %q, %v; want an objection", reason, err)
 		}
@@ -28,7 +28,7 @@ func TestVote(t *testing.T) {
 			t.Errorf("Objections() = %+v, want the missing file on b and the decoding error on c", got)
 		}
 
-		if reason, err := Vote(t.Context(), voter, wire.Encode(&model.ConfigVersion{YAML: []byte(firstYAML)})); reason != nil || err != nil {
+		if reason, err := Vote(t.Context(), voter, wire.Encode(voteRequest{Version: model.ConfigVersion{YAML: []byte(firstYAML)}})); reason != nil || err != nil {
 			t.Errorf("Vote(valid version) = %q, %v; want no objection", reason, err)
 		}
 	})

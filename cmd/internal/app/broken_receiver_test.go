@@ -106,6 +106,32 @@ func TestPodsWithBrokenReceiver(t *testing.T) {
 	}
 }
 
+// A reload refuses a file that silences a receiver. Pods that start with it apply it, as Alertmanager does.
+func TestPodsStartWithANewlyBrokenReceiver(t *testing.T) {
+	const working = `{url: "` + hookURL + `?secret=a"}`
+	for name, broken := range map[string]string{
+		"secret file": `{url_file: /no/such/file}`,
+		"destination": `{url: 'http://a/{{ template "gone" . }}'}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := startPods(t, withShop("webhook_configs: ["+working+"]"))
+				for _, n := range p.nodes {
+					p.awaitReady(n)
+				}
+				writeFile(t, p.nodes[0].opts.Settings.ConfigFile, withShop("webhook_configs: ["+working+", "+broken+"]"))
+				if err := p.nodes[0].Reload(socketContext(t.Context())); err == nil {
+					t.Error("the reload succeeded")
+				}
+				for i := range p.nodes {
+					p.replace(i)
+				}
+				waitFor(t, time.Minute, "the file is applied", func() bool { return strings.Contains(p.nodes[0].statusText(), `the receiver \"shop\"`) })
+			})
+		})
+	}
+}
+
 // If the only secret is unreadable, the pods cannot prove that they belong together. Each notifies on
 // its own until the file appears.
 func TestPodsWithoutTheirOnlySecret(t *testing.T) {
