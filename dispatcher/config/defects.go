@@ -111,6 +111,7 @@ func (c *checker) refusedDefects(o Options) []Defect {
 		defects = append(defects, c.lostFile(active)...)
 	}
 	if active != nil && slices.ContainsFunc(defects, isRefused) {
+		o.Active = nil // or the teams' files would count as unchanged, and not be rendered
 		defects = checkVersion(c.ctx, c.name, active, o).withoutKnownDefects(defects)
 	}
 	// The broken texts show which templates the missing files should define.

@@ -3,6 +3,7 @@ package config_test
 import (
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -45,6 +46,8 @@ func TestDefectsByPurpose(t *testing.T) {
 	)
 	for _, c := range []struct{ receiver, rest, template, extensions, want string }{
 		{receiver: slack + "text: " + gone + "}]", want: plain},
+		{receiver: slack + "text: '{{ .Annotations.summary }}'}]", want: plain},
+		{receiver: slack + "text: '{{ range .Alerts }}{{ .CommonLabels.a }}{{ end }}'}]", want: plain},
 		{receiver: slack + "color: '{{ nope }}'}]", want: plain},
 		{receiver: slack + "fields: [{title: '{{ end }}', value: a}]}]", want: plain},
 		{receiver: slack + `text: '{{ printf "%9999999s" "" }}'}]`, want: plain},
@@ -58,6 +61,10 @@ func TestDefectsByPurpose(t *testing.T) {
 		{receiver: mail + "to: " + gone + "}]", want: destination},
 		{receiver: mail + `to: '{{ template "to" }}'}]`, rest: "templates: [a.tmpl]", template: `{{ define "to" }}{{ template "gone" }}{{ end }}`, want: destination},
 		{receiver: `webhook_configs: [{url: 'http://a/{{ template "gone" . }}'}]`, want: destination},
+		{receiver: mail + "to: '{{ .Labels.email }}'}]", want: destination},
+		{receiver: mail + `to: '{{ template "to" . }}'}]`, rest: "templates: [a.tmpl]", template: `{{ define "to" }}hush{{ .Labels.email }}{{ end }}`, want: destination},
+		{receiver: "webhook_configs: [{url: 'http://a/hush/{{ .Labels.team }}'}]", want: destination},
+		{receiver: "pagerduty_configs: [{routing_key: '{{ .hush }}'}]", want: destination},
 		{receiver: "pagerduty_configs: [{routing_key: '{{ hush }}'}]", want: destination},
 		{receiver: "opsgenie_configs: [{}]", rest: "global: {opsgenie_api_key: '{{ hush }}'}", want: destination},
 		{receiver: "opsgenie_configs: [{api_key: a, responders: [{type: team, name: " + gone + "}]}]", want: destination},
@@ -86,9 +93,6 @@ func TestDefectsByPurpose(t *testing.T) {
 			t.Errorf("%+v, if already active, is refused for %q, want only review", c, got)
 		}
 		defects := loadVersion(t, v).Defects()
-		if strings.Contains(c.receiver, "printf") {
-			continue // Load renders nothing
-		}
 		if len(defects) != 1 || defects[0].Receiver != "shop" || defects[0].Silences() != (c.want != plain) || strings.Contains(defects[0].Describe(), "hush") {
 			t.Errorf("%+v has the defects %v, want one of shop, without secrets", c, defects)
 		}
@@ -171,5 +175,57 @@ func TestManyDefects(t *testing.T) {
 	got := config.DescribeDefects(c.Defects())
 	if len(got) != 11 || !strings.Contains(got[0], missing) || !slices.Contains(strings.Fields(got[10]), "141;") {
 		t.Errorf("DescribeDefects() = %q, want the silent receiver, nine others, and the number of the rest", got)
+	}
+}
+
+// A receiver that only tocsin.yml still names costs the settings that name it, and no others.
+func TestMissingReceiver(t *testing.T) {
+	const rest = "\naccess: {anonymous: ingest}\ntime_zone: Europe/Berlin"
+	policy := func(settings string) string { return "receivers: {oncall: {" + settings + "}}" }
+	for broken, left := range map[string]string{
+		"receivers: {gone: {fallback: {after: 1m, to: sms}}}":               "",
+		"receivers: {gone: {forward: {to: ['http://a']}}}":                  "",
+		policy("fallback: {after: 1m, to: gone}, resolve_muted: true"):      policy("resolve_muted: true"),
+		policy("escalate: [{after: 1m, to: gone}, {after: 2m, to: leads}]"): policy("escalate: [{after: 2m, to: leads}]"),
+		policy(rotationOf("sms, gone, leads")):                              policy(rotationOf("sms, leads")),
+		policy(rotationOf("gone")):                                          policy(""),
+		"pings: [{receiver: gone}, {receiver: snitch}]":                     "pings: [{receiver: snitch}]",
+		"pings: [{receiver: snitch, delivers: [gone, oncall]}]":             "pings: [{receiver: snitch, delivers: [oncall]}]",
+	} {
+		v, intact := withExtensions(broken+rest), withExtensions(left+rest)
+		if got, known := refusals(v, intact), refusals(v, v); got != "review apply reload restore" || known != "review" {
+			t.Errorf("%s: refused for %q, and if active for %q", broken, got, known)
+		}
+		c := loadVersion(t, v)
+		if want := loadVersion(t, intact).Extensions; !reflect.DeepEqual(c.Extensions, want) {
+			t.Errorf("%s: the settings are %+v, want %+v", broken, c.Extensions, want)
+		}
+		if got := c.Defects(); len(got) != 1 || !strings.Contains(got[0].Describe(), `there is no receiver "gone"`) {
+			t.Errorf("%s: defects = %v, want the missing receiver", broken, got)
+		}
+	}
+}
+
+// Only a field that no alert can have is a defect, although other texts also fail for the sample.
+func TestFieldsThatCanExist(t *testing.T) {
+	for _, text := range []string{
+		`{{ .RouteLabels.tocsin_ack_url }}{{ .CommonLabels.team }}{{ template "tocsin.text" . }}`,
+		`{{ define "one" }}{{ .Labels.team }}{{ end }}{{ range .Alerts }}{{ template "one" . }}{{ end }}`,
+		`{{ (index .Alerts 1).Labels.team }}`,
+		`{{ $a := "" }}{{ range .Alerts }}{{ if .Labels.team }}{{ $a = . }}{{ end }}{{ end }}{{ $a.Labels.team }}`,
+	} {
+		if got := refusals(withShop("pagerduty_configs: [{routing_key: '"+text+"'}]", ""), nil); got != "" {
+			t.Errorf("%s is refused for %q", text, got)
+		}
+	}
+}
+
+func TestWrongFieldInTeamFile(t *testing.T) {
+	const file = teamHead + `  webhook_configs: [{url: 'http://x/{{ .Labels.team }}'}]`
+	if got := refusals(withTeam(file), withTeam(teamFile)); got != "review apply reload" {
+		t.Errorf("a new wrong field is refused for %q", got)
+	}
+	if got := refusals(withTeam(file+"\n# edited"), withTeam(file)); got != "review" {
+		t.Errorf("a known wrong field is refused for %q", got)
 	}
 }

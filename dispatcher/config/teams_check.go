@@ -31,7 +31,7 @@ var teamSections = []string{"route", "receivers", "inhibit_rules", "time_interva
 // the cluster's templates.
 func CheckTeam(name string, text []byte) Problems {
 	c := newTeamChecker(context.Background(), name, text)
-	if c.dryRun = true; c.walker != nil {
+	if c.walker != nil {
 		c.checkTemplates(nil, false)
 		c.checkMaskedSecrets()
 	}

@@ -90,7 +90,7 @@ func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 	if c.upstream == nil {
 		return nil, c.result()
 	}
-	c.dryRun = l.checker.dryRun && !l.isActive(model.ConfigFile{Name: t.Name, Text: text})
+	c.skipRendering = !l.checker.renderTeams || l.isActive(model.ConfigFile{Name: t.Name, Text: text})
 	c.checkTeamReceivers(t, &l.config.Extensions)
 	c.checkForms(&l.config.Extensions, t.Name+"/")
 	c.walker.checkTeamScope(t, c.upstream)

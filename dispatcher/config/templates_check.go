@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -123,7 +124,7 @@ func (tc *textChecker) check(receiver string, in integration, text notify.Text) 
 		}
 		switch {
 		case m.File == "" && text.Secret && m.cause != causeBudget:
-			d.Problem = w.doc.problem(w.locate(in.node, text.Source), "bad template in a secret: check its syntax, and the names of its functions and templates")
+			d.Problem = w.doc.problem(w.locate(in.node, text.Source), "bad template in a secret: check its syntax, and the names of its fields, functions and templates")
 		case m.File == "":
 			d.Problem = w.problemInText(w.locate(in.node, text.Source), m.Line, m.Message)
 		case tc.team:
@@ -159,16 +160,26 @@ func (tc *textChecker) inspect(text string) (all []mistake) {
 		return all
 	}
 	// One text that exceeds its budget is enough, because each can take seconds.
-	if !tc.dryRun || tc.tooCostly {
+	if tc.skipRendering || tc.tooCostly {
 		return nil
 	}
-	if err := tc.set.sandbox.Check(tc.ctx, text, sampleData()); errors.Is(err, sandbox.ErrBudget) {
+	err = tc.set.sandbox.Check(tc.ctx, text, sampleData())
+	if errors.Is(err, sandbox.ErrBudget) {
 		tc.tooCostly = true
 		return []mistake{{Problem: Problem{Message: fmt.Sprintf("%v for one small alert; simplify it", err)}, cause: causeBudget}}
 	}
 	tc.walker.stopped() // records an interruption
+	if m := unknownField.FindStringSubmatch(fmt.Sprint(err)); m != nil {
+		message := "bad template: " + m[0] + "; a notification has .CommonLabels and .CommonAnnotations, and each of its .Alerts has .Labels and .Annotations"
+		return []mistake{{Problem: Problem{Message: message}, cause: "field " + m[1]}}
+	}
 	return nil
 }
+
+// unknownField matches the error for a field that the template data lacks whatever the alerts are.
+// Other types don't count: a variable can hold "" for the sample, and an alert for real data. The
+// match quotes nothing of the template but the field's name.
+var unknownField = regexp.MustCompile(`can't evaluate field (\w+) in type \*?template\.\w+$`)
 
 // fileCall is a call of an undefined template in a template file.
 type fileCall struct {

@@ -218,6 +218,29 @@ func (e *Extensions) targets() []string {
 	return names
 }
 
+// dropReceiver removes the settings that name a receiver, and keeps all others. The remaining members
+// of a rotation share its shifts.
+func (e *Extensions) dropReceiver(gone string) {
+	isGone := func(name string) bool { return name == gone }
+	delete(e.Receivers, gone)
+	for name, p := range e.Receivers {
+		if p.Fallback != nil && isGone(p.Fallback.To) {
+			p.Fallback = nil
+		}
+		p.Escalate = slices.DeleteFunc(p.Escalate, func(s Step) bool { return isGone(s.To) })
+		if p.Rotation != nil {
+			if p.Rotation.Members = slices.DeleteFunc(p.Rotation.Members, isGone); len(p.Rotation.Members) == 0 {
+				p.Rotation = nil
+			}
+		}
+		e.Receivers[name] = p
+	}
+	e.Pings = slices.DeleteFunc(e.Pings, func(p Ping) bool { return isGone(p.Receiver) })
+	for i, p := range e.Pings {
+		e.Pings[i].Delivers = slices.DeleteFunc(p.Delivers, isGone)
+	}
+}
+
 // clients returns all HTTP client settings.
 func (e *Extensions) clients() []*commoncfg.HTTPClientConfig {
 	var all []*commoncfg.HTTPClientConfig

@@ -34,6 +34,8 @@ type extensionsReader struct {
 	// steps maps each receiver to the nodes that name its members, fallback and escalation receivers.
 	steps map[string][]*yaml.Node
 	teams Teams
+	// missing has the nodes that name a receiver which the main file lacks.
+	missing []*yaml.Node
 }
 
 // readExtensions parses and checks the tocsin.yml that belongs to the main file.
@@ -63,6 +65,11 @@ func (c *checker) readExtensionsAs(name string, text []byte) {
 	r.w.visit(position{node: d.root, typ: extensionsType})
 	r.w.reportSecondDocument(text)
 	c.extWalker, c.extensions = r.w, r.readAll(d.root)
+	for _, n := range r.missing {
+		d := Defect{Receiver: n.Value, kind: unusableSetting, cause: "missing"}
+		c.addDefect(r.w, n, d, "there is no receiver %q%s", n.Value, r.missingAdvice(n.Value))
+		c.extensions.dropReceiver(n.Value)
+	}
 	c.targets = c.extensions.targets()
 	if c.walker != nil {
 		c.checkForms(&c.extensions, "")
@@ -145,18 +152,23 @@ func (r *extensionsReader) partner(n *yaml.Node) *Partner {
 	}
 }
 
-// receiver returns the name at n, and checks that the main file defines it.
+// receiver returns the name at n, and records it if the main file does not define it.
 func (r *extensionsReader) receiver(n *yaml.Node) string {
 	if t := r.teams.byPrefix(n.Value); t != nil {
 		r.w.report(n, "only receivers of the team %s may refer to %q; name a receiver of %s", t.Name, n.Value, MainFile)
 	} else if r.mainRoot != nil && receiverNode(r.mainRoot, n.Value) == r.mainRoot {
-		var names []string
-		for _, e := range elements(lookup(r.mainRoot, "receivers")) {
-			names = append(names, valueOf[string](lookup(e, "name")))
-		}
-		r.w.report(n, "there is no receiver %q%s", n.Value, cmp.Or(DidYouMean(n.Value, names), "; add it to the receivers of "+MainFile))
+		r.missing = append(r.missing, n)
 	}
 	return n.Value
+}
+
+// missingAdvice returns the likely fix for a receiver that the main file lacks.
+func (r *extensionsReader) missingAdvice(receiver string) string {
+	var names []string
+	for _, e := range elements(lookup(r.mainRoot, "receivers")) {
+		names = append(names, valueOf[string](lookup(e, "name")))
+	}
+	return cmp.Or(DidYouMean(receiver, names), "; add it to the receivers of "+MainFile)
 }
 
 // target is like the receiver method, but also checks that the named receiver has an integration or

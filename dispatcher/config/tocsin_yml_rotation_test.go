@@ -60,7 +60,6 @@ func TestInvalidRotations(t *testing.T) {
 		{"ops: {" + rotationOf("") + "}", "tocsin.yml:3:29: members is empty"},
 		{"ops: {" + rotationOf(strings.Repeat("ann, ", 33)) + "}", "members has 33 entries"},
 		{"ops: {" + rotationOf("ann, ann") + "}", "ann already appears"},
-		{"ops: {" + rotationOf("anne") + "}", `there is no receiver "anne"`},
 		{"ops: {" + rotationOf("second") + "}", `"second" has no integrations`},
 		{"ops: {" + rotationOf("ops") + "}", `"ops" is a rotation, so it cannot be a member`},
 		{"ops: {" + rotationOf("second") + "}" + second, `"second" is a rotation, so it cannot be a member`},

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	htmltemplate "html/template"
@@ -85,23 +86,27 @@ func (s *Sandbox) routeLabel(name string, data *template.Data) (string, error) {
 }
 
 // Check tests whether a text stays within the budget for the given data. It executes the text once,
-// and also each template that the text defines. It returns an error that wraps ErrBudget, or the
-// error of ctx. Other failures depend on the data, so Check ignores them.
+// and also each template that the text defines. It returns an error that wraps ErrBudget, the error
+// of ctx, or else the error of executing the text, which can quote the text and depend on the data.
 func (s *Sandbox) Check(ctx context.Context, text string, data *template.Data) error {
 	x := s.begin(ctx, data)
 	parsed, err := s.parse(text)
 	if err != nil {
 		return nil
 	}
+	var textErr error
 	for _, t := range parsed.Templates() {
 		if p, err := s.compile(parsed, t.Name(), false); err == nil {
-			_, _ = x.run(p, data) // only x.exceeded matters
+			// A defined template may expect other data, so only its cost matters.
+			if _, err := x.run(p, data); t.Name() == "" {
+				textErr = err
+			}
 		}
 		if x.exceeded != nil {
 			return x.exceeded
 		}
 	}
-	return ctx.Err()
+	return cmp.Or(ctx.Err(), textErr)
 }
 
 func (s *Sandbox) begin(ctx context.Context, data *template.Data) *execution {
