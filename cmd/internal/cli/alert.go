@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/walltime"
 	"tocsin/httpapi/client"
 )
 
@@ -26,7 +28,7 @@ func newAlertAddCmd(r *remote) *cobra.Command {
 			"resolve_timeout.",
 		Args: argsBetween(1, -1, "at least one name=value label"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := parseAlert(args, annotations, start, end)
+			a, err := r.con.parseAlert(args, annotations, start, end)
 			if err != nil {
 				return err
 			}
@@ -47,13 +49,14 @@ func newAlertAddCmd(r *remote) *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.StringArrayVar(&annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
-	fs.StringVar(&start, "start", "", "Start time of the alert, such as 2006-01-02T15:04:05Z. Defaults to now.")
-	fs.StringVar(&end, "end", "", "End time of the alert, such as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&start, "start", "", "Start time of the alert, such as "+timeForms+". Defaults to now.")
+	fs.StringVar(&end, "end", "", "End time of the alert, in the format of --start.")
+	r.con.registerZone(cmd, machineZone)
 	fs.StringVar(&generator, "generator-url", "", "URL of the alert's source.")
 	return cmd
 }
 
-func parseAlert(labels, annotations []string, start, end string) (client.PostableAlert, error) {
+func (con *console) parseAlert(labels, annotations []string, start, end string) (client.PostableAlert, error) {
 	var a client.PostableAlert
 	var err error
 	if a.Labels, err = parseLabels(labels); err != nil {
@@ -62,9 +65,9 @@ func parseAlert(labels, annotations []string, start, end string) (client.Postabl
 	if a.Annotations, err = parsePairs("annotation", annotations); err != nil {
 		return a, err
 	}
-	if a.StartsAt, err = parseTime("--start", start); err != nil {
+	if a.StartsAt, err = con.confirmTime("--start", start, walltime.Last, con.now()); err != nil {
 		return a, err
 	}
-	a.EndsAt, err = parseTime("--end", end)
+	a.EndsAt, err = con.confirmTime("--end", end, walltime.Next, cmp.Or(a.StartsAt, con.now()))
 	return a, err
 }

@@ -4,9 +4,7 @@ import (
 	"os"
 	"os/user"
 	"strings"
-	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
 	"tocsin/httpapi/apitypes"
@@ -72,34 +70,6 @@ func checkLimit(limit int) error {
 		return usageErrorf("--limit must be from 1 to %d, not %d", apitypes.MaxLimit, limit)
 	}
 	return nil
-}
-
-// parseTime parses an RFC 3339 time. It returns the zero time if text is empty.
-func parseTime(flag, text string) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
-	}
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return time.Time{}, usageErrorf("%s %q is not a time such as 2006-01-02T15:04:05Z", flag, text)
-	}
-	return t, nil
-}
-
-// parseTimeOrAge parses an RFC 3339 time, or an age such as "24h", which means 24 hours ago. It
-// returns the zero time if text is empty.
-func (con *console) parseTimeOrAge(flag, text string) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
-	}
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		return t, nil
-	}
-	d, err := model.ParseDuration(text)
-	if err != nil {
-		return time.Time{}, usageErrorf("%s must be a time such as 2026-01-02T15:04:05Z or an age such as 24h, not %q", flag, text)
-	}
-	return con.now().Add(-time.Duration(d)), nil
 }
 
 // username returns the name of the current user or, under sudo, of the invoking user.

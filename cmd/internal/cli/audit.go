@@ -31,10 +31,7 @@ func newAuditListCmd(r *remote) *cobra.Command {
 				return err
 			}
 			var err error
-			if q.Since, err = r.con.parseTimeOrAge("--since", since); err != nil {
-				return err
-			}
-			if q.Until, err = r.con.parseTimeOrAge("--until", until); err != nil {
+			if q.Since, q.Until, err = r.con.parseRange(since, until); err != nil {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -50,7 +47,8 @@ func newAuditListCmd(r *remote) *cobra.Command {
 	fs.StringVar(&q.Who, "who", "", "Filter by actor: a token name, a user name or local.")
 	fs.StringVar(&q.Action, "action", "", "Filter by action, such as silence.create, or by its prefix, such as silence.")
 	fs.StringVar(&q.Target, "target", "", "Filter by target, such as a silence ID or a token name.")
-	fs.StringVar(&since, "since", "", "Start of the time range: an RFC 3339 time, or an age such as 24h or 7d.")
+	fs.StringVar(&since, "since", "", "Start of the time range: "+sinceHelp)
+	r.con.registerZone(cmd, machineZone)
 	fs.StringVar(&until, "until", "", "End of the time range, in the same format as --since.")
 	fs.Uint64Var(&q.Before, "before", 0, "Sequence number to continue from: the last one of the previous listing.")
 	fs.IntVarP(&q.Limit, "limit", "n", 50, "Maximum number of entries, from 1 to 1000.")

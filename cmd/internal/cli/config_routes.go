@@ -14,6 +14,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
 	"tocsin/httpapi/apitypes"
@@ -65,7 +66,7 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 					return usageErrorf("%q is not LABEL=VALUE", a)
 				}
 			}
-			at, err := parseTime("--at", atText)
+			at, err := r.con.confirmTime("--at", atText, walltime.Next, r.con.now())
 			if err != nil {
 				return err
 			}
@@ -83,7 +84,8 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVar(&verify, "verify.receivers", nil, "Expected receivers, in order.")
-	cmd.Flags().StringVar(&atText, "at", "", "Time at which to apply the routes' time intervals, such as 2027-01-09T03:00:00+01:00.")
+	cmd.Flags().StringVar(&atText, "at", "", "Time at which to apply the routes' time intervals, such as "+timeForms+".")
+	r.con.registerZone(cmd, machineZone)
 	cmd.Flags().BoolVar(&tree, "tree", false, "Show each matching route with its integrations, timing, alert group, escalations, fallbacks and limit.")
 	return cmd
 }

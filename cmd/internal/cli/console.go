@@ -27,7 +27,9 @@ type console struct {
 	output string
 	// utc selects timestamps in UTC instead of relative or local ones.
 	utc bool
-	now func() time.Time
+	// chosenZone is the value of --zone, or nil.
+	chosenZone *time.Location
+	now        func() time.Time
 }
 
 func newConsole(s Streams) *console {

@@ -40,7 +40,8 @@ func newDeliveriesCmd(s Streams) *cobra.Command {
 	fs.StringVar(&q.Group, "group", "", "Filter by group key, as shown with -o wide.")
 	fs.StringVar(&q.Integration, "integration", "", "Filter by integration.")
 	fs.StringVar(&q.Outcome, "outcome", "", "Filter by outcome: sent, failed or expired.")
-	fs.StringVar(&since, "since", "", "Start of the time range: an RFC 3339 time, or an age such as 24h or 7d.")
+	fs.StringVar(&since, "since", "", "Start of the time range: "+sinceHelp)
+	r.con.registerZone(cmd, machineZone)
 	fs.Uint64Var(&q.Before, "before", 0, "Sequence number to continue from: the last one of the previous listing.")
 	fs.IntVarP(&q.Limit, "limit", "n", 20, "Maximum number of entries, from 1 to 1000.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -51,7 +52,7 @@ func newDeliveriesCmd(s Streams) *cobra.Command {
 		if err := checkLimit(q.Limit); err != nil {
 			return err
 		}
-		from, err := r.con.parseTimeOrAge("--since", since)
+		from, _, err := r.con.parseRange(since, "")
 		if err != nil {
 			return err
 		}

@@ -23,14 +23,6 @@ func formatTime(t instant) string {
 
 const timeLayout = "2006-01-02 15:04:05 MST"
 
-// zone returns the time zone of the on-call commands: this machine's, or UTC if --utc is set.
-func (con *console) zone() *time.Location {
-	if con.utc {
-		return time.UTC
-	}
-	return localZone()
-}
-
 // formatLocal is like formatTime, but uses the console's time zone.
 func (con *console) formatLocal(t instant) string {
 	if t.IsZero() {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -106,7 +107,7 @@ func newOverrideCmd(r *remote) *cobra.Command {
 		Long: "Put a member of a rotation on call for a while, and print the override's ID. When the\n" +
 			"override begins, the member is notified of the alerts that nobody has acknowledged.\n" +
 			"Where overrides overlap, the newer one applies. This command needs no quorum.\n\n" +
-			"A time such as \"2027-01-09 09:00\" is in the rotation's time zone, as in tocsin.yml.",
+			"A time without an offset is in the rotation's time zone, as in tocsin.yml, or in --zone.",
 		Example: `  tocsin oncall override ops bob -d 12h -c "ann is at the dentist"
   tocsin oncall override ops cem --start "2027-01-09 09:00" -d 2d`,
 		Args:              argsBetween(2, 2, "a rotation and one of its members"),
@@ -115,9 +116,9 @@ func newOverrideCmd(r *remote) *cobra.Command {
 			if times.duration == "" && times.end == "" {
 				return usageErrorf("the override has no end\nHint: add -d 12h, for example, or --end")
 			}
-			if times.needsZone() {
+			if r.con.chosenZone == nil && (walltime.NeedsZone(times.start) || walltime.NeedsZone(times.end)) {
 				var err error
-				if times.zone, err = r.rotationZone(cmd, args[0]); err != nil {
+				if r.con.chosenZone, err = r.rotationZone(cmd, args[0]); err != nil {
 					return err
 				}
 			}
@@ -142,7 +143,7 @@ func newOverrideCmd(r *remote) *cobra.Command {
 			})
 		},
 	}
-	times.register(cmd, "override", "")
+	times.register(cmd, r.con, "override", "", "that of the rotation")
 	cmd.Flags().StringVarP(&req.Comment, "comment", "c", "", "Reason for the override.")
 	cmd.Flags().StringVarP(&req.By, "author", "a", "", "Author of the override. Defaults to the token's name, or to your user name.")
 	return cmd

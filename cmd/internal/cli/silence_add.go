@@ -28,12 +28,12 @@ func newSilenceAddCmd(r *remote) *cobra.Command {
 		Use:   "add MATCHER...",
 		Short: "Add a silence and print its ID",
 		Long: "Silence the alerts that match all matchers. Use --dry-run to list those alerts first.\n" +
-			"A time without an offset is in this machine's time zone, or in --zone if the silence\n" +
-			"recurs. See `tocsin help maintenance` for recurring silences.\n\n" + matcherHelp,
+			"A time without an offset is in this machine's time zone, or in --zone. A recurring\n" +
+			"silence stores the name of that zone; see `tocsin help maintenance`.\n\n" + matcherHelp,
 		Args: argsBetween(1, -1, "at least one matcher"),
 		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &flags, args) },
 	}
-	flags.times.register(cmd, "silence", "1h")
+	flags.times.register(cmd, r.con, "silence", "1h", machineZone)
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
 	flags.rule.register(fs, &flags.times.duration)
@@ -49,8 +49,7 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 	if err != nil {
 		return err
 	}
-	flags.times.zone = r.con.zone()
-	if err := flags.applyRule(cmd.Flags()); err != nil {
+	if err := flags.applyRule(cmd.Flags(), r.con.zone()); err != nil {
 		return err
 	}
 	if flags.dryRun {

@@ -19,40 +19,31 @@ import (
 // ruleFlags holds the flags that make a silence recur or last until its alerts resolve. The node
 // validates the rule.
 type ruleFlags struct {
-	every, rrule, zone string
-	untilResolved      bool
+	every, rrule  string
+	untilResolved bool
 }
 
 func (f *ruleFlags) register(fs *pflag.FlagSet, duration *string) {
 	fs.StringVar(&f.every, "every", "", `Weekly or daily schedule, such as "tue 22:00", "mon-fri 02:30", "sat,sun 06:00" or "day 03:00".`)
 	fs.StringVar(&f.rrule, "rrule", "", `Schedule as an RFC 5545 rule, such as "FREQ=MONTHLY;BYDAY=2TU;BYHOUR=22".`)
 	fs.StringVar(duration, "for", *duration, "Length of each window. Alias for --duration.")
-	fs.StringVar(&f.zone, "zone", "", "Time zone for --every or --rrule, such as Europe/Berlin. Defaults to UTC.")
 	fs.BoolVar(&f.untilResolved, "until-resolved", false, "Expire the silence once no matching alert has fired for 10m, and after 7d or --duration at the latest.")
 }
 
 // applyRule translates the rule flags into the silence's annotations and duration, because the API
 // stores a rule as annotations.
-func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet) error {
+func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet, zone *time.Location) error {
 	f := &flags.rule
 	repeat := cmp.Or(f.every, f.rrule)
 	switch {
 	case f.every != "" && f.rrule != "", repeat != "" && f.untilResolved:
 		return usageErrorf("specify only one of --every, --rrule and --until-resolved")
-	case repeat == "" && f.zone != "":
-		return usageErrorf("--zone requires --every or --rrule")
 	case repeat != "" && flags.times.end != "":
 		return usageErrorf("--end is not valid for a recurring silence\nHint: use --for for the length of a window, and UNTIL in --rrule for the last day")
 	case f.rrule != "" && flags.times.start == "" && !strings.Contains(strings.ToUpper(f.rrule), "BYHOUR="):
 		return usageErrorf("--rrule requires a time of day\nHint: append ;BYHOUR=22, or pass --start")
 	case repeat != "":
-		flags.annotations = append(flags.annotations, model.SilenceRepeat+"="+repeat, model.SilenceZone+"="+cmp.Or(f.zone, "UTC"))
-		if flags.times.needsZone() {
-			var err error
-			if flags.times.zone, err = time.LoadLocation(f.zone); err != nil {
-				return usageErrorf("--zone %q is not a time zone such as Europe/Berlin", f.zone)
-			}
-		}
+		flags.annotations = append(flags.annotations, model.SilenceRepeat+"="+repeat, model.SilenceZone+"="+zone.String())
 	case f.untilResolved:
 		flags.annotations = append(flags.annotations, model.SilenceUntil+"="+model.UntilResolved)
 		if !fs.Changed("duration") && !fs.Changed("for") {
@@ -116,6 +107,7 @@ func newSilenceNextCmd(r *remote) *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVarP(&perSilence, "count", "n", 3, "Number of windows per silence.")
+	r.con.registerZone(cmd, machineZone)
 	return cmd
 }
 
@@ -138,10 +130,7 @@ func (con *console) upcomingWindows(all []client.Silence, perSilence int) []sile
 }
 
 func (con *console) writeWindowRows(t *table, rows []silenceWindow) {
-	zone := time.Local
-	if con.utc {
-		zone = time.UTC
-	}
+	zone := con.zone()
 	t.row("ID", "STARTS", "ENDS", "MATCHERS", "COMMENT")
 	for _, w := range rows {
 		t.row(con.shortID(w.ID), w.StartsAt.In(zone).Format("Mon 2006-01-02 15:04 MST"), w.EndsAt.In(zone).Format("Jan 2 15:04"), w.Matchers, w.Comment)

@@ -49,9 +49,10 @@ func TestSilenceQuery(t *testing.T) {
 func TestSilenceStartWithoutOffset(t *testing.T) {
 	t.Setenv("TZ", "Asia/Tokyo")
 	for flags, want := range map[string]string{
-		"":                   "2126-11-20T09:00:00+09:00",
-		"--utc":              "2126-11-20T09:00:00Z",
-		"--rrule FREQ=DAILY": "2126-11-20T09:00:00Z",
+		"":                     "2126-11-20T09:00:00+09:00",
+		"--utc":                "2126-11-20T09:00:00Z",
+		"--rrule FREQ=DAILY":   "2126-11-20T09:00:00+09:00",
+		"--zone Europe/Berlin": "2126-11-20T09:00:00+01:00",
 		"--rrule FREQ=DAILY --zone Europe/Berlin": "2126-11-20T09:00:00+01:00",
 	} {
 		n := newFakeNode(t, map[string]response{
@@ -213,7 +214,7 @@ func TestSilenceImport(t *testing.T) {
 func TestSilenceRuleFlags(t *testing.T) {
 	n := newFakeNode(t, nil)
 	for flags, want := range map[string]string{
-		"--every=x --rrule=y": "only one of", "--every=x --until-resolved": "only one of", "--zone=UTC": "--zone requires",
+		"--every=x --rrule=y": "only one of", "--every=x --until-resolved": "only one of", "--zone=Mars/Olympus": "not a time zone",
 		"--every=x --end=2126-11-20T08:00:00Z": "use --for", "--rrule=FREQ=DAILY": "time of day",
 	} {
 		if got := n.run(strings.Fields("silence add Disk -c x " + flags)...); got.code != 2 || !strings.Contains(got.err, want) || len(n.requests) > 0 {

@@ -19,14 +19,13 @@ func newSilenceUpdateCmd(r *remote) *cobra.Command {
 		Short: "Update the start, end or comment of silences",
 		Long:  "Update the start, end or comment of silences.\n\n" + silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, selectors []string) error {
-			times.zone = r.con.zone()
-			return r.changeSilences(cmd, selectors, silenceChange{write: r.putSilence, edit: func(s *client.Silence) error {
+			return r.changeSilences(cmd, selectors, silenceChange{write: r.rescheduleSilence, edit: func(s *client.Silence) error {
 				s.Comment = cmp.Or(comment, s.Comment)
 				return times.apply(&s.StartsAt, &s.EndsAt, r.con.now())
 			}})
 		},
 	}
-	times.register(cmd, "silence", "")
+	times.register(cmd, r.con, "silence", "", machineZone)
 	cmd.Flags().StringVarP(&comment, "comment", "c", "", "New comment.")
 	return r.withSilenceArgs(cmd)
 }

@@ -1,0 +1,79 @@
+package walltime
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Layout is the form of a date with a time.
+const Layout = "2006-01-02 15:04"
+
+// ErrSyntax is returned for a text that has none of the forms that [Next] accepts.
+var ErrSyntax = errors.New("not a time")
+
+// Next parses "18:00", "Fri 18:00" or "2027-01-09 18:00" in the time zone of from, or a time in RFC 3339
+// format. A time without a date means its first occurrence after from. A date may be before from.
+//
+// It returns an error if the day is unknown, or if a clock change skips or repeats the time.
+func Next(text string, from time.Time) (time.Time, error) { return parse(text, from, 1) }
+
+// Last is like Next, but a time without a date means its last occurrence before from.
+func Last(text string, from time.Time) (time.Time, error) { return parse(text, from, -1) }
+
+// NeedsZone reports whether text is a time whose meaning depends on a time zone.
+func NeedsZone(text string) bool {
+	_, offsetErr := time.Parse(time.RFC3339, text)
+	_, err := Next(text, time.Time{})
+	return offsetErr != nil && err == nil
+}
+
+// parse implements Next if direction is 1, and Last if it is -1.
+func parse(text string, from time.Time, direction int) (time.Time, error) {
+	text = strings.TrimSpace(text)
+	if t, err := time.Parse(time.RFC3339, text); err == nil {
+		return t, nil
+	}
+	if wall, err := time.Parse(Layout, text); err == nil {
+		return inZone(wall, from.Location())
+	}
+	day, clock, found := strings.Cut(text, " ")
+	if !found {
+		day, clock = "", text
+	}
+	at, err := time.Parse("15:04", strings.TrimSpace(clock))
+	if err != nil {
+		return time.Time{}, ErrSyntax
+	}
+	for i := range 8 {
+		wall := time.Date(from.Year(), from.Month(), from.Day()+i*direction, at.Hour(), at.Minute(), 0, 0, time.UTC)
+		t, err := inZone(wall, from.Location())
+		if t.Compare(from) == direction && (day == "" || namesWeekday(day, wall.Weekday())) {
+			return t, err
+		}
+	}
+	return time.Time{}, fmt.Errorf("%q is not a day of the week, or a date such as %s", day, from.Format(time.DateOnly))
+}
+
+// namesWeekday reports whether text has the first two or more letters of day, in any case.
+func namesWeekday(text string, day time.Weekday) bool {
+	return len(text) >= 2 && strings.HasPrefix(strings.ToLower(day.String()), strings.ToLower(text))
+}
+
+// inZone returns the time at which the clocks of a zone show the date and time of wall. If a clock
+// change skips or repeats that time, inZone returns a nearby time and an error.
+func inZone(wall time.Time, zone *time.Location) (time.Time, error) {
+	t := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), 0, 0, zone)
+	text := wall.Format(Layout)
+	if t.Format(Layout) != text {
+		return t, fmt.Errorf("the clocks skip %s in %s; choose another time", text, zone)
+	}
+	_, before := t.Add(-24 * time.Hour).Zone()
+	_, after := t.Add(24 * time.Hour).Zone()
+	shift := time.Duration(before-after) * time.Second
+	if shift > 0 && (t.Add(shift).Format(Layout) == text || t.Add(-shift).Format(Layout) == text) {
+		return t, fmt.Errorf("%s occurs twice in %s; choose another time, or use UTC", text, zone)
+	}
+	return t, nil
+}
