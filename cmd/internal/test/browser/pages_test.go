@@ -115,8 +115,9 @@ func TestOtherActions(t *testing.T) {
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
 	p := openTab(t, siteURL(t, n)+"/")
 	p.signInAsAdmin(n)
-	p.eval(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D"`)
+	p.eval(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D&comment=new%20disks"`)
 	p.awaitText("#silence .chips", `job="db"`)
+	p.await("the comment is filled in", `document.querySelector("#silence [name=comment]").value === "new disks"`)
 
 	p.click(`.tabs a[href="notifications"]`)
 	p.click(`[href^="receiver-test"]`)
