@@ -25,6 +25,15 @@ const zoneCookie = "tocsin_zone"
 
 const defaultHistoryHours = 24
 
+// initialHours returns the length of the period that History opens on. On a whole day, the
+// history of a cluster that is less than an hour old, such as the demo, would be a sliver.
+func (u *UI) initialHours(now time.Time) int {
+	if first, found, _ := u.svc.Versions.Version(1); found && now.Sub(first.Stamp.Time()) < time.Hour {
+		return 1
+	}
+	return defaultHistoryHours
+}
+
 // historyQuery holds the query parameters of the History view.
 type historyQuery struct {
 	*alertQuery
@@ -36,7 +45,7 @@ type historyQuery struct {
 }
 
 // parseHistoryQuery ignores invalid parameters.
-func parseHistoryQuery(ctx context.Context, params url.Values, now time.Time) (*historyQuery, history.Query) {
+func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int, now time.Time) (*historyQuery, history.Query) {
 	q := &historyQuery{alertQuery: parseAlertQuery(url.Values{"q": {params.Get("q")}}), Group: params.Get("group")}
 	selected := history.Query{Until: now, Group: q.Group}
 	if until, err := time.Parse(time.RFC3339, params.Get("until")); err == nil && until.Before(now) && until.Unix() > 0 {
@@ -45,7 +54,7 @@ func parseHistoryQuery(ctx context.Context, params url.Values, now time.Time) (*
 	if hours, err := strconv.Atoi(params.Get("hours")); err == nil && hours > 0 && hours <= report.MaxHours {
 		q.Hours = hours
 	} else if q.Group == "" {
-		q.Hours = defaultHistoryHours
+		q.Hours = defaultHours
 	}
 	if q.Hours > 0 {
 		selected.From = selected.Until.Add(-time.Duration(q.Hours) * time.Hour)
@@ -136,7 +145,7 @@ type noisyRule struct {
 
 func (u *UI) getHistory(c echo.Context) error {
 	now := u.now().In(browserZone(c.Request()))
-	q, selected := parseHistoryQuery(c.Request().Context(), c.QueryParams(), now)
+	q, selected := parseHistoryQuery(c.Request().Context(), c.QueryParams(), u.initialHours(now), now)
 	s, err := u.summarize(selected, now)
 	if err != nil {
 		return err

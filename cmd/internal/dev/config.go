@@ -21,7 +21,11 @@ receivers:
   - name: team
     webhook_configs:
       - url: %[1]s
-  - name: oncall
+  - name: oncall  # a rotation; see tocsin.yml
+  - name: ann
+    webhook_configs:
+      - url: %[1]s
+  - name: bob
     webhook_configs:
       - url: %[1]s
   - name: leads
@@ -42,8 +46,12 @@ const extensionsConfig = `# Tocsin's own features. See "tocsin help tocsin-yml".
 messages: tocsin
 receivers:
   oncall:
+    rotation: {members: [ann, bob], start: 2026-01-05 09:00, shift: 1d}
     escalate: [{after: 1m, to: leads}]  # if nobody acknowledges
-    fallback: {after: 15s, to: sms}     # if notifications to oncall keep failing
+  ann:
+    fallback: {after: 15s, to: sms}     # if notifications to ann keep failing
+  bob:
+    fallback: {after: 15s, to: sms}
 heartbeats:
   - {name: prometheus, matchers: [alertname="Watchdog"], by: [cluster], after: 2m, labels: {severity: critical}}
 `

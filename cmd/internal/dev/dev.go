@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -69,7 +70,7 @@ func Run(ctx context.Context, o Options) error {
 		}
 		return err
 	}
-	d.screen.print(fmt.Sprintf("Three Tocsin nodes formed a cluster in %.1f s.\n", time.Since(start).Seconds()) + d.helpText())
+	d.screen.print(fmt.Sprintf("Three Tocsin nodes formed a cluster in %.1f s.\n", time.Since(start).Seconds()) + d.introduction())
 	d.interact(ctx)
 	d.screen.print("\nstopping\n")
 	return nil
@@ -128,28 +129,42 @@ func (d *demo) stop() {
 	}
 }
 
-// helpText returns the nodes' URLs and some commands to try. With the start of the incident, it fits
-// on a screen of 80 by 24 characters.
-func (d *demo) helpText() string {
+// introduction returns the first screen. With keys, the footer has the commands to try.
+func (d *demo) introduction() string {
+	if d.opts.Keys == nil {
+		return d.urlsText() + d.commandsText()
+	}
+	return d.urlsText() + "\nNotifications are printed here. Try the commands below in another terminal.\n"
+}
+
+func (d *demo) urlsText() string {
 	var b strings.Builder
 	b.WriteString("\nEach node serves the same web UI:\n")
-	var addresses []string
 	for _, n := range d.nodes {
 		fmt.Fprintf(&b, "  %s   %s\n", n.name, n.url())
+	}
+	return b.String()
+}
+
+// firstCommands holds the arguments of the commands that stay on the screen.
+var firstCommands = []string{
+	"why " + diskAlmostFull.name,
+	"ack " + diskAlmostFull.name + ` -c "on it"`,
+	"silence add " + podCrashing.name + ` -d 10m -c "known"`,
+	"status",
+}
+
+// commandsText returns all commands to try, with addresses that give the admin role.
+func (d *demo) commandsText() string {
+	var addresses []string
+	for _, n := range d.nodes {
 		addresses = append(addresses, n.socketAddress())
 	}
-	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n")
+	var b strings.Builder
+	b.WriteString("\nTry these commands in another terminal:\n")
 	fmt.Fprintf(&b, "  export TOCSIN_ADDRESS=%s\n", strings.Join(addresses, ","))
-	for _, args := range []string{
-		"alert query",
-		"why " + diskAlmostFull.name,
-		"ack " + diskAlmostFull.name + ` -c "on it"`,
-		"silence add " + podCrashing.name + ` -d 10m -c "known"`,
-		"alert add DiskFull instance=db9 severity=critical",
-		"status",
-		"report",
-		"config apply " + d.config,
-	} {
+	further := []string{"alert query", "alert add DiskFull instance=db9 severity=critical", "oncall", "report", "config apply " + d.config}
+	for _, args := range slices.Concat(firstCommands, further) {
 		fmt.Fprintf(&b, "  %s %s\n", d.opts.Program, args)
 	}
 	return b.String()

@@ -78,12 +78,16 @@ func TestDemo(t *testing.T) {
 	}()
 
 	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
-	addresses := out.waitFor(t, `(?s)export TOCSIN_ADDRESS=(\S+,\S+,\S+)\n.*tocsin alert query.*tocsin why .*tocsin ack .*tocsin report`)[1]
-	out.waitFor(t, `NOTIFICATION FIRING from node[123] to team \(first notification\)\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu instance=`)
+	out.waitFor(t, `(?s)export TOCSIN_ADDRESS=127\S+,\S+,\S+ *\n.*tocsin why .*tocsin ack .*q quit`)
+	out.waitFor(t, `NOTIFICATION FIRING from node[123] to team \(first notification\)\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu\s+instance=`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
 	out.waitFor(t, `Killed node1. Still running: node2`)
+	if _, err := io.WriteString(keyboard, "h"); err != nil {
+		t.Fatal(err)
+	}
+	addresses := out.waitFor(t, `(?s)export TOCSIN_ADDRESS=(unix:\S+,\S+,\S+)\n.*tocsin alert query.*tocsin report`)[1]
 	api, err := client.New(addresses, client.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -91,16 +95,15 @@ func TestDemo(t *testing.T) {
 	if _, err := api.Tokens(ctx); err != nil {
 		t.Errorf("the printed addresses do not give the admin role: %v", err)
 	}
+	if rotations, err := api.Rotations(ctx); err != nil || len(rotations) != 1 {
+		t.Errorf("rotations = %+v, %v; want one", rotations, err)
+	}
 	resp, err := http.Post(node3+"/api/v2/alerts", "application/json", strings.NewReader(`[{"labels":{"alertname":"Other","instance":"db1"}}]`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
-	out.waitFor(t, `NOTIFICATION FIRING from node[23] to team \(first notification\)\n +firing +Other instance=db1\n[^\n]*h help \| q quit`)
-	if _, err := io.WriteString(keyboard, "h"); err != nil {
-		t.Fatal(err)
-	}
-	out.waitFor(t, `(?s)Killed node1.*export TOCSIN_ADDRESS`)
+	out.waitFor(t, `NOTIFICATION FIRING from node[23] to team \(first notification\)\n +firing +Other instance=db1\n[^\n]*export TOCSIN_ADDRESS`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -113,6 +116,16 @@ func TestDemo(t *testing.T) {
 	resp.Body.Close()
 	if err != nil || resp.StatusCode != http.StatusOK || strings.Contains(string(status), `"warnings":["`) {
 		t.Errorf("the demo cluster has warnings: %v\n%s", err, status)
+	}
+
+	resp, err = http.Get(node3 + "/history")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := io.ReadAll(resp.Body)
+	resp.Body.Close()
+	if err != nil || !strings.Contains(string(page), "Last hour") {
+		t.Errorf("History does not open on the last hour: %v\n%s", err, page)
 	}
 
 	if _, err := io.WriteString(keyboard, "q"); err != nil {

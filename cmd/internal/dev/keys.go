@@ -9,8 +9,26 @@ import (
 	"time"
 )
 
-// keysHelp is the footer of the screen. It must fit in 80 columns.
+// keysHelp is the last line of the footer. It must fit in screenWidth.
 const keysHelp = "1 2 3 kill/restart node | f break/repair oncall | i incident | h help | q quit"
+
+// footer returns the lines that stay below the notifications: the first commands to try, and the keys.
+// These commands need no token, and the addresses of the admin sockets would not fit in one line.
+func (d *demo) footer() string {
+	var addresses []string
+	for _, n := range d.nodes {
+		addresses = append(addresses, n.apiAddress)
+	}
+	lines := []string{"export TOCSIN_ADDRESS=" + strings.Join(addresses, ",")}
+	for _, args := range firstCommands {
+		lines = append(lines, d.opts.Program+" "+args)
+	}
+	var b strings.Builder
+	for _, line := range lines {
+		fmt.Fprintf(&b, "%-*s\n", len(keysHelp), line)
+	}
+	return b.String() + keysHelp
+}
 
 // interact handles key presses and sends alerts until ctx is canceled or the user quits.
 func (d *demo) interact(ctx context.Context) {
@@ -21,7 +39,7 @@ func (d *demo) interact(ctx context.Context) {
 	}
 	keys := make(chan byte)
 	if d.opts.Keys != nil {
-		d.screen.setFooter(keysHelp)
+		d.screen.setFooter(d.footer())
 		defer d.screen.setFooter("")
 		go readKeys(ctx, d.opts.Keys, keys)
 	}
@@ -68,7 +86,7 @@ func (d *demo) handleKey(ctx context.Context, key byte) {
 		d.startIncident()
 		d.sendAlerts(ctx, time.Now())
 	case key == 'h':
-		d.screen.print(d.helpText())
+		d.screen.print(d.urlsText() + d.commandsText())
 	case key == 'f':
 		d.toggleReceiver()
 	case key >= '1' && key < '1'+clusterSize:
@@ -76,15 +94,15 @@ func (d *demo) handleKey(ctx context.Context, key byte) {
 	}
 }
 
-// toggleReceiver breaks the receiver oncall if it works, and repairs it otherwise.
+// toggleReceiver breaks the webhooks of the rotation's members if they work, and repairs them otherwise.
 func (d *demo) toggleReceiver() {
 	broken := !d.sink.broken.Load()
 	d.sink.broken.Store(broken)
 	if broken {
-		d.screen.print("\nThe receiver oncall now responds with 503. Add a critical alert, and it falls back to sms after 15 s.\n")
+		d.screen.print("\nThe members of oncall now respond with 503. Add a critical alert, and it falls\nback to sms after 15 s.\n")
 		return
 	}
-	d.screen.print("\nThe receiver oncall works again.\n")
+	d.screen.print("\nThe members of oncall are reachable again.\n")
 }
 
 // toggleNode kills n if it is running, and starts it otherwise.

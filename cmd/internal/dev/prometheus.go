@@ -34,7 +34,7 @@ func (d *demo) startIncident() {
 	d.incidentStart = time.Now()
 	running := d.nodes[max(0, slices.IndexFunc(d.nodes, (*node).isRunning))]
 	d.screen.print("\nSimulating an incident: a disk fills up. Watch it at " + running.url() + "\n" +
-		"Critical alerts go to oncall. Without an ack, they escalate to leads in 1 min.\n")
+		"Critical alerts go to the member of oncall who is on call, ann or bob. Without\nan ack, they escalate to leads in 1 min.\n")
 }
 
 // sendAlerts posts the Watchdog alert, and the alerts of the incident if one is in progress.

@@ -2,13 +2,15 @@ package dev
 
 import (
 	"io"
+	"strings"
 	"sync"
 )
 
-// Terminal control sequences. The footer is drawn without line wrapping, so that erasing one line
-// removes it on a terminal of any width.
+// Terminal control sequences. The footer is drawn without line wrapping, so that it has the same number
+// of rows on a terminal of any width.
 const (
 	eraseLine   = "\r\x1b[K"
+	cursorUp    = "\x1b[A"
 	beginFooter = "\x1b[?7l\x1b[7m"
 	endFooter   = "\x1b[0m\x1b[?7h"
 )
@@ -32,18 +34,18 @@ func (s *screen) printTo(w io.Writer, text string) {
 	s.showFooter()
 }
 
-// setFooter replaces the footer, or removes it if line is empty.
-func (s *screen) setFooter(line string) {
+// setFooter replaces the footer, or removes it if text is empty. The text may have several lines.
+func (s *screen) setFooter(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hideFooter()
-	s.footer = line
+	s.footer = text
 	s.showFooter()
 }
 
 func (s *screen) hideFooter() {
 	if s.footer != "" {
-		_, _ = io.WriteString(s.terminal, eraseLine)
+		_, _ = io.WriteString(s.terminal, eraseLine+strings.Repeat(cursorUp+eraseLine, strings.Count(s.footer, "\n")))
 	}
 }
 

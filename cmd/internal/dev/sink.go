@@ -16,7 +16,7 @@ type sink struct {
 	screen *screen
 	nodes  []*node
 	now    func() time.Time
-	// broken makes the notifications to the receiver oncall fail.
+	// broken makes the notifications to the members of the rotation fail.
 	broken atomic.Bool
 }
 
@@ -42,7 +42,7 @@ func (s *sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	if m.Receiver == "oncall" && s.broken.Load() {
+	if isMember := m.Receiver == "ann" || m.Receiver == "bob"; isMember && s.broken.Load() {
 		http.Error(w, "simulated outage", http.StatusServiceUnavailable)
 		return
 	}
@@ -61,21 +61,38 @@ func (s *sink) senderOf(m *webhookMessage) string {
 
 // format renders m for the terminal.
 func (m *webhookMessage) format(now time.Time, sender string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "\n%s  NOTIFICATION %s from %s to %s", now.Format(time.TimeOnly), strings.ToUpper(m.Status), sender, m.Receiver)
+	heading := fmt.Sprintf("NOTIFICATION %s from %s to %s", strings.ToUpper(m.Status), sender, m.Receiver)
 	if m.Reason != "" {
-		fmt.Fprintf(&b, " (%s)", m.Reason)
+		heading += " (" + m.Reason + ")"
 	}
-	b.WriteByte('\n')
+	text := "\n" + wrap(now.Format(time.TimeOnly)+"  ", heading)
+	const indent = "          "
 	for _, name := range []string{"escalation", "summary"} {
-		if text := m.CommonAnnotations[name]; text != "" {
-			fmt.Fprintf(&b, "          %s\n", text)
+		if annotation := m.CommonAnnotations[name]; annotation != "" {
+			text += wrap(indent, annotation)
 		}
 	}
 	for _, a := range m.Alerts {
-		fmt.Fprintf(&b, "          %-8s %s\n", a.Status, formatLabels(a.Labels))
+		text += wrap(fmt.Sprintf("%s%-8s ", indent, a.Status), formatLabels(a.Labels))
 	}
-	return b.String()
+	return text
+}
+
+// screenWidth is the number of columns that the output fits in.
+const screenWidth = 80
+
+// wrap returns prefix and text, in lines that break between words and are indented like the first.
+func wrap(prefix, text string) string {
+	var b strings.Builder
+	line := prefix
+	for _, word := range strings.Fields(text) {
+		if len(line) > len(prefix) && len(line)+len(word) > screenWidth {
+			b.WriteString(strings.TrimRight(line, " ") + "\n")
+			line = strings.Repeat(" ", len(prefix))
+		}
+		line += word + " "
+	}
+	return b.String() + strings.TrimRight(line, " ") + "\n"
 }
 
 // formatLabels returns the alertname followed by the other labels, sorted.

@@ -15,7 +15,7 @@ func TestSinkPrintsNotifications(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"version":"4","status":"firing","receiver":"team","notification_reason":"first notification",
 		"externalURL":"http://127.0.0.1:9193","commonAnnotations":{"summary":"Disk is full.","escalation":"Nobody acknowledged."},
 		"alerts":[{"status":"firing","labels":{"severity":"critical","alertname":"DiskFull","instance":"db1"}},
-		{"status":"resolved","labels":{"alertname":"Slow"}}]}`))
+		{"status":"resolved","labels":{"alertname":"Slow","namespace":"shop-production","pod":"checkout-7d9f8-4xk2p","severity":"warning"}}]}`))
 	s.nodes = []*node{{name: "node1", apiAddress: "127.0.0.1:9093"}, {name: "node2", apiAddress: "127.0.0.1:9193"}}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
@@ -24,7 +24,8 @@ func TestSinkPrintsNotifications(t *testing.T) {
           Nobody acknowledged.
           Disk is full.
           firing   DiskFull instance=db1 severity=critical
-          resolved Slow
+          resolved Slow namespace=shop-production pod=checkout-7d9f8-4xk2p
+                   severity=warning
 `
 	if w.Code != http.StatusOK || out.String() != want {
 		t.Errorf("got status %d and printed\n%s, want\n%s", w.Code, out.String(), want)
@@ -36,10 +37,10 @@ func TestSinkPrintsNotifications(t *testing.T) {
 	}
 }
 
-func TestBrokenSinkFailsOnlyOncall(t *testing.T) {
+func TestBrokenSinkFailsOnlyMembers(t *testing.T) {
 	s := &sink{screen: &screen{out: new(bytes.Buffer)}, now: time.Now}
 	s.broken.Store(true)
-	for receiver, want := range map[string]int{"oncall": http.StatusServiceUnavailable, "sms": http.StatusOK} {
+	for receiver, want := range map[string]int{"ann": http.StatusServiceUnavailable, "sms": http.StatusOK} {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"receiver":"`+receiver+`"}`)))
 		if w.Code != want {
