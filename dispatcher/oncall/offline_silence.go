@@ -26,7 +26,7 @@ func (s *Store) writeOffline(ctx context.Context, actor model.Actor, change sile
 
 func (s *Store) putOffline(ctx context.Context, actor model.Actor, change silence.Change) error {
 	if change.Put.Repeats() {
-		return model.Errorf(model.ErrUnavailable, "without a quorum a silence that repeats can only be expired; add an ordinary silence for now")
+		return model.Errorf(model.ErrUnavailable, "without a quorum a silence that repeats can only be expired, so nothing was written; add an ordinary silence for now")
 	}
 	action := "silence.change"
 	if change.BaseRev == 0 {

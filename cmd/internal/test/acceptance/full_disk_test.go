@@ -26,7 +26,9 @@ func startOnSmallDisk(t *testing.T, cfg string) (*testkit.Node, string) {
 		Dir: dir, Config: cfg, Flags: []string{"--storage.path=" + data},
 		Wrap: []string{unshare, "--mount", "sh", "-ec", `mkdir "$0"; mount -t tmpfs -o size=16m,mode=700 tmpfs "$0"; exec "$@"`, data},
 	})
-	return n, filepath.Join(fmt.Sprintf("/proc/%d/root", n.PID()), data)
+	disk := filepath.Join(fmt.Sprintf("/proc/%d/root", n.PID()), data)
+	n.Admin = testkit.NewSocketClient(disk)
+	return n, disk
 }
 
 // fillDisk writes a file in dir until the disk is full, and returns its path.

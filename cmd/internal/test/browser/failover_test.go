@@ -38,7 +38,7 @@ func TestNodeDies(t *testing.T) {
 	p.click("#pane [data-key=s]")
 	p.write("dialog [name=name]", "ann")
 	p.write("dialog [name=comment]", "being replaced\r")
-	p.awaitText("#toast", "Silenced for 60 min")
+	p.awaitText("#toast", "Silenced for 4 h")
 	p.awaitText("#pane", "being replaced")
 	p.click("#sec-held summary")
 

@@ -47,6 +47,8 @@ type APISilence struct {
 	CreatedBy string         `json:"createdBy"`
 	Comment   string         `json:"comment"`
 	Status    *SilenceStatus `json:"status,omitempty"`
+
+	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
 // SilenceStatus is the state of a silence.

@@ -149,12 +149,12 @@ func (c *Client) PutSilence(s APISilence) (id string, r Response) {
 // PutReplicatedSilence is like PutSilence, but reports whether the silence was committed through
 // Raft. A 200 response alone does not show that, because a node without a quorum accepts silences
 // too. Only a committed silence is in the audit log.
-func (c *Client) PutReplicatedSilence(s APISilence) (committed bool, r Response) {
-	id, r := c.PutSilence(s)
+func (n *Node) PutReplicatedSilence(s APISilence) (committed bool, r Response) {
+	id, r := n.PutSilence(s)
 	if r.Err != nil || r.Code != http.StatusOK || id == "" {
 		return false, r
 	}
-	audit := c.Get("/api/tocsin/v1/audit?target=" + id)
+	audit := n.Admin.Get("/api/tocsin/v1/audit?target=" + id)
 	return audit.Code == http.StatusOK && strings.Contains(audit.Body, id), r
 }
 

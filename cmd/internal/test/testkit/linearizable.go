@@ -81,11 +81,12 @@ func CheckLinearizable(t testing.TB, c *Cluster, config string, duration time.Du
 // maxOvertime limits how long CheckLinearizable waits for enough successful operations.
 const maxOvertime = 3 * time.Minute
 
-// futureSilence returns a silence that starts in two hours. A node without a quorum refuses to
-// create or extend such a silence, so a 200 response means that the write was committed.
+// futureSilence returns a daily silence that starts in two hours. A node without a quorum refuses to
+// create or change a recurring silence, so a 200 response means that the write was committed.
 func futureSilence() APISilence {
 	s := NewSilence("a", "b", 3*time.Hour)
 	s.StartsAt, s.Comment = s.StartsAt.Add(2*time.Hour), "0 "
+	s.Annotations = map[string]string{"tocsin_repeat": "FREQ=DAILY"}
 	return s
 }
 
@@ -157,7 +158,6 @@ func notWritten(r Response) bool {
 func (h *history) changeSilence(n *Client, s *APISilence) {
 	a := operation{key: s.ID, kind: "write", register: register{value: leadingNumber(s.Comment) + 1}}
 	s.Comment = fmt.Sprint(a.value, " ", strings.Repeat("x", 8<<10)) // large enough to trigger snapshots
-	s.EndsAt = s.EndsAt.Add(time.Second)
 	callTime := h.now()
 	id, r := n.PutSilence(*s)
 	if id != s.ID {
