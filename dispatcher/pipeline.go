@@ -137,7 +137,7 @@ func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, re
 	if recheck == nil {
 		s = d.withMutedEnds(s, base) // resolve_muted.go
 	}
-	return s
+	return d.withoutFalseEnd(v, s) // recheck_before_send.go
 }
 
 // apply carries out the bookkeeping of a decision, whatever its action.

@@ -82,6 +82,29 @@ func (d *delivery) withRechecked(v *view, s due.Situation, n *rechecked) due.Sit
 	return s
 }
 
+// withoutFalseEnd is the filter that keeps the first line from being told that the group has resolved
+// while it has an unmuted firing alert (I17). Such an alert has begun since the tick, as during a
+// retry, or is held back by another filter. A later tick reports the resolved alerts together with it.
+func (d *delivery) withoutFalseEnd(v *view, s due.Situation) due.Situation {
+	g := d.group
+	reportsEnd := s.SendResolved && len(s.Firing) == 0 && len(s.Resolved) > 0
+	if !reportsEnd || g.closer != nil || d.forwards() || !d.isFirstLine(v) {
+		return s
+	}
+	m := g.run.newMuter(g.route, g.opts.Now())
+	m.dryRun = true
+	for _, r := range g.records() {
+		a := r.Load()
+		if a.Resolved(m.now) {
+			continue
+		}
+		if reason, _ := m.check(a); reason == due.NotMuted {
+			return s.WithJoined(model.AlertSet{a.Hash})
+		}
+	}
+	return s
+}
+
 // restrictTo returns n with only the firing and resolved alerts of s.
 func (n rechecked) restrictTo(s due.Situation) rechecked {
 	if len(s.Firing)+len(s.Resolved) == len(n.alerts) {

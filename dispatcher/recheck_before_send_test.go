@@ -47,6 +47,20 @@ func TestSilenceOfEverythingReleases(t *testing.T) {
 	})
 }
 
+// I17: the retry of a resolved notification does not end a group that has a new alert by then.
+func TestRetryDoesNotEndAGroupThatFiresAgain(t *testing.T) {
+	withCluster(t, 1, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+		tc.breakReceiver("hook", minute, 7*minute, failsWith("503"))
+		tc.fire("a")
+		tc.sleepUntil(minute)
+		tc.resolve("a")
+		tc.sleepUntil(6 * minute)
+		tc.fire("b")
+		tc.sleepUntil(20 * minute)
+		tc.expect("1s hook firing a", "10m1s hook firing b resolved a")
+	})
+}
+
 // A resolved alert that fires again during the claim is not notified as resolved.
 func TestRefireBeforeGrant(t *testing.T) {
 	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {

@@ -99,6 +99,12 @@ func TestRotation(t *testing.T) {
 			s.sleepUntil(3 * minute)
 			s.acks.set(s.acks.recordFor(s.testCluster, 26*minute, "a", "b"))
 		}, []string{first, "30m0s bob firing a,b", "38m0s leads firing a,b"}},
+		"an acknowledged alert keeps the group firing for the member": {"", "", func(s scene) {
+			s.sleepUntil(minute)
+			s.fire("c")
+			s.acks.set(s.acks.recordFor(s.testCluster, time.Hour, "a", "b", "c"))
+			s.resolve("a", "b")
+		}, []string{first, "2m10s ann firing c resolved a,b"}},
 		"the member on call is reminded": {"escalate: [{after: 8m, to: leads}]", "", func(s scene) {
 			s.sleepUntil(3 * minute)
 			s.acks.set(s.acks.recordFor(s.testCluster, 4*minute, "a", "b"))
@@ -213,6 +219,25 @@ func TestPartlyResolvedNotificationRecordsTheRotation(t *testing.T) {
 				t.Errorf("delivery %d has the rotation %q, want ops", i, d.Rotation)
 			}
 		}
+	}, acks.use)
+}
+
+// I27: a recovery puts what the member knows in doubt. That must not hide the acknowledged alerts.
+func TestMemberInDoubtIsNotToldResolved(t *testing.T) {
+	acks := &acks{}
+	withCluster(t, 1, rotationConfig("", ""), func(tc *testCluster) {
+		tc.fire("a", "b")
+		tc.sleepUntil(minute)
+		acks.set(acks.recordFor(tc, time.Hour, "a", "b"))
+		e := tc.ledger.entry(historyOf(tc, "ann")[0].Key)
+		e.Maybe = e.Must
+		e.Must = nil
+		tc.ledger.mu.Lock()
+		tc.ledger.put(e)
+		tc.ledger.mu.Unlock()
+		tc.resolve("a")
+		tc.sleepUntil(15 * minute)
+		tc.expect("10s ann firing a,b", "2m10s ann firing b resolved a")
 	}, acks.use)
 }
 

@@ -23,8 +23,8 @@ func (s Situation) WithoutTimeouts(timedOut model.AlertSet) Situation {
 	return s.WithMuted(timedOut)
 }
 
-// WithJoined adds alerts that joined the group after the tick and were already notified by another
-// node. The group is not resolved while they fire (I17).
+// WithJoined adds firing alerts that the message lacks, usually because they joined the group after
+// the tick. The group is not resolved while they fire (I17).
 func (s Situation) WithJoined(joined model.AlertSet) Situation {
 	if len(joined) > 0 {
 		s.StaleView, s.Retain.Resolved, s.Muted = true, true, s.Muted.Union(joined)

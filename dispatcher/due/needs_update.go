@@ -15,8 +15,8 @@ type Situation struct {
 	Muted model.AlertSet
 	// EndedMuted holds the alerts that resolved while they were muted. They get no notification.
 	EndedMuted model.AlertSet
-	// StaleView is set if other nodes have notified alerts that joined the group after the view was
-	// taken. The group is then still firing, even if all alerts of the view are resolved.
+	// StaleView is set if the view is known to lack a firing alert, for example one that another node
+	// has notified since. The group is then still firing, even if all alerts of the view are resolved.
 	StaleView bool
 	// SendResolved is set if the integration wants resolved notifications.
 	SendResolved bool

@@ -37,7 +37,8 @@
 //
 // The members of the route's own rotation are first line while on call: like the route's receiver,
 // they record the [Timer] and get its reminders. A handover does not restart the timer, so it never
-// delays an escalation. Only the new member's own steps count from the handover.
+// delays an escalation. Only the new member's own steps count from the handover. An acknowledgement
+// closes their stage only if they know nothing of the group, which keeps a handover quiet.
 //
 // An escalation never ends at the first line without effect. If a rotation's member is first line,
 // the next member stands in ([ShiftFor]). If there is no other member, or if the level names the

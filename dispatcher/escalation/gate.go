@@ -2,6 +2,7 @@ package escalation
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"tocsin/fsm/model"
@@ -28,6 +29,9 @@ func (g *Group) Gate(s *Stage, known *model.Entry, firing model.AlertSet) (gate 
 	if s != nil {
 		o := g.Opening(s, firing)
 		switch shiftStart := g.Shifts.start(&o.Trigger); {
+		case !g.IsOpen(&o) && g.Shifts.IsFirstLine(s) && g.knowsGroup(known):
+			// As for the route's receiver, an acknowledgement stops only the repeats. Without the new
+			// alerts, the member would take the end of the known ones for the end of the group.
 		case !g.IsOpen(&o):
 			return Gate{Closed: true, Relieved: g.Shifts.isRelieved(s, known)}
 		case o.Trigger.IsFirstLine():
@@ -46,6 +50,12 @@ func (g *Group) Gate(s *Stage, known *model.Entry, firing model.AlertSet) (gate 
 		gate.Reminder, gate.AckedBy = cmp.Or(p.reason, gate.Reminder), p.ackedBy
 	}
 	return gate
+}
+
+// knowsGroup reports whether a receiver may know one of the group's alerts as firing. After a
+// recovery, all that it knows is in doubt.
+func (g *Group) knowsGroup(known *model.Entry) bool {
+	return slices.ContainsFunc(known.Must.Union(known.Maybe), g.has)
 }
 
 // Opening says when and why a stage opens.

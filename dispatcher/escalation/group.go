@@ -90,6 +90,12 @@ func (g *Group) targetsOf(receiver string) (all []Target) {
 	return all
 }
 
+// has reports whether an alert is in the group, in any state.
+func (g *Group) has(h model.AlertHash) bool {
+	_, ok := g.Facts.Alert(h)
+	return ok
+}
+
 func (g *Group) needsAck(alerts model.AlertSet) bool {
 	return slices.ContainsFunc(alerts, func(h model.AlertHash) bool { return !g.Facts.IsAcked(h) })
 }

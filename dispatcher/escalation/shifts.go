@@ -112,10 +112,7 @@ func (g *Group) TakesOver(s *Stage, known *model.Entry) bool {
 // concerns reports whether e records a notification, or an attempt, about the group's alerts. The
 // entry of a member who is off call can be left over from an earlier incident.
 func (g *Group) concerns(e *model.Entry) bool {
-	return max(firstFailure(e), e.TimerStart) >= g.Facts.OldestStart() || slices.ContainsFunc(e.Must, func(h model.AlertHash) bool {
-		_, ok := g.Facts.Alert(h)
-		return ok
-	})
+	return max(firstFailure(e), e.TimerStart) >= g.Facts.OldestStart() || slices.ContainsFunc(e.Must, g.has)
 }
 
 // ownStepsStart returns the monotonic time from which the own steps of a trigger's member count: the

@@ -28,6 +28,8 @@ import (
 //   - Every link in a notification opens its alerts (oncall_links_test.go).
 //   - Every alert that needs attention reaches the member of a rotation who is on call, and no
 //     member who is off call (oncall_rotations_test.go).
+//   - Neither the route's receiver nor its member on call is told that a group has resolved while it
+//     has an unmuted firing alert (oncall_resolved_test.go).
 //   - A press on a button acknowledges or silences exactly the alerts of its message. A forged,
 //     repeated or outdated one changes nothing (oncall_buttons_test.go).
 func TestOnCall(t *testing.T) {
@@ -94,13 +96,17 @@ type shift struct {
 	config    shiftConfig
 	// restarted holds the time at which each node last started.
 	restarted map[*machine]time.Time
-	checked   struct{ predictions, announced, statements, links, duties, presses int }
+	checked   struct{ predictions, announced, statements, links, duties, presses, ends int }
 	// rosters and overrides are ordered oldest first.
 	rosters   []datedRosters
 	overrides []*testOverride
 	// watches holds who is on call for each rotation, and duties when each alert is due there.
 	watches map[post]watch
 	duties  map[duty]time.Time
+	// unmutedSince holds when each unmuted firing alert was first seen in that state. endsChecked is
+	// the number of requests that checkResolvedIsTrue has seen.
+	unmutedSince map[firing]time.Time
+	endsChecked  int
 	// configs and presses are ordered oldest first.
 	configs    []datedConfig
 	chat       *chat
@@ -189,6 +195,8 @@ type loggedRequest struct {
 	rule             string
 	firing, resolved []firing
 	links            []string
+	// groupKey is known only for a webhook.
+	groupKey string
 }
 
 func newShift(sim *multiSite) *shift {
@@ -220,6 +228,7 @@ func newShift(sim *multiSite) *shift {
 			n.postAlerts()
 		}
 		n.checkOnCallIsNotified()
+		n.checkResolvedIsTrue()
 	}
 	return n
 }
@@ -282,6 +291,7 @@ var slackLink = regexp.MustCompile(`<(http[^|>]*)\|`)
 func (n *shift) receive(w http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Alerts      []testkit.MessageAlert
+		GroupKey    string
 		Attachments []struct {
 			Text       string
 			TitleLink  string `json:"title_link"`
@@ -293,6 +303,7 @@ func (n *shift) receive(w http.ResponseWriter, r *http.Request) {
 	if json.NewDecoder(r.Body).Decode(&body) != nil {
 		return // the sender has exited
 	}
+	req.groupKey = body.GroupKey
 	for _, a := range body.Attachments {
 		if err := json.Unmarshal([]byte(a.CallbackID), &body.Alerts); err != nil {
 			n.t.Errorf("invalid callback ID %q: %v", a.CallbackID, err)
