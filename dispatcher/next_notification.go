@@ -27,6 +27,8 @@ type Outlook struct {
 	Notified bool
 	// Known holds the alerts that the receiver certainly knows as firing.
 	Known model.AlertSet
+	// SendResolved is set if the integration wants resolved notifications.
+	SendResolved bool
 	// Partner describes the role of the partner cluster.
 	Partner PartnerOutlook
 	// ForwardTTL is how long forwarded alerts fire at the target, or 0 if the integration does not
@@ -229,11 +231,24 @@ func isForMessage(c *model.Claim, sendResolved bool) bool {
 	return c != nil && c.Reason != model.ReasonNone && (len(c.Firing) > 0 || sendResolved)
 }
 
+// recheckTime is how long after its grant a claim may still be given up without a send.
+const recheckTime = time.Second
+
+// isSending reports whether a message is being sent under the entry's claim. The holder first checks
+// the alerts again, so a new claim promises nothing unless a message is still due.
+func (f *forecast) isSending(d *delivery, base *model.Entry) bool {
+	if !isForMessage(base.Claim, d.integration.SendResolved()) {
+		return false
+	}
+	isNew := f.now.Sub(base.Claim.GrantedStamp.Time()).Abs() < recheckTime
+	return !isNew || f.predict(new(Outlook), d, base, f.now)
+}
+
 func (f *forecast) outlook(d *delivery) Outlook {
 	base := f.baseOf(d)
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0,
-		Known: base.Must, Failures: int(base.Attempt), Sending: isForMessage(base.Claim, d.integration.SendResolved()),
+		Known: base.Must, Failures: int(base.Attempt), Sending: f.isSending(d, &base), SendResolved: d.integration.SendResolved(),
 		ForwardTTL: d.forwardTTL(), Partner: d.partnerOutlook(&base),
 	}
 	o.OnCallOnly = d.stage.IsMember() && !escalation.WasEscalated(&base)

@@ -52,6 +52,22 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "fired again without send_resolved", matchers: []string{`instance="db2"`},
+		scenario: func(tc *testCluster) {
+			const db2 = "DiskFull team=shop severity=warning instance=db2"
+			tc.fire("DiskFull team=shop severity=warning instance=db1", db2)
+			tc.sleepUntil(2 * minute)
+			tc.resolve(db2)
+			tc.sleepUntil(32 * minute)
+			tc.fire(db2)
+			tc.sleepUntil(40 * minute)
+		},
+	},
+	{
+		name: "a team's route without matchers", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) { tc.fire("DiskFull team=shop"); tc.sleepUntil(10 * minute) },
+	},
+	{
 		name: "waits for group_wait", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) { tc.fire("DiskFull severity=critical"); tc.sleepUntil(10 * sec) },
 	},

@@ -140,6 +140,7 @@ route:
       continue: true
     - matchers: [severity=~"critical|warning"]
       receiver: shop
+    - receiver: shop
   - matchers: [team="often"]
     repeat_interval: 5m
   - matchers: [team="office"]
@@ -249,6 +250,56 @@ func TestWhyShowsNotificationsBeforeTheStart(t *testing.T) {
 			}, withHistory)
 		})
 	}
+}
+
+// The history can't tell which deliveries belong together while an alert's start is in the future.
+func TestWhyShowsEveryIntegrationBeforeTheStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		respond func(context.Context, int, *notify.Message) notify.Result
+		want    []string
+	}{
+		"sent":   {succeedsAfter(sec), []string{"Webhook notified", "Webhook 2 notified"}},
+		"failed": {failsWith("no such file"), []string{"Webhook failed", "Webhook 2 failed", "no such file"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 1, whyConf, func(tc *testCluster) {
+				tc.breakReceiver("pager", 0, time.Hour, c.respond)
+				n := tc.nodes[0]
+				end := n.now().Add(time.Hour)
+				res := n.Post([]alert.Alert{newAlert("DiskFull team=shop severity=critical", end, end, n.now())})
+				n.changes.AddPost("10.1.0.7", &res)
+				tc.sleepUntil(minute)
+				got := n.explain(&acks{}, `alertname="DiskFull"`)
+				for _, want := range c.want {
+					if !strings.Contains(got, want) {
+						t.Errorf("%q is missing from\n%s", want, got)
+					}
+				}
+			}, withHistory)
+		})
+	}
+}
+
+// A claim whose alerts have just been silenced will be given up.
+func TestWhyPromisesNothingForAnOutdatedClaim(t *testing.T) {
+	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
+		n := tc.nodes[0]
+		n.ledger.mu.Lock()
+		n.ledger.latency = 200 * ms
+		n.ledger.mu.Unlock()
+		n.fire("a")
+		tc.sleepUntil(1050 * ms)
+		tc.silences.put("s", "a", time.Now(), time.Now().Add(time.Hour))
+		tc.sleepUntil(1250 * ms)
+		if onlyEntry(t, tc).Claim == nil {
+			t.Fatal("the entry has no claim")
+		}
+		if got := n.explain(&acks{}, `alertname="a"`); strings.Contains(got, "is being notified") {
+			t.Errorf("the story has a send that will not happen:\n%s", got)
+		}
+		tc.sleepUntil(minute)
+		tc.expect()
+	}, withHistory)
 }
 
 // A node that has not seen an alert end tells the story of its latest run, even if that is still open.

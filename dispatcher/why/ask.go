@@ -63,7 +63,7 @@ func (ex *Explainer) explain(g *Group) timeline.Explanation {
 	case g.Held:
 		out.Verdict = ex.mutedVerdict(g)
 	default:
-		out.Verdict = ex.notifiedVerdict(g, ex.leadOutlook(g))
+		out.Verdict = ex.leadVerdict(g)
 	}
 	return out
 }

@@ -18,14 +18,15 @@ import (
 // Story returns the story of a group with firing alerts.
 func (ex *Explainer) Story(g *Group) timeline.Story {
 	a, now := g.Lead.Alert, ex.opts.Now()
-	outlooks := ex.leadOutlook(g)
+	outlooks, unaware := ex.leadOutlook(g)
 	s := timeline.Story{
 		Labels: a.Labels.Map(), More: len(g.View.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.View.Receiver, Group: g.View.LedgerKey,
 		Notified: slices.ContainsFunc(outlooks, isNotified),
 	}
 	startsAt := alert.Time(a.StartsAt)
-	p := ex.readPast(history.Query{From: slices.MinFunc([]time.Time{startsAt, now}, time.Time.Compare), Group: g.ID()})
-	q := &sentQuery{runs: p.runsOf(g.ID(), time.Time{}), receiver: g.View.Receiver, alert: a.Hash, firing: true, names: make(map[string]string)}
+	since := ex.leadFiringSince(g)
+	p := ex.readPast(history.Query{From: slices.MinFunc([]time.Time{since, now}, time.Time.Compare), Group: g.ID()})
+	q := &sentQuery{runs: p.runsOf(g.ID(), time.Time{}), since: since, receiver: g.View.Receiver, alert: a.Hash, firing: true, names: make(map[string]string)}
 	var run *history.Run
 	if i := slices.IndexFunc(q.runs, func(r *history.Run) bool { return r.Open }); i >= 0 {
 		run = q.runs[i]
@@ -34,7 +35,6 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	if n := len(changes); n > 0 && isEnd(changes[n-1]) {
 		changes = nil // these belong to the previous firing; this node did not see the current one start
 	}
-	q.since = firingSince(startsAt, changes)
 	own := outlooks[:countOwn(outlooks)]
 	to := IntegrationNames(own)
 	if len(own) < len(outlooks) {
@@ -69,7 +69,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	for i, name := range IntegrationNames(own) {
 		q.names[own[i].Integration] = name
 	}
-	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p), partnerSentSteps(outlooks))
+	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p), partnerSentSteps(outlooks), firedAgainSteps(unaware, since))
 	s.Notified = s.Notified || len(q.outcome().reached) > 0
 	ack := ex.Ack(g)
 	s.Steps = sortSteps(s.Steps, startsAt)
@@ -115,14 +115,47 @@ func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 
 // leadOutlook returns the group's outlooks from the perspective of its lead alert. If that alert
 // joined the group after an integration's last message, the integration counts as not notified.
-func (ex *Explainer) leadOutlook(g *Group) []dispatcher.Outlook {
-	outlooks := withoutOthersMessages(g, ex.opts.Dispatcher.Outlook(g.View))
-	for i := range outlooks {
-		if o := &outlooks[i]; o.Notified && o.Known != nil && !o.Known.Has(g.Lead.Alert.Hash) {
-			o.Notified, o.Last = false, time.Time{}
+// So does one that knows only an earlier firing, because it gets no resolved notifications. unaware
+// holds the names of those.
+func (ex *Explainer) leadOutlook(g *Group) (outlooks []dispatcher.Outlook, unaware []string) {
+	outlooks = withoutOthersMessages(g, ex.opts.Dispatcher.Outlook(g.View))
+	for i, name := range IntegrationNames(outlooks) {
+		o := &outlooks[i]
+		switch {
+		case !o.Notified || o.Known == nil:
+			continue
+		case !o.Known.Has(g.Lead.Alert.Hash):
+		case !g.Held && !o.SendResolved && ex.beganAfter(g, o.Last):
+			unaware = append(unaware, name)
+		default:
+			continue
 		}
+		o.Notified, o.Last = false, time.Time{}
 	}
-	return outlooks
+	return outlooks, unaware
+}
+
+// beganAfter reports whether the lead alert's current firing began after t, which may be zero.
+func (ex *Explainer) beganAfter(g *Group, t time.Time) bool {
+	since := ex.leadFiringSince(g).Truncate(time.Millisecond)
+	return !t.IsZero() && since.After(t) && !since.After(ex.opts.Now())
+}
+
+// leadFiringSince returns firingSince for the group's lead alert.
+func (ex *Explainer) leadFiringSince(g *Group) time.Time {
+	a := g.Lead.Alert
+	return firingSince(alert.Time(a.StartsAt), ex.lastFiringChanges(a.Hash, g.View.Receiver, g.View.LedgerKey, nil))
+}
+
+// firedAgainSteps explains why the named integrations got no notification when an alert fired again.
+func firedAgainSteps(unaware []string, at time.Time) (steps []timeline.Step) {
+	for _, name := range unaware {
+		steps = append(steps, timeline.Step{
+			At: model.At(at), Kind: timeline.Held, Text: name + " is not notified that it fired again",
+			Note: "With send_resolved: false, it never learned that the alert had resolved.",
+		})
+	}
+	return steps
 }
 
 // firingSince returns an alert's start, or its arrival at this node if that was earlier. An alert
@@ -169,7 +202,7 @@ func (ex *Explainer) routeStep(rt *route.Route, labels alert.Labels, receiver st
 	}
 	if rt.DirectAlertName != "" {
 		s.Text = "Tocsin sends this alert to receiver " + receiver + " only"
-	} else if matchers := pathMatchers(running.Routes.Root(), rt); len(matchers) > 0 {
+	} else if matchers, _ := pathMatchers(running.Routes.Root(), rt); len(matchers) > 0 {
 		s.Text = "Route `" + strings.Join(matchers, "`, `") + "` leads to receiver " + receiver
 	}
 	var otherReceivers []string
@@ -190,21 +223,21 @@ func (ex *Explainer) routeStep(rt *route.Route, labels alert.Labels, receiver st
 	return s
 }
 
-// pathMatchers returns the matchers on the path from one route down to another.
-func pathMatchers(from, to *route.Route) []string {
-	var matchers []string
+// pathMatchers returns the matchers on the path from one route down to another, and whether there is
+// such a path.
+func pathMatchers(from, to *route.Route) (matchers []string, found bool) {
 	for _, m := range from.Matchers {
 		matchers = append(matchers, m.String())
 	}
 	if from.ID == to.ID {
-		return matchers
+		return matchers, true
 	}
 	for _, child := range from.Routes {
-		if below := pathMatchers(child, to); len(below) > 0 {
-			return append(matchers, below...)
+		if below, ok := pathMatchers(child, to); ok {
+			return append(matchers, below...), true
 		}
 	}
-	return nil
+	return nil, false
 }
 
 func noIntegrationsStep(receiver string) timeline.Step {

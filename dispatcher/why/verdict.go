@@ -27,6 +27,16 @@ func (ex *Explainer) notifiedVerdict(g *Group, outlooks []dispatcher.Outlook) ti
 	return v
 }
 
+// leadVerdict is like notifiedVerdict, from the perspective of the group's lead alert.
+func (ex *Explainer) leadVerdict(g *Group) timeline.Verdict {
+	outlooks, unaware := ex.leadOutlook(g)
+	v := ex.notifiedVerdict(g, outlooks)
+	if len(unaware) > 0 && len(unaware) == len(outlooks) && !v.Failed {
+		v.Summary = "Fired again, but " + g.View.Receiver + " was not notified (send_resolved: false)"
+	}
+	return v
+}
+
 const noOneReached = "No one reached: "
 
 // outlookVerdict summarizes the outlooks of a receiver. Failures take precedence over successes.
