@@ -39,6 +39,13 @@ func (v *View) IsShadow() bool {
 	return marked
 }
 
+// LinkSecret returns the secret that signs Ack links, or nil if the state has none yet. It must not be
+// modified, logged or displayed.
+func (v *View) LinkSecret() []byte {
+	r, _ := v.Record(model.RecordPolicy, model.LinkSecretRecord)
+	return r.Body
+}
+
 // RecordRev returns a number that changes whenever any record does: the log index of the last
 // change, or the index at which the state was loaded.
 func (v *View) RecordRev() uint64 { return v.recordRev }

@@ -2,6 +2,7 @@ package enroll
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"time"
 
@@ -111,16 +112,27 @@ func (srv *Server) authenticateProposer(ctx context.Context, app applicant) (*no
 
 // InitState writes the cluster key to the replicated state, if it has none. That is the case in a new
 // cluster, and after a recovery. A new cluster also gets its join policy and this node's join token,
-// whereas a recovered cluster keeps those that it has.
+// whereas a recovered cluster keeps those that it has. Any cluster that lacks the secret for Ack links
+// gets one.
 func (m *Manager) InitState(t *consensus.Term) error {
+	var cmds []command.Command
+	if m.opts.Machine.View().LinkSecret() == nil {
+		cmds = append(cmds, newLinkSecret())
+	}
 	stored, ok := m.storedCredentials()
-	if ok {
+	switch {
+	case ok && len(cmds) == 0:
+		return nil
+	case ok:
+		if _, err := t.Propose(t.Context(), cmds...); err != nil {
+			return fmt.Errorf("store the secret for links: %w", err)
+		}
 		return nil
 	}
 	if err := m.CreateKey(m.opts.Machine.View().Cluster()); err != nil {
 		return fmt.Errorf("create the cluster key: %w", err)
 	}
-	cmds := []command.Command{ringCommand(m.opts.Trust.Credentials().Ring, stored.Rev)}
+	cmds = append(cmds, ringCommand(m.opts.Trust.Credentials().Ring, stored.Rev))
 	policy, rev := m.storedPolicy()
 	if rev == 0 {
 		if m.opts.HasOpenPeriod && policy.Require == model.RequireConfiguration {
@@ -138,4 +150,9 @@ func (m *Manager) InitState(t *consensus.Term) error {
 	m.opts.Logger.Info("Stored the cluster key", "join_requires", policy.Require)
 	m.Sync()
 	return nil
+}
+
+// newLinkSecret returns a command that stores a random secret for Ack links, unless there is one.
+func newLinkSecret() command.Command {
+	return command.PutRecord{Record: model.RecordPolicy, Name: model.LinkSecretRecord, Body: []byte(rand.Text())}
 }

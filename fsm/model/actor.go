@@ -15,7 +15,8 @@ const MaxGroupsBytes = 2048
 // Actor identifies who requested a change.
 type Actor struct {
 	// Name is "token:<name>", "user:<name>", "unix:<uid>", ActorLocal or "anonymous". For a button,
-	// it is "slack:<id> <name>" or "telegram:<id> <name>". It is empty if Tocsin made the change on its own.
+	// it is "slack:<id> <name>", "telegram:<id> <name>" or "link:<receiver>". It is empty if Tocsin
+	// made the change on its own.
 	Name string `cbor:"1,keyasint,omitempty"`
 	// Address is the client's host, or empty for the admin socket and a local reload.
 	Address string `cbor:"2,keyasint,omitempty"`
