@@ -59,6 +59,9 @@ type Options struct {
 	// ClusterID returns the cluster's ID, which is part of every delivery ID. It is called for each
 	// send. If it is nil, the ID is empty.
 	ClusterID func() model.ClusterID
+	// LinkSecret returns the secret that signs Ack links, or nil while the node has none. It is called
+	// for each message with buttons. It may be nil.
+	LinkSecret func() []byte
 	// StartTime is when the process started. It defaults to the time of New.
 	StartTime time.Time
 	// StartDelay pauses notifications after StartTime, so that inhibiting alerts and the peers'
@@ -112,6 +115,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.ClusterID == nil {
 		o.ClusterID = func() model.ClusterID { return "" }
+	}
+	if o.LinkSecret == nil {
+		o.LinkSecret = func() []byte { return nil }
 	}
 	if o.StartTime.IsZero() {
 		o.StartTime = o.Now()

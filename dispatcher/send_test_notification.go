@@ -73,12 +73,20 @@ func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult,
 	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
 	out := make([]TestResult, len(integrations))
+	policies := run.setup.Extensions.Receivers
+	buttons := policies[t.Receiver].Buttons
 	var sends sync.WaitGroup
 	for i, integration := range integrations {
 		if i >= own {
 			t.Receiver, out[i].Member = member, member
+			if len(policies[member].Buttons) > 0 {
+				buttons = policies[member].Buttons
+			}
 		}
 		m := d.testMessage(t, integration.Identity())
+		if len(buttons) > 0 {
+			m.Buttons = &notify.Buttons{List: buttons, Cluster: d.opts.ClusterID(), Group: notify.TestGroup, LinkSecret: d.opts.LinkSecret()}
+		}
 		m.Check = ctx.Err
 		sends.Go(func() {
 			out[i].Integration, out[i].Result = integration.Identity(), d.supervisor.send(ctx, integration, m)

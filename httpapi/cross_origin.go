@@ -8,6 +8,7 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/labstack/echo/v4/middleware"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -40,11 +41,14 @@ func (s *Server) isAPIv2(r *http.Request) bool {
 }
 
 // rejectCrossOrigin protects against cross-site request forgery. API v2 needs no such check: it
-// accepts only JSON, which browsers do not send to another origin without a preflight.
+// accepts only JSON, which browsers do not send to another origin without a preflight. Nor does an Ack
+// link, which ignores cookies. Its page sends no Referer, so browsers send "Origin: null" from there.
 func (s *Server) rejectCrossOrigin(next echo.HandlerFunc) echo.HandlerFunc {
 	guard := http.NewCrossOriginProtection()
 	return func(c echo.Context) error {
-		if r := c.Request(); !s.isAPIv2(r) && guard.Check(r) != nil && !s.isOwnOriginBehindProxy(r) {
+		r := c.Request()
+		isExempt := s.isAPIv2(r) || trimRoutePrefix(s.prefix, c.Path()) == notify.LinkPath
+		if !isExempt && guard.Check(r) != nil && !s.isOwnOriginBehindProxy(r) {
 			return &model.Error{
 				Kind: model.ErrPermissionDenied, Message: "cross-origin request denied",
 				Hint: "behind a reverse proxy, pass the Host header on, or set --web.external-url to the URL that browsers use",

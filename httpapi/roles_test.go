@@ -175,7 +175,8 @@ func TestViewersCannotWrite(t *testing.T) {
 		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
 		isIngest := strings.HasSuffix(strings.TrimSuffix(r.Path, "/"), "/alerts") || r.Path == admin.Path+"/heartbeats/:name"
 		isSignInOrOut := strings.HasPrefix(r.Path, "/sign-") // signing in or out changes nothing on the node
-		if !isRead && !isIngest && !isSignInOrOut && need != roleOperator && need != roleAdmin {
+		isSignedLink := r.Path == "/tap"                     // its token is the credential
+		if !isRead && !isIngest && !isSignInOrOut && !isSignedLink && need != roleOperator && need != roleAdmin {
 			t.Errorf("%s %s requires %v, want operator or admin", r.Method, r.Path, need)
 		}
 		// These routes check a configuration, handle acknowledgements, overrides, notes or heartbeats,

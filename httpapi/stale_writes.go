@@ -6,6 +6,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
 )
@@ -32,6 +33,8 @@ func (s *Server) needsCurrentState(c echo.Context) bool {
 	method, route := c.Request().Method, trimRoutePrefix(s.prefix, c.Path())
 	switch {
 	case !s.gate.Routed(c):
+		return false
+	case route == notify.LinkPath: // it needs no access block, and its handler tries to catch up
 		return false
 	case access.Remote(c.Request().Context()) && s.svc.LacksState != nil && s.svc.LacksState():
 		return true

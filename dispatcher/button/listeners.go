@@ -40,6 +40,10 @@ type Options struct {
 	Silences  *oncall.Silences
 	CatchUp   oncall.CatchUpFunc
 	ClusterID func() model.ClusterID
+	// LinkSecret returns the secret that signs Ack links, or nil while the node has none.
+	LinkSecret func() []byte
+	// HasAlerts reports whether the node has got the other nodes' alerts since it started.
+	HasAlerts func() bool
 	// IsListener reports whether it is this node's turn to listen.
 	IsListener func() bool
 	HasQuorum  func() bool

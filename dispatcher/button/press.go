@@ -46,6 +46,9 @@ const (
 	Outdated Outcome = "outdated" // the alerts or the button are gone
 	Invalid  Outcome = "invalid"  // the signature is wrong
 	Failed   Outcome = "failed"
+	Tested   Outcome = "tested"  // the button is from a test notification
+	Expired  Outcome = "expired" // the link is too old
+	Ready    Outcome = "ready"   // the link was only opened, and can be pressed
 )
 
 // Answer is the response to a press, in plain text.
@@ -58,24 +61,32 @@ type Answer struct {
 func (s *Service) Press(ctx context.Context, p Press) Answer {
 	p.UserID, p.UserName = printable(p.UserID), printable(cmp.Or(p.UserName, p.UserID))
 	a, err := s.press(ctx, &p)
+	return s.conclude(p.Service, p.UserName, a, err)
+}
+
+// conclude turns the result of a press into the final answer, and counts it.
+func (s *Service) conclude(service, user string, a Answer, err error) Answer {
 	switch {
 	case errors.Is(err, model.ErrConflict):
 		a = handled // another node was faster
 	case err != nil:
-		s.opts.Logger.Warn("Failed to carry out button press", "service", p.Service, "user", p.UserName, "err", err)
+		s.opts.Logger.Warn("Failed to carry out button press", "service", service, "user", user, "err", err)
 		a = Answer{Failed, "Tocsin could not confirm this press. Press again, or use the web UI."}
 	case a.Outcome == Done && !s.opts.HasQuorum():
 		a.Text += " " + s.opts.NodeName() + " has no quorum, so you may be notified again."
 	}
-	s.presses.WithLabelValues(strings.ToLower(p.Service), string(a.Outcome)).Inc()
+	s.presses.WithLabelValues(strings.ToLower(service), string(a.Outcome)).Inc()
 	return a
 }
 
-var handled = Answer{Repeated, "This press has already been handled."}
+var (
+	handled = Answer{Repeated, "This press has already been handled."}
+	tested  = Answer{Tested, "Your press has reached Tocsin. This was a test, so nothing was changed."}
+)
 
 // request is a verified press.
 type request struct {
-	notify.ButtonValue
+	notify.Button
 	caller oncall.Caller
 	// by is the user's name, and comment the comment for an acknowledgement or a silence.
 	by, comment string
@@ -95,40 +106,51 @@ func (s *Service) press(ctx context.Context, p *Press) (Answer, error) {
 	if receiver == "" {
 		return Answer{Invalid, "This button is not valid. It is from another cluster, or the configuration has changed."}, nil
 	}
+	if v.Group == notify.TestGroup {
+		return tested, nil
+	}
 	// Without a quorum, this node's state must do.
 	if err := s.opts.CatchUp(ctx); err != nil && ctx.Err() != nil {
 		return Answer{}, err
 	}
 	r := request{
-		ButtonValue: v, by: p.UserName, comment: "Pressed in " + p.Service, now: s.opts.Now().In(c.Zone()),
+		Button: v.Button, by: p.UserName, comment: "Pressed in " + p.Service, now: s.opts.Now().In(c.Zone()),
 		hash: sha256.Sum256(fmt.Appendf(nil, "%q %q", p.ID, p.Value)), groups: s.opts.Groups(dispatcher.GroupFilter{}),
 	}
 	r.caller.Actor.Name = strings.ToLower(p.Service) + ":" + p.UserID + " " + p.UserName
-	// A team knows its bot's token, and can sign anything. So check that the group notifies the receiver.
-	i := slices.IndexFunc(r.groups, func(g dispatcher.GroupView) bool {
-		return slices.Contains(g.Buttons(receiver), v.Button) && model.GroupID(g.Receiver, g.LedgerKey) == v.Group
-	})
-	if i < 0 {
-		return Answer{Outdated, "These alerts are over, or the configuration has changed."}, nil
-	}
-	if team := c.Extensions.TeamOf(r.groups[i].Receiver); team != "" {
-		r.caller.Scope = config.Scope{c.Extensions.Teams[team]}
-	}
-	for _, a := range r.groups[i].Alerts {
-		if !v.Covers(a.Alert) {
-			continue
-		}
-		if r.shown = append(r.shown, a); a.Status.State != dispatcher.StateSuppressed {
-			r.unmuted = append(r.unmuted, a.Alert)
-		}
-	}
 	switch {
+	case !r.selectAlerts(c, receiver, v.Group, v.Covers):
+		return Answer{Outdated, "These alerts are over, or the configuration has changed."}, nil
 	case len(r.shown) == 0:
 		return Answer{Outdated, "These alerts are over. For those that fire now, use a newer notification."}, nil
 	case v.Silence == 0:
 		return s.acknowledge(ctx, &r)
 	}
 	return s.silence(ctx, &r)
+}
+
+// selectAlerts finds the alerts of a group that the message covers, and restricts the caller to the
+// group's team. It returns false if the group is gone, or does not offer the button to the receiver.
+func (r *request) selectAlerts(c *config.Config, receiver, group string, covers func(*alert.Alert) bool) bool {
+	// A team knows its bot's token, and can sign anything. So check that the group notifies the receiver.
+	i := slices.IndexFunc(r.groups, func(g dispatcher.GroupView) bool {
+		return slices.Contains(g.Buttons(receiver), r.Button) && model.GroupID(g.Receiver, g.LedgerKey) == group
+	})
+	if i < 0 {
+		return false
+	}
+	if team := c.Extensions.TeamOf(r.groups[i].Receiver); team != "" {
+		r.caller.Scope = config.Scope{c.Extensions.Teams[team]}
+	}
+	for _, a := range r.groups[i].Alerts {
+		if !covers(a.Alert) {
+			continue
+		}
+		if r.shown = append(r.shown, a); a.Status.State != dispatcher.StateSuppressed {
+			r.unmuted = append(r.unmuted, a.Alert)
+		}
+	}
+	return true
 }
 
 // verify returns the receiver for which the press's value was signed, or "". The receiver must still
@@ -146,20 +168,27 @@ func (s *Service) verify(c *config.Config, p *Press) (string, notify.ButtonValue
 	return "", notify.ButtonValue{}
 }
 
-func (s *Service) acknowledge(ctx context.Context, r *request) (Answer, error) {
-	id := ack.IDFrom(r.hash)
-	switch {
-	case s.opts.Acks.Exists(id):
-		return handled, nil
-	case len(r.unmuted) == 0:
-		return Answer{Outdated, "These alerts are muted now, so there is nothing to acknowledge."}, nil
+// checkAck returns the outcome Ready if r has something to acknowledge, and otherwise says why not.
+func (s *Service) checkAck(r *request) Answer {
+	if len(r.unmuted) == 0 {
+		return Answer{Outdated, "These alerts are muted now, so there is nothing to acknowledge."}
 	}
 	var existing []*model.Ack
-	if !slices.ContainsFunc(r.unmuted, func(a *alert.Alert) bool {
-		existing = s.opts.Acks.Of(a, r.now)
-		return len(existing) == 0
-	}) {
-		return Answer{Repeated, existing[0].By + " is already on it."}, nil
+	for _, a := range r.unmuted {
+		if existing = s.opts.Acks.Of(a, r.now); len(existing) == 0 {
+			return Answer{Outcome: Ready}
+		}
+	}
+	return Answer{Repeated, existing[0].By + " is already on it."}
+}
+
+func (s *Service) acknowledge(ctx context.Context, r *request) (Answer, error) {
+	id := ack.IDFrom(r.hash)
+	if s.opts.Acks.Exists(id) {
+		return handled, nil
+	}
+	if answer := s.checkAck(r); answer.Outcome != Ready {
+		return answer, nil
 	}
 	a, err := s.opts.Acks.AddWithID(ctx, r.caller, id, r.by, r.comment, r.unmuted, 0)
 	if err != nil {

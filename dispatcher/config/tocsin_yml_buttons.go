@@ -1,14 +1,17 @@
 package config
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	amconfig "github.com/prometheus/alertmanager/config"
 	prommodel "github.com/prometheus/common/model"
 	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
 )
 
 // Limits for buttons.
@@ -60,12 +63,54 @@ func (r *extensionsReader) buttons(receiver string, policy *yaml.Node) (all []no
 	has := func(kind string) bool {
 		return slices.ContainsFunc(nodes, func(n *yaml.Node) bool { return hasType(n, kind) })
 	}
+	needsChat := slices.ContainsFunc(all, func(b notify.Button) bool { return b != notify.AckButton })
+	mayHaveChat := has("slack") || has("telegram") || slices.Contains(nodes, r.mainRoot) // a team's file is not known here
 	switch {
 	case len(all) == 0:
-	case !has("slack") && !has("telegram") && !slices.Contains(nodes, r.mainRoot): // a team's file is not known here
-		r.w.report(key, "the receiver %q has no slack_configs or telegram_configs; move this to a receiver that has them, or to its rotation", receiver)
+	case needsChat && !mayHaveChat:
+		r.w.report(key, "the receiver %q has no slack_configs or telegram_configs, and only those can have a silence button; write buttons: [ack]", receiver)
 	case has("slack") && r.optional(r.w.doc.root, "slack") == nil:
 		r.w.report(key, "buttons in Slack need an app-level token; add slack: {app_token_file: FILE} at the top level")
 	}
 	return all
+}
+
+// warnMissingAckLinks warns about each Ack button that no message shows, either in a chat or as a link.
+func (c *checker) warnMissingAckLinks(files []model.ConfigFile) {
+	if c.extWalker == nil {
+		return
+	}
+	set, err := newTemplates()
+	if err != nil {
+		return
+	}
+	set.addFiles(inLoadOrder(files, c.upstream.Templates))
+	if c.extensions.Messages == messagesTocsin && set.useLayouts() != nil {
+		return
+	}
+	mayShowButton := func(name string) bool {
+		i := slices.IndexFunc(c.upstream.Receivers, func(r amconfig.Receiver) bool { return r.Name == name })
+		if i < 0 {
+			return true // a team's file is not known here
+		}
+		r := &c.upstream.Receivers[i]
+		return len(r.SlackConfigs)+len(r.TelegramConfigs) > 0 || set.usesAckLink(r)
+	}
+	for name, p := range c.extensions.Receivers {
+		if slices.Contains(p.Buttons, notify.AckButton) && !slices.ContainsFunc(c.extensions.WithMembers(name), mayShowButton) {
+			key, _ := pair(lookup(lookup(c.extWalker.doc.root, "receivers"), name), "buttons")
+			c.extWalker.report(key, "no message of %q contains the Ack link; put {{ .RouteLabels.tocsin_ack_url }} in one, or set messages: tocsin for email", name)
+		}
+	}
+}
+
+// usesAckLink reports whether a text of the receiver, or a template that it calls, names the Ack link.
+func (t *templates) usesAckLink(r *amconfig.Receiver) (uses bool) {
+	eachString(reflect.ValueOf(r), "", func(_, text string) { uses = uses || notify.MentionsAckLink(text) })
+	for name := range t.reachable(r) {
+		if d := t.text.Lookup(name); d != nil && d.Tree != nil && notify.MentionsAckLink(d.Root.String()) {
+			return true
+		}
+	}
+	return uses
 }

@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -29,7 +30,7 @@ func TestInvalidButtons(t *testing.T) {
 		`receivers: {tg: {buttons: [silence 0]}}`:               "1s to 7d",
 		`receivers: {tg: {buttons: [silence 1h, silence 60m]}}`: "already in the list",
 		`receivers: {tg: {buttons: [a, b, c, d, e]}}`:           "at most 4",
-		`receivers: {hook: {buttons: [ack]}}`:                   "tocsin.yml:1:20: the receiver \"hook\" has no slack_configs or telegram_configs",
+		`receivers: {hook: {buttons: [ack, silence 1h]}}`:       "tocsin.yml:1:20: the receiver \"hook\" has no slack_configs or telegram_configs",
 		`receivers: {sl: {buttons: [ack]}}`:                     "add slack: {app_token_file: FILE}",
 		`slack: {}`:                                             "app_token_file is missing",
 	} {
@@ -41,7 +42,7 @@ func TestInvalidButtons(t *testing.T) {
 
 func TestButtonsNeedAMemberWithAChat(t *testing.T) {
 	for members, want := range map[string]string{"first, tg": "", "first": "has no slack_configs", "tg, sl": "add slack:"} {
-		v := withChats("receivers: {hook: {buttons: [ack], " + rotationOf(members) + "}}")
+		v := withChats("receivers: {hook: {buttons: [silence 1h], " + rotationOf(members) + "}}")
 		v.YAML = append(v.YAML, "\n  - {name: first, webhook_configs: [{url: 'http://example.org'}]}"...)
 		if _, err := config.Load(v, config.Options{}); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want %q", members, err, want)
@@ -62,5 +63,37 @@ receivers: [{name: r, slack_configs: [{api_url: "http://team.example/chat.postMe
 	}
 	if b := c.Receivers["sl"].Integrations[0].Bot(); b.URL != "http://main.example/api/" || b.HTTP.ProxyURL.URL == nil || b.HTTP.Authorization != nil {
 		t.Errorf("the main file's bot is %+v, want the integration's URL and proxy without its credentials", b)
+	}
+}
+
+func TestWarnsIfNoMessageHasTheAckLink(t *testing.T) {
+	const (
+		mail = "email_configs: [{to: a@example.org, from: b@example.org, smarthost: 'mail:25'}]"
+		hook = "webhook_configs: [{url: 'http://example.org', payload: {text: '%s'}}]"
+	)
+	for _, c := range []struct {
+		integration, settings string
+		wantWarning           bool
+	}{
+		{mail, "", true},
+		{mail, "messages: tocsin", false},
+		{"webhook_configs: [{url: 'http://example.org'}]", "messages: tocsin", true},
+		{fmt.Sprintf(hook, "{{ .RouteLabels.tocsin_url | toJson }}"), "", true},
+		{fmt.Sprintf(hook, "{{ .RouteLabels.tocsin_ack_url | toJson }}"), "", false},
+		{fmt.Sprintf(hook, `{{ template "tocsin.sms" . }}`), "", false},
+		{"telegram_configs: [{bot_token: t, chat_id: 1}]", "", false},
+	} {
+		for _, policy := range []string{"ann: {buttons: [ack]}", "ops: {buttons: [ack], " + rotationOf("ann") + "}"} {
+			v := &model.ConfigVersion{
+				YAML:   []byte("route: {receiver: ops, routes: [{receiver: ann}]}\nreceivers: [{name: ops}, {name: ann, " + c.integration + "}]"),
+				Tocsin: []byte("receivers: {" + policy + "}\n" + c.settings),
+			}
+			if _, err := config.Load(v, config.Options{}); err != nil {
+				t.Fatal(err)
+			}
+			if got := fmt.Sprint(config.Warnings("a.yml", v)); strings.Contains(got, "contains the Ack link") != c.wantWarning {
+				t.Errorf("%+v, %s: got the warnings %s", c, policy, got)
+			}
+		}
 	}
 }

@@ -33,6 +33,7 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 		c.warnExtensions(tree)
 	}
 	c.warnPolicies(v.Teams)
+	c.warnMissingAckLinks(v.Templates)
 	for _, w := range c.walkers() {
 		for _, p := range w.placeholders {
 			w.report(p.node, "%s", withKey(p.key, placeholderMessage(p.node, p)))

@@ -21,12 +21,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Button is a button below a chat message.
+// Button is a button below a chat message. In other messages, the Ack button is a signed link.
 type Button struct {
 	// Silence is the duration of the silence that the button creates. If it is 0, the button
 	// acknowledges.
 	Silence time.Duration
 }
+
+// AckButton is the button that acknowledges.
+var AckButton = Button{}
+
+// TestGroup is the group of a test notification's buttons. A press on them is only confirmed.
+const TestGroup = "0000000000000000"
 
 // Text returns the button's caption.
 func (b Button) Text() string {
@@ -40,8 +46,11 @@ func (b Button) Text() string {
 type Buttons struct {
 	List    []Button
 	Cluster model.ClusterID
-	// Group is a model.GroupID.
+	// Group is a model.GroupID, or TestGroup.
 	Group string
+	// LinkSecret signs the Ack link. If it is nil, the link leads to the web UI, which may ask the
+	// person to sign in.
+	LinkSecret []byte
 }
 
 // ButtonValue is the data that a chat service returns when a button is pressed.
@@ -54,11 +63,11 @@ type ButtonValue struct {
 	Alerts [28]byte
 }
 
-// add adds a firing alert of the message.
-func (v *ButtonValue) add(a *alert.Alert) {
+// addToFilter adds an alert to a Bloom filter.
+func addToFilter(filter []byte, a *alert.Alert) {
 	for i := range 3 {
-		bit := int(uint16(a.Hash>>(16*i))) % (8 * len(v.Alerts))
-		v.Alerts[bit/8] |= 1 << (bit % 8)
+		bit := int(uint16(a.Hash>>(16*i))) % (8 * len(filter))
+		filter[bit/8] |= 1 << (bit % 8)
 	}
 }
 
@@ -66,7 +75,7 @@ func (v *ButtonValue) add(a *alert.Alert) {
 // chance is 0.2% for a message with 10 alerts, and 4% with 30.
 func (v ButtonValue) Covers(a *alert.Alert) bool {
 	with := v
-	with.add(a)
+	addToFilter(with.Alerts[:], a)
 	return with == v
 }
 
@@ -111,7 +120,7 @@ func (i *Integration) withButtons(ctx context.Context, m *Message) context.Conte
 	v, firing := ButtonValue{Group: m.Buttons.Group}, false
 	for _, a := range m.Alerts {
 		if !a.Resolved {
-			v.add(a.Alert)
+			addToFilter(v.Alerts[:], a.Alert)
 			firing = true
 		}
 	}

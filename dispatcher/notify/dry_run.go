@@ -33,6 +33,7 @@ func (i *Integration) dryRun(ctx context.Context, m Message) Result {
 	if i.configuredSecrets != nil {
 		i.configuredSecrets(rec.secrets.Add)
 	}
+	rec.secrets.Add(m.linkToken())
 	m.DryRun = false // the copy really sends, but to rec
 	r := i.recordingTo(rec).Send(ctx, &m)
 	if strings.HasPrefix(r.Warning, "sent ") {

@@ -69,6 +69,8 @@ type summary struct {
 	// list omits.
 	links, list, more string
 	sms, format       string
+	// isSigned is set if ackURL works without signing in.
+	isSigned bool
 }
 
 // labels returns the summary as route labels, the only part of Alertmanager's template data that
@@ -99,6 +101,11 @@ func MentionsSummary(text string) bool {
 	return false
 }
 
+// MentionsAckLink reports whether the text of a template names a route label that has the Ack link.
+func MentionsAckLink(text string) bool {
+	return strings.Contains(text, "tocsin_ack_url") || strings.Contains(text, "tocsin_links") || strings.Contains(text, "tocsin_sms")
+}
+
 // summarizer computes the summaries for one integration.
 type summarizer struct {
 	zone        *time.Location
@@ -106,6 +113,9 @@ type summarizer struct {
 	// format is the integration's key in the limits table.
 	format       string
 	sendResolved bool
+	// isChat is set if the messages can have real buttons. Those name the person who presses them, so
+	// the link is not signed.
+	isChat bool
 }
 
 // newSummarizer returns the summarizer for an integration, or nil if none of its templates uses a
@@ -120,7 +130,7 @@ func newSummarizer(i *Integration, conf any, o Options) *summarizer {
 	}
 	return &summarizer{
 		zone: o.Zone, externalURL: strings.TrimSuffix(o.Template.ExternalURL.String(), "/"),
-		format: render.LimitsKey(i.Name(), conf), sendResolved: i.SendResolved(),
+		format: render.LimitsKey(i.Name(), conf), sendResolved: i.SendResolved(), isChat: i.bot != nil,
 	}
 }
 
@@ -163,7 +173,7 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 	s.setTitle(alerts)
 	z.setTimes(s, alerts, over, m.Now)
 	z.setAck(s, alerts, b, over, m.Now)
-	z.setURLs(s, alerts[0], over)
+	z.setURLs(s, m, alerts[0], over)
 	if over {
 		s.severity, s.state = "resolved", "Resolved"
 	} else {
@@ -324,7 +334,7 @@ func whyOf(m *Message) string {
 	return strings.TrimSpace(why)
 }
 
-func (z *summarizer) setURLs(s *summary, worst *alert.Alert, over bool) {
+func (z *summarizer) setURLs(s *summary, m *Message, worst *alert.Alert, over bool) {
 	if !over {
 		s.runbook = runbookURL(cmp.Or(worst.Annotations.Get("runbook_url"), worst.Annotations.Get("runbook")))
 	}
@@ -336,6 +346,11 @@ func (z *summarizer) setURLs(s *summary, worst *alert.Alert, over bool) {
 		if !over {
 			s.ackURL, s.silence = z.externalURL+"/ack?group="+s.group, z.externalURL+"/silence-new?group="+s.group
 		}
+	}
+	wantsSignedLink := s.url != "" && !over && !z.isChat
+	if token := m.linkToken(); token != "" && wantsSignedLink {
+		s.ackURL = z.externalURL + LinkPath + "?" + LinkParam + "=" + token
+		s.isSigned = true
 	}
 	s.links = linkRow("Acknowledge", s.ackURL) + linkRow("Silence", s.silence) + linkRow("Runbook", s.runbook)
 }
@@ -433,14 +448,18 @@ func (z *summarizer) setStorm(s *summary, a *alert.Alert, over bool) {
 	s.links = linkRow("See all alerts", s.url) + linkRow("Acknowledge", s.ackURL)
 }
 
-// maxSMSLen is the length of one SMS.
-const maxSMSLen = 160
+const (
+	// maxSMSLen is the length of one SMS.
+	maxSMSLen = 160
+	// minSMSTextLen is the room for text beside a signed link, even if that takes a second SMS.
+	minSMSTextLen = 40
+)
 
 // notGSM matches the characters outside GSM's basic set, any of which turns one SMS into three.
 var notGSM = regexp.MustCompile(`[^A-Za-z0-9 .,:;/%()+=?!'"#&*@<>$_-]`)
 
 // shortText returns the summary as one SMS. If space runs out, it omits the link first, and then
-// shortens the title.
+// shortens the title. A signed link is always kept, and replaces the time, which its page shows.
 func (s *summary) shortText(degraded bool) string {
 	gsm := func(text string) string { return notGSM.ReplaceAllString(render.ASCIIPunctuation(text), "?") }
 	head, title, tail := strings.ToUpper(s.state), render.ASCIIPunctuation(s.title), s.since
@@ -450,12 +469,21 @@ func (s *summary) shortText(degraded bool) string {
 	if notGSM.MatchString(title) && s.rule != "" && !notGSM.MatchString(s.rule) {
 		title = s.rule
 	}
-	if s.where != "" {
+	room := maxSMSLen
+	switch {
+	case s.isSigned:
+		room = max(minSMSTextLen, maxSMSLen-1-len(s.ackURL))
+		tail = render.TruncateValue(gsm(s.where), 20)
+	case s.where != "":
 		tail = render.TruncateValue(gsm(s.where), 56) + ", " + tail
 	}
-	head, tail = gsm(head)+": ", ". "+gsm(tail)
-	text := render.TruncateValue(head+render.TruncateValue(gsm(title), max(20, maxSMSLen-len(head)-len(tail)))+tail, maxSMSLen)
-	if s.ackURL != "" && len(text)+1+len(s.ackURL) <= maxSMSLen {
+	head = gsm(head) + ": "
+	if tail != "" {
+		tail = ". " + gsm(tail)
+	}
+	text := render.TruncateValue(head+render.TruncateValue(gsm(title), max(20, room-len(head)-len(tail)))+tail, room)
+	linkFits := s.ackURL != "" && len(text)+1+len(s.ackURL) <= maxSMSLen
+	if s.isSigned || linkFits {
 		text += " " + s.ackURL
 	}
 	return text

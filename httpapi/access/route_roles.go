@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"tocsin/dispatcher/notify"
 )
 
 // Route is an HTTP route with the role that it requires.
@@ -43,6 +45,10 @@ var routeTable = [...]Route{
 	// The documentation is the same on every cluster, and a user who cannot sign in needs it too.
 	{"GET", "/docs", None},
 	{"GET", "/docs/:name", None},
+
+	// The signed Ack link of a notification. Its token is the only credential.
+	{"GET", notify.LinkPath, None},
+	{"POST", notify.LinkPath, None},
 
 	// The web UI.
 	{"GET", "/sign-in", None},

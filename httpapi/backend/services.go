@@ -11,6 +11,7 @@ import (
 	"tocsin/cluster/partner"
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/button"
 	"tocsin/dispatcher/history"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/why"
@@ -30,6 +31,7 @@ type Services struct {
 	Dispatcher Dispatcher
 	Silences   *oncall.Silences
 	Acks       *oncall.Acks
+	Links      Links `backend:"optional"`
 	Notes      *oncall.Notes
 	Rotations  *oncall.Rotations
 	Receivers  Receivers
@@ -116,6 +118,14 @@ type Dispatcher interface {
 	why.Dispatcher
 	// Describer returns a function that computes the status of an alert at now.
 	Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert
+}
+
+// Links serves the signed Ack links of notifications. *button.Service implements it.
+type Links interface {
+	// OpenLink changes nothing.
+	OpenLink(token string) button.LinkView
+	// PressLink acknowledges the link's alerts for the client at the given address.
+	PressLink(ctx context.Context, token, address string) button.LinkView
 }
 
 // Receivers lists and tests the receivers of the active configuration.

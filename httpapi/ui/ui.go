@@ -16,6 +16,7 @@ import (
 	"github.com/labstack/echo/v4/middleware"
 
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/dispatcher/wording"
 	"tocsin/httpapi/access"
@@ -118,6 +119,8 @@ func (u *UI) Register(g *echo.Group) {
 	g.GET("/ack", u.getAck, u.followReroute("ack"), gzip)
 	g.POST("/ack", u.postAck)
 	g.POST("/ack-end", u.endAck)
+	g.GET(notify.LinkPath, u.serveAckLink)
+	g.POST(notify.LinkPath, u.serveAckLink)
 	g.GET("/note", u.getNote, gzip)
 	g.POST("/note", u.postNote)
 	g.POST("/note-remove", u.removeNote)

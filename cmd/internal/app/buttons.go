@@ -22,6 +22,8 @@ func (n *Node) startButtons() error {
 		Silences:   oncall.NewSilences(n.silences, n.proposer.CatchUp, n.opts.Settings.Silences.MaxSizeBytes, n.cluster.Now),
 		CatchUp:    n.proposer.CatchUp,
 		ClusterID:  func() model.ClusterID { return n.machine.View().Cluster() },
+		LinkSecret: n.linkSecret,
+		HasAlerts:  n.hasAlerts,
 		IsListener: n.isListener,
 		HasQuorum:  func() bool { return n.cluster.Peers.Quorum().Held },
 		NodeName:   func() string { return n.cluster.Status().Node.Name },
@@ -39,13 +41,20 @@ func (n *Node) startButtons() error {
 // isListener reports whether this node listens for button presses. A node must have the alerts and a
 // cluster first, or it would consume presses that it cannot carry out.
 func (n *Node) isListener() bool {
+	return n.hasAlerts() && n.machine.View().Cluster() != "" && n.cluster.Peers.First(listenerKey) == n.cluster.ID()
+}
+
+// hasAlerts implements button.Options.HasAlerts.
+func (n *Node) hasAlerts() bool {
 	select {
 	case <-n.exchange.Synced():
-		return n.machine.View().Cluster() != "" && n.cluster.Peers.First(listenerKey) == n.cluster.ID()
+		return true
 	default:
 		return false
 	}
 }
+
+func (n *Node) linkSecret() []byte { return n.machine.View().LinkSecret() }
 
 // buttonStatus implements health.ReporterOptions.Buttons.
 func (n *Node) buttonStatus(peers []model.Peer) *model.ButtonStatus {

@@ -384,3 +384,17 @@ func TestDoctorReportsButtonProblems(t *testing.T) {
 		wantFinding(s, "listens for button presses")
 	})
 }
+
+func TestButtonsOfATestNotification(t *testing.T) {
+	t.Parallel()
+	for service := range chatIntegrations {
+		withButtons(t, service, 1, func(s *buttonScenario) {
+			s.fire(s.chat, `{"alertname":"Disk"}`)
+			s.nodes[0].mustDo(s.t, http.MethodPost, "/api/tocsin/v1/receivers/ops/test", "{}")
+			buttons := s.chat.Messages()[1].Buttons
+			s.press(s.chat, 1, buttons["Ack"], "This was a test")
+			s.press(s.chat, 2, buttons["Silence 1h"], "This was a test")
+			s.wantState(0, 0)
+		})
+	}
+}

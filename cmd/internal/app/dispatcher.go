@@ -119,6 +119,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		InSync:            func() bool { return n.exchange.IsInSync() },
 		IsBehind:          func(err error) bool { return errors.Is(err, consensus.ErrBehind) },
 		ClusterID:         func() model.ClusterID { return n.machine.View().Cluster() },
+		LinkSecret:        n.linkSecret,
 		StartTime:         n.cluster.Now().Add(-time.Since(n.opts.Started)),
 		StartDelay:        s.Dispatch.StartDelay,
 		PeerTimeout:       s.Cluster.PeerTimeout,

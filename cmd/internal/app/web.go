@@ -51,6 +51,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Dispatcher: n.dispatcher,
 		Silences:   oncall.NewSilences(n.silences, n.proposer.CatchUp, n.opts.Settings.Silences.MaxSizeBytes, n.cluster.Now),
 		Acks:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
+		Links:      n.buttons,
 		Notes:      n.notes,
 		Config:     n.apiConfig.Load,
 		Status:     n.reporter.Status,

@@ -58,7 +58,7 @@ type Attempt struct {
 	status     int
 	retryAfter time.Duration
 	responses  []*http.Response
-	// passwords were sent over protocols other than HTTP, and must be masked.
+	// passwords must be masked, but cannot be recognized in an HTTP request.
 	passwords []string
 	// undelivered describes the recipients that did not get a message that others got, and pending
 	// lists those that may get it later.

@@ -10,9 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -110,21 +108,8 @@ func awaitPhone(t *testing.T, list func() []phoneMessage, want ...string) phoneM
 // that lists the messages.
 func startNtfy(t *testing.T) (url string, list func() []phoneMessage) {
 	t.Helper()
-	program, _ := filepath.Abs("../../../../bin/tools/ntfy/bin/ntfy") // see .ci/ntfy.sh
-	if _, err := os.Stat(program); err != nil {
-		program = testkit.NeedTool(t, "ntfy")
-	}
-	address := testkit.Loopback() + ":2586"
-	testkit.Start(t, testkit.Spec{Name: "ntfy", Argv: []string{
-		program, "serve", "--config", putFile(t, t.TempDir(), "server.yml", "{}"), "--listen-http", address,
-		"--visitor-request-limit-burst", "100000",
-	}})
-	client := testkit.NewClient("http://" + address)
-	t.Cleanup(client.Close)
-	if !testkit.Eventually(time.Minute, 50*time.Millisecond, func() bool { return client.Get("/v1/health").Code == http.StatusOK }) {
-		t.Fatal("ntfy does not start")
-	}
-	return "http://" + address, func() (all []phoneMessage) {
+	client := testkit.StartNtfy(t)
+	return client.Base, func() (all []phoneMessage) {
 		for line := range strings.Lines(client.Get("/ann-alerts/json?poll=1").Body) {
 			var m phoneMessage
 			if json.Unmarshal([]byte(line), &m) == nil {
@@ -145,8 +130,8 @@ func TestHelpPhonesNtfy(t *testing.T) {
 	for name, count := range map[string]int{"One": 1, "Many": 300} {
 		postHostile(t, n, name, count, false)
 		m := awaitPhone(t, pushed, "Critical: "+name+" "+hostileText, "a: b - c", "<🔥")
-		if m.Priority != 5 || !strings.Contains(m.Click, "?group=") || len(m.Actions) != 1 || !strings.Contains(m.Actions[0].URL, "/ack?group=") {
-			t.Errorf("got %+v, want priority 5 and links to the group", m)
+		if m.Priority != 5 || !strings.Contains(m.Click, "/tap?t=") || len(m.Actions) != 1 || m.Actions[0].URL != m.Click {
+			t.Errorf("got %+v, want priority 5 and the signed link", m)
 		}
 	}
 	postHostile(t, n, "One", 1, true)
@@ -236,7 +221,7 @@ func TestHelpPhonesTwilio(t *testing.T) {
 		postHostile(t, n, name, count, false)
 	}
 	for _, name := range []string{"One", "Many"} {
-		awaitPhone(t, s.list, "Messages.json", "CRITICAL, ESCALATED: "+name, "/ack?group=")
+		awaitPhone(t, s.list, "Messages.json", "CRITICAL, ESCALATED: "+name, "/tap?t=")
 		awaitPhone(t, s.list, "Calls.json", "Critical, escalated. "+name+" "+hostileText)
 	}
 	postHostile(t, n, "One", 1, true)
@@ -257,7 +242,7 @@ func TestHelpPhonesTwilio(t *testing.T) {
 func TestHelpPhonesOwnTemplates(t *testing.T) {
 	t.Parallel()
 	s := startTwilio(t)
-	n := s.startNode(t,
+	n := s.startNode(t, "{form: true, buttons: [ack]}", "{form: true}",
 		"{{ .RouteLabels.tocsin_sms }}", failingTemplate+`{{ range .Alerts }}{{ .Annotations.summary }}{{ "\n" }}{{ end }}`,
 		`<Say loop="3">`, "<Say>"+failingTemplate+`{{ if eq .CommonLabels.alertname "One" }}<{{ end }}{{ range .Alerts }}a long sentence {{ end }}`)
 	for name, count := range map[string]int{"One": 1, "Many": 300, "Broken": 1} {

@@ -1,0 +1,107 @@
+package ui
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"html/template"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/button"
+	"tocsin/dispatcher/notify"
+	"tocsin/httpapi/access"
+)
+
+// maxLinkAlerts limits the alerts that the view of an Ack link lists.
+const maxLinkAlerts = 20
+
+// linkPolicy allows no script, frame or other URL. Behind a sign-in proxy, only the link's own path
+// may be open.
+const linkPolicy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+// linkTemplate does not use the frame, which depends on the caller and describes the cluster.
+var linkTemplate = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("ack-link.html").Funcs(template.FuncMap{"clip": clip}).ParseFS(web, "web/ack-link.html"))
+})
+
+// linkOutcomes has the status and the heading for each outcome.
+var linkOutcomes = map[button.Outcome]struct {
+	status  int
+	heading string
+}{
+	button.Ready:    {http.StatusOK, "Test notification"}, // the title of the alerts replaces this
+	button.Done:     {http.StatusOK, "Acknowledged"},
+	button.Repeated: {http.StatusOK, "Already acknowledged"},
+	button.Tested:   {http.StatusOK, "The link works"},
+	button.Outdated: {http.StatusOK, "Nothing to acknowledge"},
+	button.Expired:  {http.StatusGone, "This link has expired"},
+	button.Invalid:  {http.StatusNotFound, "This link is not valid"},
+	button.Failed:   {http.StatusServiceUnavailable, "Not acknowledged"},
+}
+
+// linkBody holds the data for ack-link.html.
+type linkBody struct {
+	button.LinkView
+	Heading string
+	// CanPress shows the button.
+	CanPress bool
+	Rows     []linkRow
+	// More counts the alerts that Rows omits.
+	More int
+}
+
+// linkRow describes one alert.
+type linkRow struct{ Title, Where, Severity, Since string }
+
+// serveAckLink serves the signed Ack link of a notification, whoever the caller is. Only a POST
+// acknowledges, because mail scanners and previews follow links.
+func (u *UI) serveAckLink(c echo.Context) error {
+	if u.svc.Links == nil {
+		return echo.ErrNotFound
+	}
+	ctx, token := c.Request().Context(), c.QueryParam(notify.LinkParam)
+	var v button.LinkView
+	if c.Request().Method == http.MethodPost {
+		v = u.svc.Links.PressLink(ctx, token, access.Actor(ctx).Address)
+	} else {
+		v = u.svc.Links.OpenLink(token)
+	}
+	var out bytes.Buffer
+	if err := linkTemplate().Execute(&out, newLinkBody(v)); err != nil {
+		return fmt.Errorf("render the Ack link: %w", err)
+	}
+	h := c.Response().Header()
+	h.Set("Cache-Control", "no-store")
+	h.Set("Content-Security-Policy", linkPolicy)
+	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("X-Robots-Tag", "noindex")
+	return c.HTMLBlob(linkOutcomes[v.Outcome].status, out.Bytes())
+}
+
+func newLinkBody(v button.LinkView) linkBody {
+	b := linkBody{
+		LinkView: v, Heading: linkOutcomes[v.Outcome].heading,
+		CanPress: v.Outcome == button.Ready || v.Outcome == button.Failed, More: max(0, len(v.Alerts)-maxLinkAlerts),
+	}
+	severity := func(a *alert.Alert) string { return a.Labels.Get(alert.SeverityLabel) }
+	alerts := slices.SortedStableFunc(slices.Values(v.Alerts), func(x, y *alert.Alert) int {
+		return cmp.Compare(alert.ParseSeverity(severity(x)), alert.ParseSeverity(severity(y)))
+	})
+	if v.Outcome == button.Ready && len(alerts) > 0 {
+		b.Heading = alert.Title(alerts)
+	}
+	for _, a := range alerts[:len(alerts)-b.More] {
+		one := []*alert.Alert{a}
+		b.Rows = append(b.Rows, linkRow{
+			Title: alert.Title(one), Where: alert.Where(one).String(), Severity: severity(a),
+			Since: alert.Time(a.StartsAt).In(v.Zone).Format("2 Jan 15:04 MST"),
+		})
+	}
+	return b
+}
