@@ -374,6 +374,11 @@ func (f *forecast) candidateTimes(d *delivery, base *model.Entry) []time.Time {
 	if !f.horizon.IsZero() {
 		all = append(all, f.horizon)
 	}
+	if !f.horizon.IsZero() && d.stage != nil { // the new shifts may open the stage in the same millisecond
+		if opens := f.openingAt(d.stage, f.horizon).At; !opens.IsZero() {
+			all = append(all, f.wall(opens))
+		}
+	}
 	slices.SortFunc(all, time.Time.Compare)
 	all = slices.CompactFunc(all, time.Time.Equal)
 	for i := range all {

@@ -302,6 +302,23 @@ func TestWhyPromisesNothingForAnOutdatedClaim(t *testing.T) {
 	}, withHistory)
 }
 
+// The member who hands over may be escalated to in the same millisecond, as the next second line.
+func TestWhyPredictsAnEscalationAtTheHandover(t *testing.T) {
+	conf := replaceOnce(rotationConfig("escalate: [{after: 19m50s, to: second}]", ""), "[bob, cem]", "[cem, ann]")
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		tc.sleepUntil(ms / 2)
+		tc.fire("a")
+		tc.sleepUntil(15 * minute)
+		if got := tc.nodes[0].explain(&acks{}, `alertname="a"`); !strings.Contains(got, "00:20:00  Webhook of ann is notified again") {
+			t.Errorf("the notification of ann is missing from\n%s", got)
+		}
+		tc.sleepUntil(21 * minute)
+		if got := tc.sentTo("ann"); len(got) != 2 {
+			t.Errorf("ann got %q, want two notifications", got)
+		}
+	}, withHistory)
+}
+
 // A node that has not seen an alert end tells the story of its latest run, even if that is still open.
 func TestWhyPrefersAnOpenRunToAnEarlierOne(t *testing.T) {
 	conf := simpleConfig("1s", "10s", "4h")
