@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"tocsin/dispatcher/why/timeline"
@@ -106,6 +107,7 @@ func (n *shift) stayQuiet(d time.Duration) {
 	var open []*forecast
 	asked := make(map[string]time.Time)
 	for time.Now().Before(end) {
+		synctest.Wait() // or a send at this very instant could fall between the answers of two nodes
 		for _, rule := range slices.Sorted(maps.Keys(shiftRules)) {
 			if n.isTimeToAsk(rule, asked[rule]) && !n.hasOutdatedRetry(rule, began) {
 				open, asked[rule] = append(open, n.ask(rule)...), time.Now()
