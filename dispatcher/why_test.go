@@ -254,11 +254,14 @@ func TestWhyShowsNotificationsBeforeTheStart(t *testing.T) {
 
 // The history can't tell which deliveries belong together while an alert's start is in the future.
 func TestWhyShowsEveryIntegrationBeforeTheStart(t *testing.T) {
+	oneByOne := func(ctx context.Context, n int, m *notify.Message) notify.Result {
+		return succeedsAfter(time.Duration(n)*sec)(ctx, n, m)
+	}
 	for name, c := range map[string]struct {
 		respond func(context.Context, int, *notify.Message) notify.Result
 		want    []string
 	}{
-		"sent":   {succeedsAfter(sec), []string{"Webhook notified", "Webhook 2 notified"}},
+		"sent":   {oneByOne, []string{"Webhook notified", "Webhook 2 notified"}},
 		"failed": {failsWith("no such file"), []string{"Webhook failed", "Webhook 2 failed", "no such file"}},
 	} {
 		t.Run(name, func(t *testing.T) {
