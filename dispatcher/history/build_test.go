@@ -389,3 +389,15 @@ func TestUnackedAlertsOfAnAcknowledgedRun(t *testing.T) {
 		}
 	}
 }
+
+// An alert that is posted with only an end time starts at that time, as in Alertmanager.
+func TestFailuresOfAnAlertThatStartsInTheFuture(t *testing.T) {
+	p, a := &past{Sources: history.Sources{Now: at(5)}}, down("a", 60)
+	for minute := range 3 {
+		p.first("oncall", minute, a).Outcome = model.OutcomeFailed
+	}
+	p.live("oncall", a)
+	if h := history.Build(&p.Sources, history.Query{}); len(h.Runs) != 1 || len(h.Runs[0].Events) != 3 {
+		t.Errorf("got %q, want one run with all failures", summarize(h))
+	}
+}

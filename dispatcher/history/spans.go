@@ -43,7 +43,10 @@ type span struct {
 	ended, open bool
 	// hasSubject is set if start is from a delivery's subject.
 	hasSubject bool
-	deliveries []*model.Delivery
+	// subjectStart is the start in the last subject of firing alerts. It is in the future if the source
+	// sent only an end time, or if its clock is ahead.
+	subjectStart model.Millis
+	deliveries   []*model.Delivery
 	// live is the dispatcher's group, if it still has alerts of this run.
 	live *dispatcher.GroupView
 	// muted holds the alerts that this node has seen muted.
@@ -129,9 +132,16 @@ func (s *span) precedes(d *model.Delivery) bool {
 		// An expired claim has no subject. A late failure may still be about the ended run.
 		return s.ended && d.Firing > 0 && d.Outcome == model.OutcomeExpired && d.Reason == model.ReasonFirst
 	}
+	if s.continuesWith(d.Subject.Start) {
+		return false
+	}
 	gap := d.Subject.Start - s.end
 	return gap > 0 && (s.ended || d.Subject.First || gap > maxGap) || gap == 0 && s.ended && d.Firing > 0
 }
+
+// continuesWith reports whether an alert with the given start is one that s already has. The times of
+// the deliveries cannot tell, if that start is later than they are.
+func (s *span) continuesWith(start model.Millis) bool { return !s.ended && start == s.subjectStart }
 
 // add extends s by a delivery.
 func (s *span) add(d *model.Delivery) {
@@ -141,6 +151,7 @@ func (s *span) add(d *model.Delivery) {
 	// A resolved notification may describe the alerts of an earlier run, if its receiver missed their end.
 	if d.Subject != nil && (d.Firing > 0 || !s.hasSubject) {
 		s.start, s.hasSubject = min(s.start, d.Subject.Start), true
+		s.subjectStart = d.Subject.Start
 	}
 	switch {
 	case d.Ended != 0:
@@ -189,7 +200,11 @@ func (b *builder) addLiveGroups() {
 			}
 		}
 		start, end, open := b.extent(v, s)
-		if s == nil || start > s.end && (!s.isOpenAtReceiver() || start-s.end > maxGap) {
+		isKnown := func(a dispatcher.GroupedAlert) bool {
+			return s.continuesWith(model.MillisOf(alert.Time(a.Alert.StartsAt)))
+		}
+		isLater := s != nil && start > s.end && (!s.isOpenAtReceiver() || start-s.end > maxGap)
+		if s == nil || isLater && !slices.ContainsFunc(v.Alerts, isKnown) {
 			if s != nil {
 				v = b.withoutEndedBy(v, s.end) // at least the alert that began at start remains
 			}
