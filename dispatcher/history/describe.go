@@ -43,6 +43,7 @@ func (b *builder) describe(s *span) *Run {
 	if s.live != nil {
 		if d.addAlerts(b.liveAlerts(s)); s.open {
 			r.Firing = slices.Clip(r.Alerts)
+			r.firingHashes = model.NewAlertSet(d.hashes...)
 		}
 	}
 	for _, part := range s.parts() {

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"time"
 
 	"tocsin/dispatcher/alert"
@@ -70,6 +71,8 @@ type Run struct {
 	// edit moved the run, they are the latest ones, and FormerIDs holds the earlier IDs.
 	ID, Receiver, Group string
 	FormerIDs           []string
+	// TwinIDs holds the IDs of the other groups that MergeTwins has merged into the run.
+	TwinIDs []string
 
 	// Start is when the first alert began to fire. End is when the last one ended, and zero if Open
 	// is set. If EndUnknown is set, End is only the last time at which the group is known to have
@@ -87,7 +90,8 @@ type Run struct {
 	// open run. Use Matches instead of reading it.
 	Alerts []alert.Labels
 	// Firing is the part of Alerts that fires now. It is empty unless the run is open.
-	Firing []alert.Labels
+	Firing       []alert.Labels
+	firingHashes model.AlertSet
 	// Hashes identifies the alerts in Alerts. Partial is set if the run is known to have had other
 	// alerts, or if labels are missing.
 	Hashes  model.AlertSet
@@ -115,6 +119,11 @@ func (r *Run) Matches(match func(alert.Labels) bool) bool {
 		}
 	}
 	return len(r.Alerts) == 0 && match(r.Labels)
+}
+
+// HasID reports whether the run is or was that of the group with the given ID.
+func (r *Run) HasID(id string) bool {
+	return r.ID == id || slices.Contains(r.FormerIDs, id) || slices.Contains(r.TwinIDs, id)
 }
 
 // First returns the run's first event of one of the kinds, or nil.
