@@ -4,8 +4,9 @@ import "tocsin/fsm/model"
 
 // Report is the response of GET /report. It summarizes the time from Since to Until.
 //
-// A run is one group, from its first alert until its last alert ended. An incident is a run for
-// which a notification was attempted, and that was critical, went to a rotation or escalated.
+// A run is one group, from its first alert until its last alert ended. Groups with the same
+// alerts count as one. An incident is a run for which a notification was attempted, and that was
+// critical, went to a rotation or escalated.
 type Report struct {
 	Since model.Time `json:"since"`
 	Until model.Time `json:"until"`
@@ -39,6 +40,10 @@ type Report struct {
 	// those that are not listed.
 	Silences     []ReportSilence `json:"silences"`
 	MoreSilences int             `json:"more_silences,omitempty"`
+	// Maintenance lists the silences that start within a week from now, whatever the period, ordered
+	// by start. MoreMaintenance counts those that are not listed.
+	Maintenance     []ReportSilence `json:"maintenance,omitempty"`
+	MoreMaintenance int             `json:"more_maintenance,omitempty"`
 }
 
 // ReportIncidents counts the incidents whose first notification was attempted in the period.
@@ -144,11 +149,12 @@ type ReportRule struct {
 	Runs          int    `json:"runs"`
 }
 
-// ReportSilence summarizes an active silence.
+// ReportSilence summarizes a silence.
 type ReportSilence struct {
 	ID        string     `json:"id"`
 	Matchers  string     `json:"matchers"`
 	CreatedBy string     `json:"created_by"`
 	Comment   string     `json:"comment"`
+	StartsAt  model.Time `json:"starts_at"`
 	EndsAt    model.Time `json:"ends_at"`
 }

@@ -37,9 +37,12 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	for _, s := range r.Silences {
 		m.line("- %s until %s, by %s.%s", code(s.Matchers), DayClock(s.EndsAt.Time, now), escape(s.CreatedBy), quote(s.Comment))
 	}
-	if r.MoreSilences > 0 {
-		m.line("- and %d more", r.MoreSilences)
+	m.more(r.MoreSilences)
+	m.heading("Upcoming maintenance", len(r.Maintenance))
+	for _, s := range r.Maintenance {
+		m.line("- %s to %s: %s, by %s.%s", DayClock(s.StartsAt.Time, now), DayClock(s.EndsAt.Time, now), code(s.Matchers), escape(s.CreatedBy), quote(s.Comment))
 	}
+	m.more(r.MoreMaintenance)
 	m.heading("Noisiest rules ("+wording.Count(r.Notifications, "notification")+" in all)", len(r.Noisiest))
 	for _, rule := range r.Noisiest {
 		groups := wording.Count(rule.Groups, "group")
@@ -68,6 +71,13 @@ func (m *markdown) heading(title string, items int) {
 	}
 }
 
+// more ends a list with the number of items that it leaves out, if there are any.
+func (m *markdown) more(items int) {
+	if items > 0 {
+		m.line("- and %d more", items)
+	}
+}
+
 func (m *markdown) figures(r *apitypes.Report) {
 	n, firing := &r.Incidents, "nothing is still firing"
 	if r.Firing.Runs > 0 {
@@ -93,9 +103,7 @@ func (m *markdown) section(title string, s *apitypes.ReportSection) {
 	for i := range s.Entries {
 		m.entry(&s.Entries[i])
 	}
-	if s.Unlisted > 0 {
-		m.line("- and %d more", s.Unlisted)
-	}
+	m.more(s.Unlisted)
 }
 
 func (m *markdown) entry(e *apitypes.ReportEntry) {

@@ -1,8 +1,6 @@
 package report
 
 import (
-	"cmp"
-	"iter"
 	"math"
 	"net/url"
 	"slices"
@@ -17,12 +15,8 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/backend"
 )
-
-// maxSilences limits the silences in a report.
-const maxSilences = 50
 
 // Read summarizes the part of a node's history that q selects. q.Until is required. If q.From is zero,
 // the period is the shortest usual one that contains the selected runs. The location of now decides
@@ -34,7 +28,7 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 			return r.Severity != alert.Info || !svc.IsHeartbeat(&alert.Alert{Labels: r.Labels})
 		}
 	}
-	h, err := svc.History.Read(q)
+	h, err := readMerged(svc.History.Read, q)
 	if err != nil {
 		return nil, err
 	}
@@ -54,10 +48,36 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 	}
 	s := Summarize(h, o)
 	s.Report.URL = viewURL(svc.ExternalURL, q)
-	s.Report.Silences = activeSilences(svc.Silences.Silences(), model.MillisOf(q.Until))
-	s.Report.MoreSilences = max(0, len(s.Report.Silences)-maxSilences)
-	s.Report.Silences = s.Report.Silences[:len(s.Report.Silences)-s.Report.MoreSilences]
+	s.Report.Silences, s.Report.MoreSilences = activeSilences(svc.Silences.Silences(), q.Until)
+	s.Report.Maintenance, s.Report.MoreMaintenance = upcomingSilences(svc.Silences.Silences(), now)
 	return s, nil
+}
+
+// readMerged reads the history, and merges the runs of groups with the same alerts. If q selects a
+// group, the result includes what its twins did.
+func readMerged(read func(history.Query) (*history.History, error), q history.Query) (*history.History, error) {
+	h, err := read(q)
+	if err != nil {
+		return nil, err
+	}
+	if q.Group == "" || len(h.Runs) == 0 {
+		h.Runs = history.MergeTwins(h.Runs)
+		return h, nil
+	}
+	var hashes []model.AlertHash
+	for _, r := range h.Runs {
+		hashes = append(hashes, r.Hashes...)
+	}
+	own := model.NewAlertSet(hashes...)
+	related := history.Query{From: q.From, Until: q.Until, Match: func(r *history.Run) bool {
+		sharesAlert := r.HasID(q.Group) || slices.ContainsFunc(r.Hashes, own.Has)
+		return sharesAlert && (q.Match == nil || q.Match(r))
+	}}
+	if h, err = read(related); err != nil {
+		return nil, err
+	}
+	h.Runs = slices.DeleteFunc(history.MergeTwins(h.Runs), func(r *history.Run) bool { return !r.HasID(q.Group) })
+	return h, nil
 }
 
 // MaxHours is the longest period of the History view.
@@ -72,23 +92,24 @@ func fittingStart(runs []*history.Run, until time.Time) (since time.Time) {
 	return since
 }
 
-// nextStep returns a function that says what is due next for a firing group.
+// nextStep returns a function that says what is due next for a firing group and its twins.
 func nextStep(svc *backend.Services, now time.Time) func(groupID string) string {
-	groups := sync.OnceValue(func() map[string]*dispatcher.GroupView {
+	groups := sync.OnceValues(func() (map[string]*dispatcher.GroupView, why.Twins) {
 		views := svc.Dispatcher.Groups(dispatcher.GroupFilter{})
 		byID := make(map[string]*dispatcher.GroupView, len(views))
 		for i := range views {
 			byID[model.GroupID(views[i].Receiver, views[i].LedgerKey)] = &views[i]
 		}
-		return byID
+		return byID, why.FindTwins(views)
 	})
 	return func(id string) string {
-		view := groups()[id]
+		byID, twins := groups()
+		view := byID[id]
 		if view == nil || len(view.Alerts) == 0 {
 			return ""
 		}
 		g := why.NewGroup(view)
-		if v := svc.Why.Verdict(&g); v.At.After(now) && strings.HasSuffix(v.Detail, " in") {
+		if v := svc.Why.JointVerdict(twins.Groups(&g)); v.At.After(now) && strings.HasSuffix(v.Detail, " in") {
 			return v.Detail + " " + timeline.Span(v.At.Sub(now))
 		}
 		return ""
@@ -104,17 +125,4 @@ func viewURL(base *url.URL, q history.Query) string {
 	u := base.JoinPath("history")
 	u.User, u.RawQuery = nil, "until="+q.Until.UTC().Format(time.RFC3339)+"&hours="+strconv.Itoa(hours)
 	return u.String()
-}
-
-func activeSilences(all iter.Seq[*model.Silence], at model.Millis) []apitypes.ReportSilence {
-	active := []apitypes.ReportSilence{}
-	for s := range all {
-		if s.State(at) == model.SilenceActive {
-			active = append(active, apitypes.ReportSilence{ID: s.ID, Matchers: s.MatcherText(), CreatedBy: s.CreatedBy, Comment: s.Comment, EndsAt: model.AtMillis(s.EndsAt)})
-		}
-	}
-	slices.SortFunc(active, func(a, b apitypes.ReportSilence) int {
-		return cmp.Or(a.EndsAt.Compare(b.EndsAt.Time), cmp.Compare(a.ID, b.ID))
-	})
-	return active
 }

@@ -28,7 +28,8 @@ func newRun(h *history.Run, o *Options) *Run {
 	}
 	// The integrations of a receiver share a notification. The next one begins when an integration
 	// appears for the second time.
-	reached := make(map[string][]string)
+	type recipient struct{ receiver, group string }
+	reached := make(map[recipient][]string)
 	for i := range h.Events {
 		e := &h.Events[i]
 		if r.firstAttempt.IsZero() && (isSent(e) || IsFailure(e)) {
@@ -41,13 +42,14 @@ func newRun(h *history.Run, o *Options) *Run {
 			continue
 		}
 		key := e.Delivery.Key
-		integrations := reached[key.Receiver]
+		to := recipient{key.Receiver, key.Group}
+		integrations := reached[to]
 		if len(integrations) == 0 || slices.Contains(integrations, key.Integration) {
 			if integrations = integrations[:0]; o.contains(e.At) {
 				r.Notifications = append(r.Notifications, e)
 			}
 		}
-		reached[key.Receiver] = append(integrations, key.Integration)
+		reached[to] = append(integrations, key.Integration)
 	}
 	return r
 }

@@ -166,3 +166,20 @@ func TestHistoryAxisLeavesRoomForItsEnd(t *testing.T) {
 		t.Errorf("axis = %q, want 01:45 without the label of the midnight just before it", got)
 	}
 }
+
+func TestReportListsUpcomingMaintenance(t *testing.T) {
+	n := newNode()
+	for comment, start := range map[string]time.Duration{"begun": -time.Minute, "tonight": 20 * time.Hour, "soon": time.Hour, "next month": 30 * 24 * time.Hour} {
+		n.silences = append(n.silences, &model.Silence{
+			ID: comment, Comment: comment, CreatedBy: "ann", StartsAt: millis(start), EndsAt: millis(start + time.Hour),
+			MatcherSets: [][]model.Matcher{{{Name: "job", Value: "db"}}},
+		})
+	}
+	got := get(n.handler(t), "/history?format=text", "Cookie", "tocsin_zone=UTC").Body.String()
+	want := "## Upcoming maintenance\n\n" +
+		"- Sat 03:03 to Sat 04:03: `job=\"db\"`, by ann. “soon”\n" +
+		"- Sat 22:03 to Sat 23:03: `job=\"db\"`, by ann. “tonight”\n"
+	if !strings.HasSuffix(got, want) {
+		t.Errorf("got\n%s\nwant it to end with\n%s", got, want)
+	}
+}

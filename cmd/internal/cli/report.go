@@ -16,8 +16,9 @@ func newReportCmd(s Streams) *cobra.Command {
 		Use:   "report",
 		Short: "Summarize an on-call shift as Markdown",
 		Long: "Summarize an on-call shift: what is still firing, each incident and who acknowledged it,\n" +
-			"cluster events, active silences and the noisiest rules. The output is Markdown, for\n" +
-			"pasting into a chat. The History view of the web UI shows the same summary.",
+			"cluster events, active silences, the next week's maintenance and the noisiest rules. The\n" +
+			"output is Markdown, for pasting into a chat. The History view of the web UI shows the\n" +
+			"same summary.",
 		Example: "  tocsin report --since 12h\n  tocsin report --since 18:00 --until 06:00",
 		Args:    noArgs,
 	}, s)
