@@ -54,7 +54,8 @@ func (c *countChip) setToggle(a *alertQuery, param, current, value string) {
 	c.URL = a.With(param, value)
 }
 
-// counts holds the numbers of alerts by state. An alert in several groups counts once.
+// counts holds the numbers of alerts by state. An alert in several groups counts once, and as muted
+// only if time intervals mute all of them.
 type counts struct {
 	Critical, Warning, Info    int
 	Inhibited, Silenced, Muted int
@@ -66,18 +67,19 @@ type counts struct {
 
 func countAlerts(views []dispatcher.GroupView) counts {
 	var c counts
-	seen := make(map[model.AlertHash]struct{})
+	shared := make(map[model.AlertHash]*dispatcher.GroupedAlert)
 	for i := range views {
 		for j := range views[i].Alerts {
 			a := &views[i].Alerts[j]
-			if len(a.Receivers) != 1 {
-				if _, duplicate := seen[a.Alert.Hash]; duplicate {
-					continue
-				}
-				seen[a.Alert.Hash] = struct{}{}
+			if len(a.Receivers) == 1 {
+				*c.counterFor(a)++
+			} else if shared[a.Alert.Hash] == nil || why.StateOf(a) != why.Muted {
+				shared[a.Alert.Hash] = a
 			}
-			*c.counterFor(a)++
 		}
+	}
+	for _, a := range shared {
+		*c.counterFor(a)++
 	}
 	return c
 }

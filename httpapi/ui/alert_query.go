@@ -158,16 +158,18 @@ func (a *alertQuery) HiddenParams() map[string]string {
 }
 
 // search returns the groups, reduced to the alerts that match the text and the receiver. Groups
-// without a match are left out, and so are heartbeats unless there is a search. It stops early if
-// ctx ends, because matchers can be expensive.
+// without a match are left out, and so are heartbeats unless there is a search. Of groups with the
+// same alerts, it returns one. It stops early if ctx ends, because matchers can be expensive.
 func (vb *viewBuilder) search(ctx context.Context, a *alertQuery, views []dispatcher.GroupView) []dispatcher.GroupView {
-	if a.Text == "" && a.Receiver == "" {
-		return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool { return !vb.ui.svc.IsHeartbeat(x.Alert) })
-	}
+	wanted := func(*dispatcher.GroupView) bool { return true }
 	if a.Receiver != "" {
 		// The link in an escalated notification names the receiver of the escalation.
 		escalated := vb.ui.svc.Why.EscalatedTo(vb.ui.svc.Ledger.Entries(), a.matchesReceiver)
-		views = slices.DeleteFunc(slices.Clone(views), func(v dispatcher.GroupView) bool { return !a.matchesReceiver(v.Receiver) && !escalated(&v) })
+		wanted = func(v *dispatcher.GroupView) bool { return a.matchesReceiver(v.Receiver) || escalated(v) }
+	}
+	views = vb.listedGroups(views, wanted)
+	if a.Text == "" && a.Receiver == "" {
+		return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool { return !vb.ui.svc.IsHeartbeat(x.Alert) })
 	}
 	return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool {
 		return ctx.Err() == nil && a.matchers.Match(x.Alert.Labels) && a.containsWords(x)

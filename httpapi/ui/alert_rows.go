@@ -15,10 +15,11 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
+	"tocsin/fsm/model"
 )
 
-// row is a line of the alerts view. It shows either one group or a fold, which is a collapsible set
-// of similar groups.
+// row is a line of the alerts view. It shows either one group with its twins (see why.Twins), or a
+// fold, which is a collapsible set of similar groups.
 type row struct {
 	// ID is the ID of the HTML element. Group is the ID of the group, or of a fold's first group.
 	ID, Group string
@@ -126,20 +127,30 @@ func newRow(first *why.Group, alerts []*alert.Alert) row {
 
 func (vb *viewBuilder) fillGroup(r *row, g *why.Group) {
 	lead := g.Lead.Alert
-	r.Verdict, r.Notes = vb.verdict(g), len(vb.ui.svc.Notes.Of(r.Group))
+	r.Verdict, r.Notes = vb.verdict(g), len(vb.notesOf(g))
 	r.Again = vb.recent().Again(lead.Hash, alert.Time(lead.StartsAt))
 	if at := vb.recent().SilenceExpired(lead.Hash); !g.Held && vb.now.Sub(at) < time.Hour {
 		r.Unsilenced = at
 	}
 }
 
+// notesOf returns the notes of a group and its twins, oldest first.
+func (vb *viewBuilder) notesOf(g *why.Group) (notes []*model.Note) {
+	for _, v := range vb.twins().Of(g.View) {
+		notes = append(notes, vb.ui.svc.Notes.Of(model.GroupID(v.Receiver, v.LedgerKey))...)
+	}
+	slices.SortFunc(notes, func(a, b *model.Note) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.ID, b.ID)) })
+	return slices.CompactFunc(notes, func(a, b *model.Note) bool { return a.ID == b.ID })
+}
+
+// verdict returns the verdict for a group and its twins.
 func (vb *viewBuilder) verdict(g *why.Group) timeline.Verdict {
 	if g.Held {
 		return vb.ui.svc.Why.Verdict(g)
 	}
 	id := g.ID()
 	if _, known := vb.verdicts[id]; !known {
-		vb.verdicts[id] = vb.ui.svc.Why.Verdict(g)
+		vb.verdicts[id] = vb.ui.svc.Why.JointVerdict(vb.twins().Groups(g))
 	}
 	return vb.verdicts[id]
 }
@@ -277,8 +288,13 @@ func (vb *viewBuilder) foldVerdict(e entry) timeline.Verdict {
 	var receivers []string
 	mixed := false
 	for i, g := range open {
-		known := slices.Contains(receivers, g.View.Receiver)
-		if receivers = appendNew(receivers, g.View.Receiver); known && i >= maxLines {
+		known := len(receivers)
+		for _, twin := range vb.twins().Of(g.View) {
+			if len(twin.MutedBy) == 0 {
+				receivers = appendNew(receivers, twin.Receiver)
+			}
+		}
+		if len(receivers) == known && i >= maxLines {
 			continue // verdicts are expensive
 		}
 		other := vb.verdict(g)

@@ -76,7 +76,7 @@ func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 		b.LastNotified = vb.lastNotified()
 	}
 	groups := a.list(chosen)
-	entries := foldGroups(groups, a.By)
+	entries := foldGroups(vb.sortByUrgency(groups), a.By)
 	vb.foldLines = linesPerFold(entries)
 	firstHeld := len(entries)
 	for i, e := range entries {
@@ -162,7 +162,7 @@ func (u *UI) getAlerts(c echo.Context) error {
 	if id != "" {
 		if open = vb.firingGroup(ctx, id, c.QueryParams()); open == nil {
 			// The link in a notification can be newer than the cached groups.
-			vb.groups = u.svc.Dispatcher.Groups(dispatcher.GroupFilter{})
+			vb.setGroups(u.svc.Dispatcher.Groups(dispatcher.GroupFilter{}))
 			open = vb.firingGroup(ctx, id, c.QueryParams())
 		}
 		if open == nil {

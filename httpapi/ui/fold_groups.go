@@ -35,11 +35,24 @@ func (k foldKey) id() string {
 	return model.GroupID(k.name, fmt.Sprintf("%d %t %s", k.severity, k.held, k.section))
 }
 
-// foldGroups sorts groups by urgency and folds similar ones. If sectionLabel is set, only groups
-// with the same value of that label are folded. A fold takes the position of its first group.
-func foldGroups(groups []*why.Group, sectionLabel string) []entry {
-	order := slices.Clone(groups)
-	slices.SortStableFunc(order, why.ByUrgency)
+// sortByUrgency returns the groups in the order of why.ByUrgency, except that the acknowledged groups
+// of each severity follow the others.
+func (vb *viewBuilder) sortByUrgency(groups []*why.Group) []*why.Group {
+	acked := make(map[*why.Group]bool, len(groups))
+	for _, g := range groups {
+		acked[g] = vb.ui.svc.Why.Ack(g) != nil
+	}
+	return slices.SortedStableFunc(slices.Values(groups), func(a, b *why.Group) int {
+		if a.Held == b.Held && a.Severity == b.Severity && acked[a] != acked[b] {
+			return btoi(acked[a]) - btoi(acked[b])
+		}
+		return why.ByUrgency(a, b)
+	})
+}
+
+// foldGroups folds similar groups. If sectionLabel is set, only groups with the same value of that
+// label are folded. A fold takes the position of its first group.
+func foldGroups(order []*why.Group, sectionLabel string) []entry {
 	keyOf := func(g *why.Group) foldKey { return foldKeyOf(g, sectionLabel) }
 	size := make(map[foldKey]int)
 	for _, g := range order {

@@ -26,14 +26,19 @@ type groupBody struct {
 	Notified    []integrationStatus
 	Table       alertTable
 	// Escalated names the further receiver that was notified last, as in ", escalated to leads".
-	Escalated string
+	Escalated   string
+	escalatedAt time.Time
+	// wasNotified is set if any integration in Notified knows the alerts.
+	wasNotified bool
 	// Note is the latest note, or nil.
 	Note *model.Note
 	// Total is the number of alerts in the group. It exceeds Table.Count if a search hides some.
 	Total int
 	// Why is the heading of the timeline.
-	Why   string
-	story timeline.Story
+	Why string
+	// story joins stories, which holds those of the group and its twins.
+	story   timeline.Story
+	stories []*timeline.Story
 	// CanWrite is set if the caller may write notes.
 	CanWrite bool
 	// Gone is set if the group has no firing alerts. In that case the view shows only the timeline.
@@ -106,6 +111,7 @@ func (vb *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
 	b := groupBody{Row: row{Group: id}, CanWrite: vb.canWrite, Gone: true, Why: "What happened"}
 	story, ok := vb.ui.svc.Why.EndedStory(id)
 	b.Receiver, b.Row.Title, b.story = clip(story.Receiver), groupTitle(story.Group), story
+	b.stories = []*timeline.Story{&story}
 	return b, ok
 }
 
@@ -152,15 +158,27 @@ func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
 	if !slices.ContainsFunc(shownAlerts(entry{g}), func(x *dispatcher.GroupedAlert) bool { return x.Alert.Annotations.Get("description") != description }) {
 		b.Description = clip(strings.TrimSpace(description))
 	}
-	if notes := vb.ui.svc.Notes.Of(b.Row.Group); len(notes) > 0 {
+	if notes := vb.notesOf(g); len(notes) > 0 {
 		b.Note = notes[len(notes)-1]
 	}
-	out := vb.ui.svc.Dispatcher.Outlook(g.View)
-	b.Notified = integrationStatuses(b.Receiver, out)
-	var latest time.Time
-	wasNotified := slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified })
-	for _, e := range vb.ui.svc.Dispatcher.Escalations(g.View) {
-		if when, shown := vb.stageCondition(g.View.Receiver, &e); shown {
+	for _, twin := range vb.twins().Groups(g) {
+		vb.addNotified(&b, twin.View)
+		b.stories = append(b.stories, new(vb.ui.svc.Why.Story(twin)))
+	}
+	b.story, b.Why = why.JointStory(b.stories), "Why no one was notified"
+	if b.wasNotified || slices.ContainsFunc(b.story.Steps, func(s timeline.Step) bool { return s.Kind == timeline.Sent }) {
+		b.Why = "Why you were notified"
+	}
+	return b
+}
+
+// addNotified adds the integrations of a group's receiver and of its stages to b.
+func (vb *viewBuilder) addNotified(b *groupBody, v *dispatcher.GroupView) {
+	out := vb.ui.svc.Dispatcher.Outlook(v)
+	b.Notified = append(b.Notified, integrationStatuses(clip(v.Receiver), out)...)
+	b.wasNotified = b.wasNotified || slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified })
+	for _, e := range vb.ui.svc.Dispatcher.Escalations(v) {
+		if when, shown := vb.stageCondition(v.Receiver, &e); shown {
 			b.Notified = append(b.Notified, integrationStatuses(clip(e.Stage.Receiver)+when, e.Outlooks)...)
 		}
 		verb := ", escalated to "
@@ -168,16 +186,11 @@ func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
 			verb = ", sent to "
 		}
 		for _, o := range e.Outlooks { // the header has room for the latest stage only
-			if wasNotified = wasNotified || o.Notified; o.Notified && !o.OnCallOnly && !o.Last.Before(latest) {
-				b.Escalated, latest = verb+clip(e.Stage.Receiver), o.Last
+			if b.wasNotified = b.wasNotified || o.Notified; o.Notified && !o.OnCallOnly && !o.Last.Before(b.escalatedAt) {
+				b.Escalated, b.escalatedAt = verb+clip(e.Stage.Receiver), o.Last
 			}
 		}
 	}
-	b.story, b.Why = vb.ui.svc.Why.Story(g), "Why no one was notified"
-	if wasNotified || slices.ContainsFunc(b.story.Steps, func(s timeline.Step) bool { return s.Kind == timeline.Sent }) {
-		b.Why = "Why you were notified"
-	}
-	return b
 }
 
 // stageCondition says when a stage is notified, as in ", if ops fails". Members who are off call are

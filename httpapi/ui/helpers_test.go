@@ -60,6 +60,8 @@ type node struct {
 	heartbeats   model.Heartbeats
 	escalations  []dispatcher.Escalation
 	auditEntries []model.AuditEntry
+	// escalatingReceiver, if set, is the only receiver that has the escalations.
+	escalatingReceiver string
 	// role is the caller's role. writeErr, if set, is returned by every write. undoURL is the URL
 	// that reverts the last change.
 	role     access.Role
@@ -383,7 +385,12 @@ func (p page) expectText(selector string, wants ...string) {
 	}
 }
 
-func (n *node) Escalations(*dispatcher.GroupView) []dispatcher.Escalation { return n.escalations }
+func (n *node) Escalations(g *dispatcher.GroupView) []dispatcher.Escalation {
+	if n.escalatingReceiver != "" && n.escalatingReceiver != g.Receiver {
+		return nil
+	}
+	return n.escalations
+}
 
 func (n *node) Entries() iter.Seq[*model.Entry] { return slices.Values(n.entries) }
 

@@ -37,7 +37,7 @@ func (u *UI) postNote(c echo.Context) error {
 		return u.showNoteError(c, errNoGroup)
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))
-	if _, err := u.svc.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), &g.story); err != nil {
+	if _, err := u.svc.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), g.stories...); err != nil {
 		return u.showNoteError(c, err)
 	}
 	u.cache.invalidate()

@@ -38,7 +38,7 @@ const maxSelectedRows = 250
 
 func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) selection {
 	// The link in a notification can be newer than the cached groups.
-	vb.groups = vb.ui.svc.Dispatcher.Groups(dispatcher.GroupFilter{})
+	vb.setGroups(vb.ui.svc.Dispatcher.Groups(dispatcher.GroupFilter{}))
 	if !q.Has("row") {
 		return vb.selectRow(ctx, q)
 	}
@@ -75,10 +75,22 @@ func (vb *viewBuilder) selectRow(ctx context.Context, q url.Values) selection {
 	return s
 }
 
-func (vb *viewBuilder) groupsWithID(ids ...string) (found []dispatcher.GroupView) {
-	for _, v := range vb.groups {
-		if slices.Contains(ids, model.GroupID(v.Receiver, v.LedgerKey)) {
-			found = append(found, v)
+// groupsWithID returns the groups that stand for those with the given IDs in the list.
+func (vb *viewBuilder) groupsWithID(ids ...string) []dispatcher.GroupView {
+	hasID := func(v *dispatcher.GroupView) bool {
+		return slices.Contains(ids, model.GroupID(v.Receiver, v.LedgerKey))
+	}
+	return vb.listedGroups(vb.groups, hasID)
+}
+
+// listedGroups returns those of the views that have a row, if the view or one of its twins is wanted.
+func (vb *viewBuilder) listedGroups(views []dispatcher.GroupView, wanted func(*dispatcher.GroupView) bool) (found []dispatcher.GroupView) {
+	for i := range views {
+		v := &views[i]
+		twins := vb.twins().Of(v)
+		hasRow := twins[0].Receiver == v.Receiver && twins[0].LedgerKey == v.LedgerKey
+		if hasRow && slices.ContainsFunc(twins, wanted) {
+			found = append(found, *v)
 		}
 	}
 	return found

@@ -130,14 +130,22 @@ func commonestLabels(a *alertQuery, alerts []*dispatcher.GroupedAlert) (out []sh
 // receivers.
 func (vb *viewBuilder) waitingForLimit(groups []*why.Group) (n int, receivers []string) {
 	for _, g := range groups {
-		if g.Held || vb.running().Policies[g.View.Receiver].Limit == nil && vb.running().Policies[vb.running().OnCall[g.View.Receiver]].Limit == nil {
-			continue
+		waits := false
+		for _, v := range vb.twins().Of(g.View) {
+			if !g.Held && vb.waitsForLimit(v) {
+				waits = true
+				receivers = appendNew(receivers, v.Receiver)
+			}
 		}
-		if slices.ContainsFunc(vb.ui.svc.Dispatcher.Outlook(g.View), func(o dispatcher.Outlook) bool { return o.Limit != nil }) {
-			n, receivers = n+1, appendNew(receivers, g.View.Receiver)
-		}
+		n += btoi(waits)
 	}
 	return n, receivers
+}
+
+func (vb *viewBuilder) waitsForLimit(v *dispatcher.GroupView) bool {
+	running := vb.running()
+	hasLimit := running.Policies[v.Receiver].Limit != nil || running.Policies[running.OnCall[v.Receiver]].Limit != nil
+	return hasLimit && len(v.MutedBy) == 0 && slices.ContainsFunc(vb.ui.svc.Dispatcher.Outlook(v), func(o dispatcher.Outlook) bool { return o.Limit != nil })
 }
 
 // appendNew appends s unless the list contains it.

@@ -17,6 +17,8 @@ type viewBuilder struct {
 	ui     *UI
 	now    time.Time
 	groups []dispatcher.GroupView
+	// twins returns the index of the groups with the same alerts, which share a row.
+	twins func() why.Twins
 	// canWrite is set if the caller may silence and acknowledge alerts.
 	canWrite bool
 	// foldLines is the number of groups that each fold shows.
@@ -31,11 +33,18 @@ type viewBuilder struct {
 }
 
 func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
-	return &viewBuilder{
-		ui: u, now: u.now(), groups: snap.groups, recent: sync.OnceValue(u.svc.Why.Recent),
+	vb := &viewBuilder{
+		ui: u, now: u.now(), recent: sync.OnceValue(u.svc.Why.Recent),
 		canWrite: access.May(ctx, access.Operator), verdicts: make(map[string]timeline.Verdict),
 		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig),
 	}
+	vb.setGroups(snap.groups)
+	return vb
+}
+
+func (vb *viewBuilder) setGroups(views []dispatcher.GroupView) {
+	vb.groups = views
+	vb.twins = sync.OnceValue(func() why.Twins { return why.FindTwins(views) })
 }
 
 func (u *UI) newBuilder(ctx context.Context) *viewBuilder {
