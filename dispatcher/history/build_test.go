@@ -401,3 +401,13 @@ func TestFailuresOfAnAlertThatStartsInTheFuture(t *testing.T) {
 		t.Errorf("got %q, want one run with all failures", summarize(h))
 	}
 }
+
+func TestMutedAlertThatStartsInTheFuture(t *testing.T) {
+	p, a := &past{Sources: history.Sources{Now: at(5)}}, down("a", 60)
+	p.change(statelog.Inhibited, 1, a)
+	p.Changes = slices.Values(p.changes)
+	p.live("oncall", a)
+	if h := history.Build(&p.Sources, history.Query{}); len(h.Runs) != 1 {
+		t.Errorf("got %q, want one run", summarize(h))
+	}
+}

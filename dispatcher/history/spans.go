@@ -325,7 +325,10 @@ func (b *builder) addMuted(a *mutedAlert) {
 	start := model.MillisOf(a.changes[0].StartsAt)
 	seen := model.MillisOf(a.changes[0].At)
 	end := cmp.Or(a.end, model.MillisOf(a.changes[len(a.changes)-1].At))
-	i := slices.IndexFunc(a.group.spans, func(s *span) bool { return start <= s.end && s.start <= max(end, seen) })
+	i := slices.IndexFunc(a.group.spans, func(s *span) bool {
+		firesEarly := s.open && a.end == 0 && start > seen // its start is in the future
+		return firesEarly || start <= s.end && s.start <= max(end, seen)
+	})
 	var s *span
 	if i >= 0 {
 		s = a.group.spans[i]
