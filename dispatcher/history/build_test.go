@@ -119,6 +119,11 @@ func TestBuild(t *testing.T) {
 			p.first("oncall", 1, a)
 			p.add("oncall", 10, model.Delivery{Outcome: model.OutcomeEnded, Ended: ms(9)})
 		}, "oncall 0-9: notified@1 ended@9"},
+		{"an earlier end is recorded later", func(p *past) {
+			p.first("oncall", 1, a)
+			p.resolved("oncall", 10, 9)
+			p.add("oncall", 11, model.Delivery{Outcome: model.OutcomeEnded, Ended: ms(3)})
+		}, "oncall 0-9: notified@1 ended@9 resolved@10"},
 		{"unknown end", func(p *past) {
 			p.first("oncall", 1, a)
 			p.first("oncall", 21, again)

@@ -154,6 +154,9 @@ func (s *span) add(d *model.Delivery) {
 		s.subjectStart = d.Subject.Start
 	}
 	switch {
+	case d.Ended != 0 && s.ended:
+		// A reload can bring back an alert that ended early, to a node that has dropped the later ones.
+		s.end = max(s.end, d.Ended)
 	case d.Ended != 0:
 		s.start, s.end, s.ended = min(s.start, d.Ended), d.Ended, true
 	case d.Firing > 0 && (!s.ended || d.Outcome == model.OutcomeSent):
