@@ -264,7 +264,8 @@ func (f *forecast) outlook(d *delivery) Outlook {
 		o.Limit = d.rateLimiter.limit
 		return o
 	}
-	if (d.pending.Load() || o.Partner.Due) && f.predict(&o, d, &base, f.now) {
+	isDue := d.pending.Load() && !d.givesWayToTick(&base) || o.Partner.Due
+	if isDue && f.predict(&o, d, &base, f.now) {
 		return o
 	}
 	for _, at := range f.candidateTimes(d, &base) {
@@ -273,6 +274,19 @@ func (f *forecast) outlook(d *delivery) Outlook {
 		}
 	}
 	return o
+}
+
+// givesWayToTick reports whether the pending message will be dropped, because it would end a group
+// that fires again. See withoutFalseEnd.
+func (d *delivery) givesWayToTick(base *model.Entry) bool {
+	d.group.mu.Lock()
+	v := d.group.view
+	d.group.mu.Unlock()
+	if v == nil {
+		return false
+	}
+	s := d.situation(v, base, false, nil)
+	return s.StaleView && len(s.Firing) == 0
 }
 
 // predict reports whether a tick at the given time would find a message due, and if so describes it

@@ -1,6 +1,7 @@
 package dispatcher_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -56,9 +57,12 @@ func TestRetryDoesNotEndAGroupThatFiresAgain(t *testing.T) {
 		tc.resolve("a")
 		tc.sleepUntil(6 * minute)
 		tc.fire("b")
+		if got := tc.nodes[0].explain(&acks{}, `alertname="b"`); !strings.Contains(got, "00:10:01  Webhook is tried again") {
+			t.Errorf("the next attempt is not predicted for the next tick:\n%s", got)
+		}
 		tc.sleepUntil(20 * minute)
 		tc.expect("1s hook firing a", "10m1s hook firing b resolved a")
-	})
+	}, withHistory)
 }
 
 // A resolved alert that fires again during the claim is not notified as resolved.
