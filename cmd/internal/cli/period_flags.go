@@ -31,7 +31,7 @@ func (times *periodFlags) register(cmd *cobra.Command, con *console, noun, durat
 // apply updates startsAt and endsAt from the flags. If the period has already started, --duration
 // and an --end without a date count from the current time, because users mean the remaining time.
 func (times *periodFlags) apply(startsAt, endsAt *time.Time, now time.Time) error {
-	start, err := times.con.parseTime("--start", times.start, walltime.Next, now)
+	start, err := times.con.parseTime("--start", times.start, nextOrRecent, now)
 	if err != nil {
 		return err
 	}

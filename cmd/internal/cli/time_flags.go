@@ -51,13 +51,17 @@ func (con *console) zone() *time.Location {
 // does not have. It returns UTC if the name is unknown.
 func localZone() *time.Location {
 	name, set := os.LookupEnv("TZ")
-	if !set {
-		name, _ = os.Readlink("/etc/localtime") // an error leaves the name empty, which means UTC
+	if name = strings.TrimPrefix(name, ":"); !set || name == "/etc/localtime" {
+		var err error
+		if name, err = os.Readlink("/etc/localtime"); err != nil { // a copy, as in many containers
+			text, _ := os.ReadFile("/etc/timezone") // an error leaves the name empty, which means UTC
+			name = strings.TrimSpace(string(text))
+		}
 	}
 	if _, rest, isPath := strings.Cut(name, "zoneinfo/"); isPath {
 		name = rest
 	}
-	zone, err := time.LoadLocation(strings.TrimPrefix(name, ":"))
+	zone, err := time.LoadLocation(name)
 	if err != nil {
 		return time.UTC
 	}
@@ -93,28 +97,35 @@ func (con *console) confirmTime(flag, text string, parse timeParser, from time.T
 	return t, err
 }
 
-// parseRange parses --since and --until. Each is a time in the past, an age such as "24h", or empty,
-// which gives the zero time. The range from 22:00 to 06:00 is the last whole night.
+// nextOrRecent is like walltime.Next, but a time of day in the last hour means that time, and not
+// tomorrow's. People who type 09:00 at 09:02 are late, not early.
+func nextOrRecent(text string, from time.Time) (time.Time, error) {
+	return walltime.Next(text, from.Add(-time.Hour))
+}
+
+// parseRange parses --since and --until. Each is a time, an age such as "24h", or empty, which gives
+// the zero time. The range from 22:00 to 06:00 is the latest night that has begun.
 func (con *console) parseRange(sinceText, untilText string) (since, until time.Time, err error) {
-	parse := func(flag, text string, before time.Time) (time.Time, error) {
-		if age, err := model.ParseDuration(text); err == nil {
-			return con.now().Add(-time.Duration(age)), nil
-		}
-		t, err := con.confirmTime(flag, text, walltime.Last, before)
-		if err != nil {
-			return t, fmt.Errorf("%w\nHint: an age such as 24h works too", err)
-		}
-		return t, nil
-	}
-	end := con.now()
-	if until, err = parse("--until", untilText, end); err != nil {
+	if since, err = con.parseTimeOrAge("--since", sinceText, walltime.Last, con.now()); err != nil {
 		return since, until, err
 	}
-	if !until.IsZero() {
-		end = until
+	if walltime.NeedsZone(sinceText) {
+		until, err = con.parseTimeOrAge("--until", untilText, walltime.Next, since)
+	} else {
+		until, err = con.parseTimeOrAge("--until", untilText, walltime.Last, con.now())
 	}
-	since, err = parse("--since", sinceText, end)
 	return since, until, err
+}
+
+func (con *console) parseTimeOrAge(flag, text string, parse timeParser, from time.Time) (time.Time, error) {
+	if age, err := model.ParseDuration(text); err == nil {
+		return con.now().Add(-time.Duration(age)), nil
+	}
+	t, err := con.confirmTime(flag, text, parse, from)
+	if err != nil {
+		return t, fmt.Errorf("%w\nHint: an age such as 24h works too", err)
+	}
+	return t, nil
 }
 
 // sinceHelp describes the values of --since.

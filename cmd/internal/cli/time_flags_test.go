@@ -3,6 +3,7 @@ package cli_test
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 // Every command that takes a time accepts the same forms and --zone, and prints the zone.
@@ -11,16 +12,18 @@ func TestTimeFlags(t *testing.T) {
 	for _, command := range []string{
 		"silence add a=b -c x --start", "alert add a=b --start", "audit list --since", "deliveries --since", "report --since",
 	} {
-		for _, c := range []struct{ zoneFlag, want string }{{"", "22:00:00 JST"}, {"--zone=Asia/Kolkata", "22:00:00 IST"}} {
-			for _, form := range []string{"22:00", "Fri 22:00", "2126-11-20 22:00"} {
+		for zoneFlag, zone := range map[string]*time.Location{"": time.FixedZone("JST", 9*3600), "--zone=Asia/Kolkata": time.FixedZone("IST", 5*3600+1800)} {
+			later := time.Now().Add(5 * time.Hour).In(zone) // a silence that has begun shows no start
+			clock, want := later.Format("15:04"), later.Format("15:04:00 MST")
+			for _, form := range []string{clock, "Fri " + clock, "2126-11-20 " + clock} {
 				n := newFakeNode(t, map[string]response{
 					"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500},
 					"GET /api/v2/alerts": {body: "[]"}, "POST /api/v2/alerts": {},
 					"GET /api/tocsin/v1/audit": {code: 500}, "GET /api/tocsin/v1/deliveries": {code: 500}, "GET /api/tocsin/v1/report": {code: 500},
 				})
-				args := append(append(strings.Fields(command), form), strings.Fields(c.zoneFlag)...)
-				if got := n.run(args...); !strings.Contains(got.err, c.want) || len(n.requests) == 0 {
-					t.Errorf("%q: got %+v, want a request, and %s in the output", args, got, c.want)
+				args := append(append(strings.Fields(command), form), strings.Fields(zoneFlag)...)
+				if got := n.run(args...); !strings.Contains(got.err, want) || len(n.requests) == 0 {
+					t.Errorf("%q: got %+v, want a request, and %s in the output", args, got, want)
 				}
 			}
 		}
