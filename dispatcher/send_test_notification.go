@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -74,7 +75,7 @@ func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult,
 	defer cancel()
 	out := make([]TestResult, len(integrations))
 	policies := run.setup.Extensions.Receivers
-	buttons := policies[t.Receiver].Buttons
+	buttons := run.testButtons(t.Receiver)
 	var sends sync.WaitGroup
 	for i, integration := range integrations {
 		if i >= own {
@@ -94,6 +95,18 @@ func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult,
 	}
 	sends.Wait()
 	return out, nil
+}
+
+// testButtons returns a receiver's buttons, or else those of a rotation of which it is a member.
+func (run *configRun) testButtons(receiver string) []notify.Button {
+	ext := &run.setup.Extensions
+	buttons := ext.Receivers[receiver].Buttons
+	for _, name := range slices.Sorted(maps.Keys(ext.Receivers)) {
+		if len(buttons) == 0 && slices.Contains(ext.WithMembers(name), receiver) {
+			buttons = ext.Receivers[name].Buttons
+		}
+	}
+	return buttons
 }
 
 func hasReceiver(run *configRun, receiver string) bool {

@@ -11,6 +11,7 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
@@ -90,7 +91,10 @@ func (s *Service) readLink(token string) (LinkView, *request) {
 		Button: notify.AckButton, by: fmt.Sprintf("%.100s", receiver), comment: "Pressed the link in a notification",
 		now: now, groups: s.opts.Groups(dispatcher.GroupFilter{}),
 	}
-	r.selectAlerts(c, receiver, link.GroupID(), link.Covers)
+	ends := s.endsSince(time.Unix(int64(link.Sent), 0))
+	r.selectAlerts(c, receiver, link.GroupID(), func(g *dispatcher.GroupView, a *alert.Alert) bool {
+		return link.Covers(a, startBeforeFlaps(a, ends[a.Hash], g.Route.GroupInterval))
+	})
 	switch {
 	case len(r.shown) > 0:
 		return LinkView{Answer: s.checkAck(r), Receiver: receiver, Alerts: r.unmuted, Zone: c.Zone()}, r
@@ -98,6 +102,29 @@ func (s *Service) readLink(token string) (LinkView, *request) {
 		return LinkView{Answer: starting, Receiver: receiver}, nil
 	}
 	return LinkView{Answer: linkOutdated, Receiver: receiver}, nil
+}
+
+// endsSince returns, by alert and oldest first, the ends that this node has seen since t.
+func (s *Service) endsSince(t time.Time) map[model.AlertHash][]statelog.Change {
+	ends := make(map[model.AlertHash][]statelog.Change)
+	for c := range s.opts.Changes.All() {
+		if isEnd := c.Kind == statelog.Resolved || c.Kind == statelog.TimedOut; isEnd && !c.At.Before(t) {
+			ends[c.Hash] = append(ends[c.Hash], c)
+		}
+	}
+	return ends
+}
+
+// startBeforeFlaps returns when an alert began to fire, ignoring gaps of at most groupInterval. Such a
+// gap may cause no notification, so the earlier link is the only one that the receiver has.
+func startBeforeFlaps(a *alert.Alert, ends []statelog.Change, groupInterval time.Duration) time.Time {
+	start := alert.Time(a.StartsAt)
+	for _, end := range slices.Backward(ends) {
+		if start.Sub(end.At) <= groupInterval && end.StartsAt.Before(start) {
+			start = end.StartsAt
+		}
+	}
+	return start
 }
 
 // verifyLink returns the receiver for which a token was signed, or "". The receiver or its rotation

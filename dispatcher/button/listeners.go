@@ -18,6 +18,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/oncall"
 	"tocsin/fsm/model"
@@ -33,7 +34,7 @@ const (
 	requestTimeout = 10 * time.Second
 )
 
-// Options configures a [Service]. Only Registerer is optional.
+// Options configures a [Service]. Only Changes and Registerer are optional.
 type Options struct {
 	Groups    func(dispatcher.GroupFilter) []dispatcher.GroupView
 	Acks      *oncall.Acks
@@ -42,6 +43,8 @@ type Options struct {
 	ClusterID func() model.ClusterID
 	// LinkSecret returns the secret that signs Ack links, or nil while the node has none.
 	LinkSecret func() []byte
+	// Changes tells an alert that has flapped since a message from a new one.
+	Changes *statelog.Log
 	// HasAlerts reports whether the node has got the other nodes' alerts since it started.
 	HasAlerts func() bool
 	// IsListener reports whether it is this node's turn to listen.

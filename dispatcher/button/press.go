@@ -118,8 +118,9 @@ func (s *Service) press(ctx context.Context, p *Press) (Answer, error) {
 		hash: sha256.Sum256(fmt.Appendf(nil, "%q %q", p.ID, p.Value)), groups: s.opts.Groups(dispatcher.GroupFilter{}),
 	}
 	r.caller.Actor.Name = strings.ToLower(p.Service) + ":" + p.UserID + " " + p.UserName
+	covers := func(_ *dispatcher.GroupView, a *alert.Alert) bool { return v.Covers(a) }
 	switch {
-	case !r.selectAlerts(c, receiver, v.Group, v.Covers):
+	case !r.selectAlerts(c, receiver, v.Group, covers):
 		return Answer{Outdated, "These alerts are over, or the configuration has changed."}, nil
 	case len(r.shown) == 0:
 		return Answer{Outdated, "These alerts are over. For those that fire now, use a newer notification."}, nil
@@ -131,7 +132,7 @@ func (s *Service) press(ctx context.Context, p *Press) (Answer, error) {
 
 // selectAlerts finds the alerts of a group that the message covers, and restricts the caller to the
 // group's team. It returns false if the group is gone, or does not offer the button to the receiver.
-func (r *request) selectAlerts(c *config.Config, receiver, group string, covers func(*alert.Alert) bool) bool {
+func (r *request) selectAlerts(c *config.Config, receiver, group string, covers func(*dispatcher.GroupView, *alert.Alert) bool) bool {
 	// A team knows its bot's token, and can sign anything. So check that the group notifies the receiver.
 	i := slices.IndexFunc(r.groups, func(g dispatcher.GroupView) bool {
 		return slices.Contains(g.Buttons(receiver), r.Button) && model.GroupID(g.Receiver, g.LedgerKey) == group
@@ -143,7 +144,7 @@ func (r *request) selectAlerts(c *config.Config, receiver, group string, covers 
 		r.caller.Scope = config.Scope{c.Extensions.Teams[team]}
 	}
 	for _, a := range r.groups[i].Alerts {
-		if !covers(a.Alert) {
+		if !covers(&r.groups[i], a.Alert) {
 			continue
 		}
 		if r.shown = append(r.shown, a); a.Status.State != dispatcher.StateSuppressed {

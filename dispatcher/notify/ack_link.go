@@ -30,7 +30,7 @@ const (
 	// A token has only letters and digits, which no markup changes and no phone takes for the end of
 	// the link. In that base, it has at most maxTokenLen characters.
 	tokenBase   = 62
-	maxTokenLen = 46
+	maxTokenLen = 52
 )
 
 // Link is the content of an Ack link. It is small, so that it leaves room for text in an SMS. The
@@ -46,6 +46,8 @@ type Link struct {
 	// Alerts is a Bloom filter of the message's firing alerts. It keeps out most of the older alerts
 	// that the message lacked, such as those that were muted or arrived late.
 	Alerts [8]byte
+	// Ahead is a filter of those that start after Sent, so that the margin doesn't apply to all alerts.
+	Ahead [4]byte
 }
 
 // GroupID returns the model.GroupID of the message's group, or TestGroup.
@@ -56,12 +58,15 @@ func (l Link) IsExpired(now time.Time) bool {
 	return now.Sub(time.Unix(int64(l.Sent), 0)) > linkTTL
 }
 
-// Covers reports whether the link applies to an alert of its group. It is false for an alert that
-// started after the message, even if the message had an earlier firing of it.
-func (l Link) Covers(a *alert.Alert) bool {
+// Covers reports whether the link applies to an alert of its group that has been firing since start. It
+// is false for an alert that started after the message.
+func (l Link) Covers(a *alert.Alert, start time.Time) bool {
 	with := l
 	addToFilter(with.Alerts[:], a)
-	return with == l && l.sinceSent(alert.Time(a.StartsAt)) <= int64(l.Margin)
+	if l.sinceSent(start) > time.Second.Milliseconds() { // Sent is rounded down
+		addToFilter(with.Ahead[:], a)
+	}
+	return with == l && l.sinceSent(start) <= int64(l.Margin)
 }
 
 // sinceSent returns the milliseconds from l.Sent to t.
@@ -100,9 +105,13 @@ func (m *Message) linkToken() string {
 	_, _ = hex.Decode(l.Group[:], []byte(b.Group)) // a GroupID is 8 bytes in hexadecimal
 	margin := l.sinceSent(m.Now)
 	for _, a := range m.Alerts {
-		if !a.Resolved {
-			addToFilter(l.Alerts[:], a.Alert)
-			margin = max(margin, l.sinceSent(alert.Time(a.Alert.StartsAt)))
+		if a.Resolved {
+			continue
+		}
+		addToFilter(l.Alerts[:], a.Alert)
+		if ahead := l.sinceSent(alert.Time(a.Alert.StartsAt)); ahead > 0 {
+			addToFilter(l.Ahead[:], a.Alert)
+			margin = max(margin, ahead)
 		}
 	}
 	l.Margin = uint32(min(margin, math.MaxUint32))

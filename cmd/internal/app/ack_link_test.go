@@ -209,6 +209,55 @@ func TestAckLinkCoversOnlyItsMessage(t *testing.T) {
 	})
 }
 
+// The filter of a large message has nearly all bits set, and one of its alerts starts in the future.
+func TestAckLinkOfALargeMessageCoversNoNewerAlert(t *testing.T) {
+	t.Parallel()
+	withLinks(t, 1, func(s *linkScenario) {
+		postMany := func(prefix string, count int, start time.Time) {
+			for i := range count {
+				s.nodes[0].mustDo(s.t, http.MethodPost, "/api/v2/alerts", fmt.Sprintf(`[{"labels":{"alertname":"Disk","instance":"%s%d"},"startsAt":%q,"endsAt":%q}]`,
+					prefix, i, start.Format(time.RFC3339), start.Add(time.Hour).Format(time.RFC3339)))
+			}
+		}
+		text := s.smsAfter(func() {
+			postMany("db", 40, time.Now())
+			postMany("ahead", 1, time.Now().Add(10*time.Minute))
+		})
+		time.Sleep(time.Minute)
+		postMany("newer", 50, time.Now())
+		s.visit(s.nodes[0], "POST", signedLink.FindString(text), "on it: 41 alerts,")
+	})
+}
+
+// An alert that flaps between two ticks causes no new message, so the old link must still work.
+func TestAckLinkSurvivesAFlap(t *testing.T) {
+	t.Parallel()
+	withLinks(t, 1, func(s *linkScenario) {
+		const disk = `{"alertname":"Disk"}`
+		link := s.linkFor(disk)
+		for range 2 {
+			s.post(disk, time.Now().Add(-time.Millisecond))
+			time.Sleep(time.Second)
+			s.post(disk, time.Now().Add(time.Hour))
+			time.Sleep(time.Second)
+		}
+		time.Sleep(time.Minute)
+		s.visit(s.nodes[0], "POST", link, "on it: 1 alert,")
+	})
+}
+
+func TestMemberIsTestedWithTheLinkOfItsRotation(t *testing.T) {
+	t.Parallel()
+	withLinks(t, 1, func(s *linkScenario) {
+		s.apply(map[string]string{
+			"yaml":   linkConfig + "  - {name: ops}\n",
+			"tocsin": "access: {anonymous: none}\nreceivers: {ann: {form: true}, ops: {buttons: [ack], rotation: {members: [boss, ann], start: 2000-01-01 00:00}}}",
+		})
+		text := s.smsAfter(func() { s.nodes[0].mustDo(s.t, http.MethodPost, "/api/tocsin/v1/receivers/ann/test", "{}") })
+		s.visit(s.nodes[0], "GET", signedLink.FindString(text), "This is a test")
+	})
+}
+
 func TestAckLinkSurvivesFailures(t *testing.T) {
 	t.Parallel()
 	withLinks(t, 3, func(s *linkScenario) {

@@ -23,6 +23,7 @@ func (n *Node) startButtons() error {
 		CatchUp:    n.proposer.CatchUp,
 		ClusterID:  func() model.ClusterID { return n.machine.View().Cluster() },
 		LinkSecret: n.linkSecret,
+		Changes:    n.changes,
 		HasAlerts:  n.hasAlerts,
 		IsListener: n.isListener,
 		HasQuorum:  func() bool { return n.cluster.Peers.Quorum().Held },
