@@ -507,6 +507,7 @@ func (n *shift) silence() {
 func (n *shift) expireSilence() {
 	for _, s := range n.silences {
 		if time.Until(s.until) > time.Second {
+			n.checkOnCallIsNotified() // the model must see even a brief silence, which restarts the escalation timer
 			n.logf("expire the silence of %s", s.value)
 			n.anyNode().call("DELETE", "/api/v2/silence/"+s.id, nil, nil)
 			s.until = time.Now()
