@@ -56,6 +56,8 @@ func (b *builder) describe(s *span) *Run {
 				d.addSubject(part.group.groupLabels(), delivery)
 			}
 		}
+	}
+	for _, part := range s.parts() { // after the deliveries, which also know the summary
 		if len(part.muted) > 0 && part.live == nil {
 			d.addAlerts(mutedAlerts(part))
 		}

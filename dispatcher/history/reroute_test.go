@@ -1,9 +1,11 @@
 package history_test
 
 import (
+	"slices"
 	"testing"
 
 	"tocsin/dispatcher/history"
+	"tocsin/dispatcher/history/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -21,5 +23,18 @@ func TestRunIsJoinedIfASendOutlastsTheEdit(t *testing.T) {
 	}, history.Query{})
 	if len(h.Runs) != 1 || h.Runs[0].Receiver != "db" {
 		t.Errorf("got %d runs, want one that has moved to db", len(h.Runs))
+	}
+}
+
+// Of a muted alert, only the labels are known. They must not replace the summary of a notification.
+func TestReroutedRunKeepsItsSummary(t *testing.T) {
+	p, a := &past{Sources: history.Sources{Now: at(20), Versions: []history.Version{{Rev: 2, At: at(3)}}}}, down("a", 0)
+	p.change(statelog.Inhibited, 1, a)
+	p.first("db", 5, a)
+	p.change(statelog.Resolved, 9, a)
+	p.resolved("db", 10, 9)
+	p.Changes = slices.Values(p.changes)
+	if h := history.Build(&p.Sources, history.Query{}); len(h.Runs) != 1 || h.Runs[0].Title != "Node is unreachable." {
+		t.Errorf("got %q with the title %q, want one run with the summary", summarize(h), h.Runs[0].Title)
 	}
 }
