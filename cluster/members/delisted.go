@@ -122,7 +122,7 @@ func (a *autopilot) findLeftover(ctx context.Context, cfg consensus.Configuratio
 	}
 	for _, l := range members {
 		isGone := l.isDelisted() && !a.m.peers.IsAlive(l.ID)
-		if isGone && (isSpare(l.Server, members) || a.hasLeftForGood(l.Server)) {
+		if isGone && (isSpare(l.Server, members) || a.isRetiredPod(l.Server)) {
 			return &l.Server
 		}
 	}
@@ -144,8 +144,8 @@ func isSpare(s consensus.Server, members []listedMember) bool {
 	return staying >= 3 && (!s.Voter || voters%2 == 0)
 }
 
-// hasLeftForGood reports whether s is a pod that was shut down, and whose name no other pod will get.
-func (a *autopilot) hasLeftForGood(s consensus.Server) bool {
+// isRetiredPod reports whether s is a pod that was shut down, and whose name no other pod will get.
+func (a *autopilot) isRetiredPod(s consensus.Server) bool {
 	wasShutDown := !s.Voter || a.m.peers.HasAnnouncedShutdown(s.ID)
 	return a.m.opts.AutoRecover && wasShutDown && !gossip.IsStatefulSetPod(a.m.peers.NameOf(s.ID))
 }

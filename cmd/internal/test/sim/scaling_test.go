@@ -72,7 +72,7 @@ func TestScaleFromFiveToThreeAndBack(t *testing.T) {
 }
 
 // The three pods that were scaled away return with their volumes, and have a quorum in the old cluster.
-// Unless they move into the recovered cluster by themselves, both clusters notify for good (I25).
+// Unless they move into the recovered cluster by themselves, the cluster stays split (I25).
 func TestScaleFromFiveToTwoAndBack(t *testing.T) {
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := newStatefulSet(sim, 5)
