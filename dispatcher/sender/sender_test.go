@@ -1,0 +1,94 @@
+package sender_test
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+// protocolCase is one send with one fault, which happens right after the event named by at. want lists
+// everything that the Sender does to the ledger, the disk, its peers and the receiver.
+//
+// Each fault is chosen so that only one check can catch it. The tests of package dispatcher cover
+// several nodes, where the checks back each other up.
+type protocolCase struct {
+	name  string
+	at    string
+	fault func(*world)
+	want  string
+}
+
+func TestSendWithClaim(t *testing.T) {
+	const (
+		unused  = "claim, release"
+		fenced  = "claim, outbox begun, connect, release"
+		written = "claim, outbox begun, connect, write, "
+	)
+	runCases(t, func(*world) {}, []protocolCase{
+		{"no fault", "", nil, written + "outbox done, settle"},
+
+		{"silenced before the grant (I7)", "claim", (*world).silence, unused},
+		{"reloaded before the grant (I13)", "claim", (*world).reload, unused},
+		{"peer's send is gossiped before the grant", "claim", (*world).gossipPeerSend, unused},
+		{"peer's send is merged after the grant", "claim", (*world).mergePeerSend, unused},
+
+		{"suspended before the write (I9)", "connect", (*world).suspend, fenced},
+		{"peer's send is merged before the write (I17)", "connect", (*world).mergePeerSend, fenced},
+
+		{"no response (I8)", "write", (*world).loseResponse, written + "release failed"},
+		{"no response and no quorum", "write", both((*world).loseResponse, (*world).loseQuorum), written + "heal, release failed"},
+		{"no quorum to settle", "write", (*world).loseQuorum, written + "outbox done, announce sent, heal, settle"},
+		{"no quorum and no lease (I17)", "write", both((*world).suspend, (*world).loseQuorum), written + "outbox done, heal, settle"},
+	})
+}
+
+func TestSendWithoutClaim(t *testing.T) {
+	const fenced = "keep doubt, connect, withdraw"
+	runCases(t, (*world).loseQuorum, []protocolCase{
+		{"no fault (I10)", "", nil, "keep doubt, connect, write, announce sent, heal"},
+		{"no response (I8)", "write", (*world).loseResponse, "keep doubt, connect, write, announce doubt, heal"},
+		{"peer's send is gossiped before Act", "decide", (*world).gossipPeerSend, "heal"},
+
+		{"suspended before the write", "connect", (*world).suspend, fenced + ", heal"},
+		{"peer's send is gossiped before the write", "connect", (*world).gossipPeerSend, fenced + ", heal"},
+		{"peer's send is merged before the write", "connect", (*world).mergePeerSend, fenced + ", heal"},
+		{"peers find a quorum before the write", "connect", (*world).findQuorumElsewhere, fenced + ", heal"},
+		{"quorum returns before the write", "connect", (*world).regainQuorum, fenced},
+	})
+}
+
+// Two equal messages without a quorum are not duplicates, so a receiver must not drop the second (I3).
+func TestRepeatWithoutClaimHasItsOwnID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.loseQuorum()
+		w.sendOnce()
+		w.sendOnce()
+		if len(w.ids) != 2 || w.ids[0] == w.ids[1] {
+			t.Errorf("delivery IDs = %q, want two different ones", w.ids)
+		}
+	})
+}
+
+func runCases(t *testing.T, setUp func(*world), cases []protocolCase) {
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				w.faults[c.at] = c.fault
+				setUp(w)
+				w.sendOnce()
+				w.heal()
+				if got := w.trace(); got != c.want {
+					t.Errorf("events:\n got %s\nwant %s", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+func both(f, g func(*world)) func(*world) {
+	return func(w *world) {
+		f(w)
+		g(w)
+	}
+}
