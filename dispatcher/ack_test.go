@@ -112,8 +112,8 @@ func TestAcknowledgementExpires(t *testing.T) {
 		tc.sleepUntil(5 * time.Minute)
 		tc.expect("10s hook firing a")
 		k.set(k.recordFor(tc, 2*time.Hour, "a"))
-		if o := n.outlook(); o.Reason != model.ReasonRepeat || o.Next.Sub(tc.t0) != 2*time.Hour+5*time.Minute+10*sec {
-			t.Errorf("next message at %v with reason %v, want a repeat at 2h5m10s", o.Next.Sub(tc.t0), o.Reason)
+		if o := n.outlook(); !o.Next.IsZero() {
+			t.Errorf("next message at %v with reason %v, want no timer during the acknowledgement", o.Next.Sub(tc.t0), o.Reason)
 		}
 		tc.sleepUntil(3 * time.Hour)
 		tc.expect("2h5m10s hook firing a", "2h36m10s hook firing a")

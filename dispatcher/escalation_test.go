@@ -248,9 +248,8 @@ func TestNoReminderWithoutEscalation(t *testing.T) {
 	})
 }
 
-// The next notification to each receiver comes exactly when the outlook says, whatever happened to
-// the group before. After a silence, it comes within a group interval. An escalation need not be
-// predicted while the timer is stopped.
+// Until a silence or an acknowledgement ends, the next notification to each receiver comes exactly
+// when the outlook says, whatever happened to the group before.
 func TestEscalationOutlookComesTrue(t *testing.T) {
 	yaml := replaceOnce(withTocsinYAML("receivers: {hook: {escalate: [{after: 100s, to: leads}, {after: 4m, to: boss}]}}"), "2m", "45s")
 	for seed := range uint64(30) {
@@ -260,34 +259,21 @@ func TestEscalationOutlookComesTrue(t *testing.T) {
 			n, names := tc.nodes[0], []string{"a0"}
 			var records []model.Record
 			var steps []string
-			var silenceEnd time.Time
-			pausedUntil := make(map[string]time.Time) // by alert
-			pause := func(d time.Duration, names ...string) {
-				for _, name := range names {
-					if until := time.Now().Add(d); until.After(pausedUntil[name]) {
-						pausedUntil[name] = until
-					}
-				}
-			}
+			var ends []time.Duration // of the silences and acknowledgements
 			n.post(24*time.Hour, "a0")
 			tc.sleepUntil(minute)
 			for i := range rng.IntN(5) {
 				tc.sleepUntil(time.Since(tc.t0) + random(200))
 				duration, kind := random(300), rng.IntN(4)
 				steps = append(steps, fmt.Sprint(time.Since(tc.t0), " ", []string{"ack", "ack one", "silence", "fire"}[kind], " ", duration))
+				ends = append(ends, time.Since(tc.t0)+duration)
 				switch kind {
 				case 0:
 					records = append(records, k.recordFor(tc, duration, names...))
-					pause(duration, names...)
 				case 1:
 					name := names[rng.IntN(len(names))]
 					records = append(records, k.recordFor(tc, duration, name))
-					pause(duration, name)
 				case 2:
-					pause(duration, names...)
-					if end := time.Now().Add(duration); end.After(silenceEnd) {
-						silenceEnd = end
-					}
 					for _, name := range names {
 						tc.silences.put(fmt.Sprint(name, i), name, time.Now(), time.Now().Add(duration))
 					}
@@ -297,27 +283,28 @@ func TestEscalationOutlookComesTrue(t *testing.T) {
 				}
 				k.set(slices.Clone(records)...)
 			}
-			tc.sleepUntil(time.Since(tc.t0) + random(60) + sec/2)
+			tc.sleepUntil(time.Since(tc.t0) + 45*sec + random(60) + sec/2)
+			horizon := time.Since(tc.t0) + 15*minute
+			for _, end := range ends {
+				if end > time.Since(tc.t0)-45*sec { // the timer starts at the next tick
+					horizon = min(horizon, end)
+				}
+			}
+			if horizon < time.Since(tc.t0) {
+				return
+			}
 			g := &n.Groups(dispatcher.GroupFilter{})[0]
 			outlooks := n.Outlook(g)
 			for _, e := range n.Escalations(g) {
 				outlooks = append(outlooks, e.Outlooks...)
 			}
-			var precision time.Duration
-			if silenceEnd.After(time.Now()) {
-				precision = 45 * sec
-			}
-			stopped := !slices.ContainsFunc(names, func(name string) bool { return !pausedUntil[name].After(time.Now()) })
 			tc.clearNotifications()
 			now := time.Since(tc.t0)
-			tc.sleepUntil(now + 15*minute)
+			tc.sleepUntil(horizon - ms)
 			for _, o := range outlooks {
-				if stopped && o.Key.Receiver != "hook" && o.Next.IsZero() {
-					continue
-				}
 				got := slices.DeleteFunc(tc.notifications(), func(n notification) bool { return n.receiver != o.Key.Receiver })
 				at := o.Next.Sub(tc.t0)
-				if predicted := !o.Next.IsZero() && at < now+15*minute; predicted != (len(got) > 0) || predicted && ((got[0].at-at).Abs() > precision || got[0].reason != o.Reason) {
+				if predicted := !o.Next.IsZero() && at < horizon; predicted != (len(got) > 0) || predicted && got[0].at != at {
 					t.Errorf("seed %d, %q: at %v, %s was to be notified at %v because of %v, but got %v", seed, steps, now, o.Key.Receiver, at, o.Reason, got)
 				}
 			}

@@ -47,11 +47,6 @@ type view struct {
 	timer escalation.Timer
 	// shifts holds the current shift of each rotation that the group reaches.
 	shifts escalation.Shifts
-	// assumedTick is set only in a forecast. It is the group's next tick, on the monotonic clock.
-	assumedTick time.Time
-	// followsQuietTick is set only in a forecast, if the view is later than the group's next tick and
-	// that tick finds no unmuted firing alert. The fallback timers have stopped by then.
-	followsQuietTick bool
 	// keep holds the hashes of resolved alerts that were withheld from an integration, so the group
 	// must not drop them.
 	keep *sync.Map

@@ -1,7 +1,6 @@
 package dispatcher_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 )
@@ -57,9 +56,6 @@ func TestRetryDoesNotEndAGroupThatFiresAgain(t *testing.T) {
 		tc.resolve("a")
 		tc.sleepUntil(6 * minute)
 		tc.fire("b")
-		if got := tc.nodes[0].explain(&acks{}, `alertname="b"`); !strings.Contains(got, "00:10:01  Webhook is tried again") {
-			t.Errorf("the next attempt is not predicted for the next tick:\n%s", got)
-		}
 		tc.sleepUntil(20 * minute)
 		tc.expect("1s hook firing a", "10m1s hook firing b resolved a")
 	}, withHistory)

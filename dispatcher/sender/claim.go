@@ -42,7 +42,7 @@ func (s *Sender) claim(p *Plan, token model.Token) bool {
 	req := model.ClaimRequest{
 		Key: s.Key, Token: token, Node: s.opts.Node,
 		BaseRev: p.Entry.Rev, ConfigRev: s.owner.ConfigRev(),
-		Firing: p.Firing, Resolved: p.Resolved, Reason: p.Reason, MinGap: s.MinGap(p.Reason, p.Reminds),
+		Firing: p.Firing, Resolved: p.Resolved, Reason: p.Reason, MinGap: s.minGap(p.Reason, p.Reminds),
 	}
 	span := tracing.Start(s.span, tracing.SpanClaim)
 	grant, err := s.awaitGrant(p, req)
@@ -193,12 +193,12 @@ func (s *Sender) onIneligible(denial model.Denial) {
 	s.state.backoff.pause(ineligibleDelay)
 }
 
-// MinGap returns the minimum time in milliseconds between the last message and the next
+// minGap returns the minimum time in milliseconds between the last message and the next
 // message. The gap is the group or repeat interval minus a tolerance. Without the tolerance the next
 // tick would be too early, because the last message was delivered slightly after its own tick. The
 // tolerance is a tenth of the interval, and at most ten seconds. Reminders and escalations have
 // their own timing, and no gap.
-func (s *Sender) MinGap(reason model.Reason, reminds bool) int64 {
+func (s *Sender) minGap(reason model.Reason, reminds bool) int64 {
 	interval := s.GroupInterval
 	switch {
 	case reason == model.ReasonNone, reminds:

@@ -44,7 +44,7 @@ func TestAcknowledge(t *testing.T) {
 		t.Error("before the acknowledgement: want one hot row and no calm row")
 	}
 	groupPage := list.press(h, "Ack")
-	groupPage.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "paused until then, because ann is on it")
+	groupPage.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "ann is on it until 10:03 UTC")
 	groupPage.expectText("#toast", "You are on 1 alert. Repeats stop for up to 8 h.")
 	list = parsePage(t, get(h, "/"))
 	list.expectText("row", "Critical: Nobody can pay", "ann is on it")

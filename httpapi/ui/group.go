@@ -194,7 +194,7 @@ func (vb *viewBuilder) addNotified(b *groupBody, v *dispatcher.GroupView) {
 }
 
 // stageCondition says when a stage is notified, as in ", if ops fails". Members who are off call are
-// not shown, unless they have been notified or are about to be.
+// not shown, unless they have been notified.
 func (vb *viewBuilder) stageCondition(routeReceiver string, e *dispatcher.Escalation) (when string, shown bool) {
 	t := e.Stage.Triggers[0]
 	i := slices.IndexFunc(e.Stage.Triggers, func(t escalation.Trigger) bool {
@@ -214,7 +214,7 @@ func (vb *viewBuilder) stageCondition(routeReceiver string, e *dispatcher.Escala
 	if t.Member == e.Stage.Receiver {
 		when = ", while on call for " + clip(t.Rotation) + when
 	}
-	return when, i >= 0 || slices.ContainsFunc(e.Outlooks, func(o dispatcher.Outlook) bool { return o.Notified || o.Handover })
+	return when, i >= 0 || slices.ContainsFunc(e.Outlooks, func(o dispatcher.Outlook) bool { return o.Notified })
 }
 
 // NoteAt returns the time of the latest note.

@@ -31,9 +31,6 @@ func (g *Group) countedBy(t *Trigger) []Target {
 func (g *Group) unreachedSince(t *Trigger) (since time.Time) {
 	for _, to := range g.countedBy(t) {
 		since = earlier(since, to.FailingSince)
-		if !g.AssumedTick.IsZero() && to.FailingElsewhere {
-			since = earlier(since, g.AssumedTick)
-		}
 	}
 	return since
 }

@@ -40,7 +40,7 @@ func (g *Group) Gate(s *Stage, known *model.Entry, firing model.AlertSet) (gate 
 			} else if _, due := g.escalatesToFirstLine(s, known, firing); due {
 				gate.Reminder = model.ReasonEscalatedAgain
 			}
-		case len(known.Must) == 0 || escalatedAt(known) < shiftStart || g.hasNewCause(&o, known):
+		case g.IsNews(&o, known):
 			gate.Reminder = model.ReasonEscalatedAgain
 		}
 	}
@@ -115,6 +115,14 @@ func (g *Group) escalatesToFirstLine(s *Stage, known *model.Entry, firing model.
 	return o, g.IsOpen(&o) && notified && known.Stamp < g.wall(o.At) && escalatedAt(known) < g.causedAt(&o)
 }
 
+// Countdown returns when the first escalation or fallback that leads to a stage is due.
+func (g *Group) Countdown(s *Stage) Opening {
+	if g.Shifts.IsFirstLine(s) {
+		return g.Level(s, g.Firing)
+	}
+	return g.Opening(s, g.Firing)
+}
+
 // NextOpening returns the monotonic time at which the next stage opens or a shift ends, or the zero
 // time.
 func (g *Group) NextOpening() (next time.Time) {
@@ -122,16 +130,16 @@ func (g *Group) NextOpening() (next time.Time) {
 		next = g.Tick.Mono.Add(at.Sub(g.Tick.Wall))
 	}
 	for i := range g.Stages {
-		s := &g.Stages[i]
-		o := g.Opening(s, g.Firing)
-		if g.Shifts.IsFirstLine(s) {
-			o = g.Level(s, g.Firing)
-		}
-		if o.At.After(g.Tick.Mono) {
+		if o := g.Countdown(&g.Stages[i]); o.At.After(g.Tick.Mono) {
 			next = earlier(next, o.At)
 		}
 	}
 	return next
+}
+
+// IsNews reports whether a stage has yet to be notified of an opening.
+func (g *Group) IsNews(o *Opening, known *model.Entry) bool {
+	return len(known.Must) == 0 || escalatedAt(known) < g.Shifts.start(&o.Trigger) || g.hasNewCause(o, known)
 }
 
 // hasNewCause reports whether the wait or the failure behind an opening began after the stage was last

@@ -18,8 +18,6 @@ type Group struct {
 	Rebuilt bool
 
 	Tick, Now Instant
-	// AssumedTick is set only in a forecast. It is the group's next tick, on the monotonic clock.
-	AssumedTick time.Time
 
 	// Firing holds the unmuted firing alerts. Restored holds those of them that were not posted
 	// since the node started.
@@ -63,10 +61,8 @@ type Target struct {
 	Stage *Stage
 	// Known is what the integration has been notified of.
 	Known model.Entry
-	// FailingSince is when nodes began to try a message that is still undelivered. FailingElsewhere
-	// is set if a node has tried a failing message since this node's last tick.
-	FailingSince     time.Time
-	FailingElsewhere bool
+	// FailingSince is when nodes began to try a message that is still undelivered.
+	FailingSince time.Time
 	// RateLimited is set while a message waits for the rate limit. WaitedUntil is the end of the
 	// last wait for the rate limit or for the quorum.
 	RateLimited bool

@@ -122,15 +122,6 @@ func (g *Group) concerns(e *model.Entry) bool {
 // first attempt to notify the member in this shift. Until that attempt, it is the tick.
 func (g *Group) ownStepsStart(trigger *Trigger) time.Time {
 	start, from := g.Tick.Mono, g.Shifts.start(trigger)
-	if !g.AssumedTick.IsZero() { // a forecast expects the attempt at the first tick of the shift
-		// Until the route's last handover, another member may have stood in for this one.
-		routeShift := g.Shifts[g.Receiver]
-		expected := max(from, model.MillisOf(routeShift.From))
-		start = earlier(start, model.MaxTime(g.AssumedTick, g.monotonic(expected)))
-		if routeShift.Member == trigger.Member {
-			from = expected // a member of two rotations is notified again for the route's
-		}
-	}
 	for _, to := range g.targetsOf(trigger.Member) {
 		switch at := notifiedInShift(&to.Known, from); {
 		case at > model.MillisOf(g.Now.Wall)+maxClockSkew: // a wrong clock must not delay a step

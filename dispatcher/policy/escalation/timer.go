@@ -41,6 +41,9 @@ type Timer struct {
 // Running reports whether some alert is waiting for an acknowledgement.
 func (t *Timer) Running() bool { return t.since != 0 }
 
+// StartedBefore reports whether the timer was already running at the given monotonic time.
+func (t *Timer) StartedBefore(at time.Time) bool { return t.Running() && t.start.Before(at) }
+
 func (t *Timer) observed() bool { return t.firstTick != 0 }
 
 // WithMuted returns a copy of t that remembers the muted alerts of a tick. It forgets the alerts
@@ -103,9 +106,6 @@ func (g *Group) NextTimer(prev Timer) Timer {
 	if failed > asOf && lastedSince(failed) {
 		t.since = failed
 	}
-	// After the next tick, a forecast has dropped the resolved alerts of the last record, but lacks the
-	// record that replaces it.
-	awaitsRecord := asOf == 0 && !g.AssumedTick.IsZero() && g.Tick.Mono.After(g.AssumedTick)
 	switch {
 	case t.Running():
 		t.recorded, t.start = true, g.monotonic(t.since)
@@ -114,7 +114,7 @@ func (g *Group) NextTimer(prev Timer) Timer {
 			t.start = prev.start
 		}
 	case limited && tried == 0: // the receiver has not been tried yet
-	case (!prev.recorded || awaitsRecord || !obsolete && tried != 0) && lastedSince(prev.since):
+	case (!prev.recorded || !obsolete && tried != 0) && lastedSince(prev.since):
 		t.since, t.start = prev.since, prev.start
 	case !prev.observed() && lastedSince(tried):
 		t.since, t.start = tried, g.monotonic(tried)

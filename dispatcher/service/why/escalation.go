@@ -16,15 +16,26 @@ type stageStatus struct {
 	// due to be escalated to or to be the fallback. Either may be zero.
 	lastSent, firstDue time.Time
 	failed             bool
+	// handover is the next change of shift, or zero.
+	handover time.Time
 }
 
-// name returns the stage's receiver, with the rotation that it will be on call for when it opens.
-func (s *stageStatus) name() string {
+// receiver returns the stage's receiver. If that is a member of a rotation, and shifts change before
+// the stage is due, it returns the rotation.
+func (s *stageStatus) receiver() string {
 	e := s.escalation
-	if e.Trigger != nil && e.Trigger.Member == e.Stage.Receiver {
-		return OnCallName(e.Stage.Receiver, e.Trigger.Rotation)
+	if e.Trigger.Member == e.Stage.Receiver && !s.handover.IsZero() && !s.firstDue.Before(s.handover) {
+		return e.Trigger.Rotation
 	}
 	return e.Stage.Receiver
+}
+
+// name is like receiver, but adds the rotation that a member is on call for.
+func (s *stageStatus) name() string {
+	if t := s.escalation.Trigger; t.Member == s.receiver() {
+		return OnCallName(t.Member, t.Rotation)
+	}
+	return s.receiver()
 }
 
 // stageStatuses returns the status of each stage of a group.
@@ -33,6 +44,7 @@ func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
 		e.Outlooks = withoutOthersMessages(g, e.Outlooks)
 		stage := stageStatus{escalation: &e}
 		for _, o := range e.Outlooks {
+			stage.handover = o.Handover
 			stage.failed = stage.failed || o.Failures > 0 && !o.Next.IsZero()
 			if o.Notified && !o.OnCallOnly {
 				stage.lastSent = model.MaxTime(stage.lastSent, o.Last)
@@ -48,13 +60,13 @@ func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
 
 // escalationSteps describes the upcoming escalations and fallbacks, and the next notifications to
 // the receivers that the group has already reached that way.
-func (ex *Explainer) escalationSteps(g *Group, ack *model.Ack) (steps []timeline.Step) {
+func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
 	for _, stage := range ex.stageStatuses(g) {
 		s := timeline.Step{At: model.At(stage.firstDue), Kind: timeline.Next, Receiver: stage.escalation.Stage.Receiver}
 		switch outlooks := stage.escalation.Outlooks; {
 		case stage.firstDue.IsZero():
 			for i, name := range IntegrationNames(outlooks) {
-				steps = append(steps, ex.outlookSteps(g, ack, name+" of receiver "+s.Receiver, &outlooks[i])...)
+				steps = append(steps, ex.outlookSteps(g, name+" of receiver "+s.Receiver, &outlooks[i])...)
 			}
 			continue
 		case stage.failed:
@@ -82,9 +94,7 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 	}
 	var next, last stageStatus
 	for _, stage := range ex.stageStatuses(g) {
-		// The shift after a distant handover is no news for a summary.
-		distant := stage.escalation.Stage.DependsOnShift() && stage.firstDue.Sub(ex.opts.Now()) > 24*time.Hour
-		if !stage.firstDue.IsZero() && !distant && (next.escalation == nil || stage.firstDue.Before(next.firstDue)) {
+		if !stage.firstDue.IsZero() && (next.escalation == nil || stage.firstDue.Before(next.firstDue)) {
 			next = stage
 		}
 		if stage.lastSent.After(last.lastSent) {
@@ -98,9 +108,9 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 	case next.failed:
 		v.Detail, v.At, v.TimeSuffix, v.Failed = "receiver "+next.escalation.Stage.Receiver+" not reached, next try in", model.At(next.firstDue), "", true
 	case next.escalation != nil && next.escalation.Trigger.Fallback:
-		v.Detail, v.At, v.TimeSuffix = "falls back to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
+		v.Detail, v.At, v.TimeSuffix = "falls back to "+next.receiver()+" in", model.At(next.firstDue), ""
 	case next.escalation != nil:
-		v.Detail, v.At, v.TimeSuffix = "escalates to "+next.escalation.Stage.Receiver+" in", model.At(next.firstDue), ""
+		v.Detail, v.At, v.TimeSuffix = "escalates to "+next.receiver()+" in", model.At(next.firstDue), ""
 	case last.escalation != nil && v.Failed && !last.escalation.Stage.IsFallback():
 		v.Detail, v.At, v.TimeSuffix = "escalated to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
 	case last.escalation != nil && v.Failed:

@@ -57,6 +57,7 @@ func (ex *Explainer) pastSteps(q *sentQuery, p *past) []timeline.Step {
 		s := timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Acked, Text: "Acknowledged by " + a.By, Note: a.Comment}
 		if q.firing && a.IsActive(now) {
 			s.Text = a.By + " is on it"
+			s.Until = model.AtMillis(a.Until)
 		}
 		after = append(after, s)
 		if !a.IsActive(now) && (q.until.IsZero() || a.Until.Time().Before(q.until)) {

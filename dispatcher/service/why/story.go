@@ -71,10 +71,9 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	}
 	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p), partnerSentSteps(outlooks), firedAgainSteps(unaware, since))
 	s.Notified = s.Notified || len(q.outcome().reached) > 0
-	ack := ex.Ack(g)
 	s.Steps = sortSteps(s.Steps, startsAt)
 	ex.addNotes(&s)
-	upcoming := append(ex.upcomingSteps(g, ack, outlooks), ex.escalationSteps(g, ack)...)
+	upcoming := append(ex.upcomingSteps(g, outlooks), ex.escalationSteps(g)...)
 	slices.SortStableFunc(upcoming, byTime)
 	s.Steps = append(s.Steps, upcoming...)
 	return s

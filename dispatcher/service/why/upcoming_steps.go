@@ -12,14 +12,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Conditions of predicted steps.
+// Conditions of upcoming steps.
 const (
 	ifStillFiring      = "if the alert still fires"
 	unlessAcknowledged = "unless somebody acknowledges"
 )
 
-// upcomingSteps describes the next notifications, assuming that nothing changes.
-func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, outlooks []dispatcher.Outlook) []timeline.Step {
+// upcomingSteps describes the timers that are running for the next notifications.
+func (ex *Explainer) upcomingSteps(g *Group, outlooks []dispatcher.Outlook) []timeline.Step {
 	if len(outlooks) == 0 {
 		return nil
 	}
@@ -28,7 +28,10 @@ func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, outlooks []dispatch
 		steps = append(steps, timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: paused})
 	}
 	for i, name := range IntegrationNames(outlooks) {
-		steps = append(steps, ex.outlookSteps(g, ack, name, &outlooks[i])...)
+		steps = append(steps, ex.outlookSteps(g, name, &outlooks[i])...)
+	}
+	if at := outlooks[0].Handover; !at.IsZero() && g.Lead != nil {
+		steps = append(steps, timeline.Step{At: model.At(at), Kind: timeline.Next, Text: "Shifts change", Note: "Later notifications go to the members who are on call then."})
 	}
 	return steps
 }
@@ -47,7 +50,7 @@ func withoutOthersMessages(g *Group, outlooks []dispatcher.Outlook) []dispatcher
 }
 
 // outlookSteps describes the next notification to one integration, if one is expected.
-func (ex *Explainer) outlookSteps(g *Group, ack *model.Ack, name string, o *dispatcher.Outlook) []timeline.Step {
+func (ex *Explainer) outlookSteps(g *Group, name string, o *dispatcher.Outlook) []timeline.Step {
 	var s timeline.Step
 	switch {
 	case o.Limit != nil:
@@ -60,15 +63,6 @@ func (ex *Explainer) outlookSteps(g *Group, ack *model.Ack, name string, o *disp
 		s = forwardStep(o)
 	default:
 		s = nextStep(name, o, g)
-		if ack != nil && o.Reason == model.ReasonRepeat {
-			s.Condition, s.Note = ifStillFiring, "Repeats are paused until then, because "+ack.By+" is on it."
-		}
-		if g.Held && g.View.Route != nil {
-			s.Note = strings.TrimSpace(s.Note + " This can be off by the group_interval of " + timeline.Span(g.View.Route.GroupInterval) + ".")
-		}
-		if o.MayWait {
-			s.Note = strings.TrimSpace(s.Note + " The notification waits if " + o.Key.Receiver + " is at its limit then.")
-		}
 		s = withPartner(s, &o.Partner)
 		s.Text = ex.reword(s.Text)
 	}
@@ -109,22 +103,14 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 	switch {
 	case o.Failures > 0:
 		s.Text = name + " is tried again"
-	case o.Handover:
-		s.Condition, s.Note = ifStillFiring+" and nobody has acknowledged", "By then, "+o.Key.Receiver+" is on call for "+g.View.Receiver+"."
 	case o.Reason == model.ReasonAllResolved || o.Reason == model.ReasonSomeResolved:
 		s.Text += " of resolved alerts"
-	case o.Notified && o.Reason == model.ReasonRepeat:
-		s.Text, s.Condition = name+" is notified again", ifStillFiring
-	case o.Reason == model.ReasonAckEnded:
-		s.Text, s.Condition = name+" is notified again", ifStillFiring+" after the acknowledgement has expired"
 	case o.Reason == model.ReasonEscalatedAgain:
 		s.Text, s.Condition = name+" is notified again", unlessAcknowledged
-	case o.Reason == model.ReasonUnmuted:
-		s.Text, s.Condition = name+" is notified again", ifStillFiring+" and is no longer muted"
 	case o.Notified && o.Reason == model.ReasonNewAlerts:
 		s.Text, s.Condition, s.Note = name+" is notified again", ifStillFiring, "The group then has other alerts to report."
-	case g.Held:
-		s.Condition = ifStillFiring + " and nothing else mutes it"
+	case o.Notified:
+		s.Text, s.Condition = name+" is notified again", ifStillFiring
 	case g.View.Route == nil:
 	case o.Reason == model.ReasonNewAlerts:
 		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))

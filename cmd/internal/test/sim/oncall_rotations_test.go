@@ -287,9 +287,8 @@ func (n *shift) checkReportedShifts(m *machine, report *apitypes.Report) {
 	}
 }
 
-// horizon returns the next handover in the rotations that a rule reaches, or the zero time. why
-// predicts nothing that becomes due after it.
-func (n *shift) horizon(rule string) time.Time {
+// nextHandover returns the next handover in the rotations that a rule reaches, or the zero time.
+func (n *shift) nextHandover(rule string) time.Time {
 	var handovers []time.Time
 	for rotation := range n.rotationsOf(rule) {
 		handovers = append(handovers, n.site.machines[0].rotation(rotation).Shifts[0].Until.Time)

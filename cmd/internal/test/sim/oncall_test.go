@@ -21,7 +21,7 @@ import (
 // receivers, handovers, overrides, configuration changes and restarts. It compares what the nodes
 // tell the person on call with the receivers' logs and with its own list of actions:
 //
-//   - Every prediction of why comes true, and no other notification arrives, within the limits that
+//   - Every timer that why shows comes true, and no other notification arrives, within the limits that
 //     "tocsin help why" states (oncall_predictions_test.go).
 //   - Every statement of why and of the report about the past is true, and none is missing
 //     (oncall_past_test.go).
@@ -61,7 +61,7 @@ func TestOnCall(t *testing.T) {
 		n.checkLinks()
 		n.checkOffCallIsLeftAlone()
 		n.logf("checked %+v", n.checked)
-		if c := n.checked; c.predictions == 0 || c.announced == 0 || c.statements == 0 || c.links == 0 || c.duties == 0 || c.presses == 0 {
+		if c := n.checked; c.countdowns == 0 || c.statements == 0 || c.links == 0 || c.duties == 0 || c.presses == 0 {
 			n.fail("one of the checks never ran: %+v", c)
 		}
 	})
@@ -96,7 +96,7 @@ type shift struct {
 	config    shiftConfig
 	// restarted holds the time at which each node last started.
 	restarted map[*machine]time.Time
-	checked   struct{ predictions, announced, statements, links, duties, presses, ends int }
+	checked   struct{ countdowns, escalations, statements, links, duties, presses, ends int }
 	// rosters and overrides are ordered oldest first.
 	rosters   []datedRosters
 	overrides []*testOverride
@@ -125,8 +125,6 @@ type shift struct {
 type hostAlert struct {
 	rule, host, zone string
 	began, ended     time.Time
-	// endedMuted is set if the alert was muted when it last ended.
-	endedMuted bool
 }
 
 func (a *hostAlert) fires() bool { return !a.began.IsZero() && a.ended.IsZero() }
@@ -433,7 +431,6 @@ func (n *shift) toggleAlert() {
 func (n *shift) toggle(a *hostAlert) {
 	time.Sleep(time.Millisecond) // give each change a distinct time
 	if now := time.Now().Truncate(time.Millisecond); a.fires() {
-		a.endedMuted = n.stateOf(a) != "firing"
 		a.ended = now
 	} else {
 		a.began, a.ended = now, time.Time{}

@@ -105,6 +105,6 @@ const (
 	Sent     Kind = "sent"    // an integration was notified
 	Failed   Kind = "failed"  // a notification failed
 	Paused   Kind = "paused"  // notifications are paused
-	Next     Kind = "next"    // predicted, if nothing changes
+	Next     Kind = "next"    // a timer that is running
 	Over     Kind = "over"
 )
