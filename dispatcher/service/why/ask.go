@@ -52,7 +52,20 @@ func (ex *Explainer) Ask(ms []*labels.Matcher) timeline.Answer {
 		answer.Stories = append(answer.Stories, story)
 	}
 	answer.More = len(ended) - len(answer.Stories)
+	answer.Stories = withoutContradictions(answer.Stories)
 	return answer
+}
+
+// withoutContradictions omits a story in which a receiver was not notified of an alert, if another
+// story shows that it was. After a route edit, the alert's groups are inferred from the runs that name
+// it, and a run may know it from an earlier firing only.
+func withoutContradictions(all []timeline.Explanation) []timeline.Explanation {
+	return slices.DeleteFunc(slices.Clone(all), func(s timeline.Explanation) bool {
+		return !s.Notified && slices.ContainsFunc(all, func(other timeline.Explanation) bool {
+			isSameFiring := maps.Equal(other.Labels, s.Labels) && other.Steps[0].At.Equal(s.Steps[0].At.Time)
+			return isSameFiring && other.Notified && other.Receiver == s.Receiver
+		})
+	})
 }
 
 func (ex *Explainer) explain(g *Group) timeline.Explanation {
