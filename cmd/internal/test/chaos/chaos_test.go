@@ -77,7 +77,7 @@ func TestChaos(t *testing.T) {
 		}
 		results = recorded
 	}
-	publish(t, strings.Join([]string{versions(t), chaos.DefaultsTable(results), chaos.Summary(results), chaos.Table(results)}, "\n"))
+	publish(t, strings.Join([]string{versions(t), chaos.DefaultsTable(results), chaos.FiringsTable(results), chaos.Summary(results), chaos.Table(results)}, "\n"))
 }
 
 // logDir returns -chaos.logs, or a temporary directory that is removed if the test passes.
@@ -156,7 +156,7 @@ func (j *job) run(t *testing.T, i int, logs string) {
 		t.Errorf("%s: %s (logs in %s)", j.scenario.Name, strings.Join(j.result.Violations, "; "), workspace.Logs)
 		// Print the anomalies too, because CI does not keep the log files.
 		v := j.result.Verdict
-		t.Logf("missed %+v\nduplicates %+v\nfalse resolves %+v\nunresolved %+v", v.Missed, v.Duplicates, v.FalseResolves, v.Unresolved)
+		t.Logf("lost %+v\nlate %+v\nduplicates %+v\nfalse resolves %+v\nunresolved %+v", v.Lost, v.Late, v.Duplicates, v.FalseResolves, v.Unresolved)
 	}
 }
 

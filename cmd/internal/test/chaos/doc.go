@@ -7,9 +7,10 @@
 // runs on Tocsin and on Alertmanager, with the same flags.
 //
 // A run is judged only by the notifications that reach the receiver. The Workload defines when each
-// alert fires, and Evaluate compares it with the notifications to find four kinds of anomaly:
+// alert fires, and Evaluate compares it with the notifications to find five kinds of anomaly:
 //
-//   - missed: an alert fired for long enough and was never notified (I1)
+//   - missed: an alert fired for long enough and was never notified as firing (I1)
+//   - late: a firing was notified after more than a group interval and a margin (I1)
 //   - duplicate: a notification has no new information (I2, I3)
 //   - false resolve: an alert is notified as resolved while it fires (I17)
 //   - unresolved: an alert was notified as firing, but its resolution never was

@@ -29,6 +29,12 @@ type Verdict struct {
 	// Missed and Unresolved have one entry per group. Duplicates and FalseResolves have one entry
 	// per notification.
 	Missed, Duplicates, FalseResolves, Unresolved []Anomaly
+	// Firings counts the firings that had to be notified. Lost and Late have one entry per firing. A
+	// group with a lost firing is also in Missed.
+	Firings    int
+	Lost, Late []Anomaly
+	// Messages counts the notifications.
+	Messages int
 	// SameID counts the duplicates that a receiver can detect by their ID.
 	SameID int
 	// PerState is the highest number of duplicates for any one state of a group. A state is a
@@ -73,7 +79,8 @@ func Evaluate(workload Workload, notifications []Notification) Verdict {
 		e.add(notification)
 	}
 	e.verdict.Groups = workload.Groups()
-	e.findMissing()
+	e.verdict.Messages = len(notifications)
+	e.followFirings()
 	e.measureDelays()
 	return e.verdict
 }
@@ -163,35 +170,71 @@ func (e *evaluator) changeOf(notification Notification, instance string, firing 
 	return stateChange{key, ended, false}, true
 }
 
-// findMissing records the changes that were never notified.
-func (e *evaluator) findMissing() {
-	missed, unresolved, starts := map[string]bool{}, map[string]bool{}, e.starts()
-	notifyDeadline := e.workload.Timing.notifyDeadline()
-	for i := range e.workload.Alerts {
-		a := &e.workload.Alerts[i]
+// followFirings checks the start and the end of every firing.
+func (e *evaluator) followFirings() {
+	starts := e.starts()
+	for _, a := range e.workload.Alerts {
+		if a.Optional {
+			continue
+		}
 		for n, f := range a.Firing {
-			began, ended := stateChange{a.Group + "/" + a.Instance, n + 1, true}, stateChange{a.Group + "/" + a.Instance, n + 1, false}
-			_, notifiedBegin := e.notifiedAt[began]
-			_, notifiedEnd := e.notifiedAt[ended]
-			next := e.workload.Length
-			if n+1 < len(a.Firing) {
-				next = a.Firing[n+1].From
+			if e.isDue(f, starts[a.Group]) {
+				e.checkStart(a, n)
 			}
-			deadline := notifyDeadline
-			if f.From == starts[a.Group] {
-				deadline = e.workload.Timing.firstDeadline()
-			}
-			switch {
-			case a.Optional:
-			case !notifiedBegin && !notifiedEnd && f.From+notifyDeadline <= e.workload.Length && f.To-f.From >= deadline && !missed[a.Group]:
-				missed[a.Group] = true
-				e.verdict.Missed = append(e.verdict.Missed, Anomaly{At: f.From, Group: a.Group, Text: a.Instance + " fired but was never notified"})
-			case notifiedBegin && !notifiedEnd && f.To+notifyDeadline <= next && !unresolved[a.Group]:
-				unresolved[a.Group] = true
-				e.verdict.Unresolved = append(e.verdict.Unresolved, Anomaly{At: f.To, Group: a.Group, Text: a.Instance + " resolved but was never notified as resolved"})
+			if !a.FiringOnly {
+				e.checkEnd(a, n)
 			}
 		}
 	}
+}
+
+// isDue reports whether a firing lasts long enough, and begins early enough, that it must be notified.
+func (e *evaluator) isDue(f Span, groupStart float64) bool {
+	minDuration := e.workload.Timing.notifyDeadline()
+	if f.From == groupStart {
+		minDuration = e.workload.Timing.firstDeadline()
+	}
+	return f.To-f.From >= minDuration && e.workload.dueBy(f.From) <= e.workload.Length
+}
+
+// checkStart records whether a.Firing[n] was lost or late. A resolved notification does not count,
+// because it pages nobody.
+func (e *evaluator) checkStart(a AlertTimeline, n int) {
+	v := &e.verdict
+	v.Firings++
+	from := a.Firing[n].From
+	at, notified := e.notifiedAt[stateChange{a.Group + "/" + a.Instance, n + 1, true}]
+	switch {
+	case !notified:
+		lost := Anomaly{At: from, Group: a.Group, Text: a.Instance + " fired but was never notified as firing"}
+		v.Lost = append(v.Lost, lost)
+		v.Missed = appendOncePerGroup(v.Missed, lost)
+	case at > e.workload.dueBy(from):
+		v.Late = append(v.Late, Anomaly{At: from, Group: a.Group, Text: fmt.Sprintf("%s was notified after %.1f s", a.Instance, at-from)})
+	}
+}
+
+// checkEnd records whether a.Firing[n] was left open at the receiver.
+func (e *evaluator) checkEnd(a AlertTimeline, n int) {
+	key := a.Group + "/" + a.Instance
+	_, notifiedStart := e.notifiedAt[stateChange{key, n + 1, true}]
+	_, notifiedEnd := e.notifiedAt[stateChange{key, n + 1, false}]
+	next := e.workload.Length
+	if n+1 < len(a.Firing) {
+		next = a.Firing[n+1].From
+	}
+	end := a.Firing[n].To
+	if notifiedStart && !notifiedEnd && end+e.workload.Timing.notifyDeadline() <= next {
+		open := Anomaly{At: end, Group: a.Group, Text: a.Instance + " resolved but was never notified as resolved"}
+		e.verdict.Unresolved = appendOncePerGroup(e.verdict.Unresolved, open)
+	}
+}
+
+func appendOncePerGroup(list []Anomaly, a Anomaly) []Anomaly {
+	if slices.ContainsFunc(list, func(b Anomaly) bool { return b.Group == a.Group }) {
+		return list
+	}
+	return append(list, a)
 }
 
 // starts returns the start time of each group.
@@ -217,10 +260,8 @@ func (e *evaluator) measureDelays() {
 		if a.Optional {
 			continue
 		}
-		for _, firing := range []bool{true, false} {
-			if at, ok := e.notifiedAt[stateChange{a.Group + "/" + a.Instance, 1, firing}]; ok {
-				storeMin(notifiedAt, a.Group, at)
-			}
+		if at, ok := e.notifiedAt[stateChange{a.Group + "/" + a.Instance, 1, true}]; ok {
+			storeMin(notifiedAt, a.Group, at)
 		}
 	}
 	for group, at := range notifiedAt {

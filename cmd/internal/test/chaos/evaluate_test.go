@@ -46,7 +46,7 @@ func TestEvaluate(t *testing.T) {
 		{"firing and resolved are notified", oneGroup(short), []chaos.Notification{notified(2, "1", "a", ""), notified(72, "2", "", "a")}, counts{}},
 		{"notifications out of order", oneGroup(short), []chaos.Notification{notified(72, "2", "", "a"), notified(2, "1", "a", "")}, counts{}},
 		{"no notifications", oneGroup(short), nil, counts{missed: 1}},
-		{"only the resolution is notified", oneGroup(short), []chaos.Notification{notified(72, "1", "", "a")}, counts{}},
+		{"only the resolution is notified", oneGroup(short), []chaos.Notification{notified(72, "1", "", "a")}, counts{missed: 1}},
 		{"the resolution is not notified", oneGroup(short), []chaos.Notification{notified(2, "1", "a", "")}, counts{unresolved: 1}},
 		{"resolves too close to the end of the run to be due", oneGroup(fires(chaos.Span{From: 0, To: 190})), []chaos.Notification{notified(2, "1", "a", "")}, counts{}},
 		{"fires too close to the end of the run to be due", oneGroup(fires(chaos.Span{From: 190, To: 1e9})), nil, counts{}},
@@ -77,6 +77,42 @@ func TestEvaluate(t *testing.T) {
 			got := counts{len(v.Missed), len(v.Duplicates), v.SameID, len(v.FalseResolves), len(v.Unresolved), v.PerState}
 			if got != tt.want {
 				t.Errorf("got %+v, want %+v\n%+v", got, tt.want, v)
+			}
+		})
+	}
+}
+
+func TestEvaluateFollowsEachFiring(t *testing.T) {
+	t.Parallel()
+	tests := []struct {
+		name       string
+		outage     chaos.Span
+		notifiedAt []float64
+		lost, late int
+	}{
+		{name: "both on time", notifiedAt: []float64{2, 145}},
+		{name: "both lost", lost: 2},
+		{name: "the second lost", notifiedAt: []float64{2}, lost: 1},
+		{name: "the second late", notifiedAt: []float64{2, 146}, late: 1},
+		{name: "delayed by an outage", outage: chaos.Span{From: 130, To: 140}, notifiedAt: []float64{2, 160}},
+		{name: "late despite an outage", outage: chaos.Span{From: 130, To: 140}, notifiedAt: []float64{2, 166}, late: 1},
+		{name: "late after an outage", outage: chaos.Span{From: 80, To: 90}, notifiedAt: []float64{2, 146}, late: 1},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			w := oneGroup(chaos.AlertTimeline{Firing: []chaos.Span{{From: 0, To: 50}, {From: 100, To: 150}}, FiringOnly: true})
+			w.Outage = tt.outage
+			var notifications []chaos.Notification
+			for _, at := range tt.notifiedAt {
+				notifications = append(notifications, notified(at, "", "a", ""))
+			}
+			v := chaos.Evaluate(w, notifications)
+			if v.Firings != 2 || len(v.Lost) != tt.lost || len(v.Late) != tt.late {
+				t.Errorf("got %+v, want 2 firings, %d lost and %d late", v, tt.lost, tt.late)
+			}
+			if len(v.Unresolved) > 0 {
+				t.Errorf("Unresolved = %+v, want none without send_resolved", v.Unresolved)
 			}
 		})
 	}

@@ -39,7 +39,7 @@ func (tb *Testbed) reportAnomalies(f io.Writer, v Verdict) {
 	for _, k := range []struct {
 		what string
 		list []Anomaly
-	}{{"missed", v.Missed}, {"duplicate", v.Duplicates}, {"false resolve", v.FalseResolves}, {"unresolved", v.Unresolved}} {
+	}{{"lost", v.Lost}, {"late", v.Late}, {"duplicate", v.Duplicates}, {"false resolve", v.FalseResolves}, {"unresolved", v.Unresolved}} {
 		for _, m := range k.list {
 			fmt.Fprintf(f, "%-13s %7.2f %s %s by %s same=%v: %s\n", k.what, m.At, tb.wallTime(m.At), m.Group, m.Node, m.SameID, m.Text)
 		}

@@ -19,6 +19,7 @@ func All() []Scenario {
 	return slices.Concat(
 		ofKind(DefaultTimings, defaultTimingScenarios()),
 		ofKind("No fault", healthyScenarios()),
+		ofKind(FlappingAlerts, flappingAlertScenarios()),
 		ofKind("Crashes and restarts", crashScenarios()),
 		ofKind("Frozen processes", pauseScenarios()),
 		ofKind("Lasting partitions", partitionScenarios(), changeScenarios()),

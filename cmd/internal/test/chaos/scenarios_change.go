@@ -34,8 +34,7 @@ func changeScenarios() []Scenario {
 // applySecondReceiver applies a new configuration on the majority side of the partition. It routes
 // groups g20 to g29 to a second receiver. Alertmanager needs a reload on each node.
 func applySecondReceiver(ctx context.Context, tb *Testbed) error {
-	text := strings.Replace(tb.configText(), "receivers:\n", `  routes:
-  - matchers: ['alertname=~"g2."']
+	text := strings.Replace(tb.configText(), "receivers:\n", `  - matchers: ['alertname=~"g2."']
     receiver: second
 receivers:
 - name: second

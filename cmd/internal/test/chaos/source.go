@@ -129,8 +129,12 @@ func (s *Source) due(now float64) []postable {
 			}
 		}
 		*last = sentState{now, begun, ended}
+		labels := map[string]string{"alertname": a.Group, "instance": a.Instance, "job": "chaos"}
+		if a.FiringOnly {
+			labels["send_resolved"] = "false"
+		}
 		out = append(out, postable{
-			Labels:       map[string]string{"alertname": a.Group, "instance": a.Instance, "job": "chaos"},
+			Labels:       labels,
 			Annotations:  map[string]string{"summary": a.Group + " is on fire"},
 			StartsAt:     s.timeAt(span.From),
 			EndsAt:       s.timeAt(until),

@@ -34,6 +34,20 @@ func DefaultsTable(results []Result) string {
 	return b.String()
 }
 
+// FiringsTable is like [Table], but has only the scenarios with flapping alerts, and counts firings
+// instead of groups.
+func FiringsTable(results []Result) string {
+	var b strings.Builder
+	b.WriteString("| scenario | firings | lost | late | messages |\n")
+	b.WriteString("|---|---|---|---|---|\n")
+	for _, c := range compare(results) {
+		if c.kind == FlappingAlerts {
+			writeLine(&b, c.scenario, 1, c.tocsin.firingCells(), c.alertmanager.firingCells())
+		}
+	}
+	return b.String()
+}
+
 // comparison holds the results of one scenario. The result of a system that did not run it is nil.
 type comparison struct {
 	scenario, kind       string
@@ -106,6 +120,18 @@ func (r *Result) mainCells() []string {
 	v := r.Verdict
 	_, longest := v.Delays(Span{-1, forever})
 	return []string{fmt.Sprint(len(v.Missed)), fmt.Sprint(len(v.Duplicates)), fmt.Sprintf("%.1f", longest)}
+}
+
+// firingCells returns the figures for [FiringsTable], or nil if r is nil.
+func (r *Result) firingCells() []string {
+	if r == nil {
+		return nil
+	}
+	if r.Err != nil {
+		return []string{"did not run", "", "", ""}
+	}
+	v := r.Verdict
+	return []string{fmt.Sprint(v.Firings), fmt.Sprint(len(v.Lost)), fmt.Sprint(len(v.Late)), fmt.Sprint(v.Messages)}
 }
 
 // String formats the result as one log line.

@@ -50,6 +50,20 @@ func TestDefaultsTable(t *testing.T) {
 	}
 }
 
+func TestFiringsTable(t *testing.T) {
+	t.Parallel()
+	late := chaos.Verdict{Firings: 9, Late: make([]chaos.Anomaly, 2), Messages: 7}
+	lost := chaos.Verdict{Firings: 9, Lost: make([]chaos.Anomaly, 1), Messages: 8}
+	got := chaos.FiringsTable([]chaos.Result{
+		{System: chaos.Tocsin, Scenario: "reload", Kind: chaos.FlappingAlerts, Verdict: late},
+		{System: chaos.Alertmanager, Scenario: "reload", Kind: chaos.FlappingAlerts, Verdict: lost},
+		{System: chaos.Tocsin, Scenario: "killed", Kind: "Crashes", Verdict: lost},
+	})
+	if want := "---|\n| reload | 9 | 0 [1] | 2 [0] | 7 [8] |\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("FiringsTable() =\n%s\nwant it to end with\n%s", got, want)
+	}
+}
+
 func TestSummary(t *testing.T) {
 	t.Parallel()
 	slow := chaos.Verdict{Duplicates: make([]chaos.Anomaly, 2), First: []chaos.FirstDelay{{Delay: 12}}}

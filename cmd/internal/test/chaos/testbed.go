@@ -138,10 +138,17 @@ func (tb *Testbed) configText() string {
   group_wait: %gs
   group_interval: %gs
   repeat_interval: 4h
+  routes:
+  - matchers: ['send_resolved="false"']
+    receiver: firing-only
 receivers:
 - name: hook
   webhook_configs:
-  - url: http://%s:%d/hook
+  - url: http://%[3]s:%[4]d/hook
+- name: firing-only
+  webhook_configs:
+  - url: http://%[3]s:%[4]d/firing-only
+    send_resolved: false
 `, tb.Workload.Timing.Wait, tb.Workload.Timing.Interval, addr(sinkHost), sinkPort)
 }
 

@@ -20,6 +20,8 @@ type Want struct {
 	// First limits the delay of each group's first notification, depending on when the group began
 	// to fire.
 	First []FirstWant
+	// OnTime allows no late firing.
+	OnTime bool
 	// Posts, if set, limits the failures and latency of the sources' requests.
 	Posts *PostWant
 }
@@ -62,6 +64,9 @@ func (w Want) violations(v Verdict, posts []Post, n *noise) []string {
 	limit("missed", v.Missed, w.Missed)
 	limit("false resolves", v.FalseResolves, w.FalseResolves)
 	limit("missed resolves", v.Unresolved, w.Unresolved)
+	if w.OnTime {
+		limit("late firings", v.Late, 0)
+	}
 	if w.PerState == 0 {
 		limit("duplicates", v.Duplicates, w.Duplicates)
 	} else if v.PerState > w.PerState {

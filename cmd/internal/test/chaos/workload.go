@@ -14,6 +14,8 @@ type Workload struct {
 	// Length is when the run ends.
 	Length float64
 	Timing Timing
+	// Outage, if set, is when the receiver fails. It extends the deadlines of the firings around it.
+	Outage Span
 }
 
 // AlertTimeline defines when one alert fires.
@@ -25,6 +27,8 @@ type AlertTimeline struct {
 	Firing []Span
 	// Optional is set if the alert need not be notified.
 	Optional bool
+	// FiringOnly routes the alert to a receiver without send_resolved.
+	FiringOnly bool
 }
 
 // Span is the half-open interval [From, To).
@@ -105,6 +109,16 @@ func (s Workload) Groups() int {
 		seen[a.Group] = true
 	}
 	return len(seen)
+}
+
+// dueBy returns the time after which the notification of a firing that began at from is late.
+func (s Workload) dueBy(from float64) float64 {
+	due := from + s.Timing.notifyDeadline()
+	if from < s.Outage.To && s.Outage.From < due {
+		// With exponential back-off, the last pause is about as long as the outage itself.
+		due += 2 * (s.Outage.To - s.Outage.From)
+	}
+	return due
 }
 
 // firing reports whether the alert is firing at the given time.
