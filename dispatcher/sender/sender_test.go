@@ -3,6 +3,8 @@ package sender_test
 import (
 	"testing"
 	"testing/synctest"
+
+	"tocsin/fsm/ledger"
 )
 
 // protocolCase is one send with one fault, which happens right after the event named by at. want lists
@@ -42,9 +44,12 @@ func TestSendWithClaim(t *testing.T) {
 }
 
 func TestSendWithoutClaim(t *testing.T) {
-	const fenced = "keep doubt, connect, withdraw"
+	const (
+		fenced = "keep doubt, connect, withdraw"
+		sent   = "keep doubt, connect, write, announce sent"
+	)
 	runCases(t, (*world).loseQuorum, []protocolCase{
-		{"no fault (I10)", "", nil, "keep doubt, connect, write, announce sent, heal"},
+		{"no fault (I10)", "", nil, sent + ", heal"},
 		{"no response (I8)", "write", (*world).loseResponse, "keep doubt, connect, write, announce doubt, heal"},
 		{"peer's send is gossiped before Act", "decide", (*world).gossipPeerSend, "heal"},
 
@@ -53,6 +58,36 @@ func TestSendWithoutClaim(t *testing.T) {
 		{"peer's send is merged before the write", "connect", (*world).mergePeerSend, fenced + ", heal"},
 		{"peers find a quorum before the write", "connect", (*world).findQuorumElsewhere, fenced + ", heal"},
 		{"quorum returns before the write", "connect", (*world).regainQuorum, fenced},
+
+		{"successor acts before the response", "write", (*world).runSuccessor, sent + ", heal"},
+		{"successor has a quorum before the response", "write", both((*world).regainQuorum, (*world).runSuccessor), sent},
+	})
+}
+
+// The node's other messages must allow for a peer that sends without a claim (I10).
+func TestUnansweredClaimMarksTheNodeSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.slowDown()
+		w.sendOnce()
+		if mode := w.node.Mode(); !mode.Slow {
+			t.Errorf("Mode() = %+v, want Slow", mode)
+		}
+	})
+}
+
+// A claim that is granted after its message was sent must not put that message in doubt (I2).
+func TestOverlaySettlesUnansweredClaim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.slowDown()
+		w.sendOnce() // claims in vain
+		w.sendOnce() // sends without a claim
+		granted, _ := ledger.Grant(w.entry, w.lastClaim, ledger.Terms{Member: true})
+		merged, _ := ledger.Merge(granted, w.lastAnnounced, 0)
+		if !ledger.HasSettled(&merged, w.lastClaim.Token) || len(merged.Maybe) > 0 {
+			t.Errorf("entry after %q = %+v, want a settled claim and no doubt", w.trace(), merged)
+		}
 	})
 }
 

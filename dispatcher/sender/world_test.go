@@ -23,20 +23,25 @@ var (
 )
 
 // world is everything around one Sender: its owner, the ledger with the real rules, the peers, the disk
-// and the receiver. It needs no lock, because no send lasts long enough to renew its lease.
+// and the receiver. It needs no lock: a send takes no time, so it starts no renewal, and Node.Run runs
+// only after the sends, with at most one result to report.
 type world struct {
 	t      *testing.T
 	node   *sender.Node
-	sender sender.Sender
+	sender *sender.Sender
 	faults map[string]func(*world)
 	events []string
 	ids    []string // of the messages written
+
+	lastClaim     model.ClaimRequest
+	lastAnnounced model.Overlay
 
 	entry       model.Entry
 	overlays    []model.Overlay
 	quorum      model.Quorum
 	clockOffset time.Duration
 	sendErr     error
+	slow        bool
 	silenced    bool
 	stopped     bool
 }
@@ -49,8 +54,13 @@ func newWorld(t *testing.T) *world {
 		Claims: func() iter.Seq[*model.Entry] { return slices.Values([]*model.Entry{}) },
 	})
 	t.Cleanup(w.node.Close)
-	w.sender = w.node.NewSender(sender.Target{Key: testKey, Integration: w, GroupInterval: time.Minute}, w)
+	w.replaceSender()
 	return w
+}
+
+// replaceSender starts a new Sender for the key, as a reload or a new group does.
+func (w *world) replaceSender() {
+	w.sender = new(w.node.NewSender(sender.Target{Key: testKey, Integration: w, GroupInterval: time.Minute}, w))
 }
 
 // sendOnce is the smallest owner: it waits for this node's turn, and acts once.
@@ -94,6 +104,7 @@ func (w *world) record(event string) {
 
 func (w *world) inject(at string) {
 	if fault := w.faults[at]; fault != nil {
+		delete(w.faults, at)
 		fault(w)
 	}
 }
@@ -113,9 +124,25 @@ func (w *world) loseQuorum()          { w.quorum = model.Quorum{Voters: 3, LostA
 func (w *world) regainQuorum()        { w.quorum = model.Quorum{Voters: 3, Held: true} }
 func (w *world) findQuorumElsewhere() { w.quorum.Elsewhere = true }
 
+// slowDown leaves claims without a response, although all nodes are reachable.
+func (w *world) slowDown() {
+	w.slow = true
+	w.quorum.InTouch = true
+}
+
+func (w *world) runSuccessor() {
+	w.replaceSender()
+	w.sendOnce()
+}
+
 // sender.Ledger and sender.Peers.
 
-func (w *world) Claim(_ context.Context, q model.ClaimRequest) (model.Grant, error) {
+func (w *world) Claim(ctx context.Context, q model.ClaimRequest) (model.Grant, error) {
+	w.lastClaim = q
+	if w.slow {
+		<-ctx.Done()
+		return model.Grant{}, ctx.Err()
+	}
 	e, grant := ledger.Grant(w.entry, q, ledger.Terms{Member: true})
 	return grant, w.commit("claim", e)
 }
@@ -163,7 +190,11 @@ func describe(o model.Overlay) string {
 	return "sent"
 }
 
-func (w *world) Announce(o model.Overlay)                   { w.record("announce " + describe(o)) }
+func (w *world) Announce(o model.Overlay) {
+	w.lastAnnounced = o
+	w.record("announce " + describe(o))
+}
+
 func (w *world) Withdraw(model.Overlay)                     { w.record("withdraw") }
 func (w *world) Overlays(model.DeliveryKey) []model.Overlay { return w.overlays }
 func (w *world) PutSend(s model.Send)                       { w.record("outbox " + s.Phase.String()) }
