@@ -49,7 +49,7 @@ func laneSections(s *report.Summary, p *plot, q *historyQuery) (sections []laneS
 	if q.Text != "" && len(s.Firing)+len(s.Past)+len(s.Other) <= 3 {
 		subLanes = maxFirstPage // this is where "show only" leads
 	}
-	// The rows inside a fold show no details, so they skip the expensive forecast.
+	// The rows inside a fold show no details, so they skip the expensive outlook.
 	brief := *s
 	brief.Next = nil
 	add := func(section laneSection, described *apitypes.ReportSection, entries [][]*report.Run) {

@@ -89,7 +89,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	ex.addNotes(&s)
 	if e.view != nil {
 		g := &Group{View: e.view}
-		s.Steps = slices.Concat(s.Steps, ex.upcomingSteps(g, ex.opts.Dispatcher.Outlook(e.view)), ex.escalationSteps(g))
+		s.Steps = append(s.Steps, ex.upcomingSteps(g, ex.opts.Dispatcher.Outlook(e.view))...)
 	}
 	verdict := timeline.Verdict{Summary: "Over", Detail: ex.reword(outcome.text())}
 	if e.receiver == "" || outcome.gap != "" {

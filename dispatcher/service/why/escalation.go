@@ -60,8 +60,8 @@ func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
 
 // escalationSteps describes the upcoming escalations and fallbacks, and the next notifications to
 // the receivers that the group has already reached that way.
-func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
-	for _, stage := range ex.stageStatuses(g) {
+func (ex *Explainer) escalationSteps(g *Group, stages []stageStatus) (steps []timeline.Step) {
+	for _, stage := range stages {
 		s := timeline.Step{At: model.At(stage.firstDue), Kind: timeline.Next, Receiver: stage.escalation.Stage.Receiver}
 		switch outlooks := stage.escalation.Outlooks; {
 		case stage.firstDue.IsZero():

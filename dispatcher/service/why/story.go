@@ -73,9 +73,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	s.Notified = s.Notified || len(q.outcome().reached) > 0
 	s.Steps = sortSteps(s.Steps, startsAt)
 	ex.addNotes(&s)
-	upcoming := append(ex.upcomingSteps(g, outlooks), ex.escalationSteps(g)...)
-	slices.SortStableFunc(upcoming, byTime)
-	s.Steps = append(s.Steps, upcoming...)
+	s.Steps = append(s.Steps, ex.upcomingSteps(g, outlooks)...)
 	return s
 }
 

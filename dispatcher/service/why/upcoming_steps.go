@@ -18,8 +18,44 @@ const (
 	unlessAcknowledged = "unless somebody acknowledges"
 )
 
-// upcomingSteps describes the timers that are running for the next notifications.
+// upcomingSteps describes the timers that are running for the next notifications, in order.
+// outlooks are those of the route's receiver.
 func (ex *Explainer) upcomingSteps(g *Group, outlooks []dispatcher.Outlook) []timeline.Step {
+	stages := ex.stageStatuses(g)
+	steps := slices.Concat(ex.failingSteps(outlooks, stages), ex.receiverSteps(g, outlooks), ex.escalationSteps(g, stages))
+	slices.SortStableFunc(steps, byTime)
+	return steps
+}
+
+// failingSteps names the receivers that are being retried. Each node times their failures by itself,
+// so another node may act before or after the timers of this one.
+func (ex *Explainer) failingSteps(outlooks []dispatcher.Outlook, stages []stageStatus) []timeline.Step {
+	for _, stage := range stages {
+		outlooks = slices.Concat(outlooks, stage.escalation.Outlooks)
+	}
+	var receivers []string
+	at := ex.opts.Now()
+	for i := range outlooks {
+		o := &outlooks[i]
+		if !o.Next.IsZero() && o.Next.Before(at) {
+			at = o.Next // the step must precede a timer that is due
+		}
+		isRetried := o.Failures > 0 && (o.Sending || !o.Next.IsZero())
+		if isRetried && !slices.Contains(receivers, o.Key.Receiver) {
+			receivers = append(receivers, o.Key.Receiver)
+		}
+	}
+	if len(receivers) == 0 {
+		return nil
+	}
+	return []timeline.Step{{
+		At: model.At(at), Kind: timeline.Failed,
+		Text: "Notifications to " + strings.Join(receivers, " and ") + " are failing", Note: "The times below are estimates.",
+	}}
+}
+
+// receiverSteps describes the timers of the route's receiver, and the next change of shift.
+func (ex *Explainer) receiverSteps(g *Group, outlooks []dispatcher.Outlook) []timeline.Step {
 	if len(outlooks) == 0 {
 		return nil
 	}

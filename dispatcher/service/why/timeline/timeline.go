@@ -66,7 +66,7 @@ type Step struct {
 	// state will end, if known.
 	Text  string     `json:"text"`
 	Until model.Time `json:"until,omitzero"`
-	// Condition is a clause that completes the sentence of a predicted step, after its time. An
+	// Condition is a clause that completes the sentence of an upcoming step, after its time. An
 	// example is "if the alert still fires".
 	Condition string `json:"condition,omitempty"`
 	// Note adds detail to Text.
