@@ -124,7 +124,7 @@ func TestRestartsKeepTimerWithoutIntegrations(t *testing.T) {
 // I22: a node that learns late of a silence's end does not start the timer over a second time.
 func TestNoSecondReminderFromLaggingNode(t *testing.T) {
 	withCluster(t, 2, oneStepConfig, func(tc *testCluster) {
-		lagging := &silences{changed: func() {}}
+		lagging := &silences{}
 		tc.nodes[1].stop()
 		tc.nodes = tc.nodes[:1]
 		tc.addNode(1, 2, lagging.use).apply(1, oneStepConfig)

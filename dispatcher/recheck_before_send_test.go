@@ -43,7 +43,7 @@ func TestSilenceOfEverythingReleases(t *testing.T) {
 			t.Errorf("%d deliveries pending, want 0", n.Pending())
 		}
 		tc.sleepUntil(60 * sec)
-		tc.expect("32.3s hook firing a")
+		tc.expect("41.2s hook firing a")
 	})
 }
 

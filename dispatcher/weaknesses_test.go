@@ -229,8 +229,8 @@ func TestSilenceExtensionMutesKnownAlerts(t *testing.T) {
 		n := tc.nodes[0]
 		tc.silences.put("s", "a", time.Now(), time.Now().Add(5*sec))
 		n.fire("a")
-		tc.sleepUntil(8 * sec)
-		tc.expect("6s hook firing a")
+		tc.sleepUntil(13 * sec)
+		tc.expect("11s hook firing a")
 		// The silence has expired, and the group has ticked since. Now the silence is extended.
 		if st := n.Status(recordOf(n, "a"), time.Now()); st.State != "active" {
 			t.Fatalf("status = %+v, want active", st)
@@ -242,7 +242,7 @@ func TestSilenceExtensionMutesKnownAlerts(t *testing.T) {
 		tc.sleepUntil(100 * sec)
 		tc.expect()
 		tc.sleepUntil(150 * sec)
-		tc.expect("1m56s hook firing a", "2m16s hook firing a")
+		tc.expect("2m1s hook firing a", "2m21s hook firing a")
 	})
 }
 

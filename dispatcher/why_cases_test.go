@@ -132,6 +132,34 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "the silence expired since the last tick", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.silences.put("s1", "DiskFull", tc.t0, tc.t0.Add(21*minute))
+			tc.fire("DiskFull")
+			tc.sleepUntil(22 * minute)
+		},
+	},
+	{
+		name: "resolved between the silence and the next tick", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.silences.put("s1", "DiskFull", tc.t0, tc.t0.Add(21*minute))
+			tc.fire("DiskFull")
+			tc.sleepUntil(22 * minute)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(30 * minute)
+		},
+	},
+	{
+		name: "silenced again before the next tick", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.silences.put("s1", "DiskFull", tc.t0, tc.t0.Add(21*minute))
+			tc.fire("DiskFull")
+			tc.sleepUntil(22 * minute)
+			tc.silences.put("s2", "DiskFull", time.Now(), tc.t0.Add(time.Hour))
+			tc.sleepUntil(30 * minute)
+		},
+	},
+	{
 		name: "inhibited", matchers: []string{`alertname="Slow"`},
 		scenario: func(tc *testCluster) {
 			tc.fire("NodeDown instance=db1 severity=critical")

@@ -67,9 +67,9 @@ type Options struct {
 	Authorize func(ctx context.Context, token string) (authz.Caller, error)
 	// MaxSilences limits the number of silences. 0 means no limit.
 	MaxSilences uint32
-	// SilencesChanged is called when the previous cluster's silences stop being in effect.
-	SilencesChanged func()
-	Logger          *slog.Logger
+	// OverridesChanged is called when the previous cluster's overrides stop being in effect.
+	OverridesChanged func()
+	Logger           *slog.Logger
 }
 
 // Joiner serves `tocsin raft join`, and imports the data of the previous cluster. It is safe for concurrent use.
@@ -120,7 +120,7 @@ func (j *Joiner) finish(ctx context.Context) {
 		}
 	}
 	j.state.markImported()
-	j.opts.SilencesChanged()
+	j.opts.OverridesChanged()
 }
 
 // releaseAlerts starts sharing alerts if the import takes too long. By that time the node may be

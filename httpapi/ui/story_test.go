@@ -45,7 +45,7 @@ func TestStory(t *testing.T) {
 			slack.Failures, slack.Next = 3, now.Add(20*time.Second)
 			n.outlook["team"] = []dispatcher.Outlook{slack}
 			n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "503"), historyEntry(model.OutcomeFailed, 2*time.Minute, "503"), historyEntry(model.OutcomeFailed, 3*time.Minute, "timeout")}
-		}, []string{"Slack failed 3 times first error: timeout; last error, at", "are failing The times below are estimates.", "Slack is tried again in 20 s"}},
+		}, []string{"Slack failed 3 times first error: timeout; last error, at", "are failing Future times are estimates.", "Slack is tried again in 20 s"}},
 		{"no integrations", func(n *node, _ *dispatcher.GroupedAlert) { n.outlook["team"] = nil }, []string{
 			"Receiver team has no integrations Nothing is sent to it.",
 		}},

@@ -42,10 +42,10 @@ func (n *Node) startJoiner() error {
 			}
 			return access.Caller(ctx), nil
 		},
-		AccessEffects:   tokens.DescribeFileChange,
-		MaxSilences:     uint32(max(0, n.opts.Settings.Silences.Max)),
-		SilencesChanged: n.unreplicatedChanged,
-		Logger:          n.opts.Logger,
+		AccessEffects:    tokens.DescribeFileChange,
+		MaxSilences:      uint32(max(0, n.opts.Settings.Silences.Max)),
+		OverridesChanged: n.dispatcher.OverridesChanged,
+		Logger:           n.opts.Logger,
 	})
 	n.startTask("join", closeTimeout, n.joiner.Run)
 	return nil

@@ -151,6 +151,6 @@ func (r *findings) checkReceivers(c *config.Config) {
 	for _, n := range types {
 		total += n
 	}
-	r.add(Changes, "receivers", "", "long or rejected messages, retries and the end of a silence differ in a few cases; see `tocsin help compatibility`")
+	r.add(Changes, "receivers", "", "long or rejected messages, retries and the end of a time interval differ in a few cases; see `tocsin help compatibility`")
 	r.add(Same, "receivers", "", "integrations (%d) of receivers (%d) otherwise send what Alertmanager sends, and incidents keep their keys", total, len(c.Receivers))
 }

@@ -150,11 +150,13 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 		reason = o.gap
 	case o.failed:
 		reason = "No one was reached while it fired."
-	case len(muteSteps) > 0 && muteSteps[len(muteSteps)-1].Kind == timeline.Held:
+	case endsMuted(muteSteps):
 		by := muteSteps[len(muteSteps)-1].Text
 		reason = "No one was notified: it was " + strings.ToLower(by[:1]) + by[1:] + " until then."
 	case rt != nil && lasted < rt.GroupWait:
 		reason = fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", timeline.Span(lasted), timeline.Span(rt.GroupWait))
+	case rt != nil && len(muteSteps) > 0 && c.At.Sub(muteSteps[len(muteSteps)-1].At.Time) < rt.GroupInterval:
+		reason = fmt.Sprintf("No one was notified: it ended within the group_interval of %s after it was unmuted.", timeline.Span(rt.GroupInterval))
 	default:
 		reason = "No one was notified."
 	}

@@ -63,19 +63,48 @@ func (ex *Explainer) muteSteps(all []*statelog.Change, rt *route.Route) []timeli
 		case statelog.Muted:
 			s = timeline.Step{At: model.At(c.At), Kind: timeline.Held, Text: mutedText(rt, c.By)}
 		case statelog.Unmuted:
-			if len(out) == 0 || out[len(out)-1].Kind == timeline.Unmuted {
-				continue
-			}
-			s = unmutedStep(&out[len(out)-1], c.At)
+			out = ex.withUnmuted(out, c.At)
+			continue
+		case statelog.Resolved, statelog.TimedOut:
+			out = ex.withExpiry(out, c.At)
+			continue
 		default:
 			continue
 		}
 		if n := len(out); n > 0 && out[n-1].Kind == s.Kind && out[n-1].Text == s.Text && out[n-1].Silence == s.Silence {
 			continue // observed again, for example after a reload
 		}
-		out = append(out, s)
+		out = append(ex.withExpiry(out, s.At.Time), s)
 	}
 	return out
+}
+
+// withExpiry appends the end of the silence that the last step describes, if it expired before the
+// given time. The group notices that only at its next tick, and not at all if the alert ends first.
+func (ex *Explainer) withExpiry(steps []timeline.Step, before time.Time) []timeline.Step {
+	if !endsMuted(steps) {
+		return steps
+	}
+	last := &steps[len(steps)-1]
+	s, ok := ex.opts.Silence(last.Silence)
+	if !ok || !s.EndsAt.Time().Before(before) {
+		return steps
+	}
+	return append(steps, unmutedStep(last, model.MaxTime(s.EndsAt.Time(), last.At.Time)))
+}
+
+// withUnmuted ends the muting that the last step describes, if any. The alert was seen unmuted at the
+// given time.
+func (ex *Explainer) withUnmuted(steps []timeline.Step, seen time.Time) []timeline.Step {
+	steps = ex.withExpiry(steps, seen)
+	if !endsMuted(steps) {
+		return steps
+	}
+	return append(steps, unmutedStep(&steps[len(steps)-1], seen))
+}
+
+func endsMuted(steps []timeline.Step) bool {
+	return len(steps) > 0 && steps[len(steps)-1].Kind == timeline.Held
 }
 
 // unmutedStep returns the step that ends the muting described by muteStep.
@@ -121,15 +150,13 @@ func (ex *Explainer) currentMuteStep(g *Group) timeline.Step {
 // withCurrentMute appends the alert's present mute state to the steps from muteSteps. That state is
 // nil if nothing mutes the alert. If the last step already describes the same muting,
 // withCurrentMute updates that step instead of adding one.
-func withCurrentMute(all []timeline.Step, current *timeline.Step, now time.Time) []timeline.Step {
-	n := len(all)
-	wasMuted := n > 0 && all[n-1].Kind == timeline.Held
-	switch {
-	case current == nil && wasMuted:
-		return append(all, unmutedStep(&all[n-1], now))
-	case current == nil:
-		return all
-	case wasMuted && all[n-1].Text == current.Text:
+func (ex *Explainer) withCurrentMute(all []timeline.Step, current *timeline.Step, now time.Time) []timeline.Step {
+	if current == nil {
+		return ex.withUnmuted(all, now)
+	}
+	all = ex.withExpiry(all, current.At.Time)
+	switch n := len(all); {
+	case endsMuted(all) && all[n-1].Text == current.Text:
 		all[n-1].Until, all[n-1].Note = current.Until, current.Note
 		if n == 1 && current.At.Before(all[0].At.Time) {
 			all[0].At = current.At

@@ -62,7 +62,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	if g.Held {
 		currentMute = new(ex.currentMuteStep(g))
 	}
-	muteSteps := withCurrentMute(ex.muteSteps(changes, g.View.Route), currentMute, now)
+	muteSteps := ex.withCurrentMute(ex.muteSteps(changes, g.View.Route), currentMute, now)
 	if len(muteSteps) == 0 {
 		muteSteps = ex.recordedMuteSteps(run, &a.Labels, startsAt, now)
 	}

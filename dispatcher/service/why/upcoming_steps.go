@@ -50,7 +50,7 @@ func (ex *Explainer) failingSteps(outlooks []dispatcher.Outlook, stages []stageS
 	}
 	return []timeline.Step{{
 		At: model.At(at), Kind: timeline.Failed,
-		Text: "Notifications to " + strings.Join(receivers, " and ") + " are failing", Note: "The times below are estimates.",
+		Text: "Notifications to " + strings.Join(receivers, " and ") + " are failing", Note: "Future times are estimates.",
 	}}
 }
 
@@ -150,6 +150,8 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 	case g.View.Route == nil:
 	case o.Reason == model.ReasonNewAlerts:
 		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))
+	case o.Reason == model.ReasonFirst && o.HasTicked:
+		s.Note = fmt.Sprintf("Alerts of an existing group wait for up to the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))
 	case o.Reason == model.ReasonFirst:
 		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", timeline.Span(g.View.Route.GroupWait))
 	}
