@@ -179,9 +179,12 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"large clock skew":              {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
 		"clock unknown":                 {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not been compared", "try again"},
 		"file is invalid":               {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckConfigFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
-		"file is outdated":              {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Outdated, a.Config.Dir = true, true, "/etc/a" }, doctor.CheckConfigFile, "a", doctor.Warn, "was outdated", "`tocsin config export /etc/a`"},
-		"file was edited":               {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckConfigFile, "a", doctor.Warn, "has an edit that has not been applied", "reload"},
-		"versions differ":               {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
+		"file is a leftover": {func(a, _, _ *doctor.Facts) {
+			a.Config.Leftovers = []doctor.Leftover{{Problem: "left out", Next: "apply it"}}
+		}, doctor.CheckConfigFile, "a", doctor.Warn, "left out", "apply it"},
+		"file is outdated": {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Outdated, a.Config.Dir = true, true, "/etc/a" }, doctor.CheckConfigFile, "a", doctor.Warn, "was outdated", "`tocsin config export /etc/a`"},
+		"file was edited":  {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckConfigFile, "a", doctor.Warn, "has an edit that has not been applied", "reload"},
+		"versions differ":  {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
 		"one duplicated alert": {func(a, _, _ *doctor.Facts) {
 			a.ReplicaLabels = []doctor.ReplicaLabel{{Label: "replica", Alerts: 1}}
 		}, doctor.CheckReplicas, "", doctor.Warn, "1 alert is duplicated", "labeldrop"},

@@ -176,6 +176,8 @@ type ConfigFile struct {
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Defects describes the broken parts of the running configuration.
 	Defects []string `json:"defects,omitempty"`
+	// Leftovers describes the files that all members have, but that are left out.
+	Leftovers []Leftover `json:"leftovers,omitempty"`
 	// Differs is set if the file has a change that has not been applied.
 	Differs bool `json:"differs"`
 	// Outdated is set if the file lacks a change to the cluster's copy.
@@ -183,6 +185,12 @@ type ConfigFile struct {
 	// Invalid is set if the file differs and a reload would reject it.
 	Invalid bool   `json:"invalid,omitempty"`
 	Error   string `json:"error,omitempty"`
+}
+
+// Leftover says why a file is left out, and what to do about it.
+type Leftover struct {
+	Problem string `json:"problem"`
+	Next    string `json:"next"`
 }
 
 // Response holds the facts of one node, or the error that prevented collecting them.

@@ -54,6 +54,7 @@ type Configs interface {
 	Running() *config.Config
 	Teams() config.Teams
 	Defects() []config.Defect
+	Leftovers() []rollout.Leftover
 	FileStatus() rollout.FileStatus
 }
 

@@ -51,6 +51,9 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 	}
 	all = append(all, r.opts.Configs.Teams().SkippedFiles()...)
 	all = append(all, config.DescribeDefects(r.opts.Configs.Defects())...)
+	for _, l := range r.opts.Configs.Leftovers() {
+		all = append(all, withNextStep(l.Problem, l.Next))
+	}
 	if problem := r.opts.TLSProblem(); problem != "" {
 		all = append(all, problem)
 	}

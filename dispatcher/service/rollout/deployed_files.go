@@ -25,6 +25,8 @@ type deployment uint8
 const (
 	deployed deployment = iota
 	overruled
+	// leftover means that the file probably came with the machine; see leftover_files.go.
+	leftover
 	// membersDiffer means that another member has a different text. A majority is not enough,
 	// because an edit on one node must survive a reload of the others.
 	membersDiffer
@@ -32,8 +34,8 @@ const (
 	membersUnknown
 )
 
-// checkDeployment compares f, which is outdated or has diverged, with the members' files.
-func (m *Manager) checkDeployment(ctx context.Context, f localFile, state fileState) deployment {
+// checkDeployment judges f, which is outdated or has diverged.
+func (m *Manager) checkDeployment(ctx context.Context, active *model.ConfigVersion, f localFile, state fileState) deployment {
 	record := m.overruledBy(f)
 	if !record.exists {
 		return membersUnknown
@@ -41,6 +43,14 @@ func (m *Manager) checkDeployment(ctx context.Context, f localFile, state fileSt
 	if slices.Contains(record.sums, f.bareSum) {
 		return overruled
 	}
+	if state == outdated && m.leftoverReason(active, f) != "" {
+		return leftover
+	}
+	return m.compareWithMembers(ctx, f, state)
+}
+
+// compareWithMembers returns deployed if the members agree on the text of f.
+func (m *Manager) compareWithMembers(ctx context.Context, f localFile, state fileState) deployment {
 	others, members := m.opts.Cluster.ConfigFilesOfMembers(ctx)
 	if len(f.otherTexts(others)) > 0 {
 		return membersDiffer
@@ -75,15 +85,20 @@ func (m *Manager) overruledBy(f localFile) overruledRecord {
 	return overruledRecord{exists: true, sums: body.Sums, rev: r.Rev}
 }
 
-// trackOverruled calls recordOverruled after each new version, and at intervals, until ctx is
-// canceled. Every node does this, and the first write wins.
-func (m *Manager) trackOverruled(ctx context.Context) {
+// trackMembersFiles calls recordOverruled and findLeftovers after each new version, and at intervals,
+// until ctx is canceled. Every node does this, and the first write wins.
+func (m *Manager) trackMembersFiles(ctx context.Context) {
 	for {
 		nextVersion := m.lastLoad.Load().superseded
 		pause := compareInterval
 		if err := m.recordOverruled(ctx); err != nil {
 			m.log.Debug("Failed to record the overruled configuration files; retrying", "err", err)
 			pause = membersInterval
+		}
+		shared, hasOwn := m.findLeftovers(ctx)
+		m.leftovers.Store(&shared)
+		if hasOwn {
+			pause = membersInterval // the warning should follow a removal or an export promptly
 		}
 		select {
 		case <-ctx.Done():

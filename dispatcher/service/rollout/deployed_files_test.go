@@ -112,7 +112,7 @@ func TestFileOfANewMachine(t *testing.T) {
 		{name: "old text with a new comment", held: []string{"# new\n" + firstYAML}, want: secondYAML},
 		{name: "new text", held: []string{thirdYAML}, want: thirdYAML},
 		{name: "new text, but a member is down", held: []string{thirdYAML}, down: true, want: secondYAML},
-		{name: "revert", held: []string{secondYAML, firstYAML}, want: firstYAML},
+		{name: "revert", held: []string{secondYAML, firstYAML}, want: secondYAML},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			expectOutcome(t, func(n *testNode) {

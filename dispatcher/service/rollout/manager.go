@@ -111,6 +111,9 @@ type Manager struct {
 	defects atomic.Pointer[[]config.Defect]
 	// standalone is the last version that this node ran without a cluster.
 	standalone atomic.Pointer[model.ConfigVersion]
+	// leftovers is the result of Leftovers, and historySums the cache of retainedSums.
+	leftovers   atomic.Pointer[[]Leftover]
+	historySums atomic.Pointer[historySums]
 	// lastLoad is the outcome of the last attempt to load a new version.
 	lastLoad atomic.Pointer[loadOutcome]
 
@@ -184,7 +187,7 @@ func (m *Manager) Run(ctx context.Context, importDone <-chan struct{}) {
 			m.seed(ctx)
 			m.loadActive() // before the reload, or a successful load could overwrite a failed reload in the metrics
 			m.reportDrift()
-			background.Go(func() { m.trackOverruled(ctx) })
+			background.Go(func() { m.trackMembersFiles(ctx) })
 			background.Go(func() { m.reloadAtStart(ctx, atStart) })
 		case <-retry.C:
 			if maySeed {

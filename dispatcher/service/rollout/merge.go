@@ -46,14 +46,14 @@ func (m *Manager) merge(ctx context.Context, active, onDisk *model.ConfigVersion
 			result.next = f.content.Over(result.next)
 			continue
 		}
-		switch d := m.checkDeployment(ctx, f, state); {
+		switch d := m.checkDeployment(ctx, active, f, state); {
 		case d == deployed:
 			result.next = f.content.Over(result.next)
 		case state == outdated:
 			result.leftOut = append(result.leftOut, m.explainLeftOut(active, f, d))
-			result.waiting = result.waiting || d != overruled
+			result.waiting = result.waiting || d == membersDiffer || d == membersUnknown
 		default:
-			return merged{}, m.refusal(active, f)
+			return merged{}, m.refusal(active, f, d)
 		}
 	}
 	return result, nil
@@ -65,6 +65,8 @@ func (m *Manager) explainLeftOut(active *model.ConfigVersion, f localFile, d dep
 	switch d {
 	case overruled:
 		reason = "was left out: " + m.describeCopy(active, f) + " has overruled its text"
+	case leftover:
+		reason = "was left out: " + m.leftoverReason(active, f)
 	case membersDiffer:
 		reason = "is waiting: it is applied once all members have the same text"
 	default:
@@ -84,8 +86,20 @@ func (m *Manager) describeCopy(active *model.ConfigVersion, f localFile) string 
 
 // refusal returns the error for a reload of a diverged file. The hint is part of the
 // message, because the log and the plain-text response of /-/reload show nothing else.
-func (m *Manager) refusal(active *model.ConfigVersion, f localFile) error {
-	text := fmt.Sprintf("%s was not applied: it was outdated when it was edited, and would undo %s", f.path, m.describeCopy(active, f))
+func (m *Manager) refusal(active *model.ConfigVersion, f localFile, d deployment) error {
+	var reason, hint string
+	switch d {
+	case membersDiffer:
+		reason = "the members' files differ"
+		hint = "If you are deploying to all nodes, reload once they have the same files. Templates must be identical, including comments and unused files."
+	case membersUnknown:
+		reason = "too few members have reported their files"
+		hint = "If you are deploying to all nodes, reload once most of them respond."
+	default:
+		reason = "its text has been overruled"
+		hint = "A new text that you copy to all nodes is accepted."
+	}
+	text := fmt.Sprintf("%s was not applied: %s, and it would undo %s", f.path, reason, m.describeCopy(active, f))
 	for _, t := range f.content.Templates {
 		if !slices.ContainsFunc(active.Templates, t.Equal) {
 			text += "\nIts template " + t.Name + " differs from the cluster's."
@@ -99,6 +113,6 @@ func (m *Manager) refusal(active *model.ConfigVersion, f localFile) error {
 	if len(removed) > 0 {
 		text += "\nIt would remove:\n  " + strings.Join(removed, "\n  ")
 	}
-	return model.Errorf(model.ErrConflict, "%s\nHint: run `tocsin config export %s` on this node to fetch the current files, and then repeat the edit. A new file that you copy to all nodes is accepted, and `tocsin config apply` forces this one.",
-		text, filepath.Dir(m.opts.Files.Main))
+	return model.Errorf(model.ErrConflict, "%s\nHint: run `tocsin config export %s` on this node to fetch the current files, and then repeat the edit. %s `tocsin config apply` forces this file.",
+		text, filepath.Dir(m.opts.Files.Main), hint)
 }

@@ -26,7 +26,7 @@ var (
 //
 //   - No accepted change is undone, unless a step asked for it.
 //   - A closed API never opens, unless a step asked for it.
-//   - Every completed deployment becomes active.
+//   - Every completed deployment becomes active. A revert on new machines is reported instead.
 //   - A reload that succeeds leaves out no file that has changed, and names the others.
 func TestRandomOperations(t *testing.T) {
 	const steps = 60
@@ -216,7 +216,8 @@ func (s *site) deploy() {
 // deployment is in force, sometimes a revert of the main file.
 func (s *site) deployByReplacing() {
 	last := s.repository[mainFile]
-	if len(last.changes) > 0 && s.isInForce(mainFile) && s.isInForce(extensionsFile) && s.rand.IntN(4) > 0 {
+	reverts := len(last.changes) > 0 && s.isInForce(mainFile) && s.isInForce(extensionsFile) && s.rand.IntN(4) > 0
+	if reverts {
 		s.wait()
 		s.repository[mainFile].changes, s.mayUndo = last.changes[:len(last.changes)-1], true
 	} else {
@@ -224,6 +225,7 @@ func (s *site) deployByReplacing() {
 			s.repository[file] = d.with(s.newChange())
 		}
 	}
+	isLeftover := reverts && s.wasActive(s.repository[mainFile])
 	s.note("deploy by replacing")
 	for _, i := range s.rand.Perm(len(s.nodes)) {
 		for file, d := range s.repository {
@@ -231,7 +233,30 @@ func (s *site) deployByReplacing() {
 		}
 		s.replace(s.nodes[i], s.repository)
 	}
+	if isLeftover {
+		s.applyLeftover()
+	}
 	s.expectDeployed()
+}
+
+// wasActive reports whether a retained version has d as its main file.
+func (s *site) wasActive(d document) bool {
+	history, err := s.log.Machine.ConfigHistory(0)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return slices.ContainsFunc(history, func(v *model.ConfigVersion) bool { return string(v.YAML) == d.render(mainFile) })
+}
+
+// applyLeftover checks that every node warns about the repository's main file, and then applies it.
+func (s *site) applyLeftover() {
+	for _, n := range s.nodes {
+		if len(n.manager.Leftovers()) != 1 {
+			s.fail("%s does not report that the revert was left out", s.name(n))
+		}
+	}
+	s.note("apply the revert")
+	s.nodes[0].submit(s.repository[mainFile].render(mainFile))
 }
 
 // isInForce reports whether the repository's file is active, and on every node.

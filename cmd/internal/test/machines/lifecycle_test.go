@@ -234,7 +234,7 @@ func (s *fixture) reload() {
 		s.awaitOutput(m, "tocsin config show", "repeat_interval: 5h")
 	}
 	s.machines[0].mustRun("systemctl reload tocsin") // an older file is no error
-	s.checkReloadFails(s.machines[0], "sed -i 's/repeat_interval: 4h/repeat_interval: 6h/' /etc/tocsin/alertmanager.yml", "it was outdated when it was edited")
+	s.checkReloadFails(s.machines[0], "sed -i 's/repeat_interval: 4h/repeat_interval: 6h/' /etc/tocsin/alertmanager.yml", "files differ, and it would undo")
 	s.checkReloadFails(s.machines[1], "sed -i 's/receiver: team/receiver: nobody/' /etc/tocsin/alertmanager.yml", "alertmanager.yml:1:")
 	s.machines[1].mustRun("sed -i 's/receiver: nobody/receiver: team/' /etc/tocsin/alertmanager.yml && systemctl reload tocsin")
 }

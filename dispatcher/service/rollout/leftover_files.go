@@ -1,0 +1,120 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// Machines are often added with the package's file, or with an old copy of the real one. No version has
+// overruled that text, and the members agree on it as soon as the older ones are removed. Such a
+// leftover is never a deployment. In return, a revert that arrives only on new machines must be forced.
+
+// leftoverReason says why f, which has not changed on this node, counts as a leftover. It returns ""
+// if it does not.
+func (m *Manager) leftoverReason(active *model.ConfigVersion, f localFile) string {
+	switch {
+	case m.opts.DeployedFiles:
+		return ""
+	case f.name == config.MainFile && !hasIntegrations(f.content) && hasIntegrations(active):
+		return "it has no integrations, so it would notify no one"
+	case f.name == config.ExtensionsFile && bare(f.content.Tocsin) == nil:
+		return "it has no settings"
+	}
+	earlier, err := m.retainedSums(active)
+	if err != nil {
+		return fmt.Sprintf("it cannot be compared with earlier versions (%v)", err)
+	}
+	if slices.ContainsFunc(earlier, func(sums model.ConfigFileSums) bool { return f.sumIn(sums) == f.bareSum }) {
+		return "it has the text of an earlier version"
+	}
+	return ""
+}
+
+// hasIntegrations reports whether a receiver in the main file of v has an integration.
+func hasIntegrations(v *model.ConfigVersion) bool {
+	var file struct {
+		Receivers []map[string]any `yaml:"receivers"`
+	}
+	if yaml.Unmarshal(v.YAML, &file) != nil {
+		return true // validation gives the better error
+	}
+	for _, receiver := range file.Receivers {
+		for key, value := range receiver {
+			if list, _ := value.([]any); len(list) > 0 && strings.HasSuffix(key, "_configs") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// historySums holds the bareSums of the versions that were retained while version rev was active.
+type historySums struct {
+	rev  uint64
+	sums []model.ConfigFileSums
+}
+
+// retainedSums returns the bareSums of all retained versions. They are cached, because a waiting file
+// is judged every few seconds.
+func (m *Manager) retainedSums(active *model.ConfigVersion) ([]model.ConfigFileSums, error) {
+	if cached := m.historySums.Load(); cached != nil && cached.rev == active.Rev {
+		return cached.sums, nil
+	}
+	history, err := m.History(0)
+	if err != nil {
+		return nil, err
+	}
+	sums := make([]model.ConfigFileSums, len(history))
+	for i, v := range history {
+		sums[i] = bareSums(v)
+	}
+	m.historySums.Store(&historySums{rev: active.Rev, sums: sums})
+	return sums, nil
+}
+
+// Leftover is a file that all members have, but that is left out, although no version has overruled it.
+// Only the operator knows whether it was meant as a deployment.
+type Leftover struct {
+	// Problem names the file and the reason, and Next says what to do.
+	Problem, Next string
+}
+
+// Leftovers returns the result of the last comparison with the members' files. It does not block.
+func (m *Manager) Leftovers() []Leftover {
+	if all := m.leftovers.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// findLeftovers returns the leftovers that all members share, and whether this node has any at all.
+func (m *Manager) findLeftovers(ctx context.Context) (shared []Leftover, hasOwn bool) {
+	active := m.active()
+	onDisk, err := m.opts.Files.Bundle()
+	if active == nil || err != nil { // reportDrift reports an unreadable file
+		return nil, false
+	}
+	for _, f := range split(m.opts.Files, active, onDisk) {
+		if f.matches || m.files.observe(active, f) != outdated || m.checkDeployment(ctx, active, f, outdated) != leftover {
+			continue
+		}
+		hasOwn = true
+		if m.compareWithMembers(ctx, f, outdated) != deployed {
+			continue
+		}
+		shared = append(shared, Leftover{
+			Problem: fmt.Sprintf("all members have the same %s, but it is left out: %s", f.name, m.leftoverReason(active, f)),
+			Next: fmt.Sprintf("run `tocsin config export %s` on each node to replace it, or `tocsin config apply %s` to apply it",
+				filepath.Dir(m.opts.Files.Main), f.path),
+		})
+	}
+	return shared, hasOwn
+}
