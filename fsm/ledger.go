@@ -144,6 +144,6 @@ func (s *stage) deleteEntry(e *model.Entry) {
 	s.addValueToHash('E', &e.Key)
 	s.recordErr(s.tx.DeleteEntry(e.Key))
 	s.v.entries.Delete(e)
-	s.v.revFloor = max(s.v.revFloor, e.Rev)
+	s.v.revFloor = max(s.v.revFloor, e.Rev, e.Gen)
 	s.change.Keys = append(s.change.Keys, e.Key)
 }

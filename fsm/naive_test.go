@@ -81,6 +81,7 @@ func (n *naiveEntry) advance() {
 func (n *naiveEntry) advanceIdle() {
 	if !n.exists {
 		n.rev, n.knowledgeRev, n.exists, n.blank = n.floor, n.floor, true, true
+		n.gen = n.floor
 	}
 	n.rev++
 }
@@ -383,7 +384,7 @@ func (n *naiveEntry) applyMerge(o model.Overlay) command.Code {
 	}
 	n.addDoubt(o.Doubt.Cause, o.Doubt.Alerts)
 	n.attempt, n.notBefore = 0, 0
-	n.gen++
+	n.gen = max(n.gen, o.BaseGen) + 1
 	return command.CodeOK
 }
 
@@ -474,7 +475,7 @@ func (n *naiveEntry) applyGC(before model.Millis) {
 		}
 	}
 	if n.exists && n.claim == nil && max(n.stamp, n.changed) < before {
-		*n = naiveEntry{floor: max(n.floor, n.rev), configRev: n.configRev}
+		*n = naiveEntry{floor: max(n.floor, n.rev, n.gen), configRev: n.configRev}
 	}
 }
 

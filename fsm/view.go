@@ -93,6 +93,9 @@ func (v *View) MinVersion() uint32 { return v.minVersion }
 // Config returns the active configuration version, or nil if there is none.
 func (v *View) Config() *model.ConfigVersion { return v.config }
 
+// FirstGen returns the generation with which a new ledger entry starts.
+func (v *View) FirstGen() uint64 { return v.revFloor }
+
 // Entry returns the ledger entry for key.
 func (v *View) Entry(key model.DeliveryKey) (*model.Entry, bool) {
 	p := searchKeys.Get().(*searchKey)

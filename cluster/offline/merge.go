@@ -151,7 +151,7 @@ func (d *Deliveries) shouldPostpone(p pendingOverlay) bool {
 // be resent repeatedly.
 func (d *Deliveries) rebase(o model.Overlay) model.Overlay {
 	if len(backup.ForksOf(d.opts.Machine.View())) > 0 && o.Origin != d.opts.Self && !d.opts.Ledger.HasMember(o.Origin) {
-		o.BaseRev, o.BaseGen = 0, 0
+		o.BaseRev = 0
 	}
 	return o
 }

@@ -16,6 +16,9 @@ const deliveryIDBytes = 16
 // is the generation of the ledger entry that the message is based on, and the alert sets are
 // sorted. The ID is the same on every retry and after a takeover. It is also the same on both sides
 // of a partition, if they see the same ledger entry and alerts (I3).
+//
+// Only the generation tells two incidents apart. Start times cannot: Prometheus replicas disagree
+// about them, and some clients always post the same one.
 func DeliveryID(cluster model.ClusterID, key model.DeliveryKey, baseGen uint64, firing, resolved model.AlertSet) string {
 	b := make([]byte, 0, 512)
 	// Prefix each part with its length, so that different messages never have the same encoding.

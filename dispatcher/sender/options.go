@@ -39,6 +39,8 @@ type Options struct {
 	// ClusterID returns the cluster's ID, which is part of every delivery ID. It is called for each
 	// send. If it is nil, the ID is empty.
 	ClusterID func() model.ClusterID
+	// FirstGen returns the generation with which a new ledger entry starts. If it is nil, that is 0.
+	FirstGen func() uint64
 	// PeerTimeout is how long a node without a quorum waits for each node that ranks before it. It
 	// is Alertmanager's --cluster.peer-timeout, and defaults to 15 seconds.
 	PeerTimeout time.Duration
@@ -66,6 +68,9 @@ func (o *Options) SetDefaults() {
 	}
 	if o.ClusterID == nil {
 		o.ClusterID = func() model.ClusterID { return "" }
+	}
+	if o.FirstGen == nil {
+		o.FirstGen = func() uint64 { return 0 }
 	}
 	if o.PeerTimeout <= 0 {
 		o.PeerTimeout = defaultPeerTimeout

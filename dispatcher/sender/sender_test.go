@@ -1,10 +1,13 @@
 package sender_test
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"tocsin/fsm/ledger"
+	"tocsin/fsm/model"
 )
 
 // protocolCase is one send with one fault, which happens right after the event named by at. want lists
@@ -91,15 +94,40 @@ func TestOverlaySettlesUnansweredClaim(t *testing.T) {
 	})
 }
 
-// Two equal messages without a quorum are not duplicates, so a receiver must not drop the second (I3).
-func TestRepeatWithoutClaimHasItsOwnID(t *testing.T) {
+// Equal messages in a row are not duplicates, so a receiver must not drop any of them (I3).
+func TestEachMessageHasItsOwnID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.sendOnce()
+		w.loseQuorum()
+		w.sendOnce()
+		w.sendOnce()
+
+		w.overlays = []model.Overlay{w.lastAnnounced}
+		w.runSuccessor()
+
+		w.regainQuorum()
+		w.entry, _ = ledger.Merge(w.entry, w.lastAnnounced, 0)
+		w.overlays = nil
+		time.Sleep(time.Minute) // the next tick
+		w.sendOnce()
+		if distinct := slices.Compact(slices.Sorted(slices.Values(w.ids))); len(distinct) != 5 {
+			t.Errorf("delivery IDs = %q, want five different ones", w.ids)
+		}
+	})
+}
+
+func TestRetryWithoutClaimKeepsItsID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.loseQuorum()
 		w.sendOnce()
+		w.loseResponse()
 		w.sendOnce()
-		if len(w.ids) != 2 || w.ids[0] == w.ids[1] {
-			t.Errorf("delivery IDs = %q, want two different ones", w.ids)
+		w.overlays = []model.Overlay{w.lastAnnounced}
+		w.runSuccessor()
+		if len(w.ids) != 3 || w.ids[1] != w.ids[2] {
+			t.Errorf("delivery IDs = %q, want three, of which the last two are equal", w.ids)
 		}
 	})
 }
