@@ -29,13 +29,13 @@ func flappingAlertScenarios() []Scenario {
 }
 
 // flappingWorkload returns groups whose alerts fire and resolve throughout the run. A third of them
-// have one alert, so they end and begin again. The others have a change to report at every flush.
+// have one alert, so they end and begin again. In the others, an alert begins soon after every flush.
 // Every second group's receiver lacks send_resolved.
 //
 // Each firing and each pause contains a flush, whenever the group flushes. So both systems have to
 // notify every firing, and the verdict needs no knowledge of their timers.
 func flappingWorkload(p Plan) Workload {
-	const pause, busyGroupSize = 60, 4
+	const pause, busyGroupSize = 60, 16
 	w := Workload{Length: p.Length, Timing: shortTiming, Outage: Span{p.From, p.To}}
 	duration := w.Timing.notifyDeadline()
 	period := duration + pause
