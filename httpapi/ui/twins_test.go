@@ -80,7 +80,7 @@ func TestTwinsVerdict(t *testing.T) {
 	n.outlook["pager"][0].Failures = 2
 	p := n.page(t, "/")
 	p.expectText("bad", "PagerDuty of pager failed · team: Slack")
-	p.expectText("who", "next try in about 20 s")
+	p.expectText("who", "next try in 20 s")
 	if strings.Contains(p.body, "No one reached") {
 		t.Error("the row says that no one was reached, although team was")
 	}
