@@ -107,6 +107,22 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "after a maintenance window", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			rule := []model.Pair{
+				{Name: model.SilenceLength, Value: "6m"},
+				{Name: model.SilenceRepeat, Value: "sat 00:00"},
+				{Name: model.SilenceSince, Value: "1999-12-01T00:00:00Z"},
+			}
+			tc.silences.put("s1", "DiskFull", tc.t0, tc.t0.Add(6*minute), rule...)
+			tc.fire("DiskFull")
+			tc.sleepUntil(6 * minute)
+			next := tc.t0.AddDate(0, 0, 7)
+			tc.silences.put("s1", "DiskFull", next, next.Add(6*minute), rule...)
+			tc.sleepUntil(11 * minute)
+		},
+	},
+	{
 		name: "silenced until resolved", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.silences.put("s1", "DiskFull", tc.t0, tc.t0.AddDate(0, 0, 7), model.Pair{Name: model.SilenceUntil, Value: model.UntilResolved})

@@ -87,10 +87,28 @@ func (ex *Explainer) withExpiry(steps []timeline.Step, before time.Time) []timel
 	}
 	last := &steps[len(steps)-1]
 	s, ok := ex.opts.Silence(last.Silence)
-	if !ok || !s.EndsAt.Time().Before(before) {
+	if !ok {
 		return steps
 	}
-	return append(steps, unmutedStep(last, model.MaxTime(s.EndsAt.Time(), last.At.Time)))
+	end, known := silenceEnd(s, last.At.Time)
+	if !known || !end.Before(before) {
+		return steps
+	}
+	return append(steps, unmutedStep(last, model.MaxTime(end, last.At.Time)))
+}
+
+// silenceEnd returns the end of a silence that was active at the given time. A repeating silence may
+// have moved on to a later window. Its rule then has the end, unless a user has changed the silence.
+func silenceEnd(s *model.Silence, activeAt time.Time) (end time.Time, known bool) {
+	if !s.Repeats() || !s.StartsAt.Time().After(activeAt) {
+		return s.EndsAt.Time(), true
+	}
+	earlier := &model.Silence{EndsAt: model.MillisOf(activeAt), Annotations: s.Annotations}
+	windows, _ := silence.NextWindows(earlier, activeAt, 1) // an invalid rule has no windows
+	if len(windows) == 0 || s.UpdatedAt.Time().After(activeAt) {
+		return time.Time{}, false
+	}
+	return windows[0].End, true
 }
 
 // withUnmuted ends the muting that the last step describes, if any. The alert was seen unmuted at the
