@@ -1,5 +1,5 @@
 # Long tests and measurements, which make test-all omits.
-.PHONY: race-full sim-scenarios mutants test-kubernetes chaos soak bench microbench vulncheck cover
+.PHONY: race-full sim-scenarios firings mutants test-kubernetes chaos soak bench microbench vulncheck cover
 
 race-full: ## Run all tests of make test with the race detector
 	CGO_ENABLED=1 $(GOTEST) -race -timeout 90m ./...
@@ -7,6 +7,9 @@ race-full: ## Run all tests of make test with the race detector
 sim-scenarios: SIM_RUNS = 25
 sim-scenarios: ## Simulate on-call, several sites and StatefulSets, each with SIM_RUNS (25) seeds
 	$(GOTEST) -timeout 90m ./cmd/internal/test/sim -skip TestSimulation -sim.first=$(SIM_FIRST) -sim.runs=$(SIM_RUNS)
+
+firings: ## Count the flapping alerts that Tocsin and three Alertmanagers lose or delay, in virtual time
+	$(GOTEST) ./dispatcher -v -run TestFiringsUnderFaults -firings.runs=16
 
 mutants: ## Check that the simulation catches each of a list of deliberate bugs
 	$(SIM_BUILD) -o bin/sim.test

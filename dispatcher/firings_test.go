@@ -1,0 +1,164 @@
+package dispatcher_test
+
+import (
+	"flag"
+	"slices"
+	"testing"
+	"time"
+)
+
+var (
+	firingsRuns = flag.Uint64("firings.runs", 0, "how many seeds TestFiringsUnderFaults runs for each fault")
+	firingsShow = flag.Bool("firings.show", false, "print the messages about each firing that Tocsin lost or notified late")
+)
+
+// I1: without faults, Tocsin notifies every event that three Alertmanagers notify, and as early.
+func TestFirings(t *testing.T) {
+	var ours, theirs tally
+	for _, seed := range []uint64{0, 1, 4, 5} { // Alertmanager's ticks also depend on resends, which these lack
+		compareFirings(t, newStory(seed, 5, "slow"), &ours, &theirs)
+	}
+	want := tally{messages: min(ours.messages, theirs.messages), notified: theirs.notified}
+	if ours != want || ours.notified == 0 {
+		t.Errorf("Tocsin has %+v, want %+v", ours, want)
+	}
+}
+
+// I1: under faults, Tocsin does no worse than three Alertmanagers. Whether a tick catches a short alert is
+// chance, as are Alertmanager's retries. So this test compares totals, and only make firings runs it.
+func TestFiringsUnderFaults(t *testing.T) {
+	if *firingsRuns == 0 {
+		t.Skip("needs -firings.runs")
+	}
+	var ours, theirs tally
+	for _, faults := range []string{
+		"none", "slow", "503-short", "503-long", "refused-long", "429-short", "hang-short", "hang-long",
+		"reload", "reloads", "rolling", "kill", "kill2", "split", "silence",
+		"503-short+reload", "503-short+rolling", "503-short+kill", "503-short+kill2", "503-short+silence",
+	} {
+		t.Run(faults, func(t *testing.T) {
+			var a, b tally
+			for seed := range *firingsRuns {
+				compareFirings(t, newStory(seed, 20, faults), &a, &b)
+			}
+			t.Logf("\nTocsin       %+v\nAlertmanager %+v", a, b)
+			if a.falseEnds > 0 || a.open > 0 {
+				t.Error("Tocsin has resolved a firing alert, or left an ended one open")
+			}
+			ours.add(a)
+			theirs.add(b)
+		})
+	}
+	t.Logf("in total:\nTocsin       %+v\nAlertmanager %+v", ours, theirs)
+	if ours.lost > theirs.lost || ours.late > theirs.late {
+		t.Error("Tocsin has lost or delayed more firings than Alertmanager")
+	}
+	if ours.messages > theirs.messages || ours.stale > theirs.stale {
+		t.Error("Tocsin has sent more messages than Alertmanager, or more stale ones")
+	}
+}
+
+// compareFirings plays a story on both systems, and adds the results to their tallies.
+func compareFirings(t *testing.T, s *story, ours, theirs *tally) {
+	got, want := s.playTocsin(t), s.playAlertmanagers(t)
+	ours.countMessages(got)
+	theirs.countMessages(want)
+	theirs.countFirings(want, got)
+	for _, n := range ours.countFirings(got, want) {
+		if f := s.firings[n]; *firingsShow {
+			t.Logf("firing %d from %v to %v, receiver fault from %v to %v\nTocsin:%s\nAlertmanager:%s",
+				n, f.from, f.to, s.faultFrom, s.faultTo, got.transcript(f.job), want.transcript(f.job))
+		}
+	}
+}
+
+// tally counts what one system has sent.
+type tally struct {
+	messages, notified int
+	// A firing is lost if only the other system has notified it, and late if that system was over a
+	// minute earlier.
+	lost, late int
+	// stale counts the alerts that were notified as firing after a newer state, and duplicates the
+	// messages without news.
+	stale, duplicates int
+	// falseEnds counts the alerts that were resolved while they fired, and open those never resolved.
+	falseEnds, open int
+}
+
+func (c *tally) add(other tally) {
+	c.messages += other.messages
+	c.notified += other.notified
+	c.lost += other.lost
+	c.late += other.late
+	c.stale += other.stale
+	c.duplicates += other.duplicates
+	c.falseEnds += other.falseEnds
+	c.open += other.open
+}
+
+// countFirings compares b with the other system's inbox, and returns the firings that are lost or late.
+func (c *tally) countFirings(b, other *inbox) (worse []int) {
+	mine := b.firstNotified()
+	c.notified += len(mine)
+	for n, theirs := range other.firstNotified() {
+		switch at, ok := mine[n]; {
+		case !ok:
+			c.lost++
+		case at > theirs+time.Minute:
+			c.late++
+		default:
+			continue
+		}
+		worse = append(worse, n)
+	}
+	return worse
+}
+
+func (c *tally) countMessages(b *inbox) {
+	type state struct {
+		firing   int
+		resolved bool
+	}
+	shown := make(map[string]state) // by alert name
+	c.messages += len(b.messages)
+	for _, m := range b.messages {
+		hasNews := false
+		for i, n := range slices.Concat(m.firing, m.resolved) {
+			name := b.firings[n].name
+			next := state{firing: n, resolved: i >= len(m.firing)}
+			last, isKnown := shown[name]
+			isOlder := n < last.firing || n == last.firing && last.resolved
+			switch {
+			case next.resolved && b.isFiring(name, m.at):
+				c.falseEnds++
+			case !next.resolved && isOlder:
+				c.stale++
+			}
+			hasNews = hasNews || !isKnown || next != last
+			shown[name] = next
+		}
+		if !hasNews {
+			c.duplicates++
+		}
+	}
+	for _, s := range shown {
+		if b.sendResolved && !s.resolved {
+			c.open++
+		}
+	}
+}
+
+// firstNotified returns when each firing was first notified as firing.
+func (b *inbox) firstNotified() map[int]time.Duration {
+	at := make(map[int]time.Duration)
+	for _, m := range slices.Backward(b.messages) {
+		for _, n := range m.firing {
+			at[n] = m.at
+		}
+	}
+	return at
+}
+
+func (s *story) isFiring(name string, at time.Duration) bool {
+	return slices.ContainsFunc(s.firings, func(f firing) bool { return f.name == name && f.from < at && at < f.to })
+}
