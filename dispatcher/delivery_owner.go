@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"tocsin/dispatcher/policy/escalation"
 	"tocsin/dispatcher/sender"
+	"tocsin/fsm/model"
 )
 
 // These methods make a delivery the sender.Owner of its sender.
@@ -19,12 +20,10 @@ func (d *delivery) IsRemoved() bool {
 // ConfigRev returns the revision of the delivery's run.
 func (d *delivery) ConfigRev() uint64 { return d.run.rev.Load() }
 
-// TooEarly stops the fallback timer, because the message is not due yet.
-func (d *delivery) TooEarly() { d.undelivered.Store(nil) }
-
-// Delivered adds the escalation timer to the data of a delivered message.
+// Delivered adds the escalation timer and the time of the tick to the data of a delivered message.
 func (d *delivery) Delivered(out *sender.Outgoing) {
 	out.Data = escalation.WithTimerData(out.Data, d.timerData)
+	out.Data = out.Data.WithTick(model.MillisOf(out.Message.Now))
 	if opensStage := out.Record.Escalation != nil && out.Message.Reminds; opensStage {
 		d.dispatcher.metrics.escalations.WithLabelValues(d.key.Receiver).Inc()
 	}

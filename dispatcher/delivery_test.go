@@ -29,15 +29,16 @@ func onlyEntry(t *testing.T, tc *testCluster) model.Entry {
 	panic("unreachable")
 }
 
-// An alert that resolves before any delivery succeeded still gets a resolved notification.
+// An alert that is too old to be notified as firing still gets a resolved notification, because an attempt
+// may have arrived.
 func TestUndeliveredAlertGetsResolvedNotification(t *testing.T) {
 	withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
-		tc.respond = failsBefore(tc, 25*sec)
+		tc.respond = failsBefore(tc, 905*sec)
 		n := tc.nodes[0]
 		n.fire("a")
 		tc.sleepUntil(5 * sec)
 		n.resolve("a")
-		tc.sleepUntil(60 * sec)
+		tc.sleepUntil(20 * minute)
 		if len(tc.notifications()) != 1 || tc.notifications()[0].resolved != "a" || tc.notifications()[0].firing != "" {
 			t.Errorf("notified %v, want only the resolved notification of a", tc.notifications())
 		}
@@ -155,7 +156,7 @@ func TestReloadBetweenClaimAndGrant(t *testing.T) {
 }
 
 // An alert that resolves while another node holds a claim to notify it as firing stays until the
-// claim ends. The message may be delivered, and the receiver then needs the resolved notification.
+// claim ends. The message may or may not be delivered, so it is sent again, and then resolved.
 func TestResolvedUnderAnothersClaimIsKept(t *testing.T) {
 	withCluster(t, 2, simpleConfig("1s", "5s", "4h"), func(tc *testCluster) {
 		tc.respond = func(_ context.Context, k int, _ *notify.Message) notify.Result { return notify.Result{} }
@@ -175,7 +176,7 @@ func TestResolvedUnderAnothersClaimIsKept(t *testing.T) {
 		tc.expect("1s hook firing a")
 		survivor.resolve("a")
 		tc.sleepUntil(20 * sec)
-		tc.expect("11s hook resolved a")
+		tc.expect("11s hook firing a", "16.5s hook resolved a")
 	})
 }
 

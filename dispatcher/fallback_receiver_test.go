@@ -86,20 +86,6 @@ func TestNoFallbackForOneMissedRecipient(t *testing.T) {
 	})
 }
 
-// After a reload the group ticks at once, and the ledger makes it wait for the group interval.
-func TestNoFallbackWhileItIsTooEarly(t *testing.T) {
-	t.Parallel()
-	yaml := withTocsinYAML("receivers: {hook: {fallback: {after: 30s, to: sms}}}")
-	withCluster(t, 1, yaml, func(tc *testCluster) {
-		tc.fire("a")
-		tc.sleepUntil(20 * sec)
-		tc.fire("b")
-		tc.nodes[0].apply(1, yaml)
-		tc.sleepUntil(5 * minute)
-		tc.expect("10s hook firing a", "2m0s hook firing a,b")
-	})
-}
-
 // A fallback fires when any integration that counts keeps failing, even if another one works.
 func TestFallbackForOneIntegration(t *testing.T) {
 	for integrations, want := range map[string]string{

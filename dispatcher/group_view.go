@@ -43,6 +43,10 @@ type view struct {
 	// (see alert.Restore). Those in v.kept still count as firing, and those in v.outlived as
 	// resolved.
 	kept, outlived model.AlertSet
+	// owed holds, for each delivery, the resolved alerts that must still be notified as firing.
+	owed map[model.DeliveryKey]model.AlertSet
+	// resumes is set if this is the first view of a group that was already running; see scheduleNext.
+	resumes bool
 	// timer is the escalation timer. It is stopped in a group that does not escalate.
 	timer escalation.Timer
 	// shifts holds the current shift of each rotation that the group reaches.
@@ -111,6 +115,12 @@ func (v *view) classify(s *viewedAlert) {
 	}
 }
 
+// isIdle reports whether no unmuted alert fires. An alert that has timed out does not count, even on a node
+// that cannot trust timeouts.
+func (v *view) isIdle() bool {
+	return !slices.ContainsFunc(v.firing, func(h model.AlertHash) bool { return !v.find(h).alert.Resolved(v.now) })
+}
+
 // situation returns the unfiltered Situation of the view. base records what the receiver knows. If
 // ignoreTimeouts is set, alerts that merely timed out are treated as muted instead of resolved.
 func (v *view) situation(sendResolved, ignoreTimeouts bool, base *model.Entry) due.Situation {
@@ -160,28 +170,28 @@ func (v *view) find(h model.AlertHash) *viewedAlert {
 // an old view. It must not notify those alerts as firing again (I17). If the other node's
 // notification is in doubt, the next tick sends a resolved notification.
 //
-// Other alerts that have ended are still notified as firing until the next tick, as in Alertmanager.
-// That includes an alert whose attempts as firing have failed, and an alert that began again after the
-// last notification. The receiver might otherwise never learn of them.
+// Other alerts that have ended are still notified as firing (I1).
 func (v *view) endedSince(base *model.Entry) model.AlertSet {
-	notified := v.firing.Intersect(base.Resolved.Union(base.Doubt.Resolved))
-	if len(notified) == 0 {
-		return nil
-	}
-	now := v.group.opts.Now()
 	var ended model.AlertSet
-	for i := range v.alerts {
-		s := &v.alerts[i]
-		h := s.alert.Hash
-		if !notified.Has(h) || !s.record.Load().Resolved(now) {
-			continue
-		}
-		beganAgain := base.Resolved.Has(h) && model.MillisOf(alert.Time(s.alert.StartsAt)) > base.Stamp
-		if !beganAgain {
+	for _, h := range v.firing.Minus(base.Must) {
+		if v.isClosed(h, base) && v.find(h).record.Load().Resolved(v.group.opts.Now()) {
 			ended = append(ended, h)
 		}
 	}
 	return ended
+}
+
+// isClosed reports whether the end of an alert may have been notified, as opposed to the end of an
+// earlier firing.
+func (v *view) isClosed(h model.AlertHash, base *model.Entry) bool {
+	return (base.Resolved.Has(h) || base.Doubt.Resolved.Has(h)) && !v.beganAfterMessage(h, base)
+}
+
+// beganAfterMessage reports whether an alert began too late for any message that was delivered. A start
+// in the future says nothing, because it comes from a wrong clock.
+func (v *view) beganAfterMessage(h model.AlertHash, base *model.Entry) bool {
+	start := model.MillisOf(alert.Time(v.find(h).alert.StartsAt))
+	return base.Tick() < start && start <= model.MillisOf(v.now)
 }
 
 // joinedSince returns the alerts that joined the group after the tick and were already notified by

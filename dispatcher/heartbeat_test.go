@@ -48,7 +48,7 @@ func TestHeartbeatIsLostOnce(t *testing.T) {
 		tc.postBeats(40*minute, "Watchdog job=us")
 		tc.expect()
 		tc.postBeats(50*minute, "Watchdog job=eu", "Watchdog job=us")
-		tc.expect("42m0s hook resolved HeartbeatLost")
+		tc.expect("41m11s hook resolved HeartbeatLost")
 	})
 }
 

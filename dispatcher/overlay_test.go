@@ -62,9 +62,7 @@ func TestClaimThatNeverEndsIsDoubtedOnce(t *testing.T) {
 		isolated.resolve("a")
 		isolated.fire("b")
 		tc.sleepUntil(5 * time.Minute)
-		if got := tc.notifications(); len(got) != 1 || got[0].firing != "b" || got[0].resolved != "a" {
-			t.Errorf("notified %d times: %v; want once, with b firing and a resolved", len(got), got[:min(len(got), 4)])
-		}
+		tc.expect("34.5s hook firing a,b", "56s hook firing b resolved a")
 	})
 }
 

@@ -49,15 +49,15 @@ func TestSilenceOfEverythingReleases(t *testing.T) {
 
 // I17: the retry of a resolved notification does not end a group that has a new alert by then.
 func TestRetryDoesNotEndAGroupThatFiresAgain(t *testing.T) {
-	withCluster(t, 1, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
-		tc.breakReceiver("hook", minute, 7*minute, failsWith("503"))
+	withCluster(t, 1, simpleConfig("3m", "5m", "4h"), func(tc *testCluster) {
+		tc.breakReceiver("hook", 4*minute, 10*minute, failsWith("503"))
 		tc.fire("a")
-		tc.sleepUntil(minute)
+		tc.sleepUntil(4 * minute)
 		tc.resolve("a")
-		tc.sleepUntil(6 * minute)
+		tc.sleepUntil(9 * minute)
 		tc.fire("b")
 		tc.sleepUntil(20 * minute)
-		tc.expect("1s hook firing a", "10m1s hook firing b resolved a")
+		tc.expect("3m0s hook firing a", "12m0s hook firing b resolved a")
 	}, withHistory)
 }
 

@@ -33,3 +33,8 @@ func (r *recipient) known(v *view) model.Entry {
 func (r *recipient) integrationKey() permit.Key {
 	return permit.Key{Receiver: r.key.Receiver, Integration: r.key.Integration}
 }
+
+// isSilent reports whether an update with these firing alerts changes only the ledger, and sends nothing.
+func (r *recipient) isSilent(firing model.AlertSet) bool {
+	return len(firing) == 0 && !r.integration.SendResolved()
+}

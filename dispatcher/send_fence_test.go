@@ -52,21 +52,18 @@ func TestSuspendedSenderSendsNoStaleState(t *testing.T) {
 // even if that notification failed, because it may have arrived.
 func TestOldViewInDoubtIsNotSent(t *testing.T) {
 	withCluster(t, 2, simpleConfig("1s", "10m", "4h"), func(tc *testCluster) {
-		// The second node ticks after the alert has resolved, while the first still retries its view.
 		tc.nodes[1].apply(1, simpleConfig("1s", "10s", "4h"))
-		tc.respond = func(ctx context.Context, n int, m *notify.Message) notify.Result {
-			if m.Alerts[0].Resolved {
-				return failsBefore(tc, 3*time.Minute)(ctx, n, m)
-			}
-			return failsBefore(tc, 30*sec)(ctx, n, m)
-		}
 		tc.fire("a")
-		tc.sleepUntil(5 * sec)
+		tc.sleepUntil(590 * sec)
+		tc.expect("1s hook firing a")
+		// The first node retries its view of both alerts, while the second ticks after a has resolved.
+		tc.nodes[0].respond = failsBefore(tc, 12*minute)
+		tc.nodes[1].respond = failsBefore(tc, time.Hour)
+		tc.fire("b")
+		tc.sleepUntil(605 * sec)
 		tc.resolve("a")
-		tc.sleepUntil(30 * time.Minute)
-		if got := tc.notifications(); len(got) != 1 || got[0].resolved != "a" {
-			t.Errorf("notified %v, want only the resolved notification of a", got)
-		}
+		tc.sleepUntil(19 * minute)
+		tc.expectMessages("hook firing b")
 	})
 }
 
@@ -116,22 +113,18 @@ func TestOldViewDoesNotEndTheGroup(t *testing.T) {
 	})
 }
 
-// I3: an old view does not omit an alert that a peer has just notified, which would then be notified
-// again. Each node has one of the alerts at its first tick, as when a partition heals.
-func TestOldViewDoesNotOmitANotifiedAlert(t *testing.T) {
+// Nodes with different alerts, as when a partition heals, each send one message for a tick. They do not keep
+// correcting each other.
+func TestOneMessagePerTick(t *testing.T) {
 	withCluster(t, 2, simpleConfig("1s", "60s", "4h"), func(tc *testCluster) {
-		for rank, n := range tc.nodes {
-			n.ledger.mu.Lock()
-			n.ledger.rank = rank
-			n.ledger.mu.Unlock()
-		}
+		tc.respond = succeedsAfter(sec)
 		tc.nodes[0].fire("a")
 		tc.nodes[1].fire("b")
-		tc.sleepUntil(2 * sec)
-		tc.expect("1s hook firing a")
+		tc.sleepUntil(30 * sec)
+		tc.expect("2s hook firing a", "3s hook firing b")
 		tc.fire("a", "b")
 		tc.sleepUntil(30 * time.Minute)
-		tc.expect("1m1s hook firing a,b")
+		tc.expect("1m2s hook firing a,b")
 	})
 }
 
@@ -334,8 +327,8 @@ func TestUnsentIsNotDoubted(t *testing.T) {
 	})
 }
 
-// An alert that could not be sent at all, and resolves before any node notified it, gets a resolved
-// notification during or after the partition.
+// An alert that could not be sent at all, and resolves before any node notified it, is notified
+// and resolved during or after the partition.
 func TestUnsentAlertGetsResolvedNotification(t *testing.T) {
 	for _, healed := range []bool{false, true} {
 		withCluster(t, 1, simpleConfig("1s", "10s", "4h"), func(tc *testCluster) {
@@ -354,9 +347,7 @@ func TestUnsentAlertGetsResolvedNotification(t *testing.T) {
 			}
 			unreachable.Store(false)
 			tc.sleepUntil(2 * time.Minute)
-			if got := tc.notifications(); len(got) != 1 || got[0].resolved != "a" {
-				t.Errorf("healed %v: notified %v, want only the resolved notification of a", healed, got)
-			}
+			tc.expectMessages("hook firing a", "hook resolved a")
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/sender/turn"
+	"tocsin/fsm/model"
 )
 
 // sourceLiveness decides whether an alert that merely timed out counts as resolved. An alert times
@@ -59,4 +60,19 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 		return last
 	}
 	return wall
+}
+
+// withoutRecurred returns base without the certainty that the receiver knows the alerts that began
+// after its last message. A node that ignores timeouts never records the end of an event that is posted
+// only once, so every later occurrence would count as notified.
+func (v *view) withoutRecurred(base model.Entry) model.Entry {
+	var recurred model.AlertSet
+	for _, h := range v.firing.Intersect(base.Must) {
+		if v.beganAfterMessage(h, &base) {
+			recurred = append(recurred, h)
+		}
+	}
+	base.Must = base.Must.Minus(recurred)
+	base.Maybe = base.Maybe.Union(recurred)
+	return base
 }

@@ -114,3 +114,16 @@ func TestTimedOutAlertReturnsDuringGracePeriod(t *testing.T) {
 		}
 	})
 }
+
+// I1: an isolated node resolves no event that merely times out, but notifies each occurrence on time.
+func TestIsolatedNodeNotifiesRecurringEvent(t *testing.T) {
+	withCluster(t, 1, simpleConfig("30s", "5m", "4h"), func(tc *testCluster) {
+		partition(3, tc.nodes[0])
+		for _, at := range []time.Duration{minute, 13 * minute, 25 * minute} {
+			tc.sleepUntil(at)
+			tc.nodes[0].post(5*minute, "BackupFailed")
+		}
+		tc.sleepUntil(time.Hour)
+		tc.expect("1m30s hook firing BackupFailed", "13m30s hook firing BackupFailed", "25m30s hook firing BackupFailed")
+	})
+}

@@ -464,7 +464,7 @@ var whyCases = []whyCase{
 	{
 		name: "only the resolved notification arrives", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
-			tc.breakReceiver("team", 0, 8*minute, failsWith("503"))
+			tc.breakReceiver("team", 0, 18*minute, failsWith("503"))
 			tc.fire("DiskFull")
 			tc.sleepUntil(2 * minute)
 			tc.resolve("DiskFull")

@@ -90,3 +90,13 @@ func (s Situation) WithoutResolved() Situation {
 	s.Muted, s.Resolved, s.EndedMuted = s.Muted.Union(s.Resolved).Union(s.EndedMuted), nil, nil
 	return s
 }
+
+// WithFiring treats the given resolved alerts as firing, and retains them for the tick that reports
+// their end.
+func (s Situation) WithFiring(ended model.AlertSet) Situation {
+	s.Firing = s.Firing.Union(ended)
+	s.Resolved = s.Resolved.Minus(ended)
+	s.Muted = s.Muted.Minus(ended)
+	s.Retain.Alerts = s.Retain.Alerts.Union(ended)
+	return s
+}

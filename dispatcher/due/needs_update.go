@@ -76,8 +76,8 @@ func NeedsUpdate(e *model.Entry, s Situation) model.Reason {
 		e = &model.Entry{}
 	}
 	if s.StaleView && e.Stamp >= s.Tick && s.Reminder == model.ReasonNone {
-		// Another node has sent since the tick, so the ledger grants no claim until shortly before the
-		// next tick. This view would omit the alerts that joined, and they would be notified again.
+		// Another node has sent a newer view. This view would omit the alerts that joined, and they
+		// would be notified again.
 		return model.ReasonNone
 	}
 	if !s.Firing.SubsetOf(e.Must) {

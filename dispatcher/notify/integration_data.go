@@ -42,7 +42,7 @@ func withDatum(data model.Data, key, value string) model.Data {
 	if value != "" {
 		out = append(out, model.Datum{Key: key, Kind: model.DatumStr, Str: value})
 	}
-	if dataSize(out) > model.MaxDataBytes {
+	if out.Size() > model.MaxDataBytes {
 		return data
 	}
 	slices.SortFunc(out, func(a, b model.Datum) int { return strings.Compare(a.Key, b.Key) })
@@ -52,8 +52,8 @@ func withDatum(data model.Data, key, value string) model.Data {
 // dataAfterSend returns the integration's data after m was delivered.
 func (i *Integration) dataAfterSend(m *Message, s *nflog.Store) model.Data {
 	data, err := dataOf(s)
-	if err == nil && dataSize(data) > model.MaxDataBytes {
-		err = fmt.Errorf("%d bytes exceed the limit of %d", dataSize(data), model.MaxDataBytes)
+	if err == nil && data.Size() > model.MaxDataBytes {
+		err = fmt.Errorf("%d bytes exceed the limit of %d", data.Size(), model.MaxDataBytes)
 	}
 	if err != nil {
 		i.logger.Warn("Failed to save integration data", "err", err)
@@ -113,15 +113,6 @@ func datumOf(name string, value *nflogpb.ReceiverDataValue) model.Datum {
 	}
 }
 
-// dataSize returns the size of data, as counted against model.MaxDataBytes.
-func dataSize(data model.Data) int {
-	n := 0
-	for _, d := range data {
-		n += len(d.Key) + len(d.Str)
-	}
-	return n
-}
-
 // pendingDatum is the data key for the addresses that temporarily rejected the last message. They
 // are separated by spaces.
 const pendingDatum = "tocsin.later"
@@ -146,7 +137,7 @@ func withPending(data model.Data, pending []string) model.Data {
 		return data
 	}
 	extended := append(data, model.Datum{Key: pendingDatum, Kind: model.DatumStr, Str: strings.Join(pending, " ")})
-	if dataSize(extended) > model.MaxDataBytes {
+	if extended.Size() > model.MaxDataBytes {
 		return data // the pending recipients get the next message instead
 	}
 	return extended

@@ -42,7 +42,7 @@ func (s *Sender) claim(p *Plan, token model.Token) bool {
 	req := model.ClaimRequest{
 		Key: s.Key, Token: token, Node: s.opts.Node,
 		BaseRev: p.Entry.Rev, ConfigRev: s.owner.ConfigRev(),
-		Firing: p.Firing, Resolved: p.Resolved, Reason: p.Reason, MinGap: s.minGap(p.Reason, p.Reminds),
+		Firing: p.Firing, Resolved: p.Resolved, Reason: p.Reason, MinGap: s.minGap(p.Reason),
 	}
 	span := tracing.Start(s.span, tracing.SpanClaim)
 	grant, err := s.awaitGrant(p, req)
@@ -167,8 +167,6 @@ func (s *Sender) proposeClaim(req model.ClaimRequest, timeout time.Duration) (mo
 func (s *Sender) onClaimDenied(req model.ClaimRequest, grant model.Grant) {
 	switch grant.Denied {
 	case model.DeniedTooEarly:
-		s.owner.TooEarly() // the message is not due yet
-		s.state.backoff.tooEarlyReason = req.Reason
 		s.state.backoff.tooEarlyUntil = time.Now().Add(time.Duration(grant.RetryAfter) * time.Millisecond)
 	case model.DeniedNotMember, model.DeniedStaleConf:
 		s.onIneligible(grant.Denied)
@@ -193,18 +191,13 @@ func (s *Sender) onIneligible(denial model.Denial) {
 	s.state.backoff.pause(ineligibleDelay)
 }
 
-// minGap returns the minimum time in milliseconds between the last message and the next
-// message. The gap is the group or repeat interval minus a tolerance. Without the tolerance the next
-// tick would be too early, because the last message was delivered slightly after its own tick. The
-// tolerance is a tenth of the interval, and at most ten seconds. Reminders and escalations have
-// their own timing, and no gap.
-func (s *Sender) minGap(reason model.Reason, reminds bool) int64 {
-	interval := s.GroupInterval
-	switch {
-	case reason == model.ReasonNone, reminds:
+// minGap returns the minimum time in milliseconds between the last message and the next one. Only a
+// repeat has a gap, so that a node with a wrong clock cannot repeat early (I16). Other messages are
+// spaced by their ticks: a gap would make them stale, and delay every message that follows.
+func (s *Sender) minGap(reason model.Reason) int64 {
+	if reason != model.ReasonRepeat {
 		return 0
-	case reason == model.ReasonRepeat:
-		interval = s.RepeatInterval
 	}
-	return (interval - min(interval/10, 10*time.Second)).Milliseconds()
+	tolerance := min(s.RepeatInterval/10, 10*time.Second) // for clocks that differ slightly
+	return (s.RepeatInterval - tolerance).Milliseconds()
 }

@@ -222,5 +222,4 @@ func (w *world) Stopped() bool                     { return w.stopped }
 func (*world) IsRemoved() bool                     { return false }
 func (*world) ConfigRev() uint64                   { return 0 }
 func (*world) HeldUntil(time.Time, bool) time.Time { return time.Time{} }
-func (*world) TooEarly()                           {}
 func (*world) Delivered(*sender.Outgoing)          {}

@@ -26,3 +26,11 @@ type Data []Datum
 
 // MaxDataBytes limits the total size of the keys and strings in a Data.
 const MaxDataBytes = 16 << 10
+
+// Size returns the total size of the keys and strings in d, in bytes.
+func (d Data) Size() (size int) {
+	for _, x := range d {
+		size += len(x.Key) + len(x.Str)
+	}
+	return size
+}

@@ -120,7 +120,7 @@ func (g *Group) Countdown(s *Stage) Opening {
 	if g.Shifts.IsFirstLine(s) {
 		return g.Level(s, g.Firing)
 	}
-	return g.Opening(s, g.Firing)
+	return g.Opening(s, g.Firing.Union(g.Owed))
 }
 
 // NextOpening returns the monotonic time at which the next stage opens or a shift ends, or the zero

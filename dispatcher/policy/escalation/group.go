@@ -22,8 +22,11 @@ type Group struct {
 	// Firing holds the unmuted firing alerts. Restored holds those of them that were not posted
 	// since the node started.
 	Firing, Restored model.AlertSet
-	Timer            Timer
-	Facts            Facts
+	// Owed holds the alerts that have ended before a receiver could be notified of them. They keep
+	// the timer of a fallback running, but not that of an escalation.
+	Owed  model.AlertSet
+	Timer Timer
+	Facts Facts
 
 	cachedTargets []Target
 }

@@ -48,11 +48,7 @@ func WithTimerData(data, from model.Data) model.Data {
 	}
 	others := slices.DeleteFunc(slices.Clone(data), isTimerDatum)
 	all := slices.Concat(others, slices.DeleteFunc(slices.Clone(from), func(d model.Datum) bool { return !isTimerDatum(d) }))
-	size := 0
-	for _, d := range all {
-		size += len(d.Key) + len(d.Str)
-	}
-	if size > model.MaxDataBytes {
+	if all.Size() > model.MaxDataBytes {
 		return others
 	}
 	slices.SortFunc(all, func(a, b model.Datum) int { return cmp.Compare(a.Key, b.Key) })

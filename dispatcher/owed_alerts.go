@@ -1,0 +1,114 @@
+package dispatcher
+
+import (
+	"time"
+
+	"tocsin/dispatcher/due"
+	"tocsin/fsm/model"
+)
+
+// An alert that fires unmuted at a tick is notified as firing (I1). If it ends before that message is
+// delivered, it is owed: later ticks still have it as firing for that integration, and the tick after
+// the delivery reports its end.
+//
+// There are two records of an undelivered message. The ledger has the attempts, which outlast a restart
+// and reach all nodes. A delivery's own view also covers a message that has had no attempt yet, because
+// it waits for a back-off, a permit or the quorum.
+
+// owedTTL is how long after its end an alert can be owed. After a longer outage, the receiver would get
+// a flood of old news.
+const owedTTL = 15 * time.Minute
+
+// findOwed sets v.owed. It must be called before v is offered to the deliveries.
+func (v *view) findOwed() {
+	g := v.group
+	if len(v.resolved) == 0 || g.closer != nil || g.ping != nil {
+		return
+	}
+	v.owed = make(map[model.DeliveryKey]model.AlertSet)
+	for _, d := range g.deliveries {
+		known := d.known(v)
+		undelivered := d.unsentAlerts().Union(v.attempted(&known))
+		if owed := v.stillOwed(undelivered, &known); len(owed) > 0 {
+			v.owed[d.key] = owed
+		}
+	}
+}
+
+// unsentAlerts returns the firing alerts of the view that the delivery has not concluded, even if a
+// reload has discarded that view. It returns nil while a rate limit sheds messages, or while this node
+// leaves them to others and cannot see the result.
+func (d *delivery) unsentAlerts() model.AlertSet {
+	d.mu.Lock()
+	v := d.view
+	d.mu.Unlock()
+	switch {
+	case v == nil && d.group.rebuilt && d.concluded.Load() == 0:
+		return d.run.previous.unsent[d.key]
+	case v == nil, d.limited.Load(), d.dispatcher.DefersToPeers():
+		return nil
+	default:
+		return v.firing.Minus(v.kept).Union(v.owed[d.key])
+	}
+}
+
+// attempted returns the resolved alerts that some node has tried to notify as firing, without success so
+// far.
+func (v *view) attempted(known *model.Entry) (alerts model.AlertSet) {
+	tried := known.Doubt.Alerts
+	if known.Attempt > 0 {
+		tried = known.Maybe // an attempt that could not connect causes no doubt
+	}
+	for _, h := range v.resolved.Intersect(tried).Minus(known.Doubt.Resolved) {
+		if v.beganAfterMessage(h, known) {
+			alerts = append(alerts, h)
+		}
+	}
+	if known.Claim != nil {
+		alerts = alerts.Union(known.Claim.Firing)
+	}
+	return alerts
+}
+
+// stillOwed returns those of the alerts that have ended recently, are neither muted nor acknowledged,
+// and are unknown to the receiver.
+func (v *view) stillOwed(alerts model.AlertSet, known *model.Entry) (owed model.AlertSet) {
+	for _, h := range alerts.Intersect(v.resolved).Minus(known.Must) {
+		end, _ := v.find(h).alert.ExpiresAt()
+		if v.group.opts.Now().Sub(end) < owedTTL && !v.IsAcked(h) && !v.isClosed(h, known) {
+			owed = append(owed, h)
+		}
+	}
+	return owed
+}
+
+// owedToAny returns the alerts that were owed to any of the group's integrations at the tick.
+func (v *view) owedToAny() (all model.AlertSet) {
+	for _, alerts := range v.owed {
+		all = all.Union(alerts)
+	}
+	return all
+}
+
+// withOwed is the filter that notifies owed alerts as firing. A fallback and the member on call stand in
+// for other receivers, so they also get the alerts that are owed to those.
+func (r *recipient) withOwed(v *view, s due.Situation, base *model.Entry) due.Situation {
+	if len(v.owed) == 0 {
+		return s
+	}
+	alerts := v.owed[r.key]
+	if r.stage != nil && (r.stage.IsFallback() || r.isFirstLine(v)) {
+		alerts = v.owedToAny()
+	}
+	owed := v.stillOwed(alerts, base)
+	if r.stage != nil && v.policy().Gate(r.stage, base, s.Firing.Union(owed)).Closed {
+		owed = nil
+	}
+	// Once a node has delivered these alerts, their resolved notification waits for the next tick, so
+	// that it does not cancel a page before the phone has rung.
+	var delivered model.AlertSet
+	if s.SendResolved && base.Stamp >= model.MillisOf(v.now) {
+		delivered = alerts.Intersect(base.Must).Intersect(v.resolved)
+	}
+	return s.WithFiring(owed.Union(delivered))
+}
