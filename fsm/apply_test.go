@@ -188,14 +188,14 @@ func TestObserve(t *testing.T) {
 	want := []fsm.Change{
 		{Index: 1, Nodes: true},
 		{Index: 2, Config: true},
-		{Index: 3, Silences: true},
+		{Index: 3},
 		{Index: 4},
 		{Index: 5, Keys: []model.DeliveryKey{k2, testKey}},
 	}
 	if !slices.EqualFunc(changes, want, func(a, b fsm.Change) bool {
 		ka, kb := a.Keys, b.Keys
 		a.Keys, b.Keys = nil, nil
-		return slices.Equal(ka, kb) && a.Index == b.Index && a.Config == b.Config && a.Silences == b.Silences && a.Nodes == b.Nodes
+		return slices.Equal(ka, kb) && a.Index == b.Index && a.Config == b.Config && a.Nodes == b.Nodes
 	}) {
 		t.Errorf("changes are\n%+v, want\n%+v", changes, want)
 	}
@@ -227,7 +227,7 @@ func TestRestoreWakes(t *testing.T) {
 			t.Fatal(err)
 		}
 		wg.Wait()
-		if !last.Restored || !last.Config || !last.Silences || !last.Nodes || last.Index != 40 || len(last.Keys) != 2 ||
+		if !last.Restored || !last.Config || !last.Nodes || last.Index != 40 || len(last.Keys) != 2 ||
 			!slices.Contains(last.Keys, testKey) || !slices.Contains(last.Keys, oldKey) {
 			t.Errorf("observed change = %+v, want all flags set, index 40, and the keys of both ledgers", last)
 		}

@@ -65,7 +65,7 @@ func (s *stage) putSilence(sil model.Silence) {
 	s.recordErr(s.tx.PutSilence(&sil))
 	s.v.silences.Set(&sil)
 	s.v.silenceLog = s.v.silenceLog.Append(&sil)
-	s.silencesChanged()
+	s.v.silenceRev = s.index
 }
 
 func (s *stage) deleteSilence(sil *model.Silence) {
@@ -73,10 +73,5 @@ func (s *stage) deleteSilence(sil *model.Silence) {
 	s.recordErr(s.tx.DeleteSilence(sil.ID))
 	s.v.silences.Delete(sil)
 	s.v.silenceLog = new(model.SilenceLog)
-	s.silencesChanged()
-}
-
-func (s *stage) silencesChanged() {
 	s.v.silenceRev = s.index
-	s.change.Silences = true
 }

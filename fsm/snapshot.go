@@ -10,7 +10,7 @@ import (
 
 // fullChange returns a Change that covers every possible difference between two views.
 func fullChange(before, after *View) Change {
-	c := Change{Index: after.index, Config: true, Silences: true, Nodes: true, Records: true, Restored: true}
+	c := Change{Index: after.index, Config: true, Nodes: true, Records: true, Restored: true}
 	for _, v := range []*View{before, after} {
 		for e := range v.Entries() {
 			c.Keys = append(c.Keys, e.Key)

@@ -14,8 +14,8 @@ import (
 type Change struct {
 	// Index is the applied index after the change.
 	Index uint64
-	// Config, Silences, Nodes and Records are set if that part of the state has changed.
-	Config, Silences, Nodes, Records bool
+	// Config, Nodes and Records are set if that part of the state has changed.
+	Config, Nodes, Records bool
 	// Keys lists the ledger entries that have changed, in ascending order.
 	Keys []model.DeliveryKey
 	// Restored is set if a snapshot has replaced the state. All other flags are then set, and Keys
