@@ -12,6 +12,7 @@ import (
 	"tocsin/cluster"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
+	"tocsin/dispatcher"
 )
 
 // Options configures a [Node]. Only Settings is required.
@@ -58,6 +59,8 @@ type Overrides struct {
 	Security   cluster.Security
 	// ReceiverDial opens all connections to receivers.
 	ReceiverDial func(ctx context.Context, network, address string) (net.Conn, error)
+	// OnFlush is passed to dispatcher.New.
+	OnFlush func([]dispatcher.FlushedAlert)
 }
 
 func (o *Options) setDefaults() {

@@ -18,6 +18,7 @@ import (
 // firing and the resolved notification are sent (I1).
 func (sim *simulation) doAck(x step, a, _ *member, s *source) {
 	s.setFiring(true)
+	s.acked.Store(true)
 	sim.tasks.Go(func() {
 		time.Sleep(time.Duration(x.N) * groupWait / 2)
 		sim.goOnNode(a, func(node *app.Node) {

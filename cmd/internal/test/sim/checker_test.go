@@ -290,6 +290,17 @@ func (c *checker) healthyFor() time.Duration {
 	return c.healthyForLocked()
 }
 
+// wasHealthySince reports whether no fault or leadership transfer has had an effect since t.
+func (c *checker) wasHealthySince(t time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.healthyForLocked() == 0 || c.transfers > 0 || t.Sub(c.lastTransfer) < transferGap {
+		return false
+	}
+	neverFailed := c.faultEnded.Equal(c.sim.startTime)
+	return neverFailed || t.Sub(c.faultEnded) > recoveryTime
+}
+
 func (c *checker) hasAnyFault(m *member) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -434,6 +445,9 @@ func (c *checker) entryChanged(previous, current *model.Entry) {
 		c.recordEvent(current.Key, "late settlement")
 	}
 	c.updateDoubts(previous, current)
+	for _, s := range c.sim.alerts {
+		s.recordEntry(previous, current)
+	}
 }
 
 // updateDoubts tracks the alerts that events have put in doubt. An alert that a notification omits
@@ -499,6 +513,9 @@ func (c *checker) recordSilence(m *member, node *app.Node, alert string, request
 		return
 	}
 	c.checkI14(m, node, resp.SilenceID)
+	if s := c.sim.sourceOf(alert); s != nil {
+		s.firings.excuse()
+	}
 	v := node.Machine().View()
 	_, committed := v.Silence(resp.SilenceID)
 	if !committed {
@@ -601,6 +618,8 @@ func (sim *simulation) watchdog() {
 			for _, s := range sim.alerts {
 				sim.excuseSilenced(s)
 				sim.checkI1Now(s)
+				sim.checkFiringOnTime(s)
+				sim.checkEndOnTime(s)
 			}
 			for _, m := range sim.members {
 				sim.checkI15(m)

@@ -28,6 +28,9 @@
 // of all kinds rarely reaches. At the end all faults are removed, and the receivers must converge
 // on the true state of the alerts.
 //
+// Whatever the faults, a third of the runs have alerts that keep flapping, and another third have
+// alerts that are posted only once. In one run out of four the receivers have send_resolved: false.
+//
 // In three runs out of four the Raft log is compacted after a few entries, so a node that was away
 // needs a snapshot (logLimits). The step "absent" keeps a node away for long enough.
 //
@@ -70,6 +73,10 @@
 // invariant. Every state that a node reaches is compared with the other nodes' state at the same
 // index (I5). I6 has no check of its own: the runs show that lost responses and merged overlays do
 // no harm (I4, I5, I8).
+//
+// The nodes report each flush, and firings_test.go follows every alert that fires unmuted at one
+// (I1). Its receiver must be notified by the end of the run, even if the alert has ended since, and
+// within the senders' turns if nothing has failed recently.
 //
 // A node need not notify while one of its goroutines is stalled. It must notify while its disk is
 // broken, but its record of these notifications may be lost when the process exits.

@@ -20,6 +20,8 @@ const (
 	// healTime is how much longer than the peer timeout a node holds its notifications after it has
 	// lost the quorum.
 	healTime = 2500 * time.Millisecond
+	// turnTime is how long a node with a quorum waits for each node that ranks before it.
+	turnTime = 500 * time.Millisecond
 	// slack covers tasks that run once a second.
 	slack = 2 * time.Second
 	// connectTime is how long an attempt waits for an unreachable receiver before the notification
@@ -40,6 +42,12 @@ const (
 	// recoveryTime is how long the effects of a fault may last after it has ended.
 	recoveryTime = 30 * time.Second
 )
+
+// turnDeadline returns the time after a flush by which the last node has had its turn, if nothing
+// fails (I12).
+func (sim *simulation) turnDeadline() time.Duration {
+	return time.Duration(sim.schedule.Nodes-1)*turnTime + 100*time.Millisecond
+}
 
 // degradedDeadline returns the notification deadline without a quorum (I10).
 func (sim *simulation) degradedDeadline() time.Duration {
@@ -135,7 +143,7 @@ func (sim *simulation) checkI1Now(s *source) {
 	for _, m := range sim.members {
 		since := s.postedSince(m)
 		node, up := m.upNode()
-		if since.IsZero() || !up || sim.cannotNotify(m) || sim.missedResolution(m, node, s, b.from) {
+		if since.IsZero() || !up || sim.cannotNotify(m) || sim.missedResolution(m, s, b.from) {
 			continue
 		}
 		for _, c := range []time.Time{disturbedAt, t.changedAt, m.graceStartOf(node)} {
@@ -173,16 +181,25 @@ func (m *member) graceStartOf(node *app.Node) time.Time {
 // missedResolution reports whether m cannot know that an alert needs another notification: its
 // ledger shows the alert as notified, and the node that has since notified the resolution is
 // unreachable. I1 applies again when the two reconnect.
-func (sim *simulation) missedResolution(m *member, node *app.Node, s *source, resolver *member) bool {
+func (sim *simulation) missedResolution(m *member, s *source, resolver *member) bool {
 	if resolver == nil || resolver == m {
 		return false
 	}
 	sim.checker.mu.Lock()
 	disconnected := sim.checker.partitioned[pairOf(m, resolver)] || sim.checker.faults[resolver][faultDown]
 	sim.checker.mu.Unlock()
+	return disconnected && m.takesForNotified(s)
+}
+
+// takesForNotified reports whether m's ledger and overlays show an alert as notified and firing.
+func (m *member) takesForNotified(s *source) bool {
+	node, _ := m.runningNode()
+	if node == nil {
+		return false
+	}
 	for e := range node.Machine().View().Entries() {
-		if sim.isKeyOf(s, e.Key) {
-			return disconnected && ledger.WithOverlays(*e, node.Cluster().Offline.Overlays(e.Key)).Must.Has(s.hash)
+		if m.sim.isKeyOf(s, e.Key) {
+			return ledger.WithOverlays(*e, node.Cluster().Offline.Overlays(e.Key)).Must.Has(s.hash)
 		}
 	}
 	return false
@@ -199,7 +216,7 @@ func (sim *simulation) checkI1End() {
 		t := s.state()
 		b, known := sim.receiverOf(s).beliefOf(s.name)
 		sim.checker.mu.Lock()
-		excused := sim.checker.excused[s.name]
+		excused := sim.checker.excused[s.name] || sim.schedule.FiringOnly
 		sim.checker.mu.Unlock()
 		switch {
 		case t.fires() && !b.firing && !sim.checker.isMuted(s.name) && !sim.lostResolution(s):
@@ -538,12 +555,7 @@ func (sim *simulation) checkI14End(v *fsm.View) {
 // firing, nor notifies an older state although it has the newer one (I17). The caller must hold
 // r.mu.
 func (sim *simulation) checkOrder(r *receiver, rec receipt, s alertState, b belief) {
-	var src *source
-	for _, x := range sim.alerts {
-		if x.name == s.alert {
-			src = x
-		}
-	}
+	src := sim.sourceOf(s.alert)
 	if src == nil || rec.from == nil {
 		return
 	}
@@ -594,9 +606,12 @@ func (sim *simulation) checkResolvedAgainstPeers(rec receipt, s alertState, src 
 // receiversUpToDate reports whether the receivers have the true state of all unmuted alerts.
 func (sim *simulation) receiversUpToDate() bool {
 	for _, s := range sim.alerts {
-		t := s.state()
+		_, owed := s.firings.pending()
+		fires := s.state().fires()
 		b, _ := sim.receiverOf(s).beliefOf(s.name)
-		if t.fires() != b.firing && !sim.checker.isMuted(s.name) {
+		wantsState := fires || !sim.schedule.FiringOnly
+		outdated := owed || wantsState && fires != b.firing
+		if outdated && !sim.checker.isMuted(s.name) {
 			return false
 		}
 	}
@@ -606,6 +621,7 @@ func (sim *simulation) receiversUpToDate() bool {
 // checkEnd runs the final checks.
 func (sim *simulation) checkEnd() {
 	sim.checkI1End()
+	sim.checkFiringsEnd()
 	if !sim.await(10*time.Second, func() bool { return sim.convergenceProblem() == "" }) {
 		sim.violate("I18", "long after all faults are over: %s", sim.convergenceProblem())
 	}

@@ -112,6 +112,7 @@ func (sim *simulation) compareStep(s *source, x ledgerStep) {
 	switch {
 	case must && !b.firing:
 		sim.violateOnce("I8", "at rev %d %s is in must, but was not notified as firing (#%d, known: %v)", e.Rev, s.name, b.seq, known)
+	case sim.schedule.FiringOnly: // the receiver is not told when an alert ends
 	case b.firing && !must && !maybe && !e.Must.Has(s.hash):
 		sim.violateOnce("I8", "at rev %d %s was notified as firing, but is in neither must nor maybe", e.Rev, s.name)
 	case resolved && (b.firing || !known):
@@ -153,6 +154,7 @@ func (sim *simulation) compareI8(s *source, e *model.Entry) {
 	switch {
 	case must && !b.firing:
 		sim.violateOnce("I8", "%s: %s is in must, but was not notified as firing", r.name, s.name)
+	case sim.schedule.FiringOnly: // the receiver is not told when an alert ends
 	case b.firing && !must && !maybe:
 		sim.violateOnce("I8", "%s: %s was notified as firing, but is in neither must nor maybe", r.name, s.name)
 	case resolved && (b.firing || !known):

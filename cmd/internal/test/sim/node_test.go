@@ -16,6 +16,7 @@ import (
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
 	"tocsin/cmd/internal/app"
+	"tocsin/dispatcher"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -56,7 +57,7 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.dataDir(), endpoint.Address(clusterPort), peerTimeout
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return endpoint.Dial(ctx, address) }
 	o.Overrides = app.Overrides{
-		NoWeb: true, LogLimit: o.Overrides.LogLimit, ReceiverDial: dial,
+		NoWeb: true, LogLimit: o.Overrides.LogLimit, OnFlush: o.Overrides.OnFlush, ReceiverDial: dial,
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: endpoint.Dial, Resolve: endpoint.Resolve},
 	}
 	if h.noClusterPort {
@@ -134,8 +135,9 @@ func (m *member) start() {
 	var node *app.Node
 	var err error
 	p := m.newProcess()
+	overrides := app.Overrides{LogLimit: limit, OnFlush: func(alerts []dispatcher.FlushedAlert) { m.sim.observeFlush(p, alerts) }}
 	p.run(func() {
-		node, err = m.host.open(app.Options{Settings: s, Now: m.host.now, Logger: m.logger(), Overrides: app.Overrides{LogLimit: limit}})
+		node, err = m.host.open(app.Options{Settings: s, Now: m.host.now, Logger: m.logger(), Overrides: overrides})
 	})
 	if err != nil {
 		m.sim.violate("start", "%s did not start: %v", m.name, err)

@@ -199,7 +199,7 @@ func (sim *simulation) doApply(x step, a, _ *member, _ *source) {
 		} else if x.N%2 == 0 {
 			number = int(sim.checker.lastConfigNumber.Add(1))
 		}
-		body, _ := json.Marshal(map[string]string{"yaml": configText(number)})
+		body, _ := json.Marshal(map[string]string{"yaml": sim.configText(number)})
 		sim.checker.mu.Lock()
 		revBefore := sim.checker.appliedRev
 		sim.checker.mu.Unlock()

@@ -266,8 +266,13 @@ func (r *receiver) accept(rec receipt) {
 		if !known || b.firing != s.firing || silenced && seqChanged || !r.lastIncludes(rec, s.alert) && (seqChanged || silenced) || s.firing && r.omittedWhileDegraded(rec, s.alert) {
 			rec.novel = true
 		}
-		// A silence also hides that an alert timed out, so its next firing notification is new.
-		if silenced && s.firing && r.sim.refiredSince(s.alert, b.at) {
+		// Without send_resolved, the receiver is not told of the end between two firings.
+		firingOnly := r.sim.schedule.FiringOnly
+		if firingOnly && seqChanged {
+			rec.novel = true
+		}
+		// Like a silence, that also hides that an alert timed out, so its next firing notification is new.
+		if (silenced || firingOnly) && s.firing && r.sim.refiredSince(s.alert, b.at) {
 			rec.novel = true
 		}
 		r.sim.checkOrder(r, rec, s, b)
@@ -277,6 +282,10 @@ func (r *receiver) accept(rec receipt) {
 	for _, s := range rec.states {
 		r.beliefs[s.alert] = belief{s.firing, s.seq, rec.at, rec.from, rec.degraded}
 		r.sim.beliefs.set(s.alert, r.beliefs[s.alert])
+		if src := r.sim.sourceOf(s.alert); src != nil {
+			r.sim.checkFiringOnTime(src)
+			src.firings.recordNotified(s)
+		}
 	}
 	r.sim.logf("%s received %s", r.name, rec)
 	r.sim.checker.checkReceipt(r, rec)

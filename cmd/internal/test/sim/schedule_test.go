@@ -22,7 +22,9 @@ type schedule struct {
 	Bootstrap bool
 	// Spare is set if the last machine is initially stopped and no other node lists it as a peer.
 	Spare bool
-	Steps []step
+	// FiringOnly is set if the receivers have send_resolved: false.
+	FiringOnly bool
+	Steps      []step
 }
 
 // initialMembers returns the number of machines that bootstrap the cluster.
@@ -59,6 +61,8 @@ const (
 	opFire         op = "fire"          // Alert fires
 	opResolve      op = "resolve"       // Alert resolves
 	opFlap         op = "flap"          // Alert changes, and changes back after (N+1)*300 ms
+	opKeepFlapping op = "keep-flapping" // Alert changes six times, once every flapTimes[N]
+	opPostOnce     op = "post-once"     // Alert fires for flapTimes[N], and its source posts only the start
 	opSourceOff    op = "source-off"    // the source of Alert stops posting
 	opSourceOn     op = "source-on"     // the source of Alert posts to all nodes again
 	opReach        op = "reach"         // the source of Alert reaches only A (N odd: A and B)
@@ -144,6 +148,9 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 		s.Nodes = []int{3, 3, 3, 3, 3, 3, 4, 5}[draw(t, 8)]
 	}
 	menu, first := []op{opFire, opResolve}, drawBootstrap
+	// Short alerts are lost only in combination with a fault, so they are not among the few faults.
+	menu = append(menu, [][]op{nil, {opKeepFlapping}, {opPostOnce}}[draw(t, 3)]...)
+	s.FiringOnly = draw(t, 4) == 0
 	for range 1 + draw(t, 4) {
 		f := faults[draw(t, len(faults))]
 		if f == opBootstrapCut {
@@ -254,7 +261,7 @@ var stepDelays = []int{0, 10, 60, 300, 700, 1000, 1500, 2100, 3000, 4200, 5000, 
 
 func (s schedule) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d nodes, seed %#x, new: %v, spare: %v\n", s.Nodes, s.Seed, s.Bootstrap, s.Spare)
+	fmt.Fprintf(&b, "%d nodes, seed %#x, new: %v, spare: %v, firing only: %v\n", s.Nodes, s.Seed, s.Bootstrap, s.Spare, s.FiringOnly)
 	at := time.Duration(0)
 	for _, x := range s.Steps {
 		at += x.After
@@ -274,7 +281,7 @@ func (x step) String() string {
 // GoString formats the schedule as a Go literal.
 func (s schedule) GoString() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Spare: %v, Steps: []step{\n", s.Seed, s.Nodes, s.Bootstrap, s.Spare)
+	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Spare: %v, FiringOnly: %v, Steps: []step{\n", s.Seed, s.Nodes, s.Bootstrap, s.Spare, s.FiringOnly)
 	for _, x := range s.Steps {
 		fmt.Fprintf(&b, "\t{%d * time.Millisecond, %q, %d, %d, %d, %d},\n", x.After.Milliseconds(), x.Op, x.A, x.B, x.Alert, x.N)
 	}

@@ -50,7 +50,7 @@ type simulation struct {
 	// goroutines that steps start. timers tracks the goroutines that end timed faults; it is
 	// separate from tasks because a node's own goroutine may add to it.
 	dying, tasks, timers sync.WaitGroup
-	quit                 chan struct{}
+	stepsDone, quit      chan struct{}
 	beliefs              beliefs
 	// bootstraps holds the bootstrap attempts that doPromised has seen. proposer is the index of the
 	// node that proposed the last one.
@@ -155,6 +155,7 @@ func (sim *simulation) reportLeaks() {
 func (sim *simulation) play() {
 	sim.startTime = time.Now()
 	sim.net = clustertest.New(sim.schedule.Seed)
+	sim.stepsDone = make(chan struct{})
 	sim.quit = make(chan struct{})
 	sim.checker.init(sim)
 	sim.receivers = []*receiver{sim.newReceiver("team", "10.0.0.100"), sim.newReceiver("other", "10.0.0.101")}
@@ -181,6 +182,7 @@ func (sim *simulation) play() {
 		time.Sleep(x.After)
 		sim.perform(x)
 	}
+	close(sim.stepsDone)
 	sim.endFaults()
 	close(sim.quit)
 	background.Wait()
@@ -310,8 +312,9 @@ func (sim *simulation) shutdown() {
 }
 
 // configText returns version v of the configuration. Receivers see v in a header.
-func configText(v int) string {
-	const hook = `{url: "http://%s:80/hook", send_resolved: true, http_config: {http_headers: {X-Version: {values: ["%d"]}}}}`
+func (sim *simulation) configText(v int) string {
+	const hook = `{url: "http://%s:80/hook", send_resolved: %t, http_config: {http_headers: {X-Version: {values: ["%d"]}}}}`
+	sendResolved := !sim.schedule.FiringOnly
 	return fmt.Sprintf(`route:
   receiver: team
   group_by: [g]
@@ -322,14 +325,14 @@ func configText(v int) string {
 receivers:
   - {name: team, webhook_configs: [%s]}
   - {name: other, webhook_configs: [%s]}
-`, groupWait, groupInterval, fmt.Sprintf(hook, "10.0.0.100", v), fmt.Sprintf(hook, "10.0.0.101", v))
+`, groupWait, groupInterval, fmt.Sprintf(hook, "10.0.0.100", sendResolved, v), fmt.Sprintf(hook, "10.0.0.101", sendResolved, v))
 }
 
 func (m *member) writeConfig(v int) {
 	if err := os.MkdirAll(filepath.Dir(m.configFile()), 0o700); err != nil {
 		panic(err)
 	}
-	if err := os.WriteFile(m.configFile(), []byte(configText(v)), 0o600); err != nil {
+	if err := os.WriteFile(m.configFile(), []byte(m.sim.configText(v)), 0o600); err != nil {
 		panic(err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tocsin/cmd/internal/app"
@@ -25,6 +26,9 @@ type source struct {
 	name    string
 	hash    model.AlertHash
 	postNow chan struct{}
+	firings firings
+	// acked is set once a step has tried to acknowledge the alert.
+	acked atomic.Bool
 
 	mu     sync.Mutex // guards the rest
 	firing bool
@@ -35,6 +39,8 @@ type source struct {
 	changedAt time.Time
 	// posting is false while the source is switched off.
 	posting bool
+	// oneShot is set if the current state comes from fireOnce, and so is not resent.
+	oneShot bool
 	// reachable holds the indexes of the nodes that the source can reach. Nil means all nodes.
 	reachable map[int]bool
 	// postingSince holds the start of uninterrupted posting to each node.
@@ -63,7 +69,9 @@ func (s *source) run() {
 		case <-t.C:
 		case <-s.postNow:
 		}
-		s.postAll()
+		if !s.state().oneShot {
+			s.postAll(alertTTL)
+		}
 	}
 }
 
@@ -77,6 +85,7 @@ func (s *source) requestPost() {
 // setFiring changes the alert's true state.
 func (s *source) setFiring(firing bool) {
 	s.mu.Lock()
+	s.oneShot = false
 	if s.firing != firing {
 		s.firing, s.changedAt = firing, time.Now()
 		s.seq++
@@ -86,9 +95,37 @@ func (s *source) setFiring(firing bool) {
 			s.endedAt = s.changedAt
 		}
 	}
-	s.mu.Unlock()
 	s.sim.logf("%s fires: %v #%d", s.name, firing, s.seq)
+	s.mu.Unlock()
 	s.requestPost()
+}
+
+// fireOnce posts a new firing that expires after ttl, as a script does, and waits for its end. It does
+// nothing if the alert is firing.
+func (s *source) fireOnce(ttl time.Duration) {
+	s.mu.Lock()
+	if s.firing {
+		s.mu.Unlock()
+		return
+	}
+	s.seq++
+	seq := s.seq
+	s.firing, s.oneShot = true, true
+	s.startsAt, s.changedAt = time.Now(), time.Now()
+	s.mu.Unlock()
+	s.sim.logf("%s fires for %v: #%d", s.name, ttl, seq)
+	s.postAll(ttl)
+	s.mu.Lock()
+	clear(s.postingSince)
+	s.mu.Unlock()
+
+	time.Sleep(ttl)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.oneShot && s.seq == seq {
+		s.firing = false
+		s.endedAt, s.changedAt = time.Now(), time.Now()
+	}
 }
 
 func (s *source) setPosting(on bool) {
@@ -113,8 +150,8 @@ func (s *source) reachOnly(nodes ...int) {
 	}
 }
 
-// postAll posts the alert to all reachable nodes.
-func (s *source) postAll() {
+// postAll posts the alert to all reachable nodes. A firing alert is valid for ttl.
+func (s *source) postAll(ttl time.Duration) {
 	s.mu.Lock()
 	seq, on, firing, starts, ended := s.seq, s.posting, s.firing, s.startsAt, s.endedAt
 	s.mu.Unlock()
@@ -124,7 +161,7 @@ func (s *source) postAll() {
 	}
 	ends := ended
 	if firing {
-		ends = now.Add(alertTTL)
+		ends = now.Add(ttl)
 	}
 	body := fmt.Sprintf(`[{"labels":{"alertname":%q,"g":%q},"annotations":{"seq":"%d"},"startsAt":%q,"endsAt":%q}]`,
 		s.name, groupOf[s.name], seq, starts.Format(time.RFC3339Nano), ends.Format(time.RFC3339Nano))
@@ -175,13 +212,14 @@ type sourceState struct {
 	seq       int
 	changedAt time.Time
 	posting   bool
+	oneShot   bool
 	expiresAt time.Time
 }
 
 func (s *source) state() sourceState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return sourceState{s.firing, s.seq, s.changedAt, s.posting, s.expiresAt}
+	return sourceState{s.firing, s.seq, s.changedAt, s.posting, s.oneShot, s.expiresAt}
 }
 
 // refiredSince reports whether an alert timed out on all nodes after the time since, and was then
@@ -207,6 +245,14 @@ func (s *source) postedSince(m *member) time.Time {
 // alert fires until its last post expires.
 func (t sourceState) fires() bool {
 	return t.firing && (t.posting || time.Now().Before(t.expiresAt))
+}
+
+// sourceOf returns the source of an alert, or nil if it has none.
+func (sim *simulation) sourceOf(alert string) *source {
+	if i := slices.Index(alertNames, alert); i >= 0 {
+		return sim.alerts[i]
+	}
+	return nil
 }
 
 func (s *source) receiver() string {

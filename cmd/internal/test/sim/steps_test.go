@@ -32,7 +32,7 @@ func (sim *simulation) perform(x step) {
 		x.A = sim.proposer
 	}
 	sim.logf("STEP %s", x)
-	if !slices.Contains([]op{opFire, opResolve, opFlap, opSourceOff, opStart, opPromised}, x.Op) {
+	if !slices.Contains([]op{opFire, opResolve, opFlap, opKeepFlapping, opPostOnce, opSourceOff, opStart, opPromised}, x.Op) {
 		defer sim.checker.markDisturbed()
 	}
 	a, b, s := sim.members[x.A], sim.members[x.B], (*source)(nil)
@@ -58,11 +58,13 @@ func (sim *simulation) actions() map[op]action {
 			s.setFiring(!wasFiring)
 			sim.tasks.Go(func() { time.Sleep(time.Duration(x.N+1) * 300 * time.Millisecond); s.setFiring(wasFiring) })
 		},
-		opSourceOff: func(_ step, _, _ *member, s *source) { s.setPosting(false) },
-		opSourceOn:  func(_ step, _, _ *member, s *source) { s.reachAll(); s.setPosting(true) },
-		opReach:     sim.doReach,
-		opSilence:   sim.doSilence,
-		opUnsilence: sim.doUnsilence,
+		opKeepFlapping: sim.doKeepFlapping,
+		opPostOnce:     func(x step, _, _ *member, s *source) { sim.tasks.Go(func() { s.fireOnce(flapTimes[x.N]) }) },
+		opSourceOff:    func(_ step, _, _ *member, s *source) { s.setPosting(false) },
+		opSourceOn:     func(_ step, _, _ *member, s *source) { s.reachAll(); s.setPosting(true) },
+		opReach:        sim.doReach,
+		opSilence:      sim.doSilence,
+		opUnsilence:    sim.doUnsilence,
 		opSilenceRace: func(x step, a, b *member, s *source) {
 			sim.whenDue(x, s, func() { sim.doSilence(x, a, b, s) })
 		},
@@ -168,6 +170,24 @@ func (sim *simulation) actions() map[op]action {
 		},
 		opReceiversOK: func(step, *member, *member, *source) { sim.setResponseMode(responseMode{}) },
 	}
+}
+
+// flapTimes are the lengths of short alerts. A new group flushes each of them, and an existing group
+// is certain to flush only the longest.
+var flapTimes = []time.Duration{1300 * time.Millisecond, 2700 * time.Millisecond, 4100 * time.Millisecond, 6300 * time.Millisecond}
+
+// doKeepFlapping makes an alert flap during the next steps. It stops early so as not to extend the run.
+func (sim *simulation) doKeepFlapping(x step, _, _ *member, s *source) {
+	sim.tasks.Go(func() {
+		for range 6 {
+			s.setFiring(!s.state().firing)
+			select {
+			case <-time.After(flapTimes[x.N]):
+			case <-sim.stepsDone:
+				return
+			}
+		}
+	})
 }
 
 // doStart starts A unless it is running. If A's DNS name does not resolve yet, it starts to resolve
