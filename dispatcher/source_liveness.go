@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/sender/turn"
 	"tocsin/fsm/model"
 )
@@ -68,7 +69,9 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 func (v *view) withoutRecurred(base model.Entry) model.Entry {
 	var recurred model.AlertSet
 	for _, h := range v.firing.Intersect(base.Must) {
-		if v.beganAfterMessage(h, &base) {
+		// A message that is sent after its tick has the newest occurrence of each of its alerts.
+		isInMessage := model.MillisOf(alert.Time(v.find(h).alert.StartsAt)) < base.Stamp
+		if v.beganAfterMessage(h, &base) && !isInMessage {
 			recurred = append(recurred, h)
 		}
 	}

@@ -127,3 +127,16 @@ func TestIsolatedNodeNotifiesRecurringEvent(t *testing.T) {
 		tc.expect("1m30s hook firing BackupFailed", "13m30s hook firing BackupFailed", "25m30s hook firing BackupFailed")
 	})
 }
+
+// I10: a retry carries the occurrence that began after its tick, so the next tick does not repeat it.
+func TestIsolatedNodeNotifiesRetriedOccurrenceOnce(t *testing.T) {
+	withCluster(t, 1, simpleConfig("30s", "5m", "4h"), func(tc *testCluster) {
+		partition(3, tc.nodes[0])
+		tc.failUntil("hook", 2*minute, unavailable)
+		tc.nodes[0].post(minute, "BackupFailed")
+		tc.sleepUntil(90 * sec)
+		tc.nodes[0].post(time.Hour, "BackupFailed")
+		tc.sleepUntil(20 * minute)
+		tc.expectMessages("hook firing BackupFailed")
+	})
+}
