@@ -36,6 +36,14 @@ type owedFiring struct {
 	inLedger bool
 }
 
+// isOvertakenBy reports whether the end of the firing was notified by a node that could not know that
+// it is owed. The firing must not be notified after that (I17).
+func (o *owedFiring) isOvertakenBy(rec receipt, resolved alertState) bool {
+	flushed := slices.Contains(o.flushedBy, rec.from.currentProcess())
+	sawAttempt := o.inLedger && !rec.degraded
+	return resolved.seq >= o.seq && !flushed && !sawAttempt
+}
+
 // observeFlush is called by a process at each flush of a group.
 func (sim *simulation) observeFlush(p *process, alerts []dispatcher.FlushedAlert) {
 	defer enter(enter(nil)) // the checker must not stall
@@ -106,13 +114,15 @@ func (s *source) recordEntry(previous, current *model.Entry) {
 }
 
 // recordNotified records that the receiver has accepted a state of the alert.
-func (f *firings) recordNotified(state alertState) {
+func (f *firings) recordNotified(rec receipt, state alertState) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.known = state.firing
 	f.groupEndedAt = time.Time{}
 	if state.firing {
 		f.notifiedSeq = max(f.notifiedSeq, state.seq)
+	}
+	if f.owed != nil && (state.firing || f.owed.isOvertakenBy(rec, state)) {
 		f.owed = nil
 	}
 }

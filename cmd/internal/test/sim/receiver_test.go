@@ -284,7 +284,7 @@ func (r *receiver) accept(rec receipt) {
 		r.sim.beliefs.set(s.alert, r.beliefs[s.alert])
 		if src := r.sim.sourceOf(s.alert); src != nil {
 			r.sim.checkFiringOnTime(src)
-			src.firings.recordNotified(s)
+			src.firings.recordNotified(rec, s)
 		}
 	}
 	r.sim.logf("%s received %s", r.name, rec)
