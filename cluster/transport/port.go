@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -131,8 +130,9 @@ func (p *Port) HandshakeFailed(from net.Addr, err error) {
 
 // connSet holds the open connections that have passed the hello exchange.
 type connSet struct {
-	mu   sync.Mutex // guards open
-	open map[*peerConn]bool
+	mu sync.Mutex // guards open
+	// open is in order of arrival, so that a simulated run does not depend on memory addresses.
+	open []*peerConn
 }
 
 // peerConn is a connection to an identified node. It removes itself from its connSet when closed.
@@ -147,23 +147,20 @@ func (g *connSet) add(c net.Conn, id model.NodeID, alertsOnly bool) net.Conn {
 	k := &peerConn{Conn: c, set: g, node: id, alertsOnly: alertsOnly}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.open == nil {
-		g.open = make(map[*peerConn]bool)
-	}
-	g.open[k] = true
+	g.open = append(g.open, k)
 	return k
 }
 
 func (g *connSet) all() []*peerConn {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.Collect(maps.Keys(g.open))
+	return slices.Clone(g.open)
 }
 
 // Close implements net.Conn.
 func (k *peerConn) Close() error {
 	k.set.mu.Lock()
-	delete(k.set.open, k)
+	k.set.open = slices.DeleteFunc(k.set.open, func(c *peerConn) bool { return c == k })
 	k.set.mu.Unlock()
 	return k.Conn.Close()
 }
