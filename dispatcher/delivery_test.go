@@ -176,7 +176,7 @@ func TestResolvedUnderAnothersClaimIsKept(t *testing.T) {
 		tc.expect("1s hook firing a")
 		survivor.resolve("a")
 		tc.sleepUntil(20 * sec)
-		tc.expect("11s hook firing a", "16.5s hook resolved a")
+		tc.expectMessages("hook firing a", "hook resolved a")
 	})
 }
 

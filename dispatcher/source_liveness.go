@@ -65,8 +65,12 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 
 // withoutRecurred returns base without the certainty that the receiver knows the alerts that began
 // after its last message. A node that ignores timeouts never records the end of an event that is posted
-// only once, so every later occurrence would count as notified.
-func (v *view) withoutRecurred(base model.Entry) model.Entry {
+// only once, so every later occurrence would count as notified. Imported alerts stay known, because
+// Alertmanager has recorded their ends, and an alert without startsAt only seems to be new.
+func (r *recipient) withoutRecurred(v *view, base model.Entry) model.Entry {
+	if _, imported := r.knownEntry().Must.CutImported(); len(imported) > 0 {
+		return base
+	}
 	var recurred model.AlertSet
 	for _, h := range v.firing.Intersect(base.Must) {
 		// A message that is sent after its tick has the newest occurrence of each of its alerts.
