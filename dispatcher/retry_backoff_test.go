@@ -208,3 +208,17 @@ func TestNextRankAfterFailure(t *testing.T) {
 		}
 	})
 }
+
+// As in Alertmanager, the reload that repairs a receiver does not wait for the end of the back-off.
+func TestEditEndsBackoff(t *testing.T) {
+	yaml := simpleConfig("30s", "5m", "4h")
+	withCluster(t, 1, yaml, func(tc *testCluster) {
+		tc.failUntil("hook", minute, notify.Result{Err: errRefused, Status: http.StatusForbidden})
+		tc.fire("a")
+		tc.sleepUntil(minute)
+		tc.ledger.setConfig(2)
+		tc.nodes[0].apply(2, yaml)
+		tc.sleepUntil(10 * minute)
+		tc.expect("1m0s hook firing a")
+	})
+}
