@@ -133,28 +133,24 @@ func (v *view) situation(sendResolved, ignoreTimeouts bool, base *model.Entry) d
 		s = s.WithoutTimeouts(v.timedOut)
 	}
 	s = s.WithMuted(v.endedSince(base)).WithJoined(v.joinedSince(base)).WithRestored(base, v.kept, v.outlived)
-	s.Acked = !v.ackedUntil(s.Firing).IsZero()
+	s.Acked = v.allAcked(s.Firing)
 	return s
 }
 
-// ackedUntil returns the time until which all the given alerts are acknowledged, or the zero time
-// if any of them is not.
-func (v *view) ackedUntil(firing model.AlertSet) time.Time {
-	var first time.Time
-	for _, h := range firing {
-		until := v.group.opts.Acks.Until(v.find(h).record.Load(), v.now)
-		if until.IsZero() {
-			return until
-		}
-		if first.IsZero() || until.Before(first) {
-			first = until
+// allAcked reports whether there are alerts, and all of them are acknowledged.
+func (v *view) allAcked(alerts model.AlertSet) bool {
+	for _, h := range alerts {
+		if !v.IsAcked(h) {
+			return false
 		}
 	}
-	return first
+	return len(alerts) > 0
 }
 
 // IsAcked reports whether an alert of the view is acknowledged.
-func (v *view) IsAcked(h model.AlertHash) bool { return !v.ackedUntil(model.AlertSet{h}).IsZero() }
+func (v *view) IsAcked(h model.AlertHash) bool {
+	return !v.group.opts.Acks.Until(v.find(h).record.Load(), v.now).IsZero()
+}
 
 // find returns the view's alert with hash h, or nil.
 func (v *view) find(h model.AlertHash) *viewedAlert {

@@ -10,12 +10,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-const (
-	// calendarHorizon is how far from now nextUnmuted searches, whatever its caller asks for.
-	calendarHorizon = 2 * week
-	// maxCalendarHours limits the size of a muteCalendar. It must cover calendarHorizon.
-	maxCalendarHours = 512
-)
+// maxCalendarHours limits the size of a muteCalendar. It must cover the longest search, which is a week.
+const maxCalendarHours = 512
 
 // muteCalendar caches when time intervals mute one route. The search for the end of the muting is
 // therefore paid once for the route, and not for each group, tick and request. Package config limits
@@ -28,13 +24,12 @@ type muteCalendar struct {
 }
 
 // nextUnmuted returns the earliest time, from the given one on, at which no time interval mutes rt.
-// It returns false if there is no such time within the horizon, or within calendarHorizon from now.
-// It also returns false if the run ends during the search.
+// It returns false if there is no such time within the horizon, or if the run ends during the search.
 func (run *configRun) nextUnmuted(rt *route.Route, at time.Time, horizon time.Duration) (time.Time, bool) {
 	if reason, _ := run.mutingIntervals(rt, at); reason == due.NotMuted {
 		return at, true
 	}
-	end := model.MinTime(at.Add(horizon), run.opts.Now().Add(calendarHorizon))
+	end := at.Add(horizon)
 	for hour := at.Truncate(time.Hour); hour.Before(end) && run.ctx.Err() == nil; hour = hour.Add(time.Hour) {
 		minutes := run.unmutedMinutes(rt, hour)
 		if hour.Before(at) {
