@@ -5,7 +5,5 @@
 // and checksums the records.
 //
 // Groups and their timers are not saved. They do not need to be, because the ledger records what
-// was sent and when, and it refuses a notification before the group interval has passed. After a
-// restart, a group with an alert older than group_wait is flushed immediately, as in Alertmanager,
-// and then once per group interval.
+// was sent and when. After a restart, a group takes the times of its flushes from there.
 package alertlog

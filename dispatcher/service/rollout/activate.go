@@ -113,7 +113,7 @@ func (m *Manager) WaitLoaded(ctx context.Context, rev uint64) error {
 		return err
 	}
 	if rev > 0 {
-		_ = m.recordOverruled(ctx) // trackOverruled makes up for a failure
+		_ = m.recordOverruled(ctx) // trackMembersFiles makes up for a failure
 	}
 	return nil
 }

@@ -94,7 +94,7 @@
 // auto_recover_test.go checks I26 in the same way, on the pods of a simulated StatefulSet
 // (statefulset_test.go). Only these nodes use TLS and --raft.auto-recover.
 //
-// oncall_test.go uses one such cluster to check what the person on call is told: the predictions of
+// oncall_test.go uses one such cluster to check what the person on call is told: the timers of
 // `tocsin why`, its statements about the past, the report, and the links in notifications.
 // rotations_test.go checks I27 on one, while faults pile up and overrides are made and ended.
 // In both, people press the buttons of the Telegram messages that they got (chat_test.go).
