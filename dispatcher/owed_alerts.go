@@ -112,3 +112,19 @@ func (r *recipient) withOwed(v *view, s due.Situation, base *model.Entry) due.Si
 	}
 	return s.WithFiring(owed.Union(delivered))
 }
+
+// notifiedAfterEnd returns the alerts that a receiver without send_resolved got only because they were
+// owed. The ledger must forget them, or their next firing would count as notified. That waits until they
+// are owed to no integration, because they would otherwise be sent again.
+func (v *view) notifiedAfterEnd(s due.Situation, base *model.Entry) (alerts model.AlertSet) {
+	if s.SendResolved {
+		return nil
+	}
+	for _, h := range base.Must.Intersect(s.Resolved).Minus(v.owedToAny()) {
+		end, _ := v.find(h).alert.ExpiresAt()
+		if model.MillisOf(end) < base.Tick() {
+			alerts = append(alerts, h)
+		}
+	}
+	return alerts
+}

@@ -179,3 +179,18 @@ func TestAlertComesBackDuringGracePeriod(t *testing.T) {
 		tc.expect("30s hook firing a", "6m5s hook firing a")
 	})
 }
+
+// I1: an owed alert that comes back is notified again, also if its group has kept firing.
+func TestOwedAlertComesBackInFiringGroup(t *testing.T) {
+	withCluster(t, 3, withoutResolved(simpleConfig("10s", "2m", "4h")), func(tc *testCluster) {
+		tc.failUntil("hook", 5*minute, unavailable)
+		tc.fire("a", "b")
+		tc.sleepUntil(minute)
+		tc.resolve("a")
+		tc.sleepUntil(15 * minute)
+		tc.expectMessages("hook firing a,b")
+		tc.fire("a")
+		tc.sleepUntil(30 * minute)
+		tc.expect("16m10s hook firing a,b")
+	})
+}
