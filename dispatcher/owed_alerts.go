@@ -104,8 +104,8 @@ func (r *recipient) withOwed(v *view, s due.Situation, base *model.Entry) due.Si
 	if r.stage != nil && v.policy().Gate(r.stage, base, s.Firing.Union(owed)).Closed {
 		owed = nil
 	}
-	// Once a node has delivered these alerts, their resolved notification waits for the next tick, so
-	// that it does not cancel a page before the phone has rung.
+	// Once a node has delivered these alerts, their resolved notification waits for the next tick.
+	// Otherwise the next node would send it at once, and cancel the page.
 	var delivered model.AlertSet
 	if s.SendResolved && base.Stamp >= model.MillisOf(v.now) {
 		delivered = alerts.Intersect(base.Must).Intersect(v.resolved)

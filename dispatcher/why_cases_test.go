@@ -462,6 +462,16 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "retried after its end", matchers: []string{`alertname="DiskFull"`},
+		scenario: func(tc *testCluster) {
+			tc.breakReceiver("team", 0, 18*minute, failsWith("503"))
+			tc.fire("DiskFull")
+			tc.sleepUntil(2 * minute)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(7 * minute)
+		},
+	},
+	{
 		name: "only the resolved notification arrives", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.breakReceiver("team", 0, 18*minute, failsWith("503"))

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/history"
@@ -87,15 +88,23 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	}
 	s.Steps = sortSteps(s.Steps, c.StartsAt)
 	ex.addNotes(&s)
-	if e.view != nil {
-		g := &Group{View: e.view}
-		s.Steps = append(s.Steps, ex.upcomingSteps(g, ex.opts.Dispatcher.Outlook(e.view))...)
-	}
 	verdict := timeline.Verdict{Summary: "Over", Detail: ex.reword(outcome.text())}
 	if e.receiver == "" || outcome.gap != "" {
 		verdict.Detail = "no notification of it is on record"
 	}
+	if e.view != nil {
+		outlooks := ex.opts.Dispatcher.Outlook(e.view)
+		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{View: e.view}, outlooks)...)
+		if slices.ContainsFunc(outlooks, e.isRetried) {
+			verdict.Summary = "Over, but its notification is still retried"
+		}
+	}
 	return timeline.Explanation{Story: s, Verdict: verdict}
+}
+
+// isRetried reports whether a failing integration has yet to be notified that the alert fired.
+func (e *ended) isRetried(o dispatcher.Outlook) bool {
+	return o.Failures > 0 && o.NextFiring.Has(e.last.Hash) && !o.Known.Has(e.last.Hash)
 }
 
 func (e *ended) hasSeveralAlerts() bool { return e.run.Count > 1 || len(e.run.Alerts) > 1 }
