@@ -96,7 +96,7 @@ func (m *Manager) refusal(active *model.ConfigVersion, f localFile, d deployment
 		reason = "too few members have reported their files"
 		hint = "If you are deploying to all nodes, reload once most of them respond."
 	default:
-		reason = "its text has been overruled"
+		reason = "it was outdated when it was edited"
 		hint = "A new text that you copy to all nodes is accepted."
 	}
 	text := fmt.Sprintf("%s was not applied: %s, and it would undo %s", f.path, reason, m.describeCopy(active, f))
