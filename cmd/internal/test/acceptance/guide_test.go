@@ -136,7 +136,7 @@ var (
 	query = regexp.MustCompile(`^(sudo )?tocsin (why|status|deliveries|report|doctor|config plan|raft list-peers|silence query|\w+ list)\b`)
 	// variable matches the parts of an output that differ between runs: omissions, numbers with
 	// their units, IDs, dates, Raft roles and the user. There may also be more lines.
-	variable = regexp.MustCompile(`…|\n|\b(in )?[0-9a-f]*\d[\w.:-]*( (ms|s|min|h)\b)?|Etc/|\b(Mon|Sat|Dec|leader|follower|voter|root)\b`)
+	variable = regexp.MustCompile(`…|\n|\b(in )?[0-9a-f]*\d[\w.:-]*( (ms|s|min|h)\b)?|Etc/|\b(Mon|Sat|Sun|Dec|leader|follower|voter|root)\b`)
 )
 
 // check runs a command line. Apart from its variable parts, shown must appear in the output.
