@@ -121,8 +121,8 @@ func (v *view) notifiedAfterEnd(s due.Situation, base *model.Entry) (alerts mode
 		return nil
 	}
 	for _, h := range base.Must.Intersect(s.Resolved).Minus(v.owedToAny()) {
-		end, _ := v.find(h).alert.ExpiresAt()
-		if model.MillisOf(end) < base.Tick() {
+		// The view may be old, and the message may have had a later firing.
+		if v.find(h).record.Load().Resolved(base.Tick().Time()) {
 			alerts = append(alerts, h)
 		}
 	}
