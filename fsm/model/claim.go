@@ -34,8 +34,8 @@ type ClaimRequest struct {
 	Resolved  AlertSet    `cbor:"7,keyasint,omitempty"`
 	Reason    Reason      `cbor:"8,keyasint,omitempty"`
 	// MinGap is the time, in milliseconds, that must have passed since the entry's last
-	// notification. It is slightly less than the group interval, or than the repeat interval if the
-	// notification is a repeat. It applies only while the entry is open.
+	// notification. For a repeat, it is slightly less than the repeat interval. Other notifications
+	// have no gap. It applies only while the entry is open.
 	MinGap int64 `cbor:"9,keyasint,omitempty"`
 }
 
