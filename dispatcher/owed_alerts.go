@@ -114,8 +114,8 @@ func (r *recipient) withOwed(v *view, s due.Situation, base *model.Entry) due.Si
 }
 
 // notifiedAfterEnd returns the alerts that a receiver without send_resolved got only because they were
-// owed. The ledger must forget them, or their next firing would count as notified. That waits until they
-// are owed to no integration, because they would otherwise be sent again.
+// owed, once they are owed to no integration. The ledger must record them as resolved. Otherwise their next
+// firing would count as notified, or a node with an older view would send them again.
 func (v *view) notifiedAfterEnd(s due.Situation, base *model.Entry) (alerts model.AlertSet) {
 	if s.SendResolved {
 		return nil
