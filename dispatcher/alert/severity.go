@@ -1,6 +1,9 @@
 package alert
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // SeverityLabel is the name of the label that holds an alert's severity.
 const SeverityLabel = "severity"
@@ -45,4 +48,16 @@ func (s Severity) String() string {
 func HasUnknownSeverity(ls Labels) bool {
 	value := ls.Get(SeverityLabel)
 	return ParseSeverity(value) == Info && !strings.EqualFold(value, "info") && !strings.EqualFold(value, "none")
+}
+
+// CompareUrgency orders the more severe alert first. An unknown severity may be urgent, so it comes
+// before info.
+func CompareUrgency(a, b *Alert) int { return cmp.Compare(urgency(a), urgency(b)) }
+
+func urgency(a *Alert) Severity {
+	s := ParseSeverity(a.Labels.Get(SeverityLabel))
+	if s == Info && !HasUnknownSeverity(a.Labels) {
+		return Info + 1
+	}
+	return s
 }

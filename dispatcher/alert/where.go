@@ -46,7 +46,13 @@ var thingLabels = []thingLabel{
 	{"deployment", "deployment"},
 	{"statefulset", "stateful set"},
 	{"daemonset", "daemon set"},
+	{"horizontalpodautoscaler", "autoscaler"},
+	{"poddisruptionbudget", "disruption budget"},
+	{"resourcequota", "quota"},
+	{"persistentvolume", "volume"},
+	{"ingress", "ingress rule"},
 	{"job_name", "job"},
+	{"cronjob", "cron job"},
 	{"pod", "pod"},
 	{"node", "host"},
 	{"host", "host"},
@@ -67,28 +73,32 @@ var partLabels = []struct{ name, prefix string }{
 }
 
 // Where describes where the alerts fire: the thing that is broken (a host, pod or service), its
-// part (a mount point or database), and its places (namespace, rack, zone and cluster). It uses only
-// labels that all alerts have. If none of them is well known, it lists shared labels as name=value.
+// part (a mount point or database), and its places (namespace, rack, zone, cluster and environment).
+// Like Title, it describes only the rule of the Lead, and uses the labels that all of that rule's
+// alerts have. If none of them is well known, it lists shared labels as name=value.
 // The result may be empty, and does not depend on the order of the alerts.
 func Where(alerts []*Alert) Location {
+	alerts = ByRule(alerts)[0]
 	var l Location
 	thing, things := findThing(alerts)
 	if len(things) > 0 {
 		l = append(l, describeThings(thing, things))
 	}
 	for _, part := range partLabels {
-		values := labelValues(alerts, part.name)
+		values := subjectValues(alerts, part.name)
 		// Unless the thing is one pod, the container is usually that of the exporter.
-		if len(values) == 0 || part.name == "container" && (thing.name != "pod" || len(things) > 1) {
+		isOnePod := thing.name == "pod" && len(things) == 1
+		if len(values) == 0 || part.name == "container" && !isOnePod {
 			continue
 		}
-		if len(values) == 1 {
-			l = append(l, part.prefix+values[0])
+		if len(values) == 1 || len(things) == 1 && len(values) <= maxNamed {
+			l = append(l, part.prefix+strings.Join(values, ", "))
 		}
 		break
 	}
-	if l = appendPlaces(l, alerts, thing, len(things)); len(l) > 0 {
-		return l
+	l = appendPlaces(l, alerts, thing, len(things))
+	if len(l) > 0 {
+		return appendEnvironment(l, alerts)
 	}
 	for n, v := range SharedLabels(alerts).All() {
 		if !IsGenericLabel(n) && n != "prometheus" && len(l) < maxPairs {
@@ -101,20 +111,11 @@ func Where(alerts []*Alert) Location {
 // findThing returns the first of thingLabels that all alerts have, and its values.
 func findThing(alerts []*Alert) (thingLabel, []string) {
 	for _, thing := range thingLabels {
-		if thing.name == "pod" && !slices.ContainsFunc(alerts, func(a *Alert) bool { return !hasExporterPod(a) }) {
-			continue
-		}
-		if values := labelValues(alerts, thing.name); len(values) > 0 {
+		if values := subjectValues(alerts, thing.name); len(values) > 0 {
 			return thing, values
 		}
 	}
 	return thingLabel{}, nil
-}
-
-// hasExporterPod reports whether the pod label names the exporter rather than what it monitors.
-func hasExporterPod(a *Alert) bool {
-	job := a.Labels.Get("job")
-	return job != "" && strings.HasPrefix(a.Labels.Get("pod"), job)
 }
 
 func describeThings(thing thingLabel, values []string) string {
@@ -164,7 +165,7 @@ func ShortHost(address string) string {
 func appendPlaces(l Location, alerts []*Alert, thing thingLabel, things int) Location {
 	// The namespace of a host's alert is that of the exporter.
 	if thing.noun != "host" {
-		switch namespaces := labelValues(alerts, "namespace"); {
+		switch namespaces := subjectValues(alerts, "namespace"); {
 		case len(namespaces) == 1:
 			l = append(l, namespaces[0])
 		case len(namespaces) > 1 && (len(namespaces) != things || thing.name == "pod"):
@@ -181,6 +182,18 @@ func appendPlaces(l Location, alerts []*Alert, thing thingLabel, things int) Loc
 		l = append(l, countOf(len(clusters), "cluster"))
 	case len(clusters) > 0:
 		l = append(l, strings.Join(clusters, ", "))
+	}
+	return l
+}
+
+// appendEnvironment adds the environment, unless the last part has it already, as in "prod-eu1".
+func appendEnvironment(l Location, alerts []*Alert) Location {
+	for _, name := range []string{"env", "environment"} {
+		values := labelValues(alerts, name)
+		text := strings.Join(values, ", ")
+		if len(values) <= maxNamed && !strings.Contains(l[len(l)-1], text) {
+			return append(l, text)
+		}
 	}
 	return l
 }

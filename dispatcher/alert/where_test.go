@@ -25,6 +25,8 @@ func parseRow(text string) (alerts []*alert.Alert) {
 }
 
 func TestWhere(t *testing.T) {
+	const stateMetrics = "job=kube-state-metrics pod=kps-kube-state-metrics-x service=kps-kube-state-metrics " +
+		"instance=10.42.0.17:8080 container=main namespace=monitoring "
 	for _, c := range []struct{ alerts, want string }{
 		{"instance=node-21.example.com:9100 job=node-exporter pod=node-exporter-x namespace=monitoring container=exporter mountpoint=/var device=sda cluster=eu", "node-21 · /var · eu"},
 		{"pod=api-x job=kube-state-metrics instance=10.2.0.1:8443 container=app namespace=media cluster=eu", "api-x · container app · media · eu"},
@@ -34,7 +36,20 @@ func TestWhere(t *testing.T) {
 		{"instance=https://shop.example.com/health", "https://shop.example.com/health"},
 		{"instance=db.eu:9100; instance=db.us:9100", "db.eu:9100, db.us:9100"},
 		{"host=c rack=r0 zone=a; host=b rack=r0 zone=b; host=a rack=r0 zone=a", "3 hosts (a, b, …) · rack r0"},
-		{"host=a mountpoint=/ device=sda; host=a mountpoint=/var device=sda", "a"},
+		{"host=a mountpoint=/ device=sda; host=a mountpoint=/var device=sda", "a · /, /var"},
+		{"host=a mountpoint=/; host=b mountpoint=/var", "a, b"},
+		{"host=a env=staging", "a · staging"},
+		{"host=a cluster=prod-eu1 environment=prod", "a · prod-eu1"},
+		{"alertname=A host=a; alertname=B severity=critical pod=b namespace=shop", "b · shop"},
+		{stateMetrics + "node=worker-7", "worker-7"},
+		{stateMetrics + "name=podinfo exported_namespace=apps", "podinfo · apps"},
+		{stateMetrics + "exported_pod=cart-0 exported_container=app exported_namespace=shop", "cart-0 · container app · shop"},
+		{stateMetrics + "uid=1", "kps-kube-state-metrics-x · container main · monitoring"},
+		{stateMetrics + "uid=1 pod=kps-node-exporter-x", "kps-node-exporter-x · container main · monitoring"},
+		{"job=node-exporter pod=kps-prometheus-node-exporter-x instance=10.0.4.7:9100 namespace=monitoring", "10.0.4.7"},
+		{"job=db/postgres pod=postgres-0 container=metrics instance=10.42.3.8:9187 namespace=db", "postgres-0 · db"},
+		{"job=redis-exporter pod=cart-redis-exporter-x instance=10.42.3.8:9121 namespace=shop", "cart-redis-exporter-x · shop"},
+		{"job=snmp pod=snmp-exporter-x instance=switch1 namespace=monitoring", "switch1"},
 		{"pod=a namespace=x container=c; pod=b namespace=y container=c; pod=c namespace=z container=c", "3 pods · 3 namespaces"},
 		{"service=a namespace=x; service=b namespace=y", "a, b"},
 		{"service=a namespace=x; service=a namespace=y", "a · 2 namespaces"},
@@ -73,12 +88,12 @@ func TestWhereEach(t *testing.T) {
 		rows []string
 		want string
 	}{
-		{[]string{"host=a env=prod", "host=b env=test"}, "[a b]"},
-		{[]string{"host=a env=prod team=x", "host=a env=test team=y", "host=b env=prod"}, "[a · env=prod a · env=test b]"},
-		{[]string{"host=a env=prod shard=1", "host=a env=prod shard=2", "host=a env=test shard=1"}, "[a · env=prod · shard=1 a · env=prod · shard=2 a · env=test]"},
-		{[]string{"host=a", "host=a env=test"}, "[a a · env=test]"},
-		{[]string{"alertname=A host=a env=prod", "alertname=B host=a env=test"}, "[a a]"},
-		{[]string{"host=a cpu=0 env=prod; host=a cpu=1 env=prod", "host=a cpu=2 env=test; host=a cpu=3 env=test"}, "[a · env=prod a · env=test]"},
+		{[]string{"host=a dc=prod", "host=b dc=test"}, "[a b]"},
+		{[]string{"host=a dc=prod team=x", "host=a dc=test team=y", "host=b dc=prod"}, "[a · dc=prod a · dc=test b]"},
+		{[]string{"host=a dc=prod shard=1", "host=a dc=prod shard=2", "host=a dc=test shard=1"}, "[a · dc=prod · shard=1 a · dc=prod · shard=2 a · dc=test]"},
+		{[]string{"host=a", "host=a dc=test"}, "[a a · dc=test]"},
+		{[]string{"alertname=A host=a dc=prod", "alertname=B host=a dc=test"}, "[a a]"},
+		{[]string{"host=a cpu=0 dc=prod; host=a cpu=1 dc=prod", "host=a cpu=2 dc=test; host=a cpu=3 dc=test"}, "[a · dc=prod a · dc=test]"},
 		{[]string{"host=a severity=critical", "host=a severity=warning"}, "[a a]"},
 	} {
 		var rows [][]*alert.Alert
@@ -99,6 +114,7 @@ func TestTitle(t *testing.T) {
 		{"alertname=A host=a", "A"},
 		{"alertname=A summary=Slow; alertname=B severity=page summary=Down", "Down (+1 rule)"},
 		{"alertname=C; alertname=A; alertname=B", "A (+2 rules)"},
+		{"alertname=A severity=info; alertname=B severity=P1", "B (+1 rule)"},
 		{"host=a", "Unnamed alert"},
 	} {
 		if got := alert.Title(parseRow(c.alerts)); got != c.want {
@@ -112,7 +128,7 @@ func TestTitle(t *testing.T) {
 }
 
 func TestDifferingLabels(t *testing.T) {
-	alerts := parseRow("job=node pod=node-a instance=a role=db device=sda zone=z; job=node pod=node-b instance=b device=sdb zone=z")
+	alerts := parseRow("job=node pod=node-exporter-a instance=a role=db device=sda zone=z; job=node pod=node-exporter-b instance=b device=sdb zone=z")
 	if got, want := fmt.Sprint(alert.DifferingLabels(alerts)), "[instance device role pod]"; got != want {
 		t.Errorf("DifferingLabels() = %s, want %s", got, want)
 	}

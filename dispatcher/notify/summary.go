@@ -141,61 +141,51 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 		return nil
 	}
 	sortAlerts(all)
-	over := !slices.ContainsFunc(all, func(t MessageAlert) bool { return !t.Resolved })
-	// alerts are those that the notification is about, most urgent first.
-	var alerts []*alert.Alert
-	for _, t := range all {
-		if t.Resolved == over {
-			alerts = append(alerts, t.Alert)
-		}
-	}
-	slices.SortStableFunc(alerts, func(a, b *alert.Alert) int { return cmp.Compare(severityOf(a), severityOf(b)) })
-	// An unknown severity may be urgent, so an info alert must not speak for it.
-	lead := alerts[0]
-	if i := slices.IndexFunc(alerts, func(a *alert.Alert) bool { return alert.HasUnknownSeverity(a.Labels) }); i >= 0 && severityOf(lead) == alert.Info {
-		lead = alerts[i]
-	}
 	var b Background
 	if m.Background != nil {
 		b = m.Background()
 	}
-	where := alert.Where(alerts)
-	for i := range where {
-		if i == 0 {
-			where[i], _ = where.Subject() // the list of alerts replaces the examples
-		}
-		where[i] = render.Clean(where[i], maxRestLen)
-	}
+	n := findNews(m, all, b)
+	lead := alert.Lead(n.top)
+	titled := alert.ByRule(n.top)[0]
+	alerts := slices.Concat(n.top, n.rest)
+
 	s := &summary{
-		where: render.Clean(where.String(), maxWhereLen), receiver: render.Clean(m.Receiver, maxWhereLen),
-		group: b.GroupID, zone: z.zone.String(), format: z.format,
+		title: titleOf(n.top), where: whereOf(n.top), rule: render.Clean(lead.Name(), maxTitleLen),
+		receiver: render.Clean(m.Receiver, maxWhereLen), group: b.GroupID, zone: z.zone.String(), format: z.format,
 	}
-	s.setTitle(alerts)
-	z.setTimes(s, alerts, over, m.Now)
-	z.setAck(s, alerts, b, over, m.Now)
-	z.setURLs(s, m, alerts[0], over)
-	if over {
+	if differ(alerts, (*alert.Alert).Name) {
+		s.rule += " and others"
+	}
+	z.setTimes(s, titled, n.isOver, m.Now)
+	z.setAck(s, alerts, b, n.isOver, m.Now)
+	z.setURLs(s, m, lead, n.isOver)
+	s.why = n.describeOthers()
+	if n.isOver {
 		s.severity, s.state = "resolved", "Resolved"
 	} else {
-		s.severity, s.state, s.why = severityOf(lead).String(), stateOf(lead), whyOf(m)
-		if alert.HasUnknownSeverity(lead.Labels) {
+		s.severity, s.state = severityOf(n.mostUrgent).String(), stateOf(lead)
+		if alert.HasUnknownSeverity(n.mostUrgent.Labels) {
 			s.severity = "other"
 		}
-		z.setDetails(s, alerts, b.Note, m.Now)
-		if n := len(all) - len(alerts); n > 0 {
-			s.when += fmt.Sprintf(" · %d resolved", n)
-		}
+		s.why = strings.TrimSpace(whyOf(m) + " " + s.why)
+		s.setDetails(titled, b.Note, m.Now)
+		z.setList(s, alerts, m.Now)
 	}
-	if route.IsStorm(alerts[0].Labels) {
-		z.setStorm(s, alerts[0], over)
+	if route.IsStorm(lead.Labels) {
+		z.setStorm(s, lead, n.isOver)
 	}
 	if lead.Name() == AnnouncementName && b.GroupID == "" { // a posted alert of that name has a group
 		s.state, s.where = "Handover", render.Clean("rotation "+lead.Labels.Get("rotation"), maxWhereLen)
 	}
-	if e := m.Escalation; e != nil && !over {
+	if e := m.Escalation; e != nil && !n.isOver {
 		s.state += ", " + escalationKind(e)
 	}
-	s.sms = s.shortText(m.Degraded)
+	if m.Reason == model.ReasonSomeResolved && !n.isOver {
+		s.state += ", still firing" // otherwise the title would read as a new problem
+	}
+	_, examples := alert.Where(titled).Subject()
+	s.sms = s.shortText(examples, m.Degraded)
 	return s.labels()
 }
 
@@ -218,13 +208,25 @@ func stateOf(a *alert.Alert) string {
 	return string(letters)
 }
 
-// setTitle sets the title, without the period of a summary, and the rule of the most urgent alert.
-func (s *summary) setTitle(alerts []*alert.Alert) {
-	s.title = strings.Replace(strings.TrimSuffix(alert.Title(alerts), "."), ". (+", " (+", 1)
-	s.title, s.rule = render.Clean(s.title, maxTitleLen), render.Clean(alerts[0].Name(), maxTitleLen)
-	if slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Name() != alerts[0].Name() }) {
-		s.rule += " and others"
+// titleOf returns the title of the alerts, without the period of a summary.
+func titleOf(alerts []*alert.Alert) string {
+	title := strings.TrimSuffix(alert.Title(alerts), ".")
+	return render.Clean(strings.Replace(title, ". (+", " (+", 1), maxTitleLen)
+}
+
+// whereOf returns the location of the alerts. Each part is limited, so that a long one leaves room for the others.
+func whereOf(alerts []*alert.Alert) string {
+	where := alert.Where(alerts)
+	for i, part := range where {
+		where[i] = render.Clean(part, maxRestLen)
 	}
+	return render.Clean(where.String(), maxWhereLen)
+}
+
+// differ reports whether the alerts have more than one value of a property.
+func differ[T comparable](alerts []*alert.Alert, property func(*alert.Alert) T) bool {
+	first := property(alerts[0])
+	return slices.ContainsFunc(alerts[1:], func(a *alert.Alert) bool { return property(a) != first })
 }
 
 func (z *summarizer) setTimes(s *summary, alerts []*alert.Alert, over bool, now time.Time) {
@@ -312,12 +314,10 @@ func (z *summarizer) setAck(s *summary, alerts []*alert.Alert, b Background, ove
 	}
 }
 
-// whyOf returns why a firing notification is sent, or "" for the first one to a route's receiver.
+// whyOf returns why a firing notification is sent, or "" if its alerts are the reason.
 func whyOf(m *Message) string {
 	var why string
 	switch m.Reason {
-	case model.ReasonNewAlerts:
-		why = "The group has new alerts."
 	case model.ReasonRepeat:
 		why = "Reminder: this is still firing."
 	case model.ReasonDoubt:
@@ -334,9 +334,9 @@ func whyOf(m *Message) string {
 	return strings.TrimSpace(why)
 }
 
-func (z *summarizer) setURLs(s *summary, m *Message, worst *alert.Alert, over bool) {
+func (z *summarizer) setURLs(s *summary, m *Message, lead *alert.Alert, over bool) {
 	if !over {
-		s.runbook = runbookURL(cmp.Or(worst.Annotations.Get("runbook_url"), worst.Annotations.Get("runbook")))
+		s.runbook = runbookURL(cmp.Or(lead.Annotations.Get("runbook_url"), lead.Annotations.Get("runbook")))
 	}
 	if z.externalURL != "" {
 		s.url = z.externalURL + "/"
@@ -382,47 +382,48 @@ func runbookURL(text string) string {
 	})
 }
 
-// setDetails adds the description, the note and the list of the most urgent alerts.
-func (z *summarizer) setDetails(s *summary, alerts []*alert.Alert, note *model.Note, now time.Time) {
-	text := alerts[0].Annotations.Get("description")
-	if !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Annotations.Get("description") != text }) {
-		s.description = render.Clean(text, maxTextLen)
+// setDetails adds the description of the alerts, if they share one, and the note.
+func (s *summary) setDetails(alerts []*alert.Alert, note *model.Note, now time.Time) {
+	description := func(a *alert.Alert) string { return a.Annotations.Get("description") }
+	if !differ(alerts, description) {
+		s.description = render.Clean(description(alerts[0]), maxTextLen)
 	}
 	if note != nil {
 		s.note = fmt.Sprintf("%s (%s, %s ago)", render.Clean(note.Text, maxTextLen), render.Clean(note.By, maxNameLen), roughly(now.Sub(model.AtMillis(note.At).Time)))
 	}
+}
+
+// setList lists the first alerts, if there are several. Each row has what tells it from the others.
+func (z *summarizer) setList(s *summary, alerts []*alert.Alert, now time.Time) {
 	if len(alerts) == 1 {
 		return
 	}
-	shared := alert.SharedLabels(alerts)
-	for _, a := range alerts[:min(len(alerts), render.MaxListed)] {
-		name := a.Name()
-		if where := alert.Where([]*alert.Alert{a}); len(where) > 0 {
-			name = where[0]
-		}
-		var rest []string
-		for label, value := range a.Labels.All() {
-			if len(rest) < render.MaxListed && !isNoise(a, label, value) && alert.ShortHost(value) != name && value != name && shared.Get(label) == "" {
-				rest = append(rest, render.Clean(value, maxRestLen))
-			}
-		}
-		s.list += render.Row(render.Clean(name, maxNameLen), render.Clean(strings.Join(rest, " · "), maxRestLen), z.shortTime(alert.Time(a.StartsAt), now))
-	}
 	if len(alerts) > render.MaxListed {
 		s.more = strconv.Itoa(len(alerts) - render.MaxListed)
+		alerts = alerts[:render.MaxListed]
 	}
-}
-
-// isNoise reports whether a label describes how a metric was collected, and not what is broken.
-func isNoise(a *alert.Alert, label, value string) bool {
-	switch label {
-	case "uid", "instance", "endpoint", "job", "id", "image", "fstype", "prometheus", "prometheus_replica":
-		return true
-	case "pod":
-		job := a.Labels.Get("job")
-		return job != "" && strings.HasPrefix(value, job)
-	default:
-		return false
+	rows := make([][]*alert.Alert, len(alerts))
+	for i, a := range alerts {
+		rows[i] = []*alert.Alert{{Labels: a.Labels}} // a row has no summary that could tell it apart
+	}
+	locations := alert.WhereEach(rows)
+	shared := alert.SharedLabels(alerts)
+	for i, a := range alerts {
+		var parts []string
+		for j, part := range locations[i] {
+			differs := slices.ContainsFunc(locations, func(l alert.Location) bool { return !slices.Contains(l, part) })
+			if j == 0 || differs {
+				parts = append(parts, part)
+			}
+		}
+		if len(parts) == 0 || shared.Get("alertname") != a.Name() {
+			parts = slices.Insert(parts, min(1, len(parts)), a.Name())
+		}
+		if severity := a.Labels.Get(alert.SeverityLabel); shared.Get(alert.SeverityLabel) != severity {
+			parts = append(parts, severity)
+		}
+		rest := render.Clean(strings.Join(parts[1:], " · "), maxRestLen)
+		s.list += render.Row(render.Clean(parts[0], maxNameLen), rest, z.shortTime(alert.Time(a.StartsAt), now))
 	}
 }
 
@@ -458,9 +459,14 @@ const (
 // notGSM matches the characters outside GSM's basic set, any of which turns one SMS into three.
 var notGSM = regexp.MustCompile(`[^A-Za-z0-9 .,:;/%()+=?!'"#&*@<>$_-]`)
 
-// shortText returns the summary as one SMS. If space runs out, it omits the link first, and then
-// shortens the title. A signed link is always kept, and replaces the time, which its page shows.
-func (s *summary) shortText(degraded bool) string {
+// shortText returns the summary as one SMS, without the location's examples. If space runs out, it
+// omits the link first, and then shortens the title. A signed link is always kept, and replaces the
+// time, which its page shows.
+func (s *summary) shortText(examples string, degraded bool) string {
+	where := strings.ReplaceAll(s.where, "https://", "")
+	if examples != "" {
+		where = strings.Replace(where, " "+examples, "", 1)
+	}
 	gsm := func(text string) string { return notGSM.ReplaceAllString(render.ASCIIPunctuation(text), "?") }
 	head, title, tail := strings.ToUpper(s.state), render.ASCIIPunctuation(s.title), s.since
 	if degraded {
@@ -473,9 +479,9 @@ func (s *summary) shortText(degraded bool) string {
 	switch {
 	case s.isSigned:
 		room = max(minSMSTextLen, maxSMSLen-1-len(s.ackURL))
-		tail = render.TruncateValue(gsm(s.where), 20)
-	case s.where != "":
-		tail = render.TruncateValue(gsm(s.where), 56) + ", " + tail
+		tail = render.TruncateValue(gsm(where), 20)
+	case where != "":
+		tail = render.TruncateValue(gsm(where), 56) + ", " + tail
 	}
 	head = gsm(head) + ": "
 	if tail != "" {

@@ -404,3 +404,33 @@ func TestLayoutsKeepIdentities(t *testing.T) {
 		t.Errorf("the identity changed from %s to %s", off.Identity(), on.Identity())
 	}
 }
+
+func TestTitleOfAMixedGroup(t *testing.T) {
+	critical := sampleAlert(5, "alertname", "Down", "severity", "critical", "host", "db1")
+	warning := sampleAlert(9, "alertname", "Slow", "severity", "warning", "host", "web1")
+	const text = `{{ with .RouteLabels }}[{{ .tocsin_severity }}] {{ .tocsin_state }}: {{ .tocsin_title }} at {{ .tocsin_where }}. {{ .tocsin_why }}{{ end }}`
+	target := httpTarget(t, model.ConfigVersion{}, "slack", "api_url: 'URL', text: '"+text+"'", "attachments.0.text")
+	knowsCritical := model.AlertSet{critical.Alert.Hash}
+	knowsBoth := knowsCritical.Union(model.AlertSet{warning.Alert.Hash})
+	for _, c := range []struct {
+		name  string
+		known model.AlertSet
+		// ackLeft is the remaining time of the critical alert's acknowledgement.
+		ackLeft time.Duration
+		want    string
+	}{
+		{"both are new", nil, 0, "[critical] Critical: Down (+1 rule) at db1. Also new: Slow – web1."},
+		{"the warning is new", knowsCritical, 0, "[critical] Warning: Slow at web1. Still firing: Down – db1."},
+		{"beside an acknowledged alert", knowsCritical, time.Hour, "[warning] Warning: Slow at web1. Still firing: Down – db1."},
+		{"escalation of the warning", nil, time.Hour, "[warning] Warning: Slow at web1. Still firing: Down – db1."},
+		{"repeat of the warning", knowsBoth, time.Hour, "[warning] Warning: Slow at web1. Still firing: Down – db1."},
+		{"repeat of both", knowsBoth, 0, "[critical] Critical: Down (+1 rule) at db1. Also firing: Slow – web1."},
+	} {
+		acks := map[*alert.Alert][]*model.Ack{critical.Alert: {{By: "ann", Until: model.MillisOf(night.Add(c.ackLeft))}}}
+		m := sampleMessage("r", notify.Background{Acks: func(a *alert.Alert) []*model.Ack { return acks[a] }}, critical, warning)
+		m.Known = c.known
+		if got := target.send(t, m); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}

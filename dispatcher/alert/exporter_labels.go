@@ -1,0 +1,57 @@
+package alert
+
+import (
+	"net/netip"
+	"path"
+	"strings"
+)
+
+// In Kubernetes, Prometheus labels each series with the pod that it scraped, unless the series has
+// such labels itself. If that pod is an exporter, the labels do not say what is broken.
+
+// describesExporter reports whether the named label of a identifies an exporter, and not the thing
+// that it monitors.
+func describesExporter(a *Alert, name string) bool {
+	if !isScrapedPod(a) {
+		return false
+	}
+	switch pod := a.Labels.Get("pod"); {
+	case name == "container": // the container with the metrics port, often a sidecar
+		return true
+	case strings.Contains(pod, "kube-state-metrics"):
+		return name == "pod" || name == "instance" || name == "service" || name == "job"
+	case strings.Contains(pod, "node-exporter"), strings.Contains(pod, "blackbox-exporter"):
+		return name == "pod"
+	case strings.Contains(pod, "exporter"):
+		// The name of a database's exporter says more than the address of its pod.
+		_, err := netip.ParseAddrPort(a.Labels.Get("instance"))
+		return name == "pod" && err != nil
+	default:
+		return false
+	}
+}
+
+// isScrapedPod reports whether the pod label seems to name the target of the alert's job.
+func isScrapedPod(a *Alert) bool {
+	job := a.Labels.Get("job")
+	// Only series about a pod have its UID.
+	if job == "" || a.Labels.Get("uid") != "" {
+		return false
+	}
+	// Helm puts the release before a pod's name, and a PodMonitor the namespace before a job's.
+	return strings.Contains(a.Labels.Get("pod"), path.Base(job))
+}
+
+// subjectValues is like labelValues, but returns nil if the label describes the exporter in all alerts.
+func subjectValues(alerts []*Alert, name string) []string {
+	// Prometheus renames a series' own label if the target has the same.
+	if values := labelValues(alerts, "exported_"+name); len(values) > 0 {
+		return values
+	}
+	for _, a := range alerts {
+		if !describesExporter(a, name) {
+			return labelValues(alerts, name)
+		}
+	}
+	return nil
+}
