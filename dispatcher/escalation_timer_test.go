@@ -73,6 +73,76 @@ func TestAlertReturnsToAcknowledgedGroup(t *testing.T) {
 	}, k.use)
 }
 
+// I22: the first alert is dealt with and a second one joins, both before the group's second tick.
+// No tick sees the timer stopped, but the second alert gets the full time.
+func TestPromptResponseRestartsTimer(t *testing.T) {
+	responses := map[string]func(*testCluster, *acks){
+		"acknowledged":         func(tc *testCluster, k *acks) { k.set(k.recordFor(tc, time.Hour, "a")) },
+		"briefly acknowledged": func(tc *testCluster, k *acks) { k.set(k.recordFor(tc, 105*sec, "a")) },
+		"silenced":             func(tc *testCluster, _ *acks) { tc.silences.put("s", "a", time.Now(), tc.t0.Add(time.Hour)) },
+	}
+	flap := func(tc *testCluster, name string) {
+		tc.resolve(name)
+		time.Sleep(sec)
+		tc.fire(name)
+	}
+	for name, c := range map[string]struct {
+		unreachable bool
+		then        func(*testCluster)
+	}{
+		"nothing else":       {then: func(*testCluster) {}},
+		"the receiver fails": {unreachable: true, then: func(*testCluster) {}},
+		"the first resolves": {then: func(tc *testCluster) { tc.resolve("a") }},
+		"the first flaps":    {then: func(tc *testCluster) { flap(tc, "a") }},
+		"the sender dies":    {then: func(tc *testCluster) { tc.nodes[0].stop() }},
+		"the second keeps flapping": {then: func(tc *testCluster) {
+			for range 15 {
+				time.Sleep(minute - sec)
+				flap(tc, "b")
+			}
+		}},
+	} {
+		for response, respond := range responses {
+			t.Run(response+"/"+name, func(t *testing.T) {
+				k := &acks{}
+				withCluster(t, 3, oneStepConfig, func(tc *testCluster) {
+					if c.unreachable {
+						tc.breakReceiver("hook", 0, time.Hour, isUnreachable)
+					}
+					tc.fire("a")
+					tc.sleepUntil(20 * sec)
+					respond(tc, k)
+					tc.sleepUntil(minute)
+					tc.fire("b")
+					c.then(tc)
+					tc.sleepUntil(20 * minute)
+					got := slices.DeleteFunc(tc.notifications(), func(n notification) bool { return n.receiver != "leads" })
+					if len(got) != 1 || got[0].at.Truncate(sec) != 17*minute+10*sec {
+						tc.t.Errorf("leads got %v, want one escalation at 17m10s", got)
+					}
+				}, k.use)
+			})
+		}
+	}
+}
+
+// I22: nodes that have restarted since a prompt acknowledgement start the timer over too.
+func TestRestartAfterPromptAcknowledgement(t *testing.T) {
+	k := &acks{}
+	withCluster(t, 3, oneStepConfig, func(tc *testCluster) {
+		tc.fire("a")
+		tc.sleepUntil(20 * sec)
+		k.set(k.recordFor(tc, time.Hour, "a"))
+		tc.sleepUntil(minute)
+		tc.fire("b")
+		tc.restartAll(oneStepConfig, k.use)
+		tc.sleepUntil(20 * minute)
+		if got := tc.notifications(); len(got) != 3 || got[2].at-got[1].at != 15*minute {
+			t.Errorf("got %v, want an escalation 15m after the second notification", got)
+		}
+	}, k.use)
+}
+
 // I22: an acknowledgement ends once, however often its alert fires again between two ticks.
 func TestFlappingAlertEscalatesAfterItsAcknowledgement(t *testing.T) {
 	k := &acks{}

@@ -70,6 +70,9 @@ type Target struct {
 	// last wait for the rate limit or for the quorum.
 	RateLimited bool
 	WaitedUntil time.Time
+	// BetweenTicks is set if the group ticks only because the node has started, and new alerts wait
+	// for the next regular tick.
+	BetweenTicks bool
 }
 
 func (g *Group) targets() []Target {

@@ -25,6 +25,7 @@ import (
 //     "tocsin help why" states (oncall_predictions_test.go).
 //   - Every statement of why and of the report about the past is true, and none is missing
 //     (oncall_past_test.go).
+//   - No escalation is early (oncall_escalations_test.go).
 //   - Every link in a notification opens its alerts (oncall_links_test.go).
 //   - Every alert that needs attention reaches the member of a rotation who is on call, and no
 //     member who is off call (oncall_rotations_test.go).
@@ -42,7 +43,8 @@ func TestOnCall(t *testing.T) {
 		defer n.receivers.Close()
 		defer n.chat.server.Close()
 		n.toggle(n.alerts[0])
-		n.stayQuiet(dutyTime + 2*time.Second)
+		n.respondPromptly()
+		n.stayQuiet(max(dutyTime+2*time.Second, teamToLeads))
 		for range 3 {
 			n.toggleAlert()
 		}
@@ -51,6 +53,7 @@ func TestOnCall(t *testing.T) {
 			n.checkPast(n.anyNode())
 			n.checkLinks()
 			n.checkOffCallIsLeftAlone()
+			n.checkNoEarlyEscalation()
 			if sim.rng.IntN(2) == 0 {
 				n.pressButton()
 			}
@@ -60,6 +63,7 @@ func TestOnCall(t *testing.T) {
 		n.checkPast(n.site.machines...)
 		n.checkLinks()
 		n.checkOffCallIsLeftAlone()
+		n.checkNoEarlyEscalation()
 		n.logf("checked %+v", n.checked)
 		if c := n.checked; c.countdowns == 0 || c.statements == 0 || c.links == 0 || c.duties == 0 || c.presses == 0 {
 			n.fail("one of the checks never ran: %+v", c)
@@ -107,6 +111,8 @@ type shift struct {
 	// the number of requests that checkResolvedIsTrue has seen.
 	unmutedSince map[firing]time.Time
 	endsChecked  int
+	// timerStopped holds the times at which each rule's escalation timer was seen stopped, oldest first.
+	timerStopped map[string][]time.Time
 	// configs and presses are ordered oldest first.
 	configs    []datedConfig
 	chat       *chat
@@ -201,6 +207,7 @@ func newShift(sim *multiSite) *shift {
 	n := &shift{
 		multiSite: sim, site: sim.newSite("home", 3), watches: make(map[post]watch), carriedOut: make(map[*press]bool),
 		restarted: make(map[*machine]time.Time), failing: make(map[endpoint]bool), lastFailure: make(map[string]time.Time),
+		timerStopped: make(map[string][]time.Time),
 	}
 	for _, zone := range []string{"north", "east"} { // nothing inhibits the first
 		n.alerts = append(n.alerts, &hostAlert{rule: rotatedRule, host: "unreachable-" + zone, zone: zone})
@@ -227,6 +234,7 @@ func newShift(sim *multiSite) *shift {
 		}
 		n.checkOnCallIsNotified()
 		n.checkResolvedIsTrue()
+		n.recordStoppedTimers()
 	}
 	return n
 }
@@ -269,14 +277,14 @@ receivers:
     escalate: [{after: %s, to: db}]
     fallback: {after: 19s, to: sms}
   ann:
-    escalate: [{after: 23s, to: ann-phone}]
+    escalate: [{after: %s, to: ann-phone}]
   db:
     rotation: %s
-    escalate: [{after: 25s, to: leads}]
+    escalate: [{after: %s, to: leads}]
   team:
-    escalate: [{after: 33s, to: leads}, {after: 58s, to: boss}]
+    escalate: [{after: %s, to: leads}, {after: %s, to: boss}]
     fallback: {after: 17s, to: sms}
-`, shiftButtons, n.rosterAt("ops", time.Now()), opsToDB, n.rosterAt("db", time.Now()))
+`, shiftButtons, n.rosterAt("ops", time.Now()), opsToDB, annToPhone, n.rosterAt("db", time.Now()), dbToLeads, teamToLeads, teamToBoss)
 	if n.config.limit {
 		text += fmt.Sprintf("    limit: {messages: %d, per: %s}\n", limitMessages, limitPeriod)
 	}
@@ -414,7 +422,7 @@ func (n *shift) act() {
 	oneOf(n.multiSite, []func(){
 		n.toggleAlert, n.toggleAlert, n.toggleAlert, n.toggleAlert, n.toggleAlert, n.acknowledge, n.acknowledge, n.endAck,
 		n.silence, n.expireSilence, n.toggleFailure, n.toggleFailure, n.editConfig, n.editConfig, n.restart,
-		n.override, n.override, n.endOverride, n.editRotation, n.toggleRotated,
+		n.override, n.override, n.endOverride, n.editRotation, n.toggleRotated, n.respondPromptly,
 	})()
 }
 
@@ -459,10 +467,12 @@ func (n *shift) lifetime() time.Duration {
 }
 
 func (n *shift) acknowledge() {
-	label, value, ok := n.pickAlerts()
-	if !ok {
-		return
+	if label, value, ok := n.pickAlerts(); ok {
+		n.acknowledgeMatching(label, value)
 	}
+}
+
+func (n *shift) acknowledgeMatching(label, value string) {
 	by, ttl := fmt.Sprint("user", len(n.acks)), n.lifetime()
 	n.logf("%s acknowledges %s for %v", by, value, ttl)
 	var created apitypes.Ack
@@ -489,10 +499,12 @@ func (n *shift) endAck() {
 }
 
 func (n *shift) silence() {
-	label, value, ok := n.pickAlerts()
-	if !ok {
-		return
+	if label, value, ok := n.pickAlerts(); ok {
+		n.silenceMatching(label, value)
 	}
+}
+
+func (n *shift) silenceMatching(label, value string) {
 	ttl := n.lifetime() + time.Second/2 // never just at the limit for a press to count as repeated
 	n.logf("silence %s for %v", value, ttl)
 	s := &shiftSilence{label: label, value: value, length: ttl, until: time.Now().Add(ttl)}
