@@ -16,6 +16,8 @@ route:
       receiver: no-one
     - matchers: [severity="critical"]
       receiver: oncall
+    - matchers: [namespace!=""]  # as in kube-prometheus-stack, several rules share a group
+      group_by: [namespace]
 receivers:
   - name: no-one
   - name: team

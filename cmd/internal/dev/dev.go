@@ -148,21 +148,29 @@ func (d *demo) urlsText() string {
 
 // firstCommands holds the arguments of the commands that stay on the screen.
 var firstCommands = []string{
-	"why " + diskAlmostFull.name,
-	"ack " + diskAlmostFull.name + ` -c "on it"`,
+	"why " + diskFull.name,
+	"ack " + diskFull.name + ` -c "on it"`,
 	"silence add " + podCrashing.name + ` -d 10m -c "known"`,
 	"status",
 }
 
-// commandsText returns all commands to try, with addresses that give the admin role.
-func (d *demo) commandsText() string {
-	var addresses []string
+// exports returns the shell commands that point tocsin at the admin sockets, where it needs no token.
+// Three full paths would not fit in a line of the footer.
+func (d *demo) exports() []string {
+	var sockets []string
 	for _, n := range d.nodes {
-		addresses = append(addresses, n.socketAddress())
+		sockets = append(sockets, "$DEMO/"+filepath.Base(n.dataDir)+"/admin.sock")
 	}
+	return []string{"export DEMO='unix://" + d.dir + "'", "export TOCSIN_ADDRESS=" + strings.Join(sockets, ",")}
+}
+
+// commandsText returns all commands to try.
+func (d *demo) commandsText() string {
 	var b strings.Builder
 	b.WriteString("\nTry these commands in another terminal:\n")
-	fmt.Fprintf(&b, "  export TOCSIN_ADDRESS=%s\n", strings.Join(addresses, ","))
+	for _, line := range d.exports() {
+		fmt.Fprintf(&b, "  %s\n", line)
+	}
 	further := []string{"alert query", "alert add DiskFull instance=db9 severity=critical", "oncall", "report", "config apply " + d.config}
 	for _, args := range slices.Concat(firstCommands, further) {
 		fmt.Fprintf(&b, "  %s %s\n", d.opts.Program, args)

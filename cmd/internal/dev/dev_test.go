@@ -14,7 +14,6 @@ import (
 
 	"tocsin/cmd/internal/cli"
 	"tocsin/cmd/internal/dev"
-	"tocsin/httpapi/client"
 )
 
 // screen collects the demo's output.
@@ -56,9 +55,9 @@ func (s *screen) waitFor(t *testing.T, pattern string) []string {
 	}
 }
 
-// TestMain lets the test binary act as the demo and its nodes.
+// TestMain lets the test binary act as tocsin.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == "server" || os.Args[1] == "dev") {
+	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(cli.Main(os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
 	}
 	os.Exit(m.Run())
@@ -78,8 +77,10 @@ func TestDemo(t *testing.T) {
 	}()
 
 	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
-	out.waitFor(t, `(?s)export TOCSIN_ADDRESS=127\S+,\S+,\S+ *\n.*tocsin why .*tocsin ack .*q quit`)
+	out.waitFor(t, `(?s)export TOCSIN_ADDRESS=\S+,\S+,\S+ *\n.*tocsin why .*tocsin ack .*q quit`)
 	out.waitFor(t, `NOTIFICATION FIRING from node[123] to team \(first notification\)\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu\s+instance=`)
+	out.waitFor(t, `firing +DiskFull `)
+	runReadmeCommands(t, out)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -87,23 +88,16 @@ func TestDemo(t *testing.T) {
 	if _, err := io.WriteString(keyboard, "h"); err != nil {
 		t.Fatal(err)
 	}
-	addresses := out.waitFor(t, `(?s)export TOCSIN_ADDRESS=(unix:\S+,\S+,\S+)\n.*tocsin alert query.*tocsin report`)[1]
-	api, err := client.New(addresses, client.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := api.Tokens(ctx); err != nil {
-		t.Errorf("the printed addresses do not give the admin role: %v", err)
-	}
-	if rotations, err := api.Rotations(ctx); err != nil || len(rotations) != 1 {
-		t.Errorf("rotations = %+v, %v; want one", rotations, err)
+	out.waitFor(t, `(?s)  export TOCSIN_ADDRESS=.*tocsin alert query.*tocsin report`)
+	if got := runInShell(t, out, "tocsin oncall"); !strings.Contains(got, "bob") {
+		t.Errorf("the rotation is not listed:\n%s", got)
 	}
 	resp, err := http.Post(node3+"/api/v2/alerts", "application/json", strings.NewReader(`[{"labels":{"alertname":"Other","instance":"db1"}}]`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
-	out.waitFor(t, `NOTIFICATION FIRING from node[23] to team \(first notification\)\n +firing +Other instance=db1\n[^\n]*export TOCSIN_ADDRESS`)
+	out.waitFor(t, `NOTIFICATION FIRING from node[23] to team \(first notification\)\n +firing +Other instance=db1\n[^\n]*export DEMO`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}

@@ -13,13 +13,8 @@ import (
 const keysHelp = "1 2 3 kill/restart node | f break/repair oncall | i incident | h help | q quit"
 
 // footer returns the lines that stay below the notifications: the first commands to try, and the keys.
-// These commands need no token, and the addresses of the admin sockets would not fit in one line.
 func (d *demo) footer() string {
-	var addresses []string
-	for _, n := range d.nodes {
-		addresses = append(addresses, n.apiAddress)
-	}
-	lines := []string{"export TOCSIN_ADDRESS=" + strings.Join(addresses, ",")}
+	lines := d.exports()
 	for _, args := range firstCommands {
 		lines = append(lines, d.opts.Program+" "+args)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"time"
 )
@@ -37,7 +38,8 @@ func newNodes(dir string) ([]*node, error) {
 			return nil, err
 		}
 		name := fmt.Sprintf("node%d", i+1)
-		nodes = append(nodes, &node{name: name, apiAddress: web, clusterAddress: cluster, dataDir: filepath.Join(dir, name)})
+		dataDir := filepath.Join(dir, strconv.Itoa(i+1)) // short, so that the exports fit on the screen
+		nodes = append(nodes, &node{name: name, apiAddress: web, clusterAddress: cluster, dataDir: dataDir})
 		peers = append(peers, cluster)
 	}
 	for _, n := range nodes {
@@ -61,9 +63,6 @@ func freeAddress(port int) (string, error) {
 }
 
 func (n *node) url() string { return "http://" + n.apiAddress + "/" }
-
-// socketAddress returns the address of the node's admin socket, on which commands need no token.
-func (n *node) socketAddress() string { return "unix://" + filepath.Join(n.dataDir, "admin.sock") }
 
 // startNode starts a node's process.
 func (d *demo) startNode(n *node) error {
