@@ -35,6 +35,18 @@ func newJoinCmd(r *remote) *cobra.Command {
 			"If the cluster does not let anonymous requests create silences, pass one of its API\n" +
 			"tokens with --import-token-file. Otherwise the node's silences are refused, and the\n" +
 			"alerts that they muted are notified. See `tocsin help nodes`.",
+		Example: `  tocsin raft join node1
+
+  # Three nodes on one machine, in a directory with an alertmanager.yml:
+  for n in 1 2 3; do
+    tocsin server --storage.path data$n --cluster.peer-name node$n \
+      --web.listen-address 127.0.0.1:9${n}93 \
+      --cluster.listen-address 127.0.0.1:9${n}94 2> node$n.log &
+  done
+  # When they have started:
+  tocsin raft join 127.0.0.1:9194 --address unix://data2/admin.sock
+  tocsin raft join 127.0.0.1:9194 --address unix://data3/admin.sock
+  tocsin raft list-peers --address unix://data1/admin.sock`,
 		Args: argsBetween(1, 1, "a member's cluster address"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			request := model.JoinRequest{Address: withDefaultPort(args[0])}
