@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the ntfy server for the tests of "tocsin help phones", unless it is already installed.
+# Installs the ntfy server for the tests of "tocsin help rotations", unless it is already installed.
 # Debian 12 has no package, so there it comes from conda-forge and goes to bin/tools/ntfy.
 set -euo pipefail
 

@@ -10,7 +10,7 @@ import (
 var contents = []struct{ title, names string }{
 	{"Everyday", "tutorial operate on-call silences why doctor"},
 	{"Migrate and deploy", "shadow migrating kubernetes compose-ansible two-sites three-sites forwarding federation"},
-	{"Notify and respond", "templates escalation rotations buttons phones heartbeats maintenance web-ui"},
+	{"Notify and respond", "rotations escalation buttons phones templates heartbeats maintenance web-ui"},
 	{"Administer", "monitoring config config-tests teams access sso nodes security-nodes"},
 	{"Troubleshoot", "not-notified notified-twice reload-failed cannot-join recover divergence"},
 	{"Reference", "tocsin-yml flags api metrics failures compatibility glossary changelog"},

@@ -5,16 +5,34 @@ package acceptance_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"tocsin/cmd/internal/test/testkit"
 )
 
+// followEscalation starts a cluster with the rules of the help topic, and an acknowledged alert DiskFull.
+func followEscalation(t *testing.T) *deployment {
+	t.Helper()
+	d := followTopic(t, "escalation")
+	d.write("node", "alertmanager.yml", `
+route: {receiver: oncall, group_by: [alertname], group_wait: 1s, group_interval: 1s}
+receivers:
+  - {name: oncall, webhook_configs: [{url: "https://hooks.example.com/oncall"}]}
+  - {name: sms, webhook_configs: [{url: "https://hooks.example.com/sms"}]}
+  - {name: leads, webhook_configs: [{url: "https://hooks.example.com/leads"}]}
+`)
+	d.install(strings.Fields(allNodes))
+	d.mustRun("node1", "tocsin alert add DiskFull instance=db1")
+	d.mustRun("node1", "tocsin ack DiskFull")
+	return d
+}
+
 // TestHelpEscalation checks escalation while a node is killed (I22), and then a fallback without a
 // quorum.
 func TestHelpEscalation(t *testing.T) {
 	t.Parallel()
-	d := followTopic(t, "escalation")
+	d := followEscalation(t)
 	c := d.clusters["node"]
 	c.Post(t, firingAlert("Ignored"))
 	d.awaitOutput("node2", "tocsin why Ignored", "Escalates to leads in 1")
@@ -43,7 +61,7 @@ func TestHelpEscalation(t *testing.T) {
 // an alert storm.
 func TestHelpLimit(t *testing.T) {
 	t.Parallel()
-	d := followTopic(t, "escalation")
+	d := followEscalation(t)
 	c := d.clusters["node"]
 	d.awaitNotification("oncall", "DiskFull", "firing")
 	var storm []testkit.APIAlert

@@ -22,7 +22,6 @@ import (
 	amconfig "github.com/prometheus/alertmanager/config"
 
 	"tocsin/cmd/internal/test/testkit"
-	"tocsin/cmd/tocsin/docs"
 )
 
 const (
@@ -36,28 +35,33 @@ const (
 var phoneExample = regexp.MustCompile(`(?m)^ {7}# (\w+\.yml).*\n((?: {7}.*\n)+)`)
 
 // startPhones starts a node with the files of the topic "phones", after the given replacements.
+// They continue the alertmanager.yml of "rotations". Here, all alerts go to ann.
 func startPhones(t *testing.T, changes ...string) *testkit.Node {
 	t.Helper()
-	testkit.SkipOracle(t, 0, "tocsin.yml")
-	topic, err := docs.Find("phones")
-	if err != nil {
-		t.Fatal(err)
+	files := map[string]string{"alertmanager.yml": rotationFiles(t)["alertmanager.yml"]}
+	for _, m := range phoneExample.FindAllStringSubmatch(topicText(t, "phones"), -1) {
+		files[m[1]] += strings.ReplaceAll("\n"+m[2], "\n       ", "\n")[1:]
 	}
+	changes = append(changes, "receiver: ops", "receiver: ann", "after: 5m", "after: 1s", "after: 10m", "after: 2s")
+	return startWithPhoneFiles(t, files, changes...)
+}
+
+// startWithPhoneFiles starts a node with the secrets of ntfy and Twilio, and with the given files
+// after the replacements.
+func startWithPhoneFiles(t *testing.T, files map[string]string, changes ...string) *testkit.Node {
+	t.Helper()
+	testkit.SkipOracle(t, 0, "tocsin.yml")
 	dir := t.TempDir()
 	putFile(t, dir, "ntfy.token", ntfyToken+"\n")
 	putFile(t, dir, "twilio.secret", twilioSecret+"\n")
-	changes = append(changes, "/etc/tocsin", dir, "after: 5m", "after: 1s", "after: 10m", "after: 2s",
-		"group_by: [alertname]", "group_by: [alertname]\n         group_wait: 0s\n         group_interval: 1s")
-	files := map[string]string{}
-	for _, m := range phoneExample.FindAllStringSubmatch(strings.NewReplacer(changes...).Replace(topic.Text), -1) {
-		files[m[1]] += strings.ReplaceAll("\n"+m[2], "\n       ", "\n")[1:]
-		// This is the parser of the current amtool. Debian's amtool is older than payload.
-		if _, err := amconfig.Load(files["alertmanager.yml"]); err != nil {
-			t.Fatalf("Alertmanager rejects the example: %v", err)
-		}
+	replacer := strings.NewReplacer(append(changes, "/etc/tocsin", dir)...)
+	config := replacer.Replace(files["alertmanager.yml"])
+	// This is the parser of the current amtool. Debian's amtool is older than payload.
+	if _, err := amconfig.Load(config); err != nil {
+		t.Fatalf("Alertmanager rejects the example: %v", err)
 	}
-	putFile(t, dir, "tocsin.yml", files["tocsin.yml"])
-	if out := mustRunTocsin(t, "config", "check", putFile(t, dir, "config.yml", files["alertmanager.yml"])); strings.Contains(out, "warning") {
+	putFile(t, dir, "tocsin.yml", replacer.Replace(files["tocsin.yml"]))
+	if out := mustRunTocsin(t, "config", "check", putFile(t, dir, "config.yml", config)); strings.Contains(out, "warning") {
 		t.Errorf("the example has warnings:\n%s", out)
 	}
 	return testkit.StartNode(t, testkit.NodeOptions{Dir: dir})
@@ -109,18 +113,21 @@ func awaitPhone(t *testing.T, list func() []phoneMessage, want ...string) phoneM
 func startNtfy(t *testing.T) (url string, list func() []phoneMessage) {
 	t.Helper()
 	client := testkit.StartNtfy(t)
-	return client.Base, func() (all []phoneMessage) {
-		for line := range strings.Lines(client.Get("/ann-alerts/json?poll=1").Body) {
-			var m phoneMessage
-			if json.Unmarshal([]byte(line), &m) == nil {
-				all = append(all, m)
-			}
-		}
-		return all
-	}
+	return client.Base, func() []phoneMessage { return listPushes(client, "ann") }
 }
 
-// TestHelpPhonesNtfy runs the topic's receiver against a real ntfy server.
+// listPushes returns the messages in a person's topic.
+func listPushes(ntfy *testkit.Client, person string) (all []phoneMessage) {
+	for line := range strings.Lines(ntfy.Get("/" + person + "-alerts/json?poll=1").Body) {
+		var m phoneMessage
+		if json.Unmarshal([]byte(line), &m) == nil {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// TestHelpPhonesNtfy runs the push receiver against a real ntfy server.
 func TestHelpPhonesNtfy(t *testing.T) {
 	t.Parallel()
 	url, pushed := startNtfy(t)
@@ -140,7 +147,7 @@ func TestHelpPhonesNtfy(t *testing.T) {
 	}
 
 	broken := startPhones(t, "https://ntfy.example.com", url, "https://api.twilio.com", startTwilio(t).url,
-		"message: >-", "message: >-\n                   "+failingTemplate)
+		"message: >-", "message: >-\n            "+failingTemplate)
 	postHostile(t, broken, "Broken", 1, false)
 	awaitPhone(t, pushed, "Critical: Broken")
 }

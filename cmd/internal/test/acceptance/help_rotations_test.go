@@ -5,21 +5,90 @@ package acceptance_test
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"tocsin/cmd/internal/test/testkit"
 	"tocsin/cmd/tocsin/docs"
 )
 
-const startLayout = "2006-01-02 15:04"
+const (
+	startLayout  = "2006-01-02 15:04"
+	exampleStart = "2026-12-21 09:00, zone: Europe/Berlin"
+)
 
 // followRotations sets up the rotations of the help topic. ann's shift began at start, an hour ago.
+// The people have plain webhooks; TestHelpRotationsPush covers ntfy.
 func followRotations(t *testing.T) (d *deployment, start time.Time) {
 	t.Helper()
 	start = time.Now().UTC().Add(-time.Hour).Truncate(time.Minute)
-	return followTopic(t, "rotations", "2026-12-21 09:00, zone: Europe/Berlin", start.Format(startLayout)), start
+	pushes := regexp.MustCompile(`      - name: ann\n(?:    .*\n)+`).FindString(topicText(t, "rotations"))
+	const webhooks = `      - {name: ann, webhook_configs: [{url: "https://hooks.example.com/ann"}]}
+      - {name: bob, webhook_configs: [{url: "https://hooks.example.com/bob"}]}
+      - {name: cem, webhook_configs: [{url: "https://hooks.example.com/cem"}]}
+`
+	return followTopic(t, "rotations", pushes, webhooks, exampleStart, start.Format(startLayout)), start
+}
+
+func topicText(t *testing.T, name string) string {
+	t.Helper()
+	topic, err := docs.Find(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return topic.Text
+}
+
+// rotationFiles returns the topic's configuration files by name, with short group timers.
+func rotationFiles(t *testing.T) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	text := exampleWait.ReplaceAllString(topicText(t, "rotations"), "$1: 1s")
+	for _, m := range example.FindAllStringSubmatch(text, -1) {
+		if m[1] != "" {
+			files[m[1]] = strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
+		}
+	}
+	return files
+}
+
+// TestHelpRotationsPush runs the topic's files against a real ntfy server. Both people are reminded,
+// and the link in the escalation acknowledges the alert.
+func TestHelpRotationsPush(t *testing.T) {
+	t.Parallel()
+	ntfy := testkit.StartNtfy(t)
+	start := time.Now().UTC().Add(-time.Hour).Format(startLayout)
+	n := startWithPhoneFiles(t, rotationFiles(t), "https://ntfy.example.com", ntfy.Base, exampleStart, start,
+		"repeat_interval: 5m", "repeat_interval: 2s", "after: 15m", "after: 3s")
+	checkCommand(t, n, true, "alert add DiskFull")
+	var link string
+	for _, person := range []string{"ann", "cem"} {
+		var pushes []phoneMessage
+		if !testkit.Eventually(waitTimeout, 100*time.Millisecond, func() bool {
+			pushes = slices.DeleteFunc(listPushes(ntfy, person), func(m phoneMessage) bool { return !strings.Contains(m.Title, "DiskFull") })
+			return len(pushes) > 1
+		}) {
+			t.Fatalf("%s got %+v, want a notification and a reminder", person, pushes)
+		}
+		link = pushes[0].Click
+		if !strings.Contains(link, "/tap?t=") {
+			t.Fatalf("%s got the link %q, want a signed one", person, link)
+		}
+	}
+	u, err := url.Parse(link)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.PostForm(n.Base+u.RequestURI(), u.Query())
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	checkCommand(t, n, true, "why DiskFull", "cem is on it")
 }
 
 // TestHelpRotations runs the commands of the topic during ann's shift. It then checks that an
@@ -27,12 +96,8 @@ func followRotations(t *testing.T) (d *deployment, start time.Time) {
 func TestHelpRotations(t *testing.T) {
 	t.Parallel()
 	d, _ := followRotations(t)
-	topic, err := docs.Find("rotations")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var id string
-	for _, m := range regexp.MustCompile(`(?m)^    \$ (.+)`).FindAllStringSubmatch(topic.Text, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^    \$ (.+)`).FindAllStringSubmatch(topicText(t, "rotations"), -1) {
 		line := m[1]
 		switch {
 		case strings.HasPrefix(line, "tocsin why"):
