@@ -86,27 +86,27 @@ func byUrgency(alerts []*alert.Alert) []*alert.Alert {
 // describeOthers returns sentences about the alerts that the title does not name. A push has no
 // list of alerts, so this is all that its reader learns of them.
 func (n news) describeOthers() string {
-	var sentences []string
-	if others := alert.ByRule(n.top)[1:]; len(others) > 0 {
-		also := "Also firing: "
-		if n.isNew {
-			also = "Also new: "
-		} else if n.isOver {
-			also = "Also resolved: "
-		}
-		sentences = append(sentences, also+describeRules(others))
+	untitled := alert.ByRule(n.top)[1:]
+	resolved := describeRules("Resolved", alert.ByRule(n.resolved))
+	var text string
+	switch {
+	case n.isOver:
+		text = describeRules("Also resolved", untitled)
+	case n.isNew:
+		text = describeRules("Also new", untitled) + resolved
+	default:
+		text = resolved + describeRules("Also firing", untitled)
 	}
-	if len(n.resolved) > 0 {
-		sentences = append(sentences, "Resolved: "+describeRules(alert.ByRule(n.resolved)))
-	}
-	if len(n.rest) > 0 {
-		sentences = append(sentences, "Still firing: "+describeRules([][]*alert.Alert{n.rest}))
-	}
-	return render.Clean(strings.Join(sentences, " "), maxTextLen)
+	text += describeRules("Still firing", [][]*alert.Alert{n.rest})
+	return render.Clean(text, maxTextLen)
 }
 
-// describeRules returns the title and the location of the first rules, and a period.
-func describeRules(rules [][]*alert.Alert) string {
+// describeRules returns a sentence with the titles and locations of the first rules, followed by a
+// space. It returns "" if there are no alerts.
+func describeRules(heading string, rules [][]*alert.Alert) string {
+	if len(rules) == 0 || len(rules[0]) == 0 {
+		return ""
+	}
 	var parts []string
 	for _, rule := range rules[:min(len(rules), maxOtherRules)] {
 		text := titleOf(rule)
@@ -118,5 +118,5 @@ func describeRules(rules [][]*alert.Alert) string {
 	if omitted := len(rules) - len(parts); omitted > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", omitted))
 	}
-	return strings.Join(parts, "; ") + "."
+	return heading + ": " + strings.Join(parts, "; ") + ". "
 }

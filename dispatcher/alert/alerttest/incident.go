@@ -48,7 +48,7 @@ func Steps() []Step {
 			pods("kube-system", 8, "kube-proxy", "cilium"),
 		)...),
 	}, {
-		At: 17 * time.Minute, Name: "an autoscaler reaches its maximum", Where: "gateway",
+		At: 18 * time.Minute, Name: "an autoscaler reaches its maximum", Where: "gateway",
 		Alerts: autoscalerMax.fire(stateMetrics, "namespace=payments horizontalpodautoscaler=gateway"),
 	}, {
 		At: 19 * time.Minute, Name: "a surviving node's disk fills up", Where: "10.0.4.7",
