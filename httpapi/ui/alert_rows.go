@@ -309,7 +309,7 @@ func (vb *viewBuilder) foldVerdict(e entry) timeline.Verdict {
 	if e[0].Held {
 		return v
 	}
-	waiting, _ := vb.waitingForLimit(open)
+	waiting := vb.waitingForLimit(open)
 	switch names := strings.Join(receivers, ", "); {
 	case waiting > 0:
 		return timeline.Verdict{Summary: names, Detail: fmt.Sprintf("%s of %s waiting", thousands(waiting), count(len(e), "group"))}
@@ -323,3 +323,25 @@ func (vb *viewBuilder) foldVerdict(e entry) timeline.Verdict {
 
 // isUpcoming reports whether the verdict announces something, such as an escalation.
 func (vb *viewBuilder) isUpcoming(v timeline.Verdict) bool { return v.At.After(vb.now) }
+
+// waitingForLimit counts the groups whose notification waits for a rate limit.
+func (vb *viewBuilder) waitingForLimit(groups []*why.Group) (n int) {
+	for _, g := range groups {
+		n += btoi(slices.ContainsFunc(vb.twins().Of(g.View), vb.waitsForLimit))
+	}
+	return n
+}
+
+func (vb *viewBuilder) waitsForLimit(v *dispatcher.GroupView) bool {
+	running := vb.running()
+	hasLimit := running.Policies[v.Receiver].Limit != nil || running.Policies[running.OnCall[v.Receiver]].Limit != nil
+	return hasLimit && len(v.MutedBy) == 0 && slices.ContainsFunc(vb.ui.svc.Dispatcher.Outlook(v), func(o dispatcher.Outlook) bool { return o.Limit != nil })
+}
+
+// appendNew appends s unless the list contains it.
+func appendNew(list []string, s string) []string {
+	if slices.Contains(list, s) {
+		return list
+	}
+	return append(list, s)
+}

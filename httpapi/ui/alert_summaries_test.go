@@ -56,22 +56,6 @@ func TestHeartbeatLine(t *testing.T) {
 	p.expectText("row", "Nobody can pay")
 }
 
-func TestStormPanel(t *testing.T) {
-	n := newNode()
-	n.add("Old severity=info", "Background.", 25*time.Minute)
-	n.add("NodeDown severity=critical host=n1 zone=b", "Node is unreachable.", 11*time.Minute)
-	for i := range 97 {
-		n.join(fmt.Sprintf("NotReady severity=warning job=k8s zone=b pod=p%d", i), "Pod is not ready.", 10*time.Minute)
-	}
-	if len(n.page(t, "/").all("storm")) != 0 {
-		t.Error("99 alerts are shown as a storm")
-	}
-	n.join("NotReady severity=warning zone=a pod=x", "Pod is not ready.", 9*time.Minute)
-	n.join("NotReady severity=warning zone=a pod=y", "Pod is not ready.", 0)
-	n.page(t, "/").expectText("storm", "100 new alerts since 01:52 UTC, now slowing down", "now, 1 a minute",
-		"alertname NotReady 99 % zone b 98 %", "Node is unreachable. n1.")
-}
-
 func TestManyCriticalRows(t *testing.T) {
 	n := newNode()
 	for i := range 6 {

@@ -32,10 +32,9 @@ type alertsBody struct {
 	// By lists the labels that the user can choose to split the list into sections.
 	By       []choice
 	Sections []section
-	// OnCall, Heartbeat and Storm may be nil.
+	// OnCall and Heartbeat may be nil.
 	OnCall    *onCallLine
 	Heartbeat *heartbeatLine
-	Storm     *storm
 	// LastNotified is the notified run that ended last. It is nil unless nothing fires.
 	LastNotified *history.Run
 	// Held lists the suppressed alerts.
@@ -87,7 +86,7 @@ func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 	}
 	b.By = labelsToGroupBy(vb.groups, a.By)
 	sortBySection(entries[:firstHeld], a.By)
-	b.OnCall, b.Heartbeat, b.Storm = vb.onCallLine(), vb.heartbeatLine(), vb.storm(a, groups)
+	b.OnCall, b.Heartbeat = vb.onCallLine(), vb.heartbeatLine()
 	b.addPage(vb, entries[:firstHeld], a.Page)
 	held := entries[firstHeld:]
 	if b.From <= 1 {
