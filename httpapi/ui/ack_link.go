@@ -91,7 +91,7 @@ func newLinkBody(v button.LinkView) linkBody {
 	}
 	severity := func(a *alert.Alert) string { return a.Labels.Get(alert.SeverityLabel) }
 	alerts := slices.SortedStableFunc(slices.Values(v.Alerts), func(x, y *alert.Alert) int {
-		return cmp.Compare(alert.ParseSeverity(severity(x)), alert.ParseSeverity(severity(y)))
+		return cmp.Or(cmp.Compare(alert.ParseSeverity(severity(x)), alert.ParseSeverity(severity(y))), cmp.Compare(y.StartsAt, x.StartsAt))
 	})
 	if v.Outcome == button.Ready && len(alerts) > 0 {
 		b.Heading = alert.Title(alerts)

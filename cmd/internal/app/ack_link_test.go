@@ -323,3 +323,14 @@ func TestAckLinkOfATestNotification(t *testing.T) {
 		}
 	})
 }
+
+// A push has no other link. The page's link must be relative, to work behind a route prefix.
+func TestAckLinkLeadsToTheWebUI(t *testing.T) {
+	t.Parallel()
+	withLinks(t, 1, func(s *linkScenario) {
+		link := s.linkFor(`{"alertname":"Disk","instance":"db1"}`)
+		s.visit(s.nodes[0], http.MethodGet, link, `<a href="./?group=`)
+		s.visit(s.nodes[0], http.MethodPost, link, `<a href="./?group=`)
+		s.visit(s.nodes[0], http.MethodGet, link+"0", `<a href="./">`)
+	})
+}

@@ -24,6 +24,8 @@ type LinkView struct {
 	Answer
 	// Receiver is empty unless the link is valid.
 	Receiver string
+	// Group is the ID of the message's group. It is empty unless the link is valid, and for a test.
+	Group string
 	// Alerts holds the message's alerts that still fire and are not muted.
 	Alerts []*alert.Alert
 	// Zone is the configured time zone. It is set if there are alerts.
@@ -97,11 +99,11 @@ func (s *Service) readLink(token string) (LinkView, *request) {
 	})
 	switch {
 	case len(r.shown) > 0:
-		return LinkView{Answer: s.checkAck(r), Receiver: receiver, Alerts: r.unmuted, Zone: c.Zone()}, r
+		return LinkView{Answer: s.checkAck(r), Receiver: receiver, Group: link.GroupID(), Alerts: r.unmuted, Zone: c.Zone()}, r
 	case !s.opts.HasAlerts():
-		return LinkView{Answer: starting, Receiver: receiver}, nil
+		return LinkView{Answer: starting, Receiver: receiver, Group: link.GroupID()}, nil
 	}
-	return LinkView{Answer: linkOutdated, Receiver: receiver}, nil
+	return LinkView{Answer: linkOutdated, Receiver: receiver, Group: link.GroupID()}, nil
 }
 
 // endsSince returns, by alert and oldest first, the ends that this node has seen since t.
