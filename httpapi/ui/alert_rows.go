@@ -101,7 +101,7 @@ func (vb *viewBuilder) rows(a *alertQuery, entries []entry) []row {
 		}
 		vb.showAcks(r, e)
 		if vb.canWrite && !r.Held {
-			query.Set("seen", seenToken(shown[i]))
+			query.Set("seen", alert.NewSeen(alerts[i]).String())
 			r.Selection = query.Encode()
 		}
 	}

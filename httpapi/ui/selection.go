@@ -6,10 +6,9 @@ import (
 	"encoding/binary"
 	"net/url"
 	"slices"
-	"strconv"
-	"strings"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/why"
 	"tocsin/fsm/model"
 )
@@ -20,14 +19,16 @@ import (
 //	group, fold                   the IDs of groups, or of a fold
 //	q, receiver, severity, state  the search
 //	by, in                        the section
-//	seen                          the alerts that were shown; see seenToken
+//	seen                          the alerts that were shown; see alert.Seen
 //
 // Alternatively, each value of "row" holds such a query, and the selection is their union.
 type selection struct {
 	alerts []*dispatcher.GroupedAlert
-	// groups holds the groups of the alerts, and query the search if there is only one.
-	groups []*why.Group
-	query  *alertQuery
+	// earlier holds the alerts without those that started after the others were shown. It equals
+	// alerts unless changed is set.
+	earlier []*dispatcher.GroupedAlert
+	// query is the search, if there is only one.
+	query *alertQuery
 	// changed is set if the alerts that were shown can no longer be identified. In that case,
 	// alerts holds those that a new rendering would show.
 	changed bool
@@ -46,10 +47,12 @@ func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) selection
 	for _, text := range q["row"][:min(len(q["row"]), maxSelectedRows)] {
 		if one, err := url.ParseQuery(text); err == nil && ctx.Err() == nil {
 			s := vb.selectRow(ctx, one)
-			all.alerts, all.groups, all.changed = append(all.alerts, s.alerts...), append(all.groups, s.groups...), all.changed || s.changed
+			all.alerts = append(all.alerts, s.alerts...)
+			all.earlier = append(all.earlier, s.earlier...)
+			all.changed = all.changed || s.changed
 		}
 	}
-	all.alerts = withoutDuplicates(all.alerts)
+	all.alerts, all.earlier = withoutDuplicates(all.alerts), withoutDuplicates(all.earlier)
 	return all
 }
 
@@ -63,14 +66,16 @@ func (vb *viewBuilder) selectRow(ctx context.Context, q url.Values) selection {
 	if len(ids) > 0 {
 		views = vb.groupsWithID(ids...)
 	}
+	var groups []*why.Group
 	for _, g := range s.query.list(vb.search(ctx, s.query, views)) {
 		if !g.Held && s.query.inSection(g, q.Get("in")) && (fold == "" || fold == foldKeyOf(g, s.query.By).id()) {
-			s.groups = append(s.groups, g)
+			groups = append(groups, g)
 		}
 	}
-	s.alerts = shownAlerts(s.groups)
+	s.alerts = shownAlerts(groups)
+	s.earlier = s.alerts
 	if token := q.Get("seen"); token != "" {
-		s.narrowTo(token)
+		s.narrowTo(alert.ParseSeen(token))
 	}
 	return s
 }
@@ -120,34 +125,21 @@ func withoutDuplicates(alerts []*dispatcher.GroupedAlert) []*dispatcher.GroupedA
 	})
 }
 
-// seenToken identifies a set of alerts in a few bytes: the latest start time, and the sum of their
-// hashes. Any node can check it, and its size does not depend on the number of alerts.
-func seenToken(alerts []*dispatcher.GroupedAlert) string {
-	var newest int64
-	var sum uint64
-	for _, a := range alerts {
-		newest, sum = max(newest, a.Alert.StartsAt), sum+uint64(a.Alert.Hash)
-	}
-	return strconv.FormatInt(newest, 36) + "." + strconv.FormatUint(sum, 36)
-}
-
-// narrowTo drops the alerts that started after the token was created. If the remaining alerts are
-// not those of the token, it sets s.changed instead.
-func (s *selection) narrowTo(token string) {
-	sumOf := func(token string) string { return token[strings.IndexByte(token, '.')+1:] }
-	if sumOf(seenToken(s.alerts)) == sumOf(token) {
+// narrowTo drops the alerts that started after those that were seen. If the remaining alerts are not
+// those that were seen, it sets s.changed instead.
+func (s *selection) narrowTo(seen alert.Seen) {
+	if seen.Matches(plainAlerts(s.alerts)) {
 		return
 	}
-	start, _, _ := strings.Cut(token, ".")
-	newest, _ := strconv.ParseInt(start, 36, 64) // an invalid token fails the comparison below
-	older := slices.DeleteFunc(slices.Clone(s.alerts), func(a *dispatcher.GroupedAlert) bool { return a.Alert.StartsAt > newest })
-	if s.changed = sumOf(seenToken(older)) != sumOf(token); !s.changed {
-		s.alerts = older
+	s.earlier = slices.DeleteFunc(slices.Clone(s.alerts), func(a *dispatcher.GroupedAlert) bool { return seen.Precedes(a.Alert) })
+	s.changed = !seen.Matches(plainAlerts(s.earlier))
+	if !s.changed {
+		s.alerts = s.earlier
 	}
 }
 
 // encodeAlerts lists alerts for a hidden form field. A form stays open for longer than a row stays
-// unchanged, so it needs more than a seenToken.
+// unchanged, so it needs more than an alert.Seen.
 func encodeAlerts(alerts []*dispatcher.GroupedAlert) string {
 	var b []byte
 	for _, a := range alerts[:min(len(alerts), model.MaxAckAlerts+1)] { // one more, so that the error still occurs

@@ -63,12 +63,8 @@ func (p page) follow(h http.Handler, caption string) page {
 }
 
 func TestButtonsActOnTheirRow(t *testing.T) {
-	for query, silence := range map[string]string{
-		"q=cluster%3Dstaging": `alertname="NodeDown" 3 cluster="staging" 1`,
-		"q=a.example":         `alertname="NodeDown" 3 cluster="staging" 1`,
-		"by=cluster":          `alertname="NodeDown" 3 cluster="staging" 1`,
-		"by=instance":         `alertname="NodeDown" 3 instance="a.example.com:9100" 1`,
-	} {
+	const silence = `alertname="NodeDown" 3 cluster="staging" 1 instance="a.example.com:9100" 1 severity="critical" 3`
+	for _, query := range []string{"q=cluster%3Dstaging", "q=a.example", "by=cluster", "by=instance"} {
 		t.Run(query, func(t *testing.T) {
 			n := nodesDown()
 			h := n.handler(t)

@@ -30,6 +30,8 @@ type silenceBody struct {
 	// Matchers are the selected matchers. Narrow holds further labels of the matching alerts, which
 	// the user can add to narrow the silence.
 	Matchers, Narrow []choice
+	// IsOutdated is set if none of the alerts that the user pointed at is left to silence.
+	IsOutdated bool
 	// InvalidMatcher is the text that could not be parsed.
 	InvalidMatcher string
 	Schedule       silenceSchedule
@@ -131,6 +133,7 @@ func (u *UI) silenceForm(c echo.Context, q url.Values, original *model.Silence) 
 	var picked selection
 	if isFirstDisplay := !q.Has("for"); isFirstDisplay && original == nil && !q.Has("filter") {
 		picked = vb.selectAlerts(ctx, q)
+		picked.alerts = picked.earlier // the user has not seen the others
 	}
 	origin := newOrigin(original, q, vb.now)
 	q = maps.Clone(q)
@@ -140,6 +143,7 @@ func (u *UI) silenceForm(c echo.Context, q url.Values, original *model.Silence) 
 		Comment: strings.TrimSpace(strings.ReplaceAll(q.Get("comment"), "\r\n", "\n")),
 		Name:    cmp.Or(user, strings.TrimSpace(q.Get("name"))), SignedIn: user != "",
 	}
+	b.IsOutdated = picked.changed && len(picked.alerts) == 0
 	b.draft.Comment, b.draft.CreatedBy = b.Comment, b.Name
 	if b.KeptRule == "" {
 		b.readSchedule(q, vb.now)
@@ -162,7 +166,7 @@ func (b *silenceBody) readMatchers(ctx context.Context, vb *viewBuilder, texts [
 		return
 	}
 	if len(picked.alerts) > 0 {
-		ms = vb.selectionMatchers(picked)
+		ms = picked.matchers()
 	}
 	if b.KeptMatchers == nil {
 		b.draft.MatcherSets, b.Matchers = matcherSets(ms), vb.matcherChoices(ms)

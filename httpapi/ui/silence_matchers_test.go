@@ -2,38 +2,88 @@ package ui_test
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/net/html"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
 )
 
-// A silence of several groups uses the shortest matchers that cover them and no others.
-func TestSilenceOfSeveral(t *testing.T) {
-	n := newNode()
-	for _, at := range []string{"eu instance=db1", "eu instance=db2", "us instance=db3"} {
-		n.add("DiskFull severity=warning cluster="+at, "The disk of "+at+" is full", time.Minute)
-	}
-	n.add("Slow severity=critical cluster=eu", "It is slow", time.Minute)
-	n.add("Slow severity=warning cluster=us", "It is slow", time.Minute)
-	ids := make([]string, 4) // the IDs of the first four groups
-	for _, row := range n.page(t, "/?by=instance").all("row") {
-		for i, want := range []string{"db1", "db2", "db3", "Critical"} {
-			if strings.Contains(text(row), want) {
-				ids[i] = strings.Split(attr(row, "id"), "-")[1]
-			}
+// proposed returns the matchers that are selected in the silence form.
+func (p page) proposed() (matchers []string) {
+	for _, e := range p.all("<input>") {
+		isChecked := slices.ContainsFunc(e.Attr, func(a html.Attribute) bool { return a.Key == "checked" })
+		if attr(e, "name") == "matcher" && isChecked {
+			matchers = append(matchers, attr(e, "value"))
 		}
 	}
-	for query, want := range map[string]string{
-		"group=" + ids[0] + "&group=" + ids[1] + "&group=" + ids[2]: `alertname="DiskFull" 3`,
-		"group=" + ids[0] + "&group=" + ids[1]:                      `alertname="DiskFull" 3 cluster="eu" 3`,
-		"group=" + ids[0]:                                           `alertname="DiskFull" 3 cluster="eu" 3 instance="db1" 1`,
-		"group=" + ids[2] + "&group=" + ids[3]:                      `alertname=~"DiskFull|Slow" 5`,
-		"severity=critical":                                         `alertname="Slow" 2 cluster="eu" 3`,
-		"q=" + url.QueryEscape("disk cluster=\"eu\""):               `alertname="DiskFull" 3 cluster="eu" 3`,
-	} {
-		n.page(t, "/silence-new?"+query).expectText("chips", want)
+	return matchers
+}
+
+func (p page) expectProposed(want string) {
+	p.t.Helper()
+	if got := strings.Join(p.proposed(), " "); got != want {
+		p.t.Errorf("the form proposes %s, want %s", got, want)
 	}
-	n.page(t, "/silence-new?group="+ids[2]+"&group="+ids[3]).expectText("#preview", "3 of them were not selected")
-	p := n.page(t, "/?q=disk")
-	p.expectText("push", "Silence 3 alerts")
+}
+
+func TestSilenceOfSeveral(t *testing.T) {
+	n := newNode()
+	n.add("DiskFull severity=warning cluster=eu instance=db1", "The disk is full", time.Minute)
+	n.add("DiskFull severity=warning cluster=eu instance=db2", "The disk is full", time.Minute)
+	n.add("Slow severity=warning cluster=eu", "It is slow", time.Minute)
+	group := func(i int) string { return "&group=" + model.GroupID("team", n.groups[i].LedgerKey) }
+
+	const disks = `alertname="DiskFull" cluster="eu" severity="warning" instance=~"db1|db2"`
+	n.page(t, "/silence-new?"+group(0)+group(1)).expectProposed(disks)
+	n.page(t, "/?q=disk").follow(n.handler(t), "Silence 2 alerts").expectProposed(disks)
+
+	mixed := n.page(t, "/silence-new?"+group(0)+group(2))
+	mixed.expectProposed(`alertname=~"DiskFull|Slow" cluster="eu" severity="warning"`)
+	mixed.expectText("#preview", "1 of them were not selected")
+}
+
+func TestSilenceLeavesOutAlertsThatWereNotShown(t *testing.T) {
+	const test1 = `alertname="DiskFull" instance="test1" severity="warning"`
+	for name, c := range map[string]struct {
+		firing map[string]time.Duration // the age of each host's alert
+		want   string
+	}{
+		"one resolves and one joins": {map[string]time.Duration{"test1": time.Hour, "db1": 0}, test1},
+		"another replaces both":      {map[string]time.Duration{"db1": 0}, ""},
+		"both fire again":            {map[string]time.Duration{"test1": 0, "test2": 0}, `alertname="DiskFull" severity="warning" instance=~"test1|test2"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode()
+			n.join("DiskFull severity=warning instance=test1", "", time.Hour)
+			n.join("DiskFull severity=warning instance=test2", "", time.Hour)
+			list := n.page(t, "/")
+			n.groups = nil
+			for host, age := range c.firing {
+				n.join("DiskFull severity=warning instance="+host, "", age)
+			}
+			form := list.follow(n.handler(t), "Silence")
+			form.expectProposed(c.want)
+			if c.want == "" {
+				form.expectText("#outdated", "These alerts have resolved")
+			}
+		})
+	}
+}
+
+// Every label becomes a matcher, so every label must survive the form.
+func TestProposedMatchersCanBeSaved(t *testing.T) {
+	n := newNode()
+	n.add("Odd", "", time.Hour).Alert.Labels = alert.NewLabels(map[string]string{
+		"alertname": "Odd", "path": `C:\new, "old"`, "error": " a\n{b}\t", "unit": "größe",
+	})
+	q := url.Values{"for": {"1h"}, "matcher": n.page(t, "/").follow(n.handler(t), "Silence").proposed()}
+	if len(q["matcher"]) != 4 {
+		t.Errorf("the form proposes %q, want all four labels", q["matcher"])
+	}
+	n.page(t, "/silence-new?"+q.Encode()).expectText("#preview", "1 alert would be silenced")
 }

@@ -1,3 +1,3 @@
-// Package suggest finds matchers that select some alerts and leave out the others. The web UI and
-// the buttons in chat messages use it to silence only the alerts that they show.
+// Package suggest proposes the matchers of a silence for a set of alerts. The web UI and the buttons
+// in chat messages use it to silence the alerts that they show, and as few others as possible.
 package suggest
