@@ -25,19 +25,18 @@ type row struct {
 	ID, Group string
 	// URL shows the group, reduced to the alerts of the row.
 	URL string
-	// Kind is the CSS class of the severity, and Label its name.
-	Kind, Label string
+	// headline describes the problem of the lead alert, to which Name, Links and the timeline belong.
+	headline
+	// Others describes further problems, and Omitted counts the alerts of those that it leaves out.
+	Others  []headline
+	Omitted int
 	// Held is set if the alerts are suppressed: silenced, inhibited or muted.
 	Held  bool
-	Title string
-	Where location
 	Count int
-	// Name is the alertname of all alerts. It is empty if they differ, or if it is also the title.
+	// Name is the alertname. It is empty if it is also the title.
 	Name    string
 	Links   []link
 	Verdict timeline.Verdict
-	// Since is the start of the oldest alert.
-	Since time.Time
 	// Again describes how often the alert has fired recently.
 	Again string
 	Notes int
@@ -77,16 +76,19 @@ type link struct{ Text, URL, Key string }
 // rows returns a row for each entry. Rows that would read the same get a label that tells them
 // apart.
 func (vb *viewBuilder) rows(a *alertQuery, entries []entry) []row {
-	shown, alerts := make([][]*dispatcher.GroupedAlert, len(entries)), make([][]*alert.Alert, len(entries))
+	leads, others := make([]problem, len(entries)), make([][]problem, len(entries))
+	leadAlerts := make([][]*alert.Alert, len(entries))
 	for i, e := range entries {
-		shown[i] = shownAlerts(e)
-		alerts[i] = plainAlerts(shown[i])
+		leads[i], others[i] = e.problems()
+		leadAlerts[i] = plainAlerts(leads[i])
 	}
 	out := make([]row, len(entries))
-	for i, where := range alert.WhereEach(alerts) {
+	for i, where := range alert.WhereEach(leadAlerts) {
 		e, r := entries[i], &out[i]
-		*r = newRow(e[0], alerts[i])
-		r.Where = newLocation(where)
+		shown := plainAlerts(shownAlerts(e))
+		*r = newRow(e[0], leads[i], where)
+		r.Count = len(shown)
+		r.Others, r.Omitted = otherHeadlines(others[i])
 		query := a.rowQuery(e[0])
 		r.URL = strings.TrimSuffix("group?id="+r.Group+"&"+query.Encode(), "&")
 		if len(e) > 1 {
@@ -101,25 +103,20 @@ func (vb *viewBuilder) rows(a *alertQuery, entries []entry) []row {
 		}
 		vb.showAcks(r, e)
 		if vb.canWrite && !r.Held {
-			query.Set("seen", alert.NewSeen(alerts[i]).String())
+			query.Set("seen", alert.NewSeen(shown).String())
 			r.Selection = query.Encode()
 		}
 	}
 	return out
 }
 
-// newRow returns the part of a row that depends only on its first group and its alerts.
-func newRow(first *why.Group, alerts []*alert.Alert) row {
-	r := row{
-		Group: first.ID(), Held: first.Held,
-		Title: clip(alert.Title(alerts)), Count: len(alerts), Links: alertLinks(first.Lead),
-		Since: alert.Time(slices.MinFunc(alerts, func(a, b *alert.Alert) int { return cmp.Compare(a.StartsAt, b.StartsAt) }).StartsAt),
+// newRow returns the part of a row that depends only on its first group and its lead problem.
+func newRow(first *why.Group, lead problem, where alert.Location) row {
+	r := row{headline: newHeadline(lead, where), Group: first.ID(), Held: first.Held, Links: alertLinks(first.Lead)}
+	if name := clip(first.Lead.Alert.Name()); name != r.Title {
+		r.Name = name
 	}
-	r.Kind, r.Label = severityMark(first.Severity, hasUnknownSeverity(alerts))
-	if name := alerts[0].Name(); clip(name) != r.Title && !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Name() != name }) {
-		r.Name = clip(name)
-	}
-	if len(alerts) > 1 { // the graph belongs to one alert
+	if len(lead) > 1 { // the graph belongs to one alert
 		r.Links = slices.DeleteFunc(r.Links, func(l link) bool { return l.Text == graphText && l.URL == first.Lead.Alert.GeneratorURL })
 	}
 	return r
@@ -273,7 +270,7 @@ func (vb *viewBuilder) fillFold(r *row, a *alertQuery, e entry) {
 		lines[i] = e[i : i+1]
 	}
 	r.Lines, r.MoreLines = vb.rows(a, lines), len(e)-len(lines)
-	r.MoreURL = fitURL(a.With("q", a.textWith(matcherText("alertname", e[0].Name()))))
+	r.MoreURL = fitURL(a.With("q", a.textWith(matcherText("alertname", e[0].Lead.Alert.Name()))))
 	r.Verdict = vb.foldVerdict(e)
 }
 

@@ -13,12 +13,12 @@ import (
 
 func TestRowsSayWhere(t *testing.T) {
 	n := newNode()
-	n.add("Full severity=critical instance=db1.example.com:9100 mountpoint=/var env=prod", "Little space is left.", time.Minute)
-	n.add("Full severity=critical instance=db1.example.com:9100 mountpoint=/var env=test", "Little space is left.", time.Hour)
+	n.add("Full severity=critical instance=db1.example.com:9100 mountpoint=/var tier=prod", "Little space is left.", time.Minute)
+	n.add("Full severity=critical instance=db1.example.com:9100 mountpoint=/var tier=test", "Little space is left.", time.Hour)
 	for _, view := range []string{"/", "/wall", "/ack?q=Full", "/silence-new?q=Full"} {
-		n.page(t, view).expectText("<main>", "Little space is left. db1 · /var · env=prod", "db1 · /var · env=test")
+		n.page(t, view).expectText("<main>", "Little space is left. db1 · /var · tier=prod", "db1 · /var · tier=test")
 	}
-	n.page(t, "/").expectText("<select>", "by alertname", "by env", "by instance", "by mountpoint")
+	n.page(t, "/").expectText("<select>", "by alertname", "by tier", "by instance", "by mountpoint")
 }
 
 func TestFoldNamesAllReceivers(t *testing.T) {

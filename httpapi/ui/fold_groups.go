@@ -27,7 +27,11 @@ type foldKey struct {
 }
 
 func foldKeyOf(g *why.Group, sectionLabel string) foldKey {
-	return foldKey{g.Name(), sectionValue(g, sectionLabel), g.Severity, g.Held}
+	name := g.Lead.Alert.Name()
+	if slices.ContainsFunc(shownAlerts(entry{g}), func(a *dispatcher.GroupedAlert) bool { return a.Alert.Name() != name }) {
+		name = "" // a group of several rules is never folded
+	}
+	return foldKey{name, sectionValue(g, sectionLabel), g.Severity, g.Held}
 }
 
 // id identifies the fold in URLs.

@@ -12,6 +12,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/policy/escalation"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/service/why/timeline"
@@ -36,6 +37,8 @@ type groupBody struct {
 	Total int
 	// Why is the heading of the timeline.
 	Why string
+	// StoryOf names the alert that the timeline follows, if the group has several.
+	StoryOf string
 	// story joins stories, which holds those of the group and its twins.
 	story   timeline.Story
 	stories []*timeline.Story
@@ -154,8 +157,12 @@ func labelMatchers(labelSet map[string]string, separator string) string {
 func (vb *viewBuilder) firingGroupBody(a *alertQuery, g *why.Group) groupBody {
 	b := groupBody{Row: vb.rows(a, []entry{{g}})[0], CanWrite: vb.canWrite, Receiver: clip(g.View.Receiver)}
 	b.Table = vb.alertTable(a, g, &b.Row)
+	if b.Table.Count > 1 {
+		b.StoryOf = clip(g.Lead.Alert.Name()) + " " + clip(alert.Where([]*alert.Alert{g.Lead.Alert}).String())
+	}
+	lead, _ := entry{g}.problems()
 	description := g.Lead.Alert.Annotations.Get("description")
-	if !slices.ContainsFunc(shownAlerts(entry{g}), func(x *dispatcher.GroupedAlert) bool { return x.Alert.Annotations.Get("description") != description }) {
+	if !slices.ContainsFunc(lead, func(x *dispatcher.GroupedAlert) bool { return x.Alert.Annotations.Get("description") != description }) {
 		b.Description = clip(strings.TrimSpace(description))
 	}
 	if notes := vb.notesOf(g); len(notes) > 0 {

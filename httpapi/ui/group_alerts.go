@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -11,11 +12,10 @@ import (
 )
 
 // alertTable shows the alerts of a group: the labels that they share, and then a line for each
-// alert with the labels that differ.
+// alert.
 type alertTable struct {
-	Count   int
-	Shared  []labelDetail
-	Columns []string
+	Count  int
+	Shared []labelDetail
 	// Lines is empty if there is only one alert. More counts the alerts without a line.
 	Lines []alertLine
 	More  int
@@ -27,7 +27,12 @@ type labelDetail struct{ Name, Value, Query string }
 
 // alertLine is one alert of an alertTable.
 type alertLine struct {
-	Cells []string
+	// Kind is the CSS class of the severity, and Label its name.
+	Kind, Label string
+	// Rule is the alertname. It is empty if all alerts have the same.
+	Rule string
+	// Text says where the alert fires. It differs from that of the rule's other lines.
+	Text  string
 	Since time.Time
 	// State is set if the alert is suppressed, or acknowledged although its group is not.
 	State string
@@ -35,11 +40,8 @@ type alertLine struct {
 	Open, Graph, Silence string
 }
 
-// Limits of an alertTable.
-const (
-	maxAlerts  = 50
-	maxColumns = 3
-)
+// maxAlerts limits the lines of an alertTable.
+const maxAlerts = 50
 
 // alertTable returns the table for a group that the query has filtered.
 func (vb *viewBuilder) alertTable(a *alertQuery, g *why.Group, r *row) alertTable {
@@ -48,46 +50,56 @@ func (vb *viewBuilder) alertTable(a *alertQuery, g *why.Group, r *row) alertTabl
 		all[i] = &g.View.Alerts[i]
 	}
 	t, alerts := alertTable{Count: len(all)}, plainAlerts(all)
-	for n, v := range alert.SharedLabels(alerts).All() {
+	shared := alert.SharedLabels(alerts)
+	for n, v := range shared.All() {
 		t.Shared = append(t.Shared, labelDetail{clip(n), clip(v), fitURL(matcherText(n, v))})
 	}
 	if len(all) == 1 {
 		return t
 	}
-	differing := alert.DifferingLabels(alerts)
-	columns, identifying := differing[:min(len(differing), maxColumns)], differing
-	if distinct(alerts, func(x *alert.Alert) string { return matchersOf(x, columns) }) == len(alerts) {
-		identifying = columns
-	}
-	shorten := distinct(alerts, func(x *alert.Alert) string { return alert.ShortHost(x.Labels.Get("instance")) }) ==
-		distinct(alerts, func(x *alert.Alert) string { return x.Labels.Get("instance") })
-	slices.SortStableFunc(all, func(x, y *dispatcher.GroupedAlert) int {
-		return btoi(why.StateOf(x) != why.Firing) - btoi(why.StateOf(y) != why.Firing)
-	})
-	for _, x := range all[:min(len(all), maxAlerts)] {
-		line := vb.alertLine(a, g, x, matchersOf(x.Alert, identifying))
+	differing, listed := alert.DifferingLabels(alerts), listedAlerts(all)
+	texts := lineTexts(plainAlerts(listed), shared)
+	for _, x := range listed {
+		line := vb.alertLine(a, g, x, identify(x.Alert, alerts, differing))
+		line.Text = texts[x.Alert]
+		if shared.Get("alertname") == "" {
+			line.Rule = clip(x.Alert.Name())
+		}
 		if acks := vb.acksOf(x); len(acks) > 0 && !r.Acked && line.State == "" {
 			line.State = clip(acks[0].By) + " is on it"
 		}
-		for _, name := range columns {
-			value := x.Alert.Labels.Get(name)
-			if name == "instance" && shorten {
-				value = alert.ShortHost(value)
-			}
-			line.Cells = append(line.Cells, clip(value))
-		}
 		t.Lines = append(t.Lines, line)
-	}
-	for _, name := range columns {
-		t.Columns = append(t.Columns, clip(name))
 	}
 	t.More = len(all) - len(t.Lines)
 	return t
 }
 
-// alertLine returns a line without its cells. matchers must select only this alert in its group.
+// listedAlerts returns the alerts that get a line, most urgent first. The problems take turns, so that
+// a hundred pods cannot crowd out the one database.
+func listedAlerts(all []*dispatcher.GroupedAlert) []*dispatcher.GroupedAlert {
+	byState := func(x, y *dispatcher.GroupedAlert) int {
+		return btoi(why.StateOf(x) != why.Firing) - btoi(why.StateOf(y) != why.Firing)
+	}
+	turn := make(map[*dispatcher.GroupedAlert]int, len(all))
+	for _, p := range splitProblems(all) {
+		slices.SortStableFunc(p, byState)
+		for i, x := range p {
+			turn[x] = i
+		}
+	}
+	listed := slices.SortedStableFunc(slices.Values(all), func(x, y *dispatcher.GroupedAlert) int {
+		return cmp.Or(byState(x, y), cmp.Compare(turn[x], turn[y]), cmp.Compare(why.SeverityOf(x), why.SeverityOf(y)))
+	})
+	listed = listed[:min(len(listed), maxAlerts)]
+	sortByUrgency(listed)
+	slices.SortStableFunc(listed, byState)
+	return listed
+}
+
+// alertLine returns a line without its rule and text. matchers must select only this alert in its group.
 func (vb *viewBuilder) alertLine(a *alertQuery, g *why.Group, x *dispatcher.GroupedAlert, matchers string) alertLine {
 	line := alertLine{Since: alert.Time(x.Alert.StartsAt), Graph: safeURL(x.Alert.GeneratorURL)}
+	line.Kind, line.Label = severityMark(why.SeverityOf(x), alert.HasUnknownSeverity(x.Alert.Labels))
 	only := *a
 	only.Text = a.textWith(matchers)
 	query := only.rowQuery(g)
@@ -95,6 +107,7 @@ func (vb *viewBuilder) alertLine(a *alertQuery, g *why.Group, x *dispatcher.Grou
 	line.Open = fitURL("group?" + query.Encode())
 	query.Del("id")
 	query.Set("group", g.ID())
+	query.Set("seen", alert.NewSeen([]*alert.Alert{x.Alert}).String())
 	if state := why.StateOf(x); state != why.Firing {
 		line.State = state
 	} else if vb.canWrite {
@@ -103,22 +116,18 @@ func (vb *viewBuilder) alertLine(a *alertQuery, g *why.Group, x *dispatcher.Grou
 	return line
 }
 
-// matchersOf returns equality matchers for the named labels of an alert.
-func matchersOf(a *alert.Alert, names []string) string {
-	parts := make([]string, len(names))
-	for i, name := range names {
-		parts[i] = matcherText(name, a.Labels.Get(name))
+// identify returns a search that finds only a among the alerts, which differ in the named labels.
+func identify(a *alert.Alert, alerts []*alert.Alert, differing []string) string {
+	var matchers []string
+	found := slices.Clone(alerts)
+	for _, name := range differing {
+		value, before := a.Labels.Get(name), len(found)
+		found = slices.DeleteFunc(found, func(other *alert.Alert) bool { return other.Labels.Get(name) != value })
+		if len(found) < before {
+			matchers = append(matchers, matcherText(name, value))
+		}
 	}
-	return strings.Join(parts, " ")
-}
-
-// distinct counts the different keys of the alerts.
-func distinct(alerts []*alert.Alert, key func(*alert.Alert) string) int {
-	keys := make(map[string]struct{})
-	for _, a := range alerts {
-		keys[key(a)] = struct{}{}
-	}
-	return len(keys)
+	return strings.Join(matchers, " ")
 }
 
 // fitURL returns text, or "" if it is too long for a URL.

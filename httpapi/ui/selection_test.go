@@ -136,7 +136,7 @@ func TestGroupInTheAddress(t *testing.T) {
 	id := model.GroupID("team", n.groups[0].LedgerKey)
 	p := n.page(t, "/?group="+id)
 	p.expectText("#pane", "3 hosts (a, b, …) · prod, staging", "Acknowledge 3 alerts", "3 alerts, all with alertname NodeDown severity critical")
-	p.expectText("each", "instance cluster since", "b prod 01:03 UTC Silence")
+	p.expectText("each", "b · prod 01:03 UTC Silence")
 	n.page(t, "/?q=nothing&group="+id).expectText("#pane", "Acknowledge 3 alerts")
 	n.groups = nil
 	if got, want := get(n.handler(t), "/?group="+id).Header().Get("Location"), "history?group="+id; got != want {

@@ -65,9 +65,6 @@ func StateOf(a *dispatcher.GroupedAlert) string {
 	}
 }
 
-// Name returns the group's alertname label, or "" if it is not grouped by alertname.
-func (g *Group) Name() string { return g.View.Labels.Get("alertname") }
-
 // ID returns the group's model.GroupID.
 func (g *Group) ID() string { return model.GroupID(g.View.Receiver, g.View.LedgerKey) }
 
