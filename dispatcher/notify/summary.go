@@ -159,7 +159,7 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 	}
 	z.setTimes(s, titled, n.isOver, m.Now)
 	z.setAck(s, alerts, b, n.isOver, m.Now)
-	z.setURLs(s, m, lead, n.isOver)
+	z.setURLs(s, m, lead, alert.NewSeen(alerts), n.isOver)
 	s.why = n.describeOthers()
 	if n.isOver {
 		s.severity, s.state = "resolved", "Resolved"
@@ -334,7 +334,7 @@ func whyOf(m *Message) string {
 	return strings.TrimSpace(why)
 }
 
-func (z *summarizer) setURLs(s *summary, m *Message, lead *alert.Alert, over bool) {
+func (z *summarizer) setURLs(s *summary, m *Message, lead *alert.Alert, seen alert.Seen, over bool) {
 	if !over {
 		s.runbook = runbookURL(cmp.Or(lead.Annotations.Get("runbook_url"), lead.Annotations.Get("runbook")))
 	}
@@ -344,7 +344,9 @@ func (z *summarizer) setURLs(s *summary, m *Message, lead *alert.Alert, over boo
 	if s.url != "" && s.group != "" {
 		s.url += "?group=" + s.group
 		if !over {
-			s.ackURL, s.silence = z.externalURL+"/ack?group="+s.group, z.externalURL+"/silence-new?group="+s.group
+			s.ackURL = z.externalURL + "/ack?group=" + s.group
+			// The form must not propose to mute alerts that join the group after this message.
+			s.silence = z.externalURL + "/silence-new?group=" + s.group + "&seen=" + seen.String()
 		}
 	}
 	wantsSignedLink := s.url != "" && !over && !z.isChat
