@@ -42,9 +42,10 @@ func TestSilenceOfSeveral(t *testing.T) {
 	n.page(t, "/silence-new?"+group(0)+group(1)).expectProposed(disks)
 	n.page(t, "/?q=disk").follow(n.handler(t), "Silence 2 alerts").expectProposed(disks)
 
-	mixed := n.page(t, "/silence-new?"+group(0)+group(2))
-	mixed.expectProposed(`alertname=~"DiskFull|Slow" cluster="eu" severity="warning"`)
-	mixed.expectText("#preview", "1 of them were not selected")
+	mixed := "/silence-new?" + group(0) + group(2)
+	n.page(t, mixed).expectProposed(`alertname=~"DiskFull|Slow" cluster="eu" severity="warning" instance=~"|db1"`)
+	n.add("Slow severity=warning cluster=eu instance=db1", "It is slow", time.Minute)
+	n.page(t, mixed).expectText("#preview", "1 of them were not selected")
 }
 
 func TestSilenceLeavesOutAlertsThatWereNotShown(t *testing.T) {

@@ -240,14 +240,14 @@ func (s *Service) isAsLong(id string, d time.Duration) bool {
 }
 
 // matchers returns the matchers of a silence for the alerts. Nobody reviews them, so they include
-// every label that all the alerts have. It returns nil if they would mute another alert, in any group.
+// every label of the alerts. It returns nil if they would mute another alert, in any group.
 func (r *request) matchers(alerts []*alert.Alert) []*labels.Matcher {
 	var selected []alert.Labels
 	isSelected := make(map[model.AlertHash]bool)
 	for _, a := range alerts {
 		selected, isSelected[a.Hash] = append(selected, a.Labels), true
 	}
-	matchers := suggest.Common(selected)
+	matchers := suggest.Matchers(selected)
 	filter := match.NewFilter(matchers)
 	for _, g := range r.groups {
 		for _, a := range g.Alerts {
