@@ -26,8 +26,8 @@ type caller struct {
 	anonymous bool
 	// hasSession is set for a person who was identified by the session cookie.
 	hasSession bool
-	// hasUnknownBearer is set if the request has a bearer token that was ignored.
-	hasUnknownBearer bool
+	// hasUnknownSecret is set if the request has a bearer token or a password that was ignored.
+	hasUnknownSecret bool
 }
 
 func anonymousCaller(address string, snap *snapshot) caller {

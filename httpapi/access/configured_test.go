@@ -87,6 +87,39 @@ func TestForeignBearerIsNoToken(t *testing.T) {
 	fx.expect(401, "", postSilence, access.TokenHeader, "wrong")
 }
 
+// A proxy that checks passwords passes them on.
+func TestProxyPasswordIsNoToken(t *testing.T) {
+	fx := newFixture(t, "")
+	password := basicAuth("ops", "password of the proxy")
+	secret := fx.token("ci", access.Admin, 0)
+	for range 20 { // more than the throttle allows for invalid tokens
+		fx.expect(200, "anonymous", postSilence, "Authorization", password)
+	}
+	fx.expect(401, "", getAudit, "Authorization", password)
+	fx.expect(401, "", postSilence, "Authorization", basicAuth("ops", "tocsin_wrong"))
+
+	fx.configure("access: {anonymous: none}")
+	fx.expect(401, "", getAlerts, "Authorization", password)
+	fx.expect(200, "token:ci", getAlerts, "Authorization", password, access.TokenHeader, secret)
+	c := fx.signIn(secret)
+	fx.expect(200, "token:ci", postReceiverTest, "Authorization", password, "Cookie", c.Name+"="+c.Value)
+}
+
+// The secret of a configured token has no prefix, so a guess looks like a proxy's credentials.
+func TestGuessesWithoutPrefixAreThrottled(t *testing.T) {
+	for _, guess := range []string{basicAuth("x", "guess"), "Bearer guess"} {
+		fx := newFixture(t, "")
+		fx.writeSecret("ci", fileSecret)
+		fx.configure("access: {anonymous: viewer, tokens: [{name: ci, role: operator, secret_file: ci}]}")
+		for range 10 {
+			fx.expect(401, "", postSilence, "Authorization", guess)
+		}
+		fx.expect(429, "", postSilence, "Authorization", guess)
+		fx.expect(200, "anonymous", getAlerts, "Authorization", guess)
+		fx.expect(200, "token:ci", postSilence, "Authorization", "Bearer "+fileSecret)
+	}
+}
+
 const proxyConfig = `access:
   anonymous: none
   proxy: {from: [10.0.0.5, 127.0.0.1], user_header: X-User, groups_header: X-Groups}

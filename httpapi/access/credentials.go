@@ -16,7 +16,9 @@ const TokenHeader = "X-Tocsin-Token"
 type credential struct {
 	// secret is the token secret that was presented, or empty.
 	secret string
-	// isBearer is set if secret is a bearer token, which may be meant for a proxy instead of Tocsin.
+	// mayBeForProxy is set if secret is from the Authorization header, which proxies pass on.
+	mayBeForProxy bool
+	// isBearer is set if secret is a bearer token.
 	isBearer bool
 	// user is the name of a basic-auth user, or empty. The password has been checked by
 	// exporter-toolkit.
@@ -25,13 +27,13 @@ type credential struct {
 
 // credentialOf returns the credentials of r. Basic authentication has two uses. If the user is
 // listed in the web configuration file, the request comes from that user. With any other user name,
-// the password is treated as a token.
+// the password may be a token.
 func (g *Gate) credentialOf(r *http.Request) credential {
 	var c credential
 	scheme, value, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {
 	case strings.EqualFold(scheme, "Bearer"):
-		c.secret, c.isBearer = strings.TrimSpace(value), true
+		c = credential{secret: strings.TrimSpace(value), mayBeForProxy: true, isBearer: true}
 	case strings.EqualFold(scheme, "Basic"):
 		user, password, ok := r.BasicAuth()
 		switch {
@@ -39,11 +41,11 @@ func (g *Gate) credentialOf(r *http.Request) credential {
 		case g.basicAuth.has(user):
 			c.user = user
 		default:
-			c.secret = password
+			c = credential{secret: password, mayBeForProxy: true}
 		}
 	}
 	if headerToken := r.Header.Get(TokenHeader); headerToken != "" {
-		c.secret, c.isBearer = headerToken, false
+		return credential{secret: headerToken, user: c.user}
 	}
 	return c
 }

@@ -55,7 +55,7 @@ func anonymousError(identity caller, policy Policy, snap *snapshot) *model.Error
 	c := snap.configured
 	err := noTokenError(policy, snap.hasTokens() || c.provider != nil)
 	switch {
-	case identity.hasUnknownBearer:
+	case identity.hasUnknownSecret:
 		err.Message += ", and the request has an unknown token"
 	case c.provider != nil && policy.WebUI:
 		err.Message = "this requires the " + policy.RequiredRole().String() + " role"

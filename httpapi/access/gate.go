@@ -125,6 +125,9 @@ func (g *Gate) admit(r *http.Request, policy Policy) (caller, *model.Error) {
 	case ok:
 		identity.scope, denied = g.resolveScope(teams, policy)
 		return identity, denied
+	case identity.hasUnknownSecret && !g.failures.allow(remoteHost(r)):
+		// The tokens of tocsin.yml need no prefix, so this may be a guess.
+		return identity, throttledError()
 	case identity.anonymous:
 		return identity, anonymousError(identity, policy, snap)
 	default:
@@ -157,11 +160,11 @@ func (g *Gate) identify(r *http.Request, snap *snapshot, policy Policy) (caller,
 		if identity.anonymous {
 			identity.grants, identity.anonymous = []grant{{role: Operator}}, false
 		}
-	case creds.isBearer && snap.hasTokens():
-		// The bearer may be a token that was removed from tocsin.yml. It must not give the admin role
+	case creds.mayBeForProxy && snap.hasTokens():
+		// The secret may be a token that was removed from tocsin.yml. It must not give the admin role
 		// on the admin socket.
 		identity = anonymousCaller(identity.actor.Address, snap)
-		identity.hasUnknownBearer = true
+		identity.hasUnknownSecret = true
 	}
 	return identity, nil
 }
@@ -171,7 +174,8 @@ func (g *Gate) identify(r *http.Request, snap *snapshot, policy Policy) (caller,
 // signed out.
 //
 // As long as the cluster has no tokens, any token in the request is ignored, as in Alertmanager. An
-// unknown bearer token without Tocsin's prefix is always ignored, because proxies pass on their own.
+// unknown bearer token or password without Tocsin's prefix is always ignored, because proxies pass on
+// their own.
 func (g *Gate) findToken(r *http.Request, snap *snapshot, policy Policy, creds credential) (*caller, *model.Error) {
 	if !snap.hasTokens() {
 		return nil, nil
@@ -179,7 +183,9 @@ func (g *Gate) findToken(r *http.Request, snap *snapshot, policy Policy, creds c
 	var t *Token
 	if creds.secret != "" {
 		var err error
-		if t, err = g.store.find(snap, creds.secret); err != nil && (!creds.isBearer || strings.HasPrefix(creds.secret, secretPrefix)) {
+		t, err = g.store.find(snap, creds.secret)
+		isForTocsin := !creds.mayBeForProxy || strings.HasPrefix(creds.secret, secretPrefix)
+		if err != nil && isForTocsin {
 			return nil, badTokenError(err)
 		}
 	}

@@ -221,7 +221,7 @@ func TestWrongTokens(t *testing.T) {
 		from := fmt.Sprintf("10.0.1.%d:1", i)
 		fx.expect(401, "", getAudit, "Authorization", "Bearer "+badSecret, "from", from)
 		fx.expect(401, "", getAlerts, access.TokenHeader, badSecret, "from", from)
-		fx.expect(401, "", getAlerts, "Authorization", basicAuth("a", badSecret), "from", from)
+		fx.expect(401, "", getAudit, "Authorization", basicAuth("a", badSecret), "from", from)
 		fx.expect(401, "", getAudit, "Authorization", "Bearer "+badSecret, "from", "127.0.0.1:1", "host", "localhost")
 		fx.now = fx.now.Add(time.Minute)
 	}
