@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"reflect"
 	"strings"
@@ -136,17 +137,32 @@ func targetOfURL(raw string, client reflect.Value) Target {
 	if err != nil || u.Hostname() == "" {
 		return Target{Problem: "its URL is invalid"} // the parser's error would reveal the URL
 	}
-	t := Target{TLS: u.Scheme == "https"}
-	if client.IsValid() {
-		if c, ok := client.Interface().(*commoncfg.HTTPClientConfig); ok && c != nil && c.ProxyURL.URL != nil {
-			u, t.Proxy = c.ProxyURL.URL, true
-			t.TLS = u.Scheme == "https"
-		}
+	proxy, err := proxyFunc(client)(&http.Request{URL: u})
+	if err != nil {
+		return Target{Problem: "its proxy is invalid"} // the error may reveal a password
 	}
+	if proxy != nil {
+		u = proxy
+	}
+	t := Target{TLS: u.Scheme == "https", Proxy: proxy != nil}
 	port := u.Port()
 	if port == "" {
 		port = map[string]string{"http": "80", "https": "443", "socks5": "1080"}[u.Scheme]
 	}
 	t.Address = net.JoinHostPort(u.Hostname(), port)
 	return t
+}
+
+// proxyFunc returns the function with which the client chooses the proxy for a request.
+func proxyFunc(client reflect.Value) func(*http.Request) (*url.URL, error) {
+	var settings commoncfg.ProxyConfig // a copy, because Proxy writes to it
+	if client.IsValid() {
+		if c, ok := client.Interface().(*commoncfg.HTTPClientConfig); ok && c != nil {
+			settings = c.ProxyConfig
+		}
+	}
+	if choose := settings.Proxy(); choose != nil {
+		return choose
+	}
+	return http.ProxyURL(nil)
 }

@@ -73,3 +73,26 @@ receivers:
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
+
+func TestTargetsFollowProxySettings(t *testing.T) {
+	t.Setenv("HTTPS_PROXY", "http://user:secret@env.test:3128")
+	t.Setenv("NO_PROXY", "near.test")
+	for _, tc := range []struct {
+		host, client, want string
+		wantProxy          bool
+	}{
+		{"far.test", "", "far.test:443", false},
+		{"far.test", "proxy_from_environment: true", "env.test:3128", true},
+		{"near.test", "proxy_from_environment: true", "near.test:443", false},
+		{"far.test", "proxy_url: 'http://proxy.test', no_proxy: far.test", "far.test:443", false},
+	} {
+		text := fmt.Sprintf("route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'https://%s', http_config: {%s}}]}]", tc.host, tc.client)
+		c, err := config.Load(&model.ConfigVersion{YAML: []byte(text)}, config.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Targets()[0]; got.Address != tc.want || got.Proxy != tc.wantProxy {
+			t.Errorf("%+v: got %+v", tc, got)
+		}
+	}
+}
