@@ -66,11 +66,11 @@ func (r *extensionsReader) buttons(receiver string, policy *yaml.Node) (all []no
 	needsChat := slices.ContainsFunc(all, func(b notify.Button) bool { return b != notify.AckButton })
 	mayHaveChat := has("slack") || has("telegram") || slices.Contains(nodes, r.mainRoot) // a team's file is not known here
 	switch {
-	case len(all) == 0:
-	case needsChat && !mayHaveChat:
+	case !needsChat: // Ack also works as a link
+	case !mayHaveChat:
 		r.w.report(key, "the receiver %q has no slack_configs or telegram_configs, and only those can have a silence button; write buttons: [ack]", receiver)
 	case has("slack") && r.optional(r.w.doc.root, "slack") == nil:
-		r.w.report(key, "buttons in Slack need an app-level token; add slack: {app_token_file: FILE} at the top level")
+		r.w.report(key, "silence buttons in Slack need an app-level token; add slack: {app_token_file: FILE} at the top level")
 	}
 	return all
 }
@@ -94,12 +94,13 @@ func (c *checker) warnMissingAckLinks(files []model.ConfigFile) {
 			return true // a team's file is not known here
 		}
 		r := &c.upstream.Receivers[i]
-		return len(r.SlackConfigs)+len(r.TelegramConfigs) > 0 || set.usesAckLink(r)
+		hasSlackApp := len(r.SlackConfigs) > 0 && c.extensions.Slack.AppTokenFile != ""
+		return hasSlackApp || len(r.TelegramConfigs) > 0 || set.usesAckLink(r)
 	}
 	for name, p := range c.extensions.Receivers {
 		if slices.Contains(p.Buttons, notify.AckButton) && !slices.ContainsFunc(c.extensions.WithMembers(name), mayShowButton) {
 			key, _ := pair(lookup(lookup(c.extWalker.doc.root, "receivers"), name), "buttons")
-			c.extWalker.report(key, "no message of %q contains the Ack link; put {{ .RouteLabels.tocsin_ack_url }} in one, or set messages: tocsin for email", name)
+			c.extWalker.report(key, "no message of %q contains the Ack link; put {{ .RouteLabels.tocsin_ack_url }} in one, or set messages: tocsin for email and Slack", name)
 		}
 	}
 }

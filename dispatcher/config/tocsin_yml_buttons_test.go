@@ -31,8 +31,8 @@ func TestInvalidButtons(t *testing.T) {
 		`receivers: {tg: {buttons: [silence 1h, silence 60m]}}`: "already in the list",
 		`receivers: {tg: {buttons: [a, b, c, d, e]}}`:           "at most 4",
 		`receivers: {hook: {buttons: [ack, silence 1h]}}`:       "tocsin.yml:1:20: the receiver \"hook\" has no slack_configs or telegram_configs",
-		`receivers: {sl: {buttons: [ack]}}`:                     "add slack: {app_token_file: FILE}",
-		`slack: {}`:                                             "app_token_file is missing",
+		`receivers: {sl: {buttons: [ack, silence 1h]}}`:         "add slack: {app_token_file: FILE}",
+		`slack: {}`: "app_token_file is missing",
 	} {
 		if _, err := config.Load(withChats(text), config.Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want %q", text, err, want)
@@ -68,13 +68,18 @@ receivers: [{name: r, slack_configs: [{api_url: "http://team.example/chat.postMe
 
 func TestWarnsIfNoMessageHasTheAckLink(t *testing.T) {
 	const (
-		mail = "email_configs: [{to: a@example.org, from: b@example.org, smarthost: 'mail:25'}]"
-		hook = "webhook_configs: [{url: 'http://example.org', payload: {text: '%s'}}]"
+		mail  = "email_configs: [{to: a@example.org, from: b@example.org, smarthost: 'mail:25'}]"
+		slack = "slack_configs: [{api_url: 'http://example.org'}]"
+		hook  = "webhook_configs: [{url: 'http://example.org', payload: {text: '%s'}}]"
 	)
 	for _, c := range []struct {
 		integration, settings string
 		wantWarning           bool
 	}{
+		{slack, "", true},
+		{slack, "messages: tocsin", false},
+		{slack, "slack: {app_token_file: token}", false},
+		{slack + ", " + fmt.Sprintf(hook, "{{ .RouteLabels.tocsin_ack_url | toJson }}"), "", false},
 		{mail, "", true},
 		{mail, "messages: tocsin", false},
 		{"webhook_configs: [{url: 'http://example.org'}]", "messages: tocsin", true},
