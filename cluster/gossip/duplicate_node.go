@@ -32,9 +32,11 @@ func (g *Gossip) recordConflict(id model.NodeID, address, otherAddress string) {
 		return
 	}
 	now, c := time.Now(), g.conflicts[id]
-	if c.address != address || c.otherAddress != otherAddress || now.Sub(c.lastSeen) > duplicateTTL {
-		c = conflict{address: address, otherAddress: otherAddress, firstSeen: now}
+	// Several copies take turns, so a change of otherAddress continues the conflict.
+	if c.address != address || now.Sub(c.lastSeen) > duplicateTTL {
+		c = conflict{address: address, firstSeen: now}
 	}
+	c.otherAddress = otherAddress
 	c.lastSeen = now
 	if g.conflicts == nil {
 		g.conflicts = make(map[model.NodeID]conflict)
@@ -52,10 +54,21 @@ func (g *Gossip) Duplicates() []model.DuplicateNode {
 		switch m := g.members[id]; {
 		case m == nil || !m.Alive || m.Address != c.address || time.Since(c.lastSeen) > duplicateTTL:
 			delete(g.conflicts, id)
-		case time.Since(c.firstSeen) > addressChangeDelay && m.Since.Before(c.firstSeen) && (m.Self || m.Acked.After(c.firstSeen)):
+		case g.hasLiveMemberAt(c.otherAddress): // the copy has rejoined with an ID of its own
+		case time.Since(c.firstSeen) > addressChangeDelay && (m.Self || m.Since.Before(c.firstSeen) && m.Acked.After(c.firstSeen)):
 			out = append(out, model.DuplicateNode{ID: id, Name: m.Meta.Name, Address: c.address, OtherAddress: c.otherAddress})
 		}
 	}
 	slices.SortFunc(out, func(a, b model.DuplicateNode) int { return cmp.Compare(a.ID, b.ID) })
 	return out
+}
+
+// hasLiveMemberAt reports whether a live member has the address. The caller must hold g.mu.
+func (g *Gossip) hasLiveMemberAt(address string) bool {
+	for _, m := range g.members {
+		if m.Alive && m.Address == address {
+			return true
+		}
+	}
+	return false
 }

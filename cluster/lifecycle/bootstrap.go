@@ -32,6 +32,9 @@ func (v View) bootstrap() Step {
 	candidates, initial, expected := v.Candidates(), v.InitialMembers(), v.ExpectedSize()
 	step := Step{Action: Wait, Enough: initial != nil}
 	switch {
+	case !step.Enough && len(v.clones()) > 0:
+		step.Reason = "nodes with IDs of their own" + v.describeMissing()
+		step.Advice = "on all of these machines but one, stop Tocsin, empty its data directory, and start it again"
 	case !step.Enough && v.isEnough(len(candidates)):
 		step.Reason = fmt.Sprintf("its peers to reach each other: %d of %d nodes are available%s", len(candidates), expected, v.describeMissing())
 		step.Advice = "list all nodes with --cluster.peer on each node, and open the cluster port between them"
@@ -90,10 +93,21 @@ func (v View) untrustedPeers() (unproven, unaware []string) {
 	return unproven, unaware
 }
 
+// clones returns the addresses of the peers that have this node's ID.
+func (v View) clones() (addresses []string) {
+	for _, p := range v.Peers {
+		if p.IsClone {
+			addresses = append(addresses, p.Address)
+		}
+	}
+	return addresses
+}
+
 // describeMissing lists the peers that keep this node waiting, with the reasons.
 func (v View) describeMissing() string {
 	unproven, unaware := v.untrustedPeers()
 	return describeUnreachable(v.Peers) +
+		describeGroup("clones, with a copy of this node's data directory: ", v.clones()) +
 		describeGroup("not configured with this node's address: ", unaware) +
 		describeGroup("no proof of "+v.RequiredProof+": ", unproven)
 }
@@ -102,7 +116,7 @@ func (v View) describeMissing() string {
 func describeUnreachable(peers []Peer) string {
 	var unreachable []string
 	for _, p := range peers {
-		if p.Node.ID == "" {
+		if p.Node.ID == "" && !p.IsClone {
 			unreachable = append(unreachable, p.Address+rootCause(p.Err))
 		}
 	}

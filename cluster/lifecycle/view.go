@@ -71,6 +71,8 @@ type Peer struct {
 	Err  error
 	// Trusted is set if the peer has given all the proof that this node would demand of an applicant.
 	Trusted bool
+	// IsClone is set if another machine has responded with this node's ID. Node is then empty.
+	IsClone bool
 }
 
 // View holds everything on which a node bases its next step.

@@ -93,9 +93,11 @@ func (d *discovery) describeAll(ctx context.Context, addresses []string) []lifec
 	for i, address := range addresses {
 		wg.Go(func() {
 			p := lifecycle.Peer{Address: address}
-			if p.Node, p.Trusted, p.Err = d.enroller.Describe(ctx, address); d.peers.IsSelf(p.Node.ID) {
-				// The address is forwarded back to this node. Count it as a peer that is down, so that
-				// the required majority does not shrink.
+			p.Node, p.Trusted, p.Err = d.enroller.Describe(ctx, address)
+			if d.peers.IsSelf(p.Node.ID) {
+				// The address leads to a clone, or is forwarded back to this node. Count it as a peer
+				// that is down, so that the required majority does not shrink.
+				p.IsClone = !d.peers.IsOwnAddress(p.Node.Address)
 				p.Node = lifecycle.Node{}
 			}
 			results[i] = p

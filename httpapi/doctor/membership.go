@@ -117,9 +117,9 @@ func checkRefusedImports(rep *report, n *Facts) {
 
 // DescribeDuplicate returns the finding and the fix for two processes that use the same node ID.
 func DescribeDuplicate(d model.DuplicateNode) (finding, fix string) {
-	return fmt.Sprintf("node %s runs at %s, and a process at %s has used the same node ID in the last five minutes",
+	return fmt.Sprintf("node %s runs at %s, and a clone at %s has used the same node ID in the last five minutes",
 			cmp.Or(d.Name, string(d.ID)), d.Address, d.OtherAddress),
-		"stop the node whose data directory is a copy, and start it with an empty one"
+		"keep the original; on each machine with a copy of its data directory, stop Tocsin, empty that directory, and start it again"
 }
 
 func checkDuplicateNodes(rep *report, n *Facts) {

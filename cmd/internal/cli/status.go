@@ -160,6 +160,8 @@ func formatQuorum(st *model.Status) string {
 	} else if i := slices.IndexFunc(st.Peers, func(p model.Peer) bool { return reportsNoQuorum(&p) }); i >= 0 {
 		// The leader still counts a node that is too slow to process its heartbeats in time.
 		state = "held, but " + st.Peers[i].DisplayName() + " reports no quorum"
+	} else if len(st.DuplicateNodes) > 0 {
+		state = "held, but a node has a clone"
 	}
 	return fmt.Sprintf("%s: %d of %d nodes up, %d may fail", state, q.Reachable, q.Voters, max(0, spare))
 }

@@ -71,6 +71,14 @@ func TestStatus(t *testing.T) {
 	}
 }
 
+func TestStatusOfClone(t *testing.T) {
+	body := strings.Replace(statusJSON(`{"held":true,"reachable":1,"voters":1}`, ""), `"peers":`, `"duplicate_nodes":[{"id":"n1"}],"peers":`, 1)
+	got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: body}}).run("status").out
+	if strings.Contains(got, "healthy") || !strings.Contains(got, "clone") || !strings.Contains(got, "empty that directory") {
+		t.Errorf("want the clone and its repair instead of \"healthy\" in\n%s", got)
+	}
+}
+
 func TestStatusOfBlockedMember(t *testing.T) {
 	body := statusJSON(`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":1,"voters":3}`, `,"step":"move","blocked":"its move to cluster c2"`)
 	got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: body}}).run("status").out
