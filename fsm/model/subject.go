@@ -14,7 +14,7 @@ type Subject struct {
 	// Shared holds the labels that all alerts have, except those in the group key. Names and values
 	// alternate.
 	Shared []string `cbor:"5,keyasint,omitempty"`
-	// Alerts holds some of the alerts, the most severe first.
+	// Alerts holds some of the alerts. The first is the most severe of those new to the receiver, if any.
 	Alerts []SubjectAlert `cbor:"6,keyasint,omitempty"`
 	// Cut is set if labels were left out.
 	Cut bool `cbor:"7,keyasint,omitempty"`

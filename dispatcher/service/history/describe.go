@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -59,7 +60,8 @@ func (b *builder) describe(s *span) *Run {
 	}
 	for _, part := range s.parts() { // after the deliveries, which also know the summary
 		if len(part.muted) > 0 && part.live == nil {
-			d.addAlerts(mutedAlerts(part))
+			muted := mutedAlerts(part)
+			d.addAlerts(muted, muted)
 		}
 	}
 	if d.count == 0 { // the deliveries that described the run have been deleted
@@ -68,6 +70,7 @@ func (b *builder) describe(s *span) *Run {
 		d.offer(labels, labels, alert.Title(only), alert.Where(only), 1)
 		r.Partial = true
 	}
+	r.AlertHashes = d.hashes
 	r.Hashes = model.NewAlertSet(d.hashes...)
 	r.Count = max(r.Count, 1)
 	r.Partial = r.Partial || len(r.Hashes) < r.Count
@@ -75,14 +78,22 @@ func (b *builder) describe(s *span) *Run {
 }
 
 // liveAlerts returns the alerts in the dispatcher's group: only the firing ones, if there are any.
-func (b *builder) liveAlerts(s *span) []*alert.Alert {
-	alerts := make([]*alert.Alert, 0, len(s.live.Alerts))
+// titled leaves out the muted ones of an open run, unless all are muted.
+func (b *builder) liveAlerts(s *span) (alerts, titled []*alert.Alert) {
 	for i := range s.live.Alerts {
-		if a := s.live.Alerts[i].Alert; !s.open || !a.Resolved(b.src.Now) {
-			alerts = append(alerts, a)
+		a := &s.live.Alerts[i]
+		if s.open && a.Alert.Resolved(b.src.Now) {
+			continue
+		}
+		alerts = append(alerts, a.Alert)
+		if !s.open || a.Status.State != dispatcher.StateSuppressed {
+			titled = append(titled, a.Alert)
 		}
 	}
-	return alerts
+	if len(titled) == 0 {
+		return alerts, alerts
+	}
+	return alerts, titled
 }
 
 // mutedAlerts returns the distinct muted alerts of a span. Only their labels are known.
@@ -100,9 +111,8 @@ func severityOf(ls alert.Labels) alert.Severity {
 	return alert.ParseSeverity(ls.Get(alert.SeverityLabel))
 }
 
-// addAlerts adds alerts whose labels are complete.
-func (d *description) addAlerts(alerts []*alert.Alert) {
-	lead := slices.MinFunc(alerts, func(a, b *alert.Alert) int { return cmp.Compare(severityOf(a.Labels), severityOf(b.Labels)) })
+// addAlerts adds alerts whose labels are complete. The title is about those in titled.
+func (d *description) addAlerts(alerts, titled []*alert.Alert) {
 	known := model.NewAlertSet(d.hashes...)
 	for _, a := range alerts {
 		if !known.Has(a.Hash) {
@@ -114,13 +124,13 @@ func (d *description) addAlerts(alerts []*alert.Alert) {
 		return
 	}
 	d.run.Count = max(d.run.Count, len(alerts))
-	d.offer(lead.Labels, alert.SharedLabels(alerts), alert.Title(alerts), alert.Where(alerts), len(alerts))
+	d.offer(alert.Lead(titled).Labels, alert.SharedLabels(alerts), alert.Title(titled), alert.Where(titled), len(alerts))
 }
 
 func (d *description) addSubject(groupLabels alert.Labels, delivery *model.Delivery) {
 	s, count := delivery.Subject, int(max(cmp.Or(delivery.Firing, delivery.Resolved), 1))
 	isNew := func(a model.SubjectAlert) bool {
-		return len(d.hashes) < maxStoredAlerts && !slices.Contains(d.hashes, a.Hash)
+		return len(d.hashes)-len(d.run.Firing) < maxStoredAlerts && !slices.Contains(d.hashes, a.Hash)
 	}
 	if len(s.Alerts) == 0 || d.count >= count && !slices.ContainsFunc(s.Alerts, isNew) {
 		return // another attempt, integration or receiver
@@ -143,15 +153,21 @@ func (d *description) addSubject(groupLabels alert.Labels, delivery *model.Deliv
 	d.offer(lead, shared, cmp.Or(s.Title, lead.Get("alertname")), where, count)
 }
 
-// offer makes a description the run's, if it is the most severe so far, or else the largest.
+// offer makes a description the run's, if it is the most severe so far, or else the largest of its
+// rule. Of equally severe rules the first stays, because the run's start and first acknowledgement are
+// most likely about it.
 func (d *description) offer(lead, shared alert.Labels, title string, where alert.Location, count int) {
 	r, severity := d.run, severityOf(lead)
 	if d.count == 0 {
 		r.Labels = shared
 	}
 	d.share(shared)
-	if d.count == 0 || severity < r.Severity || severity == r.Severity && count > d.count {
-		r.Severity, r.Name, r.Title, r.Where, d.count = severity, lead.Get("alertname"), title, where, count
+	name := lead.Get("alertname")
+	hasSpread := severity == r.Severity && name == r.Name && count > d.count
+	if d.count == 0 || severity < r.Severity || hasSpread {
+		r.Severity, r.Name = severity, name
+		r.Title, r.Where = title, where
+		d.count = count
 	}
 }
 

@@ -89,6 +89,8 @@ type Run struct {
 	// Alerts holds the labels of some of the alerts, to search by. It has all firing alerts of an
 	// open run. Use Matches instead of reading it.
 	Alerts []alert.Labels
+	// AlertHashes is parallel to Alerts, whose labels may be too incomplete to compute it.
+	AlertHashes []model.AlertHash
 	// Firing is the part of Alerts that fires now. It is empty unless the run is open.
 	Firing       []alert.Labels
 	firingHashes model.AlertSet
