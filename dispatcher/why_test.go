@@ -329,3 +329,21 @@ func TestWhyPrefersAnOpenRunToAnEarlierOne(t *testing.T) {
 		}
 	}, withHistory)
 }
+
+// A node records no arrival of a firing that it learns of from other nodes.
+func TestWhyDoesNotDateAnAlertByItsPreviousFiring(t *testing.T) {
+	withCluster(t, 1, whyConf, func(tc *testCluster) {
+		n := tc.nodes[0]
+		for _, start := range []time.Duration{0, 20 * minute} {
+			tc.sleepUntil(start)
+			res := n.Post([]alert.Alert{newAlert("a", n.now(), n.now().Add(minute), n.now())})
+			if start == 0 {
+				n.changes.AddPost("10.1.0.7", &res)
+			}
+		}
+		tc.sleepUntil(30 * minute)
+		if got := n.explain(&acks{}, `alertname="a"`); !strings.Contains(got, "00:20:00  Started firing") {
+			t.Errorf("the story does not begin with the second firing:\n%s", got)
+		}
+	}, withHistory)
+}

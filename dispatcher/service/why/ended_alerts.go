@@ -24,7 +24,7 @@ type ended struct {
 	more int
 	last *statelog.Change
 	// seen is set if this node saw the alert end. Otherwise last has the times of the whole run, and
-	// a hash only if exactly one of the run's recorded alerts is selected.
+	// no hash if the story is about all of its alerts.
 	seen bool
 	// run is nil if the history has nothing about the group.
 	run *history.Run
@@ -90,7 +90,7 @@ func (ex *Explainer) lastEnds(selects func(alert.Labels) bool, views []dispatche
 		case !found && !selects(c.Labels):
 			last[c.Hash] = nil
 		case found && previous == nil:
-		case found && isEnd(previous) && isEnd(&c) && !c.StartsAt.After(previous.At):
+		case found && isSameEnd(previous, &c):
 		default:
 			last[c.Hash] = new(c)
 		}
@@ -174,19 +174,16 @@ func hasAll(ls, wanted alert.Labels) bool {
 func endedFromRun(r *history.Run, selects func(alert.Labels) bool) *ended {
 	e := &ended{receiver: r.Receiver, group: r.Group, run: r, last: &statelog.Change{Kind: statelog.Resolved, At: r.End, StartsAt: r.Start, Labels: r.Labels}}
 	found := 0
-	for _, ls := range r.Alerts {
+	for i, ls := range r.Alerts {
 		if selects(ls) {
 			if found++; found == 1 {
-				e.last.Labels = ls
+				e.last.Labels, e.last.Hash = ls, r.AlertHashes[i]
 			}
 		}
 	}
-	if e.more = max(0, found-1); selects(r.Labels) {
-		e.more = r.Count - 1
-	}
-	// A record may lack some labels, which then do not identify the alert.
-	if hash := e.last.Labels.Hash(); found == 1 && r.Hashes.Has(hash) {
-		e.last.Hash = hash
+	e.more = max(0, found-1)
+	if selects(r.Labels) && e.hasSeveralAlerts() {
+		e.more, e.last.Hash = r.Count-1, 0
 	}
 	return e
 }

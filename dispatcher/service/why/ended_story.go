@@ -52,6 +52,9 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		runs: p.runsOf(model.GroupID(e.receiver, e.group), c.At), receiver: e.receiver, names: ex.integrationNames(e.receiver),
 		alert: c.Hash, since: firingSince(c.StartsAt, changes), until: c.At,
 	}
+	if e.seen {
+		q.firedUntil = c.At
+	}
 	s.Steps = receivedSteps(c.StartsAt, changes)
 	if !e.seen && e.hasSeveralAlerts() {
 		s.Steps[0].Text = "The first alert of its group started firing"
@@ -74,6 +77,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		}
 		muteSteps = ex.recordedMuteSteps(e.run, labels, c.StartsAt, c.At)
 	}
+	q.muteSteps = muteSteps
 	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p))
 	outcome := q.outcome()
 	if len(outcome.groupReached) == 0 {
@@ -94,7 +98,9 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	}
 	if e.view != nil {
 		outlooks := ex.opts.Dispatcher.Outlook(e.view)
-		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{View: e.view}, outlooks)...)
+		upcoming := ex.upcomingSteps(&Group{View: e.view}, outlooks)
+		isForOthers := func(s timeline.Step) bool { return s.Condition == ifStillFiring }
+		s.Steps = append(s.Steps, slices.DeleteFunc(upcoming, isForOthers)...)
 		if slices.ContainsFunc(outlooks, e.isRetried) {
 			verdict.Summary = "Over, but its notification is still retried"
 		}

@@ -28,8 +28,8 @@ func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group str
 			continue
 		}
 		if n := len(changes); n > 0 && isEnd(changes[n-1]) {
-			if isEnd(&c) {
-				continue // several groups observed the same end
+			if isSameEnd(changes[n-1], &c) {
+				continue
 			}
 			changes = nil
 		}
@@ -41,6 +41,12 @@ func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group str
 
 func isEnd(c *statelog.Change) bool {
 	return c.Kind == statelog.Resolved || c.Kind == statelog.TimedOut
+}
+
+// isSameEnd reports whether two changes are one end of an alert, which several groups observed. Two
+// ends also follow each other if the node learned of the second firing only from other nodes.
+func isSameEnd(first, second *statelog.Change) bool {
+	return isEnd(first) && isEnd(second) && !second.StartsAt.After(first.At)
 }
 
 // muteSteps describes each time that an alert was muted or unmuted.

@@ -135,7 +135,9 @@ type outcome struct {
 	// reached lists the receivers that accepted a notification whose record names the alert as
 	// firing. groupReached lists those that accepted any that may have had it. Both are in order.
 	reached, groupReached []string
-	failed                bool
+	// inTime is set if one of those notifications arrived while the alert fired.
+	inTime bool
+	failed bool
 	// gap says why a notification may be missing from the history. It is empty if groupReached is not.
 	gap string
 }
@@ -148,6 +150,7 @@ func (q *sentQuery) outcome() (o outcome) {
 			o.failed = o.failed || !q.isAfterEnd(e)
 		case !q.isLeftOutOf(d):
 			o.groupReached = appendNew(o.groupReached, d.Key.Receiver)
+			o.inTime = o.inTime || !q.isAfterEnd(e)
 			if q.isNamedIn(d) {
 				o.reached = appendNew(o.reached, d.Key.Receiver)
 			}
@@ -167,8 +170,10 @@ func (o outcome) text() string {
 	switch {
 	case len(o.reached) > 0:
 		return notifiedText(o.reached)
-	case len(o.groupReached) > 0:
+	case o.inTime:
 		return notifiedText(o.groupReached) + " of its group"
+	case len(o.groupReached) > 0:
+		return "it ended before the next notification of its group"
 	case o.failed:
 		return "no one was reached while it fired"
 	default:

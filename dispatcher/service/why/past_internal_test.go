@@ -42,7 +42,7 @@ func TestOutcome(t *testing.T) {
 		"naming it":               {model.Delivery{At: 2000, Firing: 1, Subject: thisAlert}, named},
 		"late, but naming it":     {model.Delivery{At: 6000, Firing: 1, Subject: thisAlert}, named},
 		"naming no alert":         {model.Delivery{At: 2000, Firing: 1}, group},
-		"late, naming no alert":   {model.Delivery{At: 6000, Firing: 1}, group},
+		"late, naming no alert":   {model.Delivery{At: 6000, Firing: 1}, "it ended before the next notification of its group"},
 		"with unlisted alerts":    {model.Delivery{At: 2000, Firing: 2, Subject: otherAlert}, group},
 		"with other alerts only":  {model.Delivery{At: 2000, Firing: 1, Subject: otherAlert}, nobody},
 		"before it began":         {model.Delivery{At: 500, Firing: 1}, nobody},

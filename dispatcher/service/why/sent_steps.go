@@ -33,6 +33,10 @@ type sentQuery struct {
 	alert        model.AlertHash
 	since, until time.Time
 	firing       bool
+	// firedUntil equals until if that is the alert's own end, and is zero if it is that of its run.
+	firedUntil time.Time
+	// muteSteps says when the alert was muted and unmuted.
+	muteSteps []timeline.Step
 	// names maps the identities of the receiver's integrations to their display names.
 	names map[string]string
 }
@@ -60,7 +64,8 @@ func (q *sentQuery) deliveries() []*history.Event {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(otherReceiver(a), otherReceiver(b)))
 	})
 	return slices.DeleteFunc(q.withoutLate(all), func(e *history.Event) bool {
-		return e.Kind != history.Failed && e.Delivery.Resolved == 0 && q.isLeftOutOf(e.Delivery)
+		mayReportEnd := e.Delivery.Resolved > 0 && !q.firing && !e.At.Before(q.firedUntil)
+		return e.Kind != history.Failed && !mayReportEnd && q.isLeftOutOf(e.Delivery)
 	})
 }
 
@@ -94,12 +99,30 @@ func (q *sentQuery) isNamedIn(d *model.Delivery) bool {
 	return d.Subject != nil && slices.ContainsFunc(d.Subject.Alerts, func(a model.SubjectAlert) bool { return a.Hash == q.alert })
 }
 
-// isLeftOutOf reports whether a record names all firing alerts of its notification, and the alert is
-// not among them.
+// isLeftOutOf reports whether the alert is known not to be among the firing alerts of a notification.
 func (q *sentQuery) isLeftOutOf(d *model.Delivery) bool {
 	namesAll := d.Subject != nil && d.Firing > 0 && len(d.Subject.Alerts) >= int(d.Firing)
-	return namesAll && q.alert != 0 && !q.isNamedIn(d)
+	return q.alert != 0 && !q.isNamedIn(d) && (namesAll || q.wasSilencedDuring(d))
 }
+
+// wasSilencedDuring reports whether one silence muted the alert from before a notification was sent
+// until it arrived. The times of other mutes are only those at which this node noticed them.
+func (q *sentQuery) wasSilencedDuring(d *model.Delivery) bool {
+	if d.Degraded { // the sender may not have known the silence
+		return false
+	}
+	arrived := d.At.Time()
+	sent := arrived.Add(-time.Duration(d.Took) * time.Millisecond)
+	for _, s := range slices.Backward(q.muteSteps) {
+		if !s.At.After(arrived) {
+			return s.Kind == timeline.Held && s.Silence != "" && s.At.Add(silenceDelay).Before(sent)
+		}
+	}
+	return false
+}
+
+// silenceDelay allows for the time that a new silence takes to reach the sending node.
+const silenceDelay = 5 * time.Second
 
 // sentSteps describes the selected notifications. Consecutive failures of an integration are merged
 // into one step.
@@ -108,8 +131,12 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	tries := make(map[string]int)       // number of consecutive failures, by integration
 	failureStep := make(map[string]int) // index of the step that describes those failures
 	firstErr := make(map[string]string) // error of the first of those failures
+	noResolved := ex.opts.Dispatcher.RunningConfig().NoResolved
 	for _, e := range q.deliveries() {
-		d := e.Delivery
+		d := new(*e.Delivery)
+		if d.Firing > 0 && noResolved[d.Key.Receiver+"/"+d.Key.Integration] {
+			d.Resolved = 0 // the record counts them, but the message left them out
+		}
 		at, id := e.At, d.Key.Integration
 		name := cmp.Or(q.names[id], IntegrationName(id))
 		if d.Rotation != "" {

@@ -69,6 +69,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	for i, name := range IntegrationNames(own) {
 		q.names[own[i].Integration] = name
 	}
+	q.muteSteps = muteSteps
 	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p), partnerSentSteps(outlooks), firedAgainSteps(unaware, since))
 	s.Notified = s.Notified || len(q.outcome().reached) > 0
 	s.Steps = sortSteps(s.Steps, startsAt)
