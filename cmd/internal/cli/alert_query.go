@@ -230,17 +230,20 @@ func severityName(a *client.Alert) string {
 	return severityOf(a).String()
 }
 
-// titleOf returns the alert's summary, or else its name and location.
+// titleOf returns the alert's summary, or else its name, and what that omits of its location.
+// The alerts of a rule often have the same summary, and their labels do not fit the terminal.
 func titleOf(a *client.Alert) string {
 	one := plainAlerts(*a)
-	return cmp.Or(one[0].Summary(), describeAlerts(one))
+	where := slices.DeleteFunc(alert.Where(one), func(part string) bool { return strings.Contains(one[0].Summary(), part) })
+	return strings.TrimSpace(alert.Title(one) + " " + where.String())
 }
 
 // plainAlerts converts the labels and annotations of alerts for package alert.
 func plainAlerts(alerts ...client.Alert) []*alert.Alert {
 	out := make([]*alert.Alert, len(alerts))
 	for i := range alerts {
-		out[i] = &alert.Alert{Labels: alert.NewLabels(alerts[i].Labels), Annotations: alert.NewAnnotations(alerts[i].Annotations)}
+		a := &alerts[i]
+		out[i] = &alert.Alert{Labels: alert.NewLabels(a.Labels), Annotations: alert.NewAnnotations(a.Annotations), StartsAt: alert.Nanos(a.StartsAt)}
 	}
 	return out
 }

@@ -70,7 +70,7 @@ func TestSilenceAdd(t *testing.T) {
 	n.responses["GET /api/v2/silence/abc"] = response{code: 500} // the command must still succeed
 	got := n.run("silence", "add", "DiskFull", "instance!~db.*", "-a", "ada", "-c", "new disk", "-d", "2d", "--annotation", "ticket=7",
 		"--start", "2126-11-20T08:00:00Z")
-	if got.code != 0 || got.out != "abc\n" || got.err != "Active from 2126-11-20 08:00:00 UTC until 2126-11-22 08:00:00 UTC. Matches 2 firing alerts.\n  Disk of db1 is full (+1 rule)\n" {
+	if got.code != 0 || got.out != "abc\n" || got.err != "Active from 2126-11-20 08:00:00 UTC until 2126-11-22 08:00:00 UTC. Matches 2 firing alerts.\n  Slow (+1 rule)\n" {
 		t.Fatalf("got %+v, want the ID, the active period and 2 matches", got)
 	}
 	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~%22db.%2A%22&inhibited=true&silenced=true&unprocessed=true"; n.requests[2].line != want {
