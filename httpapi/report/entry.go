@@ -45,7 +45,49 @@ func (s *Summary) Describe(runs []*Run) apitypes.ReportEntry {
 		s.describeFold(&e, runs)
 	}
 	e.Outcome, e.Detail = wording.InShadow(s.IsShadow, e.Outcome), wording.InShadow(s.IsShadow, e.Detail)
+	e.Detail = strings.TrimPrefix(e.Detail+otherRules(runs), "; ")
 	return e
+}
+
+// maxOtherRules limits each list of rules in an entry.
+const maxOtherRules = 5
+
+// otherRules names the known rules of runs that their title does not. Each part begins with "; ".
+func otherRules(runs []*Run) string {
+	var firing, all []alert.Labels
+	for _, r := range runs {
+		firing = append(firing, r.Firing...)
+		all = append(all, r.Alerts...)
+	}
+	named := map[string]bool{"": true, runs[0].Name: true}
+	var text string
+	if names := newRules(firing, named); len(names) > 0 {
+		text += "; also firing: " + listUpTo(names, maxOtherRules)
+	}
+	if names := newRules(all, named); len(names) > 0 {
+		text += "; also fired: " + listUpTo(names, maxOtherRules)
+	}
+	return text
+}
+
+// newRules returns the rules of alerts that are not in named, most severe first, and adds them to it.
+func newRules(alerts []alert.Labels, named map[string]bool) []string {
+	var bySeverity [alert.Info + 1][]string
+	for _, ls := range alerts {
+		severity := alert.ParseSeverity(ls.Get(alert.SeverityLabel))
+		bySeverity[severity] = append(bySeverity[severity], ls.Get("alertname"))
+	}
+	var names []string
+	for _, same := range bySeverity {
+		slices.Sort(same)
+		for _, name := range same {
+			if !named[name] {
+				named[name] = true
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // describeRun sets the outcome, detail and comment of an entry with one run.
@@ -139,14 +181,24 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 // troubles describes the failures, fallbacks and escalations of runs.
 func troubles(runs []*Run) (texts []string) {
 	var failed []string
+	recovered := true
 	for _, r := range runs {
+		failing := make(map[model.DeliveryKey]bool)
 		for i := range r.Events {
-			if e := &r.Events[i]; IsFailure(e) {
+			switch e := &r.Events[i]; {
+			case IsFailure(e):
 				failed = appendNew(failed, why.IntegrationName(e.Delivery.Key.Integration))
+				failing[e.Delivery.Key] = true
+			case isSent(e):
+				delete(failing, e.Delivery.Key)
 			}
 		}
+		recovered = recovered && len(failing) == 0
 	}
-	if len(failed) > 0 {
+	switch {
+	case len(failed) > 0 && recovered:
+		texts = append(texts, list(failed)+" failed and later succeeded")
+	case len(failed) > 0:
 		texts = append(texts, list(failed)+" failed")
 	}
 	if to := receivers(runs, history.Escalated); len(to) > 0 {
@@ -242,7 +294,9 @@ func where(runs []*Run) alert.Location {
 			complete = complete && !r.Partial && len(known) == r.Count
 		}
 		for _, ls := range known {
-			alerts = append(alerts, &alert.Alert{Labels: ls})
+			if ls.Get("alertname") == r.Name { // the title is about this rule
+				alerts = append(alerts, &alert.Alert{Labels: ls})
+			}
 		}
 		places = append(places, &alert.Alert{Labels: r.Labels.Select(isPlaceLabel)})
 	}

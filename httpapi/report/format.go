@@ -36,8 +36,9 @@ func DayClock(t, now time.Time) string {
 }
 
 // list joins the first few names.
-func list(names []string) string {
-	const maxNames = 3
+func list(names []string) string { return listUpTo(names, 3) }
+
+func listUpTo(names []string, maxNames int) string {
 	if len(names) > maxNames {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
 	}

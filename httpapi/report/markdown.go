@@ -43,7 +43,7 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 		m.line("- %s to %s: %s, by %s.%s", DayClock(s.StartsAt.Time, now), DayClock(s.EndsAt.Time, now), code(s.Matchers), escape(s.CreatedBy), quote(s.Comment))
 	}
 	m.more(r.MoreMaintenance)
-	m.heading("Noisiest rules ("+wording.Count(r.Notifications, "notification")+" in all)", len(r.Noisiest))
+	m.heading("Noisiest rules ("+wording.Count(r.Notifications, "notification")+" of firing alerts)", len(r.Noisiest))
 	for _, rule := range r.Noisiest {
 		groups := wording.Count(rule.Groups, "group")
 		if rule.Runs > rule.Groups {

@@ -6,6 +6,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/history"
+	"tocsin/fsm/model"
 )
 
 // Run is a run of the history, with the facts that a summary derives from its events.
@@ -19,6 +20,8 @@ type Run struct {
 	firstAttempt time.Time
 	// wentToOnCall is set if a notification was attempted to a member of a rotation, or as an escalation.
 	wentToOnCall bool
+	// wasCritical is set if a notification of a critical alert was attempted. That alert may have ended.
+	wasCritical bool
 }
 
 func newRun(h *history.Run, o *Options) *Run {
@@ -37,6 +40,7 @@ func newRun(h *history.Run, o *Options) *Run {
 		}
 		if d := e.Delivery; isSent(e) || IsFailure(e) {
 			r.wentToOnCall = r.wentToOnCall || d.Rotation != "" || d.Escalation != nil && !d.Escalation.Fallback
+			r.wasCritical = r.wasCritical || alert.ParseSeverity(leadLabel(d, alert.SeverityLabel)) == alert.Critical
 		}
 		if !isSent(e) {
 			continue
@@ -52,6 +56,21 @@ func newRun(h *history.Run, o *Options) *Run {
 		reached[to] = append(integrations, key.Integration)
 	}
 	return r
+}
+
+// leadLabel returns a label of the first alert in the record of a notification, or "". Most repeats
+// have no alerts on record, and no record has the group's labels.
+func leadLabel(d *model.Delivery, name string) string {
+	if d.Subject == nil || len(d.Subject.Alerts) == 0 {
+		return ""
+	}
+	pairs := slices.Concat(d.Subject.Shared, d.Subject.Alerts[0].Labels)
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if pairs[i] == name {
+			return pairs[i+1]
+		}
+	}
+	return ""
 }
 
 // isSent reports whether a receiver accepted a notification of firing alerts.

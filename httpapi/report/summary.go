@@ -152,7 +152,8 @@ func (s *Summary) section(entries [][]*Run, runs int) apitypes.ReportSection {
 func (s *Summary) countIncidents() (n apitypes.ReportIncidents) {
 	var waits []time.Duration
 	for _, r := range s.Runs {
-		if !r.isIncident() || !s.contains(r.firstAttempt) {
+		wasIncident := r.isIncident() || r.wasCritical
+		if !wasIncident || !s.contains(r.firstAttempt) {
 			continue
 		}
 		n.Total++
@@ -175,16 +176,21 @@ func (s *Summary) countIncidents() (n apitypes.ReportIncidents) {
 	return n
 }
 
+// noisiestRules counts each notification for the rule that it announced, or else for that of its run.
 func noisiestRules(runs []*Run) []apitypes.ReportRule {
-	byRule := make(map[string][]*Run)
+	byRule := make(map[string][]*Run) // has a run once for each notification
 	for _, r := range runs {
-		if len(r.Notifications) > 0 && r.Name != "" {
-			byRule[r.Name] = append(byRule[r.Name], r)
+		for _, e := range r.Notifications {
+			if name := cmp.Or(leadLabel(e.Delivery, "alertname"), r.Name); name != "" {
+				byRule[name] = append(byRule[name], r)
+			}
 		}
 	}
 	rules := []apitypes.ReportRule{}
 	for name, same := range byRule {
-		rules = append(rules, apitypes.ReportRule{Rule: name, Notifications: countNotifications(same), Groups: countGroups(same), Runs: len(same)})
+		rule := apitypes.ReportRule{Rule: name, Notifications: len(same), Groups: countGroups(same)}
+		rule.Runs = len(slices.Compact(same))
+		rules = append(rules, rule)
 	}
 	slices.SortFunc(rules, func(a, b apitypes.ReportRule) int {
 		return cmp.Or(b.Notifications-a.Notifications, cmp.Compare(a.Rule, b.Rule))

@@ -75,7 +75,7 @@ func TestOutcomes(t *testing.T) {
 			"ack ended", critical(0).Deliver(0, history.Notified, pager).Ack(2, "ann", "").Add(60, history.Event{Kind: history.AckEnded}),
 			"No longer acknowledged; acknowledged by ann at 03:02, escalates to leads in 4 min", true,
 		},
-		{"ack counts from the first attempt", critical(30).Deliver(5, history.Failed, pager).Deliver(9, history.Notified, pager).Ack(12, "ann", ""), "ann acknowledged after 7 min; PagerDuty failed", false},
+		{"ack counts from the first attempt", critical(30).Deliver(5, history.Failed, pager).Deliver(9, history.Notified, pager).Ack(12, "ann", ""), "ann acknowledged after 7 min; PagerDuty failed and later succeeded", false},
 		{"an alert joined", joined, "Only partly acknowledged; acknowledged by ann at 03:02, escalates to leads in 4 min", true},
 		{"silence ended", unsilenced, "Not acknowledged; escalates to leads in 4 min", true},
 		{"inhibited later", inhibited, "Not acknowledged; inhibited by NodeDown", false},
