@@ -71,11 +71,13 @@ func (v *view) attempted(known *model.Entry) (alerts model.AlertSet) {
 }
 
 // stillOwed returns those of the alerts that have ended recently, are neither muted nor acknowledged,
-// and are unknown to the receiver.
+// and are unknown to the receiver. A silence that has outlasted an alert counts even after its own end.
 func (v *view) stillOwed(alerts model.AlertSet, known *model.Entry) (owed model.AlertSet) {
 	for _, h := range alerts.Intersect(v.resolved).Minus(known.Must) {
-		end, _ := v.find(h).alert.ExpiresAt()
-		if v.group.opts.Now().Sub(end) < owedTTL && !v.IsAcked(h) && !v.isClosed(h, known) {
+		a := v.find(h).alert
+		end, _ := a.ExpiresAt()
+		isHandled := v.IsAcked(h) || v.group.opts.Silences.Ended(a, end, v.now)
+		if v.group.opts.Now().Sub(end) < owedTTL && !isHandled && !v.isClosed(h, known) {
 			owed = append(owed, h)
 		}
 	}

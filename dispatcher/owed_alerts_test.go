@@ -118,6 +118,23 @@ func TestAlertIsNoLongerOwed(t *testing.T) {
 	}
 }
 
+// I1: a reload returns ended alerts to their group. One that ended under a silence pages nobody then,
+// even if the silence is over.
+func TestAlertThatEndedSilencedIsNotOwedAfterReload(t *testing.T) {
+	yaml := withoutResolved(simpleConfig("10s", "1m", "4h"))
+	withCluster(t, 3, yaml, func(tc *testCluster) {
+		tc.failUntil("hook", 4*minute, unavailable)
+		tc.fire("a", "b")
+		tc.silences.put("1", "a", tc.t0.Add(30*sec), tc.t0.Add(3*minute))
+		tc.sleepUntil(minute)
+		tc.resolve("a")
+		tc.sleepUntil(210 * sec)
+		tc.reloadUnchanged(yaml)
+		tc.sleepUntil(30 * minute)
+		tc.expectMessages("hook firing b")
+	})
+}
+
 // I1: a fallback learns of an alert that has ended, but nobody is escalated to for it.
 func TestFallbackLearnsOfEndedAlert(t *testing.T) {
 	yaml := withTocsinYAML("receivers: {hook: {fallback: {after: 5m, to: sms}, escalate: [{after: 3m, to: leads}]}}")
