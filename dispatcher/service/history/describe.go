@@ -42,7 +42,8 @@ func (b *builder) describe(s *span) *Run {
 	}
 	d := description{run: r}
 	if s.live != nil {
-		if d.addAlerts(b.liveAlerts(s)); s.open {
+		d.addAlerts(b.liveAlerts(s))
+		if s.open {
 			r.Firing = slices.Clip(r.Alerts)
 			r.firingHashes = model.NewAlertSet(d.hashes...)
 		}
@@ -130,7 +131,8 @@ func (d *description) addAlerts(alerts, titled []*alert.Alert) {
 func (d *description) addSubject(groupLabels alert.Labels, delivery *model.Delivery) {
 	s, count := delivery.Subject, int(max(cmp.Or(delivery.Firing, delivery.Resolved), 1))
 	isNew := func(a model.SubjectAlert) bool {
-		return len(d.hashes)-len(d.run.Firing) < maxStoredAlerts && !slices.Contains(d.hashes, a.Hash)
+		stored := d.hashes[len(d.run.Firing):] // too many may be firing for a linear search
+		return len(stored) < maxStoredAlerts && !d.run.firingHashes.Has(a.Hash) && !slices.Contains(stored, a.Hash)
 	}
 	if len(s.Alerts) == 0 || d.count >= count && !slices.ContainsFunc(s.Alerts, isNew) {
 		return // another attempt, integration or receiver
