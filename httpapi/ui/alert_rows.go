@@ -332,7 +332,8 @@ func (vb *viewBuilder) waitingForLimit(groups []*why.Group) (n int) {
 func (vb *viewBuilder) waitsForLimit(v *dispatcher.GroupView) bool {
 	running := vb.running()
 	hasLimit := running.Policies[v.Receiver].Limit != nil || running.Policies[running.OnCall[v.Receiver]].Limit != nil
-	return hasLimit && len(v.MutedBy) == 0 && slices.ContainsFunc(vb.ui.svc.Dispatcher.Outlook(v), func(o dispatcher.Outlook) bool { return o.Limit != nil })
+	isWaiting := func(o dispatcher.Outlook) bool { return o.Limit != nil }
+	return hasLimit && len(v.MutedBy) == 0 && slices.ContainsFunc(vb.ui.svc.Dispatcher.Outlook(v), isWaiting)
 }
 
 // appendNew appends s unless the list contains it.

@@ -24,7 +24,7 @@ import (
 // Alternatively, each value of "row" holds such a query, and the selection is their union.
 type selection struct {
 	alerts []*dispatcher.GroupedAlert
-	// earlier holds the alerts without those that started after the others were shown. It equals
+	// earlier leaves out the alerts that started after the newest one that was shown. It equals
 	// alerts unless changed is set.
 	earlier []*dispatcher.GroupedAlert
 	// query is the search, if there is only one.
