@@ -27,15 +27,13 @@ func Title(alerts []*Alert) string {
 
 // Lead returns the alert that represents the others: the newest of the most severe. Title and Where
 // describe its rule. There must be at least one alert.
-func Lead(alerts []*Alert) *Alert { return slices.MinFunc(alerts, compareLeads) }
+func Lead(alerts []*Alert) *Alert {
+	return slices.MinFunc(alerts, func(a, b *Alert) int { return cmp.Or(CompareLeads(a, b), cmp.Compare(a.Hash, b.Hash)) })
+}
 
-func compareLeads(a, b *Alert) int {
-	return cmp.Or(
-		CompareUrgency(a, b),
-		cmp.Compare(b.StartsAt, a.StartsAt),
-		cmp.Compare(a.Name(), b.Name()),
-		cmp.Compare(a.Hash, b.Hash),
-	)
+// CompareLeads orders alerts by urgency, then newest first, and then by name.
+func CompareLeads(a, b *Alert) int {
+	return cmp.Or(CompareUrgency(a, b), cmp.Compare(b.StartsAt, a.StartsAt), cmp.Compare(a.Name(), b.Name()))
 }
 
 // ByRule splits the alerts by their name, unless they all have the same summary. The rule of the
@@ -54,7 +52,7 @@ func ByRule(alerts []*Alert) [][]*Alert {
 	for _, rule := range byName {
 		leads = append(leads, Lead(rule))
 	}
-	slices.SortFunc(leads, compareLeads)
+	slices.SortFunc(leads, CompareLeads)
 	rules := make([][]*Alert, len(leads))
 	for i, lead := range leads {
 		rules[i] = byName[lead.Name()]

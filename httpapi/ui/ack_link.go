@@ -2,7 +2,6 @@ package ui
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"html/template"
 	"net/http"
@@ -89,17 +88,14 @@ func newLinkBody(v button.LinkView) linkBody {
 		LinkView: v, Heading: linkOutcomes[v.Outcome].heading,
 		CanPress: v.Outcome == button.Ready || v.Outcome == button.Failed, More: max(0, len(v.Alerts)-maxLinkAlerts),
 	}
-	severity := func(a *alert.Alert) string { return a.Labels.Get(alert.SeverityLabel) }
-	alerts := slices.SortedStableFunc(slices.Values(v.Alerts), func(x, y *alert.Alert) int {
-		return cmp.Or(cmp.Compare(alert.ParseSeverity(severity(x)), alert.ParseSeverity(severity(y))), cmp.Compare(y.StartsAt, x.StartsAt))
-	})
+	alerts := slices.SortedStableFunc(slices.Values(v.Alerts), alert.CompareLeads)
 	if v.Outcome == button.Ready && len(alerts) > 0 {
 		b.Heading = alert.Title(alerts)
 	}
 	for _, a := range alerts[:len(alerts)-b.More] {
 		one := []*alert.Alert{a}
 		b.Rows = append(b.Rows, linkRow{
-			Title: alert.Title(one), Where: alert.Where(one).String(), Severity: severity(a),
+			Title: alert.Title(one), Where: alert.Where(one).String(), Severity: a.Labels.Get(alert.SeverityLabel),
 			Since: alert.Time(a.StartsAt).In(v.Zone).Format("2 Jan 15:04 MST"),
 		})
 	}

@@ -110,7 +110,5 @@ func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []
 
 // sortByUrgency sorts alerts by severity, and then the newest first.
 func sortByUrgency(found []*dispatcher.GroupedAlert) {
-	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int {
-		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt))
-	})
+	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int { return alert.CompareLeads(a.Alert, b.Alert) })
 }

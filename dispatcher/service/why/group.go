@@ -29,9 +29,8 @@ func NewGroup(v *dispatcher.GroupView) Group {
 		if !g.Held && StateOf(a) != Firing {
 			continue
 		}
-		s := SeverityOf(a)
-		if g.Lead == nil || s < g.Severity || s == g.Severity && a.Alert.StartsAt > g.Lead.Alert.StartsAt {
-			g.Lead, g.Severity = a, s
+		if g.Lead == nil || alert.CompareLeads(a.Alert, g.Lead.Alert) < 0 {
+			g.Lead, g.Severity = a, SeverityOf(a)
 		}
 	}
 	return g
