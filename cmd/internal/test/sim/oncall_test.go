@@ -60,6 +60,9 @@ func TestOnCall(t *testing.T) {
 			n.act()
 		}
 		n.stayQuiet(shiftRepeat)
+		if n.checked.countdowns == 0 {
+			n.provokeCountdown()
+		}
 		n.checkPast(n.site.machines...)
 		n.checkLinks()
 		n.checkOffCallIsLeftAlone()
