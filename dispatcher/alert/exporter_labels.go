@@ -18,7 +18,7 @@ func describesExporter(a *Alert, name string) bool {
 	switch pod := a.Labels.Get("pod"); {
 	case name == "container": // the container with the metrics port, often a sidecar
 		return true
-	case strings.Contains(pod, "kube-state-metrics"):
+	case strings.Contains(pod, "kube-state-metrics"), a.Labels.Get("exported_namespace") != "":
 		return name == "pod" || name == "instance" || name == "service" || name == "job"
 	case strings.Contains(pod, "node-exporter"), strings.Contains(pod, "blackbox-exporter"):
 		return name == "pod"

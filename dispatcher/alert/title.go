@@ -36,26 +36,38 @@ func CompareLeads(a, b *Alert) int {
 	return cmp.Or(CompareUrgency(a, b), cmp.Compare(b.StartsAt, a.StartsAt), cmp.Compare(a.Name(), b.Name()))
 }
 
-// ByRule splits the alerts by their name, unless they all have the same summary. The rule of the
-// Lead is first, and the others follow by the same criteria. The result may share memory with
-// alerts, and has one empty rule if there are no alerts.
+// Rule identifies an alerting rule. Rules for a warning and a critical threshold often share a name.
+type Rule struct {
+	Name     string
+	Severity Severity
+}
+
+// Rule returns the rule that the alert comes from.
+func (a *Alert) Rule() Rule { return Rule{a.Name(), ParseSeverity(a.Labels.Get(SeverityLabel))} }
+
+// ByRule splits the alerts by their Rule, and keeps their order within each. The rule of the Lead is
+// first, and the others follow by the same criteria. The result may share memory with alerts.
 func ByRule(alerts []*Alert) [][]*Alert {
-	isMixed := slices.ContainsFunc(alerts, func(a *Alert) bool { return a.Name() != alerts[0].Name() })
-	if !isMixed || sharedSummary(alerts) != "" {
+	if len(alerts) == 0 {
+		return nil
+	}
+	first := alerts[0].Rule()
+	if !slices.ContainsFunc(alerts[1:], func(a *Alert) bool { return a.Rule() != first }) {
 		return [][]*Alert{alerts}
 	}
-	byName := make(map[string][]*Alert)
+	byRule := make(map[Rule][]*Alert)
 	for _, a := range alerts {
-		byName[a.Name()] = append(byName[a.Name()], a)
+		rule := a.Rule()
+		byRule[rule] = append(byRule[rule], a)
 	}
 	var leads []*Alert
-	for _, rule := range byName {
+	for _, rule := range byRule {
 		leads = append(leads, Lead(rule))
 	}
 	slices.SortFunc(leads, CompareLeads)
 	rules := make([][]*Alert, len(leads))
 	for i, lead := range leads {
-		rules[i] = byName[lead.Name()]
+		rules[i] = byRule[lead.Rule()]
 	}
 	return rules
 }

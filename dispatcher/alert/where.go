@@ -68,8 +68,11 @@ var partLabels = []struct{ name, prefix string }{
 	{"device", ""},
 	{"datname", "database "},
 	{"queue", "queue "},
+	{"consumergroup", "consumer group "},
 	{"topic", "topic "},
 	{"container", "container "},
+	{"resource", ""},
+	{"name", ""},
 }
 
 // Where describes where the alerts fire: the thing that is broken (a host, pod or service), its
@@ -78,6 +81,9 @@ var partLabels = []struct{ name, prefix string }{
 // alerts have. If none of them is well known, it lists shared labels as name=value.
 // The result may be empty, and does not depend on the order of the alerts.
 func Where(alerts []*Alert) Location {
+	if len(alerts) == 0 {
+		return nil
+	}
 	alerts = ByRule(alerts)[0]
 	var l Location
 	thing, things := findThing(alerts)
@@ -88,7 +94,8 @@ func Where(alerts []*Alert) Location {
 		values := subjectValues(alerts, part.name)
 		// Unless the thing is one pod, the container is usually that of the exporter.
 		isOnePod := thing.name == "pod" && len(things) == 1
-		if len(values) == 0 || part.name == "container" && !isOnePod {
+		addsNothing := part.name == thing.name || part.name == "container" && !isOnePod
+		if len(values) == 0 || addsNothing {
 			continue
 		}
 		if len(values) == 1 || len(things) == 1 && len(values) <= maxNamed {
@@ -306,14 +313,14 @@ func tellApart(locations []Location, shared []Labels, same []int, limit int) {
 }
 
 // firstDifference returns the first label by name in which the label sets with the given indexes
-// differ, or "" if they differ only in generic labels.
+// differ, or "" if they differ only in their severity.
 func firstDifference(sets []Labels, indexes []int) (first string) {
 	compare := func(a, b Labels) {
 		for n, v := range a.All() {
 			if first != "" && n >= first {
 				return
 			}
-			if !IsGenericLabel(n) && b.Get(n) != v {
+			if n != SeverityLabel && b.Get(n) != v {
 				first = n
 			}
 		}

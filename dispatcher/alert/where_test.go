@@ -49,6 +49,9 @@ func TestWhere(t *testing.T) {
 		{"job=node-exporter pod=kps-prometheus-node-exporter-x instance=10.0.4.7:9100 namespace=monitoring", "10.0.4.7"},
 		{"job=db/postgres pod=postgres-0 container=metrics instance=10.42.3.8:9187 namespace=db", "postgres-0 · db"},
 		{"job=redis-exporter pod=cart-redis-exporter-x instance=10.42.3.8:9121 namespace=shop", "cart-redis-exporter-x · shop"},
+		{"job=cert-manager pod=cert-manager-x instance=10.42.1.3:9402 name=web-tls exported_namespace=shop", "web-tls · shop"},
+		{"instance=web1:9100 name=ntp.service", "web1 · ntp.service"},
+		{"alertname=A severity=warning host=a; alertname=A severity=critical host=b", "b"},
 		{"job=snmp pod=snmp-exporter-x instance=switch1 namespace=monitoring", "switch1"},
 		{"pod=a namespace=x container=c; pod=b namespace=y container=c; pod=c namespace=z container=c", "3 pods · 3 namespaces"},
 		{"service=a namespace=x; service=b namespace=y", "a, b"},
@@ -56,7 +59,7 @@ func TestWhere(t *testing.T) {
 		{"job=etcd cluster=us; job=etcd cluster=eu", "etcd · eu, us"},
 		{"cluster=a; cluster=b; cluster=c", "3 clusters"},
 		{"host=a job=node; job=node", "node"},
-		{"alertname=A severity=critical prometheus=k8s env=prod shard=1; alertname=A env=prod shard=2", "env=prod"},
+		{"alertname=A severity=critical prometheus=k8s env=prod shard=1; alertname=A severity=critical env=prod shard=2", "env=prod"},
 		{"alertname=A", ""},
 	} {
 		alerts := parseRow(c.alerts)
@@ -91,6 +94,7 @@ func TestWhereEach(t *testing.T) {
 		{[]string{"host=a dc=prod", "host=b dc=test"}, "[a b]"},
 		{[]string{"host=a dc=prod team=x", "host=a dc=test team=y", "host=b dc=prod"}, "[a · dc=prod a · dc=test b]"},
 		{[]string{"host=a dc=prod shard=1", "host=a dc=prod shard=2", "host=a dc=test shard=1"}, "[a · dc=prod · shard=1 a · dc=prod · shard=2 a · dc=test]"},
+		{[]string{"alertname=A summary=Gone", "alertname=B summary=Gone"}, "[alertname=A alertname=B]"},
 		{[]string{"host=a", "host=a dc=test"}, "[a a · dc=test]"},
 		{[]string{"alertname=A host=a dc=prod", "alertname=B host=a dc=test"}, "[a a]"},
 		{[]string{"host=a cpu=0 dc=prod; host=a cpu=1 dc=prod", "host=a cpu=2 dc=test; host=a cpu=3 dc=test"}, "[a · dc=prod a · dc=test]"},
@@ -109,7 +113,7 @@ func TestWhereEach(t *testing.T) {
 func TestTitle(t *testing.T) {
 	for _, c := range []struct{ alerts, want string }{
 		{"alertname=A summary=Down host=a; alertname=A summary=Down host=b", "Down"},
-		{"alertname=A summary=Down; alertname=B summary=Down", "Down"},
+		{"alertname=A summary=Down; alertname=B summary=Down", "Down (+1 rule)"},
 		{"alertname=A summary=db1; alertname=A summary=db2", "A"},
 		{"alertname=A host=a", "A"},
 		{"alertname=A summary=Slow; alertname=B severity=page summary=Down", "Down (+1 rule)"},

@@ -146,45 +146,47 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 		b = m.Background()
 	}
 	n := findNews(m, all, b)
-	lead := alert.Lead(n.top)
+	over := n.kind == allResolved
 	titled := alert.ByRule(n.top)[0]
-	alerts := slices.Concat(n.top, n.rest)
+	lead := alert.Lead(titled)
+	alerts := n.listed()
+	where, others := n.describe()
 
 	s := &summary{
-		title: titleOf(n.top), where: whereOf(n.top), rule: render.Clean(lead.Name(), maxTitleLen),
-		receiver: render.Clean(m.Receiver, maxWhereLen), group: b.GroupID, zone: z.zone.String(), format: z.format,
+		severity: n.severity(), title: n.title(), where: locationText(where), why: others,
+		rule: render.Clean(lead.Name(), maxTitleLen), receiver: render.Clean(m.Receiver, maxWhereLen),
+		group: b.GroupID, zone: z.zone.String(), format: z.format,
 	}
-	if differ(alerts, (*alert.Alert).Name) {
+	if slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Name() != lead.Name() }) {
 		s.rule += " and others"
 	}
-	z.setTimes(s, titled, n.isOver, m.Now)
-	z.setAck(s, alerts, b, n.isOver, m.Now)
-	z.setURLs(s, m, lead, alert.NewSeen(alerts), n.isOver)
-	s.why = n.describeOthers()
-	if n.isOver {
-		s.severity, s.state = "resolved", "Resolved"
-	} else {
-		s.severity, s.state = severityOf(n.mostUrgent).String(), stateOf(lead)
-		if alert.HasUnknownSeverity(n.mostUrgent.Labels) {
-			s.severity = "other"
-		}
-		s.why = strings.TrimSpace(whyOf(m) + " " + s.why)
+	switch n.kind {
+	case allResolved:
+		s.state = "Resolved"
+	case someResolved:
+		s.state = "Partly resolved"
+	default:
+		s.state = stateOf(lead)
+		s.why = strings.TrimSpace(whyOf(m) + " " + others)
+		s.runbook = runbookURL(cmp.Or(lead.Annotations.Get("runbook_url"), lead.Annotations.Get("runbook")))
 		s.setDetails(titled, b.Note, m.Now)
+	}
+	z.setTimes(s, titled, n.isGood(), m.Now)
+	z.setAck(s, alerts, b, over, m.Now)
+	z.setURLs(s, m, alerts, over)
+	if !over {
 		z.setList(s, alerts, m.Now)
 	}
 	if route.IsStorm(lead.Labels) {
-		z.setStorm(s, lead, n.isOver)
+		z.setStorm(s, lead, over)
 	}
 	if lead.Name() == AnnouncementName && b.GroupID == "" { // a posted alert of that name has a group
 		s.state, s.where = "Handover", render.Clean("rotation "+lead.Labels.Get("rotation"), maxWhereLen)
 	}
-	if e := m.Escalation; e != nil && !n.isOver {
+	if e := m.Escalation; e != nil && !over {
 		s.state += ", " + escalationKind(e)
 	}
-	if m.Reason == model.ReasonSomeResolved && !n.isOver {
-		s.state += ", still firing" // otherwise the title would read as a new problem
-	}
-	_, examples := alert.Where(titled).Subject()
+	_, examples := where.Subject()
 	s.sms = s.shortText(examples, m.Degraded)
 	return s.labels()
 }
@@ -214,19 +216,13 @@ func titleOf(alerts []*alert.Alert) string {
 	return render.Clean(strings.Replace(title, ". (+", " (+", 1), maxTitleLen)
 }
 
-// whereOf returns the location of the alerts. Each part is limited, so that a long one leaves room for the others.
-func whereOf(alerts []*alert.Alert) string {
-	where := alert.Where(alerts)
+// locationText returns a location as one line. Each part is limited, so that a long one leaves room for the others.
+func locationText(where alert.Location) string {
+	parts := make(alert.Location, len(where))
 	for i, part := range where {
-		where[i] = render.Clean(part, maxRestLen)
+		parts[i] = render.Clean(part, maxRestLen)
 	}
-	return render.Clean(where.String(), maxWhereLen)
-}
-
-// differ reports whether the alerts have more than one value of a property.
-func differ[T comparable](alerts []*alert.Alert, property func(*alert.Alert) T) bool {
-	first := property(alerts[0])
-	return slices.ContainsFunc(alerts[1:], func(a *alert.Alert) bool { return property(a) != first })
+	return render.Clean(parts.String(), maxWhereLen)
 }
 
 func (z *summarizer) setTimes(s *summary, alerts []*alert.Alert, over bool, now time.Time) {
@@ -334,10 +330,7 @@ func whyOf(m *Message) string {
 	return strings.TrimSpace(why)
 }
 
-func (z *summarizer) setURLs(s *summary, m *Message, lead *alert.Alert, seen alert.Seen, over bool) {
-	if !over {
-		s.runbook = runbookURL(cmp.Or(lead.Annotations.Get("runbook_url"), lead.Annotations.Get("runbook")))
-	}
+func (z *summarizer) setURLs(s *summary, m *Message, alerts []*alert.Alert, over bool) {
 	if z.externalURL != "" {
 		s.url = z.externalURL + "/"
 	}
@@ -345,8 +338,7 @@ func (z *summarizer) setURLs(s *summary, m *Message, lead *alert.Alert, seen ale
 		s.url += "?group=" + s.group
 		if !over {
 			s.ackURL = z.externalURL + "/ack?group=" + s.group
-			// The form must not propose to mute alerts that join the group after this message.
-			s.silence = z.externalURL + "/silence-new?group=" + s.group + "&seen=" + seen.String()
+			s.silence = z.externalURL + "/silence-new?group=" + s.group + "&" + silenceQuery(alerts).Encode()
 		}
 	}
 	wantsSignedLink := s.url != "" && !over && !z.isChat
@@ -355,6 +347,21 @@ func (z *summarizer) setURLs(s *summary, m *Message, lead *alert.Alert, seen ale
 		s.isSigned = true
 	}
 	s.links = linkRow("Acknowledge", s.ackURL) + linkRow("Silence", s.silence) + linkRow("Runbook", s.runbook)
+}
+
+// silenceQuery restricts the Silence link to the rule of the first alert, which the title names, and to
+// the alerts that fire now. The link of a warning must not propose to mute a critical alert.
+func silenceQuery(alerts []*alert.Alert) url.Values {
+	q := url.Values{}
+	rule := alerts[0].Rule()
+	ofRule, others := prefer(alerts, func(a *alert.Alert) bool { return a.Rule() == rule })
+	if len(others) > 0 && len(rule.Name) <= maxNameLen {
+		q.Set("q", "alertname="+strconv.Quote(rule.Name))
+		q.Set("severity", rule.Severity.String())
+		alerts = ofRule
+	}
+	q.Set("seen", alert.NewSeen(alerts).String())
+	return q
 }
 
 func linkRow(text, url string) string {
@@ -386,9 +393,9 @@ func runbookURL(text string) string {
 
 // setDetails adds the description of the alerts, if they share one, and the note.
 func (s *summary) setDetails(alerts []*alert.Alert, note *model.Note, now time.Time) {
-	description := func(a *alert.Alert) string { return a.Annotations.Get("description") }
-	if !differ(alerts, description) {
-		s.description = render.Clean(description(alerts[0]), maxTextLen)
+	text := alerts[0].Annotations.Get("description")
+	if !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Annotations.Get("description") != text }) {
+		s.description = render.Clean(text, maxTextLen)
 	}
 	if note != nil {
 		s.note = fmt.Sprintf("%s (%s, %s ago)", render.Clean(note.Text, maxTextLen), render.Clean(note.By, maxNameLen), roughly(now.Sub(model.AtMillis(note.At).Time)))
@@ -481,7 +488,7 @@ func (s *summary) shortText(examples string, degraded bool) string {
 	switch {
 	case s.isSigned:
 		room = max(minSMSTextLen, maxSMSLen-1-len(s.ackURL))
-		tail = render.TruncateValue(gsm(where), 20)
+		tail = render.TruncateValue(gsm(where), max(20, room-len(head+": "+title+". ")))
 	case where != "":
 		tail = render.TruncateValue(gsm(where), 56) + ", " + tail
 	}

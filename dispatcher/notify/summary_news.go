@@ -10,24 +10,34 @@ import (
 	"tocsin/fsm/model"
 )
 
-// maxOtherRules is the number of rules that each sentence of news.describeOthers names.
+// maxOtherRules is the number of rules that each sentence of news.describe names.
 const maxOtherRules = 3
 
 // news divides the alerts of a message by what they mean to its reader. A group often mixes rules,
 // and a title about its most severe alert would make a new problem look like a repeat.
 type news struct {
+	kind newsKind
 	// top holds the alerts that the title is about, and is never empty. rest holds the other firing
-	// alerts, and resolved the other resolved ones. Firing alerts are in order of urgency.
+	// alerts, and resolved the other resolved ones.
 	top, rest, resolved []*alert.Alert
-	// isNew is set if the receiver does not know the alerts in top, and isOver if they have resolved.
-	isNew, isOver bool
-	// mostUrgent is the most severe alert that is in top or is not acknowledged. It sets the priority:
-	// each message postpones the repeat, so a new warning must not quieten an unanswered page.
+	// mostUrgent is the most severe alert that needs attention, or nil. It sets the priority: each
+	// message postpones the repeat, so a new warning must not quieten an unanswered page.
 	mostUrgent *alert.Alert
 }
 
-// findNews puts the alerts on top that are new to the receiver, and of those the ones that are not
-// acknowledged. A condition that no alert meets is skipped. all must not be empty.
+// newsKind says why alerts are at the top of a message.
+type newsKind uint8
+
+const (
+	newAlerts newsKind = iota
+	knownAlerts
+	someResolved
+	allResolved
+)
+
+// findNews puts the resolved alerts on top if they are the reason for the message. Otherwise it takes
+// those that are new to the receiver, and of those the ones that are not acknowledged. It skips a
+// condition that no alert meets. all must not be empty.
 func findNews(m *Message, all []MessageAlert, b Background) news {
 	var firing, resolved []*alert.Alert
 	for _, t := range all {
@@ -37,20 +47,26 @@ func findNews(m *Message, all []MessageAlert, b Background) news {
 			firing = append(firing, t.Alert)
 		}
 	}
-	if len(firing) == 0 {
-		return news{top: resolved, isOver: true}
-	}
 	isNew := func(a *alert.Alert) bool { return !m.Known.Has(a.Hash) }
 	isOpen := func(a *alert.Alert) bool { return !b.isAcked(a, model.MillisOf(m.Now)) }
-	top, known := prefer(firing, isNew)
-	top, acked := prefer(top, isOpen)
 
-	n := news{
-		top: byUrgency(top), rest: byUrgency(slices.Concat(acked, known)), resolved: resolved,
-		isNew: isNew(top[0]), mostUrgent: alert.Lead(top),
+	var n news
+	switch {
+	case len(firing) == 0:
+		n = news{kind: allResolved, top: resolved}
+	case m.Reason == model.ReasonSomeResolved && len(resolved) > 0:
+		n = news{kind: someResolved, top: resolved, rest: firing}
+	default:
+		top, known := prefer(firing, isNew)
+		top, acked := prefer(top, isOpen)
+		n = news{kind: knownAlerts, top: top, rest: slices.Concat(acked, known), resolved: resolved, mostUrgent: alert.Lead(top)}
+		if isNew(top[0]) {
+			n.kind = newAlerts
+		}
 	}
-	for _, a := range known {
-		if alert.CompareUrgency(a, n.mostUrgent) < 0 && isOpen(a) {
+	for _, a := range n.rest {
+		isMoreUrgent := n.mostUrgent == nil || alert.CompareUrgency(a, n.mostUrgent) < 0
+		if isMoreUrgent && isOpen(a) {
 			n.mostUrgent = a
 		}
 	}
@@ -76,41 +92,75 @@ func prefer(alerts []*alert.Alert, condition func(*alert.Alert) bool) (preferred
 	return preferred, others
 }
 
-// byUrgency returns the alerts in order of severity, and within a severity by rule.
-func byUrgency(alerts []*alert.Alert) []*alert.Alert {
-	sorted := slices.Concat(alert.ByRule(alerts)...)
-	slices.SortStableFunc(sorted, alert.CompareUrgency)
-	return sorted
-}
+// isGood reports whether the alerts on top have resolved.
+func (n news) isGood() bool { return n.kind == someResolved || n.kind == allResolved }
 
-// describeOthers returns sentences about the alerts that the title does not name. A push has no
-// list of alerts, so this is all that its reader learns of them.
-func (n news) describeOthers() string {
-	untitled := alert.ByRule(n.top)[1:]
-	resolved := describeRules("Resolved", alert.ByRule(n.resolved))
-	var text string
-	switch {
-	case n.isOver:
-		text = describeRules("Also resolved", untitled)
-	case n.isNew:
-		text = describeRules("Also new", untitled) + resolved
-	default:
-		text = resolved + describeRules("Also firing", untitled)
+// listed returns the firing alerts, starting with the news. If none fires, it returns the resolved ones.
+func (n news) listed() []*alert.Alert {
+	rules := alert.ByRule(n.rest)
+	if n.kind != someResolved {
+		rules = append(alert.ByRule(n.top), rules...)
 	}
-	text += describeRules("Still firing", [][]*alert.Alert{n.rest})
-	return render.Clean(text, maxTextLen)
+	return slices.Concat(rules...)
 }
 
-// describeRules returns a sentence with the titles and locations of the first rules, followed by a
-// space. It returns "" if there are no alerts.
-func describeRules(heading string, rules [][]*alert.Alert) string {
-	if len(rules) == 0 || len(rules[0]) == 0 {
+// severity returns the value of summary.severity.
+func (n news) severity() string {
+	switch {
+	case n.kind == allResolved:
+		return "resolved"
+	case n.mostUrgent == nil:
+		return alert.Info.String()
+	case alert.HasUnknownSeverity(n.mostUrgent.Labels):
+		return "other"
+	default:
+		return severityOf(n.mostUrgent).String()
+	}
+}
+
+// title returns the title of the alerts on top. An SMS or a subject has no further line, so it also
+// mentions an unacknowledged critical alert that they displace.
+func (n news) title() string {
+	isCritical := n.mostUrgent != nil && severityOf(n.mostUrgent) == alert.Critical
+	if isCritical && slices.Contains(n.rest, n.mostUrgent) {
+		return titleOf(n.top) + " (+ earlier critical)"
+	}
+	return titleOf(n.top)
+}
+
+// describe returns the location of the title's rule, and sentences about the other rules. A push has
+// no list of alerts, so those are all that its reader learns of them.
+func (n news) describe() (where alert.Location, others string) {
+	var also string
+	switch n.kind {
+	case newAlerts:
+		also = "Also new"
+	case knownAlerts:
+		also = "Also firing"
+	default:
+		also = "Also resolved"
+	}
+	top := alert.ByRule(n.top)
+	resolved := alert.ByRule(n.resolved)
+	rest := alert.ByRule(n.rest)
+	// Together, so that a second certificate does not read like the first.
+	locations := alert.WhereEach(slices.Concat(top, resolved, rest))
+
+	others = describeRules(also, top[1:], locations[1:]) +
+		describeRules("Resolved", resolved, locations[len(top):]) +
+		describeRules("Still firing", rest, locations[len(top)+len(resolved):])
+	return locations[0], render.Clean(others, maxTextLen)
+}
+
+// describeRules returns a sentence about the first rules, followed by a space, or "" if there are none.
+func describeRules(heading string, rules [][]*alert.Alert, locations []alert.Location) string {
+	if len(rules) == 0 {
 		return ""
 	}
 	var parts []string
-	for _, rule := range rules[:min(len(rules), maxOtherRules)] {
+	for i, rule := range rules[:min(len(rules), maxOtherRules)] {
 		text := titleOf(rule)
-		if where := whereOf(rule); where != "" {
+		if where := locationText(locations[i]); where != "" {
 			text += " – " + where
 		}
 		parts = append(parts, render.TruncateValue(text, maxTitleLen))

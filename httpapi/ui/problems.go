@@ -16,15 +16,11 @@ type problem []*dispatcher.GroupedAlert
 
 // splitProblems returns the problems among the alerts, starting with that of the newest alert.
 func splitProblems(alerts []*dispatcher.GroupedAlert) []problem {
-	type key struct {
-		rule     string
-		severity alert.Severity
-	}
 	newestFirst := func(a, b *dispatcher.GroupedAlert) int { return cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt) }
 	var problems []problem
-	index := make(map[key]int)
+	index := make(map[alert.Rule]int)
 	for _, a := range slices.SortedStableFunc(slices.Values(alerts), newestFirst) {
-		k := key{a.Alert.Name(), why.SeverityOf(a)}
+		k := a.Alert.Rule()
 		if _, known := index[k]; !known {
 			index[k] = len(problems)
 			problems = append(problems, nil)
@@ -87,12 +83,19 @@ const (
 
 // otherHeadlines describes the problems that a row has room for, and counts the alerts of the rest.
 func otherHeadlines(others []problem) (headlines []headline, omitted int) {
+	var shown []problem
+	var rows [][]*alert.Alert
 	for i, p := range others {
-		if i < minOthers || p.severity() == alert.Critical && len(headlines) < maxOthers {
-			headlines = append(headlines, newHeadline(p, alert.Where(plainAlerts(p))))
+		isCritical := p.severity() == alert.Critical
+		if i < minOthers || isCritical && len(shown) < maxOthers {
+			shown = append(shown, p)
+			rows = append(rows, plainAlerts(p))
 		} else {
 			omitted += len(p)
 		}
+	}
+	for i, where := range alert.WhereEach(rows) {
+		headlines = append(headlines, newHeadline(shown[i], where))
 	}
 	return headlines, omitted
 }

@@ -420,15 +420,21 @@ func TestTitleOfAMixedGroup(t *testing.T) {
 		want    string
 	}{
 		{"both are new", nil, 0, "[critical] Critical: Down (+1 rule) at db1. Also new: Slow – web1."},
-		{"the warning is new", knowsCritical, 0, "[critical] Warning: Slow at web1. Still firing: Down – db1."},
+		{"the warning is new", knowsCritical, 0, "[critical] Warning: Slow (+ earlier critical) at web1. Still firing: Down – db1."},
 		{"beside an acknowledged alert", knowsCritical, time.Hour, "[warning] Warning: Slow at web1. Still firing: Down – db1."},
 		{"escalation of the warning", nil, time.Hour, "[warning] Warning: Slow at web1. Still firing: Down – db1."},
 		{"repeat of the warning", knowsBoth, time.Hour, "[warning] Warning: Slow at web1. Still firing: Down – db1."},
 		{"repeat of both", knowsBoth, 0, "[critical] Critical: Down (+1 rule) at db1. Also firing: Slow – web1."},
+		{"the warning resolves", knowsBoth, 0, "[critical] Partly resolved: Slow (+ earlier critical) at web1. Still firing: Down – db1."},
+		{"beside an acknowledged alert, it resolves", knowsBoth, time.Hour, "[info] Partly resolved: Slow at web1. Still firing: Down – db1."},
 	} {
 		acks := map[*alert.Alert][]*model.Ack{critical.Alert: {{By: "ann", Until: model.MillisOf(night.Add(c.ackLeft))}}}
 		m := sampleMessage("r", notify.Background{Acks: func(a *alert.Alert) []*model.Ack { return acks[a] }}, critical, warning)
 		m.Known = c.known
+		if strings.HasSuffix(c.name, "resolves") {
+			m.Reason = model.ReasonSomeResolved
+			m.Alerts[1].Resolved = true
+		}
 		if got := target.send(t, m); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
