@@ -60,12 +60,8 @@ func (n *shift) checkNoEarlyEscalation() {
 	// A level hears of resolved alerts even while the timer is stopped.
 	for _, r := range n.log(func(r *loggedRequest) bool { return len(r.resolved) == 0 }) {
 		delay := n.escalationDelay(r)
-		noticeTime := settleTime
-		if r.isRetry() { // it was due before, and only a tick notices a pause that is already over
-			noticeTime = tickTime
-		}
 		for _, stopped := range slices.Backward(n.timerStopped[r.rule]) {
-			if ran := r.at.Sub(stopped); noticeTime < ran && ran < delay {
+			if ran := r.at.Sub(stopped); settleTime < ran && ran < delay {
 				n.fail("I22: the timer was stopped at %.3f, less than %v before this escalation:\n%s", n.seconds(stopped), delay, n.describe(r))
 			}
 		}

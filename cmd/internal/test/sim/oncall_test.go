@@ -206,9 +206,6 @@ type loggedRequest struct {
 	groupKey string
 }
 
-// isRetry reports whether the request follows a recent failure.
-func (r *loggedRequest) isRetry() bool { return r.turns == r.accepted }
-
 func newShift(sim *multiSite) *shift {
 	n := &shift{
 		multiSite: sim, site: sim.newSite("home", 3), watches: make(map[post]watch), carriedOut: make(map[*press]bool),
