@@ -30,14 +30,14 @@ type SubjectAlert struct {
 // MaxSubjectBytes limits Subject.Size.
 const MaxSubjectBytes = 200
 
-// SubjectAlertBytes is what an alert adds to Subject.Size, apart from its labels.
-const SubjectAlertBytes = 12
+// subjectAlertBytes is what an alert adds to Subject.Size, apart from its labels.
+const subjectAlertBytes = 12
 
 // Size returns the approximate size of s in the state, in bytes.
 func (s *Subject) Size() int {
 	n := len(s.Title) + textSize(s.Where) + textSize(s.Shared)
 	for _, a := range s.Alerts {
-		n += SubjectAlertBytes + textSize(a.Labels)
+		n += subjectAlertBytes + textSize(a.Labels)
 	}
 	return n
 }
