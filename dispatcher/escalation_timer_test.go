@@ -126,6 +126,32 @@ func TestPromptResponseRestartsTimer(t *testing.T) {
 	}
 }
 
+// I22: a pause between two ticks also ends the retries of an escalation, which applies again later.
+func TestBriefPauseEndsRetriesOfEscalation(t *testing.T) {
+	for name, pause := range map[string]func(*testCluster, *acks){
+		"acknowledged": func(tc *testCluster, k *acks) { k.set(k.recordFor(tc, time.Millisecond, "a")) },
+		"silenced": func(tc *testCluster, _ *acks) {
+			tc.silences.put("s", "a", time.Now(), time.Now().Add(time.Millisecond))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k := &acks{}
+			withCluster(t, 3, oneStepConfig, func(tc *testCluster) {
+				const pausedAt = 15*minute + 15*sec
+				tc.failUntil("leads", pausedAt+sec, unavailable)
+				tc.fire("a")
+				tc.sleepUntil(pausedAt)
+				pause(tc, k)
+				tc.sleepUntil(35 * minute)
+				got := slices.DeleteFunc(tc.notifications(), func(n notification) bool { return n.receiver != "leads" })
+				if len(got) != 1 || got[0].at < pausedAt+15*minute {
+					tc.t.Errorf("leads got %v, want one escalation, at least 15m after the pause", got)
+				}
+			}, k.use)
+		})
+	}
+}
+
 // I22: nodes that have restarted since a prompt acknowledgement start the timer over too.
 func TestRestartAfterPromptAcknowledgement(t *testing.T) {
 	k := &acks{}
