@@ -91,8 +91,14 @@ func TestFullDisk(t *testing.T) {
 	if !full || last.Code != 200 && last.Code != 503 {
 		t.Errorf("a write while the disk is full: %v, want 503 or an offline silence", last)
 	}
-	if v, ok := n.Metric("tocsin_degraded"); !ok || v != 1 {
-		t.Errorf("the metric tocsin_degraded is %v (%v), want 1", v, ok)
+	// The node may have reopened its log and failed again during that write, which restarts the grace period.
+	const gracePeriod = 3 * time.Second
+	isDegraded := func() bool {
+		v, _ := n.Metric("tocsin_degraded")
+		return v == 1
+	}
+	if !testkit.Eventually(gracePeriod+time.Second, 5*time.Millisecond, isDegraded) {
+		t.Error("the metric tocsin_degraded is not 1 after the grace period")
 	}
 	if _, logged := n.Log.Wait(time.Second, testkit.Containing("disk")); !logged {
 		t.Error("the log does not mention the disk")
