@@ -9,9 +9,12 @@ type ChangeKind uint8
 const (
 	// New means that the label set was not in the store.
 	New ChangeKind = iota + 1
-	// Changed means that the start time, annotations or generator URL changed, or that an alert
-	// that had ended or was about to end is firing again.
+	// Changed means that the start time changed, that an alert that had ended or was about to end is
+	// firing again, or that the content of a resolved alert changed.
 	Changed
+	// Reworded means that the alert keeps firing, with other annotations or another generator URL.
+	// This happens at every post if an annotation contains the rule's current value.
+	Reworded
 	// Resolved means that the alert was firing until this update.
 	Resolved
 	// Refreshed means that nothing changed other than the end time and the update time.
@@ -25,6 +28,8 @@ func (k ChangeKind) String() string {
 		return "new"
 	case Changed:
 		return "changed"
+	case Reworded:
+		return "reworded"
 	case Resolved:
 		return "resolved"
 	case Refreshed:
@@ -111,9 +116,13 @@ func classifyChange(old, upd *Alert, now int64) ChangeKind {
 	switch {
 	case resolved && !old.resolvedAt(now):
 		return Resolved
-	case !resolved && revived || !sameContent(old, upd):
+	case !resolved && revived:
+		return Changed
+	case sameContent(old, upd):
+		return Refreshed
+	case resolved || old.resolvedAt(now) || old.StartsAt != upd.StartsAt:
 		return Changed
 	default:
-		return Refreshed
+		return Reworded
 	}
 }

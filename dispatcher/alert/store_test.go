@@ -20,6 +20,7 @@ func TestChangeKinds(t *testing.T) {
 	restarted := newAlert("x", "one", times{start: 5 * time.Minute, end: 6 * time.Minute, updated: 7 * time.Minute})
 	resolved := newAlert("x", "one", times{start: 0, end: time.Minute, updated: time.Minute})
 	early := newAlert("x", "one", times{start: 0, end: 5*time.Minute - time.Second, updated: 5*time.Minute - time.Second})
+	laterReworded := newAlert("x", "two", times{start: 0, end: 9 * time.Minute, updated: 4 * time.Minute})
 	again := newAlert("x", "one", times{start: 7 * time.Minute, end: 12 * time.Minute, updated: 7 * time.Minute})
 
 	tests := []struct {
@@ -34,7 +35,9 @@ func TestChangeKinds(t *testing.T) {
 		{"new alert that is already resolved", nil, resolved, time.Minute, alert.New, true},
 		{"identical update", []alert.Alert{firing}, firing, 0, 0, false},
 		{"later end", []alert.Alert{firing}, later, time.Minute, 0, false},
-		{"changed annotation", []alert.Alert{firing}, reworded, time.Minute, alert.Changed, false},
+		{"changed annotation", []alert.Alert{firing}, reworded, time.Minute, alert.Reworded, false},
+		{"changed annotation after it timed out", []alert.Alert{firing}, laterReworded, 6 * time.Minute, alert.Changed, false},
+		{"changed annotation close to its end", []alert.Alert{firing}, laterReworded, 5*time.Minute - time.Second, alert.Changed, false},
 		{"resolve", []alert.Alert{firing}, resolved, time.Minute, alert.Resolved, true},
 		{"resolve again", []alert.Alert{firing, resolved}, resolved, time.Minute, 0, true},
 		{"fires again", []alert.Alert{firing, resolved}, again, 7 * time.Minute, alert.Changed, false},

@@ -43,7 +43,7 @@ func TestSubscribe(t *testing.T) {
 	cancelTwo()
 	s.Put(base.Add(4*time.Second), []alert.Alert{newAlert("d", "x", times{0, time.Hour, 4 * time.Second})})
 
-	want := []string{"posted refreshed a", "posted changed b", "merged new c"}
+	want := []string{"posted refreshed a", "posted reworded b", "merged new c"}
 	if all := append([]string{"posted new a", "posted new b"}, want...); !slices.Equal(first.got, all) {
 		t.Errorf("the first subscriber got %q, want %q", first.got, all)
 	}
