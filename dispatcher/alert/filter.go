@@ -11,30 +11,27 @@ type Filter struct {
 }
 
 type term struct {
-	matcher *labels.Matcher
-	matches func(*labels.Matcher, string) bool
+	matcher  *labels.Matcher
+	compiled ValueMatcher
 }
 
-// NewFilter returns a filter for the given matchers.
-func NewFilter(matchers []*labels.Matcher) Filter {
+// ValueMatcher applies a matcher to the value of its label.
+type ValueMatcher interface {
+	Matches(value string) bool
+}
+
+// NewFilter returns a filter for the given matchers. Package match, which imports this package,
+// supplies compile.
+func NewFilter(matchers []*labels.Matcher, compile func(*labels.Matcher) ValueMatcher) Filter {
 	var terms []term
 	var required signature
 	for _, m := range matchers {
-		terms = append(terms, term{m, (*labels.Matcher).Matches})
+		terms = append(terms, term{m, compile(m)})
 		if m.Type == labels.MatchEqual && m.Value != "" {
 			required.add(m.Value)
 		}
 	}
 	return Filter{terms, required}
-}
-
-// WithMatchFunc returns a copy of f that uses the given function to apply a matcher to a value.
-func (f Filter) WithMatchFunc(matches func(*labels.Matcher, string) bool) Filter {
-	terms := make([]term, len(f.terms))
-	for i, t := range f.terms {
-		terms[i] = term{t.matcher, matches}
-	}
-	return Filter{terms, f.required}
 }
 
 // Match reports whether all matchers match the labels.
@@ -66,5 +63,5 @@ func (t term) matchValue(v string, present bool) bool {
 	if t.matcher.Value == "" && negative == present {
 		return true
 	}
-	return t.matches(t.matcher, v)
+	return t.compiled.Matches(v)
 }

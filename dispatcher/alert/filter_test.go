@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 )
 
 func matcher(t testing.TB, typ labels.MatchType, name, value string) *labels.Matcher {
@@ -39,7 +40,7 @@ func TestFilterTestsPresence(t *testing.T) {
 		{nre, "bb", true, true, false, true},
 	}
 	for _, tt := range tests {
-		f := alert.NewFilter([]*labels.Matcher{matcher(t, tt.typ, "x", tt.value)})
+		f := match.NewFilter([]*labels.Matcher{matcher(t, tt.typ, "x", tt.value)})
 		for _, c := range []struct {
 			set  map[string]string
 			want bool
@@ -77,7 +78,7 @@ func TestFilterNeedsAllMatchers(t *testing.T) {
 			v, present := m[oneMatcher.Name]
 			want = want && (oneMatcher.Matches(v) || oneMatcher.Value == "" && present && oneMatcher.Type != labels.MatchEqual && oneMatcher.Type != labels.MatchRegexp)
 		}
-		f := alert.NewFilter(ms)
+		f := match.NewFilter(ms)
 		if got := f.Match(alert.NewLabels(m)); got != want {
 			rt.Fatalf("%v on %v: match = %v, want %v", ms, m, got, want)
 		}

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 )
 
 // plainAlert is an alert made of maps.
@@ -82,7 +83,7 @@ func (m *storeModel) Search(t *rapid.T) {
 	}
 	want := maps.Clone(m.want)
 	maps.DeleteFunc(want, func(_ string, p plainAlert) bool { return !searchMatcher.Matches(p.Labels[searchMatcher.Name]) })
-	m.compare(t, alert.NewFilter([]*labels.Matcher{searchMatcher}), want)
+	m.compare(t, match.NewFilter([]*labels.Matcher{searchMatcher}), want)
 }
 
 func (m *storeModel) Check(t *rapid.T) { m.compare(t, alert.Filter{}, m.want) }

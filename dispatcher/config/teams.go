@@ -8,7 +8,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/match"
 )
 
 // maxTeams limits the number of teams, because every pair of them is compared.
@@ -94,7 +94,7 @@ func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
 		}
 		all[t.Name] = t
 		r.checkPrefixUnused(t, name)
-		switch i := slices.IndexFunc(accepted, func(o *Team) bool { return !route.Disjoint(t.Matchers.List, o.Matchers.List) }); {
+		switch i := slices.IndexFunc(accepted, func(o *Team) bool { return !match.Disjoint(t.Matchers.set, o.Matchers.set) }); {
 		case t.Matchers.Empty():
 		case t.Matchers.Match(alert.Labels{}):
 			r.w.report(lookup(n, "matchers"), `these matchers also match alerts without any of their labels; add a matcher such as team=%q`, t.Name)

@@ -12,8 +12,6 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 	prommodel "github.com/prometheus/common/model"
 	"gopkg.in/yaml.v3"
-
-	"tocsin/dispatcher/route"
 )
 
 // The author of a team's file chooses where its receivers send notifications, and so could have any
@@ -96,7 +94,7 @@ func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
 		for name, value := range equal {
 			all = append(all, &labels.Matcher{Name: name, Value: value})
 		}
-		if route.Disjoint(all, t.Matchers.List) {
+		if t.Matchers.Excludes(all) {
 			w.report(at, "this matches no alert of the team %s, whose matchers are %s; remove it", t.Name, t.Matchers)
 		}
 	}

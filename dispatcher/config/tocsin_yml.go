@@ -197,6 +197,11 @@ func newMatchers(list ...*labels.Matcher) Matchers {
 	return Matchers{List: list, set: match.NewSet(list)}
 }
 
+// Excludes reports whether it is certain that no alert matches both m and the list.
+func (m Matchers) Excludes(list labels.Matchers) bool {
+	return match.Disjoint(m.set, match.NewSet(list))
+}
+
 // targets returns the receivers of all fallbacks, escalations, rotations and pings. They are notified
 // even if no route leads to them.
 func (e *Extensions) targets() []string {

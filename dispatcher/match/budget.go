@@ -1,13 +1,5 @@
 package match
 
-import (
-	"regexp/syntax"
-
-	"github.com/prometheus/alertmanager/pkg/labels"
-
-	"tocsin/dispatcher/alert"
-)
-
 const (
 	// ShortValueLen is the length in bytes of the longest value that is matched without charging
 	// the budget.
@@ -31,15 +23,12 @@ type Budget struct {
 	exceeded bool
 }
 
-// Exceeded reports whether Allow has ever returned false.
+// Exceeded reports whether the budget has refused a matcher.
 func (b *Budget) Exceeded() bool { return b.exceeded }
 
-// Allow reports whether the budget covers applying an expression with the given work to the value.
-// If so, it charges the budget.
-func (b *Budget) Allow(w Work, value string) bool {
-	if len(value) <= ShortValueLen {
-		return true
-	}
+// allow reports whether the budget covers applying an expression with the given work to a long
+// value. If so, it charges the budget.
+func (b *Budget) allow(w Work, value string) bool {
 	cost := int64(w) * int64(len(value)/64+1)
 	if b.spent+cost > maxLongWork {
 		b.exceeded = true
@@ -47,26 +36,4 @@ func (b *Budget) Allow(w Work, value string) bool {
 	}
 	b.spent += cost
 	return true
-}
-
-// WorkOf returns the work of matching a matcher's regular expression, or zero if it has none.
-func WorkOf(m *labels.Matcher) Work {
-	var w Work
-	if m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp {
-		// The expression has been compiled before, so parsing it is affordable.
-		if re, err := syntax.Parse(m.Value, syntax.Perl); err == nil {
-			w.walk(re, 1)
-		}
-	}
-	return w
-}
-
-// MatchesValue reports whether m matches value, using a new Budget.
-func MatchesValue(m *labels.Matcher, value string) bool {
-	return (len(value) <= ShortValueLen || new(Budget).Allow(WorkOf(m), value)) && m.Matches(value)
-}
-
-// NewFilter returns an API filter that applies each matcher with MatchesValue.
-func NewFilter(ms []*labels.Matcher) alert.Filter {
-	return alert.NewFilter(ms).WithMatchFunc(MatchesValue)
 }

@@ -1,7 +1,8 @@
 // Package match evaluates label matchers at a limited cost.
 //
-// A [Set] is a list of matchers, and an [Index] finds the few sets among many that can match an
-// alert. Routes, silences and inhibition rules share both. They are immutable once built.
+// Routes, silences, inhibition rules and API filters all use the compiled [Matcher]. A [Set] is a
+// list of matchers, and an [Index] finds the few sets among many that can match an alert. They are
+// immutable once built.
 //
 // [Work] estimates the cost of regular expressions, so that silences, filters and
 // configurations all reject expensive ones by the same measure. It includes [CompileCost], which

@@ -3,25 +3,34 @@ package match
 import (
 	"slices"
 
+	"github.com/prometheus/alertmanager/pkg/labels"
+
 	"tocsin/dispatcher/alert"
-	"tocsin/fsm/model"
 )
 
-// Index finds the sets that can match an alert. Each set is indexed under one of the labels that it
-// requires, such as team="db"; the index picks the label that the fewest sets require. T is the
+// Index finds the sets that can match an alert. It files each set under one of its matchers: either
+// an equality such as team="db", or a regular expression that requires literal text. T is the
 // caller's identifier for a set. An Index is immutable.
 type Index[T any] struct {
-	names []valueIndex[T]
-	// unindexed has the items whose sets require no label. They are always candidates.
+	// names is a slice rather than a map, because there are only a few distinct names, even with many
+	// sets.
+	names []*nameIndex[T]
+	// unindexed has the items whose sets have no such matcher. They are always candidates.
 	unindexed []T
 }
 
-// valueIndex has the items indexed under one label name, by label value. Index keeps its
-// valueIndexes in a slice rather than a map, because there are only a few distinct names, even with
-// many sets.
-type valueIndex[T any] struct {
-	name  string
-	items map[string][]T
+// nameIndex has the items that are filed under matchers of one label name.
+type nameIndex[T any] struct {
+	name    string
+	byValue map[string][]T
+	// expressions has one element for each distinct regular expression. A lookup scans them all, at
+	// a few nanoseconds each.
+	expressions []expressionItems[T]
+}
+
+type expressionItems[T any] struct {
+	required literals
+	items    []T
 }
 
 // Entry is a set and its identifier.
@@ -30,38 +39,78 @@ type Entry[T any] struct {
 	Item T
 }
 
-// NewIndex indexes the entries. Entries under the same label keep their order.
+// matcherKey is equal for matchers with the same text.
+type matcherKey struct {
+	typ         labels.MatchType
+	name, value string
+}
+
+func (m *Matcher) key() matcherKey { return matcherKey{m.Type, m.Name, m.Value} }
+
+// NewIndex indexes the entries.
 func NewIndex[T any](entries []Entry[T]) *Index[T] {
-	counts := make(map[model.Pair]int)
+	uses := make(map[matcherKey]int)
 	for _, e := range entries {
-		for _, l := range e.Set.requiredLabels() {
-			counts[l]++
+		for _, m := range e.Set.matchers {
+			uses[m.key()]++
 		}
 	}
-	x, byName := &Index[T]{}, make(map[string]map[string][]T)
+	x := &Index[T]{}
+	var chosen []*Matcher
+	items := make(map[matcherKey][]T)
 	for _, e := range entries {
-		l, ok := rarest(e.Set.requiredLabels(), counts)
-		if !ok {
+		m := e.Set.mostSelective(uses)
+		if m == nil {
 			x.unindexed = append(x.unindexed, e.Item)
 			continue
 		}
-		items := byName[l.Name]
-		if items == nil {
-			items = make(map[string][]T)
-			byName[l.Name], x.names = items, append(x.names, valueIndex[T]{l.Name, items})
+		if items[m.key()] == nil {
+			chosen = append(chosen, m)
 		}
-		items[l.Value] = append(items[l.Value], e.Item)
+		items[m.key()] = append(items[m.key()], e.Item)
+	}
+	byName := make(map[string]*nameIndex[T])
+	for _, m := range chosen {
+		n := byName[m.Name]
+		if n == nil {
+			n = &nameIndex[T]{name: m.Name, byValue: make(map[string][]T)}
+			byName[m.Name] = n
+			x.names = append(x.names, n)
+		}
+		if m.Type == labels.MatchEqual {
+			n.byValue[m.Value] = items[m.key()]
+		} else {
+			n.expressions = append(n.expressions, expressionItems[T]{*m.required, items[m.key()]})
+		}
 	}
 	return x
 }
 
-func rarest(required []model.Pair, counts map[model.Pair]int) (best model.Pair, ok bool) {
-	for _, l := range required {
-		if !ok || counts[l] < counts[best] {
-			best, ok = l, true
+// scanPenalty is how many times rarer than an equality a regular expression must be for the index to
+// prefer it. Every lookup pays for an expression, but an equality that many sets share, such as
+// env="prod", rules out nothing.
+const scanPenalty = 64
+
+// mostSelective returns the matcher under which to file the set, or nil. uses counts the sets that
+// have each matcher.
+func (s Set) mostSelective(uses map[matcherKey]int) *Matcher {
+	var best *Matcher
+	var bestCost int
+	for _, m := range s.matchers {
+		var cost int
+		switch {
+		case m.Type == labels.MatchEqual && m.Value != "":
+			cost = uses[m.key()]
+		case m.Type == labels.MatchRegexp && m.required != nil:
+			cost = uses[m.key()] * scanPenalty
+		default:
+			continue
+		}
+		if best == nil || cost < bestCost {
+			best, bestCost = m, cost
 		}
 	}
-	return best, ok
+	return best
 }
 
 // AppendCandidates appends the items whose sets can match ls, in no particular order. The caller
@@ -69,13 +118,32 @@ func rarest(required []model.Pair, counts map[model.Pair]int) (best model.Pair, 
 func (x *Index[T]) AppendCandidates(dst []T, ls alert.Labels) []T {
 	for _, n := range x.names {
 		if value, ok := ls.Lookup(n.name); ok {
-			dst = append(dst, n.items[value]...)
+			dst = n.appendCandidates(dst, value)
 		}
 	}
 	return append(dst, x.unindexed...)
 }
 
-// HasCandidates reports whether AppendCandidates would append any item.
-func (x *Index[T]) HasCandidates(ls alert.Labels) bool {
-	return len(x.unindexed) > 0 || slices.ContainsFunc(x.names, func(n valueIndex[T]) bool { return n.items[ls.Get(n.name)] != nil })
+func (n *nameIndex[T]) appendCandidates(dst []T, value string) []T {
+	dst = append(dst, n.byValue[value]...)
+	// A long value is searched only within a Budget, so it is left to the sets.
+	search := len(n.expressions) > 0 && len(value) <= ShortValueLen
+	if search {
+		value = fold(value)
+	}
+	for i := range n.expressions {
+		if e := &n.expressions[i]; !search || e.required.foundIn(value) {
+			dst = append(dst, e.items...)
+		}
+	}
+	return dst
+}
+
+// MayHaveCandidates returns false only if AppendCandidates would append nothing. It is cheaper,
+// because it does not scan the regular expressions.
+func (x *Index[T]) MayHaveCandidates(ls alert.Labels) bool {
+	return len(x.unindexed) > 0 || slices.ContainsFunc(x.names, func(n *nameIndex[T]) bool {
+		value, ok := ls.Lookup(n.name)
+		return ok && (len(n.expressions) > 0 || n.byValue[value] != nil)
+	})
 }

@@ -25,7 +25,7 @@ type Work int
 // returns a syntax error if the expression is invalid, or an error that wraps ErrCostly if the total
 // exceeds MaxWork. It checks the CompileCost before it parses the expression.
 func (w *Work) Add(expression string) error {
-	anchored := "^(?:" + expression + ")$"
+	anchored := anchor(expression)
 	least := *w + Work((CompileCost(anchored)+costPerWork-1)/costPerWork)
 	if least > MaxWork {
 		*w = least
@@ -48,7 +48,7 @@ func (w *Work) Add(expression string) error {
 // CompileRegexp compiles an expression that is anchored at both ends. It returns the same errors as
 // Work.Add.
 func CompileRegexp(expression string) (*regexp.Regexp, error) {
-	expression = "^(?:" + expression + ")$"
+	expression = anchor(expression)
 	if err := new(Work).Add(expression); err != nil {
 		return nil, err
 	}

@@ -12,8 +12,6 @@
 //
 // # Differences from Alertmanager
 //
-//   - Matching skips a route without evaluating it if the alert lacks one of its required labels.
-//   - A regular expression that is only a list of literals or a prefix is not executed.
 //   - An expression that is too expensive for a very long value does not match; see
 //     [match.Budget].
 //   - In Alertmanager, routes with the same key and receiver share a group key, so their groups

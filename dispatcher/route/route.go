@@ -45,7 +45,7 @@ type Route struct {
 	// Routes are the children, in the order of the configuration.
 	Routes []*Route
 
-	compiled []matcher
+	compiled match.Set
 	// children finds the child routes that can match an alert, as positions in Routes. It is nil if
 	// Routes is empty.
 	children *match.Index[int]
@@ -80,10 +80,8 @@ const maxRoutedBytes = 8 << 20
 // appendMatches routes an alert with the given labels through the subtree of r, and appends the
 // resulting routes.
 func (r *Route) appendMatches(dst []*Route, ls alert.Labels, b *match.Budget) []*Route {
-	for i := range r.compiled {
-		if !r.compiled[i].matches(ls, b) {
-			return dst
-		}
+	if !r.compiled.MatchWithin(b, ls) {
+		return dst
 	}
 	if r.children == nil {
 		return append(dst, r)

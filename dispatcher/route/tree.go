@@ -120,9 +120,7 @@ func (b *builder) build(cr *amconfig.Route, parent *Route, position int) (*Route
 		r.Key = parent.Key + "/" + r.Key
 		r.ID = parent.ID + "/" + r.ID + "/" + strconv.Itoa(position)
 	}
-	for _, m := range matchers {
-		r.compiled = append(r.compiled, compileMatcher(m))
-	}
+	r.compiled = match.NewSet(matchers)
 	for i, c := range cr.Routes {
 		child, err := b.build(c, r, i)
 		if err != nil {
@@ -142,7 +140,7 @@ func indexOf(routes []*Route) *match.Index[int] {
 	}
 	entries := make([]match.Entry[int], len(routes))
 	for i, r := range routes {
-		entries[i] = match.Entry[int]{Set: match.NewSet(r.Matchers), Item: i}
+		entries[i] = match.Entry[int]{Set: r.compiled, Item: i}
 	}
 	return match.NewIndex(entries)
 }

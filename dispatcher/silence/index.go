@@ -122,9 +122,9 @@ func addLayer(layers []layer, byID map[string]*compiled) []layer {
 	return append(layers[:n:n], layer{byID, match.NewIndex(entries), maxRev})
 }
 
-// mayMatch reports whether the index has any candidate for the labels.
+// mayMatch reports whether the index may have a candidate for the labels.
 func (snap *snapshot) mayMatch(ls alert.Labels) bool {
-	return slices.ContainsFunc(snap.layers, func(x layer) bool { return x.index.HasCandidates(ls) })
+	return slices.ContainsFunc(snap.layers, func(x layer) bool { return x.index.MayHaveCandidates(ls) })
 }
 
 // matching returns the silences that match the labels and have not expired at t, sorted by ID. It
@@ -144,7 +144,7 @@ func (snap *snapshot) isUnaffected(cached cacheEntry, ls alert.Labels) bool {
 		return slices.ContainsFunc(cached.found, func(c *compiled) bool { return x.byID[c.silence.ID] != nil })
 	}
 	return cached.rev >= snap.removedRev && !slices.ContainsFunc(snap.layers, func(x layer) bool {
-		return x.maxRev > cached.maxRev && (x.index.HasCandidates(ls) || replaced(x))
+		return x.maxRev > cached.maxRev && (x.index.MayHaveCandidates(ls) || replaced(x))
 	})
 }
 

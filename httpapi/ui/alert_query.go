@@ -38,7 +38,7 @@ type alertQuery struct {
 
 	pattern  *regexp.Regexp
 	words    []string
-	parsed   []*labels.Matcher
+	parsed   []*match.Matcher
 	matchers alert.Filter
 }
 
@@ -54,7 +54,9 @@ func parseAlertQuery(q url.Values) *alertQuery {
 	if err != nil {
 		a.Problem = fmt.Sprintf("Invalid matcher: %v", err)
 	}
-	a.words, a.parsed, a.matchers = words, ms, match.NewFilter(ms)
+	a.words = words
+	a.parsed = match.CompileAll(ms)
+	a.matchers = match.NewFilter(ms)
 	if len(words) == 0 && len(ms) > 0 {
 		a.Matchers = matchersText(ms)
 	}

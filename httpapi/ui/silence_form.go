@@ -231,9 +231,10 @@ func (vb *viewBuilder) matcherChoices(ms []*labels.Matcher) []choice {
 	for i, m := range ms {
 		out[i] = choice{Value: m.String(), Text: clip(m.String()), Selected: true}
 	}
+	compiled := match.CompileAll(ms)
 	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
-		for i, m := range ms {
-			out[i].N += btoi(match.MatchesValue(m, a.Alert.Labels.Get(m.Name)))
+		for i, m := range compiled {
+			out[i].N += btoi(m.Matches(a.Alert.Labels.Get(m.Name)))
 		}
 	})
 	return out

@@ -22,7 +22,7 @@ func (s *selection) matchers() []*labels.Matcher {
 			return o.Name == m.Name && (o.Type == labels.MatchEqual || o.String() == m.String())
 		})
 		if !isImplied && len(m.Value) <= maxURLBytes {
-			ms = append(ms, m)
+			ms = append(ms, m.Matcher)
 		}
 	}
 	return ms

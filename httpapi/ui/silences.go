@@ -186,7 +186,7 @@ func (a *alertQuery) findsSilence(s *model.Silence) bool {
 	return slices.ContainsFunc(s.MatcherSets, func(set []model.Matcher) bool {
 		for _, wanted := range a.parsed {
 			if !slices.ContainsFunc(set, func(m model.Matcher) bool {
-				return m == match.ToModel(wanted) || m.Name == wanted.Name && m.Type == model.MatchEqual && match.MatchesValue(wanted, m.Value)
+				return m == match.ToModel(wanted.Matcher) || m.Name == wanted.Name && m.Type == model.MatchEqual && wanted.Matches(m.Value)
 			}) {
 				return false
 			}

@@ -8,7 +8,6 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
 
@@ -155,7 +154,7 @@ func (c Caller) RestrictMatchers(set []model.Matcher) ([]model.Matcher, error) {
 // because their cost has not been checked yet.
 func contradicts(set []model.Matcher, t *config.Team) bool {
 	return slices.ContainsFunc(set, func(m model.Matcher) bool {
-		return m.Type == model.MatchEqual && route.Disjoint(labels.Matchers{{Name: m.Name, Value: m.Value}}, t.Matchers.List)
+		return m.Type == model.MatchEqual && t.Matchers.Excludes(labels.Matchers{{Name: m.Name, Value: m.Value}})
 	})
 }
 

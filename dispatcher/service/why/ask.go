@@ -41,7 +41,7 @@ func (ex *Explainer) Ask(ms []*labels.Matcher) timeline.Answer {
 	ended, p := ex.findEnded(filter.Match, "")
 	certain := len(ended) > 0
 	if !certain {
-		ended, p = ex.possibleMatches(ms)
+		ended, p = ex.possibleMatches(match.CompileAll(ms))
 		answer.NoMatchHints = ex.explainNoMatch(ms, len(ended) == 0)
 	}
 	for _, e := range ended[:min(len(ended), MaxStories)] {
@@ -104,10 +104,10 @@ func (ex *Explainer) explainNoMatch(ms []*labels.Matcher, withHints bool) []stri
 	if !withHints {
 		return out
 	}
-	if near := ex.describeNearMisses(ms); near != "" {
+	if near := ex.describeNearMisses(match.CompileAll(ms)); near != "" {
 		return append(out, near)
 	}
-	if hint := ex.suggestLabel(ms); hint != "" {
+	if hint := ex.suggestLabel(match.CompileAll(ms)); hint != "" {
 		return append(out, hint)
 	}
 	if len(drops) > 0 {
@@ -171,7 +171,7 @@ const maxNearValues = 5
 
 // describeNearMisses finds alerts that fail exactly one of the matchers, and returns a sentence
 // that lists their values for that matcher's label. It returns "" if there are none.
-func (ex *Explainer) describeNearMisses(ms []*labels.Matcher) string {
+func (ex *Explainer) describeNearMisses(ms []*match.Matcher) string {
 	values := make([]map[string]struct{}, len(ms))
 	ex.opts.Dispatcher.Groups(dispatcher.GroupFilter{Resolved: true, Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool {
 		if i, ok := onlyMismatch(ms, a.Labels); ok {
@@ -204,7 +204,7 @@ func (ex *Explainer) describeNearMisses(ms []*labels.Matcher) string {
 
 // suggestLabel returns a hint if the requested alertname is the value of another label, as in
 // `tocsin why db1`. Otherwise it returns "".
-func (ex *Explainer) suggestLabel(ms []*labels.Matcher) string {
+func (ex *Explainer) suggestLabel(ms []*match.Matcher) string {
 	var label, value string
 	ex.opts.Dispatcher.Groups(dispatcher.GroupFilter{Resolved: true, Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool {
 		i, ok := onlyMismatch(ms, a.Labels)
@@ -226,10 +226,10 @@ func (ex *Explainer) suggestLabel(ms []*labels.Matcher) string {
 
 // onlyMismatch reports whether ls fails exactly one of the matchers, and returns the index of that
 // matcher.
-func onlyMismatch(ms []*labels.Matcher, ls alert.Labels) (int, bool) {
+func onlyMismatch(ms []*match.Matcher, ls alert.Labels) (int, bool) {
 	miss := -1
 	for i, m := range ms {
-		if match.MatchesValue(m, ls.Get(m.Name)) {
+		if m.Matches(ls.Get(m.Name)) {
 			continue
 		}
 		if miss >= 0 {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/alertmanager/pkg/labels"
-
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
@@ -190,7 +188,7 @@ func endedFromRun(r *history.Run, selects func(alert.Labels) bool) *ended {
 
 // possibleMatches returns the latest run of each group that may have contained a matching alert,
 // although the history does not list one. The most recent run comes first.
-func (ex *Explainer) possibleMatches(ms []*labels.Matcher) ([]*ended, *past) {
+func (ex *Explainer) possibleMatches(ms []*match.Matcher) ([]*ended, *past) {
 	p := ex.readPast(history.Query{Match: func(r *history.Run) bool { return !r.Open && r.Partial && mayContain(r.Labels, ms) }})
 	var out []*ended
 	seen := make(map[string]bool)
@@ -205,11 +203,11 @@ func (ex *Explainer) possibleMatches(ms []*labels.Matcher) ([]*ended, *past) {
 // mayContain reports whether alerts that share these labels may include one that matches all
 // matchers. Only matchers on the shared labels can be checked. There must be at least one such
 // matcher, and all of them must match.
-func mayContain(shared alert.Labels, ms []*labels.Matcher) bool {
+func mayContain(shared alert.Labels, ms []*match.Matcher) bool {
 	anyMatched := false
 	for _, m := range ms {
 		if value, has := shared.Lookup(m.Name); has {
-			if !match.MatchesValue(m, value) {
+			if !m.Matches(value) {
 				return false
 			}
 			anyMatched = true

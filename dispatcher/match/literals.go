@@ -1,0 +1,117 @@
+package match
+
+import (
+	"regexp/syntax"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// literals describes the text that every match of a regular expression contains. For
+// "web-.*(eu|us)", that is the prefix "web-", and either the suffix "eu" or the suffix "us". A value
+// without the text cannot match. A value with it may or may not.
+//
+// The functions that build literals return nil if an expression requires no text.
+type literals struct {
+	op   literalsOp
+	text string // folded
+	subs []literals
+}
+
+type literalsOp uint8
+
+const (
+	hasPrefix literalsOp = iota
+	hasSuffix
+	contains
+	allOf
+	anyOf
+)
+
+// foundIn reports whether a value has the required text. The value must be the result of fold.
+func (l *literals) foundIn(folded string) bool {
+	switch l.op {
+	case hasPrefix:
+		return strings.HasPrefix(folded, l.text)
+	case hasSuffix:
+		return strings.HasSuffix(folded, l.text)
+	case contains:
+		return strings.Contains(folded, l.text)
+	case allOf:
+		for i := range l.subs {
+			if !l.subs[i].foundIn(folded) {
+				return false
+			}
+		}
+		return true
+	default:
+		for i := range l.subs {
+			if l.subs[i].foundIn(folded) {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+// literalsOf returns the literals of re. atStart and atEnd say whether a match of re is certain to
+// begin at the start of the value, and to stop at its end.
+func literalsOf(re *syntax.Regexp, atStart, atEnd bool) *literals {
+	switch re.Op {
+	case syntax.OpLiteral:
+		l := &literals{op: contains, text: fold(string(re.Rune))}
+		if atStart {
+			l.op = hasPrefix
+		} else if atEnd {
+			l.op = hasSuffix
+		}
+		return l
+	case syntax.OpCapture, syntax.OpConcat:
+		return sequenceLiterals(re.Sub, atStart, atEnd)
+	case syntax.OpAlternate:
+		branches := make([]literals, len(re.Sub))
+		for i, sub := range re.Sub {
+			l := literalsOf(sub, atStart, atEnd)
+			if l == nil {
+				return nil
+			}
+			branches[i] = *l
+		}
+		return &literals{op: anyOf, subs: branches}
+	default:
+		return nil
+	}
+}
+
+// sequenceLiterals is like literalsOf, for expressions that follow each other.
+func sequenceLiterals(parts []*syntax.Regexp, atStart, atEnd bool) *literals {
+	var all []literals
+	for i, part := range parts {
+		if l := literalsOf(part, atStart && i == 0, atEnd && i == len(parts)-1); l != nil {
+			all = append(all, *l)
+		}
+	}
+	switch len(all) {
+	case 0:
+		return nil
+	case 1:
+		return &all[0]
+	default:
+		return &literals{op: allOf, subs: all}
+	}
+}
+
+// fold replaces all characters that (?i) treats as equal with the same one, so that literals need not
+// regard that flag. Like package regexp, it reads each byte of invalid UTF-8 as U+FFFD. It returns
+// lower-case ASCII, which most values are, without copying it.
+func fold(s string) string {
+	return strings.Map(func(r rune) rune {
+		least := r
+		if r >= utf8.RuneSelf {
+			for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
+				least = min(least, other)
+			}
+		}
+		return unicode.ToLower(least)
+	}, s)
+}
