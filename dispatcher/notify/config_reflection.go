@@ -2,6 +2,7 @@ package notify
 
 import (
 	"reflect"
+	"strings"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	commoncfg "github.com/prometheus/common/config"
@@ -10,15 +11,22 @@ import (
 	"tocsin/dispatcher/notify/transport"
 )
 
+// listFields maps each type of integration to the index of its list among the fields of a receiver.
+var listFields = func() map[string]int {
+	indexes := make(map[string]int)
+	for f := range reflect.TypeFor[amconfig.Receiver]().Fields() {
+		if name, ok := strings.CutSuffix(render.YAMLKey(f), "_configs"); ok {
+			indexes[name] = f.Index[0]
+		}
+	}
+	return indexes
+}()
+
 // withOnly returns a copy of rc that has only the given integration.
 func withOnly(rc amconfig.Receiver, name string, index int) amconfig.Receiver {
 	single := amconfig.Receiver{Name: rc.Name}
-	v := reflect.ValueOf(rc)
-	for f := range v.NumField() {
-		if render.YAMLKey(v.Type().Field(f)) == name+"_configs" {
-			reflect.ValueOf(&single).Elem().Field(f).Set(v.Field(f).Slice(index, index+1))
-		}
-	}
+	f := listFields[name]
+	reflect.ValueOf(&single).Elem().Field(f).Set(reflect.ValueOf(rc).Field(f).Slice(index, index+1))
 	return single
 }
 
@@ -26,10 +34,8 @@ func withOnly(rc amconfig.Receiver, name string, index int) amconfig.Receiver {
 // "webhook". It returns nil if there is no such integration.
 func configOf(rc amconfig.Receiver, name string, index int) any {
 	v := reflect.ValueOf(rc)
-	for f := range v.Type().NumField() {
-		if render.YAMLKey(v.Type().Field(f)) == name+"_configs" && index < v.Field(f).Len() {
-			return v.Field(f).Index(index).Interface()
-		}
+	if f, ok := listFields[name]; ok && index < v.Field(f).Len() {
+		return v.Field(f).Index(index).Interface()
 	}
 	return nil
 }

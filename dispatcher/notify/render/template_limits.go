@@ -117,7 +117,7 @@ func applyLimits(v reflect.Value, service, path string) reflect.Value {
 
 func hasLimits(service, path string) bool {
 	for p := range limits[service] {
-		if p == path || strings.HasPrefix(p, path+".") {
+		if rest, ok := strings.CutPrefix(p, path); ok && (rest == "" || rest[0] == '.') {
 			return true
 		}
 	}
