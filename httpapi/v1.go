@@ -120,8 +120,8 @@ func (a *apiV1) getStatus(c echo.Context) error {
 	st.VersionInfo.Version = backend.AlertmanagerVersion
 	st.Cluster = st.ClusterStatus
 	if cfg := a.svc.Config(); cfg != nil {
-		st.ConfigYAML = cfg.Original
-		if err := yaml.Unmarshal([]byte(cfg.Original), &st.ConfigJSON); err != nil {
+		st.ConfigYAML = cfg.Original()
+		if err := yaml.Unmarshal([]byte(st.ConfigYAML), &st.ConfigJSON); err != nil {
 			a.logger.Error("Failed to parse the active configuration", "err", err)
 		}
 	}

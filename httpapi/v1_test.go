@@ -46,7 +46,9 @@ func newNode(t *testing.T) *node {
 			},
 		},
 		config: &backend.Config{
-			Original:       "global:\n  smtp_auth_password: <secret>\nroute:\n  receiver: default\n  group_by: [alertname]\nreceivers:\n- name: default\n",
+			Original: func() string {
+				return "global:\n  smtp_auth_password: <secret>\nroute:\n  receiver: default\n  group_by: [alertname]\nreceivers:\n- name: default\n"
+			},
 			ResolveTimeout: time.Minute,
 		},
 	}

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"gopkg.in/yaml.v3"
-
 	"tocsin/fsm/model"
 )
 
@@ -38,10 +36,9 @@ func (p Paths) bundle(skip func(error)) (*model.ConfigVersion, error) {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
 	v := &model.ConfigVersion{YAML: text}
-	if d, _ := newDocument(p.Main, text); d != nil {
-		if v.Templates, err = readTemplates(filepath.Dir(p.Main), globsOf(d.root), skip); err != nil {
-			return nil, err
-		}
+	v.Templates, err = readTemplates(filepath.Dir(p.Main), outlineOf(MainFile, text).globs, skip)
+	if err != nil {
+		return nil, err
 	}
 	if v.Tocsin, err = p.ReadExtensions(); err != nil {
 		return nil, err
@@ -114,11 +111,7 @@ func relativeName(dir, path string) string {
 // TemplateGlobs returns the number of template patterns in v, and the patterns that match no file.
 // path is the location of the main file.
 func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []string) {
-	d, _ := newDocument(path, v.YAML)
-	if d == nil {
-		return 0, nil
-	}
-	globs := globsOf(d.root)
+	globs := outlineOf(MainFile, v.YAML).globs
 	for _, g := range globs {
 		if found, err := readTemplates(filepath.Dir(path), []string{g}, nil); err != nil || len(found) == 0 {
 			empty = append(empty, g)
@@ -135,19 +128,20 @@ func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []stri
 // name is the file name to use in the problems. Relative patterns are resolved against dir. The
 // previous version may be nil.
 func LostTemplates(name, dir string, v, previous *model.ConfigVersion) Problems {
-	d, _ := newDocument(name, v.YAML)
-	if d == nil || previous == nil {
+	isLost := func(pattern string) bool {
+		hasLostFiles := countMatches(dir, pattern, v.Templates) == 0 && countMatches(dir, pattern, previous.Templates) > 0
+		return hasLostFiles && !templatesDeleted(dir, pattern)
+	}
+	if previous == nil || !slices.ContainsFunc(outlineOf(MainFile, v.YAML).globs, isLost) {
 		return nil
 	}
+	d, _ := newDocument(name, v.YAML) // it has patterns, so it can be parsed
 	var out Problems
-	for _, n := range elements(lookup(d.root, "templates")) {
-		if n.Kind != yaml.ScalarNode || countMatches(dir, n.Value, v.Templates) > 0 {
-			continue
-		}
-		if matchedBefore := countMatches(dir, n.Value, previous.Templates); matchedBefore > 0 && !templatesDeleted(dir, n.Value) {
+	for _, n := range globNodes(d.root) {
+		if isLost(n.Value) {
 			out = append(out, d.problem(n, fmt.Sprintf(
 				"%s matches no file, but matches %d in the active version %d; copy the templates to the machine that read this file, or remove this line if they are no longer needed",
-				n.Value, matchedBefore, previous.Rev)))
+				n.Value, countMatches(dir, n.Value, previous.Templates), previous.Rev)))
 		}
 	}
 	return out

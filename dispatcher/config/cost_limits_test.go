@@ -94,9 +94,9 @@ func TestACheckEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	o := config.Options{LeaveOut: func(model.ConfigFile) string { cancel(); return "" }}
-	got := config.CheckVersionContext(ctx, "a.yml", withTeam(teamFile), o)
+	got := config.Examine(ctx, "a.yml", withTeam(teamFile), o).Problems
 	if len(got) == 0 || !strings.Contains(got.Error(), "teams/b.yml:1:1: the check was interrupted") {
-		t.Errorf("CheckVersionContext() = %v, want the check of teams/b.yml interrupted", got)
+		t.Errorf("Examine() = %v, want the check of teams/b.yml interrupted", got)
 	}
 }
 

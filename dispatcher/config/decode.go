@@ -255,8 +255,8 @@ func parseUpstream(text []byte) (c *amconfig.Config, err error) {
 }
 
 // parseWhole runs Alertmanager's parser on the whole file, to catch any error that the earlier
-// checks missed. It reports the error at the smallest node that causes it, or else at the start of
-// the file.
+// checks missed. It returns nil for an error. With locatesErrors, it reports the error at the smallest
+// node that causes it, or else at the start of the file.
 func (w *walker) parseWhole() *amconfig.Config {
 	cfg, err := parseUpstream(w.doc.text)
 	if err == nil {
@@ -264,6 +264,9 @@ func (w *walker) parseWhole() *amconfig.Config {
 			return nil
 		}
 		return cfg
+	}
+	if !w.locatesErrors {
+		return nil
 	}
 	at := findCulprit(w.ctx, w.doc.root, func(n *yaml.Node) error {
 		text, err := encode(n)

@@ -33,7 +33,7 @@ type dependency struct {
 // depend records a dependency on the files that conf names. at is the node of conf in w's file.
 func (l *loader) depend(w *walker, at *yaml.Node, conf any, d dependency) {
 	d.place = w.doc.problem(at, "")
-	d.redact = l.checker.redact
+	d.redact = l.checker.redactor()
 	d.files = make(map[string]Problem)
 	for path := range namedFiles(conf) {
 		d.files[path] = w.doc.problem(w.locate(at, path), "")
@@ -54,7 +54,7 @@ func (w *walker) locate(at *yaml.Node, value string) *yaml.Node {
 // receiver in its file.
 func (l *loader) buildReceiver(name string, rc amconfig.Receiver, o notify.Options) *notify.Receiver {
 	r, w := notify.Build(rc, o), l.checker.walker
-	for in := range integrationsOf(rc, receiverNode(w.doc.root, name)) {
+	for in := range integrationsOf(rc, w.doc.receiver(name)) {
 		i := slices.IndexFunc(r.Integrations, func(i *notify.Integration) bool { return i.Name() == in.kind && i.Index() == in.index })
 		l.depend(w, in.node, in.conf, dependency{receiver: rc.Name, name: in.kind, build: r.Integrations[i].BuildError})
 	}

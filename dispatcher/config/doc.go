@@ -10,7 +10,7 @@
 // that parser for three reasons: to report all problems instead of only the first, to give their
 // positions, and to catch input on which the parser would panic, such as an empty list entry. The
 // known keys are derived from Alertmanager's types by reflection, so this package does not list
-// them.
+// them. Only a file with an error is decoded part by part, which is slow.
 //
 // # Defects
 //

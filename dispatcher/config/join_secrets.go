@@ -31,17 +31,14 @@ func (p Paths) Secrets(v *model.ConfigVersion) (secrets map[string]string, err e
 		name, dir string
 		text      []byte
 	}{{MainFile, dirs.BaseDir, v.YAML}, {ExtensionsFile, dirs.ExtensionsDir, v.Tocsin}} {
-		if isBlank(file.text) {
-			continue
-		}
-		d, _ := newDocument(file.name, file.text)
-		if d == nil {
+		o := outlineOf(file.name, file.text)
+		if o.unparsed {
 			return secrets, errUnparsed
 		}
-		for _, s := range writtenSecrets(file.name, d) {
+		for _, s := range o.secrets {
 			secrets[file.name+":"+s.path] += s.text // a URL may hold several
 		}
-		for place, path := range secretFiles(d.root, "") {
+		for place, path := range o.secretFiles {
 			text, readErr := readSecret(secretPath(file.name, file.dir, place, path))
 			if readErr != nil {
 				err = cmp.Or(err, fmt.Errorf("read secret: %w", readErr))
@@ -56,11 +53,8 @@ func (p Paths) Secrets(v *model.ConfigVersion) (secrets map[string]string, err e
 // HasSecrets reports whether a secret is written in a file. name is MainFile, ExtensionsFile or the
 // name of a team's file. It returns true for a file that cannot be parsed, and reads no other files.
 func HasSecrets(name string, text []byte) bool {
-	if isBlank(text) {
-		return false
-	}
-	d, _ := newDocument(name, text)
-	return d == nil || len(writtenSecrets(name, d)) > 0
+	o := outlineOf(name, text)
+	return o.unparsed || len(o.secrets) > 0
 }
 
 // writtenSecrets returns the masked values of the named document, except those that anyone can

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
@@ -40,7 +41,7 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	if err := l.compile(); err != nil {
 		return nil, err
 	}
-	return l.config, nil
+	return l.config.For(v), nil
 }
 
 // loader builds one Config.
@@ -53,10 +54,7 @@ type loader struct {
 
 // prepare creates the Config and parses its templates. It must run before any receiver is built.
 func (l *loader) prepare() error {
-	c := &Config{Rev: l.version.Rev, Sum: l.version.Sum(), Hash: configHash(l.version.YAML), Upstream: l.checker.upstream}
-	if c.Rev > 1 {
-		c.EditedAt = l.version.Stamp
-	}
+	c := &Config{Sum: l.version.Sum(), Hash: configHash(l.version.YAML), Upstream: l.checker.upstream}
 	t, err := newTemplates()
 	if err != nil {
 		return err
@@ -75,7 +73,8 @@ func (l *loader) prepare() error {
 	if c.Template.ExternalURL = l.options.ExternalURL; c.Template.ExternalURL == nil {
 		c.Template.ExternalURL = &url.URL{}
 	}
-	c.masked = maskedText(c.Upstream, l.checker.walker)
+	text := l.version.YAML // the function must not keep the loader in memory
+	c.masked = sync.OnceValue(func() string { return maskedText(text) })
 	c.Extensions, c.ExtensionsText = l.checker.extensions, l.version.Tocsin
 	c.setDirectory(l.options.BaseDir)
 	c.Extensions.setDirectory(l.options.extensionsDir())
@@ -121,7 +120,7 @@ func (l *loader) compile() error {
 }
 
 func (l *loader) buildOptions(receiver string) notify.Options {
-	ids, secrets := newIdentities(receiverNode(l.checker.walker.doc.root, receiver)), l.checker.walker.secrets
+	ids, secrets := newIdentities(l.checker.walker.doc.receiver(receiver)), l.checker.walker.secrets
 	return notify.Options{
 		Template:   l.config.Template,
 		Templates:  l.config.templates,

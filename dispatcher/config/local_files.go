@@ -73,7 +73,7 @@ func namedFiles(c any) map[string]string {
 
 func namesFile(key string) bool { return strings.HasSuffix(key, "_file") || key == "files" }
 
-// eachString visits all strings in v, each with its YAML key.
+// eachString visits the strings in v, each with its YAML key. It skips fields that are not set.
 func eachString(v reflect.Value, key string, visit func(key, text string)) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
@@ -82,6 +82,9 @@ func eachString(v reflect.Value, key string, visit func(key, text string)) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
+			if v.Field(i).IsZero() {
+				continue
+			}
 			if f := v.Type().Field(i); f.IsExported() {
 				eachString(v.Field(i), render.YAMLKey(f), visit)
 			}

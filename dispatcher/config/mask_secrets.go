@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"fmt"
 	"net/url"
 	"reflect"
 	"regexp"
@@ -10,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	amconfig "github.com/prometheus/alertmanager/config"
 	"gopkg.in/yaml.v3"
 )
 
@@ -197,14 +195,14 @@ func maskCredentials(pattern *regexp.Regexp, text string, record func(string)) s
 // ones would garble more than it hides.
 const minSecretLen = 4
 
-// redact removes the secrets of the walker's document, and any credentials in URLs, from text.
-func (w *walker) redact(text string) string {
+// redact removes the secrets, and any credentials in URLs, from text.
+func redact(text string, secrets []secret) string {
 	text = maskURLs(text, func(string) {})
-	for _, s := range w.secrets {
+	for _, s := range secrets {
 		if placeholder.FindString(s.text) == s.text {
 			continue
 		}
-		for _, form := range []string{s.text, strings.Trim(fmt.Sprintf("%q", s.text), `"`)} {
+		for _, form := range slices.Compact([]string{s.text, strings.Trim(strconv.Quote(s.text), `"`)}) {
 			if len(form) >= minSecretLen {
 				text = strings.ReplaceAll(text, form, secretMark)
 			}
@@ -241,14 +239,21 @@ func (c *checker) checkMaskedSecrets() {
 	}
 }
 
-// maskedText returns the configuration as Alertmanager displays it, but also masks the secrets that
+// maskedText returns a valid main file as Alertmanager displays it, but also masks the secrets that
 // Alertmanager misses.
 //
 // The result must be parsable, and Alertmanager's own output sometimes is not. For example, the
 // defaults that it fills in for a Slack token are a combination that its parser rejects. In that
 // case maskedText masks the file as it was written instead.
-func maskedText(c *amconfig.Config, w *walker) string {
-	text, root := c.String(), w.doc.root
+func maskedText(file []byte) string {
+	const notShown = "# not shown: its secrets cannot be masked\n"
+	// Config.Upstream will not do, because it has resolved paths and the teams' files.
+	c := newChecker(MainFile, file)
+	if c.upstream == nil {
+		return notShown
+	}
+	w := c.walker
+	text, root := c.upstream.String(), w.doc.root
 	if _, err := parseUpstream([]byte(text)); err == nil {
 		if !slices.ContainsFunc(w.secrets, func(s secret) bool { return !s.hasSecretType }) {
 			return text
@@ -261,7 +266,7 @@ func maskedText(c *amconfig.Config, w *walker) string {
 	root, _ = mask(root, configType)
 	written, err := encode(root)
 	if err != nil {
-		return "# not shown: its secrets cannot be masked\n"
+		return notShown
 	}
 	return string(written)
 }

@@ -56,17 +56,19 @@ func (p Paths) Options(o Options) Options {
 
 // Check is like [CheckVersion], but the problems name the files at p.
 func (p Paths) Check(v *model.ConfigVersion, o Options) Problems {
-	return p.locate(CheckVersion(p.Main, v, o))
+	return p.Locate(CheckVersion(MainFile, v, o))
 }
 
 // Warnings is like [Warnings], but the warnings name the files at p.
-func (p Paths) Warnings(v *model.ConfigVersion) Problems { return p.locate(Warnings(p.Main, v)) }
+func (p Paths) Warnings(v *model.ConfigVersion) Problems { return p.Locate(Warnings(MainFile, v)) }
 
-// locate replaces the default path of tocsin.yml in ps with the actual one.
-func (p Paths) locate(ps Problems) Problems {
-	defaultPath := Paths{Main: p.Main}.ExtensionsPath()
+// Locate replaces the names MainFile and ExtensionsFile in ps with the paths of these files.
+func (p Paths) Locate(ps Problems) Problems {
 	for i := range ps {
-		if ps[i].File == defaultPath && ps[i].File != p.Main {
+		switch ps[i].File {
+		case MainFile:
+			ps[i].File = p.Main
+		case ExtensionsFile:
 			ps[i].File = p.ExtensionsPath()
 		}
 	}

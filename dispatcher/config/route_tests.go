@@ -50,7 +50,7 @@ func (c *Config) ReadRouteTests(name string, text []byte) ([]RouteTest, error) {
 	r := extensionsReader{w: newWalker(context.Background(), d)}
 	r.w.decodeAs = map[reflect.Type]reflect.Type{reflect.TypeFor[time.Time](): reflect.TypeFor[string]()}
 	r.w.visit(position{node: d.root, typ: reflect.TypeFor[[]RouteTest]()})
-	r.w.reportSecondDocument(text)
+	r.w.reportSecondDocument()
 	var tests []RouteTest
 	for _, n := range elements(d.root) {
 		if !r.w.discarded[n] {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"reflect"
 	"strings"
+	"sync"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	amcommon "github.com/prometheus/alertmanager/config/common"
@@ -48,11 +49,23 @@ type schema struct {
 	otherKeys reflect.Type
 }
 
-// schemaOf returns the schema of t, or nil if t has no YAML keys.
+// schemas maps each struct type to its *schema.
+var schemas sync.Map
+
+// schemaOf returns the schema of t, or nil if t has no YAML keys. The result must not be modified.
 func schemaOf(t reflect.Type) *schema {
 	if t.Kind() != reflect.Struct {
 		return nil
 	}
+	s, ok := schemas.Load(t)
+	if !ok {
+		s = newSchema(t)
+		schemas.Store(t, s)
+	}
+	return s.(*schema)
+}
+
+func newSchema(t reflect.Type) *schema {
 	s := &schema{keys: make(map[string]reflect.Type)}
 	for i := range t.NumField() {
 		f := t.Field(i)

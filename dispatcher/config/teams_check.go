@@ -49,7 +49,7 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 	// The walker saw the file through a different YAML parser. Repeat the security checks on the
 	// result of Alertmanager's parser, because that is the configuration that runs.
 	w := c.walker
-	w.reportSecondDocument(text)
+	w.reportSecondDocument()
 	w.checkTeamLimits(c.upstream)
 	if len(namedFiles(c.upstream)) > 0 {
 		w.report(w.doc.root, "a team's file cannot refer to files on the nodes; write the values here")

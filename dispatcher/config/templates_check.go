@@ -65,7 +65,7 @@ func (c *checker) checkTemplates(files []model.ConfigFile, haveAllFiles bool) {
 	tc := textChecker{checker: c, set: set, haveAllFiles: haveAllFiles, inFiles: set.undefinedInFiles(files), mistakes: make(map[string][]mistake)}
 	tc.checkRouteLabels(c.upstream.Route, lookup(w.doc.root, "route"), "")
 	for _, rc := range c.activeConfig().Receivers {
-		for in := range integrationsOf(rc, receiverNode(w.doc.root, rc.Name)) {
+		for in := range integrationsOf(rc, w.doc.receiver(rc.Name)) {
 			for _, text := range notify.TextsOf(in.kind, in.conf, c.forms[rc.Name]) {
 				tc.check(rc.Name, in, text)
 			}

@@ -63,7 +63,7 @@ func (c *checker) readExtensionsAs(name string, text []byte) {
 	}
 	r.w.decodeAs = decodeAs
 	r.w.visit(position{node: d.root, typ: extensionsType})
-	r.w.reportSecondDocument(text)
+	r.w.reportSecondDocument()
 	c.extWalker, c.extensions = r.w, r.readAll(d.root)
 	for _, n := range r.missing {
 		d := Defect{Receiver: n.Value, kind: unusableSetting, cause: "missing"}

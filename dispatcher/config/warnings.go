@@ -20,11 +20,16 @@ import (
 // cause false alerts. name is the file name to use in the warnings.
 func Warnings(name string, v *model.ConfigVersion) Problems {
 	c := newChecker(name, v.YAML)
-	w := c.walker
-	if w == nil || c.upstream == nil {
+	if c.upstream == nil {
 		return nil
 	}
 	c.checkVersionFiles(v, Options{})
+	return c.warnings(v)
+}
+
+// warnings returns the warnings about v, whose files c has checked.
+func (c *checker) warnings(v *model.ConfigVersion) Problems {
+	w := c.walker
 	w.warnEmailAddresses()
 	w.warnBypassedProxies()
 	c.warnPayloads()
@@ -39,15 +44,15 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 			w.report(p.node, "%s", withKey(p.key, placeholderMessage(p.node, p)))
 		}
 	}
-	w.reportSecondDocument(v.YAML)
+	w.reportSecondDocument()
 	w.problems = slices.Concat(w.problems, w.doc.warnings, w.doc.hiddenByMerge)
 	c.warnUnusedTemplates(v.Templates)
-	return c.resultWith(c.defects)
+	return c.resultWith(c.mainDefects)
 }
 
-// reportSecondDocument reports a second YAML document in text.
-func (w *walker) reportSecondDocument(text []byte) {
-	if n := secondDocument(text); n != nil {
+// reportSecondDocument reports a second YAML document in the file.
+func (w *walker) reportSecondDocument() {
+	if n := w.doc.second; n != nil {
 		w.report(n, "everything from here on is ignored, because only the first YAML document is read; remove the --- line above")
 	}
 }

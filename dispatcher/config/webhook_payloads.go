@@ -42,9 +42,9 @@ func (c *checker) checkForms(e *Extensions, prefix string) {
 // warnPayloads warns about the values of JSON payloads that may not arrive as text.
 func (c *checker) warnPayloads() {
 	for _, receiver := range elements(lookup(c.walker.doc.root, "receivers")) {
-		isForm := c.extensions.Receivers[valueOf[string](lookup(receiver, "name"))].Form
 		for _, webhook := range elements(lookup(receiver, "webhook_configs")) {
-			if payload := lookup(webhook, "payload"); payload != nil && !isForm {
+			payload := lookup(webhook, "payload")
+			if payload != nil && !c.forms[valueOf[string](lookup(receiver, "name"))] {
 				c.walker.warnReparsed(payload)
 			}
 		}

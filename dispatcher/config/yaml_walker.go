@@ -18,6 +18,9 @@ import (
 type walker struct {
 	ctx context.Context
 	doc *document
+	// locatesErrors makes the walker decode each part of the document on its own, to find all errors
+	// and their positions. That costs several times as much as decoding the whole document.
+	locatesErrors bool
 	// gaveUp is set once the walker has stopped early; see the stopped method.
 	gaveUp bool
 	// work is the total cost of the regular expressions so far. maxWork is its limit, or zero for
@@ -56,7 +59,7 @@ type position struct {
 }
 
 func newWalker(ctx context.Context, d *document) *walker {
-	return &walker{ctx: ctx, doc: d, failed: make(map[*yaml.Node]bool), discarded: make(map[*yaml.Node]bool)}
+	return &walker{ctx: ctx, doc: d, locatesErrors: true, failed: make(map[*yaml.Node]bool), discarded: make(map[*yaml.Node]bool)}
 }
 
 // discard marks a node as invalid and excludes it from further checks.
@@ -95,7 +98,7 @@ func (w *walker) visit(p position) {
 	w.scalar(p)
 	// Let Alertmanager's parser decode the node, without any parts that are already known to be
 	// invalid.
-	if w.decodesSeparately(p) && !w.stopped() {
+	if w.locatesErrors && w.decodesSeparately(p) && !w.stopped() {
 		w.checkDecode(p, len(w.problems) != before)
 	}
 	if len(w.problems) > before {

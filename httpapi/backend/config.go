@@ -77,8 +77,8 @@ const AlertmanagerVersion = "0.35.1"
 
 // Config is the part of the active configuration that the APIs need. It is immutable.
 type Config struct {
-	// Original is the configuration as valid YAML, with defaults filled in and secrets masked.
-	Original string
+	// Original returns the configuration as valid YAML, with defaults filled in and secrets masked.
+	Original func() string
 	// Receivers lists all receivers in the configuration's order, including unused ones.
 	Receivers []Receiver
 	// ResolveTimeout is the lifetime of an alert that is posted without an end time.

@@ -69,5 +69,5 @@ func (a *API) config() *backend.Config {
 	if c := a.svc.Config(); c != nil {
 		return c
 	}
-	return &backend.Config{}
+	return &backend.Config{Original: func() string { return "" }}
 }

@@ -61,7 +61,7 @@ func newNode(tb testing.TB) *node {
 		silences: &fakeSilences{all: map[string]*model.Silence{}},
 		status:   threeNodes(),
 		config: &backend.Config{
-			Original: "route:\n  receiver: team-x\n# <secret>\n", ResolveTimeout: 5 * time.Minute,
+			Original: func() string { return "route:\n  receiver: team-x\n# <secret>\n" }, ResolveTimeout: 5 * time.Minute,
 			Receivers: []backend.Receiver{
 				{Name: "team-x", Labels: map[string]string{"name": "team-x", "owner": "x"}},
 				{Name: "team-y", Labels: map[string]string{"name": "team-y", "owner": "y"}},

@@ -46,7 +46,7 @@ func (a *API) getStatus(c echo.Context) error {
 	b := st.Build
 	respond.JSON(c.Response(), http.StatusOK, nodeStatus{
 		Cluster: newClusterStatus(&st),
-		Config:  configStatus{Original: a.config().Original},
+		Config:  configStatus{Original: a.config().Original()},
 		Uptime:  strfmt.DateTime(st.Node.Started.Time),
 		VersionInfo: versionInfo{
 			Branch: b.Branch, BuildDate: b.BuildDate, BuildUser: b.BuildUser,

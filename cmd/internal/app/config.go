@@ -29,7 +29,7 @@ func (n *Node) checkFirstConfig() error {
 	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.joinState.PreviousConfig() != nil {
 		return nil
 	}
-	if _, err := rollout.ReadNew(s.configFiles(), n.loadOpts, n.opts.Logger); err != nil {
+	if _, err := rollout.ReadNew(s.configFiles(), n.loadOpts, &n.candidate, n.opts.Logger); err != nil {
 		return fmt.Errorf("--config.file=%s cannot be the first configuration of this node:\n%w", s.ConfigFile, err)
 	}
 	return nil
@@ -40,6 +40,7 @@ func (n *Node) startRollout() error {
 	n.rollout = rollout.New(rollout.Options{
 		Files:       n.opts.Settings.configFiles(),
 		Load:        n.loadOpts,
+		Candidate:   &n.candidate,
 		Previous:    n.joinState.PreviousConfig(),
 		Machine:     n.machine,
 		Proposer:    n.proposer,
@@ -93,7 +94,7 @@ func (n *Node) loadOptions() config.Options {
 
 // vote checks a version of the configuration that another node is about to propose.
 func (n *Node) vote(ctx context.Context, request []byte) ([]byte, error) {
-	return rollout.Vote(ctx, n.loadOpts, request)
+	return rollout.Vote(ctx, n.loadOpts, &n.candidate, request)
 }
 
 // configFileSums returns the checksums of this node's files, for another node's reload.
@@ -124,7 +125,7 @@ func apiConfigOf(c *config.Config) *backend.Config {
 	for _, r := range c.ReceiverNames {
 		receivers = append(receivers, backend.Receiver{Name: r.Name, Labels: r.Labels})
 	}
-	return &backend.Config{Original: c.Masked(), Receivers: receivers, ResolveTimeout: c.ResolveTimeout, Teams: c.Extensions.Teams, Policies: c.Extensions.Receivers}
+	return &backend.Config{Original: c.Masked, Receivers: receivers, ResolveTimeout: c.ResolveTimeout, Teams: c.Extensions.Teams, Policies: c.Extensions.Receivers}
 }
 
 // applyConfig passes c to every part of the node that uses it. An error in the tracing

@@ -78,6 +78,7 @@ type Node struct {
 
 	// Configuration.
 	loadOpts   config.Options
+	candidate  rollout.Candidate
 	crashGuard *rollout.CrashGuard
 	rollout    *rollout.Manager
 	apiConfig  atomic.Pointer[backend.Config]

@@ -67,7 +67,7 @@ func (m *Manager) activate(v *model.ConfigVersion) (*config.Config, error) {
 // loadLocked compiles v and hands it to the dispatcher. The caller must hold m.loadMu.
 func (m *Manager) loadLocked(v *model.ConfigVersion) (*config.Config, error) {
 	end := m.opts.CrashGuard.Begin(v)
-	loaded, err := config.Load(v, m.opts.Load)
+	loaded, err := m.opts.Candidate.load(v, m.opts.Load)
 	if err == nil {
 		err = m.opts.Dispatcher.Apply(loaded)
 	}

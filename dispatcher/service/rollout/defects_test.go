@@ -42,7 +42,7 @@ func TestDefectsAtEachEntryPoint(t *testing.T) {
 				}
 				want("restore", n.manager.CheckOnAllVoters(t.Context(), broken, model.SourceEarlier), c.comesBack)
 				want("join", n.manager.CheckOnAllVoters(t.Context(), broken, model.SourceEdit), c.comesBack)
-				if objection, _ := Vote(t.Context(), config.Options{Active: n.manager.Active}, wire.Encode(voteRequest{Version: *broken})); (objection == nil) != c.comesBack {
+				if objection, _ := Vote(t.Context(), config.Options{Active: n.manager.Active}, new(Candidate), wire.Encode(voteRequest{Version: *broken})); (objection == nil) != c.comesBack {
 					t.Errorf("vote: objection = %s, want none = %v", objection, c.comesBack)
 				}
 				n.write(c.yaml)

@@ -3,6 +3,7 @@ package rollout
 import (
 	"fmt"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/config"
@@ -28,10 +29,23 @@ func sumsOf(v *model.ConfigVersion) model.ConfigFileSums {
 	return sums
 }
 
+// maxBareSums leaves room for the active version, the files on disk, and their predecessors.
+const maxBareSums = 16
+
+// knownBareSums maps the results of sumsOf to those of bareSums, so that comparing unchanged files
+// parses nothing.
+var knownBareSums, _ = lru.New[model.ConfigFileSums, model.ConfigFileSums](maxBareSums) // fails only for a size below 1
+
 // bareSums is like sumsOf, but ignores comments and layout. Configuration management often writes
 // the host name or the time into each file.
 func bareSums(v *model.ConfigVersion) model.ConfigFileSums {
-	return sumsOf(&model.ConfigVersion{YAML: bare(v.YAML), Templates: v.Templates, Tocsin: bare(v.Tocsin)})
+	exact := sumsOf(v)
+	sums, ok := knownBareSums.Get(exact)
+	if !ok {
+		sums = sumsOf(&model.ConfigVersion{YAML: bare(v.YAML), Templates: v.Templates, Tocsin: bare(v.Tocsin)})
+		knownBareSums.Add(exact, sums)
+	}
+	return sums
 }
 
 // bare returns a form of text that has no comments and no layout, or text itself if it is not YAML.

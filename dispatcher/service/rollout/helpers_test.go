@@ -146,7 +146,7 @@ func newStoppedNode(t *testing.T, log *fsmtest.Log) *testNode {
 func (n *testNode) start() {
 	files := config.Paths{Main: n.file, Extensions: n.extensions}
 	n.manager = New(Options{
-		Files: files, Load: files.Options(config.Options{}), DeployedFiles: n.deployedFiles,
+		Files: files, Load: files.Options(config.Options{}), Candidate: new(Candidate), DeployedFiles: n.deployedFiles,
 		Machine: n.log.Machine, Proposer: n, Cluster: n, Peers: n, Dispatcher: n, Marks: n.local,
 		Logger: slog.New(slog.NewTextHandler(io.MultiWriter(n.t.Output(), &n.logs), nil)),
 	})

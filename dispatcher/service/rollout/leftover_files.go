@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
-
-	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
@@ -23,9 +20,9 @@ func (m *Manager) leftoverReason(active *model.ConfigVersion, f localFile) strin
 	switch {
 	case m.opts.DeployedFiles:
 		return ""
-	case f.name == config.MainFile && !hasIntegrations(f.content) && hasIntegrations(active):
+	case f.name == config.MainFile && !config.HasIntegrations(f.content.YAML) && config.HasIntegrations(active.YAML):
 		return "it has no integrations, so it would notify no one"
-	case f.name == config.ExtensionsFile && bare(f.content.Tocsin) == nil:
+	case f.name == config.ExtensionsFile && f.bareSum == [32]byte{}:
 		return "it has no settings"
 	}
 	earlier, err := m.retainedSums(active)
@@ -36,24 +33,6 @@ func (m *Manager) leftoverReason(active *model.ConfigVersion, f localFile) strin
 		return "it has the text of an earlier version"
 	}
 	return ""
-}
-
-// hasIntegrations reports whether a receiver in the main file of v has an integration.
-func hasIntegrations(v *model.ConfigVersion) bool {
-	var file struct {
-		Receivers []map[string]any `yaml:"receivers"`
-	}
-	if yaml.Unmarshal(v.YAML, &file) != nil {
-		return true // validation gives the better error
-	}
-	for _, receiver := range file.Receivers {
-		for key, value := range receiver {
-			if list, _ := value.([]any); len(list) > 0 && strings.HasSuffix(key, "_configs") {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // historySums holds the bareSums of the versions that were retained while version rev was active.

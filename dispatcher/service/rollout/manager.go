@@ -70,6 +70,8 @@ type Options struct {
 	// Files locates this node's configuration files.
 	Files config.Paths
 	Load  config.Options
+	// Candidate is the one that is passed to [ReadNew] and [Vote].
+	Candidate *Candidate
 	// Previous is set if this node has left one cluster to join another. It is the old cluster's
 	// configuration, which the node runs instead of its own file until the new cluster's version
 	// arrives.

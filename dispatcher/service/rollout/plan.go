@@ -46,9 +46,7 @@ func NewPlanner(m *Manager, alerts *alert.Store, history *statelog.Log, state Al
 // passed [Manager.Check].
 func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, error) {
 	opts := &p.manager.opts
-	load := opts.Load
-	load.Metrics = nil // a planned version must not create series
-	next, err := config.Load(v, load)
+	next, err := opts.Candidate.load(v, opts.Load)
 	if err != nil {
 		return plan.Plan{}, err
 	}

@@ -11,12 +11,12 @@ import (
 // ReadNew reads and checks the configuration in files, as a candidate for a first version. The files
 // that its access block refers to must exist. Settings that are valid but cannot work are logged as
 // warnings.
-func ReadNew(files config.Paths, load config.Options, log *slog.Logger) (*model.ConfigVersion, error) {
+func ReadNew(files config.Paths, load config.Options, candidate *Candidate, log *slog.Logger) (*model.ConfigVersion, error) {
 	v, err := files.BundleReadable(log)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkNew(files, v, checkOptions(load, config.ForStart), log); err != nil {
+	if err := checkNew(files, v, checkOptions(load, config.ForStart), candidate, log); err != nil {
 		return nil, err
 	}
 	return v, nil
@@ -28,15 +28,16 @@ func (m *Manager) checkReload(ctx context.Context, v *model.ConfigVersion) error
 	if isAtStart(ctx) {
 		purpose = config.ForRestart
 	}
-	return checkNew(m.opts.Files, v, m.checkOptions(purpose), m.log)
+	return checkNew(m.opts.Files, v, m.checkOptions(purpose), m.opts.Candidate, m.log)
 }
 
 // checkNew checks a version that has been read from files, and logs its warnings.
-func checkNew(files config.Paths, v *model.ConfigVersion, load config.Options, log *slog.Logger) error {
-	if err := files.Check(v, load).Err(); err != nil {
+func checkNew(files config.Paths, v *model.ConfigVersion, load config.Options, candidate *Candidate, log *slog.Logger) error {
+	e := candidate.check(context.Background(), v, load)
+	if err := files.Locate(e.Problems).Err(); err != nil {
 		return err
 	}
-	for _, w := range files.Warnings(v) {
+	for _, w := range files.Locate(e.Warnings()) {
 		log.Warn("A part of the configuration cannot work", "place", w.Place(), "problem", w.Message)
 	}
 	return nil
@@ -48,6 +49,11 @@ func (m *Manager) readFirst() (*model.ConfigVersion, error) {
 	v, err := m.opts.Files.BundleReadable(slog.New(slog.DiscardHandler)) // ReadNew has logged it
 	if err != nil {
 		return nil, err
+	}
+	running := m.Running()
+	isRunning := running != nil && running.Sum == v.Sum()
+	if isRunning || m.opts.Candidate.is(v) {
+		return v, nil // it has passed a check, and none refuses less than this one
 	}
 	load := m.opts.Load
 	load.Purpose = config.ForStart

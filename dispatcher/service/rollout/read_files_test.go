@@ -18,7 +18,7 @@ func TestReadNewLogsWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log bytes.Buffer
-	if _, err := ReadNew(config.Paths{Main: file}, config.Options{}, slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+	if _, err := ReadNew(config.Paths{Main: file}, config.Options{}, new(Candidate), slog.New(slog.NewTextHandler(&log, nil))); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(log.String(), "level=WARN") || !strings.Contains(log.String(), file+":4:1") {

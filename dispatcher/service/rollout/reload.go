@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"tocsin/dispatcher/config"
@@ -144,13 +145,7 @@ func withProblems(err error, files config.Paths) error {
 		return err
 	}
 	text := err.Error()
-	for _, p := range invalid.Problems {
-		switch p.File {
-		case proposedFile:
-			p.File = files.Main
-		case config.ExtensionsFile:
-			p.File = files.ExtensionsPath()
-		}
+	for _, p := range files.Locate(slices.Clone(invalid.Problems)) {
 		text += fmt.Sprintf("\n%s:%d:%d: %s", p.File, p.Line, p.Column, p.Message)
 	}
 	return errors.New(text)

@@ -22,14 +22,14 @@ func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion, source mode
 	if source == model.SourceEdit {
 		purpose = config.ForApply
 	}
-	return config.CheckVersionContext(ctx, proposedFile, v, m.checkOptions(purpose))
+	return m.opts.Candidate.check(ctx, v, m.checkOptions(purpose)).Problems
 }
 
 // CheckOnAllVoters returns a *config.InvalidError if this node or another reachable voter cannot
 // load v. It also returns the errors of [CheckAccess]. It is for callers that propose a version from
 // a backup or from another cluster themselves, so it accepts broken templates.
 func (m *Manager) CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error {
-	if problems := config.CheckVersionContext(ctx, proposedFile, v, m.checkOptions(config.ForRestore)); len(problems) > 0 {
+	if problems := m.opts.Candidate.check(ctx, v, m.checkOptions(config.ForRestore)).Problems; len(problems) > 0 {
 		return &config.InvalidError{Problems: problems}
 	}
 	if err := CheckAccess(ctx, m.active(), v, source); err != nil {
@@ -72,10 +72,10 @@ type voteRequest struct {
 }
 
 // Vote checks a version that another node is about to propose. It returns the encoded problems that
-// prevent this node from loading it, or nil if there are none. It changes nothing.
+// prevent this node from loading it, or nil if there are none. It changes only the candidate.
 //
 // Templates are the same on every node, so Vote leaves their defects to the proposer.
-func Vote(ctx context.Context, load config.Options, request []byte) (objection []byte, err error) {
+func Vote(ctx context.Context, load config.Options, candidate *Candidate, request []byte) (objection []byte, err error) {
 	var r voteRequest
 	if err := wire.Decode(request, &r); err != nil {
 		return nil, errors.New("cannot decode the proposed configuration; check that all nodes run the same release")
@@ -84,7 +84,7 @@ func Vote(ctx context.Context, load config.Options, request []byte) (objection [
 	if r.AtStart {
 		purpose = config.ForStart
 	}
-	problems := config.CheckVersionContext(ctx, proposedFile, &r.Version, checkOptions(load, purpose))
+	problems := candidate.check(ctx, &r.Version, checkOptions(load, purpose)).Problems
 	if len(problems) == 0 {
 		return nil, nil
 	}

@@ -17,18 +17,18 @@ func TestVote(t *testing.T) {
 		v := &model.ConfigVersion{YAML: []byte(yaml)}
 		voter := config.Options{BaseDir: t.TempDir()}
 
-		reason, err := Vote(t.Context(), voter, wire.Encode(voteRequest{Version: *v}))
+		reason, err := Vote(t.Context(), voter, new(Candidate), wire.Encode(voteRequest{Version: *v}))
 		if err != nil || len(reason) == 0 {
 			t.Fatalf("Vote() without url.txt = %q, %v; want an objection", reason, err)
 		}
-		_, undecodable := Vote(t.Context(), voter, []byte("garbage"))
+		_, undecodable := Vote(t.Context(), voter, new(Candidate), []byte("garbage"))
 		n.objections = []model.Objection{{Node: "b", Reason: reason}, {Node: "c", Err: undecodable}}
 		got := n.manager.Objections(t.Context(), v)
 		if len(got) != 2 || got[0].Node != "b" || got[0].Problems[0].Line != 2 || !strings.Contains(got[1].Problems[0].Message, "same release") {
 			t.Errorf("Objections() = %+v, want the missing file on b and the decoding error on c", got)
 		}
 
-		if reason, err := Vote(t.Context(), voter, wire.Encode(voteRequest{Version: model.ConfigVersion{YAML: []byte(firstYAML)}})); reason != nil || err != nil {
+		if reason, err := Vote(t.Context(), voter, new(Candidate), wire.Encode(voteRequest{Version: model.ConfigVersion{YAML: []byte(firstYAML)}})); reason != nil || err != nil {
 			t.Errorf("Vote(valid version) = %q, %v; want no objection", reason, err)
 		}
 	})
