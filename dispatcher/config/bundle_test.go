@@ -9,7 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/alertmanager/template"
+
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/text/sandbox"
 	"tocsin/fsm/model"
 )
 
@@ -62,7 +65,7 @@ func TestBundle(t *testing.T) {
 	if err != nil || got != "a z far whole file" {
 		t.Errorf("text templates render %q, %v; want each name's winning definition", got, err)
 	}
-	html, err := c.Template.ExecuteHTMLString(`{{ template "who" }} {{ template "y.tmpl" }}`, nil)
+	html, err := c.Template.ExecuteHTMLString(sandbox.WrapAll(`{{ template "who" }} {{ template "y.tmpl" }}`, nil), &template.Data{})
 	if err != nil || html != "a whole file" {
 		t.Errorf("HTML templates render %q, %v; want each name's winning definition", html, err)
 	}

@@ -23,9 +23,10 @@ import (
 
 // templates is Alertmanager's default template set, plus the template files of a version.
 type templates struct {
-	set  *template.Template
+	set *template.Template
+	// text is the half of the set that has the definitions. The HTML half stays empty, because
+	// Alertmanager copies it for each email, and the sandbox builds HTML from the same definitions.
 	text *texttemplate.Template
-	html *htmltemplate.Template
 	// sandbox runs template texts, which may call the templates in the set.
 	sandbox *sandbox.Sandbox
 	// builtin has the templates as they were before any file was added. replaced names those that
@@ -40,7 +41,8 @@ type templates struct {
 func newTemplates() (*templates, error) {
 	t := &templates{}
 	set, err := template.New(func(text *texttemplate.Template, html *htmltemplate.Template) {
-		t.text, t.html = text, html
+		t.text = text
+		t.sandbox = render.AddFuncs(text, html)
 	})
 	if err == nil {
 		err = t.addDefaults()
@@ -49,7 +51,6 @@ func newTemplates() (*templates, error) {
 		return nil, fmt.Errorf("read Alertmanager's templates: %w", err)
 	}
 	t.set = set
-	t.sandbox = render.AddFuncs(t.text, t.html)
 	if err := t.markSubject(); err != nil {
 		return nil, fmt.Errorf("mark Alertmanager's subject: %w", err)
 	}
@@ -67,9 +68,6 @@ func newTemplates() (*templates, error) {
 func (t *templates) add(f model.ConfigFile) error {
 	name := path.Base(f.Name)
 	if _, err := t.text.New(name).Parse(string(f.Text)); err != nil {
-		return fmt.Errorf("parse template: %w", err)
-	}
-	if _, err := t.html.New(name).Parse(string(f.Text)); err != nil {
 		return fmt.Errorf("parse template: %w", err)
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	htmltemplate "html/template"
 	"sync"
 	texttemplate "text/template"
-	"text/template/parse"
 
 	"github.com/prometheus/alertmanager/template"
 
@@ -26,20 +25,14 @@ const (
 
 // markSubject replaces Alertmanager's subject template with markedSubject.
 func (t *templates) markSubject() error {
-	text, html := t.text.Lookup(subjectTemplate), t.html.Lookup(subjectTemplate)
-	if text == nil || html == nil {
+	subject := t.text.Lookup(subjectTemplate)
+	if subject == nil {
 		return fmt.Errorf("BUG: Alertmanager has no template %q any more", subjectTemplate)
 	}
-	if _, err := t.text.AddParseTree(upstreamSubjectTemplate, text.Tree.Copy()); err != nil {
+	if _, err := t.text.AddParseTree(upstreamSubjectTemplate, subject.Tree.Copy()); err != nil {
 		return err
 	}
-	if _, err := t.html.AddParseTree(upstreamSubjectTemplate, html.Tree.Copy()); err != nil {
-		return err
-	}
-	if _, err := t.text.New(subjectTemplate).Parse(markedSubject); err != nil {
-		return err
-	}
-	_, err := t.html.New(subjectTemplate).Parse(markedSubject)
+	_, err := t.text.New(subjectTemplate).Parse(markedSubject)
 	return err
 }
 
@@ -50,9 +43,6 @@ func (t *templates) addWorstAlerts() error {
 	for _, service := range []string{"slack", "rocketchat"} {
 		name, text := service+".default.text", fmt.Sprintf("{{ %s %q . }}", render.WorstFunc, service)
 		if _, err := t.text.New(name).Parse(text); err != nil {
-			return err
-		}
-		if _, err := t.html.New(name).Parse(text); err != nil {
 			return err
 		}
 	}
@@ -76,18 +66,9 @@ func (t *templates) addDefaults() error {
 		return err
 	}
 	for _, d := range defaults {
-		if err := t.addTree(d.Name(), d.Tree); err != nil {
+		if _, err := t.text.AddParseTree(d.Name(), d.Tree); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// addTree defines a template in both halves of the set.
-func (t *templates) addTree(name string, tree *parse.Tree) error {
-	if _, err := t.text.AddParseTree(name, tree); err != nil {
-		return err
-	}
-	_, err := t.html.AddParseTree(name, tree)
-	return err
 }

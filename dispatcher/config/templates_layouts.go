@@ -19,7 +19,7 @@ func (t *templates) addLayouts() error {
 		return err
 	}
 	for _, d := range layouts {
-		if err := t.addTree(d.Name(), d.Tree); err != nil {
+		if _, err := t.text.AddParseTree(d.Name(), d.Tree); err != nil {
 			return err
 		}
 	}
@@ -41,7 +41,7 @@ func (t *templates) useLayouts() error {
 		}
 	}
 	for name := range t.replaced {
-		if err := t.addTree(name, t.text.Lookup(render.LayoutPrefix+name).Tree); err != nil {
+		if _, err := t.text.AddParseTree(name, t.text.Lookup(render.LayoutPrefix+name).Tree); err != nil {
 			return err
 		}
 	}
