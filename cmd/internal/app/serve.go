@@ -56,10 +56,6 @@ func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload 
 	if err != nil {
 		return false, err
 	}
-	n.startTask("GC tuning", closeTimeout, func(ctx context.Context) error {
-		tuneGC(ctx, n.alerts.Len)
-		return nil
-	})
 	systemd.ready(n)
 	err = n.wait(ctx, reload, systemd)
 	if errors.Is(err, errRestart) {
