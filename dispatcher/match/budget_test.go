@@ -1,6 +1,7 @@
 package match_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,6 +31,17 @@ func TestLongValues(t *testing.T) {
 		if set, filter := match.NewSet(ms).Match(ls), match.NewFilter(ms).Match(ls); set != c.want || filter != c.want {
 			t.Errorf("%.30s on %d bytes: Set.Match() = %v, Filter.Match() = %v, want %v", c.matcher, c.length, set, filter, c.want)
 		}
+	}
+}
+
+func TestPrefixesShareTheBudget(t *testing.T) {
+	ms, err := match.Parse(slices.Repeat([]string{`x=~"a.*"`}, 2000))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ls := alert.NewLabels(map[string]string{"x": strings.Repeat("a", 900_000)})
+	if !match.NewSet(ms[:500]).Match(ls) || match.NewSet(ms).Match(ls) {
+		t.Error("the budget must cover 500 searches of a huge value, but not 2,000")
 	}
 }
 

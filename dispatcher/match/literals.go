@@ -2,8 +2,8 @@ package match
 
 import (
 	"regexp/syntax"
+	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -59,6 +59,9 @@ func (l *literals) foundIn(folded string) bool {
 func literalsOf(re *syntax.Regexp, atStart, atEnd bool) *literals {
 	switch re.Op {
 	case syntax.OpLiteral:
+		if re.Flags&syntax.FoldCase != 0 && slices.Max(re.Rune) >= utf8.RuneSelf {
+			return nil // see fold
+		}
 		l := &literals{op: contains, text: fold(string(re.Rune))}
 		if atStart {
 			l.op = hasPrefix
@@ -101,17 +104,20 @@ func sequenceLiterals(parts []*syntax.Regexp, atStart, atEnd bool) *literals {
 	}
 }
 
-// fold replaces all characters that (?i) treats as equal with the same one, so that literals need not
-// regard that flag. Like package regexp, it reads each byte of invalid UTF-8 as U+FFFD. It returns
-// lower-case ASCII, which most values are, without copying it.
+// fold replaces each character that (?i) equates with an ASCII letter by that letter in lower case.
+// Like package regexp, it reads each byte of invalid UTF-8 as U+FFFD. It leaves other alphabets
+// alone, because folding them would cost more than many an expression.
 func fold(s string) string {
 	return strings.Map(func(r rune) rune {
-		least := r
-		if r >= utf8.RuneSelf {
-			for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
-				least = min(least, other)
-			}
+		switch {
+		case 'A' <= r && r <= 'Z':
+			return r - 'A' + 'a'
+		case r == '\u017f': // long s
+			return 's'
+		case r == '\u212a': // Kelvin sign
+			return 'k'
+		default:
+			return r
 		}
-		return unicode.ToLower(least)
 	}, s)
 }

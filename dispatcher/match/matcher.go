@@ -22,7 +22,7 @@ type Matcher struct {
 	values   []string  // for kindValues
 	prefix   string    // for kindPrefix
 	required *literals // for any regular expression
-	// work is zero unless the kind is kindRegexp.
+	// work is the cost of reading a value. It is zero for kindValues.
 	work Work
 }
 
@@ -38,7 +38,7 @@ const (
 func Compile(m *labels.Matcher) *Matcher {
 	c := &Matcher{Matcher: m, negated: m.Type == labels.MatchNotEqual || m.Type == labels.MatchNotRegexp}
 	if m.Type == labels.MatchEqual || m.Type == labels.MatchNotEqual {
-		c.values = []string{m.Value}
+		c.kind, c.values = kindValues, []string{m.Value}
 		return c
 	}
 	// labels.NewMatcher has compiled the same text, so it is valid, and parsing it is affordable.
@@ -49,11 +49,12 @@ func Compile(m *labels.Matcher) *Matcher {
 	if parts, ok := betweenAnchors(re); ok {
 		c.required = sequenceLiterals(parts, true, true)
 		if values, ok := sequenceValues(parts); ok {
-			c.values = values
+			c.kind, c.values = kindValues, values
 			return c
 		}
 		if prefix, ok := prefixOf(parts); ok {
 			c.kind, c.prefix = kindPrefix, prefix
+			c.work = 1
 			return c
 		}
 	}
@@ -80,16 +81,17 @@ func NewFilter(ms []*labels.Matcher) alert.Filter {
 func (m *Matcher) Matches(value string) bool { return m.matchesWithin(new(Budget), value) }
 
 func (m *Matcher) matchesWithin(b *Budget, value string) bool {
+	isLong := len(value) > ShortValueLen
 	switch {
 	case m.kind == kindValues:
 		return slices.Contains(m.values, value) != m.negated
+	case isLong && !b.allow(m.work, value):
+		return false
 	case m.kind == kindPrefix:
 		rest, found := strings.CutPrefix(value, m.prefix)
 		matched := found && !strings.Contains(rest, "\n") // a dot does not match a newline
 		return matched != m.negated
-	case len(value) > ShortValueLen:
-		return b.allow(m.work, value) && m.Matcher.Matches(value)
-	case m.required != nil && !m.required.foundIn(fold(value)):
+	case !isLong && m.required != nil && !m.required.foundIn(fold(value)):
 		return m.negated
 	default:
 		return m.Matcher.Matches(value)
