@@ -53,7 +53,7 @@ func (p Paths) Secrets(v *model.ConfigVersion) (secrets map[string]string, err e
 // HasSecrets reports whether a secret is written in a file. name is MainFile, ExtensionsFile or the
 // name of a team's file. It returns true for a file that cannot be parsed, and reads no other files.
 func HasSecrets(name string, text []byte) bool {
-	o := outlineOf(name, text)
+	o := newOutline(name, text) // many teams would overflow the cache
 	return o.unparsed || len(o.secrets) > 0
 }
 

@@ -30,7 +30,7 @@ const maxOutlines = 8
 // outlines saves parsing the same texts every minute.
 var outlines, _ = lru.New[outlineKey, outline](maxOutlines) // fails only for a size below 1
 
-// outlineOf returns the outline of a file. name is MainFile, ExtensionsFile or the name of a team's file.
+// outlineOf returns the outline of a file. name is MainFile or ExtensionsFile.
 func outlineOf(name string, text []byte) outline {
 	key := outlineKey{name, sha256.Sum256(text)}
 	o, ok := outlines.Get(key)

@@ -53,7 +53,7 @@ func (m *Manager) readFirst() (*model.ConfigVersion, error) {
 	running := m.Running()
 	isRunning := running != nil && running.Sum == v.Sum()
 	if isRunning || m.opts.Candidate.is(v) {
-		return v, nil // it has passed a check, and none refuses less than this one
+		return v, nil // it loads, and a start requires no more
 	}
 	load := m.opts.Load
 	load.Purpose = config.ForStart
