@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"tocsin/cmd/bench/load"
 	"tocsin/cmd/bench/server"
 )
 
@@ -24,9 +25,16 @@ type plan struct {
 	// baseline is the program to compare with. Its Path is empty if there is none.
 	baseline     server.Program
 	selected     []string
+	teams        int
 	repeats      int
 	soakDuration time.Duration
 }
+
+// companySizes are fractions of plan.teams.
+var companySizes = []struct {
+	name    string
+	divisor int
+}{{"company", 1}, {"quarter", 4}}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -60,12 +68,39 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 			return err
 		}
 	}
-	results, err := p.compare(ctx, log)
-	err = errors.Join(err, printResults(out, baseline, results))
-	if err == nil && slices.Contains(p.selected, "capacity") {
-		err = measureCapacity(ctx, p.tocsin, out, log)
+	companies, companiesErr := p.compareCompanies(ctx, log)
+	var results []result
+	for _, c := range companies {
+		results = append(results, c.rows()...)
 	}
-	return errors.Join(err, rec.check(baseline, results, log))
+	others, othersErr := p.compare(ctx, log)
+	results = append(results, others...)
+	printErr := errors.Join(printResults(out, baseline, results), printCapacity(out, companies))
+	return errors.Join(companiesErr, othersErr, printErr, rec.check(baseline, results, log))
+}
+
+// compareCompanies runs the company's workload at the selected sizes. It continues after an error,
+// so that only the failed size has to be repeated.
+func (p plan) compareCompanies(ctx context.Context, log io.Writer) ([]companyResult, error) {
+	var all []companyResult
+	var errs []error
+	for _, size := range companySizes {
+		if !slices.Contains(p.selected, size.name) {
+			continue
+		}
+		c := companyResult{Company: load.Company{Teams: max(1, p.teams/size.divisor)}}
+		var err error
+		c.tocsin, err = measureCompany(ctx, setup{program: p.tocsin}, c.Company, log)
+		if err == nil && p.baseline.Path != "" {
+			c.baseline, err = measureCompany(ctx, setup{program: p.baseline, isBaseline: true}, c.Company, log)
+		}
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		all = append(all, c)
+	}
+	return all, errors.Join(errs...)
 }
 
 // compare runs the selected measurements. After an error, it returns the rows completed so far.
@@ -117,10 +152,12 @@ func (p plan) alternate(ctx context.Context, m measurement, log io.Writer) ([]re
 
 func parse(args []string, log io.Writer) (plan, error) {
 	var names []string
+	for _, size := range companySizes {
+		names = append(names, size.name)
+	}
 	for _, m := range measurements {
 		names = append(names, m.name)
 	}
-	names = append(names, "capacity")
 	installed, _ := exec.LookPath("prometheus-alertmanager") // empty if it is not installed
 	var p plan
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
@@ -128,7 +165,8 @@ func parse(args []string, log io.Writer) (plan, error) {
 	bin := fs.String("bin", "bin/tocsin", "the Tocsin binary")
 	am := fs.String("alertmanager", installed, "the Alertmanager binary; empty for none")
 	selectedNames := fs.String("rows", strings.Join(names, ","), "what to measure")
-	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure alerts and notifications")
+	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure notifications")
+	fs.IntVar(&p.teams, "teams", 500, "the size of the company; each team has 40 alerts and 6 silences")
 	fs.DurationVar(&p.soakDuration, "long", 0, "instead, run one node at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
 		return p, err
@@ -141,8 +179,8 @@ func parse(args []string, log io.Writer) (plan, error) {
 			return p, fmt.Errorf("-rows: %q is not one of %s", name, strings.Join(names, ", "))
 		}
 	}
-	if p.repeats < 1 || fs.NArg() > 0 {
-		return p, errors.New("-repeats must be positive, and positional arguments are not accepted")
+	if p.repeats < 1 || p.teams < 1 || fs.NArg() > 0 {
+		return p, errors.New("-repeats and -teams must be positive, and positional arguments are not accepted")
 	}
 	return p, nil
 }

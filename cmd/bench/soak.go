@@ -14,6 +14,9 @@ import (
 	"tocsin/cmd/bench/server"
 )
 
+// soakAlerts is the number of firing alerts in a long run.
+const soakAlerts = 50_000
+
 // alertPool is a set of firing alerts, divided into a hundred parts. Every second, the oldest part
 // resolves and a new part fires.
 type alertPool struct {
@@ -23,7 +26,7 @@ type alertPool struct {
 }
 
 func (pool *alertPool) addPart() {
-	const part = defaultAlerts / 100
+	const part = soakAlerts / 100
 	pool.parts = append(pool.parts, load.Pods(pool.nextID, part, time.Now()))
 	pool.nextID, pool.replacedAt = pool.nextID+part, time.Now()
 }
@@ -103,10 +106,10 @@ func checkFlat(gauges []*gauge, out io.Writer) error {
 // thirty minutes therefore fails.
 func soak(ctx context.Context, tocsin server.Program, d time.Duration, out io.Writer) error {
 	// Both durations are short, so that old alerts and history expire during the run.
-	s := setup{program: tocsin, notify: true, singleNodeFlags: []string{"--alerts.gc-interval=1m", "--data.retention=5m"}}
+	s := setup{program: tocsin, singleNodeFlags: []string{"--alerts.gc-interval=1m", "--data.retention=5m"}}
 	return s.run(ctx, func(tb *testbed) {
 		var pool alertPool
-		for pool.nextID < defaultAlerts {
+		for pool.nextID < soakAlerts {
 			pool.addPart()
 		}
 		gauges := newGauges(tb)

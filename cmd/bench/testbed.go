@@ -20,6 +20,10 @@ const (
 	// connections is the number of concurrent posts, as from a pair of Prometheus servers.
 	connections = 2
 
+	// awaitTimeout is long because an overloaded Alertmanager lets flushes time out, and tries
+	// again only at the next group_interval.
+	awaitTimeout = 10 * time.Minute
+
 	mib = 1 << 20
 )
 
@@ -28,21 +32,14 @@ type setup struct {
 	program server.Program
 	// isBaseline is set for the program that Tocsin is compared with.
 	isBaseline bool
-	// notify is set if the alerts from load.Pods are notified during the measurement. The alerts
-	// from load.Probes are always notified immediately.
-	notify bool
 	// singleNodeFlags, if set, runs one node with these flags instead of a cluster.
 	singleNodeFlags []string
 }
 
-// config returns the servers' configuration. It has a route for each of the 50 namespaces. The
+// smallConfig returns a configuration with a route for each of the 50 namespaces of load.Pods. The
 // inhibition rule matches both source and target alerts, and so has to be evaluated. It never
 // inhibits an alert, because no two alerts have the same pod.
-func (s setup) config(sink string) string {
-	wait := "1h"
-	if s.notify {
-		wait = "1s"
-	}
+func smallConfig(sink string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `receivers:
 - {name: team, webhook_configs: [{url: %q}]}
@@ -50,11 +47,11 @@ func (s setup) config(sink string) string {
 route:
   receiver: team
   group_by: [alertname, namespace]
-  group_wait: %s
+  group_wait: 1s
   group_interval: 1m
   routes:
   - {matchers: [alertname="Page"], receiver: pager, group_by: [id], group_wait: 0s}
-`, sink, sink+load.ProbePath, wait)
+`, sink, sink+load.ProbePath)
 	for i := 49; i >= 0; i-- {
 		fmt.Fprintf(&b, "  - matchers: [namespace=\"team-%02d\"]\n", i)
 	}
@@ -71,34 +68,45 @@ type testbed struct {
 	fail    context.CancelCauseFunc
 	cluster *server.Cluster
 	client  *load.Client
-	sink    *load.Sink
+	// sink is nil unless the servers have the small configuration.
+	sink *load.Sink
 	// probed is the number of probe alerts posted so far.
 	probed     int
 	isBaseline bool
 }
 
-// run starts the servers, warms them up, calls measure, and stops them.
-func (s setup) run(ctx context.Context, measure func(*testbed)) (err error) {
-	tb := &testbed{client: load.NewClient(connections), sink: load.NewSink(), isBaseline: s.isBaseline}
-	defer tb.sink.Close()
-	if tb.cluster, err = s.start(ctx, s.config(tb.sink.URL)); err != nil {
+// run is like runWith, but uses the small configuration and warms the servers up.
+func (s setup) run(ctx context.Context, measure func(*testbed)) error {
+	sink := load.NewSink()
+	defer sink.Close()
+	return s.runWith(ctx, server.Files{server.ConfigFile: smallConfig(sink.URL)}, func(tb *testbed) {
+		tb.sink = sink
+		tb.probe(1)
+		tb.list(alertsPath, 1)
+		measure(tb)
+	})
+}
+
+// runWith starts the servers with the given files, calls measure, and stops them.
+func (s setup) runWith(ctx context.Context, files server.Files, measure func(*testbed)) error {
+	cluster, err := s.start(ctx, files)
+	if err != nil {
 		return err
 	}
-	defer tb.cluster.Stop()
+	defer cluster.Stop()
+	tb := &testbed{cluster: cluster, client: load.NewClient(connections), isBaseline: s.isBaseline}
 	defer tb.client.Close()
 	tb.ctx, tb.fail = context.WithCancelCause(ctx)
 	defer tb.fail(nil)
-	tb.probe(1)
-	tb.timeListing(1, 1)
 	measure(tb)
 	return context.Cause(tb.ctx)
 }
 
-func (s setup) start(ctx context.Context, config string) (*server.Cluster, error) {
+func (s setup) start(ctx context.Context, files server.Files) (*server.Cluster, error) {
 	if s.singleNodeFlags == nil {
-		return server.StartCluster(ctx, s.program, config, clusterSize)
+		return server.StartCluster(ctx, s.program, files, clusterSize)
 	}
-	node, err := server.Start(ctx, s.program, config, append(s.singleNodeFlags, "--cluster.listen-address=")...)
+	node, err := server.Start(ctx, s.program, files, append(s.singleNodeFlags, "--cluster.listen-address=")...)
 	return &server.Cluster{Nodes: []*server.Server{node}}, err
 }
 
@@ -132,26 +140,51 @@ func (tb *testbed) probe(n int) time.Duration {
 	return last.Sub(began)
 }
 
-// timeListing lists the alerts repeatedly, and returns the median response time in milliseconds. It
-// fails the measurement if a response is too small to contain the expected number of alerts.
-func (tb *testbed) timeListing(times, alerts int) float64 {
+// list gets the path from one node. It fails the measurement if the response is too small to
+// contain the expected number of alerts.
+func (tb *testbed) list(path string, alerts int) {
 	const minAlertSize = 300
-	return medianMillis(times, func(int) time.Duration {
-		began := time.Now()
-		size, err := tb.client.Get(tb.ctx, tb.node().URL+alertsPath)
-		if tb.check(err); size < int64(alerts)*minAlertSize {
-			tb.fail(errors.New("alerts are missing in the listing"))
+	size, err := tb.client.Get(tb.ctx, tb.node().URL+path)
+	tb.check(err)
+	if size < int64(alerts)*minAlertSize {
+		tb.fail(errors.New("alerts are missing in the listing"))
+	}
+}
+
+// metric returns each node's value of a metric.
+func (tb *testbed) metric(selector string) []float64 {
+	var values []float64
+	for _, node := range tb.cluster.Nodes {
+		value, err := node.Metric(selector)
+		tb.check(err)
+		values = append(values, value)
+	}
+	return values
+}
+
+// await polls the condition until it returns nil. It fails the measurement after awaitTimeout.
+func (tb *testbed) await(interval time.Duration, condition func() error) {
+	began := time.Now()
+	for tb.pause(interval) {
+		err := condition()
+		if err == nil {
+			return
 		}
-		return time.Since(began)
-	})
+		if time.Since(began) > awaitTimeout {
+			tb.fail(fmt.Errorf("after %v: %w", awaitTimeout, err))
+		}
+	}
 }
 
 // cpu calls the given function and returns the CPU seconds that the mean node used meanwhile.
 func (tb *testbed) cpu(work func()) float64 {
-	before := mean(tb, (*server.Server).CPU)
+	before := tb.totalCPU()
 	work()
-	return (mean(tb, (*server.Server).CPU) - before) / float64(time.Second)
+	return tb.totalCPU() - before
 }
+
+// totalCPU returns the CPU seconds that the mean node has used since it started.
+func (tb *testbed) totalCPU() float64 { return mean(tb, (*server.Server).CPU) / float64(time.Second) }
 
 // resident returns the mean resident memory of the nodes, in bytes.
 func (tb *testbed) resident() float64 { return mean(tb, (*server.Server).Resident) }

@@ -66,8 +66,12 @@ func Probes(firstID, n int) Alerts {
 
 // Silence returns the body of a silence for the pod of alert number i.
 func Silence(i int) []byte {
-	return fmt.Appendf(nil, `{"matchers":[{"name":"pod","value":%q,"isRegex":false}],"startsAt":"%s","endsAt":"%s","createdBy":"bench","comment":"load"}`,
-		podName(i), formatTime(time.Now()), formatTime(time.Now().Add(time.Hour)))
+	return silenceBody(fmt.Sprintf(`{"name":"pod","value":%q,"isRegex":false}`, podName(i)))
+}
+
+func silenceBody(matchers string) []byte {
+	return fmt.Appendf(nil, `{"matchers":[%s],"startsAt":"%s","endsAt":"%s","createdBy":"bench","comment":"load"}`,
+		matchers, formatTime(time.Now()), formatTime(time.Now().Add(time.Hour)))
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(timeLayout) }

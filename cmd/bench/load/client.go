@@ -18,8 +18,8 @@ type Client struct {
 	http        *http.Client
 }
 
-// requestTimeout is long because Alertmanager takes seconds to list many alerts.
-const requestTimeout = time.Minute
+// requestTimeout is long because the servers may be overloaded for minutes.
+const requestTimeout = 5 * time.Minute
 
 // NewClient returns a client whose PostAll uses the given number of connections.
 func NewClient(connections int) *Client {

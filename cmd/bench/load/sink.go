@@ -69,7 +69,7 @@ func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
 // Await waits until n groups have been notified, and returns the time of the last notification.
 // Only one goroutine may wait at a time.
 func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
 		s.mu.Lock()

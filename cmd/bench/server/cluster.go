@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
-	"slices"
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
@@ -15,50 +12,39 @@ import (
 // Cluster is a set of servers that form a cluster.
 type Cluster struct {
 	Nodes []*Server
-	// addresses holds the cluster address of each node.
-	addresses []string
 }
 
 // StartCluster starts n servers one by one, and waits until they all see each other. Each new
 // server joins through the first one. The caller must call Stop.
-func StartCluster(ctx context.Context, p Program, config string, n int) (*Cluster, error) {
+func StartCluster(ctx context.Context, p Program, files Files, n int) (*Cluster, error) {
 	c := &Cluster{}
-	for range n {
-		s, err := Start(ctx, p, config, c.flags("127.0.0.1:0")...)
-		if err != nil {
-			c.Stop()
-			return nil, err
-		}
-		c.Nodes = append(c.Nodes, s)
-		peers, err := c.awaitPeers(ctx)
-		if err != nil {
-			c.Stop()
-			return nil, err
-		}
-		added := slices.DeleteFunc(peers, func(peer string) bool { return slices.Contains(c.addresses, peer) })
-		c.addresses = append(c.addresses, added...)
+	if err := c.start(ctx, p, files, n); err != nil {
+		c.Stop()
+		return nil, err
 	}
 	return c, nil
 }
 
-// flags returns the cluster flags of a node that listens on the given address.
-func (c *Cluster) flags(address string) []string {
-	flags := []string{"--cluster.listen-address=" + address, "--cluster.settle-timeout=0s"}
-	if len(c.addresses) > 0 {
-		flags = append(flags, "--cluster.peer="+c.addresses[0])
+func (c *Cluster) start(ctx context.Context, p Program, files Files, n int) error {
+	flags := []string{"--cluster.listen-address=127.0.0.1:0", "--cluster.settle-timeout=0s"}
+	for i := range n {
+		s, err := Start(ctx, p, files, flags...)
+		if err != nil {
+			return err
+		}
+		c.Nodes = append(c.Nodes, s)
+		if err := c.awaitReady(ctx); err != nil {
+			return err
+		}
+		if i == 0 {
+			address, err := s.clusterAddress(ctx)
+			if err != nil {
+				return err
+			}
+			flags = append(flags, "--cluster.peer="+address)
+		}
 	}
-	return flags
-}
-
-// RestartWithoutAlerts kills node i of a Tocsin cluster, deletes its saved alerts, and starts it
-// again. It returns when the node listens.
-func (c *Cluster) RestartWithoutAlerts(ctx context.Context, i int) error {
-	s := c.Nodes[i]
-	s.process.Kill()
-	if err := os.Remove(filepath.Join(s.Dir, "data", "alerts.wal")); err != nil {
-		return err
-	}
-	return s.run(ctx, c.flags(c.addresses[i]))
+	return nil
 }
 
 // Stop stops all nodes.
@@ -68,56 +54,57 @@ func (c *Cluster) Stop() {
 	}
 }
 
-// awaitPeers waits until every node is ready and lists all nodes, and returns their addresses.
-func (c *Cluster) awaitPeers(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	var lastErr error
-	for {
-		peers, err := c.peers(ctx)
-		if err == nil {
-			return peers, nil
-		}
-		if ctx.Err() == nil {
-			lastErr = err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, fmt.Errorf("wait for %d nodes: %w", len(c.Nodes), lastErr)
-		case <-time.After(50 * time.Millisecond):
+// awaitReady waits until every node is ready and sees all nodes.
+func (c *Cluster) awaitReady(ctx context.Context) error {
+	deadline := time.Now().Add(startTimeout)
+	for _, node := range c.Nodes {
+		for {
+			err := node.checkReady(ctx, len(c.Nodes))
+			if err == nil {
+				break
+			}
+			if ctx.Err() != nil || time.Now().After(deadline) {
+				return fmt.Errorf("wait for %d nodes: %w", len(c.Nodes), err)
+			}
+			time.Sleep(100 * time.Millisecond)
 		}
 	}
+	return nil
 }
 
-func (c *Cluster) peers(ctx context.Context) ([]string, error) {
-	var peers []string
-	for _, n := range c.Nodes {
-		if err := n.Err(); err != nil {
-			return nil, err
-		}
-		var err error
-		if peers, err = n.peers(ctx); err != nil {
-			return nil, err
-		}
-		if len(peers) != len(c.Nodes) {
-			return nil, fmt.Errorf("%s sees %d of %d nodes", n.URL, len(peers), len(c.Nodes))
-		}
+// checkReady avoids the status API, which is expensive because it renders the whole configuration.
+func (s *Server) checkReady(ctx context.Context, nodes int) error {
+	if err := s.get(ctx, "/-/ready", nil); err != nil {
+		return err
 	}
-	return peers, nil
+	members, err := s.Metric("alertmanager_cluster_members")
+	if err != nil {
+		return err
+	}
+	if int(members) != nodes {
+		return fmt.Errorf("%s sees %v nodes", s.URL, members)
+	}
+	return nil
 }
 
-// peers returns the cluster addresses of the peers in the server's status. It fails if the server
-// is not ready.
-func (s *Server) peers(ctx context.Context) ([]string, error) {
+// clusterAddress returns the cluster address of a server that is still alone.
+func (s *Server) clusterAddress(ctx context.Context) (string, error) {
+	var status testkit.Status
+	if err := s.get(ctx, "/api/v2/status", &status); err != nil {
+		return "", err
+	}
+	peers := status.Cluster.Peers
+	if len(peers) != 1 {
+		return "", fmt.Errorf("%s lists %d nodes, want only itself", s.URL, len(peers))
+	}
+	return peers[0].Address, nil
+}
+
+func (s *Server) get(ctx context.Context, path string, response any) error {
+	if err := s.Err(); err != nil {
+		return err
+	}
 	api := testkit.NewClient(s.URL)
 	defer api.Close()
-	var status testkit.Status
-	if err := api.DoJSON(ctx, http.MethodGet, "/api/v2/status", nil, &status); err != nil {
-		return nil, err
-	}
-	var out []string
-	for _, p := range status.Cluster.Peers {
-		out = append(out, p.Address)
-	}
-	return out, api.DoJSON(ctx, http.MethodGet, "/-/ready", nil, nil)
+	return api.DoJSON(ctx, http.MethodGet, path, nil, response)
 }

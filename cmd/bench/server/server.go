@@ -43,16 +43,21 @@ func (p Program) Title(ctx context.Context) (string, error) {
 	return p.Name + " " + version, nil
 }
 
+// Files holds the contents of a server's configuration and templates, by file name.
+type Files map[string]string
+
+// ConfigFile is the name of the configuration in Files.
+const ConfigFile = "config.yml"
+
 // Server is one running server.
 type Server struct {
 	// URL is the API's base URL, without a trailing slash. Dir holds the configuration and data.
 	URL, Dir string
-	program  Program
 	process  *testkit.Process // nil if it could not be started
 }
 
 // startTimeout is how long a server may take to start listening.
-const startTimeout = 20 * time.Second
+const startTimeout = time.Minute
 
 // tailLines is the number of log lines included in errors.
 const tailLines = 15
@@ -62,28 +67,35 @@ var ErrNotListening = errors.New("server did not start listening")
 
 // Start runs the program with the configuration and flags, and returns when it
 // listens. The caller must call Stop.
-func Start(ctx context.Context, p Program, config string, flags ...string) (*Server, error) {
+func Start(ctx context.Context, p Program, files Files, flags ...string) (*Server, error) {
 	dir, err := os.MkdirTemp("", "bench-"+p.Name+"-")
 	if err != nil {
 		return nil, fmt.Errorf("create directory: %w", err)
 	}
-	s := &Server{Dir: dir, program: p}
-	if err := os.WriteFile(s.configFile(), []byte(config), 0o600); err != nil {
+	s := &Server{Dir: dir}
+	if err := s.Write(files); err != nil {
 		s.Stop()
-		return nil, fmt.Errorf("write the configuration: %w", err)
+		return nil, err
 	}
-	if err := s.run(ctx, flags); err != nil {
+	if err := s.run(ctx, p, flags); err != nil {
 		s.Stop()
 		return nil, fmt.Errorf("start %s: %w", p.Name, err)
 	}
 	return s, nil
 }
 
-func (s *Server) configFile() string { return filepath.Join(s.Dir, "config.yml") }
+// Write creates or replaces files in the server's directory.
+func (s *Server) Write(files Files) error {
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(s.Dir, name), []byte(content), 0o600); err != nil {
+			return fmt.Errorf("write the configuration: %w", err)
+		}
+	}
+	return nil
+}
 
-func (s *Server) run(ctx context.Context, flags []string) error {
-	p := s.program
-	baseFlags := []string{"--config.file=" + s.configFile(), "--storage.path=" + filepath.Join(s.Dir, "data"), "--web.listen-address=127.0.0.1:0"}
+func (s *Server) run(ctx context.Context, p Program, flags []string) error {
+	baseFlags := []string{"--config.file=" + filepath.Join(s.Dir, ConfigFile), "--storage.path=" + filepath.Join(s.Dir, "data"), "--web.listen-address=127.0.0.1:0"}
 	process, err := testkit.Run(testkit.Spec{Name: p.Name, Argv: slices.Concat([]string{p.Path}, p.Args, baseFlags, flags)})
 	if err != nil {
 		return err

@@ -25,7 +25,7 @@ func script(t *testing.T, text string) server.Program {
 const listeningScript = `echo 'level=info msg="Listening on" address=127.0.0.1:4711' >&2; exec sleep 60`
 
 func TestStartAndStop(t *testing.T) {
-	s, err := server.Start(context.Background(), script(t, listeningScript), "route: {}")
+	s, err := server.Start(context.Background(), script(t, listeningScript), server.Files{server.ConfigFile: "route: {}"})
 	if err != nil {
 		t.Fatalf("start: %v", err)
 	}
@@ -52,16 +52,16 @@ func TestStartAndStop(t *testing.T) {
 }
 
 func TestStartErrors(t *testing.T) {
-	_, err := server.Start(context.Background(), script(t, "echo 'bad flag' >&2; exit 1"), "")
+	_, err := server.Start(context.Background(), script(t, "echo 'bad flag' >&2; exit 1"), nil)
 	if !errors.Is(err, server.ErrNotListening) || !strings.Contains(err.Error(), "bad flag") {
 		t.Errorf("Start of a program that exits = %v, want ErrNotListening with its log", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := server.Start(ctx, script(t, "exec sleep 60"), ""); !errors.Is(err, server.ErrNotListening) {
+	if _, err := server.Start(ctx, script(t, "exec sleep 60"), nil); !errors.Is(err, server.ErrNotListening) {
 		t.Errorf("Start of a program that never listens = %v, want ErrNotListening", err)
 	}
-	if _, err := server.Start(context.Background(), server.Program{Name: "none", Path: "/does/not/exist"}, ""); err == nil {
+	if _, err := server.Start(context.Background(), server.Program{Name: "none", Path: "/does/not/exist"}, nil); err == nil {
 		t.Errorf("Start of a missing program succeeded, want an error")
 	}
 }

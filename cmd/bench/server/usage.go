@@ -40,12 +40,15 @@ func (s *Server) memory(field string) (int64, error) {
 	return kib << 10, err
 }
 
-// Alerts returns the number of firing alerts that the server has, or 0 if it doesn't respond.
-func (s *Server) Alerts() int {
+// Metric returns the sum of the series that the selector matches, such as name or name{a="b"}.
+func (s *Server) Metric(selector string) (float64, error) {
 	api := testkit.NewClient(s.URL)
 	defer api.Close()
-	n, _ := api.Metric("alertmanager_alerts")
-	return int(n)
+	sum, ok := api.Metric(selector)
+	if !ok {
+		return 0, errors.Join(fmt.Errorf("%s did not report %s", s.URL, selector), s.Err())
+	}
+	return sum, nil
 }
 
 // TimeDiskSync appends a block to a file in the data directory, and returns how long its fsync took.

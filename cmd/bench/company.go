@@ -1,0 +1,232 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"tocsin/cmd/bench/load"
+	"tocsin/cmd/bench/server"
+)
+
+const (
+	// staggerDelay is how long a flush can still cause work after the first node has notified.
+	// Alertmanager's third node waits 30 s for its turn.
+	staggerDelay = 30*time.Second + settleDelay
+	// companyLifetime outlasts any run. Resending the alerts instead would give a slower program
+	// more work.
+	companyLifetime = time.Hour
+)
+
+// companyPhases are the steps of a company's workload. Each includes the work that it causes later.
+var companyPhases = []struct {
+	title string
+	run   func(*companyRun)
+}{
+	{"start", func(r *companyRun) { r.pause(settleDelay) }},
+	{"create the silences", (*companyRun).createSilences},
+	{"notify all alerts", (*companyRun).fire},
+	{"a steady minute", (*companyRun).steadyMinute},
+	{"list all groups", (*companyRun).listGroups},
+	{"reload", (*companyRun).reload},
+	{"resolve all alerts", (*companyRun).resolve},
+}
+
+// companyCost is what a company's workload has cost a node.
+type companyCost struct {
+	// phaseCPU holds CPU seconds, by the title of the phase.
+	phaseCPU map[string]float64
+	totalCPU float64
+	// steadyCores and residentMiB are means over the steady minute.
+	steadyCores, residentMiB float64
+	// peakMiB and diskMiB are from the node that needed most.
+	peakMiB, diskMiB float64
+	// messages counts those of all nodes.
+	messages float64
+}
+
+// companyResult compares the programs at one size. The baseline is zero if it was not measured.
+type companyResult struct {
+	load.Company
+	tocsin, baseline companyCost
+}
+
+func (c companyResult) rows() []result {
+	title := func(what string) string { return fmt.Sprintf("%d teams: %s", c.Teams, what) }
+	detail := func(what string) row { return row{title: title(what), noLimit: true} }
+	rows := []result{
+		{row{title: title("total, CPU-s")}, c.tocsin.totalCPU, c.baseline.totalCPU},
+		{row{title: title("resident memory, MiB")}, c.tocsin.residentMiB, c.baseline.residentMiB},
+		{detail("peak memory, MiB"), c.tocsin.peakMiB, c.baseline.peakMiB},
+		{detail("messages from all nodes"), c.tocsin.messages, c.baseline.messages},
+	}
+	for _, p := range companyPhases {
+		rows = append(rows, result{detail(p.title + ", CPU-s"), c.tocsin.phaseCPU[p.title], c.baseline.phaseCPU[p.title]})
+	}
+	return rows
+}
+
+// companyRun is one program's run of a company's workload.
+type companyRun struct {
+	*testbed
+	company load.Company
+	slack   *load.Slack
+	firedAt time.Time
+	posts   int
+	cost    companyCost
+	// uncountedCPU is the CPU seconds that belong to no phase.
+	uncountedCPU float64
+}
+
+// measureCompany runs the company's workload in a new cluster.
+func measureCompany(ctx context.Context, s setup, company load.Company, log io.Writer) (companyCost, error) {
+	r := &companyRun{company: company, slack: load.NewSlack()}
+	defer r.slack.Close()
+	name := fmt.Sprintf("%d teams, %s", company.Teams, s.program.Name)
+	err := s.runWith(ctx, r.files("4h"), func(tb *testbed) {
+		r.testbed = tb
+		r.measure(name, log)
+	})
+	if err != nil {
+		return companyCost{}, fmt.Errorf("measure %s: %w", name, err)
+	}
+	return r.cost, nil
+}
+
+func (r *companyRun) files(repeatInterval string) server.Files {
+	return server.Files{
+		server.ConfigFile: r.company.Config(r.slack.URL, repeatInterval),
+		load.TemplateFile: load.Template,
+	}
+}
+
+func (r *companyRun) measure(name string, log io.Writer) {
+	r.cost.phaseCPU = make(map[string]float64)
+	for _, phase := range companyPhases {
+		began := time.Now()
+		phase.run(r)
+		cpu := r.totalCPU() - r.uncountedCPU - r.cost.totalCPU
+		if r.ctx.Err() != nil {
+			fmt.Fprintf(log, "%s, %s: %v\n", name, phase.title, context.Cause(r.ctx))
+			return
+		}
+		r.cost.phaseCPU[phase.title] = cpu
+		r.cost.totalCPU += cpu
+		r.cost.messages = float64(r.slack.Received().Messages)
+		fmt.Fprintf(log, "%s, %s, in %.0f s: %.2f CPU-s, %.0f MiB, %.0f messages so far\n",
+			name, phase.title, time.Since(began).Seconds(), cpu, r.resident()/mib, r.cost.messages)
+	}
+	for _, node := range r.cluster.Nodes {
+		u, err := node.Usage(r.ctx)
+		r.check(err)
+		r.cost.peakMiB = max(r.cost.peakMiB, float64(u.PeakResident)/mib)
+		r.cost.diskMiB = max(r.cost.diskMiB, float64(u.DiskTotal)/mib)
+	}
+}
+
+// createSilences waits until every node has all silences, or the nodes would notify different
+// alerts. Alertmanager can take two minutes, until its next full exchange. That wait is not counted,
+// because its cost is mostly idling and our scrapes.
+func (r *companyRun) createSilences() {
+	r.check(r.client.PostAll(r.ctx, r.node().URL+silencesPath, r.company.Silences(0, r.company.NumSilences())))
+	r.pause(settleDelay)
+	r.uncountedCPU = r.cpu(func() { r.await(2*time.Second, r.checkSilences) })
+}
+
+func (r *companyRun) checkSilences() error {
+	want := r.company.NumSilences()
+	if got := r.metric(`alertmanager_silences{state="active"}`); slices.Min(got) < float64(want) {
+		return fmt.Errorf("the nodes have %v of %d silences", got, want)
+	}
+	return nil
+}
+
+func (r *companyRun) fire() {
+	r.firedAt = time.Now()
+	r.postAlerts(companyLifetime)
+	r.awaitGroups(0)
+}
+
+// steadyMinute has one resend of each alert, one flush of each group, and some new silences.
+func (r *companyRun) steadyMinute() {
+	const silences = 20
+	began := time.Now()
+	cpu := r.cpu(func() {
+		r.postAlerts(companyLifetime)
+		next := began
+		for body := range r.company.Silences(r.company.NumSilences(), silences) {
+			r.check(r.client.Post(r.ctx, r.node().URL+silencesPath, body))
+			next = next.Add(time.Minute / silences)
+			r.pause(time.Until(next))
+			r.cost.residentMiB += r.resident() / mib / silences
+		}
+	})
+	r.cost.steadyCores = cpu / time.Since(began).Seconds()
+}
+
+func (r *companyRun) listGroups() { r.list(alertsPath+"/groups", r.company.NumAlerts()) }
+
+// reload changes the configuration. It fails if a node doesn't apply the change, or if Tocsin loses
+// its leader.
+func (r *companyRun) reload() {
+	versionMetric := "tocsin_config_rev"
+	if r.isBaseline {
+		versionMetric = "alertmanager_config_hash"
+	}
+	oldVersion := r.metric(versionMetric)[0]
+	oldTerm := r.leaderTerm()
+	for _, node := range r.cluster.Nodes {
+		r.check(node.Write(r.files("5h")))
+	}
+	for _, node := range r.cluster.Nodes {
+		r.check(r.client.Post(r.ctx, node.URL+"/-/reload", nil))
+	}
+	r.pause(staggerDelay) // Alertmanager flushes all groups after a reload
+	if slices.Contains(r.metric(versionMetric), oldVersion) {
+		r.fail(fmt.Errorf("after the reload, %s is still %v on a node", versionMetric, oldVersion))
+	}
+	if term := r.leaderTerm(); term != oldTerm {
+		r.fail(fmt.Errorf("the leader was lost during the reload: its term went from %v to %v", oldTerm, term))
+	}
+}
+
+// leaderTerm returns the Raft term, and fails if Tocsin has no leader. It returns 0 for the baseline.
+func (r *companyRun) leaderTerm() float64 {
+	if r.isBaseline {
+		return 0
+	}
+	term := slices.Max(r.metric("tocsin_raft_term"))
+	if !slices.Contains(r.metric("tocsin_raft_leader"), 1) {
+		r.fail(fmt.Errorf("no leader in term %v", term))
+	}
+	return term
+}
+
+func (r *companyRun) resolve() {
+	r.check(r.checkGroups(0))
+	r.postAlerts(0)
+	r.awaitGroups(r.company.NumGroups())
+}
+
+// postAlerts posts all alerts, each time with other annotations.
+func (r *companyRun) postAlerts(lifetime time.Duration) {
+	r.posts++
+	r.post(r.company.Alerts(r.firedAt, r.posts), lifetime)
+}
+
+// awaitGroups waits until checkGroups succeeds, and then for duplicates.
+func (r *companyRun) awaitGroups(resolved int) {
+	r.await(100*time.Millisecond, func() error { return r.checkGroups(resolved) })
+	r.pause(staggerDelay)
+}
+
+// checkGroups checks that all groups have been notified as firing, and the given number as resolved.
+func (r *companyRun) checkGroups(resolved int) error {
+	firing := r.company.NumGroups()
+	if got := r.slack.Received(); got.Firing != firing || got.Resolved != resolved {
+		return fmt.Errorf("%d groups were notified as firing and %d as resolved, want %d and %d", got.Firing, got.Resolved, firing, resolved)
+	}
+	return nil
+}
