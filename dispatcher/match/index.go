@@ -8,9 +8,9 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// Index finds the sets that can match an alert. It files each set under one of its matchers: either
-// an equality such as team="db", or a regular expression that requires literal text. T is the
-// caller's identifier for a set. An Index is immutable.
+// Index finds the sets that can match an alert. It files each set under one of its matchers: an
+// equality such as team="db", a short list of values, or a regular expression that requires literal
+// text. T is the caller's identifier for a set. An Index is immutable.
 type Index[T any] struct {
 	// names is a slice rather than a map, because there are only a few distinct names, even with many
 	// sets.
@@ -47,6 +47,11 @@ type matcherKey struct {
 
 func (m *Matcher) key() matcherKey { return matcherKey{m.Type, m.Name, m.Value} }
 
+// requiresValue reports whether m matches only if the label exists and has one of m.values.
+func (m *Matcher) requiresValue() bool {
+	return m.kind == kindValues && !m.negated && !slices.Contains(m.values, "")
+}
+
 // NewIndex indexes the entries.
 func NewIndex[T any](entries []Entry[T]) *Index[T] {
 	uses := make(map[matcherKey]int)
@@ -77,8 +82,10 @@ func NewIndex[T any](entries []Entry[T]) *Index[T] {
 			byName[m.Name] = n
 			x.names = append(x.names, n)
 		}
-		if m.Type == labels.MatchEqual {
-			n.byValue[m.Value] = items[m.key()]
+		if m.requiresValue() {
+			for _, value := range m.values {
+				n.byValue[value] = append(n.byValue[value], items[m.key()]...)
+			}
 		} else {
 			n.expressions = append(n.expressions, expressionItems[T]{*m.required, items[m.key()]})
 		}
@@ -99,7 +106,7 @@ func (s Set) mostSelective(uses map[matcherKey]int) *Matcher {
 	for _, m := range s.matchers {
 		var cost int
 		switch {
-		case m.Type == labels.MatchEqual && m.Value != "":
+		case m.requiresValue():
 			cost = uses[m.key()]
 		case m.Type == labels.MatchRegexp && m.required != nil:
 			cost = uses[m.key()] * scanPenalty

@@ -19,7 +19,7 @@ type Matcher struct {
 	kind    kind
 	negated bool
 	// values, prefix and required describe the matching values before negation.
-	values   []string  // for kindValues
+	values   []string  // for kindValues; distinct
 	prefix   string    // for kindPrefix
 	required *literals // for any regular expression
 	// work is the cost of reading a value. It is zero for kindValues.
@@ -49,7 +49,8 @@ func Compile(m *labels.Matcher) *Matcher {
 	if parts, ok := betweenAnchors(re); ok {
 		c.required = sequenceLiterals(parts, true, true)
 		if values, ok := sequenceValues(parts); ok {
-			c.kind, c.values = kindValues, values
+			slices.Sort(values)
+			c.kind, c.values = kindValues, slices.Compact(values)
 			return c
 		}
 		if prefix, ok := prefixOf(parts); ok {
