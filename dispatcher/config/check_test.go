@@ -125,3 +125,20 @@ func FuzzCheck(f *testing.F) {
 		}
 	})
 }
+
+func TestEmptyGlobalHTTPConfig(t *testing.T) {
+	for integration, isRefused := range map[string]bool{
+		`webhook_configs: [{url: "http://hook/"}]`:                                        true,
+		`slack_configs: [{api_url: "http://hook/"}]`:                                      true,
+		`webhook_configs: [{url: "http://hook/", http_config: {}}]`:                       false,
+		`email_configs: [{to: a@example.com, from: b@example.com, smarthost: "mail:25"}]`: false,
+	} {
+		text := "global:\n  http_config:\n    # proxy_url: http://proxy\nroute: {receiver: a}\nreceivers: [{name: a, " + integration + "}]\n"
+		got := config.CheckVersion(config.MainFile, &model.ConfigVersion{YAML: []byte(text)}, config.Options{})
+		if isRefused && (len(got) != 1 || got[0].Line != 2) {
+			t.Errorf("%s: problems = %v, want one in line 2", integration, got)
+		} else if !isRefused && len(got) > 0 {
+			t.Errorf("%s: problems = %v, want none", integration, got)
+		}
+	}
+}
