@@ -86,6 +86,7 @@ func (m *Notifier) send(ctx context.Context, alerts []*upstreamalert.Alert) (ret
 	if err != nil {
 		return false, err
 	}
+	transport.AttemptFrom(ctx).Rendered()
 	if m.Record != nil {
 		transport.AttemptFrom(ctx).SetUndelivered(describeRejected(malformed))
 		return false, m.Record(m.conf.Smarthost.String(), from, to, text)

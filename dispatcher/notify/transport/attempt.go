@@ -19,6 +19,8 @@ type Attempt struct {
 	DeliveryID string
 	// Check is called before each write, and prevents it by returning an error. It may be nil.
 	Check func() error
+	// OnRendered is called by Rendered. It may be nil.
+	OnRendered func()
 	// Observed is set if all of the integration's writes go through MayWrite. Only then can the
 	// attempt be sure that nothing was written.
 	Observed bool
@@ -79,6 +81,14 @@ func (att *Attempt) Bind(ctx context.Context) context.Context {
 func AttemptFrom(ctx context.Context) *Attempt {
 	att, _ := ctx.Value(attemptKey{}).(*Attempt)
 	return att
+}
+
+// Rendered reports that the attempt has built a request or an email, and will now wait for the
+// network. It may be called more than once, and on a nil Attempt.
+func (att *Attempt) Rendered() {
+	if att != nil && att.OnRendered != nil {
+		att.OnRendered()
+	}
 }
 
 // recordResponse records a response that arrived at now.

@@ -51,6 +51,7 @@ func (r *RoundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		// Attach the attempt's context, so that the request is canceled with it.
 		req = req.WithContext(att.ctx)
 	}
+	att.Rendered()
 	if r.UpdatesByPut && req.Method == http.MethodPut {
 		att.updating.Store(true)
 		ctx, cancel := optionalContext(req.Context())
