@@ -92,11 +92,10 @@ func TestAMergeHidesNothing(t *testing.T) {
 func TestACheckEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	o := config.Options{LeaveOut: func(model.ConfigFile) string { cancel(); return "" }}
-	got := config.Examine(ctx, "a.yml", withTeam(teamFile), o).Problems
-	if len(got) == 0 || !strings.Contains(got.Error(), "teams/b.yml:1:1: the check was interrupted") {
-		t.Errorf("Examine() = %v, want the check of teams/b.yml interrupted", got)
+	cancel()
+	got := config.Examine(ctx, "a.yml", withTeam(teamFile), config.Options{}).Problems
+	if len(got) == 0 || !strings.Contains(got.Error(), "the check was interrupted") {
+		t.Errorf("Examine() = %v, want the check interrupted", got)
 	}
 }
 

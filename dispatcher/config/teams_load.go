@@ -25,11 +25,6 @@ func (l *loader) addTeams() (all Problems) {
 			all = append(all, Problem{File: TeamFile(f.Name), Message: ExtensionsFile + " has no such team; add it under teams, or remove the team's file by applying an empty one"})
 			continue
 		}
-		if l.options.LeaveOut != nil {
-			if t.Problem = l.options.LeaveOut(f); t.Problem != "" {
-				continue
-			}
-		}
 		teamConfig, problems := l.loadTeam(t, f.Text)
 		if len(problems) > 0 {
 			t.Problem, all = problems[0].String(), append(all, problems...)
@@ -62,7 +57,7 @@ func (l *loader) withoutKnownProblems(all Problems) Problems {
 		return all
 	}
 	active := cmp.Or(l.options.Active(), &model.ConfigVersion{})
-	activeConfig, err := Load(active, Options{Elsewhere: true, LeaveOut: l.options.LeaveOut})
+	activeConfig, err := Load(active, Options{Elsewhere: true})
 	if err != nil {
 		return all
 	}

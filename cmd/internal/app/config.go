@@ -23,7 +23,6 @@ import (
 // configuration from its Raft log or from its peers.
 func (n *Node) checkFirstConfig() error {
 	s := &n.opts.Settings
-	n.crashGuard = rollout.OpenCrashGuard(s.DataDir, n.opts.Logger)
 	n.loadOpts = n.loadOptions()
 	n.issuers = sso.NewProber(n.loadOpts.Dial)
 	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.joinState.PreviousConfig() != nil {
@@ -49,7 +48,6 @@ func (n *Node) startRollout() error {
 		Dispatcher:  configTarget{n},
 		Marks:       n.local,
 		ProbeIssuer: n.issuers.Probe,
-		CrashGuard:  n.crashGuard,
 		Logger:      n.opts.Logger,
 		Registerer:  n.opts.Registerer,
 
@@ -83,7 +81,6 @@ func (n *Node) loadOptions() config.Options {
 	return n.opts.Settings.configFiles().Options(config.Options{
 		ExternalURL: n.externalURL,
 		Active:      func() *model.ConfigVersion { return n.machine.View().Config() },
-		LeaveOut:    n.crashGuard.LeaveOut,
 		OwnURL:      selfURLMatcher(n.externalURL, n.listeners),
 		Logger:      n.opts.Logger,
 		Dial:        n.opts.Overrides.ReceiverDial,

@@ -2,9 +2,7 @@ package app
 
 import (
 	"context"
-	"log/slog"
 
-	"tocsin/dispatcher/service/rollout"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -19,13 +17,6 @@ func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
 func OpenOrCopy(ctx context.Context, o Options) (*Node, error) {
 	o.setDefaults()
 	return openOrCopy(ctx, o, probeInterval)
-}
-
-// CrashWhileLoading makes dir look as if the node had repeatedly crashed while loading v.
-func CrashWhileLoading(dir string, v *model.ConfigVersion) {
-	for range 2 {
-		rollout.OpenCrashGuard(dir, slog.New(slog.DiscardHandler)).Begin(v)
-	}
 }
 
 // SetDefaults prepares o as Serve does, so that the nodes opened with it belong to one process.

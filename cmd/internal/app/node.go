@@ -77,11 +77,10 @@ type Node struct {
 	forkStep atomic.Pointer[lifecycle.Step]
 
 	// Configuration.
-	loadOpts   config.Options
-	candidate  rollout.Candidate
-	crashGuard *rollout.CrashGuard
-	rollout    *rollout.Manager
-	apiConfig  atomic.Pointer[backend.Config]
+	loadOpts  config.Options
+	candidate rollout.Candidate
+	rollout   *rollout.Manager
+	apiConfig atomic.Pointer[backend.Config]
 	// ownExtensions is the tocsin.yml that the node last loaded, or else the one it started with.
 	ownExtensions atomic.Pointer[[]byte]
 	issuers       *sso.Prober

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tocsin/cmd/internal/app"
 	"tocsin/fsm/model"
 )
 
@@ -51,37 +50,6 @@ func TestTeamFileThatStoppedLoading(t *testing.T) {
 			if responseContains("/metrics", `tocsin_team_config_ok{team="db"} 0`) != leftOut || !responseContains("/metrics", `tocsin_team_config_ok{team="web"} 1`) {
 				t.Errorf("after team %s applied its file, want tocsin_team_config_ok to be 1 for web, and 0 for db only while its file is invalid", team)
 			}
-		}
-	})
-}
-
-func TestTeamFileThatCrashedTheNode(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		tc := newTestCluster(t, 1)
-		n := tc.nodes[0]
-		const file = "route: {receiver: r}\nreceivers: [{name: r}]"
-		apply := func(body string) {
-			t.Helper()
-			waitFor(t, time.Minute, body, func() bool { return n.do(http.MethodPost, "/api/tocsin/v1/config", body).Code == http.StatusOK })
-		}
-		apply(`{"tocsin":"teams: {db: {matchers: [team=db]}}"}`)
-		apply(fmt.Sprintf(`{"team":"db","yaml":%q}`, file))
-		if err := n.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		app.CrashWhileLoading(n.opts.Settings.DataDir, &model.ConfigVersion{Rev: 3, Teams: []model.ConfigFile{{Name: "db", Text: []byte(file)}}})
-		tc.start(n)
-		tc.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
-		waitFor(t, time.Minute, "the main file's receiver is notified", func() bool { return len(tc.receiver.notificationsFor("Down", "firing")) == 1 })
-		for _, leftOut := range []bool{true, false} {
-			for _, path := range []string{"status", "doctor"} {
-				if body := n.do(http.MethodGet, "/api/tocsin/v1/"+path, "").Body.String(); strings.Contains(body, "crashed while loading") != leftOut {
-					t.Errorf("want a report of the crash = %v, but %s returned %s", leftOut, path, body)
-				}
-			}
-			apply(`{"team":"db","from_rev":2}`)
-			time.Sleep(5 * time.Second) // longer than doctor's cache
 		}
 	})
 }

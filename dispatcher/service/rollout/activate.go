@@ -66,12 +66,10 @@ func (m *Manager) activate(v *model.ConfigVersion) (*config.Config, error) {
 
 // loadLocked compiles v and hands it to the dispatcher. The caller must hold m.loadMu.
 func (m *Manager) loadLocked(v *model.ConfigVersion) (*config.Config, error) {
-	end := m.opts.CrashGuard.Begin(v)
 	loaded, err := m.opts.Candidate.load(v, m.opts.Load)
 	if err == nil {
 		err = m.opts.Dispatcher.Apply(loaded)
 	}
-	end(err == nil) // not deferred: a panic must count as a crash
 	if err != nil {
 		return nil, err
 	}

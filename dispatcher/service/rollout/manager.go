@@ -91,8 +91,6 @@ type Options struct {
 	// AccessEffects describes how a new access block opens the API or rejects alerts, in one
 	// sentence each. It may be nil.
 	AccessEffects func(before, after *config.Access) []string
-	// CrashGuard may be nil.
-	CrashGuard *CrashGuard
 
 	Logger *slog.Logger
 	// Registerer may be nil.

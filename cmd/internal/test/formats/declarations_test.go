@@ -47,7 +47,7 @@ var notFormats = []string{"recovery.Member", "recovery.NodeState", "recovery.Res
 // otherNames holds the types and constants that are part of a format, but have no such tag. A
 // name may be a pattern.
 var otherNames = strings.Fields(`
-	access.Token amimport.receipt amimport.trial backup.Fork backup.Manifest rollout.loadState
+	access.Token amimport.receipt amimport.trial backup.Fork backup.Manifest
 	model.BackupSchedule model.JoinPolicy store.bucket transport.Code transport.Route
 
 	alert.wireVersion backup.formatVersion command.Version exchange.wireVersion
