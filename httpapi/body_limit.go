@@ -168,7 +168,9 @@ func (bb *bodyBudget) victim() (worst *limitedBody) {
 	for b := range bb.arriving {
 		held, cost := bb.byCaller[b.caller], float64(b.bytesRead)*now.Sub(b.began).Seconds()
 		if worst == nil || held > mostHeld || held == mostHeld && cost > mostCost {
-			worst, mostHeld, mostCost = b, held, cost
+			worst = b
+			mostHeld = held
+			mostCost = cost
 		}
 	}
 	return worst
@@ -177,7 +179,8 @@ func (bb *bodyBudget) victim() (worst *limitedBody) {
 // release removes b from the budget. The caller must hold bb.mu.
 func (bb *bodyBudget) release(b *limitedBody) {
 	bb.held -= b.bytesRead
-	if bb.byCaller[b.caller] -= b.bytesRead; bb.byCaller[b.caller] == 0 {
+	bb.byCaller[b.caller] -= b.bytesRead
+	if bb.byCaller[b.caller] == 0 {
 		delete(bb.byCaller, b.caller)
 	}
 	delete(bb.arriving, b)

@@ -106,7 +106,8 @@ func (w *Web) prefix() string {
 	if p == "" && w.ExternalURL != nil {
 		p = w.ExternalURL.Path
 	}
-	if p = strings.Trim(p, "/"); p == "" {
+	p = strings.Trim(p, "/")
+	if p == "" {
 		return ""
 	}
 	return "/" + p

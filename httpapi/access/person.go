@@ -76,7 +76,8 @@ func (g *Gate) findPerson(r *http.Request, snap *snapshot, policy Policy, creds 
 			person, err = c.newPerson(owner.Name, owner.Groups)
 		}
 	case policy.WebUI:
-		if person, hasSession = g.sessionPerson(c, r); !hasSession {
+		person, hasSession = g.sessionPerson(c, r)
+		if !hasSession {
 			return nil, nil
 		}
 	default:

@@ -156,7 +156,10 @@ func (g *Gate) StartSignIn(w http.ResponseWriter, r *http.Request, next string) 
 // newFlowCookie returns the cookie of a sign-in in progress. maxAge is as in http.Cookie.
 func (g *Gate) newFlowCookie(r *http.Request, value string, maxAge int) *http.Cookie {
 	c := g.newCookie(r)
-	c.Name, c.Domain, c.Value, c.MaxAge = flowCookie, "", value, maxAge
+	c.Name = flowCookie
+	c.Domain = ""
+	c.Value = value
+	c.MaxAge = maxAge
 	c.Secure = c.Secure || g.externalURL.Scheme == "https"
 	return c
 }
@@ -198,7 +201,8 @@ func (g *Gate) finishSignIn(w http.ResponseWriter, r *http.Request) (result Sign
 		return result, errors.New("this sign-in has expired, or began in another browser or tab; try again")
 	}
 	http.SetCookie(w, g.newFlowCookie(r, "", -1))
-	switch result.Next = pending.Next; {
+	result.Next = pending.Next
+	switch {
 	case !g.isYoungerThan(pending.Started, flowTTL):
 		return result, errors.New("this sign-in has expired; try again")
 	case query.Has("error"):

@@ -92,7 +92,9 @@ func (s *Store) current() *snapshot {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	records, n, previous := s.records(), s.cache.Load(), &configured{}
+	records := s.records()
+	n := s.cache.Load()
+	previous := &configured{}
 	if n != nil {
 		previous = n.configured
 	}
@@ -199,7 +201,8 @@ func (s *Store) Create(ctx context.Context, spec TokenSpec) (Token, string, erro
 		t.Expires = model.MillisOf(end)
 		detail = "role " + spec.Role.String() + ", until " + end.UTC().Format(time.RFC3339)
 	}
-	if t.Team = spec.Team; t.Team != "" {
+	t.Team = spec.Team
+	if t.Team != "" {
 		detail += ", team " + t.Team
 	}
 	record := model.Record{Kind: model.RecordAPIToken, Name: t.Name, Body: t.encode()}

@@ -27,7 +27,8 @@ func (a *API) planConfig(c echo.Context) error {
 		return err
 	}
 	out := apitypes.ConfigPlan{BaseRev: model.RevOf(active), Moves: []apitypes.RoutingChange{}, Notifications: []apitypes.PlannedNotification{}, MissedResolved: []apitypes.MissedResolved{}}
-	if out.Problems = a.svc.Versions.Check(ctx, v, sourceOf(&p)); len(out.Problems) > 0 {
+	out.Problems = a.svc.Versions.Check(ctx, v, sourceOf(&p))
+	if len(out.Problems) > 0 {
 		respond.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}

@@ -86,7 +86,9 @@ func (a *API) applyConfig(c echo.Context) error {
 		return err
 	}
 	out := a.versionSummary(v)
-	out.Active, out.Unchanged, out.FileWarnings = true, !changed, proposalWarnings(&p, v)
+	out.Active = true
+	out.Unchanged = !changed
+	out.FileWarnings = proposalWarnings(&p, v)
 	if changed {
 		a.logger.Info("Applied configuration", "rev", v.Rev, "author", v.Author, "from", c.RealIP())
 		previous, _, err := a.svc.Versions.Version(v.Rev - 1)

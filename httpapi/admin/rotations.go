@@ -74,7 +74,8 @@ func (a *API) newRotation(r oncall.Rotation) apitypes.Rotation {
 		if s.Override != nil {
 			shift.Override = s.Override.ID
 		}
-		if out.Shifts = append(out.Shifts, shift); len(out.Shifts) == listedShifts {
+		out.Shifts = append(out.Shifts, shift)
+		if len(out.Shifts) == listedShifts {
 			break
 		}
 	}

@@ -231,7 +231,8 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 		f.Config.Error = file.Err.Error()
 	}
 	for _, h := range r.opts.Dispatcher.Heartbeats().List() {
-		if f.Heartbeats++; h.Lost {
+		f.Heartbeats++
+		if h.Lost {
 			f.LostHeartbeats = append(f.LostHeartbeats, h)
 		}
 	}

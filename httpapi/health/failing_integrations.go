@@ -43,7 +43,9 @@ func findFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegr
 			f = &doctor.FailingIntegration{Receiver: key.receiver, Integration: key.integration, Partly: partly, Error: d.Error}
 			failing[key] = f
 		}
-		if f.Times, f.Since = f.Times+1, at; !f.Partly && d.Tries > 1 {
+		f.Times++
+		f.Since = at
+		if !f.Partly && d.Tries > 1 {
 			f.Times += int(d.Tries) - 1
 		}
 	}

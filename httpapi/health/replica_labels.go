@@ -38,7 +38,8 @@ func findReplicaLabels(alerts iter.Seq[*alert.Alert]) []doctor.ReplicaLabel {
 	groups := map[duplicateKey]*duplicateSet{}
 	n := 0
 	for a := range alerts {
-		if n++; n > maxComparedAlerts {
+		n++
+		if n > maxComparedAlerts {
 			break
 		}
 		for name, value := range a.Labels.All() {

@@ -64,9 +64,13 @@ func (l *Losses) record(reason model.LossReason, n int, from, example string) (l
 	if now.Sub(loss.Last.Time) >= LossWindow {
 		loss = model.Loss{Reason: reason, First: model.At(now)}
 	}
-	loss.Count, loss.Last, loss.From, loss.Example = loss.Count+n, model.At(now), from, fmt.Sprintf("%.*s", maxExample, example)
+	loss.Count += n
+	loss.Last = model.At(now)
+	loss.From = from
+	loss.Example = fmt.Sprintf("%.*s", maxExample, example)
 	l.recent[reason] = loss
-	if log = now.Sub(l.logged[reason]).Abs() >= lossLogInterval; log {
+	log = now.Sub(l.logged[reason]).Abs() >= lossLogInterval
+	if log {
 		l.logged[reason] = now
 	}
 	return log

@@ -97,7 +97,8 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	ack, silenced := r.First(history.Acknowledged), r.First(history.Silenced)
 	switch wait, _ := r.timeToAck(); {
 	case ack != nil && r.Open && r.State() == Unacknowledged:
-		if e.Outcome = "No longer acknowledged"; r.PartlyAcked {
+		e.Outcome = "No longer acknowledged"
+		if r.PartlyAcked {
 			e.Outcome = "Only partly acknowledged"
 		}
 		details = slices.Insert(details, 0, "acknowledged by "+ack.Ack.By+" at "+s.Clock(ack.At))
@@ -287,7 +288,8 @@ func where(runs []*Run) alert.Location {
 	for _, r := range runs {
 		known := r.Firing
 		if len(known) == 0 {
-			if known = r.Alerts; len(known) == 0 {
+			known = r.Alerts
+			if len(known) == 0 {
 				known = []alert.Labels{r.Labels}
 			}
 			// If alerts came and went, the record has an unknown share of them.

@@ -29,7 +29,8 @@ func (s *Summary) Clock(t time.Time) string {
 // DayClock formats t in the location of now, with a weekday if that is unambiguous and otherwise with
 // a date.
 func DayClock(t, now time.Time) string {
-	if t = t.In(now.Location()); now.Sub(t).Abs() < 6*24*time.Hour {
+	t = t.In(now.Location())
+	if now.Sub(t).Abs() < 6*24*time.Hour {
 		return t.Format("Mon 15:04")
 	}
 	return t.Format("Jan 2 15:04")

@@ -85,7 +85,8 @@ const MaxHours = 31 * 24
 
 func fittingStart(runs []*history.Run, until time.Time) (since time.Time) {
 	for _, hours := range []time.Duration{1, 3, 12, 24, 5 * 24, MaxHours} {
-		if since = until.Add(-hours * time.Hour); len(runs) > 0 && runs[0].Start.After(since) {
+		since = until.Add(-hours * time.Hour)
+		if len(runs) > 0 && runs[0].Start.After(since) {
 			break
 		}
 	}

@@ -29,7 +29,9 @@ func (s *Summary) rotations() (all []apitypes.ReportRotation) {
 				counts[name] = make(map[string]apitypes.ReportMember)
 			}
 			m := counts[name][member]
-			if m.Name, m.Notifications = member, m.Notifications+1; s.isNight(e.At) {
+			m.Name = member
+			m.Notifications++
+			if s.isNight(e.At) {
 				m.AtNight++
 			}
 			counts[name][member] = m

@@ -49,7 +49,8 @@ func newRun(h *history.Run, o *Options) *Run {
 		to := recipient{key.Receiver, key.Group}
 		integrations := reached[to]
 		if len(integrations) == 0 || slices.Contains(integrations, key.Integration) {
-			if integrations = integrations[:0]; o.contains(e.At) {
+			integrations = integrations[:0]
+			if o.contains(e.At) {
 				r.Notifications = append(r.Notifications, e)
 			}
 		}
@@ -150,12 +151,14 @@ func (r *Run) Phases() []Phase {
 		changes = append(changes, change{at: r.UnackedSince, acks: -len(changes)})
 	}
 	for _, m := range r.Muted {
-		if changes = append(changes, change{at: m.From, mutes: 1}); !m.Until.IsZero() {
+		changes = append(changes, change{at: m.From, mutes: 1})
+		if !m.Until.IsZero() {
 			changes = append(changes, change{at: m.Until, mutes: -1})
 		}
 	}
 	slices.SortStableFunc(changes, func(a, b change) int { return a.at.Compare(b.at) })
-	phases, acks, mutes := []Phase{{Unacknowledged, r.Start, r.Until}}, 0, 0
+	phases := []Phase{{Unacknowledged, r.Start, r.Until}}
+	var acks, mutes int
 	for _, c := range changes {
 		if !r.Open && !c.at.Before(r.Until) {
 			break

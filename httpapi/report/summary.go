@@ -71,7 +71,8 @@ func Summarize(h *history.History, o Options) *Summary {
 	var firing, past, other []*Run
 	for _, run := range h.Runs {
 		r := newRun(run, &o)
-		switch s.Runs = append(s.Runs, r); {
+		s.Runs = append(s.Runs, r)
+		switch {
 		case r.Open:
 			firing = append(firing, r)
 		case r.isIncident():
@@ -80,15 +81,21 @@ func Summarize(h *history.History, o Options) *Summary {
 			other = append(other, r)
 		}
 	}
-	s.Firing, s.Past, s.Other = s.fold(firing, foldUrgent), s.fold(past, foldUrgent), s.fold(other, foldOther)
+	s.Firing = s.fold(firing, foldUrgent)
+	s.Past = s.fold(past, foldUrgent)
+	s.Other = s.fold(other, foldOther)
 	slices.SortStableFunc(s.Firing, func(a, b []*Run) int {
 		return cmp.Or(cmp.Compare(urgency(a[0]), urgency(b[0])), b[0].Start.Compare(a[0].Start))
 	})
 	slices.SortStableFunc(s.Other, func(a, b []*Run) int { return countNotifications(b) - countNotifications(a) })
-	s.Firing, s.Past, s.Other = s.Firing[:min(len(s.Firing), maxEntries)], s.Past[max(0, len(s.Past)-maxEntries):], s.Other[:min(len(s.Other), maxEntries)]
+	s.Firing = s.Firing[:min(len(s.Firing), maxEntries)]
+	s.Past = s.Past[max(0, len(s.Past)-maxEntries):]
+	s.Other = s.Other[:min(len(s.Other), maxEntries)]
 
 	r := &s.Report
-	r.Firing, r.Past, r.Other = s.section(s.Firing, len(firing)), s.section(s.Past, len(past)), s.section(s.Other, len(other))
+	r.Firing = s.section(s.Firing, len(firing))
+	r.Past = s.section(s.Past, len(past))
+	r.Other = s.section(s.Other, len(other))
 	r.Groups, r.Notifications = countGroups(s.Runs), countNotifications(s.Runs)
 	r.Incidents, r.Noisiest = s.countIncidents(), noisiestRules(s.Runs)
 	r.Events, r.MoreEvents = s.clusterEvents(h)
@@ -170,7 +177,8 @@ func (s *Summary) countIncidents() (n apitypes.ReportIncidents) {
 			n.Failed++
 		}
 	}
-	if n.Acknowledged = len(waits); len(waits) > 0 {
+	n.Acknowledged = len(waits)
+	if len(waits) > 0 {
 		n.MedianAckMillis, n.SlowestAckMillis = median(waits).Milliseconds(), slices.Max(waits).Milliseconds()
 	}
 	return n

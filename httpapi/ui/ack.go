@@ -45,7 +45,9 @@ func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 		}
 		first, authors = cmp.Or(first, a), appendNew(authors, a.By)
 	}
-	if r.Acked, r.Verdict = true, why.AckVerdict(first); len(authors) > 1 {
+	r.Acked = true
+	r.Verdict = why.AckVerdict(first)
+	if len(authors) > 1 {
 		r.Verdict = timeline.Verdict{Summary: strings.Join(authors, ", ") + " are on it"}
 	}
 }
@@ -71,7 +73,9 @@ func (u *UI) ackForm(ctx context.Context, q url.Values) frame {
 		b.Lead, b.Hint = existing.By+" is on it already", existing.Comment
 	default:
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
-		b.Action, b.Alerts, b.Button = buildURL("ack", "group", q.Get("group")), encodeAlerts(chosen), "Acknowledge "+b.Preview.Summary()
+		b.Action = buildURL("ack", "group", q.Get("group"))
+		b.Alerts = encodeAlerts(chosen)
+		b.Button = "Acknowledge " + b.Preview.Summary()
 	}
 	return frame{Title: "Acknowledge", Body: b}
 }
@@ -100,10 +104,13 @@ func (u *UI) postAck(c echo.Context) error {
 	var s selection
 	if vb := u.newBuilder(ctx); q.Has("alerts") {
 		s.alerts = vb.decodeAlerts(q.Get("alerts"))
-	} else if s = vb.selectAlerts(ctx, q); s.changed {
-		f := u.ackForm(ctx, q)
-		f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
-		return u.show(c, "comment", f)
+	} else {
+		s = vb.selectAlerts(ctx, q)
+		if s.changed {
+			f := u.ackForm(ctx, q)
+			f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
+			return u.show(c, "comment", f)
+		}
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
 	created, err := u.svc.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), plainAlerts(s.alerts), 0)

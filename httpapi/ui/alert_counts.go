@@ -24,7 +24,9 @@ func countChips(a *alertQuery, c counts) []countChip {
 		chip := countChip{Class: s.sign, Sign: s.sign, Label: s.value, N: s.n}
 		switch {
 		case s.sign == "info" && c.HasUnknown:
-			chip.Class, chip.Sign, chip.Label = unknownClass, unknownClass, "other"
+			chip.Class = unknownClass
+			chip.Sign = unknownClass
+			chip.Label = "other"
 		case s.n == 0:
 			chip.Class += " none"
 		case s.sign == "crit" && c.Unattended:
@@ -48,7 +50,8 @@ func countChips(a *alertQuery, c counts) []countChip {
 
 // setToggle makes the chip select value, or clear the parameter if value is already selected.
 func (c *countChip) setToggle(a *alertQuery, param, current, value string) {
-	if c.Selected = current == value; c.Selected {
+	c.Selected = current == value
+	if c.Selected {
 		value = ""
 	}
 	c.URL = a.With(param, value)

@@ -212,7 +212,8 @@ func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupedAle
 				kept = append(kept, g.Alerts[i])
 			}
 		}
-		if g.Alerts = kept; len(kept) > 0 {
+		g.Alerts = kept
+		if len(kept) > 0 {
 			out = append(out, g)
 		}
 	}

@@ -68,7 +68,8 @@ func (vb *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 		b.Silence = a.silenceURL()
 	}
 	b.Chips = countChips(a, b.Counts)
-	if b.Firing = b.Counts.Firing(); a.IsFiltered() {
+	b.Firing = b.Counts.Firing()
+	if a.IsFiltered() {
 		b.Firing = countAlerts(vb.search(ctx, &alertQuery{}, vb.groups)).Firing()
 	}
 	if b.Firing == 0 && !a.IsFiltered() {
@@ -109,7 +110,9 @@ func (b *alertsBody) addPage(vb *viewBuilder, entries []entry, page int) {
 		from, to = firstPageSize+(page-2)*pageSize, firstPageSize+(page-1)*pageSize
 	}
 	from, to = min(from, len(entries)), min(to, len(entries))
-	b.From, b.To, b.Total = from+1, to, len(entries)
+	b.From = from + 1
+	b.To = to
+	b.Total = len(entries)
 	if to < len(entries) {
 		b.Next = max(page, 1) + 1
 	}
@@ -159,7 +162,8 @@ func (u *UI) getAlerts(c echo.Context) error {
 	vb := u.newBuilder(ctx)
 	var open *groupBody
 	if id != "" {
-		if open = vb.firingGroup(ctx, id, c.QueryParams()); open == nil {
+		open = vb.firingGroup(ctx, id, c.QueryParams())
+		if open == nil {
 			// The link in a notification can be newer than the cached groups.
 			vb.setGroups(u.svc.Dispatcher.Groups(dispatcher.GroupFilter{}))
 			open = vb.firingGroup(ctx, id, c.QueryParams())
@@ -183,7 +187,8 @@ func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 		ctx := context.WithoutCancel(ctx) // other callers may be waiting for this page
 		f := u.builderFor(ctx, snap).alertsFrame(ctx, a)
 		f.User = userPlaceholder
-		if f.Wall = name == "wall"; f.Wall {
+		f.Wall = name == "wall"
+		if f.Wall {
 			f.Pane, f.Body = false, wallBody(f.Body.(alertsBody))
 		}
 		return u.render(ctx, name, f)

@@ -93,7 +93,8 @@ func labelsToGroupBy(views []dispatcher.GroupView, chosen string) (out []choice)
 	}
 	maps.DeleteFunc(uses, func(n string, _ int) bool { return n == alert.SeverityLabel || len(n) > maxText })
 	names := slices.SortedFunc(maps.Keys(uses), func(a, b string) int { return cmp.Or(cmp.Compare(uses[b], uses[a]), cmp.Compare(a, b)) })
-	if names = names[:min(len(names), maxGroupByLabels)]; chosen != "" {
+	names = names[:min(len(names), maxGroupByLabels)]
+	if chosen != "" {
 		names = appendNew(names, chosen)
 	}
 	slices.Sort(names)

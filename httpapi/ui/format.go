@@ -82,7 +82,8 @@ func thousands(n int) string {
 func markCode(text string) template.HTML {
 	var b strings.Builder
 	for i, part := range strings.Split(clip(text), "`") {
-		if part = template.HTMLEscapeString(part); i%2 == 1 {
+		part = template.HTMLEscapeString(part)
+		if i%2 == 1 {
 			part = "<code>" + part + "</code>"
 		}
 		b.WriteString(part)

@@ -99,7 +99,8 @@ func (vb *viewBuilder) firingGroup(ctx context.Context, id string, q url.Values)
 		for _, g := range a.list(found) {
 			if a.By == "" || a.inSection(g, q.Get("in")) {
 				b := vb.firingGroupBody(a, g)
-				if b.Total = b.Table.Count; a.IsFiltered() || a.By != "" {
+				b.Total = b.Table.Count
+				if a.IsFiltered() || a.By != "" {
 					b.Total = len(views[0].Alerts)
 				}
 				return &b
@@ -113,7 +114,9 @@ func (vb *viewBuilder) firingGroup(ctx context.Context, id string, q url.Values)
 func (vb *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
 	b := groupBody{Row: row{Group: id}, CanWrite: vb.canWrite, Gone: true, Why: "What happened"}
 	story, ok := vb.ui.svc.Why.EndedStory(id)
-	b.Receiver, b.Row.Title, b.story = clip(story.Receiver), groupTitle(story.Group), story
+	b.Receiver = clip(story.Receiver)
+	b.Row.Title = groupTitle(story.Group)
+	b.story = story
 	b.stories = []*timeline.Story{&story}
 	return b, ok
 }
@@ -193,7 +196,8 @@ func (vb *viewBuilder) addNotified(b *groupBody, v *dispatcher.GroupView) {
 			verb = ", sent to "
 		}
 		for _, o := range e.Outlooks { // the header has room for the latest stage only
-			if b.wasNotified = b.wasNotified || o.Notified; o.Notified && !o.OnCallOnly && !o.Last.Before(b.escalatedAt) {
+			b.wasNotified = b.wasNotified || o.Notified
+			if o.Notified && !o.OnCallOnly && !o.Last.Before(b.escalatedAt) {
 				b.Escalated, b.escalatedAt = verb+clip(e.Stage.Receiver), o.Last
 			}
 		}

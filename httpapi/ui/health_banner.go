@@ -42,7 +42,8 @@ func clusterHealth(s *model.Status) health {
 	if total <= 1 {
 		h.State, h.Text = "degraded", "Single node"
 	}
-	if h.Shadow = s.Node.Shadow; h.Shadow != nil {
+	h.Shadow = s.Node.Shadow
+	if h.Shadow != nil {
 		h.Text = "Shadow"
 	}
 	if n := worstNotice(s, up, total, down); n.Lead != "" {

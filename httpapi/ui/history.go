@@ -205,7 +205,8 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 	if hours > 24 && hours%24 == 0 {
 		length = count(hours/24, "day")
 	}
-	if b.Heading = "Last " + strings.TrimPrefix(length, "1 "); q.Until != "" {
+	b.Heading = "Last " + strings.TrimPrefix(length, "1 ")
+	if q.Until != "" {
 		b.Heading = length + " until " + report.DayClock(s.Until, s.Now)
 	}
 	b.Scope = count(s.Report.Groups, "group")
@@ -218,7 +219,8 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 		hours int
 	}{{"1 h", 1}, {"12 h", 12}, {"24 h", 24}, {"5 d", 5 * 24}} {
 		link := periodLink{period.text, q.URL("hours", strconv.Itoa(period.hours)), period.hours == hours}
-		if b.Periods = append(b.Periods, link); period.hours > hours {
+		b.Periods = append(b.Periods, link)
+		if period.hours > hours {
 			b.Longer = link.URL
 		}
 	}

@@ -60,13 +60,15 @@ func laneSections(s *report.Summary, p *plot, q *historyQuery) (sections []laneS
 					entry := brief.Describe(runs[j : j+1])
 					l.Runs = append(l.Runs, newLane(s, p, &entry, runs[j:j+1]))
 				}
-				if l.MoreRuns = len(runs) - len(l.Runs); subLanes == maxSubLanes {
+				l.MoreRuns = len(runs) - len(l.Runs)
+				if subLanes == maxSubLanes {
 					l.RuleURL = q.ruleURL(runs[0].Name)
 				}
 			}
 			section.Lanes = append(section.Lanes, l)
 		}
-		if section.Unlisted = described.Unlisted; len(entries) > 0 {
+		section.Unlisted = described.Unlisted
+		if len(entries) > 0 {
 			sections = append(sections, section)
 		}
 	}
@@ -84,7 +86,8 @@ func newLane(s *report.Summary, p *plot, e *apitypes.ReportEntry, runs []*report
 		Drawing: p.runs(runs, e.Groups), First: clip(e.Outcome), Then: clip(e.Detail),
 	}
 	l.Kind, l.Label = severityMark(r.Severity, r.Matches(alert.HasUnknownSeverity))
-	if l.Sign = l.Kind; r.IsHeld() {
+	l.Sign = l.Kind
+	if r.IsHeld() {
 		l.Sign = "held"
 	}
 	if r.Open {
@@ -142,7 +145,9 @@ func runStories(s *report.Summary) (stories []runStory) {
 				continue
 			}
 			at := line.at.In(s.Now.Location())
-			if line.When, line.Times = at.Format("15:04"), max(1, line.Times); at.YearDay() != r.Start.In(at.Location()).YearDay() {
+			line.When = at.Format("15:04")
+			line.Times = max(1, line.Times)
+			if at.YearDay() != r.Start.In(at.Location()).YearDay() {
 				line.When = report.DayClock(at, s.Now)
 			}
 			story.Lines = append(story.Lines, line)

@@ -194,7 +194,8 @@ func (p *plot) clusterEvents(events []apitypes.ReportEvent) template.HTML {
 	var d drawing
 	previous := 0.0
 	for _, e := range events {
-		x, class, label := p.x(e.At.Time), "", ""
+		x := p.x(e.At.Time)
+		var class, label string
 		switch e.Kind {
 		case apitypes.EventVersion:
 			d.mark("version", x, 14)
@@ -320,13 +321,16 @@ func (p *plot) drawConcurrency(d *drawing, runs []*report.Run) {
 	var peaks [columns]int
 	firing := 0
 	for i, c := range changes[:len(changes)-1] {
-		if firing += c.delta; !c.at.After(p.until) {
+		firing += c.delta
+		if !c.at.After(p.until) {
 			for col := column(c.at); col <= column(changes[i+1].at); col++ {
 				peaks[col] = max(peaks[col], firing)
 			}
 		}
 	}
-	first, last, top := column(changes[0].at), column(changes[len(changes)-1].at), max(1, slices.Max(peaks[:]))
+	first := column(changes[0].at)
+	last := column(changes[len(changes)-1].at)
+	top := max(1, slices.Max(peaks[:]))
 	class := "heap"
 	if runs[0].IsHeld() {
 		class = "mute"

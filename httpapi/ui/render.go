@@ -59,10 +59,16 @@ func (u *UI) show(c echo.Context, name string, f frame) error {
 
 func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
 	status, actor := u.svc.Status(), access.Actor(ctx)
-	f.Now, f.Assets, f.User, f.CanSignOut = u.now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(actor)), access.CanSignOut(ctx)
+	f.Now = u.now().UTC()
+	f.Assets = u.assetHash
+	f.User = cmp.Or(f.User, describeUser(actor))
+	f.CanSignOut = access.CanSignOut(ctx)
 	f.NeedsName = access.SignedIn(actor) == ""
-	if f.CanWrite = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
-		f.Tabs, f.Health, f.Version = tabs, clusterHealth(&status), status.Build.Version
+	f.CanWrite = access.May(ctx, access.Operator)
+	if access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
+		f.Tabs = tabs
+		f.Health = clusterHealth(&status)
+		f.Version = status.Build.Version
 		f.Health.Failures = u.failureNotices(status.Node.Failing)
 		for _, n := range otherNodes(&status) {
 			f.Nodes = append(f.Nodes, n+u.prefix+"/")

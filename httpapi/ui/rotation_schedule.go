@@ -117,7 +117,10 @@ func (u *UI) overrideToast(ctx context.Context, id string) *toast {
 			continue
 		}
 		var t toast
-		if o, now, zone := r.Overrides[i], u.now(), r.Config.Location; o.IsOver(model.MillisOf(now)) {
+		o := r.Overrides[i]
+		now := u.now()
+		zone := r.Config.Location
+		if o.IsOver(model.MillisOf(now)) {
 			t.Text = fmt.Sprintf("Override ended. %s is on call for %s now.", clip(rotation.At(r.Config, r.Overrides, now).Member), clip(r.Name))
 		} else {
 			t.Text = fmt.Sprintf("%s is on call for %s from %s until %s.", clip(o.Member), clip(r.Name), shiftTime(o.From.Time().In(zone)), shiftTime(o.Until.Time().In(zone)))

@@ -80,7 +80,8 @@ func newMatchedAlert(a *dispatcher.GroupedAlert) matchedAlert {
 	if state := why.StateOf(a); state != why.Firing {
 		query.State = state // otherwise the alerts view would fold the alert away
 	}
-	if m.URL = query.With("page", ""); len(m.URL) > maxURLBytes {
+	m.URL = query.With("page", "")
+	if len(m.URL) > maxURLBytes {
 		m.URL = ""
 	}
 	return m

@@ -56,7 +56,9 @@ func (o silenceOrigin) newDraft() model.Silence {
 	}
 	s := *o.Original
 	if !o.IsEdit {
-		s.ID, s.StartsAt, s.EndsAt = "", 0, 0
+		s.ID = ""
+		s.StartsAt = 0
+		s.EndsAt = 0
 	}
 	if o.KeptRule == "" {
 		s.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation)

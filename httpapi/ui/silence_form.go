@@ -158,7 +158,9 @@ func (b *silenceBody) readMatchers(ctx context.Context, vb *viewBuilder, texts [
 	ms, err := parseFormMatchers(texts)
 	if err != nil {
 		// The typed text comes last. Keep the checked matchers before it, if they are valid.
-		b.Preview.Problem, b.Problems.Matchers, b.InvalidMatcher = problemText(err), true, texts[len(texts)-1]
+		b.Preview.Problem = problemText(err)
+		b.Problems.Matchers = true
+		b.InvalidMatcher = texts[len(texts)-1]
 		if ms, err = parseFormMatchers(texts[:len(texts)-1]); err != nil {
 			b.InvalidMatcher = strings.Join(texts, ", ")
 		}

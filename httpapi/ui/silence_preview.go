@@ -64,7 +64,9 @@ func previewRows(found []*dispatcher.GroupedAlert) (rows [][]*alert.Alert, sever
 		if i := slices.Index(keys, k); i >= 0 && len(found) > maxPreview {
 			rows[i] = append(rows[i], a.Alert)
 		} else if len(rows) < maxPreview {
-			keys, rows, severities = append(keys, k), append(rows, []*alert.Alert{a.Alert}), append(severities, k.severity)
+			keys = append(keys, k)
+			rows = append(rows, []*alert.Alert{a.Alert})
+			severities = append(severities, k.severity)
 		}
 	}
 	return rows, severities

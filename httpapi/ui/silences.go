@@ -226,7 +226,9 @@ func (vb *viewBuilder) silenceRow(ctx context.Context, s listedSilence, h muteCo
 	case sectionPending:
 		r.At, r.Suffix = s.StartsAt.Time(), "to go"
 		if !r.At.After(vb.now) {
-			r.Alerts, r.At, r.Suffix = "next window not set yet", s.EndsAt.Time(), "ago"
+			r.Alerts = "next window not set yet"
+			r.At = s.EndsAt.Time()
+			r.Suffix = "ago"
 		}
 	case sectionExpired:
 		r.Suffix, r.Expired = "ago", true

@@ -55,7 +55,11 @@ var streamWriters = sync.Pool{New: func() any {
 // newStreamWriter returns an empty writer for w. The caller must defer release.
 func newStreamWriter(w http.ResponseWriter) *streamWriter {
 	b, _ := streamWriters.Get().(*streamWriter)
-	b.buf, b.w, b.rc, b.sent, b.err = b.buf[:0], w, http.NewResponseController(w), false, nil
+	b.buf = b.buf[:0]
+	b.w = w
+	b.rc = http.NewResponseController(w)
+	b.sent = false
+	b.err = nil
 	return b
 }
 
@@ -134,7 +138,9 @@ func (b *streamWriter) appendTime(dst []byte, ns int64) []byte {
 		d.midnight, d.text = midnight, alert.Time(ns).AppendFormat(d.text[:0], `"2006-01-02T`)
 	}
 	ms := uint32((ns - midnight) / 1e6)
-	h, m, s := ms/3600_000, ms/60_000%60, ms/1000%60
+	h := ms / 3600_000
+	m := ms / 60_000 % 60
+	s := ms / 1000 % 60
 	return append(append(dst, d.text...), '0'+byte(h/10), '0'+byte(h%10), ':', '0'+byte(m/10), '0'+byte(m%10), ':',
 		'0'+byte(s/10), '0'+byte(s%10), '.', '0'+byte(ms/100%10), '0'+byte(ms/10%10), '0'+byte(ms%10), 'Z', '"')
 }

@@ -93,7 +93,8 @@ type keySet struct {
 
 func (k *keySet) VerifySignature(ctx context.Context, jwt string) ([]byte, error) {
 	var m *metadata
-	if m, k.err = k.provider.metadata(ctx); k.err != nil {
+	m, k.err = k.provider.metadata(ctx)
+	if k.err != nil {
 		return nil, k.err
 	}
 	payload, err := m.keys.VerifySignature(ctx, jwt)

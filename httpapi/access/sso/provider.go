@@ -80,7 +80,9 @@ func (p *Provider) refresh(ctx context.Context) (*metadata, error) {
 	if p.now().Sub(p.lastFetch).Abs() >= refreshInterval {
 		// Other callers share the outcome, so this caller's disconnect must not decide it.
 		m, err := discover(context.WithoutCancel(ctx), p.config, p.dial)
-		if p.lastFetch, p.lastErr = p.now(), err; err == nil {
+		p.lastFetch = p.now()
+		p.lastErr = err
+		if err == nil {
 			m.fetched = p.lastFetch
 			p.known.Store(m)
 		}

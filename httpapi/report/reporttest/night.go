@@ -163,7 +163,9 @@ func warnings() []Run {
 
 func aftermath(groups int) (runs []Run) {
 	for i := range groups {
-		start, minutes, namespace := At(2, 22+i*i%37), 45+i*29%80, fmt.Sprint("namespace=team-", i)
+		start := At(2, 22+i*i%37)
+		minutes := 45 + i*29%80
+		namespace := fmt.Sprint("namespace=team-", i)
 		r := NewRun(alert.Warning, "KubePodCrashLooping", "Pod is crash looping.", start, minutes, namespace+fmt.Sprintf(" pod=api-%dk2x", i), namespace+fmt.Sprintf(" pod=api-%dq7z", i))
 		if i%3 == 0 {
 			r = NewRun(alert.Warning, "KubeDeploymentReplicasMismatch", "Deployment lacks replicas.", start, minutes, namespace+fmt.Sprint(" deployment=api-", i))
