@@ -66,7 +66,8 @@ func loadRecentAudit(tx *store.Tx) (recent []auditRef, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if recent = append(recent, newAuditRef(a)); len(recent) == auditDedupWindow {
+		recent = append(recent, newAuditRef(a))
+		if len(recent) == auditDedupWindow {
 			break
 		}
 	}

@@ -18,7 +18,8 @@ func (m *Machine) ConfigHistory(limit int) ([]*model.ConfigVersion, error) {
 			if err != nil {
 				return err
 			}
-			if all = append(all, c); len(all) == limit {
+			all = append(all, c)
+			if len(all) == limit {
 				return nil
 			}
 		}
@@ -68,7 +69,9 @@ func (s *stage) putConfig(c command.PutConfig) command.Result {
 			Detail: "another version is active",
 		}
 	}
-	v.Rev, v.Stamp, v.Token = active+1, s.stamp, c.Token
+	v.Rev = active + 1
+	v.Stamp = s.stamp
+	v.Token = c.Token
 	s.addValueToHash('k', &v)
 	s.recordErr(s.tx.PutConfig(&v))
 	s.v.config = &v

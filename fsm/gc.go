@@ -51,7 +51,8 @@ func (s *stage) collectEnded(kind model.RecordKind, cutoff model.Millis) {
 	slices.SortStableFunc(ended, func(a, b endedRecord) int { return cmp.Compare(b.until, a.until) })
 	size := 0
 	for i, a := range ended {
-		if size += len(a.record.Body); a.until < cutoff || i >= room*3/4 || size > maxEndedBytes {
+		size += len(a.record.Body)
+		if a.until < cutoff || i >= room*3/4 || size > maxEndedBytes {
 			s.deleteRecord(a.record)
 		}
 	}

@@ -35,7 +35,10 @@ func (s *stage) settle(q model.Settlement) command.Result {
 	}
 	if verdict == ledger.Accepted && q.Delivery.Outcome != 0 {
 		d := q.Delivery
-		d.Key, d.Node, d.Token, d.Outcome = q.Key, q.Node, q.Token, model.OutcomeSent
+		d.Key = q.Key
+		d.Node = q.Node
+		d.Token = q.Token
+		d.Outcome = model.OutcomeSent
 		d.Firing, d.Resolved = uint32(len(q.Firing)), uint32(len(q.Resolved))
 		s.addDelivery(d)
 	}
@@ -53,7 +56,10 @@ func (s *stage) release(q model.Release) command.Result {
 	}
 	if verdict == ledger.Accepted && q.Failed {
 		d := q.Delivery
-		d.Key, d.Node, d.Token, d.Outcome = q.Key, q.Node, q.Token, model.OutcomeFailed
+		d.Key = q.Key
+		d.Node = q.Node
+		d.Token = q.Token
+		d.Outcome = model.OutcomeFailed
 		if c := before.Claim; d.Firing+d.Resolved == 0 {
 			d.Firing, d.Resolved = uint32(len(c.Firing)), uint32(len(c.Resolved))
 		}

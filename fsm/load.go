@@ -22,8 +22,15 @@ func load(tx *store.Tx) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	v.cluster, v.index, v.term, v.hash, v.minVersion = m.Cluster, m.Index, m.Term, m.Hash, m.MinVersion
-	v.silenceRev, v.revFloor, v.historySeq, v.auditSeq = m.SilenceRev, m.RevFloor, m.HistorySeq, m.AuditSeq
+	v.cluster = m.Cluster
+	v.index = m.Index
+	v.term = m.Term
+	v.hash = m.Hash
+	v.minVersion = m.MinVersion
+	v.silenceRev = m.SilenceRev
+	v.revFloor = m.RevFloor
+	v.historySeq = m.HistorySeq
+	v.auditSeq = m.AuditSeq
 	if err := forEach(tx.Entries(), v.setEntry); err != nil {
 		return nil, err
 	}

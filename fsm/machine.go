@@ -123,7 +123,8 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("apply up to log entry %d: %w", batch[len(batch)-1].Index, err)
 	}
-	if change.Config || change.Nodes || change.Records || v.cluster != before.cluster {
+	clusterChanged := v.cluster != before.cluster
+	if change.Config || change.Nodes || change.Records || clusterChanged {
 		err = m.Sync()
 	}
 	m.checksums.add(s.checksums)

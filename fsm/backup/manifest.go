@@ -70,7 +70,9 @@ func newManifest(s *store.Summary, origin Origin) Manifest {
 
 // describe fills in the fields that are derived from the state.
 func (m *Manifest) describe(s *store.Summary) {
-	m.Cluster, m.Index, m.Term = s.Meta.Cluster, s.Meta.Index, s.Meta.Term
+	m.Cluster = s.Meta.Cluster
+	m.Index = s.Meta.Index
+	m.Term = s.Meta.Term
 	m.StateHash = fmt.Sprintf("%016x", s.Meta.Hash)
 	m.Schema, m.Commands = s.Header.Schema, s.Meta.MinVersion
 	m.ConfigRev, m.Claims = s.ConfigRev, s.Claims

@@ -165,7 +165,9 @@ func Batches(cmds []command.Command) [][]command.Command {
 	for _, c := range cmds {
 		n := command.Size(c) + 16
 		if len(batch) > 0 && (len(batch) == maxCommands || size+n > maxBytes) {
-			out, batch, size = append(out, batch), nil, 0
+			out = append(out, batch)
+			batch = nil
+			size = 0
 		}
 		batch, size = append(batch, c), size+n
 	}

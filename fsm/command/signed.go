@@ -45,7 +45,9 @@ func SignedBy(actor model.Actor, node model.NodeID, token model.Token, c Command
 	if signed, ok := c.(Signed); ok {
 		s.Command = signed.Command
 	}
-	s.Who, s.Node, s.Token = actor, node, token
+	s.Who = actor
+	s.Node = node
+	s.Token = token
 	s.Action, s.Target, s.Detail = Describe(c)
 	s.Who.Name = truncate(s.Who.Name, model.MaxActorBytes/2)
 	s.Who.Address = truncate(s.Who.Address, model.MaxActorBytes/2)

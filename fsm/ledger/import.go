@@ -27,7 +27,8 @@ func Import(e, foreign model.Entry, source model.ClusterID) (model.Overlay, bool
 	}
 	parts, doubt := []knowledge{knowledgeOf(&e), knowledgeOf(&foreign)}, e.Doubt.With(foreign.Doubt.Cause, foreign.Doubt.Alerts)
 	if i := slices.IndexFunc(e.Merged, func(m model.OverlayMark) bool { return m.Origin == o.Origin }); i >= 0 {
-		if parts = concurrentImports(&e); len(parts) < 2 {
+		parts = concurrentImports(&e)
+		if len(parts) < 2 {
 			return model.Overlay{}, false
 		}
 		o.Seq = e.Merged[i].Seq + 1
@@ -36,7 +37,11 @@ func Import(e, foreign model.Entry, source model.ClusterID) (model.Overlay, bool
 	if o.Seq > 1 && all.must.Equal(e.Must) && all.maybe.Equal(e.Maybe) {
 		return model.Overlay{}, false
 	}
-	o.Must, o.Maybe, o.Resolved, o.Stamp, o.Data = all.must, all.maybe, all.resolved, all.stamp, all.data
+	o.Must = all.must
+	o.Maybe = all.maybe
+	o.Resolved = all.resolved
+	o.Stamp = all.stamp
+	o.Data = all.data
 	o.Doubt = doubt.Without(all.must).With(model.CausePartition, all.maybe.Minus(doubt.Alerts))
 	return o, true
 }
@@ -60,7 +65,9 @@ func concurrentImports(e *model.Entry) []knowledge {
 func unite(parts []knowledge) knowledge {
 	var all, last knowledge
 	for _, p := range parts {
-		all.must, all.maybe, all.resolved = all.must.Union(p.must), all.maybe.Union(p.maybe), all.resolved.Union(p.resolved)
+		all.must = all.must.Union(p.must)
+		all.maybe = all.maybe.Union(p.maybe)
+		all.resolved = all.resolved.Union(p.resolved)
 		if p.stamp >= last.stamp {
 			last = p
 		}

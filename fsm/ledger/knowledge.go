@@ -22,7 +22,9 @@ func knowledgeOf(e *model.Entry) knowledge {
 }
 
 func (k knowledge) storeIn(e *model.Entry) {
-	e.Must, e.Maybe, e.Resolved = k.must, k.maybe, k.resolved
+	e.Must = k.must
+	e.Maybe = k.maybe
+	e.Resolved = k.resolved
 	e.Stamp, e.Data = k.stamp, k.data
 }
 
@@ -184,6 +186,8 @@ func Stamped(e model.Entry, stamp model.Millis) model.Entry {
 		}
 		return cmp.Or(previous, stamp)
 	}
-	e.Changed, e.Opened, e.Failing = stamp, since(e.Opened, e.IsOpen()), since(e.Failing, e.Attempt > 0)
+	e.Changed = stamp
+	e.Opened = since(e.Opened, e.IsOpen())
+	e.Failing = since(e.Failing, e.Attempt > 0)
 	return e
 }

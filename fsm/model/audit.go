@@ -54,9 +54,9 @@ type AuditQuery struct {
 func (q *AuditQuery) Matches(a *AuditEntry) bool {
 	_, name, _ := strings.Cut(a.Who.Name, ":")
 	noun, _, _ := strings.Cut(a.Action, ".")
-	return (q.Who == "" || q.Who == a.Who.Name || q.Who == name) &&
-		(q.Action == "" || q.Action == a.Action || q.Action == noun) &&
-		(q.Target == "" || q.Target == a.Target) &&
-		(q.Since == 0 || a.Stamp >= q.Since) &&
-		(q.Until == 0 || a.Stamp < q.Until)
+	whoMatches := q.Who == "" || q.Who == a.Who.Name || q.Who == name
+	actionMatches := q.Action == "" || q.Action == a.Action || q.Action == noun
+	targetMatches := q.Target == "" || q.Target == a.Target
+	inRange := (q.Since == 0 || a.Stamp >= q.Since) && (q.Until == 0 || a.Stamp < q.Until)
+	return whoMatches && actionMatches && targetMatches && inRange
 }

@@ -20,7 +20,9 @@ type HistoryQuery struct {
 
 // Matches reports whether d matches q, ignoring Before and Limit.
 func (q *HistoryQuery) Matches(d *Delivery) bool {
-	if d.Key.Group == PingGroup && d.Outcome == OutcomeSent && q.Group == "" && q.Receiver == "" && q.NoPings {
+	isSentPing := d.Key.Group == PingGroup && d.Outcome == OutcomeSent
+	hidesPings := q.Group == "" && q.Receiver == "" && q.NoPings
+	if isSentPing && hidesPings {
 		return false
 	}
 	if d.Outcome == OutcomeEnded && !q.Complete {
