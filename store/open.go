@@ -103,7 +103,8 @@ func checkContent(db *bbolt.DB) error {
 		}
 		count, first := 0, error(nil)
 		for err := range tx.Check() {
-			if count++; first == nil {
+			count++
+			if first == nil {
 				first = err
 			}
 		}

@@ -205,7 +205,9 @@ func (p *pageChecker) leaf(id uint64, body []byte, count int) error {
 			return damaged("page %d has too many elements", id)
 		}
 		e := body[at:]
-		pos, k, v := order.Uint32(e[4:]), order.Uint32(e[8:]), order.Uint32(e[12:])
+		pos := order.Uint32(e[4:])
+		k := order.Uint32(e[8:])
+		v := order.Uint32(e[12:])
 		if !inBounds(body, at, pos, k, v) {
 			return damaged("page %d has an element out of bounds", id)
 		}

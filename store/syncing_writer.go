@@ -14,7 +14,8 @@ type SyncingWriter struct {
 // Write implements io.Writer.
 func (s *SyncingWriter) Write(p []byte) (int, error) {
 	n, err := s.To.Write(p)
-	if s.unsynced += n; err == nil && s.unsynced >= syncEveryBytes {
+	s.unsynced += n
+	if err == nil && s.unsynced >= syncEveryBytes {
 		s.unsynced, err = 0, s.Sync()
 	}
 	return n, err

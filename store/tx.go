@@ -104,7 +104,8 @@ func (t *Tx) descend(b bucket, beforeKey uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		from, c := encodeUint64(beforeKey-1), b.in(t.file).Cursor()
 		w := mergeCursor{order: -1, next: c.Prev, changes: t.unsynced.Descend}
-		if w.key, w.value = c.Seek(from); w.key == nil {
+		w.key, w.value = c.Seek(from)
+		if w.key == nil {
 			w.key, w.value = c.Last()
 		} else if !bytes.Equal(w.key, from) {
 			w.key, w.value = c.Prev()
