@@ -35,7 +35,8 @@ func (n *Network) countWrite(to *direction) {
 		if h.stream != nil || h.link != to.link {
 			continue
 		}
-		if h.skipWrites--; h.skipWrites < 0 {
+		h.skipWrites--
+		if h.skipWrites < 0 {
 			h.stream = to
 		}
 	}

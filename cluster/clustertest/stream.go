@@ -160,7 +160,8 @@ func (h *direction) take(p []byte, cut bool) (n int, wait time.Duration, changed
 		return 0, 0, h.changed.next(), nil
 	}
 	first := &h.chunks[0]
-	if wait = time.Until(first.ready); wait > 0 {
+	wait = time.Until(first.ready)
+	if wait > 0 {
 		return 0, wait, h.changed.next(), nil
 	}
 	n = copy(p, first.data)

@@ -165,7 +165,9 @@ func (s *diskHealth) clear() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	hadFailed := s.err != nil
-	s.err, s.since, s.awaitIndex = nil, time.Time{}, 0
+	s.err = nil
+	s.since = time.Time{}
+	s.awaitIndex = 0
 	return hadFailed
 }
 

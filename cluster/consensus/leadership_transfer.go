@@ -21,7 +21,9 @@ import (
 // issue 696).
 func (t *Term) Transfer(ctx context.Context, target model.NodeID) error {
 	for _, s := range t.e.configuration().Servers {
-		if !s.Voter || s.ID == t.e.id || target != "" && s.ID != target || !t.isReachable(s.ID) {
+		isOtherVoter := s.Voter && s.ID != t.e.id
+		matchesTarget := target == "" || s.ID == target
+		if !isOtherVoter || !matchesTarget || !t.isReachable(s.ID) {
 			continue
 		}
 		if (target != "" || t.r.opts.Peers.CanLead(s.ID)) && t.awaitCaughtUp(ctx, s) {

@@ -122,8 +122,11 @@ func alignWithSnapshot(logs raft.LogStore, index, term uint64) (last uint64, err
 	// Keep the log if the entry matches. Also keep it if the entry is unreadable, because it may
 	// match and acknowledged entries may follow it.
 	var stored raft.Log
-	if err := logs.GetLog(index, &stored); err == nil && stored.Term == term || err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-		return last, err
+	readErr := logs.GetLog(index, &stored)
+	matches := readErr == nil && stored.Term == term
+	unreadable := readErr != nil && !errors.Is(readErr, raft.ErrLogNotFound)
+	if matches || unreadable {
+		return last, readErr
 	}
 	if first != 0 && first <= index {
 		if err := logs.DeleteRange(first, last); err != nil {

@@ -38,7 +38,9 @@ func (q *quorum) update(held bool, confirmed time.Time) (changed bool) {
 	q.held = held
 	switch {
 	case held && !wasHeld:
-		q.checkedAt, q.confirmedAt, q.regainedAt = now, now, now
+		q.checkedAt = now
+		q.confirmedAt = now
+		q.regainedAt = now
 	case held:
 		q.checkedAt = now
 		if confirmed.After(q.confirmedAt) {
@@ -84,7 +86,8 @@ func (r *Raft) WithoutQuorumFor() time.Duration {
 // call.
 func (r *Raft) CheckQuorum() (held, changed bool) {
 	held, confirmed := r.holdsQuorum()
-	if changed = r.quorum.update(held, confirmed); changed {
+	changed = r.quorum.update(held, confirmed)
+	if changed {
 		r.Wake()
 	}
 	return held, changed

@@ -41,11 +41,13 @@ func (s *Startup) Identify() (Identity, error) {
 	if err := s.Raft.CreateDir(); err != nil {
 		return Identity{}, err
 	}
-	if s.raft, s.raftErr = s.Raft.Read(); s.raftErr != nil && !errors.Is(s.raftErr, store.ErrDamaged) {
+	s.raft, s.raftErr = s.Raft.Read()
+	if s.raftErr != nil && !errors.Is(s.raftErr, store.ErrDamaged) {
 		return Identity{}, s.raftErr
 	}
 	id, problem, err := FindIdentity(s.Dir, s.raft, s.Machine.View())
-	if s.identity = id; problem == nil {
+	s.identity = id
+	if problem == nil {
 		return id, err
 	}
 	if s.identity.ID == "" {

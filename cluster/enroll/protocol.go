@@ -166,7 +166,8 @@ func (ec *conn) roundTrip(req request, cred credential) (resp response, proof pe
 	if err != nil {
 		return resp, provedNothing, fmt.Errorf("read enrollment response: %w", err)
 	}
-	switch proof = cred.proofOf(ec, env); {
+	proof = cred.proofOf(ec, env)
+	switch {
 	case resp.Reason != "":
 		err = fmt.Errorf("%w: %w", errRefused, &refusal{reason: resp.Reason, applicant: req.Address, member: ec.dialed})
 	case resp.Refused != "":

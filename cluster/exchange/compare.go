@@ -36,7 +36,9 @@ func (l *link) runComparer(ctx context.Context) {
 		minDelay, maxDelay := max(time.Second, compareCostFactor*time.Since(began)), l.x.opts.CompareInterval
 		if err != nil {
 			l.markDown(err)
-			minDelay, maxDelay, backoff = backoff, backoff, min(2*backoff, maxBackoff)
+			minDelay = backoff
+			maxDelay = backoff
+			backoff = min(2*backoff, maxBackoff)
 		} else {
 			backoff = minBackoff
 		}
@@ -125,7 +127,9 @@ func (l *link) beginCompare() (invalidations uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.up {
-		l.feedPos, l.unsentSince, l.urgent = f.end(), time.Time{}, false
+		l.feedPos = f.end()
+		l.unsentSince = time.Time{}
+		l.urgent = false
 	}
 	return l.invalidations
 }

@@ -92,7 +92,8 @@ func (q *queue) take(overhead, limit int) [][]byte {
 		}
 		limit -= need
 		out = append(out, m.body)
-		if m.sent++; m.sent >= maxSends {
+		m.sent++
+		if m.sent >= maxSends {
 			delete(q.items, m.name)
 		}
 	}

@@ -86,7 +86,8 @@ func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 	}
 	var out []model.OtherClusterNode
 	for _, contact := range found {
-		if contact.node.Peer = slices.Contains(g.peerAddresses, contact.node.Address); now.Sub(contact.lastSeen) <= sightingTTL && contact.isConfirmed() && contact.node.Cluster != g.meta.Cluster {
+		contact.node.Peer = slices.Contains(g.peerAddresses, contact.node.Address)
+		if now.Sub(contact.lastSeen) <= sightingTTL && contact.isConfirmed() && contact.node.Cluster != g.meta.Cluster {
 			out = append(out, contact.node)
 		}
 	}

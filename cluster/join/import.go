@@ -76,7 +76,8 @@ func (j *Joiner) importAll(ctx context.Context) error {
 	defer cancel()
 	previous := j.state.previous.Load()
 	if datadir.IsUnwritable(previous.err) { // reading replays the old log, which needs a working disk
-		if previous = j.state.readPrevious(); datadir.IsUnwritable(previous.err) {
+		previous = j.state.readPrevious()
+		if datadir.IsUnwritable(previous.err) {
 			return previous.err
 		}
 	}

@@ -29,7 +29,9 @@ func (v View) bootstrap() Step {
 	if p, ok := v.findOneSidedPeer(); ok {
 		return wait(p.Address+", which does not have this node among its peers", v.adviseAddPeer(p.Address))
 	}
-	candidates, initial, expected := v.Candidates(), v.InitialMembers(), v.ExpectedSize()
+	candidates := v.Candidates()
+	initial := v.InitialMembers()
+	expected := v.ExpectedSize()
 	step := Step{Action: Wait, Enough: initial != nil}
 	switch {
 	case !step.Enough && len(v.clones()) > 0:

@@ -211,7 +211,9 @@ func (m *Manager) setLogAside(cause error) {
 		// cluster again.
 		next := m.renewProposedClusterID()
 		m.identity.Update(func(identity *datadir.Identity) {
-			identity.Member, identity.HasOthers, identity.Bootstrapping = false, false, next
+			identity.Member = false
+			identity.HasOthers = false
+			identity.Bootstrapping = next
 		})
 	}
 	if err != nil {

@@ -74,7 +74,9 @@ func (d *discovery) poll(ctx context.Context, extra []string) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.polledAt, d.listed, d.others = time.Now(), listed, others
+	d.polledAt = time.Now()
+	d.listed = listed
+	d.others = others
 	allRespond := !slices.ContainsFunc(listed, func(p lifecycle.Peer) bool { return p.Node.ID == "" })
 	if hasCluster && (hasQuorum || allRespond || d.clusterSeenAt.IsZero()) {
 		d.clusterSeenAt = d.polledAt

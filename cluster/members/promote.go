@@ -29,7 +29,8 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 			a.caughtUpCount[s.ID] = 0
 			continue
 		}
-		if a.caughtUpCount[s.ID]++; a.caughtUpCount[s.ID] < promoteChecks {
+		a.caughtUpCount[s.ID]++
+		if a.caughtUpCount[s.ID] < promoteChecks {
 			continue
 		}
 		replaced, wait := chooseReplaced(a.sameNameMembers(ctx, cfg, s))

@@ -165,7 +165,9 @@ func (m *Manager) Describe() lifecycle.Node {
 		ID: m.self, Name: m.opts.Name, Address: m.address(), Commands: m.opts.Machine.MaxVersion(), Empty: m.isEmpty(),
 	}
 	if cfg, _ := m.raft.Configuration(); m.state(cfg) == lifecycle.Member {
-		node.Cluster, node.Members, node.Quorum = m.identity.Get().Cluster, len(cfg.Servers), m.raft.HasQuorum()
+		node.Cluster = m.identity.Get().Cluster
+		node.Members = len(cfg.Servers)
+		node.Quorum = m.raft.HasQuorum()
 	}
 	for _, fork := range backup.ForksOf(m.opts.Machine.View()) {
 		node.Origins = append(node.Origins, lifecycle.Origin{Cluster: fork.Cluster, Recovered: fork.Reason.IsRecovery(), Settings: fork.Settings})

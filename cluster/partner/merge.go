@@ -159,7 +159,9 @@ func (l *Link) merge(ctx context.Context, s *session) {
 			l.opts.Logger.Debug("Skipped invalid change from partner", "err", err)
 			continue
 		}
-		if batch, size = append(batch, c...), size+len(encoded); len(batch) >= maxMergeCommands || size >= maxMergeBytes {
+		batch = append(batch, c...)
+		size += len(encoded)
+		if len(batch) >= maxMergeCommands || size >= maxMergeBytes {
 			break
 		}
 	}

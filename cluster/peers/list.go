@@ -123,7 +123,9 @@ func (ps *Peers) ListPeers() []model.Peer {
 	fillFromState(ps.opts.Machine.View(), peers)
 	for _, m := range ps.Members() {
 		p := peerFor(m.Meta.ID)
-		p.Gossip, p.Alive, p.LastSeen = m.Address, m.Alive, model.At(ps.lastContact(m))
+		p.Gossip = m.Address
+		p.Alive = m.Alive
+		p.LastSeen = model.At(ps.lastContact(m))
 		fillFromMeta(p, m.Meta)
 	}
 	fillClocks(ps.opts.Clock.Status(), ps.self, peers)
@@ -151,7 +153,11 @@ func fillFromState(view *fsm.View, peers map[model.NodeID]*model.Peer) {
 		if !ok {
 			continue
 		}
-		p.Name, p.API, p.Gossip, p.Version, p.Commands = r.Name, r.API, r.Gossip, r.Version, r.Commands
+		p.Name = r.Name
+		p.API = r.API
+		p.Gossip = r.Gossip
+		p.Version = r.Version
+		p.Commands = r.Commands
 		p.Raft = cmp.Or(p.Raft, r.Raft)
 	}
 }
@@ -183,7 +189,9 @@ func fillClocks(s clock.Status, self model.NodeID, peers map[model.NodeID]*model
 
 // fillFromMeta adds the metadata that a node publishes.
 func fillFromMeta(p *model.Peer, m gossip.Meta) {
-	p.Name, p.API, p.Version = cmp.Or(m.Name, p.Name), cmp.Or(m.API, p.API), cmp.Or(m.Version, p.Version)
+	p.Name = cmp.Or(m.Name, p.Name)
+	p.API = cmp.Or(m.API, p.API)
+	p.Version = cmp.Or(m.Version, p.Version)
 	p.Raft = cmp.Or(m.Raft, p.Raft)
 	p.ConfigRev, p.Commands = m.ConfigRev, m.Commands
 	p.Degraded, p.Draining = m.Has(gossip.FlagDegraded), m.Has(gossip.FlagDraining)

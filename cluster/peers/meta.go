@@ -54,8 +54,12 @@ func currentRev(m *fsm.Machine) uint64 {
 
 // Meta returns this node's current metadata.
 func (ps *Peers) Meta() gossip.Meta {
-	m, id, hasQuorum := ps.opts.Self, ps.opts.Identity.Get(), ps.opts.Raft.HasQuorum()
-	m.Raft, m.Cluster, m.ConfigRev = ps.address, id.Cluster, currentRev(ps.opts.Machine)
+	m := ps.opts.Self
+	id := ps.opts.Identity.Get()
+	hasQuorum := ps.opts.Raft.HasQuorum()
+	m.Raft = ps.address
+	m.Cluster = id.Cluster
+	m.ConfigRev = currentRev(ps.opts.Machine)
 	_, storageErr := ps.opts.Raft.DiskFailure()
 	ps.local.mu.Lock()
 	defer ps.local.mu.Unlock()

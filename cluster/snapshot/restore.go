@@ -72,8 +72,13 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *f
 		Name: result.Created.UTC().Format("2006-01-02 15:04:05 MST"), Author: actor.ConfigAuthor(o.Author),
 	})
 	result.Diverged, result.ConfigFrom = !isAncestor && !result.Foreign, plan.ConfigFrom
-	result.SilencesCreated, result.SilencesChanged, result.SilencesExpired = plan.Created, plan.Changed, plan.Expired
-	result.EndedSilences, result.Doubted, result.Settings, result.Tokens = plan.Ended, plan.Doubted, plan.Settings, plan.Tokens
+	result.SilencesCreated = plan.Created
+	result.SilencesChanged = plan.Changed
+	result.SilencesExpired = plan.Expired
+	result.EndedSilences = plan.Ended
+	result.Doubted = plan.Doubted
+	result.Settings = plan.Settings
+	result.Tokens = plan.Tokens
 	result.StoredAnonymousRole = backup.StoredAnonymousRole(backupState.View())
 	result.Overrides, result.Changes = plan.Overrides, len(plan.Commands)
 	if plan.Config != nil {

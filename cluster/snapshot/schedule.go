@@ -133,7 +133,9 @@ func (s *Service) Schedule() (model.BackupSchedule, model.LastBackup) {
 	if files := s.listBackups(s.backupDir(schedule)); last.File == "" && schedule.EverySeconds > 0 && len(files) > 0 {
 		newest := files[len(files)-1]
 		if info, err := os.Stat(newest); err == nil {
-			last.At, last.File, last.Bytes = info.ModTime().UTC().Format(time.RFC3339), newest, info.Size()
+			last.At = info.ModTime().UTC().Format(time.RFC3339)
+			last.File = newest
+			last.Bytes = info.Size()
 		}
 	}
 	return schedule, last

@@ -69,7 +69,8 @@ func (l *ConnLimit) add(c net.Conn, entry *limitedConn) (evicted net.Conn, ok bo
 		}
 	}
 	if taken >= max(1, l.slots/2) {
-		if evicted = l.evictionCandidate(entry.known, perHost); evicted == nil {
+		evicted = l.evictionCandidate(entry.known, perHost)
+		if evicted == nil {
 			return nil, false
 		}
 		o := l.conns[evicted]

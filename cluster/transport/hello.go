@@ -175,7 +175,9 @@ func (p *Port) refuse(c net.Conn, msg string, reason error) error {
 		p.opts.Refusals.Log(msg, c.RemoteAddr(), reason)
 	}
 	local := p.opts.Self()
-	local.Refused, local.Removed, local.Reason = true, errors.Is(reason, nodeauth.ErrRemoved), WithHint(reason)
+	local.Refused = true
+	local.Removed = errors.Is(reason, nodeauth.ErrRemoved)
+	local.Reason = WithHint(reason)
 	if writeHello(c, local) == nil {
 		Linger(c)
 	}

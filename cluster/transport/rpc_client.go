@@ -157,7 +157,8 @@ func (c *Client) run(p *clientConn, address string) {
 			SendPingTimeout: pingInterval, PingTimeout: pingTimeout, WriteByteTimeout: cmp.Or(c.WriteTimeout, 2*time.Second),
 		},
 	}
-	if p.conn, p.dialErr = t.NewClientConn(p.ctx, "http", "tocsin:80"); p.dialErr != nil {
+	p.conn, p.dialErr = t.NewClientConn(p.ctx, "http", "tocsin:80")
+	if p.dialErr != nil {
 		p.cancel()
 		close(p.dialed)
 		return
