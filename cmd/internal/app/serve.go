@@ -37,7 +37,8 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 		if !errors.Is(err, errRestart) {
 			return err
 		}
-		if wait = probeInterval; onCopy {
+		wait = probeInterval
+		if onCopy {
 			wait = probeBackoff
 		}
 	}

@@ -40,7 +40,11 @@ func (s *Settings) shadowURLs() (urls []*url.URL, err error) {
 func (s *Settings) isolateShadow() {
 	if s.isShadow() {
 		c := &s.Cluster
-		c.ListenAddress, c.AdvertiseAddress, c.Peers, c.JoinTokenFile, c.TLSConfigFile = "", "", nil, "", ""
+		c.ListenAddress = ""
+		c.AdvertiseAddress = ""
+		c.Peers = nil
+		c.JoinTokenFile = ""
+		c.TLSConfigFile = ""
 		s.Raft = RaftSettings{}
 	}
 }

@@ -80,7 +80,8 @@ func (n *Node) webOptions() httpapi.Options {
 		Decoder: n.newDecoder(), Dispatcher: n.dispatcher, ResolveTimeout: svc.ResolveTimeout, Changes: n.changes, Losses: n.losses,
 		Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
-	if svc.IsShadow = n.shadow != nil; svc.IsShadow {
+	svc.IsShadow = n.shadow != nil
+	if svc.IsShadow {
 		// A partner would take the shadow's notifications for real ones.
 		svc.Join, svc.Partner = refuseJoin, nil
 	}

@@ -149,7 +149,10 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 			}
 			q.Filter = withAlertname(args)
 			if all {
-				q.Active, q.Silenced, q.Inhibited, q.Unprocessed = true, true, true, true
+				q.Active = true
+				q.Silenced = true
+				q.Inhibited = true
+				q.Unprocessed = true
 			}
 			if !q.Active && !q.Silenced && !q.Inhibited && !q.Unprocessed {
 				q.Active = true
@@ -275,7 +278,9 @@ func (r *remote) printHiddenCounts(ctx context.Context, c *client.Client, q clie
 		return nil
 	}
 	all := q
-	all.Active, all.Silenced, all.Inhibited = !q.Active, true, true
+	all.Active = !q.Active
+	all.Silenced = true
+	all.Inhibited = true
 	found, err := c.Alerts(ctx, all)
 	if err != nil {
 		return fmt.Errorf("count hidden alerts: %w", err)
@@ -293,7 +298,9 @@ func formatHiddenCounts(found []client.Alert, q client.AlertQuery) string {
 	var active, silenced, inhibited int
 	for i := range found {
 		s := &found[i].Status
-		isActive, isSilenced, isInhibited := s.State == "active", len(s.SilencedBy) > 0, len(s.InhibitedBy) > 0
+		isActive := s.State == "active"
+		isSilenced := len(s.SilencedBy) > 0
+		isInhibited := len(s.InhibitedBy) > 0
 		switch {
 		case (!isActive || q.Active) && (!isSilenced || q.Silenced) && (!isInhibited || q.Inhibited):
 		case isInhibited:

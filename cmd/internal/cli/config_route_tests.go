@@ -122,7 +122,8 @@ func (report *routeTestReport) run(c *config.Config, team, file string) error {
 			var got []string
 			var routed []apitypes.Destination
 			for _, place := range places[i] {
-				if routed = append(routed, apitypes.Destination(place)); place.Muted == "" && !slices.Contains(got, place.Receiver) {
+				routed = append(routed, apitypes.Destination(place))
+				if place.Muted == "" && !slices.Contains(got, place.Receiver) {
 					got = append(got, place.Receiver)
 				}
 			}
@@ -132,7 +133,8 @@ func (report *routeTestReport) run(c *config.Config, team, file string) error {
 				report.Failures = append(report.Failures, p)
 			}
 		}
-		if report.Tests++; len(report.Failures) > failures {
+		report.Tests++
+		if len(report.Failures) > failures {
 			report.Failed++
 		}
 	}

@@ -194,7 +194,9 @@ func (f *doctorFlags) checkLocalConfig() doctor.Check {
 	c := doctor.Check{Name: doctor.CheckConfigFile, Node: "this machine", Result: doctor.OK, Finding: f.files.Main + " can be loaded"}
 	file, err := f.files.Bundle()
 	if err != nil {
-		c.Result, c.Finding, c.Fix = doctor.Unknown, err.Error(), "pass the same --config.file as the unit file"
+		c.Result = doctor.Unknown
+		c.Finding = err.Error()
+		c.Fix = "pass the same --config.file as the unit file"
 		return c
 	}
 	problems := f.files.Check(file, f.files.Options(config.Options{Purpose: config.ForStart}))

@@ -126,7 +126,10 @@ func newOverrideCmd(r *remote) *cobra.Command {
 			if err := times.apply(&from, &until, from); err != nil {
 				return err
 			}
-			req.Rotation, req.Member, req.Until, req.By = args[0], args[1], model.At(until), r.author(req.By)
+			req.Rotation = args[0]
+			req.Member = args[1]
+			req.Until = model.At(until)
+			req.By = r.author(req.By)
 			if times.start != "" { // otherwise the node's clock decides
 				req.From = model.At(from)
 			}

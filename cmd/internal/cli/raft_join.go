@@ -92,7 +92,8 @@ func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest)
 		apiErr, responded := errors.AsType[*client.Error](err)
 		switch {
 		case err == nil:
-			if latest = result; result.Import != nil {
+			latest = result
+			if result.Import != nil {
 				latest.Message = fmt.Sprintf("this node is a member of cluster %s now", result.Import.Cluster)
 			}
 		case responded && isDenied(apiErr):

@@ -118,7 +118,11 @@ func isDenied(err *client.Error) bool {
 // findAdminSocket returns the address of the first reachable admin socket in one of the usual data
 // directories, or "" if there is none.
 func findAdminSocket(isReachable func(path string) bool) string {
-	const ansibleDir, debianDir, imageDir = "/var/lib/alertmanager", "/var/lib/prometheus/alertmanager", "/alertmanager"
+	const (
+		ansibleDir = "/var/lib/alertmanager"
+		debianDir  = "/var/lib/prometheus/alertmanager"
+		imageDir   = "/alertmanager"
+	)
 	for _, dir := range []string{install.DataDir, app.DefaultSettings().DataDir, ansibleDir, debianDir, imageDir} {
 		path, err := filepath.Abs(filepath.Join(dir, app.DefaultAdminSocket))
 		if err == nil && isReachable(path) {

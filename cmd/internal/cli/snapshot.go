@@ -61,7 +61,8 @@ func (k *keyFlags) readKey() (backup.Key, error) {
 		if err != nil {
 			return out, usageError{fmt.Errorf("%s: %w", f.flag, err)}
 		}
-		if *f.dst = strings.TrimRight(string(b), "\r\n"); *f.dst == "" {
+		*f.dst = strings.TrimRight(string(b), "\r\n")
+		if *f.dst == "" {
 			return out, usageErrorf("%s: %s is empty", f.flag, f.path)
 		}
 	}

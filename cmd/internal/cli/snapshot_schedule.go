@@ -40,7 +40,8 @@ func newSnapshotScheduleCmd(r *remote) *cobra.Command {
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			request := c.Schedule
-			if s.EverySeconds = int64(every / time.Second); off || every > 0 {
+			s.EverySeconds = int64(every / time.Second)
+			if off || every > 0 {
 				request = func(ctx context.Context) (apitypes.ScheduleStatus, error) { return c.SetSchedule(ctx, s) }
 			}
 			out, err := request(ctx)

@@ -51,7 +51,8 @@ func (con *console) zone() *time.Location {
 // does not have. It returns UTC if the name is unknown.
 func localZone() *time.Location {
 	name, set := os.LookupEnv("TZ")
-	if name = strings.TrimPrefix(name, ":"); !set || name == "/etc/localtime" {
+	name = strings.TrimPrefix(name, ":")
+	if !set || name == "/etc/localtime" {
 		var err error
 		if name, err = os.Readlink("/etc/localtime"); err != nil { // a copy, as in many containers
 			text, _ := os.ReadFile("/etc/timezone") // an error leaves the name empty, which means UTC

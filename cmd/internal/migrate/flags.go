@@ -68,7 +68,8 @@ func (r *findings) checkDebianDefaults(s *app.Settings, set *pflag.FlagSet) {
 func withDoubleDashes(args []string) []string {
 	out := make([]string, len(args))
 	for i, a := range args {
-		if out[i] = a; len(a) > 2 && a[0] == '-' && a[1] != '-' {
+		out[i] = a
+		if len(a) > 2 && a[0] == '-' && a[1] != '-' {
 			out[i] = "-" + a
 		}
 	}

@@ -96,7 +96,9 @@ func (am *Alertmanager) readAPI(ctx context.Context, s Source) error {
 	if status.Config.Original == "" {
 		return fmt.Errorf("%s: %w", s.URL.Redacted(), errNotAlertmanager)
 	}
-	am.Version, am.Config, am.Masked = status.VersionInfo.Version, []byte(status.Config.Original), true
+	am.Version = status.VersionInfo.Version
+	am.Config = []byte(status.Config.Original)
+	am.Masked = true
 	am.Debian = strings.HasPrefix(status.VersionInfo.Branch, "debian/")
 	am.Members = len(status.Cluster.Peers)
 	var silences []struct{ Status struct{ State string } }
@@ -157,7 +159,9 @@ func (am *Alertmanager) readConfigFile(s Source) error {
 	if err != nil {
 		return fmt.Errorf("read Alertmanager's configuration: %w", err)
 	}
-	am.Config, am.ConfigFile, am.Masked = text, s.ConfigFile, false
+	am.Config = text
+	am.ConfigFile = s.ConfigFile
+	am.Masked = false
 	return nil
 }
 

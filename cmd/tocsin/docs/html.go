@@ -52,7 +52,8 @@ func renderHTML(source []byte) (template.HTML, error) {
 		case *ast.Heading:
 			// Anchors follow GitHub's rules, so that the same links work in the repository.
 			id := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(plainText(n, source)), ""), " ", "-")
-			if anchors[id]++; anchors[id] > 1 {
+			anchors[id]++
+			if anchors[id] > 1 {
 				id = fmt.Sprintf("%s-%d", id, anchors[id]-1)
 			}
 			n.SetAttributeString("id", []byte(id))

@@ -156,7 +156,8 @@ func (r terminal) link(n *ast.Link) string {
 	}
 	if m := topicLink.FindStringSubmatch(target); m != nil {
 		command := "tocsin help " + m[1]
-		if target = r.code(command); plainText(n, r.source) == command {
+		target = r.code(command)
+		if plainText(n, r.source) == command {
 			return target
 		}
 	}

@@ -67,7 +67,12 @@ func classify(frame []byte) Class {
 
 // isSYN reports whether an IPv4 frame opens a TCP connection.
 func isSYN(frame []byte) bool {
-	const header, flagsAt, syn, ack = 14, 13, 2, 16
+	const (
+		header  = 14
+		flagsAt = 13
+		syn     = 2
+		ack     = 16
+	)
 	if len(frame) < header+20 || frame[header+9] != 6 {
 		return false
 	}

@@ -36,7 +36,8 @@ type Workspace struct {
 // Run runs a scenario on a system.
 func Run(ctx context.Context, sc Scenario, sys System, ws Workspace) Result {
 	result := Result{System: sys.Name, Scenario: sc.Name, Kind: sc.Kind, Logs: ws.Logs}
-	if result.Err = os.MkdirAll(ws.Logs, 0o700); result.Err != nil {
+	result.Err = os.MkdirAll(ws.Logs, 0o700)
+	if result.Err != nil {
 		return result
 	}
 	tb, err := newTestbed(ctx, sys, ws.Prefix, ws.Dir, ws.Logs)

@@ -124,7 +124,8 @@ func (s *Source) due(now float64) []postable {
 		span := a.Firing[begun-1]
 		until := now + validity
 		if ended == begun {
-			if until = span.To; now > until+resolvedResendPeriod {
+			until = span.To
+			if now > until+resolvedResendPeriod {
 				continue
 			}
 		}

@@ -195,7 +195,8 @@ func (h *history) applyConfig(n *Client) {
 	body, _ := json.Marshal(map[string]any{"yaml": fmt.Sprintf("global: {resolve_timeout: %dh}\n%s", a.value, h.config), "base_rev": a.base})
 	callTime := h.now()
 	r := n.Do(http.MethodPost, configPath, string(body), nil)
-	switch v = (version{}); {
+	v = version{}
+	switch {
 	case notWritten(r):
 		return
 	case r.Code == http.StatusConflict && a.base != 0:
@@ -250,7 +251,9 @@ func countKinds(ops []porcupine.Operation) map[string]int {
 
 func (h *history) check(t testing.TB, faults int) {
 	for key, ops := range h.ops {
-		name, initial, kinds := "silence "+key, register{}, countKinds(ops)
+		name := "silence " + key
+		initial := register{}
+		kinds := countKinds(ops)
 		if key == "" {
 			name, initial = "configuration", register{rev: 1}
 		}

@@ -91,7 +91,9 @@ func (n Namespaces) reexec() int {
 	args = append(args, "sh", "-ec", `mount -t tmpfs tmpfs /run; mkdir /run/netns; ip link set lo up; `+run, os.Args[0])
 	cmd := exec.Command("unshare", append(args, os.Args[1:]...)...)
 	cmd.Env = append(os.Environ(), envInside+"=1")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	err := cmd.Run()
 	if cmd.ProcessState == nil {
