@@ -37,7 +37,9 @@ func (d *Dispatcher) announceShifts() {
 			began = model.MaxTime(began, s.Override.At.Time())
 		}
 		due := now.Sub(began) < announceWithin
-		if g != nil && (!due || g.route.Receiver != s.Member || !g.labels.Equal(labels)) {
+		outdated := g != nil && (g.route.Receiver != s.Member || !g.labels.Equal(labels))
+		expired := g != nil && !due
+		if outdated || expired {
 			g.retire()
 			g = nil
 		}

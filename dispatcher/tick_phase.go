@@ -62,7 +62,8 @@ func (g *group) continues(e *model.Entry) bool {
 // has not missed a regular tick.
 func (v *view) isBetweenTicks(e *model.Entry) bool {
 	age := v.now.Sub(e.Tick().Time())
-	return v.resumes && e.IsOpen() && 0 <= age && age < v.group.route.GroupInterval
+	withinInterval := 0 <= age && age < v.group.route.GroupInterval
+	return v.resumes && e.IsOpen() && withinInterval
 }
 
 // tickIn moves the next tick to the given duration from now, if that is earlier.

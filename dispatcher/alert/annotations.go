@@ -62,7 +62,10 @@ func (as Annotations) Map() map[string]string { return maps.Collect(as.All()) }
 // Equal reports whether both sets have the same names and values.
 func (as Annotations) Equal(o Annotations) bool {
 	a, b := as.list, o.list
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+	if len(a) != len(b) {
+		return false
+	}
+	return len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b)
 }
 
 // AppendJSON appends the annotations as a JSON object.

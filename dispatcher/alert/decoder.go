@@ -88,7 +88,8 @@ func (b *Batch) Reject(err error) {
 func (b *Batch) Rejected() int { return len(b.Invalid) + b.Unlisted }
 
 func (b *Batch) noteRepair(a *Alert, repair string) {
-	if b.Repaired++; b.Repaired == 1 {
+	b.Repaired++
+	if b.Repaired == 1 {
 		b.FirstRepair = fmt.Sprintf("alert %.100q: %s", a.Name(), repair)
 	}
 }
@@ -230,7 +231,8 @@ func (d *Decoder) addAlert(r *reader, i int, arrival Arrival, b *Batch) {
 		b.noteRepair(&a, "startsAt is after the end of the alert, and was moved back")
 	}
 	// Never shed the first alert: it shows that the sender is alive.
-	if arrival.Overloaded && len(b.Alerts) > 0 && stored != nil && d.canShed(stored, &a) {
+	shedding := arrival.Overloaded && len(b.Alerts) > 0
+	if shedding && stored != nil && d.canShed(stored, &a) {
 		b.Shed++
 		return
 	}
@@ -264,9 +266,13 @@ func (a *Alert) correctStart() bool {
 // refresh qualifies.
 func (d *Decoder) canShed(old, upd *Alert) bool {
 	remaining, newLifetime := old.EndsAt-upd.UpdatedAt, upd.EndsAt-upd.UpdatedAt
-	return old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt && remaining >= max(int64(2*time.Minute), newLifetime/3*2) &&
-		old.Timeout == upd.Timeout && old.keptUntil == 0 && sameContent(old, upd) &&
-		(d.opts.IsVital == nil || !d.opts.IsVital(old))
+	extends := old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt
+	outlastsRefreshes := remaining >= max(int64(2*time.Minute), newLifetime/3*2)
+	if !extends || !outlastsRefreshes {
+		return false
+	}
+	otherwiseSame := old.Timeout == upd.Timeout && old.keptUntil == 0 && sameContent(old, upd)
+	return otherwiseSame && (d.opts.IsVital == nil || !d.opts.IsVital(old))
 }
 
 // complete validates the alert that r has read, and fills in the labels, annotations and URL. The
@@ -279,12 +285,16 @@ func (d *Decoder) complete(r *reader, stored, a *Alert) error {
 		return errors.New("at least one label pair required")
 	}
 	if stored == nil {
-		a.Labels, a.Fingerprint, a.Hash = r.labels.labels(), r.labels.fingerprint(), r.hash
+		a.Labels = r.labels.labels()
+		a.Fingerprint = r.labels.fingerprint()
+		a.Hash = r.hash
 		if err := r.labels.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid label set: %w", err)
 		}
 	} else {
-		a.Labels, a.Fingerprint, a.Hash = stored.Labels, stored.Fingerprint, stored.Hash
+		a.Labels = stored.Labels
+		a.Fingerprint = stored.Fingerprint
+		a.Hash = stored.Hash
 	}
 	r.annotations.normalize(keepEmpty)
 	if r.annotationsFrom != nil {

@@ -45,7 +45,8 @@ func (x *index) find(key uint64) *slot {
 		if s := &x.slots[i]; s.record == nil || s.key.Load() == key {
 			return s
 		}
-		if i++; i == len(x.slots) {
+		i++
+		if i == len(x.slots) {
 			i = 0
 		}
 	}
@@ -88,7 +89,9 @@ func (x *index) sweep() {
 // collect retires and removes the records that are resolved and not held, and appends them to dst.
 func (x *index) collect(dst []*Record, now int64) []*Record {
 	for i := range x.slots {
-		if r := x.slots[i].record; r != nil && r.Holds() == 0 && r.Load().resolvedAt(now) && r.retire() {
+		r := x.slots[i].record
+		collectable := r != nil && r.Holds() == 0 && r.Load().resolvedAt(now)
+		if collectable && r.retire() {
 			dst = append(dst, r)
 		}
 	}

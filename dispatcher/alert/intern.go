@@ -47,7 +47,8 @@ func intern(name, value []byte) (pair Labels) {
 		pair = bucket.candidate.pair
 		bucket.common, bucket.candidate = bucket.candidate, bucket.common
 	default:
-		if pair = appendLabel(newBuilder(), name, value).labels(); pair.Size() <= maxInternBytes {
+		pair = appendLabel(newBuilder(), name, value).labels()
+		if pair.Size() <= maxInternBytes {
 			bucket.candidate = internEntry{hash, pair}
 		}
 	}

@@ -9,7 +9,9 @@ const maxJSONDepth = 9_000
 // maxJSONDepth is replaced with a number, padded to keep all offsets. It returns nil if there is
 // none. No field of an alert is that deep, so the replacement changes no alert's validity.
 func withoutDeepValues(body []byte) (shallow []byte) {
-	depth, start, inString := 0, 0, false
+	depth := 0
+	start := 0
+	inString := false
 	for i := 0; i < len(body); i++ {
 		switch c := body[i]; {
 		case c == '"':
@@ -19,11 +21,13 @@ func withoutDeepValues(body []byte) (shallow []byte) {
 				i++
 			}
 		case c == '[' || c == '{':
-			if depth++; depth == maxJSONDepth+1 {
+			depth++
+			if depth == maxJSONDepth+1 {
 				start = i
 			}
 		case c == ']' || c == '}':
-			if depth--; depth != maxJSONDepth {
+			depth--
+			if depth != maxJSONDepth {
 				continue
 			}
 			if shallow == nil {

@@ -71,8 +71,13 @@ func (r *reader) close() {
 func (r *reader) reset() {
 	r.labels.reset()
 	r.annotations.reset()
-	r.labelsFrom, r.annotationsFrom, r.url = nil, nil, ""
-	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
+	r.labelsFrom = nil
+	r.annotationsFrom = nil
+	r.url = ""
+	r.hasLabels = false
+	r.startsAt = 0
+	r.endsAt = 0
+	r.generator = r.generator[:0]
 	r.malformed, r.problem = false, nil
 }
 
@@ -125,7 +130,8 @@ func (r *reader) readURL() error {
 	if err != nil {
 		return r.bodyError(err)
 	}
-	switch r.generator = r.generator[:0]; raw.Kind() {
+	r.generator = r.generator[:0]
+	switch raw.Kind() {
 	case jsontext.KindNull:
 	case jsontext.KindString:
 		r.generator = unquote(r.generator, raw)
@@ -245,7 +251,9 @@ func (r *reader) skipUnexpected(want string) error {
 	if !r.markMalformed() {
 		return r.skip()
 	}
-	offset, pointer, kind := r.json.InputOffset(), r.json.StackPointer(), r.json.PeekKind()
+	offset := r.json.InputOffset()
+	pointer := r.json.StackPointer()
+	kind := r.json.PeekKind()
 	if err := r.json.SkipValue(); err != nil {
 		return r.bodyError(err)
 	}

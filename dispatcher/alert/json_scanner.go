@@ -103,7 +103,8 @@ func (s *scanner) appendEscaped(dst []byte) []byte {
 		case '"':
 			var buf [512]byte
 			out, err := jsontext.AppendUnquote(dst, append(append(buf[:0], '"'), s.body[s.pos:i+1]...))
-			if s.pos = i + 1; err != nil {
+			s.pos = i + 1
+			if err != nil {
 				s.giveUp()
 			}
 			return out
@@ -150,7 +151,10 @@ func (s *scanner) skipIfEqual(parts ...Labels) bool {
 	rest, before := s.body[s.pos:], byte('{')
 	for _, ls := range parts {
 		json := ls.json()
-		if json == "" || len(rest) < len(json)+2 || rest[0] != before || string(rest[1:1+len(json)]) != json {
+		if json == "" || len(rest) < len(json)+2 {
+			return false
+		}
+		if rest[0] != before || string(rest[1:1+len(json)]) != json {
 			return false
 		}
 		rest, before = rest[1+len(json):], ','
@@ -181,13 +185,16 @@ func (s *scanner) scanURL(r *reader, guess *Alert) {
 	const maxURLs, maxBytes = 256, 4 << 10
 	from := s.pos
 	raw := s.rawString()
-	if r.url = r.urls[string(raw)]; r.url != "" || s.gaveUp {
+	r.url = r.urls[string(raw)]
+	if r.url != "" || s.gaveUp {
 		return
 	}
 	end := s.pos
 	s.pos = from
 	r.generator = s.appendString(r.generator[:0])
-	if s.gaveUp || s.pos != end || len(raw) == 0 || len(raw) > maxBytes || !r.checkURL(guess) {
+	scanned := !s.gaveUp && s.pos == end
+	cacheable := len(raw) > 0 && len(raw) <= maxBytes
+	if !scanned || !cacheable || !r.checkURL(guess) {
 		return
 	}
 	if r.urls == nil || len(r.urls) == maxURLs {
@@ -209,7 +216,8 @@ func (s *scanner) scanTime(r *reader, cached *cachedDate) int64 {
 		s.giveUp()
 	}
 	// Do not cache a date at either end of the representable range, where times are clamped.
-	if isPrometheusLayout && len(r.text) == len(prometheusTime)-2 && ns > 0 && ns < maxTime.UnixNano()-int64(24*time.Hour) {
+	inRange := ns > 0 && ns < maxTime.UnixNano()-int64(24*time.Hour)
+	if isPrometheusLayout && len(r.text) == len(prometheusTime)-2 && inRange {
 		copy(cached.json[:], rest)
 		cached.midnight = ns - clock
 	}
@@ -230,9 +238,12 @@ func timeOfDay(b []byte) (ns int64, ok bool) {
 		ok = ok && b[i]-'0' <= 9
 		return int64(b[i] - '0')
 	}
-	h, m, s := digit(12)*10+digit(13), digit(15)*10+digit(16), digit(18)*10+digit(19)
+	h := digit(12)*10 + digit(13)
+	m := digit(15)*10 + digit(16)
+	s := digit(18)*10 + digit(19)
 	ms := ((h*60+m)*60+s)*1000 + digit(21)*100 + digit(22)*10 + digit(23)
-	return ms * int64(time.Millisecond), ok && h < 24 && m < 60 && s < 60
+	inRange := h < 24 && m < 60 && s < 60
+	return ms * int64(time.Millisecond), ok && inRange
 }
 
 // literalPrefixLen returns the number of leading bytes of s that are ASCII and need no escaping in
@@ -247,7 +258,8 @@ func literalPrefixLen[S string | []byte](s S) int {
 		// Each subtraction sets the top bit of any byte that is too small. A borrow can only mark
 		// later bytes.
 		marks := w | (w - ' '*everyByte) | ((w ^ '"'*everyByte) - everyByte) | ((w ^ '\\'*everyByte) - everyByte)
-		if marks &= 0x80 * everyByte; marks != 0 {
+		marks &= 0x80 * everyByte
+		if marks != 0 {
 			return i + bits.TrailingZeros64(marks)/8
 		}
 	}

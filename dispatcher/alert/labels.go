@@ -248,7 +248,9 @@ func unpack(s string, at int) (text string, end int) {
 func uvarint(s string, at int) (n, end int) {
 	for shift := 0; at < len(s); shift += 7 {
 		b := s[at]
-		if n, at = n|int(b&0x7f)<<(shift&63), at+1; b < 0x80 {
+		n |= int(b&0x7f) << (shift & 63)
+		at++
+		if b < 0x80 {
 			break
 		}
 	}

@@ -79,8 +79,9 @@ func reuseIfSame(old *Alert, upd Alert) *Alert {
 // overlaps reports whether the incoming alert starts or ends strictly between the old alert's start
 // and end. Only then do both describe the same occurrence of the alert.
 func overlaps(old, incoming *Alert) bool {
-	return old.StartsAt < incoming.EndsAt && incoming.EndsAt < old.EndsAt ||
-		old.StartsAt < incoming.StartsAt && incoming.StartsAt < old.EndsAt
+	startsWithin := old.StartsAt < incoming.StartsAt && incoming.StartsAt < old.EndsAt
+	endsWithin := old.StartsAt < incoming.EndsAt && incoming.EndsAt < old.EndsAt
+	return startsWithin || endsWithin
 }
 
 // mergePosts merges two posted updates as Alertmanager does. The result is a copy of the newer
@@ -98,7 +99,9 @@ func mergePosts(older, newer *Alert, arrival int64) Alert {
 		return res
 	}
 	resolved := newer.resolvedAt(arrival)
-	if resolved && older.resolvedAt(arrival) || !resolved && !older.Timeout && !endsSoon(older, newer, arrival) {
+	bothResolved := resolved && older.resolvedAt(arrival)
+	explicitEndHolds := !resolved && !older.Timeout && !endsSoon(older, newer, arrival)
+	if bothResolved || explicitEndHolds {
 		res.EndsAt = older.EndsAt
 	}
 	return res

@@ -33,7 +33,11 @@ const (
 	keepEmpty = false
 )
 
-func (p *pairs) reset() { p.text, p.spans, p.source = p.text[:0], p.spans[:0], nil }
+func (p *pairs) reset() {
+	p.text = p.text[:0]
+	p.spans = p.spans[:0]
+	p.source = nil
+}
 
 func (p *pairs) len() int { return len(p.spans) }
 
@@ -64,7 +68,10 @@ func (p *pairs) normalize(omitEmpty bool) {
 		out = append(out, p.text[s.start:s.end]...)
 		kept = append(kept, span{start, start + s.middle - s.start, len(out)})
 	}
-	p.text, p.spare, p.spans, p.source = out, p.text, kept, nil
+	p.spare = p.text
+	p.text = out
+	p.spans = kept
+	p.source = nil
 }
 
 // isNormalized reports whether normalize would change nothing. This is the usual case, because

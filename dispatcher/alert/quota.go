@@ -41,7 +41,11 @@ type teamQuota struct {
 // Limiting the number of alerts does not limit memory, so each team also has a byte limit. The
 // first ordinaryBytes of every alert are free, and the rest is the alert's excess. A team's total
 // excess may be at most baseExcess + excessPerAlert*TeamLimit.Max.
-const ordinaryBytes, baseExcess, excessPerAlert = 4 << 10, 32 << 20, 1 << 10
+const (
+	ordinaryBytes  = 4 << 10
+	baseExcess     = 32 << 20
+	excessPerAlert = 1 << 10
+)
 
 // mergedFactor multiplies every limit for alerts that come from other nodes. When several nodes
 // reach a limit at the same time, each may have accepted different alerts. Each node must still
@@ -134,7 +138,11 @@ func (q *quotas) teamOf(a *Alert) *teamQuota {
 // annotations and URL. Dropping the update instead would make the alert time out, or lose its
 // resolution.
 func (q *quotas) admit(r *Record, old, upd *Alert, now int64, origin Origin) (team string, ok bool) {
-	if !q.enabled() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() && upd.excess() == old.excess() {
+	if !q.enabled() {
+		return "", true
+	}
+	wasFiring := old != nil && !old.resolvedAt(now)
+	if wasFiring && upd.end() >= old.end() && upd.excess() == old.excess() {
 		return "", true
 	}
 	q.mu.Lock()
@@ -157,12 +165,17 @@ func (q *quotas) admit(r *Record, old, upd *Alert, now int64, origin Origin) (te
 	}
 	n := q.names[name]
 	newAndResolved := resolved && origin == Posted
-	switch {
-	case origin == Raised || upd.IsMarker() || old != nil && !old.resolvedAt(now):
-	case n != nil && (!n.hasCapacity(r, q.perName, factor, now) || newAndResolved && len(n.stored) >= q.perName):
-		return "", false
-	case t != nil && (!t.alerts.hasCapacity(r, t.limit.Max, factor, now) || !t.fits(r, upd, factor) || newAndResolved && len(t.alerts.stored) >= t.limit.Max):
-		return t.limit.Name, false
+	exempt := origin == Raised || upd.IsMarker() || wasFiring
+	if !exempt && n != nil {
+		if !n.hasCapacity(r, q.perName, factor, now) || newAndResolved && len(n.stored) >= q.perName {
+			return "", false
+		}
+	}
+	if !exempt && t != nil {
+		hasRoom := t.alerts.hasCapacity(r, t.limit.Max, factor, now) && t.fits(r, upd, factor)
+		if !hasRoom || newAndResolved && len(t.alerts.stored) >= t.limit.Max {
+			return t.limit.Name, false
+		}
 	}
 	if t != nil {
 		t.alerts.put(r, upd, resolved)
@@ -232,7 +245,8 @@ func (n *quota) sweep(now int64) {
 	n.nextEnd = math.MaxInt64
 	for r, end := range n.firing {
 		if end <= now {
-			if end = r.Load().end(); end <= now {
+			end = r.Load().end()
+			if end <= now {
 				delete(n.firing, r)
 				continue
 			}

@@ -69,7 +69,8 @@ func (t *table) batches(labels signature) iter.Seq[[]*Record] {
 	return func(yield func([]*Record) bool) {
 		var batch []*Record
 		for i := range t {
-			if batch = t[i].list(batch, labels); len(batch) < prefetchBatch/2 && i < len(t)-1 {
+			batch = t[i].list(batch, labels)
+			if len(batch) < prefetchBatch/2 && i < len(t)-1 {
 				continue
 			}
 			// Until the next sweep, a label set can have a retired record as well as a live one.

@@ -142,7 +142,8 @@ func describeThings(thing thingLabel, values []string) string {
 func shortHosts(hosts []string) []string {
 	short, seen := make([]string, len(hosts)), make(map[string]bool, len(hosts))
 	for i, host := range hosts {
-		if short[i] = ShortHost(host); seen[short[i]] {
+		short[i] = ShortHost(host)
+		if seen[short[i]] {
 			return hosts
 		}
 		seen[short[i]] = true

@@ -104,7 +104,8 @@ func ReadWire(b []byte) (Alert, error) {
 	generator, rest, ok1 := cutSection(b[wireHeaderSize:])
 	labels, rest, ok2 := cutSection(rest)
 	annotations, rest, ok3 := cutSection(rest)
-	if !ok1 || !ok2 || !ok3 || len(rest) > 0 || !utf8.Valid(generator) {
+	complete := ok1 && ok2 && ok3
+	if !complete || len(rest) > 0 || !utf8.Valid(generator) {
 		return Alert{}, fmt.Errorf("%w: bad section", ErrWire)
 	}
 	if len(generator) > 0 {
@@ -139,8 +140,9 @@ func readPairs(b []byte, visit func(name, value []byte)) error {
 	for last, first := []byte(nil), true; len(b) > 0; first = false {
 		name, rest, ok1 := cutSection(b)
 		value, rest, ok2 := cutSection(rest)
+		complete := ok1 && ok2
 		switch {
-		case !ok1 || !ok2 || !utf8.Valid(name) || !utf8.Valid(value):
+		case !complete || !utf8.Valid(name) || !utf8.Valid(value):
 			return fmt.Errorf("%w: bad name or value", ErrWire)
 		case !first && string(last) >= string(name):
 			return fmt.Errorf("%w: names are not sorted", ErrWire)
@@ -155,7 +157,8 @@ func readPairs(b []byte, visit func(name, value []byte)) error {
 // minimally encoded, to keep the format canonical.
 func cutSection(b []byte) (section, rest []byte, ok bool) {
 	size, n := binary.Uvarint(b)
-	if n <= 0 || size > MaxWireSection || n != uvarintLen(size) || size > uint64(len(b)-n) {
+	minimal := n > 0 && n == uvarintLen(size)
+	if !minimal || size > MaxWireSection || size > uint64(len(b)-n) {
 		return nil, nil, false
 	}
 	return b[n : n+int(size)], b[n+int(size):], true

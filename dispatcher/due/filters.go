@@ -11,7 +11,9 @@ import (
 // not look resolved without them.
 func (s Situation) WithMuted(alerts model.AlertSet) Situation {
 	if len(alerts) > 0 {
-		s.Firing, s.Resolved, s.Muted = s.Firing.Minus(alerts), s.Resolved.Minus(alerts), s.Muted.Union(alerts)
+		s.Firing = s.Firing.Minus(alerts)
+		s.Resolved = s.Resolved.Minus(alerts)
+		s.Muted = s.Muted.Union(alerts)
 	}
 	return s
 }
@@ -27,7 +29,9 @@ func (s Situation) WithoutTimeouts(timedOut model.AlertSet) Situation {
 // the tick. The group is not resolved while they fire (I17).
 func (s Situation) WithJoined(joined model.AlertSet) Situation {
 	if len(joined) > 0 {
-		s.StaleView, s.Retain.Resolved, s.Muted = true, true, s.Muted.Union(joined)
+		s.StaleView = true
+		s.Retain.Resolved = true
+		s.Muted = s.Muted.Union(joined)
 	}
 	return s
 }
@@ -80,14 +84,18 @@ func (s Situation) WithMutedEnds(known *model.Entry) Situation {
 		s.Retain.Alerts = s.Retain.Alerts.Union(ended)
 		return s
 	}
-	s.Exempt, s.Resolved, s.EndedMuted = ended, s.Resolved.Union(ended), s.EndedMuted.Minus(ended)
+	s.Exempt = ended
+	s.Resolved = s.Resolved.Union(ended)
+	s.EndedMuted = s.EndedMuted.Minus(ended)
 	return s
 }
 
 // WithoutResolved holds back all resolved alerts, and retains them for the next tick.
 func (s Situation) WithoutResolved() Situation {
 	s.Retain.Resolved = true
-	s.Muted, s.Resolved, s.EndedMuted = s.Muted.Union(s.Resolved).Union(s.EndedMuted), nil, nil
+	s.Muted = s.Muted.Union(s.Resolved).Union(s.EndedMuted)
+	s.Resolved = nil
+	s.EndedMuted = nil
 	return s
 }
 

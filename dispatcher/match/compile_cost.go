@@ -159,7 +159,9 @@ func (e *estimator) token() {
 	case e.skip("|"):
 		g := e.top()
 		g.finished = e.endBranch(g, true)
-		g.head, g.last, g.alternates = fragment{}, fragment{}, true
+		g.head = fragment{}
+		g.last = fragment{}
+		g.alternates = true
 		e.cost += nodeCost + instructionCost
 	case e.skip("*"):
 		e.repeat(0, -1)
@@ -301,7 +303,8 @@ func (e *estimator) repeat(least, most int) {
 	}
 	var out fragment
 	for i := copies; i > 0; i-- {
-		if out = x.then(out); most < 0 && i == copies {
+		out = x.then(out)
+		if most < 0 && i == copies {
 			out.visits += out.exits * (out.entry + 1)
 			out.instructions++
 		}
@@ -318,7 +321,10 @@ func (e *estimator) repeat(least, most int) {
 func (e *estimator) class() {
 	e.skip("^")
 	ranges := 1.0
-	for first := true; e.rest != "" && e.cost <= MaxCompileCost && (first || !e.skip("]")); first = false {
+	for first := true; e.rest != "" && e.cost <= MaxCompileCost; first = false {
+		if !first && e.skip("]") {
+			break
+		}
 		if strings.HasPrefix(e.rest, "[:") {
 			if name := namedClass.FindString(e.rest); name != "" {
 				e.skip(name)
@@ -370,7 +376,8 @@ func (e *estimator) classEscape() float64 {
 		return e.asciiClass()
 	case 'p', 'P':
 		start := e.rest
-		if e.rest = e.rest[2:]; e.skip("{") {
+		e.rest = e.rest[2:]
+		if e.skip("{") {
 			_, e.rest, _ = strings.Cut(e.rest, "}")
 		} else if e.rest != "" {
 			e.character()

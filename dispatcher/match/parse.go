@@ -82,7 +82,9 @@ func utf8Expressions(text string) []string {
 func splitClassic(text string) []string {
 	text = strings.TrimSuffix(strings.TrimPrefix(text, "{"), "}")
 	var out []string
-	start, quoted, escaped := 0, false, false
+	start := 0
+	quoted := false
+	escaped := false
 	for i, c := range text {
 		if c == ',' && !quoted {
 			out, start = append(out, text[start:i]), i+1

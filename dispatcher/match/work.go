@@ -39,7 +39,8 @@ func (w *Work) Add(expression string) error {
 	if re != nil {
 		w.walk(re, 1)
 	}
-	if *w = max(*w, least); *w > MaxWork {
+	*w = max(*w, least)
+	if *w > MaxWork {
 		return fmt.Errorf("%w: %.40q: write .* in place of counted repetitions such as .{0,1000}, or split long lists", ErrCostly, expression)
 	}
 	return err

@@ -91,7 +91,8 @@ func (r *Route) appendMatches(dst []*Route, ls alert.Labels, b *match.Budget) []
 	slices.Sort(candidates)
 	for _, i := range candidates {
 		child, lenBeforeChild := r.Routes[i], len(dst)
-		if dst = child.appendMatches(dst, ls, b); len(dst) > lenBeforeChild && (!child.Continue || len(dst)*ls.Size() > maxRoutedBytes) {
+		dst = child.appendMatches(dst, ls, b)
+		if len(dst) > lenBeforeChild && (!child.Continue || len(dst)*ls.Size() > maxRoutedBytes) {
 			break
 		}
 	}

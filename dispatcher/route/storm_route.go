@@ -24,7 +24,9 @@ func (t *Tree) WithStormRoutes(receivers []string) *Tree {
 	for i, name := range receivers {
 		r := NewDirect(StormAlertName, name)
 		r.Idx = len(t.routes) + i
-		r.GroupWait, r.GroupInterval, r.RepeatInterval = t.root.GroupWait, t.root.GroupInterval, t.root.RepeatInterval
+		r.GroupWait = t.root.GroupWait
+		r.GroupInterval = t.root.GroupInterval
+		r.RepeatInterval = t.root.RepeatInterval
 		clone.storms[name] = r
 	}
 	return &clone

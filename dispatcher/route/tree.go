@@ -193,7 +193,9 @@ func inherit(cr *amconfig.Route, parent *Route) *Route {
 	if parent != nil {
 		r.Receiver, r.Labels = parent.Receiver, parent.Labels
 		r.GroupBy, r.GroupByAll = parent.GroupBy, parent.GroupByAll
-		r.GroupWait, r.GroupInterval, r.RepeatInterval = parent.GroupWait, parent.GroupInterval, parent.RepeatInterval
+		r.GroupWait = parent.GroupWait
+		r.GroupInterval = parent.GroupInterval
+		r.RepeatInterval = parent.RepeatInterval
 	}
 	if cr.Receiver != "" {
 		r.Receiver = cr.Receiver

@@ -174,7 +174,8 @@ func (s *Sender) onClaimDenied(req model.ClaimRequest, grant model.Grant) {
 		// If this node has not applied the change that caused the denial, the next plan would be the same.
 		e, ok := s.opts.Ledger.Entry(s.Key)
 		stillMissing := !ok && req.BaseRev == 0
-		stillUnchanged := ok && req.BaseRev != 0 && e.Rev == req.BaseRev && e.Claim == nil
+		sameRev := ok && req.BaseRev != 0 && e.Rev == req.BaseRev
+		stillUnchanged := sameRev && e.Claim == nil
 		if stillMissing || stillUnchanged {
 			s.state.backoff.pause(claimRetryDelay)
 		}

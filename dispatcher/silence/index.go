@@ -64,7 +64,9 @@ func (snap *snapshot) next(v View, loggedChanges []*model.Silence, inLog bool) (
 	}
 	changed := make(map[string]*compiled)
 	var errs error
-	seen, added, rewound := 0, 0, v.SilenceRev() < snap.rev
+	seen := 0
+	added := 0
+	rewound := v.SilenceRev() < snap.rev
 	for s := range candidates {
 		seen++
 		c := snap.get(s.ID)
@@ -89,7 +91,9 @@ func (snap *snapshot) next(v View, loggedChanges []*model.Silence, inLog bool) (
 		for s := range v.Silences() {
 			changed[s.ID] = cmp.Or(changed[s.ID], snap.get(s.ID))
 		}
-		older, n.count, n.removedRev = nil, seen, n.rev
+		older = nil
+		n.count = seen
+		n.removedRev = n.rev
 	}
 	n.layers = addLayer(older, changed)
 	for _, layer := range n.layers {

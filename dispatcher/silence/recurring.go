@@ -85,7 +85,8 @@ func findWindows(s *model.Silence, n int, wanted func(Window) bool) ([]Window, e
 	var out []Window
 	for start := range days.starts() {
 		if w := (Window{start, start.Add(length)}); wanted(w) {
-			if out = append(out, w); len(out) >= n {
+			out = append(out, w)
+			if len(out) >= n {
 				break
 			}
 		}

@@ -36,7 +36,8 @@ func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 			kept++
 		}
 		loaded++
-		if batch = append(batch, a); len(batch) == loadBatch {
+		batch = append(batch, a)
+		if len(batch) == loadBatch {
 			merge(batch)
 			batch = batch[:0]
 		}

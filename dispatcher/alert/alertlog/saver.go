@@ -211,7 +211,8 @@ func (s *Saver) write() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.writing
-	if s.writing = 0; err == nil {
+	s.writing = 0
+	if err == nil {
 		s.recordSuccess(n)
 		return true
 	}
@@ -245,11 +246,15 @@ func (s *Saver) recordSuccess(n int) {
 func (s *Saver) takeDirty() (batch []model.AlertHash, rewrite bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	batch, rewrite, s.writing = s.order, s.rewrite, len(s.dirty)
+	batch = s.order
+	rewrite = s.rewrite
+	s.writing = len(s.dirty)
 	if rewrite {
 		s.writing = s.alerts.Len()
 	}
-	s.dirty, s.order, s.rewrite = make(map[model.AlertHash]struct{}), nil, false
+	s.dirty = make(map[model.AlertHash]struct{})
+	s.order = nil
+	s.rewrite = false
 	return batch, rewrite
 }
 
@@ -277,7 +282,8 @@ func (s *Saver) allRecords(yield func(store.Record) bool) {
 	var body []byte
 	for r := range s.alerts.Candidates(alert.Filter{}) {
 		a := r.Load()
-		if body = appendRecord(body[:0], a, now); !yield(store.Record{Key: uint64(a.Hash), Body: body}) {
+		body = appendRecord(body[:0], a, now)
+		if !yield(store.Record{Key: uint64(a.Hash), Body: body}) {
 			return
 		}
 	}

@@ -112,7 +112,10 @@ func (g *Group) earliest(s *Stage, firing model.AlertSet, selects func(Trigger) 
 func (g *Group) escalatesToFirstLine(s *Stage, known *model.Entry, firing model.AlertSet) (_ Opening, due bool) {
 	o := g.Level(s, firing)
 	notified := notifiedInShift(known, model.MillisOf(g.Shifts[g.Receiver].From)) != 0
-	return o, g.IsOpen(&o) && notified && known.Stamp < g.wall(o.At) && escalatedAt(known) < g.causedAt(&o)
+	if !g.IsOpen(&o) || !notified {
+		return o, false
+	}
+	return o, known.Stamp < g.wall(o.At) && escalatedAt(known) < g.causedAt(&o)
 }
 
 // Countdown returns when the first escalation or fallback that leads to a stage is due.

@@ -85,7 +85,8 @@ func (shifts Shifts) start(t *Trigger) model.Millis {
 // own. It returns "" if there is none.
 func (shifts Shifts) onCallFor(s *Stage) (name string) {
 	for _, t := range s.Triggers {
-		if t.Member == s.Receiver && shifts.applies(t) && (name == "" || t.IsFirstLine()) {
+		onCall := t.Member == s.Receiver && shifts.applies(t)
+		if onCall && (name == "" || t.IsFirstLine()) {
 			name = t.Rotation
 		}
 	}

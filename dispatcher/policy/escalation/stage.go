@@ -89,7 +89,8 @@ func Stages(policies map[string]config.Policy, routeReceiver string) []Stage {
 	for i := 0; i < len(paths); i++ {
 		for _, step := range policies[paths[i].to].Escalate {
 			t := paths[i].Trigger
-			if t.After += step.After; t.Rotation != "" {
+			t.After += step.After
+			if t.Rotation != "" {
 				t.OwnAfter += step.After
 			}
 			reach(step.To, t)

@@ -42,7 +42,8 @@ func (w *Watcher) Check() {
 		}
 	}
 	w.drainInbox(now)
-	if w.lastCheck = now; len(w.sources)+len(w.raised) == 0 {
+	w.lastCheck = now
+	if len(w.sources)+len(w.raised) == 0 {
 		return
 	}
 	if !w.opts.Connected() {
@@ -188,7 +189,9 @@ func lostLabels(h *config.Heartbeat, source alert.Labels) alert.Labels {
 // lostAlert returns the HeartbeatLost alert for s.
 func (s *source) lostAlert(now time.Time, partitioned bool) alert.Alert {
 	b, a := s.beat, alert.FromLabels(s.lostLabels)
-	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(now), alert.Nanos(now), alert.Nanos(now.Add(lostAlertTTL))
+	a.StartsAt = alert.Nanos(now)
+	a.UpdatedAt = alert.Nanos(now)
+	a.EndsAt = alert.Nanos(now.Add(lostAlertTTL))
 	at := b.at.Format(time.DateTime + " UTC")
 	description := "It was added at " + at + ", and was never heard."
 	if b.event == eventReceived {

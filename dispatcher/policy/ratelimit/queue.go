@@ -115,7 +115,8 @@ func (q *Queue[K]) Admit(now, wall time.Time, entryOf func(K) model.Entry) (a Ad
 		gathers := t.NotBefore.After(now)
 		switch {
 		case i >= capacity:
-			if a.Limited = append(a.Limited, k); !gathers {
+			a.Limited = append(a.Limited, k)
+			if !gathers {
 				a.Held = append(a.Held, k)
 			}
 		case gathers:

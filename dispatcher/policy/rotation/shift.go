@@ -29,7 +29,8 @@ func At(r *config.Rotation, overrides []*model.Override, t time.Time) Shift {
 	s, now := scheduled(r, t), model.Millis(t.UnixMilli())
 	counts := func(o *model.Override) bool { return o.From < o.Until && slices.Contains(r.Members, o.Member) }
 	for _, o := range overrides {
-		if o.From <= now && now < o.Until && counts(o) && beats(o, s.Override) {
+		active := o.From <= now && now < o.Until
+		if active && counts(o) && beats(o, s.Override) {
 			s.Override = o
 		}
 	}
@@ -90,7 +91,8 @@ func FirstInstant(wall time.Time, zone *time.Location) time.Time {
 	if change.IsZero() || t.Before(change) {
 		return t
 	}
-	if t = wall.Add(-offset(change)); t.Before(change) {
+	t = wall.Add(-offset(change))
+	if t.Before(change) {
 		return change
 	}
 	return t

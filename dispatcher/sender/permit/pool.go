@@ -48,7 +48,8 @@ func (p *Pool[R]) Acquire(key Key, r R) bool {
 		p.pooled++
 		return true
 	}
-	if l.queue = append(l.queue, r); len(l.queue) == 1 {
+	l.queue = append(l.queue, r)
+	if len(l.queue) == 1 {
 		p.waiting = append(p.waiting, l)
 	}
 	return false
@@ -85,7 +86,8 @@ func (p *Pool[R]) dequeue(i int) R {
 	r := l.queue[0]
 	clear(l.queue[:1])
 	l.queue = l.queue[1:]
-	if p.waiting = slices.Delete(p.waiting, i, i+1); len(l.queue) > 0 {
+	p.waiting = slices.Delete(p.waiting, i, i+1)
+	if len(l.queue) > 0 {
 		p.waiting = append(p.waiting, l)
 	}
 	return r

@@ -90,7 +90,8 @@ func (t *Tracker) Observe(q model.Quorum, now, wall time.Time) Mode {
 	}
 	end := t.StartedAt.Add(AdmissionTimeout)
 	memberResponds := !q.MemberSeenAt.IsZero() && age(q.MemberSeenAt, wall) < memberSeenTTL
-	if m.NoQuorum && !m.PeersSend && memberResponds && now.Before(end) {
+	noKnownQuorum := m.NoQuorum && !m.PeersSend
+	if noKnownQuorum && memberResponds && now.Before(end) {
 		m.PeersSend = true
 		m.MemberSendsUntil = end
 	}

@@ -121,10 +121,11 @@ func (s *State) claimAt(in *Input) time.Time {
 func (s *State) fallbackAt(in *Input) time.Time {
 	since := cmp.Or(s.wait.since, in.Now)
 	deadline := since.Add(in.Mode.GracePeriod)
+	firstToTry := in.FallbackRank <= 0 && s.failures == 0
 	switch {
 	case s.wait.refused:
 		deadline = since
-	case in.FallbackRank > 0 || !in.News || !in.Mode.InTouch || s.failures > 0:
+	case !firstToTry || !in.News || !in.Mode.InTouch:
 		// The full grace period applies.
 	case in.Mode.Slow && !in.Mode.NoQuorum: // the time spent behind other claims counts too
 		deadline = model.MinTime(deadline, s.dueSince.Add(ClaimTimeout))
