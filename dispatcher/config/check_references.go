@@ -53,7 +53,9 @@ func (w *walker) uniqueNames(lists []string, kind string) []string {
 
 // checkRootRoute checks the rules that apply only to the root route.
 func (w *walker) checkRootRoute(root *yaml.Node) {
-	if r := lookup(root, "receiver"); r == nil || isNull(r) || r.Kind == yaml.ScalarNode && r.Value == "" {
+	r := lookup(root, "receiver")
+	isMissing := r == nil || isNull(r)
+	if isMissing || r.Kind == yaml.ScalarNode && r.Value == "" {
 		w.report(root, "the root route needs a receiver for the alerts that match no other route; add receiver:")
 	}
 	for _, key := range []string{"match", "match_re", "matchers"} {
@@ -87,7 +89,7 @@ func (w *walker) checkRouteReferences(r *yaml.Node, receivers, intervals []strin
 }
 
 func (w *walker) checkDefined(name *yaml.Node, defined []string, kind string) {
-	if name.Kind != yaml.ScalarNode || isNull(name) || name.Value == "" || w.stopped() {
+	if !isNonEmptyScalar(name) || w.stopped() {
 		return
 	}
 	for _, d := range defined {
@@ -96,6 +98,10 @@ func (w *walker) checkDefined(name *yaml.Node, defined []string, kind string) {
 		}
 	}
 	w.report(name, "there is no %s %q%s", kind, name.Value, DidYouMean(name.Value, defined))
+}
+
+func isNonEmptyScalar(n *yaml.Node) bool {
+	return n.Kind == yaml.ScalarNode && !isNull(n) && n.Value != ""
 }
 
 // reservedPrefix starts the names of the route labels that Tocsin itself passes to templates.

@@ -130,7 +130,8 @@ func maxDeliveries(r *amconfig.Route, inherited string, integrations map[string]
 	largest, continued := max(1, integrations[receiver]), 0
 	for _, child := range r.Routes {
 		n := continued + maxDeliveries(child, receiver, integrations)
-		if largest = max(largest, n); child.Continue {
+		largest = max(largest, n)
+		if child.Continue {
 			continued = n
 		}
 	}
@@ -176,9 +177,12 @@ func (w *walker) checkRegexpCost(p position) bool {
 			w.report(n, "%v", err)
 			w.discard(n)
 			found = true
-		} else if w.work += *work; w.maxWork > 0 && w.work > w.maxWork {
-			w.report(n, "the matchers of this file are too costly to match together; use fewer regular expressions, and .* in place of counted repetitions")
-			w.gaveUp = true
+		} else {
+			w.work += *work
+			if w.maxWork > 0 && w.work > w.maxWork {
+				w.report(n, "the matchers of this file are too costly to match together; use fewer regular expressions, and .* in place of counted repetitions")
+				w.gaveUp = true
+			}
 		}
 		if w.stopped() {
 			return true

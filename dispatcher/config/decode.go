@@ -73,7 +73,8 @@ func withoutNestedLists(p position) *yaml.Node {
 	c.Content = nil
 	for i := 0; i+1 < len(p.node.Content); i += 2 {
 		t := s.typeOf(p.node.Content[i].Value)
-		if t != nil && t.Kind() == reflect.Slice && hasUnmarshaler(t.Elem()) && deref(t.Elem()).Kind() == reflect.Struct {
+		isList := t != nil && t.Kind() == reflect.Slice
+		if isList && hasUnmarshaler(t.Elem()) && deref(t.Elem()).Kind() == reflect.Struct {
 			continue
 		}
 		c.Content = append(c.Content, p.node.Content[i:i+2]...)

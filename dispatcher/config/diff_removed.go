@@ -66,7 +66,8 @@ func parseMasked(text string) *yaml.Node {
 // node is gone. depth is the number of steps in path.
 func removedPaths(path string, depth int, before, after *yaml.Node) (removed []string) {
 	// Of a top-level section that is gone, name the entries, and of each receiver the features.
-	if after == nil && (depth > 2 || len(before.Content) == 0 || depth == 2 && !isReceiverPolicy(path)) {
+	deepEnough := depth > 2 || depth == 2 && !isReceiverPolicy(path)
+	if after == nil && (deepEnough || len(before.Content) == 0) {
 		return []string{path}
 	}
 	if before.Kind == yaml.SequenceNode {
@@ -91,7 +92,9 @@ func removedElements(path string, depth int, before, after []*yaml.Node) (remove
 	names, old := groupByName(before)
 	_, kept := groupByName(after)
 	for _, name := range names {
-		was, is, named := old[name], kept[name], path
+		was := old[name]
+		is := kept[name]
+		named := path
 		if name != "" {
 			named += "[" + name + "]"
 		}

@@ -128,11 +128,15 @@ func editDistance(a, b string) int {
 				cost = 0
 			}
 			row[j] = min(prev[j]+1, row[j-1]+1, prev[j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+			havePairs := i > 1 && j > 1
+			if havePairs && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
 				row[j] = min(row[j], prevPrev[j-2]+1)
 			}
 		}
-		prevPrev, prev, row = prev, row, prevPrev
+		spare := prevPrev
+		prevPrev = prev
+		prev = row
+		row = spare
 	}
 	return prev[len(b)]
 }

@@ -105,7 +105,8 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 		if count[id] > 1 && selectors[name] != nil {
 			id += "-" + digest(e, typ, selectors[name])[:selectorDigits]
 		}
-		if occurrences[id]++; occurrences[id] > 1 {
+		occurrences[id]++
+		if occurrences[id] > 1 {
 			id += "#" + strconv.Itoa(occurrences[id])
 		}
 		ids.byIntegration[integrationRef{name, i}] = id
@@ -129,7 +130,9 @@ func SameDestination(a, b string) bool {
 func digest(n *yaml.Node, typ reflect.Type, keys []string) string {
 	part := &yaml.Node{Kind: yaml.MappingNode}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		if value := n.Content[i+1]; slices.Contains(keys, n.Content[i].Value) && !isNull(value) && (value.Kind != yaml.ScalarNode || value.Value != "") {
+		value := n.Content[i+1]
+		isEmpty := isNull(value) || value.Kind == yaml.ScalarNode && value.Value == ""
+		if slices.Contains(keys, n.Content[i].Value) && !isEmpty {
 			part.Content = append(part.Content, n.Content[i], value)
 		}
 	}

@@ -79,7 +79,7 @@ func isPublicURL(file, place, text string) bool {
 func secretFiles(n *yaml.Node, place string) map[string]string {
 	files := make(map[string]string)
 	isFileKey := strings.HasSuffix(place, "_file") || strings.HasSuffix(strings.TrimRight(place, "[0123456789]"), ".files")
-	if n.Kind == yaml.ScalarNode && isFileKey && n.Value != "" && !isNull(n) && !strings.Contains(n.Value, "/serviceaccount/") {
+	if isFileKey && isNonEmptyScalar(n) && !strings.Contains(n.Value, "/serviceaccount/") {
 		files[place] = n.Value
 	}
 	for i, e := range elements(n) {
@@ -130,7 +130,8 @@ func readSecret(path string) (string, error) {
 // a user nor a query.
 func isInternalURL(rawURL string) bool {
 	u, err := url.Parse(rawURL)
-	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
+	hasHost := err == nil && u.Hostname() != ""
+	if !hasHost || u.User != nil || u.RawQuery != "" {
 		return false
 	}
 	host := strings.TrimSuffix(u.Hostname(), ".")

@@ -70,7 +70,8 @@ func (l *loader) prepare() error {
 		return fmt.Errorf("load time_zone: %w", err)
 	}
 	c.Template, c.templates = t.set, t
-	if c.Template.ExternalURL = l.options.ExternalURL; c.Template.ExternalURL == nil {
+	c.Template.ExternalURL = l.options.ExternalURL
+	if c.Template.ExternalURL == nil {
 		c.Template.ExternalURL = &url.URL{}
 	}
 	text := l.version.YAML // the function must not keep the loader in memory

@@ -127,7 +127,8 @@ func (m *masker) scalar(n *yaml.Node, typ reflect.Type, pos maskPosition) string
 	case pos.hasSecretName && !strings.Contains(n.Value, "{{"):
 		record(n.Value)
 		return secretMark
-	case isURL(typ) || pos.key == "token_url" || pos.key == "api_url" || pos.key == "to" && strings.Contains(n.Value, "://"):
+	case isURL(typ), pos.key == "token_url", pos.key == "api_url",
+		pos.key == "to" && strings.Contains(n.Value, "://"):
 		return maskServiceURL(n.Value, record)
 	default:
 		return maskURLs(n.Value, record)

@@ -39,7 +39,8 @@ func ReadFile(path string) ([]byte, error) {
 // device, because opening or reading one can block forever. The null device is an empty file.
 func readNamedFile(path string) ([]byte, error) {
 	info, err := os.Stat(path) // ReadFile reports any error
-	if err == nil && !info.Mode().IsRegular() && !info.IsDir() && path != os.DevNull {
+	isSpecial := err == nil && !info.Mode().IsRegular() && !info.IsDir()
+	if isSpecial && path != os.DevNull {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errSpecialFile}
 	}
 	return ReadFile(path)

@@ -88,7 +88,8 @@ func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
 			LocalReceivers: valueOf[bool](r.optional(n, "local_receivers")),
 		}
 		if limit := r.optional(n, "max_alerts"); limit != nil {
-			if t.MaxAlerts = valueOf[int](limit); t.MaxAlerts < 1 {
+			t.MaxAlerts = valueOf[int](limit)
+			if t.MaxAlerts < 1 {
 				r.w.report(limit, "max_alerts must be at least 1; remove it for no limit")
 			}
 		}

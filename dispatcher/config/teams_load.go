@@ -62,7 +62,9 @@ func (l *loader) withoutKnownProblems(all Problems) Problems {
 		return all
 	}
 	for _, f := range active.Teams {
-		if t := activeConfig.Extensions.Teams[f.Name]; t != nil && t.Problem != "" && l.config.Extensions.Teams[f.Name] != nil && slices.ContainsFunc(l.version.Teams, f.Equal) {
+		t := activeConfig.Extensions.Teams[f.Name]
+		wasBroken := t != nil && t.Problem != ""
+		if wasBroken && l.config.Extensions.Teams[f.Name] != nil && slices.ContainsFunc(l.version.Teams, f.Equal) {
 			all = slices.DeleteFunc(all, func(p Problem) bool { return p.File == TeamFile(f.Name) })
 		}
 	}

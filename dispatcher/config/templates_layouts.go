@@ -96,8 +96,11 @@ func (t *templates) findSummaryUsers() {
 // false positive only wastes a summary.
 func (t *templates) UsesSummary(conf any) (uses bool) {
 	eachString(reflect.ValueOf(conf), "", func(_, text string) {
-		uses = uses || strings.Contains(text, "{{") &&
-			(notify.MentionsSummary(text) || slices.ContainsFunc(t.summaryUsers, func(name string) bool { return strings.Contains(text, name) }))
+		if uses || !strings.Contains(text, "{{") {
+			return
+		}
+		isMentioned := func(name string) bool { return strings.Contains(text, name) }
+		uses = notify.MentionsSummary(text) || slices.ContainsFunc(t.summaryUsers, isMentioned)
 	})
 	return uses
 }

@@ -234,7 +234,8 @@ func (e *Extensions) dropReceiver(gone string) {
 		}
 		p.Escalate = slices.DeleteFunc(p.Escalate, func(s Step) bool { return isGone(s.To) })
 		if p.Rotation != nil {
-			if p.Rotation.Members = slices.DeleteFunc(p.Rotation.Members, isGone); len(p.Rotation.Members) == 0 {
+			p.Rotation.Members = slices.DeleteFunc(p.Rotation.Members, isGone)
+			if len(p.Rotation.Members) == 0 {
 				p.Rotation = nil
 			}
 		}

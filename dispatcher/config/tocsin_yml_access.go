@@ -176,7 +176,8 @@ func (r *extensionsReader) access(root *yaml.Node) *Access {
 	if at := r.optional(n, "oidc"); at != nil {
 		a.OIDC = r.oidc(at)
 	}
-	if (a.Proxy != nil || a.OIDC != nil) && len(elements(lookup(n, "grants"))) == 0 && !r.w.failed[n] {
+	hasSignIn := a.Proxy != nil || a.OIDC != nil
+	if hasSignIn && len(elements(lookup(n, "grants"))) == 0 && !r.w.failed[n] {
 		r.w.report(n, "people who sign in would have no role; add grants, as in grants: [{groups: [sre], role: operator}]")
 	}
 	return a
@@ -186,11 +187,15 @@ func (r *extensionsReader) access(root *yaml.Node) *Access {
 // generated file would otherwise widen a grant to every group or team.
 func (r *extensionsReader) filled(n *yaml.Node, key string) *yaml.Node {
 	k, v := pair(n, key)
-	if v != nil && !r.w.discarded[v] && (isNull(v) || v.Value == "" && len(v.Content) == 0) {
+	if v != nil && !r.w.discarded[v] && isEmptyNode(v) {
 		r.w.report(k, "%s is empty; fill it in or remove it", key)
 		return nil
 	}
 	return r.optional(n, key)
+}
+
+func isEmptyNode(n *yaml.Node) bool {
+	return isNull(n) || n.Value == "" && len(n.Content) == 0
 }
 
 // text returns the string at n, or "" if n is nil.
@@ -198,7 +203,8 @@ func (r *extensionsReader) text(n *yaml.Node) string {
 	if n == nil {
 		return ""
 	}
-	if isNull(n) || n.Value == "" || len(n.Value) > maxAccessText || strings.ContainsFunc(n.Value, unicode.IsControl) {
+	isEmpty := isNull(n) || n.Value == ""
+	if isEmpty || len(n.Value) > maxAccessText || strings.ContainsFunc(n.Value, unicode.IsControl) {
 		r.w.report(n, "write a value of 1 to %d bytes on one line", maxAccessText)
 	}
 	return n.Value
@@ -246,7 +252,8 @@ func (r *extensionsReader) accessToken(n *yaml.Node) AccessToken {
 		Team: r.team(r.filled(n, "team")), SecretFile: r.text(r.required(n, "secret_file", "prometheus.token")),
 	}
 	if at := r.required(n, "name", "prometheus"); at != nil {
-		if t.Name = at.Value; !TokenName.MatchString(t.Name) {
+		t.Name = at.Value
+		if !TokenName.MatchString(t.Name) {
 			r.w.report(at, "write a name of at most 64 letters, digits, dots, @, - and _ that begins with a letter or a digit")
 		}
 	}
@@ -311,7 +318,7 @@ func (r *extensionsReader) oidc(n *yaml.Node) *OIDC {
 	if at := r.required(n, "issuer", example); at != nil {
 		o.Issuer = at.Value
 		switch u, err := url.Parse(o.Issuer); {
-		case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
+		case err != nil || !isHTTPURL(u):
 			r.w.report(at, "write a URL such as %s", example)
 		case u.User != nil || strings.ContainsAny(o.Issuer, "?#"):
 			r.w.report(at, "write the URL without a user, ? and #")

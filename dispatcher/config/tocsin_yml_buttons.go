@@ -30,7 +30,8 @@ type Slack struct {
 func (r *extensionsReader) slack(root *yaml.Node) (s Slack) {
 	if n := r.optional(root, "slack"); n != nil {
 		if at := r.required(n, "app_token_file", "slack-app.token"); at != nil {
-			if s.AppTokenFile = at.Value; at.Value == "" {
+			s.AppTokenFile = at.Value
+			if at.Value == "" {
 				r.w.report(at, "app_token_file is empty; write the path of a file that holds the app-level token")
 			}
 		}

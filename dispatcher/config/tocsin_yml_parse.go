@@ -134,7 +134,8 @@ func (r *extensionsReader) policy(name string, n *yaml.Node) Policy {
 func (r *extensionsReader) limit(n *yaml.Node) *Limit {
 	l := &Limit{Per: r.duration(r.required(n, "per", "10m"), 0)}
 	if at := r.required(n, "messages", "30"); at != nil {
-		if l.Messages = valueOf[int](at); l.Messages < 1 || l.Messages > maxMessages {
+		l.Messages = valueOf[int](at)
+		if l.Messages < 1 || l.Messages > maxMessages {
 			r.w.report(at, "messages: write a number from 1 to %d", maxMessages)
 		}
 	}

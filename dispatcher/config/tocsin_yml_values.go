@@ -203,7 +203,7 @@ func (r *extensionsReader) urls(n *yaml.Node) []string {
 	for _, e := range r.items(n, "to", maxAddresses) {
 		address := strings.TrimRight(e.Value, "/")
 		switch u, err := url.Parse(address); {
-		case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
+		case err != nil || !isHTTPURL(u):
 			r.w.report(e, "write a URL such as %s", example)
 		case u.User != nil || strings.ContainsAny(address, "?#"):
 			r.w.report(e, "write the URL without a user, ? and #; credentials belong in http_config")
@@ -215,6 +215,10 @@ func (r *extensionsReader) urls(n *yaml.Node) []string {
 		all = append(all, address)
 	}
 	return all
+}
+
+func isHTTPURL(u *url.URL) bool {
+	return u.Hostname() != "" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
 // client returns the settings under the key "http_config", or the defaults.

@@ -84,7 +84,8 @@ func (w *walker) warnSender(sender *yaml.Node) {
 
 // isLiteral reports whether n is a non-empty string that is not a template.
 func isLiteral(n *yaml.Node) bool {
-	return n != nil && n.Kind == yaml.ScalarNode && n.Value != "" && !strings.Contains(n.Value, "{{")
+	isScalar := n != nil && n.Kind == yaml.ScalarNode
+	return isScalar && n.Value != "" && !strings.Contains(n.Value, "{{")
 }
 
 // warnUnreachableRoutes reports the routes below r that contradict their parent, or follow a sibling
@@ -196,7 +197,9 @@ func (c *checker) warnPolicies(teamFiles []model.ConfigFile) {
 	for name, p := range c.extensions.Receivers {
 		policy := lookup(lookup(c.extWalker.doc.root, "receivers"), name)
 		c.warnIgnoredAcks(name, policy, find)
-		if key, _ := pair(policy, "limit"); p.Rotation != nil && p.Limit != nil && find(name) != nil && !hasIntegrations(find(name)) {
+		isLimitedRotation := p.Rotation != nil && p.Limit != nil
+		if isLimitedRotation && find(name) != nil && !hasIntegrations(find(name)) {
+			key, _ := pair(policy, "limit")
 			c.extWalker.report(key, "the rotation %q has no integrations, so this limit has no effect; set limit on its members", name)
 		}
 	}
@@ -224,11 +227,16 @@ func (c *checker) warnIgnoredAcks(name string, policy *yaml.Node, find func(stri
 func (c *checker) warnForwardOnly(r *route.Route, n *yaml.Node) {
 	for i, child := range r.Routes {
 		at := entry(n, "routes", i)
-		if i == len(r.Routes)-1 && child.Continue && c.forwards(child.Receiver) && !c.notifies(child.Receiver) && c.notifies(r.Receiver) {
+		lastContinues := i == len(r.Routes)-1 && child.Continue
+		if lastContinues && c.onlyForwards(child.Receiver) && c.notifies(r.Receiver) {
 			c.walker.report(at, "alerts that take this route are forwarded, and %q is not notified; add a route with receiver: %s after it", r.Receiver, r.Receiver)
 		}
 		c.warnForwardOnly(child, at)
 	}
+}
+
+func (c *checker) onlyForwards(receiver string) bool {
+	return c.forwards(receiver) && !c.notifies(receiver)
 }
 
 // warnMixedGroups warns about each route in the subtree of r that can put alerts with different
@@ -270,7 +278,8 @@ func (w *walker) warnBypassedProxies() {
 			}
 			for _, integration := range elements(receiver.Content[i+1]) {
 				key, client := pair(integration, "http_config")
-				if key != nil && client.Kind == yaml.MappingNode && usesProxy(global) && !mentionsProxy(client) {
+				replacesGlobal := key != nil && client.Kind == yaml.MappingNode
+				if replacesGlobal && usesProxy(global) && !mentionsProxy(client) {
 					w.report(key, "this http_config replaces the global one, so requests do not use its proxy; repeat proxy_url here, "+optOut)
 				}
 				checkOAuth2(client)
@@ -281,8 +290,9 @@ func (w *walker) warnBypassedProxies() {
 
 func usesProxy(client *yaml.Node) bool {
 	url, env := lookup(client, "proxy_url"), lookup(client, "proxy_from_environment")
-	return url != nil && url.Value != "" && url.Tag != "!!null" ||
-		env != nil && slices.Contains([]string{"true", "yes", "on"}, strings.ToLower(env.Value))
+	hasURL := url != nil && url.Value != "" && url.Tag != "!!null"
+	fromEnvironment := env != nil && slices.Contains([]string{"true", "yes", "on"}, strings.ToLower(env.Value))
+	return hasURL || fromEnvironment
 }
 
 // mentionsProxy reports whether an http_config explicitly enables or disables a proxy.
@@ -293,7 +303,11 @@ func mentionsProxy(client *yaml.Node) bool {
 // warnUnknownGroups reports the grants that name groups if Tocsin never learns anyone's groups. a
 // may be nil.
 func (w *walker) warnUnknownGroups(a *Access) {
-	if a == nil || a.OIDC != nil || a.Proxy != nil && a.Proxy.GroupsHeader != "" {
+	if a == nil {
+		return
+	}
+	learnsGroups := a.OIDC != nil || a.Proxy != nil && a.Proxy.GroupsHeader != ""
+	if learnsGroups {
 		return
 	}
 	for _, grant := range elements(lookup(lookup(w.doc.root, "access"), "grants")) {

@@ -62,7 +62,9 @@ var (
 func (w *walker) warnReparsed(parent *yaml.Node) {
 	for i, n := range parent.Content {
 		w.warnReparsed(n)
-		if n.ShortTag() != "!!str" || parent.Kind == yaml.MappingNode && i%2 == 0 || n.Value == "" || strings.Contains(n.Value, "toJson") {
+		isKey := parent.Kind == yaml.MappingNode && i%2 == 0
+		hasText := n.ShortTag() == "!!str" && n.Value != ""
+		if isKey || !hasText || strings.Contains(n.Value, "toJson") {
 			continue
 		}
 		fixed, _ := template.DeepCopyWithTemplate(templateAction.ReplaceAllString(n.Value, "x"), func(s string) (string, error) { return s, nil })

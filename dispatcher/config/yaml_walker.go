@@ -142,7 +142,8 @@ func (w *walker) mapping(p position) {
 		inner := position{node: value, key: key.Value, typ: t, templated: p.templated, receiver: p.receiver}
 		switch {
 		case s != nil:
-			if inner.typ = s.typeOf(key.Value); inner.typ == nil {
+			inner.typ = s.typeOf(key.Value)
+			if inner.typ == nil {
 				w.reportUnknownKey(key, p.typ)
 				continue
 			}
@@ -186,7 +187,14 @@ func templatedBelow(p position, key string, typ reflect.Type) bool {
 // isRemovedKey reports whether a key no longer has an effect. Such a key is ignored, because the
 // configuration in the backups of earlier builds must still load.
 func isRemovedKey(parent reflect.Type, key string) bool {
-	return parent == reflect.TypeFor[Access]() && key == "loopback" || parent == reflect.TypeFor[Policy]() && key == "acks_from"
+	switch parent {
+	case reflect.TypeFor[Access]():
+		return key == "loopback"
+	case reflect.TypeFor[Policy]():
+		return key == "acks_from"
+	default:
+		return false
+	}
 }
 
 func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
@@ -271,7 +279,8 @@ func (w *walker) scalar(p position) {
 		w.placeholders = append(w.placeholders, p)
 	}
 	t := deref(p.typ)
-	text := t.Kind() == reflect.String && (!isSecret(t) || isSecretURL(t)) || t.Kind() == reflect.Interface
+	templatableString := t.Kind() == reflect.String && (!isSecret(t) || isSecretURL(t))
+	text := templatableString || t.Kind() == reflect.Interface
 	if p.templated && text && strings.Contains(p.node.Value, "{{") {
 		w.templates = append(w.templates, p)
 	}

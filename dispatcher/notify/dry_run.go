@@ -55,7 +55,9 @@ func (i *Integration) sendInShadow(ctx context.Context, m *Message) (r Result) {
 	} else {
 		r = i.dryRun(ctx, *m)
 	}
-	r.Note, r.Data, r.Requests = model.ShadowNote, m.Data, nil
+	r.Note = model.ShadowNote
+	r.Data = m.Data
+	r.Requests = nil
 	return r
 }
 

@@ -61,7 +61,8 @@ func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) fu
 func hasOptional(conf reflect.Value, name string) bool {
 	for _, field := range optionalFields[name] {
 		f := conf.FieldByName(field)
-		if k := f.Kind(); !f.IsZero() && (k != reflect.Slice && k != reflect.Map || f.Len() > 0) {
+		isCollection := f.Kind() == reflect.Slice || f.Kind() == reflect.Map
+		if !f.IsZero() && (!isCollection || f.Len() > 0) {
 			return true
 		}
 	}
@@ -137,11 +138,14 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 	if first.Err == nil {
 		return first
 	}
-	r, next, usedFallback := first, *m, ""
+	r := first
+	next := *m
+	usedFallback := ""
 	sendAs := func(form messageForm) {
 		integration := i
 		if form.stripped {
-			if integration = i.withoutOptionalFields(); integration == nil {
+			integration = i.withoutOptionalFields()
+			if integration == nil {
 				return
 			}
 		}
@@ -151,8 +155,10 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 		r.Took, r.Unsent = r.Took+took, r.Unsent && unsent
 	}
 	// A rate limit asks for a delay, not for another request.
-	editFailed := r.Retryable && !r.Unsent && r.Status != http.StatusTooManyRequests && ctx.Err() == nil
-	if editsEarlier && (r.contentRejected || isOperationDenied(r) || editFailed) {
+	failedAtService := r.Retryable && !r.Unsent && r.Status != http.StatusTooManyRequests
+	editFailed := failedAtService && ctx.Err() == nil
+	editRejected := r.contentRejected || isOperationDenied(r)
+	if editsEarlier && (editRejected || editFailed) {
 		next.Data = nil
 		sendAs(messageForm{description: "sent as a new message, because the earlier one could not be used"})
 	}
@@ -168,7 +174,10 @@ func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 	case r.Retryable:
 		r.Data = m.Data
 	default: // the first response is the most informative
-		r.Err, r.Reason, r.Status, r.Data = first.Err, first.Reason, first.Status, m.Data
+		r.Err = first.Err
+		r.Reason = first.Reason
+		r.Status = first.Status
+		r.Data = m.Data
 	}
 	return r
 }
@@ -178,5 +187,6 @@ func isUnrendered(r Result) bool { return r.contentRejected && r.Unsent }
 
 // isOperationDenied reports whether the service rejected an operation, rather than the credentials.
 func isOperationDenied(r Result) bool {
-	return r.Err != nil && !r.Retryable && r.Status/100 == 4 && r.Status != http.StatusUnauthorized
+	failedPermanently := r.Err != nil && !r.Retryable
+	return failedPermanently && r.Status/100 == 4 && r.Status != http.StatusUnauthorized
 }

@@ -302,7 +302,8 @@ func (i *Integration) probe(ctx context.Context, target *url.URL, p *ProbeResult
 	context.AfterFunc(ctx, n.conns.Close)
 	date, _, err = i.forward.post(ctx, forwardTarget{n.client, target}, []postableAlert{})
 	_ = att.Close() // the connection is closed anyway
-	if p.Status, _ = att.LastResponse(); err != nil {
+	p.Status, _ = att.LastResponse()
+	if err != nil {
 		return date, maskError(err, att)
 	}
 	return date, nil

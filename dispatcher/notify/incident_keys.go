@@ -50,7 +50,8 @@ func makeKeysOverridable(rc amconfig.Receiver, o Options) map[any]*incidentKey {
 		if text == "" || !parses(overridable) { // a definition cannot be nested
 			return text
 		}
-		if keys[conf] = (&incidentKey{text, o}); !strings.Contains(text, "{{") {
+		keys[conf] = &incidentKey{text, o}
+		if !strings.Contains(text, "{{") {
 			return text
 		}
 		return overridable

@@ -86,7 +86,8 @@ func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Optio
 	if needsSerialSends(name) {
 		n.turn = make(chan struct{}, 1)
 	}
-	if n.client = clientOf(n.upstream); n.client == nil {
+	n.client = clientOf(n.upstream)
+	if n.client == nil {
 		n.adoptAWSClient()
 		return n, nil
 	}
@@ -130,8 +131,12 @@ func (n *notifier) adoptAWSClient() {
 		// too.
 		client = client.WithDialerOptions(n.conns.Dialer.CheckAddresses)
 		return client.WithTransportOptions(func(t *http.Transport) {
-			t.DialContext, t.MaxResponseHeaderBytes, t.DisableCompression = n.conns.Dial, transport.MaxHeaderBytes, true
-			t.Protocols, t.TLSNextProto, t.ForceAttemptHTTP2 = new(http.Protocols), nil, false
+			t.DialContext = n.conns.Dial
+			t.MaxResponseHeaderBytes = transport.MaxHeaderBytes
+			t.DisableCompression = true
+			t.Protocols = new(http.Protocols)
+			t.TLSNextProto = nil
+			t.ForceAttemptHTTP2 = false
 			t.Protocols.SetHTTP1(true)
 		})
 	})
@@ -176,7 +181,8 @@ type notifierCache struct {
 // cache is shared.
 func (cache *notifierCache) start() *notifier {
 	n, err := cache.build()
-	if cache.failedAtStart = err != nil; err == nil {
+	cache.failedAtStart = err != nil
+	if err == nil {
 		cache.current = n
 	}
 	return cache.current
@@ -246,7 +252,8 @@ func (n *notifier) takeTurn(att *transport.Attempt) {
 // caller already holds n.turn.
 func (cache *notifierCache) use(fresh bool) (n *notifier, built bool, err error) {
 	cache.mu.Lock()
-	if n = cache.current; n != nil && !fresh {
+	n = cache.current
+	if n != nil && !fresh {
 		n.users++
 		cache.mu.Unlock()
 		return n, false, nil
@@ -262,7 +269,8 @@ func (cache *notifierCache) use(fresh bool) (n *notifier, built bool, err error)
 		other.users++
 		return other, false, nil
 	}
-	if n.users = 1; n.turn != nil {
+	n.users = 1
+	if n.turn != nil {
 		n.turn <- struct{}{}
 	}
 	if old := cache.current; old != nil && old.users == 0 {
@@ -305,7 +313,8 @@ func (cache *notifierCache) release(n *notifier, retire bool) {
 func (cache *notifierCache) leave(n *notifier) {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	if n.users--; n.users == 0 && cache.current != n {
+	n.users--
+	if n.users == 0 && cache.current != n {
 		n.conns.Close()
 	}
 }

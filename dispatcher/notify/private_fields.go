@@ -48,7 +48,8 @@ func searchClient(v reflect.Value, depth int) *http.Client {
 		client, _ := v.Interface().(*http.Client)
 		return client
 	}
-	if depth == 0 || v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
+	pointsToStruct := v.Kind() == reflect.Pointer && !v.IsNil() && v.Elem().Kind() == reflect.Struct
+	if depth == 0 || !pointsToStruct {
 		return nil
 	}
 	if f := v.Elem().FieldByName("client"); f.IsValid() {

@@ -36,7 +36,9 @@ func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConf
 		r.EditRequest = func(req *http.Request) (*http.Request, error) { return asForm(req), nil }
 		r.FollowsRedirects = false // the client would repeat the request without the form body
 	}
-	n.client.Transport, n.transport, n.cachesToken = r, r, r.OAuth2 || name == "wechat"
+	n.client.Transport = r
+	n.transport = r
+	n.cachesToken = r.OAuth2 || name == "wechat"
 	n.tokenKeptUntil = time.Now().Add(minTokenTTL)
 	return r
 }

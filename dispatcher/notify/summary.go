@@ -382,8 +382,9 @@ func runbookURL(text string) string {
 		return ""
 	}
 	u, err := url.Parse(text)
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	// A user name can disguise the host, as in https://wiki.example.com@evil.example.
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+	if !isHTTP || u.Host == "" || u.User != nil {
 		return ""
 	}
 	return unsafeInLink.ReplaceAllStringFunc(text, func(c string) string {
@@ -477,7 +478,9 @@ func (s *summary) shortText(examples string, degraded bool) string {
 		where = strings.Replace(where, " "+examples, "", 1)
 	}
 	gsm := func(text string) string { return notGSM.ReplaceAllString(render.ASCIIPunctuation(text), "?") }
-	head, title, tail := strings.ToUpper(s.state), render.ASCIIPunctuation(s.title), s.since
+	head := strings.ToUpper(s.state)
+	title := render.ASCIIPunctuation(s.title)
+	tail := s.since
 	if degraded {
 		head += ", NO QUORUM"
 	}

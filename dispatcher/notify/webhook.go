@@ -58,9 +58,17 @@ func newWebhookSender(conf any, client *http.Client, o Options) *webhookSender {
 			return nil
 		}
 		h.extended = true
-		h.version, h.url, h.urlFile, h.maxAlerts, h.timeout = "4", string(c.URL), c.URLFile, int(c.MaxAlerts), c.Timeout
+		h.version = "4"
+		h.url = string(c.URL)
+		h.urlFile = c.URLFile
+		h.maxAlerts = int(c.MaxAlerts)
+		h.timeout = c.Timeout
 	case *incidentio.IncidentioConfig:
-		h.version, h.urlFile, h.maxAlerts, h.timeout, h.maxBytes = "1", c.URLFile, int(c.MaxAlerts), c.Timeout, maxIncidentIOBytes
+		h.version = "1"
+		h.urlFile = c.URLFile
+		h.maxAlerts = int(c.MaxAlerts)
+		h.timeout = c.Timeout
+		h.maxBytes = maxIncidentIOBytes
 		h.metadata = c.Metadata
 		if c.URL != nil {
 			h.url = c.URL.String()

@@ -64,7 +64,8 @@ func (enc payloadEncoder) encode(m *Message, alerts, included []MessageAlert) []
 			data.NotificationReason = m.Reason.String() // Alertmanager has no such reasons
 		default:
 		}
-		if body.DeliveryID, body.Degraded = m.DeliveryID, m.Degraded; m.Degraded {
+		body.DeliveryID, body.Degraded = m.DeliveryID, m.Degraded
+		if m.Degraded {
 			data.NotificationReason += " (sent without a quorum)"
 		}
 	}

@@ -42,7 +42,9 @@ func parseRecipients(text string) (valid []*netmail.Address, malformed []recipie
 		used, found := 1, false
 		for n := 1; n <= min(maxParts, len(parts)) && !found; n++ {
 			if a, err := netmail.ParseAddress(strings.Join(parts[:n], ",")); err == nil {
-				valid, used, found = append(valid, a), n, true
+				valid = append(valid, a)
+				used = n
+				found = true
 			}
 		}
 		if entry := strings.TrimSpace(parts[0]); !found && entry != "" {

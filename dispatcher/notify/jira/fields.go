@@ -72,7 +72,8 @@ func (n *Notifier) description(text string) any {
 	}
 	var paragraphs []any
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			content := []any{map[string]string{"type": "text", "text": line}}
 			paragraphs = append(paragraphs, map[string]any{"type": "paragraph", "content": content})
 		}

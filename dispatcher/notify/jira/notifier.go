@@ -78,7 +78,8 @@ var errNoTransition = errors.New("the issue does not have this transition")
 // although a different request may succeed.
 func isRejection(err error) bool {
 	e, ok := errors.AsType[*statusError](err)
-	return ok && transport.IsPermanentStatus(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
+	hasRejectionStatus := ok && transport.IsPermanentStatus(e.status) && e.status != http.StatusUnauthorized
+	return hasRejectionStatus || errors.Is(err, errNoTransition)
 }
 
 // sending is the state of sending one notification.
@@ -118,7 +119,8 @@ func (n *Notifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstrea
 // isOutage reports whether the request that caused err may succeed later.
 func isOutage(err error) bool {
 	e, ok := errors.AsType[*statusError](err)
-	return ok && (e.status/100 == 5 || e.status == http.StatusTooManyRequests) || errors.As(err, new(noResponseError))
+	hasOutageStatus := ok && (e.status/100 == 5 || e.status == http.StatusTooManyRequests)
+	return hasOutageStatus || errors.As(err, new(noResponseError))
 }
 
 // noResponseError marks a request that got no complete response.
@@ -198,7 +200,8 @@ func (s *sending) find(ctx context.Context, firing bool) (*issueState, error) {
 	}
 	// The issue was probably deleted, and the search may still list it.
 	found, err := s.search(ctx, firing)
-	if found != nil && s.plain && firing && found.Key == key {
+	stillListed := found != nil && found.Key == key
+	if stillListed && s.plain && firing {
 		return nil, nil
 	}
 	return found, err

@@ -160,7 +160,8 @@ func Clean(text string, width int) string {
 	const maxBytesPerChar = 16 // generous, because white space collapses
 	text = strings.ToValidUTF8(text[:min(len(text), maxBytesPerChar*width)], "")
 	return TruncateValue(oneLine(strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || r == 0xfffe || r == 0xffff { // XML forbids the last two
+		forbiddenInXML := r == 0xfffe || r == 0xffff
+		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || forbiddenInXML {
 			return ' '
 		}
 		return r

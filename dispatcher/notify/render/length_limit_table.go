@@ -309,7 +309,8 @@ func withoutControls(s string) string {
 }
 
 func pagerdutySeverity(s string) string {
-	switch s = strings.ToLower(s); s {
+	s = strings.ToLower(s)
+	switch s {
 	case "critical", "error", "warning", "info":
 		return s
 	case "":
@@ -322,15 +323,19 @@ func pagerdutySeverity(s string) string {
 // opsgeniePriority normalizes a priority. It replaces an unknown priority with "", which Opsgenie
 // treats as P3.
 func opsgeniePriority(s string) string {
-	if s = strings.ToUpper(strings.TrimSpace(s)); len(s) == 2 && s[0] == 'P' && '1' <= s[1] && s[1] <= '5' {
+	s = strings.ToUpper(strings.TrimSpace(s))
+	switch s {
+	case "P1", "P2", "P3", "P4", "P5":
 		return s
+	default:
+		return ""
 	}
-	return ""
 }
 
 // pushoverPriority normalizes a priority. It replaces an unknown priority with "1" (high).
 func pushoverPriority(s string) string {
-	switch s = strings.TrimSpace(s); s {
+	s = strings.TrimSpace(s)
+	switch s {
 	case "-2", "-1", "0", "1", "2":
 		return s
 	default:

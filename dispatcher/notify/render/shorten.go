@@ -72,7 +72,8 @@ func (f field) fit(data *template.Data, render renderer) (string, error) {
 		}
 		return "", &TemplateError{err}
 	}
-	if text = f.sanitized(text); f.count(text) <= f.max {
+	text = f.sanitized(text)
+	if f.count(text) <= f.max {
 		return text, nil
 	}
 	if arranged, err := render(f.arrangedForCut(data)); err == nil {

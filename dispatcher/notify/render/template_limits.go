@@ -35,8 +35,10 @@ func notTemplated(f reflect.StructField) bool {
 		t = t.Elem()
 	}
 	key := YAMLKey(f)
-	return t.Kind() == reflect.Struct && (strings.HasSuffix(t.PkgPath(), "prometheus/common/config") || strings.HasSuffix(t.PkgPath(), "prometheus/sigv4")) ||
-		strings.HasSuffix(key, "_file") || strings.HasPrefix(key, "auth_") || strings.HasSuffix(key, "_token")
+	isClientConfig := t.Kind() == reflect.Struct &&
+		(strings.HasSuffix(t.PkgPath(), "prometheus/common/config") || strings.HasSuffix(t.PkgPath(), "prometheus/sigv4"))
+	isCredential := strings.HasPrefix(key, "auth_") || strings.HasSuffix(key, "_token")
+	return isClientConfig || isCredential || strings.HasSuffix(key, "_file")
 }
 
 // WithLimits returns a copy of rc whose templates run in the sandbox, and whose texts are shortened
@@ -153,7 +155,8 @@ func TemplatesIn(conf any) string { return templatesIn(reflect.ValueOf(conf)) }
 
 func templatesIn(v reflect.Value) string {
 	var all strings.Builder
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.String:
 		if strings.Contains(v.String(), "{{") {
 			return v.String()

@@ -31,7 +31,8 @@ func (att *Attempt) watch(c *net.TCPConn) {
 	if att.watchdog != nil {
 		att.watchdog.Stop()
 	}
-	if att.watchdog = nil; c == nil {
+	att.watchdog = nil
+	if c == nil {
 		return
 	}
 	var timer *time.Timer
@@ -64,7 +65,8 @@ func (att *Attempt) resetOnClose(c *net.TCPConn) {
 	if att.conn != nil && att.conn != c {
 		_ = att.conn.SetLinger(deliver) // fails only if it is already closed
 	}
-	if att.conn = c; c != nil {
+	att.conn = c
+	if c != nil {
 		_ = c.SetLinger(drop)
 	}
 }

@@ -99,7 +99,9 @@ func (d *Dialer) dialWithin(ctx context.Context, network, address string, timeou
 		d.addresses.set(address, c.RemoteAddr().String())
 		return c, nil
 	}
-	if dns, ok := errors.AsType[*net.DNSError](err); lastAddr == "" || resolved.Load() || ctx.Err() != nil || ok && dns.IsNotFound {
+	dns, ok := errors.AsType[*net.DNSError](err)
+	resolverAnswered := resolved.Load() || ok && dns.IsNotFound
+	if lastAddr == "" || resolverAnswered || ctx.Err() != nil {
 		return nil, err
 	}
 	c, lastErr := base.DialContext(ctx, network, lastAddr)

@@ -35,7 +35,9 @@ func LimitBody(resp *http.Response, statusDecides bool) {
 	}
 	b := &limitedBody{ReadCloser: resp.Body, remaining: maxBodyBytes, limitErr: errResponseTooLong}
 	if resp.StatusCode/100 != 2 {
-		b.remaining, b.limitErr, statusDecides = maxErrorBodyBytes, io.EOF, true
+		b.remaining = maxErrorBodyBytes
+		b.limitErr = io.EOF
+		statusDecides = true
 	}
 	if statusDecides {
 		b.timer = time.AfterFunc(bodyTimeout, func() { _ = b.ReadCloser.Close() })

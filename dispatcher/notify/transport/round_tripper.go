@@ -45,7 +45,8 @@ func (r *RoundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	att := AttemptFrom(req.Context())
 	if att == nil {
-		if att = r.Current.Load(); att == nil {
+		att = r.Current.Load()
+		if att == nil {
 			return r.Next.RoundTrip(req)
 		}
 		// Attach the attempt's context, so that the request is canceled with it.

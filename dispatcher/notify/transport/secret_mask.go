@@ -130,7 +130,9 @@ func foldText(text string) string {
 
 // isWord reports whether text[from:to] has no alphanumeric neighbors.
 func isWord(text string, from, to int) bool {
-	return (from == 0 || !isAlphanumeric(text[from-1])) && (to == len(text) || !isAlphanumeric(text[to]))
+	startsWord := from == 0 || !isAlphanumeric(text[from-1])
+	endsWord := to == len(text) || !isAlphanumeric(text[to])
+	return startsWord && endsWord
 }
 
 func isAlphanumeric(c byte) bool {

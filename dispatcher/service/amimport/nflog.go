@@ -52,7 +52,8 @@ func readNotifications(r io.Reader, mapper keyMapper, now model.Millis) ([]notif
 		}
 		last.Resolved = setOf(e.ResolvedAlerts).Minus(last.Firing)
 		for _, key := range keys {
-			if last.Key = key; byKey[key].At < last.At {
+			last.Key = key
+			if byKey[key].At < last.At {
 				byKey[key] = last
 			}
 		}
@@ -117,7 +118,8 @@ func dataOf(kept map[string]*nflogpb.ReceiverDataValue) model.Data {
 		default:
 			continue
 		}
-		if size += len(d.Key) + len(d.Str); size > model.MaxDataBytes {
+		size += len(d.Key) + len(d.Str)
+		if size > model.MaxDataBytes {
 			break
 		}
 		out = append(out, d)

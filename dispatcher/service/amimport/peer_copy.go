@@ -98,7 +98,9 @@ func (c *peerCopy) add(key recordKey, updated model.Millis, m proto.Message) err
 	if c.records == nil {
 		c.records = make(map[recordKey]copiedRecord)
 	}
-	c.records[key], c.size, c.changed = copiedRecord{updated, encoded.Bytes()}, size, true
+	c.records[key] = copiedRecord{updated, encoded.Bytes()}
+	c.size = size
+	c.changed = true
 	return nil
 }
 

@@ -96,7 +96,8 @@ func (im *Importer) CopyFromPeers(ctx context.Context, o PeerOptions) {
 		}
 		done, _, err := im.importOnce(ctx, pending)
 		if err != nil {
-			if retry = time.After(retryInterval); ctx.Err() == nil && time.Since(warned) >= warnInterval {
+			retry = time.After(retryInterval)
+			if ctx.Err() == nil && time.Since(warned) >= warnInterval {
 				im.opts.Logger.Warn("Failed to import the data copied from peers; retrying", "err", err)
 				warned = time.Now()
 			}
@@ -203,7 +204,8 @@ func (p *peerPoller) read(ctx context.Context, address string, state *peer) {
 		stateErr = p.readGossipState(ctx, address)
 	}
 	silencesErr := api.silences(ctx, p.copy.addSilence)
-	if stateErr == nil && silencesErr == nil || ctx.Err() != nil || time.Since(state.warned) < warnInterval {
+	copied := stateErr == nil && silencesErr == nil
+	if copied || ctx.Err() != nil || time.Since(state.warned) < warnInterval {
 		return
 	}
 	state.warned = time.Now()

@@ -113,7 +113,8 @@ func (s *Shadow) readInstances(ctx context.Context) []reading {
 		wg.Go(func() { r.counters, r.countersErr = api.counters(ctx) })
 		wg.Go(func() {
 			r.silencesErr = api.silences(ctx, func(m *silencepb.MeshSilence) error {
-				if r.silences = append(r.silences, m.Silence); len(r.silences) > maxCopyRecords {
+				r.silences = append(r.silences, m.Silence)
+				if len(r.silences) > maxCopyRecords {
 					return errCopyTooLarge
 				}
 				return nil
@@ -198,7 +199,8 @@ func mirrorSilences(view *fsm.View, readings []reading, now, retention model.Mil
 		}
 		switch {
 		case reason != "":
-		case exists && (fsm.SameSilence(stored, &s) || !complete && stored.UpdatedAt >= s.UpdatedAt):
+		case exists && fsm.SameSilence(stored, &s):
+		case exists && !complete && stored.UpdatedAt >= s.UpdatedAt:
 		case !exists && s.EndsAt+retention < now: // the next garbage collection would drop it again
 		default:
 			if err := command.Validate(put); err != nil {

@@ -94,7 +94,8 @@ const startJitter = 1.5
 // add adds the increase since the last scrape.
 func (t *tally) add(c counters) {
 	last := t.Last
-	if t.Last = &c; last == nil {
+	t.Last = &c
+	if last == nil {
 		return
 	}
 	if t.Increase == nil {
@@ -138,7 +139,8 @@ func (t *trial) counts() []model.ShadowCount {
 	sums, integrations := make(map[string]uint64), slices.Collect(maps.Keys(t.Own))
 	for _, instance := range t.Instances {
 		for key, n := range instance.Increase {
-			if sums[key] += n; n > 0 {
+			sums[key] += n
+			if n > 0 {
 				_, integration, _ := strings.Cut(key, " ")
 				integrations = append(integrations, integration)
 			}

@@ -147,7 +147,8 @@ func (r *request) selectAlerts(c *config.Config, receiver, group string, covers 
 		if !covers(&r.groups[i], a.Alert) {
 			continue
 		}
-		if r.shown = append(r.shown, a); a.Status.State != dispatcher.StateSuppressed {
+		r.shown = append(r.shown, a)
+		if a.Status.State != dispatcher.StateSuppressed {
 			r.unmuted = append(r.unmuted, a.Alert)
 		}
 	}
@@ -176,7 +177,8 @@ func (s *Service) checkAck(r *request) Answer {
 	}
 	var existing []*model.Ack
 	for _, a := range r.unmuted {
-		if existing = s.opts.Acks.Of(a, r.now); len(existing) == 0 {
+		existing = s.opts.Acks.Of(a, r.now)
+		if len(existing) == 0 {
 			return Answer{Outcome: Ready}
 		}
 	}

@@ -47,7 +47,11 @@ func Build(src *Sources, q Query) *History {
 	h := &History{Acks: src.Acks, CompleteFrom: src.CompleteFrom}
 	var selected []*span
 	for _, s := range b.spans {
-		if s.joined || s.start > until || !s.open && max(s.end, s.lastDelivery()) < from || s.isBlank() || q.Group != "" && !s.hasID(q.Group) {
+		outOfRange := s.start > until || !s.open && max(s.end, s.lastDelivery()) < from
+		if s.joined || outOfRange || s.isBlank() {
+			continue
+		}
+		if q.Group != "" && !s.hasID(q.Group) {
 			continue
 		}
 		if run := b.describe(s); q.Match == nil || q.Match(run) {

@@ -46,7 +46,8 @@ func (r *Run) addDeliveries(s *span) {
 			kind = NotifiedResolved
 		// The receiver's other integrations have the same cause, and are no further escalation.
 		case d.Escalation != nil && (!again || d.Escalation.Since > last):
-			if kind = Escalated; d.Escalation.Fallback {
+			kind = Escalated
+			if d.Escalation.Fallback {
 				kind = FellBack
 			}
 			if escalatedAt == nil {
@@ -71,7 +72,8 @@ func (b *builder) addAcks(r *Run, s *span) {
 		if a.At < s.start {
 			return
 		}
-		if a.At > s.end && a.Newest > s.end || !slices.ContainsFunc(a.Groups, s.hasID) && !a.Alerts.Intersects(r.Hashes) {
+		isLater := a.At > s.end && a.Newest > s.end
+		if isLater || !slices.ContainsFunc(a.Groups, s.hasID) && !a.Alerts.Intersects(r.Hashes) {
 			continue
 		}
 		r.Events = append(r.Events, Event{Kind: Acknowledged, At: a.At.Time(), Ack: a})
@@ -108,7 +110,8 @@ func (b *builder) findUnacked(r *Run, s *span) {
 				since, acked = max(since, ack.Until), acked || ack.IsActive(b.now)
 			}
 		}
-		if anyAcked = anyAcked || acked; !acked {
+		anyAcked = anyAcked || acked
+		if !acked {
 			first = min(first, since, b.now)
 		}
 	}

@@ -58,7 +58,8 @@ func (b *builder) currentMute(s *span) (m Mute, muted bool) {
 		if a.Alert.Resolved(b.src.Now) {
 			continue
 		}
-		if status = a.Status; status.State != dispatcher.StateSuppressed {
+		status = a.Status
+		if status.State != dispatcher.StateSuppressed {
 			return m, false
 		}
 	}
@@ -166,7 +167,9 @@ func (b *builder) observedPeriods(r *Run, s *span, end time.Time) (all []Mute) {
 			m = b.silenceMute(cause.by)
 		}
 		m.From, m.Until = c.At, end
-		all, isMuted, shown = append(all, m), true, cause
+		all = append(all, m)
+		isMuted = true
+		shown = cause
 	}
 	return all
 }

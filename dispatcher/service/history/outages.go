@@ -43,7 +43,8 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 		continues := o != nil && d.At-model.MillisOf(o.Until) <= maxOutageGap
 		switch {
 		case d.Outcome == model.OutcomeSent && o != nil && !d.At.Time().Before(o.Until):
-			if o.Recovered = true; continues {
+			o.Recovered = true
+			if continues {
 				o.Until = d.At.Time()
 			}
 			delete(current, key)
@@ -52,7 +53,10 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 				o = &Outage{Receiver: key.receiver, Integration: key.integration, From: d.At.Time(), Rotation: d.Rotation}
 				current[key], all = o, append(all, o)
 			}
-			o.Until, o.Failures, o.Error, hit[o] = d.At.Time(), o.Failures+1, d.Error, hit[o] || failed[d]
+			o.Until = d.At.Time()
+			o.Failures++
+			o.Error = d.Error
+			hit[o] = hit[o] || failed[d]
 		}
 	}
 	var out []Outage
@@ -73,7 +77,8 @@ func (o *Outage) countFallbacks(byRun [][]*model.Delivery) {
 	}
 	for _, deliveries := range byRun {
 		i := slices.IndexFunc(deliveries, func(d *model.Delivery) bool {
-			return (d.Escalation.From == o.Receiver || d.Escalation.From == o.Rotation) && from <= d.At && d.At <= until
+			duringOutage := from <= d.At && d.At <= until
+			return duringOutage && (d.Escalation.From == o.Receiver || d.Escalation.From == o.Rotation)
 		})
 		if i < 0 {
 			continue

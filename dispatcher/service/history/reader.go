@@ -130,7 +130,8 @@ func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
 		}
 		for i := range page {
 			d := &page[i]
-			if joined = d.Seq != 0 && d.Seq == r.newest.Seq && d.Stamp == r.newest.Stamp && d.Key == r.newest.Key; joined {
+			joined = d.Seq != 0 && d.Seq == r.newest.Seq && d.Stamp == r.newest.Stamp && d.Key == r.newest.Key
+			if joined {
 				break
 			}
 			if newest.Seq == 0 && d.Seq != 0 {

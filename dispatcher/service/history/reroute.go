@@ -25,7 +25,8 @@ func (b *builder) joinRerouted() {
 		since := s.lastSeen()
 		// An end that was recorded after an edit may concern only the alerts that one receiver knew.
 		endedBeforeEdit := s.ended && !b.hasVersion(since, max(since, s.end, s.lastDelivery()))
-		if since != 0 && s.live == nil && b.hasVersion(since, forever) && !endedBeforeEdit {
+		isGone := since != 0 && s.live == nil
+		if isGone && b.hasVersion(since, forever) && !endedBeforeEdit {
 			stopped = append(stopped, s)
 			earliest = min(earliest, since)
 		}
@@ -71,7 +72,10 @@ func (b *builder) joinRerouted() {
 func (b *builder) succeeds(s, old *span) bool {
 	since := old.lastSeen()
 	edit := model.MillisOf(b.src.Versions[b.versionAfter(since)].At)
-	if s.joined || s.group == old.group || s.start > since || s.firstSeenAfter(since) < edit || s.end < edit {
+	if s.joined || s.group == old.group {
+		return false
+	}
+	if s.start > since || s.firstSeenAfter(since) < edit || s.end < edit {
 		return false
 	}
 	inUse := map[int]bool{b.versionAfter(since): true} // identifies each version by its successor

@@ -130,13 +130,17 @@ const maxGap = 12 * hour
 func (s *span) precedes(d *model.Delivery) bool {
 	if d.Subject == nil {
 		// An expired claim has no subject. A late failure may still be about the ended run.
-		return s.ended && d.Firing > 0 && d.Outcome == model.OutcomeExpired && d.Reason == model.ReasonFirst
+		firstClaimExpired := d.Outcome == model.OutcomeExpired && d.Reason == model.ReasonFirst
+		return s.ended && d.Firing > 0 && firstClaimExpired
 	}
 	if s.continuesWith(d.Subject.Start) {
 		return false
 	}
 	gap := d.Subject.Start - s.end
-	return gap > 0 && (s.ended || d.Subject.First || gap > maxGap) || gap == 0 && s.ended && d.Firing > 0
+	if gap > 0 {
+		return s.ended || d.Subject.First || gap > maxGap
+	}
+	return gap == 0 && s.ended && d.Firing > 0
 }
 
 // continuesWith reports whether an alert with the given start is one that s already has. The times of
@@ -158,7 +162,9 @@ func (s *span) add(d *model.Delivery) {
 		// A reload can bring back an alert that ended early, to a node that has dropped the later ones.
 		s.end = max(s.end, d.Ended)
 	case d.Ended != 0:
-		s.start, s.end, s.ended = min(s.start, d.Ended), d.Ended, true
+		s.start = min(s.start, d.Ended)
+		s.end = d.Ended
+		s.ended = true
 	case d.Firing > 0 && (!s.ended || d.Outcome == model.OutcomeSent):
 		s.end, s.ended = d.At, false // an alert that timed out can return with the same start
 	}
@@ -198,7 +204,8 @@ func (b *builder) addLiveGroups() {
 			s = g.spans[n-1]
 		}
 		if n := len(g.spans); n > 1 {
-			if v = b.withoutEndedBy(v, g.spans[n-2].end); len(v.Alerts) == 0 {
+			v = b.withoutEndedBy(v, g.spans[n-2].end)
+			if len(v.Alerts) == 0 {
 				continue
 			}
 		}
@@ -206,14 +213,19 @@ func (b *builder) addLiveGroups() {
 		isKnown := func(a dispatcher.GroupedAlert) bool {
 			return s.continuesWith(model.MillisOf(alert.Time(a.Alert.StartsAt)))
 		}
-		isLater := s != nil && start > s.end && (!s.isOpenAtReceiver() || start-s.end > maxGap)
+		startsAfterEnd := s != nil && start > s.end
+		isLater := startsAfterEnd && (!s.isOpenAtReceiver() || start-s.end > maxGap)
 		if s == nil || isLater && !slices.ContainsFunc(v.Alerts, isKnown) {
 			if s != nil {
 				v = b.withoutEndedBy(v, s.end) // at least the alert that began at start remains
 			}
 			s = b.newSpan(g, start)
 		}
-		s.live, s.start, s.end, s.open, s.ended = v, min(s.start, start), end, open, !open
+		s.live = v
+		s.start = min(s.start, start)
+		s.end = end
+		s.open = open
+		s.ended = !open
 	}
 }
 
@@ -340,8 +352,12 @@ func (b *builder) addMuted(a *mutedAlert) {
 		s.ended = true
 	}
 	s.muted = append(s.muted, a)
+	if s.live != nil {
+		return
+	}
+	hasRecordedEnd := len(s.deliveries) > 0 && s.ended
 	// An end without a notification may concern only the alerts that one receiver knew.
-	if s.live == nil && (len(s.deliveries) == 0 || !s.ended || a.end == 0 && s.lastSentFiring()) {
+	if !hasRecordedEnd || a.end == 0 && s.lastSentFiring() {
 		s.end, s.ended = max(s.end, end), s.ended && a.end != 0
 	}
 }
@@ -382,8 +398,9 @@ func (s *span) maxFiring() (n int) {
 
 // isBlank reports whether nothing but the end of the span is known.
 func (s *span) isBlank() bool {
-	return s.live == nil && len(s.muted) == 0 && len(s.former) == 0 &&
-		!slices.ContainsFunc(s.deliveries, func(d *model.Delivery) bool { return d.Outcome != model.OutcomeEnded || d.Subject != nil })
+	hasOnlyDeliveries := s.live == nil && len(s.muted) == 0 && len(s.former) == 0
+	tellsMore := func(d *model.Delivery) bool { return d.Outcome != model.OutcomeEnded || d.Subject != nil }
+	return hasOnlyDeliveries && !slices.ContainsFunc(s.deliveries, tellsMore)
 }
 
 func (s *span) hasID(id string) bool {

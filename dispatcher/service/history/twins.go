@@ -114,7 +114,9 @@ func mergeRuns(twins []*Run) *Run {
 	m := *twins[max(0, slices.IndexFunc(twins, (*Run).Reached))]
 	// The ID must not depend on who was notified, or else two runs of one alert count as two groups.
 	named := slices.MinFunc(twins, func(a, b *Run) int { return strings.Compare(a.ID, b.ID) })
-	m.ID, m.Receiver, m.Group = named.ID, named.Receiver, named.Group
+	m.ID = named.ID
+	m.Receiver = named.Receiver
+	m.Group = named.Group
 	m.Start = twins[0].Start
 	m.FormerIDs, m.TwinIDs = nil, nil
 	for _, r := range twins {
@@ -151,7 +153,8 @@ func mergeEvents(merged *Run, twins []*Run) (events []Event) {
 		for _, e := range r.Events {
 			if e.Ack != nil || e.Silence != nil {
 				c := cause{e.Kind, e.Ack, e.Silence}
-				if seenIn[c] = cmp.Or(seenIn[c], r); seenIn[c] != r {
+				seenIn[c] = cmp.Or(seenIn[c], r)
+				if seenIn[c] != r {
 					continue
 				}
 			}
@@ -191,7 +194,8 @@ func commonMutes(a, b []Mute) (common []Mute) {
 		if b[0].From.After(m.From) {
 			m = b[0]
 		}
-		if m.Until = a[0].Until; m.Until.IsZero() || m.Until.After(m.From) {
+		m.Until = a[0].Until
+		if m.Until.IsZero() || m.Until.After(m.From) {
 			common = append(common, m)
 		}
 		a = a[1:]

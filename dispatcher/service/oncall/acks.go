@@ -108,7 +108,9 @@ func (s *Acks) AddWithID(ctx context.Context, caller authz.Caller, id, by, comme
 	if err != nil {
 		return nil, err
 	}
-	a.ID, a.Teams, a.Groups = cmp.Or(id, a.ID), teams, s.groupIDs(a.Alerts)
+	a.ID = cmp.Or(id, a.ID)
+	a.Teams = teams
+	a.Groups = s.groupIDs(a.Alerts)
 	detail := fmt.Sprintf("alerts: %d, until %s, by %s", len(a.Alerts), model.AtMillis(a.Until).UTC().Format(time.RFC3339), by)
 	if comment != "" {
 		detail += ": " + comment

@@ -87,7 +87,11 @@ func (ix *OverrideIndex) current() (all []*model.Override, byRotation map[string
 	for _, o := range all {
 		byRotation[o.Rotation] = append(byRotation[o.Rotation], o)
 	}
-	ix.rev, ix.all, ix.byRotation = v.RecordRev(), all, byRotation
-	ix.seenEnds, ix.builtAt, ix.builtMono = seenEnds, now, time.Now()
+	ix.rev = v.RecordRev()
+	ix.all = all
+	ix.byRotation = byRotation
+	ix.seenEnds = seenEnds
+	ix.builtAt = now
+	ix.builtMono = time.Now()
 	return all, byRotation
 }

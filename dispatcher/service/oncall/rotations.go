@@ -110,7 +110,9 @@ func (s *Rotations) AddOverride(ctx context.Context, caller authz.Caller, o mode
 		return nil, err
 	}
 	now := s.opts.Now()
-	o.ID, o.At, o.EndedBy = ack.NewID(), model.MillisOf(now), ""
+	o.ID = ack.NewID()
+	o.At = model.MillisOf(now)
+	o.EndedBy = ""
 	o.From, o.By = max(o.From, o.At), cmp.Or(caller.Actor.Author(o.By), "anonymous")
 	if err := r.checkOverride(&o, now); err != nil {
 		return nil, err

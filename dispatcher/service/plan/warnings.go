@@ -28,7 +28,9 @@ func keyWarnings(in *Input, before, after *evaluation) (all []string) {
 	for e := range in.Entries {
 		isEntryIntegration := func(i *notify.Integration) bool { return i.Identity() == e.Key.Integration }
 		old, current := before.integrations(e.Key.Receiver), after.integrations(e.Key.Receiver)
-		if i, j := slices.IndexFunc(old, isEntryIntegration), slices.IndexFunc(current, isEntryIntegration); len(e.Must) > 0 && i >= 0 && j >= 0 && !old[i].SameIncidentKey(current[j]) {
+		i, j := slices.IndexFunc(old, isEntryIntegration), slices.IndexFunc(current, isEntryIntegration)
+		inBoth := i >= 0 && j >= 0
+		if len(e.Must) > 0 && inBoth && !old[i].SameIncidentKey(current[j]) {
 			open[e.Key.Receiver]++
 		}
 	}
@@ -98,7 +100,11 @@ func limitWarnings(in *Input, before, after *evaluation) (all []string) {
 	policies := after.extensions().Receivers
 	for _, name := range slices.Sorted(maps.Keys(policies)) {
 		limit, old := policies[name].Limit, before.extensions().Receivers[name].Limit
-		if limit == nil || old != nil && old.Messages == limit.Messages && old.Per == limit.Per {
+		if limit == nil {
+			continue
+		}
+		unchanged := old != nil && old.Messages == limit.Messages && old.Per == limit.Per
+		if unchanged {
 			continue
 		}
 		excess, within := 0, make(map[string][]time.Time)

@@ -139,7 +139,9 @@ func (m *hashMetric) set(hash float64, delay time.Duration) {
 	if m.known && m.hash == hash {
 		return
 	}
-	m.hash, m.known, m.exportAt = hash, true, time.Now().Add(delay)
+	m.hash = hash
+	m.known = true
+	m.exportAt = time.Now().Add(delay)
 }
 
 // Describe implements prometheus.Collector.

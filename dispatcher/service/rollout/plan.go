@@ -50,7 +50,9 @@ func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	running, view, now := p.manager.Running(), opts.Machine.View(), opts.Cluster.Now()
+	running := p.manager.Running()
+	view := opts.Machine.View()
+	now := opts.Cluster.Now()
 	effects, err := plan.Compute(plan.Input{
 		Old:      running,
 		New:      next,

@@ -20,7 +20,9 @@ func (s *Store) writeOffline(ctx context.Context, actor model.Actor, change sile
 		return nil
 	}
 	expired := *old
-	expired.StartsAt, expired.EndsAt, expired.UpdatedAt = min(old.StartsAt, change.At), change.At, change.At
+	expired.StartsAt = min(old.StartsAt, change.At)
+	expired.EndsAt = change.At
+	expired.UpdatedAt = change.At
 	return s.proposeOffline(ctx, actor, expired, "silence.expire")
 }
 

@@ -96,7 +96,8 @@ func (s *Service) put(ctx context.Context, caller authz.Caller, requested model.
 				return err
 			}
 		}
-		if singleSet && existing != nil && len(existing.MatcherSets) > 1 && slices.Equal(existing.MatcherSets[0], requested.MatcherSets[0]) {
+		hasSeveralSets := existing != nil && len(existing.MatcherSets) > 1
+		if singleSet && hasSeveralSets && slices.Equal(existing.MatcherSets[0], requested.MatcherSets[0]) {
 			requested.MatcherSets = existing.MatcherSets
 		}
 		if err := caller.RestrictSilence(&requested); err != nil {

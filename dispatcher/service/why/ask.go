@@ -243,5 +243,8 @@ func onlyMismatch(ms []*match.Matcher, ls alert.Labels) (int, bool) {
 // isSimilar reports whether one name contains the other, ignoring case.
 func isSimilar(a, b string) bool {
 	a, b = strings.ToLower(a), strings.ToLower(b)
-	return a != "" && b != "" && (strings.Contains(a, b) || strings.Contains(b, a))
+	if a == "" || b == "" {
+		return false
+	}
+	return strings.Contains(a, b) || strings.Contains(b, a)
 }

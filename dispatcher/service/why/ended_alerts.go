@@ -47,7 +47,8 @@ func (ex *Explainer) findEnded(selects func(alert.Labels) bool, id string) ([]*e
 		}
 	}
 	p := ex.readPast(history.Query{Group: id, Match: func(r *history.Run) bool {
-		return r.Open || r.EndUnknown || !r.End.Before(earliest) || r.Matches(selects)
+		mayOverlap := r.Open || r.EndUnknown || !r.End.Before(earliest)
+		return mayOverlap || r.Matches(selects)
 	}})
 
 	var out []*ended
@@ -62,8 +63,7 @@ func (ex *Explainer) findEnded(selects func(alert.Labels) bool, id string) ([]*e
 		}
 	}
 	for _, r := range slices.Backward(p.Runs) {
-		// An open run has no end, and is the latest of its group.
-		if known := byID[r.ID]; (known == nil || known.run != r && !known.last.At.IsZero() && r.Start.After(known.last.At)) && r.Matches(selects) {
+		if known := byID[r.ID]; (known == nil || known.precedes(r)) && r.Matches(selects) {
 			e := endedFromRun(r, selects)
 			out = slices.DeleteFunc(out, func(x *ended) bool { return x == known })
 			byID[r.ID], out = e, append(out, e)
@@ -76,6 +76,12 @@ func (ex *Explainer) findEnded(selects func(alert.Labels) bool, id string) ([]*e
 	}
 	slices.SortStableFunc(out, func(a, b *ended) int { return b.last.At.Compare(a.last.At) })
 	return out, p
+}
+
+// precedes reports whether r is another run that started after e ended. An open run has no end, and
+// is the latest of its group.
+func (e *ended) precedes(r *history.Run) bool {
+	return e.run != r && !e.last.At.IsZero() && r.Start.After(e.last.At)
 }
 
 // lastEnds returns how the selected alerts ended, newest first. It omits alerts that have started
@@ -174,7 +180,8 @@ func endedFromRun(r *history.Run, selects func(alert.Labels) bool) *ended {
 	found := 0
 	for i, ls := range r.Alerts {
 		if selects(ls) {
-			if found++; found == 1 {
+			found++
+			if found == 1 {
 				e.last.Labels, e.last.Hash = ls, r.AlertHashes[i]
 			}
 		}

@@ -216,7 +216,8 @@ func (ex *Explainer) recordedMuteSteps(r *history.Run, labels *alert.Labels, fro
 		return nil
 	}
 	for _, m := range r.Muted {
-		if m.Silence == nil || m.Until.IsZero() || m.Until.Before(from) || m.From.After(until) {
+		outOfRange := m.Until.Before(from) || m.From.After(until)
+		if m.Silence == nil || m.Until.IsZero() || outOfRange {
 			continue
 		}
 		if matches, err := silence.Matcher(m.Silence); err != nil || labels != nil && !matches(*labels) {
@@ -224,8 +225,9 @@ func (ex *Explainer) recordedMuteSteps(r *history.Run, labels *alert.Labels, fro
 		}
 		s := ex.silencedStep(m.Silence.ID)
 		s.At = model.At(m.From)
+		steps = append(steps, s)
 		// The period also ends with the run, which does not end the silence.
-		if steps = append(steps, s); m.Until.Before(until) && m.Until.Equal(m.Silence.EndsAt.Time()) {
+		if m.Until.Before(until) && m.Until.Equal(m.Silence.EndsAt.Time()) {
 			steps = append(steps, unmutedStep(&s, m.Until))
 		}
 	}

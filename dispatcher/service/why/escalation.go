@@ -106,17 +106,30 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 	}
 	switch {
 	case next.failed:
-		v.Detail, v.At, v.TimeSuffix, v.Failed = "receiver "+next.escalation.Stage.Receiver+" not reached, next try in", model.At(next.firstDue), "", true
+		v.Detail = "receiver " + next.escalation.Stage.Receiver + " not reached, next try in"
+		v.At = model.At(next.firstDue)
+		v.TimeSuffix = ""
+		v.Failed = true
 	case next.escalation != nil && next.escalation.Trigger.Fallback:
-		v.Detail, v.At, v.TimeSuffix = "falls back to "+next.receiver()+" in", model.At(next.firstDue), ""
+		v.Detail = "falls back to " + next.receiver() + " in"
+		v.At = model.At(next.firstDue)
+		v.TimeSuffix = ""
 	case next.escalation != nil:
-		v.Detail, v.At, v.TimeSuffix = "escalates to "+next.receiver()+" in", model.At(next.firstDue), ""
+		v.Detail = "escalates to " + next.receiver() + " in"
+		v.At = model.At(next.firstDue)
+		v.TimeSuffix = ""
 	case last.escalation != nil && v.Failed && !last.escalation.Stage.IsFallback():
-		v.Detail, v.At, v.TimeSuffix = "escalated to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
+		v.Detail = "escalated to " + last.escalation.Stage.Receiver
+		v.At = model.At(last.lastSent)
+		v.TimeSuffix = "ago"
 	case last.escalation != nil && v.Failed:
-		v.Detail, v.At, v.TimeSuffix = "sent to "+last.escalation.Stage.Receiver+" instead", model.At(last.lastSent), "ago"
+		v.Detail = "sent to " + last.escalation.Stage.Receiver + " instead"
+		v.At = model.At(last.lastSent)
+		v.TimeSuffix = "ago"
 	case last.escalation != nil:
-		v.Detail, v.At, v.TimeSuffix = "also sent to "+last.escalation.Stage.Receiver, model.At(last.lastSent), "ago"
+		v.Detail = "also sent to " + last.escalation.Stage.Receiver
+		v.At = model.At(last.lastSent)
+		v.TimeSuffix = "ago"
 	}
 	return v
 }

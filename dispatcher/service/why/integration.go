@@ -72,7 +72,8 @@ func displayNames(identities []string) []string {
 	names := make([]string, len(identities))
 	for i, id := range identities {
 		name := IntegrationName(id)
-		if seen[name]++; seen[name] > 1 {
+		seen[name]++
+		if seen[name] > 1 {
 			name += " " + strconv.Itoa(seen[name])
 		}
 		names[i] = name

@@ -20,7 +20,10 @@ import (
 // of its groups, including the groups that the run has left after a route edit. run may be nil.
 func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string, run *history.Run) []*statelog.Change {
 	isOwn := func(c *statelog.Change) bool {
-		return c.Group == "" || c.Group == group && c.Receiver == receiver || run != nil && slices.Contains(run.FormerIDs, model.GroupID(c.Receiver, c.Group))
+		if c.Group == "" || c.Group == group && c.Receiver == receiver {
+			return true
+		}
+		return run != nil && slices.Contains(run.FormerIDs, model.GroupID(c.Receiver, c.Group))
 	}
 	var changes []*statelog.Change
 	for c := range ex.opts.Changes.All() {
@@ -60,7 +63,8 @@ func (ex *Explainer) muteSteps(all []*statelog.Change, rt *route.Route) []timeli
 			// tick. Use the time of the observation if the start is unknown or would be out of
 			// order.
 			s = ex.silencedStep(c.By)
-			if s.At.IsZero() || s.At.After(c.At) || len(out) > 0 && s.At.Before(out[len(out)-1].At.Time) {
+			beforePrevious := len(out) > 0 && s.At.Before(out[len(out)-1].At.Time)
+			if s.At.IsZero() || s.At.After(c.At) || beforePrevious {
 				s.At = model.At(c.At)
 			}
 		case statelog.Inhibited:
@@ -197,7 +201,9 @@ func (ex *Explainer) withCurrentMute(all []timeline.Step, current *timeline.Step
 func (ex *Explainer) silencedStep(id string) timeline.Step {
 	s := timeline.Step{Kind: timeline.Held, Text: "Silenced", Silence: id}
 	if known, ok := ex.opts.Silence(id); ok {
-		s.At, s.Text, s.Note = model.AtMillis(known.StartsAt), silencedText(known), known.Comment
+		s.At = model.AtMillis(known.StartsAt)
+		s.Text = silencedText(known)
+		s.Note = known.Comment
 	}
 	return s
 }

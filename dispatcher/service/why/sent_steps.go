@@ -101,8 +101,11 @@ func (q *sentQuery) isNamedIn(d *model.Delivery) bool {
 
 // isLeftOutOf reports whether the alert is known not to be among the firing alerts of a notification.
 func (q *sentQuery) isLeftOutOf(d *model.Delivery) bool {
+	if q.alert == 0 || q.isNamedIn(d) {
+		return false
+	}
 	namesAll := d.Subject != nil && d.Firing > 0 && len(d.Subject.Alerts) >= int(d.Firing)
-	return q.alert != 0 && !q.isNamedIn(d) && (namesAll || q.wasSilencedDuring(d))
+	return namesAll || q.wasSilencedDuring(d)
 }
 
 // wasSilencedDuring reports whether one silence muted the alert from before a notification was sent
@@ -159,7 +162,8 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 		if s.Note != firstErr[id] { // the step has the time of the first failure
 			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", firstErr[id], timeline.Clock(at, ex.opts.Now().UTC()), s.Note)
 		}
-		if tries[id] += max(1, int(d.Tries)); tries[id] > 1 {
+		tries[id] += max(1, int(d.Tries))
+		if tries[id] > 1 {
 			step.Text += fmt.Sprintf(" %d times", tries[id])
 		}
 	}
@@ -214,9 +218,13 @@ func deliveryStep(d *model.Delivery, name string, aboutGroup bool) timeline.Step
 			s.Note += ". " + d.Note
 		}
 	case model.OutcomeExpired:
-		s.Kind, s.Text, s.Note = timeline.Failed, name+" may not have been notified", "The sending node stopped responding. Another node took over."
+		s.Kind = timeline.Failed
+		s.Text = name + " may not have been notified"
+		s.Note = "The sending node stopped responding. Another node took over."
 	default:
-		s.Kind, s.Text, s.Note = timeline.Failed, name+" failed", d.Error
+		s.Kind = timeline.Failed
+		s.Text = name + " failed"
+		s.Note = d.Error
 	}
 	return s
 }

@@ -39,8 +39,10 @@ func (ex *Explainer) EscalatedTo(ledger iter.Seq[*model.Entry], matches func(rec
 // wasTried reports whether an integration was notified, or tried, while the group's alerts fired.
 func wasTried(v *dispatcher.GroupView, outlooks []dispatcher.Outlook) bool {
 	return slices.ContainsFunc(outlooks, func(o dispatcher.Outlook) bool {
-		return o.Notified || o.Sending || o.Failures > 0 ||
-			slices.ContainsFunc(v.Alerts, func(a dispatcher.GroupedAlert) bool { return o.Last.After(alert.Time(a.Alert.StartsAt)) })
+		if o.Notified || o.Sending || o.Failures > 0 {
+			return true
+		}
+		return slices.ContainsFunc(v.Alerts, func(a dispatcher.GroupedAlert) bool { return o.Last.After(alert.Time(a.Alert.StartsAt)) })
 	})
 }
 

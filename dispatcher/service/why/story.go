@@ -94,7 +94,8 @@ func wasRoutedBefore(r *history.Run, t time.Time) bool {
 // steps keep their times.
 func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 	if slices.ContainsFunc(steps, func(s timeline.Step) bool {
-		return (s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Acked) && !s.At.Before(startsAt) && s.At.Before(steps[0].At.Time)
+		isDeliveryOrAck := s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Acked
+		return isDeliveryOrAck && !s.At.Before(startsAt) && s.At.Before(steps[0].At.Time)
 	}) {
 		steps = slices.Insert(steps, 0, timeline.Step{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing", Note: steps[0].Note})
 		steps[1].Note = ""

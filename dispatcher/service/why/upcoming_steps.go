@@ -144,7 +144,9 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 	case o.Reason == model.ReasonEscalatedAgain:
 		s.Text, s.Condition = name+" is notified again", unlessAcknowledged
 	case o.Notified && o.Reason == model.ReasonNewAlerts:
-		s.Text, s.Condition, s.Note = name+" is notified again", ifStillFiring, "The group then has other alerts to report."
+		s.Text = name + " is notified again"
+		s.Condition = ifStillFiring
+		s.Note = "The group then has other alerts to report."
 	case o.Notified:
 		s.Text, s.Condition = name+" is notified again", ifStillFiring
 	case g.View.Route == nil:

@@ -67,7 +67,8 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 		o := &all[i]
 		sending = sending || o.Sending
 		if o.Sending && isSlow(o.SendingSince, now) {
-			if hangsSince = o.SendingSince; o.Failures > 0 {
+			hangsSince = o.SendingSince
+			if o.Failures > 0 {
 				retryHangsSince = o.SendingSince
 			}
 		}

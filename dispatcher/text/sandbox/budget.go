@@ -18,7 +18,9 @@ const (
 	// A step is a loop iteration or a template call.
 	baseSteps, stepsPerAlert = 100_000, 2_000
 	// The size limit applies to the output, and to the result of each function.
-	baseBytes, bytesPerDataByte, maxBytes = 4 << 20, 64, 64 << 20
+	baseBytes        = 4 << 20
+	bytesPerDataByte = 64
+	maxBytes         = 64 << 20
 
 	maxDepth    = 200
 	maxDuration = 10 * time.Second

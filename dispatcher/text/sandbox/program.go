@@ -63,9 +63,11 @@ type compiler struct {
 // template compiles the named template and the templates that it calls.
 func (c *compiler) template(name string) {
 	t := c.local.Lookup(name)
-	// As in package template, an empty definition does not replace an existing one.
-	if shared := c.shared.Lookup(name); name != "" && shared != nil && (t == nil || parse.IsEmptyTree(t.Root)) {
-		t = shared
+	if shared := c.shared.Lookup(name); name != "" && shared != nil {
+		// As in package template, an empty definition does not replace an existing one.
+		if t == nil || parse.IsEmptyTree(t.Root) {
+			t = shared
+		}
 	}
 	if t == nil || t.Tree == nil || c.trees[name] != nil {
 		return

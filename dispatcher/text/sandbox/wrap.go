@@ -96,7 +96,8 @@ func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
 		out.SetString(text)
 		changed = text != v.String()
 	case reflect.Interface:
-		if w.freeForm = true; !v.IsNil() {
+		w.freeForm = true
+		if !v.IsNil() {
 			set(out, v.Elem())
 		}
 	case reflect.Pointer:
@@ -107,7 +108,8 @@ func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			f := v.Type().Field(i)
-			if w.use = w.useOf(f); f.IsExported() && w.use != Literal {
+			w.use = w.useOf(f)
+			if f.IsExported() && w.use != Literal {
 				set(out.Field(i), v.Field(i))
 			}
 		}

@@ -55,11 +55,13 @@ func (x *execution) toJSON(text string) (string, error) {
 func parseCost(text string) int {
 	var cost int64
 	for i := range len(text) {
-		switch cost += bytesPerChar; text[i] {
+		cost += bytesPerChar
+		switch text[i] {
 		case '{', '[', '?':
 			cost += bytesPerCollection
 		case ':':
-			if i == 0 || i+1 == len(text) || !inWord(text[i-1]) || !inWord(text[i+1]) { // not a time or URL
+			atEdge := i == 0 || i+1 == len(text)
+			if atEdge || !inWord(text[i-1]) || !inWord(text[i+1]) { // not a time or URL
 				cost += bytesPerCollection
 			}
 		case ',', '&', '*':

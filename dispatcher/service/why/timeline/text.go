@@ -121,7 +121,8 @@ func formatDue(d time.Duration) string {
 
 // Clock formats t in the time zone of now. It includes the date if t is not on the current day.
 func Clock(t, now time.Time) string {
-	if t = t.In(now.Location()); t.YearDay() == now.YearDay() && t.Year() == now.Year() {
+	t = t.In(now.Location())
+	if t.YearDay() == now.YearDay() && t.Year() == now.Year() {
 		return t.Format("15:04:05")
 	}
 	return t.Format("Jan 2 15:04")
@@ -129,7 +130,8 @@ func Clock(t, now time.Time) string {
 
 // formatDeadline formats a future time in the time zone of now, to the minute.
 func formatDeadline(t, now time.Time) string {
-	switch t = t.In(now.Location()); {
+	t = t.In(now.Location())
+	switch {
 	case t.YearDay() == now.YearDay() && t.Year() == now.Year():
 		return t.Format("15:04 MST")
 	case t.Sub(now).Abs() < 6*24*time.Hour:
