@@ -304,9 +304,6 @@ func TestMetrics(t *testing.T) {
 	r.applyCommands(1, command.BootstrapCluster{ID: "c"}, command.RemoveNode{ID: "n"}, command.Expire{Expiry: model.Expiry{Key: testKey, Token: token("t")}})
 	r.apply(fsm.LogEntry{Index: 2, Term: 1, Data: []byte("junk")})
 	want := `
-# HELP tocsin_fsm_applied_index Index of the last log entry that this node has applied.
-# TYPE tocsin_fsm_applied_index gauge
-tocsin_fsm_applied_index 2
 # HELP tocsin_fsm_commands_total Total number of commands applied by this node, by command and result.
 # TYPE tocsin_fsm_commands_total counter
 tocsin_fsm_commands_total{command="expire",result="not_found"} 1
@@ -314,7 +311,7 @@ tocsin_fsm_commands_total{command="found_cluster",result="ok"} 1
 tocsin_fsm_commands_total{command="remove_node",result="ok"} 1
 tocsin_fsm_commands_total{command="unreadable",result="invalid"} 1
 `
-	if err := testutil.GatherAndCompare(reg, strings.NewReader(want), "tocsin_fsm_applied_index", "tocsin_fsm_commands_total"); err != nil {
+	if err := testutil.GatherAndCompare(reg, strings.NewReader(want), "tocsin_fsm_commands_total"); err != nil {
 		t.Error(err)
 	}
 	if problems, err := testutil.GatherAndLint(reg); err != nil || len(problems) > 0 {

@@ -109,7 +109,7 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	if !slices.ContainsFunc(entries, func(e decodedEntry) bool { return e.entry.Index > before.index }) {
 		return applyAll(&stage{v: before}, entries), nil
 	}
-	done := m.metrics.startBatch(len(entries))
+	done := m.metrics.startBatch()
 	var results [][]command.Result
 	var change Change
 	v := before.clone()

@@ -15,8 +15,6 @@ type metrics struct {
 	all      []prometheus.Collector
 	commands *prometheus.CounterVec
 	duration prometheus.Histogram
-	size     prometheus.Histogram
-	restores prometheus.Counter
 }
 
 func newMetrics(m *Machine, reg prometheus.Registerer) (*metrics, error) {
@@ -31,17 +29,8 @@ func newMetrics(m *Machine, reg prometheus.Registerer) (*metrics, error) {
 			Help:    "Time taken to apply a batch of log entries.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 15),
 		}),
-		size: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name:    "tocsin_fsm_apply_batch_entries",
-			Help:    "Number of log entries in each applied batch.",
-			Buckets: prometheus.ExponentialBuckets(1, 2, 8),
-		}),
-		restores: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_fsm_restores_total",
-			Help: "Total number of snapshots that replaced this node's state.",
-		}),
 	}
-	x.all = []prometheus.Collector{x.commands, x.duration, x.size, x.restores}
+	x.all = []prometheus.Collector{x.commands, x.duration}
 	x.all = append(x.all, gauges(m)...)
 	if reg == nil {
 		return x, nil
@@ -62,21 +51,10 @@ func gauges(m *Machine) []prometheus.Collector {
 	gauge := func(name, help string, value func() float64) {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
-	gauge("tocsin_fsm_applied_index", "Index of the last log entry that this node has applied.",
-		func() float64 { return float64(m.View().Index()) })
 	gauge("tocsin_fsm_ledger_entries", "Number of delivery keys in the ledger.",
 		func() float64 { return float64(m.View().EntryCount()) })
 	gauge("tocsin_fsm_live_claims", "Number of delivery keys with a live claim.",
 		func() float64 { return float64(m.View().ClaimCount()) })
-	gauge("tocsin_fsm_silences", "Number of silences, including expired ones.",
-		func() float64 { return float64(m.View().SilenceCount()) })
-	gauge("tocsin_fsm_config_version", "Active configuration version, or 0 if there is none.",
-		func() float64 {
-			if c := m.View().Config(); c != nil {
-				return float64(c.Rev)
-			}
-			return 0
-		})
 	gauge("tocsin_store_state_bytes", "Allocated size of the state file.",
 		func() float64 {
 			n, _, err := m.state.Size()
@@ -98,11 +76,10 @@ func gauges(m *Machine) []prometheus.Collector {
 
 // startBatch starts timing a batch. Call the returned function once the batch is applied, to record
 // its metrics.
-func (x *metrics) startBatch(entries int) func([]decodedEntry, [][]command.Result) {
+func (x *metrics) startBatch() func([]decodedEntry, [][]command.Result) {
 	timer := prometheus.NewTimer(x.duration)
 	return func(batch []decodedEntry, results [][]command.Result) {
 		timer.ObserveDuration()
-		x.size.Observe(float64(entries))
 		for i := range batch {
 			for j, r := range results[i] {
 				name := "unreadable"
@@ -114,8 +91,6 @@ func (x *metrics) startBatch(entries int) func([]decodedEntry, [][]command.Resul
 		}
 	}
 }
-
-func (x *metrics) restored() { x.restores.Inc() }
 
 func (x *metrics) unregister() {
 	if x.reg == nil {

@@ -67,7 +67,6 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 	m.checksums.reset(v)
 	m.publish(v, fullChange(m.view.Load(), v))
-	m.metrics.restored()
 	m.logger.Info("Restored state from snapshot", "index", v.index, "cluster", string(v.cluster))
 	return nil
 }

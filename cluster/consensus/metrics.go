@@ -52,11 +52,10 @@ func (r *Raft) Metrics() []prometheus.Collector {
 		}),
 		gauge("tocsin_raft_term", "Current Raft term.", func() float64 { return float64(r.Status().Term) }),
 		gauge("tocsin_raft_commit_index", "Index of the last committed log entry.", func() float64 { return float64(r.Status().CommitIndex) }),
-		gauge("tocsin_raft_last_index", "Index of the last log entry.", func() float64 { return float64(r.Status().LastIndex) }),
 		gauge("tocsin_raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader.", r.lastContact),
 		gauge("tocsin_claims_live", "Number of live claims.", func() float64 { return float64(r.opts.Machine.View().ClaimCount()) }),
 	}
-	return append(all, append(r.toRaft.metrics("raft"), r.toLeader.metrics("leader")...)...)
+	return append(all, r.toRaft.droppedMetric("raft"), r.toLeader.droppedMetric("leader"))
 }
 
 func (r *Raft) lastContact() float64 {
@@ -67,16 +66,12 @@ func (r *Raft) lastContact() float64 {
 	return time.Since(e.raft.LastContact()).Seconds()
 }
 
-func (b *batcher) metrics(to string) []prometheus.Collector {
-	labels := prometheus.Labels{"to": to}
-	return []prometheus.Collector{
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "tocsin_raft_proposals_queued", Help: "Proposals in the queue.", ConstLabels: labels,
-		}, func() float64 { waiting, _ := b.stats(); return float64(waiting) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "tocsin_raft_proposals_dropped_total", Help: "Proposals refused because the queue was full.", ConstLabels: labels,
-		}, func() float64 { _, dropped := b.stats(); return float64(dropped) }),
-	}
+func (b *batcher) droppedMetric(to string) prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name:        "tocsin_raft_proposals_dropped_total",
+		Help:        "Proposals refused because the queue was full.",
+		ConstLabels: prometheus.Labels{"to": to},
+	}, func() float64 { return float64(b.refusedCount()) })
 }
 
 func boolToFloat(b bool) float64 {

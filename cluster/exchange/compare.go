@@ -100,7 +100,9 @@ func (l *link) reconcile(ctx context.Context, horizon int64) error {
 		}
 		firstBucket = c.nextBucket
 	}
-	l.x.metrics.countComparison(horizon)
+	if horizon == noHorizon {
+		l.x.metrics.fullSyncs.Inc()
+	}
 	l.markCompared(invalidations)
 	return nil
 }

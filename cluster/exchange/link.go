@@ -2,11 +2,9 @@ package exchange
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
-	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
@@ -153,9 +151,6 @@ func (l *link) call(ctx context.Context, kind uint8, request []byte) (*reader, e
 	l.x.metrics.sent(kind, request)
 	response, err := l.x.client.Call(ctx, address, routeOf(kind), request)
 	if err != nil {
-		if remoteErr := (*transport.RemoteError)(nil); errors.As(err, &remoteErr) {
-			l.x.metrics.received(kind, nil)
-		}
 		return nil, err
 	}
 	l.x.metrics.received(kind, response)

@@ -143,7 +143,6 @@ func (x *Exchange) receive(records []record) {
 	if n := x.opts.Store.Merge(bodies); n > 0 {
 		x.metrics.unreadable.Add(float64(n))
 	}
-	x.metrics.merged.Add(float64(len(bodies)))
 	var merged []uint64
 	for i, t := range remote {
 		local, known := x.opts.Store.State(t.Hash)
@@ -157,6 +156,5 @@ func (x *Exchange) receive(records []record) {
 func (x *Exchange) applyRefreshes(states []State) {
 	if len(states) > 0 {
 		x.opts.Store.Refresh(states)
-		x.metrics.refreshed.Add(float64(len(states)))
 	}
 }

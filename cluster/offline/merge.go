@@ -161,7 +161,6 @@ func (d *Deliveries) rebase(o model.Overlay) model.Overlay {
 func (d *Deliveries) handleResult(p pendingOverlay, r command.Result) bool {
 	switch r.Code {
 	case command.CodeOK:
-		d.merged.Inc()
 		d.opts.Logger.Info("Merged notification sent without a quorum into the ledger",
 			"group_key", p.overlay.Key.Group, "receiver", p.overlay.Key.Receiver, "origin", p.overlay.Origin)
 	case command.CodeInvalid:

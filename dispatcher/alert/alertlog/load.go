@@ -43,7 +43,6 @@ func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 		}
 	})
 	merge(batch)
-	s.metrics.loaded.Set(float64(loaded))
 	switch {
 	case err != nil:
 		s.log.Error("Failed to read saved alerts; waiting for sources and peers to resend them", "loaded", loaded, "err", err)

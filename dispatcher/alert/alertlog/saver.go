@@ -210,10 +210,9 @@ func (s *Saver) write() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := s.writing
 	s.writing = 0
 	if err == nil {
-		s.recordSuccess(n)
+		s.recordSuccess()
 		return true
 	}
 	for _, h := range batch {
@@ -232,9 +231,7 @@ func (s *Saver) recordFailure(err error) {
 	}
 }
 
-func (s *Saver) recordSuccess(n int) {
-	s.metrics.saved.Add(float64(n))
-	s.metrics.lastSaved.Set(float64(s.now().UnixMilli()) / 1000)
+func (s *Saver) recordSuccess() {
 	if s.failing {
 		s.failing = false
 		s.log.Info("Resumed saving alerts")
