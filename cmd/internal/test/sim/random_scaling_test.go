@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
+	"tocsin/fsm/model"
 )
 
 // TestRandomScaling scales, updates, wipes, stalls and restarts the pods of a StatefulSet or a
@@ -219,6 +221,10 @@ func (c *controller) scale() {
 		c.scaleDeployment(replicas)
 		return
 	}
+	c.scaleStatefulSet(replicas)
+}
+
+func (c *controller) scaleStatefulSet(replicas int) {
 	c.replicas = replicas
 	c.sim.logf("scale to %d", c.replicas)
 	c.update()
@@ -281,22 +287,113 @@ func (c *controller) crash() {
 // convergeTime allows for a stall, a recovery, a move and a rolling update, one after another.
 const convergeTime = 8 * time.Minute
 
-// awaitSettled waits until the controller has nothing left to do, and the pods are one cluster.
+// awaitSettled waits until the pods have settled. If they don't, it makes each repair that `tocsin help
+// recover` prescribes for their state, once.
 func (c *controller) awaitSettled() {
-	isSettled := func() bool {
-		return len(c.pods) == c.replicas && len(c.outdated)+len(c.stalledUntil) == 0 && c.retiring == nil && !slices.Contains(c.pods, nil) &&
-			c.isWhole() && !slices.ContainsFunc(c.pods, func(p *pod) bool { return !p.isReady() })
+	settled := c.settles()
+	if !settled && c.deleteEmptyPods() {
+		settled = c.settles()
 	}
-	for began := time.Now(); !isSettled(); c.sim.advance(time.Second) {
+	if wanted := c.replicas; !settled && c.scaleBack() && c.settles() {
+		c.scaleStatefulSet(wanted)
+		settled = c.settles()
+	}
+	if !settled {
+		c.sim.violate("I26: the pods are not one cluster after %v", convergeTime)
+	}
+	c.sim.logf("settled")
+}
+
+// settles waits up to convergeTime for isSettled. If that fails, it logs the state of each pod.
+func (c *controller) settles() bool {
+	for began := time.Now(); !c.isSettled(); c.sim.advance(time.Second) {
 		if time.Since(began) <= convergeTime {
 			continue
 		}
-		for _, p := range slices.DeleteFunc(slices.Clone(c.pods), func(p *pod) bool { return p == nil }) {
+		for _, p := range c.running() {
 			s := p.status()
 			c.sim.logf("%s with %d peers is %s in %.8s, ready: %v, voters: %d, step: %s %s%s", p.name, p.peers, s.Node.State, s.Cluster.ID, p.isReady(),
 				s.Cluster.Quorum.Voters, s.Node.Step, s.Node.Waiting, s.Node.Blocked)
 		}
-		c.sim.violate("I26: the pods are not one cluster after %v", convergeTime)
+		return false
 	}
-	c.sim.logf("settled")
+	return true
+}
+
+// isSettled reports whether the controller has nothing left to do, and the pods are one cluster.
+func (c *controller) isSettled() bool {
+	scaled := len(c.pods) == c.replicas && !slices.Contains(c.pods, nil)
+	idle := len(c.outdated)+len(c.stalledUntil) == 0 && c.retiring == nil
+	return scaled && idle && c.isWhole() && !slices.ContainsFunc(c.pods, func(p *pod) bool { return !p.isReady() })
+}
+
+func (c *controller) running() []*pod {
+	return slices.DeleteFunc(slices.Clone(c.pods), func(p *pod) bool { return p == nil })
+}
+
+// deleteEmptyPods deletes the empty pods that block a recovery, and reports whether there were any. It
+// does not forget their disks, because the repair must not lose a silence.
+func (c *controller) deleteEmptyPods() bool {
+	empty := c.blockingPods((*pod).isEmpty)
+	for _, p := range empty {
+		c.sim.logf("repair: %s is empty, and has the old arguments", p.name)
+		c.remove(slices.Index(c.pods, p), true)
+	}
+	return len(empty) > 0
+}
+
+// scaleBack undoes the scaling if an unfinished replacement blocks a recovery, and reports whether it
+// did. Such a pod cannot be deleted, because it may have the only copy of the data.
+func (c *controller) scaleBack() bool {
+	previous := c.replicas
+	for _, p := range c.blockingPods((*pod).isReplacingVoter) {
+		c.sim.logf("repair: %s has data but no vote, and has the old arguments", p.name)
+		previous = max(previous, p.peers)
+	}
+	if previous == c.replicas {
+		return false
+	}
+	c.scaleStatefulSet(previous)
+	return true
+}
+
+// blockingPods returns the new pods that still have the old arguments, if a StatefulSet has no quorum.
+// If there are any, a survivor's status must lead the operator to the repair.
+func (c *controller) blockingPods(isNew func(*pod) bool) []*pod {
+	hasQuorum := slices.ContainsFunc(c.running(), func(p *pod) bool { return p.status().Cluster.Quorum.Held })
+	if c.newNames || hasQuorum {
+		return nil
+	}
+	blocking := slices.DeleteFunc(c.running(), func(p *pod) bool { return p.peers == c.replicas || !isNew(p) })
+	if len(blocking) > 0 && !slices.ContainsFunc(c.running(), c.asksForRepair) {
+		c.sim.violate("I26: the pods do not recover, and no status asks for the repair")
+	}
+	return blocking
+}
+
+// asksForRepair reports whether p's status names a pod that was scaled away, and refers to the help.
+func (c *controller) asksForRepair(p *pod) bool {
+	s := p.status().Node
+	for i := c.replicas; i < maxReplicas; i++ {
+		if strings.Contains(s.Blocked, fmt.Sprintf("am-%d does not respond, and no node has replaced it", i)) {
+			return strings.Contains(s.Next, "tocsin help recover")
+		}
+	}
+	return false
+}
+
+func (p *pod) isEmpty() bool {
+	s := p.status().Node
+	return s.State == model.StateWaiting && s.LastIndex == 0
+}
+
+// isReplacingVoter reports whether p has joined a cluster in which its predecessor still has the vote.
+func (p *pod) isReplacingVoter() bool {
+	voters := p.node.Cluster().Raft.Voters()
+	for _, peer := range p.status().Peers {
+		if peer.Name == p.name && !peer.Self && slices.Contains(voters, peer.ID) {
+			return true
+		}
+	}
+	return false
 }
