@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"bytes"
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
@@ -116,7 +117,20 @@ func TestRoundTripLosesNothing(t *testing.T) {
 	}
 }
 
-// A file is rejected if any byte is changed or it is truncated anywhere.
+// gunzip returns the uncompressed content of file, or nil if file is not valid.
+func gunzip(file []byte) []byte {
+	r, err := gzip.NewReader(bytes.NewReader(file))
+	if err != nil {
+		return nil
+	}
+	content, err := io.ReadAll(r)
+	if err != nil {
+		return nil
+	}
+	return content
+}
+
+// A file is rejected if its content is changed or it is truncated anywhere.
 func TestDamageIsNoticed(t *testing.T) {
 	file := backupBytes(t, populatedMachine(t))
 	if _, err := backup.Check(bytes.NewReader(append(bytes.Clone(file), 0)), backup.Key{}); err == nil {
@@ -132,9 +146,18 @@ func TestDamageIsNoticed(t *testing.T) {
 		expectRejected(fmt.Sprintf("truncated to %d of %d bytes", n, len(file)), file[:n])
 	}
 	expectRejected("last byte missing", file[:len(file)-1])
+	content := gunzip(file)
+	if content == nil {
+		t.Fatal("the backup is not a valid gzip file")
+	}
 	for i := 10; i < len(file); i += 7 { // skip gzip's timestamp and OS fields
 		b := bytes.Clone(file)
 		b[i] ^= 0x41
+		// Some changes only encode the same content differently: a back reference, for example, may
+		// then point to other bytes that are equal.
+		if bytes.Equal(gunzip(b), content) {
+			continue
+		}
 		expectRejected(fmt.Sprintf("byte %d altered", i), b)
 	}
 	expectRejected("YAML file", []byte("route:\n  receiver: x\n"))
