@@ -55,7 +55,8 @@ type clientConn struct {
 }
 
 // isDrained reports whether the connection is still open, but has no requests and accepts none. A
-// server leaves an idle connection in that state for a second before it closes it.
+// server leaves an idle connection in that state for a second before it closes it. Since Go 1.27,
+// the client closes such a connection at once.
 func (p *clientConn) isDrained() bool {
 	select {
 	case <-p.dialed:

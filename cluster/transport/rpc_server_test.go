@@ -187,7 +187,10 @@ func TestIdleConnectionIsReplaced(t *testing.T) {
 			time.Sleep(idle)
 			c.expectEcho()
 		}
-		c.expectCounts(2, 0)
+		// Whether OnDisconnect has been called by now depends on the Go version: see isDrained.
+		if got := c.dials.Load(); got != 2 {
+			t.Errorf("got %d dials, want 2", got)
+		}
 	})
 }
 
