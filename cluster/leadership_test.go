@@ -188,7 +188,10 @@ func TestStuckTransferDoesNotBlockWrites(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
 		target, other := except(nodes, leader)[0], except(nodes, leader)[1]
-		const delay = 50 * time.Millisecond
+		// The delay only orders the steps of the transfer. With a realistic one, heartbeats and
+		// replication may occupy all of Raft's connections. The transfer then has to dial, and fails
+		// at the dial timeout without getting stuck.
+		const delay = 2 * time.Nanosecond
 		h.net.Delay(ip(leader.num), ip(target.num), delay)
 		time.Sleep(5 * time.Second)
 
