@@ -139,9 +139,5 @@ func (t botTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if t.isTeam {
 		req = transport.WithTeamMarker(req)
 	}
-	resp, err := t.next.RoundTrip(req)
-	if err == nil {
-		transport.LimitBody(resp, false)
-	}
-	return resp, err
+	return transport.LimitedRoundTrip(t.next, req, false)
 }

@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"time"
@@ -18,31 +20,42 @@ const (
 	bodyTimeout = 2 * time.Second
 )
 
+var errBodyTimeout = errors.New("timed out reading the response")
+
 // limitedBody is a response body with a size limit. Reading beyond the limit returns limitErr.
 type limitedBody struct {
 	io.ReadCloser
 	remaining int
 	limitErr  error
-	// timer closes the body after bodyTimeout. It may be nil.
+	// cancel cancels the request.
+	cancel context.CancelCauseFunc
+	// timer calls cancel after bodyTimeout. It may be nil.
 	timer *time.Timer
 }
 
-// LimitBody limits the size of the response body. If the status alone decides the outcome, it also
-// limits the time to read the body. That is always so for a status other than 2xx.
-func LimitBody(resp *http.Response, statusDecides bool) {
-	if resp.Body == http.NoBody {
-		return
+// LimitedRoundTrip sends req through next, and limits the size of the response body. If the status
+// alone decides the outcome, it also limits the time to read the body. That is always so for a
+// status other than 2xx.
+func LimitedRoundTrip(next http.RoundTripper, req *http.Request, statusDecides bool) (*http.Response, error) {
+	ctx, cancel := context.WithCancelCause(req.Context())
+	resp, err := next.RoundTrip(req.WithContext(ctx))
+	if err != nil || resp.Body == http.NoBody {
+		cancel(nil)
+		return resp, err
 	}
-	b := &limitedBody{ReadCloser: resp.Body, remaining: maxBodyBytes, limitErr: errResponseTooLong}
+	b := &limitedBody{ReadCloser: resp.Body, remaining: maxBodyBytes, limitErr: errResponseTooLong, cancel: cancel}
 	if resp.StatusCode/100 != 2 {
 		b.remaining = maxErrorBodyBytes
 		b.limitErr = io.EOF
 		statusDecides = true
 	}
 	if statusDecides {
-		b.timer = time.AfterFunc(bodyTimeout, func() { _ = b.ReadCloser.Close() })
+		// Closing the body would not interrupt a Read at once: since Go 1.27, net/http first tries to
+		// drain it.
+		b.timer = time.AfterFunc(bodyTimeout, func() { cancel(errBodyTimeout) })
 	}
 	resp.Body = b
+	return resp, nil
 }
 
 // Read implements io.Reader.
@@ -57,6 +70,7 @@ func (b *limitedBody) Read(p []byte) (int, error) {
 
 // Close implements io.Closer.
 func (b *limitedBody) Close() error {
+	defer b.cancel(nil)
 	if b.timer != nil {
 		b.timer.Stop()
 	}

@@ -76,11 +76,10 @@ func (r *RoundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		// the token request.
 		defer context.AfterFunc(ctx, func() { att.Abort(context.Cause(ctx)) })()
 	}
-	resp, err := r.Next.RoundTrip(req)
+	resp, err := LimitedRoundTrip(r.Next, req, r.StatusDecides)
 	if err != nil {
 		return nil, err
 	}
-	LimitBody(resp, r.StatusDecides)
 	if r.EditResponse != nil {
 		if err := r.EditResponse(resp); err != nil {
 			_ = resp.Body.Close() // err is the error to report
