@@ -24,6 +24,18 @@ jobs:
           go-version-file: go.mod
       - run: make ${{ matrix.target }}
 
+  # The other jobs use the toolchain that go.mod names.
+  newest-go:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          check-latest: true
+      - run: make test
+
   # These tests need root on Debian, to install packages and create namespaces.
   system:
     runs-on: ubuntu-latest

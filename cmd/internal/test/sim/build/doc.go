@@ -2,6 +2,6 @@
 // can also stall goroutines and break disks (see hooks.go). With -mutant, it has a deliberate bug
 // (see mutants.go).
 //
-// No source file is modified: the compiler gets patched copies through go build -overlay. If the
-// patches do not apply to the installed Go version, build fails.
+// No source file is modified: the compiler gets patched copies through go build -overlay. The
+// patches are written for one major release of Go (see patchedGo), and build fails with any other.
 package main

@@ -3,11 +3,16 @@ package main
 import (
 	"flag"
 	"fmt"
+	"go/version"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 )
+
+// patchedGo is the release of Go whose runtime the patches are written for.
+const patchedGo = "go1.26"
 
 func main() {
 	out := flag.String("o", "bin/sim.test", "the binary to write")
@@ -26,6 +31,11 @@ func main() {
 			fmt.Println(m.name, m.faults, m.nodes, mustViolate[m.name])
 		}
 		return
+	}
+	if version.Lang(runtime.Version()) != patchedGo {
+		fmt.Fprintf(os.Stderr, "the simulation patches the runtime of %s, but this is %s; see \"Upgrading Go\" in .github/CONTRIBUTING.md\n",
+			patchedGo, runtime.Version())
+		os.Exit(1)
 	}
 	o := options{out: *out, patches: slices.Concat(exact, hooks), tags: "exact", race: *race}
 	if *trace {
