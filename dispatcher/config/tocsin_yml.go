@@ -199,7 +199,7 @@ func newMatchers(list ...*labels.Matcher) Matchers {
 
 // Excludes reports whether it is certain that no alert matches both m and the list.
 func (m Matchers) Excludes(list labels.Matchers) bool {
-	return match.Disjoint(m.set, match.NewSet(list))
+	return match.Disjoint(match.NewSet(m.List), match.NewSet(list))
 }
 
 // targets returns the receivers of all fallbacks, escalations, rotations and pings. They are notified
