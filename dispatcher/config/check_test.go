@@ -126,9 +126,11 @@ func FuzzCheck(f *testing.F) {
 	})
 }
 
+// An empty global http_config is refused only if Alertmanager's parser cannot read the file.
 func TestEmptyGlobalHTTPConfig(t *testing.T) {
 	for integration, isRefused := range map[string]bool{
-		`webhook_configs: [{url: "http://hook/"}]`:                                        true,
+		`webhook_configs: [{url: "http://hook/"}]`:                                        false,
+		`telegram_configs: [{bot_token: t, chat_id: 1}]`:                                  false,
 		`slack_configs: [{api_url: "http://hook/"}]`:                                      true,
 		`webhook_configs: [{url: "http://hook/", http_config: {}}]`:                       false,
 		`email_configs: [{to: a@example.com, from: b@example.com, smarthost: "mail:25"}]`: false,

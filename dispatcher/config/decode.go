@@ -252,28 +252,11 @@ func parseUpstream(text []byte) (c *amconfig.Config, err error) {
 			c, err = nil, parserPanicError(p)
 		}
 	}()
-	return amconfig.Load(string(text))
-}
-
-// checkGlobalHTTPConfig reports an empty global http_config that an integration inherits, because
-// Alertmanager's parser or notifier would crash. It is left over when its last setting is commented out.
-func (w *walker) checkGlobalHTTPConfig() {
-	global := lookup(w.doc.root, "global")
-	key, value := pair(global, "http_config")
-	if value == nil || !isNull(value) {
-		return
+	c, err = amconfig.Load(string(text))
+	if err == nil && c.Global.HTTPConfig == nil {
+		restoreDefaultHTTPConfig(c)
 	}
-	isInherited := false
-	w.eachIntegration(func(list string, entry *yaml.Node) {
-		own := lookup(entry, "http_config")
-		if list != "email_configs" && (own == nil || isNull(own)) {
-			isInherited = true
-		}
-	})
-	if isInherited {
-		w.report(key, "http_config is empty; remove this line")
-		w.discard(global)
-	}
+	return c, err
 }
 
 // parseWhole runs Alertmanager's parser on the whole file, to catch any error that the earlier
