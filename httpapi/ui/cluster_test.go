@@ -29,6 +29,7 @@ func TestHealth(t *testing.T) {
 			down("b", "c")(s)
 			s.Node.DegradedSince = model.At(now.Add(-time.Second))
 		}},
+		{"3 of 3 nodes up", "Notifications may be delayed.", func(s *model.Status) { s.Cluster.Quorum.Held = false }},
 		{"3 of 3 nodes up", "The disk of this node failed. full", func(s *model.Status) { s.Node.Storage = "full" }},
 		{"3 of 3 nodes up", "This node may notify separately from the others. It is waiting for its move", func(s *model.Status) { s.Node.Blocked = "its move" }},
 		{"1 of 3 nodes up", "It is waiting for its move", func(s *model.Status) {
