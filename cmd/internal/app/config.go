@@ -85,6 +85,7 @@ func (n *Node) loadOptions() config.Options {
 		Logger:      n.opts.Logger,
 		Dial:        n.opts.Overrides.ReceiverDial,
 		Shadow:      n.opts.Settings.isShadow(),
+		Events:      n.events,
 		Metrics:     notify.NewMetrics(notify.MetricsOptions{Registerer: n.opts.Registerer, ReceiverNames: n.opts.Features.EnableReceiverNamesInMetrics()}),
 	})
 }

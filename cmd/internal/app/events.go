@@ -1,7 +1,9 @@
 package app
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"path/filepath"
 
 	"github.com/prometheus/common/version"
@@ -17,14 +19,14 @@ func (n *Node) openEvents() error {
 	if !n.opts.Features.EnableEventRecorder() {
 		return nil
 	}
+	host, _ := os.Hostname() // events are useful without an instance too
 	n.events = event.NewRecorder(event.RecorderOptions{
-		Instance:   n.cluster.Name(),
+		Instance:   cmp.Or(nodeName(&n.opts.Settings.Cluster), host),
 		Dir:        filepath.Dir(n.opts.Settings.ConfigFile),
 		Silence:    func(id string) (*model.Silence, bool) { return n.machine.View().Silence(id) },
 		Logger:     n.opts.Logger,
 		Registerer: n.opts.Registerer,
 	})
-	n.loadOpts.Events = n.events
 	n.closers.push("events", closeTimeout, func(context.Context) error {
 		n.events.Stopped()
 		return n.events.Close()

@@ -137,12 +137,12 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		func() error { return markUnwritable(n.openData()) },
 		n.checkShadowMark,
 		n.readOwnExtensions,
+		n.openEvents,
 		n.checkFirstConfig,
 		n.startCluster,
 		n.checkShadowMark, // again, because starting the cluster may have rebuilt a lost state
 		func() error { return n.startShadow(ctx) },
 		n.startTracing,
-		n.openEvents,
 		n.openSilences,
 		n.startPartner,
 		n.startDispatcher,

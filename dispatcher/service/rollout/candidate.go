@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/telemetry/event"
 	"tocsin/fsm/model"
 )
 
@@ -15,14 +14,12 @@ import (
 const candidateLifetime = 10 * time.Second
 
 // Candidate passes the configuration that the last check has compiled to the load that follows it. All
-// checks and loads must have the same [config.Options], apart from Events and those that only checks use.
+// checks and loads must have the same [config.Options], apart from those that only checks use.
 //
 // The zero value is ready to use. A Candidate is safe for concurrent use.
 type Candidate struct {
 	mu     sync.Mutex
 	config *config.Config
-	// events is the recorder that config uses. A starting node checks files before it has one.
-	events *event.Recorder
 	expiry *time.Timer
 }
 
@@ -34,7 +31,7 @@ func (c *Candidate) check(ctx context.Context, v *model.ConfigVersion, o config.
 	if c.expiry != nil {
 		c.expiry.Stop()
 	}
-	c.config, c.events = e.Config, o.Events
+	c.config = e.Config
 	c.expiry = time.AfterFunc(candidateLifetime, func() { c.take() })
 	return e
 }
@@ -48,18 +45,17 @@ func (c *Candidate) is(v *model.ConfigVersion) bool {
 
 // load is like [config.Load]. It uses up the candidate, so that each load has new receivers.
 func (c *Candidate) load(v *model.ConfigVersion, o config.Options) (*config.Config, error) {
-	checked, events := c.take()
-	if checked != nil && checked.Sum == v.Sum() && events == o.Events {
+	if checked := c.take(); checked != nil && checked.Sum == v.Sum() {
 		return checked.For(v), nil
 	}
 	return config.Load(v, o)
 }
 
-// take removes and returns the candidate, which may be nil, and its recorder.
-func (c *Candidate) take() (*config.Config, *event.Recorder) {
+// take removes and returns the candidate, which may be nil.
+func (c *Candidate) take() *config.Config {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	checked := c.config
 	c.config = nil
-	return checked, c.events
+	return checked
 }

@@ -11,7 +11,6 @@ import (
 	amconfig "github.com/prometheus/alertmanager/config"
 
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/telemetry/event"
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
 )
@@ -82,11 +81,10 @@ func TestCandidateIsUsedOnlyIfItFits(t *testing.T) {
 		wait        time.Duration
 		wantUsed    bool
 	}{
-		"same files":   {yaml: firstYAML, wantUsed: true},
-		"other files":  {yaml: secondYAML},
-		"expired":      {yaml: firstYAML, wait: 2 * candidateLifetime},
-		"new recorder": {yaml: firstYAML, load: config.Options{Events: new(event.Recorder)}},
-		"shadow":       {yaml: firstYAML, check: config.Options{Shadow: true}, load: config.Options{Shadow: true}},
+		"same files":  {yaml: firstYAML, wantUsed: true},
+		"other files": {yaml: secondYAML},
+		"expired":     {yaml: firstYAML, wait: 2 * candidateLifetime},
+		"shadow":      {yaml: firstYAML, check: config.Options{Shadow: true}, load: config.Options{Shadow: true}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var candidate Candidate
