@@ -150,7 +150,8 @@ func (bb *bodyBudget) charge(b *limitedBody, n int64, stillArriving bool) bool {
 		}
 		// A deadline in the past interrupts the victim's blocked Read, so that its handler returns
 		// and frees the memory.
-		if delete(bb.arriving, victim); http.NewResponseController(victim.response).SetReadDeadline(time.Unix(1, 0)) == nil {
+		delete(bb.arriving, victim)
+		if http.NewResponseController(victim.response).SetReadDeadline(time.Unix(1, 0)) == nil {
 			bb.release(victim)
 		}
 	}

@@ -240,7 +240,8 @@ func (j *Journal) flush(d time.Duration) {
 	j.mu.Lock()
 	b := j.next
 	j.due = time.Time{}
-	if j.enqueueDeferred(d); len(b.changes) > 0 {
+	j.enqueueDeferred(d)
+	if len(b.changes) > 0 {
 		j.enqueueDeferred(putDelay) // sends that are almost due would otherwise need their own write
 	}
 	j.next = newBatch()

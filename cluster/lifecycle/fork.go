@@ -121,7 +121,8 @@ func (v View) checkAgreement() string {
 		if n.Pod.hasLog() {
 			seen = append(seen, n.ID)
 		}
-		if slices.Sort(seen); !slices.Equal(seen, want) {
+		slices.Sort(seen)
+		if !slices.Equal(seen, want) {
 			return n.Name + " does not reach the same members as this node"
 		}
 	}

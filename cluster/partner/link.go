@@ -100,7 +100,8 @@ func (l *Link) Run(ctx context.Context) error {
 		var next <-chan time.Time
 		if s := l.current.Load(); s != nil {
 			more := l.exchange(ctx, s)
-			if l.merge(ctx, s); more {
+			l.merge(ctx, s)
+			if more {
 				next = time.After(pollInterval / 20)
 			} else {
 				next = time.After(pollInterval)

@@ -113,7 +113,8 @@ func soak(ctx context.Context, tocsin server.Program, d time.Duration, out io.Wr
 			pool.addPart()
 		}
 		gauges := newGauges(tb)
-		if pool.watch(tb, d, gauges, out); tb.ctx.Err() == nil {
+		pool.watch(tb, d, gauges, out)
+		if tb.ctx.Err() == nil {
 			tb.check(checkFlat(gauges, out))
 		}
 	})

@@ -158,7 +158,8 @@ func (d *Decoder) scanArray(s *scanner, r *reader, arrival Arrival, b *Batch) bo
 		if i%prefetchBatch == 0 {
 			d.opts.Stored.Guess(r.guesses[:], s.body[s.pos:min(s.pos+maxGuessBytes, len(s.body))])
 		}
-		if s.scanAlert(r, r.guesses[i%prefetchBatch]); s.gaveUp {
+		s.scanAlert(r, r.guesses[i%prefetchBatch])
+		if s.gaveUp {
 			return false
 		}
 		d.addAlert(r, i, arrival, b)

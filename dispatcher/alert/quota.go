@@ -68,7 +68,8 @@ func (t *teamQuota) fits(r *Record, a *Alert, factor int) bool {
 // setExcess records the excess bytes of r.
 func (t *teamQuota) setExcess(r *Record, excess int) {
 	t.excess += excess - t.excessOf[r]
-	if delete(t.excessOf, r); excess > 0 {
+	delete(t.excessOf, r)
+	if excess > 0 {
 		t.excessOf[r] = excess
 	}
 }
@@ -96,7 +97,8 @@ func (s *Store) SetTeamLimits(now time.Time, limits []TeamLimit) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.teams = nil
-	if q.hasTeams.Store(len(limits) > 0); len(limits) == 0 {
+	q.hasTeams.Store(len(limits) > 0)
+	if len(limits) == 0 {
 		return
 	}
 	for _, l := range limits {
@@ -204,7 +206,8 @@ func (q *quotas) remove(r *Record, last *Alert) {
 		t.setExcess(r, 0)
 	}
 	if n := q.names[last.Name()]; n != nil {
-		if delete(n.stored, r); len(n.stored) == 0 {
+		delete(n.stored, r)
+		if len(n.stored) == 0 {
 			delete(q.names, last.Name())
 		}
 	}

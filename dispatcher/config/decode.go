@@ -265,7 +265,8 @@ func parseUpstream(text []byte) (c *amconfig.Config, err error) {
 func (w *walker) parseWhole() *amconfig.Config {
 	cfg, err := parseUpstream(w.doc.text)
 	if err == nil {
-		if w.checkReservedLabels(cfg.Route, cmp.Or(lookup(w.doc.root, "route"), w.doc.root)); len(w.problems) > 0 {
+		w.checkReservedLabels(cfg.Route, cmp.Or(lookup(w.doc.root, "route"), w.doc.root))
+		if len(w.problems) > 0 {
 			return nil
 		}
 		return cfg

@@ -43,7 +43,8 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 		c.parseProblems = Problems{tooLarge(name, len(text), maxTeamBytes)}
 		return c
 	}
-	if c.read(text, forbiddenForTeams); c.upstream == nil {
+	c.read(text, forbiddenForTeams)
+	if c.upstream == nil {
 		return c
 	}
 	// The walker saw the file through a different YAML parser. Repeat the security checks on the

@@ -127,7 +127,8 @@ func (t *Team) applyScope(c *amconfig.Config) {
 	}
 	for i := range c.Receivers {
 		r := &c.Receivers[i]
-		if t.prefix(&r.Name); r.Labels != nil {
+		t.prefix(&r.Name)
+		if r.Labels != nil {
 			r.Labels["name"] = r.Name
 		}
 	}

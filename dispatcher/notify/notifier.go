@@ -233,7 +233,8 @@ func (cache *notifierCache) acquire(ctx context.Context, att *transport.Attempt)
 		case <-ctx.Done():
 			err = fmt.Errorf("wait for the previous send: %w", context.Cause(ctx))
 		}
-		if cache.leave(n); err != nil {
+		cache.leave(n)
+		if err != nil {
 			return nil, err
 		}
 	}

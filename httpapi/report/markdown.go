@@ -27,7 +27,8 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	m.rotations(r)
 	m.section("Still firing", &r.Firing)
 	m.section("Past incidents", &r.Past)
-	if m.heading("Cluster and configuration", len(r.Events)); r.MoreEvents > 0 {
+	m.heading("Cluster and configuration", len(r.Events))
+	if r.MoreEvents > 0 {
 		m.line("- Not listed: %s.", wording.Count(r.MoreEvents, "earlier event"))
 	}
 	for _, e := range r.Events {

@@ -91,7 +91,8 @@ func (a *alertQuery) params() map[string]string {
 // parameter.
 func (a *alertQuery) With(name, value string) string {
 	q := a.values()
-	if q.Set(name, value); value == "" {
+	q.Set(name, value)
+	if value == "" {
 		q.Del(name)
 	}
 	return "./" + strings.TrimSuffix("?"+q.Encode(), "?")

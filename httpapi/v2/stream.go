@@ -69,7 +69,8 @@ func (b *streamWriter) flushIfFull() bool {
 	if len(b.buf) < chunkSize {
 		return true
 	}
-	if b.sender.Wait(); b.err != nil {
+	b.sender.Wait()
+	if b.err != nil {
 		return false
 	}
 	b.chunk, b.buf = b.buf, slices.Grow(b.chunk[:0], chunkSize+chunkSlack)
@@ -91,7 +92,8 @@ func (b *streamWriter) send(chunk []byte) {
 
 // finish sends the rest of the response and a newline. An error means that the client is gone.
 func (b *streamWriter) finish() error {
-	if b.sender.Wait(); b.err != nil {
+	b.sender.Wait()
+	if b.err != nil {
 		return b.err
 	}
 	b.buf = append(b.buf, '\n')

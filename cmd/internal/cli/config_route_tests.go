@@ -127,7 +127,8 @@ func (report *routeTestReport) run(c *config.Config, team, file string) error {
 					got = append(got, place.Receiver)
 				}
 			}
-			if slices.Sort(got); !slices.Equal(got, a.Notifies) {
+			slices.Sort(got)
+			if !slices.Equal(got, a.Notifies) {
 				p.Message = fmt.Sprintf("%s: %s\n  notifies %s, want %s\n  routed to %s", t.Name, formatLabelSet(a.Labels),
 					formatReceivers(got), formatReceivers(a.Notifies), formatDestinations(routed)) + memberHint(c, got, a.Notifies)
 				report.Failures = append(report.Failures, p)

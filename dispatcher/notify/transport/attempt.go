@@ -192,7 +192,8 @@ func (att *Attempt) guard(req *http.Request) *http.Request {
 			if err == nil {
 				att.mu.Lock()
 				defer att.mu.Unlock()
-				if att.watch(tcp); shared {
+				att.watch(tcp)
+				if shared {
 					tcp = nil
 				}
 				att.resetOnClose(tcp)

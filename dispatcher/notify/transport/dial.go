@@ -79,7 +79,8 @@ func (d *Dialer) dialWithin(ctx context.Context, network, address string, timeou
 	base.Timeout = timeout + time.Second
 	var resolved atomic.Bool
 	base.Control = func(network, address string, c syscall.RawConn) error {
-		if resolved.Store(true); d.base.Control == nil {
+		resolved.Store(true)
+		if d.base.Control == nil {
 			return nil
 		}
 		return d.base.Control(network, address, c)

@@ -169,7 +169,8 @@ func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbe
 	if len(forgotten) == 0 {
 		return nil, fmt.Errorf("forget %q: %w", model.Heartbeat{Name: name, Labels: labels}.Source(), ErrUnknown)
 	}
-	if w.countSources(); w.find(name).sources == 0 {
+	w.countSources()
+	if w.find(name).sources == 0 {
 		w.writeBeat(sourceLabels(w.find(name).config, alert.Labels{}), beat{event: eventAdded, at: w.opts.Now()})
 	}
 	return sortBySource(forgotten), nil

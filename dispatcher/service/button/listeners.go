@@ -228,7 +228,8 @@ func (l *listener) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if l.recordFailure(err); !sleep(ctx, retryInterval) {
+		l.recordFailure(err)
+		if !sleep(ctx, retryInterval) {
 			return
 		}
 	}

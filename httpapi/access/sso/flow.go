@@ -80,7 +80,8 @@ func (p *Provider) Finish(ctx context.Context, f Flow, code, clientSecret string
 	if lacksName || lacksGroups && needsGroups {
 		var info map[string]any
 		// Without the groups, the person still gets the roles that are granted to everyone.
-		if info, groupsErr = p.fetchUserInfo(ctx, tokens, token.Subject); groupsErr != nil && lacksName {
+		info, groupsErr = p.fetchUserInfo(ctx, tokens, token.Subject)
+		if groupsErr != nil && lacksName {
 			return Person{}, groupsErr
 		}
 		if lacksName {
