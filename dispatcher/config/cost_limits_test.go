@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -92,10 +93,18 @@ func TestAMergeHidesNothing(t *testing.T) {
 func TestACheckEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	got := config.Examine(ctx, "a.yml", withTeam(teamFile), config.Options{}).Problems
-	if len(got) == 0 || !strings.Contains(got.Error(), "the check was interrupted") {
-		t.Errorf("Examine() = %v, want the check interrupted", got)
+	defer cancel()
+	// The check asks for the active version after it has read the first team's file.
+	o := config.Options{Active: func() *model.ConfigVersion {
+		cancel()
+		return nil
+	}}
+	// The second check is canceled from the start.
+	for _, file := range []string{"teams/b.yml", "main.yml"} {
+		got := config.Examine(ctx, "main.yml", withTeam(teamFile), o).Problems
+		if len(got) == 0 || !regexp.MustCompile(file+`[:\d]+ the check was interrupted`).MatchString(got.Error()) {
+			t.Errorf("Examine() = %v, want the check of %s interrupted", got, file)
+		}
 	}
 }
 
