@@ -69,7 +69,7 @@ func TestSilencePreviewOfATeam(t *testing.T) {
 		g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: &a, Status: &dispatcher.AlertStatus{State: dispatcher.StateActive}})
 	}
 	db := &config.Team{Name: "db"}
-	db.Matchers.List = labels.Matchers{{Name: "team", Value: "db"}}
+	db.Matchers = config.NewMatchers(&labels.Matcher{Name: "team", Value: "db"})
 	n := newNode(t, func(o *httpapi.Options) {
 		o.Services.Dispatcher = fixedGroups{o.Services.Dispatcher, []dispatcher.GroupView{g}}
 		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": db}} }
@@ -132,7 +132,7 @@ func TestOverrideFormOfATeam(t *testing.T) {
 func TestTeamEditsOnlyItsSilences(t *testing.T) {
 	t.Parallel()
 	db := &config.Team{Name: "db"}
-	db.Matchers.List = labels.Matchers{{Name: "team", Value: "db"}}
+	db.Matchers = config.NewMatchers(&labels.Matcher{Name: "team", Value: "db"})
 	end := model.MillisOf(time.Now().Add(time.Hour))
 	store := fixedSilences{}
 	for _, team := range []string{"db", "shop"} {

@@ -179,7 +179,7 @@ type Partner struct {
 
 // Matchers is a list of matchers that must all match. An empty list matches every alert.
 type Matchers struct {
-	// List has the matchers as they were written.
+	// List has the matchers as they were written. It must not be modified.
 	List labels.Matchers
 	set  match.Set
 }
@@ -193,13 +193,14 @@ func (m Matchers) String() string { return m.List.String() }
 // Match reports whether all matchers match ls.
 func (m Matchers) Match(ls alert.Labels) bool { return m.set.Match(ls) }
 
-func newMatchers(list ...*labels.Matcher) Matchers {
+// NewMatchers compiles list.
+func NewMatchers(list ...*labels.Matcher) Matchers {
 	return Matchers{List: list, set: match.NewSet(list)}
 }
 
 // Excludes reports whether it is certain that no alert matches both m and the list.
 func (m Matchers) Excludes(list labels.Matchers) bool {
-	return match.Disjoint(match.NewSet(m.List), match.NewSet(list))
+	return match.Disjoint(m.set, match.NewSet(list))
 }
 
 // targets returns the receivers of all fallbacks, escalations, rotations and pings. They are notified

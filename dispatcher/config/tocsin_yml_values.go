@@ -167,7 +167,7 @@ func (r *extensionsReader) requiredMatchers(n *yaml.Node, key, example string) M
 	if at != nil && (len(list) == 0 || len(list) > maxLabels) {
 		r.w.report(at, "%s: write 1 to %d matchers, as in %s", key, maxLabels, example)
 	}
-	return newMatchers(list...)
+	return NewMatchers(list...)
 }
 
 func (r *extensionsReader) label(n *yaml.Node) string {
