@@ -53,8 +53,6 @@ func gauges(m *Machine) []prometheus.Collector {
 	}
 	gauge("tocsin_fsm_ledger_entries", "Number of delivery keys in the ledger.",
 		func() float64 { return float64(m.View().EntryCount()) })
-	gauge("tocsin_fsm_live_claims", "Number of delivery keys with a live claim.",
-		func() float64 { return float64(m.View().ClaimCount()) })
 	gauge("tocsin_store_state_bytes", "Allocated size of the state file.",
 		func() float64 {
 			n, _, err := m.state.Size()

@@ -162,7 +162,7 @@ func awaitSettled(t *testing.T, n *testkit.Node, hook *testkit.Sink, groups int)
 	t.Helper()
 	settled := hook.Await(groups, 20*time.Second) && testkit.Eventually(10*time.Second, 10*time.Millisecond, func() bool {
 		entries, _ := n.Metric("tocsin_fsm_ledger_entries")
-		claims, ok := n.Metric("tocsin_fsm_live_claims")
+		claims, ok := n.Metric("tocsin_claims_live")
 		return ok && claims == 0 && int(entries) == groups
 	})
 	if !settled {
