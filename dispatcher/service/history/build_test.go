@@ -376,6 +376,7 @@ func TestUnackedAlertsOfAnAcknowledgedRun(t *testing.T) {
 	}{
 		{"joined", db2, false, []*model.Ack{ack(db1, 2, 60)}, at(10), true},
 		{"joined but muted", db2, true, []*model.Ack{ack(db1, 2, 60)}, time.Time{}, false},
+		{"only the muted one acknowledged", db2, true, []*model.Ack{ack(db2, 12, 60)}, at(0), true},
 		{"both acknowledged", db2, false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 60)}, time.Time{}, false},
 		{"one expired", db2, false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 20)}, at(20), true},
 		{"both expired", db2, false, []*model.Ack{ack(db2, 12, 25), ack(db1, 2, 20)}, at(20), false},

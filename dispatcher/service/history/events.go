@@ -98,7 +98,8 @@ func (b *builder) findUnacked(r *Run, s *span) {
 	if !s.open || len(acks) == 0 {
 		return
 	}
-	first, anyAcked := forever, false
+	first := forever
+	var anyAcked, anyExpired bool
 	for _, a := range s.live.Alerts {
 		if a.Alert.Resolved(b.src.Now) || a.Status.State == dispatcher.StateSuppressed {
 			continue
@@ -113,9 +114,10 @@ func (b *builder) findUnacked(r *Run, s *span) {
 		anyAcked = anyAcked || acked
 		if !acked {
 			first = min(first, since, b.now)
+			anyExpired = anyExpired || since > start
 		}
 	}
 	if first != forever {
-		r.UnackedSince, r.PartlyAcked = first.Time(), anyAcked
+		r.UnackedSince, r.PartlyAcked = first.Time(), anyAcked || !anyExpired
 	}
 }

@@ -102,7 +102,8 @@ type Run struct {
 	Count int
 	// UnackedSince is set if the run is open and was acknowledged, but has alerts that are neither
 	// acknowledged nor muted now. It is when the first of those began or lost its acknowledgement.
-	// PartlyAcked is set if, besides those, an acknowledged alert still fires.
+	// PartlyAcked is set if, besides those, an acknowledged alert still fires, or if none of those was
+	// ever acknowledged.
 	UnackedSince time.Time
 	PartlyAcked  bool
 
