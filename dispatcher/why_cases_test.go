@@ -296,6 +296,17 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "fired between two flushes, without send_resolved", matchers: []string{`instance="db2"`},
+		scenario: func(tc *testCluster) {
+			tc.fire("Cart team=shop severity=warning instance=db1")
+			tc.sleepUntil(minute)
+			tc.fire("Cart team=shop severity=warning instance=db2")
+			tc.sleepUntil(3 * minute)
+			tc.resolve("Cart team=shop severity=warning instance=db2")
+			tc.sleepUntil(20 * minute)
+		},
+	},
+	{
 		name: "resolved while silenced", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.silences.put("s1", "DiskFull", tc.t0, tc.t0.Add(4*time.Hour))

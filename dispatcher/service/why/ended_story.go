@@ -115,6 +115,8 @@ func (e *ended) isRetried(o dispatcher.Outlook) bool {
 
 func (e *ended) hasSeveralAlerts() bool { return e.run.Count > 1 || len(e.run.Alerts) > 1 }
 
+func (e *ended) joinedFiringGroup() bool { return e.run != nil && e.run.Start.Before(e.last.StartsAt) }
+
 // recordGap returns why the history may lack notifications that were sent since a time, or "".
 func (ex *Explainer) recordGap(p *past, since time.Time) string {
 	switch status := ex.opts.Status(); {
@@ -172,6 +174,9 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 		reason = fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", timeline.Span(lasted), timeline.Span(rt.GroupWait))
 	case rt != nil && len(muteSteps) > 0 && c.At.Sub(muteSteps[len(muteSteps)-1].At.Time) < rt.GroupInterval:
 		reason = fmt.Sprintf("No one was notified: it ended within the group_interval of %s after it was unmuted.", timeline.Span(rt.GroupInterval))
+	case rt != nil && e.joinedFiringGroup() && lasted < rt.GroupInterval:
+		reason = fmt.Sprintf("No one was notified: it lasted %s, and alerts of an existing group wait for up to the group_interval of %s.",
+			timeline.Span(lasted), timeline.Span(rt.GroupInterval))
 	default:
 		reason = "No one was notified."
 	}
