@@ -109,15 +109,20 @@ func UnderTest(t testing.TB) Program {
 	return p
 }
 
-var underTest = sync.OnceValues(func() (Program, error) {
-	if argv := strings.Fields(os.Getenv(envArgv)); len(argv) > 0 {
-		return identify(argv)
+func underTest() (Program, error) {
+	if strings.TrimSpace(os.Getenv(envArgv)) != "" {
+		return identifyArgv()
 	}
 	if bin := os.Getenv(EnvBinary); bin != "" {
 		abs, err := filepath.Abs(bin)
 		return Program{Argv: []string{abs, "server"}}, err
 	}
 	return Program{}, errors.New("neither " + EnvBinary + " nor " + envArgv + " is set; TestMain must call Main")
+}
+
+// identifyArgv identifies the command in envArgv once, because that starts a process.
+var identifyArgv = sync.OnceValues(func() (Program, error) {
+	return identify(strings.Fields(os.Getenv(envArgv)))
 })
 
 var versionLine = regexp.MustCompile(`^alertmanager, version 0\.(\d+)`)
