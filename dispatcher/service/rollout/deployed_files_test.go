@@ -16,6 +16,7 @@ func (n *testNode) submit(yaml string) {
 	if _, _, err := Submit(n.t.Context(), n.manager, model.Actor{}, Change{Files: &model.ConfigVersion{YAML: []byte(yaml)}}); err != nil {
 		n.t.Fatal(err)
 	}
+	synctest.Wait() // the node compares its files with the new version, and must not see later edits
 }
 
 // expectOutcome checks that a reload, and in a second run a restart, leave the text want active. ok
