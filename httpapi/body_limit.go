@@ -148,9 +148,9 @@ func (bb *bodyBudget) charge(b *limitedBody, n int64, stillArriving bool) bool {
 			}
 			break
 		}
+		delete(bb.arriving, victim)
 		// A deadline in the past interrupts the victim's blocked Read, so that its handler returns
 		// and frees the memory.
-		delete(bb.arriving, victim)
 		if http.NewResponseController(victim.response).SetReadDeadline(time.Unix(1, 0)) == nil {
 			bb.release(victim)
 		}
