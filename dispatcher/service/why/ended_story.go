@@ -115,7 +115,10 @@ func (e *ended) isRetried(o dispatcher.Outlook) bool {
 
 func (e *ended) hasSeveralAlerts() bool { return e.run.Count > 1 || len(e.run.Alerts) > 1 }
 
-func (e *ended) joinedFiringGroup() bool { return e.run != nil && e.run.Start.Before(e.last.StartsAt) }
+// joinedFiringGroup reports whether the group fired before the alert. Runs are recorded in milliseconds.
+func (e *ended) joinedFiringGroup() bool {
+	return e.run != nil && e.run.Start.Before(e.last.StartsAt.Truncate(time.Millisecond))
+}
 
 // recordGap returns why the history may lack notifications that were sent since a time, or "".
 func (ex *Explainer) recordGap(p *past, since time.Time) string {
