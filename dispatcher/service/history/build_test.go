@@ -380,6 +380,7 @@ func TestUnackedAlertsOfAnAcknowledgedRun(t *testing.T) {
 		{"both acknowledged", db2, false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 60)}, time.Time{}, false},
 		{"one expired", db2, false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 20)}, at(20), true},
 		{"both expired", db2, false, []*model.Ack{ack(db2, 12, 25), ack(db1, 2, 20)}, at(20), false},
+		{"the only acknowledged one fired again", down("db2", 15), false, []*model.Ack{ack(db2, 12, 60)}, at(0), false},
 		{"fired again", down("db2", 15), false, []*model.Ack{ack(db2, 12, 60), ack(db1, 2, 60)}, at(15), true},
 	} {
 		p := past{Sources: history.Sources{Now: at(30), Acks: c.acks, Changes: slices.Values([]statelog.Change{})}}

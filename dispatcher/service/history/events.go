@@ -99,7 +99,7 @@ func (b *builder) findUnacked(r *Run, s *span) {
 		return
 	}
 	first := forever
-	var anyAcked, anyExpired bool
+	var anyAcked, anyLostAck bool
 	for _, a := range s.live.Alerts {
 		if a.Alert.Resolved(b.src.Now) || a.Status.State == dispatcher.StateSuppressed {
 			continue
@@ -114,10 +114,11 @@ func (b *builder) findUnacked(r *Run, s *span) {
 		anyAcked = anyAcked || acked
 		if !acked {
 			first = min(first, since, b.now)
-			anyExpired = anyExpired || since > start
+			wasAcked := slices.ContainsFunc(acks, func(ack *model.Ack) bool { return ack.Alerts.Has(a.Alert.Hash) })
+			anyLostAck = anyLostAck || wasAcked
 		}
 	}
 	if first != forever {
-		r.UnackedSince, r.PartlyAcked = first.Time(), anyAcked || !anyExpired
+		r.UnackedSince, r.PartlyAcked = first.Time(), anyAcked || !anyLostAck
 	}
 }
