@@ -31,7 +31,8 @@ func OpenAlertLog(path string, o Options) (*AlertLog, error) {
 	l := &AlertLog{path: path, opts: o}
 	_ = os.Remove(path + suffixDraft) // left over from a crash, if it exists
 	var err error
-	if l.size, err = l.scan(func(int64, Record) {}); errors.Is(err, fs.ErrNotExist) {
+	l.size, err = l.scan(func(int64, Record) {})
+	if errors.Is(err, fs.ErrNotExist) {
 		err = l.Rewrite(slices.Values([]Record{}))
 	}
 	if err != nil {

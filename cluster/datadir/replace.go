@@ -101,7 +101,8 @@ func swapFiles(dir, old string) error {
 	if err != nil {
 		return err
 	}
-	if names, err = listFiles(incoming); errors.Is(err, fs.ErrNotExist) {
+	names, err = listFiles(incoming)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err = errors.Join(err, moveFiles(names, incoming, dir)); err != nil {

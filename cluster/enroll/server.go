@@ -132,7 +132,8 @@ func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.C
 // readRequest reads an applicant's request, after the challenges if it asks for them.
 func (srv *Server) readRequest(ctx context.Context, ec *conn) (app applicant, err error) {
 	app.conn = ec
-	if app.envelope, err = ec.receive(&app.request); err != nil || app.request.Kind != kindChallenge {
+	app.envelope, err = ec.receive(&app.request)
+	if err != nil || app.request.Kind != kindChallenge {
 		return app, err
 	}
 	paces, err := srv.sendChallenges(ctx, app)

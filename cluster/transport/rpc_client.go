@@ -85,7 +85,8 @@ func (c *Client) Call(ctx context.Context, address string, route Route, body []b
 		return nil, noResponse(err)
 	}
 	defer resp.Body.Close()
-	switch body, err = readBody(resp.Body, resp.ContentLength); {
+	body, err = readBody(resp.Body, resp.ContentLength)
+	switch {
 	case err != nil:
 		return nil, noResponse(err)
 	case resp.StatusCode == http.StatusNotFound:

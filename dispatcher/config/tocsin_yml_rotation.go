@@ -59,8 +59,9 @@ func (r *extensionsReader) rotation(name string, n *yaml.Node) *Rotation {
 			r.w.report(at, "start: write a date and a time such as 2027-01-04 09:00")
 		}
 	}
+	rot.Location, err = time.LoadLocation(rot.Zone)
 	// Local would depend on the node that sends.
-	if rot.Location, err = time.LoadLocation(rot.Zone); err != nil || rot.Zone == "Local" {
+	if err != nil || rot.Zone == "Local" {
 		if at := r.optional(n, "zone"); at != nil {
 			r.w.report(at, "zone: there is no time zone %q; write a name such as Europe/Berlin", rot.Zone)
 		}

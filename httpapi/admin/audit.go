@@ -43,7 +43,8 @@ func parseAuditQuery(c echo.Context) (model.AuditQuery, error) {
 	}
 	q := model.AuditQuery{Who: c.QueryParam("who"), Action: c.QueryParam("action"), Target: c.QueryParam("target"), Limit: limit}
 	if text := c.QueryParam("before"); text != "" {
-		if q.Before, err = strconv.ParseUint(text, 10, 64); err != nil || q.Before == 0 {
+		q.Before, err = strconv.ParseUint(text, 10, 64)
+		if err != nil || q.Before == 0 {
 			return model.AuditQuery{}, badRequest("before must be the seq of an audit entry", "use the seq of the last entry on the previous page")
 		}
 	}

@@ -86,7 +86,8 @@ func (r *remote) confirmRestore(cmd *cobra.Command, src *backupSource, o model.R
 	o.DryRun = true
 	var preview model.RestoreResult
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
-		if preview, err = r.uploadBackup(ctx, c, src, o); err != nil || preview.Changes == 0 {
+		preview, err = r.uploadBackup(ctx, c, src, o)
+		if err != nil || preview.Changes == 0 {
 			return err
 		}
 		fmt.Fprint(r.con.stderr, formatRestoreResult(&preview))

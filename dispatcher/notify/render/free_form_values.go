@@ -59,7 +59,8 @@ func (r ValueRenderer) value(v any) (_ any, err error) {
 			if !ok {
 				continue
 			}
-			if key, err = r.Render(key); err != nil && r.Lenient {
+			key, err = r.Render(key)
+			if err != nil && r.Lenient {
 				continue
 			} else if err != nil {
 				return nil, err

@@ -32,7 +32,7 @@ func (b *builder) mutedPeriods(r *Run, s *span) []Mute {
 		if !m.Until.After(m.From) {
 			continue
 		}
-		if n := len(out); n > 0 && m.From.Equal(covered) && out[n-1].Kind == m.Kind && out[n-1].By == m.By && out[n-1].Silence == m.Silence {
+		if n := len(out); n > 0 && m.From.Equal(covered) && haveSameCause(out[n-1], m) {
 			out[n-1].Until = m.Until
 		} else {
 			out = append(out, m)
@@ -46,6 +46,10 @@ func (b *builder) mutedPeriods(r *Run, s *span) []Mute {
 		out[len(out)-1].Until = time.Time{}
 	}
 	return out
+}
+
+func haveSameCause(a, b Mute) bool {
+	return a.Kind == b.Kind && a.By == b.By && a.Silence == b.Silence
 }
 
 // currentMute reports whether all alerts of an open run are muted now, and why the last one is.

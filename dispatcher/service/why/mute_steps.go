@@ -81,12 +81,16 @@ func (ex *Explainer) muteSteps(all []*statelog.Change, rt *route.Route) []timeli
 		default:
 			continue
 		}
-		if n := len(out); n > 0 && out[n-1].Kind == s.Kind && out[n-1].Text == s.Text && out[n-1].Silence == s.Silence {
+		if n := len(out); n > 0 && isSameMute(out[n-1], s) {
 			continue // observed again, for example after a reload
 		}
 		out = append(ex.withExpiry(out, s.At.Time), s)
 	}
 	return out
+}
+
+func isSameMute(a, b timeline.Step) bool {
+	return a.Kind == b.Kind && a.Text == b.Text && a.Silence == b.Silence
 }
 
 // withExpiry appends the end of the silence that the last step describes, if it expired before the

@@ -121,10 +121,16 @@ func (p *chunk) add(c *Change) {
 	if n := len(p.changes); n > 0 {
 		shared = p.changes[n-1].cause
 	}
-	if shared == nil || shared.kind != c.Kind || shared.by != c.By || shared.receiver != c.Receiver || shared.group != c.Group || !shared.source.Equal(c.Source) {
+	if shared == nil || !shared.isCauseOf(c) {
 		shared = &cause{c.Kind, c.By, c.Receiver, c.Group, c.Source}
 	}
 	p.changes = append(p.changes, entry{alert.Nanos(c.At), alert.Nanos(c.StartsAt), c.Hash, c.Labels, shared})
+}
+
+func (s *cause) isCauseOf(c *Change) bool {
+	sameAction := s.kind == c.Kind && s.by == c.By
+	sameGroup := s.receiver == c.Receiver && s.group == c.Group
+	return sameAction && sameGroup && s.source.Equal(c.Source)
 }
 
 func (e *entry) change() Change {
