@@ -57,7 +57,7 @@ func readTar(t *testing.T, r io.Reader) map[string]tarFile {
 	}
 }
 
-// checkContent checks that the files of a fake build contain the binary and both licence files.
+// checkContent checks that the files of a fake build contain the binary and both license files.
 func checkContent(t *testing.T, files map[string]tarFile, platform, binDir, licenses string) {
 	t.Helper()
 	if f := files[binDir+"/tocsin"]; f.text != platform || f.Mode != 0o755 {
@@ -69,6 +69,6 @@ func checkContent(t *testing.T, files map[string]tarFile, platform, binDir, lice
 		}
 	}
 	if files[licenses+"/LICENSE"].text != "our terms" || !strings.Contains(files[licenses+"/NOTICE"].text, "their terms") {
-		t.Errorf("%s: %s lacks the licences", platform, licenses)
+		t.Errorf("%s: %s lacks the licenses", platform, licenses)
 	}
 }

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// licenseDir is the directory of the licence files in packages and images. Minimal systems
+	// licenseDir is the directory of the license files in packages and images. Minimal systems
 	// drop /usr/share/doc.
 	licenseDir = "/usr/share/licenses/tocsin"
-	// spdxLicense identifies Tocsin's own licence.
+	// spdxLicense identifies Tocsin's own license.
 	spdxLicense = "Apache-2.0"
 	// stdlib is the name of Go's standard library in notices and SBOMs.
 	stdlib = "stdlib"
 )
 
-// These patterns match the names of licence files, and of other files that must accompany them.
+// These patterns match the names of license files, and of other files that must accompany them.
 var (
 	licenseName = regexp.MustCompile(`(?i)^(licen[cs]e|unlicense|copying)([-_.].*)?$`)
 	noticeName  = regexp.MustCompile(`(?i)^(notice|patents|copyright)([-_.].*)?$`)
@@ -32,7 +32,7 @@ var (
 
 // sources describes the code that is linked into a binary.
 type sources struct {
-	// license is Tocsin's own licence.
+	// license is Tocsin's own license.
 	license []byte
 	// modules are the dependencies, including the standard library, sorted by path.
 	modules []module
@@ -41,7 +41,7 @@ type sources struct {
 // module is a Go module, or the standard library.
 type module struct {
 	path, version string
-	// texts maps the paths of licences and notices, relative to the module, to their content.
+	// texts maps the paths of licenses and notices, relative to the module, to their content.
 	texts map[string][]byte
 }
 
@@ -92,7 +92,7 @@ func goOutput(env []string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// readSources reads the licences of packages.
+// readSources reads the licenses of packages.
 func readSources(packages []listedPackage) (sources, error) {
 	dirs := map[listedModule][]string{}
 	for _, p := range packages {
@@ -114,9 +114,9 @@ func readSources(packages []listedPackage) (sources, error) {
 	return s, nil
 }
 
-// readModule reads the licences and notices in packageDirs and in their parents within the module,
-// because code that a module has copied from elsewhere keeps its licence in a subdirectory. It
-// fails if the module's root has no licence.
+// readModule reads the licenses and notices in packageDirs and in their parents within the module,
+// because code that a module has copied from elsewhere keeps its license in a subdirectory. It
+// fails if the module's root has no license.
 func readModule(listed listedModule, packageDirs []string) (module, error) {
 	dirs := map[string]bool{".": true}
 	for _, dir := range packageDirs {
@@ -148,12 +148,12 @@ func readModule(listed listedModule, packageDirs []string) (module, error) {
 		}
 	}
 	if !licensed {
-		return module{}, fmt.Errorf("module %s has no licence file in %s, so it cannot be distributed\nHint: use a version that has one, or remove the dependency", listed.Path, listed.Dir)
+		return module{}, fmt.Errorf("module %s has no license file in %s, so it cannot be distributed\nHint: use a version that has one, or remove the dependency", listed.Path, listed.Dir)
 	}
 	return m, nil
 }
 
-// licenseFiles returns Tocsin's licence and the notices of its dependencies, as files in dir.
+// licenseFiles returns Tocsin's license and the notices of its dependencies, as files in dir.
 func (s sources) licenseFiles(dir string) []entry {
 	var notices bytes.Buffer
 	notices.WriteString("Tocsin contains the following Go modules, each under the terms shown with it.\n" +

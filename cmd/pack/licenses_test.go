@@ -12,13 +12,13 @@ import (
 	"testing/fstest"
 )
 
-// TestLinkedModulesHaveLicenses fails as soon as a dependency without a licence is added.
+// TestLinkedModulesHaveLicenses fails as soon as a dependency without a license is added.
 func TestLinkedModulesHaveLicenses(t *testing.T) {
 	s, err := listSources("tocsin/cmd/tocsin", runtime.GOOS, runtime.GOARCH)
 	noError(t, err)
 	files := s.licenseFiles(".")
 	if !strings.Contains(string(files[0].text), "Apache License") {
-		t.Error("our own licence is missing")
+		t.Error("our own license is missing")
 	}
 	for _, want := range []string{"\nstdlib go1.", "\ngithub.com/hashicorp/raft v", "Mozilla Public License", "--- NOTICE ---", "--- PATENTS ---"} {
 		if !strings.Contains(string(files[1].text), want) {
@@ -33,8 +33,8 @@ func TestReadModule(t *testing.T) {
 			files: []string{"COPYING", "NOTICE.txt", "license.go", "README", "a/LICENSE.md", "unlinked/LICENSE"},
 			want:  []string{"COPYING", "NOTICE.txt", "a/LICENSE.md"},
 		},
-		"no licence":                     {files: []string{"NOTICE", "license.go"}},
-		"licence only in a subdirectory": {files: []string{"a/LICENSE"}},
+		"no license":                     {files: []string{"NOTICE", "license.go"}},
+		"license only in a subdirectory": {files: []string{"a/LICENSE"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, files := t.TempDir(), fstest.MapFS{"a/b/b.go": {}}
@@ -43,7 +43,7 @@ func TestReadModule(t *testing.T) {
 			}
 			noError(t, os.CopyFS(dir, files))
 			m, err := readModule(listedModule{Path: "example.com/m", Dir: dir}, []string{filepath.Join(dir, "a/b")})
-			if c.want == nil && (err == nil || !strings.Contains(err.Error(), "example.com/m has no licence file")) {
+			if c.want == nil && (err == nil || !strings.Contains(err.Error(), "example.com/m has no license file")) {
 				t.Errorf("error = %v, want one that names the module", err)
 			}
 			if got := slices.Sorted(maps.Keys(m.texts)); !slices.Equal(got, c.want) {

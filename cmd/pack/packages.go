@@ -61,7 +61,7 @@ func writePackagesOf(b *build, bin *binary, dir string) error {
 	return nil
 }
 
-// packageFiles returns the files of an installation, and the licences.
+// packageFiles returns the files of an installation, and the licenses.
 func packageFiles(b *build, bin *binary) []install.File {
 	files := append(install.Files(install.PackageLayout(), bin.text, b.docs), install.File{Path: licenseDir, Mode: fs.ModeDir | 0o755})
 	for _, e := range bin.licenseFiles(licenseDir) {

@@ -28,7 +28,7 @@ func rpmOf(version string) string {
 }
 
 // TestPackagesMatchInstall compares the paths, modes and owners in both packages with the files of
-// `tocsin install` and the licences.
+// `tocsin install` and the licenses.
 func TestPackagesMatchInstall(t *testing.T) {
 	needMachines(t)
 	docs, err := cli.Docs()
