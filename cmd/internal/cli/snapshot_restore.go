@@ -151,8 +151,13 @@ func (r *remote) uploadBackup(ctx context.Context, c *client.Client, src *backup
 	if o.DryRun {
 		message = "comparing the backup with the cluster"
 	}
-	defer r.con.startProgress(message)()
-	return c.Restore(ctx, in, o)
+	done := r.con.startProgress(message)
+	result, err := c.Restore(ctx, in, o)
+	done()
+	if err != nil {
+		return result, r.con.printRejection(err, nil)
+	}
+	return result, nil
 }
 
 func (con *console) printRestored(result *model.RestoreResult) error {

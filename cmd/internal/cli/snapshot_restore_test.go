@@ -130,6 +130,21 @@ func TestRestorePreviewNamesEndedSilences(t *testing.T) {
 	}
 }
 
+// A secret file may have been renamed since the backup was saved.
+func TestRestoreListsConfigurationProblems(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"POST /api/tocsin/v1/snapshot/restore": {code: 422, body: `{"error":"the configuration has problems",
+			"problems":[{"file":"alertmanager.yml","line":7,"column":3,"message":"open /etc/token: no such file"}]}`},
+	})
+	file := filepath.Join(writeFiles(t, "b", string(newBackup(t))), "b")
+	for _, flag := range []string{"--dry-run", "--yes", "--yes=false"} {
+		got := n.run("snapshot", "restore", file, flag)
+		if got.code != 1 || strings.Count(got.err, "alertmanager.yml:7:3: open /etc/token: no such file") != 1 {
+			t.Errorf("%s: got %+v, want a failure that lists the problem once", flag, got)
+		}
+	}
+}
+
 func TestRestoreOfAnotherAccessBlock(t *testing.T) {
 	t.Setenv("SUDO_USER", "ann")
 	n := newFakeNode(t, map[string]response{
