@@ -34,6 +34,9 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				files, err := c.ExportConfig(ctx, rev, stale)
+				if client.IsNoQuorum(err) && !stale {
+					return fmt.Errorf("%w\nHint: pass --stale to export this node's local copy", err)
+				}
 				if err != nil {
 					return err
 				}

@@ -27,6 +27,16 @@ func TestConfigShowAndHistory(t *testing.T) {
 	}
 }
 
+func TestConfigExportWithoutAQuorum(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/config/export": {code: 503, body: `{"error":"no quorum"}`},
+		"GET /api/tocsin/v1/raft/peers":    {code: 503},
+	})
+	if got := n.run("config", "export", t.TempDir()); got.code != 1 || !strings.Contains(got.err, "pass --stale") {
+		t.Errorf("got %+v, want a failure that suggests --stale", got)
+	}
+}
+
 func TestConfigExport(t *testing.T) {
 	encode := base64.StdEncoding.EncodeToString
 	const main, template = "# a comment\ntemplates: [team.tmpl]\n", "hello"
