@@ -21,6 +21,23 @@ func (tc *testCluster) routeToShop() {
 	tc.nodes[0].apply(2, strings.Replace(whyConf, "receiver: team", "receiver: shop", 1))
 }
 
+// splitAndRollBack fires two alerts of one group. Version 2 routes db2 to another receiver, and version
+// 3 undoes that.
+func splitAndRollBack(tc *testCluster) {
+	apply := func(rev uint64, text string) {
+		tc.ledger.mu.Lock()
+		tc.ledger.config = rev
+		tc.ledger.mu.Unlock()
+		tc.nodes[0].apply(rev, text)
+	}
+	tc.fire("DiskFull instance=db1", "DiskFull instance=db2")
+	tc.sleepUntil(10 * minute)
+	apply(2, strings.Replace(whyConf, `team="shop"`, `instance="db2"`, 1))
+	tc.sleepUntil(20 * minute)
+	apply(3, whyConf)
+	tc.sleepUntil(30 * minute)
+}
+
 // silenceOneOfTwo fires two alerts of one group. db1 is silenced for two hours.
 func silenceOneOfTwo(tc *testCluster) {
 	tc.silences.putMatcher("s1", model.Matcher{Name: "instance", Value: "db1"}, tc.t0, tc.t0.Add(2*time.Hour))
@@ -452,6 +469,8 @@ var whyCases = []whyCase{
 			tc.sleepUntil(30 * minute)
 		},
 	},
+	{name: "an edit moves it, and is undone", matchers: []string{`instance="db2"`}, scenario: splitAndRollBack},
+	{name: "an edit moves another alert of its group", matchers: []string{`instance="db1"`}, scenario: splitAndRollBack},
 	{
 		name: "ended between two retries", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {

@@ -197,7 +197,13 @@ type Reroute struct {
 	From, To string
 	// One of the versions from FirstRev to LastRev made the change. They are usually equal.
 	FirstRev, LastRev uint64
+	// Alerts holds the alerts that moved, because an edit can split or merge groups. It is nil if
+	// they are not all known.
+	Alerts model.AlertSet
 }
+
+// Concerns reports whether the alert may be among those that moved.
+func (r *Reroute) Concerns(h model.AlertHash) bool { return r.Alerts == nil || r.Alerts.Has(h) }
 
 // MuteKind is the reason why a group was muted.
 type MuteKind uint8

@@ -88,11 +88,16 @@ func (b *builder) succeeds(s, old *span) bool {
 }
 
 func (b *builder) join(old, next *span) {
+	moved := old.hashes()
+	if len(moved) < old.maxFiring() {
+		moved = nil
+	}
 	// After a rollback, the run is back in a group that it had left for old.
 	if left := next.lastSeenBefore(old.firstSeenAfter(0)); left != 0 && len(old.former) == 0 && b.hasVersion(left, old.firstSeenAfter(0)) {
-		next.reroutes = append(next.reroutes, b.reroute(next, old, left))
+		next.reroutes = append(next.reroutes, b.reroute(next, old, left, moved))
 	}
-	old.joined, old.reroutes = true, append(old.reroutes, b.reroute(old, next, old.lastSeen()))
+	old.joined = true
+	old.reroutes = append(old.reroutes, b.reroute(old, next, old.lastSeen(), moved))
 	next.former = slices.Concat(next.former, old.former, []*span{old})
 	next.start = min(next.start, old.start)
 }
@@ -108,11 +113,12 @@ func leaderTime(d *model.Delivery) model.Millis {
 
 // reroute returns the event for a move between two spans. The run was last seen in the first at the
 // given time.
-func (b *builder) reroute(from, to *span, since model.Millis) Event {
+func (b *builder) reroute(from, to *span, since model.Millis, moved model.AlertSet) Event {
 	first := b.versionAfter(since)
 	last := max(first, b.versionAfter(to.firstSeenAfter(since))-1)
 	return Event{Kind: Rerouted, At: b.src.Versions[first].At, Reroute: &Reroute{
 		From: from.group.receiver, To: to.group.receiver, FirstRev: b.src.Versions[first].Rev, LastRev: b.src.Versions[last].Rev,
+		Alerts: moved,
 	}}
 }
 

@@ -67,7 +67,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 			s.Steps = append(s.Steps, noIntegrationsStep(e.receiver))
 		}
 	case e.receiver != "":
-		s.Steps = append(s.Steps, rerouteSteps(e.run, c.StartsAt, routedStep(e.receiver))...)
+		s.Steps = append(s.Steps, rerouteSteps(e.run, c.Hash, c.StartsAt, routedStep(e.receiver))...)
 	}
 	muteSteps := ex.muteSteps(changes, rt)
 	if len(muteSteps) == 0 {

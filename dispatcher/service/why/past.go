@@ -110,13 +110,16 @@ func routedStep(receiver string) timeline.Step {
 	return timeline.Step{Kind: timeline.Routed, Text: "Routed to receiver " + receiver}
 }
 
-// rerouteSteps describes the routes that a run, which may be nil, has taken since a time. last is the
-// step for its latest route.
-func rerouteSteps(r *history.Run, since time.Time, last timeline.Step) []timeline.Step {
+// rerouteSteps describes the routes that an alert of a run has taken since a time. The run may be nil,
+// and a hash of 0 stands for all of its alerts. last is the step for the latest route.
+func rerouteSteps(r *history.Run, hash model.AlertHash, since time.Time, last timeline.Step) []timeline.Step {
 	var steps []timeline.Step
 	for i := 0; r != nil && i < len(r.Events); i++ {
 		e := &r.Events[i]
 		if e.Kind != history.Rerouted || e.At.Before(since) {
+			continue
+		}
+		if hash != 0 && !e.Reroute.Concerns(hash) {
 			continue
 		}
 		text := fmt.Sprintf("Version %d changed its route", e.Reroute.FirstRev)

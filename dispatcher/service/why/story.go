@@ -48,7 +48,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	default:
 		routed.At = model.At(edit) // it is unknown where earlier versions routed the alert
 	}
-	s.Steps = append(receivedSteps(startsAt, changes), rerouteSteps(run, startsAt, routed)...)
+	s.Steps = append(receivedSteps(startsAt, changes), rerouteSteps(run, a.Hash, startsAt, routed)...)
 	s.Steps[0].Note = ex.Recent().Again(a.Hash, startsAt)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
