@@ -172,6 +172,8 @@ type ConfigFile struct {
 	Path string `json:"path"`
 	// Dir is the node's configuration directory.
 	Dir string `json:"dir,omitempty"`
+	// Unloadable is the cluster's version if the node cannot load it and runs no other, or else 0.
+	Unloadable uint64 `json:"unloadable,omitempty"`
 	// LeftOut describes the team files that were skipped because they failed to load.
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Defects describes the broken parts of the running configuration.

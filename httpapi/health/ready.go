@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
 )
 
 // Errors of Ready.
@@ -27,7 +28,13 @@ var (
 //
 // A former member is ready while it sends notifications. It does so whenever it cannot reach a node
 // that has a quorum.
+//
+// A node that cannot load the cluster's configuration is not ready. Otherwise a rolling update would
+// carry the cause to all nodes, and none would notify.
 func (r *Reporter) Ready() error {
+	if rev := r.opts.Configs.Unloadable(); rev != 0 {
+		return errors.New(doctor.DescribeUnloadable(rev))
+	}
 	s := r.opts.Cluster.Status()
 	notifying := !r.opts.Dispatcher.DegradedSince().IsZero() && !r.opts.Dispatcher.DefersToPeers() && r.opts.Configs.Running() != nil
 	if s.Node.Joining && (!notifying || s.Node.SeesCluster) {

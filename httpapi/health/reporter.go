@@ -52,6 +52,8 @@ type Dispatcher interface {
 type Configs interface {
 	// Running returns the configuration that the node runs, or nil.
 	Running() *config.Config
+	// Unloadable returns the version that leaves the node without a configuration, or 0.
+	Unloadable() (rev uint64)
 	Teams() config.Teams
 	Defects() []config.Defect
 	Leftovers() []rollout.Leftover

@@ -28,6 +28,7 @@ func (n *fakeNode) Now() time.Time                 { return time.Now() }
 func (n *fakeNode) DefersToMemberUntil() time.Time { return time.Time{} }
 func (n *fakeNode) DefersToPeers() bool            { return n.defers }
 func (n *fakeNode) StartDelayEnd() time.Time       { return time.Time{} }
+func (n *fakeNode) Unloadable() uint64             { return 0 }
 func (n *fakeNode) Running() *config.Config        { return n.running }
 
 func (n *fakeNode) DegradedSince() time.Time {

@@ -34,6 +34,9 @@ func (r *Reporter) Status() model.Status {
 // The sentences omit the addresses of alert senders, because any viewer can read them.
 func (r *Reporter) warnings(s *model.Status) (all []string) {
 	all = s.Node.Shadow.Warnings()
+	if rev := r.opts.Configs.Unloadable(); rev != 0 {
+		all = append(all, withNextStep(doctor.DescribeUnloadable(rev), doctor.UnloadableFix))
+	}
 	for _, p := range s.AbsentPeers {
 		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))
 	}

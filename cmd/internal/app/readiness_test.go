@@ -1,11 +1,18 @@
 package app_test
 
 import (
+	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/alertmanager/featurecontrol"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/httpapi/doctor"
 )
 
 // A node without a cluster reports which configuration it uses and what it is waiting for. It
@@ -62,6 +69,52 @@ func TestNotReadyBeforeItJoins(t *testing.T) {
 		tc.net.Heal()
 		waitFor(t, time.Minute, "the third node joins", func() bool { return isClosed(late.Ready()) })
 		late.wantReady(t, time.Second, true)
+	})
+}
+
+// A flag can reject a configuration that worked. A rolling update must stop at the first node, or no node
+// would notify. This test is not parallel, because the matcher syntax is global.
+func TestNotReadyWithUnloadableConfiguration(t *testing.T) {
+	useFeatures := func(features string) {
+		if _, err := app.UseFeatures(features, slog.New(slog.DiscardHandler)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	useFeatures("")
+	defer useFeatures("")
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, 1)
+		n := tc.nodes[0]
+		reload := func(matcher string) {
+			t.Helper()
+			routes := "  routes: [{matchers: ['" + matcher + "']}]\nreceivers:\n"
+			writeFile(t, n.opts.Settings.ConfigFile, strings.Replace(testConfig, "receivers:\n", routes, 1))
+			if err := n.Reload(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const problem = "cannot load version"
+		doctorFails := func() bool {
+			return slices.ContainsFunc(doctor.Diagnose(n.Examine(t.Context())), func(c doctor.Check) bool {
+				return c.Result == doctor.Fail && strings.Contains(c.Finding, problem)
+			})
+		}
+		reload("summary=disk is full")
+		if err := n.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		useFeatures(featurecontrol.FeatureUTF8StrictMode)
+		tc.start(n)
+		n.wantReady(t, time.Minute, false)
+		n.wantStatus(t, problem)
+		if !doctorFails() {
+			t.Error("doctor does not report the problem")
+		}
+
+		reload(`summary="disk is full"`)
+		n.wantReady(t, time.Second, true)
+		waitFor(t, 5*time.Second, "doctor's cached facts expire", func() bool { return !doctorFails() })
+		tc.wantNotification("A")
 	})
 }
 

@@ -11,6 +11,15 @@ import (
 // Running returns the configuration that this node's dispatcher runs, or nil if there is none yet.
 func (m *Manager) Running() *config.Config { return m.running.Load() }
 
+// Unloadable returns the cluster's version if this node failed to load it and has no previous one to
+// run, or else 0. That happens if the node restarts with flags or a binary that reject the version.
+func (m *Manager) Unloadable() (rev uint64) {
+	if last := m.lastLoad.Load(); last.err != nil && m.Running() == nil {
+		return last.rev
+	}
+	return 0
+}
+
 // Teams returns the teams of the running configuration.
 func (m *Manager) Teams() config.Teams {
 	if running := m.Running(); running != nil {
