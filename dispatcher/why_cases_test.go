@@ -324,6 +324,20 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "fired and ended again, without send_resolved", matchers: []string{`instance="db2"`},
+		scenario: func(tc *testCluster) {
+			const flapping = "Cart team=shop severity=warning instance=db2"
+			tc.fire("Cart team=shop severity=warning instance=db1", flapping)
+			tc.sleepUntil(10 * minute)
+			tc.resolve(flapping)
+			tc.sleepUntil(20 * minute)
+			tc.fire(flapping)
+			tc.sleepUntil(40 * minute)
+			tc.resolve(flapping)
+			tc.sleepUntil(50 * minute)
+		},
+	},
+	{
 		name: "resolved while silenced", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.silences.put("s1", "DiskFull", tc.t0, tc.t0.Add(4*time.Hour))

@@ -83,6 +83,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	if len(outcome.groupReached) == 0 {
 		outcome.gap = ex.recordGap(p, c.StartsAt)
 	}
+	outcome.stillKnown = rt != nil && ex.sendsNoResolved(e.receiver, ids) && q.isNamedInPrevious(e.run)
 	s.Notified = len(outcome.reached) > 0
 	if e.seen || !e.run.Open {
 		s.Steps = append(s.Steps, e.endStep(outcome, muteSteps, rt, notifiesNoOne))
@@ -173,6 +174,8 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 	case endsMuted(muteSteps):
 		by := muteSteps[len(muteSteps)-1].Text
 		reason = "No one was notified: it was " + strings.ToLower(by[:1]) + by[1:] + " until then."
+	case o.stillKnown:
+		reason = "No one was notified: the last notification had it as firing already. With send_resolved: false, the receiver never learned that it had resolved."
 	case rt != nil && lasted < rt.GroupWait:
 		reason = fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", timeline.Span(lasted), timeline.Span(rt.GroupWait))
 	case rt != nil && len(muteSteps) > 0 && c.At.Sub(muteSteps[len(muteSteps)-1].At.Time) < rt.GroupInterval:
@@ -185,6 +188,12 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 	}
 	s.Note = strings.TrimSpace(s.Note + " " + reason)
 	return s
+}
+
+// sendsNoResolved reports whether all of a receiver's integrations have send_resolved: false.
+func (ex *Explainer) sendsNoResolved(receiver string, ids []string) bool {
+	noResolved := ex.opts.Dispatcher.RunningConfig().NoResolved
+	return !slices.ContainsFunc(ids, func(id string) bool { return !noResolved[receiver+"/"+id] })
 }
 
 // unreportedEndSteps names the integrations that get no resolved notification.

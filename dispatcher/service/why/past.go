@@ -141,6 +141,8 @@ type outcome struct {
 	// inTime is set if one of those notifications arrived while the alert fired.
 	inTime bool
 	failed bool
+	// stillKnown is set if the receiver knew an earlier firing of the alert, and not its end.
+	stillKnown bool
 	// gap says why a notification may be missing from the history. It is empty if groupReached is not.
 	gap string
 }

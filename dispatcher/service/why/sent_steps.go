@@ -99,6 +99,20 @@ func (q *sentQuery) isNamedIn(d *model.Delivery) bool {
 	return d.Subject != nil && slices.ContainsFunc(d.Subject.Alerts, func(a model.SubjectAlert) bool { return a.Hash == q.alert })
 }
 
+// isNamedInPrevious reports whether the last notification before this firing named the alert. It
+// considers only r, which may be nil.
+func (q *sentQuery) isNamedInPrevious(r *history.Run) bool {
+	if r == nil {
+		return false
+	}
+	for _, e := range slices.Backward(r.Events) {
+		if e.Kind == history.Notified && e.At.Before(q.since) {
+			return q.isNamedIn(e.Delivery)
+		}
+	}
+	return false
+}
+
 // isLeftOutOf reports whether the alert is known not to be among the firing alerts of a notification.
 func (q *sentQuery) isLeftOutOf(d *model.Delivery) bool {
 	if q.alert == 0 || q.isNamedIn(d) {
