@@ -77,3 +77,24 @@ func TestRefireBeforeGrant(t *testing.T) {
 		tc.expect("1s hook firing a,b")
 	})
 }
+
+// Only an end that the source has reported makes an alert outdated. One that is posted once always times out.
+func TestRetryMarksOutdatedAlerts(t *testing.T) {
+	withCluster(t, 1, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+		tc.failUntil("hook", 2*minute, unavailable)
+		tc.fire("ended", "live")
+		tc.nodes[0].post(30*sec, "once")
+		tc.sleepUntil(30 * sec)
+		tc.resolve("ended")
+		tc.sleepUntil(4 * minute)
+		first := tc.notifications()[0]
+		if first.firing != "ended,live,once" {
+			t.Errorf("notified %v, want all alerts as firing", first)
+		}
+		for _, a := range first.alerts {
+			if name := a.Alert.Name(); a.Outdated != (name == "ended") {
+				t.Errorf("%s: Outdated = %v", name, a.Outdated)
+			}
+		}
+	})
+}

@@ -207,7 +207,7 @@ func (f *forwarder) postSmaller(ctx context.Context, target forwardTarget, m *Me
 		if !cut {
 			return false, rejection
 		}
-		_, retry, err = f.post(ctx, target, f.postable(m, []MessageAlert{{short, batch[0].Resolved}}))
+		_, retry, err = f.post(ctx, target, f.postable(m, []MessageAlert{{Alert: short, Resolved: batch[0].Resolved}}))
 		return retry, err
 	}
 	size := 0

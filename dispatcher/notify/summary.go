@@ -186,6 +186,9 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 	if e := m.Escalation; e != nil && !over {
 		s.state += ", " + escalationKind(e)
 	}
+	if n.mayBeOver { // in the state, because an SMS or a subject has no further line
+		s.state += ", may be over"
+	}
 	_, examples := where.Subject()
 	s.sms = s.shortText(examples, m.Degraded)
 	return s.labels()

@@ -20,6 +20,11 @@ type news struct {
 	// top holds the alerts that the title is about, and is never empty. rest holds the other firing
 	// alerts, and resolved the other resolved ones.
 	top, rest, resolved []*alert.Alert
+	// outdated holds the alerts that would be on top, had they not ended before the delivery. If no
+	// live alert takes their place, they stay on top, and mayBeOver is set. A message never says that
+	// they are over: if one returns before the next tick, no correction follows.
+	outdated  []*alert.Alert
+	mayBeOver bool
 	// mostUrgent is the most severe alert that needs attention, or nil. It sets the priority: each
 	// message postpones the repeat, so a new warning must not quieten an unanswered page.
 	mostUrgent *alert.Alert
@@ -36,11 +41,15 @@ const (
 )
 
 // findNews puts the resolved alerts on top if they are the reason for the message. Otherwise it takes
-// those that are new to the receiver, and of those the ones that are not acknowledged. It skips a
-// condition that no alert meets. all must not be empty.
+// those that are new to the receiver, of those the live ones, and of those the ones that are not
+// acknowledged. It skips a condition that no alert meets. all must not be empty.
 func findNews(m *Message, all []MessageAlert, b Background) news {
 	var firing, resolved []*alert.Alert
+	isOutdated := make(map[*alert.Alert]bool)
 	for _, t := range all {
+		if t.Outdated {
+			isOutdated[t.Alert] = true
+		}
 		if t.Resolved {
 			resolved = append(resolved, t.Alert)
 		} else {
@@ -48,6 +57,7 @@ func findNews(m *Message, all []MessageAlert, b Background) news {
 		}
 	}
 	isNew := func(a *alert.Alert) bool { return !m.Known.Has(a.Hash) }
+	isLive := func(a *alert.Alert) bool { return !isOutdated[a] }
 	isOpen := func(a *alert.Alert) bool { return !b.isAcked(a, model.MillisOf(m.Now)) }
 
 	var n news
@@ -58,13 +68,16 @@ func findNews(m *Message, all []MessageAlert, b Background) news {
 		n = news{kind: someResolved, top: resolved, rest: firing}
 	default:
 		top, known := prefer(firing, isNew)
+		top, outdated := prefer(top, isLive)
 		top, acked := prefer(top, isOpen)
 		n = news{kind: knownAlerts, top: top, rest: slices.Concat(acked, known), resolved: resolved, mostUrgent: alert.Lead(top)}
+		n.outdated = outdated
+		n.mayBeOver = !isLive(top[0])
 		if isNew(top[0]) {
 			n.kind = newAlerts
 		}
 	}
-	for _, a := range n.rest {
+	for _, a := range slices.Concat(n.rest, n.outdated) {
 		isMoreUrgent := n.mostUrgent == nil || alert.CompareUrgency(a, n.mostUrgent) < 0
 		if isMoreUrgent && isOpen(a) {
 			n.mostUrgent = a
@@ -97,7 +110,7 @@ func (n news) isGood() bool { return n.kind == someResolved || n.kind == allReso
 
 // listed returns the firing alerts, starting with the news. If none fires, it returns the resolved ones.
 func (n news) listed() []*alert.Alert {
-	rules := alert.ByRule(n.rest)
+	rules := append(alert.ByRule(n.rest), alert.ByRule(n.outdated)...)
 	if n.kind != someResolved {
 		rules = append(alert.ByRule(n.top), rules...)
 	}
@@ -122,7 +135,7 @@ func (n news) severity() string {
 // mentions an unacknowledged critical alert that they displace.
 func (n news) title() string {
 	isCritical := n.mostUrgent != nil && severityOf(n.mostUrgent) == alert.Critical
-	if isCritical && slices.Contains(n.rest, n.mostUrgent) {
+	if isCritical && !slices.Contains(n.top, n.mostUrgent) {
 		return titleOf(n.top) + " (+ earlier critical)"
 	}
 	return titleOf(n.top)
@@ -143,12 +156,17 @@ func (n news) describe() (where alert.Location, others string) {
 	top := alert.ByRule(n.top)
 	resolved := alert.ByRule(n.resolved)
 	rest := alert.ByRule(n.rest)
+	outdated := alert.ByRule(n.outdated)
 	// Together, so that a second certificate does not read like the first.
-	locations := alert.WhereEach(slices.Concat(top, resolved, rest))
+	locations := alert.WhereEach(slices.Concat(top, resolved, rest, outdated))
 
 	others = describeRules(also, top[1:], locations[1:]) +
+		describeRules("Delayed, may be over", outdated, locations[len(locations)-len(outdated):]) +
 		describeRules("Resolved", resolved, locations[len(top):]) +
 		describeRules("Still firing", rest, locations[len(top)+len(resolved):])
+	if n.mayBeOver {
+		others = "This notification was delayed. " + others
+	}
 	return locations[0], render.Clean(others, maxTextLen)
 }
 

@@ -440,3 +440,24 @@ func TestTitleOfAMixedGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestLiveAlertsLead(t *testing.T) {
+	live := sampleAlert(2, "alertname", "Slow", "severity", "warning", "host", "web1")
+	ended := sampleAlert(9, "alertname", "Down", "severity", "critical", "host", "db1")
+	ended.Outdated = true
+	const text = `{{ with .RouteLabels }}[{{ .tocsin_severity }}] {{ .tocsin_state }}: {{ .tocsin_title }}. {{ .tocsin_why }} {{ .tocsin_sms }}{{ end }}`
+	target := httpTarget(t, model.ConfigVersion{}, "slack", "api_url: 'URL', text: '"+text+"'", "attachments.0.text")
+	mixed := sampleMessage("r", notify.Background{}, ended, live)
+	alone := sampleMessage("r", notify.Background{}, ended)
+	besideKnown := sampleMessage("r", notify.Background{}, ended, live)
+	besideKnown.Known = model.AlertSet{live.Alert.Hash}
+	for m, want := range map[*notify.Message]string{
+		mixed:       "[critical] Warning: Slow (+ earlier critical). Delayed, may be over: Down – db1. WARNING: Slow",
+		alone:       "[critical] Critical, may be over: Down. This notification was delayed. CRITICAL, MAY BE OVER: Down",
+		besideKnown: "[critical] Critical, may be over: Down. This notification was delayed. Still firing: Slow – web1.",
+	} {
+		if got := target.send(t, m); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want the prefix %q", got, want)
+		}
+	}
+}
