@@ -30,6 +30,8 @@ type story struct {
 	// The receiver has this fault during [faultFrom, faultTo).
 	receiverFault      string
 	faultFrom, faultTo time.Duration
+	// messageInterval is the receiver's rate limit, which all groups share, or 0.
+	messageInterval time.Duration
 }
 
 // firing is one period in which an alert fires. Its index is in the alert's annotation "n".
@@ -114,6 +116,8 @@ func (s *story) addFault(fault string, at time.Duration) {
 	}
 	switch kind, length, _ := strings.Cut(fault, "-"); kind {
 	case "none":
+	case "limit":
+		s.messageInterval = 5 * sec
 	case "reload":
 		s.add(storyStep{at: at + s.intervals(0, 0.8), op: "reload"})
 	case "reloads":
@@ -154,6 +158,8 @@ type inbox struct {
 
 	mu       sync.Mutex
 	messages []inboxMessage
+	// throttled counts the requests that exceeded the rate limit.
+	throttled int
 }
 
 // inboxMessage lists the indexes of the firings in a message.
@@ -188,10 +194,22 @@ func (b *inbox) receive(ctx context.Context, m inboxMessage) notify.Result {
 			took = 3 * sec
 		}
 	}
-	b.mu.Lock()
-	b.messages = append(b.messages, m)
-	b.mu.Unlock()
+	if !b.accept(m) {
+		return rateLimited
+	}
 	return succeedsAfter(took)(ctx, 0, nil)
+}
+
+// accept records a message, unless it exceeds the rate limit.
+func (b *inbox) accept(m inboxMessage) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if n := len(b.messages); n > 0 && m.at < b.messages[n-1].at+b.messageInterval {
+		b.throttled++
+		return false
+	}
+	b.messages = append(b.messages, m)
+	return true
 }
 
 // transcript returns the messages about one group.

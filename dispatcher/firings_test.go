@@ -35,6 +35,7 @@ func TestFiringsUnderFaults(t *testing.T) {
 		"none", "slow", "503-short", "503-long", "refused-long", "429-short", "hang-short", "hang-long",
 		"reload", "reloads", "rolling", "kill", "kill2", "split", "silence",
 		"503-short+reload", "503-short+rolling", "503-short+kill", "503-short+kill2", "503-short+silence",
+		"503-long+limit",
 	} {
 		t.Run(faults, func(t *testing.T) {
 			var a, b tally
@@ -44,6 +45,10 @@ func TestFiringsUnderFaults(t *testing.T) {
 			t.Logf("\nTocsin       %+v\nAlertmanager %+v", a, b)
 			if a.falseEnds > 0 || a.open > 0 {
 				t.Error("Tocsin has resolved a firing alert, or left an ended one open")
+			}
+			// Each of these requests competes with the first attempt for a new alert.
+			if a.throttled > b.throttled {
+				t.Error("Tocsin has exceeded the receiver's rate limit more often than Alertmanager")
 			}
 			ours.add(a)
 			theirs.add(b)
@@ -85,6 +90,8 @@ type tally struct {
 	stale, duplicates int
 	// falseEnds counts the alerts that were resolved while they fired, and open those never resolved.
 	falseEnds, open int
+	// throttled counts the requests that exceeded the receiver's rate limit.
+	throttled int
 }
 
 func (c *tally) add(other tally) {
@@ -96,6 +103,7 @@ func (c *tally) add(other tally) {
 	c.duplicates += other.duplicates
 	c.falseEnds += other.falseEnds
 	c.open += other.open
+	c.throttled += other.throttled
 }
 
 // countFirings compares b with the other system's inbox, and returns the firings that are lost or late.
@@ -123,6 +131,7 @@ func (c *tally) countMessages(b *inbox) {
 	}
 	shown := make(map[string]state) // by alert name
 	c.messages += len(b.messages)
+	c.throttled += b.throttled
 	for _, m := range b.messages {
 		hasNews := false
 		for i, n := range slices.Concat(m.firing, m.resolved) {

@@ -222,3 +222,67 @@ func TestEditEndsBackoff(t *testing.T) {
 		tc.expect("1m0s hook firing a")
 	})
 }
+
+var rateLimited = notify.Result{Err: errRefused, Retryable: true, Status: http.StatusTooManyRequests, RetryAfter: sec}
+
+// requestsDuring lets d pass, and returns the number of requests in that time.
+func (tc *testCluster) requestsDuring(d time.Duration) int {
+	before := len(tc.requestTimes())
+	time.Sleep(d)
+	return len(tc.requestTimes()) - before
+}
+
+func TestRetryAfterNeverShortensBackoff(t *testing.T) {
+	for name, c := range map[string]struct {
+		failure notify.Result
+		limit   int
+	}{
+		"rate limit":      {rateLimited, 20},
+		"permanent error": {notify.Result{Err: errRefused, Status: http.StatusNotFound, RetryAfter: sec}, 2},
+	} {
+		withCluster(t, 3, simpleConfig("30s", "5m", "4h"), func(tc *testCluster) {
+			tc.failUntil("hook", time.Hour, c.failure)
+			tc.fire("a")
+			tc.sleepUntil(5 * minute)
+			if got := tc.requestsDuring(10 * minute); got == 0 || got > c.limit {
+				t.Errorf("%s: %d requests in ten minutes, want 1 to %d", name, got, c.limit)
+			}
+		})
+	}
+}
+
+func TestOldNewsWaitsLongerAfter429(t *testing.T) {
+	for _, nodes := range []int{3, 1} {
+		withCluster(t, nodes, simpleConfig("30s", "5m", "4h"), func(tc *testCluster) {
+			if nodes == 1 {
+				tc.nodes[0].loseQuorum()
+			}
+			tc.failUntil("hook", time.Hour, rateLimited)
+			tc.fire("a")
+			tc.sleepUntil(5 * minute)
+			live := tc.requestsDuring(15 * minute)
+			tc.resolve("a")
+			if ended := tc.requestsDuring(15 * minute); ended == 0 || ended > live*2/3 {
+				t.Errorf("%d nodes: %d requests while the alert fired, and %d after its end; want far fewer", nodes, live, ended)
+			}
+		})
+	}
+}
+
+// A new alert waits for Retry-After, but does not inherit the longer wait of its group's old news.
+func TestLiveAlertEndsTheWaitOfOldNews(t *testing.T) {
+	withCluster(t, 3, simpleConfig("30s", "5m", "4h"), func(tc *testCluster) {
+		tc.fire("a")
+		tc.sleepUntil(minute)
+		failure := rateLimited
+		failure.RetryAfter = 90 * sec
+		tc.failUntil("hook", 6*minute, failure)
+		tc.resolve("a")
+		tc.sleepUntil(6 * minute) // the end was refused at 5m30s
+		tc.fire("b")
+		tc.sleepUntil(15 * minute)
+		if got := tc.lastNotification(); got.firing != "b" || got.at < 7*minute || got.at > 7*minute+2*sec {
+			t.Errorf("notified %v, want b at 7m", tc.notifications())
+		}
+	})
+}
