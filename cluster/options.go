@@ -74,6 +74,9 @@ type Options struct {
 	// Retention is how long expired silences, idle ledger entries and the delivery history are
 	// kept. It defaults to 120 hours.
 	Retention time.Duration
+	// IsAlertGone reports whether an alert needs no further notification. If it is nil, open ledger
+	// entries never expire.
+	IsAlertGone func(model.AlertHash) bool
 
 	// Question is called when another node calls AskVoters. A non-empty result or an error is an
 	// objection. If Question is nil, this node never objects. It must return soon after ctx ends.

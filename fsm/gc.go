@@ -14,7 +14,7 @@ func (s *stage) collect(c command.GC) command.Result {
 		s.collectSilences(c.SilencesBefore)
 	}
 	if c.EntriesBefore > 0 {
-		s.collectEntries(c.EntriesBefore)
+		s.collectEntries(c.EntriesBefore, c.Orphans)
 	}
 	for _, kind := range model.TimedKinds {
 		s.collectEnded(kind, c.HistoryBefore)
@@ -90,13 +90,18 @@ func (s *stage) collectSilences(cutoff model.Millis) {
 	}
 }
 
-// collectEntries deletes closed ledger entries whose last change is older than cutoff. An open
-// entry is kept regardless of its age, because its alerts could otherwise never be notified as
-// resolved.
-func (s *stage) collectEntries(cutoff model.Millis) {
+// collectEntries deletes the closed and the orphaned ledger entries whose last change is older than
+// cutoff. Any other entry is kept regardless of its age, because its alerts could otherwise never be
+// notified as resolved.
+func (s *stage) collectEntries(cutoff model.Millis, orphans []model.DeliveryKey) {
+	for _, key := range orphans {
+		if e, ok := s.v.Entry(key); ok && e.IsUnusedSince(cutoff) {
+			s.deleteEntry(e)
+		}
+	}
 	var expired []*model.Entry
 	for e := range s.v.Entries() {
-		if e.Claim == nil && len(e.Must)+len(e.Maybe) == 0 && max(e.Stamp, e.Changed) < cutoff {
+		if !e.IsOpen() && e.IsUnusedSince(cutoff) {
 			expired = append(expired, e)
 		}
 	}

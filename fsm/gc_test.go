@@ -65,6 +65,10 @@ func TestCollect(t *testing.T) {
 	if err != nil || len(after) != 6 || r.View().EntryCount() != before.EntryCount() || r.View().SilenceCount() != before.SilenceCount() {
 		t.Errorf("a GC without limits deleted data; the history has %d entries (error: %v), want 6", len(after), err)
 	}
+	r.mustApply(100, command.GC{EntriesBefore: 50, Orphans: []model.DeliveryKey{key(0), key(1), key(2), key(3), key(4)}})
+	if r.View().EntryCount() != 2 || r.entry(key(2)).Rev == 0 || r.entry(key(3)).Rev == 0 {
+		t.Error("GC must delete the orphans, except for the recent and the claimed one")
+	}
 }
 
 func TestNotesExpire(t *testing.T) {

@@ -40,6 +40,9 @@ type Options struct {
 	LeaderTasks []func(*Term)
 	// OnChange is called when the disk fails or recovers, and when an engine stops.
 	OnChange func()
+	// IsAlertGone reports whether an alert needs no further notification. If it is nil, open ledger
+	// entries never expire.
+	IsAlertGone func(model.AlertHash) bool
 }
 
 // Port provides Raft's connections.

@@ -14,6 +14,7 @@ import (
 	"tocsin/cluster/auditlog"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/proposer"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/store"
 )
@@ -75,6 +76,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		Timing:          n.opts.Overrides.Timing,
 		LogLimit:        n.opts.Overrides.LogLimit,
 		Retention:       s.Retention,
+		IsAlertGone:     n.isAlertGone,
 		Question:        n.vote,
 		ConfigFiles:     n.configFileSums,
 		Examine:         n.examineForPeer,
@@ -87,6 +89,18 @@ func (n *Node) clusterOptions() cluster.Options {
 		Elapsed:         n.opts.Elapsed,
 		Transports:      n.opts.Overrides.Transports,
 	}
+}
+
+// isAlertGone implements cluster.Options.IsAlertGone. A group holds a resolved alert for as long as its
+// end may be notified.
+func (n *Node) isAlertGone(h model.AlertHash) bool {
+	select {
+	case <-n.opened:
+	default:
+		return false // the alerts may not be restored yet
+	}
+	r, ok := n.alerts.Get(h)
+	return !ok || r.Holds() == 0 && r.Load().Resolved(n.cluster.Now().Add(-n.opts.Settings.Retention))
 }
 
 // nodeName returns the value of --cluster.peer-name. The default is the host name, with the cluster

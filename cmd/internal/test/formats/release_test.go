@@ -163,7 +163,7 @@ func checkBackup(t *testing.T, dir string) {
 // writes, such as a CA and the settings of an autopilot.
 func TestDevelopmentBackups(t *testing.T) {
 	explainFailure(t)
-	for _, name := range []string{"development-1.tar.gz", "development-2.tar.gz", "development-3.tar.gz"} {
+	for _, name := range []string{"development-1.tar.gz", "development-2.tar.gz", "development-3.tar.gz", "development-4.tar.gz"} {
 		m, _ := checkRestore(t, readFile(t, releasesDir, name))
 		v := m.View()
 		if rev, silences, tokens := v.Config().Rev, v.SilenceCount(), v.RecordCount(model.RecordAPIToken); rev != 2 || silences != 1 || tokens != 1 {
