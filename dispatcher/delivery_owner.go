@@ -27,7 +27,11 @@ func (d *delivery) Delivered(out *sender.Outgoing) {
 	if opensStage := out.Record.Escalation != nil && out.Message.Reminds; opensStage {
 		d.dispatcher.metrics.escalations.WithLabelValues(d.key.Receiver).Inc()
 	}
+	d.dispatcher.permits.SetWorking(d.integrationKey(), true)
 	if !out.Record.Degraded {
 		d.releasePermit() // lets the next claim share a Raft entry with this settlement
 	}
 }
+
+// Failed keeps the integration from the permits that are reserved for working ones.
+func (d *delivery) Failed() { d.dispatcher.permits.SetWorking(d.integrationKey(), false) }

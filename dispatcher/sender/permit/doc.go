@@ -1,11 +1,13 @@
 // Package permit limits the number of concurrent sends, so that hung receivers do not delay the
 // others.
 //
-// There are three rules:
+// There are four rules:
 //
 //   - Each integration has one permit of its own. So it can always send, if only serially.
 //   - Further permits come from a common pool.
 //   - An integration may hold a quarter of the pool, including its own permit.
+//   - The last quarter of the pool is reserved for integrations that have just delivered a message.
+//     Otherwise a few that hang would leave the others to send serially.
 //
 // The number of sends in flight is therefore at most the size of the pool plus the number of
 // integrations. Requests that exceed these limits wait in a queue, and the integrations take turns.

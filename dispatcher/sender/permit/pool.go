@@ -12,6 +12,8 @@ type Key struct{ Receiver, Integration string }
 // and returned by the call of Release that grants it. It is safe for concurrent use.
 type Pool[R any] struct {
 	size, maxEach int
+	// reserved is the part of size that only working integrations get.
+	reserved int
 
 	mu sync.Mutex
 	// pooled counts the permits taken from the common pool.
@@ -27,11 +29,13 @@ type lane[R any] struct {
 	// used counts its permits. The first is its own, and the rest are from the common pool.
 	used  int
 	queue []R
+	// working is set if its last send succeeded.
+	working bool
 }
 
 // NewPool returns a Pool with size common permits.
 func NewPool[R any](size int) *Pool[R] {
-	return &Pool[R]{size: size, maxEach: max(1, size/4), lanes: make(map[Key]*lane[R])}
+	return &Pool[R]{size: size, maxEach: max(1, size/4), reserved: size / 4, lanes: make(map[Key]*lane[R])}
 }
 
 // Acquire reports whether r got a permit for the integration. If not, r is queued.
@@ -43,7 +47,7 @@ func (p *Pool[R]) Acquire(key Key, r R) bool {
 	case l == nil:
 		p.lanes[key] = &lane[R]{used: 1}
 		return true
-	case l.used < p.maxEach && p.pooled < p.size:
+	case p.hasRoomFor(l):
 		l.used++
 		p.pooled++
 		return true
@@ -55,28 +59,50 @@ func (p *Pool[R]) Acquire(key Key, r R) bool {
 	return false
 }
 
-// Release returns one of the integration's permits. If a queued request gets the permit, Release
-// returns that request and true.
-func (p *Pool[R]) Release(key Key) (next R, granted bool) {
+// hasRoomFor reports whether l may take a permit from the common pool. The caller must hold p.mu.
+func (p *Pool[R]) hasRoomFor(l *lane[R]) bool {
+	free := p.size - p.pooled
+	if !l.working {
+		free -= p.reserved
+	}
+	return free > 0 && l.used < p.maxEach
+}
+
+// SetWorking records whether a send of the integration succeeded. Call it before Release. The Pool
+// forgets the result once the integration has no permit.
+func (p *Pool[R]) SetWorking(key Key, working bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l := p.lanes[key]; l != nil {
+		l.working = working
+	}
+}
+
+// Release returns one of the integration's permits. The result holds the queued requests that now
+// have a permit.
+func (p *Pool[R]) Release(key Key) (granted []R) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.lanes[key]
-	if l.used == 1 {
-		// No other integration can use this permit.
-		if len(l.queue) == 0 {
-			delete(p.lanes, key)
-			return next, false
-		}
-		return p.dequeue(slices.Index(p.waiting, l)), true
-	}
-	l.used--
-	i := slices.IndexFunc(p.waiting, func(l *lane[R]) bool { return l.used < p.maxEach })
-	if i < 0 {
+	switch {
+	case l.used > 1:
+		l.used--
 		p.pooled--
-		return next, false
+	case len(l.queue) > 0: // no other integration can use this permit
+		granted = append(granted, p.dequeue(slices.Index(p.waiting, l)))
+	default:
+		delete(p.lanes, key)
 	}
-	p.waiting[i].used++
-	return p.dequeue(i), true
+	for p.pooled < p.size {
+		i := slices.IndexFunc(p.waiting, p.hasRoomFor)
+		if i < 0 {
+			break
+		}
+		p.waiting[i].used++
+		p.pooled++
+		granted = append(granted, p.dequeue(i))
+	}
+	return granted
 }
 
 // dequeue removes and returns the oldest request of p.waiting[i]. That lane moves to the end of

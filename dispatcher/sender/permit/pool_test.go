@@ -11,18 +11,19 @@ import (
 
 func key(receiver string) permit.Key { return permit.Key{Receiver: receiver, Integration: "webhook/1"} }
 
-// However many integrations hang, a healthy one keeps sending.
+// However many integrations hang, a healthy one keeps sending, and gets its full share once it has
+// delivered a message.
 func TestHungReceiversLeaveCapacity(t *testing.T) {
 	const size, sends = 512, 3000
 	for _, tt := range []struct {
 		hung, wantInUse int
-		// wantConcurrent is the number of permits that the healthy integration gets.
+		// wantConcurrent is the number of permits that the healthy integration gets at first.
 		wantConcurrent int
 	}{
 		{hung: 1, wantInUse: 128, wantConcurrent: 128},
-		{hung: 3, wantInUse: 3 * 128, wantConcurrent: 128},
-		{hung: 5, wantInUse: size + 5, wantConcurrent: 1},
-		{hung: 1000, wantInUse: size + 1000, wantConcurrent: 1},
+		{hung: 3, wantInUse: 3 * 128, wantConcurrent: 4},
+		{hung: 5, wantInUse: size*3/4 + 5, wantConcurrent: 1},
+		{hung: 1000, wantInUse: size*3/4 + 1000, wantConcurrent: 1},
 		{hung: sends, wantInUse: sends, wantConcurrent: 128},
 	} {
 		t.Run(fmt.Sprint(tt.hung), func(t *testing.T) {
@@ -45,12 +46,15 @@ func TestHungReceiversLeaveCapacity(t *testing.T) {
 			if got := len(held) - tt.wantInUse; got != tt.wantConcurrent {
 				t.Errorf("the healthy integration got %d permits, want %d", got, tt.wantConcurrent)
 			}
-			for n := 0; n < len(held); n++ {
-				if next, granted := p.Release(held[n]); granted {
-					held = append(held, next)
-				}
+			p.SetWorking(key("healthy"), true)
+			held = append(held[:len(held)-1], p.Release(key("healthy"))...)
+			if got := len(held) - tt.wantInUse; got != 128 {
+				t.Errorf("the healthy integration has %d permits after a delivery, want 128", got)
 			}
-			if len(held) != sends+200 || p.InUse() != 0 {
+			for n := 0; n < len(held); n++ {
+				held = append(held, p.Release(held[n])...)
+			}
+			if len(held) != sends+199 || p.InUse() != 0 {
 				t.Errorf("%d requests were granted and %d permits are in use, want all and none", len(held), p.InUse())
 			}
 		})
@@ -58,9 +62,9 @@ func TestHungReceiversLeaveCapacity(t *testing.T) {
 }
 
 func TestRelease(t *testing.T) {
-	// Each integration may hold two permits. After these requests, a to h hold the common pool.
+	// Each integration may hold two permits. After these requests, only the reserve is free.
 	p := permit.NewPool[string](8)
-	for _, r := range strings.Fields("a1 a2 a3 b1 b2 c1 c2 d1 d2 e1 e2 f1 f2 g1 g2 h1 h2 x1 x2 x3 x4 y1 y2") {
+	for _, r := range strings.Fields("a1 a2 a3 b1 b2 c1 c2 d1 d2 e1 e2 f1 f2 x1 x2 x3 x4 y1 y2") {
 		p.Acquire(key(r[:1]), r)
 	}
 	for _, tt := range []struct{ release, want, reason string }{
@@ -71,9 +75,24 @@ func TestRelease(t *testing.T) {
 		{"a", "a3", "a is below its maximum again"},
 		{"b", "", "b has no queue"},
 	} {
-		if got, _ := p.Release(key(tt.release)); got != tt.want {
+		if got := strings.Join(p.Release(key(tt.release)), " "); got != tt.want {
 			t.Fatalf("Release(%s) granted %q, want %q: %s", tt.release, got, tt.want, tt.reason)
 		}
+	}
+}
+
+func TestFailingIntegrationLosesTheReserve(t *testing.T) {
+	p := permit.NewPool[string](8)
+	for _, r := range strings.Fields("a1 a2 b1 b2 c1 c2 d1 d2 e1 e2 f1 f2 x1 x2 x3 x4") {
+		p.Acquire(key(r[:1]), r)
+	}
+	p.SetWorking(key("x"), true)
+	if got := p.Release(key("x")); !slices.Equal(got, []string{"x2", "x3"}) {
+		t.Errorf("a delivery granted %q, want x2 and x3", got)
+	}
+	p.SetWorking(key("x"), false)
+	if got := p.Release(key("x")); len(got) > 0 {
+		t.Errorf("a failure granted %q, want nothing", got)
 	}
 }
 
@@ -85,10 +104,9 @@ func TestWithdraw(t *testing.T) {
 	}
 	got := p.Withdraw(func(r string) bool { return strings.HasPrefix(r, "old") })
 	for range 3 {
-		next, _ := p.Release(key("hook"))
-		got = append(got, next)
+		got = append(got, p.Release(key("hook"))...)
 	}
-	if want := []string{"old 2", "old 4", "new 3", "new 5", ""}; !slices.Equal(got, want) || p.InUse() != 0 {
+	if want := []string{"old 2", "old 4", "new 3", "new 5"}; !slices.Equal(got, want) || p.InUse() != 0 {
 		t.Errorf("got %q with %d permits in use, want %q and none", got, p.InUse(), want)
 	}
 }
