@@ -40,6 +40,8 @@ type Options struct {
 	// web keeps the HTTP listeners open across restarts of the node. If it is nil, the node opens
 	// and closes its own listeners.
 	web *sharedListeners
+	// maxSends is passed to dispatcher.New.
+	maxSends int
 	// temp is set if Settings.DataDir is a temporary copy of --storage.path.
 	temp *datadir.TempCopy
 	// recoveryBackoff outlives restarts of the node.

@@ -23,6 +23,7 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 	if o.Settings.MemLimit || features.EnableAutoGOMEMLIMIT() {
 		limitMemory(ctx, o.Settings, o.Logger)
 	}
+	o.maxSends = adaptToCPULimit(os.DirFS("/"), o.Logger)
 	if o.Registerer != nil {
 		if err := registerBuildInfo(o.Registerer); err != nil {
 			return err
