@@ -1,8 +1,10 @@
 package silence
 
 import (
+	"maps"
 	"sync"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 )
 
@@ -49,4 +51,29 @@ func (m *matchCache) put(h model.AlertHash, v cacheEntry) {
 		s.cur = make(map[model.AlertHash]cacheEntry)
 	}
 	s.cur[h] = v
+}
+
+func (m *matchCache) len() (n int) {
+	for i := range m {
+		s := &m[i]
+		s.mu.Lock()
+		n += len(s.cur) + len(s.old)
+		s.mu.Unlock()
+	}
+	return n
+}
+
+// PruneCache forgets the silences of the alerts that are not in the store. Call it after the store's GC.
+func (sr *Silencer) PruneCache(store *alert.Store) {
+	isGone := func(h model.AlertHash, _ cacheEntry) bool {
+		_, stored := store.Get(h)
+		return !stored
+	}
+	for i := range sr.cache {
+		s := &sr.cache[i]
+		s.mu.Lock()
+		maps.DeleteFunc(s.cur, isGone)
+		maps.DeleteFunc(s.old, isGone)
+		s.mu.Unlock()
+	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics holds the subset of Alertmanager's silence metrics that applies to Tocsin.
+// metrics holds the subset of Alertmanager's silence metrics that applies to Tocsin, and the cache's size.
 type metrics struct {
 	queries, scanned, skipped prometheus.Counter
 	duration                  prometheus.Histogram
@@ -33,7 +33,10 @@ func newMetrics(sr *Silencer) *metrics {
 		Name: "alertmanager_silences_matcher_compile_errors_total", Help: "How often silences did not compile.",
 	}, []string{"stage"})
 	m.compileErrors.WithLabelValues("index")
-	m.all = append(m.all, m.duration, m.compileErrors)
+	cached := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "tocsin_silence_cache_entries", Help: "Number of alerts whose matching silences are cached.",
+	}, func() float64 { return float64(sr.cache.len()) })
+	m.all = append(m.all, m.duration, m.compileErrors, cached)
 	for name, help := range map[string]string{
 		"state_size":         "How many silences there are, expired ones included.",
 		"matcher_index_size": "How many silences are compiled.",
