@@ -37,12 +37,13 @@ func (s Situation) WithJoined(joined model.AlertSet) Situation {
 }
 
 // WithRestored is the filter for alerts that were restored after a restart, and have not been posted
-// since. Those in kept fire only for a receiver that already knows them. Those in outlived have timed
-// out meanwhile, and are resolved only for a receiver that may know them as firing.
+// since. Those in kept fire only for a receiver that already knows them, and cause no repeat. Those in
+// outlived have timed out meanwhile, and are resolved only for a receiver that may know them as firing.
 func (s Situation) WithRestored(known *model.Entry, kept, outlived model.AlertSet) Situation {
 	if len(outlived) > 0 {
 		s.Resolved = s.Resolved.Minus(outlived.Minus(known.Must).Minus(known.Maybe))
 	}
+	s.OnlyRestored = len(kept) > 0 && s.Firing.SubsetOf(kept)
 	return s.WithMuted(kept.Minus(known.Must))
 }
 

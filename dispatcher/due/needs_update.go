@@ -22,6 +22,9 @@ type Situation struct {
 	SendResolved bool
 	// Acked is set if all alerts in Firing are acknowledged.
 	Acked bool
+	// OnlyRestored is set if all alerts in Firing were restored after a restart, and have not been posted
+	// since. They may have ended long ago.
+	OnlyRestored bool
 	// Reminder is the reason to notify the firing alerts even if the receiver knows them, or
 	// ReasonNone.
 	Reminder model.Reason
@@ -62,7 +65,7 @@ const maxClockSkew = model.Millis(60_000)
 //     receiver may not know their state.
 //   - Muted alerts that still fire do not count as resolved. So the receiver gets no "all
 //     resolved" notification while the group has such an alert.
-//   - Acknowledged alerts are not repeated.
+//   - Alerts that are acknowledged or only restored are not repeated.
 //   - Escalation can ask for a reminder.
 //   - An entry more than a repeat interval in the future counts as old, so a wrong clock cannot
 //     delay a repeat forever.
@@ -93,7 +96,8 @@ func NeedsUpdate(e *model.Entry, s Situation) model.Reason {
 		return model.ReasonSomeResolved
 	}
 	repeat := model.Millis(s.Repeat.Milliseconds())
-	if !s.Acked && (e.Stamp < s.Tick-repeat || e.Stamp > s.Now+max(maxClockSkew, repeat)) {
+	isOld := e.Stamp < s.Tick-repeat || e.Stamp > s.Now+max(maxClockSkew, repeat)
+	if isOld && !s.Acked && !s.OnlyRestored {
 		return model.ReasonRepeat
 	}
 	if s.Unfinished && e.Stamp < s.Tick {
