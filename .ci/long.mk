@@ -1,5 +1,5 @@
 # Long tests and measurements, which make test-all omits.
-.PHONY: race-full sim-scenarios firings mutants test-kubernetes chaos soak bench microbench vulncheck cover
+.PHONY: race-full sim-scenarios firings neglect mutants test-kubernetes chaos soak bench microbench vulncheck cover
 
 race-full: ## Run all tests of make test with the race detector
 	CGO_ENABLED=1 $(GOTEST) -race -timeout 90m ./...
@@ -10,6 +10,11 @@ sim-scenarios: ## Simulate on-call, several sites and StatefulSets, each with SI
 
 firings: ## Count the flapping alerts that Tocsin and three Alertmanagers lose or delay, in virtual time
 	$(GOTEST) ./dispatcher -v -run TestFiringsUnderFaults -firings.runs=16
+
+NEGLECT_DAYS ?= 4
+
+neglect: ## Run three nodes beside broken receivers for NEGLECT_DAYS (4), in virtual time
+	$(GOTEST) -timeout 90m ./cmd/internal/app -v -run TestNeglectedCluster -neglect.days=$(NEGLECT_DAYS)
 
 mutants: ## Check that the simulation catches each of a list of deliberate bugs
 	$(SIM_BUILD) -o bin/sim.test

@@ -44,7 +44,7 @@ func TestAbandonedAttemptsAreLimited(t *testing.T) {
 			<-free
 			return notify.Result{Err: ctx.Err()}
 		}
-		tc.fire("a")
+		tc.nodes[0].post(4*time.Hour, "a")
 		tc.sleepUntil(3 * time.Hour)
 		if got := gauge(t, tc.nodes[0], "tocsin_sends_abandoned"); got != 32 {
 			t.Errorf("%v attempts are abandoned, want the limit of 32", got)

@@ -80,8 +80,9 @@ func Delivered(e model.Entry, firing, resolved model.AlertSet) model.Entry {
 // MaybeDelivered returns e, updated for a notification that may have arrived. The cause of the
 // uncertainty is recorded in e.Doubt.
 func MaybeDelivered(e model.Entry, cause model.Cause, firing, resolved model.AlertSet) model.Entry {
-	knowledgeOf(&e).maybeDelivered(firing, resolved).storeIn(&e)
 	e.Doubt = e.Doubt.WithAttempt(cause, firing, resolved)
+	e.Doubt.Delivered = e.Doubt.Delivered.Union(e.Must.Intersect(resolved))
+	knowledgeOf(&e).maybeDelivered(firing, resolved).storeIn(&e)
 	return e
 }
 

@@ -12,6 +12,9 @@ type Doubt struct {
 	// Resolved is the subset of Alerts that may last have been notified as resolved. The others were
 	// only attempted as firing, so a retry may still notify them as firing after they end (I17).
 	Resolved AlertSet `cbor:"3,keyasint,omitempty"`
+	// Delivered is the subset of Alerts that the receiver certainly knew as firing, until an attempt to
+	// notify their end failed. They stay here if they fire again.
+	Delivered AlertSet `cbor:"4,keyasint,omitempty"`
 }
 
 // With returns a copy of d that also lists the given alerts, with c as the cause. They may have been
@@ -24,7 +27,7 @@ func (d Doubt) With(c Cause, alerts AlertSet) Doubt {
 	if c == CauseRejected && len(d.Alerts) > 0 {
 		c = d.Cause
 	}
-	return Doubt{Cause: c, Alerts: d.Alerts.Union(alerts), Resolved: d.Resolved.Union(alerts)}
+	return Doubt{Cause: c, Alerts: d.Alerts.Union(alerts), Resolved: d.Resolved.Union(alerts), Delivered: d.Delivered}
 }
 
 // WithAttempt is like With, but for the alerts of one notification, whose states are known.
@@ -41,6 +44,7 @@ func (d Doubt) Without(notified ...AlertSet) Doubt {
 		if len(d.Alerts) > 0 {
 			d.Alerts = d.Alerts.Minus(s)
 			d.Resolved = d.Resolved.Minus(s)
+			d.Delivered = d.Delivered.Minus(s)
 		}
 	}
 	if len(d.Alerts) == 0 {

@@ -27,3 +27,6 @@ func (n *Node) AwaitConfig(ctx context.Context) { n.awaitConfig(ctx) }
 
 // Left returns a channel that is closed when the node has left its cluster and must be stopped.
 func (n *Node) Left() <-chan struct{} { return n.left }
+
+// StoredAlerts returns the number of alerts in the store, including the resolved ones.
+func (n *Node) StoredAlerts() int { return n.alerts.Len() }

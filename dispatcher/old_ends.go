@@ -1,0 +1,160 @@
+package dispatcher
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
+	"tocsin/fsm/model"
+)
+
+// A group keeps a resolved alert until all its integrations are up to date, and a broken integration
+// never is. This file limits how long that lasts (I29), and hides it from the working integrations (I30).
+
+// endRetryTTL is how long the end of a delivered alert is retried. Until that end arrives, the receiver
+// may show an open incident.
+const endRetryTTL = 24 * time.Hour
+
+// outage is the period in which all attempts to notify an integration have failed, on the wall clock. It is
+// zero if there is none.
+type outage struct{ from, until time.Time }
+
+// recordedOutage returns the outage according to a ledger entry. It ends with the last attempt, so a
+// cluster that was off tries again before it gives up.
+func recordedOutage(e *model.Entry) outage {
+	if e.Attempt == 0 {
+		return outage{}
+	}
+	return outage{from: e.Failing.Time(), until: e.Changed.Time()}
+}
+
+// outage adds to the recorded outage what only this node knows: attempts without a quorum, and the wait
+// for a permit of a hung integration.
+func (d *delivery) outage(known *model.Entry, now time.Time) outage {
+	o := recordedOutage(known)
+	since := d.failingSince()
+	if since.IsZero() {
+		return o
+	}
+	if o.from.IsZero() {
+		o.from = now.Add(-time.Since(since))
+	}
+	o.until = now
+	return o
+}
+
+// givesUp reports whether the receiver of e need no longer be told of the end of a, which must be an old end.
+func (o outage) givesUp(e *model.Entry, a *alert.Alert) bool {
+	if o.from.IsZero() {
+		return false
+	}
+	// A message that omits a muted alert moves it out of Must, so only its start shows the delivery.
+	beganBeforeMessage := model.MillisOf(alert.Time(a.StartsAt)) <= e.Stamp
+	wasDelivered := e.Must.Has(a.Hash) || e.Doubt.Delivered.Has(a.Hash) || beganBeforeMessage
+	if !wasDelivered {
+		return true
+	}
+	return o.until.Sub(model.MaxTime(o.from, endKnownAt(a))) >= endRetryTTL
+}
+
+// endKnownAt returns when a resolved alert timed out, or when its end was posted.
+func endKnownAt(a *alert.Alert) time.Time {
+	end, _ := a.ExpiresAt()
+	return model.MaxTime(end, alert.Time(a.UpdatedAt))
+}
+
+// endedBefore reports whether the alert was known to be resolved before the given time.
+func endedBefore(a *alert.Alert, at time.Time) bool {
+	return a.Resolved(at) && endKnownAt(a).Before(at)
+}
+
+// oldEnds returns a view of the members that have not been owed for two ticks, or nil if there are none.
+func (g *group) oldEnds() *view {
+	m := g.run.newMuter(g.route, g.opts.Now())
+	m.dryRun = true
+	cutoff := m.asOf.Add(-owedTTL - g.route.GroupWait - 2*g.route.GroupInterval)
+	old := slices.DeleteFunc(g.records(), func(r *alert.Record) bool { return !endedBefore(r.Load(), cutoff) })
+	if len(old) == 0 {
+		return nil
+	}
+	return g.newView(old, time.Now(), m)
+}
+
+// dropOldEnds drops the old ends that no integration waits for. That also keeps a node that was off from
+// bringing back old alerts.
+func (g *group) dropOldEnds() {
+	if g.closer != nil || g.ping != nil { // see givesUpClosing
+		return
+	}
+	v := g.oldEnds()
+	if v == nil {
+		return
+	}
+	old := v.resolved.Union(v.endedMuted)
+	var awaited model.AlertSet
+	givenUp := make([]model.AlertSet, len(g.deliveries))
+	for i, d := range g.deliveries {
+		known := d.known(v)
+		open := old.Intersect(notifiedAlerts(&known))
+		o := d.outage(&known, v.now)
+		for _, h := range open {
+			if o.givesUp(&known, v.find(h).alert) {
+				givenUp[i] = append(givenUp[i], h)
+			}
+		}
+		awaited = awaited.Union(open.Minus(givenUp[i]))
+	}
+	for i, d := range g.deliveries {
+		d.reportGivenUp(len(givenUp[i].Minus(awaited)))
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, h := range old.Minus(awaited) {
+		if s := v.find(h); v.canDrop(s, v.now) && g.members[h] == s.record {
+			g.drop(s, v.now)
+		}
+	}
+}
+
+// givesUpClosing is the counterpart of dropOldEnds for a closer, whose members scanLedger selects. It
+// reports whether all alerts of the entry are given up. The caller must hold Dispatcher.applyMu.
+func (run *configRun) givesUpClosing(e *model.Entry, records []*alert.Record) bool {
+	cutoff := run.opts.Now().Add(-owedTTL)
+	for _, r := range records {
+		if a := r.Load(); !endedBefore(a, cutoff) || !recordedOutage(e).givesUp(e, a) {
+			return false
+		}
+	}
+	if g := run.closers[e.Key]; g != nil {
+		g.closer.reportGivenUp(len(records))
+	}
+	return true
+}
+
+// reportGivenUp counts and logs alerts whose end the integration wants, but will not get.
+func (r *recipient) reportGivenUp(alerts int) {
+	if alerts == 0 || !r.integration.SendResolved() {
+		return
+	}
+	r.dispatcher.metrics.givenUp.Add(float64(alerts))
+	r.opts.Logger.Warn("Giving up on resolved alerts because the integration keeps failing",
+		"receiver", r.key.Receiver, "integration", r.key.Integration, "group_key", r.group.key, "alerts", alerts)
+}
+
+// withoutReportedEnds is the filter for resolved alerts that the group keeps only for another integration.
+// It omits those that had already ended at the receiver's last message, and need no correction.
+func (r *recipient) withoutReportedEnds(v *view, s due.Situation, base *model.Entry) due.Situation {
+	if len(r.group.deliveries) == 1 || !s.SendResolved {
+		return s
+	}
+	var reported model.AlertSet
+	for _, h := range s.Resolved.Minus(base.Must).Minus(base.Maybe) {
+		if endedBefore(v.find(h).alert, base.Tick().Time()) {
+			reported = append(reported, h)
+		}
+	}
+	s.Resolved = s.Resolved.Minus(reported)
+	return s
+}
