@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tocsin/fsm/command"
+	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
 
@@ -14,7 +15,7 @@ func (s *stage) collect(c command.GC) command.Result {
 		s.collectSilences(c.SilencesBefore)
 	}
 	if c.EntriesBefore > 0 {
-		s.collectEntries(c.EntriesBefore, c.Orphans)
+		s.collectEntries(c.EntriesBefore, c.Gone)
 	}
 	for _, kind := range model.TimedKinds {
 		s.collectEnded(kind, c.HistoryBefore)
@@ -90,23 +91,19 @@ func (s *stage) collectSilences(cutoff model.Millis) {
 	}
 }
 
-// collectEntries deletes the closed and the orphaned ledger entries whose last change is older than
-// cutoff. Any other entry is kept regardless of its age, because its alerts could otherwise never be
-// notified as resolved.
-func (s *stage) collectEntries(cutoff model.Millis, orphans []model.DeliveryKey) {
-	for _, key := range orphans {
-		if e, ok := s.v.Entry(key); ok && e.IsUnusedSince(cutoff) {
-			s.deleteEntry(e)
+// collectEntries makes the ledger forget the alerts that are gone, and deletes the closed entries whose
+// last change is older than cutoff. An open entry is kept regardless of its age, because its alerts could
+// otherwise never be notified as resolved.
+func (s *stage) collectEntries(cutoff model.Millis, gone model.AlertSet) {
+	for _, before := range slices.Collect(s.v.Entries()) {
+		isUnused := before.IsUnusedSince(cutoff)
+		after, changed := ledger.Forget(*before, gone, isUnused)
+		switch {
+		case isUnused && !after.IsOpen():
+			s.deleteEntry(before)
+		case changed:
+			s.storeEntry(after)
 		}
-	}
-	var expired []*model.Entry
-	for e := range s.v.Entries() {
-		if !e.IsOpen() && e.IsUnusedSince(cutoff) {
-			expired = append(expired, e)
-		}
-	}
-	for _, e := range expired {
-		s.deleteEntry(e)
 	}
 }
 

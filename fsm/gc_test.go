@@ -65,9 +65,9 @@ func TestCollect(t *testing.T) {
 	if err != nil || len(after) != 6 || r.View().EntryCount() != before.EntryCount() || r.View().SilenceCount() != before.SilenceCount() {
 		t.Errorf("a GC without limits deleted data; the history has %d entries (error: %v), want 6", len(after), err)
 	}
-	r.mustApply(100, command.GC{EntriesBefore: 50, Orphans: []model.DeliveryKey{key(0), key(1), key(2), key(3), key(4)}})
+	r.mustApply(100, command.GC{EntriesBefore: 50, Gone: r.entry(key(1)).Must.Union(r.entry(key(4)).Maybe)})
 	if r.View().EntryCount() != 2 || r.entry(key(2)).Rev == 0 || r.entry(key(3)).Rev == 0 {
-		t.Error("GC must delete the orphans, except for the recent and the claimed one")
+		t.Error("GC must delete the entries whose alerts are gone, except for the recent and the claimed one")
 	}
 }
 

@@ -137,8 +137,10 @@ func (s *stage) entry(k model.DeliveryKey) model.Entry {
 	return model.Entry{Key: k}
 }
 
-func (s *stage) putEntry(e model.Entry) {
-	e = ledger.Stamped(e, s.stamp)
+func (s *stage) putEntry(e model.Entry) { s.storeEntry(ledger.Stamped(e, s.stamp)) }
+
+// storeEntry is like putEntry, but leaves the entry's timestamps unchanged.
+func (s *stage) storeEntry(e model.Entry) {
 	s.addValueToHash('e', &e)
 	s.recordErr(s.tx.PutEntry(&e))
 	s.v.setEntry(&e)

@@ -26,6 +26,11 @@ func (n *naiveEntry) addAttempt(c model.Cause) {
 	for _, h := range n.claim.firing {
 		n.doubts[h] = false
 	}
+	for _, h := range n.claim.resolved {
+		if n.current.beliefs[h].firing == 'F' {
+			n.wereCertain = n.wereCertain.Union(model.AlertSet{h})
+		}
+	}
 }
 
 // doubt returns the alerts in doubt in the form of the ledger.
@@ -36,7 +41,8 @@ func (n *naiveEntry) doubt() model.Doubt {
 			resolved = append(resolved, h)
 		}
 	}
-	return model.Doubt{Cause: n.cause, Alerts: model.NewAlertSet(slices.Collect(maps.Keys(n.doubts))...), Resolved: model.NewAlertSet(resolved...)}
+	alerts := model.NewAlertSet(slices.Collect(maps.Keys(n.doubts))...)
+	return model.Doubt{Cause: n.cause, Alerts: alerts, Resolved: model.NewAlertSet(resolved...), Delivered: n.wereCertain}
 }
 
 // clearDoubt removes the doubt about alerts whose notification has arrived.
@@ -46,6 +52,7 @@ func (n *naiveEntry) clearDoubt(sets ...model.AlertSet) {
 		for _, h := range s {
 			delete(n.doubts, h)
 		}
+		n.wereCertain = n.wereCertain.Minus(s)
 	}
 	if len(n.doubts) == 0 {
 		n.cause = model.CauseNone

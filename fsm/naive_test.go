@@ -24,6 +24,8 @@ type naiveEntry struct {
 	// alert may have been notified as resolved.
 	cause  model.Cause
 	doubts map[model.AlertHash]bool
+	// wereCertain holds the alerts in doubt that certainly fired before their end was attempted.
+	wereCertain model.AlertSet
 
 	current  naiveBranch
 	branches []naiveBranch // the branches merged since the last other change
@@ -283,8 +285,8 @@ func (n *naiveEntry) applyRelease(r model.Release) command.Code {
 	case r.Unsent && r.Failed:
 		n.collapseTo(n.current.notSent(n.claim.firing))
 	case r.Failed:
-		n.collapseTo(n.current.maybeDelivered(n.claim.firing, n.claim.resolved))
 		n.addAttempt(model.CauseFailed)
+		n.collapseTo(n.current.maybeDelivered(n.claim.firing, n.claim.resolved))
 	}
 	if r.Failed {
 		n.attempt++
@@ -322,8 +324,8 @@ func (n *naiveEntry) applyExpire(t model.Token) command.Code {
 		}
 		return command.CodeNotFound
 	}
-	n.collapseTo(n.current.maybeDelivered(n.claim.firing, n.claim.resolved))
 	n.addAttempt(model.CauseExpired)
+	n.collapseTo(n.current.maybeDelivered(n.claim.firing, n.claim.resolved))
 	n.expired = append(slices.Clone(n.expired), *n.claim)
 	n.expired = n.expired[max(0, len(n.expired)-model.MaxExpiredClaims):]
 	n.claim = nil
@@ -381,6 +383,7 @@ func (n *naiveEntry) applyMerge(o model.Overlay) command.Code {
 		n.addDoubt(model.CausePartition, disputedAlerts(branches...))
 	} else {
 		n.cause, n.doubts = model.CauseNone, nil
+		n.wereCertain = nil
 	}
 	n.addDoubt(o.Doubt.Cause, o.Doubt.Alerts)
 	n.attempt, n.notBefore = 0, 0

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"slices"
 	"time"
 
 	"tocsin/cluster/clock"
@@ -14,15 +13,18 @@ const (
 	gcInterval = time.Minute
 	// maxHistoryEntries limits the delivery history, regardless of age.
 	maxHistoryEntries = 1_000_000
-	// maxOrphans and maxOrphanBytes limit the keys in one command. The rest wait for the next round.
-	maxOrphans     = 1000
-	maxOrphanBytes = 1 << 20
+	// maxGoneAlerts limits the alerts in one command. The rest wait for the next round.
+	maxGoneAlerts = 10_000
+	// goneAlertsDelay is how long a new leader leaves the entries that are in use alone. By then, the
+	// sources have posted their alerts again even if all nodes started empty.
+	goneAlertsDelay = 15 * time.Minute
 	// minHiddenEntryTTL keeps a short retention from repeating the announcement of a shift.
 	minHiddenEntryTTL = 24 * time.Hour
 )
 
 // runGC periodically deletes data that is older than Options.Retention.
 func (t *Term) runGC() {
+	began := time.Now()
 	lastSeq := t.r.opts.Machine.View().HistorySeq()
 	for clock.Sleep(t.ctx, gcInterval) {
 		// One command deletes a limited number of history entries, so propose enough commands to
@@ -33,7 +35,7 @@ func (t *Term) runGC() {
 		gc := command.GC{SilencesBefore: cutoff, EntriesBefore: cutoff, HistoryBefore: cutoff, HistoryMax: maxHistoryEntries}
 		var err error
 		for n := uint64(0); n <= added && err == nil; n += command.MaxGCDeliveries {
-			gc.Orphans = t.findOrphans(cutoff)
+			gc.Gone = t.findGoneAlerts(cutoff, time.Since(began) >= goneAlertsDelay)
 			_, err = t.Propose(t.ctx, gc)
 		}
 		if err != nil && t.ctx.Err() == nil {
@@ -42,34 +44,29 @@ func (t *Term) runGC() {
 	}
 }
 
-// findOrphans returns the open ledger entries that are unused since cutoff, and that no notification
-// will ever close. For example, their alerts ended while muted, or their integration was removed.
-func (t *Term) findOrphans(cutoff model.Millis) (keys []model.DeliveryKey) {
+// findGoneAlerts returns the alerts that no notification will ever remove from the ledger (I29). For
+// example, they ended while muted, their end was given up, or their integration was removed.
+func (t *Term) findGoneAlerts(cutoff model.Millis, includeUsed bool) model.AlertSet {
 	if t.r.opts.IsAlertGone == nil {
 		return nil
 	}
-	size := 0
+	hiddenCutoff := min(cutoff, model.MillisOf(t.r.opts.Now().Add(-minHiddenEntryTTL)))
+	var gone []model.AlertHash
 	for e := range t.r.opts.Machine.View().Entries() {
-		if !e.IsOpen() || !e.IsUnusedSince(cutoff) || !t.isOrphan(e) {
-			continue
+		var candidates model.AlertSet
+		switch {
+		case model.IsHiddenGroup(e.Key.Group) && !e.IsUnusedSince(hiddenCutoff): // its alert is never stored
+		case e.IsUnusedSince(cutoff):
+			candidates = e.Must.Union(e.Maybe)
+		case includeUsed:
+			candidates = e.Maybe.Union(e.Doubt.Alerts)
 		}
-		keys = append(keys, e.Key)
-		size += len(e.Key.Group) + len(e.Key.Receiver) + len(e.Key.Integration)
-		if len(keys) == maxOrphans || size >= maxOrphanBytes {
-			break
+		native, _ := candidates.CutImported() // an imported hash cannot be looked up
+		for _, h := range native {
+			if len(gone) < maxGoneAlerts && t.r.opts.IsAlertGone(h) {
+				gone = append(gone, h)
+			}
 		}
 	}
-	return keys
-}
-
-// isOrphan reports whether all alerts of e are known to be gone.
-func (t *Term) isOrphan(e *model.Entry) bool {
-	if model.IsHiddenGroup(e.Key.Group) { // it has no real alert
-		return e.IsUnusedSince(model.MillisOf(t.r.opts.Now().Add(-minHiddenEntryTTL)))
-	}
-	alerts, imported := e.Must.Union(e.Maybe).CutImported()
-	if len(imported) > 0 {
-		return false // an imported hash cannot be looked up
-	}
-	return !slices.ContainsFunc(alerts, func(h model.AlertHash) bool { return !t.r.opts.IsAlertGone(h) })
+	return model.NewAlertSet(gone...)
 }
