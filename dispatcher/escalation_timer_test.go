@@ -2,6 +2,7 @@ package dispatcher_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -36,6 +37,41 @@ func TestTimerOfUndeliveredResolutionIsObsolete(t *testing.T) {
 			tc.sleepUntil(40 * minute)
 			tc.expectSentTo("leads", "35m10s leads firing "+next)
 		})
+	}
+}
+
+// I22: a restart makes a node forget that it saw the timer stop. A new alert still gets the full time,
+// although a dead integration has not accepted the end of the previous one.
+func TestDeadIntegrationDoesNotKeepTimerRunning(t *testing.T) {
+	rotated := withTocsinYAML(`receivers:
+  hook:
+    rotation: {members: [boss], start: 1999-12-27 09:00, shift: 1w}
+    escalate: [{after: 15m, to: leads}]`)
+	failures := map[string]notify.Result{"unreachable": isUnreachable(t.Context(), 0, nil), "rejected": unavailable}
+	for dead, yaml := range map[string]string{"hook": oneStepConfig, "boss": rotated} {
+		for name, failure := range failures {
+			for _, c := range []struct {
+				deadFrom time.Duration
+				next     string
+			}{{0, "a"}, {0, "b"}, {minute, "a"}, {minute, "b"}} {
+				t.Run(fmt.Sprintf("%s %s from %v, then %s", dead, name, c.deadFrom, c.next), func(t *testing.T) {
+					withCluster(t, 1, yaml, func(tc *testCluster) {
+						tc.breakReceiver(dead, c.deadFrom, time.Hour, func(context.Context, int, *notify.Message) notify.Result { return failure })
+						tc.fire("a")
+						tc.sleepUntil(3 * minute)
+						tc.resolve("a")
+						tc.sleepUntil(10 * minute)
+						tc.fire(c.next)
+						tc.restartAll(yaml)
+						tc.sleepUntil(28 * minute)
+						got := slices.DeleteFunc(tc.notifications(), func(n notification) bool { return n.receiver != "leads" })
+						if len(got) != 1 || got[0].at < 25*minute {
+							tc.t.Errorf("leads got %v, want one escalation, not before 25m", got)
+						}
+					})
+				})
+			}
+		}
 	}
 }
 

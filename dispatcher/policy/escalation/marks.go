@@ -104,6 +104,3 @@ func notifiedInShift(e *model.Entry, shiftStart model.Millis) model.Millis {
 
 // WasEscalated reports whether the receiver of e was notified as an escalation or a fallback.
 func WasEscalated(e *model.Entry) bool { return timeIn(e.Data, escalatedDatum, 0) != 0 }
-
-// StartIn returns the start of the timer in a Record's Data, or 0.
-func StartIn(data model.Data) model.Millis { return timeIn(data, timerDatum, 0) }

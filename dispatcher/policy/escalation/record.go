@@ -12,6 +12,8 @@ import (
 type Record struct {
 	// Data holds the values to add to the integration's data if the message is delivered.
 	Data model.Data
+	// TimerStart is what the ledger keeps instead if the attempt fails. It is 0 if the timer is stopped.
+	TimerStart model.Millis
 	// Rotation and Escalation are the fields of model.Delivery.
 	Rotation   string
 	Escalation *model.Escalation
@@ -21,10 +23,14 @@ type Record struct {
 // Gate had a Reminder.
 func (g *Group) Record(to *Target, firing model.AlertSet, reminds bool) Record {
 	s := to.Stage
-	if s == nil {
-		return Record{Data: g.withTimer(nil, reminds)}
+	var start model.Millis
+	if recordsTimer(s) {
+		start = g.timerStart(reminds)
 	}
-	r, o := Record{Data: to.Known.Data}, g.Opening(s, firing)
+	if s == nil {
+		return Record{Data: g.withTimer(nil, start), TimerStart: start}
+	}
+	r, o := Record{Data: to.Known.Data, TimerStart: start}, g.Opening(s, firing)
 	if !g.IsOpen(&o) {
 		if len(firing) > 0 { // a partly resolved notification reaches the member on call too
 			r.Rotation = g.Shifts.onCallFor(s)
@@ -40,7 +46,7 @@ func (g *Group) Record(to *Target, firing model.AlertSet, reminds bool) Record {
 		r.Rotation, r.Data = o.Trigger.Rotation, withTime(r.Data, onCallDatum, since)
 	}
 	if s.IsMember() { // even if reached in another way, because the timer is read from all members
-		r.Data = g.withTimer(r.Data, reminds)
+		r.Data = g.withTimer(r.Data, start)
 	}
 	if o.Trigger.IsFirstLine() {
 		if level, due := g.escalatesToFirstLine(s, &to.Known, firing); due {
@@ -54,14 +60,22 @@ func (g *Group) Record(to *Target, firing model.AlertSet, reminds bool) Record {
 	return r
 }
 
+// recordsTimer reports whether the entries of a stage, or of the route's receiver if s is nil, have the timer.
+func recordsTimer(s *Stage) bool { return s == nil || s.IsMember() }
+
+// timerStart returns the start of the timer for a message, or 0 if it is stopped. A reminder starts it.
+func (g *Group) timerStart(reminds bool) model.Millis {
+	since := g.NextTimer(g.Timer).since
+	if reminds && Escalates(g.Stages) {
+		return cmp.Or(since, g.tickMillis())
+	}
+	return since
+}
+
 // withTimer adds the start of the timer to data.
-func (g *Group) withTimer(data model.Data, reminds bool) model.Data {
+func (g *Group) withTimer(data model.Data, since model.Millis) model.Data {
 	if !Escalates(g.Stages) {
 		return data
-	}
-	since := g.NextTimer(g.Timer).since
-	if reminds {
-		since = cmp.Or(since, g.tickMillis())
 	}
 	return withTime(withTime(data, timerDatum, since), timerAsOfDatum, g.tickMillis())
 }
