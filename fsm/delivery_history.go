@@ -49,6 +49,7 @@ func (m *Machine) History(q model.HistoryQuery) ([]model.Delivery, error) {
 // addDelivery appends d to the history, after assigning its sequence number and timestamp.
 func (s *stage) addDelivery(d model.Delivery) {
 	s.v.historySeq++
+	s.v.historyLen++
 	d.Seq = s.v.historySeq
 	d.Stamp = s.stamp
 	d.Error = truncate(d.Error, model.MaxErrorBytes)
@@ -57,6 +58,7 @@ func (s *stage) addDelivery(d model.Delivery) {
 }
 
 func (s *stage) deleteDelivery(seq uint64) {
+	s.v.historyLen--
 	s.addToHash('D', binary.BigEndian.AppendUint64(nil, seq))
 	s.recordErr(s.tx.DeleteDelivery(seq))
 }

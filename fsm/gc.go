@@ -117,7 +117,7 @@ func (s *stage) collectHistory(c command.GC) {
 			return
 		}
 		old := c.HistoryBefore > 0 && d.Stamp < c.HistoryBefore
-		surplus := c.HistoryMax > 0 && s.v.historySeq-d.Seq >= c.HistoryMax
+		surplus := c.HistoryMax > 0 && s.v.historyLen-uint64(len(expired)) > c.HistoryMax
 		if !old && !surplus || len(expired) == command.MaxGCDeliveries {
 			break
 		}

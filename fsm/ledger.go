@@ -51,9 +51,6 @@ func (s *stage) settle(q model.Settlement) command.Result {
 func (s *stage) release(q model.Release) command.Result {
 	before := s.entry(q.Key)
 	after, verdict := ledger.Release(before, q)
-	if verdict == ledger.Accepted {
-		s.putEntry(after)
-	}
 	if verdict == ledger.Accepted && q.Failed {
 		d := q.Delivery
 		d.Key = q.Key
@@ -63,7 +60,10 @@ func (s *stage) release(q model.Release) command.Result {
 		if c := before.Claim; d.Firing+d.Resolved == 0 {
 			d.Firing, d.Resolved = uint32(len(c.Firing)), uint32(len(c.Resolved))
 		}
-		s.addDelivery(d)
+		after.LastFailure = s.addFailure(d, before.LastFailure)
+	}
+	if verdict == ledger.Accepted {
+		s.putEntry(after)
 	}
 	return resultOf(after.Rev, verdict, command.CodeNotFound)
 }
@@ -141,6 +141,9 @@ func (s *stage) putEntry(e model.Entry) { s.storeEntry(ledger.Stamped(e, s.stamp
 
 // storeEntry is like putEntry, but leaves the entry's timestamps unchanged.
 func (s *stage) storeEntry(e model.Entry) {
+	if e.Attempt == 0 {
+		e.LastFailure = 0
+	}
 	s.addValueToHash('e', &e)
 	s.recordErr(s.tx.PutEntry(&e))
 	s.v.setEntry(&e)

@@ -30,6 +30,7 @@ func load(tx *store.Tx) (*View, error) {
 	v.silenceRev = m.SilenceRev
 	v.revFloor = m.RevFloor
 	v.historySeq = m.HistorySeq
+	v.historyLen = tx.CountDeliveries()
 	v.auditSeq = m.AuditSeq
 	if err := forEach(tx.Entries(), v.setEntry); err != nil {
 		return nil, err

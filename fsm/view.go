@@ -20,6 +20,7 @@ type View struct {
 	silenceRev  uint64
 	revFloor    uint64
 	historySeq  uint64
+	historyLen  uint64 // store.Tx.CountDeliveries
 	auditSeq    uint64
 	recordRev   uint64
 

@@ -11,8 +11,6 @@ import (
 const (
 	// gcInterval is how often the leader deletes old data.
 	gcInterval = time.Minute
-	// maxHistoryEntries limits the delivery history, regardless of age.
-	maxHistoryEntries = 1_000_000
 	// maxGoneAlerts limits the alerts in one command. The rest wait for the next round.
 	maxGoneAlerts = 10_000
 	// goneAlertsDelay is how long a new leader leaves the entries that are in use alone. By then, the
@@ -32,7 +30,7 @@ func (t *Term) runGC() {
 		added := t.r.opts.Machine.View().HistorySeq() - lastSeq
 		lastSeq += added
 		cutoff := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())
-		gc := command.GC{SilencesBefore: cutoff, EntriesBefore: cutoff, HistoryBefore: cutoff, HistoryMax: maxHistoryEntries}
+		gc := command.GC{SilencesBefore: cutoff, EntriesBefore: cutoff, HistoryBefore: cutoff, HistoryMax: model.MaxHistoryEntries}
 		var err error
 		for n := uint64(0); n <= added && err == nil; n += command.MaxGCDeliveries {
 			gc.Gone = t.findGoneAlerts(cutoff, time.Since(began) >= goneAlertsDelay)

@@ -61,7 +61,7 @@ const comparedDeliveries = 20
 // restore plans how to restore the backup in backupState, and describes the plan in result. It then
 // applies the plan, unless o.DryRun is set.
 func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *fsm.Machine, result *model.RestoreResult, o model.RestoreOptions) error {
-	newest, err := backupState.History(model.HistoryQuery{Limit: comparedDeliveries})
+	newest, err := backupState.History(model.HistoryQuery{Limit: comparedDeliveries, NoRetries: true})
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,8 @@
 package model
 
+// MaxHistoryEntries limits the delivery history, regardless of age.
+const MaxHistoryEntries = 1_000_000
+
 // HistoryQuery selects entries of the delivery history. An empty field matches everything. Group
 // also matches the group's escalations and fallbacks.
 type HistoryQuery struct {
@@ -9,6 +12,8 @@ type HistoryQuery struct {
 	// NoPings omits successful pings, which would crowd out everything else. It has no effect if
 	// Group or Receiver is set.
 	NoPings bool
+	// NoRetries omits the entries of failed retries, which may be replaced later.
+	NoRetries bool
 	// Complete includes the entries with OutcomeEnded, and all unmerged notifications instead of each
 	// sender's last.
 	Complete bool
@@ -23,6 +28,9 @@ func (q *HistoryQuery) Matches(d *Delivery) bool {
 	isSentPing := d.Key.Group == PingGroup && d.Outcome == OutcomeSent
 	hidesPings := q.Group == "" && q.Receiver == "" && q.NoPings
 	if isSentPing && hidesPings {
+		return false
+	}
+	if q.NoRetries && d.IsRetries() {
 		return false
 	}
 	if d.Outcome == OutcomeEnded && !q.Complete {

@@ -54,7 +54,7 @@ func (a *API) getDeliveries(c echo.Context) error {
 	for _, d := range deliveries {
 		out.Deliveries = append(out.Deliveries, apitypes.Delivery{
 			Seq: d.Seq, ID: d.ID, DeliveryKey: newDeliveryKey(d.Key), Node: d.Node, NodeName: names[d.Node], Outcome: d.Outcome.String(),
-			Reason: d.Reason.String(), Firing: d.Firing, Resolved: d.Resolved, Tries: d.Tries,
+			Reason: d.Reason.String(), Firing: d.Firing, Resolved: d.Resolved, Tries: d.Tries, RetriedSince: model.AtMillis(d.RetriedSince),
 			At: model.AtMillis(d.At), TookMillis: d.Took, Error: d.Error, Note: d.Note, Degraded: d.Degraded, Unmerged: d.Seq == 0,
 		})
 	}

@@ -26,6 +26,9 @@ type Delivery struct {
 	At         model.Time `json:"at"`
 	TookMillis int64      `json:"took_ms"`
 	Error      string     `json:"error,omitempty"`
+	// RetriedSince is set if the entry stands for all failed retries from then until At. Tries is their
+	// sum. The next retry replaces the entry with one that has a new Seq.
+	RetriedSince model.Time `json:"retried_since,omitzero"`
 	// Note is a detail of a delivered notification that does not count as a failure.
 	Note string `json:"note,omitempty"`
 	// Degraded is set if the notification was sent without a quorum.

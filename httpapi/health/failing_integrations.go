@@ -36,15 +36,20 @@ func findFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegr
 			continue
 		case d.Outcome == model.OutcomeSent && !partly, f != nil && f.Partly != partly:
 			done[key] = true
+			if f != nil { // one group's retries can span the successes of others
+				f.Since = model.MaxTime(f.Since, at)
+			}
 			continue
 		case f == nil && now.Sub(at) > failureWindow && !(partly && now.Sub(at) <= partialFailureWindow):
 			continue
 		case f == nil:
-			f = &doctor.FailingIntegration{Receiver: key.receiver, Integration: key.integration, Partly: partly, Error: d.Error}
+			f = &doctor.FailingIntegration{Receiver: key.receiver, Integration: key.integration, Partly: partly, Error: d.Error, Since: at}
 			failing[key] = f
 		}
 		f.Times++
-		f.Since = at
+		if first := cmp.Or(d.RetriedSince, d.Stamp).Time(); first.Before(f.Since) {
+			f.Since = first
+		}
 		if !f.Partly && d.Tries > 1 {
 			f.Times += int(d.Tries) - 1
 		}

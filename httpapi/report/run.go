@@ -36,7 +36,7 @@ func newRun(h *history.Run, o *Options) *Run {
 	for i := range h.Events {
 		e := &h.Events[i]
 		if r.firstAttempt.IsZero() && (isSent(e) || IsFailure(e)) {
-			r.firstAttempt = e.At.Add(-time.Duration(e.Delivery.Took) * time.Millisecond)
+			r.firstAttempt = e.Delivery.FirstAt().Time().Add(-time.Duration(e.Delivery.Took) * time.Millisecond)
 		}
 		if d := e.Delivery; isSent(e) || IsFailure(e) {
 			r.wentToOnCall = r.wentToOnCall || d.Rotation != "" || d.Escalation != nil && !d.Escalation.Fallback

@@ -96,6 +96,15 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 		return fmt.Errorf("read the history: %w", err)
 	}
 	b.Truncated = len(counted) == countedRows
+	isSent := func(d model.Delivery) bool { return d.Outcome == model.OutcomeSent }
+	if failed := slices.DeleteFunc(slices.Clone(counted), isSent); b.Truncated && len(failed) > 0 {
+		// Failures must not crowd out the integrations that work.
+		sent, err := u.svc.Ledger.Deliveries(model.HistoryQuery{NoPings: true, Outcome: model.OutcomeSent, Limit: countedRows})
+		if err != nil {
+			return fmt.Errorf("read the history: %w", err)
+		}
+		counted = slices.Concat(failed, sent)
+	}
 	// Pings are read separately, so that they do not crowd out the other notifications.
 	if len(u.svc.Heartbeats.List().Pings) > 0 {
 		pings, err := u.svc.Ledger.Deliveries(model.HistoryQuery{Group: model.PingGroup, Outcome: model.OutcomeSent, Limit: countedPings})
@@ -202,15 +211,18 @@ func (b *notificationsBody) countIntegrations(ctx context.Context, vb *viewBuild
 			continue
 		}
 		b.Counted++
-		bar := &r.Hours[23-int(ago.Hours())]
 		if d.Outcome == model.OutcomeSent {
+			bar := &r.Hours[23-int(ago.Hours())]
 			r.Sent++
 			r.Last = model.MaxTime(r.Last, d.At.Time())
 			bar.Class = cmp.Or(bar.Class, "ok")
 			continue
 		}
-		r.Failed += max(1, int(d.Tries))
-		bar.Class = "no"
+		r.Failed += d.TriesSince(model.MillisOf(vb.now.Add(-24 * time.Hour)))
+		firstAgo := vb.now.Sub(d.FirstAt().Time())
+		for hour := int(ago.Hours()); hour <= min(23, int(firstAgo.Hours())); hour++ {
+			r.Hours[23-hour].Class = "no"
+		}
 	}
 	for _, r := range rowByKey {
 		b.Integrations = append(b.Integrations, *r)
@@ -245,6 +257,9 @@ func (vb *viewBuilder) historyRow(d *model.Delivery) historyRow {
 	switch d.Outcome {
 	case model.OutcomeFailed:
 		r.Result = clip(d.Error)
+		if d.IsRetries() && d.Tries > 1 {
+			r.Result += fmt.Sprintf(" (%d retries)", d.Tries)
+		}
 	case model.OutcomeExpired:
 		r.Result = "unknown: the sending node stopped"
 	}

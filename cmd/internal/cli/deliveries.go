@@ -124,7 +124,7 @@ func (con *console) writeDeliveryRows(t *table, rows []apitypes.Delivery) {
 		}
 		t.row(seq, con.formatTime(d.At), outcome, d.Receiver, d.Integration, con.formatGroup(d.Group),
 			strconv.FormatUint(uint64(d.Firing), 10), strconv.FormatUint(uint64(d.Resolved), 10), d.Reason,
-			cmp.Or(d.NodeName, string(d.Node)), took, formatDeliveryNotes(d))
+			cmp.Or(d.NodeName, string(d.Node)), took, con.formatDeliveryNotes(d))
 	}
 }
 
@@ -140,13 +140,16 @@ func (con *console) formatGroup(key string) string {
 	return cmp.Or(strings.TrimSpace(name+" "+formatLabelArgs(groupLabels)), "(no labels)")
 }
 
-func formatDeliveryNotes(d *apitypes.Delivery) string {
+func (con *console) formatDeliveryNotes(d *apitypes.Delivery) string {
 	var notes []string
 	switch {
 	case d.Unmerged:
 		notes = append(notes, "without a quorum, not in the cluster's history yet")
 	case d.Degraded:
 		notes = append(notes, "without a quorum")
+	}
+	if !d.RetriedSince.IsZero() && d.Tries > 1 {
+		notes = append(notes, fmt.Sprintf("%d retries since %s", d.Tries, con.formatTime(d.RetriedSince)))
 	}
 	if d.Error != "" {
 		notes = append(notes, d.Error)

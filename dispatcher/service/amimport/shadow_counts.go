@@ -118,6 +118,9 @@ func (t *trial) countOwn(m *fsm.Machine) error {
 		return nil
 	}
 	entries, err := m.History(model.HistoryQuery{Before: end + 1, Limit: int(end - t.Seq), Complete: true})
+	if err != nil {
+		return err
+	}
 	if t.Own == nil {
 		t.Own = make(map[string]uint64)
 	}
@@ -129,9 +132,9 @@ func (t *trial) countOwn(m *fsm.Machine) error {
 			}
 			t.Own[integration]++
 		}
-		t.Seq = max(t.Seq, d.Seq)
 	}
-	return err
+	t.Seq = end // the sequence numbers have gaps
+	return nil
 }
 
 // counts returns the counts of both systems, with Alertmanager's summed over its instances.

@@ -115,6 +115,12 @@ func TestBuild(t *testing.T) {
 			p.first("oncall", 21, again)
 			p.live("oncall", again)
 		}, "oncall 0-9: notified@1 ended@9 resolved@10; oncall 20-: notified@21"},
+		{"long retries are one outage", func(p *past) {
+			p.first("oncall", 1, a).Outcome = model.OutcomeFailed
+			p.add("oncall", 100, model.Delivery{Outcome: model.OutcomeFailed, Firing: 1})
+			p.add("oncall", 200, model.Delivery{Outcome: model.OutcomeFailed, Firing: 1, Tries: 500, RetriedSince: ms(2)})
+			p.live("oncall", a)
+		}, "oncall 0-: failed@1 failed@100 failed@200; outage 1-200 502 []"},
 		{"no resolved notification", func(p *past) {
 			p.first("oncall", 1, a)
 			p.add("oncall", 10, model.Delivery{Outcome: model.OutcomeEnded, Ended: ms(9)})

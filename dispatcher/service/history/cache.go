@@ -47,19 +47,49 @@ func (c *deliveryCache) trim(cutoff model.Millis) {
 	wasFull := c.isFull()
 	for len(c.all) > 0 && (c.all[0].Stamp < cutoff || c.isFull()) {
 		d := c.all[0]
-		c.all, c.bytes = c.all[1:], c.bytes-deliveryBytes(d)
+		c.all = c.all[1:]
+		c.release(d)
 		if d.Stamp >= cutoff {
 			c.droppedUntil = max(c.droppedUntil, d.Stamp)
-		}
-		if k := c.keys[d.Key]; k.uses > 1 {
-			k.uses--
-		} else {
-			delete(c.keys, d.Key)
-			c.bytes -= keyBytes(d.Key)
 		}
 	}
 	if wasFull {
 		c.all = slices.Clone(c.all) // the old array still points to the dropped deliveries
+	}
+}
+
+// retriesID identifies an entry of failed retries across its replacements.
+type retriesID struct {
+	key   model.DeliveryKey
+	since model.Millis
+}
+
+func retriesIDOf(d *model.Delivery) retriesID { return retriesID{d.Key, d.RetriedSince} }
+
+// dropRetries drops the given entries of failed retries.
+func (c *deliveryCache) dropRetries(ids map[retriesID]bool) {
+	if len(ids) == 0 {
+		return
+	}
+	kept := make([]*model.Delivery, 0, len(c.all))
+	for _, d := range c.all {
+		if d.IsRetries() && ids[retriesIDOf(d)] {
+			c.release(d)
+		} else {
+			kept = append(kept, d)
+		}
+	}
+	c.all = kept
+}
+
+// release subtracts a dropped delivery from the size.
+func (c *deliveryCache) release(d *model.Delivery) {
+	c.bytes -= deliveryBytes(d)
+	if k := c.keys[d.Key]; k.uses > 1 {
+		k.uses--
+	} else {
+		delete(c.keys, d.Key)
+		c.bytes -= keyBytes(d.Key)
 	}
 }
 

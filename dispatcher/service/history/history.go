@@ -54,7 +54,7 @@ type Outage struct {
 	// otherwise the last failure. Recovered is set if the next attempt succeeded.
 	From, Until time.Time
 	Recovered   bool
-	// Failures is the number of failed deliveries, and Error the error of the last one.
+	// Failures is the number of failed requests, and Error the error of the last one.
 	Failures int
 	Error    string
 	// FellBack is the number of runs that reached a fallback receiver meanwhile. FallbackTo names
@@ -159,7 +159,8 @@ const (
 	NotifiedResolved
 	// Forwarded means that another cluster accepted new or resolved alerts.
 	Forwarded
-	// Failed means that a notification failed, or that its sender stopped responding.
+	// Failed means that a notification failed, or that its sender stopped responding. Failed retries
+	// share one event, at the time of the last.
 	Failed
 	// Acknowledged means that a user acknowledged some or all of the alerts.
 	Acknowledged

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 
 	"tocsin/dispatcher/notify"
@@ -37,10 +38,10 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 	}
 	var all []*Outage
 	current, hit := make(map[integrationKey]*Outage), make(map[*Outage]bool)
-	for _, d := range b.src.Deliveries {
+	for _, d := range attemptsByStart(b.src.Deliveries) {
 		key := integrationKey{d.Key.Receiver, d.Key.Integration}
 		o := current[key]
-		continues := o != nil && d.At-model.MillisOf(o.Until) <= maxOutageGap
+		continues := o != nil && d.start-model.MillisOf(o.Until) <= maxOutageGap
 		switch {
 		case d.Outcome == model.OutcomeSent && o != nil && !d.At.Time().Before(o.Until):
 			o.Recovered = true
@@ -50,13 +51,14 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 			delete(current, key)
 		case d.Outcome == model.OutcomeFailed:
 			if !continues {
-				o = &Outage{Receiver: key.receiver, Integration: key.integration, From: d.At.Time(), Rotation: d.Rotation}
+				o = &Outage{Receiver: key.receiver, Integration: key.integration, From: d.start.Time(), Rotation: d.Rotation}
 				current[key], all = o, append(all, o)
 			}
-			o.Until = d.At.Time()
-			o.Failures++
-			o.Error = d.Error
-			hit[o] = hit[o] || failed[d]
+			if !d.At.Time().Before(o.Until) {
+				o.Until, o.Error = d.At.Time(), d.Error
+			}
+			o.Failures += d.TriesSince(d.start)
+			hit[o] = hit[o] || failed[d.Delivery]
 		}
 	}
 	var out []Outage
@@ -68,6 +70,28 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 	}
 	slices.SortStableFunc(out, func(a, b Outage) int { return a.From.Compare(b.From) })
 	return out
+}
+
+// attempt is a delivery, with the time from which it tells the state of its integration.
+type attempt struct {
+	*model.Delivery
+	start model.Millis
+}
+
+// attemptsByStart sorts deliveries by their first attempt. Failed retries count only from the last
+// success of their integration, which may have accepted other groups meanwhile.
+func attemptsByStart(deliveries []*model.Delivery) []attempt {
+	all := make([]attempt, len(deliveries))
+	lastSent := make(map[integrationKey]model.Millis)
+	for i, d := range deliveries {
+		key := integrationKey{d.Key.Receiver, d.Key.Integration}
+		all[i] = attempt{d, min(d.At, max(d.FirstAt(), lastSent[key]))}
+		if d.Outcome == model.OutcomeSent {
+			lastSent[key] = max(lastSent[key], d.At)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b attempt) int { return cmp.Compare(a.start, b.start) })
+	return all
 }
 
 func (o *Outage) countFallbacks(byRun [][]*model.Delivery) {

@@ -114,11 +114,9 @@ const (
 )
 
 // readDeliveries adds the new stored deliveries to r.deliveries, and returns the unmerged ones. If
-// the stored history no longer has r.newest, as after a restore, it replaces r.deliveries.
+// the stored history does not continue from r.newest, as after a restore, it replaces r.deliveries.
 func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
-	var added deliveryCache // newest first
-	var newest model.Delivery
-	joined := false
+	s := scan{known: &r.newest, retries: make(map[retriesID]bool)}
 	for q := (model.HistoryQuery{Limit: firstPage, Complete: true}); ; {
 		page, err := r.opts.Deliveries(q)
 		if err != nil {
@@ -128,25 +126,8 @@ func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
 			q.Limit = fullPage // only the first page has unmerged deliveries
 			continue
 		}
-		for i := range page {
-			d := &page[i]
-			joined = d.Seq != 0 && d.Seq == r.newest.Seq && d.Stamp == r.newest.Stamp && d.Key == r.newest.Key
-			if joined {
-				break
-			}
-			if newest.Seq == 0 && d.Seq != 0 {
-				newest = *d
-			}
-			if isRoutine(d) {
-				continue
-			}
-			if d.Seq == 0 {
-				unmerged = append(unmerged, new(*d))
-			} else {
-				added.add(new(*d))
-			}
-		}
-		if joined || len(page) < q.Limit || added.isFull() {
+		s.addPage(page)
+		if s.joined || len(page) < q.Limit || s.added.isFull() {
 			break
 		}
 		before := cmp.Or(page[len(page)-1].Seq, math.MaxUint64)
@@ -155,17 +136,18 @@ func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
 		}
 		q.Before, q.Limit = before, fullPage
 	}
-	if !joined {
-		r.deliveries, r.newest = deliveryCache{}, model.Delivery{}
+	if !s.joined {
+		r.deliveries, r.newest = deliveryCache{droppedUntil: s.truncatedAt()}, model.Delivery{}
 	}
-	if newest.Seq != 0 {
-		r.newest = newest
+	if s.stored > 0 {
+		r.newest = s.newest
 	}
-	for _, d := range slices.Backward(added.all) {
+	r.deliveries.dropRetries(s.retries)
+	for _, d := range slices.Backward(s.added.all) {
 		r.deliveries.add(d)
 	}
-	slices.Reverse(unmerged)
-	return unmerged, nil
+	slices.Reverse(s.unmerged)
+	return s.unmerged, nil
 }
 
 // isRoutine reports whether the model has no use for d, because it is a ping, or a refresh of

@@ -111,6 +111,16 @@ func TestReaderReadsEachDeliveryOnce(t *testing.T) {
 	check("unmerged deliveries")
 	l.all = all[:6200]
 	check("merged")
+	retries := all[6200]
+	retries.Outcome, retries.RetriedSince = model.OutcomeFailed, retries.At
+	for range 3 {
+		retries.Seq++
+		retries.At += 60_000
+		l.all, l.read = append(all[:6200:6200], retries), 0
+		if check("replaced retries"); l.read > 100 {
+			t.Errorf("%d deliveries were read, although only the newest was replaced", l.read)
+		}
+	}
 	l.all = all[:100]
 	check("restored from a backup")
 }

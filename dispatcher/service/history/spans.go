@@ -98,7 +98,7 @@ func (b *builder) addDeliveries() {
 		first := 0
 		for i, d := range g.deliveries {
 			if s == nil || s.precedes(d) {
-				s, first = b.newSpan(g, d.At), i
+				s, first = b.newSpan(g, d.FirstAt()), i
 			}
 			s.deliveries = g.deliveries[first : i+1 : i+1]
 			s.add(d)

@@ -90,7 +90,7 @@ func (q *sentQuery) withoutLate(all []*history.Event) (kept []*history.Event) {
 }
 
 func (q *sentQuery) isAfterEnd(e *history.Event) bool {
-	return !q.until.IsZero() && e.At.After(q.until)
+	return !q.until.IsZero() && e.Delivery.FirstAt().Time().After(q.until)
 }
 
 // isNamedIn reports whether the record of a notification names the alert. Most records only count
@@ -148,6 +148,7 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	tries := make(map[string]int)       // number of consecutive failures, by integration
 	failureStep := make(map[string]int) // index of the step that describes those failures
 	firstErr := make(map[string]string) // error of the first of those failures
+	isEstimate := make(map[string]bool) // set if the group's retries began before the alert
 	noResolved := ex.opts.Dispatcher.RunningConfig().NoResolved
 	for _, e := range q.deliveries() {
 		d := new(*e.Delivery)
@@ -167,7 +168,10 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 			out = append(out, s)
 			continue
 		}
+		since := model.MillisOf(q.since)
 		if tries[id] == 0 {
+			s.At = model.AtMillis(max(d.FirstAt(), since))
+			isEstimate[id] = d.FirstAt() < since
 			failureStep[id], out = len(out), append(out, s)
 			firstErr[id] = s.Note
 		}
@@ -176,8 +180,11 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 		if s.Note != firstErr[id] { // the step has the time of the first failure
 			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", firstErr[id], timeline.Clock(at, ex.opts.Now().UTC()), s.Note)
 		}
-		tries[id] += max(1, int(d.Tries))
+		tries[id] += d.TriesSince(since)
 		if tries[id] > 1 {
+			if isEstimate[id] {
+				step.Text += " about"
+			}
 			step.Text += fmt.Sprintf(" %d times", tries[id])
 		}
 	}

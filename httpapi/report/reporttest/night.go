@@ -62,6 +62,7 @@ func (r Run) Add(minutes int, e history.Event) Run {
 func (r Run) Deliver(minutes int, kind history.Kind, to string) Run {
 	receiver, integration, _ := strings.Cut(to, "/")
 	d := &model.Delivery{Key: model.DeliveryKey{Receiver: receiver, Integration: integration}, Firing: uint32(r.Count), Reason: model.ReasonFirst}
+	d.At = model.MillisOf(r.after(minutes))
 	switch kind {
 	case history.Failed:
 		d.Error, d.Tries = "503 Service Unavailable", 2
