@@ -10,6 +10,8 @@ import "tocsin/fsm/model"
 type Report struct {
 	Since model.Time `json:"since"`
 	Until model.Time `json:"until"`
+	// CompleteFrom is set if the history does not go back to Since. Earlier notifications may be missing.
+	CompleteFrom model.Time `json:"complete_from,omitzero"`
 	// URL opens the period in the web UI.
 	URL string `json:"url,omitempty"`
 	// Partner names the partner cluster, if there is one. The report lacks the notifications that the

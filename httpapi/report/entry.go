@@ -245,6 +245,15 @@ func (s *Summary) noOneWas(verb string) string {
 	return "No one was " + verb
 }
 
+// IncompleteText says which part of its period a report lacks, or returns "".
+func IncompleteText(r *apitypes.Report, zone *time.Location) string {
+	if r.CompleteFrom.IsZero() {
+		return ""
+	}
+	return "This period is incomplete: the history only goes back to " + r.CompleteFrom.In(zone).Format("Mon 2 Jan 15:04") +
+		". Earlier notifications and incidents are not counted."
+}
+
 // PartnerText says what a report lacks because of a partner cluster. It returns "" if there is none.
 func PartnerText(r *apitypes.Report) string {
 	if r.Partner == "" {

@@ -20,6 +20,9 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	if r.Shadow {
 		m.line("This report is from a shadow. It shows which receivers Tocsin would have notified; nothing was sent.\n")
 	}
+	if text := IncompleteText(r, now.Location()); text != "" {
+		m.line("%s\n", text)
+	}
 	if text := PartnerText(r); text != "" {
 		m.line("%s\n", escape(text))
 	}

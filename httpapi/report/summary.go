@@ -93,6 +93,10 @@ func Summarize(h *history.History, o Options) *Summary {
 	s.Other = s.Other[:min(len(s.Other), maxEntries)]
 
 	r := &s.Report
+	// A period as long as the retention begins a moment before the history, which is read later.
+	if h.CompleteFrom.After(o.Since.Add(time.Minute)) {
+		r.CompleteFrom = model.At(h.CompleteFrom)
+	}
 	r.Firing = s.section(s.Firing, len(firing))
 	r.Past = s.section(s.Past, len(past))
 	r.Other = s.section(s.Other, len(other))

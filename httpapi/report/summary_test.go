@@ -42,6 +42,15 @@ func TestMarkdown(t *testing.T) {
 	}
 }
 
+func TestIncompletePeriod(t *testing.T) {
+	for missing, want := range map[time.Duration]bool{-time.Hour: false, time.Second: false, time.Hour: true} {
+		got := report.Markdown(&summarize(&history.History{CompleteFrom: lastDay.From.Add(missing)}).Report, now)
+		if strings.Contains(got, "This period is incomplete") != want {
+			t.Errorf("with %v missing, the report is:\n%s", missing, got)
+		}
+	}
+}
+
 func TestMarkdownEscapes(t *testing.T) {
 	r := critical(10).Deliver(0, history.Notified, "oncall/email").Ack(1, "<!channel>", "a\n# b")
 	r.Title = "[click](https://evil.example)"

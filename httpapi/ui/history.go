@@ -115,6 +115,8 @@ type historyBody struct {
 	Figures []figure
 	// Partner says that the notifications of a partner cluster are missing. It may be empty.
 	Partner string
+	// Incomplete says that the history does not cover the period. It may be empty.
+	Incomplete string
 	// Grid, Histogram, Axis and Cluster are drawings. Bucket, Busiest and Quorum are their captions.
 	Grid, Histogram, Axis, Cluster template.HTML
 	Bucket, Busiest, Quorum        string
@@ -182,7 +184,7 @@ func newHistoryBody(s *report.Summary, q *historyQuery) *historyBody {
 	b := &historyBody{
 		Query: q, Zone: s.Now.Location().String(), Empty: len(s.Runs) == 0, Figures: historyFigures(r), MoreEvents: r.MoreEvents,
 		Grid: p.grid(), Axis: p.axis(), Cluster: p.clusterEvents(r.Events), Quorum: quorumText(r.Events), Sections: laneSections(s, p, q),
-		Partner: clip(report.PartnerText(r)), OnCall: shiftLanes(s, p),
+		Partner: clip(report.PartnerText(r)), Incomplete: report.IncompleteText(r, s.Now.Location()), OnCall: shiftLanes(s, p),
 	}
 	b.Histogram, b.Busiest = p.histogram(s)
 	_, b.Bucket = p.bucket()
