@@ -1,0 +1,43 @@
+package app_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// The retries of all nodes share one entry of the history, and its readers still count each of them.
+func TestRetriesAreSummedUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, 3)
+		n := tc.nodes[0]
+		expect := func(path, want string) {
+			t.Helper()
+			if got := n.mustDo(t, http.MethodGet, path, ""); !strings.Contains(got, want) {
+				t.Errorf("%s lacks %q:\n%s", path, want, got)
+			}
+		}
+		const why = "/api/tocsin/v1/why?filter=pod%3D0"
+		for i, code := range []int{503, 404, 502} {
+			tc.receiver.RespondWith(code)
+			tc.post(fmt.Sprintf(`{"alertname":"Down","severity":"critical","pod":"%d"}`, i), time.Now().Add(time.Hour))
+			time.Sleep(time.Minute)
+			expect(why, fmt.Sprint(" ", code))
+		}
+		tc.receiver.RespondWith(0)
+		time.Sleep(time.Minute)
+		failed, err := n.Machine().History(model.HistoryQuery{Outcome: model.OutcomeFailed})
+		if err != nil || len(failed) != 2 {
+			t.Errorf("the history has %d failures (error: %v), want the first attempt and its retries", len(failed), err)
+		}
+		expect(why, fmt.Sprintf("failed %d times", len(tc.receiver.Arrivals())-1))
+		expect("/api/tocsin/v1/why?filter=pod%3D1", "failed about ")
+		expect("/api/tocsin/v1/report", "failed for 3 min")
+		expect("/history?hours=240", "This period is incomplete")
+	})
+}
