@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/cmd/internal/test/testkit"
+	"tocsin/fsm/model"
 )
 
 var neglectDays = flag.Int("neglect.days", 0, "days of incidents in TestNeglectedCluster, at least 3; 0 means one incident")
@@ -193,7 +194,7 @@ func (c *neglectedCluster) runDays(days int) {
 	var costs []dailyCost
 	for day := range days {
 		requests := c.requests()
-		records := c.nodes[0].Machine().View().HistorySeq()
+		lastSeq := c.nodes[0].Machine().View().HistorySeq()
 		for hour := range 24 {
 			c.runIncident(10 * time.Minute)
 			if hour%6 == 0 {
@@ -201,9 +202,8 @@ func (c *neglectedCluster) runDays(days int) {
 			}
 			c.keepPosting(50 * time.Minute)
 		}
-		state := c.nodes[0].Machine().View()
-		cost := dailyCost{requests: c.requests() - requests, records: int(state.HistorySeq() - records), alerts: c.nodes[0].StoredAlerts()}
-		for e := range state.Entries() {
+		cost := dailyCost{requests: c.requests() - requests, records: c.recordsAfter(lastSeq), alerts: c.nodes[0].StoredAlerts()}
+		for e := range c.nodes[0].Machine().View().Entries() {
 			cost.largestEntry = max(cost.largestEntry, len(e.Must)+len(e.Maybe))
 		}
 		c.t.Logf("day %d: %+v", day+1, cost)
@@ -214,6 +214,19 @@ func (c *neglectedCluster) runDays(days int) {
 	if grew(second.requests, last.requests) || grew(second.records, last.records) || grew(second.largestEntry, last.largestEntry) {
 		c.t.Errorf("the last day cost %+v, want at most a fifth more than the second, %+v", last, second)
 	}
+}
+
+// recordsAfter counts the stored records of the history that are newer than seq.
+func (c *neglectedCluster) recordsAfter(seq uint64) int {
+	newest, err := c.nodes[0].Machine().History(model.HistoryQuery{Limit: model.MaxHistoryEntries, Complete: true})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	n := slices.IndexFunc(newest, func(d model.Delivery) bool { return d.Seq <= seq })
+	if n < 0 {
+		c.t.Fatalf("the newest %d records do not cover a day", len(newest))
+	}
+	return n
 }
 
 func (c *neglectedCluster) requests() int { return c.sum("alertmanager_notification_requests_total") }
