@@ -20,8 +20,8 @@ const endRetryTTL = 24 * time.Hour
 // zero if there is none.
 type outage struct{ from, until time.Time }
 
-// recordedOutage returns the outage according to a ledger entry. It ends with the last attempt, so a
-// cluster that was off tries again before it gives up.
+// recordedOutage returns the outage according to a ledger entry. It ends with the last attempt, so the
+// time for which the cluster was off counts only after another failure.
 func recordedOutage(e *model.Entry) outage {
 	if e.Attempt == 0 {
 		return outage{}
@@ -96,7 +96,7 @@ func (g *group) dropOldEnds() {
 	givenUp := make([]model.AlertSet, len(g.deliveries))
 	for i, d := range g.deliveries {
 		known := d.known(v)
-		open := old.Intersect(notifiedAlerts(&known))
+		open := old.Intersect(notifiedAlerts(&known)).Minus(d.finishedEnds())
 		o := d.outage(&known, v.now)
 		for _, h := range open {
 			if o.givesUp(&known, v.find(h).alert) {
@@ -116,6 +116,19 @@ func (g *group) dropOldEnds() {
 			g.drop(s, v.now)
 		}
 	}
+}
+
+// finishedEnds returns the resolved alerts that the group would have dropped after its last tick, had this
+// been its only delivery. The ledger may still list them, for example after a muted end.
+func (d *delivery) finishedEnds() model.AlertSet {
+	g := d.group
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	v := g.view
+	if v == nil || d.concluded.Load() < v.seq || d.retained.Load() == v.seq {
+		return nil
+	}
+	return v.resolved.Union(v.endedMuted)
 }
 
 // givesUpClosing is the counterpart of dropOldEnds for a closer, whose members scanLedger selects. It

@@ -211,3 +211,15 @@ func TestRestoredAlertIsNotRepeated(t *testing.T) {
 		tc.expectMessages("hook firing lasting", "hook resolved gone")
 	})
 }
+
+// Chat never reports a muted end, so its ledger entry must not keep the alert for a broken pager.
+func TestWorkingIntegrationDoesNotKeepOldEnds(t *testing.T) {
+	withCluster(t, 1, withoutResolved(simpleConfig("30s", "5m", "4h"))+"  - url: "+failingURL, func(tc *testCluster) {
+		tc.fire("a")
+		tc.sleepUntil(minute)
+		tc.silences.put("1", "a", time.Now(), time.Now().Add(never))
+		tc.resolve("a")
+		tc.sleepUntil(32 * minute)
+		tc.expectGivenUp()
+	})
+}
