@@ -5,6 +5,7 @@ import (
 
 	"tocsin/cluster/clock"
 	"tocsin/fsm/command"
+	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
 
@@ -31,9 +32,9 @@ func (t *Term) runGC() {
 		lastSeq += added
 		cutoff := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())
 		gc := command.GC{SilencesBefore: cutoff, EntriesBefore: cutoff, HistoryBefore: cutoff, HistoryMax: model.MaxHistoryEntries}
+		gc.Gone = t.findGoneAlerts(cutoff, time.Since(began) < goneAlertsDelay)
 		var err error
 		for n := uint64(0); n <= added && err == nil; n += command.MaxGCDeliveries {
-			gc.Gone = t.findGoneAlerts(cutoff, time.Since(began) >= goneAlertsDelay)
 			_, err = t.Propose(t.ctx, gc)
 		}
 		if err != nil && t.ctx.Err() == nil {
@@ -44,22 +45,22 @@ func (t *Term) runGC() {
 
 // findGoneAlerts returns the alerts that no notification will ever remove from the ledger (I29). For
 // example, they ended while muted, their end was given up, or their integration was removed.
-func (t *Term) findGoneAlerts(cutoff model.Millis, includeUsed bool) model.AlertSet {
+func (t *Term) findGoneAlerts(cutoff model.Millis, isNewLeader bool) model.AlertSet {
 	if t.r.opts.IsAlertGone == nil {
 		return nil
 	}
 	hiddenCutoff := min(cutoff, model.MillisOf(t.r.opts.Now().Add(-minHiddenEntryTTL)))
 	var gone []model.AlertHash
 	for e := range t.r.opts.Machine.View().Entries() {
-		var candidates model.AlertSet
-		switch {
-		case model.IsHiddenGroup(e.Key.Group) && !e.IsUnusedSince(hiddenCutoff): // its alert is never stored
-		case e.IsUnusedSince(cutoff):
-			candidates = e.Must.Union(e.Maybe)
-		case includeUsed:
-			candidates = e.Maybe.Union(e.Doubt.Alerts)
+		if model.IsHiddenGroup(e.Key.Group) && !e.IsUnusedSince(hiddenCutoff) {
+			continue // its alert is never stored
 		}
-		native, _ := candidates.CutImported() // an imported hash cannot be looked up
+		isUnused := e.IsUnusedSince(cutoff)
+		alertsMayArrive := isNewLeader || e.Doubt.Cause == model.CauseRestored && e.Attempt == 0
+		if alertsMayArrive && !isUnused {
+			continue
+		}
+		native, _ := ledger.Forgettable(e, isUnused).CutImported() // an imported hash cannot be looked up
 		for _, h := range native {
 			if len(gone) < maxGoneAlerts && t.r.opts.IsAlertGone(h) {
 				gone = append(gone, h)

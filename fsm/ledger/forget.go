@@ -2,24 +2,33 @@ package ledger
 
 import "tocsin/fsm/model"
 
-// Forget returns e without the alerts that are gone, so that the entry of a group that is never quiet does
-// not grow forever (I29). Must loses them only if the entry is unused; otherwise its next notification
-// will omit them.
-//
-// No node has a message due for such alerts, so the revision and the time of the last change stay the same.
-func Forget(e model.Entry, gone model.AlertSet, isUnused bool) (after model.Entry, changed bool) {
-	listed := e.Maybe.Union(e.Doubt.Alerts)
-	if isUnused {
-		listed = listed.Union(e.Must)
+// Forgettable returns the alerts that [Forget] removes from e if they are gone. Must counts only if the
+// entry is unused or failing. Otherwise it describes a recent notification, perhaps of the partner cluster.
+func Forgettable(e *model.Entry, isUnused bool) model.AlertSet {
+	alerts := e.Maybe.Union(e.Doubt.Alerts)
+	if isUnused || e.Attempt > 0 {
+		return alerts.Union(e.Must)
 	}
-	gone = listed.Intersect(gone)
+	return alerts.Minus(e.Must)
+}
+
+// Forget returns e without the alerts that are gone, so that the entry of a group that is never quiet does
+// not grow forever (I29). If no alert is left, the next incident starts without the old failures.
+//
+// The revision and the time of the last change stay the same, so that Forget neither disturbs a claim nor
+// postpones the entry's expiry.
+func Forget(e model.Entry, gone model.AlertSet, isUnused bool) (after model.Entry, changed bool) {
+	gone = Forgettable(&e, isUnused).Intersect(gone)
 	if len(gone) == 0 {
 		return e, false
 	}
-	if isUnused {
-		e.Must = e.Must.Minus(gone)
-	}
+	e.Must = e.Must.Minus(gone)
 	e.Maybe = e.Maybe.Minus(gone)
 	e.Doubt = e.Doubt.Without(gone)
+	if !e.IsOpen() {
+		e.Attempt = 0
+		e.NotBefore = 0
+		e.TimerStart = 0
+	}
 	return Stamped(e, e.Changed), true
 }

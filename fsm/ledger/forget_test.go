@@ -29,3 +29,12 @@ func TestForget(t *testing.T) {
 		t.Errorf("the unused entry is still open: %+v", unused)
 	}
 }
+
+// A refused connection leaves an alert in Must. Its next firing must not count as notified.
+func TestForgetAfterGivingUp(t *testing.T) {
+	e := ledger.Stamped(model.Entry{Must: model.AlertSet{1}, Attempt: 4000}, 100)
+	e, _ = ledger.Forget(e, model.AlertSet{1}, false)
+	if e.IsOpen() || e.Attempt != 0 || e.Failing != 0 {
+		t.Errorf("entry = %+v, want neither alerts nor failures", e)
+	}
+}

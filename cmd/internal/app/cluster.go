@@ -100,7 +100,10 @@ func (n *Node) isAlertGone(h model.AlertHash) bool {
 		return false // the alerts may not be restored yet
 	}
 	r, ok := n.alerts.Get(h)
-	return !ok || r.Holds() == 0 && r.Load().Resolved(n.cluster.Now().Add(-n.opts.Settings.Retention))
+	if !ok {
+		return n.exchange.IsInSync()
+	}
+	return r.Holds() == 0 && r.Load().Resolved(n.cluster.Now().Add(-n.opts.Settings.Retention))
 }
 
 // nodeName returns the value of --cluster.peer-name. The default is the host name, with the cluster
