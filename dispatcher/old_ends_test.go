@@ -187,29 +187,43 @@ func TestOldEndIsNotNews(t *testing.T) {
 	})
 }
 
-// After a weekend, only the alert that is posted again is repeated.
-func TestRestoredAlertIsNotRepeated(t *testing.T) {
-	yaml := simpleConfig("30s", "5m", "4h")
-	withCluster(t, 1, yaml, func(tc *testCluster) {
-		old := tc.nodes[0]
-		old.post(4*minute, "gone job=a", "lasting job=b")
-		tc.sleepUntil(minute)
-		tc.clearNotifications()
-		old.stop()
-		time.Sleep(60 * time.Hour)
+// restartAfterWeekend stops the only node, and starts it with its saved alerts 60 hours later.
+func (tc *testCluster) restartAfterWeekend(yaml string) {
+	old := tc.nodes[0]
+	old.stop()
+	tc.clearNotifications()
+	time.Sleep(60 * time.Hour)
+	tc.nodes = nil
+	n := tc.addNode(0, 1)
+	for r := range old.store.All() {
+		n.Merge([]alert.Alert{alert.Restore(*r.Load(), time.Now(), false)})
+	}
+	n.apply(1, yaml)
+}
 
-		tc.nodes = nil
-		n := tc.addNode(0, 1)
-		for r := range old.store.All() {
-			n.Merge([]alert.Alert{alert.Restore(*r.Load(), time.Now(), false)})
-		}
-		n.apply(1, yaml)
-		time.Sleep(minute)
-		tc.expectMessages()
-		n.fire("lasting job=b")
-		time.Sleep(10 * minute)
-		tc.expectMessages("hook firing lasting", "hook resolved gone")
-	})
+// After a weekend, only the alert that is posted again is notified as firing.
+func TestRestoredAlertDoesNotPage(t *testing.T) {
+	yaml := withTocsinYAML("receivers: {hook: {escalate: [{after: 15m, to: leads}]}}")
+	for name, prepare := range map[string]func(*testCluster){
+		"repeat":   func(*testCluster) {},
+		"reminder": func(tc *testCluster) { tc.silences.put("1", "gone", tc.t0.Add(30*sec), tc.t0.Add(time.Hour)) },
+		"retry":    func(tc *testCluster) { tc.failUntil("hook", time.Hour, unavailable) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 1, yaml, func(tc *testCluster) {
+				prepare(tc)
+				tc.nodes[0].post(4*minute, "gone job=a", "lasting job=b")
+				tc.sleepUntil(minute)
+				tc.restartAfterWeekend(yaml)
+				time.Sleep(minute)
+				tc.expectMessages()
+				tc.fire("lasting job=b")
+				time.Sleep(10 * minute)
+				tc.sortNotifications()
+				tc.expectMessages("hook firing lasting", "leads firing lasting", "hook resolved gone")
+			})
+		})
+	}
 }
 
 // Chat never reports a muted end, so its ledger entry must not keep the alert for a broken pager.

@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"time"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/due"
 	"tocsin/fsm/model"
 )
@@ -77,6 +78,9 @@ func (v *view) stillOwed(alerts model.AlertSet, known *model.Entry) (owed model.
 		a := v.find(h).alert
 		end, _ := a.ExpiresAt()
 		isHandled := v.IsAcked(h) || v.group.opts.Silences.Ended(a, end, v.now)
+		if lastSeen := model.MaxTime(alert.Time(a.EndsAt), known.Changed.Time()); lastSeen.Before(end) {
+			end = lastSeen // a restart has extended the alert, perhaps by a weekend
+		}
 		if v.group.opts.Now().Sub(end) < owedTTL && !isHandled && !v.isClosed(h, known) {
 			owed = append(owed, h)
 		}

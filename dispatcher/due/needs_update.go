@@ -89,7 +89,7 @@ func NeedsUpdate(e *model.Entry, s Situation) model.Reason {
 	if len(s.Firing) == 0 {
 		return reasonForEmpty(e, s)
 	}
-	if s.Reminder != model.ReasonNone {
+	if s.Reminder != model.ReasonNone && !s.OnlyRestored {
 		return s.Reminder
 	}
 	if s.SendResolved && (s.Resolved.Intersects(e.Maybe) || !s.Resolved.SubsetOf(e.Resolved)) {
