@@ -145,7 +145,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 			rep.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+details, "`tocsin deliveries` lists every notification")
 			continue
 		}
-		rep.fail(CheckDeliveries, "", "notifications have been failing for "+details, "`tocsin deliveries --outcome failed` lists every attempt; Tocsin keeps retrying")
+		rep.fail(CheckDeliveries, "", "notifications have been failing for "+details, "`tocsin deliveries --outcome failed` lists every attempt; firing alerts are retried")
 	}
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {

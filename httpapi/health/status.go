@@ -87,7 +87,7 @@ func (r *Reporter) failingStatus() (all []model.FailingIntegration) {
 			times = fmt.Sprintf("%d times", f.Times)
 		}
 		details := fmt.Sprintf("%s/%s since %s, %s across all groups", f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), times)
-		warning := "notifications have been failing for " + details + "; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`"
+		warning := "notifications have been failing for " + details + "; firing alerts are retried; see `tocsin deliveries --outcome failed`"
 		if f.Partly {
 			warning = "notifications are truncated or miss some recipients at " + details + "; see `tocsin deliveries`"
 		}

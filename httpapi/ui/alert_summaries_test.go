@@ -80,14 +80,14 @@ func TestFailingIntegrationBanner(t *testing.T) {
 		{Key: model.DeliveryKey{Receiver: "sms", Group: group + ` via "team"`}, Must: model.AlertSet{1}},
 	}
 	p := n.page(t, "/silences")
-	p.expectText("crit", "1 group went to sms instead. Tocsin keeps trying.")
+	p.expectText("crit", "1 group went to sms instead. Firing alerts are retried.")
 	if banner := text(p.all("#banner")[0]); strings.Contains(banner, "tocsin deliveries") || strings.Contains(banner, "3c") {
 		t.Errorf("banner = %q, want no command and no hash", banner)
 	}
 
 	n.running.Policies = map[string]config.Policy{"ops": {Fallback: &config.Fallback{To: "second"}}}
 	n.running.OnCall = map[string]string{"ops": "team", "second": "sms"}
-	n.page(t, "/silences").expectText("crit", "1 group went to sms instead. Tocsin keeps trying.")
+	n.page(t, "/silences").expectText("crit", "1 group went to sms instead. Firing alerts are retried.")
 }
 
 func TestFutureStartIsNotAnAge(t *testing.T) {

@@ -48,7 +48,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 			n.Kind = "crit"
 		}
 		if len(retrying) > 0 {
-			n.Text = u.describeFallback(f.Receiver, retrying) + "Tocsin keeps trying."
+			n.Text = u.describeFallback(f.Receiver, retrying) + "Firing alerts are retried."
 		}
 		out = append(out, n)
 	}

@@ -45,4 +45,9 @@ func TestNotifications(t *testing.T) {
 	n.page(t, "/notifications").expectText("stack", "Webhook snitch 1 0 60 s ago")
 	n.entries, n.history = nil, nil
 	n.page(t, "/notifications").expectText("head", "All are delivered.")
+
+	// No group fires while an end is retried, or after it was given up.
+	n.groups = nil
+	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "slack/1a2b", Since: model.At(now)}}
+	n.page(t, "/notifications").expectText("head", "Some are not delivered.")
 }
