@@ -121,6 +121,15 @@ func TestBuild(t *testing.T) {
 			p.add("oncall", 200, model.Delivery{Outcome: model.OutcomeFailed, Firing: 1, Tries: 500, RetriedSince: ms(2)})
 			p.live("oncall", a)
 		}, "oncall 0-: failed@1 failed@100 failed@200; outage 1-200 502 []"},
+		{"retries may outlast the alert", func(p *past) {
+			p.first("oncall", 1, a).Outcome = model.OutcomeFailed
+			p.add("oncall", 20, model.Delivery{Outcome: model.OutcomeFailed, Firing: 1, Tries: 9, RetriedSince: ms(2)})
+		}, "oncall 0-5?: failed@1 failed@20; outage 1-20 10 []"},
+		{"this node saw the end before the last retry", func(p *past) {
+			p.first("oncall", 1, a).Outcome = model.OutcomeFailed
+			p.add("oncall", 10, model.Delivery{Outcome: model.OutcomeFailed, Firing: 1, Tries: 9, RetriedSince: ms(2)})
+			p.change(statelog.Resolved, 5, a)
+		}, "oncall 0-5: failed@1 ended@5 failed@10; outage 1-10 10 []"},
 		{"no resolved notification", func(p *past) {
 			p.first("oncall", 1, a)
 			p.add("oncall", 10, model.Delivery{Outcome: model.OutcomeEnded, Ended: ms(9)})

@@ -147,6 +147,10 @@ func (s *span) precedes(d *model.Delivery) bool {
 // the deliveries cannot tell, if that start is later than they are.
 func (s *span) continuesWith(start model.Millis) bool { return !s.ended && start == s.subjectStart }
 
+// retriedAfterEnd is how long the dispatcher retries an undelivered alert as firing after it has
+// ended (its owedTTL). A failed retry shows only that the alert fired that much earlier.
+const retriedAfterEnd = 15 * minute
+
 // add extends s by a delivery.
 func (s *span) add(d *model.Delivery) {
 	if d.Ended != 0 && d.Ended < s.start && s.hasSubject {
@@ -165,6 +169,8 @@ func (s *span) add(d *model.Delivery) {
 		s.start = min(s.start, d.Ended)
 		s.end = d.Ended
 		s.ended = true
+	case d.Firing > 0 && !s.ended && d.IsRetries():
+		s.end = max(s.end, d.At-retriedAfterEnd)
 	case d.Firing > 0 && (!s.ended || d.Outcome == model.OutcomeSent):
 		s.end, s.ended = d.At, false // an alert that timed out can return with the same start
 	}
