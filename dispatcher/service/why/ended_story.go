@@ -92,6 +92,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		s.Steps = append(s.Steps, ex.unreportedEndSteps(e, ids, isMutedAt(muteSteps, c.At))...)
 	}
 	s.Steps = sortSteps(s.Steps, c.StartsAt)
+	s.Steps = append(s.Steps, e.givenUpSteps(q, rt, ex.opts.Now())...)
 	ex.addNotes(&s)
 	verdict := timeline.Verdict{Summary: "Over", Detail: ex.reword(outcome.text())}
 	if e.receiver == "" || outcome.gap != "" {
@@ -107,6 +108,23 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		}
 	}
 	return timeline.Explanation{Story: s, Verdict: verdict}
+}
+
+// givenUpSteps says that no retry follows, if an integration's last attempt failed and the dispatcher
+// has dropped the alert. Without a route that is unknown: a removed integration may still get the end.
+func (e *ended) givenUpSteps(q *sentQuery, rt *route.Route, now time.Time) []timeline.Step {
+	if e.view != nil || rt == nil || !e.seen && e.run.Open {
+		return nil
+	}
+	hasLater := make(map[model.DeliveryKey]bool)
+	for _, event := range slices.Backward(q.deliveries()) {
+		d := event.Delivery
+		if d.Outcome == model.OutcomeFailed && !hasLater[d.Key] {
+			return []timeline.Step{{At: model.At(now), Kind: timeline.Over, Text: "Tocsin no longer retries the failed notifications of this alert"}}
+		}
+		hasLater[d.Key] = true
+	}
+	return nil
 }
 
 // isRetried reports whether a failing integration has yet to be notified that the alert fired.

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/history"
 	"tocsin/fsm/model"
 )
@@ -105,6 +107,25 @@ func TestRecordedSilenceOfAnotherAlertIsOmitted(t *testing.T) {
 	for host, want := range map[string]int{"west": 1, "east": 0} {
 		if got := ex.recordedMuteSteps(run, new(alert.NewLabels(map[string]string{"host": host})), from, until); len(got) != want {
 			t.Errorf("%s has the steps %+v, want %d", host, got, want)
+		}
+	}
+}
+
+func TestGivingUpIsMentioned(t *testing.T) {
+	failed := model.Delivery{At: 2000, Firing: 1, Outcome: model.OutcomeFailed, Key: model.DeliveryKey{Integration: "dead"}}
+	for name, c := range map[string]struct {
+		sentTo    string
+		view      *dispatcher.GroupView
+		wantSteps int
+	}{
+		"given up":      {"working", nil, 1},
+		"still retried": {"working", new(dispatcher.GroupView), 0},
+		"recovered":     {"dead", nil, 0},
+	} {
+		sent := model.Delivery{At: 3000, Firing: 1, Outcome: model.OutcomeSent, Key: model.DeliveryKey{Integration: c.sentTo}}
+		e := &ended{seen: true, view: c.view}
+		if got := e.givenUpSteps(queryOf([]model.Delivery{failed, sent}), new(route.Route), time.Unix(9000, 0)); len(got) != c.wantSteps {
+			t.Errorf("%s: steps = %+v, want %d", name, got, c.wantSteps)
 		}
 	}
 }
