@@ -78,3 +78,28 @@ func TestWhatEndsRetries(t *testing.T) {
 		}
 	}
 }
+
+func TestDaysOfFailuresDisplaceNothing(t *testing.T) {
+	const (
+		groups  = 50
+		limit   = 2*groups + 1
+		spacing = model.Millis(30 * 60 * 1000)
+		rounds  = 5 * 48 // five days
+	)
+	r := newReplica(t)
+	r.mustApply(1, command.PutNode{Node: model.Node{ID: "n1"}})
+	r.attempt("healthy", model.Delivery{At: 1, Outcome: model.OutcomeSent})
+	for at := spacing; at <= rounds*spacing; at += spacing {
+		for group := range groups {
+			r.attempt(fmt.Sprint(group), model.Delivery{At: at, Tries: 1, Firing: 1})
+		}
+	}
+	r.mustApply(rounds*spacing, command.GC{HistoryMax: limit})
+	all, err := r.History(model.HistoryQuery{Limit: 2 * limit})
+	if err != nil || len(all) != limit || all[limit-1].Key.Group != "healthy" {
+		t.Fatalf("got %d entries (error: %v), want %d, with the healthy one as the oldest", len(all), err, limit)
+	}
+	if got := all[0].Tries; got != rounds-1 {
+		t.Errorf("got %d retries, want %d", got, rounds-1)
+	}
+}
