@@ -262,7 +262,7 @@ func TestOldNewsWaitsLongerAfter429(t *testing.T) {
 			tc.sleepUntil(5 * minute)
 			live := tc.requestsDuring(15 * minute)
 			tc.resolve("a")
-			if ended := tc.requestsDuring(15 * minute); ended == 0 || ended > live*2/3 {
+			if ended := tc.requestsDuring(15 * minute); ended == 0 || ended > live/2 {
 				t.Errorf("%d nodes: %d requests while the alert fired, and %d after its end; want far fewer", nodes, live, ended)
 			}
 		})

@@ -80,7 +80,7 @@ func (s *Sender) releaseFailed(p *Plan, send *trackedSend, out *Outgoing, res no
 	r.TimerStart = out.TimerStart
 	r.Rejected = out.failureCause == model.CauseRejected
 	if wait > 0 {
-		r.NotBefore = s.scheduleRetry(p, out.Message, res, wait)
+		r.NotBefore = s.scheduleRetry(p, res, wait)
 	}
 	ctx, cancel := context.WithTimeout(s.node.sendCtx, turn.ClaimTimeout)
 	defer cancel()
