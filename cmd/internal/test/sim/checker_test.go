@@ -408,7 +408,7 @@ func (c *checker) observe(m *member, v *fsm.View) {
 			s.index, s.emergency = v.Index(), false
 		}
 	}
-	for e := range v.Entries() {
+	for _, e := range workingEntries(v) {
 		previous := &model.Entry{Key: e.Key}
 		if previousView != nil {
 			if b, ok := previousView.Entry(e.Key); ok {
@@ -472,7 +472,7 @@ func (c *checker) recordEvent(key model.DeliveryKey, kind string) {
 }
 
 // keyName identifies a key by the parts that a receiver can see. Each receiver has only one
-// integration.
+// working integration.
 func keyName(k model.DeliveryKey) string { return k.Receiver + " " + k.Group }
 
 // entryText summarizes an entry for the transcript.

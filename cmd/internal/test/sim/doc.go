@@ -31,6 +31,10 @@
 // Whatever the faults, a third of the runs have alerts that keep flapping, and another third have
 // alerts that are posted only once. In one run out of four the receivers have send_resolved: false.
 //
+// In about one run out of twelve, a receiver has a second integration that stays broken, and must not
+// affect the first (I30). A few of these runs last until the nodes have given up on it (I29).
+// -sim.menu=broken and -sim.menu=give-up select such runs (broken_integration_test.go).
+//
 // In three runs out of four the Raft log is compacted after a few entries, so a node that was away
 // needs a snapshot (logLimits). The step "absent" keeps a node away for long enough.
 //

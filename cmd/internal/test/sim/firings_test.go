@@ -175,7 +175,7 @@ func (sim *simulation) isOverdue(flushedAt time.Time) bool {
 	return time.Since(flushedAt) > sim.turnDeadline() && sim.checker.wasHealthySince(flushedAt)
 }
 
-// checkFiringsEnd checks that no firing is owed once all faults are over (I1). No run is long enough
+// checkFiringsEnd checks that no firing is owed once all faults are over (I1). No fault lasts long enough
 // for the retries of an ended alert to expire.
 func (sim *simulation) checkFiringsEnd() {
 	for _, s := range sim.alerts {

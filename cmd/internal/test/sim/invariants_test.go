@@ -118,7 +118,7 @@ func (sim *simulation) lostResolution(s *source) bool {
 	if !sim.checker.lostResolutions[s.name] || sim.checker.latest == nil {
 		return false
 	}
-	for e := range sim.checker.latest.Entries() {
+	for _, e := range workingEntries(sim.checker.latest) {
 		if sim.isKeyOf(s, e.Key) {
 			return e.Must.Has(s.hash)
 		}
@@ -197,7 +197,7 @@ func (m *member) takesForNotified(s *source) bool {
 	if node == nil {
 		return false
 	}
-	for e := range node.Machine().View().Entries() {
+	for _, e := range workingEntries(node.Machine().View()) {
 		if m.sim.isKeyOf(s, e.Key) {
 			return ledger.WithOverlays(*e, node.Cluster().Offline.Overlays(e.Key)).Must.Has(s.hash)
 		}
@@ -653,7 +653,7 @@ func (sim *simulation) convergenceProblem() string {
 		switch {
 		case !status.Cluster.Quorum.Held:
 			return m.name + " has no quorum"
-		case v.ClaimCount() > 0:
+		case slices.ContainsFunc(workingEntries(v), func(e *model.Entry) bool { return e.Claim != nil }):
 			return m.name + " has live claims"
 		case status.Node.PendingOverlays > 0:
 			return m.name + " has pending overlays"

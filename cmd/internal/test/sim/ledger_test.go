@@ -133,7 +133,7 @@ func (sim *simulation) checkI8() {
 		return
 	}
 	for _, s := range sim.alerts {
-		for e := range v.Entries() {
+		for _, e := range workingEntries(v) {
 			if e.Key.Receiver == s.receiver() && strings.Contains(e.Key.Group, `g="`+groupOf[s.name]+`"`) && e.Claim == nil {
 				sim.compareI8(s, e)
 			}
@@ -177,7 +177,7 @@ func (sim *simulation) recordOutage() {
 	if pending || busy || sim.checker.overlaysLost || sim.checker.latest == nil {
 		return
 	}
-	for e := range sim.checker.latest.Entries() {
+	for _, e := range workingEntries(sim.checker.latest) {
 		sim.checker.outage.settled[keyName(e.Key)] = e.Claim == nil && len(e.Maybe) == 0 && !sim.checker.unclaimed[keyName(e.Key)]
 	}
 }

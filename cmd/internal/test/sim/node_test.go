@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
 	"tocsin/cmd/internal/app"
@@ -136,9 +138,12 @@ func (m *member) start() {
 	var err error
 	p := m.newProcess()
 	overrides := app.Overrides{LogLimit: limit, OnFlush: func(alerts []dispatcher.FlushedAlert) { m.sim.observeFlush(p, alerts) }}
-	p.run(func() {
-		node, err = m.host.open(app.Options{Settings: s, Now: m.host.now, Logger: m.logger(), Overrides: overrides})
-	})
+	o := app.Options{Settings: s, Now: m.host.now, Logger: m.logger(), Overrides: overrides}
+	if m.sim.schedule.AwaitsGiveUp { // only checkGiveUp reads metrics
+		registry := prometheus.NewRegistry()
+		o.Registerer, o.Gatherer = registry, registry
+	}
+	p.run(func() { node, err = m.host.open(o) })
 	if err != nil {
 		m.sim.violate("start", "%s did not start: %v", m.name, err)
 		return

@@ -242,7 +242,7 @@ func (r *receiver) read(req *http.Request) (receipt, bool) {
 	rec.key = model.DeliveryKey{Group: msg.GroupKey, Receiver: msg.Receiver}
 	if node, _ := rec.from.runningNode(); node != nil {
 		rec.noCluster = node.Machine().View().Cluster() == ""
-		for e := range node.Machine().View().Entries() {
+		for _, e := range workingEntries(node.Machine().View()) {
 			if e.Key.Group == msg.GroupKey && e.Key.Receiver == msg.Receiver {
 				rec.key, rec.unmerged = e.Key, len(node.Cluster().Offline.Overlays(e.Key)) > 0
 				if e.Claim != nil && e.Claim.Node == node.Cluster().ID() {

@@ -24,7 +24,11 @@ type schedule struct {
 	Spare bool
 	// FiringOnly is set if the receivers have send_resolved: false.
 	FiringOnly bool
-	Steps      []step
+	// Broken is set if one integration fails from start to end. With AwaitsGiveUp, the run lasts until
+	// the nodes must have given up on it.
+	Broken       breakage
+	AwaitsGiveUp bool
+	Steps        []step
 }
 
 // initialMembers returns the number of machines that bootstrap the cluster.
@@ -120,6 +124,8 @@ const (
 	opReceiversOK  op = "answer-ok"     // all receiver faults end
 	opBootstrap    op = "bootstrap"     // not a step: selects a schedule with Bootstrap set
 	opBootstrapCut op = "bootstrap-cut" // like opBootstrap, with the faults of drawCutBootstrap
+	opBroken       op = "broken"        // not a step: selects a schedule with Broken set
+	opGiveUp       op = "give-up"       // like opBroken, and also sets AwaitsGiveUp
 	opPromised     op = "promised"      // wait up to 15 s until a node has promised to join a bootstrap
 )
 
@@ -153,6 +159,9 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 	s.FiringOnly = draw(t, 4) == 0
 	for range 1 + draw(t, 4) {
 		f := faults[draw(t, len(faults))]
+		if f == opBroken || f == opGiveUp {
+			continue
+		}
 		if f == opBootstrapCut {
 			first = drawCutBootstrap
 		}
@@ -176,6 +185,7 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 			A:     draw(t, s.Nodes), B: draw(t, s.Nodes), Alert: draw(t, len(alertNames)), N: draw(t, 4),
 		})
 	}
+	s.Broken, s.AwaitsGiveUp = drawBreakage(t, faults)
 	return s
 }
 
@@ -261,7 +271,7 @@ var stepDelays = []int{0, 10, 60, 300, 700, 1000, 1500, 2100, 3000, 4200, 5000, 
 
 func (s schedule) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d nodes, seed %#x, new: %v, spare: %v, firing only: %v\n", s.Nodes, s.Seed, s.Bootstrap, s.Spare, s.FiringOnly)
+	fmt.Fprintf(&b, "%d nodes, seed %#x, new: %v, spare: %v, firing only: %v, broken: %q\n", s.Nodes, s.Seed, s.Bootstrap, s.Spare, s.FiringOnly, s.Broken)
 	at := time.Duration(0)
 	for _, x := range s.Steps {
 		at += x.After
@@ -281,7 +291,8 @@ func (x step) String() string {
 // GoString formats the schedule as a Go literal.
 func (s schedule) GoString() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Spare: %v, FiringOnly: %v, Steps: []step{\n", s.Seed, s.Nodes, s.Bootstrap, s.Spare, s.FiringOnly)
+	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Spare: %v, FiringOnly: %v, Broken: %q, AwaitsGiveUp: %v, Steps: []step{\n",
+		s.Seed, s.Nodes, s.Bootstrap, s.Spare, s.FiringOnly, s.Broken, s.AwaitsGiveUp)
 	for _, x := range s.Steps {
 		fmt.Fprintf(&b, "\t{%d * time.Millisecond, %q, %d, %d, %d, %d},\n", x.After.Milliseconds(), x.Op, x.A, x.B, x.Alert, x.N)
 	}

@@ -45,6 +45,7 @@ type simulation struct {
 	net       *clustertest.Network
 	members   []*member
 	receivers []*receiver
+	broken    brokenService
 	alerts    []*source
 	// dying tracks the processes that were killed and are still shutting down. tasks tracks the
 	// goroutines that steps start. timers tracks the goroutines that end timed faults; it is
@@ -159,6 +160,7 @@ func (sim *simulation) play() {
 	sim.quit = make(chan struct{})
 	sim.checker.init(sim)
 	sim.receivers = []*receiver{sim.newReceiver("team", "10.0.0.100"), sim.newReceiver("other", "10.0.0.101")}
+	sim.startBrokenService()
 	for i := range sim.schedule.Nodes {
 		m := sim.newMember(i)
 		sim.members = append(sim.members, m)
@@ -187,6 +189,9 @@ func (sim *simulation) play() {
 	close(sim.quit)
 	background.Wait()
 	sim.checkEnd()
+	if sim.schedule.AwaitsGiveUp {
+		sim.checkGiveUp()
+	}
 	sim.shutdown()
 }
 
@@ -291,6 +296,7 @@ func (sim *simulation) drain() {
 // shutdown stops everything. The bubble ends only when no goroutine is left, which reveals leaks
 // (I18).
 func (sim *simulation) shutdown() {
+	sim.broken.server.Close() // first, because a node reports an error if it has to abort a send
 	var shutdowns sync.WaitGroup
 	for _, m := range sim.members {
 		node := m.detachNode()
@@ -323,9 +329,9 @@ func (sim *simulation) configText(v int) string {
   repeat_interval: 12h
   routes: [{receiver: other, matchers: [alertname="d"]}]
 receivers:
-  - {name: team, webhook_configs: [%s]}
+  - {name: team, webhook_configs: [%s]%s}
   - {name: other, webhook_configs: [%s]}
-`, groupWait, groupInterval, fmt.Sprintf(hook, "10.0.0.100", sendResolved, v), fmt.Sprintf(hook, "10.0.0.101", sendResolved, v))
+`, groupWait, groupInterval, fmt.Sprintf(hook, "10.0.0.100", sendResolved, v), sim.schedule.Broken.config(), fmt.Sprintf(hook, "10.0.0.101", sendResolved, v))
 }
 
 func (m *member) writeConfig(v int) {

@@ -7,7 +7,8 @@ import "slices"
 func menus() []string {
 	out := []string{""}
 	for _, m := range mutants {
-		if mustViolate[m.name] != "I26" && !slices.Contains(out, m.faults) {
+		// The runs that check I29 are too long for that, and every list draws a few of them.
+		if rule := mustViolate[m.name]; rule != "I26" && rule != "I29" && !slices.Contains(out, m.faults) {
 			out = append(out, m.faults)
 		}
 	}
