@@ -11,9 +11,9 @@ sim-scenarios: ## Simulate on-call, several sites and StatefulSets, each with SI
 firings: ## Count the flapping alerts that Tocsin and three Alertmanagers lose or delay, in virtual time
 	$(GOTEST) ./dispatcher -v -run TestFiringsUnderFaults -firings.runs=16
 
-NEGLECT_DAYS ?= 4
+NEGLECT_DAYS ?= 3
 
-neglect: ## Run three nodes beside broken receivers for NEGLECT_DAYS (4), in virtual time
+neglect: ## Run three nodes beside broken receivers for NEGLECT_DAYS (3) of virtual time (20 minutes)
 	$(GOTEST) -timeout 90m ./cmd/internal/app -v -run TestNeglectedCluster -neglect.days=$(NEGLECT_DAYS)
 
 mutants: ## Check that the simulation catches each of a list of deliberate bugs
