@@ -16,7 +16,7 @@ import (
 // firings follows the firings of one alert. It is safe for concurrent use.
 type firings struct {
 	mu sync.Mutex // guards the rest
-	// notifiedSeq is the newest state that the receiver was notified of as firing.
+	// notifiedSeq is the newest state up to which the receiver took the alert for firing.
 	notifiedSeq int
 	// known is set while the receiver takes the alert for firing, and so needs no notification.
 	known bool
@@ -117,11 +117,12 @@ func (s *source) recordEntry(previous, current *model.Entry) {
 func (f *firings) recordNotified(rec receipt, state alertState) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.known = state.firing
-	f.groupEndedAt = time.Time{}
-	if state.firing {
+	// The firings between a notification and its end count as one (I1), whenever a node flushes them.
+	if state.firing || f.known {
 		f.notifiedSeq = max(f.notifiedSeq, state.seq)
 	}
+	f.known = state.firing
+	f.groupEndedAt = time.Time{}
 	if f.owed != nil && (state.firing || f.owed.isOvertakenBy(rec, state)) {
 		f.owed = nil
 	}
