@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"slices"
 	"time"
 
 	"tocsin/dispatcher/alert"
@@ -133,4 +134,15 @@ func (v *view) notifiedAfterEnd(s due.Situation, base *model.Entry) (alerts mode
 		}
 	}
 	return alerts
+}
+
+// isOvertaken reports whether the receiver's last message is newer than the view. It is from a later tick,
+// or it was delayed until a resolved alert of the view had fired again.
+func (v *view) isOvertaken(base *model.Entry) bool {
+	tick := model.MillisOf(v.now)
+	hadNextFiring := func(h model.AlertHash) bool {
+		start := model.MillisOf(alert.Time(v.find(h).record.Load().StartsAt))
+		return tick < start && start < base.Stamp
+	}
+	return base.Tick() > tick || slices.ContainsFunc(base.Must.Intersect(v.resolved), hadNextFiring)
 }

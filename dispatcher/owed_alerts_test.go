@@ -211,3 +211,17 @@ func TestOwedAlertComesBackInFiringGroup(t *testing.T) {
 		tc.expect("16m10s hook firing a,b")
 	})
 }
+
+// A retry has the alert's current state. If that is a new firing, it needs no message of its own.
+func TestOwedMessageCoversNextFiring(t *testing.T) {
+	withCluster(t, 1, withoutResolved(simpleConfig("2m", "5m", "4h")), func(tc *testCluster) {
+		tc.failUntil("hook", 8*minute, unavailable)
+		tc.fire("a")
+		tc.sleepUntil(3 * minute)
+		tc.resolve("a")
+		tc.sleepUntil(8*minute - sec)
+		tc.fire("a")
+		tc.sleepUntil(20 * minute)
+		tc.expectMessages("hook firing a")
+	})
+}
