@@ -6,13 +6,13 @@ import "cmp"
 // of its most urgent alert.
 type Rank struct {
 	// Muted is set if notifications for the alert are suppressed.
-	Muted    bool
-	Severity Severity
+	Muted   bool
+	Urgency Urgency
 	// StartsAt is in nanoseconds since the Unix epoch.
 	StartsAt int64
 }
 
-// Compare orders unmuted alerts first, then by severity, then newest first.
+// Compare orders unmuted alerts first, then by urgency, then newest first.
 func (r Rank) Compare(o Rank) int {
 	if r.Muted != o.Muted {
 		if r.Muted {
@@ -20,5 +20,5 @@ func (r Rank) Compare(o Rank) int {
 		}
 		return -1
 	}
-	return cmp.Or(cmp.Compare(r.Severity, o.Severity), cmp.Compare(o.StartsAt, r.StartsAt))
+	return cmp.Or(cmp.Compare(r.Urgency, o.Urgency), cmp.Compare(o.StartsAt, r.StartsAt))
 }

@@ -9,10 +9,10 @@ import (
 
 func TestRank(t *testing.T) {
 	want := []alert.Rank{
-		{Severity: alert.Critical, StartsAt: 9},
-		{Severity: alert.Critical, StartsAt: 1},
-		{Severity: alert.Warning, StartsAt: 9},
-		{Muted: true, Severity: alert.Critical, StartsAt: 9},
+		{Urgency: alert.UrgencyCritical, StartsAt: 9},
+		{Urgency: alert.UrgencyCritical, StartsAt: 1},
+		{Urgency: alert.UrgencyWarning, StartsAt: 9},
+		{Muted: true, Urgency: alert.UrgencyCritical, StartsAt: 9},
 	}
 	got := slices.Clone(want)
 	slices.Reverse(got)

@@ -3,61 +3,115 @@ package alert
 import (
 	"cmp"
 	"strings"
+	"unicode"
 )
 
 // SeverityLabel is the name of the label that holds an alert's severity.
 const SeverityLabel = "severity"
 
-// Severity is the urgency of an alert. Lower values are more urgent, so they sort first.
+// Severity is the class of an alert's severity label, which selects its color and its priority. Lower
+// values are more urgent, so they sort first.
 type Severity uint8
 
-// Severities, from most to least urgent.
+// Severities, from most to least urgent. Other is a missing or unknown word. It may be urgent, so it
+// never counts as Info.
 const (
 	Critical Severity = iota
 	Warning
+	Other
 	Info
 )
 
-// ParseSeverity returns the severity for a value of SeverityLabel, ignoring case. Unknown and empty
-// values are Info.
-func ParseSeverity(value string) Severity {
-	switch strings.ToLower(value) {
-	case "critical", "page", "error":
-		return Critical
-	case "warning":
-		return Warning
-	default:
-		return Info
-	}
-}
+// ParseSeverity returns the severity for a value of SeverityLabel.
+func ParseSeverity(value string) Severity { return ParseUrgency(value).Severity() }
 
-// String returns the most common label value for s.
+// String returns the name of s, in lower case.
 func (s Severity) String() string {
 	switch s {
 	case Critical:
 		return "critical"
 	case Warning:
 		return "warning"
-	default:
+	case Info:
 		return "info"
+	default:
+		return "other"
 	}
 }
 
-// HasUnknownSeverity reports whether ls sorts as Info only because its severity is missing or
-// unknown, such as "P1". Calling such an alert info would tell the reader to ignore it.
-func HasUnknownSeverity(ls Labels) bool {
-	value := ls.Get(SeverityLabel)
-	return ParseSeverity(value) == Info && !strings.EqualFold(value, "info") && !strings.EqualFold(value, "none")
+// Urgency orders the values of SeverityLabel, also within a Severity. Lower values are more urgent.
+type Urgency uint8
+
+// Urgencies, from most to least urgent.
+const (
+	UrgencyEmergency Urgency = iota
+	UrgencyCritical
+	UrgencyError
+	UrgencyHigh
+	UrgencyWarning
+	UrgencyUnknown
+	UrgencyLow
+	UrgencyInfo
+)
+
+// ParseUrgency returns the urgency for a value of SeverityLabel. It ignores case and separators, so
+// "SEV-1" equals "sev1". The words are listed in `tocsin help web-ui`.
+func ParseUrgency(value string) Urgency {
+	switch strings.Map(foldSeverityRune, value) {
+	case "emergency", "emerg", "fatal", "disaster", "p0", "sev0":
+		return UrgencyEmergency
+	case "critical", "crit", "page", "urgent", "p1", "sev1":
+		return UrgencyCritical
+	case "error":
+		return UrgencyError
+	case "high", "major", "p2", "sev2":
+		return UrgencyHigh
+	case "warning", "warn", "medium", "average", "minor", "ticket", "p3", "sev3":
+		return UrgencyWarning
+	case "low", "notice", "p4", "sev4":
+		return UrgencyLow
+	case "info", "informational", "debug", "none", "p5", "sev5":
+		return UrgencyInfo
+	default:
+		return UrgencyUnknown
+	}
 }
 
-// CompareUrgency orders the more severe alert first. An unknown severity may be urgent, so it comes
-// before info.
-func CompareUrgency(a, b *Alert) int { return cmp.Compare(urgency(a), urgency(b)) }
-
-func urgency(a *Alert) Severity {
-	s := ParseSeverity(a.Labels.Get(SeverityLabel))
-	if s == Info && !HasUnknownSeverity(a.Labels) {
-		return Info + 1
+func foldSeverityRune(r rune) rune {
+	if r == '-' || r == '_' || r == ' ' {
+		return -1
 	}
-	return s
+	return unicode.ToLower(r)
+}
+
+// Severity returns the class of u.
+func (u Urgency) Severity() Severity {
+	switch {
+	case u <= UrgencyError:
+		return Critical
+	case u <= UrgencyWarning:
+		return Warning
+	case u == UrgencyUnknown:
+		return Other
+	default:
+		return Info
+	}
+}
+
+// Urgency returns the urgency of the alert's severity label.
+func (a *Alert) Urgency() Urgency { return ParseUrgency(a.Labels.Get(SeverityLabel)) }
+
+// CompareUrgency orders the more urgent alert first.
+func CompareUrgency(a, b *Alert) int { return cmp.Compare(a.Urgency(), b.Urgency()) }
+
+// SeverityWord returns the alert's own word for its severity, capitalized, such as "P1" or "Emergency". It
+// is untrusted text of any length, and is empty if the severity is missing or "none".
+func (a *Alert) SeverityWord() string {
+	word := strings.TrimSpace(a.Labels.Get(SeverityLabel))
+	if word == "" || strings.EqualFold(word, "none") {
+		return ""
+	}
+	letters := []rune(word)
+	letters[0] = unicode.ToUpper(letters[0])
+	return string(letters)
 }

@@ -118,7 +118,7 @@ func TestTitle(t *testing.T) {
 		{"alertname=A host=a", "A"},
 		{"alertname=A summary=Slow; alertname=B severity=page summary=Down", "Down (+1 rule)"},
 		{"alertname=C; alertname=A; alertname=B", "A (+2 rules)"},
-		{"alertname=A severity=info; alertname=B severity=P1", "B (+1 rule)"},
+		{"alertname=A severity=info; alertname=B severity=kritisch", "B (+1 rule)"},
 		{"host=a", "Unnamed alert"},
 	} {
 		if got := alert.Title(parseRow(c.alerts)); got != c.want {

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
@@ -198,19 +197,9 @@ func severityOf(a *alert.Alert) alert.Severity {
 	return alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel))
 }
 
-// stateOf returns the first word of a firing notification. An unknown severity such as "P1" sorts
-// as info, but calling it that would tell the reader to ignore it.
+// stateOf returns the first word of a firing notification.
 func stateOf(a *alert.Alert) string {
-	word := severityOf(a).String()
-	if severityOf(a) == alert.Info {
-		word = render.Clean(a.Labels.Get(alert.SeverityLabel), 20)
-	}
-	if word == "" || strings.EqualFold(word, "none") {
-		return "Alert"
-	}
-	letters := []rune(word)
-	letters[0] = unicode.ToUpper(letters[0])
-	return string(letters)
+	return cmp.Or(render.Clean(a.SeverityWord(), 20), "Alert")
 }
 
 // titleOf returns the title of the alerts, without the period of a summary.

@@ -124,8 +124,6 @@ func (n news) severity() string {
 		return "resolved"
 	case n.mostUrgent == nil:
 		return alert.Info.String()
-	case alert.HasUnknownSeverity(n.mostUrgent.Labels):
-		return "other"
 	default:
 		return severityOf(n.mostUrgent).String()
 	}

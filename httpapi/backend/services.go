@@ -102,10 +102,15 @@ func (s *Services) Validate() error {
 // WatchdogName is the alert that the common rule sets fire permanently.
 const WatchdogName = "Watchdog"
 
-// IsHeartbeat reports whether an alert only shows that its sender is alive. A warning or critical
-// alert never counts, because a heartbeat's matchers may also match real alerts.
+// IsHeartbeat reports whether an alert only shows that its sender is alive. A heartbeat's matchers may also
+// match real alerts, so an alert whose severity may be urgent does not count.
 func (s *Services) IsHeartbeat(a *alert.Alert) bool {
-	return alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel)) == alert.Info && (a.Name() == WatchdogName || s.Heartbeats.IsBeat(a))
+	severity := a.Urgency().Severity()
+	if a.Name() == WatchdogName {
+		return severity > alert.Warning
+	}
+	isHarmless := severity == alert.Info || a.SeverityWord() == ""
+	return isHarmless && s.Heartbeats.IsBeat(a)
 }
 
 // Alerts provides the alerts in this node's memory. *alert.Store implements it.

@@ -19,7 +19,7 @@ import (
 func (s *Summary) Describe(runs []*Run) apitypes.ReportEntry {
 	first := runs[0]
 	e := apitypes.ReportEntry{
-		Rule: first.Name, Severity: first.severityName(), Title: cmp.Or(first.Title, first.Name, "Unnamed alert"), Where: where(runs),
+		Rule: first.Name, Severity: first.Severity.String(), Title: cmp.Or(first.Title, first.Name, "Unnamed alert"), Where: where(runs),
 		Runs: len(runs), Groups: countGroups(runs), Start: model.At(first.Start),
 		Notifications: countNotifications(runs), NeedsAttention: first.needsAttention(),
 		EscalatedTo: receivers(runs, history.Escalated),

@@ -25,7 +25,7 @@ import (
 func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, error) {
 	if q.Match == nil && q.Group == "" {
 		q.Match = func(r *history.Run) bool {
-			return r.Severity != alert.Info || !svc.IsHeartbeat(&alert.Alert{Labels: r.Labels})
+			return r.Severity <= alert.Warning || !svc.IsHeartbeat(&alert.Alert{Labels: r.Labels})
 		}
 	}
 	h, err := readMerged(svc.History.Read, q)

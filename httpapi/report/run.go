@@ -90,15 +90,6 @@ func (r *Run) isIncident() bool {
 	return !r.firstAttempt.IsZero() && (r.Severity == alert.Critical || r.wentToOnCall)
 }
 
-// severityName returns "other" for a severity that is missing or unknown, such as "P1". Calling it
-// info would tell the reader to ignore the run.
-func (r *Run) severityName() string {
-	if r.Severity == alert.Info && r.Matches(alert.HasUnknownSeverity) {
-		return "other"
-	}
-	return r.Severity.String()
-}
-
 func (r *Run) hasFailure() bool {
 	return slices.ContainsFunc(r.Events, func(e history.Event) bool { return IsFailure(&e) })
 }

@@ -103,7 +103,7 @@ func TestIncidentsWithOtherSeverities(t *testing.T) {
 	notified := func(severity string) reporttest.Run {
 		return reporttest.NewRun(alert.ParseSeverity(severity), "Down", "", reporttest.At(3, 0), 30, "severity="+severity).Deliver(0, history.Notified, "ops/slack")
 	}
-	onCall := notified("P1")
+	onCall := notified("kritisch")
 	onCall.Events[0].Delivery.Rotation = "ops"
 	for name, c := range map[string]struct {
 		run       reporttest.Run
@@ -113,7 +113,7 @@ func TestIncidentsWithOtherSeverities(t *testing.T) {
 		"rotation":   {onCall, 1, "other"},
 		"escalation": {notified("warning").Deliver(15, history.Escalated, "leads/slack"), 1, "warning"},
 		"fallback":   {notified("info").Deliver(5, history.FellBack, "mail/email"), 0, "info"},
-		"chat only":  {notified("P4"), 0, "other"},
+		"chat only":  {notified("kritisch"), 0, "other"},
 	} {
 		s := summarize(reporttest.HistoryOf(lastDay, c.run))
 		if got, severity := s.Report.Incidents.Total, s.Describe(s.Runs).Severity; got != c.incidents || severity != c.severity {

@@ -20,13 +20,11 @@ func countChips(a *alertQuery, c counts) []countChip {
 		value string
 		sign  string
 		n     int
-	}{{"critical", "crit", c.Critical}, {"warning", "warn", c.Warning}, {"info", "info", c.Info}} {
+	}{{"critical", "crit", c.Critical}, {"warning", "warn", c.Warning}, {"other", "unknown", c.Other}, {"info", "info", c.Info}} {
 		chip := countChip{Class: s.sign, Sign: s.sign, Label: s.value, N: s.n}
 		switch {
-		case s.sign == "info" && c.HasUnknown:
-			chip.Class = unknownClass
-			chip.Sign = unknownClass
-			chip.Label = "other"
+		case s.value == "other" && s.n == 0 && a.Severity != s.value:
+			continue
 		case s.n == 0:
 			chip.Class += " none"
 		case s.sign == "crit" && c.Unattended:
@@ -60,12 +58,10 @@ func (c *countChip) setToggle(a *alertQuery, param, current, value string) {
 // counts holds the numbers of alerts by state. An alert in several groups counts once, and as muted
 // only if time intervals mute all of them.
 type counts struct {
-	Critical, Warning, Info    int
-	Inhibited, Silenced, Muted int
+	Critical, Warning, Other, Info int
+	Inhibited, Silenced, Muted     int
 	// Unattended is set if a critical alert is firing and not acknowledged.
 	Unattended bool
-	// HasUnknown is set if Info includes an alert with an unknown severity.
-	HasUnknown bool
 }
 
 func countAlerts(views []dispatcher.GroupView) counts {
@@ -101,8 +97,9 @@ func (c *counts) counterFor(a *dispatcher.GroupedAlert) *int {
 		return &c.Critical
 	case alert.Warning:
 		return &c.Warning
+	case alert.Other:
+		return &c.Other
 	default:
-		c.HasUnknown = c.HasUnknown || alert.HasUnknownSeverity(a.Alert.Labels)
 		return &c.Info
 	}
 }
@@ -117,13 +114,15 @@ func (c counts) severity(name string) int {
 		return c.Critical
 	case alert.Warning.String():
 		return c.Warning
+	case alert.Other.String():
+		return c.Other
 	default:
 		return c.Info
 	}
 }
 
 // Firing returns the number of alerts that are not suppressed.
-func (c counts) Firing() int { return c.Critical + c.Warning + c.Info }
+func (c counts) Firing() int { return c.Critical + c.Warning + c.Other + c.Info }
 
 // Held returns the number of suppressed alerts.
 func (c counts) Held() int { return c.Inhibited + c.Silenced + c.Muted }

@@ -25,7 +25,7 @@ type alertQuery struct {
 	// Receiver is a name, as in links from notifications, or an anchored regular expression, as in
 	// Alertmanager's API.
 	Receiver string
-	// Severity is critical, warning or info. State is inhibited, silenced or muted.
+	// Severity is critical, warning, other or info. State is inhibited, silenced or muted.
 	Severity, State string
 	// By is the label that sections are grouped by. If it is empty, they are grouped by severity.
 	By   string

@@ -15,6 +15,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -163,28 +164,20 @@ func plainAlerts(grouped []*dispatcher.GroupedAlert) []*alert.Alert {
 	return alerts
 }
 
-// unknownClass is the CSS class and the sign of alerts with an unknown severity.
-const unknownClass = "unknown"
-
-// severityMark returns the CSS class and the name for alerts whose highest severity is s. They are
-// neutral instead of info if one of the alerts has an unknown severity.
-func severityMark(s alert.Severity, hasUnknown bool) (class, label string) {
-	if s == alert.Info && hasUnknown {
-		return unknownClass, "Other"
-	}
-	return severityClass(s), severityLabel(s)
+// severityMark returns the CSS class of an alert's severity, and its name in the alert's own word.
+func severityMark(a *alert.Alert) (class, label string) {
+	s := a.Urgency().Severity()
+	return severityClass(s), cmp.Or(wording.Truncate(a.SeverityWord(), maxSeverityWord), severityLabel(s))
 }
 
-func hasUnknownSeverity(alerts []*alert.Alert) bool {
-	return slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return alert.HasUnknownSeverity(a.Labels) })
-}
+const maxSeverityWord = 24
 
 func severityClass(s alert.Severity) string {
-	return [...]string{alert.Critical: "crit", alert.Warning: "warn", alert.Info: "info"}[s]
+	return [...]string{alert.Critical: "crit", alert.Warning: "warn", alert.Other: "unknown", alert.Info: "info"}[s]
 }
 
 func severityLabel(s alert.Severity) string {
-	return [...]string{alert.Critical: "Critical", alert.Warning: "Warning", alert.Info: "Info"}[s]
+	return [...]string{alert.Critical: "Critical", alert.Warning: "Warning", alert.Other: "Other", alert.Info: "Info"}[s]
 }
 
 func matcherText(name, value string) string {

@@ -100,16 +100,31 @@ func TestFutureStartIsNotAnAge(t *testing.T) {
 
 func TestUnknownSeverityIsNotShownAsInfo(t *testing.T) {
 	n := newNode()
-	n.add("Down severity=P1", "Nobody can pay.", time.Hour)
+	n.add("Down severity=kritisch", "Nobody can pay.", time.Hour)
 	for _, target := range []string{"/", "/wall", "/history", "/silence-new?q=Down"} {
-		if body := n.page(t, target).body; !strings.Contains(body, `href="#unknown"`) || strings.Contains(body, `href="#info"`) {
-			t.Errorf("%s has the info sign, or lacks the neutral sign", target)
+		if body := n.page(t, target).body; !strings.Contains(body, `href="#unknown"`) {
+			t.Errorf("%s lacks the neutral sign", target)
 		}
 	}
-	n.page(t, "/").expectText("sec", "Other Other: Nobody can pay.")
+	n.page(t, "/").expectText("sec", "Other Kritisch: Nobody can pay.")
 	n.add("Slow severity=info", "It is slow.", time.Hour)
-	n.page(t, "/").expectText("counts", "2 other")
+	n.page(t, "/").expectText("counts", "1 other 1 info")
 	n.page(t, "/?q=slow").expectText("sec", "Info Info: It is slow.")
+}
+
+func TestRowsShowAndFollowTheirOwnSeverity(t *testing.T) {
+	n := newNode()
+	words := []string{"P1", "P2", "P3", "Kritisch", "P4"}
+	for i, word := range words {
+		n.add("Rule"+word+" severity="+word, "It is broken.", time.Duration(len(words)-i)*time.Hour)
+	}
+	rest := n.page(t, "/").body
+	for _, word := range words {
+		var found bool
+		if _, rest, found = strings.Cut(rest, "<span>"+word+": </span>"); !found {
+			t.Fatalf("%s is hidden or out of order", word)
+		}
+	}
 }
 
 func TestQuietViewSaysWhenTheLastNotifiedGroupEnded(t *testing.T) {

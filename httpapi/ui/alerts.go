@@ -123,9 +123,6 @@ func (b *alertsBody) addPage(vb *viewBuilder, entries []entry, page int) {
 		}
 		s := &b.Sections[len(b.Sections)-1]
 		s.Rows = append(s.Rows, rows[i])
-		if b.Query.By == "" && rows[i].Kind == unknownClass {
-			s.Label = rows[i].Label
-		}
 	}
 }
 

@@ -23,7 +23,7 @@ func TestMostUrgentIsFirst(t *testing.T) {
 	}
 	n.add("Down severity=page", "Nobody can pay", 9*time.Hour)
 	p := n.page(t, "/")
-	p.expectText("row", "Critical: Nobody can pay", "team: Slack notified 3 min ago", "9 h")
+	p.expectText("row", "Page: Nobody can pay", "team: Slack notified 3 min ago", "9 h")
 	p.expectText("counts", "1 critical 5,000 warning 0 info")
 	p.expectText("<title>", "(1) Nobody can pay")
 	if rows := len(p.all("row")); rows != 40 {

@@ -88,7 +88,7 @@ func listedAlerts(all []*dispatcher.GroupedAlert) []*dispatcher.GroupedAlert {
 		}
 	}
 	listed := slices.SortedStableFunc(slices.Values(all), func(x, y *dispatcher.GroupedAlert) int {
-		return cmp.Or(byState(x, y), cmp.Compare(turn[x], turn[y]), cmp.Compare(why.SeverityOf(x), why.SeverityOf(y)))
+		return cmp.Or(byState(x, y), cmp.Compare(turn[x], turn[y]), alert.CompareUrgency(x.Alert, y.Alert))
 	})
 	listed = listed[:min(len(listed), maxAlerts)]
 	sortByUrgency(listed)
@@ -99,7 +99,7 @@ func listedAlerts(all []*dispatcher.GroupedAlert) []*dispatcher.GroupedAlert {
 // alertLine returns a line without its rule and text. matchers must select only this alert in its group.
 func (vb *viewBuilder) alertLine(a *alertQuery, g *why.Group, x *dispatcher.GroupedAlert, matchers string) alertLine {
 	line := alertLine{Since: alert.Time(x.Alert.StartsAt), Graph: safeURL(x.Alert.GeneratorURL)}
-	line.Kind, line.Label = severityMark(why.SeverityOf(x), alert.HasUnknownSeverity(x.Alert.Labels))
+	line.Kind, line.Label = severityMark(x.Alert)
 	only := *a
 	only.Text = a.textWith(matchers)
 	query := only.rowQuery(g)

@@ -85,7 +85,7 @@ func newLane(s *report.Summary, p *plot, e *apitypes.ReportEntry, runs []*report
 		When: s.Clock(r.Start), Title: clip(e.Title), Rule: clip(e.Rule), URL: buildURL("history", "group", r.ID),
 		Drawing: p.runs(runs, e.Groups), First: clip(e.Outcome), Then: clip(e.Detail),
 	}
-	l.Kind, l.Label = severityMark(r.Severity, r.Matches(alert.HasUnknownSeverity))
+	l.Kind, l.Label = severityClass(r.Severity), severityLabel(r.Severity)
 	l.Sign = l.Kind
 	if r.IsHeld() {
 		l.Sign = "held"

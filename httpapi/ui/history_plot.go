@@ -225,7 +225,7 @@ func (p *plot) runs(runs []*report.Run, groups int) template.HTML {
 		p.drawConcurrency(&d, runs)
 		return d.html()
 	}
-	height := [...]float64{alert.Critical: 12, alert.Warning: 5, alert.Info: 4}[runs[0].Severity]
+	height := [...]float64{alert.Critical: 12, alert.Warning: 5, alert.Other: 5, alert.Info: 4}[runs[0].Severity]
 	p.drawBars(&d, runs, height)
 	p.drawMarks(&d, runs, height)
 	return d.html()

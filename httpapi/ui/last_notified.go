@@ -13,7 +13,7 @@ func (vb *viewBuilder) lastNotified() *history.Run {
 	h, err := vb.ui.svc.History.Read(history.Query{
 		From: vb.now.Add(-defaultHistoryHours * time.Hour),
 		Match: func(r *history.Run) bool {
-			return r.Severity != alert.Info || !vb.ui.svc.IsHeartbeat(&alert.Alert{Labels: r.Labels})
+			return r.Severity <= alert.Warning || !vb.ui.svc.IsHeartbeat(&alert.Alert{Labels: r.Labels})
 		},
 	})
 	if err != nil {

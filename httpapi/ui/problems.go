@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"tocsin/dispatcher"
@@ -48,8 +49,10 @@ func (p problem) severity() alert.Severity { return why.SeverityOf(p[0]) }
 type headline struct {
 	// Kind is the CSS class of the severity, and Label its name.
 	Kind, Label string
-	Title       string
-	Where       location
+	// ShowsLabel is set if Label says more than the sign, as "P1" does.
+	ShowsLabel bool
+	Title      string
+	Where      location
 	// Since is the start of the oldest alert.
 	Since time.Time
 	// Latest is where the problem spread to at LatestAt. It is empty if all alerts started together.
@@ -66,7 +69,8 @@ func newHeadline(p problem, where alert.Location) headline {
 		Title: clip(alert.Title(alerts)), Where: newLocation(where),
 		Since: alert.Time(alerts[len(alerts)-1].StartsAt), LatestAt: alert.Time(alerts[0].StartsAt),
 	}
-	h.Kind, h.Label = severityMark(p.severity(), hasUnknownSeverity(alerts))
+	h.Kind, h.Label = severityMark(alert.Lead(alerts))
+	h.ShowsLabel = !strings.EqualFold(h.Label, severityLabel(p.severity()))
 	isOlder := func(a *alert.Alert) bool { return h.LatestAt.Sub(alert.Time(a.StartsAt)) >= startedTogether }
 	if n := slices.IndexFunc(alerts, isOlder); n > 0 {
 		isKnown := func(part string) bool { return slices.Contains(where, part) }

@@ -75,7 +75,7 @@ func (u *UI) getSilence(c echo.Context) error {
 func newMatchedAlert(a *dispatcher.GroupedAlert) matchedAlert {
 	labelText := labelMatchers(maps.Collect(a.Alert.Labels.All()), ", ")
 	m := matchedAlert{Title: clip(alert.Title([]*alert.Alert{a.Alert})), Labels: clip(labelText)}
-	m.Kind, m.Severity = severityMark(why.SeverityOf(a), alert.HasUnknownSeverity(a.Alert.Labels))
+	m.Kind, m.Severity = severityMark(a.Alert)
 	query := alertQuery{Text: labelText}
 	if state := why.StateOf(a); state != why.Firing {
 		query.State = state // otherwise the alerts view would fold the alert away

@@ -41,7 +41,7 @@ func newPreview(found []*dispatcher.GroupedAlert, vb *viewBuilder) preview {
 	rows, severities := previewRows(found)
 	pr.More = pr.N
 	for i, where := range alert.WhereEach(rows) {
-		class, _ := severityMark(severities[i], hasUnknownSeverity(rows[i]))
+		class := severityClass(severities[i])
 		pr.Rows = append(pr.Rows, previewRow{class, clip(alert.Title(rows[i])), newLocation(where)})
 		pr.More -= len(rows[i])
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -218,19 +219,8 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client
 func byUrgency(a, b client.Alert) int { return rankOf(&a).Compare(rankOf(&b)) }
 
 func rankOf(a *client.Alert) alert.Rank {
-	return alert.Rank{Muted: a.Status.State == stateSuppressed, Severity: severityOf(a), StartsAt: alert.Nanos(a.StartsAt)}
-}
-
-func severityOf(a *client.Alert) alert.Severity {
-	return alert.ParseSeverity(a.Labels[alert.SeverityLabel])
-}
-
-// severityName returns the name of the alert's severity, or "other" if it is unknown.
-func severityName(a *client.Alert) string {
-	if alert.HasUnknownSeverity(alert.NewLabels(a.Labels)) {
-		return "other"
-	}
-	return severityOf(a).String()
+	urgency := alert.ParseUrgency(a.Labels[alert.SeverityLabel])
+	return alert.Rank{Muted: a.Status.State == stateSuppressed, Urgency: urgency, StartsAt: alert.Nanos(a.StartsAt)}
 }
 
 // titleOf returns the alert's summary, or else its name, and what that omits of its location.
@@ -260,7 +250,8 @@ func (con *console) writeAlertRows(t *table, alerts []client.Alert, names *suppr
 	t.row("SEVERITY", "STARTED", "ALERTNAME", "STATE", "SUMMARY", "BY", "LABELS")
 	for i := range alerts {
 		a := &alerts[i]
-		t.row(severityName(a), con.formatTime(a.StartsAt), a.Labels[alertnameLabel], alertState(&a.Status), titleOf(a), orDash(con.formatSuppressors(a, names)), orDash(formatOtherLabels(a)))
+		severity := cmp.Or(wording.Truncate(a.Labels[alert.SeverityLabel], 24), alert.Other.String())
+		t.row(severity, con.formatTime(a.StartsAt), a.Labels[alertnameLabel], alertState(&a.Status), titleOf(a), orDash(con.formatSuppressors(a, names)), orDash(formatOtherLabels(a)))
 	}
 }
 

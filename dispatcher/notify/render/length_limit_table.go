@@ -308,15 +308,14 @@ func withoutControls(s string) string {
 	return oneLine(strings.Join(strings.FieldsFunc(s, unicode.IsControl), " "))
 }
 
+// pagerdutySeverity returns one of the four words that PagerDuty accepts. It may wake nobody for warning
+// and info, so an unknown word becomes error, which is also Alertmanager's default.
 func pagerdutySeverity(s string) string {
-	s = strings.ToLower(s)
-	switch s {
-	case "critical", "error", "warning", "info":
-		return s
-	case "":
+	switch u := alert.ParseUrgency(s); u {
+	case alert.UrgencyError, alert.UrgencyHigh, alert.UrgencyUnknown:
 		return "error"
 	default:
-		return alert.ParseSeverity(s).String()
+		return u.Severity().String()
 	}
 }
 

@@ -73,5 +73,5 @@ func ByUrgency(a, b *Group) int {
 }
 
 func (g *Group) rank() alert.Rank {
-	return alert.Rank{Muted: g.Held, Severity: g.Severity, StartsAt: g.Lead.Alert.StartsAt}
+	return alert.Rank{Muted: g.Held, Urgency: g.Lead.Alert.Urgency(), StartsAt: g.Lead.Alert.StartsAt}
 }

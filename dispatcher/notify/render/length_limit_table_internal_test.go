@@ -1,0 +1,15 @@
+package render
+
+import "testing"
+
+func TestPagerDutySeverity(t *testing.T) {
+	for word, want := range map[string]string{
+		"critical": "critical", "error": "error", "Warning": "warning", "info": "info",
+		"P1": "critical", "emergency": "critical", "high": "error", "P3": "warning", "low": "info",
+		"": "error", "kritisch": "error",
+	} {
+		if got := pagerdutySeverity(word); got != want {
+			t.Errorf("pagerdutySeverity(%q) = %q, want %q", word, got, want)
+		}
+	}
+}
