@@ -16,26 +16,26 @@ route:
       receiver: no-one
     - matchers: [severity="critical"]
       receiver: oncall
+      group_by: [alertname, instance]
     - matchers: [namespace!=""]  # as in kube-prometheus-stack, several rules share a group
       group_by: [namespace]
 receivers:
   - name: no-one
   - name: team
-    webhook_configs:
-      - url: %[1]s
+    webhook_configs: &terminal
+      - url: %s
+        payload:  # see "tocsin help templates"
+          state: '{{ .RouteLabels.tocsin_state | toJson }}'
+          title: '{{ .RouteLabels.tocsin_title | toJson }}'
+          where: '{{ .RouteLabels.tocsin_where | toJson }}'
+          why: '{{ .RouteLabels.tocsin_why | toJson }}'
+          receiver: '{{ .Receiver | toJson }}'
+          externalURL: '{{ .ExternalURL | toJson }}'
   - name: oncall  # a rotation; see tocsin.yml
-  - name: ann
-    webhook_configs:
-      - url: %[1]s
-  - name: bob
-    webhook_configs:
-      - url: %[1]s
-  - name: leads
-    webhook_configs:
-      - url: %[1]s
-  - name: sms
-    webhook_configs:
-      - url: %[1]s
+  - {name: ann, webhook_configs: *terminal}
+  - {name: bob, webhook_configs: *terminal}
+  - {name: leads, webhook_configs: *terminal}
+  - {name: sms, webhook_configs: *terminal}
 inhibit_rules:
   - source_matchers: [severity="critical", instance!=""]
     target_matchers: [severity="warning"]

@@ -47,6 +47,11 @@ type demo struct {
 	sink   *sink
 	// incidentStart is when the simulated incident began, or zero if none is in progress.
 	incidentStart time.Time
+	// extraAlerts holds the newest alerts that the user has added to an incident. extraCount counts all.
+	extraAlerts []postableAlert
+	extraCount  int
+	// restoreTerminal undoes the changes to the terminal. It is nil unless the demo is in the foreground.
+	restoreTerminal func()
 }
 
 // Run runs the demo until ctx is canceled or the user quits.
@@ -129,9 +134,9 @@ func (d *demo) stop() {
 	}
 }
 
-// introduction returns the first screen. With keys, the footer has the commands to try.
+// introduction returns the first screen. It lists the commands to try, unless the footer does.
 func (d *demo) introduction() string {
-	if d.opts.Keys == nil {
+	if d.opts.Keys == nil || isInBackground(d.opts.Keys) {
 		return d.urlsText() + d.commandsText()
 	}
 	return d.urlsText() + "\nNotifications are printed here. Try the commands below in another terminal.\n"

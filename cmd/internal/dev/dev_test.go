@@ -78,14 +78,14 @@ func TestDemo(t *testing.T) {
 
 	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
 	out.waitFor(t, `(?s)export TOCSIN_ADDRESS=\S+,\S+,\S+ *\n.*tocsin why .*tocsin ack .*q quit`)
-	out.waitFor(t, `NOTIFICATION FIRING from node[123] to team \(first notification\)\n +Filesystem is predicted .*\n +firing +NodeFilesystemSpaceFillingUp cluster=prod-eu\s+instance=`)
-	out.waitFor(t, `firing +DiskFull `)
+	out.waitFor(t, `Warning: Filesystem is predicted .*\n +.*logs2.*\n +node[123] notified team\.`)
+	out.waitFor(t, `Critical: Filesystem has less .*\n +db1 .*\n +node[123] notified (ann|bob)\.`)
 	runReadmeCommands(t, out)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
-	out.waitFor(t, `Killed node1. Still running: node2`)
-	if _, err := io.WriteString(keyboard, "h"); err != nil {
+	out.waitFor(t, `Killed node1. Press i: node2 or node3`)
+	if _, err := io.WriteString(keyboard, "hi"); err != nil {
 		t.Fatal(err)
 	}
 	out.waitFor(t, `(?s)  export TOCSIN_ADDRESS=.*tocsin alert query.*tocsin report`)
@@ -97,7 +97,8 @@ func TestDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
-	out.waitFor(t, `NOTIFICATION FIRING from node[23] to team \(first notification\)\n +firing +Other instance=db1\n[^\n]*export DEMO`)
+	out.waitFor(t, `Alert: Other\n +db1\n +node[23] notified team\.\n[^\n]*export DEMO`)
+	out.waitFor(t, `Critical: .*\n +replica1 .*\n +node[23] notified (ann|bob)\.`)
 	if _, err := io.WriteString(keyboard, "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -135,11 +136,11 @@ func TestDemo(t *testing.T) {
 }
 
 // startCommand runs `tocsin dev` in a new process until the test ends.
-func startCommand(t *testing.T, stdin io.Reader, stdout io.Writer) {
+func startCommand(t *testing.T, stdout io.Writer) {
 	t.Helper()
 	t.Setenv("TMPDIR", t.TempDir())
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "dev")
-	cmd.Stdin, cmd.Stdout = stdin, stdout
+	cmd.Stdout = stdout
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -149,9 +150,9 @@ func startCommand(t *testing.T, stdin io.Reader, stdout io.Writer) {
 
 func TestNoKeysWithoutTerminal(t *testing.T) {
 	out := &screen{wrote: make(chan struct{}, 1)}
-	startCommand(t, nil, out)
+	startCommand(t, out)
 	// Stopping during the first post would leave unused connections, for which a node waits 5 s.
-	out.waitFor(t, `(?s)Simulating an incident.*NOTIFICATION`)
+	out.waitFor(t, `(?s)Simulating an incident.* notified `)
 	if got := out.String(); strings.Contains(got, "quit") || strings.Contains(got, "\x1b") {
 		t.Errorf("the output has keys or control sequences:\n%q", got)
 	}

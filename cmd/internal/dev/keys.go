@@ -2,10 +2,11 @@ package dev
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -29,15 +30,15 @@ func (d *demo) footer() string {
 func (d *demo) interact(ctx context.Context) {
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
-	if f, ok := d.opts.Keys.(*os.File); ok {
-		defer disableLineBuffering(f)()
-	}
 	keys := make(chan byte)
 	if d.opts.Keys != nil {
-		d.screen.setFooter(d.footer())
-		defer d.screen.setFooter("")
+		ignoreTerminalStops()
+		d.followTerminal()
+		defer d.releaseTerminal()
 		go readKeys(ctx, d.opts.Keys, keys)
 	}
+	poll := time.NewTicker(terminalPollInterval)
+	defer poll.Stop()
 	if !d.opts.Quiet {
 		d.startIncident()
 	}
@@ -50,6 +51,8 @@ func (d *demo) interact(ctx context.Context) {
 			return
 		case <-resend.C:
 			d.sendAlerts(ctx, time.Now())
+		case <-poll.C:
+			d.followTerminal()
 		case k := <-keys:
 			if k == 'q' {
 				return
@@ -64,7 +67,12 @@ func (d *demo) interact(ctx context.Context) {
 func readKeys(ctx context.Context, in io.Reader, keys chan<- byte) {
 	b := make([]byte, 1)
 	for {
-		if _, err := in.Read(b); err != nil {
+		_, err := in.Read(b)
+		if errors.Is(err, syscall.EIO) && ctx.Err() == nil { // the demo is in the background
+			time.Sleep(terminalPollInterval)
+			continue
+		}
+		if err != nil {
 			return
 		}
 		select {
@@ -78,7 +86,11 @@ func readKeys(ctx context.Context, in io.Reader, keys chan<- byte) {
 func (d *demo) handleKey(ctx context.Context, key byte) {
 	switch {
 	case key == 'i':
-		d.startIncident()
+		if d.incidentStart.IsZero() {
+			d.startIncident()
+		} else {
+			d.worsenIncident(time.Now())
+		}
 		d.sendAlerts(ctx, time.Now())
 	case key == 'h':
 		d.screen.print(d.urlsText() + d.commandsText())
@@ -94,10 +106,10 @@ func (d *demo) toggleReceiver() {
 	broken := !d.sink.broken.Load()
 	d.sink.broken.Store(broken)
 	if broken {
-		d.screen.print("\nThe members of oncall now respond with 503. Add a critical alert, and it falls\nback to sms after 15 s.\n")
+		d.screen.print("\nann and bob are unreachable. Press i: the alert falls back to sms after 15 s.\n")
 		return
 	}
-	d.screen.print("\nThe members of oncall are reachable again.\n")
+	d.screen.print("\nann and bob are reachable again.\n")
 }
 
 // toggleNode kills n if it is running, and starts it otherwise.
@@ -114,15 +126,20 @@ func (d *demo) toggleNode(n *node) {
 	var running []string
 	for _, o := range d.nodes {
 		if o.isRunning() {
-			running = append(running, o.name+" "+o.url())
+			running = append(running, o.name)
 		}
 	}
+	d.screen.print(fmt.Sprintf("\nKilled %s. %s\n", n.name, whatToWatch(running)))
+}
+
+// whatToWatch says how a cluster behaves in which only the named nodes are running.
+func whatToWatch(running []string) string {
 	switch len(running) {
 	case 0:
-		d.screen.print(fmt.Sprintf("\nKilled %s. No nodes are left, so no notifications are sent.\n", n.name))
+		return "No node is left to notify. Press 1, 2 or 3 to restart one."
 	case 1:
-		d.screen.print(fmt.Sprintf("\nKilled %s. One node is left: %s. It notifies without a quorum, up to 20 s later.\n", n.name, running[0]))
+		return "Press i: " + running[0] + " notifies without a quorum, up to 20 s later."
 	default:
-		d.screen.print(fmt.Sprintf("\nKilled %s. Still running: %s.\n", n.name, strings.Join(running, ", ")))
+		return "Press i: " + strings.Join(running, " or ") + " still notifies, and only once."
 	}
 }

@@ -1,7 +1,9 @@
 package dev
 
 import (
+	"io"
 	"os"
+	"os/signal"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -14,8 +16,12 @@ func childAttr() *syscall.SysProcAttr {
 }
 
 // disableLineBuffering makes a terminal deliver keys immediately and without echo. It does nothing
-// if f is not a terminal.
-func disableLineBuffering(f *os.File) (undo func()) {
+// if in is not a terminal.
+func disableLineBuffering(in io.Reader) (undo func()) {
+	f, ok := in.(*os.File)
+	if !ok {
+		return func() {}
+	}
 	original, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 	if err != nil {
 		return func() {}
@@ -28,3 +34,17 @@ func disableLineBuffering(f *os.File) (undo func()) {
 	}
 	return func() { _ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, original) }
 }
+
+// isInBackground reports whether in is a terminal that another job, such as the shell, is using.
+func isInBackground(in io.Reader) bool {
+	f, ok := in.(*os.File)
+	if !ok {
+		return false
+	}
+	foreground, err := unix.IoctlGetUint32(int(f.Fd()), unix.TIOCGPGRP)
+	return err == nil && int(foreground) != unix.Getpgrp()
+}
+
+// ignoreTerminalStops keeps the kernel from stopping the demo when it uses the terminal from the
+// background. A read then fails with EIO.
+func ignoreTerminalStops() { signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU) }

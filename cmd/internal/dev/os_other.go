@@ -3,11 +3,15 @@
 package dev
 
 import (
-	"os"
+	"io"
 	"syscall"
 )
 
 func childAttr() *syscall.SysProcAttr { return nil }
 
 // disableLineBuffering does nothing on this system, so keys take effect after Enter.
-func disableLineBuffering(*os.File) func() { return func() {} }
+func disableLineBuffering(io.Reader) func() { return func() {} }
+
+func isInBackground(io.Reader) bool { return false }
+
+func ignoreTerminalStops() {}

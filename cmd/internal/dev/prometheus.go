@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -25,23 +26,40 @@ type postableAlert struct {
 	EndsAt      time.Time         `json:"endsAt"`
 }
 
-// startIncident starts the simulated incident, unless it is in progress.
+// startIncident starts the simulated incident.
 func (d *demo) startIncident() {
-	if !d.incidentStart.IsZero() {
-		d.screen.print("\nThe incident is still in progress. It ends at " + d.incidentStart.Add(incidentLength).Format(time.TimeOnly) + ".\n")
-		return
-	}
 	d.incidentStart = time.Now()
 	running := d.nodes[max(0, slices.IndexFunc(d.nodes, (*node).isRunning))]
 	d.screen.print("\nSimulating an incident: a disk fills up. Watch it at " + running.url() + "\n" +
-		"Critical alerts go to the member of oncall who is on call, ann or bob. Without\nan ack, they escalate to leads in 1 min.\n")
+		"Critical alerts go to ann or bob (oncall), and after 1 min with no ack to leads.\n")
+}
+
+const (
+	// extraAlertTTL is long enough for an escalation.
+	extraAlertTTL = 2 * time.Minute
+	// maxExtraAlerts limits how many are resent. Older ones still fire until their end time.
+	maxExtraAlerts = 20
+)
+
+// worsenIncident adds a critical alert for a new host. It forms its own group, so it is notified at once.
+func (d *demo) worsenIncident(now time.Time) {
+	d.extraCount++
+	host := fmt.Sprintf("replica%d", d.extraCount)
+	a := diskAlert(diskFull, host, "/var/lib/postgresql", "2.1%")
+	a.StartsAt, a.EndsAt = now, now.Add(extraAlertTTL)
+	d.extraAlerts = append(d.extraAlerts, a)
+	if len(d.extraAlerts) > maxExtraAlerts {
+		d.extraAlerts = d.extraAlerts[1:]
+	}
+	d.screen.print("\nThe incident spreads: the disk of " + host + " is full too.\n")
 }
 
 // sendAlerts posts the Watchdog alert, and the alerts of the incident if one is in progress.
 func (d *demo) sendAlerts(ctx context.Context, now time.Time) {
 	beat := watchdog.alert("Tocsin notifies oncall if this alert stops arriving.", nil)
 	beat.StartsAt, beat.EndsAt = now, now.Add(alertTTL) // the nodes keep the earliest start
-	alerts := []postableAlert{beat}
+	d.extraAlerts = slices.DeleteFunc(d.extraAlerts, func(a postableAlert) bool { return a.EndsAt.Before(now) })
+	alerts := append([]postableAlert{beat}, d.extraAlerts...)
 	if !d.incidentStart.IsZero() {
 		alerts = append(alerts, incidentAlerts(d.incidentStart, now)...)
 		if now.Sub(d.incidentStart) >= incidentLength {

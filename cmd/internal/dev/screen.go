@@ -43,6 +43,13 @@ func (s *screen) setFooter(text string) {
 	s.showFooter()
 }
 
+// abandonFooter stops drawing the footer without erasing it, because the shell has written below it.
+func (s *screen) abandonFooter() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.footer = ""
+}
+
 func (s *screen) hideFooter() {
 	if s.footer != "" {
 		_, _ = io.WriteString(s.terminal, eraseLine+strings.Repeat(cursorUp+eraseLine, strings.Count(s.footer, "\n")))

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/charmbracelet/x/ansi"
 )
 
 // sink is a webhook receiver that prints its notifications.
@@ -20,18 +21,15 @@ type sink struct {
 	broken atomic.Bool
 }
 
-// webhookMessage holds the fields of a webhook payload that the demo prints.
+// webhookMessage is the payload that mainConfig defines. The node words it, as it would for a phone.
 type webhookMessage struct {
-	Status   string `json:"status"`
+	State    string `json:"state"`
+	Title    string `json:"title"`
+	Where    string `json:"where"`
+	Why      string `json:"why"`
 	Receiver string `json:"receiver"`
-	Reason   string `json:"notification_reason"`
 	// ExternalURL identifies the sender, because each node of the demo has its own.
 	ExternalURL string `json:"externalURL"`
-	Alerts      []struct {
-		Status string            `json:"status"`
-		Labels map[string]string `json:"labels"`
-	} `json:"alerts"`
-	CommonAnnotations map[string]string `json:"commonAnnotations"`
 }
 
 const maxMessageBytes = 4 << 20
@@ -59,50 +57,20 @@ func (s *sink) senderOf(m *webhookMessage) string {
 	return "an unknown node"
 }
 
-// format renders m for the terminal.
-func (m *webhookMessage) format(now time.Time, sender string) string {
-	heading := fmt.Sprintf("NOTIFICATION %s from %s to %s", strings.ToUpper(m.Status), sender, m.Receiver)
-	if m.Reason != "" {
-		heading += " (" + m.Reason + ")"
-	}
-	text := "\n" + wrap(now.Format(time.TimeOnly)+"  ", heading)
-	const indent = "          "
-	for _, name := range []string{"escalation", "summary"} {
-		if annotation := m.CommonAnnotations[name]; annotation != "" {
-			text += wrap(indent, annotation)
-		}
-	}
-	for _, a := range m.Alerts {
-		text += wrap(fmt.Sprintf("%s%-8s ", indent, a.Status), formatLabels(a.Labels))
-	}
-	return text
-}
-
 // screenWidth is the number of columns that the output fits in.
 const screenWidth = 80
 
-// wrap returns prefix and text, in lines that break between words and are indented like the first.
-func wrap(prefix, text string) string {
-	var b strings.Builder
-	line := prefix
-	for _, word := range strings.Fields(text) {
-		if len(line) > len(prefix) && len(line)+len(word) > screenWidth {
-			b.WriteString(strings.TrimRight(line, " ") + "\n")
-			line = strings.Repeat(" ", len(prefix))
-		}
-		line += word + " "
+// format renders m in up to three lines: what is wrong, where, and who was notified.
+func (m *webhookMessage) format(now time.Time, sender string) string {
+	const indent = "          "
+	text := "\n" + fitLine(now.Format(time.TimeOnly)+"  "+m.State+": "+m.Title)
+	if m.Where != "" {
+		text += fitLine(indent + m.Where)
 	}
-	return b.String() + strings.TrimRight(line, " ") + "\n"
+	return text + fitLine(fmt.Sprintf("%s%s notified %s. %s", indent, sender, m.Receiver, m.Why))
 }
 
-// formatLabels returns the alertname followed by the other labels, sorted.
-func formatLabels(labels map[string]string) string {
-	var out []string
-	for name, value := range labels {
-		if name != "alertname" {
-			out = append(out, name+"="+value)
-		}
-	}
-	slices.Sort(out)
-	return strings.Join(append([]string{labels["alertname"]}, out...), " ")
+// fitLine returns text as one line, shortened to screenWidth.
+func fitLine(text string) string {
+	return ansi.Truncate(strings.TrimRight(text, " "), screenWidth, "…") + "\n"
 }
