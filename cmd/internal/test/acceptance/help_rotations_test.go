@@ -102,6 +102,7 @@ func TestHelpRotations(t *testing.T) {
 		switch {
 		case strings.HasPrefix(line, "tocsin why"):
 			d.awaitNotification("ann", "DiskFull", "firing")
+			checkAlertOutlastsTimers(t, d.nodes["node1"])
 		case strings.HasPrefix(line, "tocsin oncall end"):
 			line = "tocsin oncall end " + id[:4]
 		}
@@ -121,6 +122,27 @@ func TestHelpRotations(t *testing.T) {
 		t.Errorf("bob got %v, want nothing about an acknowledged alert", got)
 	}
 	d.awaitOutput("node3", "tocsin why Covered", "Escalates to")
+}
+
+// checkAlertOutlastsTimers checks that the topic's test alert fires until the second person has been
+// reminded. It reads the timers from the topic, because the nodes run with shorter ones.
+func checkAlertOutlastsTimers(t *testing.T, n *testkit.Node) {
+	t.Helper()
+	var need time.Duration
+	for _, key := range []string{"group_wait", "after", "repeat_interval", "group_interval"} {
+		timer, err := time.ParseDuration(regexp.MustCompile(key + `: (\w+)`).FindStringSubmatch(topicText(t, "rotations"))[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		need += timer
+	}
+	var alerts []struct{ EndsAt time.Time }
+	if err := n.DoJSON(t.Context(), http.MethodGet, "/api/v2/alerts?filter=alertname%3DDiskFull", nil, &alerts); err != nil {
+		t.Fatal(err)
+	}
+	if len(alerts) != 1 || time.Until(alerts[0].EndsAt) < need {
+		t.Errorf("got the alerts %+v, want one that fires for at least %v", alerts, need)
+	}
 }
 
 // TestHandoverDuringIncident lets a shift end while alerts are firing and a node is down. The next
