@@ -90,8 +90,10 @@ func (n *node) postIncident(elapsed time.Duration) {
 // namesStep reports whether text says what has broken in a step, and where.
 func namesStep(text string, step alerttest.Step) bool {
 	first := step.Alerts[0]
-	summary, _, _ := strings.Cut(strings.TrimSuffix(first.Annotations["summary"], "."), "$value")
-	hasRule := strings.Contains(text, summary) || strings.Contains(text, first.Labels["alertname"])
+	hasRule := slices.ContainsFunc(step.Alerts, func(a alerttest.Alert) bool {
+		summary, _, _ := strings.Cut(strings.TrimSuffix(a.Annotations["summary"], "."), "$value")
+		return strings.Contains(text, summary)
+	})
 	hasOwnPod := first.Labels["uid"] != "" && strings.Contains(text, first.Labels["pod"])
 	return hasRule && (hasOwnPod || strings.Contains(text, step.Where))
 }

@@ -55,3 +55,16 @@ func subjectValues(alerts []*Alert, name string) []string {
 	}
 	return nil
 }
+
+// isTechnicalLabel reports whether the named label of a says how its series was collected. Such a label
+// is shown only as the Place, or to tell alerts apart.
+func isTechnicalLabel(a *Alert, name string) bool {
+	has := func(name string) bool { return a.Labels.Get(name) != "" }
+	switch name {
+	case "container", "endpoint", "instance", "job", "metrics_path", "namespace", "pod", "service", "uid":
+		// Except on a target in Kubernetes, a service or an endpoint may well be what is broken.
+		return has("namespace") && has("job") && (has("pod") || has("metrics_path"))
+	default:
+		return name == "prometheus" || strings.HasPrefix(name, "__")
+	}
+}

@@ -2,11 +2,12 @@ package alert
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
 
-// Title says what is wrong: the summary that the alerts share, or else their name. Alerts of
+// Title says what is wrong: the summary of the Lead, or else its name. Alerts of
 // several rules are titled after their Lead, as in "Node is unreachable. (+2 rules)". The
 // result is untrusted text of any length, and is empty only if there are no alerts.
 func Title(alerts []*Alert) string {
@@ -14,7 +15,7 @@ func Title(alerts []*Alert) string {
 		return ""
 	}
 	rules := ByRule(alerts)
-	title := cmp.Or(sharedSummary(rules[0]), rules[0][0].Name(), "Unnamed alert")
+	title := cmp.Or(leadSummary(rules[0]), rules[0][0].Name(), "Unnamed alert")
 	switch others := len(rules) - 1; others {
 	case 0:
 		return title
@@ -72,11 +73,11 @@ func ByRule(alerts []*Alert) [][]*Alert {
 	return rules
 }
 
-// sharedSummary returns the summary of the alerts if they all have the same, and otherwise "".
-func sharedSummary(alerts []*Alert) string {
-	text := alerts[0].Summary()
-	if slices.ContainsFunc(alerts[1:], func(a *Alert) bool { return a.Summary() != text }) {
-		return ""
+// leadSummary returns the summary of the Lead. If that is not true of all alerts, it counts the others.
+func leadSummary(alerts []*Alert) string {
+	text := Lead(alerts).Summary()
+	if text != "" && slices.ContainsFunc(alerts, func(a *Alert) bool { return a.Summary() != text }) {
+		return fmt.Sprintf("%s, and %d more", strings.TrimSuffix(text, "."), len(alerts)-1)
 	}
 	return text
 }

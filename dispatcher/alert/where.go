@@ -1,338 +1,194 @@
 package alert
 
 import (
-	"cmp"
-	"maps"
-	"net"
-	"net/netip"
 	"slices"
-	"strconv"
-	"strings"
 )
 
-// Location says where alerts fire, most specific part first, as in
-// {"node-21", "/var/lib/postgresql", "prod-eu1"}. The parts are untrusted text of any length.
-type Location []string
-
-// String joins the parts with " · ".
-func (l Location) String() string { return strings.Join(l, " · ") }
-
-// Subject splits the first part into its subject and its examples, as in "12 hosts" and
-// "(node-00, node-01, …)". Both are empty for an empty Location.
-func (l Location) Subject() (subject, examples string) {
-	if len(l) == 0 {
-		return "", ""
-	}
-	if i := strings.Index(l[0], " ("); i > 0 && strings.HasSuffix(l[0], examplesEnd) {
-		return l[0][:i], l[0][i+1:]
-	}
-	return l[0], ""
-}
+// Place knows the common labels, but any other may name what is broken. This file adds those.
 
 const (
-	examplesEnd = ", …)"
-	// maxNamed is the number of values that a part names. More values are counted.
-	maxNamed = 2
-	// maxPairs limits the name=value parts that Where, and then WhereEach, adds to a Location.
-	maxPairs = 3
+	// maxWherePairs limits the labels that Where adds, unless it needs more to tell alerts apart.
+	maxWherePairs = 4
+	// maxOtherPairs limits the result of OtherLabels.
+	maxOtherPairs = 12
+	// keptTitleBytes is how much of a title its reader can be expected to see.
+	keptTitleBytes = 60
 )
 
-// thingLabel is a label that names what is broken, with the noun that counts its values.
-type thingLabel struct{ name, noun string }
-
-// thingLabels is in order of preference.
-var thingLabels = []thingLabel{
-	{"persistentvolumeclaim", "volume"},
-	{"deployment", "deployment"},
-	{"statefulset", "stateful set"},
-	{"daemonset", "daemon set"},
-	{"horizontalpodautoscaler", "autoscaler"},
-	{"poddisruptionbudget", "disruption budget"},
-	{"resourcequota", "quota"},
-	{"persistentvolume", "volume"},
-	{"ingress", "ingress rule"},
-	{"job_name", "job"},
-	{"cronjob", "cron job"},
-	{"pod", "pod"},
-	{"node", "host"},
-	{"host", "host"},
-	{"instance", "host"},
-	{"service", "service"},
-	{"name", "name"},
-	{"job", "job"},
-}
-
-// partLabels name a part of the thing, in order of preference.
-var partLabels = []struct{ name, prefix string }{
-	{"mountpoint", ""},
-	{"device", ""},
-	{"datname", "database "},
-	{"queue", "queue "},
-	{"consumergroup", "consumer group "},
-	{"topic", "topic "},
-	{"container", "container "},
-	{"resource", ""},
-	{"name", ""},
-}
-
-// Where describes where the alerts fire: the thing that is broken (a host, pod or service), its
-// part (a mount point or database), and its places (namespace, rack, zone, cluster and environment).
-// Like Title, it describes only the rule of the Lead, and uses the labels that all of that rule's
-// alerts have. If none of them is well known, it lists shared labels as name=value.
+// Where says what is broken and where, in a line that follows the Title. It adds to the Place, as
+// name=value, the labels that tell the alerts apart and those that their description cites. If that
+// cites none, any label may matter, and Where adds the likeliest. OtherLabels returns the rest.
 // The result may be empty, and does not depend on the order of the alerts.
-func Where(alerts []*Alert) Location {
-	if len(alerts) == 0 {
-		return nil
-	}
-	alerts = ByRule(alerts)[0]
-	var l Location
-	thing, things := findThing(alerts)
-	if len(things) > 0 {
-		l = append(l, describeThings(thing, things))
-	}
-	for _, part := range partLabels {
-		values := subjectValues(alerts, part.name)
-		// Unless the thing is one pod, the container is usually that of the exporter.
-		isOnePod := thing.name == "pod" && len(things) == 1
-		addsNothing := part.name == thing.name || part.name == "container" && !isOnePod
-		if len(values) == 0 || addsNothing {
-			continue
-		}
-		if len(values) == 1 || len(things) == 1 && len(values) <= maxNamed {
-			l = append(l, part.prefix+strings.Join(values, ", "))
-		}
-		break
-	}
-	l = appendPlaces(l, alerts, thing, len(things))
-	if len(l) > 0 {
-		return appendEnvironment(l, alerts)
-	}
-	for n, v := range SharedLabels(alerts).All() {
-		if !IsGenericLabel(n) && n != "prometheus" && len(l) < maxPairs {
-			l = append(l, n+"="+v)
-		}
-	}
-	return l
-}
+func Where(alerts []*Alert) Location { return WhereEach([][]*Alert{alerts})[0] }
 
-// findThing returns the first of thingLabels that all alerts have, and its values.
-func findThing(alerts []*Alert) (thingLabel, []string) {
-	for _, thing := range thingLabels {
-		if values := subjectValues(alerts, thing.name); len(values) > 0 {
-			return thing, values
-		}
-	}
-	return thingLabel{}, nil
-}
-
-func describeThings(thing thingLabel, values []string) string {
-	if thing.noun == "host" {
-		values = shortHosts(values)
-	}
-	if len(values) <= maxNamed {
-		return strings.Join(values, ", ")
-	}
-	if thing.name == "pod" { // generated names make poor examples
-		return countOf(len(values), thing.noun)
-	}
-	return countOf(len(values), thing.noun) + " (" + strings.Join(values[:maxNamed], ", ") + examplesEnd
-}
-
-// shortHosts removes the port and domain from each host, unless two hosts would then be equal.
-func shortHosts(hosts []string) []string {
-	short, seen := make([]string, len(hosts)), make(map[string]bool, len(hosts))
-	for i, host := range hosts {
-		short[i] = ShortHost(host)
-		if seen[short[i]] {
-			return hosts
-		}
-		seen[short[i]] = true
-	}
-	return short
-}
-
-// ShortHost removes the port and domain from a host name, and the port from an IP address. It
-// leaves a URL unchanged.
-func ShortHost(address string) string {
-	if strings.Contains(address, "/") {
-		return address
-	}
-	host := address
-	if h, _, err := net.SplitHostPort(address); err == nil && h != "" {
-		host = h
-	}
-	if _, err := netip.ParseAddr(host); err == nil {
-		return host
-	}
-	if name, _, _ := strings.Cut(host, "."); name != "" {
-		return name
-	}
-	return host
-}
-
-func appendPlaces(l Location, alerts []*Alert, thing thingLabel, things int) Location {
-	// The namespace of a host's alert is that of the exporter.
-	if thing.noun != "host" {
-		switch namespaces := subjectValues(alerts, "namespace"); {
-		case len(namespaces) == 1:
-			l = append(l, namespaces[0])
-		case len(namespaces) > 1 && (len(namespaces) != things || thing.name == "pod"):
-			l = append(l, countOf(len(namespaces), "namespace"))
-		}
-	}
-	for _, name := range []string{"rack", "zone"} {
-		if values := labelValues(alerts, name); len(values) == 1 {
-			l = append(l, name+" "+values[0])
-		}
-	}
-	switch clusters := labelValues(alerts, "cluster"); {
-	case len(clusters) > maxNamed:
-		l = append(l, countOf(len(clusters), "cluster"))
-	case len(clusters) > 0:
-		l = append(l, strings.Join(clusters, ", "))
-	}
-	return l
-}
-
-// appendEnvironment adds the environment, unless the last part has it already, as in "prod-eu1".
-func appendEnvironment(l Location, alerts []*Alert) Location {
-	for _, name := range []string{"env", "environment"} {
-		values := labelValues(alerts, name)
-		text := strings.Join(values, ", ")
-		if len(values) <= maxNamed && !strings.Contains(l[len(l)-1], text) {
-			return append(l, text)
-		}
-	}
-	return l
-}
-
-// labelValues returns the distinct values of a label in sorted order, or nil if an alert lacks it.
-func labelValues(alerts []*Alert, name string) []string {
-	values := make(map[string]struct{})
-	for _, a := range alerts {
-		v := a.Labels.Get(name)
-		if v == "" {
-			return nil
-		}
-		values[v] = struct{}{}
-	}
-	return slices.Sorted(maps.Keys(values))
-}
-
-// countOf formats a number greater than one, with thousands separators and the plural of noun.
-func countOf(n int, noun string) string {
-	s := strconv.Itoa(n)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s + " " + noun + "s"
-}
-
-// SharedLabels returns the labels that have the same value in all alerts.
-func SharedLabels(alerts []*Alert) Labels {
-	if len(alerts) == 0 {
-		return Labels{}
-	}
-	first := alerts[0].Labels
-	return first.Select(func(name string) bool {
-		value := first.Get(name)
-		return !slices.ContainsFunc(alerts[1:], func(a *Alert) bool { return a.Labels.Get(name) != value })
-	})
-}
-
-// DifferingLabels returns the names of the labels that are not the same in all alerts. Those that
-// say most about where an alert fires come first.
-func DifferingLabels(alerts []*Alert) []string {
-	shared, names := SharedLabels(alerts), make(map[string]struct{})
-	for _, a := range alerts {
-		for n := range a.Labels.All() {
-			names[n] = struct{}{}
-		}
-	}
-	for n := range shared.All() {
-		delete(names, n)
-	}
-	thing, _ := findThing(alerts)
-	preferred := []string{"alertname", thing.name, "namespace", "cluster"}
-	for _, part := range partLabels {
-		preferred = append(preferred, part.name)
-	}
-	rank := func(name string) int {
-		if i := slices.Index(preferred, name); i >= 0 {
-			return i
-		}
-		// Further names of the thing add little.
-		if name == "uid" || name == "id" || slices.ContainsFunc(thingLabels, func(t thingLabel) bool { return t.name == name }) {
-			return len(preferred) + 1
-		}
-		return len(preferred)
-	}
-	return slices.SortedFunc(maps.Keys(names), func(a, b string) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a, b)) })
-}
-
-// WhereEach returns the Location of each row of a list. If rows have the same Title and Location,
-// it adds, as name=value, the first label by name in which they differ.
-func WhereEach(rows [][]*Alert) []Location {
-	locations, alike := make([]Location, len(rows)), make(map[[2]string][]int)
+// WhereEach is Where for each row of a list. Rows that would read the same get the labels in which
+// they differ. keys names labels that tell the rows from others outside the list, such as group labels.
+func WhereEach(rows [][]*Alert, keys ...string) []Location {
+	locations, titles := make([]Location, len(rows)), make([]string, len(rows))
 	for i, alerts := range rows {
-		locations[i] = Where(alerts)
-		key := [2]string{Title(alerts), locations[i].String()}
-		alike[key] = append(alike[key], i)
-	}
-	shared := make([]Labels, len(rows))
-	for _, same := range alike {
-		if len(same) > 1 {
-			for _, i := range same {
-				shared[i] = SharedLabels(rows[i])
-			}
-			tellApart(locations, shared, same, maxPairs)
+		if len(alerts) > 0 {
+			titles[i] = keptTitle(alerts)
+			locations[i] = locate(ByRule(alerts)[0], titles[i], keys)
 		}
+	}
+	tellRowsApart(rows, titles, locations)
+	return locations
+}
+
+// WhereInFull is WhereEach followed by OtherLabels, for rows that have no further text.
+func WhereInFull(rows [][]*Alert) []Location {
+	locations := WhereEach(rows)
+	for i, alerts := range rows {
+		locations[i] = append(locations[i], OtherLabels(alerts, keptTitle(alerts)+" "+locations[i].String())...)
 	}
 	return locations
 }
 
-// tellApart adds up to limit labels to the locations with the given indexes, until they differ.
-func tellApart(locations []Location, shared []Labels, same []int, limit int) {
-	if len(same) < 2 || limit == 0 {
-		return
+// WhereInGroup is Where for a list of a group's alerts, which shows their names but no titles. Of
+// the parts that all alerts share, it keeps only a leading one.
+func WhereInGroup(alerts []*Alert) []Location {
+	keys := make(map[string][]string)
+	for name, ofRule := range groupBy(alerts, (*Alert).Name) {
+		keys[name] = DifferingLabels(ofRule)
 	}
-	name := firstDifference(shared, same)
-	if name == "" {
-		return
-	}
-	byValue := make(map[string][]int)
-	for _, i := range same {
-		value := shared[i].Get(name)
-		if value != "" {
-			locations[i] = append(locations[i], name+"="+value)
+	rows, names := make([][]*Alert, len(alerts)), make([]string, len(alerts))
+	locations, uses := make([]Location, len(alerts)), make(map[string]int)
+	for i, a := range alerts {
+		rows[i], names[i] = []*Alert{a}, a.Name()
+		locations[i] = locate(rows[i], "", keys[a.Name()])
+		for _, part := range slices.Compact(slices.Sorted(slices.Values(locations[i]))) {
+			uses[part]++
 		}
-		byValue[value] = append(byValue[value], i)
 	}
-	for _, still := range byValue {
-		tellApart(locations, shared, still, limit-1)
+	for i, l := range locations {
+		locations[i] = slices.DeleteFunc(slices.Clone(l), func(part string) bool { return part != l[0] && uses[part] == len(alerts) })
+	}
+	tellRowsApart(rows, names, locations)
+	return locations
+}
+
+// OtherLabels returns, as name=value, the labels of the Lead's rule that text does not mention. It
+// leaves out those that only say how the series were collected.
+func OtherLabels(alerts []*Alert, text string) Location {
+	if len(alerts) == 0 {
+		return nil
+	}
+	return pickLabels(ByRule(alerts)[0], text, nil, maxOtherPairs, func(l rankedLabel) bool { return !l.isTechnical })
+}
+
+func keptTitle(alerts []*Alert) string {
+	title := Title(alerts)
+	return title[:min(len(title), keptTitleBytes)]
+}
+
+// locate returns the Location of the alerts of one rule, without repeating their title.
+func locate(alerts []*Alert, title string, keys []string) Location {
+	place, lead := knownPlace(alerts, maxListed), Lead(alerts)
+	citesLabels := false
+	for name := range lead.Labels.All() {
+		citesLabels = citesLabels || !IsGenericLabel(name) && lead.cites(name)
+	}
+	_, things := findThing(alerts)
+	matters := func(l rankedLabel) bool {
+		isPartOfEach := l.differs && len(things) > 1 && len(alerts) <= maxListed // Place omits these
+		return !l.isTechnical && (l.isKey || l.isCited || isPartOfEach || !citesLabels || len(place) == 0)
+	}
+	return append(place, pickLabels(alerts, title+" "+place.String(), keys, maxWherePairs, matters)...)
+}
+
+// pickLabels returns labels that text lacks: first all that it takes to tell the alerts apart, and
+// then wanted ones up to the limit.
+func pickLabels(alerts []*Alert, text string, keys []string, limit int, isWanted func(rankedLabel) bool) (pairs Location) {
+	labels := rankLabels(alerts, keys)
+	alike := [][]*Alert{alerts}
+	for _, l := range labels {
+		if l.differs && l.isIn(text) {
+			alike, _ = splitAlike(alike, l.name)
+		}
+	}
+	var rest []rankedLabel
+	for _, l := range labels {
+		isNeeded := false
+		if l.differs && (len(alerts) <= maxListed || !l.isTechnical && len(pairs) < limit) {
+			alike, isNeeded = splitAlike(alike, l.name)
+		}
+		if isNeeded {
+			pairs = append(pairs, l.String())
+		} else {
+			rest = append(rest, l)
+		}
+	}
+	for _, l := range rest {
+		if len(pairs) < limit && isWanted(l) && !l.isIn(text) && !l.repeats(pairs) {
+			pairs = append(pairs, l.String())
+		}
+	}
+	return pairs
+}
+
+// splitAlike divides sets of alerts by a label. It returns the sets that still have several alerts,
+// and whether the label divided any.
+func splitAlike(sets [][]*Alert, name string) (alike [][]*Alert, divided bool) {
+	for _, set := range sets {
+		for _, same := range groupBy(set, func(a *Alert) string { return a.Labels.Get(name) }) {
+			divided = divided || len(same) < len(set)
+			if len(same) > 1 {
+				alike = append(alike, same)
+			}
+		}
+	}
+	return alike, divided
+}
+
+// tellRowsApart adds labels to the locations of rows that read the same, until they differ.
+func tellRowsApart(rows [][]*Alert, titles []string, locations []Location) {
+	byText := make(map[string][]int)
+	for i := range rows {
+		text := titles[i] + "\n" + locations[i].String()
+		byText[text] = append(byText[text], i)
+	}
+	for _, indexes := range byText {
+		if len(indexes) == 1 {
+			continue
+		}
+		// One alert with the shared labels stands for each row.
+		var standIns []*Alert
+		locationOf := make(map[*Alert]*Location)
+		for _, i := range indexes {
+			a := &Alert{Labels: SharedLabels(rows[i])}
+			standIns, locationOf[a] = append(standIns, a), &locations[i]
+		}
+		alike := [][]*Alert{standIns}
+		for _, l := range rankLabels(standIns, nil) {
+			for _, set := range alike {
+				appendIfDifferent(set, l.name, locationOf)
+			}
+			alike, _ = splitAlike(alike, l.name)
+		}
 	}
 }
 
-// firstDifference returns the first label by name in which the label sets with the given indexes
-// differ, or "" if they differ only in their severity.
-func firstDifference(sets []Labels, indexes []int) (first string) {
-	compare := func(a, b Labels) {
-		for n, v := range a.All() {
-			if first != "" && n >= first {
-				return
-			}
-			if n != SeverityLabel && b.Get(n) != v {
-				first = n
-			}
+func appendIfDifferent(alerts []*Alert, name string, locationOf map[*Alert]*Location) {
+	values := distinctValues(alerts, name)
+	if len(values) == 1 {
+		return
+	}
+	short := make(map[string]string, len(values))
+	for i, text := range shortValues(values) {
+		short[values[i]] = text
+	}
+	for _, a := range alerts {
+		if value := a.Labels.Get(name); value != "" {
+			*locationOf[a] = append(*locationOf[a], name+"="+short[value])
 		}
 	}
-	for _, i := range indexes[1:] {
-		compare(sets[indexes[0]], sets[i])
-		compare(sets[i], sets[indexes[0]])
-	}
-	return first
 }
 
-// IsGenericLabel reports whether the named label describes the kind of alert rather than where it
-// fires.
-func IsGenericLabel(name string) bool { return name == "alertname" || name == SeverityLabel }
+func groupBy(alerts []*Alert, key func(*Alert) string) map[string][]*Alert {
+	groups := make(map[string][]*Alert)
+	for _, a := range alerts {
+		k := key(a)
+		groups[k] = append(groups[k], a)
+	}
+	return groups
+}

@@ -24,7 +24,7 @@ func parseRow(text string) (alerts []*alert.Alert) {
 	return alerts
 }
 
-func TestWhere(t *testing.T) {
+func TestPlace(t *testing.T) {
 	const stateMetrics = "job=kube-state-metrics pod=kps-kube-state-metrics-x service=kps-kube-state-metrics " +
 		"instance=10.42.0.17:8080 container=main namespace=monitoring "
 	for _, c := range []struct{ alerts, want string }{
@@ -64,8 +64,8 @@ func TestWhere(t *testing.T) {
 	} {
 		alerts := parseRow(c.alerts)
 		for range 2 {
-			if got := alert.Where(alerts).String(); got != c.want {
-				t.Errorf("Where(%s) = %q, want %q", c.alerts, got, c.want)
+			if got := alert.Place(alerts).String(); got != c.want {
+				t.Errorf("Place(%s) = %q, want %q", c.alerts, got, c.want)
 			}
 			slices.Reverse(alerts)
 		}
@@ -87,17 +87,23 @@ func TestLocationSubject(t *testing.T) {
 }
 
 func TestWhereEach(t *testing.T) {
+	long := strings.Repeat("x", 30)
 	for _, c := range []struct {
 		rows []string
 		want string
 	}{
-		{[]string{"host=a dc=prod", "host=b dc=test"}, "[a b]"},
-		{[]string{"host=a dc=prod team=x", "host=a dc=test team=y", "host=b dc=prod"}, "[a · dc=prod a · dc=test b]"},
-		{[]string{"host=a dc=prod shard=1", "host=a dc=prod shard=2", "host=a dc=test shard=1"}, "[a · dc=prod · shard=1 a · dc=prod · shard=2 a · dc=test]"},
+		{[]string{"host=a dc=prod", "host=b dc=test"}, "[a · dc=prod b · dc=test]"},
+		{[]string{"host=a dc=prod team=x", "host=a dc=test team=y", "host=b dc=prod"}, "[a · dc=prod · team=x a · dc=test · team=y b · dc=prod]"},
+		{[]string{"host=a dc=prod shard=1", "host=a dc=prod shard=2", "host=a dc=test shard=1"}, "[a · dc=prod · shard=1 a · dc=prod · shard=2 a · dc=test · shard=1]"},
 		{[]string{"alertname=A summary=Gone", "alertname=B summary=Gone"}, "[alertname=A alertname=B]"},
 		{[]string{"host=a", "host=a dc=test"}, "[a a · dc=test]"},
-		{[]string{"alertname=A host=a dc=prod", "alertname=B host=a dc=test"}, "[a a]"},
-		{[]string{"host=a cpu=0 dc=prod; host=a cpu=1 dc=prod", "host=a cpu=2 dc=test; host=a cpu=3 dc=test"}, "[a · dc=prod a · dc=test]"},
+		{[]string{"alertname=A host=a dc=prod", "alertname=B host=a dc=test"}, "[a · dc=prod a · dc=test]"},
+		{[]string{"host=a cpu=0 dc=prod; host=a cpu=1 dc=prod", "host=a cpu=2 dc=test; host=a cpu=3 dc=test"}, "[a · cpu=0, 1 · dc=prod a · cpu=2, 3 · dc=test]"},
+		{[]string{"host=a job=x __uid__=1", "host=a job=x __uid__=2", "host=b job=x __uid__=3"}, "[a · __uid__=1 a · __uid__=2 b]"},
+		{[]string{"host=10.0.0.1 cpu=1"}, "[10.0.0.1 · cpu=1]"},
+		{[]string{"host=a unit=z; host=b unit=y; host=c unit=x"}, "[a, b, c · unit=z, y, x]"},
+		{[]string{"port=4; port=3; port=2; port=1"}, "[port=1, 2 and 2 more]"},
+		{[]string{"k=" + long + "1" + long + "; k=" + long + "2" + long}, "[k=…xxxxxxxx1" + long + ", …xxxxxxxx2" + long + "]"},
 		{[]string{"host=a severity=critical", "host=a severity=warning"}, "[a a]"},
 	} {
 		var rows [][]*alert.Alert
@@ -114,7 +120,7 @@ func TestTitle(t *testing.T) {
 	for _, c := range []struct{ alerts, want string }{
 		{"alertname=A summary=Down host=a; alertname=A summary=Down host=b", "Down"},
 		{"alertname=A summary=Down; alertname=B summary=Down", "Down (+1 rule)"},
-		{"alertname=A summary=db1; alertname=A summary=db2", "A"},
+		{"alertname=A summary=db1; alertname=A summary=db2", "db1, and 1 more"},
 		{"alertname=A host=a", "A"},
 		{"alertname=A summary=Slow; alertname=B severity=page summary=Down", "Down (+1 rule)"},
 		{"alertname=C; alertname=A; alertname=B", "A (+2 rules)"},

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
@@ -149,7 +150,7 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 	titled := alert.ByRule(n.top)[0]
 	lead := alert.Lead(titled)
 	alerts := n.listed()
-	where, others := n.describe()
+	where, others := n.describe(m.GroupLabels)
 
 	s := &summary{
 		severity: n.severity(), title: n.title(), where: locationText(where), why: others,
@@ -176,11 +177,13 @@ func (z *summarizer) summarize(m *Message) map[string]string {
 	if !over {
 		z.setList(s, alerts, m.Now)
 	}
-	if route.IsStorm(lead.Labels) {
+	switch {
+	case route.IsStorm(lead.Labels):
 		z.setStorm(s, lead, over)
-	}
-	if lead.Name() == AnnouncementName && b.GroupID == "" { // a posted alert of that name has a group
+	case lead.Name() == AnnouncementName && b.GroupID == "": // a posted alert of that name has a group
 		s.state, s.where = "Handover", render.Clean("rotation "+lead.Labels.Get("rotation"), maxWhereLen)
+	default:
+		s.addOtherLabels(titled)
 	}
 	if e := m.Escalation; e != nil && !over {
 		s.state += ", " + escalationKind(e)
@@ -208,8 +211,11 @@ func titleOf(alerts []*alert.Alert) string {
 	return render.Clean(strings.Replace(title, ". (+", " (+", 1), maxTitleLen)
 }
 
-// locationText returns a location as one line. Each part is limited, so that a long one leaves room for the others.
+// locationText returns a location as one line. If that is too long, each part is limited, to leave room for the others.
 func locationText(where alert.Location) string {
+	if whole := where.String(); utf8.RuneCountInString(whole) <= maxWhereLen {
+		return render.Clean(whole, maxWhereLen)
+	}
 	parts := make(alert.Location, len(where))
 	for i, part := range where {
 		parts[i] = render.Clean(part, maxRestLen)
@@ -384,12 +390,24 @@ func runbookURL(text string) string {
 	})
 }
 
-// setDetails adds the description of the alerts, if they share one, and the note.
-func (s *summary) setDetails(alerts []*alert.Alert, note *model.Note, now time.Time) {
-	text := alerts[0].Annotations.Get("description")
-	if !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Annotations.Get("description") != text }) {
-		s.description = render.Clean(text, maxTextLen)
+// addOtherLabels ends the description with the labels that the message would otherwise omit.
+func (s *summary) addOtherLabels(alerts []*alert.Alert) {
+	const minDescriptionLen = 120
+	said := s.title + " " + s.where + " " + render.TruncateValue(s.description, minDescriptionLen)
+	labels := render.Clean(alert.OtherLabels(alerts, said).String(), maxTextLen-minDescriptionLen)
+	if labels != "" && s.description != "" {
+		labels = " · " + labels
 	}
+	s.description = render.TruncateValue(s.description, maxTextLen-utf8.RuneCountInString(labels)) + labels
+}
+
+// setDetails adds the description of the lead alert, and the note.
+func (s *summary) setDetails(alerts []*alert.Alert, note *model.Note, now time.Time) {
+	text := alert.Lead(alerts).Annotations.Get("description")
+	if text != "" && slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return a.Annotations.Get("description") != text }) {
+		text = "For example: " + text
+	}
+	s.description = render.Clean(text, maxTextLen)
 	if note != nil {
 		s.note = fmt.Sprintf("%s (%s, %s ago)", render.Clean(note.Text, maxTextLen), render.Clean(note.By, maxNameLen), roughly(now.Sub(model.AtMillis(note.At).Time)))
 	}
@@ -404,20 +422,10 @@ func (z *summarizer) setList(s *summary, alerts []*alert.Alert, now time.Time) {
 		s.more = strconv.Itoa(len(alerts) - render.MaxListed)
 		alerts = alerts[:render.MaxListed]
 	}
-	rows := make([][]*alert.Alert, len(alerts))
-	for i, a := range alerts {
-		rows[i] = []*alert.Alert{{Labels: a.Labels}} // a row has no summary that could tell it apart
-	}
-	locations := alert.WhereEach(rows)
+	locations := alert.WhereInGroup(alerts)
 	shared := alert.SharedLabels(alerts)
 	for i, a := range alerts {
-		var parts []string
-		for j, part := range locations[i] {
-			differs := slices.ContainsFunc(locations, func(l alert.Location) bool { return !slices.Contains(l, part) })
-			if j == 0 || differs {
-				parts = append(parts, part)
-			}
-		}
+		parts := locations[i]
 		if len(parts) == 0 || shared.Get("alertname") != a.Name() {
 			parts = slices.Insert(parts, min(1, len(parts)), a.Name())
 		}
@@ -458,8 +466,28 @@ const (
 	minSMSTextLen = 40
 )
 
-// notGSM matches the characters outside GSM's basic set, any of which turns one SMS into three.
-var notGSM = regexp.MustCompile(`[^A-Za-z0-9 .,:;/%()+=?!'"#&*@<>$_-]`)
+var (
+	// notInSMS matches spaces, and the symbols outside GSM's basic set, any of which turns one SMS into
+	// three. So do most non-Latin letters, but three SMS are better than one that nobody can read.
+	notInSMS = regexp.MustCompile(`[^\pL\pM\p{Nd}.,:;/%()+=?!'"#&*@<>$_-]+`)
+	// labelName matches the name in a location's name=value part.
+	labelName = regexp.MustCompile(`(^| )[\w.]+=`)
+)
+
+// smsText replaces the symbols that an SMS lacks.
+func smsText(text string) string {
+	text = strings.ReplaceAll(text, "\ufe0f", "") // part of an emoji, though classed with the accents
+	return strings.TrimSpace(notInSMS.ReplaceAllString(render.ASCIIPunctuation(text), " "))
+}
+
+// smsLocation fits a location into width characters. The names of labels go first.
+func smsLocation(where string, width int) string {
+	where = smsText(where)
+	if utf8.RuneCountInString(where) > width {
+		where = labelName.ReplaceAllString(where, "$1")
+	}
+	return render.TruncateValue(where, width)
+}
 
 // shortText returns the summary as one SMS, without the location's examples. If space runs out, it
 // omits the link first, and then shortens the title. A signed link is always kept, and replaces the
@@ -469,30 +497,27 @@ func (s *summary) shortText(examples string, degraded bool) string {
 	if examples != "" {
 		where = strings.Replace(where, " "+examples, "", 1)
 	}
-	gsm := func(text string) string { return notGSM.ReplaceAllString(render.ASCIIPunctuation(text), "?") }
+	length := utf8.RuneCountInString
 	head := strings.ToUpper(s.state)
-	title := render.ASCIIPunctuation(s.title)
+	title := cmp.Or(smsText(s.title), smsText(s.rule))
 	tail := s.since
 	if degraded {
 		head += ", NO QUORUM"
-	}
-	if notGSM.MatchString(title) && s.rule != "" && !notGSM.MatchString(s.rule) {
-		title = s.rule
 	}
 	room := maxSMSLen
 	switch {
 	case s.isSigned:
 		room = max(minSMSTextLen, maxSMSLen-1-len(s.ackURL))
-		tail = render.TruncateValue(gsm(where), max(20, room-len(head+": "+title+". ")))
+		tail = smsLocation(where, max(20, room-length(head+": "+title+". ")))
 	case where != "":
-		tail = render.TruncateValue(gsm(where), 56) + ", " + tail
+		tail = smsLocation(where, max(56, room-length(head+": "+title+". , "+tail))) + ", " + tail
 	}
-	head = gsm(head) + ": "
+	head = smsText(head) + ": "
 	if tail != "" {
-		tail = ". " + gsm(tail)
+		tail = ". " + smsText(tail)
 	}
-	text := render.TruncateValue(head+render.TruncateValue(gsm(title), max(20, room-len(head)-len(tail)))+tail, room)
-	linkFits := s.ackURL != "" && len(text)+1+len(s.ackURL) <= maxSMSLen
+	text := render.TruncateValue(head+render.TruncateValue(title, max(20, room-length(head)-length(tail)))+tail, room)
+	linkFits := s.ackURL != "" && length(text)+1+len(s.ackURL) <= maxSMSLen
 	if s.isSigned || linkFits {
 		text += " " + s.ackURL
 	}

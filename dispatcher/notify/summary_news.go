@@ -2,6 +2,7 @@ package notify
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -141,7 +142,7 @@ func (n news) title() string {
 
 // describe returns the location of the title's rule, and sentences about the other rules. A push has
 // no list of alerts, so those are all that its reader learns of them.
-func (n news) describe() (where alert.Location, others string) {
+func (n news) describe(groupLabels alert.Labels) (where alert.Location, others string) {
 	var also string
 	switch n.kind {
 	case newAlerts:
@@ -156,7 +157,7 @@ func (n news) describe() (where alert.Location, others string) {
 	rest := alert.ByRule(n.rest)
 	outdated := alert.ByRule(n.outdated)
 	// Together, so that a second certificate does not read like the first.
-	locations := alert.WhereEach(slices.Concat(top, resolved, rest, outdated))
+	locations := alert.WhereEach(slices.Concat(top, resolved, rest, outdated), slices.Collect(maps.Keys(groupLabels.Map()))...)
 
 	others = describeRules(also, top[1:], locations[1:]) +
 		describeRules("Delayed, may be over", outdated, locations[len(locations)-len(outdated):]) +
@@ -175,11 +176,11 @@ func describeRules(heading string, rules [][]*alert.Alert, locations []alert.Loc
 	}
 	var parts []string
 	for i, rule := range rules[:min(len(rules), maxOtherRules)] {
-		text := titleOf(rule)
+		text := render.TruncateValue(titleOf(rule), maxRestLen)
 		if where := locationText(locations[i]); where != "" {
 			text += " – " + where
 		}
-		parts = append(parts, render.TruncateValue(text, maxTitleLen))
+		parts = append(parts, render.TruncateValue(text, max(maxTitleLen, maxWhereLen/len(rules))))
 	}
 	if omitted := len(rules) - len(parts); omitted > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", omitted))

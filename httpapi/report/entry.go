@@ -312,9 +312,9 @@ func where(runs []*Run) alert.Location {
 		places = append(places, &alert.Alert{Labels: r.Labels.Select(isPlaceLabel)})
 	}
 	if complete {
-		return alert.Where(alerts)
+		return alert.Place(alerts)
 	}
-	return alert.Where(places)
+	return alert.Place(places)
 }
 
 func isPlaceLabel(name string) bool {

@@ -92,10 +92,11 @@ func newLinkBody(v button.LinkView) linkBody {
 	if v.Outcome == button.Ready && len(alerts) > 0 {
 		b.Heading = alert.Title(alerts)
 	}
-	for _, a := range alerts[:len(alerts)-b.More] {
-		one := []*alert.Alert{a}
+	rows := slices.Collect(slices.Chunk(alerts[:len(alerts)-b.More], 1))
+	for i, where := range alert.WhereInFull(rows) {
+		a := alerts[i]
 		b.Rows = append(b.Rows, linkRow{
-			Title: alert.Title(one), Where: alert.Where(one).String(), Severity: a.Labels.Get(alert.SeverityLabel),
+			Title: alert.Title(rows[i]), Where: where.String(), Severity: a.Labels.Get(alert.SeverityLabel),
 			Since: alert.Time(a.StartsAt).In(v.Zone).Format("2 Jan 15:04 MST"),
 		})
 	}

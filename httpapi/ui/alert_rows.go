@@ -84,7 +84,7 @@ func (vb *viewBuilder) rows(a *alertQuery, entries []entry) []row {
 		leadAlerts[i] = plainAlerts(leads[i])
 	}
 	out := make([]row, len(entries))
-	for i, where := range alert.WhereEach(leadAlerts) {
+	for i, where := range alert.WhereInFull(leadAlerts) {
 		e, r := entries[i], &out[i]
 		shown := plainAlerts(shownAlerts(e))
 		*r = newRow(e[0], leads[i], where)

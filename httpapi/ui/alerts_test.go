@@ -102,7 +102,7 @@ func TestSimilarGroupsAreFolded(t *testing.T) {
 	}
 	n.add("Slow severity=warning", "it is slow", time.Hour)
 	p := n.page(t, "/")
-	p.expectText("row", "Warning: Crash 60 clusters newest: eu-0 for 60 s 60 alerts")
+	p.expectText("row", "Warning: Pod 0 is crash looping, and 59 more 60 clusters Crash newest: eu-0 for 60 s 60 alerts")
 	p.expectText("subs", "eu-0 Pod 0 is crash looping")
 	p.expectText("fold", "and 20 more groups")
 }

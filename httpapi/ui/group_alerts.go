@@ -58,7 +58,7 @@ func (vb *viewBuilder) alertTable(a *alertQuery, g *why.Group, r *row) alertTabl
 		return t
 	}
 	differing, listed := alert.DifferingLabels(alerts), listedAlerts(all)
-	texts := lineTexts(plainAlerts(listed), shared)
+	texts := lineTexts(plainAlerts(listed))
 	for _, x := range listed {
 		line := vb.alertLine(a, g, x, identify(x.Alert, alerts, differing))
 		line.Text = texts[x.Alert]

@@ -98,7 +98,7 @@ func otherHeadlines(others []problem) (headlines []headline, omitted int) {
 			omitted += len(p)
 		}
 	}
-	for i, where := range alert.WhereEach(rows) {
+	for i, where := range alert.WhereInFull(rows) {
 		headlines = append(headlines, newHeadline(shown[i], where))
 	}
 	return headlines, omitted

@@ -92,7 +92,7 @@ func TestAckOfFilteredFold(t *testing.T) {
 	}
 	h := n.handler(t)
 	p := parsePage(t, get(h, "/?q=staging"))
-	p.expectText("fold", "3 hosts (h0, h1, …) · staging")
+	p.expectText("fold", "h0, h1, h2 · staging")
 	p.press(h, "Ack")
 	n.expectAcked(t, "h0 h1 h2")
 }
@@ -135,7 +135,7 @@ func TestGroupInTheAddress(t *testing.T) {
 	n := nodesDown()
 	id := model.GroupID("team", n.groups[0].LedgerKey)
 	p := n.page(t, "/?group="+id)
-	p.expectText("#pane", "3 hosts (a, b, …) · prod, staging", "Acknowledge 3 alerts", "3 alerts, all with alertname NodeDown severity critical")
+	p.expectText("#pane", "a, b, c · prod, staging", "Acknowledge 3 alerts", "3 alerts, all with alertname NodeDown severity critical")
 	p.expectText("each", "b · prod 01:03 UTC Silence")
 	n.page(t, "/?q=nothing&group="+id).expectText("#pane", "Acknowledge 3 alerts")
 	n.groups = nil

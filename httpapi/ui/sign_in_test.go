@@ -67,7 +67,7 @@ func TestWall(t *testing.T) {
 		n.add("Slow severity=warning cluster="+c, "It is slow", time.Minute)
 	}
 	p := n.page(t, "/wall")
-	p.expectText("#groups", "Critical", "Nobody can pay", "It is slow 3 clusters Slow 3 alerts")
+	p.expectText("#groups", "Critical", "Nobody can pay", "It is slow a, b, c Slow 3 alerts")
 	if len(p.all("<button>"))+len(p.all("<nav>")) > 1 { // one button closes the list of keyboard shortcuts
 		t.Error("the wall board has buttons or navigation")
 	}

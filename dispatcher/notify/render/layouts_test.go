@@ -224,8 +224,8 @@ func TestLayouts(t *testing.T) {
 			if html != "" && hasGoldenHTML {
 				checkGolden(t, name+".html", "<!DOCTYPE"+html)
 			}
-			if target.name == "sns phone" && len(got) > 160 {
-				t.Errorf("%s: the SMS has %d bytes, want at most 160", name, len(got))
+			if target.name == "sns phone" && len([]rune(got)) > 160 {
+				t.Errorf("%s: the SMS has %d characters, want at most 160", name, len([]rune(got)))
 			}
 			all = append(all, "==== "+target.name+"\n"+strings.TrimSpace(text)+"\n")
 		}

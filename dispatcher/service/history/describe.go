@@ -68,7 +68,7 @@ func (b *builder) describe(s *span) *Run {
 	if d.count == 0 { // the deliveries that described the run have been deleted
 		labels := s.group.groupLabels()
 		only := []*alert.Alert{{Labels: labels}}
-		d.offer(labels, labels, alert.Title(only), alert.Where(only), 1)
+		d.offer(labels, labels, alert.Title(only), alert.Place(only), 1)
 		r.Partial = true
 	}
 	r.AlertHashes = d.hashes
@@ -125,7 +125,7 @@ func (d *description) addAlerts(alerts, titled []*alert.Alert) {
 		return
 	}
 	d.run.Count = max(d.run.Count, len(alerts))
-	d.offer(alert.Lead(titled).Labels, alert.SharedLabels(alerts), alert.Title(titled), alert.Where(titled), len(alerts))
+	d.offer(alert.Lead(titled).Labels, alert.SharedLabels(alerts), alert.Title(titled), alert.Place(titled), len(alerts))
 }
 
 func (d *description) addSubject(groupLabels alert.Labels, delivery *model.Delivery) {
@@ -150,7 +150,7 @@ func (d *description) addSubject(groupLabels alert.Labels, delivery *model.Deliv
 	lead := shared.With(s.Alerts[0].Labels...)
 	where := s.Where
 	if len(where) == 0 && count == 1 {
-		where = alert.Where([]*alert.Alert{{Labels: lead}})
+		where = alert.Place([]*alert.Alert{{Labels: lead}})
 	}
 	d.offer(lead, shared, cmp.Or(s.Title, lead.Get("alertname")), where, count)
 }

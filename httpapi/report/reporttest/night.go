@@ -45,7 +45,7 @@ func NewRun(severity alert.Severity, rule, title string, start time.Time, minute
 		a := &alert.Alert{Labels: alert.NewLabels(set)}
 		all, r.Alerts = append(all, a), append(r.Alerts, a.Labels)
 	}
-	r.Where, r.Labels = alert.Where(all), alert.SharedLabels(all)
+	r.Where, r.Labels = alert.Place(all), alert.SharedLabels(all)
 	return r
 }
 
