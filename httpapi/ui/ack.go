@@ -167,12 +167,31 @@ func (u *UI) ackToast(c echo.Context) *toast {
 			effect = "This is a shadow, so Alertmanager still notifies."
 		}
 		return &toast{
-			"You are on " + count(len(a.Alerts), "alert") + ". " + effect,
+			"You are on " + u.newBuilder(c.Request().Context()).describeAcked(a) + ". " + effect,
 			buildURL("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
 		}
 	default:
 		return nil
 	}
+}
+
+// describeAcked counts and names the alerts of an acknowledgement, so that a wrong one is noticed.
+func (vb *viewBuilder) describeAcked(acked *model.Ack) string {
+	var alerts []*alert.Alert
+	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
+		if acked.Alerts.Has(a.Alert.Hash) {
+			alerts = append(alerts, a.Alert)
+		}
+	})
+	text := count(len(acked.Alerts), "alert")
+	if len(alerts) == 0 { // they have resolved since
+		return text
+	}
+	text += ": " + strings.TrimSuffix(clip(alert.Title(alerts)), ".")
+	if where := alert.Where(alerts).String(); where != "" {
+		text += " · " + clip(where)
+	}
+	return text
 }
 
 func (u *UI) showAlertsError(c echo.Context, err error) error {

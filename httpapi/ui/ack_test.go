@@ -45,7 +45,7 @@ func TestAcknowledge(t *testing.T) {
 	}
 	groupPage := list.press(h, "Ack")
 	groupPage.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "ann is on it until 10:03 UTC")
-	groupPage.expectText("#toast", "You are on 1 alert. Repeats stop for up to 8 h.")
+	groupPage.expectText("#toast", "You are on 1 alert: Nobody can pay. Repeats stop for up to 8 h.")
 	list = parsePage(t, get(h, "/"))
 	list.expectText("row", "Critical: Nobody can pay", "ann is on it")
 	if len(list.all("hot")) != 0 || len(list.all("calm")) != 1 {
@@ -99,7 +99,7 @@ func TestAcknowledgeAFold(t *testing.T) {
 	if w.Code != http.StatusSeeOther {
 		t.Fatalf("POST %s = %d, want 303", action, w.Code)
 	}
-	parsePage(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 3 alerts.")
+	parsePage(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 3 alerts: ")
 	if calm := len(parsePage(t, get(h, "/")).all("calm")); calm != 5 { // the fold, its three groups, and the silenced alert
 		t.Errorf("got %d calm rows, want 5", calm)
 	}
@@ -119,7 +119,7 @@ func TestAcknowledgeSeveral(t *testing.T) {
 		}
 	}
 	w := post(h, "/ack", form.Encode())
-	parsePage(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 2 alerts.")
+	parsePage(t, get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))).expectText("#toast", "You are on 2 alerts: ")
 	if calm := len(parsePage(t, get(h, "/")).all("calm")); calm != 2 {
 		t.Errorf("got %d calm rows, want 2", calm)
 	}

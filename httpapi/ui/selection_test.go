@@ -80,7 +80,7 @@ func TestButtonsActOnTheirRow(t *testing.T) {
 			parsePage(t, get(h, "/")).press(h, "Ack")
 			parsePage(t, get(h, "/?"+query)).press(h, "Unack")
 			n.expectAcked(t, "b c")
-			pane.press(h, "Acknowledge").expectText("#toast", "You are on 1 alert.")
+			pane.press(h, "Acknowledge").expectText("#toast", "You are on 1 alert: ")
 		})
 	}
 }

@@ -120,6 +120,13 @@ func (p *tab) isTrue(expression string) bool {
 // click clicks the center of an element with the mouse.
 func (p *tab) click(selector string) {
 	p.t.Helper()
+	at := p.centerOf(selector)
+	p.do(chromedp.MouseClickXY(at[0], at[1]))
+}
+
+// centerOf scrolls an element into view, and returns the coordinates of its center.
+func (p *tab) centerOf(selector string) [2]float64 {
+	p.t.Helper()
 	p.awaitElement(selector)
 	at, err := chromedp.Run(p.ctx, chromedp.Evaluate[[2]float64](fmt.Sprintf(`(() => {
 		const e = document.querySelector(%q);
@@ -130,7 +137,7 @@ func (p *tab) click(selector string) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	p.do(chromedp.MouseClickXY(at[0], at[1]))
+	return at
 }
 
 func (p *tab) focus(selector string) {
