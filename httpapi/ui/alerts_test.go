@@ -23,7 +23,7 @@ func TestMostUrgentIsFirst(t *testing.T) {
 	}
 	n.add("Down severity=page", "Nobody can pay", 9*time.Hour)
 	p := n.page(t, "/")
-	p.expectText("row", "Page: Nobody can pay", "team: Slack notified 3 min ago", "9 h")
+	p.expectText("row", "Page: Nobody can pay", "team notified 3 min ago", "9 h")
 	p.expectText("counts", "1 critical 5,000 warning 0 info")
 	p.expectText("<title>", "(1) Nobody can pay")
 	if rows := len(p.all("row")); rows != 40 {
@@ -56,13 +56,13 @@ func TestWhoWasNotified(t *testing.T) {
 	failed := func(o *dispatcher.Outlook) { o.Failures, o.Next = 3, now.Add(20*time.Second) }
 	for want, all := range map[string][]dispatcher.Outlook{
 		"No one is notified receiver team has no integrations":  nil,
-		"team: Slack, PagerDuty notified 11 min ago":            {with(slack, notified), with(pager, notified)},
+		"team notified 11 min ago":                              {with(slack, notified), with(pager, notified)},
 		"Slack of team failed PagerDuty notified 11 min ago":    {with(slack, failed), with(pager, notified)},
 		"No one reached: Slack of team failed next try in 20 s": {with(slack, failed)},
 		"Forwarding to team failed next try in 20 s":            {with(dispatcher.Outlook{Integration: "forward/1", ForwardTTL: time.Hour}, failed)},
-		"team: Slack will be notified in 28 s":                  {with(slack, func(o *dispatcher.Outlook) { o.Next = now.Add(28 * time.Second) })},
-		"team: Slack is being notified":                         {with(slack, func(o *dispatcher.Outlook) { o.Sending = true })},
-		"team: Slack, Slack 2 notified 11 min ago":              {with(slack, notified), with(slack, notified)},
+		"team will be notified in 28 s":                         {with(slack, func(o *dispatcher.Outlook) { o.Next = now.Add(28 * time.Second) })},
+		"team is being notified":                                {with(slack, func(o *dispatcher.Outlook) { o.Sending = true })},
+		"Slack 2 of team failed Slack notified 11 min ago":      {with(slack, notified), with(slack, failed)},
 	} {
 		n := newNode()
 		n.outlook["team"] = all

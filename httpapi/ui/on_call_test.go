@@ -32,7 +32,7 @@ func TestOnCall(t *testing.T) {
 	}
 	alerts := n.page(t, "/")
 	alerts.expectText("duty", "ann is on call for team until")
-	alerts.expectText("#groups", "ann (on call for team): Pushover")
+	alerts.expectText("#groups", "ann (on call for team) notified")
 	group := n.page(t, "/group?id="+model.GroupID("team", n.groups[0].LedgerKey))
 	group.expectText("#content", "Pushover receiver ann (on call for team)", "Email receiver <b>bob, while on call for team")
 	if strings.Contains(group.body, "escalated") {
@@ -52,4 +52,10 @@ func TestFailingMemberIsListed(t *testing.T) {
 	o.Notified, o.Failures, o.Next = false, 3, now.Add(time.Second)
 	n.entries = []*model.Entry{{Key: o.Key, Attempt: 3}}
 	n.page(t, "/notifications").expectText("crit", "Pushover of ann is not accepting notifications", "reached no one")
+}
+
+func TestRowNamesTheMemberBesideTheRotationsOwnChannel(t *testing.T) {
+	n := newRotationNode()
+	n.outlook["team"] = []dispatcher.Outlook{{Integration: "slack/1", Notified: true, Last: now}, n.outlook["team"][0]}
+	n.page(t, "/").expectText("who", "team, ann (on call) notified")
 }

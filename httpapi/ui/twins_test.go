@@ -52,7 +52,7 @@ func TestTwinsShareARow(t *testing.T) {
 	for _, view := range []string{"/", "/wall", "/?receiver=pager", "/?receiver=team", "/?q=staging"} {
 		p := n.page(t, view)
 		p.expectCount("row", 1)
-		p.expectText("who", "team: Slack · pager: PagerDuty notified 60 s ago")
+		p.expectText("who", "team · pager notified 60 s ago")
 	}
 	n.page(t, "/").expectText("counts", "3 critical")
 	n.page(t, "/history").expectText("#firing", "Still firing 1 group")
@@ -75,11 +75,11 @@ func TestTwinsVerdict(t *testing.T) {
 	n := nodesDown()
 	n.alsoRoute(0, "pager", 3)
 	n.outlook["pager"] = []dispatcher.Outlook{{Integration: "pagerduty/1", Next: now.Add(20 * time.Second)}}
-	n.page(t, "/").expectText("who", "team: Slack · pager: not yet notified 3 min ago")
+	n.page(t, "/").expectText("who", "team · pager: not yet notified 3 min ago")
 
 	n.outlook["pager"][0].Failures = 2
 	p := n.page(t, "/")
-	p.expectText("bad", "PagerDuty of pager failed · team: Slack")
+	p.expectText("bad", "PagerDuty of pager failed · team")
 	p.expectText("who", "next try in 20 s")
 	if strings.Contains(p.body, "No one reached") {
 		t.Error("the row says that no one was reached, although team was")
@@ -91,7 +91,7 @@ func TestTwinsVerdict(t *testing.T) {
 		Outlooks: []dispatcher.Outlook{{Integration: "email/1", Opens: true, Next: now.Add(7 * time.Minute)}},
 	}}
 	n.escalatingReceiver = "team"
-	n.page(t, "/").expectText("who", "PagerDuty of pager failed · team: Slack escalates to leads in 7 min")
+	n.page(t, "/").expectText("who", "PagerDuty of pager failed · team escalates to leads in 7 min")
 }
 
 func TestTwinMutedByTimeInterval(t *testing.T) {
@@ -100,7 +100,7 @@ func TestTwinMutedByTimeInterval(t *testing.T) {
 	n.muteGroup(0)
 	p := n.page(t, "/")
 	p.expectCount("row", 1)
-	p.expectText("who", "pager: PagerDuty · team: muted")
+	p.expectText("who", "pager · team: muted")
 	p.expectText("counts", "3 critical")
 	post(n.handler(t), "/ack?group="+n.groupID(0), "")
 	n.expectAcked(t, "a b c a b c")

@@ -136,7 +136,7 @@ func (ex *Explainer) twinVerdict(g *Group, now time.Time) twinVerdict {
 		return twinVerdict{Verdict: timeline.Verdict{Summary: receiver + ": muted"}}
 	}
 	outlooks := ex.opts.Dispatcher.Outlook(g.View)
-	own := outlookVerdict(receiver, outlooks, now)
+	own := briefVerdict(receiver, outlooks, now)
 	v := twinVerdict{Verdict: ex.withEscalation(g, own), reached: slices.ContainsFunc(outlooks, isNotified)}
 	v.hasStage = v.Detail != own.Detail
 	switch {

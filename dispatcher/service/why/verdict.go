@@ -12,30 +12,54 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Verdict returns a summary of who was notified about a group, or why no one is.
+// Verdict returns a summary of who was notified about a group, or why no one is. It is meant
+// for lists, so it names integrations only if one has failed.
 func (ex *Explainer) Verdict(g *Group) timeline.Verdict {
 	if g.Held {
 		return ex.mutedVerdict(g)
 	}
-	return ex.notifiedVerdict(g, ex.opts.Dispatcher.Outlook(g.View))
+	return ex.completeVerdict(g, briefVerdict(g.View.Receiver, ex.opts.Dispatcher.Outlook(g.View), ex.opts.Now()))
 }
 
-// notifiedVerdict returns the verdict for a group that is not muted.
-func (ex *Explainer) notifiedVerdict(g *Group, outlooks []dispatcher.Outlook) timeline.Verdict {
-	v := ex.withEscalation(g, outlookVerdict(g.View.Receiver, outlooks, ex.opts.Now()))
+// completeVerdict turns the verdict for a group's own receiver into that for the group.
+func (ex *Explainer) completeVerdict(g *Group, own timeline.Verdict) timeline.Verdict {
+	v := ex.withEscalation(g, own)
 	v.Detail = ex.reword(v.Detail)
 	return v
 }
 
-// leadVerdict is like notifiedVerdict, from the perspective of the group's lead alert.
+// leadVerdict returns the verdict for the lead alert of a group that is not muted.
 func (ex *Explainer) leadVerdict(g *Group) timeline.Verdict {
 	outlooks, unaware := ex.leadOutlook(g)
-	v := ex.notifiedVerdict(g, outlooks)
+	v := ex.completeVerdict(g, outlookVerdict(g.View.Receiver, outlooks, ex.opts.Now()))
 	if len(unaware) > 0 && len(unaware) == len(outlooks) && !v.Failed {
 		v.Summary = "Fired again, but " + g.View.Receiver + " was not notified (send_resolved: false)"
 	}
 	return v
 }
+
+// briefVerdict is like outlookVerdict, but leaves out the list of integrations unless one has failed.
+// It still names the person on call.
+func briefVerdict(receiver string, all []dispatcher.Outlook, now time.Time) timeline.Verdict {
+	v := outlookVerdict(receiver, all, now)
+	if v.Failed || len(all) == 0 {
+		return v
+	}
+	own, member := countOwn(all), all[len(all)-1].Key.Receiver
+	if own == 0 {
+		receiver = OnCallName(member, receiver)
+	}
+	if integrations, isList := strings.CutPrefix(v.Summary, receiver+": "); isList {
+		v.Summary = receiver
+		if strings.HasSuffix(integrations, onCallSuffix) {
+			v.Summary += ", " + member + onCallSuffix
+		}
+	}
+	return v
+}
+
+// onCallSuffix marks the integrations of a rotation's member beside those of the rotation itself.
+const onCallSuffix = " (on call)"
 
 const noOneReached = "No one reached: "
 
@@ -55,7 +79,7 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 		of = " of " + receiver
 	default:
 		for i := own; i < len(all); i++ {
-			names[i] += " (on call)"
+			names[i] += onCallSuffix
 		}
 		of = ""
 	}
