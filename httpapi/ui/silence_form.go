@@ -29,7 +29,8 @@ type silenceBody struct {
 	silenceOrigin
 	// Matchers are the selected matchers. Narrow holds further labels of the matching alerts, which
 	// the user can add to narrow the silence.
-	Matchers, Narrow []choice
+	Matchers []matcherChoice
+	Narrow   []choice
 	// IsOutdated is set if none of the alerts that the user pointed at is left to silence.
 	IsOutdated bool
 	// InvalidMatcher is the text that could not be parsed.
@@ -228,10 +229,10 @@ func (b *silenceBody) restrictToTeam(ctx context.Context) (string, error) {
 }
 
 // matcherChoices returns each matcher with the number of alerts that it matches.
-func (vb *viewBuilder) matcherChoices(ms []*labels.Matcher) []choice {
-	out := make([]choice, len(ms))
+func (vb *viewBuilder) matcherChoices(ms []*labels.Matcher) []matcherChoice {
+	out := make([]matcherChoice, len(ms))
 	for i, m := range ms {
-		out[i] = choice{Value: m.String(), Text: clip(m.String()), Selected: true}
+		out[i] = newMatcherChoice(m)
 	}
 	compiled := match.CompileAll(ms)
 	vb.eachAlert(func(a *dispatcher.GroupedAlert) {

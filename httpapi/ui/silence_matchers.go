@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -26,4 +27,29 @@ func (s *selection) matchers() []*labels.Matcher {
 		}
 	}
 	return ms
+}
+
+// matcherChoice is the checkbox of a selected matcher.
+type matcherChoice struct {
+	choice
+	// Values lists the values that the matcher accepts, if Text leaves some out.
+	Values []string
+}
+
+// newMatcherChoice describes a list of values in words, because its regular expression is hard to
+// read and can fill a screen. Other matchers are shown as they are.
+func newMatcherChoice(m *labels.Matcher) matcherChoice {
+	c := matcherChoice{choice: choice{Value: m.String(), Text: clip(m.String()), Selected: true}}
+	values := suggest.ListedValues(m)
+	if i := slices.Index(values, ""); i >= 0 {
+		values = append(slices.Delete(values, i, i+1), "(not set)")
+	}
+	switch {
+	case len(values) == 2:
+		c.Text = fmt.Sprintf("%s: %s or %s", clip(m.Name), clip(values[0]), clip(values[1]))
+	case len(values) > 2:
+		c.Text = fmt.Sprintf("%s: %s and %d more", clip(m.Name), clip(values[0]), len(values)-1)
+		c.Values = values
+	}
+	return c
 }

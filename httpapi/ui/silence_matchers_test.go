@@ -88,3 +88,19 @@ func TestProposedMatchersCanBeSaved(t *testing.T) {
 	}
 	n.page(t, "/silence-new?"+q.Encode()).expectText("#preview", "1 alert would be silenced")
 }
+
+func TestListsOfValuesAreShownInWords(t *testing.T) {
+	for matcher, want := range map[string][]string{
+		`a=~"10\\.1|10\\.2|10\\.3"`: {"a: 10.1 and 2 more", "10.1 10.2 10.3"},
+		`a=~"|x|y"`:                 {"a: x and 2 more", "x y (not set)"},
+		`a=~"x\\|y|C:\\\\"`:         {`a: x|y or C:\`},
+		`a=~"x|y|z.*"`:              {`a=~"x|y|z.*"`},
+		`a=~"x|\\d"`:                {`a=~"x|\\d"`},
+		`a!~"x|y|z"`:                {`a!~"x|y|z"`},
+		`a="x|y|z"`:                 {`a="x|y|z"`},
+	} {
+		form := newNode().page(t, "/silence-new?filter="+url.QueryEscape(matcher))
+		form.expectText("#silence", want...)
+		form.expectProposed(matcher)
+	}
+}

@@ -85,7 +85,7 @@ func TestSilenceSeveralByKeyboard(t *testing.T) {
 	p.focus("#picked button")
 	p.press("\r")
 	p.awaitText("dialog #preview", "2 alerts would be silenced now")
-	p.awaitText("dialog .chips", "alertname=~")
+	p.awaitText("dialog .chips", "alertname: Downdb")
 	p.screenshot("picked-sheet")
 	p.press(kb.Escape)
 	p.await("the dialog is closed", `!document.querySelector("dialog[open]")`)
