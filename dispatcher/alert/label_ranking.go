@@ -12,7 +12,8 @@ import (
 // rankedLabel is a label of some alerts, with the signs of whether it names what is broken.
 type rankedLabel struct {
 	name string
-	// values is distinct and not empty. It has "" if an alert lacks the label.
+	// values is distinct and not empty. It has "" if an alert lacks the label. For many alerts,
+	// a counted or technical label has only the value of the Lead, because it is never listed.
 	values  []string
 	differs bool
 	// isKey is set if the label tells the alerts from others, and isCited if their texts have it.
@@ -42,17 +43,17 @@ func rankLabels(alerts []*Alert, keys []string) (labels []rankedLabel) {
 	}
 	for i, name := range names {
 		l := rankedLabel{name: name, values: []string{lead.Labels.Get(name)}, differs: i < len(differing)}
-		if l.differs {
-			l.values = distinctValues(alerts, name)
-		}
-		if !isFew {
-			slices.Sort(l.values)
-		}
 		own := strings.TrimPrefix(name, "exported_")
 		l.isKey, l.isCited = slices.Contains(keys, name), lead.cites(name) || mentions(lead.Summary(), lead.Labels.Get(name))
 		l.isTechnical = isTechnicalLabel(lead, name) || name == "job" && !l.isKey && !l.isCited
 		l.isCounted = !isFew && l.differs && (own == thing.name || own == "namespace" || own == "cluster")
 		l.isHost = own == thing.name && thing.noun == "host"
+		switch {
+		case l.differs && isFew:
+			l.values = distinctValues(alerts, name)
+		case l.differs && !l.isCounted && !l.isTechnical:
+			l.values = slices.Sorted(slices.Values(distinctValues(alerts, name)))
+		}
 		l.score = l.scoreFor(lead.Name())
 		labels = append(labels, l)
 	}

@@ -101,15 +101,21 @@ func locate(alerts []*Alert, title string, keys []string) Location {
 func pickLabels(alerts []*Alert, text string, keys []string, limit int, isWanted func(rankedLabel) bool) (pairs Location) {
 	labels := rankLabels(alerts, keys)
 	alike := [][]*Alert{alerts}
+	canTellApart := func(l rankedLabel) bool {
+		return l.differs && !l.isCounted && (len(alerts) <= maxListed || !l.isTechnical)
+	}
+	if !slices.ContainsFunc(labels, canTellApart) {
+		alike = nil // dividing a large group is costly
+	}
 	for _, l := range labels {
-		if l.differs && l.isIn(text) {
+		if l.isCounted || canTellApart(l) && l.isIn(text) {
 			alike, _ = splitAlike(alike, l.name)
 		}
 	}
 	var rest []rankedLabel
 	for _, l := range labels {
 		isNeeded := false
-		if l.differs && (len(alerts) <= maxListed || !l.isTechnical && len(pairs) < limit) {
+		if canTellApart(l) && len(pairs) < limit {
 			alike, isNeeded = splitAlike(alike, l.name)
 		}
 		if isNeeded {
