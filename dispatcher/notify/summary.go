@@ -480,7 +480,7 @@ func smsText(text string) string {
 	return strings.TrimSpace(notInSMS.ReplaceAllString(render.ASCIIPunctuation(text), " "))
 }
 
-// smsLocation fits a location into width characters. The names of labels go first.
+// smsLocation fits a location into width characters. It drops the names of labels first.
 func smsLocation(where string, width int) string {
 	where = smsText(where)
 	if utf8.RuneCountInString(where) > width {

@@ -177,6 +177,9 @@ func describeRules(heading string, rules [][]*alert.Alert, locations []alert.Loc
 	var parts []string
 	for i, rule := range rules[:min(len(rules), maxOtherRules)] {
 		text := render.TruncateValue(titleOf(rule), maxRestLen)
+		if lead := alert.Lead(rule); severityOf(lead) == alert.Other && lead.SeverityWord() != "" {
+			text = "[" + stateOf(lead) + "] " + text // it may be worse than the alert in the title
+		}
 		if where := locationText(locations[i]); where != "" {
 			text += " – " + where
 		}

@@ -103,7 +103,7 @@ func (s *Services) Validate() error {
 const WatchdogName = "Watchdog"
 
 // IsHeartbeat reports whether an alert only shows that its sender is alive. A heartbeat's matchers may also
-// match real alerts, so an alert whose severity may be urgent does not count.
+// match real alerts, so an unknown severity counts only for the Watchdog.
 func (s *Services) IsHeartbeat(a *alert.Alert) bool {
 	severity := a.Urgency().Severity()
 	if a.Name() == WatchdogName {

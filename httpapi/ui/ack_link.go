@@ -55,7 +55,7 @@ type linkBody struct {
 }
 
 // linkRow describes one alert.
-type linkRow struct{ Title, Where, Severity, Since string }
+type linkRow struct{ Title, Where, Severity, Class, Since string }
 
 // serveAckLink serves the signed Ack link of a notification, whoever the caller is. Only a POST
 // acknowledges, because mail scanners and previews follow links.
@@ -97,7 +97,7 @@ func newLinkBody(v button.LinkView) linkBody {
 		a := alerts[i]
 		b.Rows = append(b.Rows, linkRow{
 			Title: alert.Title(rows[i]), Where: where.String(), Severity: a.Labels.Get(alert.SeverityLabel),
-			Since: alert.Time(a.StartsAt).In(v.Zone).Format("2 Jan 15:04 MST"),
+			Class: a.Urgency().Severity().String(), Since: alert.Time(a.StartsAt).In(v.Zone).Format("2 Jan 15:04 MST"),
 		})
 	}
 	return b

@@ -261,6 +261,11 @@ func TestLayoutsFitEveryService(t *testing.T) {
 func TestUnknownSeverityIsNotMarkedAsInfo(t *testing.T) {
 	target := slackTarget(t, model.ConfigVersion{Tocsin: []byte(withLayouts)}, "link_names: true")
 	info := sampleAlert(1, "alertname", "A", "severity", "info")
+	mixed := sampleMessage("r", notify.Background{},
+		sampleAlert(1, "alertname", "A", "severity", "warning"), sampleAlert(2, "alertname", "B", "severity", "kritisch"))
+	if got := target.send(t, mixed); !strings.Contains(got, "Kritisch") {
+		t.Errorf("a warning hides the unknown severity:\n%s", got)
+	}
 	for severity, want := range map[string]string{"P1": "🛑 P1:", "kritisch": "🔔 Kritisch:", "Info": "ℹ️ Info:", "warning": "⚠️ Warning:"} {
 		if got := target.send(t, sampleMessage("r", notify.Background{}, info, sampleAlert(2, "alertname", "B", "severity", severity))); !strings.Contains(got, want) {
 			t.Errorf("%q is missing from\n%s", want, got)
