@@ -63,7 +63,8 @@ func isTechnicalLabel(a *Alert, name string) bool {
 	switch name {
 	case "container", "endpoint", "instance", "job", "metrics_path", "namespace", "pod", "service", "uid":
 		// Except on a target in Kubernetes, a service or an endpoint may well be what is broken.
-		return has("namespace") && has("job") && (has("pod") || has("metrics_path"))
+		isPath := strings.HasPrefix(a.Labels.Get(name), "/") && name == "endpoint"
+		return !isPath && has("namespace") && has("job") && (has("pod") || has("metrics_path"))
 	default:
 		return name == "prometheus" || strings.HasPrefix(name, "__")
 	}

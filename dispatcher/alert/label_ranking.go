@@ -7,12 +7,20 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
+)
+
+// Alerts are untrusted, and each label costs a pass over all alerts and over the text.
+const (
+	maxRankedLabels  = 64
+	maxSearchedBytes = 2048
 )
 
 // rankedLabel is a label of some alerts, with the signs of whether it names what is broken.
 type rankedLabel struct {
 	name string
-	// values is distinct and not empty. It has "" if an alert lacks the label. For many alerts,
+	// values is not empty, and has "" if an alert lacks the label. It has repeats only if a few alerts
+	// differ in a combination of labels, which the reader pairs up by position. For many alerts,
 	// a counted or technical label has only the value of the Lead, because it is never listed.
 	values  []string
 	differs bool
@@ -30,6 +38,7 @@ type rankedLabel struct {
 // rankLabels returns the labels of one or more alerts, except the severity, the most telling first.
 func rankLabels(alerts []*Alert, keys []string) (labels []rankedLabel) {
 	lead, differing := Lead(alerts), DifferingLabels(alerts)
+	differing = differing[:min(len(differing), maxRankedLabels)]
 	thing, _ := findThing(alerts)
 	isFew := len(alerts) <= maxListed
 	if isFew { // so that the values of all labels are in the order of the things
@@ -37,18 +46,29 @@ func rankLabels(alerts []*Alert, keys []string) (labels []rankedLabel) {
 	}
 	names := slices.Clone(differing)
 	for name := range lead.Labels.All() {
-		if name != "alertname" && !slices.Contains(differing, name) {
+		if len(names) < maxRankedLabels && name != "alertname" && !slices.Contains(differing, name) {
 			names = append(names, name)
 		}
 	}
+	identifiesEach := func(name string) bool { return len(distinctValues(alerts, name)) == len(alerts) }
+	needsRepeats := isFew && !slices.ContainsFunc(differing, identifiesEach)
 	for i, name := range names {
 		l := rankedLabel{name: name, values: []string{lead.Labels.Get(name)}, differs: i < len(differing)}
 		own := strings.TrimPrefix(name, "exported_")
 		l.isKey, l.isCited = slices.Contains(keys, name), lead.cites(name) || mentions(lead.Summary(), lead.Labels.Get(name))
 		l.isTechnical = isTechnicalLabel(lead, name) || name == "job" && !l.isKey && !l.isCited
-		l.isCounted = !isFew && l.differs && (own == thing.name || own == "namespace" || own == "cluster")
+		if l.isKey && len(keys) < lead.Labels.Len() && (name == "service" || name == "endpoint") {
+			l.isTechnical = false // the route has chosen this label
+		}
+		isPlace := own == thing.name || own == "cluster" || own == "namespace" && thing.noun != "host"
+		l.isCounted = !isFew && l.differs && isPlace
 		l.isHost = own == thing.name && thing.noun == "host"
 		switch {
+		case l.differs && needsRepeats:
+			l.values = nil
+			for _, a := range alerts {
+				l.values = append(l.values, cmp.Or(a.Labels.Get(name), noValue))
+			}
 		case l.differs && isFew:
 			l.values = distinctValues(alerts, name)
 		case l.differs && !l.isCounted && !l.isTechnical:
@@ -74,7 +94,9 @@ func (l rankedLabel) scoreFor(rule string) (score int) {
 	value := l.values[len(l.values)-1]
 	noun, _, _ := strings.Cut(strings.ToLower(l.name), "_")
 	isInRule := len(noun) > 2 && strings.Contains(strings.ToLower(rule), noun)
-	for _, sign := range []bool{!l.isTechnical, l.isKey, !generatedID.MatchString(value), l.isCited, l.differs, isInRule, !quantity.MatchString(value)} {
+	isName := strings.HasSuffix(strings.ToLower(l.name), "name")
+	isWord := !quantity.MatchString(value) && !strings.Contains(value, "://")
+	for _, sign := range []bool{!l.isTechnical, l.isKey, !generatedID.MatchString(value), l.isCited, l.differs, isName, isInRule, isWord} {
 		score *= 2
 		if sign {
 			score++
@@ -97,6 +119,10 @@ func (l rankedLabel) isIn(text string) bool {
 	if l.isCounted || mentions(text, l.String()) {
 		return true
 	}
+	isPositional := len(l.values) <= maxListed && !areDistinct(l.values)
+	if isPositional || l.isKey && quantity.MatchString(l.values[0]) { // "for 5 minutes" does not name disk 5
+		return false
+	}
 	hasAll := func(values []string) bool {
 		return !slices.ContainsFunc(values, func(v string) bool { return !mentions(text, v) })
 	}
@@ -116,21 +142,30 @@ func (a *Alert) cites(name string) bool {
 // mentions reports whether text has value as a word. A short value must stand alone: 10.0.0.1 does
 // not mention CPU 1.
 func mentions(text, value string) bool {
+	text = text[:min(len(text), maxSearchedBytes)]
 	if value == "" || !strings.Contains(text, value) {
 		return false
 	}
 	if len(value) <= 3 {
 		return slices.ContainsFunc(strings.Fields(text), func(word string) bool { return strings.Trim(word, `.,:;()"'`) == value })
 	}
-	isInWord := func(c byte) bool { return c <= unicode.MaxASCII && unicode.In(rune(c), unicode.Letter, unicode.Digit) }
 	around := strings.Split(" "+text+" ", value)
 	for i, after := range around[1:] {
-		if before := around[i]; before != "" && after != "" && !isInWord(before[len(before)-1]) && !isInWord(after[0]) {
+		previous, _ := utf8.DecodeLastRuneInString(around[i])
+		next, _ := utf8.DecodeRuneInString(after)
+		if !isInWord(previous) && previous != '.' && !isInWord(next) && next != '=' {
 			return true
 		}
 	}
 	return false
 }
+
+func isInWord(r rune) bool {
+	return r == '_' || r == utf8.RuneError || unicode.In(r, unicode.Letter, unicode.Digit)
+}
+
+// noValue stands for a label that an alert lacks.
+const noValue = "(none)"
 
 // valueEndLen is the number of characters that shortValues keeps at each end. A UUID stays whole.
 const valueEndLen = 24
@@ -144,7 +179,7 @@ func shortValues(values []string) []string {
 			if len(r) > 2*valueEndLen {
 				r = slices.Concat(r[:valueEndLen], []rune("…"), r[len(r)-valueEndLen:])
 			}
-			short = append(short, cmp.Or(mark+string(r), "(none)"))
+			short = append(short, cmp.Or(mark+string(r), noValue))
 		}
 		return short
 	}

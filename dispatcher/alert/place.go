@@ -31,7 +31,7 @@ func (l Location) Subject() (subject, examples string) {
 
 const (
 	examplesEnd = ", …)"
-	// maxNamed is the number of values that a part names. More values are counted.
+	// maxNamed is the number of values that a part of a Place names. More values are counted.
 	maxNamed = 2
 	// maxListed is the number of alerts up to which Where identifies each.
 	maxListed = 3

@@ -7,7 +7,7 @@ import (
 // Place knows the common labels, but any other may name what is broken. This file adds those.
 
 const (
-	// maxWherePairs limits the labels that Where adds, unless it needs more to tell alerts apart.
+	// maxWherePairs limits the labels that Where adds.
 	maxWherePairs = 4
 	// maxOtherPairs limits the result of OtherLabels.
 	maxOtherPairs = 12
@@ -17,7 +17,7 @@ const (
 
 // Where says what is broken and where, in a line that follows the Title. It adds to the Place, as
 // name=value, the labels that tell the alerts apart and those that their description cites. If that
-// cites none, any label may matter, and Where adds the likeliest. OtherLabels returns the rest.
+// cites none, any label may matter, and Where adds the likeliest. OtherLabels returns more.
 // The result may be empty, and does not depend on the order of the alerts.
 func Where(alerts []*Alert) Location { return WhereEach([][]*Alert{alerts})[0] }
 
@@ -28,7 +28,11 @@ func WhereEach(rows [][]*Alert, keys ...string) []Location {
 	for i, alerts := range rows {
 		if len(alerts) > 0 {
 			titles[i] = keptTitle(alerts)
-			locations[i] = locate(ByRule(alerts)[0], titles[i], keys)
+			ofRule := ByRule(alerts)[0]
+			locations[i] = locate(ofRule, titles[i], keys)
+			if thing, values := findThing(ofRule); len(values) == 1 && slices.Contains(keys, thing.name) {
+				locations[i][0] = values[0] // another group may differ only in the port or the domain
+			}
 		}
 	}
 	tellRowsApart(rows, titles, locations)
@@ -96,8 +100,8 @@ func locate(alerts []*Alert, title string, keys []string) Location {
 	return append(place, pickLabels(alerts, title+" "+place.String(), keys, maxWherePairs, matters)...)
 }
 
-// pickLabels returns labels that text lacks: first all that it takes to tell the alerts apart, and
-// then wanted ones up to the limit.
+// pickLabels returns at most limit labels that text lacks: first those that tell the alerts apart, and
+// then wanted ones.
 func pickLabels(alerts []*Alert, text string, keys []string, limit int, isWanted func(rankedLabel) bool) (pairs Location) {
 	labels := rankLabels(alerts, keys)
 	alike := [][]*Alert{alerts}

@@ -143,3 +143,29 @@ func TestDifferingLabels(t *testing.T) {
 		t.Errorf("DifferingLabels() = %s, want %s", got, want)
 	}
 }
+
+func TestWhereDoesNotMislead(t *testing.T) {
+	for _, c := range []struct{ alerts, key, want string }{
+		{"instance=cache1:6380", "instance", "cache1:6380"},
+		{"host=a disk=5 summary=5", "disk", "disk=5"},
+		{"pod=a job=b namespace=c service=payments", "service", "service=payments"},
+		{"pod=a job=b namespace=c endpoint=/checkout", "", "endpoint=/checkout"},
+		{"server=kubernetes.default.svc project=default", "", "project=default"},
+		{"app=x shard=1; app=x shard=2; app=y shard=1", "", "app=x, x, y · shard=1, 2, 1"},
+	} {
+		if got := alert.WhereEach([][]*alert.Alert{parseRow(c.alerts)}, c.key)[0].String(); !strings.Contains(got, c.want) {
+			t.Errorf("the location of %s is %q, which lacks %q", c.alerts, got, c.want)
+		}
+	}
+}
+
+// Each label costs a pass over all alerts, so their number must not grow with the alerts.
+func TestWhereWithHostileLabelNames(t *testing.T) {
+	var alerts []*alert.Alert
+	for i := range 5000 {
+		alerts = append(alerts, parseRow(fmt.Sprintf("label%d=x", i))...)
+	}
+	if allocs := testing.AllocsPerRun(1, func() { alert.Where(alerts) }); allocs > float64(len(alerts)) {
+		t.Errorf("%v allocations for %d alerts", allocs, len(alerts))
+	}
+}
