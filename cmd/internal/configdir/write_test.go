@@ -24,6 +24,9 @@ func writeFile(t *testing.T, name, text string, mode fs.FileMode) {
 	if err := os.WriteFile(name, []byte(text), mode); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Chmod(name, mode); err != nil { // whatever the umask
+		t.Fatal(err)
+	}
 }
 
 func expectFile(t *testing.T, name, text string, mode fs.FileMode) {
