@@ -150,3 +150,19 @@ func TestFallbackOnceAfterAnAcknowledgement(t *testing.T) {
 		tc.expect("1m10s leads firing a", "9m10s leads firing a")
 	}, k.use)
 }
+
+// This pins the order of the filters: only after its gate does the fallback have no firing alert left.
+func TestFallbackGetsMutedEndWhileOtherAlertsFire(t *testing.T) {
+	withCluster(t, 1, fallbackConfig, func(tc *testCluster) {
+		tc.failUntil("hook", 6*minute, unavailable)
+		tc.fire("a")
+		tc.sleepUntil(9 * minute)
+		tc.fire("b")
+		tc.sleepUntil(11 * minute)
+		tc.expectMessages("sms firing a", "hook firing a", "hook firing a,b")
+		tc.silences.put("1", "a", time.Now(), time.Now().Add(time.Hour))
+		tc.resolve("a")
+		tc.sleepUntil(15 * minute)
+		tc.expectMessages("sms resolved a")
+	})
+}
