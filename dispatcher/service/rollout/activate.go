@@ -41,7 +41,11 @@ func (m *Manager) loadActive() {
 
 	loaded, err := m.activate(active)
 	if err != nil {
-		m.log.Error("Failed to load the cluster's configuration; keeping the previous one", "rev", active.Rev, "err", err)
+		if previous == nil {
+			m.log.Error("Failed to load the cluster's configuration; this node sends no notifications", "rev", active.Rev, "err", err)
+		} else {
+			m.log.Error("Failed to load the cluster's configuration; keeping the previous one", "rev", active.Rev, "err", err)
+		}
 		m.metrics.recordReload(false)
 		m.publishOutcome(active.Rev, err)
 		return
