@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"tocsin/cluster"
 	"tocsin/cluster/consensus"
 	"tocsin/fsm"
+	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
 
@@ -143,6 +145,25 @@ func TestLeaderWithAHungStateFileStepsDown(t *testing.T) {
 		close(hang)
 		h.waitFor(20*time.Second, "the node recovers without a restart", func() bool { return leader.hasSilence("meanwhile") && leader.Peers.Quorum().Held })
 		h.assertSameState(nodes...)
+		stopAll(nodes...)
+	})
+}
+
+func TestEntryFromNewerVersionIsNotADiskFailure(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes, disks := h.startThreeWithDisks()
+		leader := leaderOf(nodes...)
+		old := except(nodes, leader)[0]
+		d := disks[old]
+		d.set(func() { d.applyErr = command.ErrTooNew })
+		leader.putSilence("new")
+		h.waitFor(10*time.Second, "the leader knows the cause", func() bool {
+			return slices.ContainsFunc(leader.Peers.ListPeers(), func(p model.Peer) bool { return p.Outdated })
+		})
+		time.Sleep(30 * time.Second) // Raft starts again meanwhile
+		if s := old.Status().Node; s.State != model.StateOutdated || strings.Contains(s.Storage, "disk") {
+			h.Errorf("the node reports %s: %s; want it outdated, without blaming the disk", s.State, s.Storage)
+		}
 		stopAll(nodes...)
 	})
 }

@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"tocsin/fsm/command"
+	"tocsin/store"
 )
 
 // guardedLog times every write to the log, and takes the node out of Raft at the first failure
@@ -172,13 +176,34 @@ func (s *diskHealth) clear() bool {
 }
 
 func (r *Raft) reportDiskFailure(err error, awaitIndex uint64) {
-	if r.disk.fail(err, awaitIndex, r.opts.Now()) {
+	switch wasHealthy := r.disk.fail(err, awaitIndex, r.opts.Now()); {
+	case IsOutdated(err):
+		r.log.Error("The cluster needs a newer version; notifying without a quorum until this node is upgraded", "err", err)
+	case wasHealthy:
 		r.log.Error("Disk failed; leaving Raft and notifying without a quorum until it recovers",
 			"err", err, "retry_in", r.opts.Timing.ReopenDelay)
-	} else {
+	default:
 		r.log.Warn("Disk is still unusable", "err", err)
 	}
 	r.opts.OnChange()
+}
+
+// IsOutdated reports whether an error of [Raft.DiskFailure] is not the disk's fault: the node has stopped
+// at a log entry that only a newer version can apply.
+func IsOutdated(err error) bool { return errors.Is(err, command.ErrTooNew) }
+
+// minFreedBytes is the space that a full disk needs before Raft starts again.
+const minFreedBytes = 1 << 20
+
+// checkSpaceFreed returns an error if the disk was full and still is. Raft can often start on such a disk,
+// and would then alternate between recovering and failing, with a new grace period each time.
+func (r *Raft) checkSpaceFreed() error {
+	_, cause := r.disk.get()
+	wasFull := errors.Is(cause, store.ErrDiskFull) || errors.Is(cause, syscall.ENOSPC) || errors.Is(cause, syscall.EDQUOT)
+	if !wasFull {
+		return nil
+	}
+	return store.CheckSpace(r.opts.Files.Dir, minFreedBytes)
 }
 
 // awaitHealthy waits until any entries that could not be applied earlier have been applied, and

@@ -90,7 +90,10 @@ func (a *fsmAdapter) apply(batch []fsm.LogEntry, marker []byte) ([][]command.Res
 		results, err = a.machine.ApplyBatch(batch)
 	}
 	if err != nil {
-		a.failed = fmt.Errorf("%w: apply entries %d to %d: %w", ErrStorage, batch[0].Index, last, err)
+		a.failed = fmt.Errorf("apply entries %d to %d: %w", batch[0].Index, last, err)
+		if !IsOutdated(err) {
+			a.failed = fmt.Errorf("%w: %w", ErrStorage, a.failed)
+		}
 		a.disk.fail(a.failed)
 		return nil, a.failed
 	}

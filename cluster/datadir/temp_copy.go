@@ -138,12 +138,7 @@ func (c *TempCopy) Probe(names ...string) error {
 			return err
 		}
 	}
-	f, err := os.CreateTemp(c.Original, ".probe-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(make([]byte, probeBytes))
-	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
+	return store.CheckSpace(c.Original, probeBytes)
 }
 
 // Close copies the named files back to the original directory, and removes the copy. If an original

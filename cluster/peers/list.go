@@ -196,5 +196,6 @@ func fillFromMeta(p *model.Peer, m gossip.Meta) {
 	p.ConfigRev, p.Commands = m.ConfigRev, m.Commands
 	p.Degraded, p.Draining = m.Has(gossip.FlagDegraded), m.Has(gossip.FlagDraining)
 	p.StorageFailed, p.Silent = m.Has(gossip.FlagStorageFailed), m.Has(gossip.FlagSilent)
+	p.Outdated = m.Has(gossip.FlagOutdated)
 	p.Waiting = m.Cluster == ""
 }

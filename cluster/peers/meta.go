@@ -3,6 +3,7 @@ package peers
 import (
 	"sync"
 
+	"tocsin/cluster/consensus"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/transport"
 	"tocsin/fsm"
@@ -71,6 +72,7 @@ func (ps *Peers) Meta() gossip.Meta {
 		gossip.FlagQuorum:        hasQuorum && id.Member,
 		gossip.FlagDraining:      ps.local.draining,
 		gossip.FlagStorageFailed: storageErr != nil,
+		gossip.FlagOutdated:      consensus.IsOutdated(storageErr),
 		gossip.FlagSilent:        !ps.local.sending || ps.behind.Load(),
 		gossip.FlagBehind:        ps.local.sending && ps.behind.Load() && ps.caughtUp.Load(),
 	} {

@@ -21,6 +21,7 @@ type Peer struct {
 	// that it has no cluster, and Draining that it is shutting down.
 	Degraded      bool `json:"degraded,omitempty"`
 	StorageFailed bool `json:"storage_failed,omitempty"`
+	Outdated      bool `json:"outdated,omitempty"` // StorageFailed is due to a log entry from a newer version
 	Waiting       bool `json:"-"`
 	Voter         bool `json:"voter,omitempty"`
 	// Unanswering is set for a voter that does not respond to the leader, and so does not count

@@ -46,7 +46,7 @@ type NodeStatus struct {
 	NoCluster string `json:"no_cluster,omitempty"`
 	// AnonymousRole is the role that the node gives to API requests without credentials.
 	AnonymousRole string `json:"anonymous_role,omitempty"`
-	// Storage describes a disk failure. Warnings describes other problems, in one sentence each.
+	// Storage says why the node has left Raft. Warnings describes other problems, in one sentence each.
 	Storage  string   `json:"storage_error,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 	// Failing lists the integrations that Warnings reports as failing.
@@ -102,6 +102,7 @@ const (
 	StateCandidate NodeState = "candidate"      // a member without a leader
 	StateRemoved   NodeState = "removed"        // a former member
 	StateStorage   NodeState = "storage-failed" // its disk has failed
+	StateOutdated  NodeState = "outdated"       // it cannot apply a log entry from a newer version
 	StateStopped   NodeState = "stopped"
 )
 

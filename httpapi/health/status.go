@@ -109,6 +109,8 @@ func withNextStep(text, next string) string {
 func Summarize(s model.Status) string {
 	q := s.Cluster.Quorum
 	switch {
+	case s.Node.State == model.StateOutdated:
+		return "notifying without the cluster: this node needs an upgrade"
 	case s.Node.Storage != "":
 		return "notifying without the cluster: the disk failed: " + s.Node.Storage
 	case s.Node.State == model.StateRemoved:

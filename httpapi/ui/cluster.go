@@ -98,6 +98,8 @@ func newNodeRow(peer *model.Peer) nodeRow {
 		n.State, n.Since = "Down", peer.LastSeen.Time
 	case peer.Unanswering:
 		n.State = "Not responding to the leader"
+	case peer.Outdated:
+		n.State, n.Down = "Needs an upgrade", true
 	case peer.StorageFailed:
 		n.State, n.Down = "Disk failed", true
 	case peer.Degraded:

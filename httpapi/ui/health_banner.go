@@ -76,6 +76,8 @@ func worstNotice(s *model.Status, up, total int, down []string) notice {
 	missing := strings.Join(down, " and ")
 	headline := fmt.Sprintf("Only %d of %d nodes %s up.", up, total, map[bool]string{true: "is", false: "are"}[up == 1])
 	switch {
+	case s.Node.State == model.StateOutdated:
+		return notice{"crit", "This node needs an upgrade.", "It cannot read the cluster's log. It still sends notifications, on its own."}
 	case s.Node.Storage != "":
 		return notice{"crit", "The disk of this node failed.", s.Node.Storage + ". It still sends notifications, on its own."}
 	case s.Node.Blocked != "":

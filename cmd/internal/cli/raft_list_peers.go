@@ -64,6 +64,8 @@ func writeMemberRows(t *table, peers []model.Peer, now time.Time) {
 
 func peerState(p *model.Peer) string {
 	switch {
+	case p.Outdated:
+		return "outdated"
 	case p.StorageFailed:
 		return "storage-failed"
 	case !p.Alive:

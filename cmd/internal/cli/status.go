@@ -57,7 +57,9 @@ func formatStatus(st *model.Status, verbose bool) string {
 		line("SHADOW", "nothing is sent; create silences at %s", s.SilencesURL())
 		line("Counts", "since %s; Alertmanager's are for %s", formatTime(s.Since), strings.Join(s.URLs(), ", "))
 	}
-	if st.Node.Storage != "" {
+	if st.Node.State == model.StateOutdated {
+		line("OUTDATED", "upgrade this node: %s", st.Node.Storage)
+	} else if st.Node.Storage != "" {
 		line("Storage", "FAILED: %s", st.Node.Storage)
 	}
 	if st.Node.Paused != "" {
@@ -212,7 +214,9 @@ func formatPeerNotes(p *model.Peer) string {
 	if p.Unanswering {
 		out = append(out, "not responding to the leader")
 	}
-	if p.StorageFailed {
+	if p.Outdated {
+		out = append(out, "needs an upgrade")
+	} else if p.StorageFailed {
 		out = append(out, "storage failed")
 	}
 	if text := formatClockSkew(p); text != "" {

@@ -91,7 +91,6 @@ func TestFullDisk(t *testing.T) {
 	if !full || last.Code != 200 && last.Code != 503 {
 		t.Errorf("a write while the disk is full: %v, want 503 or an offline silence", last)
 	}
-	// The node may have reopened its log and failed again during that write, which restarts the grace period.
 	const gracePeriod = 3 * time.Second
 	isDegraded := func() bool {
 		v, _ := n.Metric("tocsin_degraded")
@@ -107,6 +106,10 @@ func TestFullDisk(t *testing.T) {
 	notify("still full", 15*time.Second)
 	if state, err := silenceState(n, silenceID); state != "active" {
 		t.Errorf("the silence created before the disk filled up is %q (%v), want it readable and active", state, err)
+	}
+
+	if _, retried := n.Log.Wait(20*time.Second, testkit.Containing("Disk is still unusable")); !retried || !isDegraded() {
+		t.Error("the node did not stay degraded while the disk was full")
 	}
 
 	if err := os.Remove(filler); err != nil {
