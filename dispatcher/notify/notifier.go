@@ -25,7 +25,6 @@ import (
 
 	"tocsin/dispatcher/notify/email"
 	"tocsin/dispatcher/notify/jira"
-	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/notify/transport"
 	"tocsin/dispatcher/telemetry/tracing"
 )
@@ -116,7 +115,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Optio
 		n.upstream = upstream.NewIntegration(values, conf.(upstream.ResolvedSender), name, 0, rc.Name)
 	}
 	if c, ok := conf.(*slack.SlackConfig); ok {
-		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, render.TemplatesIn(c), hasOptional(reflect.ValueOf(c).Elem(), name), o}, c, name, 0, rc.Name)
+		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, c, hasOptional(reflect.ValueOf(c).Elem(), name), o}, c, name, 0, rc.Name)
 	}
 	n.webhook = newWebhookSender(conf, n.client, o)
 	return n, nil

@@ -6,6 +6,7 @@ import (
 
 	amalert "github.com/prometheus/alertmanager/alert"
 	upstream "github.com/prometheus/alertmanager/notify"
+	"github.com/prometheus/alertmanager/notify/slack"
 
 	"tocsin/dispatcher/notify/render"
 )
@@ -19,23 +20,25 @@ const slackThreadKey = "threadTs"
 // later fields are empty.
 type slackNotifier struct {
 	next upstream.Integration
-	// templates is the concatenation of all templates in the configuration.
-	templates string
+	conf *slack.SlackConfig
 	// hasOptional is set if there is a simpler form of the configuration, without optional fields.
 	hasOptional bool
 	options     Options
 }
 
-// Notify implements upstream.Notifier. It first executes the templates to detect errors. It skips
-// that check for the simplest form of a message, because an incomplete fallback is better than none.
+// Notify implements upstream.Notifier. It renders the fields itself, to detect errors. It leaves the
+// simplest form of a message to Alertmanager, because an incomplete fallback is better than none.
 func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
-	if labels, _ := upstream.RouteLabels(ctx); labels[render.LabelPlain] == "" || n.hasOptional {
-		data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
-		if _, err := n.options.Template.ExecuteTextString(n.templates, data); err != nil {
-			return upstream.Unrecoverable(err, upstream.DefaultReason)
-		}
+	if labels, _ := upstream.RouteLabels(ctx); labels[render.LabelPlain] != "" && !n.hasOptional {
+		return n.next.Notify(ctx, alerts...)
 	}
-	return n.next.Notify(ctx, alerts...)
+	var err error
+	data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
+	conf := render.Prerender(n.conf, upstream.TmplText(n.options.Template, data, &err))
+	if err != nil {
+		return upstream.Unrecoverable(err, upstream.DefaultReason)
+	}
+	return withConfig(n.next, conf).Notify(ctx) // only templates need the alerts
 }
 
 // isUnconfirmedBySlack reports whether the error for a 2xx response means only that the response

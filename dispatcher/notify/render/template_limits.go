@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"net/url"
 	"reflect"
 	"strings"
 
@@ -149,30 +150,41 @@ func mapStrings(v reflect.Value, transform func(string) string) reflect.Value {
 	return c
 }
 
-// TemplatesIn concatenates the templates in an integration's configuration, which must be part of a
-// result of WithLimits.
-func TemplatesIn(conf any) string { return templatesIn(reflect.ValueOf(conf)) }
+// Prerender returns a copy of an integration's configuration, which must be part of a result of
+// WithLimits and have no maps. Each template is replaced with one that only prints what execute
+// returned for it.
+func Prerender[T any](conf T, execute func(text string) string) T {
+	prerender(reflect.ValueOf(&conf).Elem(), execute)
+	return conf
+}
 
-func templatesIn(v reflect.Value) string {
-	var all strings.Builder
-	v = reflect.Indirect(v)
+// prerender modifies v, but copies what v points to.
+func prerender(v reflect.Value, execute func(string) string) {
+	if v.IsZero() {
+		return
+	}
 	switch v.Kind() {
 	case reflect.String:
 		if strings.Contains(v.String(), "{{") {
-			return v.String()
+			v.SetString(strings.ReplaceAll(execute(v.String()), "{{", `{{"{{"}}`))
 		}
+	case reflect.Pointer:
+		c := reflect.New(v.Type().Elem())
+		c.Elem().Set(v.Elem())
+		v.Set(c)
+		prerender(v.Elem(), execute)
 	case reflect.Slice:
+		v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
 		for _, item := range v.Seq2() {
-			all.WriteString(templatesIn(item))
+			prerender(item, execute)
 		}
 	case reflect.Struct:
 		for f, field := range v.Fields() {
-			if f.IsExported() && !notTemplated(f) {
-				all.WriteString(templatesIn(field))
+			if f.IsExported() && !notTemplated(f) && f.Type != reflect.TypeFor[*url.URL]() {
+				prerender(field, execute)
 			}
 		}
 	}
-	return all.String()
 }
 
 // YAMLKey returns the key of a configuration field in YAML.
