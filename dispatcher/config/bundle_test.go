@@ -61,7 +61,7 @@ func TestBundle(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The configuration lists z before a, so a's definition wins.
-	got, err := c.Template.ExecuteTextString(`{{ template "who" }} {{ template "only" }} {{ template "far" }} {{ template "y.tmpl" }}`, nil)
+	got, err := c.Template.ExecuteTextString(sandbox.WrapAll(`{{ template "who" }} {{ template "only" }} {{ template "far" }} {{ template "y.tmpl" }}`, nil), &template.Data{})
 	if err != nil || got != "a z far whole file" {
 		t.Errorf("text templates render %q, %v; want each name's winning definition", got, err)
 	}
@@ -109,6 +109,17 @@ func TestTemplateProblems(t *testing.T) {
 	}
 }
 
+// Alertmanager copies the set for each field of each message, so only the sandbox has the definitions.
+func TestTemplateSetHasNoDefinitions(t *testing.T) {
+	c, err := config.Load(&model.ConfigVersion{YAML: []byte("route: {receiver: r}\nreceivers: [{name: r}]\n")}, config.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := c.Template.ExecuteTextString(`{{ template "__alertmanager" }}`, nil); err == nil {
+		t.Errorf("a named template renders %q outside the sandbox, want an error", got)
+	}
+}
+
 // Alertmanager reads a file again for the second pattern that matches it, and the last definition
 // wins.
 func TestFileOfTwoPatterns(t *testing.T) {
@@ -121,7 +132,7 @@ func TestFileOfTwoPatterns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := c.Template.ExecuteTextString(`{{ template "team" }}`, nil); err != nil || got != "custom" {
+	if got, err := c.Template.ExecuteTextString(sandbox.WrapAll(`{{ template "team" }}`, nil), &template.Data{}); err != nil || got != "custom" {
 		t.Errorf("template renders %q, %v; want custom", got, err)
 	}
 }

@@ -74,6 +74,7 @@ func (l *loader) prepare() error {
 	if c.Template.ExternalURL == nil {
 		c.Template.ExternalURL = &url.URL{}
 	}
+	t.full.ExternalURL = c.Template.ExternalURL
 	text := l.version.YAML // the function must not keep the loader in memory
 	c.masked = sync.OnceValue(func() string { return maskedText(text) })
 	c.Extensions, c.ExtensionsText = l.checker.extensions, l.version.Tocsin
@@ -123,16 +124,17 @@ func (l *loader) compile() error {
 func (l *loader) buildOptions(receiver string) notify.Options {
 	ids, secrets := newIdentities(l.checker.walker.doc.receiver(receiver)), l.checker.walker.secrets
 	return notify.Options{
-		Template:   l.config.Template,
-		Templates:  l.config.templates,
-		Zone:       l.config.zone,
-		Identities: ids.lookup,
-		Form:       l.config.Extensions.Receivers[receiver].Form,
-		Logger:     l.options.Logger,
-		Dial:       l.options.Dial,
-		Shadow:     l.options.Shadow,
-		Metrics:    l.options.Metrics,
-		Events:     l.options.Events,
+		Template:     l.config.Template,
+		FullTemplate: l.config.templates.full,
+		Templates:    l.config.templates,
+		Zone:         l.config.zone,
+		Identities:   ids.lookup,
+		Form:         l.config.Extensions.Receivers[receiver].Form,
+		Logger:       l.options.Logger,
+		Dial:         l.options.Dial,
+		Shadow:       l.options.Shadow,
+		Metrics:      l.options.Metrics,
+		Events:       l.options.Events,
 
 		SlackAppTokenFile: l.config.Extensions.Slack.AppTokenFile,
 		Secrets: func(add func(string)) {

@@ -23,9 +23,10 @@ import (
 
 // templates is Alertmanager's default template set, plus the template files of a version.
 type templates struct {
-	set *template.Template
-	// text is the half of the set that has the definitions. The HTML half stays empty, because
-	// Alertmanager copies it for each email, and the sandbox builds HTML from the same definitions.
+	// set has no definitions, because Alertmanager copies it for each field of each message. Its texts
+	// reach them through the sandbox. full has them, for the few texts that run outside the sandbox.
+	set, full *template.Template
+	// text is the half of full that has the definitions. The sandbox builds HTML from them too.
 	text *texttemplate.Template
 	// sandbox runs template texts, which may call the templates in the set.
 	sandbox *sandbox.Sandbox
@@ -40,17 +41,20 @@ type templates struct {
 // newTemplates returns a set with only the default templates.
 func newTemplates() (*templates, error) {
 	t := &templates{}
-	set, err := template.New(func(text *texttemplate.Template, html *htmltemplate.Template) {
-		t.text = text
-		t.sandbox = render.AddFuncs(text, html)
-	})
+	addFuncs := func(text *texttemplate.Template, html *htmltemplate.Template) { render.AddFuncs(t.sandbox, text, html) }
+	var err error
+	t.full, err = template.New(func(text *texttemplate.Template, _ *htmltemplate.Template) {
+		t.text, t.sandbox = text, render.NewSandbox(text)
+	}, addFuncs)
+	if err == nil {
+		t.set, err = template.New(addFuncs)
+	}
 	if err == nil {
 		err = t.addDefaults()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read Alertmanager's templates: %w", err)
 	}
-	t.set = set
 	if err := t.markSubject(); err != nil {
 		return nil, fmt.Errorf("mark Alertmanager's subject: %w", err)
 	}

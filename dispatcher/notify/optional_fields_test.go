@@ -67,7 +67,9 @@ func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
 	const sns = "api_url: 'URL', sigv4: {region: r, access_key: a, secret_key: hush}, "
 	const snsRequired = "APIUrl TopicARN PhoneNumber TargetARN"
 	mail := notifytest.NewMailServer(t)
-	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { render.AddFuncs(text, html) })
+	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) {
+		render.AddFuncs(render.NewSandbox(text), text, html)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

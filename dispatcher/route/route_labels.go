@@ -19,7 +19,7 @@ const unknownReason = "unknown"
 
 // RenderLabels executes the templates of the route labels for a group and its alerts, as
 // Alertmanager does. Labels whose templates fail are omitted from the result and reported in the
-// error. The template set must have a sandbox (see sandbox.New).
+// error. The template set must have a sandbox (see sandbox.Sandbox.AddFuncs).
 func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
 	if len(r.Labels) == 0 {
 		return nil, nil

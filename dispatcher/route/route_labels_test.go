@@ -19,7 +19,9 @@ import (
 )
 
 func TestRenderLabels(t *testing.T) {
-	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { sandbox.New(text, html, nil) })
+	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) {
+		sandbox.New(text, nil).AddFuncs(text, html)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +54,9 @@ func TestRenderLabels(t *testing.T) {
 }
 
 func TestRunawayRouteLabelIsLeftOut(t *testing.T) {
-	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { sandbox.New(text, html, nil) })
+	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) {
+		sandbox.New(text, nil).AddFuncs(text, html)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

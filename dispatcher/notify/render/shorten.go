@@ -25,14 +25,19 @@ const WorstFunc = "tocsin_worst"
 // undocumented limits.
 const maxShortLen = 1000
 
-// AddFuncs adds the functions that the results of WithLimits call to the text and HTML halves of
-// a template set. It returns the sandbox in which the set's templates run.
-func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox.Sandbox {
+// NewSandbox returns the sandbox in which the named templates of defined run.
+func NewSandbox(defined *texttemplate.Template) *sandbox.Sandbox {
 	funcs := maps.Clone(layoutFuncs)
 	funcs[WorstFunc] = func(service string, data *template.Data) string {
 		return limits[service]["Text"].escaped(newDigest(data).worst())
 	}
-	box := sandbox.New(text, html, funcs)
+	return sandbox.New(defined, funcs)
+}
+
+// AddFuncs adds the functions that the results of WithLimits call to the text and HTML halves of
+// a template set. The functions run their texts in box.
+func AddFuncs(box *sandbox.Sandbox, text *texttemplate.Template, html *htmltemplate.Template) {
+	box.AddFuncs(text, html)
 	text.Funcs(texttemplate.FuncMap{fitFunc: func(service, path, text string, data *template.Data) (string, error) {
 		out, err := box.Render(text, false, data, func(render renderer) (string, error) { return fieldOf(service, path).fit(data, render) })
 		if err != nil {
@@ -44,7 +49,6 @@ func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox
 		out, err := box.Render(text, true, data, func(render renderer) (string, error) { return limits[service][path].asHTML().fit(data, render) })
 		return htmltemplate.HTML(out), err
 	}})
-	return box
 }
 
 // fieldOf returns the field that a call of fitFunc names.

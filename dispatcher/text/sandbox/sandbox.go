@@ -32,28 +32,32 @@ type source struct {
 	html bool
 }
 
-// New returns a sandbox for the text and HTML halves of an Alertmanager template set. It adds the
-// functions that wrapped texts call (see WrapAll) to both halves. Templates may be added to the set
-// until the first execution. They can call Alertmanager's functions and the extra ones.
-func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttemplate.FuncMap) *Sandbox {
+// New returns a sandbox for the named templates of defined, to which more may be added until the
+// first execution. They can call Alertmanager's functions and the extra ones.
+func New(defined *texttemplate.Template, extra texttemplate.FuncMap) *Sandbox {
 	s := &Sandbox{
-		defined: text, funcs: maps.Clone(texttemplate.FuncMap(template.DefaultFuncs)),
+		defined: defined.Funcs(extra), funcs: maps.Clone(texttemplate.FuncMap(template.DefaultFuncs)),
 		programs: make(map[source]*sync.Pool),
 	}
 	maps.Copy(s.funcs, extra)
+	return s
+}
+
+// AddFuncs adds the functions that wrapped texts call (see WrapAll) to the text and HTML halves of
+// an Alertmanager template set. The set needs no named templates of its own.
+func (s *Sandbox) AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) {
 	asText := func(text string, data *template.Data) (string, error) { return s.Render(text, false, data, nil) }
-	text.Funcs(extra).Funcs(texttemplate.FuncMap{
+	text.Funcs(texttemplate.FuncMap{
 		textFunc: asText,
 		valueFunc: func(text string, data *template.Data) (string, error) {
 			return asText(callTemplate(valueFunc, text), data)
 		},
 		labelFunc: s.routeLabel,
 	})
-	html.Funcs(extra).Funcs(htmltemplate.FuncMap{textFunc: func(text string, data *template.Data) (htmltemplate.HTML, error) {
+	html.Funcs(htmltemplate.FuncMap{textFunc: func(text string, data *template.Data) (htmltemplate.HTML, error) {
 		out, err := s.Render(text, true, data, nil)
 		return htmltemplate.HTML(out), err
 	}})
-	return s
 }
 
 // Renderer executes one text with the given data.

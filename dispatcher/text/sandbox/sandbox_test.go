@@ -18,7 +18,10 @@ import (
 
 func newSet(t testing.TB) (set *template.Template, s *Sandbox) {
 	t.Helper()
-	set, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { s = New(text, html, nil) })
+	set, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) {
+		s = New(text, nil)
+		s.AddFuncs(text, html)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
