@@ -18,7 +18,10 @@ func TestFirings(t *testing.T) {
 	for _, seed := range []uint64{0, 1, 4, 5} { // Alertmanager's ticks also depend on resends, which these lack
 		compareFirings(t, newStory(seed, 5, "slow"), &ours, &theirs)
 	}
-	want := tally{messages: min(ours.messages, theirs.messages), notified: theirs.notified}
+	want := tally{
+		messages: min(ours.messages, theirs.messages), notified: theirs.notified,
+		shared: theirs.notified, waited: ours.waited, longWaits: min(ours.longWaits, theirs.longWaits),
+	}
 	if ours != want || ours.notified == 0 {
 		t.Errorf("Tocsin has %+v, want %+v", ours, want)
 	}
@@ -42,7 +45,7 @@ func TestFiringsUnderFaults(t *testing.T) {
 			for seed := range *firingsRuns {
 				compareFirings(t, newStory(seed, 20, faults), &a, &b)
 			}
-			t.Logf("\nTocsin       %+v\nAlertmanager %+v", a, b)
+			logTallies(t, faults, a, b)
 			if a.falseEnds > 0 || a.open > 0 {
 				t.Error("Tocsin has resolved a firing alert, or left an ended one open")
 			}
@@ -54,15 +57,24 @@ func TestFiringsUnderFaults(t *testing.T) {
 			theirs.add(b)
 		})
 	}
-	t.Logf("in total:\nTocsin       %+v\nAlertmanager %+v", ours, theirs)
+	logTallies(t, "in total", ours, theirs)
 	// A lost firing counts as late too. Alertmanagers whose ticks have drifted apart are often earlier with
 	// the firings that both systems notify, because they flush a group up to three times in each interval.
 	if ours.lost > theirs.lost || ours.lost+ours.late > theirs.lost+theirs.late {
 		t.Error("Tocsin has lost or delayed more firings than Alertmanager")
 	}
+	if ours.longWaits > theirs.longWaits {
+		t.Error("more firings have waited over group_interval with Tocsin than with Alertmanager")
+	}
 	if ours.messages > theirs.messages || ours.stale > theirs.stale {
 		t.Error("Tocsin has sent more messages than Alertmanager, or more stale ones")
 	}
+}
+
+func logTallies(t *testing.T, title string, ours, theirs tally) {
+	t.Helper()
+	t.Logf("%s:\nTocsin       mean wait %.1f s %+v\nAlertmanager mean wait %.1f s %+v",
+		title, ours.meanWait().Seconds(), ours, theirs.meanWait().Seconds(), theirs)
 }
 
 // compareFirings plays a story on both systems, and adds the results to their tallies.
@@ -85,6 +97,13 @@ type tally struct {
 	// A firing is lost if only the other system has notified it, and late if that system was over a
 	// minute earlier.
 	lost, late int
+	// shared counts the firings that both systems have notified. Only their waits are compared, or else
+	// losing a firing would look better than delivering it after an outage.
+	shared int
+	// waited is the sum of their waits, from the start of a firing to its first notification.
+	waited time.Duration
+	// longWaits counts the waits over group_interval.
+	longWaits int
 	// stale counts the alerts that were notified as firing after a newer state, and duplicates the
 	// messages without news.
 	stale, duplicates int
@@ -99,6 +118,9 @@ func (c *tally) add(other tally) {
 	c.notified += other.notified
 	c.lost += other.lost
 	c.late += other.late
+	c.shared += other.shared
+	c.waited += other.waited
+	c.longWaits += other.longWaits
 	c.stale += other.stale
 	c.duplicates += other.duplicates
 	c.falseEnds += other.falseEnds
@@ -111,7 +133,11 @@ func (c *tally) countFirings(b, other *inbox) (worse []int) {
 	mine := b.firstNotified()
 	c.notified += len(mine)
 	for n, theirs := range other.firstNotified() {
-		switch at, ok := mine[n]; {
+		at, ok := mine[n]
+		if ok {
+			c.countWait(at - b.firings[n].from)
+		}
+		switch {
 		case !ok:
 			c.lost++
 		case at > theirs+time.Minute:
@@ -123,6 +149,16 @@ func (c *tally) countFirings(b, other *inbox) (worse []int) {
 	}
 	return worse
 }
+
+func (c *tally) countWait(wait time.Duration) {
+	c.shared++
+	c.waited += wait
+	if wait > storyInterval {
+		c.longWaits++
+	}
+}
+
+func (c *tally) meanWait() time.Duration { return c.waited / time.Duration(max(c.shared, 1)) }
 
 func (c *tally) countMessages(b *inbox) {
 	type state struct {
