@@ -133,6 +133,27 @@ func TestDelistedNodeIsReplaced(t *testing.T) {
 	})
 }
 
+// A new node gets no vote beside a dead voter while the leader's lookups prove nothing.
+func TestReplacementOutlastsBadLookups(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startListed(1, 2, 3)
+		nodes[0].kill()
+		h.list(2, 3, 4)
+		nodes[0] = h.start(4, withPeerName(peersName))
+		h.waitFor(30*time.Second, "the node is a member", nodes[0].Raft.IsMember)
+		for _, listed := range [][]int{nil, {1, 2, 3}, {2, 3}, {2, 4}} {
+			h.list(listed...)
+			time.Sleep(15 * time.Second)
+			if got := nodes[1].voters(); len(got) != 3 {
+				t.Errorf("voters while the name lists %v: %v, want three", listed, got)
+			}
+		}
+		h.list(2, 3, 4)
+		h.awaitOneCluster(30*time.Second, nodes...)
+		stopAll(nodes...)
+	})
+}
+
 // Two of five machines reboot slowly, and the name omits them meanwhile.
 func TestNewNodeReplacesOnlyOneVoter(t *testing.T) {
 	inBubble(t, func(h *harness) {

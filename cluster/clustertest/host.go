@@ -44,9 +44,7 @@ func (h *Host) Resolve(_ context.Context, host string) ([]string, error) {
 	if net.ParseIP(host) != nil {
 		return []string{host}, nil
 	}
-	h.net.mu.Lock()
-	defer h.net.mu.Unlock()
-	ips := h.net.names[host]
+	ips := h.net.lookUp(h.ip, host)
 	if len(ips) == 0 {
 		return nil, fmt.Errorf("lookup %s: no such host", host)
 	}

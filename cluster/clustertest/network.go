@@ -24,7 +24,8 @@ type Network struct {
 	packets     map[string]*packetConn
 	conns       map[*conn]uint64 // values are the order of opening
 	opened      uint64
-	names       map[string][]string
+	names       map[string][]record // oldest first
+	caches      map[string]dnsCache
 	generations map[string]int // number of times each host was killed
 	receivers   map[string]bool
 	frozen      map[string]bool
@@ -63,7 +64,8 @@ func New(seed uint64) *Network {
 		listeners:   make(map[string]*listener),
 		packets:     make(map[string]*packetConn),
 		conns:       make(map[*conn]uint64),
-		names:       make(map[string][]string),
+		names:       make(map[string][]record),
+		caches:      make(map[string]dnsCache),
 		generations: make(map[string]int),
 		receivers:   make(map[string]bool),
 		frozen:      make(map[string]bool),
@@ -79,13 +81,6 @@ func (n *Network) Host(ip string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return &Host{net: n, ip: ip, generation: n.generations[ip]}
-}
-
-// Name makes a host name resolve to ips, for all hosts.
-func (n *Network) Name(host string, ips ...string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.names[host] = ips
 }
 
 // Cut blocks all traffic from one host to another, in that direction only.

@@ -22,8 +22,9 @@ import (
 const (
 	// lookupTimeout is short, because the autopilot does nothing else meanwhile.
 	lookupTimeout = 2 * time.Second
-	// listingDelay is how long a name may keep listing a machine that is gone, because of caches.
-	listingDelay = 2 * time.Minute
+	// listingDelay is how long a name may keep listing a machine that is gone, or omit a new one. It
+	// allows for caches of two minutes, and for the time to update the name.
+	listingDelay = 150 * time.Second
 )
 
 // listedMember is a member with what the leader knows about its address. The Listing is zero if no
@@ -80,12 +81,15 @@ func (m *Manager) nameOfAllPods() string {
 }
 
 // findPredecessor returns a dead member that has left the name under which the new node s is listed, or
-// nil. wait is set if such a member may still come back, or if a dead one may still leave the name.
+// nil. wait is set if such a member may still come back, or if a later lookup may still reveal one.
 func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (old *consensus.Server, wait bool) {
 	members, _ := a.lookUpMembers(ctx, cfg)
 	i := slices.IndexFunc(members, func(l listedMember) bool { return l.ID == s.ID })
-	if i < 0 || !members[i].Current {
-		return nil, false
+	if i < 0 { // the lookup has failed, which is normal for a dead node that has a name of its own
+		return nil, len(a.m.opts.ConfiguredPeers) == 1 && a.anyMayLeaveSoon(ctx, cfg)
+	}
+	if !members[i].Current { // the member that admitted s may have a newer response than this node's cache
+		return nil, haveSharedName(members) && a.anyMayLeaveSoon(ctx, cfg)
 	}
 	for _, other := range members {
 		if other.Peer != members[i].Peer {
@@ -97,7 +101,7 @@ func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configura
 		}
 		switch a.presenceOf(ctx, other.Server) {
 		case presenceAlive:
-			return nil, false // the response is incomplete
+			return nil, a.anyMayLeaveSoon(ctx, cfg) // the response is incomplete
 		case presenceUnreachable:
 			wait = true
 		case presenceDead:
@@ -105,6 +109,28 @@ func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configura
 		}
 	}
 	return old, wait && old == nil
+}
+
+// haveSharedName reports whether one name has listed several of the members.
+func haveSharedName(members []listedMember) bool {
+	seen := make(map[string]bool)
+	for _, l := range members {
+		if l.Peer != "" && seen[l.Peer] {
+			return true
+		}
+		seen[l.Peer] = true
+	}
+	return false
+}
+
+// anyMayLeaveSoon applies mayLeaveSoon to every member, so that their delays run at the same time.
+func (a *autopilot) anyMayLeaveSoon(ctx context.Context, cfg consensus.Configuration) (found bool) {
+	for _, s := range cfg.Servers {
+		if a.mayLeaveSoon(ctx, s) {
+			found = true
+		}
+	}
+	return found
 }
 
 // mayLeaveSoon reports whether s is a voter that has stopped responding less than listingDelay ago. If a

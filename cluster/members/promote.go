@@ -20,6 +20,9 @@ const (
 // promoteNext promotes the first non-voter that has caught up.
 func (a *autopilot) promoteNext(ctx context.Context) {
 	cfg := a.term.Configuration()
+	if len(cfg.Voters()) == len(cfg.Servers) {
+		clear(a.unreachableSince) // no member is probed now, so a return would go unnoticed
+	}
 	for _, s := range cfg.Servers {
 		if s.Voter || !a.m.isPromotable(s.ID) {
 			delete(a.caughtUpCount, s.ID)

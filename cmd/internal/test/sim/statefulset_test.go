@@ -21,6 +21,8 @@ type statefulSet struct {
 	// newNames makes it a Deployment instead: each pod has a new name, and one DNS name lists all pods.
 	newNames bool
 	listed   []string
+	// noAutoRecover makes the pods behave like machines outside Kubernetes.
+	noAutoRecover bool
 	// volumes holds the last pod of each name, whose disk the next one gets. It is nil without volumes.
 	volumes map[int]*pod
 	// pods holds the current pod of each name. The site's machines also include deleted pods.
@@ -94,7 +96,7 @@ func (s *statefulSet) nextIPs(n int) (ips []string) {
 
 func (s *statefulSet) start(p *pod) {
 	o := app.Options{Settings: app.DefaultSettings()}
-	o.Settings.ConfigFile, o.Settings.Cluster.PeerName, o.Settings.Raft.AutoRecover = filepath.Join(s.dir, "alertmanager.yml"), p.name, true
+	o.Settings.ConfigFile, o.Settings.Cluster.PeerName, o.Settings.Raft.AutoRecover = filepath.Join(s.dir, "alertmanager.yml"), p.name, !s.noAutoRecover
 	for i := 0; i < p.peers && !p.host.noClusterPort; i++ {
 		o.Settings.Cluster.Peers = append(o.Settings.Cluster.Peers, fmt.Sprintf("am-%d.svc:%d", i, clusterPort))
 	}
