@@ -66,7 +66,8 @@ func tokenCommands(member int) string {
 
 // unlisted is the refusal of the node on one machine by the member on another.
 func unlisted(machine, member int) refusal {
-	return refusal{"the node's address " + ip(machine) + ":9094 is neither a member's nor listed in --cluster.peer", tokenCommands(member)}
+	advice := tokenCommands(member) + "; or, if the members list the node at another address, set its --cluster.advertise-address to that"
+	return refusal{"the node's address " + ip(machine) + ":9094 is neither a member's nor listed in --cluster.peer", advice}
 }
 
 // The refusals by the member on machine 1.

@@ -82,6 +82,8 @@ type conn struct {
 	dialed string
 	// addressVerified caches the result of Server.verifyAddress.
 	addressVerified *bool
+	// addressRefused is set if the server has sent no challenge because of the client's address.
+	addressRefused bool
 }
 
 // newConn wraps a connection whose TLS handshake is complete.

@@ -53,6 +53,8 @@ func (e *refusal) Error() string {
 // Hint returns the commands that let the applicant in; see nodeauth.Hint.
 func (e *refusal) Hint() string {
 	switch e.reason {
+	case reasonUnlisted:
+		return tokenAdvice(e.member) + "; or, if the members list the node at another address, set its --cluster.advertise-address to that"
 	case reasonUnreachable:
 		return "make that address reachable from the members, or start the node with --cluster.advertise-address=IP:PORT"
 	case reasonSecrets:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -119,8 +120,13 @@ func (cl *Client) requestChallenges(ec *conn, own SecretSet) (credential, error)
 func (srv *Server) sendChallenges(ctx context.Context, app applicant) (paces []*nodeauth.Pace, err error) {
 	var resp response
 	secrets, _ := srv.m.opts.Secrets()
-	if len(secrets.Accepted) > 0 && srv.m.guesses.isAvailable(app.conn.RemoteAddr()) && srv.checkAddress(ctx, app) == nil {
-		resp.Challenges, paces = newChallenges(secrets.Accepted, app.conn.binding)
+	if len(secrets.Accepted) > 0 && srv.m.guesses.isAvailable(app.conn.RemoteAddr()) {
+		var refused *refusal
+		if err := srv.checkAddress(ctx, app); err == nil {
+			resp.Challenges, paces = newChallenges(secrets.Accepted, app.conn.binding)
+		} else if errors.As(err, &refused) {
+			app.conn.addressRefused = refused.reason != reasonTokenRequired
+		}
 	}
 	return paces, app.conn.send(resp, credential{})
 }

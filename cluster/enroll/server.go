@@ -193,6 +193,7 @@ func (srv *Server) handleDescribe(app applicant) error {
 		srv.lifecycle.CalledBy(req.Address)
 	}
 	node := srv.lifecycle.Describe()
+	node.RefusesAddress = app.conn.addressRefused
 	secrets, known := srv.m.opts.Secrets()
 	needsProof := !known || secrets.Needed || policy.Require == model.RequireToken
 	if key == nil && needsProof && !srv.m.UsesExternalCertificates() {

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -47,7 +48,7 @@ func (v View) bootstrap() Step {
 	case len(initial) < expected && v.EnoughFor < GraceDelay:
 		step.Reason = fmt.Sprintf("the missing nodes, for at most %v before bootstrapping without them: %d of %d nodes are available%s", GraceDelay, len(initial), expected, v.describeMissing())
 	case initial[0].Node.ID != v.Self.ID:
-		step.Reason = fmt.Sprintf("%s, which has the lowest ID, to bootstrap the cluster", initial[0].Address)
+		step.Reason = fmt.Sprintf("%s, which has the lowest ID, to bootstrap the cluster%s", initial[0].Address, v.DescribeForwarded())
 	default:
 		step.Action, step.Peers = Bootstrap, initial[:min(len(initial), expected)]
 	}
@@ -79,20 +80,38 @@ func rootCause(err error) string {
 	return " (" + err.Error() + ")"
 }
 
-// untrustedPeers returns the addresses of the peers that responded without a proof, in two groups.
+// untrustedPeers returns the addresses of the peers that responded without a proof, in three groups.
 // The "unaware" peers do not list this node as a peer. They may well have the same secrets, because
-// a node sends proofs only to its configured peers. All other peers without a proof are "unproven".
-func (v View) untrustedPeers() (unproven, unaware []string) {
+// a node sends proofs only to its configured peers. So may the "refusing" peers, which list this node,
+// but not at the address that it advertises. All other peers without a proof are "unproven".
+func (v View) untrustedPeers() (unproven, unaware, refusing []string) {
 	for _, p := range v.Peers {
 		switch {
 		case p.Node.ID == "" || p.Trusted:
 		case p.Node.Peers != nil && !slices.Contains(p.Node.Peers, v.Self.ID):
 			unaware = append(unaware, p.Address)
+		case p.Node.RefusesAddress:
+			refusing = append(refusing, p.Address)
 		default:
 			unproven = append(unproven, p.Address)
 		}
 	}
-	return unproven, unaware
+	return unproven, unaware, refusing
+}
+
+// DescribeForwarded lists the peers that advertise an address that this node does not list, as they do
+// behind a service address or a published port. Secrets do not admit them. The result is a suffix for
+// a Step's Reason, or "".
+func (v View) DescribeForwarded() string {
+	var forwarded []string
+	for _, p := range responders(v.Peers) {
+		advertised, err := netip.ParseAddrPort(p.Node.Address) // the text is untrusted
+		isListed := slices.ContainsFunc(v.Peers, func(other Peer) bool { return other.Address == p.Node.Address })
+		if err == nil && advertised.Addr().Zone() == "" && !isListed {
+			forwarded = append(forwarded, p.Address+" advertises "+p.Node.Address)
+		}
+	}
+	return describeGroup("--cluster.advertise-address differs from --cluster.peer: ", forwarded)
 }
 
 // clones returns the addresses of the peers that have this node's ID.
@@ -107,10 +126,12 @@ func (v View) clones() (addresses []string) {
 
 // describeMissing lists the peers that keep this node waiting, with the reasons.
 func (v View) describeMissing() string {
-	unproven, unaware := v.untrustedPeers()
+	unproven, unaware, refusing := v.untrustedPeers()
 	return describeUnreachable(v.Peers) +
 		describeGroup("clones, with a copy of this node's data directory: ", v.clones()) +
 		describeGroup("not configured with this node's address: ", unaware) +
+		describeGroup("this node advertises "+v.Self.Address+", but is listed at another address by ", refusing) +
+		v.DescribeForwarded() +
 		describeGroup("no proof of "+v.RequiredProof+": ", unproven)
 }
 
@@ -134,9 +155,11 @@ func describeGroup(label string, addresses []string) string {
 
 // adviseOnUntrusted returns advice about untrusted peers, or "" if there are none.
 func (v View) adviseOnUntrusted() string {
-	switch unproven, unaware := v.untrustedPeers(); {
+	switch unproven, unaware, refusing := v.untrustedPeers(); {
 	case len(unaware) > 0:
 		return v.adviseAddPeer(strings.Join(unaware, " and "))
+	case len(refusing) > 0:
+		return "start each node with --cluster.advertise-address set to the address that the others list in --cluster.peer"
 	case len(unproven) > 0:
 		return v.ProofAdvice
 	default:

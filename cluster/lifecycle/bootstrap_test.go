@@ -128,3 +128,20 @@ func TestEnoughIsReportedWhileWaiting(t *testing.T) {
 		}
 	}
 }
+
+// Behind a service address, a node advertises another address than the one that its peers list.
+func TestAddressMismatchIsNamed(t *testing.T) {
+	view := func(p lifecycle.Peer) lifecycle.View {
+		return lifecycle.View{Self: emptyNode("b", "a", "b"), Peers: peers(p), RequiredProof: "secrets", ProofAdvice: "copy them"}
+	}
+	refusing := untrusted(emptyNode("a", "a", "b"))
+	refusing.Node.RefusesAddress = true
+	expectStep(t, "this node's address", view(refusing), "wait: listed at another address by a:9094; start each node with --cluster.advertise-address")
+
+	forwarded := trusted(emptyNode("a", "a", "b"))
+	forwarded.Node.Address = "10.0.0.1:9094"
+	expectStep(t, "a peer's address", view(forwarded), "wait: a:9094 advertises 10.0.0.1:9094")
+
+	forwarded.Trusted = false
+	expectStep(t, "the secrets differ too", view(forwarded), "wait: no proof of secrets: a:9094; copy them")
+}

@@ -39,6 +39,9 @@ type Node struct {
 	// Peers lists the node's own ID and the IDs of those configured peers that responded to it. It
 	// is nil before the node's first poll.
 	Peers []model.NodeID `json:"peers,omitempty"`
+	// RefusesAddress is set if the node has not compared secrets with the asking node, because it does
+	// not list or cannot reach the address which that node advertises.
+	RefusesAddress bool `json:"refuses_address,omitempty"`
 	// Commands is the newest command version that the node supports.
 	Commands uint32 `json:"commands,omitempty"`
 	// Pod is nil unless the node recovers automatically.

@@ -44,7 +44,7 @@ func (m *Manager) bootstrap(ctx context.Context, initial []lifecycle.Peer) error
 	}
 	if !m.bootstrapsAlone() {
 		if err := m.gatherPromises(ctx, proposal, initial); err != nil {
-			return fmt.Errorf("all initial members to accept the bootstrap: %w", err)
+			return fmt.Errorf("all initial members to accept the bootstrap: %w%s", err, m.view().DescribeForwarded())
 		}
 	}
 	err := m.bootstrapRaft(ctx, voters)
