@@ -8,10 +8,12 @@ func printCapacity(out io.Writer, companies []companyResult) error {
 	if len(companies) == 0 {
 		return nil
 	}
-	t := newTable(out, "Teams", "Silences", "Firing alerts", "CPU, cores", "Memory, MiB", "Peak memory, MiB", "Disk, MiB")
+	t := newTable(out, "Workload", "Silences", "Firing alerts", "CPU, cores",
+		"Memory without file pages, MiB", "Peak resident, MiB", "Disk, MiB", "Written, GB a day", "Sent, GB a day")
 	for _, c := range companies {
 		cost := c.tocsin
-		t.addRow(c.Teams, c.NumSilences(), c.NumAlerts(), cost.steadyCores, cost.residentMiB, cost.peakMiB, cost.diskMiB)
+		t.addRow(c.Title(), c.NumSilences(), c.NumAlerts(), cost.steadyCores,
+			cost.anonymousMiB, cost.peakMiB, cost.diskMiB, cost.writtenGBPerDay, cost.sentGBPerDay)
 	}
 	return t.Flush()
 }

@@ -39,8 +39,10 @@ type companyCost struct {
 	// phaseCPU holds CPU seconds, by the title of the phase.
 	phaseCPU map[string]float64
 	totalCPU float64
-	// steadyCores and residentMiB are means over the steady minute.
-	steadyCores, residentMiB float64
+	// steadyCores, anonymousMiB and residentMiB are means over the steady minute.
+	steadyCores, anonymousMiB, residentMiB float64
+	// sentGBPerDay, to other nodes, and writtenGBPerDay are extrapolated from the steady minute.
+	sentGBPerDay, writtenGBPerDay float64
 	// peakMiB and diskMiB are from the node that needed most.
 	peakMiB, diskMiB float64
 	// messages counts those of all nodes.
@@ -54,12 +56,14 @@ type companyResult struct {
 }
 
 func (c companyResult) rows() []result {
-	title := func(what string) string { return fmt.Sprintf("%d teams: %s", c.Teams, what) }
+	title := func(what string) string { return c.Title() + ": " + what }
 	detail := func(what string) row { return row{title: title(what), noLimit: true} }
 	rows := []result{
 		{row{title: title("total, CPU-s")}, c.tocsin.totalCPU, c.baseline.totalCPU},
+		{row{title: title("memory without file pages, MiB")}, c.tocsin.anonymousMiB, c.baseline.anonymousMiB},
 		{row{title: title("resident memory, MiB")}, c.tocsin.residentMiB, c.baseline.residentMiB},
-		{detail("peak memory, MiB"), c.tocsin.peakMiB, c.baseline.peakMiB},
+		{detail("peak resident memory, MiB"), c.tocsin.peakMiB, c.baseline.peakMiB},
+		{detail("sent to other nodes, GB a day"), c.tocsin.sentGBPerDay, c.baseline.sentGBPerDay},
 		{detail("messages from all nodes"), c.tocsin.messages, c.baseline.messages},
 	}
 	for _, p := range companyPhases {
@@ -76,6 +80,8 @@ type companyRun struct {
 	firedAt time.Time
 	posts   int
 	cost    companyCost
+	// postedBytes is the size of the alerts that each node has been sent.
+	postedBytes int
 	// uncountedCPU is the CPU seconds that belong to no phase.
 	uncountedCPU float64
 }
@@ -84,7 +90,7 @@ type companyRun struct {
 func measureCompany(ctx context.Context, s setup, company load.Company, log io.Writer) (companyCost, error) {
 	r := &companyRun{company: company, slack: load.NewSlack()}
 	defer r.slack.Close()
-	name := fmt.Sprintf("%d teams, %s", company.Teams, s.program.Name)
+	name := fmt.Sprintf("%s, %s", company.Title(), s.program.Name)
 	err := s.runWith(ctx, r.files("4h"), func(tb *testbed) {
 		r.testbed = tb
 		r.measure(name, log)
@@ -98,7 +104,7 @@ func measureCompany(ctx context.Context, s setup, company load.Company, log io.W
 func (r *companyRun) files(repeatInterval string) server.Files {
 	return server.Files{
 		server.ConfigFile: r.company.Config(r.slack.URL, repeatInterval),
-		load.TemplateFile: load.Template,
+		load.TemplateFile: r.company.Templates(),
 	}
 }
 
@@ -130,9 +136,24 @@ func (r *companyRun) measure(name string, log io.Writer) {
 // alerts. Alertmanager can take two minutes, until its next full exchange. That wait is not counted,
 // because its cost is mostly idling and our scrapes.
 func (r *companyRun) createSilences() {
-	r.check(r.client.PostAll(r.ctx, r.node().URL+silencesPath, r.company.Silences(0, r.company.NumSilences())))
+	r.postSilences()
 	r.pause(settleDelay)
 	r.uncountedCPU = r.cpu(func() { r.await(2*time.Second, r.checkSilences) })
+}
+
+// postSilences posts an ordinary installation's few silences one per round of Alertmanager's gossip.
+// Otherwise a node misses some, and the run has to wait for the full exchange.
+func (r *companyRun) postSilences() {
+	const gossipInterval = 200 * time.Millisecond
+	url, bodies := r.node().URL+silencesPath, r.company.Silences(0, r.company.NumSilences())
+	if r.company != load.Ordinary() {
+		r.check(r.client.PostAll(r.ctx, url, bodies))
+		return
+	}
+	for body := range bodies {
+		r.check(r.client.Post(r.ctx, url, body))
+		r.pause(gossipInterval)
+	}
 }
 
 func (r *companyRun) checkSilences() error {
@@ -151,19 +172,36 @@ func (r *companyRun) fire() {
 
 // steadyMinute has one resend of each alert, one flush of each group, and some new silences.
 func (r *companyRun) steadyMinute() {
-	const silences = 20
+	const samples = 20
 	began := time.Now()
+	oldSent, oldWritten := r.sent(), r.written()
 	cpu := r.cpu(func() {
 		r.postAlerts(companyLifetime)
+		silences := slices.Collect(r.company.Silences(r.company.NumSilences(), r.company.SilencesPerMinute()))
 		next := began
-		for body := range r.company.Silences(r.company.NumSilences(), silences) {
-			r.check(r.client.Post(r.ctx, r.node().URL+silencesPath, body))
-			next = next.Add(time.Minute / silences)
+		for i := range samples {
+			if i < len(silences) {
+				r.check(r.client.Post(r.ctx, r.node().URL+silencesPath, silences[i]))
+			}
+			next = next.Add(time.Minute / samples)
 			r.pause(time.Until(next))
-			r.cost.residentMiB += r.resident() / mib / silences
+			r.cost.anonymousMiB += r.anonymous() / mib / samples
+			r.cost.residentMiB += r.resident() / mib / samples
 		}
 	})
-	r.cost.steadyCores = cpu / time.Since(began).Seconds()
+	took := time.Since(began)
+	days := took.Hours() / 24
+	r.cost.steadyCores = cpu / took.Seconds()
+	r.cost.sentGBPerDay = (r.sent() - oldSent) / gb / days
+	r.cost.writtenGBPerDay = (r.written() - oldWritten) / gb / days
+}
+
+// sent returns a counter of the bytes that the mean node sends to the others. It is the loopback
+// traffic without the posted alerts, so it is too high while notifications are being sent.
+func (r *companyRun) sent() float64 {
+	total, err := server.LoopbackBytes()
+	r.check(err)
+	return float64(total)/clusterSize - float64(r.postedBytes)
 }
 
 func (r *companyRun) listGroups() { r.list(alertsPath+"/groups", r.company.NumAlerts()) }
@@ -192,18 +230,6 @@ func (r *companyRun) reload() {
 	}
 }
 
-// leaderTerm returns the Raft term, and fails if Tocsin has no leader. It returns 0 for the baseline.
-func (r *companyRun) leaderTerm() float64 {
-	if r.isBaseline {
-		return 0
-	}
-	term := slices.Max(r.metric("tocsin_raft_term"))
-	if !slices.Contains(r.metric("tocsin_raft_leader"), 1) {
-		r.fail(fmt.Errorf("no leader in term %v", term))
-	}
-	return term
-}
-
 func (r *companyRun) resolve() {
 	r.check(r.checkGroups(0))
 	r.postAlerts(0)
@@ -213,7 +239,9 @@ func (r *companyRun) resolve() {
 // postAlerts posts all alerts, each time with other annotations.
 func (r *companyRun) postAlerts(lifetime time.Duration) {
 	r.posts++
-	r.post(r.company.Alerts(r.firedAt, r.posts), lifetime)
+	alerts := r.company.Alerts(r.firedAt, r.posts)
+	r.postedBytes += alerts.Size()
+	r.post(alerts, lifetime)
 }
 
 // awaitGroups waits until checkGroups succeeds, and then for duplicates.

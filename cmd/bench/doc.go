@@ -3,14 +3,15 @@
 //
 // Every alert is posted to all nodes, as Prometheus does. The nodes run on loopback addresses, keep
 // their data in $TMPDIR, and share the machine's CPUs with the load generator. CPU time and memory
-// are the mean of the nodes. The main workload is a [load.Company], at two sizes. Latency and idle
-// cost are measured with a small configuration. A second table shows only Tocsin, for capacity
-// planning.
+// are the mean of the nodes. The main workloads are [load.Ordinary] and a large, synthetic
+// [load.Company]. A burst runs with a CPU limit, and is skipped if no cgroup may be created. Latency
+// and idle cost are measured with a small configuration. A second table shows only Tocsin, for
+// capacity planning. Network traffic is read from the loopback interface, so nothing else should use it.
 //
 // Standard output is the Markdown for cmd/tocsin/docs/measured.md. Progress and verdicts go to
 // standard error. The command fails if:
 //   - a program doesn't notify all of the company's groups, as firing and as resolved;
-//   - Tocsin loses its leader during a reload, or sends a duplicate in a burst;
+//   - Tocsin loses its leader during a reload, or sends a duplicate in a burst without a CPU limit;
 //   - a ratio to Alertmanager is more than 1.5 times the one recorded in that file. Ratios are
 //     checked only against the version of Alertmanager in go.mod.
 package main

@@ -30,11 +30,11 @@ type plan struct {
 	soakDuration time.Duration
 }
 
-// companySizes are fractions of plan.teams.
-var companySizes = []struct {
-	name    string
-	divisor int
-}{{"company", 1}, {"quarter", 4}}
+// These names select the companies in -rows.
+const (
+	ordinaryName = "ordinary"
+	largeName    = "company"
+)
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -73,10 +73,11 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	for _, c := range companies {
 		results = append(results, c.rows()...)
 	}
+	limited, limitedErr := p.compareLimited(ctx, log)
 	others, othersErr := p.compare(ctx, log)
-	results = append(results, others...)
+	results = slices.Concat(results, limited, others)
 	printErr := errors.Join(printResults(out, baseline, results), printCapacity(out, companies))
-	return errors.Join(companiesErr, othersErr, printErr, rec.check(baseline, results, log))
+	return errors.Join(companiesErr, limitedErr, othersErr, printErr, rec.check(baseline, results, log))
 }
 
 // compareCompanies runs the company's workload at the selected sizes. It continues after an error,
@@ -84,39 +85,42 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 func (p plan) compareCompanies(ctx context.Context, log io.Writer) ([]companyResult, error) {
 	var all []companyResult
 	var errs []error
-	for _, size := range companySizes {
+	sizes := []struct {
+		name    string
+		company load.Company
+	}{{ordinaryName, load.Ordinary()}, {largeName, load.Company{Teams: p.teams}}}
+	for _, size := range sizes {
 		if !slices.Contains(p.selected, size.name) {
 			continue
 		}
-		c := companyResult{Company: load.Company{Teams: max(1, p.teams/size.divisor)}}
+		c := companyResult{Company: size.company}
 		var err error
-		c.tocsin, err = measureCompany(ctx, setup{program: p.tocsin}, c.Company, log)
-		if err == nil && p.baseline.Path != "" {
-			c.baseline, err = measureCompany(ctx, setup{program: p.baseline, isBaseline: true}, c.Company, log)
-		}
-		if err != nil {
+		if c.tocsin, err = measureCompany(ctx, setup{program: p.tocsin}, c.Company, log); err != nil {
 			errs = append(errs, err)
 			continue
+		}
+		if p.baseline.Path != "" {
+			c.baseline, err = measureCompany(ctx, setup{program: p.baseline, isBaseline: true}, c.Company, log)
+			errs = append(errs, err)
 		}
 		all = append(all, c)
 	}
 	return all, errors.Join(errs...)
 }
 
-// compare runs the selected measurements. After an error, it returns the rows completed so far.
+// compare runs the selected measurements. It continues after an error.
 func (p plan) compare(ctx context.Context, log io.Writer) ([]result, error) {
 	var all []result
+	var errs []error
 	for _, m := range measurements {
 		if !slices.Contains(p.selected, m.name) {
 			continue
 		}
 		results, err := p.alternate(ctx, m, log)
-		if err != nil {
-			return all, err
-		}
+		errs = append(errs, err)
 		all = append(all, results...)
 	}
-	return all, nil
+	return all, errors.Join(errs...)
 }
 
 // alternate measures the two programs in turns, each time in a new cluster.
@@ -151,10 +155,7 @@ func (p plan) alternate(ctx context.Context, m measurement, log io.Writer) ([]re
 }
 
 func parse(args []string, log io.Writer) (plan, error) {
-	var names []string
-	for _, size := range companySizes {
-		names = append(names, size.name)
-	}
+	names := []string{ordinaryName, largeName, limitedName}
 	for _, m := range measurements {
 		names = append(names, m.name)
 	}
@@ -166,7 +167,7 @@ func parse(args []string, log io.Writer) (plan, error) {
 	am := fs.String("alertmanager", installed, "the Alertmanager binary; empty for none")
 	selectedNames := fs.String("rows", strings.Join(names, ","), "what to measure")
 	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure notifications")
-	fs.IntVar(&p.teams, "teams", 500, "the size of the company; each team has 40 alerts and 6 silences")
+	fs.IntVar(&p.teams, "teams", 500, "the size of the large company; each team has 40 alerts and 6 silences")
 	fs.DurationVar(&p.soakDuration, "long", 0, "instead, run one node at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
 		return p, err

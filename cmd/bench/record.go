@@ -89,6 +89,8 @@ func (rec record) check(baseline string, results []result, log io.Writer) error 
 		switch {
 		case r.noLimit:
 			verdict = "no limit"
+		case r.baseline == 0:
+			verdict = "no baseline"
 		case !isRecorded:
 			verdict = "not recorded"
 		case r.ratio() > tolerance*recorded:

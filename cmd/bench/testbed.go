@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +26,7 @@ const (
 	awaitTimeout = 10 * time.Minute
 
 	mib = 1 << 20
+	gb  = 1e9
 )
 
 // setup configures the servers of a measurement.
@@ -162,6 +164,18 @@ func (tb *testbed) metric(selector string) []float64 {
 	return values
 }
 
+// leaderTerm returns the Raft term, and fails if Tocsin has no leader. It returns 0 for the baseline.
+func (tb *testbed) leaderTerm() float64 {
+	if tb.isBaseline {
+		return 0
+	}
+	term := slices.Max(tb.metric("tocsin_raft_term"))
+	if !slices.Contains(tb.metric("tocsin_raft_leader"), 1) {
+		tb.fail(fmt.Errorf("no leader in term %v", term))
+	}
+	return term
+}
+
 // await polls the condition until it returns nil. It fails the measurement after awaitTimeout.
 func (tb *testbed) await(interval time.Duration, condition func() error) {
 	began := time.Now()
@@ -188,6 +202,12 @@ func (tb *testbed) totalCPU() float64 { return mean(tb, (*server.Server).CPU) / 
 
 // resident returns the mean resident memory of the nodes, in bytes.
 func (tb *testbed) resident() float64 { return mean(tb, (*server.Server).Resident) }
+
+// anonymous is like resident, but leaves out file pages.
+func (tb *testbed) anonymous() float64 { return mean(tb, (*server.Server).Anonymous) }
+
+// written returns the bytes that the mean node has written to disk since it started.
+func (tb *testbed) written() float64 { return mean(tb, (*server.Server).Written) }
 
 // mean reads a value from each node, and returns the mean.
 func mean[T ~int64](tb *testbed, read func(*server.Server) (T, error)) float64 {

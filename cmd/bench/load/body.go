@@ -35,6 +35,15 @@ func (a Alerts) EndingIn(d time.Duration) iter.Seq[[]byte] {
 	}
 }
 
+// Size returns the bytes of all request bodies.
+func (a Alerts) Size() int {
+	size := 0
+	for _, b := range a.bodies {
+		size += len(b)
+	}
+	return size
+}
+
 // Pods returns n alerts about pods, numbered from firstID. Each alert has 10 labels and 3
 // annotations, and its own instance, pod and description. The alerts are spread over 50 namespaces
 // and 40 alertnames. Their start times lie in the ten minutes before the given time.

@@ -9,7 +9,27 @@ import (
 
 // Company is the workload of a company whose teams share one configuration. Each team has its own
 // routes, Slack channel, alerts and silences.
-type Company struct{ Teams int }
+type Company struct {
+	Teams int
+	// ordinary trades the child routes and most silences for richer messages. See [Ordinary].
+	ordinary bool
+}
+
+// Title names the company in tables.
+func (c Company) Title() string {
+	if c.ordinary {
+		return "Ordinary"
+	}
+	return fmt.Sprintf("%d teams", c.Teams)
+}
+
+// Templates returns the contents of TemplateFile.
+func (c Company) Templates() string {
+	if c.ordinary {
+		return ordinaryTemplates
+	}
+	return Template
+}
 
 const (
 	groupsPerTeam   = 4
@@ -19,7 +39,7 @@ const (
 	teamsPerRule    = 5
 )
 
-// TemplateFile is the name under which a company's configuration expects Template.
+// TemplateFile is the name under which a company's configuration expects its templates.
 const TemplateFile = "slack.tmpl"
 
 // Template renders the text of a company's Slack messages.
@@ -58,10 +78,23 @@ func (c Company) NumGroups() int { return c.Teams * groupsPerTeam }
 func (c Company) NumAlerts() int { return c.Teams * alertsPerTeam }
 
 // NumSilences returns the number of silences that exist before the alerts fire.
-func (c Company) NumSilences() int { return c.Teams * silencesPerTeam }
+func (c Company) NumSilences() int {
+	if c.ordinary {
+		return ordinarySilences
+	}
+	return c.Teams * silencesPerTeam
+}
 
-// Config returns the configuration. Every alert is compared with the route of every team. The
-// inhibition rules have to be evaluated, but inhibit nothing.
+// SilencesPerMinute returns the number of silences that are created in a steady minute.
+func (c Company) SilencesPerMinute() int {
+	if c.ordinary {
+		return 1
+	}
+	return 20
+}
+
+// Config returns the configuration. Unless the company is ordinary, every alert is compared with the
+// route of every team. The inhibition rules have to be evaluated, but inhibit nothing.
 func (c Company) Config(slackURL, repeatInterval string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `templates: [%s]
@@ -73,26 +106,7 @@ route:
   repeat_interval: %s
   routes:
 `, TemplateFile, repeatInterval)
-	for team := range c.Teams {
-		pattern := fmt.Sprintf(namespacePatterns[team%len(namespacePatterns)], team)
-		fmt.Fprintf(&b, `  - receiver: team-%d
-    matchers: ['namespace=~%q']
-    continue: true
-    routes:
-    - matchers: ['severity="page"']
-    - matchers: ['env=~"dev|test"']
-`, team, pattern)
-	}
-	b.WriteString("receivers:\n- name: nobody\n")
-	for team := range c.Teams {
-		fmt.Fprintf(&b, `- name: team-%[1]d
-  slack_configs:
-  - api_url: %[2]s/%[1]d
-    channel: '#team-%[1]d'
-    send_resolved: true
-    text: '{{ template "text" . }}'
-`, team, slackURL)
-	}
+	c.writeTeams(&b, slackURL)
 	const rule = `- source_matchers: ['%s=%q']
   target_matchers: ['severity=~"warning|info"']
   equal: [%s]
@@ -105,20 +119,52 @@ route:
 	return b.String()
 }
 
+// writeTeams writes the teams' routes, and then all receivers.
+func (c Company) writeTeams(b *strings.Builder, slackURL string) {
+	for team := range c.Teams {
+		pattern := fmt.Sprintf(namespacePatterns[team%len(namespacePatterns)], team)
+		fmt.Fprintf(b, `  - receiver: team-%d
+    matchers: ['namespace=~%q']
+`, team, pattern)
+		if !c.ordinary {
+			b.WriteString(`    continue: true
+    routes:
+    - matchers: ['severity="page"']
+    - matchers: ['env=~"dev|test"']
+`)
+		}
+	}
+	b.WriteString("receivers:\n- name: nobody\n")
+	for team := range c.Teams {
+		fmt.Fprintf(b, `- name: team-%[1]d
+  slack_configs:
+  - api_url: %[2]s/%[1]d
+    channel: '#team-%[1]d'
+    send_resolved: true
+    text: '{{ template "text" . }}'
+`, team, slackURL)
+		if c.ordinary {
+			b.WriteString(ordinaryFields)
+		}
+	}
+}
+
+// alertFormat takes the pod, a value, the start, the problem, the namespace, the node and the severity.
+const alertFormat = `{"annotations":{"description":"Pod %[1]s is at %[2]d%% of its limit.","summary":"A pod has a problem."},` +
+	`"endsAt":"` + timeLayout + `","startsAt":"%[3]s","generatorURL":"http://prometheus:9090/graph?g0.expr=up",` +
+	`"labels":{"alertname":"Problem%[4]d","cluster":"eu1","env":"prod","job":"kube-state-metrics",` +
+	`"namespace":"%[5]s","node":"node%[6]d","pod":"%[1]s","severity":"%[7]s"}}`
+
 // Alerts returns all alerts. Their descriptions contain the value, like annotations that use
 // $value in an alerting rule.
 func (c Company) Alerts(start time.Time, value int) Alerts {
-	const format = `{"annotations":{"description":"Pod %[1]s is at %[2]d%% of its limit.","summary":"A pod has a problem."},` +
-		`"endsAt":"` + timeLayout + `","startsAt":"%[3]s","generatorURL":"http://prometheus:9090/graph?g0.expr=up",` +
-		`"labels":{"alertname":"Problem%[4]d","cluster":"eu1","env":"prod","job":"kube-state-metrics",` +
-		`"namespace":"%[5]s","node":"node%[6]d","pod":"%[1]s","severity":"%[7]s"}}`
 	const nodes = 997
 	severities := []string{"critical", "warning", "info"}
 	return batchAlerts(c.NumAlerts(), func(b []byte, i int) []byte {
 		pod := fmt.Sprintf("web-7d9f8b6c5d-%06d", i)
 		problem := i / alertsPerGroup % groupsPerTeam
 		severity := severities[i%alertsPerGroup%len(severities)]
-		return fmt.Appendf(b, format, pod, value, formatTime(start), problem, namespaceOf(i), i%nodes, severity)
+		return fmt.Appendf(b, alertFormat, pod, value, formatTime(start), problem, namespaceOf(i), i%nodes, severity)
 	})
 }
 

@@ -103,3 +103,17 @@ func TestSlackCountsEachGroupOnce(t *testing.T) {
 		t.Errorf("Received() = %+v, want %+v", got, want)
 	}
 }
+
+func TestOrdinaryUsesAllItsTemplates(t *testing.T) {
+	company := load.Ordinary()
+	files := company.Config("http://slack", "4h") + company.Templates()
+	definitions := regexp.MustCompile(`define ("\S+")`).FindAllStringSubmatch(files, -1)
+	if len(definitions) != 40 {
+		t.Errorf("%d templates, want 40", len(definitions))
+	}
+	for _, d := range definitions {
+		if !strings.Contains(files, "template "+d[1]) {
+			t.Errorf("nothing calls template %s", d[1])
+		}
+	}
+}

@@ -2,10 +2,12 @@ package load
 
 import (
 	"io"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"sync"
+	"time"
 )
 
 // Slack receives and counts the messages of a [Company]. The caller must call Close.
@@ -29,6 +31,19 @@ type Received struct {
 func NewSlack() *Slack {
 	s := &Slack{firing: make(map[string]bool), resolved: make(map[string]bool)}
 	s.Server = httptest.NewServer(http.HandlerFunc(s.receive))
+	return s
+}
+
+// NewRemoteSlack is like NewSlack, but resembles the real service: it uses HTTPS, and takes 200 ms
+// to respond.
+func NewRemoteSlack() *Slack {
+	s := &Slack{firing: make(map[string]bool), resolved: make(map[string]bool)}
+	s.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.receive(w, r)
+		time.Sleep(200 * time.Millisecond) // the response is buffered until the handler returns
+	}))
+	s.Config.ErrorLog = log.New(io.Discard, "", 0) // overloaded servers abandon many handshakes
+	s.StartTLS()
 	return s
 }
 

@@ -22,6 +22,8 @@ type Program struct {
 	// subcommand.
 	Path string
 	Args []string
+	// Millicores, if not 0, is the CPU limit of each server. Start may then return ErrNoCgroup.
+	Millicores int
 }
 
 // Tocsin returns the Program for a Tocsin binary.
@@ -54,6 +56,7 @@ type Server struct {
 	// URL is the API's base URL, without a trailing slash. Dir holds the configuration and data.
 	URL, Dir string
 	process  *testkit.Process // nil if it could not be started
+	cgroup   string           // empty without a CPU limit
 }
 
 // startTimeout is how long a server may take to start listening.
@@ -96,7 +99,15 @@ func (s *Server) Write(files Files) error {
 
 func (s *Server) run(ctx context.Context, p Program, flags []string) error {
 	baseFlags := []string{"--config.file=" + filepath.Join(s.Dir, ConfigFile), "--storage.path=" + filepath.Join(s.Dir, "data"), "--web.listen-address=127.0.0.1:0"}
-	process, err := testkit.Run(testkit.Spec{Name: p.Name, Argv: slices.Concat([]string{p.Path}, p.Args, baseFlags, flags)})
+	argv := slices.Concat([]string{p.Path}, p.Args, baseFlags, flags)
+	if p.Millicores > 0 {
+		var err error
+		if s.cgroup, err = newCgroup(p.Millicores); err != nil {
+			return err
+		}
+		argv = inCgroup(s.cgroup, argv)
+	}
+	process, err := testkit.Run(testkit.Spec{Name: p.Name, Argv: argv})
 	if err != nil {
 		return err
 	}
@@ -113,9 +124,12 @@ func (s *Server) run(ctx context.Context, p Program, flags []string) error {
 // pid returns the process ID.
 func (s *Server) pid() int { return s.process.PID() }
 
-// Stop kills the process and removes its directory. It may be called more than once.
+// Stop kills the process and removes its directory and cgroup. It may be called more than once.
 func (s *Server) Stop() {
 	defer os.RemoveAll(s.Dir)
+	if s.cgroup != "" {
+		defer os.Remove(s.cgroup)
+	}
 	if s.process != nil {
 		s.process.Kill()
 	}

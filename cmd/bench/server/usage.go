@@ -30,6 +30,29 @@ func (s *Server) CPU() (time.Duration, error) {
 // Resident returns the resident memory, in bytes.
 func (s *Server) Resident() (int64, error) { return s.memory("VmRSS:") }
 
+// Anonymous returns the resident memory without file pages, which the kernel can reclaim, in bytes.
+func (s *Server) Anonymous() (int64, error) { return s.memory("RssAnon:") }
+
+// Written returns the bytes that the process has written to disk so far. The kernel counts whole
+// pages, and leaves out the file system's journal.
+func (s *Server) Written() (int64, error) {
+	counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.pid()))
+	if err != nil {
+		return 0, fmt.Errorf("read disk writes: %w", err)
+	}
+	return numberAfter(counters, "write_bytes:")
+}
+
+// LoopbackBytes returns the traffic on the loopback interface so far, with packet headers. It
+// includes that of all other processes in the network namespace.
+func LoopbackBytes() (int64, error) {
+	counters, err := os.ReadFile("/proc/net/dev")
+	if err != nil {
+		return 0, fmt.Errorf("read network traffic: %w", err)
+	}
+	return numberAfter(counters, "    lo:")
+}
+
 // memory returns a field of the process's status, in bytes.
 func (s *Server) memory(field string) (int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.pid()))
