@@ -40,7 +40,7 @@ func TestReadmeSingleNode(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	// The node ends with the shell, which is the first process of its PID namespace.
-	cmd := exec.CommandContext(ctx, testkit.NeedTool(t, "unshare"), "--net", "--pid", "--kill-child", "sh", "-c", script, testkit.UnderTest(t).Path)
+	cmd := exec.CommandContext(ctx, testkit.NeedTool(t, "unshare"), "--net", "--pid", "--kill-child", "sh", "-c", script, testkit.UnderTest(t).Argv[0])
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "receiver mine") {
 		t.Errorf("the alert did not reach the configured receiver (%v):\n%s", err, out)
