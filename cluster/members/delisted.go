@@ -96,7 +96,7 @@ func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configura
 			continue
 		}
 		if !other.isDelisted() {
-			wait = wait || a.mayLeaveSoon(ctx, other.Server)
+			wait = a.mayLeaveSoon(ctx, other.Server) || wait
 			continue
 		}
 		switch a.presenceOf(ctx, other.Server) {
