@@ -43,7 +43,7 @@ func (r *Raft) Metrics() []prometheus.Collector {
 		}),
 		gauge("tocsin_raft_leader", "1 if this node is the leader.", func() float64 { return boolToFloat(r.IsLeader()) }),
 		gauge("tocsin_raft_quorum", "1 if a leader is reachable.", func() float64 { return boolToFloat(r.HasQuorum()) }),
-		gauge("tocsin_raft_storage_failed", "1 if this node's disk failed or hangs.", func() float64 {
+		gauge("tocsin_raft_storage_failed", "1 if this node's disk failed or hangs, or its log needs a newer version.", func() float64 {
 			_, err := r.DiskFailure()
 			return boolToFloat(err != nil)
 		}),

@@ -130,7 +130,7 @@ func (v View) describeMissing() string {
 	return describeUnreachable(v.Peers) +
 		describeGroup("clones, with a copy of this node's data directory: ", v.clones()) +
 		describeGroup("not configured with this node's address: ", unaware) +
-		describeGroup("this node advertises "+v.Self.Address+", but is listed at another address by ", refusing) +
+		describeGroup("this node advertises "+v.Self.Address+", but is not reached there, or is listed at another address by ", refusing) +
 		v.DescribeForwarded() +
 		describeGroup("no proof of "+v.RequiredProof+": ", unproven)
 }
