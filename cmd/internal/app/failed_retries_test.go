@@ -36,7 +36,7 @@ func TestRetriesAreSummedUp(t *testing.T) {
 			t.Errorf("the history has %d failures (error: %v), want the first attempt and its retries", len(failed), err)
 		}
 		expect(why, fmt.Sprintf("failed %d times", len(tc.receiver.Arrivals())-1))
-		expect("/api/tocsin/v1/why?filter=pod%3D1", "failed about ")
+		expect("/api/tocsin/v1/why?filter=pod%3D1", "times, at first for earlier alerts")
 		expect("/api/tocsin/v1/report", "failed for 3 min")
 		expect("/history?hours=240", "This period is incomplete")
 	})

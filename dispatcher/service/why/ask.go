@@ -62,7 +62,7 @@ func (ex *Explainer) Ask(ms []*labels.Matcher) timeline.Answer {
 func withoutContradictions(all []timeline.Explanation) []timeline.Explanation {
 	return slices.DeleteFunc(slices.Clone(all), func(s timeline.Explanation) bool {
 		return !s.Notified && slices.ContainsFunc(all, func(other timeline.Explanation) bool {
-			isSameFiring := maps.Equal(other.Labels, s.Labels) && other.Steps[0].At.Equal(s.Steps[0].At.Time)
+			isSameFiring := maps.Equal(other.Labels, s.Labels) && arrivalIn(other.Steps).Equal(arrivalIn(s.Steps))
 			return isSameFiring && other.Notified && other.Receiver == s.Receiver
 		})
 	})

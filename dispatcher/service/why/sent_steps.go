@@ -148,7 +148,6 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	tries := make(map[string]int)       // number of consecutive failures, by integration
 	failureStep := make(map[string]int) // index of the step that describes those failures
 	firstErr := make(map[string]string) // error of the first of those failures
-	isEstimate := make(map[string]bool) // set if the group's retries began before the alert
 	noResolved := ex.opts.Dispatcher.RunningConfig().NoResolved
 	for _, e := range q.deliveries() {
 		d := new(*e.Delivery)
@@ -168,10 +167,8 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 			out = append(out, s)
 			continue
 		}
-		since := model.MillisOf(q.since)
 		if tries[id] == 0 {
-			s.At = model.AtMillis(max(d.FirstAt(), since))
-			isEstimate[id] = d.FirstAt() < since
+			s.At = model.AtMillis(d.FirstAt())
 			failureStep[id], out = len(out), append(out, s)
 			firstErr[id] = s.Note
 		}
@@ -180,12 +177,12 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 		if s.Note != firstErr[id] { // the step has the time of the first failure
 			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", firstErr[id], timeline.Clock(at, ex.opts.Now().UTC()), s.Note)
 		}
-		tries[id] += d.TriesSince(since)
+		tries[id] += max(1, int(d.Tries))
 		if tries[id] > 1 {
-			if isEstimate[id] {
-				step.Text += " about"
-			}
 			step.Text += fmt.Sprintf(" %d times", tries[id])
+		}
+		if step.At.Before(q.since.Truncate(time.Millisecond)) { // the group's retries share one record
+			step.Text += ", at first for earlier alerts"
 		}
 	}
 	return elideMiddle(out)

@@ -87,7 +87,7 @@ func wasRoutedBefore(r *history.Run, t time.Time) bool {
 }
 
 // sortSteps sorts steps by time. The first step must be the alert's arrival at this node. Any step
-// with an earlier time is given the time of the arrival.
+// with an earlier time is given the time of the arrival, except for failures of the group that began earlier.
 //
 // After a restart, the alert may arrive later than notifications or acknowledgements for it. In
 // that case sortSteps begins the story with a "Started firing" step at startsAt, so that those
@@ -102,7 +102,8 @@ func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 	}
 	first := steps[0].At
 	for i := range steps {
-		if steps[i].At.IsZero() || steps[i].At.Before(first.Time) {
+		isGroupFailure := steps[i].Kind == timeline.Failed && steps[i].Delivery != 0 && steps[i].At.Before(startsAt.Truncate(time.Millisecond))
+		if steps[i].At.Before(first.Time) && !isGroupFailure {
 			steps[i].At = first
 		}
 	}
@@ -266,4 +267,9 @@ func (ex *Explainer) addNotes(s *timeline.Story) {
 		s.Steps = append(s.Steps, timeline.Step{At: model.AtMillis(n.At), Kind: timeline.Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
 	}
 	slices.SortStableFunc(s.Steps, func(a, b timeline.Step) int { return a.At.Compare(b.At.Time) })
+}
+
+// arrivalIn returns the time of the alert's first own step in a result of sortSteps.
+func arrivalIn(steps []timeline.Step) time.Time {
+	return steps[slices.IndexFunc(steps, func(s timeline.Step) bool { return s.Kind != timeline.Failed })].At.Time
 }
