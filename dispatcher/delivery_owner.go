@@ -24,6 +24,7 @@ func (d *delivery) ConfigRev() uint64 { return d.run.rev.Load() }
 func (d *delivery) Delivered(out *sender.Outgoing) {
 	out.Data = escalation.WithTimerData(out.Data, d.timerData)
 	out.Data = out.Data.WithTick(model.MillisOf(out.Message.Now))
+	d.futureStarts = futureStartsIn(out.Message)
 	if opensStage := out.Record.Escalation != nil && out.Message.Reminds; opensStage {
 		d.dispatcher.metrics.escalations.WithLabelValues(d.key.Receiver).Inc()
 	}

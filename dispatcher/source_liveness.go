@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/sender/turn"
 	"tocsin/fsm/model"
 )
@@ -67,14 +68,15 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 // after its last message. A node that ignores timeouts never records the end of an event that is posted
 // only once, so every later occurrence would count as notified. Imported alerts stay known, because
 // Alertmanager has recorded their ends, and an alert without startsAt only seems to be new.
-func (r *recipient) withoutRecurred(v *view, base model.Entry) model.Entry {
-	if _, imported := r.knownEntry().Must.CutImported(); len(imported) > 0 {
+func (d *delivery) withoutRecurred(v *view, base model.Entry) model.Entry {
+	if _, imported := d.knownEntry().Must.CutImported(); len(imported) > 0 {
 		return base
 	}
 	var recurred model.AlertSet
 	for _, h := range v.firing.Intersect(base.Must) {
 		// A message that is sent after its tick has the newest occurrence of each of its alerts.
-		isInMessage := model.MillisOf(alert.Time(v.find(h).alert.StartsAt)) < base.Stamp
+		start := v.find(h).alert.StartsAt
+		isInMessage := model.MillisOf(alert.Time(start)) < base.Stamp || d.futureStarts[h] == start
 		if v.beganAfterMessage(h, &base) && !isInMessage {
 			recurred = append(recurred, h)
 		}
@@ -82,4 +84,19 @@ func (r *recipient) withoutRecurred(v *view, base model.Entry) model.Entry {
 	base.Must = base.Must.Minus(recurred)
 	base.Maybe = base.Maybe.Union(recurred)
 	return base
+}
+
+// futureStartsIn returns the starts of the alerts of m that lie after its tick, as with a wrong clock. Once
+// that time has come, such an alert would look like a new occurrence.
+func futureStartsIn(m *notify.Message) (starts map[model.AlertHash]int64) {
+	for _, a := range m.Alerts {
+		if !alert.Time(a.Alert.StartsAt).After(m.Now) {
+			continue
+		}
+		if starts == nil {
+			starts = make(map[model.AlertHash]int64)
+		}
+		starts[a.Alert.Hash] = a.Alert.StartsAt
+	}
+	return starts
 }

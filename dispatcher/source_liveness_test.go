@@ -140,3 +140,13 @@ func TestIsolatedNodeNotifiesRetriedOccurrenceOnce(t *testing.T) {
 		tc.expectMessages("hook firing BackupFailed")
 	})
 }
+
+// The source's clock is three minutes ahead. Its alert does not recur when the node's clock gets there.
+func TestFutureStartIsNotARecurrence(t *testing.T) {
+	withCluster(t, 1, simpleConfig("10s", "1m", "4h"), func(tc *testCluster) {
+		partition(3, tc.nodes[0])
+		tc.nodes[0].Post([]alert.Alert{newAlert("a", tc.t0.Add(3*minute), tc.t0.Add(time.Hour), tc.t0)})
+		tc.sleepUntil(10 * minute)
+		tc.expectMessages("hook firing a")
+	})
+}
