@@ -39,5 +39,5 @@ func (s *stage) addFailure(d model.Delivery, previousSeq uint64) uint64 {
 func isRetryOf(previous, d *model.Delivery) bool {
 	allAlertsAreNew := d.Subject != nil && previous.FirstAt() < d.Subject.Start && d.Subject.Start <= d.At
 	sameState := (d.Firing > 0) == (previous.Firing > 0) && (d.Ended > 0) == (previous.Ended > 0)
-	return !allAlertsAreNew && sameState && d.At-previous.At <= maxRetryGap
+	return !allAlertsAreNew && sameState && d.Rotation == previous.Rotation && d.At-previous.At <= maxRetryGap
 }

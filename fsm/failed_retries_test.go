@@ -59,6 +59,7 @@ func TestWhatEndsRetries(t *testing.T) {
 		"future start":    {[]model.Delivery{{At: 40, Firing: 1, Subject: &model.Subject{Start: 99}}}, []uint32{1, 3}},
 		"new incident":    {[]model.Delivery{{At: 40, Firing: 1, Subject: &model.Subject{Start: 25}}}, []uint32{1, 2, 1}},
 		"end":             {[]model.Delivery{{At: 40, Resolved: 1, Ended: 35}}, []uint32{1, 2, 1}},
+		"other rotation":  {[]model.Delivery{{At: 40, Firing: 1, Rotation: "db"}}, []uint32{1, 2, 1}},
 		"pause":           {[]model.Delivery{{At: 3_600_000, Firing: 1}}, []uint32{1, 2, 1}},
 		"success":         {[]model.Delivery{{At: 40, Outcome: model.OutcomeSent}, {At: 50, Firing: 1}}, []uint32{1, 2, 1, 1}},
 	} {

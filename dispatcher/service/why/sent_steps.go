@@ -61,7 +61,7 @@ func (q *sentQuery) deliveries() []*history.Event {
 		return e.Delivery.Key.Receiver
 	}
 	slices.SortStableFunc(all, func(a, b *history.Event) int {
-		return cmp.Or(a.At.Compare(b.At), cmp.Compare(otherReceiver(a), otherReceiver(b)))
+		return cmp.Or(cmp.Compare(a.Delivery.FirstAt(), b.Delivery.FirstAt()), cmp.Compare(otherReceiver(a), otherReceiver(b)))
 	})
 	return slices.DeleteFunc(q.withoutLate(all), func(e *history.Event) bool {
 		mayReportEnd := e.Delivery.Resolved > 0 && !q.firing && !e.At.Before(q.firedUntil)
