@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -152,6 +153,37 @@ func TestReplacementOutlastsBadLookups(t *testing.T) {
 		h.awaitOneCluster(30*time.Second, nodes...)
 		stopAll(nodes...)
 	})
+}
+
+// Each node has a DNS name of its own, and a machine with a new host name takes over that of a dead node.
+// The leader's cache still has the old address, or the failure from the time between the two.
+func TestReplacementUnderOwnName(t *testing.T) {
+	for name, cached := range map[string][]string{"old address": {ip(1)}, "no address": nil} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				var peers []option
+				for i, name := range []string{"a", "b", "c"} {
+					h.net.Name(name, ip(i+1))
+					peers = append(peers, withPeerName(name))
+				}
+				nodes := []*node{h.start(1, peers...), h.start(2, peers...), h.start(3, peers...)}
+				h.awaitOneCluster(time.Minute, nodes...)
+				nodes[0].kill()
+				h.waitFor(10*time.Second, "a survivor leads", func() bool { return leaderOf(nodes[1:]...) != nil })
+				h.net.Name("a", cached...)
+				time.Sleep(time.Minute)
+
+				h.net.LagDNS(ip(slices.Index(nodes, leaderOf(nodes[1:]...))+1), 30*time.Second)
+				h.net.Name("a", ip(4))
+				nodes[0] = h.start(4, peers...)
+				h.waitFor(90*time.Second, "the node is a voter", func() bool { return isVoter(nodes[0], nodes[0].ID()) })
+				if got := nodes[0].voters(); len(got) != 3 {
+					t.Errorf("voters: %v, want three", got)
+				}
+				stopAll(nodes...)
+			})
+		})
+	}
 }
 
 // Two of five machines reboot slowly, and the name omits them meanwhile.

@@ -71,13 +71,16 @@ func (a *autopilot) lookUpMembers(ctx context.Context, cfg consensus.Configurati
 // enabled, or else "". That mode requires every node to be listed, so the name must have listed each
 // member, even one that died before this process started.
 func (m *Manager) nameOfAllPods() string {
-	if !m.opts.AutoRecover || len(m.opts.ConfiguredPeers) != 1 {
-		return ""
+	if peers := m.opts.ConfiguredPeers; m.opts.AutoRecover && len(peers) == 1 && isDNSName(peers[0]) {
+		return peers[0]
 	}
-	if _, err := netip.ParseAddrPort(m.opts.ConfiguredPeers[0]); err == nil {
-		return ""
-	}
-	return m.opts.ConfiguredPeers[0]
+	return ""
+}
+
+// isDNSName reports whether a value of --cluster.peer has a name instead of an IP address.
+func isDNSName(peer string) bool {
+	_, err := netip.ParseAddrPort(peer)
+	return err != nil
 }
 
 // findPredecessor returns a dead member that has left the name under which the new node s is listed, or
@@ -85,11 +88,8 @@ func (m *Manager) nameOfAllPods() string {
 func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (old *consensus.Server, wait bool) {
 	members, _ := a.lookUpMembers(ctx, cfg)
 	i := slices.IndexFunc(members, func(l listedMember) bool { return l.ID == s.ID })
-	if i < 0 { // the lookup has failed, which is normal for a dead node that has a name of its own
-		return nil, len(a.m.opts.ConfiguredPeers) == 1 && a.anyMayLeaveSoon(ctx, cfg)
-	}
-	if !members[i].Current { // the member that admitted s may have a newer response than this node's cache
-		return nil, haveSharedName(members) && a.anyMayLeaveSoon(ctx, cfg)
+	if i < 0 || !members[i].Current { // the member that admitted s may have a newer response than this node's cache
+		return nil, a.m.mayReplaceByListing(s) && a.anyMayLeaveSoon(ctx, cfg)
 	}
 	for _, other := range members {
 		if other.Peer != members[i].Peer {
@@ -111,16 +111,11 @@ func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configura
 	return old, wait && old == nil
 }
 
-// haveSharedName reports whether one name has listed several of the members.
-func haveSharedName(members []listedMember) bool {
-	seen := make(map[string]bool)
-	for _, l := range members {
-		if l.Peer != "" && seen[l.Peer] {
-			return true
-		}
-		seen[l.Peer] = true
-	}
-	return false
+// mayReplaceByListing reports whether a lookup could show that s replaces a member of another name. The
+// pod of a StatefulSet always has the name of its predecessor.
+func (m *Manager) mayReplaceByListing(s consensus.Server) bool {
+	_, _, inStatefulSet := gossip.SiblingHost(m.opts.ConfiguredPeers, m.peers.NameOf(s.ID))
+	return !inStatefulSet && slices.ContainsFunc(m.opts.ConfiguredPeers, isDNSName)
 }
 
 // anyMayLeaveSoon applies mayLeaveSoon to every member, so that their delays run at the same time.
