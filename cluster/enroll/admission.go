@@ -109,10 +109,16 @@ func (srv *Server) isListed(ctx context.Context, req request) bool {
 	if srv.m.opts.Kubernetes && g.IsSibling(ctx, req.Name, req.Address) {
 		return true
 	}
-	if srv.lookups.Allow() {
+	srv.resolveIfUnlisted(ctx, req.Address)
+	return isPeer()
+}
+
+// resolveIfUnlisted resolves the configured peers again, unless one of them is known to have the address.
+func (srv *Server) resolveIfUnlisted(ctx context.Context, address string) {
+	g := srv.peers.Gossip()
+	if g != nil && !slices.Contains(g.AddressesOf(srv.m.opts.ConfiguredPeers), address) && srv.lookups.Allow() {
 		g.RefreshPeers(ctx)
 	}
-	return isPeer()
 }
 
 // formerMemberTTL is how long after a recovery the addresses of the previous members stay listed.

@@ -156,7 +156,7 @@ func (srv *Server) handleRequest(ctx context.Context, app applicant) error {
 	}
 	switch app.request.Kind {
 	case kindDescribe:
-		return srv.handleDescribe(app)
+		return srv.handleDescribe(ctx, app)
 	case kindJoin:
 		return srv.handleJoin(ctx, app)
 	case kindInvite:
@@ -184,13 +184,23 @@ func truncate(s string) string {
 	return s[:maxLoggedBytes] + "…"
 }
 
+// describeLookupTimeout keeps a slow DNS server from making this node seem unresponsive.
+const describeLookupTimeout = 500 * time.Millisecond
+
 // handleDescribe serves kindDescribe. Any node gets the description. Only a node that has sent a valid
 // proof gets a proof in return and, unless there is nothing to prove, the names of this node's peers.
-func (srv *Server) handleDescribe(app applicant) error {
+func (srv *Server) handleDescribe(ctx context.Context, app applicant) error {
 	req, key := app.request, srv.provenKey(app)
 	policy := srv.m.JoinPolicy()
-	if req.Cluster != "" && req.Cluster != srv.m.KeyCluster() && !policy.OpenUntil.IsZero() {
+	hasOtherCluster := req.Cluster != "" && req.Cluster != srv.m.KeyCluster()
+	if hasOtherCluster && !policy.OpenUntil.IsZero() {
 		srv.lifecycle.CalledBy(req.Address)
+	}
+	if hasOtherCluster && srv.m.opts.Kubernetes {
+		// The pod notifies separately until it moves here, and moves only once the description lists it.
+		lookupCtx, cancel := context.WithTimeout(ctx, describeLookupTimeout)
+		defer cancel()
+		srv.resolveIfUnlisted(lookupCtx, req.Address)
 	}
 	node := srv.lifecycle.Describe()
 	node.RefusesAddress = app.conn.addressRefused

@@ -29,6 +29,24 @@ func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
 	})
 }
 
+// The first pod gets a cluster port last, and returns with a cluster of its own. Both clusters notify until
+// it has moved, so it must not wait for the other pods' next periodic lookup.
+func TestScaleFromOneToThreeWithVolumes(t *testing.T) {
+	runMultiSite(t, 1, func(sim *multiSite) {
+		s := (&statefulSet{replicas: 1, volumes: map[int]*pod{}}).deploy(sim)
+		silence := s.pods[0].silence("none")
+		s.replicas, s.pods = 3, append(s.pods, nil, nil)
+		for _, p := range []*pod{s.create(1), s.create(2)} {
+			s.awaitReady(p, time.Minute)
+		}
+		sim.advance(time.Minute) // lookups are more frequent after a start
+		s.delete(s.pods[0], true)
+		s.create(0)
+		s.awaitWhole("I25", 2*time.Second)
+		s.wantSilence(silence)
+	})
+}
+
 // New pods join before the old ones list them, because the old ones restart only once the new ones
 // are ready.
 func TestScaleFromThreeToFive(t *testing.T) {
