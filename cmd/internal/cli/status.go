@@ -69,6 +69,10 @@ func formatStatus(st *model.Status, verbose bool) string {
 		line("Warning", "%s", w)
 	}
 	line("Quorum", "%s", formatQuorum(st))
+	if learner, voter := findPendingReplacement(st); learner != nil {
+		line("Learner", "%s may wait a few minutes for its vote, because the voter %s is down", cmp.Or(learner.Name, string(learner.ID)), cmp.Or(voter.Name, string(voter.ID)))
+		line("Next", "if that voter is gone for good, run `tocsin raft remove-peer %s`", voter.ID)
+	}
 	if o := st.Cluster.Origin; o != nil {
 		line("Origin", "at %s, the cluster %s; its previous ID was %s", formatTime(o.At), o.Describe(), o.Cluster)
 	}
@@ -106,6 +110,16 @@ func formatStatus(st *model.Status, verbose bool) string {
 	}
 	b.WriteByte('\n')
 	return b.String()
+}
+
+// findPendingReplacement returns a live learner and a dead voter that it may replace, or nil for both.
+func findPendingReplacement(st *model.Status) (learner, voter *model.Peer) {
+	l := slices.IndexFunc(st.Peers, func(p model.Peer) bool { return p.Role == model.RoleLearner && p.Alive })
+	v := slices.IndexFunc(st.Peers, func(p model.Peer) bool { return p.Role == model.RoleVoter && !p.Alive })
+	if l < 0 || v < 0 || !st.Cluster.Quorum.Held {
+		return nil, nil
+	}
+	return &st.Peers[l], &st.Peers[v]
 }
 
 // formatPending describes how many notifications are waiting to be sent, or to be recorded in the

@@ -87,6 +87,22 @@ func TestStatusOfBlockedMember(t *testing.T) {
 	}
 }
 
+func TestStatusExplainsWaitingLearner(t *testing.T) {
+	status := func(quorum, voterAlive string) string {
+		return newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: `{"node":{"id":"n4","state":"follower"},
+			"cluster":{"id":"c1","enabled":true,"quorum":{"held":` + quorum + `,"reachable":2,"voters":3}},
+			"peers":[{"id":"n3","name":"old","role":"voter","alive":` + voterAlive + `},{"id":"n4","name":"new","role":"learner","alive":true}]}`}}).run("status").out
+	}
+	if got := status("true", "false"); !strings.Contains(got, "Learner    new may wait") || !strings.Contains(got, "remove-peer n3`") {
+		t.Errorf("want the learner's wait and its remedy in\n%s", got)
+	}
+	for _, got := range []string{status("true", "true"), status("false", "false")} {
+		if strings.Contains(got, "Learner") {
+			t.Errorf("want no advice to remove a live voter, or any voter without a quorum, in\n%s", got)
+		}
+	}
+}
+
 func TestStatusShowsOrigin(t *testing.T) {
 	body := statusJSON(`{"held":true,"reachable":3,"voters":3},"origin":{"cluster_id":"c0","reason":"recovered","at":"2026-11-20T08:00:00.000Z","by":"node2"}`, "")
 	got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: body}}).run("status").out
