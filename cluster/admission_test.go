@@ -321,3 +321,22 @@ func TestNoAdmissionByAMemberThatIsCutOff(t *testing.T) {
 		h.waitFor(20*time.Second, "the node joins once there is a quorum", n.isReady)
 	})
 }
+
+// Behind service addresses, each node is reached at another address than it advertises. The nodes then
+// never compare their secrets, so they must not blame them.
+func TestForwardedAddressIsNotBlamedOnSecrets(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		var nodes []*node
+		for i := 1; i <= 3; i++ {
+			advertise := func(o *cluster.Options) { o.GossipAdvertise = ip(10+i) + ":9094" }
+			nodes = append(nodes, h.start(i, withPeers(1, 2, 3), withSecrets("the same secret on all nodes"), advertise))
+		}
+		time.Sleep(10 * time.Second)
+		for _, n := range nodes {
+			if s := n.Status().Node; strings.Contains(s.Waiting, "no proof") || !strings.Contains(s.Next, "--cluster.advertise-address") {
+				t.Errorf("node %d waits for %q, and advises %q; want the address as the cause", n.num, s.Waiting, s.Next)
+			}
+		}
+		stopAll(nodes...)
+	})
+}
