@@ -70,7 +70,7 @@ func formatStatus(st *model.Status, verbose bool) string {
 	}
 	line("Quorum", "%s", formatQuorum(st))
 	if learner, voter := findPendingReplacement(st); learner != nil {
-		line("Learner", "%s may wait a few minutes for its vote, because the voter %s is down", cmp.Or(learner.Name, string(learner.ID)), cmp.Or(voter.Name, string(voter.ID)))
+		line("Learner", "%s may wait a few minutes for its vote, because the voter %s is down", cmp.Or(learner.Name, string(learner.ID)), voter.ID)
 		line("Next", "if that voter is gone for good, run `tocsin raft remove-peer %s`", voter.ID)
 	}
 	if o := st.Cluster.Origin; o != nil {
