@@ -23,6 +23,8 @@ type replica struct {
 	log []fsm.LogEntry
 }
 
+// newReplica returns an empty replica. A property test must close it after each run, or it runs out of
+// file descriptors while it shrinks a failure.
 func newReplica(t testing.TB) *replica {
 	t.Helper()
 	return openReplica(t, filepath.Join(t.TempDir(), "state.db"))

@@ -124,11 +124,13 @@ func drawLog(t *rapid.T, r *replica, entries int) {
 func TestSameLogSameState(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		first := newReplica(t)
+		defer first.close()
 		drawLog(rt, first, 30)
 		want, hash := first.dump(), first.View().StateHash()
 
 		path := filepath.Join(t.TempDir(), "state.db")
 		second := openReplica(t, path)
+		defer func() { second.close() }()
 		for at := 0; at < len(first.log); {
 			// After a restart, the log is replayed from an earlier index.
 			from := max(0, at-rapid.IntRange(0, 5).Draw(rt, "replayed"))
@@ -147,12 +149,14 @@ func TestSameLogSameState(t *testing.T) {
 				second = openReplica(t, path)
 			case 1:
 				snap := second.dump()
+				second.close()
 				second = newReplica(t)
 				if rapid.Bool().Draw(rt, "into a used one") && second.View().Cluster() == "" {
 					drawLog(rt, second, 3)
 				}
 				if err := second.Restore(bytes.NewReader(snap)); err != nil {
 					// The reused replica may have another cluster ID.
+					second.close()
 					second = newReplica(t)
 					if err := second.Restore(bytes.NewReader(snap)); err != nil {
 						rt.Fatal(err)
@@ -170,6 +174,7 @@ func TestSameLogSameState(t *testing.T) {
 		checkViewsEqual(rt, first.View(), second.View())
 		// Reloading the file produces the same view.
 		third := newReplica(t)
+		defer third.close()
 		if err := third.Restore(bytes.NewReader(want)); err != nil {
 			rt.Fatal(err)
 		}
@@ -239,6 +244,7 @@ func TestDifferentStatesHaveDifferentHashes(t *testing.T) {
 func TestApplyingTwiceChangesNothing(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		r := newReplica(t)
+		defer r.close()
 		for range 30 {
 			c := drawCommand(rt, r.View())
 			stamp := someStamp.Draw(rt, "stamp")
