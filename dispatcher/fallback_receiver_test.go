@@ -66,7 +66,7 @@ func TestFallbackOfGroupsThatWaitForAPermit(t *testing.T) {
 			t.Errorf("sms got %v, want all ten", got)
 		}
 		tc.sleepUntil(10 * minute)
-	}, func(o *dispatcher.Options) { o.MaxSends = 4 })
+	}, func(o *dispatcher.Options) { o.MaxSends = 2 })
 }
 
 func TestNoFallbackForOneMissedRecipient(t *testing.T) {
