@@ -32,3 +32,26 @@ func TestRetryAfterForms(t *testing.T) {
 		}
 	}
 }
+
+func TestDiscordDelay(t *testing.T) {
+	for _, tt := range []struct {
+		retryAfter, header, value string
+		want                      time.Duration
+	}{
+		{"1900", "X-RateLimit-Reset-After", "2", 2 * time.Second},
+		{"500", "X-RateLimit-Reset-After", "0.5", 500 * time.Millisecond},
+		{"400", "X-RateLimit-Reset-After", "0", 0},
+		{"2", "X-RateLimit-Reset-After", "60", 2 * time.Second},
+		{"900", "X-RateLimit-Global", "true", time.Second},
+	} {
+		s := notifytest.NewSink(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", tt.retryAfter)
+			w.Header().Set(tt.header, tt.value)
+			w.WriteHeader(http.StatusTooManyRequests)
+		})
+		r := notifytest.LoadIntegrations(t, notifytest.WebhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0].Send(t.Context(), notifytest.Message())
+		if r.RetryAfter != tt.want {
+			t.Errorf("Retry-After %s with %s %s: got %v, want %v", tt.retryAfter, tt.header, tt.value, r.RetryAfter, tt.want)
+		}
+	}
+}
