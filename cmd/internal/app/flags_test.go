@@ -191,9 +191,10 @@ func TestLogger(t *testing.T) {
 			t.Fatal(err)
 		}
 		var b bytes.Buffer
-		logger := s.Log.Logger(&b)
+		logger, queue := s.Log.Open(&b)
 		logger.Info("not this") //nolint:sloglint // a message that must be filtered out
 		logger.Warn("Listening on", "address", "127.0.0.1:9093")
+		queue.Close()
 		if got := b.String(); !strings.Contains(got, want) || strings.Contains(got, "not this") {
 			t.Errorf("%s: log = %s, want only the warning", format, got)
 		}
