@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"time"
 
 	upstreamalert "github.com/prometheus/alertmanager/alert"
 	"github.com/prometheus/alertmanager/eventrecorder"
@@ -20,13 +21,19 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Recorder writes events to the configured outputs. It is safe for concurrent use, and the methods
-// of a nil Recorder do nothing.
+// applyTimeout is how long Apply waits for the outputs.
+const applyTimeout = time.Second
+
+// Recorder writes events to the configured outputs. Except for Apply, it is safe for concurrent use.
+// The methods of a nil Recorder do nothing.
 type Recorder struct {
 	opts     RecorderOptions
 	upstream eventrecorder.Recorder
-	// ctx carries the flag that enables recording in Alertmanager's package.
-	ctx context.Context
+	// ctx carries the flag that enables recording in Alertmanager's package. Close cancels it.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// pending holds the latest change of outputs that has not begun yet.
+	pending chan func()
 }
 
 // RecorderOptions configures a Recorder.
@@ -43,13 +50,28 @@ type RecorderOptions struct {
 
 // NewRecorder returns a Recorder without outputs. The caller must call Close.
 func NewRecorder(o RecorderOptions) *Recorder {
-	return &Recorder{
-		opts: o, ctx: eventrecorder.WithEventRecording(context.Background()),
+	r := &Recorder{
+		opts: o, pending: make(chan func(), 1),
 		upstream: eventrecorder.NewRecorderFromConfig(eventrecorder.Config{}, o.Instance, o.Logger, o.Registerer),
+	}
+	r.ctx, r.cancel = context.WithCancel(eventrecorder.WithEventRecording(context.Background()))
+	go r.applyPending()
+	return r
+}
+
+func (r *Recorder) applyPending() {
+	for {
+		select {
+		case apply := <-r.pending:
+			apply()
+		case <-r.ctx.Done():
+			return
+		}
 	}
 }
 
-// Apply switches to the outputs in c, the configuration's event_recorder section.
+// Apply switches to the outputs in c, the configuration's event_recorder section. If an output is
+// blocked, the switch happens later, so that the node can still load configurations (I31).
 func (r *Recorder) Apply(c eventrecorder.Config) {
 	if r == nil {
 		return
@@ -60,7 +82,20 @@ func (r *Recorder) Apply(c eventrecorder.Config) {
 			*path = filepath.Join(r.opts.Dir, *path)
 		}
 	}
-	r.upstream.ApplyConfig(c)
+	select {
+	case <-r.pending: // c replaces it
+	default:
+	}
+	applied := make(chan struct{})
+	r.pending <- func() {
+		r.upstream.ApplyConfig(c)
+		close(applied)
+	}
+	select {
+	case <-applied:
+	case <-time.After(applyTimeout):
+		r.opts.Logger.Warn("An output of the event recorder is blocked; changes to event_recorder wait for it")
+	}
 }
 
 // Close flushes the queued events and closes the outputs.
@@ -68,6 +103,7 @@ func (r *Recorder) Close() error {
 	if r == nil {
 		return nil
 	}
+	r.cancel()
 	return r.upstream.Close()
 }
 

@@ -2,12 +2,15 @@ package event_test
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"log/slog"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/prometheus/alertmanager/config/common"
 	"github.com/prometheus/alertmanager/eventrecorder"
@@ -97,4 +100,31 @@ func TestFileOutput(t *testing.T) {
 			t.Errorf("event %d is %s, want %s in it", i, lines[i], want)
 		}
 	}
+}
+
+// infoOnly discards warnings.
+type infoOnly struct{ slog.Handler }
+
+func (infoOnly) Enabled(_ context.Context, level slog.Level) bool { return level == slog.LevelInfo }
+
+// I31: while the goroutine that writes events is blocked, Apply returns, and the last configuration takes
+// effect afterwards. That goroutine is blocked in its log here, because a blocked file stops virtual time.
+func TestApplyWhileBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, writer := io.Pipe()
+		r := event.NewRecorder(event.RecorderOptions{Logger: slog.New(infoOnly{slog.NewTextHandler(writer, nil)})})
+		var c eventrecorder.Config
+		for _, name := range []string{"a", "b", "c", "d"} {
+			c.StdoutOutputs = append(c.StdoutOutputs, eventrecorder.StdoutOutputConfig{Name: name})
+			r.Apply(c)
+		}
+		go func() {
+			synctest.Wait()
+			r.Close()
+			writer.Close()
+		}()
+		if log, _ := io.ReadAll(reader); !bytes.HasSuffix(log, []byte("outputs=4\n")) {
+			t.Errorf("log = %s, want it to end with a reload of four outputs", log)
+		}
+	})
 }
