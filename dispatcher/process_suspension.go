@@ -20,7 +20,8 @@ const minStall = 3 * turn.CheckInterval
 // alerts that timed out meanwhile. A separate watcher could not do this: all timers fire at once
 // after a stall, so it would race with the ticks that resolve the alerts.
 //
-// Setting the wall clock forward is indistinguishable from a stall, and is treated as one.
+// Setting the wall clock forward is indistinguishable from a stall, and is treated as one. If the
+// clock is set back, the store is told too.
 type stallClock struct {
 	wall   func() time.Time
 	store  *alert.Store
@@ -41,6 +42,8 @@ func (c *stallClock) now() time.Time {
 	case last == 0:
 	case now.UnixNano()-last >= int64(minStall):
 		c.resume(now)
+	case last-now.UnixNano() >= int64(minStall):
+		c.rewind()
 	case time.Duration(now.UnixNano()-last).Abs() >= turn.CheckInterval/2:
 		c.last.CompareAndSwap(last, now.UnixNano())
 	}
@@ -58,4 +61,16 @@ func (c *stallClock) resume(now time.Time) {
 		c.logger.Warn("Process was suspended; waiting for sources to resend their alerts", "duration", now.Sub(from), "alerts", kept)
 	}
 	c.last.Store(c.wall().UnixNano()) // a slow Resume must not look like another stall
+}
+
+func (c *stallClock) rewind() {
+	c.resumeMu.Lock()
+	defer c.resumeMu.Unlock()
+	from, now := alert.Time(c.last.Load()), c.wall()
+	if from.Sub(now) < minStall {
+		return // another goroutine was first, or the caller's reading was old
+	}
+	c.store.Rewind(now)
+	c.logger.Warn("Clock was set back", "duration", from.Sub(now))
+	c.last.Store(c.wall().UnixNano())
 }

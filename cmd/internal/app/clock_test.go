@@ -19,6 +19,8 @@ type skewedCluster struct {
 	skews  []atomic.Int64 // of each node's clock, in nanoseconds
 	starts map[string]time.Time
 	ends   map[string]time.Time
+	// sourceSkew is how far the clock of Prometheus is ahead.
+	sourceSkew time.Duration
 }
 
 // newSkewedCluster starts one node for each skew. Each node's clock is wrong by its skew from the
@@ -60,7 +62,7 @@ func (tc *skewedCluster) simulatePrometheus(d time.Duration, firing ...string) {
 // postRound posts the firing and the recently resolved alerts once.
 func (tc *skewedCluster) postRound(firing ...string) {
 	tc.t.Helper()
-	now := time.Now()
+	now := time.Now().Add(tc.sourceSkew)
 	for _, name := range firing {
 		if _, ok := tc.starts[name]; !ok {
 			tc.starts[name] = now
@@ -86,7 +88,7 @@ func (tc *skewedCluster) postAlert(name string, ends time.Time) {
 	}
 }
 
-func (tc *skewedCluster) resolve(name string) { tc.ends[name] = time.Now() }
+func (tc *skewedCluster) resolve(name string) { tc.ends[name] = time.Now().Add(tc.sourceSkew) }
 
 // wantNotified checks how often an alert was notified with the given status.
 func (tc *skewedCluster) wantNotified(name, status string, want int) {

@@ -11,8 +11,8 @@ type Answer struct {
 	Shadow bool `json:"shadow,omitempty"`
 	// More is the number of matching groups that are omitted from Stories.
 	More int `json:"more_groups,omitempty"`
-	// NoMatchHints is set if this node knows no matching alert. It holds sentences that suggest
-	// possible causes. In that case, any stories are built from the delivery history alone.
+	// NoMatchHints suggests possible causes if this node knows no matching alert, in which case any
+	// stories are built from the delivery history alone, or if such an alert arrives expired.
 	NoMatchHints []string `json:"no_match_hints,omitempty"`
 }
 

@@ -10,20 +10,40 @@ import "time"
 // Resume returns the number of extended alerts. It does not call subscribers, because the kept
 // state is neither saved nor replicated.
 func (s *Store) Resume(suspendedAt, now time.Time) (extended int) {
+	s.editAll(func(r *Record) {
+		if a := extendAfterSuspend(r.Load(), suspendedAt, now); a != nil {
+			r.set(a)
+			extended++
+		}
+	})
+	return extended
+}
+
+// Rewind corrects the times that this node has derived from its clock, after that clock was set back to
+// now (I16). By the old clock, any alert may have ended and left its groups, so its next update counts
+// as Changed. Like Resume, Rewind does not call subscribers.
+func (s *Store) Rewind(now time.Time) {
+	s.editAll(func(r *Record) {
+		r.arrived = min(r.arrived, now.UnixNano())
+		r.mayBeDropped = true
+		if at, ok := r.Load().restoredAt(); ok && at > now.UnixNano() {
+			r.set(new(Restore(*r.Load(), now, false)))
+		}
+	})
+}
+
+// editAll calls edit for each record, with the lock of its shard held.
+func (s *Store) editAll(edit func(*Record)) {
 	for i := range s.shards {
 		sh := &s.shards[i]
 		sh.mu.Lock()
 		for j := range sh.slots {
 			if r := sh.slots[j].record; r != nil {
-				if a := extendAfterSuspend(r.Load(), suspendedAt, now); a != nil {
-					r.set(a)
-					extended++
-				}
+				edit(r)
 			}
 		}
 		sh.mu.Unlock()
 	}
-	return extended
 }
 
 // extendAfterSuspend returns the alert as Resume should store it, or nil if it needs no extension.
