@@ -54,3 +54,9 @@ func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * fl
 // Millis is a point in time in milliseconds since the Unix epoch; 0 means
 // "never" or "not set".
 type Millis int64
+
+// MaxClockSkew is how far apart two nodes' clocks may be before one counts as wrong.
+const MaxClockSkew Millis = 60_000
+
+// IsAhead reports whether m is so far after now that one of them comes from a wrong clock.
+func (m Millis) IsAhead(now Millis) bool { return m > now+MaxClockSkew }

@@ -102,8 +102,7 @@ func (g *Group) needsAck(alerts model.AlertSet) bool {
 	return slices.ContainsFunc(alerts, func(h model.AlertHash) bool { return !g.Facts.IsAcked(h) })
 }
 
-// maxClockSkew is how far apart two nodes' clocks may be before one counts as wrong.
-const maxClockSkew = model.Millis(60_000)
+func (g *Group) isAhead(at model.Millis) bool { return at.IsAhead(model.MillisOf(g.Now.Wall)) }
 
 func (g *Group) tickMillis() model.Millis { return model.MillisOf(g.Tick.Wall) }
 

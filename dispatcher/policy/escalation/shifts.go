@@ -125,7 +125,7 @@ func (g *Group) ownStepsStart(trigger *Trigger) time.Time {
 	start, from := g.Tick.Mono, g.Shifts.start(trigger)
 	for _, to := range g.targetsOf(trigger.Member) {
 		switch at := notifiedInShift(&to.Known, from); {
-		case at > model.MillisOf(g.Now.Wall)+maxClockSkew: // a wrong clock must not delay a step
+		case g.isAhead(at): // a wrong clock must not delay a step
 			return g.Timer.start
 		case at != 0:
 			start = earlier(start, g.Timer.start.Add(at.Time().Sub(g.Timer.since.Time())))
