@@ -1,10 +1,8 @@
 package cluster_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +10,8 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/fsm/fsmtest"
+	"tocsin/fsm/model"
 )
 
 // comparisonTimeout is the time in which every node must have completed a comparison.
@@ -21,16 +21,10 @@ const comparisonTimeout = 21 * time.Second
 const originalComment = "original"
 
 // alterState stops a node, replaces the comment of a silence in its state file, and starts it again.
-// The new comment must be as long as the original.
 func (h *harness) alterState(n *node, comment string, opts ...option) *node {
 	h.Helper()
 	n.stop()
-	content, err := os.ReadFile(n.state.Path())
-	h.noError(err)
-	if !bytes.Contains(content, []byte(originalComment)) {
-		h.Fatalf("node %d lacks the silence", n.num)
-	}
-	h.noError(os.WriteFile(n.state.Path(), bytes.ReplaceAll(content, []byte(originalComment), []byte(comment)), 0o600))
+	fsmtest.AlterSilence(h, n.state.Path(), func(s *model.Silence) { s.Comment = comment })
 	n = h.start(n.num, append(opts, withPeers(1, 2, 3))...)
 	<-n.Ready()
 	return n

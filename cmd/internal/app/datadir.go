@@ -38,7 +38,7 @@ func (n *Node) openState(path string) error {
 		if err != nil {
 			return nil, err
 		}
-		// A damaged record shows only when it is decoded.
+		// A record that cannot be decoded counts as damage too.
 		if n.machine, err = fsm.Open(fsm.Options{State: state, Logger: n.opts.Logger, Registerer: n.opts.Registerer}); err != nil {
 			return nil, errors.Join(err, state.Close())
 		}

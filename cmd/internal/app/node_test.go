@@ -210,7 +210,6 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 	})
 }
 
-// bbolt has no checksums of its values, so a flipped bit shows only when the record is decoded.
 func TestDamagedRecordIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		wantRestartRepeatsNothing(t, func(dataDir string) {

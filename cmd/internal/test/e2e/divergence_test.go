@@ -3,7 +3,6 @@
 package e2e_test
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +12,8 @@ import (
 
 	"tocsin/cmd/internal/test/testkit"
 	"tocsin/cmd/tocsin/docs"
+	"tocsin/fsm/fsmtest"
+	"tocsin/fsm/model"
 )
 
 // TestDivergence alters a silence in the state file of one node (I5). All nodes must report that
@@ -29,14 +30,7 @@ func TestDivergence(t *testing.T) {
 	victim := c.Nodes[2]
 	silence := victim.MustSilence(t, testkit.NewSilence("service", "original", time.Hour))
 	victim.Terminate(t, 15*time.Second)
-	path := filepath.Join(victim.Dir, "state.db")
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, bytes.ReplaceAll(content, []byte("original"), []byte("modified")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	fsmtest.AlterSilence(t, filepath.Join(victim.Dir, "state.db"), func(s *model.Silence) { s.MatcherSets[0][0].Value = "modified" })
 	victim.Restart(t)
 
 	const problem, repair = "state of n3 differs from the majority", "start it with an empty data directory"
@@ -44,6 +38,7 @@ func TestDivergence(t *testing.T) {
 		t.Helper()
 		for _, n := range c.Nodes {
 			var out string
+			var err error
 			if !testkit.Eventually(time.Minute, 500*time.Millisecond, func() bool {
 				out, err = runTocsin(t, "status", "--address", n.AdminAddress())
 				return err == nil && strings.Contains(out, "DIVERGED") == diverged
