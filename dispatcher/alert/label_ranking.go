@@ -52,10 +52,11 @@ func rankLabels(alerts []*Alert, keys []string) (labels []rankedLabel) {
 	}
 	identifiesEach := func(name string) bool { return len(distinctValues(alerts, name)) == len(alerts) }
 	needsRepeats := isFew && !slices.ContainsFunc(differing, identifiesEach)
+	summary, description := lead.Summary(), lead.Annotations.Get("description")
 	for i, name := range names {
 		l := rankedLabel{name: name, values: []string{lead.Labels.Get(name)}, differs: i < len(differing)}
 		own := strings.TrimPrefix(name, "exported_")
-		l.isKey, l.isCited = slices.Contains(keys, name), lead.cites(name) || mentions(lead.Summary(), lead.Labels.Get(name))
+		l.isKey, l.isCited = slices.Contains(keys, name), mentions(description, l.values[0]) || mentions(summary, l.values[0])
 		l.isTechnical = isTechnicalLabel(lead, name) || name == "job" && !l.isKey && !l.isCited
 		if l.isKey && len(keys) < lead.Labels.Len() && (name == "service" || name == "endpoint") {
 			l.isTechnical = false // the route has chosen this label
@@ -132,11 +133,6 @@ func (l rankedLabel) isIn(text string) bool {
 // repeats reports whether other labels have the same text. Equal numbers are a coincidence.
 func (l rankedLabel) repeats(pairs Location) bool {
 	return !quantity.MatchString(l.values[0]) && l.isIn(pairs.String())
-}
-
-// cites reports whether the alert's description has the value of the named label.
-func (a *Alert) cites(name string) bool {
-	return mentions(a.Annotations.Get("description"), a.Labels.Get(name))
 }
 
 // mentions reports whether text has value as a word. A short value must stand alone: 10.0.0.1 does

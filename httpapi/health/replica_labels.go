@@ -14,6 +14,8 @@ const (
 	// maxComparedAlerts limits the number of alerts to inspect. A sample is enough, because a
 	// misconfigured source adds the replica label to all of its alerts.
 	maxComparedAlerts = 5000
+	// maxComparedLabels limits the replica labels of one alert, because each costs a pass over its labels.
+	maxComparedLabels = 8
 	// maxValues limits the number of label values in a finding.
 	maxValues = 5
 )
@@ -42,8 +44,12 @@ func findReplicaLabels(alerts iter.Seq[*alert.Alert]) []doctor.ReplicaLabel {
 		if n > maxComparedAlerts {
 			break
 		}
+		compared := 0
 		for name, value := range a.Labels.All() {
-			addDuplicate(groups, a, name, value)
+			if compared < maxComparedLabels && isReplicaLabel(name) {
+				compared++
+				addDuplicate(groups, a, name, value)
+			}
 		}
 	}
 	found := map[string]*doctor.ReplicaLabel{}
@@ -73,12 +79,8 @@ func findReplicaLabels(alerts iter.Seq[*alert.Alert]) []doctor.ReplicaLabel {
 	return out
 }
 
-// addDuplicate records one label of the alert in the matching duplicateSet. It ignores labels that
-// are not replica labels.
+// addDuplicate records one label of the alert in the matching duplicateSet.
 func addDuplicate(groups map[duplicateKey]*duplicateSet, a *alert.Alert, name, value string) {
-	if !isReplicaLabel(name) {
-		return
-	}
 	key := duplicateKey{name, uint64(a.Labels.HashSelected(func(n string) bool { return n != name }))}
 	g := groups[key]
 	if g == nil {
