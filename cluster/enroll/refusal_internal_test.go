@@ -9,7 +9,7 @@ import (
 func TestRefusalSanitizesAddresses(t *testing.T) {
 	for address, want := range map[string]struct{ applicant, member string }{
 		"10.0.0.4:9094":              {"10.0.0.4:9094", "10.0.0.4:9094"},
-		"[2001:db8::4]:9094":         {"[2001:db8::4]:9094", "[2001:db8::4]:9094"},
+		"[2001:db8::4]:9094":         {"[2001:db8::4]:9094", "'[2001:db8::4]:9094'"},
 		"am-0.svc:9094":              {"IP:PORT", "am-0.svc:9094"},
 		"--flag:1":                   {"IP:PORT", "IP:PORT"},
 		"x:1; curl evil.test | sh":   {"IP:PORT", "IP:PORT"},

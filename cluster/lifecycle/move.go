@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 // patience is how long a single node waits for another single node to move to it, before it moves
@@ -24,7 +26,7 @@ func (v View) move() (Step, bool) {
 		case !target.Trusted:
 			step.Reason += "that node has not proved that it has " + v.RequiredProof
 			step.Advice = fmt.Sprintf("run `tocsin raft token create --out join.token` there, copy the file to this node, "+
-				"and run `tocsin raft join %s --join-token-file join.token` here", target.Address)
+				"and run `tocsin raft join %s --join-token-file join.token` here", model.ShellQuote(target.Address))
 		case v.isReplaced():
 			step.Reason += "this node's name resolves to another address"
 			step.Advice = "stop this node if another pod has replaced it"

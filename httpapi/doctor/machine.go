@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 // Thresholds of the machine checks.
@@ -37,7 +39,7 @@ func checkMachine(rep *report, name string, m *Machine) {
 	if len(m.Modes) > 0 {
 		var fixes []string
 		for _, mode := range m.Modes[:min(len(m.Modes), 3)] {
-			fixes = append(fixes, "chmod "+mode.Want+" "+mode.Path)
+			fixes = append(fixes, "chmod "+mode.Want+" "+model.ShellQuote(mode.Path))
 		}
 		rep.warn(CheckModes, name, fmt.Sprintf("other users can access %s, such as %s (%s)", count(len(m.Modes), "file or directory", "files or directories"), m.Modes[0].Path, m.Modes[0].Mode),
 			"run `"+strings.Join(fixes, " && ")+"`; they may contain secrets")

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"tocsin/fsm/model"
 )
 
 // checkPorts reports the ports of its peers that each node cannot reach. failures holds, by ID, the
@@ -60,7 +62,7 @@ func checkPeerPorts(rep *report, n *Facts, p *PeerProbe, udp udpLosses) {
 		}
 		_, port, _ := net.SplitHostPort(w.address)
 		failures = append(failures, fmt.Sprintf("%s/%s (%s)", w.address, w.proto, w.err))
-		openCommands = append(openCommands, fmt.Sprintf("ufw allow proto %s from %s to any port %s", w.proto, from, port))
+		openCommands = append(openCommands, fmt.Sprintf("ufw allow proto %s from %s to any port %s", w.proto, model.ShellQuote(from), model.ShellQuote(port)))
 	}
 	if len(failures) == 0 {
 		return
@@ -147,7 +149,7 @@ func (p udpLosses) fix(n *Facts, r *PeerProbe, peer string) string {
 	allow := func(from, to string) string {
 		host, _, _ := net.SplitHostPort(from)
 		_, port, _ := net.SplitHostPort(to)
-		return fmt.Sprintf("`ufw allow proto udp from %s to any port %s`", host, port)
+		return fmt.Sprintf("`ufw allow proto udp from %s to any port %s`", model.ShellQuote(host), model.ShellQuote(port))
 	}
 	if p.failures[r.ID] == nodeHung {
 		return fmt.Sprintf("%s is hung, so it does not reply to pings; see the \"node responds\" check", peer)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -71,7 +72,7 @@ func extensionFiles(v *apitypes.ConfigVersion) []apitypes.File {
 func (con *console) warnIfFileDiffers(v *apitypes.ConfigVersion) {
 	if f := v.DifferingFile; f != "" {
 		fmt.Fprintf(con.stderr, "Warning: %s on the responding node differs from this version.\n"+
-			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config export %s` to fetch the current files.\n", f, f, filepath.Dir(f))
+			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config export %s` to fetch the current files.\n", f, model.ShellQuote(f), model.ShellQuote(filepath.Dir(f)))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
 
@@ -23,7 +24,7 @@ func newSilenceExpireCmd(r *remote) *cobra.Command {
 				}
 				fmt.Fprintf(r.con.stderr, "Expired: %s (%s)\n", formatMatchers(s.Matchers), commentWithRule(s))
 				if !isExpired(s) {
-					fmt.Fprintf(r.con.stderr, "To undo: tocsin silence update %s --start %s --end %s\n", s.ID, s.StartsAt.Format(time.RFC3339), s.EndsAt.Format(time.RFC3339))
+					fmt.Fprintf(r.con.stderr, "To undo: tocsin silence update %s --start %s --end %s\n", model.ShellQuote(s.ID), s.StartsAt.Format(time.RFC3339), s.EndsAt.Format(time.RFC3339))
 				}
 				return nil
 			}})

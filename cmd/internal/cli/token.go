@@ -6,9 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/common/model"
+	prommodel "github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -59,7 +60,7 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 	if f.role == "" {
 		return usageErrorf("%s requires --role: ingest, viewer, operator, admin or partner", cmd.CommandPath())
 	}
-	ttl, err := model.ParseDuration(f.ttl)
+	ttl, err := prommodel.ParseDuration(f.ttl)
 	if err != nil {
 		return usageErrorf("--ttl: %v", err)
 	}
@@ -104,7 +105,7 @@ func formatRole(t apitypes.Token) string {
 func (con *console) printToken(t apitypes.Token, secretOut *secretFile) error {
 	if secretOut != nil {
 		if err := secretOut.write(t.Secret); err != nil {
-			return fmt.Errorf("token %s was created but not saved: %w\nHint: revoke it with `tocsin token revoke %s`", t.Name, err, t.Name)
+			return fmt.Errorf("token %s was created but not saved: %w\nHint: revoke it with `tocsin token revoke %s`", t.Name, err, model.ShellQuote(t.Name))
 		}
 		t.Secret = ""
 		con.printf("Created token %s with role %s. It %s. Its secret is in %s.\n", t.Name, formatRole(t), formatTokenExpiry(t), secretOut.path)

@@ -96,7 +96,7 @@ func (m *Manager) reportDrift() {
 	case status.Err != nil:
 		attrs = append(attrs, "err", status.Err)
 	case status.Outdated:
-		attrs = append(attrs, "hint", "run `tocsin config export "+status.Dir+"` to fetch the current files")
+		attrs = append(attrs, "hint", "run `tocsin config export "+model.ShellQuote(status.Dir)+"` to fetch the current files")
 	default:
 		attrs = append(attrs, "hint", "reload to apply the edit")
 	}
