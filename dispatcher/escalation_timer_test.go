@@ -75,6 +75,58 @@ func TestDeadIntegrationDoesNotKeepTimerRunning(t *testing.T) {
 	}
 }
 
+// I22: a permanent error pauses the attempts, so no failed attempt may record that the timer has stopped.
+// A node that restarts learns it from the integration that works.
+func TestWorkingIntegrationShowsThatTimerStopped(t *testing.T) {
+	for _, sendResolved := range []bool{true, false} {
+		for _, next := range []string{"a", "b"} {
+			t.Run(fmt.Sprintf("send_resolved %v, then %s", sendResolved, next), func(t *testing.T) {
+				const hook = "  - url: http://localhost/\n"
+				yaml := replaceOnce(oneStepConfig, hook, fmt.Sprintf("%s    send_resolved: %v\n  - url: %s\n", hook, sendResolved, retiredURL))
+				withCluster(t, 1, yaml, func(tc *testCluster) {
+					tc.fire("a")
+					tc.sleepUntil(16 * minute)
+					tc.resolve("a")
+					tc.sleepUntil(17*minute + 11*sec)
+					tc.clearNotifications()
+					tc.fire(next)
+					tc.restartAll(yaml)
+					tc.sleepUntil(40 * minute)
+					if got := tc.notifications(); len(got) != 2 || got[1].at-got[0].at != 15*minute {
+						t.Errorf("got %v, want a notification, and an escalation 15m later", got)
+					}
+				})
+			})
+		}
+	}
+}
+
+// I22: only the failed attempts to reach ann have recorded the start. When her shift ends, the muted end
+// of an earlier alert settles her entry, which clears that record. That races with the notification
+// of bob, which records the start again.
+func TestTimerOutlastsHandoverFromUnreachableMember(t *testing.T) {
+	yaml := rotationConfig("escalate: [{after: 8m, to: leads}]", "ann: {resolve_muted: false}")
+	for _, firstClaimDelay := range []time.Duration{0, sec} {
+		withCluster(t, 1, yaml, func(tc *testCluster) {
+			tc.sleepUntil(12 * minute)
+			tc.fire("a")
+			tc.sleepUntil(13 * minute)
+			tc.silences.put("s", "a", time.Now(), tc.t0.Add(time.Hour))
+			tc.breakReceiver("ann", 0, time.Hour, isUnreachable)
+			tc.sleepUntil(17 * minute)
+			tc.resolve("a")
+			tc.fire("b")
+			tc.sleepUntil(20*minute - time.Millisecond)
+			l := tc.nodes[0].ledger
+			l.mu.Lock()
+			l.lateGrant = firstClaimDelay
+			l.mu.Unlock()
+			tc.sleepUntil(30 * minute)
+			tc.expectSentTo("leads", "25m10s leads firing b")
+		})
+	}
+}
+
 // I22: a restored backup has the record of a timer whose alerts have ended long ago.
 func TestTimerOfLostAlertsIsObsolete(t *testing.T) {
 	for _, next := range []string{"a", "b"} {
