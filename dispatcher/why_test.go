@@ -330,6 +330,28 @@ func TestWhyPrefersAnOpenRunToAnEarlierOne(t *testing.T) {
 	}, withHistory)
 }
 
+// A group notices the end of a silence at its next tick, or never if it is reloaded first.
+func TestWhyOmitsASilenceThatEndedBeforeTheAlert(t *testing.T) {
+	conf := simpleConfig("10s", "2m", "5m")
+	for _, reloads := range []bool{false, true} {
+		withCluster(t, 1, conf, func(tc *testCluster) {
+			tc.fire("a host=1", "a host=2")
+			tc.silences.put("s", "a", tc.t0.Add(minute), tc.t0.Add(3*minute))
+			tc.sleepUntil(3*minute + sec)
+			if reloads {
+				tc.nodes[0].apply(1, conf)
+			}
+			tc.resolve("a host=2")
+			time.Sleep(sec)
+			tc.fire("a host=2")
+			tc.sleepUntil(15 * minute)
+			if got := tc.nodes[0].explain(&acks{}, `host="2"`); strings.Contains(got, "Silenced") || !strings.Contains(got, "in its group") {
+				t.Errorf("reload %v: got\n%swant the repeats, and no silence", reloads, got)
+			}
+		}, withHistory)
+	}
+}
+
 // A node records no arrival of a firing that it learns of from other nodes.
 func TestWhyDoesNotDateAnAlertByItsPreviousFiring(t *testing.T) {
 	withCluster(t, 1, whyConf, func(tc *testCluster) {

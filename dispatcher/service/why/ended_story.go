@@ -258,13 +258,13 @@ func (ex *Explainer) recordedMuteSteps(r *history.Run, labels *alert.Labels, fro
 		if matches, err := silence.Matcher(m.Silence); err != nil || labels != nil && !matches(*labels) {
 			continue
 		}
+		// A period can outlast its silence, because the group notices the end only at its next tick.
+		if end, known := silenceEnd(m.Silence, m.From); known && end.Before(from) {
+			continue
+		}
 		s := ex.silencedStep(m.Silence.ID)
 		s.At = model.At(m.From)
-		steps = append(steps, s)
-		// The period also ends with the run, which does not end the silence.
-		if m.Until.Before(until) && m.Until.Equal(m.Silence.EndsAt.Time()) {
-			steps = append(steps, unmutedStep(&s, m.Until))
-		}
+		steps = ex.withExpiry(append(steps, s), until)
 	}
 	return steps
 }
