@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"tocsin/dispatcher/service/why/timeline"
@@ -27,9 +28,11 @@ func (n *shift) checkPast(nodes ...*machine) {
 
 // awaitCalm waits until every node can know of all accepted notifications and expired silences.
 func (n *shift) awaitCalm() {
+	synctest.Wait() // a notification may be due at this instant
 	for len(n.log(func(r *loggedRequest) bool { return r.accepted && time.Since(r.at) < settleTime })) > 0 ||
 		slices.ContainsFunc(n.silences, func(s *shiftSilence) bool { return time.Since(s.until).Abs() < 2*settleTime }) {
 		n.advance(settleTime)
+		synctest.Wait()
 	}
 }
 
