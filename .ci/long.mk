@@ -6,7 +6,8 @@ race-full: ## Run all tests of make test with the race detector
 
 sim-scenarios: SIM_RUNS = 25
 sim-scenarios: ## Simulate on-call, several sites and StatefulSets, each with SIM_RUNS (25) seeds
-	$(GOTEST) -timeout 90m ./cmd/internal/test/sim -skip TestSimulation -sim.first=$(SIM_FIRST) -sim.runs=$(SIM_RUNS)
+	$(SIM_BUILD) -o bin/sim.test
+	bin/sim.test -test.skip 'TestSimulation|TestRepeats|TestMutants' -test.parallel $(CPUS) -sim.first=$(SIM_FIRST) -sim.runs=$(SIM_RUNS)
 
 firings: ## Count the flapping alerts that Tocsin and three Alertmanagers lose or delay, in virtual time
 	$(GOTEST) ./dispatcher -v -run TestFiringsUnderFaults -firings.runs=16

@@ -38,7 +38,7 @@ func TestAutoRecover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds of CPU time")
 	}
-	t.Parallel()
+	runInParallel(t)
 	first, runs := *simFirst, uint64(seedCount(1))
 	if *simSeed != 0 {
 		first, runs = *simSeed, 1

@@ -14,12 +14,15 @@ import (
 )
 
 var (
-	simChild = flag.Bool("sim.child", false, "run the schedule on standard input in the current directory (internal)")
+	simChild = flag.Bool("sim.child", false, "run one scenario, or the schedule on standard input, in the current directory (internal)")
 	simShift = flag.Int("sim.shift", 0, "shift heap addresses by this many rounds of allocations (for TestRepeats)")
 )
 
-// childTimeout limits the real time of a run.
-const childTimeout = 3 * time.Minute
+// These limit the real time of a schedule and of a scenario.
+const (
+	childTimeout    = 3 * time.Minute
+	scenarioTimeout = 10 * time.Minute
+)
 
 // childResult is the JSON that a child prints after its transcript.
 type childResult struct {
@@ -47,15 +50,11 @@ func runInChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), childTimeout)
 	defer cancel()
-	self := "/proc/self/exe" // this path does not depend on where the binary is
-	if !exact {
-		if self, err = os.Executable(); err != nil {
-			return failed(err, nil)
-		}
+	cmd, err := childCommand(ctx, dir, "TestSimulation", flags)
+	if err != nil {
+		return failed(err, nil)
 	}
-	cmd := exec.CommandContext(ctx, self, append([]string{"-test.run=^TestSimulation$", "-sim.child"}, flags...)...)
-	cmd.Dir, cmd.Stdin = dir, bytes.NewReader(input)
-	cmd.Env = []string{"GOMAXPROCS=1", "GOGC=off", "PWD=/"}
+	cmd.Stdin = bytes.NewReader(input)
 	out, err := cmd.CombinedOutput()
 	text, rest, ok := bytes.Cut(out, []byte(resultMark))
 	if !ok {
@@ -66,6 +65,22 @@ func runInChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 		return failed(fmt.Errorf("read the result of a run: %w", err), out)
 	}
 	return outcome{a.Violations, string(text), a.Counts}
+}
+
+// childCommand returns the command that runs the named test in dir, with one P and no garbage
+// collection.
+func childCommand(ctx context.Context, dir, test string, flags []string) (*exec.Cmd, error) {
+	self := "/proc/self/exe" // this path does not depend on where the binary is
+	if !exact {
+		var err error
+		if self, err = os.Executable(); err != nil {
+			return nil, err
+		}
+	}
+	cmd := exec.CommandContext(ctx, self, append([]string{"-test.run=" + patternOf(test), "-sim.child"}, flags...)...)
+	cmd.Dir = dir
+	cmd.Env = []string{"GOMAXPROCS=1", "GOGC=off", "PWD=/", "TMPDIR=."}
+	return cmd, nil
 }
 
 // childMain runs the schedule on standard input.

@@ -93,7 +93,7 @@
 // sites_test.go puts several clusters on one network, with its own faults: whole sites are killed,
 // or partitioned in either direction. forward_test.go checks I23 there, partner_test.go checks I24,
 // and three_sites_test.go spreads one cluster over three sites. These runs also take -sim.seed,
-// -sim.runs and -sim.log, but the seed determines only the schedule.
+// -sim.runs and -sim.log.
 //
 // auto_recover_test.go checks I26 in the same way, on the pods of a simulated StatefulSet
 // (statefulset_test.go). Only these nodes use TLS and --raft.auto-recover.
@@ -120,6 +120,8 @@
 //
 //	go run ./cmd/internal/test/sim/build -o bin/sim.test
 //	bin/sim.test -test.run TestSimulation -sim.seed=N [-sim.log] [-sim.shrink]
+//
+// The scenarios, such as TestOnCall, replay in the same way (TestScenariosRepeat), but do not shrink.
 //
 // If two runs of a seed ever differ, build with -steps and run with -sim.steps. That records every
 // scheduling decision and random draw, so a diff shows where the runs diverge.

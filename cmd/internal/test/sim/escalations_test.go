@@ -9,7 +9,7 @@ import (
 
 // TestEscalations checks I22 with two alerts, of which only one is acknowledged before the fault.
 func TestEscalations(t *testing.T) {
-	t.Parallel()
+	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
 		s := newHomeSite(sim, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
 		s.startAll()
@@ -41,7 +41,7 @@ func TestEscalations(t *testing.T) {
 // TestEscalationsStartOver checks I22 for a group that was escalated, and then acknowledged or
 // silenced. A fault strikes shortly before or after that ends.
 func TestEscalationsStartOver(t *testing.T) {
-	t.Parallel()
+	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
 		s := newHomeSite(sim, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
 		s.startAll()

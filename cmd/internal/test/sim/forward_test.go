@@ -88,7 +88,7 @@ func (r *ring) injectFault(duration time.Duration) {
 // TestForwarding checks I23. No outage lasts longer than half of forwardValid, so the alert that
 // always fires at home must always fire at the target, too.
 func TestForwarding(t *testing.T) {
-	t.Parallel()
+	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
 		r := newRing(sim)
 		sim.toggle(sim.rules[0])

@@ -9,7 +9,7 @@ import (
 // TestHeartbeats checks I21. Prometheus posts its heartbeat alert to all nodes, and a job sends its
 // heartbeats alternately to the first two running nodes.
 func TestHeartbeats(t *testing.T) {
-	t.Parallel()
+	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
 		const pingInterval = 10 * time.Second
 		s := newHomeSite(sim, fmt.Sprintf(`heartbeats: [{name: prom, matchers: [alertname=Watchdog], by: [region], after: %[1]s}, {name: job, after: %[1]s}]

@@ -37,7 +37,7 @@ func TestOnCall(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds of CPU time")
 	}
-	t.Parallel()
+	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
 		n := newShift(sim)
 		defer n.receivers.Close()

@@ -131,7 +131,7 @@ func TestPartners(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds of CPU time")
 	}
-	t.Parallel()
+	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
 		newPartners(sim, 3, oneOf(sim, []time.Duration{0, 0, time.Hour, -time.Hour}))
 		for _, n := range sim.rng.Perm(len(partnerFaults) / 2) {

@@ -23,7 +23,7 @@ func TestRandomScaling(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds of CPU time")
 	}
-	t.Parallel()
+	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
 		c := newController(sim)
 		c.awaitSettled()

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"flag"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -33,6 +34,26 @@ func TestRepeats(t *testing.T) {
 	t.Logf("%d of %d seeds repeat exactly", *simRepeats-differ, *simRepeats)
 }
 
+// TestScenariosRepeat is like TestRepeats, for one scenario with plain connections and one with TLS.
+func TestScenariosRepeat(t *testing.T) {
+	if !exact {
+		t.Skip("only the binary of cmd/internal/test/sim/build repeats a run: make sim-scenarios")
+	}
+	for _, test := range []string{"TestOnCall", "TestRandomScaling"} {
+		name := fmt.Sprint(test, "/seed=", *simFirst)
+		logOf := func(flags ...string) string {
+			output, err := scenarioOutput(name, *simFirst, flags...)
+			if err != nil {
+				t.Fatalf("%s: %v\n%s", name, err, output)
+			}
+			return withoutLogs(output)
+		}
+		if a, b, at := firstDifference(logOf(), logOf("-sim.log", "-sim.shift=40")); at > 0 {
+			t.Errorf("%s: line %d of the log is\n%s\nwant, as in the first run,\n%s", name, at, b, a)
+		}
+	}
+}
+
 // firstDifference returns the first line in which two texts differ, and its line number. The number
 // is 0 if the texts are equal.
 func firstDifference(a, b string) (lineOfA, lineOfB string, number int) {
@@ -55,11 +76,11 @@ func firstDifference(a, b string) (lineOfA, lineOfB string, number int) {
 	return "", "", 0
 }
 
-// withoutLogs removes the nodes' log lines from a transcript.
+// withoutLogs removes the nodes' log lines from a transcript or a scenario's log.
 func withoutLogs(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
-		if !strings.HasPrefix(line, "t=") {
+		if !strings.HasPrefix(line, "t=") && !strings.HasPrefix(line, "    time=") {
 			b.WriteString(line)
 		}
 	}

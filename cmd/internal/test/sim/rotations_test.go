@@ -29,7 +29,7 @@ func TestRotations(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds of CPU time")
 	}
-	t.Parallel()
+	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
 		r := newRotationRun(sim)
 		defer r.chat.server.Close()

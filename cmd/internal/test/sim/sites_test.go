@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -88,7 +89,16 @@ func forEachSeed(t *testing.T, play func(*multiSite)) {
 }
 
 func runMultiSite(t *testing.T, seed uint64, play func(*multiSite)) {
-	t.Parallel()
+	runInParallel(t)
+	if *simChild {
+		shiftHeap(*simShift)
+		cryptotest.SetGlobalRandom(t, seed)
+		seedRuntime(seed | 1)
+		defer seedRuntime(0)
+	} else if exact {
+		runScenarioInChild(t, seed)
+		return
+	}
 	synctest.Test(t, func(t *testing.T) {
 		sim := &multiSite{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), startTime: time.Now(), net: clustertest.New(seed)}
 		l, err := sim.net.Host(sinkIP).Listen(80)

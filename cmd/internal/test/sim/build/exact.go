@@ -24,6 +24,14 @@ var exact = []patch{
 	{"go/context/context.go", "			p.children[child] = struct{}{}\n", "			p.births++\n			p.children[child] = p.births\n"},
 	{"go/context/context.go", "	for child := range c.children {\n", "	for _, child := range simOrdered(c.children) {\n"},
 	{"go/context/context.go", "// A cancelCtx can be canceled.", orderedSource + "// A cancelCtx can be canceled."},
+	// Close a node's connections in the order of opening. A map with over eight entries would order
+	// them by address.
+	{"cluster/transport/mux.go", " map[net.Conn]struct{}\n", " map[net.Conn]struct{}\nopened []net.Conn\n"},
+	{"cluster/transport/mux.go", "m.conns[c] = struct{}{}\n", "m.conns[c] = struct{}{}\nm.opened = append(m.opened, c)\n"},
+	{"cluster/transport/mux.go", "for c := range m.conns {\n", "for _, c := range m.opened {\nif _, open := m.conns[c]; !open { continue }\n"},
+	{"cluster/consensus/stream_layer.go", " map[*streamConn]struct{}\n", " map[*streamConn]struct{}\nopened []*streamConn\n"},
+	{"cluster/consensus/stream_layer.go", "s.conns[t] = struct{}{}\n", "s.conns[t] = struct{}{}\ns.opened = append(s.opened, t)\n"},
+	{"cluster/consensus/stream_layer.go", "for c := range conns {\n", "for _, c := range s.opened {\nif _, open := conns[c]; !open { continue }\n"},
 	// The remaining patches only make runs faster. Nothing is freed, so the heap keeps growing.
 	// Prefault it with huge pages (23 is MADV_POPULATE_WRITE).
 	{"go/runtime/mheap.go", "	sysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n", "	sysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n	madvise(unsafe.Pointer(v), nBase-v, _MADV_HUGEPAGE)\n	madvise(unsafe.Pointer(v), nBase-v, 23)\n"},
