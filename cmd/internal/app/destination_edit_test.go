@@ -55,3 +55,29 @@ func TestEditIsTakenBack(t *testing.T) {
 		}
 	}
 }
+
+// I1: the alert ends and fires again while its URL has a typo.
+func TestAlertFlapsBeforeEditIsTakenBack(t *testing.T) {
+	for _, pause := range []time.Duration{2 * time.Second, 2 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScenario(newTestCluster(t, 1))
+			reload := func(text string) {
+				writeFile(t, s.nodes[0].opts.Settings.ConfigFile, text)
+				if err := s.nodes[0].Reload(socketContext(t.Context())); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(40 * time.Second)
+			}
+			s.wantNotification("A")
+			reload(strings.Replace(testConfig, ":80/", ":81/", 1))
+			s.resolve("A")
+			time.Sleep(pause)
+			s.fire("A")
+			time.Sleep(time.Minute)
+			reload(testConfig)
+			if got := len(s.receiver.notificationsFor("A", "firing")); got != 2 {
+				t.Errorf("pause of %v: %d firings were notified, want 2", pause, got)
+			}
+		})
+	}
+}
