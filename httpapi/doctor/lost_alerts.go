@@ -41,6 +41,6 @@ func describeLoss(reason model.LossReason) (description, fix string) {
 	case model.LossRepaired:
 		return "alerts accepted with an invalid field dropped or corrected", "fix the sender, or its clock"
 	default:
-		return "invalid alerts dropped", "fix the sender; the response to its request lists each invalid alert"
+		return "invalid alerts dropped", "fix the sender; the response to its request lists the errors"
 	}
 }
