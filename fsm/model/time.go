@@ -55,8 +55,8 @@ func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * fl
 // "never" or "not set".
 type Millis int64
 
-// MaxClockSkew is how far apart two nodes' clocks may be before one counts as wrong.
-const MaxClockSkew Millis = 60_000
+// MaxClockSkew is how far apart two nodes' clocks may be, in milliseconds, before one counts as wrong.
+const MaxClockSkew = 60_000
 
 // IsAhead reports whether m is so far after now that one of them comes from a wrong clock.
 func (m Millis) IsAhead(now Millis) bool { return m > now+MaxClockSkew }
