@@ -100,7 +100,7 @@ func TestRetryWithinOneDeliveryIsMentioned(t *testing.T) {
 }
 
 func TestRecordedSilenceOfAnotherAlertIsOmitted(t *testing.T) {
-	s := &model.Silence{ID: "s", MatcherSets: [][]model.Matcher{{{Name: "host", Value: "west"}}}}
+	s := &model.Silence{ID: "s", StartsAt: 100_000, EndsAt: 300_000, MatcherSets: [][]model.Matcher{{{Name: "host", Value: "west"}}}}
 	ex := &Explainer{opts: Options{Silence: func(string) (*model.Silence, bool) { return s, true }}}
 	from, until := time.Unix(100, 0), time.Unix(200, 0)
 	run := &history.Run{Muted: []history.Mute{{Kind: history.BySilence, From: from, Until: until, Silence: s}}}
