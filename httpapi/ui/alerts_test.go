@@ -149,7 +149,7 @@ func TestSearch(t *testing.T) {
 	n.page(t, "/?q="+url.QueryEscape(`a=~"("`)).expectText("notice", "Invalid matcher")
 }
 
-// Untrusted text is escaped and truncated.
+// Untrusted text is escaped. It is also truncated, except in the list of annotations.
 func TestHostileTexts(t *testing.T) {
 	long := strings.Repeat(`"<b>`, 15<<10)
 	n := newNode()
@@ -174,7 +174,9 @@ func TestHostileTexts(t *testing.T) {
 	}
 	for _, body := range pages {
 		expectSafeHTML(t, body)
-		if strings.Contains(body, "\u202e") || len(body) > 100_000 {
+		before, rest, _ := strings.Cut(body, `<dl class="annotations">`)
+		_, after, _ := strings.Cut(rest, "</dl>")
+		if strings.Contains(body, "\u202e") || len(before)+len(after) > 100_000 {
 			t.Errorf("a page of %d bytes is too long or contains a right-to-left override", len(body))
 		}
 	}
