@@ -150,7 +150,7 @@ func TestOverrideWithoutQuorum(t *testing.T) {
 func TestScheduleLimits(t *testing.T) {
 	newNode().page(t, "/on-call").expectText("quiet", "There are no rotations")
 	n := newScheduleNode(", shift: 1h")
-	n.page(t, "/on-call").expectText("<summary>", "52 later shifts")
+	n.page(t, "/on-call").expectText("schedules", "52 later shifts")
 	n.page(t, "/override?rotation=gone").expectText("#toast", "no longer exists")
 
 	n.submit(t, "/override", "rotation=ops&member=cem&until=2026-12-02T09:00")
