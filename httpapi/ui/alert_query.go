@@ -142,6 +142,9 @@ func (a *alertQuery) HistoryURL() string {
 // PageURL returns the URL of another page of the same list.
 func (a *alertQuery) PageURL(page int) string { return a.With("page", strconv.Itoa(page)) }
 
+// wallURL returns the URL of the wall board with the same search.
+func (a *alertQuery) wallURL() string { return "wall" + strings.TrimPrefix(a.With("by", ""), "./") }
+
 // silenceURL returns the URL of the form that silences the selected alerts. If the search consists
 // only of matchers, the form starts with the same matchers.
 func (a *alertQuery) silenceURL() string {

@@ -30,8 +30,9 @@ func otherNodes(s *model.Status) []string {
 	return out
 }
 
-// contentSecurityPolicy restricts a page to its own origin, plus health checks of the given nodes.
+// contentSecurityPolicy restricts a page to its own origin and inline images, plus health checks of
+// the given nodes.
 func contentSecurityPolicy(nodes []string) string {
-	return "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src " +
+	return "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; connect-src " +
 		strings.Join(append([]string{"'self'"}, nodes...), " ") + "; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 }

@@ -33,6 +33,8 @@ type frame struct {
 	Open *groupBody
 	// Wall selects the wall board layout, which has no navigation.
 	Wall bool
+	// WallURL leads to the wall board with the view's search. It is empty outside the alerts view.
+	WallURL string
 	// Nodes are the base URLs of the web UI on the other nodes, without a scheme.
 	Nodes []string
 	// Status is the HTTP status; 0 means 200. Toast reports the result of the previous action.

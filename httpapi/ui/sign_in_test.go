@@ -73,6 +73,21 @@ func TestWall(t *testing.T) {
 	}
 }
 
+func TestEmptyViewWhileAlertsFire(t *testing.T) {
+	n := newNode()
+	n.add("Down severity=critical", "Nobody can pay", time.Minute)
+	for target, want := range map[string]string{
+		"/?page=2": "Nobody can pay", "/wall?page=2": "Nobody can pay",
+		"/wall?q=disk": "No alerts match", "/wall?severity=info": "No alerts match", "/wall?receiver=nobody": "No alerts match",
+	} {
+		t.Run(target, func(t *testing.T) {
+			p := n.page(t, target)
+			p.expectText("#groups", want)
+			p.expectText("<title>", want)
+		})
+	}
+}
+
 func TestGroupedByALabel(t *testing.T) {
 	n := newNode()
 	n.add("Slow severity=warning cluster=us", "It is slow", time.Second)
