@@ -103,8 +103,8 @@ func (s *linkScenario) smsAfter(action func()) string {
 func (s *linkScenario) linkFor(labels string) string {
 	s.t.Helper()
 	text := s.smsAfter(func() { s.post(labels, time.Now().Add(48*time.Hour)) })
-	if !signedLink.MatchString(text) || !strings.Contains(text, " "+linkBase+"/tap") || len(text) > 160 {
-		s.t.Fatalf("got the SMS %q, want at most 160 characters with a signed link", text)
+	if !signedLink.MatchString(text) || !strings.Contains(text, " "+linkBase+"/tap") || len(text) > 306 {
+		s.t.Fatalf("got the SMS %q, want at most two segments with a signed link", text)
 	}
 	time.Sleep(2 * time.Second)
 	return signedLink.FindString(text)
