@@ -15,8 +15,11 @@ func runReadmeCommands(t *testing.T, demo *screen) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if got := runInShell(t, demo, "tocsin doctor"); !strings.Contains(got, "checks passed") {
+		t.Errorf("tocsin doctor has no passing checks:\n%s", got)
+	}
 	for _, c := range []struct{ command, want string }{
-		{"doctor", "checks passed"},
+		{"alert query", "DiskFull"},
 		{"raft list-peers", "leader"},
 		{"snapshot save", "verified"},
 		{"why", "leads to receiver oncall"},
