@@ -36,6 +36,9 @@ type alertQuery struct {
 	// contains plain words, which a silence cannot express.
 	Matchers string
 
+	// ackedLast lists acknowledged groups after all other firing ones, not only those of their severity.
+	ackedLast bool
+
 	pattern  *regexp.Regexp
 	words    []string
 	parsed   []*match.Matcher
