@@ -58,3 +58,21 @@ func TestAnnotationsOfALargeMixedGroup(t *testing.T) {
 		p.expectText("annotations", fmt.Sprintf("description db%d is full action Drain db%[1]d. impact Orders fail", i))
 	}
 }
+
+func TestLinksInAnnotations(t *testing.T) {
+	for text, want := range map[string]string{
+		"see https://a.test/x.":                  "https://a.test/x",
+		"[runbook](https://a.test/x)":            "https://a.test/x",
+		"<https://a.test/x|runbook>":             "https://a.test/x",
+		"run 'https://a.test/x', then":           "https://a.test/x",
+		"`https://a.test/x`":                     "https://a.test/x",
+		"(see https://a.test/?g=(t:(f:'now'))).": "https://a.test/?g=(t:(f:&#39;now&#39;))",
+	} {
+		n := newNode()
+		n.add("DiskFull", text, time.Minute)
+		p := n.page(t, "/"+groupLink.FindString(n.page(t, "/").body))
+		if !strings.Contains(p.body, `href="`+want+`"`) {
+			t.Errorf("the summary %q gives no link to %s:\n%s", text, want, p.body)
+		}
+	}
+}
