@@ -40,8 +40,8 @@ func TestReadmeTryIt(t *testing.T) {
 		script -qfec 'bin/tocsin dev' /dev/null < keys > screen &
 		exec 3> keys
 		await 'q quit'
-		printf 1i >&3
-		await 'Killed node1'
+		printf 2i >&3
+		await 'Killed node2'
 		grep -ao 'export [[:print:]]*' screen | head -n 2 > second
 		echo "$2" >> second
 		(. ./second; eval "$3")
