@@ -44,7 +44,7 @@ func onKubernetes(o *cluster.Options) { o.Kubernetes = true }
 func (h *harness) assertExcluded(n *node, members ...*node) {
 	h.Helper()
 	if s := n.Status(); s.Node.State != model.StateWaiting || s.Cluster.ID != "" || n.Enrollment.KeyCluster() != "" || n.machine.View().Index() != 0 {
-		h.Errorf("node %d is %s in cluster %q at index %d (waiting for %q); want it waiting, without a cluster, a key or a state", n.num, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
+		h.Errorf("node %d is %s in cluster %q at index %d (waiting for %q); want it waiting, without a cluster, a key or a state (key of cluster: %q)", n.num, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting, n.Enrollment.KeyCluster())
 	}
 	for _, m := range members {
 		for _, p := range m.Peers.ListPeers() {

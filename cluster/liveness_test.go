@@ -236,7 +236,7 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 		for _, n := range rest {
 			s := n.Status()
 			if s.Cluster.Quorum.Reachable != 2 || !s.Cluster.Quorum.Held || n.Peers.Quorum().Reachable != 3 {
-				t.Errorf("node %d: quorum in the status = %+v, want it held with two reachable voters", n.num, s.Cluster.Quorum)
+				t.Errorf("node %d: quorum in the status = %+v, want it held with two reachable voters (reachable by gossip: %d, want 3)", n.num, s.Cluster.Quorum, n.Peers.Quorum().Reachable)
 			}
 			if got := gather(h.T, regs[n.Name()])["tocsin_raft_voters_reachable"]; got != 2 {
 				t.Errorf("node %d: tocsin_raft_voters_reachable = %v, want 2", n.num, got)

@@ -94,7 +94,7 @@ func TestOldMembersMoveIntoTheRecoveredCluster(t *testing.T) {
 				defer stopAll(a, b, c)
 				h.awaitOneCluster(30*time.Second, b, a, c)
 				if s := b.Status(); s.Cluster.ID != id || s.Node.Term != term || !a.hasSilence("in the new cluster") {
-					h.Errorf("the nodes are in cluster %s and term %d, want %s and %d with its silence", s.Cluster.ID, s.Node.Term, id, term)
+					h.Errorf("the nodes are in cluster %s and term %d, want %s and %d with its silence (has the silence: %t)", s.Cluster.ID, s.Node.Term, id, term, a.hasSilence("in the new cluster"))
 				}
 				h.assertKeptForImport(a, "in the old cluster")
 				h.assertKeptForImport(c, "in the old cluster")
@@ -140,7 +140,7 @@ func TestInvalidTokenAttractsNoMember(t *testing.T) {
 				time.Sleep(2 * lifecycle.GiveUpDelay)
 				for _, n := range members {
 					if s := n.Status().Node; len(n.restarts) > 0 || !strings.Contains(s.Blocked, string(recovered.Cluster)) || !strings.Contains(s.Blocked, "has not proved") {
-						h.Errorf("node %d has the step %s and is blocked by %q, want it to distrust the other cluster", n.num, s.Step, s.Blocked)
+						h.Errorf("node %d has the step %s and is blocked by %q, want it to distrust the other cluster (restarts: %d)", n.num, s.Step, s.Blocked, len(n.restarts))
 					}
 				}
 			})
@@ -167,7 +167,7 @@ func TestRecoveredStaleNodeAttractsNoMember(t *testing.T) {
 		time.Sleep(2 * lifecycle.GiveUpDelay)
 		for _, n := range nodes[:2] {
 			if s := n.Status(); len(n.restarts) > 0 || s.Node.Step != string(lifecycle.Stay) || len(s.OtherClusterNodes) == 0 {
-				h.Errorf("node %d has the step %s and sees %+v, want it to stay and report the other cluster", n.num, s.Node.Step, s.OtherClusterNodes)
+				h.Errorf("node %d has the step %s and sees %+v, want it to stay and report the other cluster (restarts: %d)", n.num, s.Node.Step, s.OtherClusterNodes, len(n.restarts))
 			}
 		}
 	})
@@ -220,7 +220,7 @@ func TestOldMembersThatAreNotAdmittedAreBlocked(t *testing.T) {
 				for _, n := range rest {
 					s := n.Status()
 					if s.Cluster.ID != recovered.Previous || len(n.restarts) > 0 || !strings.Contains(s.Node.Blocked, string(recovered.Cluster)) || !strings.Contains(s.Node.Blocked, c.want) {
-						h.Errorf("node %d is in cluster %s and blocked by %q, want it in the old cluster and blocked by %q", n.num, s.Cluster.ID, s.Node.Blocked, c.want)
+						h.Errorf("node %d is in cluster %s and blocked by %q, want it in the old cluster and blocked by %q (restarts: %d)", n.num, s.Cluster.ID, s.Node.Blocked, c.want, len(n.restarts))
 					}
 					for _, command := range []string{"`tocsin raft token create --out join.token`", "`tocsin raft join " + a.Address() + " --join-token-file join.token`"} {
 						if !strings.Contains(s.Node.Next, command) {
@@ -234,7 +234,7 @@ func TestOldMembersThatAreNotAdmittedAreBlocked(t *testing.T) {
 				rest[0].putSilence("in the old cluster")
 				a.putSilence("in the new cluster")
 				if s := a.Status(); s.Node.State != model.StateLeader || s.Node.Term != term || len(s.Peers) != 1 || s.Node.Blocked != "" || a.hasSilence("in the old cluster") {
-					h.Errorf("the recovered node has the status %+v, want an undisturbed leader in term %d", s, term)
+					h.Errorf("the recovered node has the status %+v, want an undisturbed leader in term %d (has the old silence: %t)", s, term, a.hasSilence("in the old cluster"))
 				}
 
 				token := a.createJoinToken(time.Hour, 2).Text()
@@ -282,7 +282,7 @@ func TestTwoRecoveredSurvivorsWaitForTheOperator(t *testing.T) {
 		for n, other := range map[*node]*node{a: b, b: a} {
 			s := n.Status()
 			if s.Node.State != model.StateLeader || len(n.restarts) > 0 || len(s.OtherClusterNodes) != 1 || s.OtherClusterNodes[0].ID != other.ID() {
-				h.Errorf("node %d is %s and sees %+v, want a leader that stays and reports the other cluster", n.num, s.Node.State, s.OtherClusterNodes)
+				h.Errorf("node %d is %s and sees %+v, want a leader that stays and reports the other cluster (restarts: %d)", n.num, s.Node.State, s.OtherClusterNodes, len(n.restarts))
 			}
 		}
 		b = b.moveTo(a, "")
@@ -301,7 +301,7 @@ func TestBackupRestoredBesideTheLiveCluster(t *testing.T) {
 		time.Sleep(2 * lifecycle.GiveUpDelay)
 		for _, n := range append(slices.Clone(nodes), d) {
 			if s := n.Status(); !s.Cluster.Quorum.Held || len(n.restarts) > 0 || len(s.OtherClusterNodes) == 0 {
-				h.Errorf("node %d has the step %s and sees %+v, want it to stay and report the other cluster", n.num, s.Node.Step, s.OtherClusterNodes)
+				h.Errorf("node %d has the step %s and sees %+v, want it to stay and report the other cluster (restarts: %d, quorum: %t)", n.num, s.Node.Step, s.OtherClusterNodes, len(n.restarts), s.Cluster.Quorum.Held)
 			}
 		}
 		nodes[0].putSilence("after the backup")

@@ -248,7 +248,7 @@ func TestAutomaticRecovery(t *testing.T) {
 		defer stopAll(nodes...)
 		h.awaitOneCluster(30*time.Second, nodes...)
 		if o := nodes[2].Status().Cluster.Origin; o == nil || o.Cluster != id || !nodes[2].hasSilence("kept") {
-			h.Errorf("origin = %+v, want a cluster that began from %s and has its silence", o, id)
+			h.Errorf("origin = %+v, want a cluster that began from %s and has its silence (has the silence: %t)", o, id, nodes[2].hasSilence("kept"))
 		}
 	})
 }

@@ -95,7 +95,7 @@ func TestDuplicateHasACause(t *testing.T) {
 			}
 			entries := tc.ledger.stats().history
 			if len(entries) == 0 || entries[len(entries)-1].Reason != model.ReasonDoubt || got[0].reason != model.ReasonFirst {
-				t.Errorf("%s: history = %+v, want ReasonDoubt in the last entry", c.name, entries)
+				t.Errorf("%s: history = %+v, want ReasonDoubt in the last entry (notified: %v)", c.name, entries, got)
 			}
 			tc.nodes[0].ledger.mu.Lock()
 			tc.nodes[0].ledger.unresponsive = false

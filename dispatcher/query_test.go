@@ -54,7 +54,7 @@ func TestStatusBeforeAnyConfiguration(t *testing.T) {
 		t.Errorf("Post() = %+v, want one change", res)
 	}
 	if st := d.Status(&a, time.Now()); st.State != dispatcher.StateUnprocessed || d.Groups(dispatcher.GroupFilter{}) != nil || d.Describer(time.Now())(alert.NewRecord(a)).Receivers != nil {
-		t.Errorf("Status() = %+v, want unprocessed, with no groups and no receivers", st)
+		t.Errorf("Status() = %+v, want unprocessed, with no groups and no receivers (groups: %v, receivers: %v)", st, d.Groups(dispatcher.GroupFilter{}), d.Describer(time.Now())(alert.NewRecord(a)).Receivers)
 	}
 	if err := d.Stop(t.Context()); err != nil {
 		t.Error(err)

@@ -228,7 +228,7 @@ func TestSuspendedIsolatedSender(t *testing.T) {
 		n.fire("a", "b")
 		tc.sleepUntil(30 * sec)
 		if got := tc.notifications(); len(got) == 0 || got[0].firing != "a,b" || gauge(t, n, "tocsin_notifications_kept_back_total") != 1 {
-			t.Errorf("notified %v, want a,b first, after one message was held back", got)
+			t.Errorf("notified %v, want a,b first, after one message was held back (held back: %v)", got, gauge(t, n, "tocsin_notifications_kept_back_total"))
 		}
 	})
 }

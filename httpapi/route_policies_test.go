@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/labstack/echo/v4"
+	"github.com/rogpeppe/go-internal/diff"
 
 	"tocsin/dispatcher/config"
 	"tocsin/httpapi"
@@ -73,7 +74,7 @@ func TestRoutePolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.String() != string(want) {
-		t.Errorf("the policies differ from %s: run this test with -update, and review the diff", golden)
+		t.Errorf("the policies differ; -update accepts them:\n%s", diff.Diff(golden, want, "got", []byte(got.String())))
 	}
 }
 

@@ -271,7 +271,7 @@ func TestMetricLabelsAreFixed(t *testing.T) {
 		}
 	}
 	if strings.Contains(metrics, "random-") || strings.Contains(metrics, "-0000-4000-") || strings.Contains(metrics, "VERB") {
-		t.Error("a metric label contains text from a request")
+		t.Errorf("a metric label contains text from a request (metrics: %s)", metrics)
 	}
 	if t.Failed() {
 		t.Log(metrics)

@@ -35,7 +35,7 @@ func TestAlignWithSnapshot(t *testing.T) {
 		_, err = alignWithSnapshot(log, c.index, c.term)
 		first, last, _ := indexRange(log)
 		if first != c.first || last != c.last || errors.Is(err, store.ErrDamaged) != c.damaged || hasEntry(log, c.index, c.term) == c.damaged {
-			t.Errorf("%s: the log has %d to %d, want %d to %d (error: %v)", name, first, last, c.first, c.last, err)
+			t.Errorf("%s: the log has %d to %d, want %d to %d (error: %v) (has the entry: %t, want damage: %t)", name, first, last, c.first, c.last, err, hasEntry(log, c.index, c.term), c.damaged)
 		}
 		_ = log.Close()
 	}

@@ -28,7 +28,7 @@ func TestRotationKeepsNodesCompatible(t *testing.T) {
 	nodes, straggler := []*node{newMember(t, first), newMember(t, first), newMember(t, first)}, newMember(t, first)
 	ring, ok := first.Ring.Rotate()
 	if !ok || !ring.IsRotating() || ring.Using != first.Ring.Using || first.Ring.IsRotating() {
-		t.Fatalf("Rotate() = %+v, %t; want a new ring with the old key still in use", ring.Report(), ok)
+		t.Fatalf("Rotate() = %+v, %t; want a new ring with the old key still in use (original ring: %+v)", ring.Report(), ok, first.Ring.Report())
 	}
 	if _, ok := ring.Rotate(); ok {
 		t.Error("a second rotation began during the first")

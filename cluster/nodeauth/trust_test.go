@@ -110,7 +110,7 @@ func TestMalformedCredentialsAreRefused(t *testing.T) {
 		}
 	}
 	if err := n.Adopt(nodeauth.Credentials{Cluster: "blue"}); !errors.Is(err, nodeauth.ErrMalformed) || n.Cluster() != "red" || n.saves != 1 {
-		t.Errorf("Adopt() without a key = %v, want ErrMalformed and no change", err)
+		t.Errorf("Adopt() without a key = %v, want ErrMalformed and no change (cluster: %q, saves: %d)", err, n.Cluster(), n.saves)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestForget(t *testing.T) {
 	n, peer := newMember(t, red), newMember(t, red)
 	n.Forget()
 	if _, shared := n.GossipKeys(); shared || readsGossip(n, peer) || n.Cluster() != "" || len(n.Credentials().Ring.Keys) > 0 {
-		t.Errorf("Credentials() = %+v, want none, and no shared gossip key", n.Credentials())
+		t.Errorf("Credentials() = %+v, want none, and no shared gossip key (shared: %t, reads gossip: %t)", n.Credentials(), shared, readsGossip(n, peer))
 	}
 }
 

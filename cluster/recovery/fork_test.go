@@ -98,7 +98,7 @@ func expectNewCluster(t *testing.T, d recovery.DataDir, result recovery.Result) 
 	s, err := d.Inspect()
 	must(t, err)
 	if s.Cluster != result.Cluster || s.Node != result.Node || !s.Alone || len(s.Members) != 1 || d.HasOtherMembers() {
-		t.Errorf("Inspect() = %+v, want the only member of %+v", s, result)
+		t.Errorf("Inspect() = %+v, want the only member of %+v (HasOtherMembers: %t)", s, result, d.HasOtherMembers())
 	}
 	if _, err := os.Stat(filepath.Join(d.Path, datadir.CredentialsFile)); err == nil {
 		t.Error("the node still has the old cluster's key")
@@ -162,7 +162,7 @@ func TestFork(t *testing.T) {
 	must(t, err)
 	withMachine(t, d.Path, func(m *fsm.Machine) {
 		if v := m.View(); second.Cluster == result.Cluster || !backup.SharesPast(v, result.Cluster) || !backup.SharesPast(v, "old") {
-			t.Errorf("after a second fork, the forks are %+v, want both", backup.ForksOf(v))
+			t.Errorf("after a second fork, the forks are %+v, want both (first cluster: %s, second: %s)", backup.ForksOf(v), result.Cluster, second.Cluster)
 		}
 	})
 }

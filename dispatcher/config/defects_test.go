@@ -158,7 +158,7 @@ func TestDefectInTeamFile(t *testing.T) {
 		}
 		c := loadVersion(t, v)
 		if got := c.Defects(); len(got) != 1 || got[0].Receiver != "b/r" || got[0].File != "teams/b.yml" || c.Receivers["b/r"] == nil {
-			t.Errorf("%s: defects = %v, want one of the running receiver b/r", integration, got)
+			t.Errorf("%s: defects = %v, want one of the running receiver b/r (b/r exists: %t)", integration, got, c.Receivers["b/r"] != nil)
 		}
 	}
 }

@@ -115,7 +115,7 @@ func TestOneOfThreeFilesIsBroken(t *testing.T) {
 		}
 		c := loadVersion(t, v)
 		if got, _ := routeTeamAlert(c, "b"); got != "central rest" || len(c.Extensions.Teams.SkippedFiles()) != 1 || c.Receivers["b/r"] != nil {
-			t.Errorf("case %s: team b's alerts go to %s, skipped files = %q; want the main file's routes and one skipped file", want, got, c.Extensions.Teams.SkippedFiles())
+			t.Errorf("case %s: team b's alerts go to %s, skipped files = %q; want the main file's routes and one skipped file (b/r exists: %t)", want, got, c.Extensions.Teams.SkippedFiles(), c.Receivers["b/r"] != nil)
 		}
 		for _, team := range []string{"a", "c"} {
 			_, before := routeTeamAlert(intact, team)

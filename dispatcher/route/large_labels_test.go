@@ -23,7 +23,7 @@ func TestHugeGroupsHaveShortKeys(t *testing.T) {
 	r := tree.Root()
 	first, second := r.GroupLabels(withLongValue("1")), r.GroupLabels(withLongValue("2"))
 	if key := r.LedgerKey(first); len(key) > 100 || key == r.LedgerKey(second) || first.Get("alertname") != "A" {
-		t.Errorf("ledger keys = %.200s and %.200s, want short, distinct keys for groups that keep their alertname", key, r.LedgerKey(second))
+		t.Errorf("ledger keys = %.200s and %.200s, want short, distinct keys for groups that keep their alertname (alertname: %q)", key, r.LedgerKey(second), first.Get("alertname"))
 	}
 	if r.GroupHash(withLongValue("1")) != first.Hash() {
 		t.Error("GroupHash is not the hash of GroupLabels")

@@ -248,7 +248,7 @@ func checkRestored(t *rapid.T, before, after, backup *fsm.View, isAncestor bool)
 			t.Fatalf("ledger entry %v changed, although the backup is an earlier state of this cluster", k)
 		case !isAncestor && inBackup != nil && exists && len(inBackup.Must)+len(inBackup.Maybe) > 0:
 			if all := restored.Must.Union(restored.Maybe); len(restored.Must) > 0 || len(inBackup.Must.Minus(all)) > 0 || existed && len(old.Must.Minus(all)) > 0 {
-				t.Fatalf("ledger entry %v has must %v and maybe %v, want no must, and the backup's %v and the old must in maybe", k, restored.Must, restored.Maybe, inBackup.Must)
+				t.Fatalf("ledger entry %v has must %v and maybe %v, want no must, and the backup's %v and the old must in maybe (old entry: %+v)", k, restored.Must, restored.Maybe, inBackup.Must, old)
 			}
 		}
 	}

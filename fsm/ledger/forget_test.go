@@ -14,7 +14,7 @@ func TestForget(t *testing.T) {
 
 	used, changed := ledger.Forget(e, model.AlertSet{1, 2, 3}, false)
 	if !changed || !slices.Equal(used.Must, model.AlertSet{1}) || !slices.Equal(used.Maybe, model.AlertSet{4}) {
-		t.Errorf("must = %v, maybe = %v; want [1] and [4]", used.Must, used.Maybe)
+		t.Errorf("must = %v, maybe = %v; want [1] and [4] (changed: %t)", used.Must, used.Maybe, changed)
 	}
 	if !slices.Equal(used.Doubt.Alerts, model.AlertSet{4}) || len(used.Doubt.Delivered) > 0 {
 		t.Errorf("doubt = %v, want only alert 4", used.Doubt)

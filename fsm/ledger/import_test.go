@@ -37,7 +37,7 @@ func TestImport(t *testing.T) {
 		o, due := ledger.Import(c.ours, c.theirs, "b")
 		e, _ := ledger.Merge(c.ours, o, 0)
 		if !due || !e.Must.Equal(c.must) || !e.Maybe.Equal(c.maybe) || !e.Resolved.Equal(c.resolved) || e.Stamp != max(c.ours.Stamp, c.theirs.Stamp) {
-			t.Errorf("%s: entry after the import = %+v, want must %v, maybe %v, resolved %v", name, e, c.must, c.maybe, c.resolved)
+			t.Errorf("%s: entry after the import = %+v, want must %v, maybe %v, resolved %v (due: %t)", name, e, c.must, c.maybe, c.resolved, due)
 		}
 		if _, due := ledger.Import(e, c.theirs, "b"); due {
 			t.Errorf("%s: the import is not idempotent", name)

@@ -34,7 +34,7 @@ func TestApplyUnchangedConfig(t *testing.T) {
 		t.Errorf("applying the active version: got %d %s, applied %v; want 200, unchanged, and nothing applied", w.Code, w.Body, n.fake.applied)
 	}
 	if w := n.do("POST", "/config", `{"from_rev":1}`); w.Code != 200 || n.fake.applied == nil || strings.Contains(w.Body.String(), "unchanged") {
-		t.Errorf("applying an older version: got %d %s, want 200 and a new version", w.Code, w.Body)
+		t.Errorf("applying an older version: got %d %s, want 200 and a new version (applied: %t)", w.Code, w.Body, n.fake.applied != nil)
 	}
 }
 
@@ -47,7 +47,7 @@ func TestApplyConflict(t *testing.T) {
 	for range 2 {
 		w := n.do("POST", "/config", `{"yaml":"x","base_rev":1}`)
 		if w.Code != http.StatusConflict || !strings.HasPrefix(w.Body.String(), body) || n.fake.applied != nil {
-			t.Errorf("outdated base_rev: got %d %s, want 409 with the newer versions", w.Code, w.Body)
+			t.Errorf("outdated base_rev: got %d %s, want 409 with the newer versions (applied: %t)", w.Code, w.Body, n.fake.applied != nil)
 		}
 	}
 	n.fake.err = model.ErrConflict

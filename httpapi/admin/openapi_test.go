@@ -110,7 +110,7 @@ func TestDescriptionIsComplete(t *testing.T) {
 			}
 			ids[op.OperationID] = route
 			if op.Summary == "" || len(op.Tags) != 1 || !tags[op.Tags[0]] {
-				t.Errorf("%s needs a summary and one known tag", route)
+				t.Errorf("%s needs a summary and one known tag (summary: %q, tags: %q)", route, op.Summary, op.Tags)
 			}
 			need := accesstest.RequiredRole(n.router, strings.ToUpper(method), admin.Path+openAPIParam.ReplaceAllString(path, ":$1"))
 			if op.Role != need.String() {

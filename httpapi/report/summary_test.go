@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rogpeppe/go-internal/diff"
+
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/history"
 	"tocsin/httpapi/apitypes"
@@ -38,7 +40,7 @@ func TestMarkdown(t *testing.T) {
 		os.WriteFile(file, []byte(got), 0o600)
 	}
 	if want, err := os.ReadFile(file); err != nil || got != string(want) {
-		t.Errorf("%s differs (go test -update rewrites it): %v, got\n%s", file, err, got)
+		t.Errorf("%s differs (go test -update rewrites it): %v\n%s", file, err, diff.Diff(file, want, "got", []byte(got)))
 	}
 }
 

@@ -117,7 +117,7 @@ func TestEditMatchersAndEnd(t *testing.T) {
 	form = n.openForm(t, "edit=s1")
 	form.Add("matcher", "c=d")
 	if s := n.saveForm(t, form); s.MatcherText() != `a="b", c="d"` || s.EndsAt != millis(24*time.Hour) || !n.silences[0].IsOver(millis(0)) {
-		t.Errorf("saved %+v, want it to replace the old silence", s)
+		t.Errorf("saved %+v, want it to replace the old silence (silences: %+v)", s, n.silences)
 	}
 }
 

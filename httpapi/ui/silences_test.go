@@ -174,7 +174,7 @@ func TestInvalidSilence(t *testing.T) {
 	p := parsePage(t, w)
 	p.expectText("#toast", "Not saved: no quorum")
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(p.body, `value="keep this"`) || len(n.silences) > 0 {
-		t.Errorf("without a quorum: got %d, want 503 with the input preserved and no silence", w.Code)
+		t.Errorf("without a quorum: got %d, want 503 with the input preserved and no silence (silences: %d, body: %s)", w.Code, len(n.silences), p.body)
 	}
 }
 

@@ -60,8 +60,10 @@ func TestRestoreOfARunningCluster(t *testing.T) {
 		tc.nodes[0].mustDo(t, "POST", adminPath+"/config", string(yaml))
 
 		before := tc.nodes[0].Machine().View()
+		damaged := []byte(backup)
+		damaged[len(damaged)/2] ^= 0xff
 		for wantMessage, bad := range map[string]string{
-			"it is truncated": backup[:len(backup)/2], "not a backup made by tocsin": "x", "the backup is damaged": backup[:len(backup)/2] + "?" + backup[len(backup)/2+1:],
+			"it is truncated": backup[:len(backup)/2], "not a backup made by tocsin": "x", "the backup is damaged": string(damaged),
 		} {
 			if w := tc.nodes[0].do("POST", adminPath+"/snapshot/restore", bad); w.Code != 422 || !strings.Contains(w.Body.String(), wantMessage) {
 				t.Errorf("restore of an invalid backup: want 422 with %q, got %d %s", wantMessage, w.Code, w.Body)

@@ -103,7 +103,7 @@ func TestLeave(t *testing.T) {
 		}
 		w = followers[0].do(http.MethodPost, "/api/tocsin/v1/raft/leave?force=true", "")
 		if w.Code != http.StatusUnprocessableEntity || !strings.Contains(w.Body.String(), "is the only voter") || isClosed(followers[0].Left()) {
-			t.Errorf("POST leave on the last voter = %d %s, want 422", w.Code, w.Body)
+			t.Errorf("POST leave on the last voter = %d %s, want 422 (left: %t)", w.Code, w.Body, isClosed(followers[0].Left()))
 		}
 	})
 }

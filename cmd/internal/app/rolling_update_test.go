@@ -77,7 +77,7 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 			c := p.nodes[i].Cluster()
 			voters := c.Raft.Voters()
 			if len(voters) != 3 || !c.Raft.HasQuorum() || slices.ContainsFunc(voters, func(id model.NodeID) bool { return !c.Peers.IsAlive(id) }) {
-				t.Fatalf("am-%d is ready with the voters %v and quorum %+v, want 3 reachable voters", i, voters, c.Peers.Quorum())
+				t.Fatalf("am-%d is ready with the voters %v and quorum %+v, want 3 reachable voters (HasQuorum: %t)", i, voters, c.Peers.Quorum(), c.Raft.HasQuorum())
 			}
 			post()
 		}

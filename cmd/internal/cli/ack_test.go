@@ -62,7 +62,7 @@ func TestAckListAndEnd(t *testing.T) {
 	})
 	golden(t, "ack_list.txt", n.run("ack", "list", "--utc").out)
 	if got := n.run("ack", "end", "0000000000", "5a1b2c3d4e"); got.code != 1 || !strings.Contains(got.err, "no such acknowledgement: 0000000000") || len(n.requests) != 3 {
-		t.Errorf("got %+v, want an error for the unknown ID, and both IDs sent", got)
+		t.Errorf("got %+v, want an error for the unknown ID, and both IDs sent (requests: %+v)", got, n.requests)
 	}
 }
 

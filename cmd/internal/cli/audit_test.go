@@ -16,6 +16,6 @@ func TestAuditList(t *testing.T) {
 		t.Errorf("got %+v, requests %s; want all flags in the query", got, n.requests[0].line)
 	}
 	if got := n.run("audit", "list", "-o", "json", "--since", "7d"); got.code != 0 || !strings.Contains(got.out, `"who": "token:ann"`) || !strings.Contains(n.requests[1].line, "since=") {
-		t.Errorf("got %+v, want JSON entries, and since in the query", got)
+		t.Errorf("got %+v, want JSON entries, and since in the query (requests: %+v)", got, n.requests)
 	}
 }

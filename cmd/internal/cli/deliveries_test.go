@@ -88,7 +88,7 @@ func TestDeliveriesByMatcher(t *testing.T) {
 		var rows []map[string]any
 		if c.rows >= 0 {
 			if err := json.Unmarshal([]byte(got.out), &rows); err != nil || got.code != 0 || len(rows) != c.rows {
-				t.Errorf("%v: %d rows, want %d: %v %s", c.args, len(rows), c.rows, err, got.err)
+				t.Errorf("%v: %d rows, want %d: %v %s (exit code: %d)", c.args, len(rows), c.rows, err, got.err, got.code)
 			}
 		} else if got.code == 0 {
 			t.Errorf("%v was accepted", c.args)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rogpeppe/go-internal/diff"
+
 	"tocsin/cmd/internal/cli"
 )
 
@@ -123,7 +125,7 @@ func golden(t *testing.T, name, got string) {
 		t.Fatal(err)
 	}
 	if got != string(want) {
-		t.Errorf("%s differs (go test -update rewrites it), got\n%s", file, got)
+		t.Errorf("%s differs (go test -update rewrites it):\n%s", file, diff.Diff(file, want, "got", []byte(got)))
 	}
 }
 

@@ -19,7 +19,7 @@ func TestJoinTokenCreateKeepsExistingFile(t *testing.T) {
 		{"raft", "token", "create", "--offline", "--out", file},
 	} {
 		if got := n.run(args...); got.code != 1 || len(n.requests) > 0 || !strings.Contains(got.err, "file exists") {
-			t.Errorf("%v: got %+v, want a file exists error and no request", args, got)
+			t.Errorf("%v: got %+v, want a file exists error and no request (requests: %+v)", args, got, n.requests)
 		}
 	}
 	if text, err := os.ReadFile(file); err != nil || string(text) != "mine" {

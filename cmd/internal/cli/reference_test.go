@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/google/jsonschema-go/jsonschema"
+	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/pflag"
 	"gopkg.in/yaml.v3"
 
@@ -48,7 +49,8 @@ func checkGenerated(t *testing.T, topic, body string) {
 			t.Fatal(err)
 		}
 	case text != intro+body:
-		t.Errorf("%s is out of date; run: go test ./cmd/internal/cli -run Reference -update", topic)
+		t.Errorf("%s is out of date; run: go test ./cmd/internal/cli -run Reference -update\n%s", topic,
+			diff.Diff(topic, []byte(text), "got", []byte(intro+body)))
 	}
 }
 

@@ -78,7 +78,7 @@ func TestTokenFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r := run("", "token", "list", "--address", one.URL); r.code != 1 || !strings.Contains(r.err, "token create") || len(got) != 4 {
-			t.Errorf("%q: got %+v, want a hint to create a token and no request", bad, r)
+			t.Errorf("%q: got %+v, want a hint to create a token and no request (requests so far: %d, want 4)", bad, r, len(got))
 		}
 	}
 }

@@ -218,7 +218,7 @@ func TestSilenceRuleFlags(t *testing.T) {
 		"--every=x --end=2126-11-20T08:00:00Z": "use --for", "--rrule=FREQ=DAILY": "time of day",
 	} {
 		if got := n.run(strings.Fields("silence add Disk -c x " + flags)...); got.code != 2 || !strings.Contains(got.err, want) || len(n.requests) > 0 {
-			t.Errorf("%s: got %+v, want a usage error and no request", flags, got)
+			t.Errorf("%s: got %+v, want a usage error and no request (requests: %+v)", flags, got, n.requests)
 		}
 	}
 }

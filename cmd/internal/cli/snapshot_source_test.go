@@ -61,7 +61,7 @@ func TestSnapshotRestoreFromStandardInput(t *testing.T) {
 	}
 	for i, flag := range []string{"--dry-run", "--yes"} {
 		if got := restore(backup, flag); got.code != 0 || len(n.requests) != i+1 || n.requests[i].body != backup {
-			t.Errorf("%s: got %+v, want one request with the backup as its body", flag, got)
+			t.Errorf("%s: got %+v, want one request with the backup as its body (requests: %+v)", flag, got, n.requests)
 		}
 	}
 	if got := restore(backup, "--storage.path", t.TempDir()+"/data"); got.code != 0 || !strings.Contains(got.out, "bootstrapped in") {

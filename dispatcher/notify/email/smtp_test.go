@@ -55,7 +55,7 @@ func TestConnectTimeoutSparesFinalSMTPReply(t *testing.T) {
 		m.ConnectTimeout = 2 * time.Second
 		r := silentMail(t, ".").Send(ctx, m)
 		if ctx.Err() == nil || r.Unsent || !errors.Is(r.Err, context.DeadlineExceeded) {
-			t.Errorf("Send() = %+v, want DeadlineExceeded at the end of the context, and not Unsent", r)
+			t.Errorf("Send() = %+v, want DeadlineExceeded at the end of the context, and not Unsent (context: %v)", r, ctx.Err())
 		}
 	})
 }

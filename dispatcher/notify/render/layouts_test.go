@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rogpeppe/go-internal/diff"
+
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
@@ -200,7 +202,7 @@ func checkGolden(t *testing.T, name, got string) {
 		}
 	}
 	if want, err := os.ReadFile(file); err != nil || string(want) != got {
-		t.Errorf("%s differs (%v); run the test with -update and read the changes. Got:\n%s", file, err, got)
+		t.Errorf("%s differs (%v); -update rewrites it:\n%s", file, err, diff.Diff(file, want, "got", []byte(got)))
 	}
 }
 

@@ -183,7 +183,7 @@ func checkRestoredCluster(t *testing.T, dir string, hook *testkit.Sink, s saveRe
 		return stateOf(t, nodes[1]) == state && stateOf(t, nodes[2]) == state
 	})
 	if !ok || state.Cluster.ID == s.Manifest.Cluster || state.Cluster.Origin.ID != s.Manifest.Cluster || state.Node.Applied <= s.Manifest.Index {
-		t.Errorf("the nodes of the new cluster differ, or have the wrong cluster ID or origin: %+v", state)
+		t.Errorf("the nodes of the new cluster differ, or have the wrong cluster ID or origin: %+v (backup: %+v)", state, s.Manifest)
 	}
 	got := snapshot(t, "save", filepath.Join(t.TempDir(), "again"), "--address", nodes[2].AdminAddress()).Manifest.Counts
 	if got["silences"] != s.Manifest.Counts["silences"] || got["silences"] < uint64(silences) || got["history"] != s.Manifest.Counts["history"] || got["entries"] != s.Manifest.Counts["entries"] {

@@ -47,7 +47,7 @@ func TestTeams(t *testing.T) {
 		t.Fatal("at least one of the two teams was not notified")
 	}
 	if m := dba.Accepted()[1].Message; m.Receiver != "db/dba" || m.CommonLabels["team"] != "db" || strings.Contains(d.n.Get("/api/v2/alerts").Body, "Forged") {
-		t.Errorf("team db got %v; want its own alert at db/dba, and its forged alert for team web rejected", m)
+		t.Errorf("team db got %v; want its own alert at db/dba, and its forged alert for team web rejected (alerts: %s)", m, d.n.Get("/api/v2/alerts").Body)
 	}
 	d.checkAcksAndNotes()
 	d.checkSilences()

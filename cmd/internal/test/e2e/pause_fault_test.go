@@ -140,7 +140,7 @@ func (s *fixture) checkOrder(maxFiring, resolved int) {
 	}
 	want := append(slices.Repeat([]string{"firing"}, len(ids)), slices.Repeat([]string{"resolved"}, resolved)...)
 	if len(ids) < 1 || len(ids) > maxFiring || !slices.Equal(statuses, want) {
-		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved %d times", statuses, maxFiring, resolved)
+		s.t.Errorf("the receiver got %v, want firing up to %d times, and then resolved %d times (IDs: %v)", statuses, maxFiring, resolved, ids)
 	}
 	if slices.ContainsFunc(ids, func(id string) bool { return id != ids[0] }) {
 		s.t.Errorf("the firing notifications have the IDs %q, want the same ID", ids)
