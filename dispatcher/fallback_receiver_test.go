@@ -103,7 +103,7 @@ func TestFallbackForOneIntegration(t *testing.T) {
 			}
 			const text = "Nothing got through to hook via pagerduty for 5m."
 			if last := tc.lastNotification(); last.receiver == "sms" && last.alerts[0].Alert.Annotations.Get("escalation") != text {
-				tc.t.Errorf("sms got the annotations %v, want %q", last.alerts[0].Alert.Annotations, text)
+				tc.t.Errorf("with %q: sms got the annotations %v, want %q", integrations, last.alerts[0].Alert.Annotations, text)
 			}
 		})
 	}

@@ -89,7 +89,7 @@ func TestPostAlerts(t *testing.T) {
 			t.Errorf("%s:\ngot  %d %s\nwant %d %s", tc.body, w.Code, w.Body, tc.status, tc.want)
 		}
 		if w.Header().Get("Content-Type") != "application/json" || w.Header().Get("Cache-Control") != "no-cache, no-store, must-revalidate" {
-			t.Errorf("headers = %v, want JSON and no caching", w.Header())
+			t.Errorf("%s: headers = %v, want JSON and no caching", tc.body, w.Header())
 		}
 	}
 	for _, body := range []string{``, `{"a":1}`, `[null]`, `[`, `[{"labels":{"a":1}}]`} {

@@ -46,7 +46,7 @@ func TestEndlessFilesAreRefused(t *testing.T) {
 			want := "read " + path + ": the file is"
 			for _, o := range []Options{{}, {NeedFiles: true}, {Elsewhere: true}} {
 				if problems := CheckVersion(MainFile, v, o); len(problems) != 1 || !strings.Contains(problems[0].Message, want) {
-					t.Errorf("%+v: CheckVersion() = %v, want %q", c, problems, want)
+					t.Errorf("%+v: CheckVersion() = %v, want %q (options: %+v)", c, problems, want, o)
 				}
 				if _, err := Load(v, o); err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("%+v: Load() = %v, want %q", c, err, want)

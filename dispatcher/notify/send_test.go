@@ -51,7 +51,7 @@ func TestContext(t *testing.T) {
 			got := fmt.Sprintln(key, receiver, group, labels, gotReason, now, repeat, len(as))
 			wantValues := fmt.Sprintln(`{}/{severity="critical"}:{alertname="Down"}`, "a.b", `{alertname="Down"}`, `{team="core"}`, want, notifytest.AlertStart.Add(2*time.Hour), 4*time.Hour, 2)
 			if got != wantValues {
-				t.Errorf("the context has\n%s\nwant\n%s", got, wantValues)
+				t.Errorf("%v: the context has\n%s\nwant\n%s", reason, got, wantValues)
 			}
 			return false, nil
 		}, slog.New(slog.DiscardHandler))

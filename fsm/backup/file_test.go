@@ -243,10 +243,10 @@ func TestFailedSaveKeepsTheOldFile(t *testing.T) {
 	for _, k := range []backup.Key{{}, {Recipients: []string{id.Recipient().String()}}} {
 		_, err := backup.Save(path, k, func(w io.Writer) error { _, err := w.Write(plain[:500]); return errors.Join(err, errBroken) })
 		if !errors.Is(err, errBroken) {
-			t.Errorf("Save = %v, want the writer's error", err)
+			t.Errorf("%d recipients: Save = %v, want the writer's error", len(k.Recipients), err)
 		}
 		if _, err := backup.Save(path, k, func(w io.Writer) error { _, err := w.Write(plain[:500]); return err }); !errors.Is(err, backup.ErrDamaged) {
-			t.Errorf("Save of a truncated backup = %v, want ErrDamaged", err)
+			t.Errorf("%d recipients: Save of a truncated backup = %v, want ErrDamaged", len(k.Recipients), err)
 		}
 	}
 	if b, err := os.ReadFile(path); err != nil || !bytes.Equal(b, plain) {

@@ -55,7 +55,7 @@ func TestAcks(t *testing.T) {
 			t.Errorf("POST /acks %s = %+v, want %d alerts acknowledged for 8h", body, a, firing)
 		}
 		if w := n.do("DELETE", "/acks/"+a.ID, ""); w.Code != 200 || w.Body.String() != `{"acks":[]}`+"\n" {
-			t.Errorf("DELETE = %d %s, want 200 with an empty list", w.Code, w.Body)
+			t.Errorf("%s: DELETE = %d %s, want 200 with an empty list", body, w.Code, w.Body)
 		}
 	}
 	a := n.ack(t, `{"by":"ann","comment":"new disk","matchers":["instance=\"db1\""],"ttl_seconds":7200}`)

@@ -250,7 +250,7 @@ func TestNotificationArrivesIfButtonsAreRejected(t *testing.T) {
 			s.serve(rejectsButtons{s.chat}, "10.0.0.102")
 			s.apply(map[string]string{"yaml": fmt.Sprintf(buttonsConfig, strings.Replace(integration, ".101", ".102", 1))})
 			if got := s.fire(s.chat, `{"alertname":"Disk"}`); len(got) > 0 {
-				s.t.Errorf("got the buttons %v, want a plain message", got)
+				s.t.Errorf("%v: got the buttons %v, want a plain message", service, got)
 			}
 		})
 	}
@@ -297,7 +297,7 @@ receivers:
   ops: {buttons: [%s]}`
 			s.apply(map[string]string{"tocsin": fmt.Sprintf(policy, "")})
 			if got := s.fire(s.chat, `{"alertname":"Direct"}`); len(got) > 0 {
-				s.t.Errorf("a message that bypasses the rotation has the buttons %v", got)
+				s.t.Errorf("%v: a message that bypasses the rotation has the buttons %v", service, got)
 			}
 			inherited := s.fire(s.chat, `{"alertname":"Escalates"}`)
 			s.press(s.chat, 1, inherited["Ack"], "ann is on it: 1 alert")

@@ -141,7 +141,7 @@ func TestAlertAddWithEnd(t *testing.T) {
 	for end, wantStart := range map[string]bool{"2126-11-20T08:00:00Z": true, "2020-11-20T08:00:00Z": false} {
 		n := newFakeNode(t, map[string]response{"POST /api/v2/alerts": {}})
 		if got := n.run("alert", "add", "DiskFull", "--end", end); got.code != 0 || strings.Contains(n.requests[0].body, "startsAt") != wantStart {
-			t.Errorf("got %+v, sent %s; want a start only with an end in the future", got, n.requests[0].body)
+			t.Errorf("end %v: got %+v, sent %s; want a start only with an end in the future", end, got, n.requests[0].body)
 		}
 	}
 }

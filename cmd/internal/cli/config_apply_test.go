@@ -70,7 +70,7 @@ func TestConfigApplyUnchanged(t *testing.T) {
 	file := filepath.Join(writeFiles(t, "a.yml", routedConfig), "a.yml")
 	for _, args := range [][]string{{"apply", file}, {"rollback", "3"}} {
 		if got := n.run(append([]string{"config"}, args...)...); got.code != 0 || got.out != "nothing to change: version 4 is identical\n" || got.err != "" {
-			t.Errorf("got %+v, want nothing to change, and no warning", got)
+			t.Errorf("%v: got %+v, want nothing to change, and no warning", args, got)
 		}
 	}
 }

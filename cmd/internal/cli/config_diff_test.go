@@ -12,7 +12,7 @@ func TestConfigDiff(t *testing.T) {
 	want := "--- version 2/a\n+++ version 3/a\nsecrets that differ: global.smtp_auth_password\n"
 	for i, c := range []struct{ args, query string }{{"", ""}, {"2", "?from=2"}, {"2 3", "?from=2&to=3"}} {
 		if got := n.run(append([]string{"config", "diff"}, strings.Fields(c.args)...)...); got.code != 0 || got.out != want {
-			t.Errorf("got %+v, want the diff and the differing secret", got)
+			t.Errorf("diff %s: got %+v, want the diff and the differing secret", c.args, got)
 		}
 		if requested := n.requests[i].line; requested != "GET /api/tocsin/v1/config/diff"+c.query {
 			t.Errorf("diff %s requested %s, want the query %q", c.args, requested, c.query)

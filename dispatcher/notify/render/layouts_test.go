@@ -254,7 +254,7 @@ func TestLayoutsFitEveryService(t *testing.T) {
 		m.Degraded = true
 		for _, target := range targets {
 			if got := target.send(t, m); keepsLayout && (!strings.Contains(strings.ToLower(got), "critical, escalated") || strings.Contains(got, "[FIRING")) {
-				t.Errorf("%s: the notification lost its layout:\n%.2000s", target.name, got)
+				t.Errorf("%s: the notification lost its layout:\n%.2000s (filler: %q)", target.name, got, filler)
 			}
 		}
 	}

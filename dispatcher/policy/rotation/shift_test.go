@@ -47,7 +47,7 @@ func TestShiftsWhenClocksChange(t *testing.T) {
 		var got []string
 		for s := range rotation.Shifts(r, nil, from) {
 			if last := rotation.At(r, nil, s.Until.Add(-time.Second)); last.Member != s.Member {
-				t.Errorf("the shift %+v ends with %s", s, last.Member)
+				t.Errorf("%s: the shift %+v ends with %s", day, s, last.Member)
 			}
 			if got = append(got, s.Member+s.From.Format(" 15:04 MST")); len(got) == len(want) {
 				break

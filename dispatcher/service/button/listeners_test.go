@@ -81,7 +81,7 @@ func TestButtonListenerUsesProxyAndCA(t *testing.T) {
 		chat.Press(1, "ann", "forged")
 		waitFor(t, "the press is answered", func() bool { return len(chat.Messages()) > 0 })
 		if m := chat.Messages()[0]; !m.Private || !strings.Contains(m.Text, "not valid") {
-			t.Errorf("got the answer %+v, want a private rejection", m)
+			t.Errorf("%v: got the answer %+v, want a private rejection", integration, m)
 		}
 	}
 }

@@ -138,7 +138,7 @@ func TestHelpPhonesNtfy(t *testing.T) {
 		postHostile(t, n, name, count, false)
 		m := awaitPhone(t, pushed, "Critical: "+name+" "+hostileText, "a: b - c", "<🔥")
 		if m.Priority != 5 || !strings.Contains(m.Click, "/tap?t=") || len(m.Actions) != 1 || m.Actions[0].URL != m.Click {
-			t.Errorf("got %+v, want priority 5 and the signed link", m)
+			t.Errorf("%v: got %+v, want priority 5 and the signed link", name, m)
 		}
 	}
 	postHostile(t, n, "One", 1, true)

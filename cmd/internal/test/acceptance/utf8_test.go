@@ -39,7 +39,7 @@ func TestAddUTF8Alerts(t *testing.T) {
 		}
 		if want == 1 && strings.Contains(query, "XL") {
 			if list[0].Labels["😀"] != "yes" || list[0].Annotations["übersicht"] != "läuft" || list[0].Fingerprint != testkit.Fingerprint(a.Labels) {
-				t.Errorf("the alert reads back as %+v, want its UTF-8 names unchanged", list[0])
+				t.Errorf("alerts %s: the alert reads back as %+v, want its UTF-8 names unchanged", query, list[0])
 			}
 		}
 	}
