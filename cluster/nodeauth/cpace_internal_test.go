@@ -39,7 +39,7 @@ func TestPaceVectors(t *testing.T) {
 		peerShare []byte
 	}{{a, b.Share()}, {b, a.Share()}} {
 		if key, err := side.p.agree(side.peerShare, shares); err != nil || !bytes.Equal(key[:], want) {
-			t.Errorf("key %x (%v), want %x", key[:], err, want)
+			t.Errorf("with the peer share %x: key %x (%v), want %x", side.peerShare, key[:], err, want)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func TestEndlessFilesAreRefused(t *testing.T) {
 					t.Errorf("%+v: CheckVersion() = %v, want %q (options: %+v)", c, problems, want, o)
 				}
 				if _, err := Load(v, o); err == nil || !strings.Contains(err.Error(), want) {
-					t.Errorf("%+v: Load() = %v, want %q", c, err, want)
+					t.Errorf("%+v: Load() = %v, want %q (options: %+v)", c, err, want, o)
 				}
 			}
 		}
