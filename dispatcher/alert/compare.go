@@ -24,7 +24,7 @@ func Sort[T any](items []T, alertOf func(T) *Alert) {
 		item T
 	}
 	keys, order := make([]keyed, len(items)), make([]*keyed, len(items))
-	for i, item := range Prefetched(items, alertOf) {
+	for i, item := range items {
 		keys[i], order[i] = keyed{sortKeyOf(alertOf(item).Labels), item}, &keys[i]
 	}
 	slices.SortFunc(order, func(a, b *keyed) int { return a.key.compare(&b.key) })

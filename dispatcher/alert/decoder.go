@@ -16,7 +16,6 @@ import (
 // Finder looks up alerts that are already stored. *Store implements it.
 type Finder interface {
 	Get(hash model.AlertHash) (*Record, bool)
-	Guess(dst []*Alert, json []byte)
 }
 
 // DecoderOptions configures a Decoder.
@@ -130,10 +129,6 @@ func (d *Decoder) Decode(body []byte, arrival Arrival) (Batch, error) {
 		d.scratch.Put(r)
 	}()
 	b := Batch{Alerts: arrival.Buffer[:0]}
-	if d.scanArray(&scanner{body: body}, r, arrival, &b) {
-		return b, nil
-	}
-	b = Batch{Alerts: b.Alerts[:0]}
 	err := d.decodeArray(r, arrival, &b)
 	if err != nil {
 		if shallow := withoutDeepValues(body); shallow != nil {
@@ -146,25 +141,6 @@ func (d *Decoder) Decode(body []byte, arrival Arrival) (Batch, error) {
 		return Batch{}, err
 	}
 	return b, nil
-}
-
-// maxGuessBytes limits how far ahead in the body Guess searches for alerts.
-const maxGuessBytes = prefetchBatch * 4 << 10
-
-// scanArray is the fast path of decodeArray. It returns false if the scanner cannot handle the
-// body.
-func (d *Decoder) scanArray(s *scanner, r *reader, arrival Arrival, b *Batch) bool {
-	for i, more := 0, s.enter('[', ']'); more; i, more = i+1, s.next(']') {
-		if i%prefetchBatch == 0 {
-			d.opts.Stored.Guess(r.guesses[:], s.body[s.pos:min(s.pos+maxGuessBytes, len(s.body))])
-		}
-		s.scanAlert(r, r.guesses[i%prefetchBatch])
-		if s.gaveUp {
-			return false
-		}
-		d.addAlert(r, i, arrival, b)
-	}
-	return !s.gaveUp
 }
 
 func (d *Decoder) decodeArray(r *reader, arrival Arrival, b *Batch) error {
@@ -282,7 +258,7 @@ func (d *Decoder) complete(r *reader, stored, a *Alert) error {
 	if a.EndsAt < a.StartsAt {
 		return errors.New("start time must be before end time")
 	}
-	if r.labels.len() == 0 && r.labelsFrom == nil {
+	if r.labels.len() == 0 {
 		return errors.New("at least one label pair required")
 	}
 	if stored == nil {
@@ -298,9 +274,7 @@ func (d *Decoder) complete(r *reader, stored, a *Alert) error {
 		a.Hash = stored.Hash
 	}
 	r.annotations.normalize(keepEmpty)
-	if r.annotationsFrom != nil {
-		a.Annotations = r.annotationsFrom.Annotations
-	} else if stored != nil && r.annotations.equal(stored.Annotations.list...) {
+	if stored != nil && r.annotations.equal(stored.Annotations.list...) {
 		a.Annotations = stored.Annotations
 	} else {
 		a.Annotations = r.annotations.annotations()
@@ -315,9 +289,6 @@ func (d *Decoder) complete(r *reader, stored, a *Alert) error {
 // findStored returns the stored alert with the labels that r has read, or nil. It compares the
 // labels, not just their hash.
 func (d *Decoder) findStored(r *reader) *Alert {
-	if r.labelsFrom != nil {
-		return r.labelsFrom
-	}
 	r.labels.normalize(dropEmpty)
 	r.hash = r.labels.hash()
 	rec, ok := d.opts.Stored.Get(r.hash)

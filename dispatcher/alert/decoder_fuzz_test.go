@@ -50,8 +50,8 @@ func decodesAsAlertmanager(t *testing.T, body []byte) {
 	// The result is also the same if every lookup in the store returns a similar but wrong alert.
 	similar := alert.FromLabels(alert.NewLabels(map[string]string{"a": "0123456789", "b": `"ü`}))
 	similar.Annotations = alert.NewAnnotations(map[string]string{"s": "t"})
-	withWrongGuess, _ := alert.NewDecoder(alert.DecoderOptions{Stored: collidingFinder{alert.NewRecord(similar)}}).Decode(body, arrival)
-	want.compare(t, withWrongGuess)
+	withCollision, _ := alert.NewDecoder(alert.DecoderOptions{Stored: collidingFinder{alert.NewRecord(similar)}}).Decode(body, arrival)
+	want.compare(t, withCollision)
 }
 
 func codeOf(t *testing.T, err error) alert.Code {
@@ -146,7 +146,7 @@ func (x upstreamResult) compare(t *testing.T, got alert.Batch) {
 		g, w := got.Alerts[i].ToUpstream(), x.alerts[i]
 		if !g.Labels.Equal(w.Labels) || !g.Annotations.Equal(w.Annotations) || !g.StartsAt.Equal(w.StartsAt) ||
 			!g.EndsAt.Equal(w.EndsAt) || !g.UpdatedAt.Equal(w.UpdatedAt) || g.Timeout != w.Timeout || g.GeneratorURL != w.GeneratorURL {
-			t.Fatalf("alert %d is\n%+v, want\n%+v", i, g, w)
+			t.Fatalf("alert %d is\n%#v, want\n%#v", i, g, w)
 		}
 		// Equal labels must have equal text, however the body encoded them.
 		if a := got.Alerts[i]; a.Labels != alert.NewLabels(a.Labels.Map()) || !a.Annotations.Equal(alert.NewAnnotations(a.Annotations.Map())) {

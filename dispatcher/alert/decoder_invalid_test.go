@@ -15,7 +15,7 @@ func decodeBetweenGoodAlerts(t *testing.T, malformed string) alert.Batch {
 	body := `[{"labels":{"n":"first"}},` + malformed + `,{"labels":{"n":"last"}}]`
 	b, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)
 	if n := len(b.Alerts); err != nil || n < 2 || b.Alerts[0].Labels.Get("n") != "first" || b.Alerts[n-1].Labels.Get("n") != "last" {
-		t.Fatalf("Decode() with %.100s: error = %v, alerts = %+v; want the valid alerts before and after it", malformed, err, b.Alerts)
+		t.Fatalf("Decode() with %.100s: error = %v, %d alerts = %+v; want the valid alerts before and after it", malformed, err, n, b.Alerts)
 	}
 	return b
 }
@@ -37,7 +37,8 @@ func TestMalformedAlertIsRejectedAlone(t *testing.T) {
 	} {
 		b := decodeBetweenGoodAlerts(t, malformed)
 		if _, schema := errors.AsType[*alert.BodyError](b.Err()); len(b.Alerts) != 2 || b.Rejected() != 1 || !schema || !strings.Contains(b.Err().Error(), want) {
-			t.Errorf("%s: %d alerts and %v, want 2 and %q", malformed, len(b.Alerts), b.Invalid, want)
+			t.Errorf("%s: %d alerts, %d rejected with %v (BodyError = %v); want 2, and 1 with the BodyError %q",
+				malformed, len(b.Alerts), b.Rejected(), b.Err(), schema, want)
 		}
 	}
 }

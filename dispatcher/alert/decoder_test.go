@@ -262,7 +262,8 @@ func TestDecodeReusesStoredText(t *testing.T) {
 		}
 		a := &b.Alerts[0]
 		if unsafe.StringData(a.Labels.Get("a")) != unsafe.StringData(old.Labels.Get("a")) || a.Hash != old.Hash || a.Fingerprint != old.Fingerprint {
-			t.Errorf("%s: the labels do not share the stored alert's memory, hash and fingerprint", tt.name)
+			t.Errorf("%s: labels at %p, hash %v, fingerprint %v; want the stored %p, %v, %v", tt.name,
+				unsafe.StringData(a.Labels.Get("a")), a.Hash, a.Fingerprint, unsafe.StringData(old.Labels.Get("a")), old.Hash, old.Fingerprint)
 		}
 		if a.Annotations.Get("x") != tt.annotation || a.GeneratorURL != tt.url {
 			t.Errorf("%s: got %s with URL %q, want annotation %q and URL %q", tt.name, describe(a), a.GeneratorURL, tt.annotation, tt.url)
@@ -305,12 +306,5 @@ func TestDecodeIsSafeForConcurrentUse(t *testing.T) {
 				s.Put(base, b.Alerts)
 			}
 		})
-	}
-}
-
-func (c collidingFinder) Guess(dst []*alert.Alert, _ []byte) {
-	r, _ := c.Get(0)
-	for i := range dst {
-		dst[i] = r.Load()
 	}
 }

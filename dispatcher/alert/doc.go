@@ -9,14 +9,14 @@
 //	Store                  Record      Alert, 112 bytes
 //	┌────────────────┐    ┌───────┐    ┌──────────────┐
 //	│ by hash        ├───▶│ alert ├───▶│ times, hash  │
-//	│ by JSON        ├───▶│ holds │    │ Labels       ├───▶ "job":"node","pod":"api-7d9"     owned
+//	│                │    │ holds │    │ Labels       ├───▶ "job":"node","pod":"api-7d9"     owned
 //	│ by fingerprint ├───▶│ Memo  │    │ Annotations  ├─┬─▶ "description":"api-7d9 is down"  owned
 //	└────────────────┘    └───────┘    │              │ └─▶ "summary":"A pod is down"        shared
 //	                                   │ GeneratorURL ├───▶ http://prometheus/graph?…        shared
 //	                                   └──────────────┘
 //
-// Updates look up a record by hash. The decoder looks it up by the JSON of its labels. Listings
-// read a table that is sorted by fingerprint and has a Bloom filter of each alert's label values.
+// Updates look up a record by hash. Listings read a table that is sorted by fingerprint
+// and has a Bloom filter of each alert's label values.
 //
 // An alert's labels are stored as one string, which contains their JSON encoding. Each annotation
 // is a string of the same kind, and alerts share the common ones. Everything to the right of the

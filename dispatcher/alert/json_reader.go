@@ -15,12 +15,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// reader is the general JSON parser for a body. It reads one alert at a time. Readers are pooled,
+// reader parses a body. It reads one alert at a time. Readers are pooled,
 // and each serves one call of Decode at a time.
 type reader struct {
-	src     bytes.Buffer
-	json    *jsontext.Decoder
-	guesses [prefetchBatch]*Alert
+	src  bytes.Buffer
+	json *jsontext.Decoder
 	// The following fields describe the alert that was read last.
 	labels, annotations pairs
 	hasLabels           bool
@@ -30,17 +29,12 @@ type reader struct {
 	// value, unless omitProblem is set.
 	malformed, omitProblem bool
 	problem                error
-	// labelsFrom, if set, is a stored alert with the same labels. The labels field is then empty,
-	// because parsing was skipped. annotationsFrom does the same for the annotations.
-	labelsFrom, annotationsFrom *Alert
-	// hash is the hash of labels. It is only set if labelsFrom is nil.
+	// hash is the hash of labels.
 	hash model.AlertHash
 	// url is the generator URL once it has been validated.
 	url string
 	// text is a scratch buffer for one string.
 	text []byte
-	// urls caches valid generator URLs, keyed by their JSON without the quotes.
-	urls map[string]string
 }
 
 // maxPooledBytes limits the total size of the buffers that a pooled reader retains.
@@ -71,8 +65,6 @@ func (r *reader) close() {
 func (r *reader) reset() {
 	r.labels.reset()
 	r.annotations.reset()
-	r.labelsFrom = nil
-	r.annotationsFrom = nil
 	r.url = ""
 	r.hasLabels = false
 	r.startsAt = 0
@@ -288,7 +280,6 @@ func isURI(b []byte) bool {
 // if the stored alert, which may be nil, has the same URL.
 func (r *reader) checkURL(stored *Alert) bool {
 	switch {
-	case r.url != "":
 	case stored != nil && stored.GeneratorURL == string(r.generator):
 		r.url = stored.GeneratorURL
 	case len(r.generator) == 0 || isURI(r.generator):

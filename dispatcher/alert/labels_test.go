@@ -94,7 +94,7 @@ func TestLabelsAreSortedAndFound(t *testing.T) {
 			}
 		}
 		if v, ok := ls.Lookup("absent"); ok || v != "" || ls.Get("absent") != "" {
-			t.Fatalf("Lookup(absent) = %q, want no such label", v)
+			t.Fatalf("%s: Lookup(absent) = %q, %v and Get(absent) = %q; want no such label", ls, v, ok, ls.Get("absent"))
 		}
 		if got, want := ls.String(), labelSet(m).String(); got != want {
 			t.Fatalf("string is %s, want %s", got, want)

@@ -132,8 +132,7 @@ func FuzzStore(f *testing.F) {
 	f.Fuzz(rapid.MakeFuzz(storeAgainstMaps))
 }
 
-// Every body that differs from a typical one by one byte is decoded as in Alertmanager, whether by
-// the scanner or by the reader.
+// Every body that differs from a typical one by one byte is decoded as in Alertmanager.
 func TestSingleByteMutationsOfABody(t *testing.T) {
 	t.Parallel()
 	const typicalBody = `[{"annotations":{"s":"t"},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"annotations":{},"generatorURL":"/g\u0026","endsAt":"2026-03-01T12:04:00Z","labels":{"c":""}}]`
@@ -146,18 +145,6 @@ func TestSingleByteMutationsOfABody(t *testing.T) {
 	}
 }
 
-// Labels without escapes are copied verbatim from the body, unless they are out of order.
-func TestVerbatimLabels(t *testing.T) {
-	t.Parallel()
-	const plain = `[{"labels":{"b":"1","c":"ü"}}]`
-	for i := range len(plain) {
-		for _, c := range []string{"", " ", "a", "b", `\/`, `\u0041`, "\u2028"} {
-			decodesAsAlertmanager(t, []byte(plain[:i]+c+plain[i:]))
-			decodesAsAlertmanager(t, []byte(plain[:i]+c+plain[i+1:]))
-		}
-	}
-}
-
 // The decoder caches only valid names.
 func TestInvalidNameIsRejectedEveryTime(t *testing.T) {
 	t.Parallel()
@@ -165,22 +152,6 @@ func TestInvalidNameIsRejectedEveryTime(t *testing.T) {
 	b, err := d.Decode([]byte(`[{"labels":{"":"0"}},{"labels":{"a":"1"}},{"labels":{"b":"2"}},{"labels":{"b":"3"}},{"labels":{"a":"4"}}]`), arrival)
 	if err != nil || len(b.Alerts) != 2 || len(b.Invalid) != 3 {
 		t.Errorf("got %d valid alerts, invalid: %v, error: %v; want 2 valid and 3 invalid", len(b.Alerts), b.Invalid, err)
-	}
-}
-
-// The scanner validates a date only the first time that it occurs.
-func TestScannerDateCache(t *testing.T) {
-	t.Parallel()
-	const body = `[{"labels":{"a":"1"},"endsAt":%s},{"labels":{"a":"2"},"endsAt":%s}]`
-	for _, day := range []string{"2026-02-28", "1970-01-01", "1677-09-21", "2262-04-11"} {
-		first, second := `"`+day+`T00:02:03.004Z"`, `"`+day+`T23:50:50.987Z"`
-		for i := range len(second) {
-			for _, c := range `0469/:"` {
-				mutated := second[:i] + string(c) + second[i+1:]
-				decodesAsAlertmanager(t, fmt.Appendf(nil, body, first, mutated))
-				decodesAsAlertmanager(t, fmt.Appendf(nil, body, mutated, first))
-			}
-		}
 	}
 }
 
@@ -203,11 +174,8 @@ func TestIndexesGrowAndShrink(t *testing.T) {
 		}
 		for _, a := range all {
 			_, found := s.Get(a.Hash)
-			var guesses [1]*alert.Alert
-			s.Guess(guesses[:], a.Labels.AppendJSON([]byte(`{"annotations":{},"labels":`)))
-			guess := guesses[0]
-			if want := a.EndsAt > at(d); found != want || (guess != nil) != want || want && guess.Hash != a.Hash {
-				t.Fatalf("after %v, %s: Get found it = %v, Guess returned %s; want it stored = %v", d, a.Labels, found, describe(guess), want)
+			if want := a.EndsAt > at(d); found != want {
+				t.Fatalf("after %v, %s: Get found it = %v, want %v", d, a.Labels, found, want)
 			}
 		}
 	}

@@ -40,6 +40,8 @@ func compareRows(a, b row) int {
 // memory, because most labels are unique to one alert.
 type signature [2]uint64
 
+var seed = maphash.MakeSeed()
+
 func signatureOf(ls Labels) (s signature) {
 	for _, value := range ls.All() {
 		s.add(value)
@@ -70,9 +72,6 @@ func (t *table) batches(labels signature) iter.Seq[[]*Record] {
 		var batch []*Record
 		for i := range t {
 			batch = t[i].list(batch, labels)
-			if len(batch) < prefetchBatch/2 && i < len(t)-1 {
-				continue
-			}
 			// Until the next sweep, a label set can have a retired record as well as a live one.
 			if !yield(slices.DeleteFunc(batch, (*Record).isRetired)) {
 				return

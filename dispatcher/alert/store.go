@@ -17,9 +17,8 @@ import (
 type Store struct {
 	opts Options
 	// shards index the records by hash. A shard's lock serializes the updates of its records.
-	shards  [shardCount]index
+	shards  [shardCount]shard
 	table   table
-	byJSON  jsonIndex
 	size    atomic.Int64
 	quotas  quotas
 	subs    subscribers
@@ -50,7 +49,11 @@ func NewStore(opts Options) *Store {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	return &Store{opts: opts, metrics: newMetrics(opts), quotas: quotas{perName: opts.PerAlertnameLimit, names: make(map[string]*quota)}}
+	s := &Store{opts: opts, metrics: newMetrics(opts), quotas: quotas{perName: opts.PerAlertnameLimit, names: make(map[string]*quota)}}
+	for i := range s.shards {
+		s.shards[i].records = make(map[model.AlertHash]*Record)
+	}
+	return s
 }
 
 // Run calls GC every GCInterval until ctx is done. It passes the removed records to the callback,
@@ -78,7 +81,7 @@ func (s *Store) Get(hash model.AlertHash) (*Record, bool) {
 	sh := s.shard(hash)
 	sh.mu.RLock()
 	defer sh.mu.RUnlock()
-	r := sh.get(uint64(hash))
+	r := sh.records[hash]
 	return r, r != nil
 }
 
@@ -88,7 +91,7 @@ func (s *Store) GetWithChecksum(hash model.AlertHash) (a *Alert, checksum uint64
 	sh := s.shard(hash)
 	sh.mu.RLock()
 	defer sh.mu.RUnlock()
-	r := sh.get(uint64(hash))
+	r := sh.records[hash]
 	if r == nil {
 		return nil, 0, false
 	}
@@ -97,24 +100,14 @@ func (s *Store) GetWithChecksum(hash model.AlertHash) (a *Alert, checksum uint64
 
 // All iterates over the records in order of their fingerprints. Records that are added or removed
 // during the iteration may or may not be included. No lock is held while the loop body runs.
-func (s *Store) All() iter.Seq[*Record] {
-	return func(yield func(*Record) bool) {
-		for batch := range s.table.batches(signature{}) {
-			for _, r := range batch {
-				if !yield(r) {
-					return
-				}
-			}
-		}
-	}
-}
+func (s *Store) All() iter.Seq[*Record] { return s.Candidates(Filter{}) }
 
 // Candidates is like All, but skips most of the records that cannot match the filter's equality
-// matchers. The caller must still apply the filter. The records are prefetched.
+// matchers. The caller must still apply the filter.
 func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {
 		for batch := range s.table.batches(f.required) {
-			for _, r := range Prefetched(batch, (*Record).Load) {
+			for _, r := range batch {
 				if !yield(r) {
 					return
 				}
@@ -136,7 +129,6 @@ func (s *Store) GC(now time.Time) []*Record {
 	for i := range s.table {
 		s.table[i].sweep()
 	}
-	s.byJSON.sweep()
 	slices.SortFunc(removed, func(a, b *Record) int { return CompareFingerprint(a.Load(), b.Load()) })
 	s.size.Add(-int64(len(removed)))
 	for _, r := range removed {
@@ -145,4 +137,4 @@ func (s *Store) GC(now time.Time) []*Record {
 	return removed
 }
 
-func (s *Store) shard(hash model.AlertHash) *index { return &s.shards[hash%shardCount] }
+func (s *Store) shard(hash model.AlertHash) *shard { return &s.shards[hash%shardCount] }

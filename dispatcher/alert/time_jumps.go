@@ -37,10 +37,8 @@ func (s *Store) editAll(edit func(*Record)) {
 	for i := range s.shards {
 		sh := &s.shards[i]
 		sh.mu.Lock()
-		for j := range sh.slots {
-			if r := sh.slots[j].record; r != nil {
-				edit(r)
-			}
+		for _, r := range sh.records {
+			edit(r)
 		}
 		sh.mu.Unlock()
 	}

@@ -52,7 +52,7 @@ func (a *API) writeGroups(c echo.Context, groups []dispatcher.GroupView) {
 // appendGroup appends one group, and reports whether the client is still reading.
 func (b *streamWriter) appendGroup(g *dispatcher.GroupView) bool {
 	b.appendRaw(`{"alerts":[`)
-	for i := range alert.Prefetched(g.Alerts, func(a dispatcher.GroupedAlert) *alert.Alert { return a.Alert }) {
+	for i := range g.Alerts {
 		if i > 0 {
 			b.buf = append(b.buf, ',')
 		}

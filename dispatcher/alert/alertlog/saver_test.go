@@ -329,7 +329,8 @@ func TestSaverRestart(t *testing.T) {
 		d.saver.Collected(d.alerts.GC(now))
 		time.Sleep(time.Second)
 		if n, _ := file.count(); n != 2 || file.has(timedOutBeforeStop) || file.has(resolvedBySource) || !file.has(timesOutWhileDown) || !file.has(longLived) {
-			t.Errorf("%d records are left, want those of the two firing alerts", n)
+			t.Errorf("%d records: timedOutBeforeStop = %v, resolvedBySource = %v, timesOutWhileDown = %v, longLived = %v; want only the last two",
+				n, file.has(timedOutBeforeStop), file.has(resolvedBySource), file.has(timesOutWhileDown), file.has(longLived))
 		}
 		// The source never resends the alert, so it is resolved at the next start.
 		time.Sleep(2 * time.Minute)

@@ -1,0 +1,32 @@
+package alert
+
+import (
+	"sync"
+
+	"tocsin/fsm/model"
+)
+
+// shardCount is the number of independently locked parts of the store. A request locks a shard for
+// only one alert at a time, so contention is rare.
+const shardCount = 64
+
+// shard holds some of the records of a Store.
+type shard struct {
+	mu      sync.RWMutex // guards records
+	records map[model.AlertHash]*Record
+}
+
+// collect retires and removes the records that are resolved and not held, and appends them to dst.
+// The caller must hold sh.mu.
+func (sh *shard) collect(dst []*Record, now int64) []*Record {
+	kept := make(map[model.AlertHash]*Record) // the old map would not shrink after an alert storm
+	for hash, r := range sh.records {
+		if r.Holds() == 0 && r.Load().resolvedAt(now) && r.retire() {
+			dst = append(dst, r)
+		} else {
+			kept[hash] = r
+		}
+	}
+	sh.records = kept
+	return dst
+}
