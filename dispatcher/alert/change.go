@@ -21,6 +21,10 @@ const (
 	Refreshed
 )
 
+// IsResend reports whether the alert was merely posted again. A new text counts as a resend, because
+// two Prometheus servers differ in their generator URLs, and so reword every alert at every post.
+func (k ChangeKind) IsResend() bool { return k == Refreshed || k == Reworded }
+
 // String returns the kind's name in lower case.
 func (k ChangeKind) String() string {
 	switch k {

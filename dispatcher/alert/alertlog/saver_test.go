@@ -246,6 +246,34 @@ func TestSaverSweepsUnderLoad(t *testing.T) {
 	})
 }
 
+// The resends of two Prometheus servers cause no writes, but the last text survives a restart.
+func TestSaverDefersNewTexts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFixture(t, newFakeFile())
+		first := d.post("a", 4*time.Minute)
+		for i := range 20 {
+			time.Sleep(30 * time.Second)
+			a, now, server := first, time.Now(), i%2
+			a.StartsAt += int64(server) * int64(time.Second)
+			a.UpdatedAt, a.EndsAt = now.UnixNano(), now.Add(4*time.Minute).UnixNano()
+			a.GeneratorURL = fmt.Sprintf("http://prometheus-%d", server)
+			a.Annotations = alert.NewAnnotations(map[string]string{"value": fmt.Sprint(i)})
+			d.alerts.Put(now, []alert.Alert{a})
+		}
+		if _, writes := d.file.count(); writes != 1 {
+			t.Errorf("%d writes for an alert and its resends, want 1", writes)
+		}
+		d.stop()
+		restored, ok := newFixture(t, d.file).alerts.Get(first.Hash)
+		if !ok {
+			t.Fatal("the alert is missing after the restart")
+		}
+		if got := restored.Load().Annotations.Map()["value"]; got != "19" {
+			t.Errorf("value after the restart = %q, want 19", got)
+		}
+	})
+}
+
 func TestSaverFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFixture(t, newFakeFile())
