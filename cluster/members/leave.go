@@ -31,12 +31,12 @@ func (m *Manager) checkLeave(force bool) error {
 		return fmt.Errorf("%w: this node is the only voter, so leaving would destroy the cluster. "+
 			"To shut the cluster down, stop the node; to move it, add another node first", consensus.ErrRefused)
 	case !m.raft.HasQuorum():
-		_, missing := m.countOtherVoters(cfg, m.self)
+		_, missing := m.countOtherVoters(cfg, m.self, m.peers.IsAlive)
 		return fmt.Errorf("%w: a node cannot leave without a quorum. Bring back %s first; "+
 			"if they are permanently lost, see `tocsin help recover`", consensus.ErrRefused, strings.Join(missing, " or "))
 	}
 	var refusal *transport.RemoteError
-	if errors.As(m.checkQuorumWithout(cfg, self, force), &refusal) {
+	if errors.As(m.checkQuorumWithout(cfg, self, force, m.peers.IsAlive), &refusal) {
 		return fmt.Errorf("%w: %s", consensus.ErrRefused, refusal.Message)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/gossip"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -52,7 +53,8 @@ func (m *Manager) handleRemove(ctx context.Context, t *consensus.Term, body []by
 	if cfg.IsLastVoter(s.ID) {
 		return nil, transport.Refusef("%s is the only voter, so removing it would destroy the cluster. To shut the cluster down, stop the node; to move it, add another node first", name)
 	}
-	if err := m.checkQuorumWithout(cfg, s, req.Force); err != nil {
+	canVote := func(id model.NodeID) bool { return id == m.self || m.canVote(ctx, id) }
+	if err := m.checkQuorumWithout(cfg, s, req.Force, canVote); err != nil {
 		return nil, err
 	}
 	if err := m.remove(ctx, t, s.ID); err != nil {
@@ -109,13 +111,20 @@ func (m *Manager) recordPendingRemovals(ctx context.Context, t *consensus.Term) 
 	}
 }
 
+// canVote reports whether another node has a working disk and responds now. It probes the node,
+// because a node that has lost power counts as alive for several seconds.
+func (m *Manager) canVote(ctx context.Context, id model.NodeID) bool {
+	peer, _ := m.peers.Member(id)
+	return peer.Alive && !peer.Meta.Has(gossip.FlagStorageFailed) && m.peers.IsReachable(ctx, id, peer.Meta.Raft)
+}
+
 // checkQuorumWithout returns an error if the other voters would have no quorum without s. If force
 // is set, it skips the check.
-func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Server, force bool) error {
+func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Server, force bool, isAlive func(model.NodeID) bool) error {
 	if !s.Voter || force {
 		return nil
 	}
-	voters, missing := m.countOtherVoters(cfg, s.ID)
+	voters, missing := m.countOtherVoters(cfg, s.ID, isAlive)
 	if reachable := voters - len(missing); reachable <= voters/2 {
 		return transport.Refusef("removing %s would leave %d of %d voters reachable, which is not a quorum; bring back or remove %s first, or use --force",
 			m.nameAndID(s.ID), reachable, voters, strings.Join(missing, " and "))
@@ -125,13 +134,13 @@ func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Se
 
 // countOtherVoters counts the voters, leaving out the excluded node. It also returns the names of
 // the counted voters that are dead.
-func (m *Manager) countOtherVoters(cfg consensus.Configuration, excluded model.NodeID) (voters int, missing []string) {
+func (m *Manager) countOtherVoters(cfg consensus.Configuration, excluded model.NodeID, isAlive func(model.NodeID) bool) (voters int, missing []string) {
 	for _, s := range cfg.Servers {
 		if !s.Voter || s.ID == excluded {
 			continue
 		}
 		voters++
-		if !m.peers.IsAlive(s.ID) {
+		if !isAlive(s.ID) {
 			missing = append(missing, m.nameAndID(s.ID))
 		}
 	}

@@ -112,7 +112,7 @@ func (a *autopilot) removeDead(ctx context.Context, cfg consensus.Configuration,
 	if a.hasChanged(cfg) {
 		return false
 	}
-	if err := a.m.checkQuorumWithout(cfg, s, false); err != nil {
+	if err := a.m.checkQuorumWithout(cfg, s, false, a.m.peers.IsAlive); err != nil {
 		a.m.log.Debug("Cannot remove dead member yet", "node", s.ID, "err", err)
 		return false
 	}
