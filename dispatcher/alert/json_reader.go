@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -98,17 +97,17 @@ func (r *reader) readField() error {
 	if err != nil {
 		return err
 	}
-	switch fieldOf(name) {
-	case fieldLabels:
+	switch {
+	case bytes.EqualFold(name, []byte("labels")):
 		r.hasLabels = r.json.PeekKind() != jsontext.KindNull
 		return r.readPairs(&r.labels)
-	case fieldAnnotations:
+	case bytes.EqualFold(name, []byte("annotations")):
 		return r.readPairs(&r.annotations)
-	case fieldStartsAt:
+	case bytes.EqualFold(name, []byte("startsAt")):
 		return r.readTime(&r.startsAt)
-	case fieldEndsAt:
+	case bytes.EqualFold(name, []byte("endsAt")):
 		return r.readTime(&r.endsAt)
-	case fieldGenerator:
+	case bytes.EqualFold(name, []byte("generatorURL")):
 		return r.readURL()
 	default:
 		return r.skip()
@@ -304,48 +303,6 @@ func kindName(k jsontext.Kind) string {
 		return "an object"
 	default:
 		return "an array"
-	}
-}
-
-// field identifies a JSON field of an alert in the API.
-type field uint8
-
-const (
-	fieldUnknown field = iota
-	fieldLabels
-	fieldAnnotations
-	fieldStartsAt
-	fieldEndsAt
-	fieldGenerator
-)
-
-// fieldOf returns the field with the given name, ignoring case.
-func fieldOf(name []byte) field {
-	if f := exactField(name); f != fieldUnknown {
-		return f
-	}
-	for _, n := range [...]string{"labels", "annotations", "startsAt", "endsAt", "generatorURL"} {
-		if strings.EqualFold(string(name), n) {
-			return exactField([]byte(n))
-		}
-	}
-	return fieldUnknown
-}
-
-func exactField(name []byte) field {
-	switch string(name) {
-	case "labels":
-		return fieldLabels
-	case "annotations":
-		return fieldAnnotations
-	case "startsAt":
-		return fieldStartsAt
-	case "endsAt":
-		return fieldEndsAt
-	case "generatorURL":
-		return fieldGenerator
-	default:
-		return fieldUnknown
 	}
 }
 
