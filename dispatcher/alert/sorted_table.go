@@ -3,7 +3,6 @@ package alert
 import (
 	"cmp"
 	"hash/maphash"
-	"iter"
 	"slices"
 	"sync"
 )
@@ -65,22 +64,7 @@ func (t *table) add(r *Record) {
 	p.rows = append(p.rows, row{a.Fingerprint, labels, r})
 }
 
-// batches iterates over the records that may have all label values in the given signature. The
-// caller must not retain a batch.
-func (t *table) batches(labels signature) iter.Seq[[]*Record] {
-	return func(yield func([]*Record) bool) {
-		var batch []*Record
-		for i := range t {
-			batch = t[i].list(batch, labels)
-			// Until the next sweep, a label set can have a retired record as well as a live one.
-			if !yield(slices.DeleteFunc(batch, (*Record).isRetired)) {
-				return
-			}
-			batch = batch[:0]
-		}
-	}
-}
-
+// list appends the records that may have all label values in the given signature.
 func (p *tablePart) list(dst []*Record, labels signature) []*Record {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -106,8 +106,11 @@ func (s *Store) All() iter.Seq[*Record] { return s.Candidates(Filter{}) }
 // matchers. The caller must still apply the filter.
 func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {
-		for batch := range s.table.batches(f.required) {
-			for _, r := range batch {
+		var records []*Record
+		for i := range s.table {
+			records = s.table[i].list(records[:0], f.required)
+			// Until the next sweep, a label set can have a retired record as well as a live one.
+			for _, r := range slices.DeleteFunc(records, (*Record).isRetired) {
 				if !yield(r) {
 					return
 				}
