@@ -263,7 +263,7 @@ func (d *Decoder) complete(r *reader, stored, a *Alert) error {
 	}
 	if stored == nil {
 		a.Labels = r.labels.labels()
-		a.Fingerprint = r.labels.fingerprint()
+		a.Fingerprint = a.Labels.Fingerprint()
 		a.Hash = r.hash
 		if err := r.labels.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid label set: %w", err)

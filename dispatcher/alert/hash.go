@@ -48,7 +48,9 @@ const (
 	fnvPrime  = 1099511628211
 )
 
-func fingerprint(ls Labels) uint64 {
+// Fingerprint returns Alertmanager's fingerprint of the labels, a 64-bit FNV-1a hash. Senders can
+// craft collisions, so use it only for display.
+func (ls Labels) Fingerprint() uint64 {
 	sum := uint64(fnvOffset)
 	for n, v := range ls.All() {
 		sum = fnvAdd(fnvAdd(sum, n), v)
