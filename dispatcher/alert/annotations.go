@@ -60,13 +60,7 @@ func (as Annotations) Size() (n int) {
 func (as Annotations) Map() map[string]string { return maps.Collect(as.All()) }
 
 // Equal reports whether both sets have the same names and values.
-func (as Annotations) Equal(o Annotations) bool {
-	a, b := as.list, o.list
-	if len(a) != len(b) {
-		return false
-	}
-	return len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b)
-}
+func (as Annotations) Equal(o Annotations) bool { return slices.Equal(as.list, o.list) }
 
 // AppendJSON appends the annotations as a JSON object.
 func (as Annotations) AppendJSON(dst []byte) []byte {
