@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/sender/turn"
+	"tocsin/dispatcher/sender/workers"
 	"tocsin/dispatcher/telemetry/tracing"
 	"tocsin/fsm/model"
 )
@@ -156,7 +157,7 @@ func (s *Sender) proposeClaim(req model.ClaimRequest, timeout time.Duration) (mo
 			return grant, nil
 		}
 		hasResponded := s.opts.IsPermanent(err) || s.opts.IsBehind(err)
-		if hasResponded || !s.opts.Peers.Quorum().Held || !sleep(ctx, claimRetryDelay) {
+		if hasResponded || !s.opts.Peers.Quorum().Held || !workers.Sleep(ctx, claimRetryDelay) {
 			return model.Grant{}, err
 		}
 	}

@@ -1,2 +1,2 @@
-// Package workers runs functions on reused goroutines.
+// Package workers runs functions on reused goroutines, and lets background work pause.
 package workers

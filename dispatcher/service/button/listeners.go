@@ -19,6 +19,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/sender/workers"
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/dispatcher/service/silences"
 	"tocsin/dispatcher/telemetry/statelog"
@@ -108,7 +109,7 @@ func (s *Service) Apply(c *config.Config) {
 	ctx, stop := context.WithCancel(s.ctx)
 	s.stop = stop
 	s.running.Go(func() {
-		for s.reconcile(ctx, c); sleep(ctx, checkInterval); {
+		for s.reconcile(ctx, c); workers.Sleep(ctx, checkInterval); {
 			s.reconcile(ctx, c)
 		}
 	})
@@ -229,7 +230,7 @@ func (l *listener) run(ctx context.Context) {
 			return
 		}
 		l.recordFailure(err)
-		if !sleep(ctx, retryInterval) {
+		if !workers.Sleep(ctx, retryInterval) {
 			return
 		}
 	}
@@ -265,15 +266,5 @@ func (l *listener) handle(p Press, reply func(context.Context, Answer) error) {
 	defer cancel()
 	if err := reply(ctx, a); err != nil {
 		s.opts.Logger.Warn("Failed to answer button press", "service", p.Service, "outcome", a.Outcome, "err", l.describe(err))
-	}
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
