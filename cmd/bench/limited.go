@@ -49,7 +49,9 @@ func (p plan) compareLimited(ctx context.Context, log io.Writer) ([]result, erro
 		return nil, errors.Join(err, baselineErr)
 	}
 	fmt.Fprintf(log, "%s: %+v, baseline %+v\n", limitedName, tocsin, baseline)
-	detail := func(what string) row { return row{title: "1,000 groups at 100m: " + what, noLimit: true} }
+	detail := func(what string) row {
+		return row{title: "1,000 groups at 100m: " + what, noLimit: true, zeroIsMeasured: baseline != limitedOutcome{}}
+	}
 	return []result{
 		{detail("s until all are notified"), tocsin.seconds, baseline.seconds},
 		{detail("duplicates"), tocsin.duplicates, baseline.duplicates},

@@ -15,6 +15,8 @@ type row struct {
 	// noLimit is set if the ratio is not checked, because it depends on the disk or varies too
 	// much between runs.
 	noLimit bool
+	// zeroIsMeasured is set if a baseline of 0 is a result, and not a missing value.
+	zeroIsMeasured bool
 }
 
 // measurement is a set of rows that come from one cluster with the small configuration.

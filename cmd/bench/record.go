@@ -31,10 +31,13 @@ func printResults(out io.Writer, baseline string, results []result) error {
 	}
 	t := newTable(out, "Three nodes, per node", "Tocsin", baseline, "Ratio")
 	for _, r := range results {
-		if r.baseline == 0 {
-			t.addRow(r.title, r.tocsin, "–", "–")
-		} else {
+		switch {
+		case r.baseline != 0:
 			t.addRow(r.title, r.tocsin, r.baseline, r.ratio())
+		case r.zeroIsMeasured:
+			t.addRow(r.title, r.tocsin, 0, "–")
+		default:
+			t.addRow(r.title, r.tocsin, "–", "–")
 		}
 	}
 	return t.Flush()

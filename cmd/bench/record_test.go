@@ -6,6 +6,18 @@ import (
 	"testing/fstest"
 )
 
+func TestZeroDiffersFromAMissingBaseline(t *testing.T) {
+	var out strings.Builder
+	results := []result{{row{title: "zero", zeroIsMeasured: true}, 2, 0}, {row{title: "missing"}, 0, 0}}
+	if err := printResults(&out, "Alertmanager", results); err != nil {
+		t.Fatal(err)
+	}
+	const want = "|zero|2|0|–|\n|missing|0|–|–|\n"
+	if got := strings.ReplaceAll(out.String(), " ", ""); !strings.HasSuffix(got, want) {
+		t.Errorf("printResults() printed %q, want it to end in %q", got, want)
+	}
+}
+
 func TestOnlyAClearlyWorseRatioFails(t *testing.T) {
 	const current = "Alertmanager 0.35.1"
 	cpu := row{title: "CPU, s"}
