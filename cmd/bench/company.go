@@ -78,7 +78,7 @@ type companyRun struct {
 	company load.Company
 	slack   *load.Slack
 	firedAt time.Time
-	posts   int
+	rounds  int
 	cost    companyCost
 	// postedBytes is the size of the alerts that each node has been sent.
 	postedBytes int
@@ -164,29 +164,43 @@ func (r *companyRun) checkSilences() error {
 	return nil
 }
 
+// lifetime returns how far in the future a firing alert ends. The ordinary workload is short enough
+// for Prometheus's own value. That matters, because Tocsin saves each resend with a distant end.
+func (r *companyRun) lifetime() time.Duration {
+	if r.company == load.Ordinary() {
+		return load.Lifetime
+	}
+	return companyLifetime
+}
+
 func (r *companyRun) fire() {
 	r.firedAt = time.Now()
-	r.postAlerts(companyLifetime)
+	r.postAlerts(r.lifetime(), r.nextAlerts()...)
 	r.awaitGroups(0)
 }
 
-// steadyMinute has one resend of each alert, one flush of each group, and some new silences.
+// steadyMinute has one resend of each alert by each Prometheus server, one flush of each group, and
+// some new silences. It spreads the posts evenly, and causes no notifications.
 func (r *companyRun) steadyMinute() {
-	const samples = 20
+	const minSamples = 20
 	began := time.Now()
 	oldSent, oldWritten := r.sent(), r.written()
 	cpu := r.cpu(func() {
-		r.postAlerts(companyLifetime)
+		posts := r.nextAlerts()
+		samples := max(minSamples, len(posts))
 		silences := slices.Collect(r.company.Silences(r.company.NumSilences(), r.company.SilencesPerMinute()))
 		next := began
 		for i := range samples {
+			if i < len(posts) {
+				r.postAlerts(r.lifetime(), posts[i])
+			}
 			if i < len(silences) {
 				r.check(r.client.Post(r.ctx, r.node().URL+silencesPath, silences[i]))
 			}
-			next = next.Add(time.Minute / samples)
+			next = next.Add(time.Minute / time.Duration(samples))
 			r.pause(time.Until(next))
-			r.cost.anonymousMiB += r.anonymous() / mib / samples
-			r.cost.residentMiB += r.resident() / mib / samples
+			r.cost.anonymousMiB += r.anonymous() / mib / float64(samples)
+			r.cost.residentMiB += r.resident() / mib / float64(samples)
 		}
 	})
 	took := time.Since(began)
@@ -197,7 +211,7 @@ func (r *companyRun) steadyMinute() {
 }
 
 // sent returns a counter of the bytes that the mean node sends to the others. It is the loopback
-// traffic without the posted alerts, so it is too high while notifications are being sent.
+// traffic without the posted alerts, so it is too high by their headers and by any notifications.
 func (r *companyRun) sent() float64 {
 	total, err := server.LoopbackBytes()
 	r.check(err)
@@ -232,16 +246,21 @@ func (r *companyRun) reload() {
 
 func (r *companyRun) resolve() {
 	r.check(r.checkGroups(0))
-	r.postAlerts(0)
+	r.postAlerts(0, r.nextAlerts()...)
 	r.awaitGroups(r.company.NumGroups())
 }
 
-// postAlerts posts all alerts, each time with other annotations.
-func (r *companyRun) postAlerts(lifetime time.Duration) {
-	r.posts++
-	alerts := r.company.Alerts(r.firedAt, r.posts)
-	r.postedBytes += alerts.Size()
-	r.post(alerts, lifetime)
+// nextAlerts returns the posts of all alerts, each time with other annotations.
+func (r *companyRun) nextAlerts() []load.Alerts {
+	r.rounds++
+	return r.company.Alerts(r.firedAt, r.rounds)
+}
+
+func (r *companyRun) postAlerts(lifetime time.Duration, posts ...load.Alerts) {
+	for _, alerts := range posts {
+		r.postedBytes += alerts.Size()
+		r.post(alerts, lifetime)
+	}
 }
 
 // awaitGroups waits until checkGroups succeeds, and then for duplicates.

@@ -36,6 +36,6 @@ func BurstAlerts(start time.Time) Alerts {
 		const value = 90
 		group := i / 2
 		namespace := fmt.Sprintf("team-%d-prod", group%burstTeams)
-		return fmt.Appendf(b, alertFormat, podName(i), value, formatTime(start), group/burstTeams, namespace, i, "warning")
+		return fmt.Appendf(b, alertFormat, podName(i), value, formatTime(start), group/burstTeams, namespace, i, "warning", "prometheus")
 	})
 }

@@ -149,22 +149,32 @@ func (c Company) writeTeams(b *strings.Builder, slackURL string) {
 	}
 }
 
-// alertFormat takes the pod, a value, the start, the problem, the namespace, the node and the severity.
+// alertFormat takes the pod, a value, the start, the problem, the namespace, the node, the severity
+// and the host name of Prometheus.
 const alertFormat = `{"annotations":{"description":"Pod %[1]s is at %[2]d%% of its limit.","summary":"A pod has a problem."},` +
-	`"endsAt":"` + timeLayout + `","startsAt":"%[3]s","generatorURL":"http://prometheus:9090/graph?g0.expr=up",` +
+	`"endsAt":"` + timeLayout + `","startsAt":"%[3]s","generatorURL":"http://%[8]s:9090/graph?g0.expr=up",` +
 	`"labels":{"alertname":"Problem%[4]d","cluster":"eu1","env":"prod","job":"kube-state-metrics",` +
 	`"namespace":"%[5]s","node":"node%[6]d","pod":"%[1]s","severity":"%[7]s"}}`
 
-// Alerts returns all alerts. Their descriptions contain the value, like annotations that use
-// $value in an alerting rule.
-func (c Company) Alerts(start time.Time, value int) Alerts {
+// Alerts returns one minute's posts of all alerts, in order. Their descriptions contain the value,
+// like annotations that use $value in an alerting rule.
+func (c Company) Alerts(start time.Time, value int) []Alerts {
+	if c.ordinary {
+		return c.pairAlerts(start, value)
+	}
+	return []Alerts{companyAlerts("prometheus", 0, c.NumAlerts(), start, value)}
+}
+
+// companyAlerts returns n alerts from the given Prometheus server, numbered from firstID.
+func companyAlerts(host string, firstID, n int, start time.Time, value int) Alerts {
 	const nodes = 997
 	severities := []string{"critical", "warning", "info"}
-	return batchAlerts(c.NumAlerts(), func(b []byte, i int) []byte {
+	return batchAlerts(n, func(b []byte, i int) []byte {
+		i += firstID
 		pod := fmt.Sprintf("web-7d9f8b6c5d-%06d", i)
 		problem := i / alertsPerGroup % groupsPerTeam
 		severity := severities[i%alertsPerGroup%len(severities)]
-		return fmt.Appendf(b, alertFormat, pod, value, formatTime(start), problem, namespaceOf(i), i%nodes, severity)
+		return fmt.Appendf(b, alertFormat, pod, value, formatTime(start), problem, namespaceOf(i), i%nodes, severity, host)
 	})
 }
 

@@ -14,17 +14,22 @@ import (
 	"tocsin/cmd/bench/load"
 )
 
-type companyAlert struct{ Labels, Annotations map[string]string }
+type companyAlert struct {
+	Labels, Annotations    map[string]string
+	StartsAt, GeneratorURL string
+}
 
-func decodeAlerts(t *testing.T, alerts load.Alerts) []companyAlert {
+func decodeAlerts(t *testing.T, posts []load.Alerts) []companyAlert {
 	t.Helper()
 	var all []companyAlert
-	for body := range alerts.EndingIn(time.Hour) {
-		var batch []companyAlert
-		if err := json.Unmarshal(body, &batch); err != nil {
-			t.Fatal(err)
+	for _, alerts := range posts {
+		for body := range alerts.EndingIn(time.Hour) {
+			var batch []companyAlert
+			if err := json.Unmarshal(body, &batch); err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, batch...)
 		}
-		all = append(all, batch...)
 	}
 	return all
 }
@@ -101,6 +106,27 @@ func TestSlackCountsEachGroupOnce(t *testing.T) {
 	want := load.Received{Firing: 2, Resolved: 1, Messages: 4}
 	if got := slack.Received(); got != want {
 		t.Errorf("Received() = %+v, want %+v", got, want)
+	}
+}
+
+func TestOrdinaryAlertsComeFromAPair(t *testing.T) {
+	company := load.Ordinary()
+	posts := company.Alerts(start, 1)
+	if len(posts) != 40 {
+		t.Fatalf("%d posts, want 40", len(posts))
+	}
+	copies := make(map[string][]companyAlert)
+	for _, a := range decodeAlerts(t, posts) {
+		labels := fmt.Sprint(a.Labels)
+		copies[labels] = append(copies[labels], a)
+	}
+	if len(copies) != company.NumAlerts() {
+		t.Errorf("%d different alerts, want %d", len(copies), company.NumAlerts())
+	}
+	for _, c := range copies {
+		if len(c) != 2 || c[0].GeneratorURL == c[1].GeneratorURL || c[0].StartsAt == c[1].StartsAt {
+			t.Fatalf("an alert is posted as %+v, want two copies that differ in generatorURL and startsAt", c)
+		}
 	}
 }
 
