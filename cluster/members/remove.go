@@ -8,7 +8,6 @@ import (
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/gossip"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -53,7 +52,12 @@ func (m *Manager) handleRemove(ctx context.Context, t *consensus.Term, body []by
 	if cfg.IsLastVoter(s.ID) {
 		return nil, transport.Refusef("%s is the only voter, so removing it would destroy the cluster. To shut the cluster down, stop the node; to move it, add another node first", name)
 	}
-	canVote := func(id model.NodeID) bool { return id == m.self || m.canVote(ctx, id) }
+	// Query the other voters. A node still counts as alive if its disk has failed, and for several
+	// seconds after it has lost power.
+	canVote := func(id model.NodeID) bool {
+		other, _ := cfg.Find(id)
+		return id == m.self || m.peers.IsAlive(id) && t.IsCaughtUp(ctx, other)
+	}
 	if err := m.checkQuorumWithout(cfg, s, req.Force, canVote); err != nil {
 		return nil, err
 	}
@@ -109,13 +113,6 @@ func (m *Manager) recordPendingRemovals(ctx context.Context, t *consensus.Term) 
 		}
 		m.log.Info("Recorded node removal", "node", node.ID, "name", node.Name)
 	}
-}
-
-// canVote reports whether another node has a working disk and responds now. It probes the node,
-// because a node that has lost power counts as alive for several seconds.
-func (m *Manager) canVote(ctx context.Context, id model.NodeID) bool {
-	peer, _ := m.peers.Member(id)
-	return peer.Alive && !peer.Meta.Has(gossip.FlagStorageFailed) && m.peers.IsReachable(ctx, id, peer.Meta.Raft)
 }
 
 // checkQuorumWithout returns an error if the other voters would have no quorum without s. If force
