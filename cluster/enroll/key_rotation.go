@@ -23,7 +23,7 @@ import (
 var ErrRotationInProgress = model.Errorf(model.ErrConflict, "a key rotation is in progress; see `tocsin raft keys show`")
 
 const (
-	// rotationInterval is how often the leader tries to advance a rotation.
+	// rotationInterval is how long the leader asks to Pause between attempts to advance a rotation.
 	rotationInterval = 300 * time.Millisecond
 	// keyReportTimeout limits the wait for the members' reports.
 	keyReportTimeout = time.Second
