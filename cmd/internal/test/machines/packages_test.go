@@ -98,6 +98,11 @@ func parseListing(text string) map[string]string {
 
 // rpmLifecycle installs, upgrades and removes the RPM package on a clean machine.
 func (s *fixture) rpmLifecycle() {
+	// The other nodes still list this machine as a peer. The new node would move to their cluster at
+	// some point, and set aside the files that this test looks for.
+	for _, other := range s.machines[:2] {
+		other.mustRun("systemctl stop tocsin")
+	}
 	m := s.machines[2]
 	for _, version := range []string{oldVersion, newVersion} {
 		m.copyIn(rpmOf(version))
