@@ -117,8 +117,9 @@ func TestSilenceWithoutQuorum(t *testing.T) {
 		if got := majority[0].silence(id); !got.EndsAt.Equal(end) {
 			t.Errorf("after the heal, the silence ends at %s, want %s", got.EndsAt, end)
 		}
-		entries, err := majority[0].Machine().Audit(model.AuditQuery{Action: "silence.create", Limit: 10})
-		if err != nil || len(entries) != 1 || entries[0].Target != id || !strings.Contains(entries[0].Detail, "created by ann") {
+		// The creation of the expired silence is audited only if it was in transit at the heal.
+		entries, err := majority[0].Machine().Audit(model.AuditQuery{Action: "silence.create", Target: id, Limit: 10})
+		if err != nil || len(entries) != 1 || !strings.Contains(entries[0].Detail, "created by ann") {
 			t.Errorf("audit: %+v, %v; want the silence %s once", entries, err, id)
 		}
 	})
