@@ -178,7 +178,7 @@ type ConfigFile struct {
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Defects describes the broken parts of the running configuration.
 	Defects []string `json:"defects,omitempty"`
-	// Leftovers describes the files that all members have, but that are left out.
+	// Leftovers describes the files that are left out, although they may be meant to apply.
 	Leftovers []Leftover `json:"leftovers,omitempty"`
 	// Differs is set if the file has a change that has not been applied.
 	Differs bool `json:"differs"`

@@ -95,8 +95,8 @@ func (m *Manager) trackMembersFiles(ctx context.Context) {
 			m.log.Debug("Failed to record the overruled configuration files; retrying", "err", err)
 			pause = membersInterval
 		}
-		shared, hasOwn := m.findLeftovers(ctx)
-		m.leftovers.Store(&shared)
+		found, hasOwn := m.findLeftovers(ctx)
+		m.setLeftovers(found)
 		if hasOwn {
 			pause = membersInterval // the warning should follow a removal or an export promptly
 		}

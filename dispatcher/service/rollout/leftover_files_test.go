@@ -5,6 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/fsmtest"
 )
 
 // notifyingYAML returns a main file whose receiver has an integration.
@@ -50,6 +53,66 @@ func TestRemovalActivatesNoLeftover(t *testing.T) {
 				synctest.Wait()
 				if got := n.manager.Leftovers(); len(got) > 0 {
 					t.Errorf("Leftovers() = %v after the file was applied, want none", got)
+				}
+			})
+		})
+	}
+}
+
+// Two nodes start for the first time, and the other one proposes its files first.
+func TestFileThatLostAtTheFirstStart(t *testing.T) {
+	const settings = "receivers: {a: {limit: {messages: 1, per: 1m}}}\n"
+	winner, other := notifyingYAML("winner"), notifyingYAML("other")
+	for _, tc := range []struct {
+		name, yaml, extensions string
+		lost                   string              // the file to warn of, if any
+		resolve                func(own *testNode) // ends the warning
+	}{
+		{name: "equal", yaml: winner},
+		{name: "another comment", yaml: "# node2\n" + winner},
+		{name: "package's file", yaml: firstYAML},
+		{name: "tocsin.yml without settings", yaml: winner, extensions: "# nothing yet\n"},
+		{name: "exported", yaml: other, lost: config.MainFile, resolve: func(n *testNode) { n.write(winner) }},
+		{name: "applied", yaml: other, lost: config.MainFile, resolve: func(n *testNode) { n.submit(other) }},
+		{name: "overruled", yaml: other, lost: config.MainFile, resolve: func(n *testNode) { n.submit(notifyingYAML("merged")) }},
+		{name: "tocsin.yml", yaml: winner, extensions: settings, lost: config.ExtensionsFile, resolve: func(n *testNode) { n.writeExtensions("") }},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				log := fsmtest.NewLog(t)
+				first, n := newStoppedNode(t, log), newStoppedNode(t, log)
+				first.write(winner)
+				n.write(tc.yaml)
+				if tc.extensions != "" {
+					n.writeExtensions(tc.extensions)
+				}
+				first.setOthers(n)
+				n.setOthers(first)
+				first.start()
+				n.start()
+				first.bootstrap()
+				close(n.ready)
+				time.Sleep(3 * membersInterval)
+
+				n.expectActive(1, winner)
+				if got := first.manager.Leftovers(); len(got) > 0 {
+					t.Errorf("Leftovers() = %v on the node whose files won, want none", got)
+				}
+				got, warnings := n.manager.Leftovers(), strings.Count(n.logs.take(), "level=WARN")
+				if tc.lost == "" {
+					if len(got) > 0 || warnings > 0 {
+						t.Errorf("Leftovers() = %v with %d warnings in the log, want none", got, warnings)
+					}
+					return
+				}
+				if len(got) != 1 || !strings.Contains(got[0].Problem, tc.lost) || warnings != 1 {
+					t.Errorf("Leftovers() = %v with %d warnings in the log, want %s and one warning", got, warnings, tc.lost)
+				}
+
+				tc.resolve(n)
+				time.Sleep(2 * membersInterval)
+				if got := n.manager.Leftovers(); len(got) > 0 {
+					t.Errorf("Leftovers() = %v at the end, want none", got)
 				}
 			})
 		})
