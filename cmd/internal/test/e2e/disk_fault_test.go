@@ -81,6 +81,35 @@ func testDiskFault(t *testing.T, f diskFault) {
 	s.cluster.AwaitAgreement(t, 10*time.Second)
 }
 
+// TestStartWhereNoFileCanBeCreated starts a node that can overwrite its files, but not create any. It
+// must notify, keep its silences, and return to its directory after the repair (I15).
+func TestStartWhereNoFileCanBeCreated(t *testing.T) {
+	t.Parallel()
+	testkit.NeedRoot(t)
+	d, err := fault.MakeDisk(filepath.Join(t.TempDir(), "disk"), 48<<20)
+	noError(t, err)
+	t.Cleanup(func() { noError(t, d.Close()) })
+	s := newLoopbackFixture(t, "", d.Dir, t.TempDir(), t.TempDir())
+	victim := s.cluster.Nodes[0]
+	if committed, r := victim.PutReplicatedSilence(testkit.NewSilence("alertname", "silenced", time.Hour)); !committed {
+		t.Fatalf("the silence was not committed: %v", r)
+	}
+
+	victim.Terminate(t, 30*time.Second)
+	noError(t, d.FillInodes())
+	victim.Relaunch(t)
+	victim.AwaitListening(t)
+	s.awaitLeavesRaft(victim)
+	s.post("silenced", victim)
+	s.checkLastNodeNotifies("alone", victim, s.peersOf(victim))
+
+	noError(t, d.Free())
+	s.awaitHealthy(30 * time.Second)
+	if sent := s.notifications("silenced"); len(sent) > 0 {
+		t.Errorf("the silenced alert was notified %d times, want never", len(sent))
+	}
+}
+
 // runDiskFault injects one fault, ends it, and checks the recovery.
 func (s *fixture) runDiskFault(role string, victim *testkit.Node, inject func() (end func())) {
 	s.t.Helper()

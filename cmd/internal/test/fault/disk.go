@@ -28,7 +28,7 @@ type Disk struct {
 	closed       bool
 }
 
-// fillerName is the file that Fill writes.
+// fillerName is the file that Fill writes, or the directory that FillInodes fills.
 const fillerName = ".filler"
 
 // cleanerScript thaws and unmounts the disk once its input reaches EOF. That happens when the disk
@@ -129,7 +129,23 @@ func (d *Disk) Fill() error {
 	return nil
 }
 
-// Free undoes Fill. The disk must not be frozen.
+// FillInodes uses up all inodes. Files can then be written, but creating one fails with ENOSPC, as on a
+// full XFS disk.
+func (d *Disk) FillInodes() error {
+	dir := filepath.Join(d.Dir, fillerName)
+	var stat unix.Statfs_t
+	if err := errors.Join(os.Mkdir(dir, 0o700), unix.Statfs(dir, &stat)); err != nil {
+		return fmt.Errorf("use up a disk's inodes: %w", err)
+	}
+	for i := range stat.Ffree {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), nil, 0o600); err != nil {
+			return fmt.Errorf("use up a disk's inodes: %w", err)
+		}
+	}
+	return nil
+}
+
+// Free undoes Fill or FillInodes. The disk must not be frozen.
 func (d *Disk) Free() error {
 	dir, err := os.Open(d.Dir)
 	if err != nil {
@@ -137,7 +153,7 @@ func (d *Disk) Free() error {
 	}
 	defer dir.Close()
 	// The space is reusable only after the removal is synced.
-	if err := errors.Join(remove(filepath.Join(d.Dir, fillerName)), unix.Syncfs(int(dir.Fd()))); err != nil {
+	if err := errors.Join(os.RemoveAll(filepath.Join(d.Dir, fillerName)), unix.Syncfs(int(dir.Fd()))); err != nil {
 		return fmt.Errorf("free a disk: %w", err)
 	}
 	return nil
