@@ -96,6 +96,9 @@ type Node struct {
 	buttons    *button.Service
 	partner    *partner.Link
 	shadow     *amimport.Shadow // nil without --shadow
+	// alertsDiscardedAt is when breakCrashLoop discarded the saved alerts, in Unix nanoseconds. It is 0
+	// if it did not, or once the trial is over.
+	alertsDiscardedAt atomic.Int64
 
 	// Observability.
 	reporter       *health.Reporter

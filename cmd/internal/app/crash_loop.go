@@ -1,0 +1,61 @@
+package app
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tocsin/cluster/clock"
+	"tocsin/dispatcher/alert"
+)
+
+// Alerts that have exhausted a node's memory would do so again after each restart, because they come
+// back from its file and from its peers. A node that keeps dying soon after it has loaded a large file
+// therefore starts without it, as Alertmanager would. That is an exception to I11.
+
+const (
+	// largeAlertsBytes is the size above which the saved alerts may be what killed a process.
+	largeAlertsBytes = 2 << 20
+	// trialTimeout is how long a process must survive them. By default, it covers their timeout and the
+	// flush after it.
+	trialTimeout = 15 * time.Minute
+	// maxDeaths is how many processes in a row must die during their trial. One death may be a power failure.
+	maxDeaths = 2
+	// trialFile has a byte for each of those processes, and one for a running process that is on trial.
+	trialFile = alertsFile + ".trial"
+)
+
+// breakCrashLoop deletes the saved alerts at path if the previous processes have not survived them. It
+// then starts the trial of this process, which a clean stop or a failed start ends too.
+func (n *Node) breakCrashLoop(path string) {
+	trial := filepath.Join(n.opts.storagePath(), trialFile) // a change to a temporary copy would be lost
+	info, err := os.Stat(path)
+	if err != nil || info.Size() <= largeAlertsBytes {
+		_ = os.Remove(trial) // if it exists
+		return
+	}
+	deaths, _ := os.ReadFile(trial) // usually missing
+	if os.WriteFile(trial, append(deaths, '.'), 0o600) != nil {
+		return // a count that cannot be reset would discard the alerts at every start
+	}
+	if len(deaths) >= maxDeaths && os.Remove(path) == nil {
+		n.opts.Logger.Error("Discarded saved alerts after repeated crashes; waiting for sources and peers to resend them",
+			"bytes", info.Size(), "hint", "check whether the node ran out of memory; see `tocsin help failures`")
+		n.alertsDiscardedAt.Store(n.cluster.Now().UnixNano())
+	}
+	n.startTask("trial of the saved alerts", closeTimeout, func(ctx context.Context) error {
+		clock.Sleep(ctx, trialTimeout)
+		n.alertsDiscardedAt.Store(0)
+		_ = os.Remove(trial) // at worst, this process counts as a death
+		return nil
+	})
+}
+
+// mergeFromPeer stores a peer's alerts, except for ended ones that breakCrashLoop has discarded. It
+// accepts all firing alerts, or this node might report their groups as resolved (I17).
+func (n *Node) mergeFromPeer(alerts []alert.Alert) alert.PutResult {
+	cutoff, now := n.alertsDiscardedAt.Load(), n.cluster.Now()
+	return n.dispatcher.Merge(slices.DeleteFunc(alerts, func(a alert.Alert) bool { return a.UpdatedAt < cutoff && a.Resolved(now) }))
+}
