@@ -45,6 +45,7 @@ func (att *Attempt) watch(c *net.TCPConn) {
 		}
 		stalled := tcptime.Stalled(c, ackTimeout)
 		if stalled && suspect {
+			att.foundDead = true
 			_, _ = c.SetLinger(0), c.Close() // the request reports the error
 			return
 		}

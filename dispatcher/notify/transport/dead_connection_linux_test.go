@@ -2,10 +2,13 @@ package transport_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify/notifytest"
+	"tocsin/dispatcher/notify/transport"
 )
 
 // These tests depend on the kernel's view of a connection, so they run in real time.
@@ -32,41 +36,110 @@ func TestBusyReceiverKeepsItsConnection(t *testing.T) {
 	}
 }
 
-// A reused connection whose peer acknowledges nothing is abandoned long before the deadline.
-func TestDeadConnectionIsClosed(t *testing.T) {
+// A firewall forgets all idle connections at once. That costs one timeout, not one per connection.
+func TestDeadConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
-	accepted := make(chan *net.TCPConn, 1)
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	const webhook = "webhook_configs: [{url: '%s', http_config: {tls_config: {insecure_skip_verify: true}}}]"
+	var cases sync.WaitGroup // they only wait, so they need not count toward the limit of parallel tests
+	defer cases.Wait()
+	for name, c := range map[string]struct {
+		receiver   string
+		tls, http2 bool
+	}{
+		"HTTP":   {webhook, false, false},
+		"HTTPS":  {webhook, true, false},
+		"HTTP/2": {webhook, true, true},
+		// Without an idempotency key, the transport does not repeat the request.
+		"Discord": {"discord_configs: [{webhook_url: '%s'}]", false, false},
+	} {
+		cases.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				s := newBurstServer(t, c.tls, c.http2)
+				text := "route: {receiver: r}\nreceivers: [{name: r, " + fmt.Sprintf(c.receiver, s.URL) + "}]\n"
+				i := notifytest.LoadIntegrations(t, text, config.Options{})[0]
+				var burst sync.WaitGroup
+				for range burstSize {
+					burst.Go(func() {
+						if r := i.Send(t.Context(), notifytest.Message()); r.Err != nil {
+							t.Error(r.Err)
+						}
+					})
+				}
+				burst.Wait()
+				for len(s.used) > 0 {
+					dropIncoming(t, <-s.used)
+				}
+
+				// The watchdog closes a dead connection after 5 s, so two would take 10 s.
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				defer cancel()
+				began := time.Now()
+				r := i.Send(ctx, notifytest.Message())
+				if r.Retryable { // the transport may or may not repeat the request by itself
+					r = i.Send(ctx, notifytest.Message())
+				}
+				if r.Err != nil {
+					t.Fatalf("Send() = %v after %v, want success after one timeout", r.Err, time.Since(began))
+				}
+				if took := time.Since(began); took < time.Second {
+					t.Errorf("Send returned after %v, so the connection was not dead", took)
+				}
+				fresh := <-s.used
+				if r = i.Send(t.Context(), notifytest.Message()); r.Err != nil || <-s.used != fresh {
+					t.Errorf("next Send() = %v, want success on the same connection", r.Err)
+				}
+			})
+		})
+	}
+}
+
+const burstSize = 4
+
+// burstServer holds its first burstSize requests until all have arrived, so that with HTTP/1.1 each
+// needs its own connection.
+type burstServer struct {
+	*httptest.Server
+	// used gets the connection of each request.
+	used chan *net.TCPConn
+}
+
+func newBurstServer(t *testing.T, tls, http2 bool) *burstServer {
+	t.Helper()
+	type connKey struct{}
+	var requests atomic.Int32
+	complete := make(chan struct{})
+	s := &burstServer{used: make(chan *net.TCPConn, burstSize)}
+	s.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
+		if got := r.ProtoMajor == 2; got != http2 {
+			t.Errorf("protocol = %s, want HTTP/2: %v", r.Proto, http2)
+		}
+		s.used <- r.Context().Value(connKey{}).(*net.TCPConn)
+		if requests.Add(1) == burstSize {
+			close(complete)
+		}
+		select {
+		case <-complete:
+		case <-r.Context().Done():
+		}
 	}))
 	s.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		select {
-		case accepted <- c.(*net.TCPConn):
-		default:
-		}
-		return ctx
+		return context.WithValue(ctx, connKey{}, transport.TCPOf(c))
 	}
-	s.Start()
-	defer s.Close()
-	i := notifytest.LoadIntegrations(t, notifytest.WebhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
-	if r := i.Send(t.Context(), notifytest.Message()); r.Err != nil {
-		t.Fatal(r.Err)
+	s.EnableHTTP2 = http2
+	if tls {
+		s.StartTLS()
+	} else {
+		s.Start()
 	}
-	dropIncoming(t, <-accepted)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	began := time.Now()
-	// The transport may or may not repeat the request by itself on a new connection.
-	if r := i.Send(ctx, notifytest.Message()); ctx.Err() != nil || r.Err != nil && !r.Retryable {
-		t.Errorf("Send() = %+v, context error = %v; want success or a retryable failure before the context ends", r, ctx.Err())
-	}
-	if took := time.Since(began); took < time.Second {
-		t.Errorf("Send returned after %v, so the connection was not dead", took)
-	}
+	t.Cleanup(s.Close)
+	return s
 }
 
 // dropIncoming makes the kernel discard every packet that arrives for c, by demanding a higher TTL
 // than the sender uses. A socket filter would need root on recent kernels.
+//
+// It first waits until c's data is acknowledged. Otherwise c would keep retransmitting, and look alive.
 func dropIncoming(t *testing.T, c *net.TCPConn) {
 	t.Helper()
 	raw, err := c.SyscallConn()
@@ -74,6 +147,11 @@ func dropIncoming(t *testing.T, c *net.TCPConn) {
 		t.Fatal(err)
 	}
 	if controlErr := raw.Control(func(fd uintptr) {
+		for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+			if info, infoErr := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); infoErr != nil || info.Unacked == 0 {
+				break
+			}
+		}
 		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255)
 	}); controlErr != nil || err != nil {
 		t.Fatal(controlErr, err)
