@@ -120,12 +120,9 @@ func headline(a *template.Alert) string {
 	return line
 }
 
-// SeverityResolved sorts resolved alerts after all severities.
-const SeverityResolved = alert.Info + 1
-
 func urgency(a *template.Alert) alert.Severity {
 	if a.Status == string(prommodel.AlertResolved) {
-		return SeverityResolved
+		return alert.Info + 1 // after all severities
 	}
 	return alert.ParseSeverity(a.Labels[alert.SeverityLabel])
 }
