@@ -3,6 +3,7 @@ package dispatcher_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -39,6 +40,19 @@ func TestFallback(t *testing.T) {
 					tc.t.Errorf("sms got %s, want [%s]; hook got %v, want two", got, c.want, tc.sentTo("hook"))
 				}
 			})
+		})
+	}
+}
+
+// The fallback timer starts with the first attempt, wherever the retries fall.
+func TestFallbackAfterPermanentFailure(t *testing.T) {
+	for _, after := range []time.Duration{minute, 5 * minute, 6 * minute} {
+		yaml := strings.Replace(fallbackConfig, "after: 5m", fmt.Sprintf("after: %v", after), 1)
+		withCluster(t, 3, yaml, func(tc *testCluster) {
+			tc.failUntil("hook", time.Hour, notFound)
+			tc.fire("a")
+			tc.sleepUntil(15 * minute)
+			tc.expect(fmt.Sprintf("%v sms firing a", after+10*sec))
 		})
 	}
 }

@@ -160,29 +160,94 @@ func TestRetryAfterIsLimited(t *testing.T) {
 	})
 }
 
-// After a permanent error there is no retry before the next interval. But each node tries once,
-// because the cause may be local.
+var notFound = notify.Result{Err: errRefused, Status: http.StatusNotFound}
+
+// After a permanent error, each node tries once, because the cause may be local. Retries follow for as
+// long as that many Alertmanagers would take turns, and then only once per group interval.
 func TestPermanentFailure(t *testing.T) {
-	withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
-		tc.respond = func(_ context.Context, n int, _ *notify.Message) notify.Result {
-			if time.Since(tc.t0) > 70*sec {
-				return notify.Result{}
-			}
-			return notify.Result{Err: errRefused, Reason: "clientError"}
-		}
+	for name, c := range map[string]struct {
+		nodes    int
+		interval string
+		// pauses are the times between the requests, from the last node's first try.
+		pauses []time.Duration
+	}{
+		"one node":       {1, "5m", []time.Duration{5 * minute, 5 * minute}},
+		"two nodes":      {2, "5m", []time.Duration{15 * sec, 5 * minute, 5 * minute}},
+		"three nodes":    {3, "5m", []time.Duration{15 * sec, 15 * sec, 5 * minute, 5 * minute}},
+		"short interval": {3, "10s", []time.Duration{10 * sec, 10 * sec, 10 * sec, 10 * sec}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, c.nodes, simpleConfig("1s", c.interval, "4h"), func(tc *testCluster) {
+				tc.failUntil("hook", time.Hour, notFound)
+				tc.fire("a")
+				tc.sleepUntil(11 * minute)
+				requests := tc.requestTimes()
+				if len(requests) < c.nodes+len(c.pauses) || requests[c.nodes-1] > 3*sec {
+					tc.t.Fatalf("requests at %v, want one from each node at once, and %d more", requests, len(c.pauses))
+				}
+				for i, want := range c.pauses {
+					if got := requests[c.nodes+i] - requests[c.nodes+i-1]; got < want || got > want+2*sec {
+						tc.t.Errorf("requests at %v: pause %d = %v, want %v", requests, i, got, want)
+					}
+				}
+				if got := len(tc.ledger.stats().history); c.interval == "5m" && got != len(requests) {
+					tc.t.Errorf("got %d history entries, want %d", got, len(requests))
+				}
+			})
+		})
+	}
+}
+
+// A proxy responds with 502 while its backend stops, and with 404 until the backend is back.
+func TestBriefPermanentFailure(t *testing.T) {
+	badGateway := notify.Result{Err: errRefused, Retryable: true, Status: http.StatusBadGateway}
+	for name, c := range map[string]struct{ notFoundFrom, notFoundUntil, earliest, latest time.Duration }{
+		"only 404":                   {0, 6 * sec, 15 * sec, 20 * sec},
+		"502 first":                  {6 * sec, 12 * sec, 20 * sec, 30 * sec},
+		"until the last node's turn": {6 * sec, 30 * sec, 30 * sec, 45 * sec},
+		"after the last node's turn": {40 * sec, 2 * minute, 5 * minute, 7 * minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 3, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+				tc.respond = func(context.Context, int, *notify.Message) notify.Result {
+					switch now := time.Since(tc.t0); {
+					case now < c.notFoundFrom:
+						return badGateway
+					case now < c.notFoundUntil:
+						return notFound
+					default:
+						return notify.Result{}
+					}
+				}
+				tc.fire("a")
+				tc.sleepUntil(10 * minute)
+				if got := tc.notifications(); len(got) != 1 || got[0].at < c.earliest || got[0].at > c.latest {
+					tc.t.Errorf("notified %v after requests at %v, want once between %v and %v", got, tc.requestTimes(), c.earliest, c.latest)
+				}
+			})
+		})
+	}
+}
+
+// Every node predicts each retry after a permanent error.
+func TestOutlookAfterPermanentFailure(t *testing.T) {
+	withCluster(t, 3, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
+		tc.failUntil("hook", time.Hour, notFound)
 		tc.fire("a")
-		tc.sleepUntil(30 * sec)
-		requests := tc.requestTimes()
-		if len(requests) != 2 || requests[1]-requests[0] > sec {
-			t.Errorf("requests at %v, want one from each node within a second", requests)
-		}
-		tc.sleepUntil(130 * sec)
-		requests = tc.requestTimes()
-		if len(requests) != 4 || requests[2]-requests[1] < 60*sec || requests[3]-requests[2] < 60*sec {
-			t.Errorf("requests at %v, want four, the last two each a group interval after the previous", requests)
-		}
-		if len(tc.notifications()) != 1 || len(tc.ledger.stats().history) != 4 {
-			t.Errorf("notified %v, history %v; want one notification and four history entries", tc.notifications(), tc.ledger.stats().history)
+		for _, now := range []time.Duration{10 * sec, 25 * sec, minute, 6 * minute} {
+			tc.sleepUntil(now)
+			before := len(tc.requestTimes())
+			var predicted []time.Duration
+			for _, n := range tc.nodes {
+				predicted = append(predicted, n.outlook().Next.Sub(tc.t0))
+			}
+			tc.sleepUntil(predicted[0] + 2*sec)
+			requests := tc.requestTimes()[before:]
+			for _, at := range predicted {
+				if len(requests) != 1 || (requests[0]-at).Abs() > 2*sec {
+					tc.t.Errorf("after %v: requests at %v, want one at %v", now, requests, at)
+				}
+			}
 		}
 	})
 }

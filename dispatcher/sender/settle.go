@@ -71,7 +71,7 @@ func (n *Node) trySettle(st model.Settlement) bool {
 // releaseFailed releases the claim after a failed send, so that the next node can try. If the
 // ledger does not respond, the release is retried in the background.
 func (s *Sender) releaseFailed(p *Plan, send *trackedSend, out *Outgoing, res notify.Result) {
-	wait := s.backoffDelay(p.Entry.Attempt+1, res)
+	wait := s.backoffDelay(&p.Entry, res)
 	if out.Message.PendingOnly {
 		wait = 0
 		s.state.backoff.resendFailedTick = p.tick
