@@ -43,6 +43,8 @@ type testNode struct {
 	ip   string
 	opts app.Options
 	host *clustertest.Host
+	// wrapConn, if set, wraps the connections that the node opens to other nodes.
+	wrapConn func(net.Conn) net.Conn
 }
 
 // clusterPort is the port on which the test nodes talk to each other.
@@ -183,7 +185,11 @@ func (n *testNode) dialByName(ctx context.Context, address string) (net.Conn, er
 	if ips, err := n.host.Resolve(ctx, host); err == nil && len(ips) > 0 {
 		address = net.JoinHostPort(ips[0], port)
 	}
-	return n.host.Dial(ctx, address)
+	c, err := n.host.Dial(ctx, address)
+	if err == nil && n.wrapConn != nil {
+		c = n.wrapConn(c)
+	}
+	return c, err
 }
 
 func (tc *testCluster) stop() {

@@ -2,8 +2,10 @@ package app_test
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,6 +93,63 @@ func TestWithoutTCP(t *testing.T) {
 			tc.wantNotified(name, "firing", 1)
 			tc.wantNotified(name, "resolved", 0)
 		}
+		waitFor(t, time.Minute, "overlays are merged and states are equal", tc.isSettled)
+	})
+}
+
+// narrowConn is a connection on a path that drops large packets while isNarrow is set. As with TCP,
+// nothing that follows a lost packet arrives.
+type narrowConn struct {
+	net.Conn
+	isNarrow *atomic.Bool
+	stuck    atomic.Bool
+}
+
+// narrowWriteBytes is enough for a TLS handshake.
+const narrowWriteBytes = 2000
+
+func (c *narrowConn) Write(p []byte) (int, error) {
+	if len(p) > narrowWriteBytes && c.isNarrow.Load() {
+		c.stuck.Store(true)
+	}
+	if c.stuck.Load() {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+// If the leader's heartbeats arrive but a large log entry doesn't, the quorum holds and no claim can
+// end. A group with a live claim is still notified of a new alert (I10).
+func TestLeaderCommitsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var isNarrow atomic.Bool
+		tc := newTestClusterWith(t, 3, func(n *testNode) {
+			n.wrapConn = func(c net.Conn) net.Conn { return &narrowConn{Conn: c, isNarrow: &isNarrow} }
+		})
+		for _, n := range tc.nodes {
+			tc.net.Delay(n.ip, "10.0.0.100", 500*time.Millisecond) // keeps the claim live for a moment
+		}
+		leader, _ := tc.leader()
+		hasClaim := func() bool { return leader.Machine().View().ClaimCount() > 0 }
+		tc.post(`{"alertname":"Down","instance":"a"}`, time.Now().Add(time.Hour))
+		waitFor(t, 10*time.Second, "the group is claimed", hasClaim)
+		isNarrow.Store(true)
+		term := leader.Cluster().Status().Node.Term
+		leader.do(http.MethodPost, "/api/v2/silences", strings.Replace(silenceJSON(), `"comment":"`, `"comment":"`+strings.Repeat("x", 4*narrowWriteBytes), 1))
+
+		tc.post(`{"alertname":"Down","instance":"b"}`, time.Now().Add(time.Hour))
+		// The limit is group_interval, the wait for the claim, and the delay of I10.
+		waitFor(t, (30+15+22)*time.Second, "the second alert is notified", func() bool { return len(tc.receiver.notifications()) > 1 })
+		if s := leader.Cluster().Status(); !hasClaim() || s.Node.Term != term || !s.Cluster.Quorum.Held {
+			t.Fatalf("live claim = %t, term = %d, quorum = %+v; want the claim, term %d and a quorum", hasClaim(), s.Node.Term, s.Cluster.Quorum, term)
+		}
+
+		if got := len(tc.receiver.notifications()[1].Alerts); got != 2 {
+			t.Errorf("the second notification has %d alerts, want 2", got)
+		}
+
+		// Duplicates may follow, because the first notification's claim could not be settled (I2).
+		isNarrow.Store(false)
 		waitFor(t, time.Minute, "overlays are merged and states are equal", tc.isSettled)
 	})
 }
