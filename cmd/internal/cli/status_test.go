@@ -145,3 +145,17 @@ func TestStatusNamesDeadNodesAndLimits(t *testing.T) {
 		}
 	}
 }
+
+// A node that sends without claims despite a quorum must not call that quorum healthy.
+func TestStatusOfDegradedNodeWithQuorum(t *testing.T) {
+	for field, want := range map[string]string{
+		``: "healthy: 3 of 3 nodes up",
+		`,"degraded_since":"2026-11-20T08:00:00.000Z"`: "held, but Raft responds too slowly: 3 of 3 nodes up",
+	} {
+		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: `{"node":{"id":"n1","state":"leader"` + field + `},
+			"cluster":{"id":"c1","enabled":true,"quorum":{"held":true,"reachable":3,"voters":3}}}`}})
+		if got := n.run("status").out; !strings.Contains(got, want) {
+			t.Errorf("want %q in\n%s", want, got)
+		}
+	}
+}
