@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/cluster/clustertest"
+	"tocsin/cluster/gossip"
 )
 
 // A mistyped name or address stays absent, but a peer that has responded once does not.
@@ -26,5 +27,27 @@ func TestAbsentPeers(t *testing.T) {
 		b.stop()
 		time.Sleep(time.Minute)
 		expectEqual(t, "after node2 was lost", fmt.Sprint(a.AbsentPeers()), mistyped)
+	})
+}
+
+// A peer with an address of each IP version counts as one node. Both addresses stay listed, because a
+// new node may advertise either.
+func TestPeerWithBothIPVersions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.New(1)
+		n.Name("both", "fd00::2", "10.0.0.2")
+		n.Name("only6", "fd00::3")
+		peers := []string{"both:9094", "only6:9094"}
+		for i, tt := range []struct{ advertise, want string }{
+			{"10.0.0.8:9094", "[10.0.0.2:9094 [fd00::3]:9094]"},
+			{"[fd00::9]:9094", "[[fd00::2]:9094 [fd00::3]:9094]"},
+		} {
+			a := open(t, n, 8+i, peers, func(o *gossip.Options) { o.Advertise = tt.advertise })
+			a.RefreshPeers(t.Context())
+			addresses, _, _ := a.PeerAddresses()
+			expectEqual(t, "peers of "+tt.advertise, fmt.Sprint(addresses), tt.want)
+			expectEqual(t, "listed at "+tt.advertise, fmt.Sprint(a.AddressesOf(peers[:1])), "[[fd00::2]:9094 10.0.0.2:9094]")
+			a.stop()
+		}
 	})
 }

@@ -93,3 +93,31 @@ func TestKeptAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestPreferredIPVersion(t *testing.T) {
+	own4, own6 := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("fd00::1")
+	peer4, peer6 := netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("fd00::2")
+	source := func(to netip.Addr) netip.Addr {
+		if to.Is4() {
+			return own4
+		}
+		return own6
+	}
+	for name, c := range map[string]struct {
+		peers    []netip.Addr
+		recorded string
+		want     netip.Addr
+	}{
+		"new node":                     {[]netip.Addr{own6, own4, peer6, peer4}, "", own4},
+		"new node that is not listed":  {[]netip.Addr{peer6, peer4}, "", own4},
+		"new node, only IPv6":          {[]netip.Addr{own6, peer6}, "", own6},
+		"IPv4 member":                  {[]netip.Addr{own6, own4}, "10.0.0.1:9094", own4},
+		"IPv6 member":                  {[]netip.Addr{own4, own6}, "[fd00::1]:9094", own6},
+		"IPv6 member at a new address": {[]netip.Addr{peer4, peer6}, "[fd00::7]:9094", own6},
+		"IPv6 member, only IPv4":       {[]netip.Addr{own4, peer4}, "[fd00::1]:9094", own4},
+	} {
+		if got := addressFacingPeers(preferredFirst(c.peers, c.recorded), []netip.Addr{own4, own6}, source); got != c.want {
+			t.Errorf("%s: advertises %v, want %v", name, got, c.want)
+		}
+	}
+}
