@@ -143,6 +143,9 @@ func (o *Options) setDefaults() error {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	if o.Transports.Dial == nil {
+		o.Transports.Dial = transport.DialTCP
+	}
 	if o.CheckRestart == nil {
 		o.CheckRestart = func(context.Context, lifecycle.Action) error { return nil }
 	}

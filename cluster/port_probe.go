@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
@@ -59,11 +58,7 @@ func (n *Node) probeTCP(ctx context.Context, address string) error {
 	if address == "" {
 		return errNoAddress
 	}
-	dial := n.opts.Transports.Dial
-	if dial == nil {
-		dial = transport.DialTCP
-	}
-	c, err := dial(ctx, address)
+	c, err := n.opts.Transports.Dial(ctx, address)
 	if err != nil {
 		return err
 	}
