@@ -274,6 +274,28 @@ func TestSaverDefersNewTexts(t *testing.T) {
 	})
 }
 
+// Resends that only extend an alert cause no writes, but a restart must know the last end. Otherwise a post
+// with another StartsAt would count as a new firing, which ends an acknowledgement.
+func TestSaverSavesEndsAtShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFixture(t, newFakeFile())
+		a := d.post("a", 4*time.Minute)
+		for range 10 {
+			time.Sleep(time.Minute)
+			a.UpdatedAt, a.EndsAt = time.Now().UnixNano(), time.Now().Add(4*time.Minute).UnixNano()
+			d.alerts.Put(time.Now(), []alert.Alert{a})
+		}
+		d.stop()
+		restored, ok := newFixture(t, d.file).alerts.Get(a.Hash)
+		if !ok {
+			t.Fatal("the alert is missing after the restart")
+		}
+		if got := restored.Load().EndsAt; got != a.EndsAt {
+			t.Errorf("end after the restart = %v, want %v", alert.Time(got), alert.Time(a.EndsAt))
+		}
+	})
+}
+
 func TestSaverFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFixture(t, newFakeFile())
