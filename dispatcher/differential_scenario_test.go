@@ -34,6 +34,7 @@ type scenario struct {
 	// likeChat is set if the receivers have resolve_muted: false, the default of chat and mail.
 	likeChat bool
 	alerts   []prommodel.LabelSet
+	firings  []plannedFiring
 	silences []*plannedSilence
 	events   []scenarioEvent
 }
@@ -49,6 +50,13 @@ type scenarioEvent struct {
 type plannedPost struct {
 	labels       prommodel.LabelSet
 	starts, ends time.Duration
+	generatorURL string
+}
+
+// plannedFiring lasts from the first server's first post to its end. The alert fires again at next.
+type plannedFiring struct {
+	labels            prommodel.LabelSet
+	first, ends, next time.Duration
 }
 
 // plannedSilence lasts from starts to ends. If expires is later, a user ends the silence early.
@@ -109,7 +117,7 @@ func newScenario(seed uint64) *scenario {
 // minute while it fires, and for 15 minutes after it has resolved.
 func (s *scenario) addTimeline(ls prommodel.LabelSet) {
 	post := func(at, starts, ends time.Duration) {
-		s.events = append(s.events, scenarioEvent{at: at, post: &plannedPost{ls, starts, ends}})
+		s.events = append(s.events, scenarioEvent{at: at, post: &plannedPost{ls, starts, ends, "http://first/"}})
 	}
 	span := func() time.Duration { return anyOf(s, 30*time.Second, 4*time.Minute, 12*time.Minute) }
 	first := s.after(0, span())
@@ -130,6 +138,7 @@ func (s *scenario) addTimeline(ls prommodel.LabelSet) {
 				}
 			}
 		}
+		s.firings = append(s.firings, plannedFiring{ls, first, ends, next})
 		first, starts = next, next
 	}
 }

@@ -163,6 +163,7 @@ func (tc *testCluster) applyEvent(e scenarioEvent) {
 		}
 		a := alert.FromLabels(alert.NewLabels(ls))
 		a.StartsAt, a.EndsAt, a.UpdatedAt = alert.Nanos(tc.t0.Add(e.post.starts)), alert.Nanos(tc.t0.Add(e.post.ends)), alert.Nanos(time.Now())
+		a.GeneratorURL = e.post.generatorURL
 		for _, n := range tc.nodes {
 			n.Post([]alert.Alert{a})
 		}
