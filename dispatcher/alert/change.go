@@ -116,9 +116,7 @@ const expiryGrace = 15 * time.Second
 
 func classifyChange(old, upd *Alert, now int64) ChangeKind {
 	resolved := upd.resolvedAt(now)
-	// If the clock was ahead at the last update, the groups may have dropped the alert by that clock.
-	latest := max(now, old.UpdatedAt)
-	revived := old.EndsAt != upd.EndsAt && old.EndsAt != 0 && old.EndsAt <= latest+int64(expiryGrace)
+	revived := old.EndsAt != upd.EndsAt && old.EndsAt != 0 && old.EndsAt <= now+int64(expiryGrace)
 	switch {
 	case resolved && !old.resolvedAt(now):
 		return Resolved
