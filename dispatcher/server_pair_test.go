@@ -80,6 +80,17 @@ func TestResentEndBeginsNoGroupWait(t *testing.T) {
 	})
 }
 
+// Prometheus posts the alerts of a rule together. A resent end, which is old, must not let a new alert of
+// the same post skip the group wait.
+func TestNewAlertWaitsBesideResentEnd(t *testing.T) {
+	withEndedAlert(t, false, func(tc *testCluster) {
+		n := tc.nodes[0]
+		n.Post([]alert.Alert{newAlert("a", tc.t0, tc.t0.Add(40*sec), n.now()), newAlert("b", n.now(), tc.t0.Add(time.Hour), n.now())})
+		tc.sleepUntil(3 * time.Minute)
+		tc.expect("2m30s hook firing b resolved a")
+	})
+}
+
 // Some senders backdate StartsAt. In an idle group, a new alert still waits for an alert that inhibits it.
 func TestBackdatedAlertWaitsInIdleGroup(t *testing.T) {
 	withEndedAlert(t, true, func(tc *testCluster) {
