@@ -18,26 +18,35 @@ const (
 	nodeHung
 	// nodeUnreachable means that connection attempts time out or find no route.
 	nodeUnreachable
+	// nodeCutOff means that the process responds to some member, but not to the node that asked.
+	nodeCutOff
 )
 
 // inferFailure returns the failure mode of a node that sent no facts.
 func inferFailure(resp *Response, nodes []*Facts) failureMode {
-	out := failureUnknown
+	var pinged, refused, connected, failed bool
 	for _, n := range nodes {
-		for i := range n.Peers {
-			p := &n.Peers[i]
-			switch {
-			case p.ID != resp.ID || p.Raft == "":
-			case p.TCP == connectionRefused:
-				return nodeDown
-			case p.TCP == "" && resp.TimedOut:
-				return nodeHung
-			case p.TCP != "":
-				out = nodeUnreachable
+		for _, p := range n.Peers {
+			if p.ID == resp.ID && p.Raft != "" {
+				pinged = pinged || p.TCP == "" && p.UDP == "" // only the process itself responds to a ping
+				refused = refused || p.TCP == connectionRefused
+				connected = connected || p.TCP == ""
+				failed = failed || p.TCP != ""
 			}
 		}
 	}
-	return out
+	switch {
+	case pinged && (failed || resp.TimedOut):
+		return nodeCutOff
+	case refused:
+		return nodeDown
+	case connected && resp.TimedOut:
+		return nodeHung
+	case failed:
+		return nodeUnreachable
+	default:
+		return failureUnknown
+	}
 }
 
 // checkUnresponsive reports a node that sent no facts.
@@ -58,6 +67,9 @@ func checkUnresponsive(rep *report, resp *Response, nodes []*Facts) {
 	case nodeUnreachable:
 		rep.fail(CheckNode, name, "the node is unreachable: its machine is down, or its cluster port is blocked ("+resp.Error+")",
 			"check that the machine is up; if it is, open its cluster port for TCP and UDP to each other node, as in `ufw allow from ADDRESS to any port 9094`")
+	case nodeCutOff:
+		rep.fail(CheckNode, name, "the node is running and responds to a member's pings, but sent no diagnostics ("+resp.Error+")",
+			"check the firewall, the route and the MTU between the nodes, and run `tocsin doctor` on its machine")
 	default:
 		if allNonMembers(nodes) {
 			rep.unknown(CheckNode, name, "the node responds only to members: "+resp.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")

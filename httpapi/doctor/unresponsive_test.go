@@ -70,3 +70,17 @@ func TestDiagnoseOnNonMember(t *testing.T) {
 		t.Errorf("failed checks = %+v, want only the membership check", failed)
 	}
 }
+
+// If only the link between two nodes is cut, the far node needs no restart.
+func TestNodeThatAnotherMemberReaches(t *testing.T) {
+	for tcpError, timedOut := range map[string]bool{"timed out": true, "connection refused": false} {
+		nodes := healthyNodes()
+		p := &nodes[0].Peers[len(nodes[0].Peers)-1]
+		p.TCP, p.UDP = tcpError, "no response to ping"
+		checks := doctor.Diagnose(append(responses(nodes[:2]), doctor.Response{ID: "c", Name: "c", Error: "because", TimedOut: timedOut}))
+		i := slices.IndexFunc(checks, func(x doctor.Check) bool { return x.Name == doctor.CheckNode && x.Node == "c" })
+		if got := checks[i]; got.Result != doctor.Fail || !strings.Contains(got.Finding, "is running") || strings.Contains(got.Fix, "start") {
+			t.Errorf("%s: got %+v, want a running node that needs no start or restart", tcpError, got)
+		}
+	}
+}
