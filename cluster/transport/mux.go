@@ -200,6 +200,9 @@ func (m *Mux) handshake(raw net.Conn) (net.Conn, string, error) {
 // handshake fails if that protocol has no listener.
 func (m *Mux) serverConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if len(hello.SupportedProtos) != 1 || hello.SupportedProtos[0] == ProtocolGossip || m.listener(hello.SupportedProtos[0]) == nil {
+		// A node closes its listeners as it stops. With an open connection, TLS would report that to
+		// the peer as an internal error.
+		_ = hello.Conn.Close()
 		return nil, errUnknownProtocol
 	}
 	cfg, err := m.opts.TLS(hello.SupportedProtos[0])

@@ -119,6 +119,8 @@ func TestUnknownProtocolIsRefused(t *testing.T) {
 	for _, protocol := range []string{"tocsin-nobody/9", transport.ProtocolGossip} {
 		if _, err := d.Connect(t.Context(), m.Addr().String(), protocol); err == nil {
 			t.Fatalf("negotiated %s", protocol)
+		} else if strings.Contains(err.Error(), "internal error") { // a node that is stopping has no such error
+			t.Errorf("%s: the client's error is %v, want a closed connection", protocol, err)
 		}
 		if err := <-refusals; !strings.Contains(err.Error(), "unknown protocol") {
 			t.Errorf("%s was refused with %v, want an unknown protocol", protocol, err)
