@@ -78,6 +78,7 @@ func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *syste
 	for {
 		select {
 		case <-ctx.Done():
+			n.opts.Logger.Info("Received shutdown signal, exiting gracefully...")
 			return nil
 		case err := <-n.failed:
 			return err

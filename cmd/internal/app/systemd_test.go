@@ -2,11 +2,13 @@ package app_test
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"tocsin/cmd/internal/app"
@@ -129,4 +131,21 @@ func TestSystemdStatusAfterFailedReload(t *testing.T) {
 	}
 	reload <- os.Interrupt
 	sd.await("READY=1", "STATUS=the configuration file was not applied")
+}
+
+// The signal is logged before the shutdown, whose messages it explains.
+func TestSignalIsLoggedBeforeShutdown(t *testing.T) {
+	sd := newFakeSystemd(t)
+	var log logBuffer
+	o := singleNodeOptions(t, hookConfig("http://127.0.0.1:1"))
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	_, stop := serve(t, o)
+	sd.await("READY=1")
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	stopping.Go(stop)
+	sd.await("STOPPING=1")
+	if !strings.Contains(log.String(), "Received shutdown signal") {
+		t.Errorf("the shutdown has begun, and the log lacks the signal:\n%s", log.String())
+	}
 }
