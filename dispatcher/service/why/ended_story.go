@@ -89,7 +89,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		s.Steps = append(s.Steps, e.endStep(outcome, muteSteps, rt, notifiesNoOne))
 	}
 	if len(outcome.groupReached) > 0 && rt != nil {
-		s.Steps = append(s.Steps, ex.unreportedEndSteps(e, ids, isMutedAt(muteSteps, c.At))...)
+		s.Steps = append(s.Steps, ex.unreportedEndSteps(e, q, ids, isMutedAt(muteSteps, c.At))...)
 	}
 	s.Steps = sortSteps(s.Steps, c.StartsAt)
 	s.Steps = append(s.Steps, e.givenUpSteps(q, rt, ex.opts.Now())...)
@@ -215,14 +215,18 @@ func (ex *Explainer) sendsNoResolved(receiver string, ids []string) bool {
 }
 
 // unreportedEndSteps names the integrations that get no resolved notification.
-func (ex *Explainer) unreportedEndSteps(e *ended, ids []string, wasMuted bool) (steps []timeline.Step) {
+func (ex *Explainer) unreportedEndSteps(e *ended, q *sentQuery, ids []string, wasMuted bool) (steps []timeline.Step) {
 	running := ex.opts.Dispatcher.RunningConfig()
 	for i, name := range displayNames(ids) {
 		s := timeline.Step{At: model.At(e.last.At), Kind: timeline.Over}
+		// The mute may have ended between the alert's end and the group's next tick.
+		mayReportEnd := func(sent *history.Event) bool {
+			return sent.Delivery.Key.Integration == ids[i] && sent.Delivery.Resolved > 0 && q.isAfterEnd(sent)
+		}
 		switch key := e.receiver + "/" + ids[i]; {
 		case running.NoResolved[key]:
 			s.Text, s.Note = name+" is not notified of that", "It has send_resolved: false."
-		case wasMuted && !running.ResolvesMuted[key]:
+		case wasMuted && !running.ResolvesMuted[key] && !slices.ContainsFunc(q.deliveries(), mayReportEnd):
 			s.Text, s.Note = name+" gets no resolved notification", "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true."
 		default:
 			continue

@@ -71,11 +71,15 @@ func (q *sentQuery) deliveries() []*history.Event {
 
 // withoutLate ends the list soon after the alert, because its group may fire for much longer. After
 // the end, it keeps each integration's next notification, which may be from a tick before the end,
-// and its next one with resolved alerts.
+// and its next one with resolved alerts. It starts over if a notification has the alert as firing
+// again, which happens if the end is only that of one Prometheus server of a pair.
 func (q *sentQuery) withoutLate(all []*history.Event) (kept []*history.Event) {
 	hadNext, hadResolved := make(map[model.DeliveryKey]bool), make(map[model.DeliveryKey]bool)
 	for _, e := range all {
 		d := e.Delivery
+		if d.Firing > 0 && q.isNamedIn(d) {
+			hadNext[d.Key], hadResolved[d.Key] = false, false
+		}
 		if q.isAfterEnd(e) {
 			if hadResolved[d.Key] || hadNext[d.Key] && d.Resolved == 0 {
 				continue
