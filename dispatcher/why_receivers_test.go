@@ -31,7 +31,19 @@ receivers:
 - {name: pager, webhook_configs: [{url: 'http://localhost/'}, {url: 'http://localhost/'}]}
 `
 
-const siteDown = "SiteDown namespace=shop severity=critical"
+const (
+	slowQueries = "SlowQueries namespace=shop severity=warning"
+	siteDown    = "SiteDown namespace=shop severity=critical"
+)
+
+// edit makes a configuration the next version.
+func (tc *testCluster) edit(conf string) {
+	rev := tc.nodes[0].versions.Active().Rev + 1
+	tc.ledger.mu.Lock()
+	tc.ledger.config = rev
+	tc.ledger.mu.Unlock()
+	tc.nodes[0].apply(rev, conf)
+}
 
 // checkWhy compares what `tocsin why` says about an alert with what the receivers got. It returns the
 // text.
@@ -71,6 +83,76 @@ func (tc *testCluster) checkWhy(name string) string {
 		}
 	}
 	return text
+}
+
+func TestWhyAgreesWithTheReceiversAfterEdits(t *testing.T) {
+	const pagerRoute = "  - {matchers: [severity=critical], receiver: pager, group_by: [namespace, alertname]}\n"
+	for name, c := range map[string]struct {
+		// Version 3 replaces old with by.
+		old, by string
+		// moved lists the alerts whose story says that version 3 changed their route.
+		moved []string
+	}{
+		"no route":               {old: "route:", by: "global: {resolve_timeout: 6m}\nroute:"},
+		"another route":          {old: "team=other", by: "team=another"},
+		"a matcher of the route": {old: "[severity=critical]", by: "[severity=critical, namespace=shop]"},
+		"the pager's receiver":   {old: "receiver: pager", by: "receiver: other", moved: []string{"SiteDown"}},
+		"the ticket's receiver":  {old: "receiver: ticket, continue", by: "receiver: other, continue", moved: []string{"SiteDown", "SlowQueries"}},
+		"a new parallel route":   {old: pagerRoute, by: "  - {matchers: [severity=critical], receiver: other, continue: true}\n" + pagerRoute},
+	} {
+		for _, ends := range []time.Duration{12 * minute, 40 * minute} {
+			t.Run(fmt.Sprint(name, "/", ends), func(t *testing.T) {
+				withCluster(t, 1, parallelConf, func(tc *testCluster) {
+					check := func() {
+						for _, name := range []string{"SlowQueries", "SiteDown"} {
+							text := tc.checkWhy(name)
+							if want := slices.Contains(c.moved, name); strings.Contains(text, "changed its route") != want ||
+								strings.Contains(text, "Version 3 changed its route") != want {
+								t.Errorf("version 3 moved %s: %v, but got\n%s", name, want, text)
+							}
+						}
+					}
+					tc.fire(slowQueries)
+					tc.sleepUntil(minute)
+					tc.edit(parallelConf + "# a comment\n")
+					tc.sleepUntil(minute + sec)
+					tc.fire(siteDown)
+					tc.sleepUntil(2 * minute)
+					tc.edit(replaceOnce(parallelConf, c.old, c.by))
+					tc.sleepUntil(ends)
+					check()
+					tc.resolve(siteDown)
+					tc.sleepUntil(ends + 6*minute)
+					check()
+					tc.resolve(slowQueries)
+					tc.sleepUntil(ends + 30*minute)
+					check()
+				}, withHistory)
+			})
+		}
+	}
+}
+
+// A run that an edit has joined has the notifications of several groups. Not every alert was in each.
+func TestWhyOmitsTheGroupsOfOtherAlerts(t *testing.T) {
+	withCluster(t, 1, parallelConf, func(tc *testCluster) {
+		tc.fire(slowQueries, "Ended namespace=shop team=other", "Moved namespace=shop team=other")
+		tc.sleepUntil(minute)
+		tc.resolve("Ended namespace=shop team=other")
+		tc.sleepUntil(10 * minute)
+		tc.edit(replaceOnce(parallelConf, "receiver: other}", "receiver: pager}"))
+		tc.sleepUntil(45 * minute)
+		tc.edit(replaceOnce(parallelConf, "[team=other]", "[team=none]"))
+		tc.sleepUntil(50 * minute)
+		for name, want := range map[string]int{"Ended": 0, "Moved": 2, "SlowQueries": 0} {
+			if text := tc.checkWhy(name); strings.Count(text, "changed its route") != want {
+				t.Errorf("%s changed its route %d times, but got\n%s", name, want, text)
+			}
+		}
+		if text := tc.checkWhy("Ended"); strings.Contains(text, "ticket") {
+			t.Errorf("the alert ended before its group moved to ticket, but got\n%s", text)
+		}
+	}, withHistory)
 }
 
 // An integration that gets no resolved notification of a muted alert does get one if the mute ends first.

@@ -96,10 +96,10 @@ type versionList struct {
 	all []*model.ConfigVersion
 }
 
-func (l *versionList) add(rev uint64, at time.Time) {
+func (l *versionList) add(v *model.ConfigVersion) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all = append([]*model.ConfigVersion{{Rev: rev, Stamp: model.MillisOf(at)}}, l.all...)
+	l.all = append([]*model.ConfigVersion{v}, l.all...)
 }
 
 func (l *versionList) Active() *model.ConfigVersion {
@@ -111,6 +111,11 @@ func (l *versionList) History(int) ([]*model.ConfigVersion, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.all, nil
+}
+
+func (l *versionList) Version(rev uint64) (*model.ConfigVersion, bool, error) {
+	all, _ := l.History(0)
+	return all[slices.IndexFunc(all, func(v *model.ConfigVersion) bool { return v.Rev == rev })], true, nil
 }
 
 // status returns the parts of the node's status that a story needs.

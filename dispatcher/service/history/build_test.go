@@ -101,8 +101,8 @@ func summarize(h *history.History) string {
 
 func TestBuild(t *testing.T) {
 	a, again := down("db1", 0), down("db1", 20)
-	version := func(p *past, rev uint64, minute int) {
-		p.Versions = append(p.Versions, history.Version{Rev: rev, At: at(minute)})
+	version := func(p *past, minute int, receivers ...string) {
+		p.Versions = append(p.Versions, versionTo(t, uint64(len(p.Versions)+1), at(minute), receivers...))
 	}
 	for _, c := range []struct {
 		name  string
@@ -246,7 +246,7 @@ func TestBuild(t *testing.T) {
 		}, "oncall 0-9: ended@9 [RackDown 1-9]; oncall 20-29: ended@29 [RackDown 21-29]"},
 		{"route edit", func(p *past) {
 			p.first("oncall", 1, a)
-			version(p, 2, 5)
+			version(p, 5, "chat")
 			p.first("chat", 5, a)
 			p.live("chat", a)
 		}, "chat 0-: notified@1 rerouted@5 notified@5"},
@@ -255,31 +255,56 @@ func TestBuild(t *testing.T) {
 			p.change(statelog.Resolved, 19, a)
 			p.changes = append(p.changes, statelog.Change{Kind: statelog.Received, At: at(20), StartsAt: at(20), Hash: a.Hash})
 			p.add("oncall", 25, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonRepeat, Firing: 1})
-			version(p, 2, 30)
+			version(p, 30, "chat")
 			p.first("chat", 30, again)
 			p.live("chat", again)
 		}, "chat 0-: notified@1 notified@25 rerouted@30 notified@30"},
 		{"route edit of a muted alert", func(p *past) {
 			p.first("oncall", 1, a)
 			p.change(statelog.Inhibited, 2, a)
-			version(p, 2, 5)
+			version(p, 5, "chat")
 			p.add("oncall", 5, model.Delivery{Outcome: model.OutcomeEnded, Ended: ms(3)}) // of another alert
 			p.live("chat", a)
 		}, "chat 0-: notified@1 rerouted@5 [RackDown 2-100]"},
 		{"route edit and rollback", func(p *past) {
 			p.first("oncall", 1, a)
-			version(p, 2, 5)
+			version(p, 5, "chat")
 			p.first("chat", 6, a)
-			version(p, 3, 7)
+			version(p, 7, "oncall")
 			p.live("oncall", a)
 		}, "oncall 0-: notified@1 rerouted@5 notified@6 rerouted@7"},
 		{"two routes and an unrelated edit", func(p *past) {
+			version(p, 0, "oncall", "chat")
 			p.first("oncall", 1, a)
 			p.first("chat", 2, down("db1", 0), down("db2", -1))
-			version(p, 2, 5)
+			version(p, 5, "oncall", "chat")
 			p.resolved("oncall", 10, 9)
 			p.resolved("chat", 10, 9)
 		}, "chat -1-9: notified@2 ended@9 resolved@10; oncall 0-9: notified@1 ended@9 resolved@10"},
+		{"a parallel route that is first notified after an edit", func(p *past) {
+			version(p, 0, "oncall", "chat")
+			p.first("oncall", 1, a)
+			version(p, 5, "oncall", "chat")
+			p.first("chat", 6, a)
+		}, "oncall 0-1?: notified@1; chat 0-6?: notified@6"},
+		{"an edit removes one of two routes", func(p *past) {
+			version(p, 0, "oncall", "chat")
+			p.first("oncall", 1, a)
+			version(p, 5, "chat")
+			p.first("chat", 6, a)
+		}, "oncall 0-1?: notified@1; chat 0-6?: notified@6"},
+		{"route edit after an unrelated one", func(p *past) {
+			p.first("oncall", 1, a)
+			version(p, 3, "oncall")
+			version(p, 5, "chat")
+			p.first("chat", 6, a)
+		}, "chat 0-6?: notified@1 rerouted@5 notified@6"},
+		{"the earlier version is not retained", func(p *past) {
+			p.Versions = nil
+			p.first("oncall", 1, a)
+			version(p, 5, "chat")
+			p.first("chat", 6, a)
+		}, "oncall 0-1?: notified@1; chat 0-6?: notified@6"},
 		{"pings and refreshes", func(p *past) {
 			p.first("global", 1, a).Key.Integration = "forward/1"
 			p.add("global", 4, model.Delivery{Outcome: model.OutcomeSent, Reason: model.ReasonRepeat, Firing: 1}).Key.Integration = "forward/1"
@@ -289,6 +314,7 @@ func TestBuild(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := &past{Sources: history.Sources{Now: at(100)}}
+			version(p, -10, "oncall")
 			c.setup(p)
 			p.Changes = slices.Values(p.changes)
 			if got := summarize(history.Build(&p.Sources, history.Query{})); got != c.want {

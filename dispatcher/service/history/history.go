@@ -6,6 +6,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
 
@@ -45,6 +46,8 @@ type Version struct {
 	Author, Comment string
 	// Rotations holds the version's rotations by name.
 	Rotations map[string]*config.Rotation
+	// Routes returns the version's routing tree, or nil if that is unknown.
+	Routes func() (*route.Tree, error)
 }
 
 // Outage is a period in which every notification to an integration failed.
@@ -112,6 +115,8 @@ type Run struct {
 	// Muted holds the known periods in which all alerts were muted, oldest first. They do not
 	// overlap.
 	Muted []Mute
+
+	versions []Version
 }
 
 // Matches reports whether match accepts the run's labels, or the labels of one of its known alerts.
@@ -196,15 +201,11 @@ type Event struct {
 type Reroute struct {
 	// From and To are the receivers before and after. They may be equal.
 	From, To string
-	// One of the versions from FirstRev to LastRev made the change. They are usually equal.
-	FirstRev, LastRev uint64
-	// Alerts holds the alerts that moved, because an edit can split or merge groups. It is nil if
-	// they are not all known.
-	Alerts model.AlertSet
+	// Rev is the version that made the change.
+	Rev uint64
+	// Moves reports whether the change applies to an alert, because an edit can split or merge groups.
+	Moves func(alert.Labels) bool
 }
-
-// Concerns reports whether the alert may be among those that moved.
-func (r *Reroute) Concerns(h model.AlertHash) bool { return r.Alerts == nil || r.Alerts.Has(h) }
 
 // MuteKind is the reason why a group was muted.
 type MuteKind uint8

@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/telemetry/statelog"
 	"tocsin/fsm/model"
 )
@@ -20,6 +21,8 @@ import (
 type Versions interface {
 	// Active returns the active version, or nil.
 	Active() *model.ConfigVersion
+	// Version returns a version, and whether it is retained.
+	Version(rev uint64) (*model.ConfigVersion, bool, error)
 	// History returns at most limit versions, newest first.
 	History(limit int) ([]*model.ConfigVersion, error)
 }
@@ -178,7 +181,20 @@ func (r *Reader) readVersions() error {
 	}
 	r.versions, r.active = nil, active
 	for _, v := range slices.Backward(all) {
-		r.versions = append(r.versions, Version{Rev: v.Rev, At: v.Stamp.Time(), Author: v.Author, Comment: v.Comment, Rotations: config.Rotations(v.Tocsin)})
+		r.versions = append(r.versions, Version{
+			Rev: v.Rev, At: v.Stamp.Time(), Author: v.Author, Comment: v.Comment, Rotations: config.Rotations(v.Tocsin), Routes: r.lazyRoutes(v.Rev),
+		})
 	}
 	return nil
+}
+
+// lazyRoutes returns the function for Version.Routes. Few versions are ever needed, and compiling is slow.
+func (r *Reader) lazyRoutes(rev uint64) func() (*route.Tree, error) {
+	return sync.OnceValues(func() (*route.Tree, error) {
+		v, retained, err := r.opts.Versions.Version(rev)
+		if err != nil || !retained {
+			return nil, err
+		}
+		return config.Routes(v)
+	})
 }

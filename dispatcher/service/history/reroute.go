@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+	"time"
 
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
 
@@ -52,24 +55,28 @@ func (b *builder) joinRerouted() {
 	}
 	slices.SortStableFunc(stopped, func(x, y *span) int { return cmp.Compare(x.lastSeen(), y.lastSeen()) })
 	for _, old := range stopped {
-		var next *span
-		since := old.lastSeen()
+		var candidates []*span
 		for _, h := range old.hashes() {
 			for _, s := range byAlert[h] {
-				if b.succeeds(s, old) && (next == nil || s.firstSeenAfter(since) < next.firstSeenAfter(since)) {
-					next = s
+				if !slices.Contains(candidates, s) && b.maySucceed(s, old) {
+					candidates = append(candidates, s)
 				}
 			}
 		}
-		if next != nil {
-			b.join(old, next)
+		since := old.lastSeen()
+		slices.SortStableFunc(candidates, func(x, y *span) int { return cmp.Compare(x.firstSeenAfter(since), y.firstSeenAfter(since)) })
+		for _, next := range candidates {
+			if e, ok := b.findReroute(old, next, since); ok {
+				b.join(old, next, e)
+				break
+			}
 		}
 	}
 }
 
-// succeeds reports whether s, which shares an alert with old, took over from it. A group that was
-// notified under the same version as old did not: it is on another route that matches as well.
-func (b *builder) succeeds(s, old *span) bool {
+// maySucceed reports whether the times allow that s, which shares an alert with old, took over from it.
+// A group that was notified under the same version as old did not: it has a run of its own.
+func (b *builder) maySucceed(s, old *span) bool {
 	since := old.lastSeen()
 	edit := model.MillisOf(b.src.Versions[b.versionAfter(since)].At)
 	if s.joined || s.group == old.group {
@@ -87,17 +94,15 @@ func (b *builder) succeeds(s, old *span) bool {
 	return !slices.ContainsFunc(s.deliveries, func(d *model.Delivery) bool { return d.Firing > 0 && inUse[b.versionAfter(leaderTime(d))] })
 }
 
-func (b *builder) join(old, next *span) {
-	moved := old.hashes()
-	if len(moved) < old.maxFiring() {
-		moved = nil
-	}
+func (b *builder) join(old, next *span, reroute Event) {
 	// After a rollback, the run is back in a group that it had left for old.
-	if left := next.lastSeenBefore(old.firstSeenAfter(0)); left != 0 && len(old.former) == 0 && b.hasVersion(left, old.firstSeenAfter(0)) {
-		next.reroutes = append(next.reroutes, b.reroute(next, old, left, moved))
+	if left := next.lastSeenBefore(old.firstSeenAfter(0)); left != 0 && len(old.former) == 0 {
+		if e, ok := b.findReroute(next, old, left); ok {
+			next.reroutes = append(next.reroutes, e)
+		}
 	}
 	old.joined = true
-	old.reroutes = append(old.reroutes, b.reroute(old, next, old.lastSeen(), moved))
+	old.reroutes = append(old.reroutes, reroute)
 	next.former = slices.Concat(next.former, old.former, []*span{old})
 	next.start = min(next.start, old.start)
 }
@@ -111,15 +116,55 @@ func leaderTime(d *model.Delivery) model.Millis {
 	return d.Stamp - model.Millis(d.Took)
 }
 
-// reroute returns the event for a move between two spans. The run was last seen in the first at the
-// given time.
-func (b *builder) reroute(from, to *span, since model.Millis, moved model.AlertSet) Event {
-	first := b.versionAfter(since)
-	last := max(first, b.versionAfter(to.firstSeenAfter(since))-1)
-	return Event{Kind: Rerouted, At: b.src.Versions[first].At, Reroute: &Reroute{
-		From: from.group.receiver, To: to.group.receiver, FirstRev: b.src.Versions[first].Rev, LastRev: b.src.Versions[last].Rev,
-		Alerts: moved,
-	}}
+// findReroute returns the event for a move between two spans, if a version moved an alert of both. The
+// run was last seen in the first span at the given time.
+func (b *builder) findReroute(from, to *span, since model.Millis) (Event, bool) {
+	run, fromAlerts := b.describe(to), from.hashes()
+	for i := max(1, b.versionAfter(since)); i < b.versionAfter(to.firstSeenAfter(since)); i++ {
+		before, after := &b.src.Versions[i-1], &b.src.Versions[i]
+		endedBefore := from.ended && max(from.end, from.lastDelivery()) < model.MillisOf(after.At)
+		if endedBefore || after.Rev != before.Rev+1 {
+			continue
+		}
+		// A group can keep the key of an earlier route, so compare keys only if nothing else differs.
+		byKey := from.group.receiver == to.group.receiver && from.group.groupLabels().Equal(to.group.groupLabels())
+		moves := func(ls alert.Labels) bool {
+			return before.routesTo(from.group, ls, byKey) && !before.routesTo(to.group, ls, byKey) &&
+				!after.routesTo(from.group, ls, byKey) && after.routesTo(to.group, ls, byKey)
+		}
+		for j, ls := range run.Alerts {
+			if fromAlerts.Has(run.AlertHashes[j]) && moves(ls) {
+				return Event{Kind: Rerouted, At: after.At, Reroute: &Reroute{From: from.group.receiver, To: to.group.receiver, Rev: after.Rev, Moves: moves}}, true
+			}
+		}
+	}
+	return Event{}, false
+}
+
+// routesTo reports whether v is known to route an alert to a group with the receiver and labels of g. If
+// byKey is set, the key must be that of g too.
+func (v *Version) routesTo(g *group, ls alert.Labels, byKey bool) bool {
+	tree, err := v.Routes()
+	return err == nil && tree != nil && slices.ContainsFunc(tree.Match(ls), func(rt *route.Route) bool {
+		labels := rt.GroupLabels(ls)
+		return rt.Receiver == g.receiver && labels.Equal(g.groupLabels()) && (!byKey || rt.LedgerKey(labels) == g.key)
+	})
+}
+
+// WasIn reports whether an alert of the run was in one of the run's groups between two times. until may
+// be zero. After a route edit, not every alert has been in each of them.
+func (r *Run) WasIn(receiver, key string, ls alert.Labels, since, until time.Time) bool {
+	if len(r.FormerIDs) == 0 {
+		return true
+	}
+	g := &group{groupKey: groupKey{receiver, key}}
+	for i, v := range r.versions {
+		replacedBefore := i+1 < len(r.versions) && r.versions[i+1].At.Before(since)
+		if !replacedBefore && (until.IsZero() || !v.At.After(until)) && v.routesTo(g, ls, false) {
+			return true
+		}
+	}
+	return false
 }
 
 // lastSeen returns the last time at which the span's group is known to have had firing alerts, or 0.

@@ -3,18 +3,38 @@ package history_test
 import (
 	"slices"
 	"testing"
+	"time"
 
+	amconfig "github.com/prometheus/alertmanager/config"
+
+	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/telemetry/statelog"
 	"tocsin/fsm/model"
 )
 
+// versionTo returns a version that routes every alert to each of the receivers, grouped by its name.
+func versionTo(t *testing.T, rev uint64, at time.Time, receivers ...string) history.Version {
+	t.Helper()
+	text := "route:\n  receiver: none\n  group_by: [alertname]\n  routes:\n"
+	defined := "receivers:\n- name: none\n"
+	for _, name := range receivers {
+		text += "  - {receiver: " + name + ", continue: true}\n"
+		defined += "- name: " + name + "\n"
+	}
+	c, err := amconfig.Load(text + defined)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return history.Version{Rev: rev, At: at, Routes: func() (*route.Tree, error) { return route.New(c.Route) }}
+}
+
 func TestRunIsJoinedIfASendOutlastsTheEdit(t *testing.T) {
 	subject := &model.Subject{Start: 1000, Alerts: []model.SubjectAlert{{Hash: 7}}}
-	before, after := model.DeliveryKey{Receiver: "team", Group: "{}:{}"}, model.DeliveryKey{Receiver: "db", Group: "{}:{}"}
+	before, after := model.DeliveryKey{Receiver: "team", Group: groupKey}, model.DeliveryKey{Receiver: "db", Group: groupKey}
 	h := history.Build(&history.Sources{
 		Now:      model.Millis(9000).Time(),
-		Versions: []history.Version{{Rev: 2, At: model.Millis(5000).Time()}},
+		Versions: []history.Version{versionTo(t, 1, model.Millis(1).Time(), "team"), versionTo(t, 2, model.Millis(5000).Time(), "db")},
 		Deliveries: []*model.Delivery{
 			{Seq: 1, Key: before, Outcome: model.OutcomeSent, At: 2000, Firing: 1, Subject: subject},
 			{Seq: 2, Key: after, Outcome: model.OutcomeSent, At: 5100, Firing: 1, Subject: subject},
@@ -29,10 +49,10 @@ func TestRunIsJoinedIfASendOutlastsTheEdit(t *testing.T) {
 // A receiver that knew only the alert that has ended gets its end after the edit.
 func TestRunIsJoinedDespiteTheEndOfOneAlert(t *testing.T) {
 	subject := &model.Subject{Start: 1000, Alerts: []model.SubjectAlert{{Hash: 7}}}
-	before, after := model.DeliveryKey{Receiver: "team", Group: "{}:{}"}, model.DeliveryKey{Receiver: "db", Group: "{}:{}"}
+	before, after := model.DeliveryKey{Receiver: "team", Group: groupKey}, model.DeliveryKey{Receiver: "db", Group: groupKey}
 	h := history.Build(&history.Sources{
 		Now:      model.Millis(9000).Time(),
-		Versions: []history.Version{{Rev: 2, At: model.Millis(5000).Time()}},
+		Versions: []history.Version{versionTo(t, 1, model.Millis(1).Time(), "team"), versionTo(t, 2, model.Millis(5000).Time(), "db")},
 		Deliveries: []*model.Delivery{
 			{Seq: 1, Key: before, Outcome: model.OutcomeSent, At: 2000, Firing: 2, Subject: subject},
 			{Seq: 2, Key: before.Via("sms"), Outcome: model.OutcomeEnded, At: 5100, Ended: 4000},
@@ -46,7 +66,8 @@ func TestRunIsJoinedDespiteTheEndOfOneAlert(t *testing.T) {
 
 // Of a muted alert, only the labels are known. They must not replace the summary of a notification.
 func TestReroutedRunKeepsItsSummary(t *testing.T) {
-	p, a := &past{Sources: history.Sources{Now: at(20), Versions: []history.Version{{Rev: 2, At: at(3)}}}}, down("a", 0)
+	p, a := &past{Sources: history.Sources{Now: at(20)}}, down("a", 0)
+	p.Versions = []history.Version{versionTo(t, 1, at(0), "oncall"), versionTo(t, 2, at(3), "db")}
 	p.change(statelog.Inhibited, 1, a)
 	p.first("db", 5, a)
 	p.change(statelog.Resolved, 9, a)

@@ -16,6 +16,8 @@ type retainedVersions []*model.ConfigVersion
 func (l retainedVersions) Active() *model.ConfigVersion                { return l[0] }
 func (l retainedVersions) History(int) ([]*model.ConfigVersion, error) { return l, nil }
 
+func (l retainedVersions) Version(uint64) (*model.ConfigVersion, bool, error) { return nil, false, nil }
+
 func TestShiftsFollowTheVersionOfTheirTime(t *testing.T) {
 	day := time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)
 	at := func(hour time.Duration) time.Time { return day.Add(hour * time.Hour) }

@@ -50,7 +50,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	}
 	q := &sentQuery{
 		runs: p.runsOf(model.GroupID(e.receiver, e.group), c.At), receiver: e.receiver, names: ex.integrationNames(e.receiver),
-		alert: c.Hash, since: firingSince(c.StartsAt, changes), until: c.At,
+		alert: c.Hash, labels: c.Labels, since: firingSince(c.StartsAt, changes), until: c.At,
 	}
 	if e.seen {
 		q.firedUntil = c.At
@@ -66,8 +66,8 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		if notifiesNoOne {
 			s.Steps = append(s.Steps, noIntegrationsStep(e.receiver))
 		}
-	case e.receiver != "":
-		s.Steps = append(s.Steps, rerouteSteps(e.run, c.Hash, c.StartsAt, routedStep(e.receiver))...)
+	case e.receiver != "" && (e.run == nil || q.wasIn(e.run, e.receiver, e.group)):
+		s.Steps = append(s.Steps, q.rerouteSteps(e.run, c.StartsAt, routedStep(e.receiver))...)
 	}
 	muteSteps := ex.muteSteps(changes, rt)
 	if len(muteSteps) == 0 {

@@ -110,22 +110,19 @@ func routedStep(receiver string) timeline.Step {
 	return timeline.Step{Kind: timeline.Routed, Text: "Routed to receiver " + receiver}
 }
 
-// rerouteSteps describes the routes that an alert of a run has taken since a time. The run may be nil,
-// and a hash of 0 stands for all of its alerts. last is the step for the latest route.
-func rerouteSteps(r *history.Run, hash model.AlertHash, since time.Time, last timeline.Step) []timeline.Step {
+// rerouteSteps describes the routes that an alert of a run has taken since a time. The run may be nil.
+// last is the step for the latest route.
+func (q *sentQuery) rerouteSteps(r *history.Run, since time.Time, last timeline.Step) []timeline.Step {
 	var steps []timeline.Step
 	for i := 0; r != nil && i < len(r.Events); i++ {
 		e := &r.Events[i]
-		if e.Kind != history.Rerouted || e.At.Before(since) {
+		if e.Kind != history.Rerouted || e.At.Before(since) || !q.firedUntil.IsZero() && e.At.After(q.firedUntil) {
 			continue
 		}
-		if hash != 0 && !e.Reroute.Concerns(hash) {
+		if q.hasAllLabels() && !e.Reroute.Moves(q.labels) {
 			continue
 		}
-		text := fmt.Sprintf("Version %d changed its route", e.Reroute.FirstRev)
-		if e.Reroute.LastRev > e.Reroute.FirstRev {
-			text = fmt.Sprintf("One of the versions %d to %d changed its route", e.Reroute.FirstRev, e.Reroute.LastRev)
-		}
+		text := fmt.Sprintf("Version %d changed its route", e.Reroute.Rev)
 		former := routedStep(e.Reroute.From)
 		former.At, last.At = last.At, model.At(e.At)
 		steps = append(steps, former, timeline.Step{At: last.At, Kind: timeline.Routed, Text: text})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why/timeline"
@@ -31,6 +32,7 @@ type sentQuery struct {
 	// alert is 0 if the story is about a whole run. It fired from since to until, which is zero if it
 	// still fires or its end is unknown.
 	alert        model.AlertHash
+	labels       alert.Labels
 	since, until time.Time
 	firing       bool
 	// firedUntil equals until if that is the alert's own end, and is zero if it is that of its run.
@@ -48,7 +50,11 @@ func (q *sentQuery) deliveries() []*history.Event {
 	since := q.since.Truncate(time.Millisecond)
 	for _, r := range q.runs {
 		for i := range r.Events {
-			if e := &r.Events[i]; e.Delivery != nil && !e.At.Before(since) {
+			e := &r.Events[i]
+			if e.Delivery == nil || e.At.Before(since) {
+				continue
+			}
+			if receiver, group := e.Delivery.Key.Routed(); q.isNamedIn(e.Delivery) || q.wasIn(r, receiver, group) {
 				all = append(all, e)
 			}
 		}
@@ -67,6 +73,14 @@ func (q *sentQuery) deliveries() []*history.Event {
 		mayReportEnd := e.Delivery.Resolved > 0 && !q.firing && !e.At.Before(q.firedUntil)
 		return e.Kind != history.Failed && !mayReportEnd && q.isLeftOutOf(e.Delivery)
 	})
+}
+
+// hasAllLabels reports whether labels is complete, so that routes can be matched against it.
+func (q *sentQuery) hasAllLabels() bool { return q.labels.Hash() == q.alert }
+
+// wasIn reports whether the alert may have been in a group of the run r.
+func (q *sentQuery) wasIn(r *history.Run, receiver, group string) bool {
+	return !q.hasAllLabels() || r.WasIn(receiver, group, q.labels, q.since, q.until)
 }
 
 // withoutLate ends the list soon after the alert, because its group may fire for much longer. After

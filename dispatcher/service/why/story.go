@@ -26,7 +26,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	startsAt := alert.Time(a.StartsAt)
 	since := ex.leadFiringSince(g)
 	p := ex.readPast(history.Query{From: slices.MinFunc([]time.Time{since, now}, time.Time.Compare), Group: g.ID()})
-	q := &sentQuery{runs: p.runsOf(g.ID(), time.Time{}), since: since, receiver: g.View.Receiver, alert: a.Hash, firing: true, names: make(map[string]string)}
+	q := &sentQuery{runs: p.runsOf(g.ID(), time.Time{}), since: since, receiver: g.View.Receiver, alert: a.Hash, labels: a.Labels, firing: true, names: make(map[string]string)}
 	var run *history.Run
 	if i := slices.IndexFunc(q.runs, func(r *history.Run) bool { return r.Open }); i >= 0 {
 		run = q.runs[i]
@@ -48,7 +48,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	default:
 		routed.At = model.At(edit) // it is unknown where earlier versions routed the alert
 	}
-	s.Steps = append(receivedSteps(startsAt, changes), rerouteSteps(run, a.Hash, startsAt, routed)...)
+	s.Steps = append(receivedSteps(startsAt, changes), q.rerouteSteps(run, startsAt, routed)...)
 	s.Steps[0].Note = ex.Recent().Again(a.Hash, startsAt)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
