@@ -1,9 +1,14 @@
 package alert
 
 import (
+	"cmp"
 	"net/netip"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/google/uuid"
 )
 
 // In Kubernetes, Prometheus labels each series with the pod that it scraped, unless the series has
@@ -42,11 +47,37 @@ func isScrapedPod(a *Alert) bool {
 	return strings.Contains(a.Labels.Get("pod"), path.Base(job))
 }
 
+// containerID matches NAMESPACE.POD.CONTAINER, and captures the namespace and a pod's random suffix.
+var containerID = regexp.MustCompile(`^([\w-]+)\.[\w-]+?(-[bcdfghj-np-tv-xz24-9]{5})?\.[\w-]+$`)
+
+// HasProcessID reports whether a comes from OpenTelemetry: its job is a service, and its instance no host.
+func HasProcessID(a *Alert) bool {
+	id, job := ownValue(a, "instance"), ownValue(a, "job")
+	if !strings.Contains(id, ".") || strings.Contains(id, ":") {
+		return job != "" && uuid.Validate(id) == nil
+	}
+	m := containerID.FindStringSubmatch(id) // a host name has the same form, so the job must fit
+	return m != nil && (m[1] == path.Dir(job) || m[2] != "" && strings.Contains(id, "."+path.Base(job)+"-"))
+}
+
+// hasCollectorPod reports whether the pod label of a seems to name an OpenTelemetry collector.
+func hasCollectorPod(a *Alert) bool {
+	pod := a.Labels.Get("pod")
+	return pod != "" && !strings.Contains(pod, path.Base(ownValue(a, "job"))) && HasProcessID(a)
+}
+
+func ownValue(a *Alert, name string) string {
+	return cmp.Or(a.Labels.Get("exported_"+name), a.Labels.Get(name))
+}
+
 // subjectValues is like labelValues, but returns nil if the label describes the exporter in all alerts.
 func subjectValues(alerts []*Alert, name string) []string {
 	// Prometheus renames a series' own label if the target has the same.
 	if values := labelValues(alerts, "exported_"+name); len(values) > 0 {
 		return values
+	}
+	if (name == "pod" || name == "namespace") && slices.ContainsFunc(alerts, hasCollectorPod) {
+		return nil
 	}
 	for _, a := range alerts {
 		if !describesExporter(a, name) {

@@ -75,6 +75,51 @@ func TestPlace(t *testing.T) {
 	}
 }
 
+func TestPlaceOfProcesses(t *testing.T) {
+	const (
+		id        = " instance=3f2b8c1e-7d4a-4e9b-a6c5-0d1e2f3a4b5"
+		cart      = "job=shop/cart" + id
+		collector = " pod=otel-collector-x container=otc service=otel-collector namespace=monitoring node=worker-1"
+	)
+	for _, c := range []struct{ alerts, want string }{
+		{cart + "1", "shop/cart"},
+		{cart + "1;" + cart + "2;" + cart + "3;" + cart + "4", "shop/cart"},
+		{cart + "1 host.name=web1 service=grpc.Health cluster=eu", "shop/cart · eu"},
+		{"job=a" + id + "1; job=b" + id + "2", "a, b"},
+		{"job=a" + id + "1; job=b" + id + "2; job=c instance=web1; job=d", "4 services (a, b, …)"},
+		{"job=shop/cart instance=shop.basket-0.app", "shop/cart"},
+		{"job=cart instance=shop.cart-7d9f-x2k4p.app", "cart"},
+		{cart + "1 k8s.pod.name=cart-a", "cart-a"},
+		{cart + "1 k8s_pod_name=cart-a;" + cart + "2 k8s_pod_name=cart-b", "cart-a, cart-b"},
+		{cart + "1 k8s.pod.name=a;" + cart + "2 k8s.pod.name=b;" + cart + "3 k8s.pod.name=c", "shop/cart"},
+		{cart + "1 k8s.pod.name=cart-a;" + cart + "2", "shop/cart"},
+		{cart + "1 pod=cart-a namespace=shop", "cart-a · shop"},
+		{cart + "1" + collector, "shop/cart"},
+		{cart + "1 k8s_pod_name=cart-a" + collector, "cart-a"},
+		{cart + "1" + collector + "; job=mail instance=web1" + collector, "mail, shop/cart"},
+		{"job=otel-collector instance=10.0.0.1:8889 exported_job=shop/cart exported_" + id[1:] + "1" + collector, "shop/cart"},
+
+		// These have no process ID, or no service.
+		{"job=node instance=web1.example.com host_name=other k8s_pod_name=p deployment_environment_name=prod", "web1"},
+		{"job=node instance=web1.node-pool.internal", "web1"},
+		{"job=shop/cart instance=shop.example.com:443", "shop"},
+		{"job=shop/cart k8s.pod.name=cart-a host.name=web1", "shop/cart"},
+		{"job=kubelet instance=10.0.0.1:10250 pod=api-x namespace=shop", "api-x · shop"},
+		{id + "1", id[len(" instance="):] + "1"},
+	} {
+		alerts := parseRow(c.alerts)
+		for range 2 {
+			if got := alert.Place(alerts).String(); got != c.want {
+				t.Errorf("Place(%s) = %q, want %q", c.alerts, got, c.want)
+			}
+			if got, want := alert.Where(alerts)[0], alert.Place(alerts)[0]; got != want {
+				t.Errorf("Where(%s) begins with %q, want %q", c.alerts, got, want)
+			}
+			slices.Reverse(alerts)
+		}
+	}
+}
+
 func TestLocationSubject(t *testing.T) {
 	for part, want := range map[string][2]string{
 		"1,200 hosts (a, b, …)": {"1,200 hosts", "(a, b, …)"},

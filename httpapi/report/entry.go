@@ -309,10 +309,16 @@ func where(runs []*Run) alert.Location {
 				alerts = append(alerts, &alert.Alert{Labels: ls})
 			}
 		}
-		places = append(places, &alert.Alert{Labels: r.Labels.Select(isPlaceLabel)})
 	}
 	if complete {
 		return alert.Place(alerts)
+	}
+	isKept := isPlaceLabel
+	if slices.ContainsFunc(alerts, alert.HasProcessID) { // the namespace may be that of a collector
+		isKept = func(name string) bool { return name == "job" || name == "exported_job" || name == "cluster" }
+	}
+	for _, r := range runs {
+		places = append(places, &alert.Alert{Labels: r.Labels.Select(isKept)})
 	}
 	return alert.Place(places)
 }

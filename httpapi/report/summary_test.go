@@ -173,6 +173,18 @@ func TestFoldWhereWithChangingPods(t *testing.T) {
 	}
 }
 
+// The record rarely has all labels of an OpenTelemetry alert, because there are so many.
+func TestFoldWhereNamesServices(t *testing.T) {
+	const rest = " instance=3f2b8c1e-7d4a-4e9b-a6c5-0d1e2f3a4b5c pod=collector-x namespace=monitoring"
+	a, b := critical(10, "job=cart"+rest), critical(10, "job=mail"+rest)
+	for _, a.Partial = range []bool{false, true} {
+		want := []string{"cart, mail", "prod-eu1"}
+		if got := summarize(reporttest.HistoryOf(lastDay, a, b)).Report.Other.Entries[0].Where; !slices.Equal(got, want) {
+			t.Errorf("partial %t: got %q, want %q", a.Partial, got, want)
+		}
+	}
+}
+
 func TestInhibitionThatEndedJustBeforeItsRun(t *testing.T) {
 	r := critical(10)
 	r.Muted = []history.Mute{{Kind: history.ByInhibition, From: r.Start, Until: r.End.Add(-time.Second), By: "NodeDown"}}
