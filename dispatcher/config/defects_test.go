@@ -213,9 +213,29 @@ func TestFieldsThatCanExist(t *testing.T) {
 		`{{ define "one" }}{{ .Labels.team }}{{ end }}{{ range .Alerts }}{{ template "one" . }}{{ end }}`,
 		`{{ (index .Alerts 1).Labels.team }}`,
 		`{{ $a := "" }}{{ range .Alerts }}{{ if .Labels.team }}{{ $a = . }}{{ end }}{{ end }}{{ $a.Labels.team }}`,
+		`{{ $a := "" }}{{ range .Alerts }}{{ if .Labels.team }}{{ $a = . }}{{ end }}{{ end }}{{ $a.Labels.SortedPairs.Names }}`,
+		`{{ index .CommonLabels "host.name" }}{{ .CommonLabels.host_name }}{{ .CommonLabels.SortedPairs.Names }}`,
 	} {
 		if got := refusals(withShop("pagerduty_configs: [{routing_key: '"+text+"'}]", ""), nil); got != "" {
 			t.Errorf("%s is refused for %q", text, got)
+		}
+	}
+}
+
+func TestDottedNameAsField(t *testing.T) {
+	for text, want := range map[string]string{
+		`{{ .CommonLabels.host.name }}`:                                       `.CommonLabels "host.name"`,
+		`{{ .GroupLabels.job.name | toUpper }}`:                               `.GroupLabels "job.name"`,
+		`{{ if eq .CommonAnnotations.a.b "" }}{{ end }}`:                      `.CommonAnnotations "a.b"`,
+		`{{ range .Alerts }}{{ .Labels.k8s.pod.name }}{{ end }}`:              `.Labels "k8s.pod.name"`,
+		`{{ range .Alerts }}{{ $.CommonLabels.host.name }}{{ end }}`:          `$.CommonLabels "host.name"`,
+		`{{ range $alert := .Alerts }}{{ $alert.Labels.host.name }}{{ end }}`: `$alert.Labels "host.name"`,
+		`{{ $labels := .CommonLabels }}{{ $labels.host.name }}`:               `$labels "host.name"`,
+	} {
+		want = "{{ index " + want + " }}"
+		got := loadVersion(t, withShop("pagerduty_configs: [{routing_key: a, description: '"+text+"'}]", "")).Defects()
+		if len(got) != 1 || !strings.Contains(got[0].Describe(), want) {
+			t.Errorf("%s: defects = %v, want one that suggests %s", text, got, want)
 		}
 	}
 }

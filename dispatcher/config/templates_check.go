@@ -173,8 +173,16 @@ func (tc *textChecker) inspect(text string) (all []mistake) {
 		message := "bad template: " + m[0] + "; a notification has .CommonLabels and .CommonAnnotations, and each of its .Alerts has .Labels and .Annotations"
 		return []mistake{{Problem: Problem{Message: message}, cause: "field " + m[1]}}
 	}
+	if m := dottedName.FindStringSubmatch(fmt.Sprint(err)); m != nil {
+		message := fmt.Sprintf("bad template: a name with a dot needs index, as in {{ index %s %q }}", m[1], m[2])
+		return []mistake{{Problem: Problem{Message: message}, cause: "field " + m[2]}}
+	}
 	return nil
 }
+
+// dottedName matches the error for a field of a label's value, as in .Labels.host.name. A capitalized
+// field doesn't count, because it may belong to a variable that holds "" only for the sample.
+var dottedName = regexp.MustCompile(`([$.\w]*(?i:labels|annotations))\.(\w+\.[\w.]+)>: can't evaluate field [a-z]\w* in type string$`)
 
 // unknownField matches the error for a field that the template data lacks whatever the alerts are.
 // Other types don't count: a variable can hold "" for the sample, and an alert for real data. The
