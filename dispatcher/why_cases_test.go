@@ -599,6 +599,10 @@ var whyCases = []whyCase{
 		scenario: func(tc *testCluster) { tc.fire("DiskFull instance=db1"); tc.sleepUntil(10 * minute) },
 	},
 	{
+		name: "a value that needs quotes instead of a name", matchers: []string{`alertname="a,b"`},
+		scenario: func(tc *testCluster) { tc.fire("DiskFull pool.name=a,b"); tc.sleepUntil(10 * minute) },
+	},
+	{
 		name: "no quorum", matchers: []string{`alertname="DiskFull"`},
 		scenario: func(tc *testCluster) {
 			tc.sleepUntil(10 * minute)

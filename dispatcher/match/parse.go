@@ -119,6 +119,24 @@ func ToModel(m *labels.Matcher) model.Matcher {
 	return model.Matcher{Type: t, Name: m.Name, Value: m.Value}
 }
 
+// EqualText returns the matcher for a label in a form that Parse accepts. strconv.Quote is no
+// substitute: the classic syntax takes most of its escapes literally.
+func EqualText(name, value string) string {
+	return (&labels.Matcher{Type: labels.MatchEqual, Name: name, Value: value}).String()
+}
+
+// ShellArg is like EqualText, but returns an argument for a shell, with quotes only if it needs them.
+func ShellArg(name, value string) string {
+	switch word := name + "=" + value; {
+	case strings.HasPrefix(name, "-"): // it must not be taken for a flag
+		return model.ShellQuote(strconv.Quote(name) + "=" + strconv.Quote(value))
+	case model.ShellQuote(word) != word || value == "" || strings.Count(word, "=") > 1:
+		return model.ShellQuote(EqualText(name, value))
+	default:
+		return word
+	}
+}
+
 // Parse parses matchers entered by a user. Each text may contain several matchers. The error wraps
 // ErrCostly if the regular expressions together exceed MaxWork.
 func Parse(texts []string) ([]*labels.Matcher, error) {

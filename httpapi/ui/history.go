@@ -14,6 +14,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/httpapi/apitypes"
@@ -95,7 +96,7 @@ func (q *historyQuery) URL(name, value string) string {
 
 // ruleURL returns the URL of the period, restricted to one rule.
 func (q *historyQuery) ruleURL(rule string) string {
-	if text := matcherText("alertname", rule); rule != "" && len(text) <= maxURLBytes {
+	if text := match.EqualText("alertname", rule); rule != "" && len(text) <= maxURLBytes {
 		return q.URL("q", text)
 	}
 	return ""

@@ -175,10 +175,10 @@ func (vb *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
 	for i, r := range running.InhibitRules {
 		source, target := matchersText(r.SourceMatchers), matchersText(r.TargetMatchers)
 		for n, v := range r.SourceMatch {
-			source = strings.Trim(source+","+matcherText(n, v), ",")
+			source = strings.Trim(source+","+match.EqualText(n, v), ",")
 		}
 		for n, v := range r.TargetMatch {
-			target = strings.Trim(target+","+matcherText(n, v), ",")
+			target = strings.Trim(target+","+match.EqualText(n, v), ",")
 		}
 		out[i] = ruleRow{Source: clip(source), Target: clip(target), Equal: clip(strings.Join(r.Equal, ", "))}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
@@ -98,7 +99,7 @@ func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []
 	for _, a := range found {
 		for n, v := range a.Alert.Labels.All() {
 			if !slices.ContainsFunc(ms, func(m *labels.Matcher) bool { return m.Name == n && m.Type == labels.MatchEqual }) && len(v) <= maxText {
-				alertCounts[matcherText(n, v)]++
+				alertCounts[match.EqualText(n, v)]++
 			}
 		}
 	}
