@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -253,8 +254,18 @@ func formMatchers(q url.Values) []string {
 	return texts
 }
 
+// listEndPattern matches a matcher and the brace that ends its list, but not the brace of x=~a{2}.
+var listEndPattern = regexp.MustCompile(`^(.*"[\s,]*|[^{]*)\}[\s,]*$`)
+
+// parseFormMatchers accepts spaces between matchers, as the search does, and more text after braces.
 func parseFormMatchers(texts []string) ([]*labels.Matcher, error) {
-	ms, err := match.Parse(texts)
+	var parts []string
+	for _, text := range texts {
+		for _, part := range match.Split(text) {
+			parts = append(parts, listEndPattern.ReplaceAllString(strings.TrimLeft(part, "{ "), "$1"))
+		}
+	}
+	ms, err := match.Parse(parts)
 	if len(ms) > maxMatchers {
 		return nil, fmt.Errorf("the form takes at most %d matchers", maxMatchers)
 	}

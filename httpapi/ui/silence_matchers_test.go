@@ -104,3 +104,35 @@ func TestListsOfValuesAreShownInWords(t *testing.T) {
 		form.expectProposed(matcher)
 	}
 }
+
+func TestTypedMatchers(t *testing.T) {
+	const both = `job="node" instance="db1"`
+	h := newNode().handler(t)
+	for typed, want := range map[string]string{
+		`job=node instance=db1`:                both,
+		`job = "node"  instance = db1, `:       both,
+		`job=node,instance=db1`:                both,
+		`{ job="node", instance="db1" }`:       both,
+		`{job="node"}, instance=db1`:           both,
+		`{job=node}, {instance=db1}, `:         both,
+		`{job="node"}, `:                       `job="node"`,
+		`env!=prod team!~db.*`:                 `env!="prod" team!~"db.*"`,
+		`job= instance=db1`:                    `job="" instance="db1"`,
+		`job=node alertname=Disk is full`:      `job="node" alertname="Disk is full"`,
+		`alertname=Disk is full host.name=db1`: `alertname="Disk is full" host.name="db1"`,
+		`{"a b"="{" "c d"="}"}, `:              `"a b"="{" "c d"="}"`,
+		`{instance=~db[0-9]{2}, job=node}`:     `instance=~"db[0-9]{2}" job="node"`,
+		`alertname=Load >= 5`:                  `alertname="Load >= 5"`,
+		`url=https://a.test/?b=c&d=e`:          `url="https://a.test/?b=c&d=e"`,
+		`query="a \" b=c, d=e"`:                `query="a \" b=c, d=e"`,
+		// Invalid text yields no matcher, not even its valid part.
+		`DiskFull job=node`:      "",
+		`job=node, db1`:          "",
+		`job="node instance=db1`: "",
+	} {
+		p := parsePage(t, get(h, "/silence-new?for=1h&matcher="+url.QueryEscape(typed)))
+		if got := strings.Join(p.proposed(), " "); got != want {
+			t.Errorf("%s: the form has the matchers %s, want %s", typed, got, want)
+		}
+	}
+}

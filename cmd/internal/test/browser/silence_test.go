@@ -3,7 +3,9 @@
 package browser_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -63,6 +65,45 @@ func TestSilence(t *testing.T) {
 	p.awaitText("#windows", "22:00 to Wed")
 	p.write("dialog [name=comment]", "patches\r")
 	p.awaitText("#groups", "every tue 22:00 for 4h")
+}
+
+// TestSecondMatcher types two matchers into the form. Enter after the first must not save a silence
+// for the whole job.
+func TestSecondMatcher(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
+	for _, host := range []string{"db1", "db2"} {
+		n.PostAlerts(testkit.A("alertname", "DiskFull", "job", "node", "instance", host).API(time.Now()))
+	}
+	for i, c := range []struct {
+		width int64
+		keys  string
+	}{
+		{1440, "job=node\rinstance=db1\r\r"},
+		{390, "{job=\"node\"}\rinstance=db1"},
+		{1440, "job=node instance=db1"},
+	} {
+		p := openTab(t, siteURL(t, n)+"/silences")
+		p.resize(c.width, 900)
+		p.click(".head [data-open]")
+		p.write("dialog [name=name]", "ann")
+		p.write("dialog [name=comment]", "new disk")
+		p.focus("dialog .add")
+		p.press(c.keys)
+		p.awaitText("dialog #preview", "1 alert would be silenced")
+		p.screenshot(fmt.Sprintf("second-matcher-%d-%d", i, c.width))
+		p.click("#go")
+		p.awaitText("#toast", "Silenced for")
+		var saved []testkit.APISilence
+		if err := json.Unmarshal([]byte(n.Get("/api/v2/silences").Body), &saved); err != nil {
+			t.Fatal(err)
+		}
+		if len(saved) != i+1 || slices.ContainsFunc(saved, func(s testkit.APISilence) bool { return len(s.Matchers) != 2 }) {
+			t.Fatalf("%q: the silences are %+v, want %d with two matchers each", c.keys, saved, i+1)
+		}
+		p.click("#toast button") // undo, so that the next case is no duplicate
+		p.awaitText("#groups", "Recreate")
+	}
 }
 
 // TestSilenceSeveralByKeyboard silences two alerts together using only the keyboard.

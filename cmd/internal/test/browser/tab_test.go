@@ -167,13 +167,15 @@ func (p *tab) write(selector, text string) {
 func (p *tab) press(keys string) {
 	p.t.Helper()
 	for _, r := range keys {
-		key := string(r)
-		if r < ' ' || r > '~' { // not a printable character
+		key, text := string(r), string(r)
+		if r == '\r' {
+			key = "Enter"
+		} else if r < ' ' || r > '~' { // not a printable character
 			p.do(chromedp.KeyEvent(key))
 			continue
 		}
 		// KeyEvent would type the character even if the page prevents the default action.
-		p.do(call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: key, Text: key}),
+		p.do(call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: key, Text: text}),
 			call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyUp, Key: key}))
 	}
 }
