@@ -47,3 +47,20 @@ func TestSuggestedMatchersCanBePasted(t *testing.T) {
 		}
 	}
 }
+
+func TestOneMatcherPerArgument(t *testing.T) {
+	for arg, isValid := range map[string]bool{
+		`job=node instance=db1`:    false,
+		`job=node,instance=db1`:    false,
+		`env!=prod team=~db.*`:     false,
+		`job="node instance=db1"`:  true,
+		` job = node`:              true,
+		`alertname=Disk is full`:   true,
+		`Disk is full, again`:      true,
+		`url=http://a.test/?b=c&d`: true,
+	} {
+		if ms, err := parseMatchers([]string{arg}); (err == nil) != isValid {
+			t.Errorf("parseMatchers(%s) = %v, %v; want valid: %t", arg, ms, err, isValid)
+		}
+	}
+}
