@@ -3,9 +3,12 @@ package ui_test
 import (
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/net/html"
 
 	"tocsin/dispatcher/alert"
 )
@@ -73,6 +76,30 @@ func TestLinksInAnnotations(t *testing.T) {
 		p := n.page(t, "/"+groupLink.FindString(n.page(t, "/").body))
 		if !strings.Contains(p.body, `href="`+want+`"`) {
 			t.Errorf("the summary %q gives no link to %s:\n%s", text, want, p.body)
+		}
+	}
+}
+
+func TestAnnotationThatBeginsWithAURL(t *testing.T) {
+	const target = "https://a.test/x"
+	for _, c := range []struct {
+		name, value      string
+		isText, isButton bool
+	}{
+		{"description", target + " expires soon", true, false},
+		{"description", target, true, false},
+		{"impact", target + " is down", true, true},
+		{"dashboard", target + "?title=Disk usage", true, true},
+		{"dashboard", target, false, true},
+	} {
+		n := newNode()
+		n.add("ProbeFailed", "", time.Minute).Alert.Annotations = alert.NewAnnotations(map[string]string{c.name: c.value})
+		p := n.page(t, "/"+groupLink.FindString(n.page(t, "/").body))
+		has := func(selector, want string) bool {
+			return slices.ContainsFunc(p.all(selector), func(e *html.Node) bool { return strings.Contains(strings.ToLower(text(e)), want) })
+		}
+		if isText, isButton := has("annotations", c.name), has("acts", c.name); isText != c.isText || isButton != c.isButton {
+			t.Errorf("%s %q: text, button = %t, %t; want %t, %t", c.name, c.value, isText, isButton, c.isText, c.isButton)
 		}
 	}
 }
