@@ -18,7 +18,7 @@ const (
 	nodeHung
 	// nodeUnreachable means that connection attempts time out or find no route.
 	nodeUnreachable
-	// nodeCutOff means that the process responds to some member, but not to the node that asked.
+	// nodeCutOff means that the process responds to pings, so the fault is probably on the path to it.
 	nodeCutOff
 )
 
