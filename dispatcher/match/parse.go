@@ -150,6 +150,9 @@ func Parse(texts []string) ([]*labels.Matcher, error) {
 		if err := work.AddText(text); err != nil {
 			return nil, err
 		}
+		if strings.HasSuffix(text, "}") && strings.Index(strings.TrimSpace(text), "{") > 0 && strings.Count(text, "{") == strings.Count(text, "}") {
+			text += "," // or the classic parser would drop the last brace of x=~a{2}
+		}
 		ms, err := parse(text, "request")
 		if err != nil {
 			return nil, err
