@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -160,12 +161,15 @@ func Span(d time.Duration) string {
 // keeps a 60 kB label value from flooding the output.
 const maxWord = 500
 
+// wordPattern matches a word. Code counts as one word, so that it can be pasted.
+var wordPattern = regexp.MustCompile("(?:`[^`\r\n]*`|\\S)+")
+
 // wrap writes the prefix followed by text, wrapped to the terminal's width. Continuation lines are
 // indented by the length of the prefix.
 func wrap(b *strings.Builder, prefix, text string) {
 	indent := strings.Repeat(" ", utf8.RuneCountInString(prefix))
 	line, empty := prefix, true
-	for _, word := range strings.Fields(text) {
+	for _, word := range wordPattern.FindAllString(text, -1) {
 		if r := []rune(word); len(r) > maxWord {
 			word = string(r[:maxWord]) + "…"
 		}
