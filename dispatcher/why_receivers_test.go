@@ -188,3 +188,15 @@ func TestWhyListsANotificationAfterAResentEnd(t *testing.T) {
 		}
 	}, withHistory)
 }
+
+// A child route without matchers is not the default route, which has another receiver.
+func TestWhyNamesARouteWithoutMatchers(t *testing.T) {
+	conf := replaceOnce(parallelConf, "matchers: [team=other], receiver: other", "receiver: other")
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		tc.fire(siteDown)
+		tc.sleepUntil(minute)
+		if text := tc.checkWhy("SiteDown"); !strings.Contains(text, "A route without matchers leads to receiver other") {
+			t.Errorf("why does not name the route:\n%s", text)
+		}
+	})
+}

@@ -204,6 +204,8 @@ func (ex *Explainer) routeStep(rt *route.Route, labels alert.Labels, receiver st
 		s.Text = "Tocsin sends this alert to receiver " + receiver + " only"
 	} else if matchers, _ := pathMatchers(running.Routes.Root(), rt); len(matchers) > 0 {
 		s.Text = "Route `" + strings.Join(matchers, "`, `") + "` leads to receiver " + receiver
+	} else if rt.ID != running.Routes.Root().ID {
+		s.Text = "A route without matchers leads to receiver " + receiver
 	}
 	var otherReceivers []string
 	for _, r := range running.Routes.Match(labels) {
