@@ -8,9 +8,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// patience is how long a single node waits for another single node to move to it, before it moves
-// itself. The other node may not have this one among its peers.
-const patience = 45 * time.Second
+// Delays before a single node moves to another single node.
+const (
+	// settleDelay lets nodes that start together find each other, so that all choose the same one. Two
+	// pairs would never merge.
+	settleDelay = 5 * time.Second
+	// patience applies if the other node should move instead. It may not have this one among its peers.
+	patience = 45 * time.Second
+)
 
 // move decides whether a node gives up its cluster for another. It returns false if there is no
 // reason to.
@@ -20,7 +25,8 @@ func (v View) move() (Step, bool) {
 		if reason == "" {
 			continue
 		}
-		outranks := v.isAlone() && compareClusters(v.Self, target.Node) < 0 && !target.Node.wasRecoveredFrom(v.Cluster)
+		bothAlone := v.isAlone() && target.Node.Members == 1 && !target.Node.wasRecoveredFrom(v.Cluster)
+		outranks := compareClusters(v.Self, target.Node) < 0
 		step := wait(fmt.Sprintf("its move to cluster %s at %s, because %s: ", target.Node.Cluster, target.Address, reason), "")
 		switch {
 		case !target.Trusted:
@@ -30,13 +36,13 @@ func (v View) move() (Step, bool) {
 		case v.isReplaced():
 			step.Reason += "this node's name resolves to another address"
 			step.Advice = "stop this node if another pod has replaced it"
-		case outranks && v.OutranksFor < patience:
+		case bothAlone && (v.BothAloneFor < settleDelay || outranks && v.BothAloneFor < patience):
 			step = Step{Action: Stay}
 		default:
 			peers := slices.DeleteFunc(v.membersOf(target.Node.Cluster), func(p Peer) bool { return !p.Trusted })
 			step = Step{Action: Move, Peers: peers, Reason: reason}
 		}
-		step.Outranks = outranks
+		step.BothAlone = bothAlone
 		return step, true
 	}
 	return Step{}, false

@@ -116,19 +116,20 @@ func TestSingleNodesTakeTurns(t *testing.T) {
 		self, peer lifecycle.Node
 		waited     time.Duration
 		want       string
-		outranks   bool
+		bothAlone  bool
 	}{
-		"the higher name":              {second, first, 0, "move am-0", false},
-		"the lower name":               {first, second, 44 * time.Second, "stay", true},
-		"the other node does not move": {first, second, 45 * time.Second, "move am-1", true},
-		"the other cluster is larger":  {first, member("am-1", "x", 2), 0, "move am-1", false},
-		"the other node has recovered": {first, recoveredFrom("y", second), 0, "move am-1", false},
+		"the higher name":               {second, first, 5 * time.Second, "move am-0", true},
+		"a better node may be starting": {second, first, 4 * time.Second, "stay", true},
+		"the lower name":                {first, second, 44 * time.Second, "stay", true},
+		"the other node does not move":  {first, second, 45 * time.Second, "move am-1", true},
+		"the other cluster is larger":   {first, member("am-1", "x", 2), 0, "move am-1", false},
+		"the other node has recovered":  {first, recoveredFrom("y", second), 0, "move am-1", false},
 	} {
 		v := with(viewOf(test.self, trusted(test.peer)), auto)
-		v.OutranksFor = test.waited
+		v.BothAloneFor = test.waited
 		expectStep(t, name, v, test.want)
-		if got := lifecycle.Next(v).Outranks; got != test.outranks {
-			t.Errorf("%s: Outranks = %t, want %t", name, got, test.outranks)
+		if got := lifecycle.Next(v).BothAlone; got != test.bothAlone {
+			t.Errorf("%s: BothAlone = %t, want %t", name, got, test.bothAlone)
 		}
 	}
 }

@@ -34,9 +34,9 @@ type Step struct {
 	// LastIndex is the end of the log that a Fork is based on. The step is void if the log has grown
 	// since, because the node must then have found a leader.
 	LastIndex uint64
-	// Enough is set if enough nodes are available to bootstrap. Outranks is set if another
-	// single-node cluster should move into this node's. The caller measures for how long; see View.
-	Enough, Outranks bool
+	// Enough is set if enough nodes are available to bootstrap. BothAlone is set if this node and
+	// another single node should merge. The caller measures for how long; see View.
+	Enough, BothAlone bool
 }
 
 // Delays of the rules for members.

@@ -111,8 +111,8 @@ type View struct {
 	Called bool
 	// StartedRemoved is set if the node was removed before its process started.
 	StartedRemoved bool
-	// EnoughFor and OutranksFor are how long Step.Enough and Step.Outranks have been set.
-	EnoughFor, OutranksFor time.Duration
+	// EnoughFor and BothAloneFor are how long Step.Enough and Step.BothAlone have been set.
+	EnoughFor, BothAloneFor time.Duration
 	// RequiredProof describes the proof that peers must give. ProofAdvice tells the operator what
 	// to do about a peer that fails to give it.
 	RequiredProof, ProofAdvice string

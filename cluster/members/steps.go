@@ -76,7 +76,7 @@ func (m *Manager) step(ctx context.Context, cfg consensus.Configuration) {
 	if v.State == lifecycle.Empty {
 		m.enough.set(step.Enough)
 	}
-	m.outranks.set(step.Outranks)
+	m.bothAlone.set(step.BothAlone)
 	if ctx.Err() != nil || step.Action == m.Status().Action && time.Now().Before(m.retryAt) {
 		return
 	}
@@ -147,7 +147,7 @@ func (m *Manager) view() lifecycle.View {
 	cfg, _ := m.raft.Configuration()
 	v := lifecycle.View{
 		State: m.state(cfg), Self: m.Describe(), Cluster: m.dataCluster(), KeyCluster: m.enrollment.KeyCluster(),
-		WithoutQuorumFor: m.raft.WithoutQuorumFor(), EnoughFor: m.enough.elapsed(), OutranksFor: m.outranks.elapsed(),
+		WithoutQuorumFor: m.raft.WithoutQuorumFor(), EnoughFor: m.enough.elapsed(), BothAloneFor: m.bothAlone.elapsed(),
 		Auto: m.recoversAutomatically(), Expect: m.opts.BootstrapExpect, BootstrapsAlone: m.bootstrapsAlone(),
 		Committed: m.isCommitted(), Called: m.discovery.recentCaller() != "", StartedRemoved: !m.hadQuorum.Load(),
 	}

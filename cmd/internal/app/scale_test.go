@@ -202,6 +202,25 @@ func TestLoneNodesThatListEachOtherMerge(t *testing.T) {
 	}
 }
 
+// Nodes that start together are not ready at the same instant. They must still choose the same cluster.
+func TestLoneNodesWaitForABetterOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newPods(t, 4)
+		for _, n := range tc.nodes {
+			tc.startPods(1, n)
+		}
+		want := tc.nodes[0].clusterID()
+		tc.stopPods(tc.nodes...)
+		tc.startPods(4, tc.nodes[1:3]...)
+		time.Sleep(2 * time.Second)
+		tc.startPods(4, tc.nodes[0], tc.nodes[3])
+		tc.awaitMerge(tc.nodes...)
+		if got := tc.nodes[0].clusterID(); got != want {
+			t.Errorf("the nodes ended in cluster %s, want %s", got, want)
+		}
+	})
+}
+
 // The volumes of the other two pods keep a state that is out of date, and has a quorum when they
 // return.
 func TestScaleFromThreeToOneAndBack(t *testing.T) {
