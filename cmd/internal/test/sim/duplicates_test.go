@@ -25,7 +25,7 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 	if rec.novel || sameID || rec.degraded || c.overlaysLost {
 		return
 	}
-	if c.isInDoubt(rec) {
+	if c.isInDoubt(rec) || c.joinsTwoSides(r, rec) {
 		return
 	}
 	var since time.Time
@@ -53,6 +53,20 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 		return
 	}
 	c.sim.violate("I3", "%s sent %s a duplicate with no recorded cause: %s", rec.from.name, r.name, rec)
+}
+
+// joinsTwoSides reports whether rec is the exception of I3 after a partition: two nodes have just notified
+// different alerts of the group, and rec lists them together. The caller must hold c.mu.
+func (c *checker) joinsTwoSides(r *receiver, rec receipt) bool {
+	earlier := slices.DeleteFunc(slices.Clone(r.receipts), func(prev receipt) bool { return prev.key != rec.key })
+	if len(earlier) < 2 || rec.reason != model.ReasonNewAlerts.String() {
+		return false
+	}
+	a, b := earlier[len(earlier)-2], earlier[len(earlier)-1]
+	wasNotified := func(s alertState) bool { return slices.Contains(a.states, s) || slices.Contains(b.states, s) }
+	sidesDiffer := a.from != b.from && a.novel && b.novel
+	justReconnected := b.at.Sub(c.reconnectedAt[pairOf(a.from, b.from)]).Abs() < groupInterval
+	return sidesDiffer && justReconnected && !slices.ContainsFunc(rec.states, func(s alertState) bool { return !wasNotified(s) })
 }
 
 // isInDoubt reports whether rec includes an alert that an event has put in doubt, and that has not
