@@ -261,7 +261,8 @@ func poorNetworkScenarios() []Scenario {
 		{Name: "slow network: 100 ms each way", Plan: longPlan, Want: noAnomalies(baseDelay + 0.5), Steps: []Step{
 			step(5, "slow links", func(tb *Testbed) { tb.SetNodeLinks(Link{Delay: 100 * time.Millisecond}) }),
 		}},
-		mesh("30 % loss between nodes", Link{Loss: 0.3}, noAnomalies(15)),
+		// The limit is that of I10, plus the lifetime of a claim whose node never learns of it.
+		mesh("30 % loss between nodes", Link{Loss: 0.3}, noAnomalies(35)),
 		mesh("no UDP", Link{Block: UDP}, noAnomalies(baseDelay)),
 		mesh("9094/tcp blocked, UDP open", Link{Block: ClusterTCP}, Want{PerState: 2, SameID: true, QuietFrom: faultEnd + 1, First: firstWithin(20)}),
 	}

@@ -122,8 +122,9 @@ func slowDiskScenarios() []Scenario {
 			{faultEnd, "fast syncs", func(_ context.Context, tb *Testbed) error { return tb.restoreSyncs() }},
 		}}
 	}
-	// While all nodes respond, the first node bypasses a slow ledger (I10).
-	bypassed := Want{Duplicates: 1, First: firstWithin(baseDelay + oneSlowDiskDelay)}
+	// While all nodes respond, the first node bypasses a slow ledger (I10). Another node may be granted
+	// a claim before it learns of that (I2).
+	bypassed := Want{Duplicates: 3, SameID: true, First: firstWithin(baseDelay + oneSlowDiskDelay)}
 	allSlow := Want{Duplicates: 1, First: firstWithin(shortTiming.Wait + allSlowDisksDelay)}
 	burst := slow("burst of 1,000 groups, slow fsync (1 s) of the leader", time.Second, pickLeader, victim, Want{Duplicates: 10})
 	burst.Workload = func(p Plan) Workload {
