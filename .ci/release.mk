@@ -6,6 +6,11 @@
 IMAGE_ARCHS       ?= amd64 arm64
 RELEASE_PLATFORMS ?= linux-amd64 linux-arm64 darwin-amd64 darwin-arm64 windows-amd64
 
+# Published files are built with a patched Go, which the go command downloads. go.mod names an older
+# one, so that make run and make test need no download.
+RELEASE_GO ?= go1.26.12
+image release vulncheck: export GOTOOLCHAIN = $(RELEASE_GO)
+
 PACK := SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct 2>/dev/null || echo 0) go run -ldflags '$(LDFLAGS)' ./cmd/pack
 
 packages: build ## Build bin/tocsin_*.deb and bin/tocsin-*.rpm for this architecture
