@@ -178,11 +178,12 @@ func (w *simCluster) Report(t *rapid.T) {
 }
 
 // SaveSettlementAsOverlay saves a settlement that got no response as an overlay, before the node
-// sends anything else. The node also keeps retrying the settlement.
+// sends anything else. The node also keeps retrying the settlement. The sender bases that overlay on the
+// entry of the grant, which it read before the send, and never on a later one.
 func (w *simCluster) SaveSettlementAsOverlay(t *rapid.T) {
 	n := w.drawNode(t, func(n *simNode) bool {
 		return n.claim != nil && n.claim.sent && !n.claim.failed && n.claim.overlaySeq == n.epoch<<32+n.seq &&
-			n.seen.Claim != nil && n.seen.Claim.Token == n.claim.token
+			n.seen.Claim != nil && n.seen.Claim.Token == n.claim.token && n.seen.Rev == n.seen.Claim.Rev
 	})
 	// The overlay holds only the settlement if the node knows of no other overlay.
 	onlySettlement := n.overlay == nil && len(n.gossiped) == 0
