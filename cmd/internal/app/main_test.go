@@ -1,0 +1,20 @@
+package app_test
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"testing"
+)
+
+// TestMain gives a plain go test the settings of make test, with which tests in virtual time are
+// fastest. Set GOMAXPROCS to look for races that need several threads.
+func TestMain(m *testing.M) {
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(1)
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
+	}
+	m.Run()
+}
