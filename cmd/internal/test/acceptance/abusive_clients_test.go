@@ -51,6 +51,8 @@ func TestAbusiveClientsDoNotDelayNotifications(t *testing.T) {
 		t.Fatal("the first alerts were not notified")
 	}
 	slowdown := testkit.Slowdown(t) // before the abuse, which must not raise its own allowance
+	// The node closes the longest idle connection first, and may do so just as a post reuses it.
+	n.Client.Close()
 	address := strings.TrimPrefix(n.Base, "http://")
 	for i := range 520 {
 		c, err := net.Dial("tcp", address)
