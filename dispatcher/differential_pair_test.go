@@ -14,6 +14,9 @@ import (
 // disagrees. The alert then flaps in both programs, and their messages differ. But Tocsin must not miss a
 // firing that Alertmanager notifies repeatedly.
 func TestDifferentialPair(t *testing.T) {
+	if testing.Short() {
+		t.Skip("plays each scenario in both programs")
+	}
 	counts := make(map[string]int)
 	for i := range *differentialRuns {
 		seed := *differentialFirst + i
