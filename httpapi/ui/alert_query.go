@@ -67,8 +67,8 @@ func parseAlertQuery(q url.Values) *alertQuery {
 }
 
 // matcherPattern finds matchers in a search text: a name, an operator, and an optionally quoted
-// value.
-var matcherPattern = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(?:=~|!~|!=|=)\s*(?:"(?:[^"\\]|\\.)*"|[^\s,{}]*)`)
+// value. A brace ends an unquoted value, unless it begins a repetition such as {2}.
+var matcherPattern = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(?:=~|!~|!=|=)\s*(?:"(?:[^"\\]|\\.)*"|(?:[^\s,{}]|\{\d+,?\d*\})*)`)
 
 // splitSearch splits a search text into lowercase words and matchers.
 func splitSearch(query string) (words, matchers []string) {

@@ -116,6 +116,7 @@ func TestSearch(t *testing.T) {
 		"":                                       {"db1", "db2", "slow"},
 		"q=disk+DB1":                             {"db1"},
 		`q=cluster="eu"`:                         {"db1", "slow"},
+		`q={instance=~db[0-9]{1},cluster=us}`:    {"db2"},
 		`q=disk+cluster=us`:                      {"db2"},
 		`q={cluster=~"e.",severity!="critical"}`: {"slow"},
 		`filter={instance="db1"}`:                {"db1"},
@@ -147,6 +148,7 @@ func TestSearch(t *testing.T) {
 		}
 	}
 	n.page(t, "/?q="+url.QueryEscape(`a=~"("`)).expectText("notice", "Invalid matcher")
+	n.page(t, "/?q="+url.QueryEscape(`a=~b{2,3}`)).expectText("notice", "Invalid matcher")
 }
 
 // Untrusted text is escaped. It is also truncated, except in the list of annotations.
