@@ -16,7 +16,7 @@ type Sockets struct {
 	// Streams and Packets must have the same address. Gossip closes both.
 	Streams net.Listener
 	Packets net.PacketConn
-	// Dial opens a stream to host:port. The default is TCP.
+	// Dial opens a stream to host:port.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
@@ -46,12 +46,6 @@ const maxPacket = 1 << 16
 const readRetryDelay = 100 * time.Millisecond
 
 func newTransport(s Sockets) *transport {
-	if s.Dial == nil {
-		s.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "tcp", address)
-		}
-	}
 	t := &transport{sockets: s, in: make(chan *memberlist.Packet), conns: make(chan net.Conn), dialed: make(map[*dialedConn]struct{})}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.wg.Go(t.receive)

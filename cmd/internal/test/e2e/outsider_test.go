@@ -145,7 +145,7 @@ func (s *fixture) forgeGossip(id model.NodeID, cluster string) (stop func()) {
 	}
 	g, err := gossip.Open(gossip.Options{
 		Meta:    gossip.Meta{ID: id, Cluster: model.ClusterID(cluster), Flags: gossip.FlagQuorum, Raft: s.lan.Addr(1) + ":9094"},
-		Sockets: gossip.Sockets{Streams: streams, Packets: packets},
+		Sockets: gossip.Sockets{Streams: streams, Packets: packets, Dial: transport.DialTCP},
 		Keys:    [][]byte{make([]byte, 32)},
 		Peers:   []string{s.lan.Addr(11) + ":9094", s.lan.Addr(12) + ":9094"},
 	})
