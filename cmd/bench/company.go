@@ -49,27 +49,43 @@ type companyCost struct {
 	messages float64
 }
 
-// companyResult compares the programs at one size. The baseline is zero if it was not measured.
+// companyResult compares the programs at one size. It has a cost for each run, and no baseline if
+// that was not measured.
 type companyResult struct {
 	load.Company
-	tocsin, baseline companyCost
+	tocsin, baseline []companyCost
 }
 
 func (c companyResult) rows() []result {
-	title := func(what string) string { return c.Title() + ": " + what }
-	detail := func(what string) row { return row{title: title(what), noLimit: true} }
+	checked := func(what string, value func(companyCost) float64) result {
+		return result{row{title: c.Title() + ": " + what}, sampleOf(c.tocsin, value), sampleOf(c.baseline, value)}
+	}
+	detail := func(what string, value func(companyCost) float64) result {
+		r := checked(what, value)
+		r.noLimit = true
+		return r
+	}
 	rows := []result{
-		{row{title: title("total, CPU-s")}, c.tocsin.totalCPU, c.baseline.totalCPU},
-		{row{title: title("memory without file pages, MiB")}, c.tocsin.anonymousMiB, c.baseline.anonymousMiB},
-		{row{title: title("resident memory, MiB")}, c.tocsin.residentMiB, c.baseline.residentMiB},
-		{detail("peak resident memory, MiB"), c.tocsin.peakMiB, c.baseline.peakMiB},
-		{detail("sent to other nodes, GB a day"), c.tocsin.sentGBPerDay, c.baseline.sentGBPerDay},
-		{detail("messages from all nodes"), c.tocsin.messages, c.baseline.messages},
+		checked("total, CPU-s", func(c companyCost) float64 { return c.totalCPU }),
+		checked("memory without file pages, MiB", func(c companyCost) float64 { return c.anonymousMiB }),
+		checked("resident memory, MiB", func(c companyCost) float64 { return c.residentMiB }),
+		detail("peak resident memory, MiB", func(c companyCost) float64 { return c.peakMiB }),
+		detail("sent to other nodes, GB a day", func(c companyCost) float64 { return c.sentGBPerDay }),
+		detail("messages from all nodes", func(c companyCost) float64 { return c.messages }),
 	}
 	for _, p := range companyPhases {
-		rows = append(rows, result{detail(p.title + ", CPU-s"), c.tocsin.phaseCPU[p.title], c.baseline.phaseCPU[p.title]})
+		rows = append(rows, detail(p.title+", CPU-s", func(c companyCost) float64 { return c.phaseCPU[p.title] }))
 	}
 	return rows
+}
+
+// sampleOf returns one value of each run.
+func sampleOf(runs []companyCost, value func(companyCost) float64) sample {
+	s := make(sample, len(runs))
+	for i, cost := range runs {
+		s[i] = value(cost)
+	}
+	return s
 }
 
 // companyRun is one program's run of a company's workload.

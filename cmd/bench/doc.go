@@ -8,10 +8,11 @@
 // and idle cost are measured with a small configuration. A second table shows only Tocsin, for
 // capacity planning. Network traffic is read from the loopback interface, so nothing else should use it.
 //
-// Standard output is the Markdown for cmd/tocsin/docs/measured.md. Progress and verdicts go to
-// standard error. The command fails if:
+// Standard output is the Markdown for cmd/tocsin/docs/measured.md. It has the range of a row's runs,
+// and the ratio that favors Tocsin least. Progress and verdicts go to standard error. The command
+// fails if:
 //   - a program doesn't notify all of the company's groups, as firing and as resolved;
 //   - Tocsin loses its leader during a reload, or sends a duplicate in a burst without a CPU limit;
-//   - a ratio to Alertmanager is more than 1.5 times the one recorded in that file. Ratios are
+//   - a ratio of medians is more than 1.5 times the ratio recorded in that file. Ratios are
 //     checked only against the version of Alertmanager in go.mod.
 package main

@@ -49,13 +49,17 @@ func (p plan) compareLimited(ctx context.Context, log io.Writer) ([]result, erro
 		return nil, errors.Join(err, baselineErr)
 	}
 	fmt.Fprintf(log, "%s: %+v, baseline %+v\n", limitedName, tocsin, baseline)
-	detail := func(what string) row {
-		return row{title: "1,000 groups at 100m: " + what, noLimit: true, zeroIsMeasured: baseline != limitedOutcome{}}
+	detail := func(what string, ours, theirs float64) result {
+		r := result{row: row{title: "1,000 groups at 100m: " + what, noLimit: true}, tocsin: sample{ours}}
+		if baseline != (limitedOutcome{}) {
+			r.baseline = sample{theirs}
+		}
+		return r
 	}
 	return []result{
-		{detail("s until all are notified"), tocsin.seconds, baseline.seconds},
-		{detail("duplicates"), tocsin.duplicates, baseline.duplicates},
-		{detail("elections"), tocsin.elections, baseline.elections},
+		detail("s until all are notified", tocsin.seconds, baseline.seconds),
+		detail("duplicates", tocsin.duplicates, baseline.duplicates),
+		detail("elections", tocsin.elections, baseline.elections),
 	}, baselineErr
 }
 

@@ -88,24 +88,50 @@ func (p plan) compareCompanies(ctx context.Context, log io.Writer) ([]companyRes
 	sizes := []struct {
 		name    string
 		company load.Company
-	}{{ordinaryName, load.Ordinary()}, {largeName, load.Company{Teams: p.teams}}}
+		repeats int
+	}{
+		{ordinaryName, load.Ordinary(), 1}, // it mostly waits, and its runs differ little
+		{largeName, load.Company{Teams: p.teams}, p.repeats},
+	}
 	for _, size := range sizes {
 		if !slices.Contains(p.selected, size.name) {
 			continue
 		}
-		c := companyResult{Company: size.company}
-		var err error
-		if c.tocsin, err = measureCompany(ctx, setup{program: p.tocsin}, c.Company, log); err != nil {
-			errs = append(errs, err)
-			continue
+		c, err := p.alternateCompany(ctx, size.company, size.repeats, log)
+		errs = append(errs, err)
+		if len(c.tocsin) > 0 {
+			all = append(all, c)
 		}
-		if p.baseline.Path != "" {
-			c.baseline, err = measureCompany(ctx, setup{program: p.baseline, isBaseline: true}, c.Company, log)
-			errs = append(errs, err)
-		}
-		all = append(all, c)
 	}
 	return all, errors.Join(errs...)
+}
+
+// alternateCompany runs a company's workload on the two programs in turns. It stops at an error, and
+// then also returns the completed runs.
+func (p plan) alternateCompany(ctx context.Context, company load.Company, repeats int, log io.Writer) (companyResult, error) {
+	c := companyResult{Company: company}
+	for _, s := range p.turns(repeats) {
+		cost, err := measureCompany(ctx, s, company, log)
+		if err != nil {
+			return c, err
+		}
+		if s.isBaseline {
+			c.baseline = append(c.baseline, cost)
+		} else {
+			c.tocsin = append(c.tocsin, cost)
+		}
+	}
+	return c, nil
+}
+
+// turns returns the order of the runs. The programs alternate, so that a change in the machine's
+// speed affects both.
+func (p plan) turns(repeats int) []setup {
+	round := []setup{{program: p.tocsin}}
+	if p.baseline.Path != "" {
+		round = append(round, setup{program: p.baseline, isBaseline: true})
+	}
+	return slices.Repeat(round, repeats)
 }
 
 // compare runs the selected measurements. It continues after an error.
@@ -125,18 +151,15 @@ func (p plan) compare(ctx context.Context, log io.Writer) ([]result, error) {
 
 // alternate measures the two programs in turns, each time in a new cluster.
 func (p plan) alternate(ctx context.Context, m measurement, log io.Writer) ([]result, error) {
-	programs := []server.Program{p.tocsin}
-	if p.baseline.Path != "" {
-		programs = append(programs, p.baseline)
-	}
 	repeats := p.repeats
 	if m.once {
 		repeats = 1
 	}
-	values := make([][2][]float64, len(m.rows)) // by row, then by program
-	for turn := range repeats * len(programs) {
-		which := turn % len(programs)
-		s := setup{program: programs[which], isBaseline: which > 0}
+	results := make([]result, len(m.rows))
+	for i, r := range m.rows {
+		results[i].row = r
+	}
+	for _, s := range p.turns(repeats) {
 		began := time.Now()
 		var got []float64
 		if err := s.run(ctx, func(tb *testbed) { got = m.measure(tb) }); err != nil {
@@ -144,12 +167,12 @@ func (p plan) alternate(ctx context.Context, m measurement, log io.Writer) ([]re
 		}
 		fmt.Fprintf(log, "%s, %s, in %.0f s: %.2f\n", m.name, s.program.Name, time.Since(began).Seconds(), got)
 		for i, v := range got {
-			values[i][which] = append(values[i][which], v)
+			if s.isBaseline {
+				results[i].baseline = append(results[i].baseline, v)
+			} else {
+				results[i].tocsin = append(results[i].tocsin, v)
+			}
 		}
-	}
-	results := make([]result, len(m.rows))
-	for i, r := range m.rows {
-		results[i] = result{row: r, tocsin: median(values[i][0]), baseline: median(values[i][1])}
 	}
 	return results, nil
 }
@@ -166,7 +189,7 @@ func parse(args []string, log io.Writer) (plan, error) {
 	bin := fs.String("bin", "bin/tocsin", "the Tocsin binary")
 	am := fs.String("alertmanager", installed, "the Alertmanager binary; empty for none")
 	selectedNames := fs.String("rows", strings.Join(names, ","), "what to measure")
-	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure notifications")
+	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure the large company and notifications")
 	fs.IntVar(&p.teams, "teams", 500, "the size of the large company; each team has 40 alerts and 6 silences")
 	fs.DurationVar(&p.soakDuration, "long", 0, "instead, run one node at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"tocsin/cmd/bench/load"
@@ -15,8 +14,6 @@ type row struct {
 	// noLimit is set if the ratio is not checked, because it depends on the disk or varies too
 	// much between runs.
 	noLimit bool
-	// zeroIsMeasured is set if a baseline of 0 is a result, and not a missing value.
-	zeroIsMeasured bool
 }
 
 // measurement is a set of rows that come from one cluster with the small configuration.
@@ -94,18 +91,9 @@ func (tb *testbed) burst() time.Duration {
 
 // medianMillis returns the median of n measured durations, in milliseconds.
 func medianMillis(n int, measure func(i int) time.Duration) float64 {
-	values := make([]float64, n)
+	values := make(sample, n)
 	for i := range values {
 		values[i] = measure(i).Seconds() * 1000
 	}
-	return median(values)
-}
-
-// median sorts values and returns their median, or 0 if there are none.
-func median(values []float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	slices.Sort(values)
-	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+	return values.median()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -16,29 +17,31 @@ const (
 	tolerance = 1.5
 )
 
-// result is a measured row. The baseline is 0 if there was nothing to compare with.
+// result is a measured row. The baseline is empty if there was nothing to compare with.
 type result struct {
 	row
-	tocsin, baseline float64
+	tocsin, baseline sample
 }
 
-func (r result) ratio() float64 { return r.tocsin / r.baseline }
+// hasRatio reports whether all of the baseline's runs can be a divisor.
+func (r result) hasRatio() bool { return len(r.baseline) > 0 && slices.Min(r.baseline) > 0 }
+
+// worstRatio divides Tocsin's highest value by the baseline's lowest. It is the ratio to record:
+// Alertmanager's CPU time varies widely, and a lucky ratio would make later runs fail.
+func (r result) worstRatio() float64 { return slices.Max(r.tocsin) / slices.Min(r.baseline) }
 
 // printResults prints the table that readRecord parses. It prints nothing if there are no results.
 func printResults(out io.Writer, baseline string, results []result) error {
 	if len(results) == 0 {
 		return nil
 	}
-	t := newTable(out, "Three nodes, per node", "Tocsin", baseline, "Ratio")
+	t := newTable(out, "Three nodes, per node", "Tocsin", baseline, "Worst ratio")
 	for _, r := range results {
-		switch {
-		case r.baseline != 0:
-			t.addRow(r.title, r.tocsin, r.baseline, r.ratio())
-		case r.zeroIsMeasured:
-			t.addRow(r.title, r.tocsin, 0, "–")
-		default:
-			t.addRow(r.title, r.tocsin, "–", "–")
+		ratio := "–"
+		if r.hasRatio() {
+			ratio = formatNumber(r.worstRatio())
 		}
+		t.addRow(r.title, r.tocsin, r.baseline, ratio)
 	}
 	return t.Flush()
 }
@@ -77,8 +80,9 @@ func readRecord(repository fs.FS) (record, error) {
 	return rec, nil
 }
 
-// check prints a verdict for each result, and returns an error that names those whose ratio is
-// clearly worse than the recorded one. The baseline is the title of the program that was measured.
+// check prints a verdict for each result, and returns an error that names those whose ratio of
+// medians is clearly worse than the recorded ratio. The baseline is the title of the program that was
+// measured.
 func (rec record) check(baseline string, results []result, log io.Writer) error {
 	if baseline != rec.baseline {
 		fmt.Fprintf(log, "\nRatios not checked: they are recorded for %s. Pass its binary with -alertmanager.\n", rec.baseline)
@@ -88,17 +92,21 @@ func (rec record) check(baseline string, results []result, log io.Writer) error 
 	var worse []string
 	for _, r := range results {
 		recorded, isRecorded := rec.ratios[r.title]
-		verdict := fmt.Sprintf("ratio %.3g, recorded %.3g", r.ratio(), recorded)
+		var verdict string
 		switch {
 		case r.noLimit:
 			verdict = "no limit"
-		case r.baseline == 0:
+		case !r.hasRatio():
 			verdict = "no baseline"
 		case !isRecorded:
 			verdict = "not recorded"
-		case r.ratio() > tolerance*recorded:
-			verdict += ", clearly worse"
-			worse = append(worse, r.title)
+		default:
+			ratio := r.tocsin.median() / r.baseline.median()
+			verdict = fmt.Sprintf("ratio %.3g, recorded %.3g", ratio, recorded)
+			if ratio > tolerance*recorded {
+				verdict += ", clearly worse"
+				worse = append(worse, r.title)
+			}
 		}
 		fmt.Fprintf(log, "%s: %s\n", r.title, verdict)
 	}

@@ -6,13 +6,18 @@ import (
 	"testing/fstest"
 )
 
-func TestZeroDiffersFromAMissingBaseline(t *testing.T) {
+func TestResultsShowRangesAndTheWorstRatio(t *testing.T) {
 	var out strings.Builder
-	results := []result{{row{title: "zero", zeroIsMeasured: true}, 2, 0}, {row{title: "missing"}, 0, 0}}
+	results := []result{
+		{row{title: "three"}, sample{13, 19, 15}, sample{122, 48, 98}},
+		{row{title: "equal"}, sample{4000, 4000}, sample{8000}},
+		{row{title: "zero"}, sample{2}, sample{0}},
+		{row{title: "missing"}, sample{0}, nil},
+	}
 	if err := printResults(&out, "Alertmanager", results); err != nil {
 		t.Fatal(err)
 	}
-	const want = "|zero|2|0|–|\n|missing|0|–|–|\n"
+	const want = "|three|13–19|48–122|0.396|\n|equal|4000|8000|0.5|\n|zero|2|0|–|\n|missing|0|–|–|\n"
 	if got := strings.ReplaceAll(out.String(), " ", ""); !strings.HasSuffix(got, want) {
 		t.Errorf("printResults() printed %q, want it to end in %q", got, want)
 	}
@@ -23,7 +28,7 @@ func TestOnlyAClearlyWorseRatioFails(t *testing.T) {
 	cpu := row{title: "CPU, s"}
 	latency := row{title: "Latency, ms", noLimit: true}
 	var topic strings.Builder
-	if err := printResults(&topic, current, []result{{cpu, 2, 10}, {latency, 3, 1}}); err != nil {
+	if err := printResults(&topic, current, []result{{cpu, sample{1, 2}, sample{25, 10}}, {latency, sample{3}, sample{1}}}); err != nil {
 		t.Fatal(err)
 	}
 	rec, err := readRecord(fstest.MapFS{
@@ -39,12 +44,14 @@ func TestOnlyAClearlyWorseRatioFails(t *testing.T) {
 		wantVerdict    string
 		wantFailure    bool
 	}{
-		{"clearly worse", current, result{cpu, 3.1, 10}, "clearly worse", true},
-		{"within the noise", current, result{cpu, 2.9, 10}, "ratio 0.29, recorded 0.2\n", false},
-		{"slower machine", current, result{cpu, 20, 100}, "ratio 0.2, recorded 0.2\n", false},
-		{"slower disk", current, result{latency, 30, 1}, "no limit", false},
-		{"new row", current, result{row{title: "New"}, 9, 1}, "not recorded", false},
-		{"other version", "Alertmanager 0.25.0", result{cpu, 9, 1}, "not checked", false},
+		{"clearly worse", current, result{cpu, sample{3.1}, sample{10}}, "clearly worse", true},
+		{"within the noise", current, result{cpu, sample{2.9}, sample{10}}, "ratio 0.29, recorded 0.2\n", false},
+		{"slower machine", current, result{cpu, sample{20}, sample{100}}, "ratio 0.2, recorded 0.2\n", false},
+		{"one bad run", current, result{cpu, sample{2, 9, 2}, sample{10, 10, 3}}, "ratio 0.2, recorded 0.2\n", false},
+		{"no baseline", current, result{cpu, sample{2}, nil}, "no baseline", false},
+		{"slower disk", current, result{latency, sample{30}, sample{1}}, "no limit", false},
+		{"new row", current, result{row{title: "New"}, sample{9}, sample{1}}, "not recorded", false},
+		{"other version", "Alertmanager 0.25.0", result{cpu, sample{9}, sample{1}}, "not checked", false},
 	} {
 		var log strings.Builder
 		err := rec.check(c.baseline, []result{c.result}, &log)

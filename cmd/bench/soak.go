@@ -59,25 +59,25 @@ type gauge struct {
 	read func(server.Usage) float64
 	// summarize reduces a series of samples to one number, called the level. File sizes rise and
 	// fall in a sawtooth, so they use the maximum. Other gauges use the median.
-	summarize func([]float64) float64
-	samples   []float64
+	summarize func(sample) float64
+	samples   sample
 }
 
 func newGauges(tb *testbed) []*gauge {
 	file := func(title, name string) *gauge {
-		return &gauge{name: title + " MiB", summarize: slices.Max[[]float64], read: func(u server.Usage) float64 { return float64(u.Disk[name]) / mib }}
+		return &gauge{name: title + " MiB", summarize: slices.Max[sample], read: func(u server.Usage) float64 { return float64(u.Disk[name]) / mib }}
 	}
 	return []*gauge{
-		{name: "resident MiB", summarize: median, read: func(server.Usage) float64 { return tb.resident() / mib }},
-		{name: "goroutines", summarize: median, read: func(u server.Usage) float64 { return float64(u.Goroutines) }},
-		{name: "open files", summarize: median, read: func(u server.Usage) float64 { return float64(u.Files) }},
+		{name: "resident MiB", summarize: sample.median, read: func(server.Usage) float64 { return tb.resident() / mib }},
+		{name: "goroutines", summarize: sample.median, read: func(u server.Usage) float64 { return float64(u.Goroutines) }},
+		{name: "open files", summarize: sample.median, read: func(u server.Usage) float64 { return float64(u.Files) }},
 		file("raft.db", "raft.db"), file("snapshot", "state.bin"), file("state.db", "state.db"),
 		file("local.db", "local.db"), file("alerts.wal", "alerts.wal"),
 	}
 }
 
 // level returns the level of samples[from:to].
-func (g *gauge) level(from, to int) float64 { return g.summarize(slices.Clone(g.samples[from:to])) }
+func (g *gauge) level(from, to int) float64 { return g.summarize(g.samples[from:to]) }
 
 // checkFlat prints the level of each gauge in each third of the run, and returns an error if any
 // gauge grew. The first third is a warm-up and is not checked. A gauge counts as grown if its level

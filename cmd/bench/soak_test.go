@@ -8,7 +8,7 @@ import (
 )
 
 func TestSawtoothIsFlatAndGrowthIsNot(t *testing.T) {
-	saw, ramp := &gauge{name: "saw", summarize: slices.Max[[]float64]}, &gauge{name: "ramp", summarize: slices.Max[[]float64]}
+	saw, ramp := &gauge{name: "saw", summarize: slices.Max[sample]}, &gauge{name: "ramp", summarize: slices.Max[sample]}
 	for i := range 30 {
 		saw.samples, ramp.samples = append(saw.samples, float64(2+i%7)), append(ramp.samples, float64(i))
 	}

@@ -20,13 +20,10 @@ func newTable(out io.Writer, headers ...any) table {
 
 func (t table) addRow(cells ...any) {
 	for _, c := range cells {
-		format := "| %v\t"
-		if v, ok := c.(float64); ok && v < 100 {
-			format = "| %.3g\t"
-		} else if ok {
-			format = "| %.0f\t"
+		if v, ok := c.(float64); ok {
+			c = formatNumber(v)
 		}
-		fmt.Fprintf(t, format, c)
+		fmt.Fprintf(t, "| %v\t", c)
 	}
 	fmt.Fprintln(t, "|")
 }
