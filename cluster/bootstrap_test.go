@@ -1,10 +1,12 @@
 package cluster_test
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -256,6 +258,30 @@ func TestProposerCrashesAfterElection(t *testing.T) {
 		h.waitFor(time.Minute, "the other nodes bootstrap without the proposer", func() bool { return rest[0].isReady() && rest[1].isReady() })
 		stopAll(rest...)
 	})
+}
+
+// The first leader is slow to write its first entry, so the other node has only the voter list for a
+// while. That node must not count its wait for the third node as time without a leader, and abort.
+func TestTwoOfThreeBootstrapWithASlowFirstEntry(t *testing.T) {
+	for lag := time.Duration(0); lag < 600*time.Millisecond; lag += 50 * time.Millisecond {
+		t.Run(lag.String(), func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				stall := sync.OnceFunc(func() { time.Sleep(time.Second) })
+				slow := func(o *cluster.Options) {
+					o.Disk = onWrite(func() {
+						if bytes.Contains(debug.Stack(), []byte("dispatchLogs")) {
+							stall()
+						}
+					})
+				}
+				a := h.start(1, withPeers(1, 2, 3), slow)
+				time.Sleep(lag) // shifts the nodes' steps and polls against each other
+				b := h.start(2, withPeers(1, 2, 3), slow)
+				h.waitFor(20*time.Second, "both nodes are ready", func() bool { return a.isReady() && b.isReady() })
+				stopAll(a, b)
+			})
+		})
+	}
 }
 
 // One mistyped peer does not block the bootstrap while all real nodes are up.

@@ -47,11 +47,7 @@ func (m *Manager) bootstrap(ctx context.Context, initial []lifecycle.Peer) error
 			return fmt.Errorf("all initial members to accept the bootstrap: %w%s", err, m.view().DescribeForwarded())
 		}
 	}
-	err := m.bootstrapRaft(ctx, voters)
-	if err == nil {
-		m.enough.set(false) // firstElectionTimeout starts now
-	}
-	return err
+	return m.bootstrapRaft(ctx, voters)
 }
 
 func (m *Manager) gatherPromises(ctx context.Context, proposal lifecycle.Proposal, initial []lifecycle.Peer) error {

@@ -23,6 +23,9 @@ const joinTimeout = 3 * time.Second
 // maintainMembership does the routine work of a member. It returns false if the node has aborted its
 // bootstrap, and is no longer a member.
 func (m *Manager) maintainMembership(ctx context.Context, cfg consensus.Configuration) bool {
+	if m.Status().State != lifecycle.Member {
+		m.enough.set(false) // firstElectionTimeout starts now, and excludes the wait for missing nodes
+	}
 	if m.abortBootstrap(ctx) {
 		return false
 	}
