@@ -46,8 +46,9 @@ jobs:
     container:
       image: golang:1.26-bookworm
       options: --privileged --init
-      # The tests mount overlay file systems there, which the container's own overlay cannot hold.
-      volumes: [/tmp, /var/cache/tocsin-test]
+      # The tests mount overlay file systems on the first two, which the container's own overlay cannot hold.
+      # A container's own /dev lacks the loop devices that the tests create.
+      volumes: [/tmp, /var/cache/tocsin-test, "/dev:/dev"]
     steps:
       - uses: actions/checkout@v5
       - uses: mamba-org/setup-micromamba@v2
