@@ -2,8 +2,10 @@ package app_test
 
 import (
 	"os"
+	"os/exec"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"testing"
 )
 
@@ -15,6 +17,9 @@ func TestMain(m *testing.M) {
 	}
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
+	}
+	if dir, err := exec.Command("../../../.ci/tmpdir.sh").Output(); err == nil && os.Getenv("TMPDIR") == "" {
+		_ = os.Setenv("TMPDIR", strings.TrimSpace(string(dir))) // a disk only makes the tests slower
 	}
 	m.Run()
 }
