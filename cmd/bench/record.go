@@ -50,7 +50,8 @@ func printResults(out io.Writer, baseline string, results []result) error {
 type record struct {
 	// baseline is the title of the Alertmanager in go.mod, such as "Alertmanager 0.35.1".
 	baseline string
-	// ratios holds the ratios by row title.
+	// ratios holds the highest ratio of each row title. A title appears twice if another day's ratio
+	// was much worse: with the large company, a faster machine helps Alertmanager more than Tocsin.
 	ratios map[string]float64
 }
 
@@ -74,7 +75,8 @@ func readRecord(repository fs.FS) (record, error) {
 			continue
 		}
 		if ratio, err := strconv.ParseFloat(strings.TrimSpace(cells[ratioColumn]), 64); err == nil {
-			rec.ratios[strings.TrimSpace(cells[titleColumn])] = ratio
+			title := strings.TrimSpace(cells[titleColumn])
+			rec.ratios[title] = max(rec.ratios[title], ratio)
 		}
 	}
 	return rec, nil

@@ -28,7 +28,12 @@ func TestOnlyAClearlyWorseRatioFails(t *testing.T) {
 	cpu := row{title: "CPU, s"}
 	latency := row{title: "Latency, ms", noLimit: true}
 	var topic strings.Builder
-	if err := printResults(&topic, current, []result{{cpu, sample{1, 2}, sample{25, 10}}, {latency, sample{3}, sample{1}}}); err != nil {
+	recorded := []result{
+		{cpu, sample{1, 2}, sample{25, 10}},
+		{cpu, sample{1}, sample{25}}, // a luckier day, which must not lower the limit
+		{latency, sample{3}, sample{1}},
+	}
+	if err := printResults(&topic, current, recorded); err != nil {
 		t.Fatal(err)
 	}
 	rec, err := readRecord(fstest.MapFS{
