@@ -46,7 +46,7 @@ SOAK ?= 10m
 soak: test-deps build ## Inject random faults into simulated and then real clusters, for SOAK (10m) each (root)
 	TOCSIN_BINARY=$(CURDIR)/bin/tocsin .ci/soak.sh $(SOAK)
 
-bench: build ## Measure three nodes under load, and compare with Alertmanager if installed (slow; BENCH_ARGS=-h)
+bench: build ## Measure three nodes under load, and compare with Alertmanager if installed (45 minutes; BENCH_ARGS=-h)
 	go run ./cmd/bench -bin ./bin/tocsin $(BENCH_ARGS)
 
 microbench: ## Benchmark ingesting, saving and listing alerts; compare two outputs with benchstat
