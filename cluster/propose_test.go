@@ -56,6 +56,36 @@ func TestProposeAs(t *testing.T) {
 	})
 }
 
+// Only a person's write to a leader with followers costs a second entry.
+func TestOnlyWritesOfPeopleAreAnnounced(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes, single := h.startThreeNodes(), h.start(4)
+		h.waitFor(time.Minute, "the single node is ready", single.isReady)
+		time.Sleep(10 * time.Second) // the nodes finish their own first writes
+		leader, ann := leaderOf(nodes...), model.Actor{Name: "token:ann"}
+		for _, c := range []struct {
+			name    string
+			node    *node
+			propose func(context.Context, model.Actor, ...command.Command) ([]command.Result, error)
+			actor   model.Actor
+			want    uint64
+		}{
+			{"person", leader, leader.Raft.ProposeAs, ann, 2},
+			{"automatic", leader, leader.Raft.ProposeAs, model.Actor{}, 1},
+			{"import", leader, leader.Raft.ImportAs, ann, 1},
+			{"single", single, single.Raft.ProposeAs, ann, 1},
+		} {
+			before := c.node.Raft.Status().LastIndex
+			_, err := c.propose(context.Background(), c.actor, silenceCommand(c.name))
+			h.noError(err)
+			if got := c.node.Raft.Status().LastIndex - before; got != c.want {
+				h.Errorf("%s: the log grew by %d entries, want %d", c.name, got, c.want)
+			}
+		}
+		stopAll(append(nodes, single)...)
+	})
+}
+
 // The leader receives the proposal, but its response is lost.
 func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 	inBubble(t, func(h *harness) {

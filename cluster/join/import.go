@@ -196,7 +196,7 @@ func (im *importAttempt) importWrites(ctx context.Context, token string, selecte
 		cmds[i] = w.command
 	}
 	for _, batch := range backup.Batches(cmds) {
-		results, err := im.opts.Raft.ProposeAs(ctx, caller.Actor, batch...)
+		results, err := im.opts.Raft.ImportAs(ctx, caller.Actor, batch...)
 		if err != nil {
 			return err
 		}

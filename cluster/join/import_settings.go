@@ -50,7 +50,7 @@ func (im *importAttempt) importAccess(ctx context.Context) error {
 		}
 	}
 	return command.ProposeInBatches(ctx, func(ctx context.Context, batch ...command.Command) ([]command.Result, error) {
-		return im.opts.Raft.ProposeAs(ctx, automaticActor, batch...)
+		return im.opts.Raft.ImportAs(ctx, automaticActor, batch...)
 	}, cmds)
 }
 
@@ -88,7 +88,7 @@ func (im *importAttempt) importConfig(ctx context.Context) error {
 	next.Author, next.Comment = old.Author, "imported from cluster "+string(im.previous.state.Cluster())
 	put := command.PutConfig{BaseRev: active.Rev, Version: *next}
 	_, _ = rand.Read(put.Token[:]) // never fails
-	results, err := im.opts.Raft.ProposeAs(ctx, automaticActor, put)
+	results, err := im.opts.Raft.ImportAs(ctx, automaticActor, put)
 	if err != nil {
 		return err
 	}

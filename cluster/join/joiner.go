@@ -41,7 +41,7 @@ type Cluster interface {
 type Raft interface {
 	CatchUp(ctx context.Context) error
 	Propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error)
-	ProposeAs(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error)
+	ImportAs(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error)
 }
 
 // Options configures a [Joiner]. All fields are required.

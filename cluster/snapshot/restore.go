@@ -125,6 +125,7 @@ func (s *Service) applyPlan(ctx context.Context, actor model.Actor, plan backup.
 			result.ConfigRev = results[len(results)-1].Rev
 		}
 	}
+	s.opts.Log.AnnounceCommit(ctx)
 	if result.ConfigRev == 0 {
 		return nil
 	}

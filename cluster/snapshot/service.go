@@ -25,6 +25,7 @@ type Proposer interface {
 // Log appends commands to the Raft log as they are, without adding audit entries.
 type Log interface {
 	Propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error)
+	AnnounceCommit(ctx context.Context)
 }
 
 // Node identifies this node and provides the cluster's wall-clock time.

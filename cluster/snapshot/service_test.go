@@ -26,12 +26,17 @@ type testNode struct {
 	objection error
 }
 
+// singleNodeLog is a Log without followers.
+type singleNodeLog struct{ *fsmtest.Log }
+
+func (singleNodeLog) AnnounceCommit(context.Context) {}
+
 func newTestNode(t *testing.T, cluster model.ClusterID) *testNode {
 	t.Helper()
 	n := &testNode{log: fsmtest.NewLog(t), dir: t.TempDir()}
 	n.log.Bootstrap(cluster)
 	n.service = New(Options{
-		DataDir: n.dir, Version: "test", Machine: n.log.Machine, Proposer: n, Log: n.log, Node: n, Configs: n,
+		DataDir: n.dir, Version: "test", Machine: n.log.Machine, Proposer: n, Log: singleNodeLog{n.log}, Node: n, Configs: n,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
 	return n
