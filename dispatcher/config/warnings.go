@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"gopkg.in/yaml.v3"
 
+	"tocsin/dispatcher/notify/email"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -65,7 +66,7 @@ func (w *walker) warnEmailAddresses() {
 		for _, c := range elements(lookup(r, "email_configs")) {
 			w.warnSender(lookup(c, "from"))
 			if to := lookup(c, "to"); isLiteral(to) {
-				if _, err := netmail.ParseAddressList(to.Value); err != nil {
+				if _, err := netmail.ParseAddressList(email.Unfold(to.Value)); err != nil {
 					w.report(to, "no mail can be sent to %q (%v): write addresses like a@example.org, b@example.org", to.Value, err)
 				}
 			}
@@ -77,7 +78,7 @@ func (w *walker) warnSender(sender *yaml.Node) {
 	if !isLiteral(sender) {
 		return
 	}
-	if _, err := netmail.ParseAddress(sender.Value); err != nil {
+	if _, err := netmail.ParseAddress(email.Unfold(sender.Value)); err != nil {
 		w.report(sender, "no mail can be sent from %q (%v): write one address, like Alerts <alerts@example.org>", sender.Value, err)
 	}
 }

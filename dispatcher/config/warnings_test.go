@@ -36,6 +36,7 @@ receivers:
       - to: oncall
       - {to: 'a@example.org, B <b@example.org>', from: 'a@example.org, b@example.org'}
       - to: '{{ .CommonLabels.owner }}'
+      - {to: "a@example.org,\nb@example.org\n", from: "a@example.org\n"}
 `)},
 		`f.yml:6:13: no mail can be sent to "a@example.org; b@example.org"`,
 		`f.yml:7:13: no mail can be sent to "oncall"`,

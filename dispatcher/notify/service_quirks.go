@@ -53,14 +53,9 @@ func readsBody(name string) bool {
 }
 
 // asForm moves the query parameters of a Pushover request to its body, because most servers limit
-// URLs to about 8,000 bytes, and because URLs get logged. It also trims the credentials, which may
-// come from files that end with a newline.
+// URLs to about 8,000 bytes, and because URLs get logged.
 func asForm(req *http.Request) *http.Request {
-	values := req.URL.Query()
-	for _, key := range []string{"token", "user"} {
-		values.Set(key, strings.TrimSpace(values.Get(key)))
-	}
-	req = withForm(req, values)
+	req = withForm(req, req.URL.Query())
 	req.URL.RawQuery = ""
 	return req
 }

@@ -11,16 +11,25 @@ import (
 // a space to break at, and always to 998 (RFC 5322, section 2.1.1).
 func formatHeader(name, value string) string {
 	if isAddressHeader(name) {
-		value = encodeAddresses(value)
+		value = encodeAddresses(Unfold(value))
 	} else {
-		value = mime.QEncoding.Encode("utf-8", value)
+		value = mime.QEncoding.Encode("utf-8", strings.TrimSpace(value))
 	}
-	value = longSpace.ReplaceAllString(strings.TrimRight(value, " \t"), " ")
+	value = longSpace.ReplaceAllString(value, " ")
 	return fold(name+": "+value, len(name)+len(": ")) + "\r\n"
 }
 
 // longSpace matches white space that would fill a folded line by itself.
 var longSpace = regexp.MustCompile(`[ \t]{78,}`)
+
+var lineBreak = regexp.MustCompile(`\s*[\r\n]\s*`)
+
+// Unfold puts an address list on one line, because YAML blocks and template definitions add line
+// breaks. Each becomes a space, except where an address allows none.
+func Unfold(addresses string) string {
+	addresses = lineBreak.ReplaceAllString(strings.TrimSpace(addresses), "\n")
+	return strings.NewReplacer("\n@", "@", "\n>", ">", "\n", " ").Replace(addresses)
+}
 
 // isAddressHeader reports whether the named header contains email addresses.
 func isAddressHeader(name string) bool {

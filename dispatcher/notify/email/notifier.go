@@ -152,7 +152,7 @@ func (m *Notifier) addresses(data *template.Data) (from string, to []string, mal
 	if err != nil {
 		return "", nil, nil, fmt.Errorf("render to: %w", err)
 	}
-	list, err := netmail.ParseAddressList(sender)
+	list, err := netmail.ParseAddressList(Unfold(sender))
 	if err != nil {
 		return "", nil, nil, fmt.Errorf("parse from: %w", err)
 	}
@@ -160,7 +160,7 @@ func (m *Notifier) addresses(data *template.Data) (from string, to []string, mal
 		return "", nil, nil, fmt.Errorf("parse from: got %d addresses, want exactly one", len(list))
 	}
 	from = list[0].Address
-	if list, malformed, err = parseRecipients(receivers); err != nil {
+	if list, malformed, err = parseRecipients(Unfold(receivers)); err != nil {
 		return "", nil, nil, fmt.Errorf("parse to: %w", err)
 	}
 	for _, a := range list {
@@ -236,7 +236,7 @@ func (m *Notifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data *temp
 			continue
 		}
 		if name == "To" { // some servers reject a message with a malformed address in this header
-			if valid, malformed, _ := parseRecipients(value); len(malformed) > 0 {
+			if valid, malformed, _ := parseRecipients(Unfold(value)); len(malformed) > 0 {
 				value = joinAddresses(valid)
 			}
 		}

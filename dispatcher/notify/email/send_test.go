@@ -253,7 +253,7 @@ func TestMailHeaders(t *testing.T) {
 	if err != nil || !strings.HasPrefix(subject, "[FIRING:1] Down (xx") || !strings.HasSuffix(subject, "x)") {
 		t.Errorf("error = %v, Subject = %q; want the whole default subject", err, subject)
 	}
-	if long, err := new(mime.WordDecoder).DecodeHeader(headers.Get("X-Long")); err != nil || strings.Count(long, "wörd ") != 100 {
+	if long, err := new(mime.WordDecoder).DecodeHeader(headers.Get("X-Long")); err != nil || long != strings.Repeat("wörd ", 99)+"wörd" {
 		t.Errorf("error = %v, X-Long = %q; want all 100 words", err, long)
 	}
 }
@@ -290,5 +290,49 @@ func TestFailingAddressHeaderDoesNotStopMail(t *testing.T) {
 	const entry = `{to: '{{ "a@example.com" }}', headers: {Cc: '{{ range 99999999 }}{{ end }}'}}`
 	if r := notifytest.LoadIntegrations(t, notifytest.MailConfig(s, entry), config.Options{})[0].Send(t.Context(), notifytest.Message()); r.Err != nil || s.Count() != 1 {
 		t.Errorf("expensive header: error %v, %d emails; want one email", r.Err, s.Count())
+	}
+}
+
+// YAML blocks and template definitions leave line breaks around their values.
+func TestLineBreaksChangeNoMail(t *testing.T) {
+	s := notifytest.NewMailServer(t)
+	send := func(space string) string {
+		entry := strings.ReplaceAll(`{to: "_{{ .CommonLabels.severity }}_@example.org,_Jörg <_j@example.org_>_", from: "_Älerts <a@example.org>_",`+
+			` headers: {Cc: "_c@example.org_", Reply-To: "_\"Ops @  Acme\" <r@example.org>_", Subject: "_Down_", X-Priority: "_1_"}}`, "_", space)
+		r := notifytest.LoadIntegrations(t, notifytest.MailConfig(s, entry), config.Options{})[0].Send(t.Context(), notifytest.Message())
+		if r.Err != nil || r.Warning != "" {
+			t.Fatalf("with %q: error %v, warning %q; want neither", space, r.Err, r.Warning)
+		}
+		got := s.TakeOnly(t)
+		headers, _ := notifytest.ReadMail(t, got.Text)
+		delete(headers, "Date")
+		delete(headers, "Content-Type") // it has a random boundary
+		return fmt.Sprint(got.From, got.To, headers)
+	}
+	want := send("")
+	for _, space := range []string{`\n`, `\r\n`, ` \n\n\t `} {
+		if got := send(space); got != want {
+			t.Errorf("with %q: got %s, want %s", space, got, want)
+		}
+	}
+}
+
+func TestLabelAddsNoHeaderOrCommand(t *testing.T) {
+	s := notifytest.NewMailServer(t)
+	entry := strings.ReplaceAll(`{to: "ops@example.org, _", headers: {From: "_", Cc: "_", Subject: "_", X-Team: "_"}}`, "_", "{{ .CommonLabels.owner }}")
+	integration := notifytest.LoadIntegrations(t, notifytest.MailConfig(s, entry), config.Options{})[0]
+	for _, owner := range []string{
+		"a@example.org\r\nBcc: evil@example.org", "a@example.org\rBcc: evil@example.org", "\nBcc: evil@example.org",
+		"a@example.org>\r\nRCPT TO:<evil@example.org", "a@example.org\nevil@example.org", "a@example.org\r\n\r\n.\r\nQUIT",
+	} {
+		m := notifytest.Message()
+		m.Alerts = []notify.MessageAlert{notifytest.NewAlert(false, "owner", owner)}
+		if r := integration.Send(t.Context(), m); r.Err != nil {
+			t.Fatalf("owner %q: %v", owner, r.Err)
+		}
+		got := s.TakeOnly(t)
+		if headers, _ := notifytest.ReadMail(t, got.Text); headers.Get("Bcc") != "" || !slices.Equal(got.To, []string{"ops@example.org"}) {
+			t.Errorf("owner %q: sent to %q with the headers %q, want only ops@example.org", owner, got.To, headers)
+		}
 	}
 }

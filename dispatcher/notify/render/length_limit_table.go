@@ -64,7 +64,7 @@ func structuredField(limit int, count func(string) int) field {
 // service has a default or the message has other recipients. A plain message leaves it empty only if
 // its template fails.
 func destinationField() field {
-	return field{max: noLimit, count: byteLen, structured: true, destination: true}
+	return field{max: noLimit, count: byteLen, structured: true, destination: true, sanitize: strings.TrimSpace}
 }
 
 func (f field) withSanitizer(sanitize func(string) string) field {
@@ -311,7 +311,7 @@ func withoutControls(s string) string {
 // pagerdutySeverity returns one of the four words that PagerDuty accepts. It may wake nobody for warning
 // and info, so an unknown word becomes error, which is also Alertmanager's default.
 func pagerdutySeverity(s string) string {
-	switch u := alert.ParseUrgency(s); u {
+	switch u := alert.ParseUrgency(strings.TrimSpace(s)); u {
 	case alert.UrgencyError, alert.UrgencyHigh, alert.UrgencyUnknown:
 		return "error"
 	default:

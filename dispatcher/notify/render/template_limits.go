@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"reflect"
+	"regexp"
 	"strings"
 
 	amconfig "github.com/prometheus/alertmanager/config"
@@ -82,9 +83,9 @@ func LimitsKey(service string, conf any) string {
 	return service
 }
 
-// applyLimits returns v with FitTemplate applied to every text that has a limit. path locates v in
-// the service's configuration, as in the keys of the limits table. The parts that change are
-// copied.
+// applyLimits returns v with FitTemplate applied to every text that has a limit, and with its
+// identifiers trimmed. path locates v in the service's configuration, as in the keys of the limits
+// table. The parts that change are copied.
 func applyLimits(v reflect.Value, service, path string) reflect.Value {
 	if _, ok := limits[service][path]; ok {
 		return mapStrings(v, func(text string) string { return FitTemplate(service, path, text) })
@@ -111,11 +112,25 @@ func applyLimits(v reflect.Value, service, path string) reflect.Value {
 			if hasLimits(service, fieldPath) {
 				c.Field(i).Set(applyLimits(v.Field(i), service, fieldPath))
 			}
+			if field := c.Field(i); field.Kind() == reflect.String && identifierKey.MatchString(YAMLKey(v.Type().Field(i))) {
+				field.SetString(trimmed(field.String()))
+			}
 		}
 		return c
 	default:
 		return v
 	}
+}
+
+// identifierKey matches the keys of the values that are parsed or looked up, unlike a message's texts.
+var identifierKey = regexp.MustCompile(`^(channel|color|device|href|name|phone_number|priority|project|sound|src|token|username|(\w+_)?(arn|id|key|link|type|url))$`)
+
+// trimmed makes a literal or a wrapped text, which is a single call, omit the white space around its value.
+func trimmed(text string) string {
+	if strings.HasPrefix(text, "{{") {
+		return strings.TrimSuffix(text, "}}") + "| trimSpace }}"
+	}
+	return strings.TrimSpace(text)
 }
 
 func hasLimits(service, path string) bool {
