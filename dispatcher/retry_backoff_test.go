@@ -163,7 +163,8 @@ func TestRetryAfterIsLimited(t *testing.T) {
 var notFound = notify.Result{Err: errRefused, Status: http.StatusNotFound}
 
 // After a permanent error, each node tries once, because the cause may be local. Retries follow for as
-// long as that many Alertmanagers would take turns, and then only once per group interval.
+// long as that many Alertmanagers would take turns, and then only once per group interval, counted
+// from the first failure.
 func TestPermanentFailure(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes    int
@@ -171,10 +172,12 @@ func TestPermanentFailure(t *testing.T) {
 		// pauses are the times between the requests, from the last node's first try.
 		pauses []time.Duration
 	}{
-		"one node":       {1, "5m", []time.Duration{5 * minute, 5 * minute}},
-		"two nodes":      {2, "5m", []time.Duration{15 * sec, 5 * minute, 5 * minute}},
-		"three nodes":    {3, "5m", []time.Duration{15 * sec, 15 * sec, 5 * minute, 5 * minute}},
-		"short interval": {3, "10s", []time.Duration{10 * sec, 10 * sec, 10 * sec, 10 * sec}},
+		"one node":                     {1, "5m", []time.Duration{5 * minute, 5 * minute}},
+		"two nodes":                    {2, "5m", []time.Duration{15 * sec, 4*minute + 45*sec, 5 * minute}},
+		"three nodes":                  {3, "5m", []time.Duration{15 * sec, 15 * sec, 4*minute + 30*sec, 5 * minute}},
+		"flush soon after the retries": {3, "40s", []time.Duration{15 * sec, 15 * sec, 10 * sec, 40 * sec, 40 * sec}},
+		"flush between the retries":    {3, "20s", []time.Duration{15 * sec, 15 * sec, 10 * sec, 20 * sec, 20 * sec}},
+		"short interval":               {3, "10s", []time.Duration{10 * sec, 10 * sec, 10 * sec, 10 * sec}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, c.nodes, simpleConfig("1s", c.interval, "4h"), func(tc *testCluster) {
