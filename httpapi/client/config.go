@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -83,12 +85,14 @@ func (c *Client) Routes(ctx context.Context, rev uint64) (apitypes.Route, error)
 	return out.Route, err
 }
 
-// TestRoutes returns the routes that match an alert with the given labels. Each label has the form
-// name=value. It uses version rev of the configuration, or the active version if rev is 0. Unless
-// at is zero, it also applies the routes' time intervals at that time.
-func (c *Client) TestRoutes(ctx context.Context, rev uint64, labels []string, at time.Time) (apitypes.RouteTestResult, error) {
+// TestRoutes returns the routes that match an alert with the given labels. It uses version rev of
+// the configuration, or the active version if rev is 0. Unless at is zero, it also applies the
+// routes' time intervals at that time.
+func (c *Client) TestRoutes(ctx context.Context, rev uint64, labels map[string]string, at time.Time) (apitypes.RouteTestResult, error) {
 	query := revQuery(rev)
-	query["label"] = labels
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		query.Add("label", name+"="+labels[name])
+	}
 	if !at.IsZero() {
 		query.Set("at", at.Format(time.RFC3339))
 	}

@@ -72,7 +72,8 @@ var matcherPattern = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(
 
 // splitSearch splits a search text into lowercase words and matchers.
 func splitSearch(query string) (words, matchers []string) {
-	matchers = matcherPattern.FindAllString(query, -1)
+	matchers, query = match.CutSelector(query)
+	matchers = append(matchers, matcherPattern.FindAllString(query, -1)...)
 	rest := matcherPattern.ReplaceAllString(query, " ")
 	for _, w := range strings.FieldsFunc(rest, func(r rune) bool { return strings.ContainsRune(" \t\n,{}\"", r) }) {
 		words = append(words, strings.ToLower(w))

@@ -23,3 +23,20 @@ func TestSuggestedMatchersCanBePasted(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchAndFormTakeSelectors(t *testing.T) {
+	for text, want := range map[string]string{
+		`{job="node", instance="db1"}`:      `job="node",instance="db1"`,
+		`Down{job="node"}`:                  `alertname="Down",job="node"`,
+		`Down{}`:                            `alertname="Down"`,
+		` Down{ job =~ "a{2}", }, env=prod`: `alertname="Down",job=~"a{2}",env="prod"`,
+		`query="up{job=\"node\"}"`:          `query="up{job=\"node\"}"`,
+	} {
+		if search := parseAlertQuery(url.Values{"q": {text}}); search.Matchers != want {
+			t.Errorf("the search for %s has the matchers %s, want %s: %s", text, search.Matchers, want, search.Problem)
+		}
+		if ms, err := parseFormMatchers([]string{text}); matchersText(ms) != want {
+			t.Errorf("parseFormMatchers(%s) = %v, %v; want %s", text, ms, err, want)
+		}
+	}
+}

@@ -261,7 +261,9 @@ var listEndPattern = regexp.MustCompile(`^(.*"[\s,]*|[^{]*)\}[\s,]*$`)
 func parseFormMatchers(texts []string) ([]*labels.Matcher, error) {
 	var parts []string
 	for _, text := range texts {
-		for _, part := range match.Split(text) {
+		selector, rest := match.CutSelector(text)
+		parts = append(parts, selector...)
+		for _, part := range match.Split(rest) {
 			parts = append(parts, listEndPattern.ReplaceAllString(strings.TrimLeft(part, "{ "), "$1"))
 		}
 	}

@@ -47,7 +47,7 @@ func newAckCmd(s Streams) *cobra.Command {
 		if _, err := parseMatchers(args); err != nil {
 			return err
 		}
-		req.TTL, req.Matchers = int64(time.Duration(d).Seconds()), withAlertname(args)
+		req.TTL, req.Matchers = int64(time.Duration(d).Seconds()), expandMatchers(args)
 		req.By = r.author(req.By)
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, req) })
 	}
@@ -146,14 +146,14 @@ func (r *remote) selectAcks(cmd *cobra.Command, args []string, confirmed bool) (
 		return nil, err
 	}
 	err = r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		acks, err = c.MatchingAcks(ctx, withAlertname(args))
+		acks, err = c.MatchingAcks(ctx, expandMatchers(args))
 		return err
 	})
 	switch {
 	case err != nil:
 		return nil, err
 	case len(acks) == 0:
-		return nil, fmt.Errorf("no acknowledged alert matches %s\nHint: `tocsin ack list` lists the acknowledgements", strings.Join(withAlertname(args), " "))
+		return nil, fmt.Errorf("no acknowledged alert matches %s\nHint: `tocsin ack list` lists the acknowledgements", strings.Join(expandMatchers(args), " "))
 	case len(acks) == 1 || confirmed:
 		return acks, nil
 	}

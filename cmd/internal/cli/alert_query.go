@@ -148,7 +148,7 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 			if _, err := parseMatchers(args); err != nil {
 				return err
 			}
-			q.Filter = withAlertname(args)
+			q.Filter = expandMatchers(args)
 			if all {
 				q.Active = true
 				q.Silenced = true

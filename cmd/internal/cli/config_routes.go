@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -66,11 +67,15 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 					return usageErrorf("%q is not LABEL=VALUE", a)
 				}
 			}
+			labels, err := parseLabels(args)
+			if err != nil {
+				return err
+			}
 			at, err := r.con.confirmTime("--at", atText, walltime.Next, r.con.now())
 			if err != nil {
 				return err
 			}
-			matched, err := r.testRoutes(cmd, source, args, at)
+			matched, err := r.testRoutes(cmd, source, labels, at)
 			if err != nil {
 				return err
 			}
@@ -165,7 +170,7 @@ func drawRoute(w io.Writer, route *apitypes.Route, linePrefix, childPrefix strin
 	}
 }
 
-func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []string, at time.Time) (apitypes.RouteTestResult, error) {
+func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels map[string]string, at time.Time) (apitypes.RouteTestResult, error) {
 	if source.file != "" {
 		v, tree, err := loadRoutes(source.file)
 		if err != nil {
@@ -175,7 +180,8 @@ func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []st
 		if err != nil {
 			return apitypes.RouteTestResult{}, err
 		}
-		return matchRoutes(v, tree, policies, labels, at)
+		maps.DeleteFunc(labels, func(_, value string) bool { return value == "" })
+		return admin.MatchRoutes(v, tree, policies, alert.NewLabels(labels), at)
 	}
 	var out apitypes.RouteTestResult
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
@@ -201,17 +207,4 @@ func loadRoutes(file string) (*model.ConfigVersion, *route.Tree, error) {
 		return nil, nil, problems
 	}
 	return v, tree, err
-}
-
-// matchRoutes returns the routes that match an alert with these labels. Each label has the form
-// name=value.
-func matchRoutes(v *model.ConfigVersion, tree *route.Tree, policies map[string]config.Policy, labels []string, at time.Time) (apitypes.RouteTestResult, error) {
-	set := make(map[string]string)
-	for _, l := range labels {
-		if name, value, _ := strings.Cut(l, "="); value != "" {
-			set[name] = value
-		}
-	}
-	ls := alert.NewLabels(set)
-	return admin.MatchRoutes(v, tree, policies, ls, at)
 }

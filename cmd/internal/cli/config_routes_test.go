@@ -41,7 +41,7 @@ func TestConfigRoutes(t *testing.T) {
 	if got := n.run("config", "routes", "test", "team=db", "severity=page", "--rev", "3"); got.code != 0 || got.out != "pager,pager\n" {
 		t.Errorf("got %+v, want pager,pager", got)
 	}
-	if requested := n.requests[1].line; requested != "GET /api/tocsin/v1/config/routes/test?label=team%3Ddb&label=severity%3Dpage&rev=3" {
+	if requested := n.requests[1].line; requested != "GET /api/tocsin/v1/config/routes/test?label=severity%3Dpage&label=team%3Ddb&rev=3" {
 		t.Errorf("got %+v, want both labels and the version in the query", requested)
 	}
 }

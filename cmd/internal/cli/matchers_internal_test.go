@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"maps"
 	"os/exec"
 	"strings"
@@ -61,6 +62,31 @@ func TestOneMatcherPerArgument(t *testing.T) {
 	} {
 		if ms, err := parseMatchers([]string{arg}); (err == nil) != isValid {
 			t.Errorf("parseMatchers(%s) = %v, %v; want valid: %t", arg, ms, err, isValid)
+		}
+	}
+}
+
+func TestSelectors(t *testing.T) {
+	const refused = "[]"
+	for arg, want := range map[string]string{
+		`{job="node", instance="db1"}`:           `[job="node" instance="db1"]`,
+		`Down{job="node"}`:                       `[alertname="Down" job="node"]`,
+		`Down{}`:                                 `[alertname="Down"]`,
+		`{}`:                                     `[alertname="{}"]`, // it must not select everything
+		" {\n  a != b,\n  c!~\"\",\n}\n":         `[a!="b" c!~""]`,
+		`{"host.name"=~"db{2,3}", a="}, b=\"c"}`: `[host.name=~"db{2,3}" a="}, b=\"c"]`,
+		`query="up{job=\"node\"}"`:               `[query="up{job=\"node\"}"]`,
+		`{job=node instance=db1}`:                refused,
+		`{job= instance=db1}`:                    refused,
+		`{job='node'}`:                           refused,
+		`Down{job="node"`:                        refused,
+		`up{job="node"} == 0`:                    refused,
+		`{a="b"} or {a="c"}`:                     refused,
+		`Disk full{job="node"}`:                  refused,
+		`{job=~"("}`:                             refused,
+	} {
+		if ms, err := parseMatchers([]string{arg}); fmt.Sprint(ms) != want || (err != nil) != (want == refused) {
+			t.Errorf("parseMatchers(%s) = %v, %v; want %s", arg, ms, err, want)
 		}
 	}
 }

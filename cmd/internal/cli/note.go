@@ -38,7 +38,7 @@ func newNoteAddCmd(r *remote) *cobra.Command {
 		if _, err := parseMatchers(args); err != nil {
 			return err
 		}
-		req.Matchers = withAlertname(args)
+		req.Matchers = expandMatchers(args)
 		req.By = r.author(req.By)
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			note, err := c.AddNote(ctx, req)

@@ -54,7 +54,7 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 	}
 	if flags.dryRun {
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			return r.previewSilence(ctx, c, withAlertname(args))
+			return r.previewSilence(ctx, c, expandMatchers(args))
 		})
 	}
 	if flags.comment == "" {

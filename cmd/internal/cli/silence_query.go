@@ -36,7 +36,7 @@ func newSilenceQueryCmd(r *remote) *cobra.Command {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Silences(ctx, withAlertname(args))
+				all, err := c.Silences(ctx, expandMatchers(args))
 				if err != nil {
 					return err
 				}

@@ -53,7 +53,7 @@ func (r *remote) changeSilences(cmd *cobra.Command, selectors []string, change s
 		return err
 	}
 	if len(matchers) > 0 {
-		matched, err := r.confirmedSilences(cmd, matchers, change.recurringOnly)
+		matched, err := r.confirmedSilences(cmd, expandMatchers(matchers), change.recurringOnly)
 		if err != nil {
 			return err
 		}

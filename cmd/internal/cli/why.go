@@ -26,7 +26,7 @@ func newWhyCmd(s Streams) *cobra.Command {
 			return err
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			result, err := c.Why(ctx, withAlertname(args))
+			result, err := c.Why(ctx, expandMatchers(args))
 			if err != nil {
 				return err
 			}
