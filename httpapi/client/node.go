@@ -22,7 +22,7 @@ type node struct {
 	displayAddress string
 }
 
-// errInvalidAddress is wrapped by the errors of New and ParseAddress.
+// errInvalidAddress does not quote the address, which may contain a password.
 var errInvalidAddress = errors.New("not an address such as http://127.0.0.1:9093")
 
 const socketScheme = "unix://"
@@ -119,7 +119,7 @@ func ParseAddress(address string) (*url.URL, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, fmt.Errorf("%q: %w", address, errInvalidAddress)
+		return nil, errInvalidAddress
 	}
 	return u, nil
 }

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
+	commoncfg "github.com/prometheus/common/config"
 	"github.com/spf13/cobra"
 
 	"tocsin/fsm/model"
@@ -22,6 +24,9 @@ type remote struct {
 	timeout time.Duration
 	// tokenFile is the path of a file that contains an API token. It may be empty.
 	tokenFile string
+	// httpConfigFile is the path of a file in the format of Prometheus's http_config. It may be empty.
+	httpConfigFile string
+	httpConfig     commoncfg.HTTPClientConfig // the content of that file, once transport has read it
 }
 
 // withRemoteFlags adds --address, --token-file and related flags to cmd and its subcommands. It
@@ -35,6 +40,7 @@ func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	fs := cmd.PersistentFlags()
 	fs.StringVar(&r.address, "address", address, "Address of a node's API, or unix:///PATH. Separate several addresses with commas to fail over. Defaults to $TOCSIN_ADDRESS, then to the local admin socket if it is reachable.")
 	fs.StringVar(&r.tokenFile, "token-file", os.Getenv("TOCSIN_TOKEN_FILE"), "File containing an API token. Defaults to $TOCSIN_TOKEN_FILE.")
+	fs.StringVar(&r.httpConfigFile, "http.config.file", "", "File with a CA, a client certificate, credentials or a proxy, as for amtool and promtool.")
 	fs.StringVarP(&r.con.output, "output", "o", formatTable, "Output format: table, wide (no truncation) or json.")
 	fs.BoolVar(&r.con.utc, "utc", false, "Show absolute times in UTC instead of relative or local times.")
 	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "Timeout for API requests.")
@@ -61,11 +67,38 @@ func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(r.resolveAddress(cmd), client.Options{Transport: http.DefaultTransport, Token: token})
+	transport, err := r.transport()
+	if err != nil {
+		return nil, usageErrorf("--http.config.file %s: %w", r.httpConfigFile, err)
+	}
+	c, err := client.New(r.resolveAddress(cmd), client.Options{Transport: transport, Token: token})
 	if err != nil {
 		return nil, usageError{fmt.Errorf("--address: %w", err)}
 	}
 	return c, nil
+}
+
+// quotingError matches the errors of the YAML and URL parsers, which may quote a password.
+var quotingError = regexp.MustCompile(`^(?:yaml:|parse ")(?: unmarshal errors:)?\s*(line \d+: )?`)
+
+// transport returns the transport that --http.config.file describes, or the default.
+func (r *remote) transport() (http.RoundTripper, error) {
+	if r.httpConfigFile == "" {
+		return http.DefaultTransport, nil
+	}
+	conf, _, err := commoncfg.LoadHTTPConfigFile(r.httpConfigFile)
+	if err != nil {
+		if found := quotingError.FindStringSubmatch(err.Error()); found != nil {
+			err = fmt.Errorf("%sinvalid YAML, key or URL\nHint: see `tocsin help access` for the format", found[1])
+		}
+		return nil, err
+	}
+	hasCredentials := conf.BasicAuth != nil || conf.Authorization != nil || conf.OAuth2 != nil
+	if hasCredentials && (r.tokenFile != "" || strings.Contains(r.address, "@") || strings.Contains(r.address, socketScheme)) {
+		return nil, errors.New("the file has credentials, and so does the command\nHint: use only one of this file, --token-file or TOCSIN_TOKEN_FILE, a user in the address, and the admin socket")
+	}
+	r.httpConfig = *conf
+	return commoncfg.NewRoundTripperFromConfig(*conf, "tocsin")
 }
 
 // author returns the author of a change: the given name, or else the user's. With a token, the

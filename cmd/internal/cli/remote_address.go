@@ -29,11 +29,12 @@ const (
 // resolveAddress returns the addresses to call. --address is used as it is. If TOCSIN_ADDRESS lists
 // the node on this machine, that node is called first, through its admin socket. Without either
 // setting, the result is the admin socket if one is reachable, and the default address otherwise.
+// The socket is never chosen with --http.config.file, which it would ignore.
 func (r *remote) resolveAddress(cmd *cobra.Command) string {
 	switch {
 	case r.usesVariableAnonymously(cmd):
 		return preferAdminSocket(cmd.Context(), r.address, findAdminSocket(isSocketReachable))
-	case isAddressFlagSet(cmd) || os.Getenv(addressVariable) != "" || r.address != defaultAddress:
+	case isAddressFlagSet(cmd) || os.Getenv(addressVariable) != "" || r.address != defaultAddress || r.httpConfigFile != "":
 		return r.address
 	}
 	return cmp.Or(findAdminSocket(isSocketReachable), r.address)
@@ -48,7 +49,7 @@ func isAddressFlagSet(cmd *cobra.Command) bool {
 // carry no credentials. Credentials rule out the admin socket, because they may restrict the caller
 // to a team.
 func (r *remote) usesVariableAnonymously(cmd *cobra.Command) bool {
-	return !isAddressFlagSet(cmd) && r.address == os.Getenv(addressVariable) && r.tokenFile == "" &&
+	return !isAddressFlagSet(cmd) && r.address == os.Getenv(addressVariable) && r.tokenFile == "" && r.httpConfigFile == "" &&
 		!strings.Contains(r.address, "@") && !strings.Contains(r.address, socketScheme)
 }
 

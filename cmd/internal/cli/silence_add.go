@@ -79,7 +79,7 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 
 // previewSilence lists the alerts that a new silence with the requested matchers would mute.
 func (r *remote) previewSilence(ctx context.Context, c *client.Client, requested []string) error {
-	if r.tokenFile == "" { // only a token can belong to a team
+	if r.tokenFile == "" && r.httpConfig.Authorization == nil { // only a token can belong to a team
 		return r.queryAlerts(ctx, c, queryAllStates(requested))
 	}
 	matchers, err := c.SilenceMatchers(ctx, requested)
