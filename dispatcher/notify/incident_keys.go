@@ -52,7 +52,7 @@ func makeKeysOverridable(rc amconfig.Receiver, o Options) map[any]*incidentKey {
 		}
 		keys[conf] = &incidentKey{text, o}
 		if !strings.Contains(text, "{{") {
-			return text
+			return strings.TrimSpace(text)
 		}
 		return overridable
 	}
@@ -83,7 +83,7 @@ func (k *incidentKey) render(ctx context.Context, m *Message) string {
 	if err != nil {
 		return ""
 	}
-	return key
+	return strings.TrimSpace(key)
 }
 
 // SameIncidentKey reports whether both integrations are configured with the same incident key. It

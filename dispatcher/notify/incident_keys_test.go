@@ -39,3 +39,17 @@ func TestResolveGoesToEveryKey(t *testing.T) {
 		})
 	}
 }
+
+// The ledger's keys are encrypted with the wrapped template, so the wrapping is a stored format.
+func TestStoredKeysStayReadable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const config = "pagerduty_configs: [{routing_key: 'key-{{ .CommonLabels.severity }}'"
+		var last string
+		s := notifytest.NewGroupSender(t, config, func(_ http.ResponseWriter, _ *http.Request, body string) { last = body })
+		s.Data = model.Data{{Key: "tocsin.open.keys", Str: "cNwNNPbW1JBVeFWt1j/qN/UhROSp6Zna9oE/QmL6hRFPfR8"}}
+		s.Send(model.ReasonAllResolved, "new")
+		if !strings.Contains(last, `"key-old"`) {
+			t.Errorf("the last request is %s, want it to resolve the incident under key-old", last)
+		}
+	})
+}

@@ -18,11 +18,11 @@ func TestWhiteSpaceAroundIdentifiers(t *testing.T) {
 	value := regexp.MustCompile(`<(.*?)>`)
 	for name, settings := range map[string]string{
 		"jira":       "api_url: 'https://a.test/rest/api/2', project: <P>, issue_type: <Bug>, priority: <High>, labels: [<db>]",
-		"mattermost": "webhook_url: 'https://a.test', channel: <ops>",
+		"mattermost": "webhook_url: 'https://a.test', channel: <ops>, priority: {priority: <urgent>}",
 		"opsgenie":   "api_url: 'https://a.test/', api_key: <k>, priority: <P2>, responders: [{type: team, name: <db>}, {type: user, username: <ann>}]",
 		"pagerduty":  "url: 'https://a.test', routing_key: <k>, severity: <warning>, links: [{href: <https://b.test>}]",
 		"pushover":   "user_key: <u>, token: <k>, priority: <-1>, sound: <siren>, device: <phone>",
-		"slack":      "api_url: 'https://a.test', channel: <#ops>, color: <danger>, title_link: <https://b.test>",
+		"slack":      "api_url: 'https://a.test', channel: <#ops>, color: <danger>, title_link: <https://b.test>, actions: [{type: <button>, text: t, url: <https://b.test>}]",
 		"sns":        "api_url: <https://a.test>, topic_arn: <t.fifo>, sigv4: {region: r, access_key: a, secret_key: hush}",
 		"victorops":  "api_url: 'https://a.test/', api_key: k, routing_key: <r>, message_type: <WARNING>",
 		"webhook":    "url: 'https://a.test', payload: {To: <+15550100>, Body: text}",

@@ -43,8 +43,8 @@ func notTemplated(f reflect.StructField) bool {
 	return isClientConfig || isCredential || strings.HasSuffix(key, "_file")
 }
 
-// WithLimits returns a copy of rc whose templates run in the sandbox, and whose texts are shortened
-// to their services' limits.
+// WithLimits returns a copy of rc whose templates run in the sandbox, whose texts are shortened to
+// their services' limits, and whose identifiers are trimmed.
 func WithLimits(rc amconfig.Receiver) amconfig.Receiver {
 	v := reflect.ValueOf(&rc).Elem()
 	for i := range v.NumField() {
@@ -107,12 +107,11 @@ func applyLimits(v reflect.Value, service, path string) reflect.Value {
 	case reflect.Struct:
 		c := reflect.New(v.Type()).Elem()
 		c.Set(v)
-		for i := range v.NumField() {
-			fieldPath := strings.TrimPrefix(path+"."+v.Type().Field(i).Name, ".")
-			if hasLimits(service, fieldPath) {
-				c.Field(i).Set(applyLimits(v.Field(i), service, fieldPath))
+		for f, field := range c.Fields() {
+			if f.IsExported() && !notTemplated(f) && !field.IsZero() {
+				field.Set(applyLimits(field, service, strings.TrimPrefix(path+"."+f.Name, ".")))
 			}
-			if field := c.Field(i); field.Kind() == reflect.String && identifierKey.MatchString(YAMLKey(v.Type().Field(i))) {
+			if field.Kind() == reflect.String && identifierKey.MatchString(YAMLKey(f)) {
 				field.SetString(trimmed(field.String()))
 			}
 		}
@@ -123,7 +122,8 @@ func applyLimits(v reflect.Value, service, path string) reflect.Value {
 }
 
 // identifierKey matches the keys of the values that are parsed or looked up, unlike a message's texts.
-var identifierKey = regexp.MustCompile(`^(channel|color|device|href|name|phone_number|priority|project|sound|src|token|username|(\w+_)?(arn|id|key|link|type|url))$`)
+// Package notify trims incident keys itself, because their wrapped text encrypts data in the ledger.
+var identifierKey = regexp.MustCompile(`^(channel|color|device|href|name|phone_number|priority|project|sound|src|style|token|user_key|username|(\w+_)?(arn|emoji|id|link|type|url))$`)
 
 // trimmed makes a literal or a wrapped text, which is a single call, omit the white space around its value.
 func trimmed(text string) string {
@@ -131,15 +131,6 @@ func trimmed(text string) string {
 		return strings.TrimSuffix(text, "}}") + "| trimSpace }}"
 	}
 	return strings.TrimSpace(text)
-}
-
-func hasLimits(service, path string) bool {
-	for p := range limits[service] {
-		if rest, ok := strings.CutPrefix(p, path); ok && (rest == "" || rest[0] == '.') {
-			return true
-		}
-	}
-	return false
 }
 
 // mapStrings returns a copy of v with transform applied to every non-empty string except map keys.
