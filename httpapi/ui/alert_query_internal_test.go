@@ -28,6 +28,7 @@ func TestSearchAndFormTakeSelectors(t *testing.T) {
 	for text, want := range map[string]string{
 		`{job="node", instance="db1"}`:      `job="node",instance="db1"`,
 		`Down{job="node"}`:                  `alertname="Down",job="node"`,
+		`{job!='node'}`:                     `job!="node"`,
 		`Down{}`:                            `alertname="Down"`,
 		` Down{ job =~ "a{2}", }, env=prod`: `alertname="Down",job=~"a{2}",env="prod"`,
 		`query="up{job=\"node\"}"`:          `query="up{job=\"node\"}"`,

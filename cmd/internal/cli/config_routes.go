@@ -55,21 +55,27 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 	var tree bool
 	var atText string
 	cmd := &cobra.Command{
-		Use:   "test [LABEL=VALUE...]",
+		Use:   "test [LABEL=VALUE... | SELECTOR]",
 		Short: "Show which receivers get an alert with these labels",
 		Long: "Show which receivers get an alert with these labels, in configuration order. Without\n" +
 			"labels, it shows the default receiver. The matching routes are also shown in a\n" +
 			"terminal or with --tree. With --verify.receivers, the exit code is 1 if the\n" +
 			"receivers differ. With --at, routes that a time interval mutes then are left out.",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			labels := make(map[string]string)
 			for _, a := range args {
-				if i := strings.IndexByte(a, '='); i < 1 {
+				switch name, value, ok := strings.Cut(a, "="); {
+				case strings.Contains(name, "{"):
+					selector, err := parseLabels([]string{a})
+					if err != nil {
+						return err
+					}
+					maps.Copy(labels, selector)
+				case ok && name != "":
+					labels[name] = value
+				default:
 					return usageErrorf("%q is not LABEL=VALUE", a)
 				}
-			}
-			labels, err := parseLabels(args)
-			if err != nil {
-				return err
 			}
 			at, err := r.con.confirmTime("--at", atText, walltime.Next, r.con.now())
 			if err != nil {

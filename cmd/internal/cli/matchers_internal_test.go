@@ -78,7 +78,10 @@ func TestSelectors(t *testing.T) {
 		`query="up{job=\"node\"}"`:               `[query="up{job=\"node\"}"]`,
 		`{job=node instance=db1}`:                refused,
 		`{job= instance=db1}`:                    refused,
-		`{job='node'}`:                           refused,
+		`{job!='node', a=~'b\\.c'}`:              `[job!="node" a=~"b\\.c"]`,
+		"{job=`node`}":                           `[job="node"]`,
+		`ALERTS{alertname="Down"}`:               refused,
+		`Down {job="node"}`:                      refused, // in the search, that is a word and a matcher
 		`Down{job="node"`:                        refused,
 		`up{job="node"} == 0`:                    refused,
 		`{a="b"} or {a="c"}`:                     refused,

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 )
@@ -22,12 +23,28 @@ func TestCommandsTakeSelectors(t *testing.T) {
 		return requests.String()
 	}
 	for _, command := range []string{
-		"ack", "ack end", "alert add", "alert query", "config routes test", "deliveries", "note add -c x", "why",
+		"ack", "ack end", "alert add", "alert query", "deliveries", "note add -c x", "why",
 		"silence add --dry-run", "silence expire", "silence next", "silence query", "silence update -c x",
 	} {
 		want := requestsOf(command, `alertname="Down"`, `job="node"`, `instance="db1"`)
 		if got := requestsOf(command, `Down{job="node", instance="db1"}`); got != want || !strings.Contains(got, "db1") {
 			t.Errorf("%s: requested %s, want %s", command, got, want)
+		}
+	}
+}
+
+// Only a selector is parsed. Any other argument is a label whose value is taken literally.
+func TestRouteTestLabels(t *testing.T) {
+	for arg, want := range map[string][]string{
+		`Down{job="node"}`: {"alertname=Down", "job=node"},
+		`uri=/a/{id}`:      {`uri=/a/{id}`},
+		`dn=CN=a,OU=b`:     {`dn=CN=a,OU=b`},
+		`path=C:\new`:      {`path=C:\new`},
+		`path=~/x`:         {`path=~/x`},
+	} {
+		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/config/routes/test": {body: "{}"}})
+		if got := n.run("config", "routes", "test", arg); got.code != 0 || !strings.HasSuffix(n.requests[0].line, url.Values{"label": want}.Encode()) {
+			t.Errorf("%s: got %+v after %v, want the labels %q", arg, got, n.requests, want)
 		}
 	}
 }
