@@ -70,6 +70,8 @@ func (n *node) transportError(r request, err error) error {
 	unsent := errors.As(err, &dial) && dial.Op == "dial"
 	err = transportCause(err)
 	switch {
+	case strings.Contains(err.Error(), "certificate"): // crypto/tls exports no type for a peer's alert
+		return fmt.Errorf("cannot reach %s: %w\nHint: pass the CA and your client certificate with --http.config.file; see `tocsin help access`", n.displayAddress, err)
 	case r.method != http.MethodGet && !unsent:
 		return fmt.Errorf("no response from %s: %w\nHint: the request may have taken effect, so check before you repeat it", n.displayAddress, err)
 	case errors.Is(err, errTimeout):

@@ -22,9 +22,6 @@ type node struct {
 	displayAddress string
 }
 
-// errInvalidAddress does not quote the address, which may contain a password.
-var errInvalidAddress = errors.New("not an address such as http://127.0.0.1:9093")
-
 const socketScheme = "unix://"
 
 func newNode(address string, o Options) (*node, error) {
@@ -119,7 +116,7 @@ func ParseAddress(address string) (*url.URL, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, errInvalidAddress
+		return nil, errors.New("not an address such as http://127.0.0.1:9093") // the input may contain a password
 	}
 	return u, nil
 }

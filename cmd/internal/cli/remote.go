@@ -95,13 +95,13 @@ func (r *remote) transport() (http.RoundTripper, error) {
 	}
 	hasCredentials := conf.BasicAuth != nil || conf.Authorization != nil || conf.OAuth2 != nil
 	if hasCredentials && (r.tokenFile != "" || strings.Contains(r.address, "@") || strings.Contains(r.address, socketScheme)) {
-		return nil, errors.New("the file has credentials, and so does the command\nHint: use only one of this file, --token-file or TOCSIN_TOKEN_FILE, a user in the address, and the admin socket")
+		return nil, errors.New("the file has credentials, so it cannot be used with --token-file, TOCSIN_TOKEN_FILE, a user in the address or the admin socket\nHint: remove one of them; to send both a password and a token, see `tocsin help access`")
 	}
 	r.httpConfig = *conf
 	return commoncfg.NewRoundTripperFromConfig(*conf, "tocsin")
 }
 
-// author returns the author of a change: the given name, or else the user's. With a token, the
+// author returns the author of a change: the given name, or else the user's. With a token file, the
 // default is "" instead, so that the node fills in the token's name.
 func (r *remote) author(name string) string {
 	if name == "" && r.tokenFile == "" {

@@ -34,6 +34,9 @@ func TestHTTPConfigFile(t *testing.T) {
 		"ca.yml", "tls_config: {ca_file: cert.pem}",
 		"cert.yml", certificate,
 		"token.yml", certificate+"authorization: {credentials_file: token}")
+	if got := run("", "token", "list", "--address", server.URL); !strings.Contains(got.err, "--http.config.file") {
+		t.Errorf("without the file: got %+v, want a hint at the flag", got)
+	}
 	for _, c := range []struct {
 		file, tokenFile string
 		want            int
