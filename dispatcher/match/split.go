@@ -2,7 +2,12 @@ package match
 
 import "regexp"
 
-const quotedPattern = `"(?:[^"\\]|\\.)*"`
+const (
+	quotedPattern = `"(?:[^"\\]|\\.)*"`
+	wordPattern   = `[^\s"'\x60=!~,{}]+`
+	namePattern   = quotedPattern + `|` + wordPattern
+	valuePattern  = namePattern + `|'(?:[^'"\\]|\\\\)*'|\x60[^\x60"\\]*\x60` // only what means the same in double quotes
+)
 
 // nextPattern finds a separator, a name and an operator; its group begins after the separator. It
 // also finds quoted text, closed or not, so that the search skips it.
@@ -20,12 +25,6 @@ func Split(text string) []string {
 	}
 	return append(parts, text[start:])
 }
-
-const (
-	wordPattern  = `[^\s"'\x60=!~,{}]+`
-	namePattern  = quotedPattern + `|` + wordPattern
-	valuePattern = namePattern + `|'(?:[^'"\\]|\\\\)*'|\x60[^\x60"\\]*\x60` // only what means the same in double quotes
-)
 
 var (
 	pairPattern     = regexp.MustCompile(`(` + namePattern + `)\s*(=|!=|=~|!~)\s*(` + valuePattern + `)`)
