@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	upstream "github.com/prometheus/alertmanager/notify"
@@ -35,6 +36,21 @@ func WithCause(err, cause error) error {
 		return &rewordedError{text, err}
 	}
 	return err
+}
+
+// WithMaskedURL returns the error of a request with a message that shows the URL as [MaskURL] does. It
+// leaves an invalid URL to [Attempt.Mask], which hides all of it.
+func WithMaskedURL(err error) error {
+	failed, ok := errors.AsType[*url.Error](err)
+	if !ok {
+		return err
+	}
+	u, parseErr := url.Parse(failed.URL)
+	if parseErr != nil {
+		return err
+	}
+	masked := url.Error{Op: failed.Op, URL: MaskURL(u), Err: failed.Err}
+	return &rewordedError{masked.Error(), err}
 }
 
 // rewordedError replaces the message of an error.
