@@ -2,6 +2,7 @@ package notify_test
 
 import (
 	htmltemplate "html/template"
+	"log/slog"
 	"net/http/httptest"
 	"net/url"
 	"reflect"
@@ -53,7 +54,7 @@ func stringSetters(typ reflect.Type, path, text string) map[string]func(reflect.
 		})
 	case reflect.Struct:
 		for f := range typ.Fields() {
-			connection := slices.Contains([]string{"HTTPConfig", "TLSConfig", "Sigv4", "Smarthost", "Hello", "URL"}, f.Name) && f.Type != value.Type()
+			connection := slices.Contains([]string{"HTTPConfig", "TLSConfig", "Sigv4", "Smarthost", "Hello", "URL"}, f.Name) && f.Type.Kind() != reflect.String
 			if f.IsExported() && !f.Anonymous && !connection && !strings.HasSuffix(f.Name, "File") && !strings.HasPrefix(f.Name, "Auth") || strings.HasPrefix(f.Name, "Author") {
 				descend(f.Type, strings.TrimPrefix(path+"."+f.Name, "."), func(v reflect.Value) reflect.Value { return v.FieldByIndex(f.Index) })
 			}
@@ -62,8 +63,18 @@ func stringSetters(typ reflect.Type, path, text string) map[string]func(reflect.
 	return all
 }
 
-// The test puts a failing template into each string of each integration in turn.
-func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
+// editedField is an integration in which one string has been replaced.
+type editedField struct {
+	name, path string
+	conf       any
+	// required is set for destinations and credentials, and for options that are not templates.
+	required bool
+	// send sends a message to a working service, and returns the result and the log.
+	send func() (notify.Result, string)
+}
+
+// eachField puts value into each string of each integration in turn.
+func eachField(t *testing.T, value string, visit func(editedField)) {
 	const sns = "api_url: 'URL', sigv4: {region: r, access_key: a, secret_key: hush}, "
 	const snsRequired = "APIUrl TopicARN PhoneNumber TargetARN"
 	mail := notifytest.NewMailServer(t)
@@ -74,7 +85,7 @@ func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
 		t.Fatal(err)
 	}
 	tmpl.ExternalURL = &url.URL{Scheme: "http", Host: "tocsin.example"}
-	// required lists the destinations and credentials, and options that are not templates.
+	visited := make(map[string]bool)
 	for _, c := range []struct{ name, config, required string }{
 		{"discord", "webhook_url: 'URL'", ""},
 		{"email", "to: a@example.com", "To From Hello"},
@@ -93,7 +104,8 @@ func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
 		{"telegram", "api_url: 'URL', bot_token: '1:hush', chat_id: 1", "BotToken"},
 		{"victorops", "api_url: 'URL', api_key: k, routing_key: r", "RoutingKey"},
 		{"webex", "api_url: 'URL', room_id: r", "RoomID"},
-		{"webhook", "url: 'URL'", ""},
+		{"webhook", "url: 'URL'", "URL"},
+		{"webhook", "url: 'URL', payload: {a: b}", "URL"},
 		{"wechat", "api_url: 'URL', api_secret: s, corp_id: c", "APISecret CorpID AgentID"},
 	} {
 		server := httptest.NewTLSServer(&notifytest.FakeService{Service: notifytest.Services[c.name]})
@@ -119,24 +131,41 @@ func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
 			panic("no integration of type " + c.name)
 		}
 		_, conf := load()
-		for path, set := range stringSetters(conf.Type(), "", notifytest.FailingTemplate) {
+		for path, set := range stringSetters(conf.Type(), "", value) {
 			if strings.Contains(path, "URL.") {
 				continue
 			}
 			rc, conf := load()
 			set(conf)
-			if slices.Contains(strings.Fields(c.required), path) {
-				if slices.ContainsFunc(notify.TextsOf(c.name, conf.Interface(), false), func(t notify.Text) bool { return t.Path == path && !t.Required }) {
-					t.Errorf("%s %s: TextsOf does not mark it as required", c.name, path)
-				}
-				continue
+			send := func() (notify.Result, string) {
+				var log strings.Builder
+				r := notify.Build(rc, notify.Options{
+					Template: tmpl, Identities: func(string, int) string { return c.name + "/1" },
+					Dial: dialOf(server, c.name), Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+				})
+				return r.Integrations[0].Send(t.Context(), notifytest.Message()), log.String()
 			}
-			r := notify.Build(rc, notify.Options{Template: tmpl, Identities: func(string, int) string { return c.name + "/1" }, Dial: dialOf(server, c.name)})
-			if r := r.Integrations[0].Send(t.Context(), notifytest.Message()); r.Err != nil {
-				t.Errorf("%s %s: %v", c.name, path, r.Err)
-			}
+			visit(editedField{c.name, path, conf.Interface(), slices.Contains(strings.Fields(c.required), path), send})
+			visited[c.name] = true
 		}
 	}
+	for f := range reflect.TypeFor[amconfig.Receiver]().Fields() {
+		if name, ok := strings.CutSuffix(render.YAMLKey(f), "_configs"); ok && !visited[name] {
+			t.Errorf("the test lacks a configuration for %s", name)
+		}
+	}
+}
+
+func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
+	eachField(t, notifytest.FailingTemplate, func(f editedField) {
+		if f.required {
+			if slices.ContainsFunc(notify.TextsOf(f.name, f.conf, false), func(t notify.Text) bool { return t.Path == f.path && !t.Required }) {
+				t.Errorf("%s %s: TextsOf does not mark it as required", f.name, f.path)
+			}
+		} else if r, _ := f.send(); r.Err != nil {
+			t.Errorf("%s %s: %v", f.name, f.path, r.Err)
+		}
+	})
 }
 
 // Alertmanager's Slack notifier leaves all fields empty that follow a failed one, such as the text and

@@ -1,0 +1,82 @@
+package notify
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+
+	"tocsin/dispatcher/text/sandbox"
+	"tocsin/dispatcher/text/wording"
+)
+
+// The error of a template quotes the failed action, and the sandbox's wrapper quotes the whole text. Any
+// string in them may be a key. No request has been sent, so transport.Attempt cannot know which ones are.
+
+// withoutTemplateStrings returns the message of err. If a template has failed, the message keeps the
+// position, the action, the cause and the names of templates, but no other string of the template.
+func withoutTemplateStrings(err error) string {
+	outer := findTemplateError(err)
+	if outer == nil {
+		return err.Error()
+	}
+	field, _, found := strings.Cut(err.Error(), outer.Error())
+	if !found || field == "" {
+		field = "template failed: "
+	}
+	cause := outer
+	if marked, ok := errors.AsType[*sandbox.RenderError](err); ok { // omit the wrapper
+		cause = marked
+	}
+	return field + shortenAction(maskStrings(cause.Error()))
+}
+
+// findTemplateError returns the outermost error of the template packages in err's tree, or nil. It goes by
+// the message, because a syntax error has no type of its own.
+func findTemplateError(err error) error {
+	if err == nil || strings.HasPrefix(err.Error(), "template: ") {
+		return err
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, inner := range joined.Unwrap() {
+			if found := findTemplateError(inner); found != nil {
+				return found
+			}
+		}
+	}
+	return findTemplateError(errors.Unwrap(err))
+}
+
+// quotedValue matches a value in a template's error. The closing quote is optional, because the sandbox
+// truncates long errors. The only group captures the words that introduce the name of a template.
+var quotedValue = regexp.MustCompile(`(?s)` + strings.Join([]string{
+	`(: executing |: template |\{\{template |no such template )"[^"]*"`, // : executing "slack.title"
+	`"(?:\\.|[^"])*"?`,   // "KEY"
+	`\B'(?:\\.|[^'])*'?`, // 'KEY', but not the apostrophe in can't
+	"`[^`]*`?",           // `KEY`
+	`map\[[^]]*:.*`,      // map[db:KEY] and all after it, but not the type map[string]any
+}, "|"))
+
+// maskStrings masks the values in a template's error, except for names and single characters.
+func maskStrings(text string) string {
+	return quotedValue.ReplaceAllStringFunc(text, func(value string) string {
+		isName := quotedValue.FindStringSubmatch(value)[1] != ""
+		if isName || len(value) <= len(`"}"`) {
+			return value
+		}
+		return `"<secret>"`
+	})
+}
+
+// maxActionBytes limits the failed action in an error, so that a long table of keys leaves room for the
+// cause within model.MaxErrorBytes.
+const maxActionBytes = 200
+
+// shortenAction truncates the action in a text like "executing "" at <ACTION>: CAUSE".
+func shortenAction(text string) string {
+	position, rest, _ := strings.Cut(text, " at <")
+	action, cause, found := strings.Cut(rest, ">: ")
+	if !found {
+		return text
+	}
+	return position + " at <" + wording.Truncate(action, maxActionBytes) + ">: " + cause
+}
