@@ -125,7 +125,11 @@ func parserPanicError(recovered any) error {
 
 var (
 	parserPrefix = regexp.MustCompile(`(?m)^\s*(yaml: )?(unmarshal errors:)?\s*(line \d+: )?`)
-	wrongKind    = regexp.MustCompile("^cannot unmarshal !!(\\w+)(?: `(?s:.*)`)? into ")
+	// wrongKind matches "cannot unmarshal !!str `abc` into ". The tag may also be an unquoted !password.
+	wrongKind = regexp.MustCompile("^cannot unmarshal !!?(\\S+)(?: `(?s:.*)`)? into ")
+	// invalidURL matches an error of the URL parser, and captures its cause without the quoted parts. An
+	// example is: parse "https://ann:pass": invalid port ":pass" after host.
+	invalidURL = regexp.MustCompile(`parse "(?:\\.|[^"])*": ([^"]*[^" ]).*`)
 )
 
 // kindNames translates the parser's YAML tags for error messages.
@@ -144,6 +148,7 @@ func explain(err error, p position) string {
 		}
 		return withKey(p.key, text)
 	}
+	text = invalidURL.ReplaceAllString(text, "$1; if the URL has a password, percent-encode it")
 	if p.typ != nil && deref(p.typ).Name() == "Duration" {
 		text += "; write " + describeType(p.typ)
 	}

@@ -119,6 +119,8 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 func (m *masker) scalar(n *yaml.Node, typ reflect.Type, pos maskPosition) string {
 	record := func(text string) { m.found = append(m.found, secret{path: pos.path, text: text}) }
 	switch {
+	case n.Value == "" && hasUnknownTag(n):
+		return secretMark // the tag may be an unquoted password
 	case n.Value == "" || isNull(n):
 		return n.Value
 	case isSecret(typ):
@@ -147,6 +149,9 @@ var (
 	// credentialsInURL matches the scheme and credentials of a value that is a single URL. The
 	// credentials may contain unescaped characters, and the scheme may be missing.
 	credentialsInURL = regexp.MustCompile(`(?s)^(\w+://|)(.+)@`)
+	// passwordAsPort matches a URL whose password has a delimiter, so that it parses as a port and a path,
+	// query or fragment. An example is http://ann:12/34@proxy.
+	passwordAsPort = regexp.MustCompile(`^\w+://[^/?#]*:\d*[/?#].*@`)
 )
 
 // maskURLs masks the credentials of all URLs in a text, and calls record with each credential.
@@ -159,7 +164,7 @@ func maskURLs(text string, record func(string)) string {
 
 // maskServiceURL masks the credentials and the secret parameters of a URL, which may be invalid.
 func maskServiceURL(text string, record func(string)) string {
-	if u, err := url.Parse(text); err != nil || u.Host == "" || u.User != nil {
+	if u, err := url.Parse(text); err != nil || u.Host == "" || u.User != nil || passwordAsPort.MatchString(text) {
 		text = maskCredentials(credentialsInURL, text, record)
 	}
 	return parameter.ReplaceAllStringFunc(text, func(found string) string {
@@ -185,9 +190,6 @@ func maskCredentials(pattern *regexp.Regexp, text string, record func(string)) s
 			return found
 		}
 		record(hidden)
-		if end := strings.IndexAny(hidden, "/?#"); end > 0 {
-			record(hidden[:end]) // the URL parser's error quotes this part as a port
-		}
 		return m[1] + shown + urlMark + "@"
 	})
 }

@@ -42,6 +42,12 @@ func TestSecretsInsideOtherValues(t *testing.T) {
 		"slack_configs: [{api_url: 'https://s.example/', text: 'see https://me:Hunter2@grafana.example/ now'}]",
 		"webhook_configs: [{url: 'http://h/', payload: {auth: {api_key: Hunter2}}}]",
 		"email_configs: [{to: a@b.example, from: a@b.example, smarthost: 'm:25', headers: {X-Api-Key: Hunter2}}]",
+		"email_configs: [{to: a@b.example, from: a@b.example, smarthost: 'm:25', auth_password: !Hunter2 }]",
+		"webhook_configs: [{url: 'https://me:Hunter2#@h/'}]",
+		"webhook_configs: [{url: 'https://me:Hunter2?@h/'}]",
+		"webhook_configs: [{url: 'https://me:a Hunter2@h/#top'}]",
+		"webhook_configs: [{url: 'https://me:a@Hunter2^#@h/'}]",
+		`slack_configs: [{api_url: 'https://me:a": Hunter2/@h/'}]`,
 	}
 	for _, http := range []string{
 		"proxy_url: 'http://me:Hunter2@proxy:3128'",
@@ -50,6 +56,14 @@ func TestSecretsInsideOtherValues(t *testing.T) {
 		"proxy_url: 'http://me:a@Hunter2@proxy'",
 		"proxy_url: 'http://me:%zz/Hunter2@proxy'",
 		"proxy_url: 'http://me:Hunter2#x@proxy'",
+		"proxy_url: 'http://me:#Hunter2@proxy'",
+		"proxy_url: 'http://me:12/a/Hunter2@proxy'",
+		"oauth2: {client_id: a, client_secret: b, token_url: 'https://me:?Hunter2@idp/'}",
+		"basic_auth: {username: me, password: !Hunter2 }",
+		"basic_auth: {username: me, password: !!Hunter2 }",
+		"basic_auth: {username: me, password: !Hunter2 again}",
+		"http_headers: {X-Api-Key: {values: [!Hunter2 ]}}",
+		"http_headers: {X-Api-Key: {secrets: !Hunter2 }}",
 		"proxy_url: 'http://proxy', proxy_connect_header: {Proxy-Authorization: [Basic Hunter2]}",
 		"http_headers: {X-Api-Key: {values: [Hunter2]}}",
 		"oauth2: {client_id: a, client_secret: b, token_url: 'https://me:Hunter2@idp/'}",
@@ -72,6 +86,32 @@ func TestSecretsInsideOtherValues(t *testing.T) {
 				t.Errorf("%s: the secret is revealed in %q", name, line)
 			}
 		}
+	}
+}
+
+func TestUnquotedPasswordGetsWarning(t *testing.T) {
+	const file = "route: {receiver: r}\nreceivers: [{name: r}]\n"
+	for password, want := range map[string]int{"!Hunter2": 1, "!Hunter2 again": 1, "'!Hunter2'": 0, "!!str 1234": 0, "1234": 0, "''": 0} {
+		settings := "http_config: {basic_auth: {username: me, password: " + password + " }}"
+		for _, v := range []*model.ConfigVersion{
+			{YAML: []byte(file + "global: {" + settings + "}")},
+			{YAML: []byte(file), Tocsin: []byte("receivers: {r: {forward: {to: ['http://b'], " + settings + "}}}")},
+		} {
+			if problems := config.CheckVersion("f", v, config.Options{}); len(problems) > 0 {
+				t.Errorf("%s: the file is refused: %v", password, problems)
+			}
+			got := config.Warnings("f", v)
+			if len(got) != want || want > 0 && !strings.Contains(got[0].Message, "password: a string that begins with ! needs quotes") {
+				t.Errorf("%s: Warnings() = %v, want %d about quotes", password, got, want)
+			}
+		}
+	}
+}
+
+func TestInvalidURLIsExplained(t *testing.T) {
+	got := config.Check("f", []byte("route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'https://me:Hunter2#@h/'}]}]"))
+	if len(got) != 1 || got[0].Line != 2 || !strings.HasPrefix(got[0].Message, "url: ") || !strings.HasSuffix(got[0].Message, "invalid port; if the URL has a password, percent-encode it") {
+		t.Errorf("Check() = %v, want the line, the key, the cause and the fix", got)
 	}
 }
 

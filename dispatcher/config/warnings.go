@@ -44,9 +44,10 @@ func (c *checker) warnings(v *model.ConfigVersion) Problems {
 		for _, p := range w.placeholders {
 			w.report(p.node, "%s", withKey(p.key, placeholderMessage(p.node, p)))
 		}
+		w.problems = append(w.problems, w.doc.warnings...)
 	}
 	w.reportSecondDocument()
-	w.problems = slices.Concat(w.problems, w.doc.warnings, w.doc.hiddenByMerge)
+	w.problems = append(w.problems, w.doc.hiddenByMerge...)
 	c.warnUnusedTemplates(v.Templates)
 	return c.resultWith(c.mainDefects)
 }

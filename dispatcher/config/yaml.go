@@ -12,6 +12,13 @@ import (
 // isNull reports whether n is an explicit or implicit null.
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
+// hasUnknownTag reports whether n is a scalar with a tag that the parser ignores, such as an unquoted
+// !password.
+func hasUnknownTag(n *yaml.Node) bool {
+	known := []string{"!!binary", "!!bool", "!!float", "!!int", "!!merge", "!!null", "!!str", "!!timestamp"}
+	return n.Kind == yaml.ScalarNode && !slices.Contains(known, n.ShortTag())
+}
+
 // indexOf returns the index of key in mapping.Content, or -1.
 func indexOf(mapping *yaml.Node, key string) int {
 	for i := 0; i+1 < len(mapping.Content); i += 2 {

@@ -270,10 +270,14 @@ func (w *walker) reportEmptyEntry(n *yaml.Node, key string, typ reflect.Type) {
 	w.discard(n)
 }
 
-// scalar collects templates and placeholders for later checks.
+// scalar warns of an unknown tag, and collects templates and placeholders for later checks.
 func (w *walker) scalar(p position) {
 	if p.node.Kind != yaml.ScalarNode {
 		return
+	}
+	if hasUnknownTag(p.node) {
+		const message = "a string that begins with ! needs quotes; without them, it is empty or lacks its first word"
+		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, withKey(p.key, message)))
 	}
 	if !strings.Contains(p.node.Value, "{{") && placeholder.MatchString(p.node.Value) {
 		w.placeholders = append(w.placeholders, p)
