@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -38,6 +39,24 @@ func TestDoctorNamesTopic(t *testing.T) {
 	for format, want := range map[string]string{"table": "See `tocsin help access`.", "json": `"topic": "access"`} {
 		if got := n.run("doctor", "-o", format); !strings.Contains(got.out, want) {
 			t.Errorf("%s: got %+v, want %s", format, got, want)
+		}
+	}
+}
+
+func TestPasswordOfAddressIsNotPrinted(t *testing.T) {
+	for _, address := range []string{"http://ann:hush@127.0.0.1:1", "ann:hush@127.0.0.1:1, http://bob:hush@127.0.0.1:2"} {
+		t.Setenv("TOCSIN_ADDRESS", address)
+		for command, want := range map[string]string{
+			"doctor":                                 "127.0.0.1:1",
+			"doctor -o json":                         "127.0.0.1:1",
+			"doctor -o json --token-file=missing":    "127.0.0.1:1",
+			"doctor -o json http://eve:hush@[::1]:1": "[::1]:1",
+			"status --help":                          "--address",
+		} {
+			got := fmt.Sprintf("%+v", run("", strings.Fields(command)...))
+			if strings.Contains(got, "hush") || !strings.Contains(got, want) {
+				t.Errorf("%s with %s: got %s, want %s and no password", command, address, got, want)
+			}
 		}
 	}
 }

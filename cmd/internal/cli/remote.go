@@ -39,6 +39,7 @@ func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	}
 	fs := cmd.PersistentFlags()
 	fs.StringVar(&r.address, "address", address, "Address of a node's API, or unix:///PATH. Separate several addresses with commas to fail over. Defaults to $TOCSIN_ADDRESS, then to the local admin socket if it is reachable.")
+	fs.Lookup("address").DefValue = defaultAddress // --help prints it, and the variable may hold a password
 	fs.StringVar(&r.tokenFile, "token-file", os.Getenv("TOCSIN_TOKEN_FILE"), "File containing an API token. Defaults to $TOCSIN_TOKEN_FILE.")
 	fs.StringVar(&r.httpConfigFile, "http.config.file", "", "File with a CA, a client certificate, credentials or a proxy, as for amtool and promtool.")
 	fs.StringVarP(&r.con.output, "output", "o", formatTable, "Output format: table, wide (no truncation) or json.")

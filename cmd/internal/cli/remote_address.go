@@ -40,6 +40,17 @@ func (r *remote) resolveAddress(cmd *cobra.Command) string {
 	return cmp.Or(findAdminSocket(isSocketReachable), r.address)
 }
 
+// withoutPasswords returns a comma-separated list of addresses with their passwords masked.
+func withoutPasswords(list string) string {
+	addresses := strings.Split(list, ",")
+	for i, address := range addresses {
+		if u, err := client.ParseAddress(strings.TrimSpace(address)); err == nil && u.User != nil {
+			addresses[i] = u.Redacted()
+		}
+	}
+	return strings.Join(addresses, ",")
+}
+
 func isAddressFlagSet(cmd *cobra.Command) bool {
 	f := cmd.Flag("address")
 	return f != nil && f.Changed
