@@ -163,3 +163,20 @@ func TestBackoff(t *testing.T) {
 		}
 	})
 }
+
+func TestUpgradedTelegramGroupIsNamed(t *testing.T) {
+	const newID = "-1009876543210"
+	s := notifytest.NewSink(t, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"ok":false,"error_code":400,"description":"Bad Request: group chat was upgraded to a supergroup chat",`+
+			`"parameters":{"migrate_to_chat_id":`+newID+`}}`, http.StatusBadRequest)
+	})
+	i := notifytest.LoadIntegrations(t, notifytest.TelegramYAML(s.URL, "{chat_id: -4321}"), config.Options{})[0]
+	if r := i.Send(t.Context(), notifytest.Message()); r.Retryable || !strings.HasSuffix(fmt.Sprint(r.Err), "set chat_id to "+newID) {
+		t.Errorf("got %v (retryable: %v), want a permanent error with the new ID", r.Err, r.Retryable)
+	}
+	for _, req := range s.Take() {
+		if strings.Contains(req.Body, newID) {
+			t.Errorf("a request went to the new ID: %s", req.Body)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package notify
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	commoncfg "github.com/prometheus/common/config"
+	"gopkg.in/telebot.v3"
 
 	"tocsin/dispatcher/notify/transport"
 )
@@ -79,6 +81,15 @@ func applyBodyStatus(resp *http.Response) error {
 		resp.StatusCode, _ = strconv.Atoi(string(found[1])) // three digits
 	}
 	return nil
+}
+
+// withNewChatID adds the new ID of a group that Telegram has upgraded to err, and returns other errors
+// unchanged. Messages do not follow that ID, because only the configuration chooses a destination.
+func withNewChatID(err error) error {
+	if upgraded, ok := errors.AsType[telebot.GroupError](err); ok {
+		return fmt.Errorf("%w; set chat_id to %d", err, upgraded.MigratedTo)
+	}
+	return err
 }
 
 // jsonToForm returns a copy of req with a form in place of its JSON object. It closes req's body.
