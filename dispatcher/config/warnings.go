@@ -3,6 +3,7 @@ package config
 import (
 	"maps"
 	netmail "net/mail"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +37,7 @@ func (c *checker) warnings(v *model.ConfigVersion) Problems {
 	c.warnPayloads()
 	if tree, err := route.New(c.upstream.Route); err == nil {
 		w.warnUnreachableRoutes(tree.Root(), lookup(w.doc.root, "route"))
+		w.warnEmptyRecipients(tree.Root(), lookup(w.doc.root, "route"))
 		c.warnExtensions(tree)
 	}
 	c.warnPolicies(v.Teams)
@@ -84,6 +86,32 @@ func (w *walker) warnSender(sender *yaml.Node) {
 	}
 }
 
+// onlyGroupLabel matches a template that prints one group label and nothing else, such as
+// {{ .GroupLabels.owner }} or {{ index .GroupLabels "owner" }}. One of its groups captures the name.
+var onlyGroupLabel = regexp.MustCompile(`^\s*\{\{-?\s*(?:\$?\.GroupLabels\.(\w+)|index\s+\$?\.GroupLabels\s+"([^"\\]+)")\s*-?\}\}\s*$`)
+
+// warnEmptyRecipients reports each mail recipient that is a label by which a route in the subtree of r does
+// not group. n is the YAML node of r.
+func (w *walker) warnEmptyRecipients(r *route.Route, n *yaml.Node) {
+	for i, child := range r.Routes {
+		w.warnEmptyRecipients(child, entry(n, "routes", i))
+	}
+	keepsNoAlerts := slices.ContainsFunc(r.Routes, func(child *route.Route) bool { return matchesAllAlertsOf(child, r) })
+	if r.GroupByAll || keepsNoAlerts {
+		return
+	}
+	for _, mail := range elements(lookup(w.doc.receiver(r.Receiver), "email_configs")) {
+		to := lookup(mail, "to")
+		m := onlyGroupLabel.FindStringSubmatch(valueOf[string](to))
+		if m == nil {
+			continue
+		}
+		if label := m[1] + m[2]; !slices.Contains(r.GroupBy, label) {
+			w.report(to, "this is always empty for the route in line %d, so no mail can be sent; add %s to its group_by", n.Line, label)
+		}
+	}
+}
+
 // isLiteral reports whether n is a non-empty string that is not a template.
 func isLiteral(n *yaml.Node) bool {
 	isScalar := n != nil && n.Kind == yaml.ScalarNode
@@ -98,7 +126,7 @@ func (w *walker) warnUnreachableRoutes(r *route.Route, n *yaml.Node) {
 			w.report(entry(n, "routes", i), "this route is never reached, because no alert matches both it and its parent; check its indentation and its matchers")
 			continue
 		}
-		j := slices.IndexFunc(r.Routes[:i], func(earlier *route.Route) bool { return takesAllAlertsOf(earlier, child) })
+		j := slices.IndexFunc(r.Routes[:i], func(earlier *route.Route) bool { return !earlier.Continue && matchesAllAlertsOf(earlier, child) })
 		if j < 0 {
 			w.warnUnreachableRoutes(child, entry(n, "routes", i))
 			continue
@@ -112,14 +140,12 @@ func (w *walker) warnUnreachableRoutes(r *route.Route, n *yaml.Node) {
 	}
 }
 
-// takesAllAlertsOf reports whether no alert that matches later gets past its earlier sibling. It
-// does not notice that one regular expression includes another.
-func takesAllAlertsOf(earlier, later *route.Route) bool {
-	if earlier.Continue {
-		return false
-	}
-	for _, m := range earlier.Matchers {
-		if !slices.ContainsFunc(later.Matchers, func(o *labels.Matcher) bool { return implies(o, m) }) {
+// matchesAllAlertsOf reports whether r matches every alert that other matches. Except for .*, it does not
+// notice that one regular expression includes another.
+func matchesAllAlertsOf(r, other *route.Route) bool {
+	for _, m := range r.Matchers {
+		matchesAll := m.Type == labels.MatchRegexp && m.Value == ".*"
+		if !matchesAll && !slices.ContainsFunc(other.Matchers, func(o *labels.Matcher) bool { return implies(o, m) }) {
 			return false
 		}
 	}

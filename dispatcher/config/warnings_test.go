@@ -145,3 +145,33 @@ func TestGroupsWithoutSource(t *testing.T) {
 	wantWarnings(t, version("proxy: {from: [10.0.0.5], user_header: U, groups_header: G}"))
 	wantWarnings(t, version("oidc: {issuer: 'https://id', client_id: t, client_secret_file: s}"))
 }
+
+func TestRecipientFromUngroupedLabel(t *testing.T) {
+	const label = "{{ .GroupLabels.owner }}"
+	for _, c := range []struct {
+		to, route string
+		warns     bool
+	}{
+		{label, "group_by: [alertname]", true},
+		{`{{- index $.GroupLabels "owner" -}} `, "", true},
+		{label, "group_by: [owner], routes: [{matchers: [a=b], group_by: [job]}]", true},
+		{label, "routes: [{matchers: [a=b], group_by: [owner]}]", true},
+		{label, "group_by: [owner], routes: [{matchers: [a=b]}]", false},
+		{label, "group_by: [owner], routes: [{matchers: [a=b], group_by: [job], receiver: other}]", false},
+		{label, "group_by: ['...']", false},
+		{label, "routes: [{group_by: [owner], continue: true}]", false},
+		{label, "routes: [{matchers: ['a=~\".*\"'], group_by: [owner]}]", false},
+		{"{{ .CommonLabels.owner }}", "", false},
+		{`{{ or .GroupLabels.owner "ops@example.org" }}`, "", false},
+		{"ops@example.org, " + label, "", false},
+	} {
+		t.Run(c.to+" "+c.route, func(t *testing.T) {
+			var want []string
+			if c.warns {
+				want = []string{"f.yml:3:34: this is always empty for the route in line 1, so no mail can be sent; add owner to its group_by"}
+			}
+			wantWarnings(t, versionOf(1, "route: {receiver: r, "+c.route+"}\nreceivers:\n"+
+				"- {name: r, email_configs: [{to: '"+c.to+"', from: a@example.org, smarthost: 'mail:25'}]}\n- {name: other}"), want...)
+		})
+	}
+}
