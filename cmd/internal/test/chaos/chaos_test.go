@@ -55,6 +55,10 @@ func TestChaos(t *testing.T) {
 		}
 		i := len(jobs)
 		jobs = append(jobs, j)
+		if j.scenario.Alone {
+			<-slots
+			continue
+		}
 		if j.scenario.Kind == chaos.DefaultTimings {
 			<-slots // the run is long and nearly idle, so it does not hold up others
 			wg.Go(func() { j.run(t, i, logs) })
@@ -67,7 +71,10 @@ func TestChaos(t *testing.T) {
 	}
 	wg.Wait()
 	var results []chaos.Result
-	for _, j := range jobs {
+	for i, j := range jobs {
+		if j.scenario.Alone {
+			j.run(t, i, logs)
+		}
 		results = append(results, j.result)
 	}
 	if *rowsFlag != "" {

@@ -27,6 +27,8 @@ type Scenario struct {
 	Check func(*Testbed) []string
 	// Short is set for the scenarios that run by default.
 	Short bool
+	// Alone is set if Want holds only with CPU time to spare. Such scenarios run last, one at a time.
+	Alone bool
 }
 
 // Step is an action that happens At seconds after the start of the workload.

@@ -126,7 +126,9 @@ func slowDiskScenarios() []Scenario {
 	// a claim before it learns of that (I2).
 	bypassed := Want{Duplicates: 3, SameID: true, First: firstWithin(baseDelay + oneSlowDiskDelay)}
 	allSlow := Want{Duplicates: 1, First: firstWithin(shortTiming.Wait + allSlowDisksDelay)}
+	leader := slow("slow fsync (1 s) of the leader", time.Second, pickLeader, victim, bypassed)
 	burst := slow("burst of 1,000 groups, slow fsync (1 s) of the leader", time.Second, pickLeader, victim, Want{Duplicates: 10})
+	leader.Alone, burst.Alone = true, true
 	burst.Workload = func(p Plan) Workload {
 		w := p.Workload()
 		for i := range 1000 {
@@ -136,7 +138,7 @@ func slowDiskScenarios() []Scenario {
 	}
 	return []Scenario{
 		slow("slow fsync (1 s) of the follower", time.Second, pickFollower, victim, noAnomalies(baseDelay+oneSlowDiskDelay)),
-		slow("slow fsync (1 s) of the leader", time.Second, pickLeader, victim, bypassed),
+		leader,
 		slow("slow fsync (0.1 s) of all nodes", 100*time.Millisecond, nil, all, noAnomalies(baseDelay+12)),
 		slow("slow fsync (0.45 s) of all nodes", 450*time.Millisecond, nil, all, allSlow),
 		slow("slow fsync (1 s) of all nodes", time.Second, nil, all, allSlow),
