@@ -100,6 +100,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	}
 	if e.view != nil {
 		outlooks := ex.opts.Dispatcher.Outlook(e.view)
+		s.Steps = append(s.Steps, ex.postponedEndSteps(e, outlooks)...)
 		upcoming := ex.upcomingSteps(&Group{View: e.view}, outlooks)
 		isForOthers := func(s timeline.Step) bool { return s.Condition == ifStillFiring }
 		s.Steps = append(s.Steps, slices.DeleteFunc(upcoming, isForOthers)...)
@@ -108,6 +109,24 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		}
 	}
 	return timeline.Explanation{Story: s, Verdict: verdict}
+}
+
+// postponedEndSteps names the integrations whose resolved notification waits for a shared incident. outlooks
+// are those of the route's receiver.
+func (ex *Explainer) postponedEndSteps(e *ended, outlooks []dispatcher.Outlook) (steps []timeline.Step) {
+	for _, stage := range ex.opts.Dispatcher.Escalations(e.view) {
+		outlooks = slices.Concat(outlooks, stage.Outlooks)
+	}
+	for i := range outlooks {
+		if o := &outlooks[i]; o.Postponed.Has(e.last.Hash) {
+			steps = append(steps, about(o, timeline.Step{
+				At: model.At(ex.opts.Now()), Kind: timeline.Paused,
+				Text: "The resolved notification to " + IntegrationName(o.Integration) + " of " + o.Key.Receiver + " waits",
+				Note: "It could close an incident that another route or receiver still needs.",
+			}))
+		}
+	}
+	return steps
 }
 
 // givenUpSteps says that no retry follows, if an integration's last attempt failed and the dispatcher
