@@ -93,6 +93,10 @@ func TestUnquotedPasswordGetsWarning(t *testing.T) {
 	const file = "route: {receiver: r}\nreceivers: [{name: r}]\n"
 	for password, want := range map[string]int{"!Hunter2": 1, "!Hunter2 again": 1, "'!Hunter2'": 0, "!!str 1234": 0, "1234": 0, "''": 0} {
 		settings := "http_config: {basic_auth: {username: me, password: " + password + " }}"
+		team := "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://h', " + settings + "}]}]"
+		if got := config.TeamWarnings("f", []byte(team)); len(got) != want {
+			t.Errorf("%s: TeamWarnings() = %v, want %d", password, got, want)
+		}
 		for _, v := range []*model.ConfigVersion{
 			{YAML: []byte(file + "global: {" + settings + "}")},
 			{YAML: []byte(file), Tocsin: []byte("receivers: {r: {forward: {to: ['http://b'], " + settings + "}}}")},

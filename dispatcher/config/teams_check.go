@@ -36,6 +36,16 @@ func CheckTeam(name string, text []byte) Problems {
 	return c.resultWith(c.defects)
 }
 
+// TeamWarnings is like Warnings, for a team's file. It covers only mistakes in single values, such as
+// an unquoted password.
+func TeamWarnings(name string, text []byte) Problems {
+	c := newTeamChecker(context.Background(), name, text)
+	if c.upstream == nil {
+		return nil
+	}
+	return sortProblems(c.walker.doc.warnings, name)
+}
+
 // newTeamChecker is like newChecker, for a team's file.
 func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 	c := &checker{ctx: ctx, name: name, team: true}

@@ -116,10 +116,10 @@ func (a *API) changeEffects(ctx context.Context, from, to *model.ConfigVersion) 
 }
 
 // proposalWarnings returns the warnings for the main files of v. For a team's proposal it returns
-// nil, because a team cannot change those files.
+// those for the proposed file, because a team cannot change the others.
 func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config.Problems {
 	if p.Team != "" {
-		return nil
+		return config.TeamWarnings(config.TeamFile(p.Team), []byte(p.YAML))
 	}
 	return config.Warnings(config.MainFile, v)
 }

@@ -68,6 +68,7 @@ func (r *remote) checkTeamFile(file string) error {
 	if err := config.CheckTeam(file, text).Err(); err != nil {
 		return err
 	}
+	r.con.printWarnings("warning: ", config.TeamWarnings(file, text))
 	return r.con.printPartialCheck(file, "its matchers and templates")
 }
 
