@@ -75,7 +75,7 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 	return &Integration{
 		identity: i.identity, receiver: i.receiver, upstream: i.upstream, logger: slog.New(slog.DiscardHandler),
 		observed: i.observed, proxySecrets: i.proxySecrets, usesWebhookSender: i.usesWebhookSender,
-		key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms,
+		conf: i.conf, key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms,
 		withoutOptionalFields: func() *Integration { return i.withoutOptionalFields().recordingTo(rec) },
 		notifiers: notifierCache{build: func() (*notifier, error) {
 			n, err := i.notifiers.build()

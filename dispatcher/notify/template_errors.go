@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/text/sandbox"
 	"tocsin/dispatcher/text/wording"
 )
@@ -12,22 +13,25 @@ import (
 // The error of a template quotes the failed action, and the sandbox's wrapper quotes the whole text. Any
 // string in them may be a key. No request has been sent, so transport.Attempt cannot know which ones are.
 
-// withoutTemplateStrings returns the message of err. If a template has failed, the message keeps the
-// position, the action, the cause and the names of templates, but no other string of the template.
-func withoutTemplateStrings(err error) string {
-	outer := findTemplateError(err)
-	if outer == nil {
+// withoutTemplateStrings returns the message of err. If a template has failed, the message has the field,
+// the position, the action, the cause and the names of templates, but no other string of the template.
+func (i *Integration) withoutTemplateStrings(err error) string {
+	cause := findTemplateError(err)
+	if cause == nil {
 		return err.Error()
 	}
-	field, _, found := strings.Cut(err.Error(), outer.Error())
-	if !found || field == "" {
-		field = "template failed: "
+	prefix, _, found := strings.Cut(err.Error(), cause.Error())
+	if !found {
+		prefix = ""
 	}
-	cause := outer
-	if marked, ok := errors.AsType[*sandbox.RenderError](err); ok { // omit the wrapper
-		cause = marked
+	if failed, ok := errors.AsType[*sandbox.RenderError](err); ok {
+		cause = failed // omit the wrapper
+		// Tocsin's own notifiers name the field, but most of Alertmanager's do not.
+		if key := render.KeyOf(i.conf, failed.Text); key != "" && !strings.HasPrefix(prefix, "render ") {
+			prefix = "render " + key + ": "
+		}
 	}
-	return field + shortenAction(maskStrings(cause.Error()))
+	return prefix + shortenAction(maskStrings(cause.Error()))
 }
 
 // findTemplateError returns the outermost error of the template packages in err's tree, or nil. It goes by
@@ -47,20 +51,21 @@ func findTemplateError(err error) error {
 }
 
 // quotedValue matches a value in a template's error. The closing quote is optional, because the sandbox
-// truncates long errors. The only group captures the words that introduce the name of a template.
+// truncates long errors. The only group captures the words that introduce a name. An undefined
+// function does not count, because a key without its quotes looks the same.
 var quotedValue = regexp.MustCompile(`(?s)` + strings.Join([]string{
-	`(: executing |: template |\{\{template |no such template )"[^"]*"`, // : executing "slack.title"
+	`(: executing |: template |\{\{template |no such template |undefined variable )"[^"]*"`, // : executing "slack.title"
 	`"(?:\\.|[^"])*"?`,   // "KEY"
 	`\B'(?:\\.|[^'])*'?`, // 'KEY', but not the apostrophe in can't
 	"`[^`]*`?",           // `KEY`
 	`map\[[^]]*:.*`,      // map[db:KEY] and all after it, but not the type map[string]any
 }, "|"))
 
-// maskStrings masks the values in a template's error, except for names and single characters.
+// maskStrings masks the values in a template's error, except for names and values of one or two characters.
 func maskStrings(text string) string {
 	return quotedValue.ReplaceAllStringFunc(text, func(value string) string {
 		isName := quotedValue.FindStringSubmatch(value)[1] != ""
-		if isName || len(value) <= len(`"}"`) {
+		if isName || len(value) <= len(`"\\"`) {
 			return value
 		}
 		return `"<secret>"`

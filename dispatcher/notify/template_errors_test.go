@@ -56,6 +56,7 @@ func TestTemplateErrorKeepsAllButStrings(t *testing.T) {
 		`{{ or .Status Hunter2 }}`:                            `:1: function .* not defined`,
 		`{{ or .Status 0Hunter2 }}`:                           `:1: bad number syntax`,
 		`{{ .Status }`:                                        `:1: unexpected "}"`,
+		`{{ $labels.team }}`:                                  `undefined variable "\$labels"`,
 		table(200):                                            `index of nil pointer`,
 		table(2000):                                           `at <index \(dict`,
 	} {
@@ -67,9 +68,9 @@ func TestTemplateErrorKeepsAllButStrings(t *testing.T) {
 		for receiver, field := range map[string]string{
 			"webhook_configs: [{url_file: " + path + "}]":                                       "render url: ",
 			"webhook_configs: [{url: 'http://h', payload: {key: " + strconv.Quote(text) + "}}]": "render payload: ",
-			"pagerduty_configs: [{routing_key: " + strconv.Quote(text) + "}]":                   "PagerDuty",
+			"pagerduty_configs: [{routing_key: " + strconv.Quote(text) + "}]":                   "render routing_key: ",
 			"pagerduty_configs: [{routing_key_file: " + path + "}]":                             "PagerDuty",
-			"slack_configs: [{api_url: 'http://h', title: " + strconv.Quote(text) + "}]":        "template failed: ",
+			"slack_configs: [{api_url: 'http://h', title: " + strconv.Quote(text) + "}]":        "render title: ",
 			"email_configs: [{from: a@h, smarthost: 'h:25', to: " + strconv.Quote(text) + "}]":  "render to: ",
 		} {
 			yaml := "templates: ['*.tmpl']\nroute: {receiver: r}\nreceivers: [{name: r, " + receiver + "}]"

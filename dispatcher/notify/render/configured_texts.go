@@ -52,6 +52,18 @@ func TextsOf(service string, conf any, form bool) (all []Text) {
 	return all
 }
 
+// KeyOf returns the YAML key of a field of conf that has the template text, or "". conf may be nil.
+func KeyOf(conf any, text string) (key string) {
+	eachTemplate(reflect.ValueOf(conf), "", sandbox.Values, func(path string, found reflect.Value) {
+		if found.String() == text {
+			name, _, _ := strings.Cut(path, ".")
+			f, _ := reflect.TypeOf(conf).Elem().FieldByName(name)
+			key = cmp.Or(key, YAMLKey(f))
+		}
+	})
+	return key
+}
+
 // eachTemplate visits the strings in v that Alertmanager renders and that have an action.
 func eachTemplate(v reflect.Value, path string, use sandbox.Use, visit func(path string, text reflect.Value)) {
 	switch v.Kind() {

@@ -156,6 +156,7 @@ func (s Secrets) addURL(u *url.URL) {
 		s.Add(u.User.Username())
 	}
 	s.Add(u.Opaque)
+	s.Add(u.EscapedFragment()) // the rest of a password that has an unescaped #
 	before := len(s)
 	s.addURLParts(u.EscapedPath())
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {

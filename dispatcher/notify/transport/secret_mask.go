@@ -56,6 +56,9 @@ var publicPart = regexp.MustCompile(`^(api|jql|www|v?\d)?$`)
 // MaskURL returns the scheme and domain of u, and the well-known parts of its subdomain and path.
 // Some services put the token in the subdomain.
 func MaskURL(u *url.URL) string {
+	if u.Host == "" {
+		return "<secret>"
+	}
 	host, path := strings.Split(u.Host, "."), strings.Split(u.EscapedPath(), "/")
 	if net.ParseIP(u.Hostname()) == nil {
 		maskParts(host[:max(0, len(host)-2)])
