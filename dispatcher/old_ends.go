@@ -49,13 +49,17 @@ func (o outage) givesUp(e *model.Entry, a *alert.Alert) bool {
 	if o.from.IsZero() {
 		return false
 	}
-	// A message that omits a muted alert moves it out of Must, so only its start shows the delivery.
-	beganBeforeMessage := model.MillisOf(alert.Time(a.StartsAt)) <= e.Stamp
-	wasDelivered := e.Must.Has(a.Hash) || e.Doubt.Delivered.Has(a.Hash) || beganBeforeMessage
+	wasDelivered := e.Must.Has(a.Hash) || e.Doubt.Delivered.Has(a.Hash) || beganBeforeMessage(a, e)
 	if !wasDelivered {
 		return true
 	}
 	return o.until.Sub(model.MaxTime(o.from, endKnownAt(a))) >= endRetryTTL
+}
+
+// beganBeforeMessage reports whether a began before the last message of e. A message that omits a muted alert
+// moves it out of Must, so only its start shows that it was delivered.
+func beganBeforeMessage(a *alert.Alert, e *model.Entry) bool {
+	return model.MillisOf(alert.Time(a.StartsAt)) <= e.Stamp
 }
 
 // endKnownAt returns when a resolved alert timed out, or when its end was posted.
