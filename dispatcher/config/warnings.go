@@ -96,8 +96,7 @@ func (w *walker) warnEmptyRecipients(r *route.Route, n *yaml.Node) {
 	for i, child := range r.Routes {
 		w.warnEmptyRecipients(child, entry(n, "routes", i))
 	}
-	keepsNoAlerts := slices.ContainsFunc(r.Routes, func(child *route.Route) bool { return matchesAllAlertsOf(child, r) })
-	if r.GroupByAll || keepsNoAlerts {
+	if r.GroupByAll {
 		return
 	}
 	for _, mail := range elements(lookup(w.doc.receiver(r.Receiver), "email_configs")) {
@@ -106,10 +105,25 @@ func (w *walker) warnEmptyRecipients(r *route.Route, n *yaml.Node) {
 		if m == nil {
 			continue
 		}
-		if label := m[1] + m[2]; !slices.Contains(r.GroupBy, label) {
-			w.report(to, "this is always empty for the route in line %d, so no mail can be sent; add %s to its group_by", n.Line, label)
+		if label := m[1] + m[2]; !slices.Contains(r.GroupBy, label) && !passesOnAllAlerts(r) {
+			w.report(to, "this is always empty for the route in line %d, so no mail can be sent; add %s to its group_by, or give it another receiver", n.Line, label)
 		}
 	}
+}
+
+// passesOnAllAlerts reports whether one child of r takes all its alerts, or two take opposite halves.
+func passesOnAllAlerts(r *route.Route) bool {
+	return slices.ContainsFunc(r.Routes, func(child *route.Route) bool {
+		return matchesAllAlertsOf(child, r) || slices.ContainsFunc(r.Routes, func(other *route.Route) bool { return negates(other.Matchers, child.Matchers) })
+	})
+}
+
+// negates reports whether a and b are single matchers, such as team!="db" and team="db".
+func negates(a, b labels.Matchers) bool {
+	if len(a) != 1 || len(b) != 1 || a[0].Name != b[0].Name || a[0].Value != b[0].Value {
+		return false
+	}
+	return a[0].Type == labels.MatchNotEqual && b[0].Type == labels.MatchEqual || a[0].Type == labels.MatchNotRegexp && b[0].Type == labels.MatchRegexp
 }
 
 // isLiteral reports whether n is a non-empty string that is not a template.

@@ -161,6 +161,7 @@ func TestRecipientFromUngroupedLabel(t *testing.T) {
 		{label, "group_by: ['...']", false},
 		{label, "routes: [{group_by: [owner], continue: true}]", false},
 		{label, "routes: [{matchers: ['a=~\".*\"'], group_by: [owner]}]", false},
+		{label, "routes: [{matchers: [a=b], group_by: [owner]}, {matchers: [a!=b], receiver: other}]", false},
 		{"{{ .CommonLabels.owner }}", "", false},
 		{`{{ or .GroupLabels.owner "ops@example.org" }}`, "", false},
 		{"ops@example.org, " + label, "", false},
