@@ -36,7 +36,7 @@ CHAOS_RUN      ?= .
 CHAOS_SYSTEM   ?= tocsin,alertmanager
 CHAOS_PARALLEL ?= 14
 
-chaos: test-deps build ## Inject faults into Tocsin and Alertmanager, and compare their notifications (root, 20 minutes)
+chaos: test-deps build ## Inject faults into Tocsin and Alertmanager, and compare their notifications (root, 30 minutes)
 	go mod download
 	TOCSIN_BINARY=$(CURDIR)/bin/tocsin .ci/isolate.sh go test -tags system -count=1 -timeout 60m ./cmd/internal/test/chaos -run TestChaos -v -args \
 		-chaos.run '$(CHAOS_RUN)' -chaos.system $(CHAOS_SYSTEM) -chaos.parallel $(CHAOS_PARALLEL) -chaos.out $(abspath $(CHAOS_OUT))
