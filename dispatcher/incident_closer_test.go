@@ -27,15 +27,7 @@ func routeTo(receiver, teams, extraYAML string) string {
 }
 
 // editRoutes applies new routes on all nodes.
-func (tc *testCluster) editRoutes(routes string) {
-	tc.ledger.mu.Lock()
-	tc.ledger.config++
-	rev := tc.ledger.config
-	tc.ledger.mu.Unlock()
-	for _, n := range tc.nodes {
-		n.apply(rev, incidentConfig(routes))
-	}
-}
+func (tc *testCluster) editRoutes(routes string) { tc.edit(incidentConfig(routes)) }
 
 // expectByKey compares the notifications without their times. Group keys are numbered in the
 // order of their first use.
