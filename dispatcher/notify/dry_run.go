@@ -77,6 +77,7 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 		observed: i.observed, proxySecrets: i.proxySecrets, usesWebhookSender: i.usesWebhookSender,
 		conf: i.conf, key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms,
 		withoutOptionalFields: func() *Integration { return i.withoutOptionalFields().recordingTo(rec) },
+		withoutPriority:       func() *Integration { return i.withoutPriority().recordingTo(rec) },
 		notifiers: notifierCache{build: func() (*notifier, error) {
 			n, err := i.notifiers.build()
 			if err != nil {
