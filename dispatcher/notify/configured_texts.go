@@ -18,9 +18,10 @@ type Text struct {
 // TextsOf returns the templates in conf, which configures an integration of the named type. form is
 // Options.Form.
 func TextsOf(name string, conf any, form bool) (all []Text) {
+	omittable := slices.Concat(optionalFields[name], priorityFields[name])
 	for _, t := range render.TextsOf(name, conf, form) {
 		field, _, _ := strings.Cut(t.Path, ".")
-		isOptional := slices.Contains(optionalFields[name], field) || name == "incidentio" && field == "Metadata"
+		isOptional := slices.Contains(omittable, field) || name == "incidentio" && field == "Metadata"
 		isDestination := t.Destination || name == "opsgenie" && field == "Responders"
 		all = append(all, Text{Text: t, Required: isDestination || !t.Replaceable && !isOptional})
 	}
