@@ -175,3 +175,20 @@ func (r *recipient) withoutReportedEnds(v *view, s due.Situation, base *model.En
 	s.Resolved = s.Resolved.Minus(reported)
 	return s
 }
+
+// withoutRegroupedEnds omits the ends that only a reload or a restart has put into the group, unless the
+// receiver may know their alerts. The store keeps resolved alerts for a while, and for days if a peer is
+// missing. An alert that ended before the last edit may never have had this receiver. One that ended a whole
+// interval before this run has had its tick, and may have been muted then.
+func (r *recipient) withoutRegroupedEnds(v *view, s due.Situation, base *model.Entry) due.Situation {
+	var ended model.AlertSet
+	hadTick := r.run.began.Add(-r.group.route.GroupWait - r.group.route.GroupInterval)
+	for _, h := range s.Resolved.Minus(base.Must).Minus(base.Maybe).Minus(base.Resolved) {
+		a := v.find(h).alert
+		if at, ok := a.ExpiresAt(); ok && model.MillisOf(at) < r.run.setup.EditedAt || endedBefore(a, hadTick) {
+			ended = append(ended, h)
+		}
+	}
+	s.Resolved = s.Resolved.Minus(ended)
+	return s
+}
