@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +104,31 @@ func TestEditKeepsTheRest(t *testing.T) {
 				t.Errorf("saved %+v, want %+v", got, want)
 			}
 		})
+	}
+}
+
+// A start without a date must not add the days before a planned silence to it.
+func TestEditOfPlannedStart(t *testing.T) {
+	n := newNode()
+	plan := func(start time.Time) url.Values {
+		n.silences = []*model.Silence{{
+			ID: "s1", StartsAt: model.MillisOf(start), EndsAt: model.MillisOf(start.Add(2 * time.Hour)), UpdatedAt: 1, Comment: "x", MatcherSets: matcher("a", "b"),
+		}}
+		return n.openForm(t, "edit=s1")
+	}
+	tonight := time.Date(2026, 11, 21, 21, 0, 0, 0, time.UTC)
+	for _, start := range []string{"22:30", "Sat 22:30"} {
+		form := plan(tonight.AddDate(0, 0, 7))
+		form.Set("start", start)
+		w := post(n.handler(t), "/silences", form.Encode())
+		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "as in 2026-11-28 22:30") {
+			t.Errorf("start %q: POST = %d, want 400 and a hint with the date", start, w.Code)
+		}
+		form = plan(tonight)
+		form.Set("start", start)
+		if s, want := n.saveForm(t, form), tonight.Add(30*time.Minute); s.StartsAt != model.MillisOf(want) {
+			t.Errorf("start %q: tonight's silence starts at %v, want %v", start, s.StartsAt.Time(), want)
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 )
 
@@ -59,6 +60,10 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 	}
 	if start.Before(now) && model.MillisOf(start) != s.StartsAt {
 		b.Problems.Start = "This time has passed. Leave the field empty to start now."
+		return
+	}
+	if dated := walltime.SuggestDate(f.Start, start, s.StartsAt.Time()); dated != "" && b.IsEdit && f.Every == "" {
+		b.Problems.Start = "This means " + start.Format(wallLayout) + ", long before the planned start. Add the date, as in " + dated + "."
 		return
 	}
 	start = model.MaxTime(start, now)

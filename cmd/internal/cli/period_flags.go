@@ -36,6 +36,10 @@ func (times *periodFlags) apply(startsAt, endsAt *time.Time, now time.Time) erro
 		return err
 	}
 	if !start.IsZero() {
+		if dated := walltime.SuggestDate(times.start, start, *startsAt); dated != "" {
+			return usageErrorf("the %s begins at %s, but --start %q means %s\nHint: add the date, as in --start %q",
+				times.noun, times.con.formatLocal(*startsAt), times.start, times.con.formatLocal(start), dated)
+		}
 		*startsAt = start
 	}
 	from := *startsAt

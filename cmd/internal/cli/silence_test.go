@@ -144,6 +144,21 @@ func TestSilenceUpdate(t *testing.T) {
 	}
 }
 
+// A start without a date must not add the days before a planned silence to it.
+func TestSilenceUpdateOfPlannedStart(t *testing.T) {
+	n := newSilenceNode(t)
+	n.responses["GET /api/v2/silences"] = response{body: strings.Replace(twoSilences, `"startsAt":"2026`, `"startsAt":"2126`, 1)}
+	for _, start := range []string{"08:30", "Wed 08:30"} {
+		got := n.run("silence", "update", activeID, "--start", start, "--zone", "UTC")
+		if last := n.requests[len(n.requests)-1].line; got.code == 0 || !strings.Contains(got.err, `--start "2126-11-20 08:30"`) || !strings.HasPrefix(last, "GET /api/v2/silences") {
+			t.Errorf("--start %q: got %+v after %s, want no change, and an error with the date", start, got, last)
+		}
+	}
+	if got := n.run("silence", "update", activeID, "--start", "2126-11-20 08:30", "--zone", "UTC"); got.code != 0 {
+		t.Errorf("got %+v, want the suggested form to work", got)
+	}
+}
+
 func TestSilenceExtend(t *testing.T) {
 	n := newSilenceNode(t)
 	if got := n.run("silence", "extend", "1111", "+2h"); got.code != 0 || n.lastPutSilence().EndsAt.Format(time.RFC3339) != "2126-11-20T11:00:00Z" || !strings.Contains(got.err, "Active until 2126-11-20 11:00:00 UTC") {

@@ -29,6 +29,23 @@ func NeedsZone(text string) bool {
 	return offsetErr != nil && err == nil
 }
 
+// SuggestDate checks a new start for a planned period. start is the result of parsing text. Without a date,
+// text means its next occurrence, which can be days or weeks before the planned start. If a later occurrence
+// is closer to the planned start, and start is on another day, SuggestDate returns that occurrence in [Layout]
+// and start's time zone. Otherwise it returns "".
+func SuggestDate(text string, start, planned time.Time) string {
+	planned = planned.In(start.Location())
+	period := 24 * time.Hour
+	if hasDay := strings.Contains(strings.TrimSpace(text), " "); hasDay {
+		period *= 7
+	}
+	closest, _ := Next(text, planned.Add(-period/2)) // zero for a syntax error, and close enough at a clock change
+	if !closest.After(start) || start.Format(time.DateOnly) == planned.Format(time.DateOnly) {
+		return ""
+	}
+	return closest.Format(Layout)
+}
+
 // parse implements Next if direction is 1, and Last if it is -1.
 func parse(text string, from time.Time, direction int) (time.Time, error) {
 	text = strings.TrimSpace(text)

@@ -42,3 +42,38 @@ func describe(t time.Time, err error) string {
 	}
 	return t.Format(time.RFC3339)
 }
+
+func TestSuggestDate(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	monday := time.Date(2027, 3, 22, 8, 0, 0, 0, berlin) // the clocks go forward on Sunday
+	for _, c := range []struct{ planned, text, want string }{
+		{"2027-03-27 19:00", "19:37", "2027-03-27 19:37"},
+		{"2027-03-23 19:00", "18:30", "2027-03-23 18:30"},
+		{"2027-03-29 19:00", " 19:37 ", "2027-03-29 19:37"},
+		{"2027-03-27 23:45", "00:15", "2027-03-28 00:15"},
+		{"2027-04-02 19:00", "Fri 19:37", "2027-04-02 19:37"},
+		{"2027-04-02 19:00", "thu 22:00", "2027-04-01 22:00"},
+		{"2027-03-29 19:00", "Mon 19:37", "2027-03-29 19:37"},
+		{"2027-03-26 19:00", "Fri 19:37", ""},
+		{"2027-03-26 19:00", "Thu 22:00", ""},
+		{"2027-03-22 22:00", "21:00", ""},
+		{"2027-03-22 22:00", "09:00", ""},
+		{"2027-03-22 23:45", "00:15", ""},
+		{"2027-03-23 02:00", "23:00", ""},
+		{"2027-03-20 19:00", "19:37", ""},
+		{"2027-04-02 19:00", "2027-03-22 19:37", ""},
+		{"2027-04-02 19:00", "2027-03-22T19:37:00Z", ""},
+	} {
+		planned, plannedErr := walltime.Next(c.planned, monday)
+		start, startErr := walltime.Next(c.text, monday)
+		if plannedErr != nil || startErr != nil {
+			t.Fatal(plannedErr, startErr)
+		}
+		if got := walltime.SuggestDate(c.text, start, planned.UTC()); got != c.want {
+			t.Errorf("SuggestDate(%q) for a start planned at %s = %q, want %q", c.text, c.planned, got, c.want)
+		}
+	}
+}
