@@ -66,6 +66,9 @@ type Facts struct {
 	Config        ConfigFile     `json:"config_file"`
 	// Failing lists the integrations whose recent notifications have failed.
 	Failing []FailingIntegration `json:"failing,omitempty"`
+	// FailingGroups lists some groups whose due notification has failed, and MoreFailingGroups counts the rest.
+	FailingGroups     []FailingGroup `json:"failing_groups,omitempty"`
+	MoreFailingGroups int            `json:"more_failing_groups,omitempty"`
 	// SlowSends lists the integrations that are slow to respond to this node.
 	SlowSends []SlowSend `json:"slow_sends,omitempty"`
 	// Heartbeats counts the watched sources of heartbeats. LostHeartbeats lists those that are lost.

@@ -123,6 +123,18 @@ type FailingIntegration struct {
 	Error string    `json:"error"`
 }
 
+// FailingGroup is a group whose notification to an integration has failed, and is still due. The integration
+// may work for other groups, for example if a template chooses the channel.
+type FailingGroup struct {
+	Receiver    string `json:"receiver"`
+	Integration string `json:"integration"`
+	// Group holds the group's labels, such as {team="lab"}.
+	Group string `json:"group"`
+	// Since is the time of the first failure, and Error is the error of the last.
+	Since time.Time `json:"since"`
+	Error string    `json:"error"`
+}
+
 // SlowSend describes one node's long-running sends to one integration.
 type SlowSend struct {
 	Receiver    string `json:"receiver"`
@@ -132,20 +144,28 @@ type SlowSend struct {
 	Seconds int `json:"seconds"`
 }
 
-// checkDeliveries reports failing and slow integrations. The delivery history is replicated, so
-// failures are taken from the node with the highest applied index.
+// checkDeliveries reports failing groups, and failing and slow integrations. The delivery history is
+// replicated, so failures are taken from the node with the highest applied index.
 func checkDeliveries(rep *report, nodes []*Facts) {
 	if len(nodes) == 0 {
 		return
 	}
 	newest := slices.MaxFunc(nodes, func(a, b *Facts) int { return cmp.Compare(a.Node.Applied, b.Node.Applied) })
+	const listAttempts = "`tocsin deliveries --outcome failed` lists every attempt; firing alerts are retried"
 	for _, x := range newest.Failing {
 		details := fmt.Sprintf("%s/%s since %s, %s across all groups: %s", x.Receiver, x.Integration, x.Since.UTC().Format(time.DateTime+" UTC"), count(x.Times, "time", "times"), x.Error)
 		if x.Partly {
 			rep.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+details, "`tocsin deliveries` lists every notification")
 			continue
 		}
-		rep.fail(CheckDeliveries, "", "notifications have been failing for "+details, "`tocsin deliveries --outcome failed` lists every attempt; firing alerts are retried")
+		rep.fail(CheckDeliveries, "", "notifications have been failing for "+details, listAttempts)
+	}
+	for _, g := range newest.FailingGroups {
+		rep.warn(CheckDeliveries, "", fmt.Sprintf("notifications of group %s have been failing for %s/%s since %s: %s",
+			g.Group, g.Receiver, g.Integration, g.Since.UTC().Format(time.DateTime+" UTC"), g.Error), listAttempts)
+	}
+	if n := newest.MoreFailingGroups; n > 0 {
+		rep.warn(CheckDeliveries, "", "notifications are also failing for "+count(n, "more group", "more groups"), listAttempts)
 	}
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {

@@ -43,6 +43,8 @@ type CollectorOptions struct {
 	DataDir string
 	Alerts  *alert.Store
 	Sources *Sources
+	// Entries iterates over the ledger.
+	Entries func() iter.Seq[*model.Entry]
 	// Losses returns the posted alerts that were recently dropped or repaired.
 	Losses func() []model.Loss
 	// IsUnprovable reports whether a new node has no way to prove that it belongs to the cluster.
@@ -238,6 +240,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 		}
 	}
 	f.Failing = r.failingIntegrations()
+	f.FailingGroups, f.MoreFailingGroups = c.failingGroups(f.Failing)
 	for _, s := range r.opts.Dispatcher.SlowSends() {
 		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
 	}

@@ -10,6 +10,7 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/cluster/partner"
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/policy/heartbeat"
@@ -37,8 +38,11 @@ type Dispatcher interface {
 	DefersToPeers() bool
 	DefersToMemberUntil() time.Time
 	DegradedSince() time.Time
+	Escalations(*dispatcher.GroupView) []dispatcher.Escalation
+	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
 	HasTakenOver() bool
 	Heartbeats() *heartbeat.Watcher
+	Outlook(*dispatcher.GroupView) []dispatcher.Outlook
 	PausedUntil() time.Time
 	Pending() int
 	Pings() []model.Ping

@@ -3,8 +3,10 @@ package app
 import (
 	"context"
 	"errors"
+	"iter"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/doctor"
 	"tocsin/httpapi/health"
@@ -50,6 +52,7 @@ func (n *Node) startReporter() error {
 		DataDir:           n.opts.storagePath(),
 		Alerts:            n.alerts,
 		Sources:           n.sources,
+		Entries:           func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
 		Losses:            n.losses.Recent,
 		IsUnprovable:      n.proofs.IsUnprovable,
 		CertificateExpiry: n.cluster.Enrollment.CertificateExpiry,

@@ -1,0 +1,88 @@
+package health
+
+import (
+	"slices"
+
+	"tocsin/dispatcher"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
+)
+
+// maxFailingGroups limits the groups that `tocsin doctor` names, because an outage of a service fails all.
+const maxFailingGroups = 10
+
+// failingGroups describes the groups whose notification has failed and is still due, and counts those beyond
+// maxFailingGroups. The groups of the reported integrations come last, so that they hide no other failure.
+func (c *Collector) failingGroups(reported []doctor.FailingIntegration) (groups []doctor.FailingGroup, more int) {
+	var unreported, rest []retry
+	for _, r := range c.dueRetries() {
+		key := r.entry.Key
+		if slices.ContainsFunc(reported, func(f doctor.FailingIntegration) bool {
+			return f.Receiver == key.Receiver && f.Integration == key.Integration && !f.Partly
+		}) {
+			rest = append(rest, r)
+		} else {
+			unreported = append(unreported, r)
+		}
+	}
+	all := slices.Concat(unreported, rest)
+	for _, r := range all[:min(len(all), maxFailingGroups)] {
+		groups = append(groups, doctor.FailingGroup{
+			Receiver: r.entry.Key.Receiver, Integration: r.entry.Key.Integration, Group: model.TruncateText(r.group.Labels.String()),
+			Since: r.entry.Failing.Time(), Error: c.lastError(r.entry),
+		})
+	}
+	return groups, len(all) - len(groups)
+}
+
+// retry is a group's notification whose last attempt has failed.
+type retry struct {
+	group *dispatcher.GroupView
+	entry *model.Entry
+}
+
+// dueRetries returns the failed notifications that are still due. It starts from the ledger, because the
+// history does not show that a silence or an edit has ended the retries. Also, a busy cluster can send more
+// than historyLimit notifications between two retries.
+func (c *Collector) dueRetries() (all []retry) {
+	failed, groupIDs := make(map[model.DeliveryKey]*model.Entry), make(map[string]bool)
+	for e := range c.opts.Entries() {
+		if e.Attempt > 0 {
+			failed[e.Key], groupIDs[model.GroupID(e.Key.Routed())] = e, true
+		}
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	d := c.reporter.opts.Dispatcher
+	for _, g := range d.Groups(dispatcher.GroupFilter{Resolved: true}) {
+		if !groupIDs[model.GroupID(g.Receiver, g.LedgerKey)] {
+			continue
+		}
+		outlooks := d.Outlook(&g)
+		for _, e := range d.Escalations(&g) {
+			outlooks = append(outlooks, e.Outlooks...)
+		}
+		for _, o := range outlooks {
+			if e := failed[o.Key]; e != nil && o.Due {
+				all = append(all, retry{&g, e})
+			}
+		}
+	}
+	return all
+}
+
+// lastError returns the error of the last failed attempt of e, from the delivery history.
+func (c *Collector) lastError(e *model.Entry) string {
+	last, err := c.reporter.opts.History(model.HistoryQuery{
+		Group: e.Key.Group, Receiver: e.Key.Receiver, Integration: e.Key.Integration, Outcome: model.OutcomeFailed, Limit: 1,
+	})
+	switch {
+	case err != nil:
+		return err.Error()
+	case len(last) == 0:
+		return "the error is no longer in the delivery history"
+	default:
+		return last[0].Error
+	}
+}
