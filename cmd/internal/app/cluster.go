@@ -92,7 +92,7 @@ func (n *Node) clusterOptions() cluster.Options {
 }
 
 // isAlertGone implements cluster.Options.IsAlertGone. A group holds a resolved alert for as long as its
-// end may be notified.
+// end may be notified. An end that is kept only for a missing peer is gone too, or a reload could notify it.
 func (n *Node) isAlertGone(h model.AlertHash) bool {
 	select {
 	case <-n.opened:
@@ -100,7 +100,7 @@ func (n *Node) isAlertGone(h model.AlertHash) bool {
 		return false // the alerts may not be restored yet
 	}
 	r, ok := n.alerts.Get(h)
-	if !ok {
+	if !ok || r.IsOnlyForPeer() && r.Holds() == 0 {
 		return n.exchange.IsInSync()
 	}
 	return r.Holds() == 0 && r.Load().Resolved(n.cluster.Now().Add(-n.opts.Settings.Retention))
