@@ -144,8 +144,8 @@ type SlowSend struct {
 	Seconds int `json:"seconds"`
 }
 
-// checkDeliveries reports failing groups, and failing and slow integrations. The delivery history is
-// replicated, so failures are taken from the node with the highest applied index.
+// checkDeliveries reports failing groups, and failing and slow integrations. The ledger and the delivery
+// history are replicated, so failures are taken from the node with the highest applied index.
 func checkDeliveries(rep *report, nodes []*Facts) {
 	if len(nodes) == 0 {
 		return
@@ -165,7 +165,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 			g.Group, g.Receiver, g.Integration, g.Since.UTC().Format(time.DateTime+" UTC"), g.Error), listAttempts)
 	}
 	if n := newest.MoreFailingGroups; n > 0 {
-		rep.warn(CheckDeliveries, "", "notifications are also failing for "+count(n, "more group", "more groups"), listAttempts)
+		rep.warn(CheckDeliveries, "", count(n, "more notification is", "more notifications are")+" failing", listAttempts)
 	}
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {

@@ -45,18 +45,22 @@ type retry struct {
 // history does not show that a silence or an edit has ended the retries. Also, a busy cluster can send more
 // than historyLimit notifications between two retries.
 func (c *Collector) dueRetries() (all []retry) {
-	failed, groupIDs := make(map[model.DeliveryKey]*model.Entry), make(map[string]bool)
+	failed := make(map[model.DeliveryKey]*model.Entry)
+	groupsOf := make(map[string]map[string]bool) // ledger keys, by the route's receiver
 	for e := range c.opts.Entries() {
-		if e.Attempt > 0 {
-			failed[e.Key], groupIDs[model.GroupID(e.Key.Routed())] = e, true
+		if e.Attempt == 0 {
+			continue
 		}
+		receiver, group := e.Key.Routed()
+		if groupsOf[receiver] == nil {
+			groupsOf[receiver] = make(map[string]bool)
+		}
+		failed[e.Key], groupsOf[receiver][group] = e, true
 	}
-	if len(failed) == 0 {
-		return nil
-	}
+	hasFailed := func(receiver string) bool { return groupsOf[receiver] != nil }
 	d := c.reporter.opts.Dispatcher
-	for _, g := range d.Groups(dispatcher.GroupFilter{Resolved: true}) {
-		if !groupIDs[model.GroupID(g.Receiver, g.LedgerKey)] {
+	for _, g := range d.Groups(dispatcher.GroupFilter{Receiver: hasFailed, Resolved: true}) {
+		if !groupsOf[g.Receiver][g.LedgerKey] {
 			continue
 		}
 		outlooks := d.Outlook(&g)
@@ -64,7 +68,7 @@ func (c *Collector) dueRetries() (all []retry) {
 			outlooks = append(outlooks, e.Outlooks...)
 		}
 		for _, o := range outlooks {
-			if e := failed[o.Key]; e != nil && o.Due {
+			if e := failed[o.Key]; e != nil && (o.Due || o.Limit != nil) {
 				all = append(all, retry{&g, e})
 			}
 		}

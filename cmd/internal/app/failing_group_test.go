@@ -82,6 +82,6 @@ func TestDoctorLimitsFailingGroups(t *testing.T) {
 			want = append(want, fmt.Sprintf(`"Dead%02d"`, i))
 		}
 		time.Sleep(time.Minute)
-		s.wantDeliveryFindings("while all groups fail", append(want[:10], "2 more groups", "across all groups")...)
+		s.wantDeliveryFindings("while all groups fail", append(want[:10], "2 more notifications", "across all groups")...)
 	})
 }
