@@ -177,7 +177,7 @@ func (r *recipient) withoutReportedEnds(v *view, s due.Situation, base *model.En
 }
 
 // withoutRegroupedEnds omits the ends that only a reload or a restart has put into the group, unless the
-// receiver may know their alerts. The store keeps resolved alerts for a while, and for days if a peer is
+// receiver may know their alerts. The store keeps resolved alerts for a while, and longer if a peer is
 // missing. An alert that ended before the last edit may never have had this receiver. One that ended a whole
 // interval before this run has had its tick, and may have been muted then.
 func (r *recipient) withoutRegroupedEnds(v *view, s due.Situation, base *model.Entry) due.Situation {
