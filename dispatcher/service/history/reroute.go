@@ -26,10 +26,8 @@ func (b *builder) joinRerouted() {
 	earliest := forever
 	for _, s := range b.spans {
 		since := s.lastSeen()
-		// An end that was recorded after an edit may concern only the alerts that one receiver knew.
-		endedBeforeEdit := s.ended && !b.hasVersion(since, max(since, s.end, s.lastDelivery()))
 		isGone := since != 0 && s.live == nil
-		if isGone && b.hasVersion(since, forever) && !endedBeforeEdit {
+		if isGone && (b.mayHaveStoppedAtEdit(s) || b.hasVersion(s.firstSeenAfter(0), since)) {
 			stopped = append(stopped, s)
 			earliest = min(earliest, since)
 		}
@@ -58,7 +56,7 @@ func (b *builder) joinRerouted() {
 		var candidates []*span
 		for _, h := range old.hashes() {
 			for _, s := range byAlert[h] {
-				if !slices.Contains(candidates, s) && b.maySucceed(s, old) {
+				if !slices.Contains(candidates, s) && (b.maySucceed(s, old) || b.continuedKey(s, old)) {
 					candidates = append(candidates, s)
 				}
 			}
@@ -66,7 +64,11 @@ func (b *builder) joinRerouted() {
 		since := old.lastSeen()
 		slices.SortStableFunc(candidates, func(x, y *span) int { return cmp.Compare(x.firstSeenAfter(since), y.firstSeenAfter(since)) })
 		for _, next := range candidates {
-			if e, ok := b.findReroute(old, next, since); ok {
+			e, ok := b.findReroute(old, next, since)
+			if !ok && b.continuedKey(next, old) {
+				e, ok = b.findReroute(old, next, old.firstSeenAfter(0))
+			}
+			if ok {
 				b.join(old, next, e)
 				break
 			}
@@ -74,14 +76,41 @@ func (b *builder) joinRerouted() {
 	}
 }
 
+// mayHaveStoppedAtEdit reports whether there was an edit after s was last seen, and before it ended.
+func (b *builder) mayHaveStoppedAtEdit(s *span) bool {
+	since := s.lastSeen()
+	// An end that was recorded after an edit may concern only the alerts that one receiver knew.
+	endedBeforeEdit := s.ended && !b.hasVersion(since, max(since, s.end, s.lastDelivery()))
+	return b.hasVersion(since, forever) && !endedBeforeEdit
+}
+
+// continuedKey reports whether the group of s, which shares an alert with old, used the key of old until its
+// incident was resolved. Such a group changes its key long after the edit that moved all of its alerts.
+func (b *builder) continuedKey(s, old *span) bool {
+	since := old.lastSeen()
+	version := b.versionAfter(since) - 1
+	follows := s.start <= since && since <= s.end && s.firstSeenAfter(0) > since
+	if s.joined || s.group == old.group || !follows || version < 0 || !s.group.differsOnlyInKey(old.group) {
+		return false
+	}
+	return !slices.ContainsFunc(b.describe(old).Alerts, func(ls alert.Labels) bool {
+		return !b.src.Versions[version].routesTo(s.group, ls, true)
+	})
+}
+
+// differsOnlyInKey reports whether two groups have the same receiver and labels.
+func (g *group) differsOnlyInKey(other *group) bool {
+	return g.receiver == other.receiver && g.groupLabels().Equal(other.groupLabels())
+}
+
 // maySucceed reports whether the times allow that s, which shares an alert with old, took over from it.
 // A group that was notified under the same version as old did not: it has a run of its own.
 func (b *builder) maySucceed(s, old *span) bool {
-	since := old.lastSeen()
-	edit := model.MillisOf(b.src.Versions[b.versionAfter(since)].At)
-	if s.joined || s.group == old.group {
+	if s.joined || s.group == old.group || !b.mayHaveStoppedAtEdit(old) {
 		return false
 	}
+	since := old.lastSeen()
+	edit := model.MillisOf(b.src.Versions[b.versionAfter(since)].At)
 	if s.start > since || s.firstSeenAfter(since) < edit || s.end < edit {
 		return false
 	}
@@ -127,7 +156,7 @@ func (b *builder) findReroute(from, to *span, since model.Millis) (Event, bool) 
 			continue
 		}
 		// A group can keep the key of an earlier route, so compare keys only if nothing else differs.
-		byKey := from.group.receiver == to.group.receiver && from.group.groupLabels().Equal(to.group.groupLabels())
+		byKey := from.group.differsOnlyInKey(to.group)
 		moves := func(ls alert.Labels) bool {
 			return before.routesTo(from.group, ls, byKey) && !before.routesTo(to.group, ls, byKey) &&
 				!after.routesTo(from.group, ls, byKey) && after.routesTo(to.group, ls, byKey)

@@ -7,6 +7,7 @@ import (
 
 	amconfig "github.com/prometheus/alertmanager/config"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/telemetry/statelog"
@@ -75,5 +76,39 @@ func TestReroutedRunKeepsItsSummary(t *testing.T) {
 	p.Changes = slices.Values(p.changes)
 	if h := history.Build(&p.Sources, history.Query{}); len(h.Runs) != 1 || h.Runs[0].Title != "Node is unreachable." {
 		t.Errorf("got %q with the title %q, want one run with the summary", summarize(h), h.Runs[0].Title)
+	}
+}
+
+// A group keeps its key after an edit of its route, and changes it once its incident is resolved. If the edit
+// has split the group instead, the alerts that stayed have a run of their own.
+func TestRunIsJoinedIfItsKeyChangesAfterTheEdit(t *testing.T) {
+	version := func(rev uint64, at model.Millis, routes string) history.Version {
+		c, err := amconfig.Load("route: {receiver: team, routes: [" + routes + "]}\nreceivers: [{name: team}]")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return history.Version{Rev: rev, At: at.Time(), Routes: func() (*route.Tree, error) { return route.New(c.Route) }}
+	}
+	moved, stayed := down("moved", 0), down("stayed", 0)
+	for wantRuns, before := range map[int][]*alert.Alert{1: {moved}, 2: {moved, stayed}} {
+		delivery := func(seq uint64, key string, at model.Millis, alerts ...*alert.Alert) *model.Delivery {
+			subject := &model.Subject{Start: 1000}
+			for _, a := range alerts {
+				subject.Alerts = append(subject.Alerts, model.SubjectAlert{Hash: a.Hash, Labels: []string{"instance", a.Labels.Get("instance")}})
+			}
+			return &model.Delivery{
+				Seq: seq, Key: model.DeliveryKey{Receiver: "team", Group: key}, Outcome: model.OutcomeSent, At: at, Firing: uint32(len(alerts)), Subject: subject,
+			}
+		}
+		h := history.Build(&history.Sources{
+			Now:      model.Millis(9000).Time(),
+			Versions: []history.Version{version(1, 1, ""), version(2, 5000, "{matchers: [instance=moved]}")},
+			Deliveries: []*model.Delivery{
+				delivery(1, "{}:{}", 2000, before...), delivery(2, "{}:{}", 6000, before[len(before)-1]), delivery(3, `{}/{instance="moved"}:{}`, 8000, moved),
+			},
+		}, history.Query{})
+		if len(h.Runs) != wantRuns {
+			t.Errorf("with %d alerts before the edit: got %q, want %d runs", len(before), summarize(h), wantRuns)
+		}
 	}
 }
