@@ -142,6 +142,20 @@ func (s *buttonScenario) wantState(acks, silences int) []apitypes.Ack {
 	return list.Acks
 }
 
+// A button still works after an edit has given its alert another group key.
+func TestButtonAfterRouteEdit(t *testing.T) {
+	withButtons(t, "telegram", 1, func(s *buttonScenario) {
+		const stays = `{"alertname":"Disk","host":"a"}`
+		s.fire(s.chat, stays)
+		old := s.fire(s.chat, `{"alertname":"Disk","host":"b"}`)
+		split := strings.Replace(buttonsConfig, "routes: [", "routes: [{matchers: [host=b]}, ", 1)
+		s.apply(map[string]string{"yaml": fmt.Sprintf(split, chatIntegrations["telegram"])})
+		s.post(stays, time.Now().Add(-time.Millisecond))
+		time.Sleep(time.Minute)
+		s.press(s.chat, 1, old["Ack"], "ann is on it: 1 alert")
+	})
+}
+
 func TestButtonPresses(t *testing.T) {
 	t.Parallel()
 	for service, actor := range map[string]string{"slack": "slack:U024BE7LH ann", "telegram": "telegram:42 ann"} {

@@ -137,6 +137,11 @@ func (r *request) selectAlerts(c *config.Config, receiver, group string, covers 
 	i := slices.IndexFunc(r.groups, func(g dispatcher.GroupView) bool {
 		return slices.Contains(g.Buttons(receiver), r.Button) && model.GroupID(g.Receiver, g.LedgerKey) == group
 	})
+	if i < 0 { // after a route edit, a group can change its key at any time
+		i = slices.IndexFunc(r.groups, func(g dispatcher.GroupView) bool {
+			return slices.Contains(g.Buttons(receiver), r.Button) && g.WasNotifiedAs(group)
+		})
+	}
 	if i < 0 {
 		return false
 	}
