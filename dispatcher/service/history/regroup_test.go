@@ -1,0 +1,200 @@
+package history_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/service/history"
+	"tocsin/dispatcher/telemetry/statelog"
+	"tocsin/fsm/model"
+)
+
+// Values of group_by that put a flood into one group, and into a group for each service.
+const (
+	byName    = "[alertname]"
+	byService = "[alertname, svc]"
+)
+
+// alertsPerService is the size of a flood's groups under byService.
+const alertsPerService = 4
+
+// flood describes many alerts that start at minute 0, and whose group_by is edited at minute 10.
+type flood struct {
+	before, after string
+	// muted silences the alerts throughout, and ended resolves them at minute 20.
+	muted, ended bool
+}
+
+// sources returns the past of a flood of n alerts, at minute 30.
+func (f flood) sources(t testing.TB, n int) *history.Sources {
+	alerts := make([]*alert.Alert, n)
+	for i := range alerts {
+		alerts[i] = new(alert.FromLabels(alert.NewLabels(map[string]string{
+			"alertname": "Down", "svc": fmt.Sprint("s", i/alertsPerService), "instance": fmt.Sprint("host", i),
+		})))
+		alerts[i].StartsAt = alert.Nanos(at(0))
+	}
+	p := &past{Sources: history.Sources{Now: at(30)}}
+	var groups []dispatcher.GroupView
+	for i, groupBy := range []string{f.before, f.after} {
+		c, err := amconfig.Load("route: {receiver: oncall, group_by: " + groupBy + "}\nreceivers: [{name: oncall}]")
+		if err != nil {
+			t.Fatal(err)
+		}
+		tree, err := route.New(c.Route)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Versions = append(p.Versions, history.Version{Rev: uint64(i + 1), At: at(10 * i), Routes: func() (*route.Tree, error) { return tree, nil }})
+		groups = groupViews(tree, alerts)
+		for _, g := range groups {
+			f.flush(p, g, 10*i+1)
+		}
+	}
+	if f.ended {
+		for _, a := range alerts {
+			p.change(statelog.Resolved, 20, a)
+		}
+	} else {
+		p.Groups = groups
+	}
+	p.Changes = slices.Values(p.changes)
+	return &p.Sources
+}
+
+// groupViews groups alerts, which must be sorted by group.
+func groupViews(tree *route.Tree, alerts []*alert.Alert) (groups []dispatcher.GroupView) {
+	for _, a := range alerts {
+		rt := tree.Match(a.Labels)[0]
+		labels := rt.GroupLabels(a.Labels)
+		if key := rt.LedgerKey(labels); len(groups) == 0 || groups[len(groups)-1].LedgerKey != key {
+			groups = append(groups, dispatcher.GroupView{Receiver: rt.Receiver, LedgerKey: key, Labels: labels})
+		}
+		g := &groups[len(groups)-1]
+		g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: a, Status: &dispatcher.AlertStatus{}})
+	}
+	return groups
+}
+
+// flush records that the group was notified, or that its alerts were silenced.
+func (f flood) flush(p *past, g dispatcher.GroupView, minute int) {
+	var alerts []*alert.Alert
+	for _, a := range g.Alerts {
+		alerts = append(alerts, a.Alert)
+	}
+	if f.muted {
+		for _, a := range alerts {
+			p.change(statelog.Silenced, minute, a)
+			p.changes[len(p.changes)-1].Group = g.LedgerKey
+		}
+		return
+	}
+	subject := dispatcher.NewSubject(g.Labels, alerts, nil)
+	subject.First = true
+	p.add(g.Receiver, minute, model.Delivery{Outcome: model.OutcomeSent, Firing: uint32(len(alerts)), Subject: subject}).Key.Group = g.LedgerKey
+}
+
+// A merged run continues all former groups. After a split, one of the new runs continues the former group.
+func TestRunsAreJoinedAfterAnEditOfGroupBy(t *testing.T) {
+	const services = 50
+	for _, c := range []struct {
+		name                 string
+		flood                flood
+		wantRuns, wantJoined int
+	}{
+		{"merge", flood{before: byService, after: byName}, 1, services},
+		{"muted merge", flood{before: byService, after: byName, muted: true}, 1, services},
+		{"muted merge that has ended", flood{before: byService, after: byName, muted: true, ended: true}, 1, services},
+		{"split", flood{before: byName, after: byService}, services, 1},
+		{"muted split", flood{before: byName, after: byService, muted: true}, services, 1},
+		{"muted split that has ended", flood{before: byName, after: byService, muted: true, ended: true}, services, 1},
+		{"muted group that has ended, with the same group_by", flood{before: byName, after: byName, muted: true, ended: true}, 1, 0},
+	} {
+		h := history.Build(c.flood.sources(t, services*alertsPerService), history.Query{})
+		joined, listed := 0, 0
+		for _, r := range h.Runs {
+			joined, listed = joined+len(r.FormerIDs), listed+len(r.Alerts)
+			if len(r.Alerts) != len(r.Hashes) {
+				t.Errorf("%s: %s lists %d alerts, of which %d are distinct", c.name, r.Group, len(r.Alerts), len(r.Hashes))
+			}
+		}
+		if len(h.Runs) != c.wantRuns || joined != c.wantJoined {
+			t.Errorf("%s: got %d runs with %d former groups, want %d with %d", c.name, len(h.Runs), joined, c.wantRuns, c.wantJoined)
+		}
+		if want := services * alertsPerService; listed < want {
+			t.Errorf("%s: the runs list %d alerts, want at least %d", c.name, listed, want)
+		}
+	}
+}
+
+// A run moves into a larger group. Once that group has ended, only its notification has the alerts' labels.
+func TestRunIsJoinedToALargerGroupThatHasEnded(t *testing.T) {
+	p := &past{Sources: history.Sources{Now: at(30)}}
+	p.Versions = []history.Version{versionTo(t, 1, at(0), "oncall"), versionTo(t, 2, at(10), "db")}
+	moved, other := down("moved", 0), down("other", 5)
+	p.first("oncall", 1, moved)
+	p.first("db", 11, moved, other)
+	p.resolved("db", 21, 20)
+	want := "db 0-20: notified@1 rerouted@10 notified@11 ended@20 resolved@21"
+	if got := summarize(history.Build(&p.Sources, history.Query{})); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// The first runs read all silences, and the others use an index. Both must find the same silences.
+func TestManyRunsFindTheirSilences(t *testing.T) {
+	const services = 300
+	src := flood{before: byService, after: byService}.sources(t, services*alertsPerService)
+	add := func(by string, from, until int, sets ...[]model.Matcher) {
+		src.Silences = append(src.Silences, &model.Silence{CreatedBy: by, StartsAt: ms(from), EndsAt: ms(until), MatcherSets: sets})
+	}
+	// Of silences with the same period, the history shows the first.
+	add("regexp", 2, 3, []model.Matcher{{Name: "svc", Type: model.MatchRegexp, Value: "s.+"}})
+	add("invalid", 8, 9, []model.Matcher{{Name: "svc", Type: model.MatchRegexp, Value: "("}})
+	add("other rule", 8, 9, []model.Matcher{{Name: "alertname", Type: model.MatchNotEqual, Value: "Down"}})
+	for i := range services {
+		own := []model.Matcher{{Name: "svc", Value: fmt.Sprint("s", i)}}
+		add("second", 2, 3, own)
+		add(own[0].Value, 4, 5, []model.Matcher{{Name: "alertname", Value: "Other"}}, own)
+	}
+	h := history.Build(src, history.Query{})
+	if len(h.Runs) < services {
+		t.Fatalf("got %d runs, want at least %d", len(h.Runs), services)
+	}
+	for _, r := range h.Runs {
+		var got []string
+		for _, m := range r.Muted {
+			got = append(got, m.By)
+		}
+		if want := []string{"regexp", r.Labels.Get("svc")}; !slices.Equal(got, want) {
+			t.Errorf("%s was muted by %q, want %q", r.Group, got, want)
+		}
+	}
+}
+
+// BenchmarkRegrouped builds the history after an edit of group_by. Its cost should grow in step with the alerts.
+func BenchmarkRegrouped(b *testing.B) {
+	for _, c := range []struct {
+		name  string
+		flood flood
+	}{
+		{"merge", flood{before: byService, after: byName}},
+		{"muted merge", flood{before: byService, after: byName, muted: true}},
+		{"muted split", flood{before: byName, after: byService, muted: true}},
+	} {
+		for _, n := range []int{5000, 20000} {
+			b.Run(fmt.Sprintf("%s/alerts=%d", c.name, n), func(b *testing.B) {
+				src := c.flood.sources(b, n)
+				for b.Loop() {
+					history.Build(src, history.Query{})
+				}
+			})
+		}
+	}
+}
