@@ -60,6 +60,10 @@ func TestValidate(t *testing.T) {
 			t.Errorf("%v: %q, want %q", c.sets, got, c.want)
 		}
 	}
+	year10000 := model.MillisOf(time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))
+	if err := silence.Validate(&model.Silence{MatcherSets: eq("a", "b"), StartsAt: now, EndsAt: year10000 - 1}); err != nil {
+		t.Errorf("an end at the last millisecond of the year 9999: %v, want no error", err)
+	}
 	for _, c := range []struct {
 		want     string
 		from, to model.Millis
@@ -67,6 +71,7 @@ func TestValidate(t *testing.T) {
 		{"invalid zero start timestamp", 0, now},
 		{"invalid zero end timestamp", now, 0},
 		{"end time must not be before start time", now, now - 1},
+		{"end time must be before the year 10000 in UTC", now, year10000},
 	} {
 		if err := silence.Validate(&model.Silence{MatcherSets: eq("a", "b"), StartsAt: c.from, EndsAt: c.to}); err == nil || err.Error() != c.want {
 			t.Errorf("%v, want %s", err, c.want)

@@ -123,6 +123,16 @@ func TestSilenceByForms(t *testing.T) {
 	}
 }
 
+func TestSilenceThatEndsAfterTheYear9999(t *testing.T) {
+	n := newNode()
+	form := url.Values{"matcher": {`a="b"`}, "tz": {"America/New_York"}, "for": {"other"}, "until": {"9999-12-31 23:59"}, "comment": {"x"}}
+	w := post(n.handler(t), "/silences", form.Encode())
+	if w.Code != http.StatusBadRequest || len(n.silences) > 0 {
+		t.Fatalf("got %d and %d silences, want 400 and none", w.Code, len(n.silences))
+	}
+	parsePage(t, w).expectText("#toast", "end time must be before the year 10000 in UTC")
+}
+
 func TestInvalidSilence(t *testing.T) {
 	n := newNode()
 	h := n.handler(t)

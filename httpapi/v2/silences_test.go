@@ -178,6 +178,7 @@ func TestPostInvalidSilence(t *testing.T) {
 		{times(`"foo"`, `"2026-11-22T00:00:00Z"`), 400, `{"code":400,"message":"parsing silence body from \"\" failed, because parsing time \"foo\" as \"2006-01-02\": cannot parse \"foo\" as \"2006\""}`},
 		{times(`"2026-11-22T00:00:00Z"`, `"2026-11-22T00:00:00Z"`), 400, `"Failed to create silence: start time must be before end time"` + "\n"},
 		{times(`"2026-01-01T00:00:00Z"`, `"2026-11-21T00:00:00Z"`), 400, `"Failed to create silence: end time can't be in the past"` + "\n"},
+		{times(`"2026-11-22T00:00:00Z"`, `"9999-12-31T23:59:59-05:00"`), 400, `"invalid silence: end time must be before the year 10000 in UTC"` + "\n"},
 		{silenceBody(`"matchers":[{"name":"a","value":"","isRegex":false}]`), 400, `"invalid silence: matcher set 0: at least one matcher must not match the empty string"` + "\n"},
 		{silenceBody(`"matchers":[{"name":"a","value":".*","isRegex":true}]`), 400, `"invalid silence: matcher set 0: at least one matcher must not match the empty string"` + "\n"},
 		{silenceBody(`"matchers":[{"name":"","value":"x","isRegex":false}]`), 400, `"invalid silence: invalid label matcher 0 in set 0: invalid label name \"\""` + "\n"},
