@@ -53,6 +53,8 @@ type Anomaly struct {
 	Text  string
 	// SameID is set for a duplicate that has the ID of the original.
 	SameID bool
+	// GroupEnded is set for a duplicate that lists only resolved alerts, while no alert of its group fires.
+	GroupEnded bool
 }
 
 // FirstDelay is the delay of a group's first notification.
@@ -142,7 +144,10 @@ func (e *evaluator) add(notification Notification) {
 		}
 		e.states[state]++
 		e.verdict.PerState = max(e.verdict.PerState, e.states[state])
-		e.verdict.Duplicates = append(e.verdict.Duplicates, Anomaly{At: notification.At, Group: notification.Group, Node: notification.Node, Text: notification.String(), SameID: sameID})
+		e.verdict.Duplicates = append(e.verdict.Duplicates, Anomaly{
+			At: notification.At, Group: notification.Group, Node: notification.Node, Text: notification.String(), SameID: sameID,
+			GroupEnded: len(notification.Firing) == 0 && e.workload.hasEnded(notification.Group, notification.At),
+		})
 	}
 	e.ids[notification.Group+" "+notification.ID] = true
 }

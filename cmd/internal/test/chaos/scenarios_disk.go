@@ -123,8 +123,9 @@ func slowDiskScenarios() []Scenario {
 		}}
 	}
 	// While all nodes respond, the first node bypasses a slow ledger (I10). Another node may be granted
-	// a claim before it learns of that (I2).
-	bypassed := Want{Duplicates: 3, SameID: true, First: firstWithin(baseDelay + oneSlowDiskDelay)}
+	// a claim before it learns of that (I2). Resolved notifications wait longer for the ledger, so
+	// several can be in that race when the disk recovers, and their repeats may have a new ID (I3).
+	bypassed := Want{Duplicates: 3, SameID: true, RepeatedEndsFrom: faultEnd, First: firstWithin(baseDelay + oneSlowDiskDelay)}
 	allSlow := Want{Duplicates: 1, First: firstWithin(shortTiming.Wait + allSlowDisksDelay)}
 	leader := slow("slow fsync (1 s) of the leader", time.Second, pickLeader, victim, bypassed)
 	burst := slow("burst of 1,000 groups, slow fsync (1 s) of the leader", time.Second, pickLeader, victim, Want{Duplicates: 10})

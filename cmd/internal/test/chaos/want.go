@@ -17,6 +17,9 @@ type Want struct {
 	SameID bool
 	// QuietFrom, if set, is the time at which duplicates must stop.
 	QuietFrom float64
+	// RepeatedEndsFrom, if set, is the time from which the resolved notification of an ended group may be
+	// repeated maxRepeatedEnds times, with any ID. Duplicates, SameID and QuietFrom ignore these repeats.
+	RepeatedEndsFrom float64
 	// First limits the delay of each group's first notification, depending on when the group began
 	// to fire.
 	First []FirstWant
@@ -25,6 +28,9 @@ type Want struct {
 	// Posts, if set, limits the failures and latency of the sources' requests.
 	Posts *PostWant
 }
+
+// maxRepeatedEnds allows each of the other two nodes to repeat a group's resolved notification.
+const maxRepeatedEnds = 2
 
 // FirstWant limits how long a group may wait for its first notification. It applies to the groups
 // that began to fire during Span. MaxDelay is in seconds, and assumes an idle machine and no split
@@ -56,6 +62,9 @@ func firstWithin(maxDelay float64) []FirstWant { return []FirstWant{{Span{-1, fo
 // violations lists the expectations that the run did not meet.
 func (w Want) violations(v Verdict, posts []Post, n *noise) []string {
 	var out []string
+	if w.RepeatedEndsFrom > 0 {
+		v, out = withoutRepeatedEnds(v, w.RepeatedEndsFrom)
+	}
 	limit := func(kind string, got []Anomaly, want int) {
 		if len(got) > want {
 			out = append(out, fmt.Sprintf("%s: got %d, want at most %d", kind, len(got), want))
@@ -85,6 +94,27 @@ func (w Want) violations(v Verdict, posts []Post, n *noise) []string {
 		out = append(out, w.Posts.violations(posts)...)
 	}
 	return out
+}
+
+// withoutRepeatedEnds returns v without the duplicates of ended groups from the given time on, and a
+// violation for each group that has more than maxRepeatedEnds of them.
+func withoutRepeatedEnds(v Verdict, from float64) (rest Verdict, violations []string) {
+	rest = v
+	rest.Duplicates = nil
+	repeats := map[string]int{}
+	for _, d := range v.Duplicates {
+		if !d.GroupEnded || d.At < from {
+			rest.Duplicates = append(rest.Duplicates, d)
+			continue
+		}
+		if d.SameID {
+			rest.SameID--
+		}
+		if repeats[d.Group]++; repeats[d.Group] == maxRepeatedEnds+1 {
+			violations = append(violations, fmt.Sprintf("the resolved notification of %s was repeated more than %d times", d.Group, maxRepeatedEnds))
+		}
+	}
+	return rest, violations
 }
 
 // violations reports the first group that was notified too late, if any.

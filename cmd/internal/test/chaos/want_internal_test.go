@@ -3,6 +3,8 @@
 package chaos
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -47,6 +49,81 @@ func TestWant(t *testing.T) {
 	for _, tt := range tests {
 		if got := tt.want.violations(tt.got, tt.posts, &noise{}); len(got) != tt.wantViolations {
 			t.Errorf("%s: got violations %q, want %d", tt.name, got, tt.wantViolations)
+		}
+	}
+}
+
+// After the leader's disk recovers, an ended group's resolved notification may be repeated twice. The
+// scenario's other limits still apply.
+func TestRepeatedEndsAfterSlowFsync(t *testing.T) {
+	t.Parallel()
+	all := All()
+	slowLeader := all[slices.IndexFunc(all, func(sc Scenario) bool { return sc.Name == "slow fsync (1 s) of the leader" })]
+	for _, sc := range all {
+		if sc.Want.RepeatedEndsFrom != 0 && sc.Name != slowLeader.Name {
+			t.Errorf("%s allows repeated ends too", sc.Name)
+		}
+	}
+
+	workload := Workload{Length: 120, Timing: shortTiming}
+	workload.add("ended", 0, Span{0, 30}, false, forever)
+	workload.add("ended too", 0, Span{0, 30}, false, forever)
+	workload.add("firing", 0, Span{0, forever}, false, forever)
+	workload.add("mixed", 0, Span{0, 30}, false, forever)
+	workload.Alerts = append(workload.Alerts, AlertTimeline{Group: "mixed", Instance: "b", Firing: []Span{{0, forever}}})
+	firing := func(at float64, group, id string) Notification {
+		return Notification{At: at, Group: group, ID: id, Firing: []string{"a"}}
+	}
+	resolved := func(at float64, group, id string) Notification {
+		return Notification{At: at, Group: group, ID: id, Resolved: []string{"a"}}
+	}
+	correct := []Notification{
+		firing(2, "ended", "f"), resolved(40, "ended", "r"),
+		firing(2, "ended too", "f"), resolved(40, "ended too", "r"),
+		firing(2, "firing", "f"),
+		{At: 2, Group: "mixed", ID: "f", Firing: []string{"a", "b"}},
+		{At: 40, Group: "mixed", ID: "r", Firing: []string{"b"}, Resolved: []string{"a"}},
+	}
+	const before, after = faultEnd - 0.1, faultEnd + 12
+	twice := []Notification{
+		resolved(faultEnd, "ended", "r"), resolved(after, "ended", "new"),
+		resolved(after, "ended too", "new"), resolved(after, "ended too", "newer"),
+	}
+	for _, tt := range []struct {
+		name string
+		// extra is sent in addition to correct and twice.
+		extra []Notification
+		want  string
+	}{
+		{"two repeats for each ended group", nil, ""},
+		{"third repeat with a new ID", []Notification{resolved(after, "ended", "newer")}, "repeated more than 2 times"},
+		{"third repeat with the same ID", []Notification{resolved(after, "ended", "r")}, "repeated more than 2 times"},
+		{"three other duplicates", slices.Repeat([]Notification{firing(after, "firing", "f")}, 3), ""},
+		{"four other duplicates", slices.Repeat([]Notification{firing(after, "firing", "f")}, 4), "duplicates: got 4"},
+		{"four repeats before the recovery", slices.Repeat([]Notification{resolved(before, "ended", "r")}, 4), "duplicates: got 4"},
+		{"new ID before the recovery", []Notification{resolved(before, "ended", "early")}, "new ID"},
+		{"new ID for a firing group", []Notification{firing(after, "firing", "new")}, "new ID"},
+		{"new ID for an ended group as firing", []Notification{firing(after, "ended", "stale")}, "new ID"},
+		{"new ID for the end of one alert in a firing group", []Notification{resolved(after, "mixed", "new")}, "new ID"},
+		{"false resolve", []Notification{resolved(after, "firing", "new")}, "false resolves"},
+	} {
+		verdict := Evaluate(workload, slices.Concat(correct, twice, tt.extra))
+		got := strings.Join(slowLeader.Want.violations(verdict, nil, &noise{}), "; ")
+		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
+			t.Errorf("%s: got violations %q, want %q", tt.name, got, tt.want)
+		}
+	}
+
+	late := slices.Clone(correct)
+	late[0].At = 11
+	for want, notifications := range map[string][]Notification{
+		"missed: got 1":          slices.Delete(slices.Clone(correct), 4, 5),
+		"missed resolves: got 1": correct[:len(correct)-1],
+		"notified after 11.00 s": late,
+	} {
+		got := slowLeader.Want.violations(Evaluate(workload, slices.Concat(notifications, twice)), nil, &noise{})
+		if len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("got violations %q, want %q", got, want)
 		}
 	}
 }

@@ -111,6 +111,20 @@ func (s Workload) Groups() int {
 	return len(seen)
 }
 
+// hasEnded reports whether a group has fired before the given time, and has no firing alert then.
+func (s Workload) hasEnded(group string, at float64) (ended bool) {
+	for _, a := range s.Alerts {
+		if a.Group != group {
+			continue
+		}
+		if a.firing(at) {
+			return false
+		}
+		ended = ended || a.Firing[0].To <= at
+	}
+	return ended
+}
+
 // dueBy returns the time after which the notification of a firing that began at from is late.
 func (s Workload) dueBy(from float64) float64 {
 	due := from + s.Timing.notifyDeadline()
