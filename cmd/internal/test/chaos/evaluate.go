@@ -146,7 +146,7 @@ func (e *evaluator) add(notification Notification) {
 		e.verdict.PerState = max(e.verdict.PerState, e.states[state])
 		e.verdict.Duplicates = append(e.verdict.Duplicates, Anomaly{
 			At: notification.At, Group: notification.Group, Node: notification.Node, Text: notification.String(), SameID: sameID,
-			GroupEnded: len(notification.Firing) == 0 && e.workload.hasEnded(notification.Group, notification.At),
+			GroupEnded: len(notification.Firing) == 0 && len(notification.Resolved) > 0 && !e.workload.firing(notification.Group, notification.At),
 		})
 	}
 	e.ids[notification.Group+" "+notification.ID] = true

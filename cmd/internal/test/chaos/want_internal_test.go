@@ -105,6 +105,7 @@ func TestRepeatedEndsAfterSlowFsync(t *testing.T) {
 		{"new ID for a firing group", []Notification{firing(after, "firing", "new")}, "new ID"},
 		{"new ID for an ended group as firing", []Notification{firing(after, "ended", "stale")}, "new ID"},
 		{"new ID for the end of one alert in a firing group", []Notification{resolved(after, "mixed", "new")}, "new ID"},
+		{"new ID for a notification without alerts", []Notification{{At: after, Group: "ended", ID: "empty"}}, "new ID"},
 		{"false resolve", []Notification{resolved(after, "firing", "new")}, "false resolves"},
 	} {
 		verdict := Evaluate(workload, slices.Concat(correct, twice, tt.extra))

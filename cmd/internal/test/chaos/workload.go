@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 )
 
 // Workload defines when each alert fires, in seconds from the start of a run. It is immutable.
@@ -111,18 +112,9 @@ func (s Workload) Groups() int {
 	return len(seen)
 }
 
-// hasEnded reports whether a group has fired before the given time, and has no firing alert then.
-func (s Workload) hasEnded(group string, at float64) (ended bool) {
-	for _, a := range s.Alerts {
-		if a.Group != group {
-			continue
-		}
-		if a.firing(at) {
-			return false
-		}
-		ended = ended || a.Firing[0].To <= at
-	}
-	return ended
+// firing reports whether any alert of a group is firing at the given time.
+func (s Workload) firing(group string, at float64) bool {
+	return slices.ContainsFunc(s.Alerts, func(a AlertTimeline) bool { return a.Group == group && a.firing(at) })
 }
 
 // dueBy returns the time after which the notification of a firing that began at from is late.
