@@ -3,6 +3,7 @@
 package e2e_test
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"tocsin/cmd/internal/test/testkit"
 	"tocsin/dispatcher/service/button/buttontest"
@@ -77,19 +80,26 @@ func (s *chatFixture) fire(c buttontest.Chat, name string) (buttons map[string]s
 	return buttons
 }
 
-// listener waits until all running nodes name the node that is connected to both services.
-func (s *chatFixture) listener() (listener *testkit.Node) {
+// firstInOrder returns the running node with the highest weight for listening, as package peers computes it.
+func (s *chatFixture) firstInOrder() *testkit.Node {
+	weight := func(n *testkit.Node) uint64 {
+		return xxhash.Sum64String(string(s.status(n).Node.ID) + "\xff\xffbuttons\xff\xff")
+	}
+	return slices.MaxFunc(s.cluster.Running(), func(a, b *testkit.Node) int { return cmp.Compare(weight(a), weight(b)) })
+}
+
+// listener waits until the first node in the order is connected to both services, and all running nodes
+// name it. Their agreement alone is not enough: the order includes a new voter a moment later than the
+// status does, and a press in Slack is lost while another node takes over.
+func (s *chatFixture) listener() *testkit.Node {
 	s.t.Helper()
-	s.await("one node listens", func() bool {
-		for i, n := range s.cluster.Nodes {
-			if ip := s.lan.Addr(11 + i); s.slack.Listener() == ip && s.telegram.Listener() == ip {
-				listener = n
-				return !slices.ContainsFunc(s.cluster.Running(), func(o *testkit.Node) bool {
-					return !strings.Contains(o.Get(testkit.StatusPath).Body, fmt.Sprintf(`"listener":%q`, n.Name))
-				})
-			}
-		}
-		return false
+	listener := s.firstInOrder()
+	ip := s.lan.Addr(11 + slices.Index(s.cluster.Nodes, listener))
+	s.await(listener.Name+" listens", func() bool {
+		return s.slack.Listener() == ip && s.telegram.Listener() == ip &&
+			!slices.ContainsFunc(s.cluster.Running(), func(n *testkit.Node) bool {
+				return !strings.Contains(n.Get(testkit.StatusPath).Body, fmt.Sprintf(`"listener":%q`, listener.Name))
+			})
 	})
 	return listener
 }
