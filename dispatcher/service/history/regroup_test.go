@@ -3,6 +3,7 @@ package history_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	amconfig "github.com/prometheus/alertmanager/config"
@@ -29,7 +30,15 @@ type flood struct {
 	before, after string
 	// muted silences the alerts throughout, and ended resolves them at minute 20.
 	muted, ended bool
+	// notifiedFirst delays the silence until the alerts have been notified.
+	notifiedFirst bool
+	// twin adds a second receiver, whose route has the same group_by.
+	twin bool
 }
+
+// mutedTwinMerge is the merge in which each new group continues many notified groups, and also shares alerts
+// with as many groups of the other receiver.
+var mutedTwinMerge = flood{before: byService, after: byName, muted: true, ended: true, notifiedFirst: true, twin: true}
 
 // sources returns the past of a flood of n alerts, at minute 30.
 func (f flood) sources(t testing.TB, n int) *history.Sources {
@@ -43,7 +52,7 @@ func (f flood) sources(t testing.TB, n int) *history.Sources {
 	p := &past{Sources: history.Sources{Now: at(30)}}
 	var groups []dispatcher.GroupView
 	for i, groupBy := range []string{f.before, f.after} {
-		c, err := amconfig.Load("route: {receiver: oncall, group_by: " + groupBy + "}\nreceivers: [{name: oncall}]")
+		c, err := amconfig.Load(f.config(groupBy))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +63,12 @@ func (f flood) sources(t testing.TB, n int) *history.Sources {
 		p.Versions = append(p.Versions, history.Version{Rev: uint64(i + 1), At: at(10 * i), Routes: func() (*route.Tree, error) { return tree, nil }})
 		groups = groupViews(tree, alerts)
 		for _, g := range groups {
-			f.flush(p, g, 10*i+1)
+			if !f.muted || f.notifiedFirst && i == 0 {
+				p.notify(g, 10*i+1)
+			}
+			if f.muted {
+				p.silence(g, 10*i+2)
+			}
 		}
 	}
 	if f.ended {
@@ -68,36 +82,51 @@ func (f flood) sources(t testing.TB, n int) *history.Sources {
 	return &p.Sources
 }
 
-// groupViews groups alerts, which must be sorted by group.
+// config returns the flood's configuration with the given group_by.
+func (f flood) config(groupBy string) string {
+	routes := "[]"
+	if f.twin {
+		routes = "[{receiver: db, continue: true}, {receiver: oncall}]"
+	}
+	return fmt.Sprintf("route: {receiver: oncall, group_by: %s, routes: %s}\nreceivers: [{name: oncall}, {name: db}]", groupBy, routes)
+}
+
+// groupViews groups alerts.
 func groupViews(tree *route.Tree, alerts []*alert.Alert) (groups []dispatcher.GroupView) {
+	indexes := make(map[model.DeliveryKey]int)
 	for _, a := range alerts {
-		rt := tree.Match(a.Labels)[0]
-		labels := rt.GroupLabels(a.Labels)
-		if key := rt.LedgerKey(labels); len(groups) == 0 || groups[len(groups)-1].LedgerKey != key {
-			groups = append(groups, dispatcher.GroupView{Receiver: rt.Receiver, LedgerKey: key, Labels: labels})
+		for _, rt := range tree.Match(a.Labels) {
+			labels := rt.GroupLabels(a.Labels)
+			key := model.DeliveryKey{Receiver: rt.Receiver, Group: rt.LedgerKey(labels)}
+			if _, ok := indexes[key]; !ok {
+				indexes[key] = len(groups)
+				groups = append(groups, dispatcher.GroupView{Receiver: key.Receiver, LedgerKey: key.Group, Labels: labels})
+			}
+			g := &groups[indexes[key]]
+			g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: a, Status: &dispatcher.AlertStatus{}})
 		}
-		g := &groups[len(groups)-1]
-		g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: a, Status: &dispatcher.AlertStatus{}})
 	}
 	return groups
 }
 
-// flush records that the group was notified, or that its alerts were silenced.
-func (f flood) flush(p *past, g dispatcher.GroupView, minute int) {
+// notify records the first notification of a group.
+func (p *past) notify(g dispatcher.GroupView, minute int) {
 	var alerts []*alert.Alert
 	for _, a := range g.Alerts {
 		alerts = append(alerts, a.Alert)
 	}
-	if f.muted {
-		for _, a := range alerts {
-			p.change(statelog.Silenced, minute, a)
-			p.changes[len(p.changes)-1].Group = g.LedgerKey
-		}
-		return
-	}
 	subject := dispatcher.NewSubject(g.Labels, alerts, nil)
 	subject.First = true
 	p.add(g.Receiver, minute, model.Delivery{Outcome: model.OutcomeSent, Firing: uint32(len(alerts)), Subject: subject}).Key.Group = g.LedgerKey
+}
+
+// silence records that all alerts of a group were silenced.
+func (p *past) silence(g dispatcher.GroupView, minute int) {
+	for _, a := range g.Alerts {
+		p.change(statelog.Silenced, minute, a.Alert)
+		c := &p.changes[len(p.changes)-1]
+		c.Receiver, c.Group = g.Receiver, g.LedgerKey
+	}
 }
 
 // A merged run continues all former groups. After a split, one of the new runs continues the former group.
@@ -111,6 +140,7 @@ func TestRunsAreJoinedAfterAnEditOfGroupBy(t *testing.T) {
 		{"merge", flood{before: byService, after: byName}, 1, services},
 		{"muted merge", flood{before: byService, after: byName, muted: true}, 1, services},
 		{"muted merge that has ended", flood{before: byService, after: byName, muted: true, ended: true}, 1, services},
+		{"muted merge on twin routes", mutedTwinMerge, 2, 2 * services},
 		{"split", flood{before: byName, after: byService}, services, 1},
 		{"muted split", flood{before: byName, after: byService, muted: true}, services, 1},
 		{"muted split that has ended", flood{before: byName, after: byService, muted: true, ended: true}, services, 1},
@@ -141,6 +171,38 @@ func TestRunIsJoinedToALargerGroupThatHasEnded(t *testing.T) {
 	p.first("oncall", 1, moved)
 	p.first("db", 11, moved, other)
 	p.resolved("db", 21, 20)
+	want := "db 0-20: notified@1 rerouted@10 notified@11 ended@20 resolved@21"
+	if got := summarize(history.Build(&p.Sources, history.Query{})); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A notification omits long labels, but a muted alert has all of them. Here, the route depends on such a label.
+func TestRunIsJoinedByTheLabelsOfAMutedAlert(t *testing.T) {
+	path := strings.Repeat("/volume", 20)
+	c, err := amconfig.Load(`
+route: {receiver: oncall, group_by: [alertname], routes: [{receiver: db, matchers: ['path="` + path + `"']}]}
+receivers: [{name: oncall}, {name: db}]`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &past{Sources: history.Sources{Now: at(30)}}
+	p.Versions = []history.Version{
+		versionTo(t, 1, at(0), "oncall"),
+		{Rev: 2, At: at(10), Routes: func() (*route.Tree, error) { return route.New(c.Route) }},
+	}
+	onVolume := func(a *alert.Alert) *alert.Alert {
+		b := alert.FromLabels(a.Labels.With("path", path))
+		b.StartsAt = a.StartsAt
+		return &b
+	}
+	moved, other := onVolume(down("moved", 0)), onVolume(down("other", 5))
+	p.first("oncall", 1, moved)
+	p.first("db", 11, moved, other)
+	p.silence(dispatcher.GroupView{Receiver: "db", LedgerKey: groupKey, Alerts: []dispatcher.GroupedAlert{{Alert: moved}}}, 12)
+	p.change(statelog.Resolved, 20, moved)
+	p.resolved("db", 21, 20)
+	p.Changes = slices.Values(p.changes)
 	want := "db 0-20: notified@1 rerouted@10 notified@11 ended@20 resolved@21"
 	if got := summarize(history.Build(&p.Sources, history.Query{})); got != want {
 		t.Errorf("got %q, want %q", got, want)
@@ -186,6 +248,7 @@ func BenchmarkRegrouped(b *testing.B) {
 	}{
 		{"merge", flood{before: byService, after: byName}},
 		{"muted merge", flood{before: byService, after: byName, muted: true}},
+		{"muted merge on twin routes", mutedTwinMerge},
 		{"muted split", flood{before: byName, after: byService, muted: true}},
 	} {
 		for _, n := range []int{5000, 20000} {
