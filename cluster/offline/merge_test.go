@@ -36,9 +36,13 @@ func TestOverlaysAreMergedWithoutTheTimer(t *testing.T) {
 
 // BenchmarkSendsWithoutQuorum keeps and announces the overlays of a flood while Run is running. Its cost
 // should grow in step with the overlays.
+//
+// It uses one thread, so that Run handles each wake-up and its work is measured. With a second thread,
+// these instant sends would outrun it, and most of their wake-ups would be combined.
 func BenchmarkSendsWithoutQuorum(b *testing.B) {
 	for _, overlays := range []int{1250, 5000} {
 		b.Run(fmt.Sprintf("overlays=%d", overlays), func(b *testing.B) {
+			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 			for b.Loop() {
 				b.StopTimer()
 				n := newNode(b, "a")
