@@ -15,7 +15,7 @@ type Ledger interface {
 	Propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error)
 	// CatchUp waits until this node's state includes every acknowledged write.
 	CatchUp(ctx context.Context) error
-	// HasQuorum reports whether a leader is reachable.
+	// HasQuorum reports whether a leader is reachable, and this node has caught up with it.
 	HasQuorum() bool
 	IsLeader() bool
 	// HasMember reports whether a node is in the Raft configuration.
