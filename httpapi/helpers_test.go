@@ -131,15 +131,15 @@ func (n *node) do(method, target, body string, headers ...string) *httptest.Resp
 // fakes implements the services that these tests do not examine.
 type fakes struct {
 	store *alert.Store
-	// onStatus, if set, is called whenever an alert's status is computed.
-	onStatus func()
+	// onRead, if set, is called whenever an alert's status is computed, or the groups are listed.
+	onRead func()
 }
 
 func (f *fakes) Post(a []alert.Alert) alert.PutResult { return f.store.Put(time.Now(), a) }
 
 func (f *fakes) Status(*alert.Alert, time.Time) dispatcher.AlertStatus {
-	if f.onStatus != nil {
-		f.onStatus()
+	if f.onRead != nil {
+		f.onRead()
 	}
 	return dispatcher.AlertStatus{State: dispatcher.StateActive}
 }
@@ -150,7 +150,13 @@ func (f *fakes) Describer(now time.Time) func(*alert.Record) dispatcher.GroupedA
 	}
 }
 
-func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView        { return nil }
+func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
+	if f.onRead != nil {
+		f.onRead()
+	}
+	return nil
+}
+
 func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook          { return nil }
 func (f *fakes) MutingIntervals(*route.Route) (by []string, until time.Time) { return nil, until }
 

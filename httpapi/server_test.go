@@ -138,14 +138,14 @@ func TestPprofCanBeEnabled(t *testing.T) {
 	}
 }
 
-// newBlockingNode returns a node whose GET /alerts signals on arrived, and then blocks until
+// newBlockingNode returns a node whose lists of alerts signal on arrived, and then block until
 // unblock is called.
 func newBlockingNode(t *testing.T, change func(*httpapi.Options)) (n *node, arrived chan struct{}, unblock func()) {
 	t.Helper()
 	arrived, release := make(chan struct{}, 64), make(chan struct{})
 	n = newNode(t, func(o *httpapi.Options) {
 		f := o.Services.Dispatcher.(*fakes)
-		f.onStatus = func() {
+		f.onRead = func() {
 			arrived <- struct{}{}
 			<-release
 		}
@@ -190,6 +190,27 @@ func TestConcurrentGETsAreLimited(t *testing.T) {
 	}
 }
 
+// A search in the web UI can take all slots of the web UI, but none of the API.
+func TestWebUICannotLockOutTheAPI(t *testing.T) {
+	for _, prefix := range []string{"", "/am", "/api"} {
+		t.Run("prefix="+prefix, func(t *testing.T) {
+			n, arrived, unblock := newBlockingNode(t, func(o *httpapi.Options) { o.Web.GetConcurrency, o.Web.RoutePrefix = 1, prefix })
+			var wg sync.WaitGroup
+			defer wg.Wait()
+			defer unblock()
+			wg.Go(func() { n.do("GET", prefix+"/?q=b", "", "Accept", "text/html") })
+			<-arrived
+			for target, want := range map[string]int{
+				"/silences": 503, "/api/v2/silences": 200, "/api/v1/status": 200, "/api/tocsin/v1/status": 200,
+			} {
+				if w := get(n, prefix+target); w.Code != want {
+					t.Errorf("GET %s = %d %q, want %d", target, w.Code, w.Body, want)
+				}
+			}
+		})
+	}
+}
+
 func TestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, _, unblock := newBlockingNode(t, func(o *httpapi.Options) { o.Web.Timeout = 3 * time.Second })
@@ -209,7 +230,7 @@ func TestTimeout(t *testing.T) {
 func TestPanicGets500(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
 		f := o.Services.Dispatcher.(*fakes)
-		f.onStatus = func() { panic("BUG: made up") }
+		f.onRead = func() { panic("BUG: made up") }
 		f.store.Put(time.Now(), []alert.Alert{alert.FromLabels(alert.NewLabels(map[string]string{"a": "b"}))})
 	})
 	w := get(n, "/api/v2/alerts")
@@ -227,7 +248,7 @@ func TestPanicGets500(t *testing.T) {
 func TestPanicAbortsStartedResponse(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
 		f, calls := o.Services.Dispatcher.(*fakes), 0
-		f.onStatus = func() {
+		f.onRead = func() {
 			if calls++; calls == 1000 {
 				panic("BUG: made up")
 			}
