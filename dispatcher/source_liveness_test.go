@@ -1,6 +1,7 @@
 package dispatcher_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -149,4 +150,103 @@ func TestFutureStartIsNotARecurrence(t *testing.T) {
 		tc.sleepUntil(10 * minute)
 		tc.expectMessages("hook firing a")
 	})
+}
+
+// forwarding returns a configuration whose first webhook counts as forwarding to another cluster.
+func forwarding(yaml string) string { return replaceOnce(yaml, "http://localhost/", forwardURL) }
+
+// I33: an isolated node neither repeats nor resolves a Watchdog that has timed out, and does not refresh it in
+// a target cluster. The repeats resume when the source returns.
+func TestIsolatedNodeRepeatsNoTimedOutAlert(t *testing.T) {
+	conf := simpleConfig("1s", "1m", "30s")
+	for name, conf := range map[string]string{
+		"webhook":               conf,
+		"without send_resolved": withoutResolved(conf),
+		"forwarding":            forwarding(conf),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 1, conf, func(tc *testCluster) {
+				n := tc.nodes[0]
+				n.post(150*sec, "Watchdog")
+				tc.sleepUntil(10 * sec)
+				partition(3, n)
+				tc.sleepUntil(10 * minute)
+				tc.expect("1s hook firing Watchdog", "1m1s hook firing Watchdog", "2m1s hook firing Watchdog")
+
+				// The source has kept the alert's start, so the alert is not new.
+				n.Post([]alert.Alert{newAlert("Watchdog", tc.t0, tc.t0.Add(time.Hour), n.now())})
+				tc.sleepUntil(12 * minute)
+				tc.expect("10m1s hook firing Watchdog", "11m1s hook firing Watchdog")
+			})
+		})
+	}
+}
+
+// I33: a group is repeated for as long as one of its alerts has not timed out.
+func TestIsolatedNodeRepeatsUntilTheLastTimeout(t *testing.T) {
+	withCluster(t, 1, simpleConfig("1s", "1m", "30s"), func(tc *testCluster) {
+		n := tc.nodes[0]
+		n.post(30*sec, "a")
+		n.post(90*sec, "b")
+		tc.sleepUntil(10 * sec)
+		partition(3, n)
+		tc.sleepUntil(10 * minute)
+		tc.expect("1s hook firing a,b", "1m1s hook firing a,b")
+	})
+}
+
+// I33, I22: only the repeats stop. An alert that times out before its first notification is still notified,
+// retried and escalated.
+func TestIsolatedNodeEscalatesTimedOutAlert(t *testing.T) {
+	withCluster(t, 1, replaceOnce(escalationConfig, "4h", "5m"), func(tc *testCluster) {
+		partition(3, tc.nodes[0])
+		tc.failUntil("hook", 2*minute, unavailable)
+		tc.nodes[0].post(5*sec, "a")
+		tc.sleepUntil(time.Hour)
+		tc.expectMessages("hook firing a", "leads firing a", "boss firing a")
+	})
+}
+
+// I23, I33: muted alerts that the target has are refreshed like unmuted ones, until the last has timed out.
+func TestIsolatedNodeForwardsMutedAlertUntilItsTimeout(t *testing.T) {
+	for name, alerts := range map[string][]string{"alone": {"muted"}, "beside a timed-out alert": {"muted", "short"}} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 1, forwarding(simpleConfig("1s", "1m", "30s")), func(tc *testCluster) {
+				n := tc.nodes[0]
+				n.post(30*sec, alerts...)
+				n.post(150*sec, "muted")
+				tc.sleepUntil(10 * sec)
+				tc.silences.put("1", "muted", time.Now(), tc.t0.Add(time.Hour))
+				partition(3, n)
+				tc.sleepUntil(10 * minute)
+				post := " hook firing " + strings.Join(alerts, ",")
+				tc.expect("1s"+post, "1m1s"+post, "2m1s"+post)
+			})
+		})
+	}
+}
+
+// I33: `tocsin why` and the outlook, which the web UI shows, predict no repeat while the alert is timed out.
+func TestWhyPredictsNoRepeatOfTimedOutAlert(t *testing.T) {
+	withCluster(t, 1, simpleConfig("1s", "1m", "30m"), func(tc *testCluster) {
+		n := tc.nodes[0]
+		expectRepeat := func(want bool) {
+			tc.t.Helper()
+			text := n.explain(&acks{}, "alertname=a")
+			next := n.Outlook(&n.Groups(dispatcher.GroupFilter{Resolved: true})[0])[0].Next
+			if strings.Contains(text, "is notified again") != want || next.IsZero() == want {
+				tc.t.Errorf("at %v, the next message is due at %v, want a repeat: %v\n%s", time.Since(tc.t0), next, want, text)
+			}
+		}
+		n.post(4*minute, "a")
+		tc.sleepUntil(minute)
+		partition(3, n)
+		expectRepeat(true)
+		tc.sleepUntil(5 * minute)
+		expectRepeat(false)
+		tc.sleepUntil(time.Hour) // the repeat would be overdue
+		expectRepeat(false)
+		n.Post([]alert.Alert{newAlert("a", tc.t0, tc.t0.Add(2*time.Hour), n.now())})
+		expectRepeat(true)
+	}, withHistory)
 }

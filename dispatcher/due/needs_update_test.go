@@ -67,6 +67,8 @@ func TestNeedsUpdate(t *testing.T) {
 		{"in doubt, no longer in the group", notified(model.Entry{Must: set(1), Maybe: set(2)}), due.Situation{Firing: set(1), SendResolved: true}, model.ReasonNone},
 		{"repeat", notified(model.Entry{Must: set(1), Stamp: now - hour - 1}), due.Situation{Firing: set(1)}, model.ReasonRepeat},
 		{"repeat not yet", notified(model.Entry{Must: set(1), Stamp: now - hour}), due.Situation{Firing: set(1)}, model.ReasonNone},
+		{"timed out, no repeat", notified(model.Entry{Must: set(1), Stamp: now - 9*hour}), due.Situation{Firing: set(1), OnlyTimedOut: true}, model.ReasonNone},
+		{"timed out, reminder", notified(model.Entry{Must: set(1)}), due.Situation{Firing: set(1), OnlyTimedOut: true, Reminder: model.ReasonEscalatedAgain}, model.ReasonEscalatedAgain},
 		{"acknowledged, no repeat", notified(model.Entry{Must: set(1), Stamp: now - 9*hour}), due.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
 		{"acknowledged, no repeat after a wrong clock", notified(model.Entry{Must: set(1), Stamp: now + 20000*hour}), due.Situation{Firing: set(1), Acked: true}, model.ReasonNone},
 		{"acknowledged, new alert", notified(model.Entry{Must: set(1)}), due.Situation{Firing: set(1, 2), Acked: true}, model.ReasonNewAlerts},
