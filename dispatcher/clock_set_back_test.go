@@ -12,7 +12,7 @@ import (
 // the clock at t0+until. The ledger then has times from the future (I16).
 func (tc *testCluster) notifyWithClockAhead(spec string, until time.Duration) {
 	n := tc.nodes[0]
-	tc.ledger.clock = n.now
+	tc.ledger.setClock(n.now)
 	n.clockOffset.Store(int64(5 * time.Hour))
 	n.Post([]alert.Alert{newAlert(spec, time.Now(), time.Now().Add(9*time.Hour), n.now())})
 	tc.sleepUntil(until)
@@ -48,7 +48,7 @@ func TestAckEndsAfterClockWasSetBack(t *testing.T) {
 func TestPartnerAfterStartWithClockAhead(t *testing.T) {
 	yaml := simpleConfig("10s", "1m", "12h") + tocsinSeparator + `partner: {name: us, to: ["http://us.example"], home: [job=home]}`
 	withCluster(t, 1, yaml, func(tc *testCluster) {
-		tc.ledger.clock = func() time.Time { return time.Now().Add(5 * time.Hour) }
+		tc.ledger.setClock(func() time.Time { return time.Now().Add(5 * time.Hour) })
 		tc.fire("a job=home")
 		tc.sleepUntil(minute)
 		tc.resolve("a job=home")
