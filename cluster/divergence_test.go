@@ -137,9 +137,13 @@ func TestLeaderWithAnAlteredStateResigns(t *testing.T) {
 		nodes := h.startThreeNodes(compactAlways)
 		h.putOriginal(nodes...)
 		nodes[0] = h.alterState(nodes[0], "modified", compactAlways)
-		h.waitFor(5*time.Second, "the altered node leads", func() bool {
-			_ = nodes[1].Members.TransferLeadership(h.Context(), nodes[0].ID())
-			return leaderOf(nodes...) == nodes[0]
+		// The altered node can resign before TransferLeadership sees it lead. It must not be made the leader
+		// again, because it resigns at most once in minTransferInterval. So each call ends before it retries.
+		h.waitFor(5*time.Second, "the altered node has become the leader", func() bool {
+			ctx, cancel := context.WithTimeout(h.Context(), time.Second)
+			defer cancel()
+			_ = nodes[1].Members.TransferLeadership(ctx, nodes[0].ID())
+			return leaderOf(nodes...) == nodes[0] || strings.Contains(h.log(1), "this node's state differs")
 		})
 		h.awaitDivergence(nodes, true, nodes[0])
 		h.waitFor(5*time.Second, "another node leads", func() bool { return leaderOf(nodes[1:]...) != nil })
