@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,11 +71,13 @@ func TestAuditSurvivesDisconnect(t *testing.T) {
 		auditEntries := func() int {
 			return strings.Count(leader.do("GET", "/api/tocsin/v1/audit?action=node.remove", "").Body.String(), `"outcome":"ok"`)
 		}
-		tc.net.Delay(via.ip, leader.ip, 100*time.Millisecond)
-		ctx, cancel := context.WithTimeout(t.Context(), 350*time.Millisecond) // one round trip to catch up, and most of the next
-		defer cancel()
-		remove(ctx, followers[1])
-		waitFor(t, 10*time.Second, "the node is removed", func() bool { return leader.Cluster().Status().Cluster.Quorum.Voters == 4 })
+		tc.net.Delay(via.ip, leader.ip, 200*time.Millisecond) // longer than the interval of waitFor
+		ctx, disconnect := context.WithCancel(t.Context())
+		var request sync.WaitGroup
+		request.Go(func() { remove(ctx, followers[1]) })
+		waitFor(t, 10*time.Second, "the node is removed", func() bool { return len(leader.Cluster().Raft.Voters()) == 4 })
+		disconnect() // the leader's response is still in transit
+		request.Wait()
 		waitFor(t, 10*time.Second, "the change has an audit entry", func() bool { return auditEntries() == 1 })
 
 		tc.net.Heal()
