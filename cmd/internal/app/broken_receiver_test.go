@@ -85,9 +85,7 @@ func TestPodsWithBrokenReceiver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := startPods(t, withShop(integrations))
-				for _, n := range p.nodes {
-					p.awaitReady(n)
-				}
+				p.awaitCluster()
 				p.nodes[0].wantNamedAsBroken(t, true)
 				writeFile(t, p.nodes[0].opts.Settings.ConfigFile, "# another team\n"+withShop(integrations)+"  - name: another\n")
 				if err := p.nodes[0].Reload(socketContext(t.Context())); err != nil || p.nodes[0].Machine().View().Config().Rev != 2 {
@@ -116,9 +114,7 @@ func TestPodsStartWithANewlyBrokenReceiver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := startPods(t, withShop("webhook_configs: ["+working+"]"))
-				for _, n := range p.nodes {
-					p.awaitReady(n)
-				}
+				p.awaitCluster()
 				writeFile(t, p.nodes[0].opts.Settings.ConfigFile, withShop("webhook_configs: ["+working+", "+broken+"]"))
 				if err := p.nodes[0].Reload(socketContext(t.Context())); err == nil {
 					t.Error("the reload succeeded")
@@ -169,9 +165,7 @@ func TestReplacedPodWithoutTheOnlySecret(t *testing.T) {
 		secret := filepath.Join(t.TempDir(), "url")
 		writeFile(t, secret, hookURL+"?secret=a")
 		p := startPods(t, withShop("webhook_configs: [{url_file: "+secret+"}]"))
-		for _, n := range p.nodes {
-			p.awaitReady(n)
-		}
+		p.awaitCluster()
 		if err := errors.Join(os.Remove(secret), p.nodes[2].Close(context.Background())); err != nil {
 			t.Fatal(err)
 		}

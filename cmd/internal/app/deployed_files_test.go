@@ -19,9 +19,7 @@ func TestChangeTakenBackWhileANodeIsReplaced(t *testing.T) {
 			writeFile(t, n.opts.Settings.ConfigFile, testConfig)
 			p.start(i, n)
 		}
-		for _, n := range p.nodes {
-			p.awaitReady(n)
-		}
+		p.awaitCluster()
 		file := p.nodes[0].opts.Settings.ConfigFile
 		writeFile(t, file, strings.Replace(testConfig, "12h", "7h", 1))
 		if err := p.nodes[0].Reload(t.Context()); err != nil {

@@ -108,7 +108,18 @@ func newTestClusterWith(t *testing.T, size int, configure func(*testNode)) *test
 	for _, n := range tc.nodes {
 		waitFor(t, time.Minute, "the nodes form a cluster", func() bool { return isClosed(n.Ready()) })
 	}
+	tc.awaitFirstVersion()
 	return tc
+}
+
+// awaitFirstVersion waits until all nodes have loaded the cluster's configuration. The nodes of a new
+// cluster are ready a moment before the leader stores its file as the first version.
+func (tc *testCluster) awaitFirstVersion() {
+	tc.t.Helper()
+	for _, n := range tc.nodes {
+		waitFor(tc.t, time.Minute, "the cluster has a configuration", func() bool { return n.Machine().View().Config() != nil })
+	}
+	synctest.Wait()
 }
 
 func (tc *testCluster) newNode(i, size int, file string) *testNode {

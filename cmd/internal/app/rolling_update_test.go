@@ -47,6 +47,15 @@ func (p statefulSet) awaitReady(n *testNode) {
 	waitFor(p.t, 75*time.Second, "a pod is ready", func() bool { return n.do(http.MethodGet, "/-/ready", "").Code == http.StatusOK })
 }
 
+// awaitCluster waits until the first pods are ready and run the cluster's configuration.
+func (p statefulSet) awaitCluster() {
+	p.t.Helper()
+	for _, n := range p.nodes {
+		p.awaitReady(n)
+	}
+	p.awaitFirstVersion()
+}
+
 // The cluster has three voters after each pod is replaced, keeps its state, and repeats no
 // notification.
 func TestRollingUpdateWithoutVolumes(t *testing.T) {
@@ -56,9 +65,7 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 		for i, n := range p.nodes {
 			p.start(i, n)
 		}
-		for _, n := range p.nodes {
-			p.awaitReady(n)
-		}
+		p.awaitCluster()
 		silence := fmt.Sprintf(`{"matchers":[{"name":"alertname","value":"Quiet","isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"ann","comment":"known"}`,
 			time.Now().Format(time.RFC3339), time.Now().Add(time.Hour).Format(time.RFC3339))
 		if w := p.nodes[0].do(http.MethodPost, "/api/v2/silences", silence); w.Code != http.StatusOK {
@@ -100,9 +107,7 @@ func TestRefusedPodLeavesNotificationsToMembers(t *testing.T) {
 		for i, n := range p.nodes {
 			p.start(i, n)
 		}
-		for _, n := range p.nodes {
-			p.awaitReady(n)
-		}
+		p.awaitCluster()
 		if _, err := p.nodes[0].Cluster().Enrollment.Require(t.Context(), model.Actor{Name: "ann"}, model.RequireToken); err != nil {
 			t.Fatal(err)
 		}
