@@ -211,7 +211,9 @@ func TestMutedEndIsSentAfterADeliveryInAPartition(t *testing.T) {
 		tc.sleepUntil(90 * sec)
 		tc.expectMessages("pager firing a")
 
+		tc.mu.Lock()
 		isolated.respond = nil
+		tc.mu.Unlock()
 		tc.resolve(dbAlert)
 		tc.sleepUntil(135 * sec)
 		tc.silenceAll(time.Hour)
