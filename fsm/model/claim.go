@@ -115,7 +115,8 @@ type Release struct {
 	// connection was refused. Such a failure causes no doubt.
 	Unsent bool `cbor:"7,keyasint,omitempty"`
 	// Rejected is set if the receiver responded to every request with an error.
-	Rejected  bool     `cbor:"8,keyasint,omitempty"`
+	Rejected bool `cbor:"8,keyasint,omitempty"`
+	// NotBefore is the end of the back-off on the leader's clock, or 0; see Entry.NotBefore.
 	NotBefore Millis   `cbor:"5,keyasint,omitempty"`
 	Delivery  Delivery `cbor:"6,keyasint"`
 	// TimerStart is stored in the entry if Failed is set; see Entry.TimerStart.

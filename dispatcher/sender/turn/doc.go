@@ -11,10 +11,10 @@
 //
 // # With a quorum
 //
-// Nodes claim in the order of their ranks, [Interval] apart (I12). After each failed send, the next
-// rank goes first. A node waits while another claim is live, but claims every 15 s to check that
-// the ledger still responds. It also waits for up to five seconds while notifications that were sent
-// without a claim are merged into the ledger.
+// Nodes claim in the order of their ranks, [Interval] apart (I12). After each failed send, the turns
+// start again when the back-off ends, and the next rank goes first. A node waits while another claim
+// is live, but claims every 15 s to check that the ledger still responds. It also waits for up to five
+// seconds while notifications that were sent without a claim are merged into the ledger.
 //
 // # Without a claim
 //
