@@ -146,9 +146,6 @@ type Heartbeat struct {
 const (
 	HeartbeatLost  = "HeartbeatLost"
 	HeartbeatLabel = "heartbeat"
-	// LastBeatAnnotation identifies the last beat before the loss. A HeartbeatLost alert counts as
-	// a loss only if it has this annotation.
-	LastBeatAnnotation = "tocsin_last_beat"
 )
 
 // Ping notifies a receiver regularly, so that an external service can alert when the notifications

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
 	"tocsin/httpapi/access"
 )
@@ -32,9 +31,9 @@ func enforceTeam(ctx context.Context, b *alert.Batch) {
 	// notification. But if it counted as a lost heartbeat of this cluster, it would stop all pings,
 	// so the annotation that marks it as one is removed.
 	for i := range b.Alerts {
-		if a := &b.Alerts[i]; a.Annotations.Get(config.LastBeatAnnotation) != "" {
+		if a := &b.Alerts[i]; a.Annotations.Get(alert.LastBeatAnnotation) != "" {
 			kept := a.Annotations.Map()
-			delete(kept, config.LastBeatAnnotation)
+			delete(kept, alert.LastBeatAnnotation)
 			a.Annotations = alert.NewAnnotations(kept)
 		}
 	}

@@ -109,7 +109,7 @@ func parseBeat(marker *alert.Alert) beat {
 	return beat{event(marker.Annotations.Get("event")), at, marker.Annotations.Get("from")}
 }
 
-// String returns the value for config.LastBeatAnnotation.
+// String returns the value for alert.LastBeatAnnotation.
 func (b beat) String() string {
 	if b.event != eventReceived {
 		return "never"

@@ -129,7 +129,7 @@ func (w *Watcher) firingAlert(s *source) *alert.Alert {
 		return nil
 	}
 	a := r.Load()
-	last := a.Annotations.Get(config.LastBeatAnnotation)
+	last := a.Annotations.Get(alert.LastBeatAnnotation)
 	at, err := time.Parse(time.RFC3339Nano, last)
 	newerBeat := err == nil && at.After(s.beat.at) && a.UpdatedAt > s.marker.Load().UpdatedAt
 	if a.Resolved(w.opts.Now()) || last != s.beat.String() && !newerBeat {
@@ -205,7 +205,7 @@ func (s *source) lostAlert(now time.Time, partitioned bool) alert.Alert {
 	}
 	a.Annotations = alert.NewAnnotations(map[string]string{
 		"summary":     fmt.Sprintf("Heartbeat %s was not heard for %s", s.status().Source(), prommodel.Duration(s.timeout())),
-		"description": description, config.LastBeatAnnotation: b.String(),
+		"description": description, alert.LastBeatAnnotation: b.String(),
 	})
 	return a
 }
@@ -213,5 +213,5 @@ func (s *source) lostAlert(now time.Time, partitioned bool) alert.Alert {
 // isOwnLostAlert reports whether a is a HeartbeatLost alert of this cluster, as opposed to one that
 // another cluster has forwarded.
 func isOwnLostAlert(a *alert.Alert) bool {
-	return a.Name() == config.HeartbeatLost && a.Annotations.Get(config.LastBeatAnnotation) != "" && a.Annotations.Get(alert.PathAnnotation) == ""
+	return a.Name() == config.HeartbeatLost && a.Annotations.Get(alert.LastBeatAnnotation) != "" && a.Annotations.Get(alert.PathAnnotation) == ""
 }
