@@ -2,11 +2,13 @@ package sim_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,8 +77,14 @@ type rotationRun struct {
 	// misdated is set if a node with a wrong clock has made an override. It is then open which of two
 	// overrides is the newer one.
 	misdated bool
+	// endedAhead is set if a node whose clock is ahead has ended an override. If that node also dates the
+	// log entry, each node starts the next shift when it sees the end.
+	endedAhead bool
+	// acked holds the alerts that may be acknowledged.
 	acked    map[*alertRule]bool
 	opinions map[*machine]opinion
+	// startedBehindAt is when a node was last started with a clock that is behind.
+	startedBehindAt time.Time
 	// starting is the node that is loading its configuration, if any.
 	starting *machine
 	// lastNamed holds the last time at which a node may have named each member.
@@ -149,8 +157,9 @@ func (r *rotationRun) anyNode() *machine {
 	return oneOf(r.multiSite, r.site.running())
 }
 
-// request is like machine.call, but may fail. The checks go on while the node waits for a quorum.
-func (r *rotationRun) request(m *machine, method, path string, in, out any) (ok bool) {
+// request is like machine.call, but returns the body of an error response as an error. The checks go on
+// while the node waits for a quorum.
+func (r *rotationRun) request(m *machine, method, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	r.must(err)
 	done, node := make(chan *httptest.ResponseRecorder, 1), m.node
@@ -160,10 +169,13 @@ func (r *rotationRun) request(m *machine, method, path string, in, out any) (ok 
 	}
 	w := <-done
 	r.logf("%s %s %s at %s: %d %s", method, path, body, m.host.ip, w.Code, w.Body)
-	if ok = w.Code/100 == 2; ok && out != nil {
+	if w.Code/100 != 2 {
+		return errors.New(w.Body.String())
+	}
+	if out != nil {
 		r.must(json.Unmarshal(w.Body.Bytes(), out))
 	}
-	return ok
+	return nil
 }
 
 func (r *rotationRun) override() {
@@ -174,7 +186,7 @@ func (r *rotationRun) override() {
 		Until: model.Time{Time: now.Add(oneOf(r.multiSite, []time.Duration{40 * time.Second, 2 * time.Minute, time.Hour}))},
 	}
 	var created apitypes.Override
-	if !r.request(m, "POST", "/overrides", req, &created) {
+	if r.request(m, "POST", "/overrides", req, &created) != nil {
 		r.violate("I27: %s refused an override", m.host.ip)
 	}
 	r.misdated = r.misdated || time.Until(now).Abs() > time.Minute
@@ -191,9 +203,10 @@ func (r *rotationRun) endOverride() {
 		return
 	}
 	var ended apitypes.Override
-	if !r.request(m, "DELETE", "/overrides/"+known[len(known)-1].ID, nil, &ended) {
+	if r.request(m, "DELETE", "/overrides/"+known[len(known)-1].ID, nil, &ended) != nil {
 		return // it has expired, or another node has ended it
 	}
+	r.endedAhead = r.endedAhead || time.Until(ended.Until.Time) > time.Minute
 	for _, o := range r.overrides {
 		if o.id == ended.ID {
 			o.until = time.Now()
@@ -225,7 +238,11 @@ func (r *rotationRun) acknowledge() {
 	r.post()
 	r.advance(100 * time.Millisecond) // the alert joins its group
 	r.acked[a] = true
-	if !r.request(m, "POST", "/acks", apitypes.CreateAckRequest{Matchers: []string{"alertname=" + a.name}, By: "ann"}, nil) {
+	leader, _ := m.node.Cluster().Raft.Leader()
+	err := r.request(m, "POST", "/acks", apitypes.CreateAckRequest{Matchers: []string{"alertname=" + a.name}, By: "ann"}, nil)
+	// Just after a partition, a node still sends the write to its last leader, and cannot learn whether it
+	// arrived. I14 covers only confirmed writes.
+	if err != nil && (leader == "" || !strings.Contains(err.Error(), string(model.ErrUnknownOutcome))) {
 		r.violate("I14: %s refused an acknowledgement", m.host.ip)
 	}
 }
@@ -272,6 +289,9 @@ func (r *rotationRun) start(m *machine) {
 	r.logf("start %s", m.host.ip)
 	m.start()
 	r.starting = m
+	if m.host.clockOffset.Load() < 0 {
+		r.startedBehindAt = time.Now()
+	}
 	for began := time.Now(); callAPI(m.node, "GET", adminPath+"/rotations?name=ops", "").Code != http.StatusOK; r.advance(100 * time.Millisecond) {
 		if time.Since(began) > reachTime {
 			r.violate("I27: %s does not know the rotation %v after its start", m.host.ip, reachTime)
@@ -334,9 +354,12 @@ func (r *rotationRun) askNodes() {
 		if !current.From.Equal(o.shiftStart) {
 			o.shiftStart, r.changedAt = current.From.Time, time.Now()
 		}
-		// On a node whose clock is behind, an alert ends later.
+		// On a node whose clock is behind, an alert ends later. It also begins later, and a restart loses the
+		// record that this start was notified. I3 allows that duplicate, because the node has no quorum.
 		clock := m.node.Cluster().Now()
-		if slices.ContainsFunc(r.rules, func(a *alertRule) bool { return !a.fires && a.changed.After(o.clock) && !a.changed.After(clock) }) {
+		if slices.ContainsFunc(r.rules, func(a *alertRule) bool {
+			return (!a.fires || a.began.Before(r.startedBehindAt)) && a.changed.After(o.clock) && !a.changed.After(clock)
+		}) {
 			r.changedAt = time.Now()
 		}
 		o.clock = clock
@@ -398,6 +421,9 @@ func (r *rotationRun) checkAgreement() {
 	first := r.site.machines[0].rotation("ops")
 	for _, m := range r.site.machines {
 		got := m.rotation("ops")
+		if r.endedAhead {
+			got.Shifts[0].From = first.Shifts[0].From // I27 needs agreement only on the member
+		}
 		if !reflect.DeepEqual(got, first) {
 			r.violate("I27: after the faults, %s has\n%+v\nbut the first node has\n%+v", m.host.ip, got, first)
 		}
