@@ -38,6 +38,8 @@ type host struct {
 	noClusterPort bool
 	// clockOffset is how far the clock is ahead, in nanoseconds.
 	clockOffset atomic.Int64
+	// receiverAddress, if set, is where the node's new connections to any receiver go.
+	receiverAddress atomic.Pointer[string]
 }
 
 // dataDir returns the data directory of the current or next boot.
@@ -57,7 +59,12 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 		return nil, err
 	}
 	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.dataDir(), endpoint.Address(clusterPort), peerTimeout
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return endpoint.Dial(ctx, address) }
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		if diverted := h.receiverAddress.Load(); diverted != nil {
+			address = *diverted
+		}
+		return endpoint.Dial(ctx, address)
+	}
 	o.Overrides = app.Overrides{
 		NoWeb: true, LogLimit: o.Overrides.LogLimit, OnFlush: o.Overrides.OnFlush, ReceiverDial: dial,
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: endpoint.Dial, Resolve: endpoint.Resolve},

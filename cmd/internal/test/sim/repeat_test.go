@@ -34,12 +34,12 @@ func TestRepeats(t *testing.T) {
 	t.Logf("%d of %d seeds repeat exactly", *simRepeats-differ, *simRepeats)
 }
 
-// TestScenariosRepeat is like TestRepeats, for one scenario with plain connections and one with TLS.
+// TestScenariosRepeat is like TestRepeats, for scenarios with plain connections and with TLS.
 func TestScenariosRepeat(t *testing.T) {
 	if !exact {
 		t.Skip("only the binary of cmd/internal/test/sim/build repeats a run: make sim-scenarios")
 	}
-	for _, test := range []string{"TestOnCall", "TestRandomScaling"} {
+	for _, test := range []string{"TestOnCall", "TestRandomScaling", "TestRefusedNode"} {
 		name := fmt.Sprint(test, "/seed=", *simFirst)
 		logOf := func(flags ...string) string {
 			output, err := scenarioOutput(name, *simFirst, flags...)
