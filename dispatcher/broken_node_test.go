@@ -92,11 +92,15 @@ func TestRetriesGoRoundTheNodes(t *testing.T) {
 // temporary wait only for a minute, even if they have forgotten that error.
 func TestPermanentErrorOfOneNodeDelaysOthersByAMinute(t *testing.T) {
 	yaml := simpleConfig("1s", "5m", "4h")
-	for name, c := range map[string]struct{ resolves, reloads bool }{
+	for name, c := range map[string]struct {
+		resolves bool
+		reloads  int // 20 s apart, from the end of the outage
+	}{
 		"firing":                   {},
 		"resolved":                 {resolves: true},
-		"firing, after a reload":   {reloads: true},
-		"resolved, after a reload": {resolves: true, reloads: true},
+		"firing, after a reload":   {reloads: 1},
+		"resolved, after a reload": {resolves: true, reloads: 1},
+		"frequent reloads":         {reloads: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			brokenNode{respond: isForbidden}.inEachRank(t, yaml, func(tc *testCluster, rank int) {
@@ -108,8 +112,8 @@ func TestPermanentErrorOfOneNodeDelaysOthersByAMinute(t *testing.T) {
 					end += 5 * minute
 				}
 				tc.failUntil("hook", end, unavailable)
-				tc.sleepUntil(end)
-				if c.reloads {
+				for i := range c.reloads {
+					tc.sleepUntil(end + time.Duration(i)*20*sec)
 					tc.reloadUnchanged(yaml)
 				}
 				tc.expectOneBy(end+minute+5*sec, rank)
