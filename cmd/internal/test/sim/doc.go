@@ -108,6 +108,12 @@
 // in half its clock is a few seconds ahead. Each notification must arrive once, within the pauses
 // and deadlines that the refused node's turn can cost after the outage. A plain `go test` skips it.
 //
+// returning_node_test.go checks I22 and I27 while a node is away, for less or more time than its saved
+// alerts are valid. Meanwhile the alerts of many groups end and fire again, and acknowledgements,
+// silences, recurring windows and inhibitions begin and end. Each notification, reminder and escalation
+// must come once and on time. mayReviveAck, mayEscalateEarly and reportsOldEnd exempt the stories with
+// known faults. A plain `go test` skips this scenario, unless it is given -sim.runs or -sim.seed.
+//
 // # Reproducing a run
 //
 // In a plain `go test`, a seed determines the steps and their times, but the outcome also depends
@@ -138,4 +144,7 @@
 // the one that fails (-sim.rule). There is no mutant that grants a claim made under an older
 // configuration: a hundred seeds did not catch it, because the groups of that configuration stop
 // before they send.
+//
+// A mutant that only a scenario exposes names that scenario instead of a list of faults. The scenario
+// must catch it within 30 seeds.
 package sim

@@ -29,20 +29,18 @@ func TestMutants(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			binary := filepath.Join(t.TempDir(), "mutant.test")
 			runBuilder(t, "-o", binary, "-mutant", name)
+			if strings.HasPrefix(menu, "Test") {
+				catchInScenario(t, binary, menu, rule)
+				return
+			}
 			cmd := exec.Command(binary, "-test.run=^TestSimulation$", "-sim.menu="+menu, "-sim.nodes="+nodes, "-sim.rule="+rule,
 				fmt.Sprintf("-sim.runs=%d", *mutantRuns), fmt.Sprintf("-sim.procs=%d", *simProcs))
-			marker := "FAIL: seed"
-			if rule == "I26" {
-				// The patched runtime supports only one bubble at a time. These runs are long.
-				cmd = exec.Command(binary, "-test.run=^TestAutoRecover$/^"+menu+"$", "-test.parallel=1", fmt.Sprintf("-sim.runs=%d", max(1, *mutantRuns/20)))
-				marker = "VIOLATION I26"
-			}
 			cmd.Dir = sourceDir
 			out, err := cmd.CombinedOutput()
 			if err == nil {
 				t.Fatalf("the mutant was not caught in %d seeds with the faults %s", *mutantRuns, menu)
 			}
-			at := strings.Index(string(out), marker)
+			at := strings.Index(string(out), "FAIL: seed")
 			if at < 0 || !strings.Contains(string(out), "VIOLATION") {
 				t.Fatalf("the simulation failed without a violation:\n%s", out)
 			}
@@ -50,6 +48,29 @@ func TestMutants(t *testing.T) {
 			t.Log(first)
 		})
 	}
+}
+
+// catchInScenario runs the scenario that pattern selects, until a seed violates rule, or any invariant
+// if rule is empty. It tries fewer seeds than -sim.mutant.runs, because these runs are long.
+func catchInScenario(t *testing.T, binary, pattern, rule string) {
+	runs := max(1, *mutantRuns/10)
+	for seed := 1; seed <= runs; seed++ {
+		cmd := exec.Command(binary, "-test.run="+pattern, fmt.Sprint("-sim.seed=", seed))
+		cmd.Dir = sourceDir
+		out, err := cmd.CombinedOutput()
+		if err == nil {
+			continue
+		}
+		if at := strings.Index(string(out), "VIOLATION "+rule); at >= 0 {
+			first, _, _ := strings.Cut(string(out[at:]), "\n")
+			t.Logf("seed %d: %s", seed, first)
+			return
+		}
+		if !strings.Contains(string(out), "VIOLATION") {
+			t.Fatalf("seed %d failed without a violation:\n%s", seed, out)
+		}
+	}
+	t.Fatalf("the mutant was not caught in %d seeds of %s", runs, pattern)
 }
 
 // runBuilder runs the build command in the source tree and returns its output.

@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -570,10 +569,7 @@ func (n *shift) restart() {
 	for _, i := range n.rng.Perm(3)[:oneOf(n.multiSite, []int{1, 3})] {
 		m := n.site.machines[i]
 		n.logf("restart %s", m.host.ip)
-		n.must(m.node.Close(context.Background()))
-		n.net.Kill(m.host.ip)
-		_ = m.web.Close()
-		m.node = nil
+		m.stop()
 		n.advance(n.randomDuration(5 * time.Second))
 		n.site.startAll()
 		n.restarted[m] = time.Now()

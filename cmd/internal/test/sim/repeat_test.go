@@ -39,7 +39,7 @@ func TestScenariosRepeat(t *testing.T) {
 	if !exact {
 		t.Skip("only the binary of cmd/internal/test/sim/build repeats a run: make sim-scenarios")
 	}
-	for _, test := range []string{"TestOnCall", "TestRandomScaling", "TestRefusedNode"} {
+	for _, test := range []string{"TestOnCall", "TestRandomScaling", "TestRefusedNode", "TestReturningNode"} {
 		name := fmt.Sprint(test, "/seed=", *simFirst)
 		logOf := func(flags ...string) string {
 			output, err := scenarioOutput(name, *simFirst, flags...)

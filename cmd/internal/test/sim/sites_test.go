@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -298,6 +299,14 @@ func (m *machine) kill() {
 	if m.web != nil {
 		_ = m.web.Close()
 	}
+	m.node = nil
+}
+
+// stop shuts the node down gracefully.
+func (m *machine) stop() {
+	m.site.sim.must(m.node.Close(context.Background()))
+	m.site.sim.net.Kill(m.host.ip)
+	_ = m.web.Close()
 	m.node = nil
 }
 

@@ -17,7 +17,7 @@ const patchedGo = "go1.26"
 func main() {
 	out := flag.String("o", "bin/sim.test", "the binary to write")
 	name := flag.String("mutant", "", "the mutant to build; none if empty")
-	list := flag.Bool("list", false, "list each mutant with the faults and node count that expose it, and the invariant that must catch it, if any")
+	list := flag.Bool("list", false, "list each mutant with the faults or the scenario and the node count that expose it, and the invariant that must catch it, if any")
 	race := flag.Bool("race", false, "build with the race detector")
 	trace := flag.Bool("steps", false, "enable -sim.steps, which records scheduling decisions")
 	listMenus := flag.Bool("menus", false, "print a value for -sim.menu that covers every kind of fault in few seeds")

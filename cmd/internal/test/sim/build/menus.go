@@ -1,6 +1,9 @@
 package main
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // menus returns the lists of faults that `make sim` cycles through: all faults (the empty list), the
 // faults that expose each mutant, stalls, disk faults, and membership changes.
@@ -8,7 +11,7 @@ func menus() []string {
 	out := []string{""}
 	for _, m := range mutants {
 		// The runs that check I29 are too long for that, and every list draws a few of them.
-		if rule := mustViolate[m.name]; rule != "I26" && rule != "I29" && !slices.Contains(out, m.faults) {
+		if !strings.HasPrefix(m.faults, "Test") && mustViolate[m.name] != "I29" && !slices.Contains(out, m.faults) {
 			out = append(out, m.faults)
 		}
 	}
