@@ -5,7 +5,7 @@ race-full: ## Run all tests of make test with the race detector
 	CGO_ENABLED=1 $(GOTEST) -race -timeout 90m ./...
 
 sim-scenarios: SIM_RUNS = 25
-sim-scenarios: ## Simulate on-call, several sites and StatefulSets, each with SIM_RUNS (25) seeds
+sim-scenarios: ## Simulate on-call, the faults of one node, several sites and StatefulSets, each with SIM_RUNS (25) seeds
 	$(SIM_BUILD) -o bin/sim.test
 	bin/sim.test -test.skip 'TestSimulation|TestRepeats|TestMutants' -test.parallel $(CPUS) -sim.first=$(SIM_FIRST) -sim.runs=$(SIM_RUNS)
 

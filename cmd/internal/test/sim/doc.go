@@ -106,13 +106,13 @@
 // In refused_node_test.go, the receiver refuses one node for good, and has outages for the others.
 // That node gets 403, cannot connect, or gets no response. In half of the runs it is the leader, and
 // in half its clock is a few seconds ahead. Each notification must arrive once, within the pauses
-// and deadlines that the refused node's turn can cost after the outage. A plain `go test` skips it.
+// and deadlines that the refused node's turn can cost after the outage.
 //
 // returning_node_test.go checks I22 and I27 while a node is away, for less or more time than its saved
 // alerts are valid. Meanwhile the alerts of many groups end and fire again, and acknowledgements,
 // silences, recurring windows and inhibitions begin and end. Each notification, reminder and escalation
 // must come once and on time. mayReviveAck, mayEscalateEarly and reportsOldEnd exempt the stories with
-// known faults. A plain `go test` skips this scenario, unless it is given -sim.runs or -sim.seed.
+// known faults. A plain `go test` skips these two scenarios, unless it is given -sim.runs or -sim.seed.
 //
 // # Reproducing a run
 //

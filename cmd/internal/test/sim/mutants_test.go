@@ -14,7 +14,7 @@ import (
 
 var (
 	mutantName = flag.String("sim.mutant", "", "the only mutant to try")
-	mutantRuns = flag.Int("sim.mutant.runs", 300, "number of seeds within which a mutant must be caught")
+	mutantRuns = flag.Int("sim.mutant.runs", 300, "number of seeds within which a mutant must be caught; a scenario gets a tenth")
 )
 
 // TestMutants injects one bug at a time, which the checker must catch within -sim.mutant.runs

@@ -16,8 +16,8 @@ import (
 // retries. Alerts fire during one outage, and their ends are due during another. Each notification must
 // arrive once, and soon after the outage (see `tocsin help failures`).
 func TestRefusedNode(t *testing.T) {
-	if !exact {
-		t.Skip("needs many seeds, each of which takes a second of CPU time: make sim-scenarios")
+	if !exact && *simRuns == 0 && *simSeed == 0 {
+		t.Skip("takes seconds of CPU time: make sim-scenarios, or pass -sim.runs")
 	}
 	runInParallel(t)
 	forEachSeed(t, func(sim *multiSite) {
@@ -173,7 +173,7 @@ func (r *refusedNodeRun) awaitAll(status string) {
 func (r *refusedNodeRun) longestDelay(heldFor time.Duration) time.Duration {
 	const turns = 2*turnTime + slack
 	pause := retryDelay + turns
-	// A node whose clock is ahead can take the turn before its own too.
+	// A node whose clock is ahead can also take the previous node's turn.
 	attempts := time.Duration(1)
 	if r.ahead > 0 {
 		attempts = 2

@@ -332,7 +332,7 @@ func (s *story) endOf(a *alertRule) time.Time {
 
 func (s *story) isScript(a *alertRule) bool { return s.kind == byScript && a == &s.cause }
 
-// mayReviveAck reports whether a post would meet a known fault. If a new firing is posted to a returning
+// mayReviveAck reports whether a post would trigger a known fault. If a new firing is posted to a returning
 // node before it has compared its alerts, the firing gets the saved start, and so the old acknowledgement.
 func (r *absenceRun) mayReviveAck(m *machine, s *story, a *alertRule) bool {
 	if s.kind != byAck || !a.fires || !r.isStarting(m) {
@@ -342,7 +342,7 @@ func (r *absenceRun) mayReviveAck(m *machine, s *story, a *alertRule) bool {
 	return away.saved[s] == a && a.began.After(away.from)
 }
 
-// mayEscalateEarly reports whether a need meets one of two known faults. In both, a pause ends at about
+// mayEscalateEarly reports whether a need triggers one of two known faults. In both, a pause ends at about
 // the time at which a node returns.
 func (r *absenceRun) mayEscalateEarly(s *story, n need) bool {
 	return n.followsPause && slices.ContainsFunc(r.absences, func(away *absence) bool {
@@ -384,7 +384,11 @@ func (r *absenceRun) check(s *story) {
 		}
 		pagedAt, ok := r.expect(rule, s, &pages, n, n.from, n.from.Add(healthyDeadline))
 		if r.mayEscalateEarly(s, n) {
-			escalations = slices.DeleteFunc(escalations, func(a testkit.Arrival) bool { return a.At.After(n.from) && a.At.Before(n.until.Add(inFlightDelay)) })
+			// The escalation must still come. An early one may precede or replace it.
+			if len(escalations) > 1 && escalations[1].At.Before(n.until.Add(inFlightDelay)) {
+				escalations = escalations[1:]
+			}
+			r.expect("I22", s, &escalations, n, n.from, n.from.Add(healthyDeadline+gateTime+slack))
 			continue
 		}
 		if !ok {

@@ -77,7 +77,7 @@ type rotationRun struct {
 	// misdated is set if a node with a wrong clock has made an override. It is then open which of two
 	// overrides is the newer one.
 	misdated bool
-	// endedAhead is set if a node whose clock is ahead has ended an override. If that node also dates the
+	// endedAhead is set if a node whose clock is ahead has ended an override. If that node also stamps the
 	// log entry, each node starts the next shift when it sees the end.
 	endedAhead bool
 	// acked holds the alerts that may be acknowledged.
