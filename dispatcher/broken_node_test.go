@@ -20,7 +20,7 @@ func always(res notify.Result) responder {
 }
 
 var (
-	isForbidden   = always(notify.Result{Err: errRefused, Status: http.StatusForbidden})
+	getsForbidden = always(notify.Result{Err: errRefused, Status: http.StatusForbidden})
 	cannotConnect = always(notify.Result{Err: errRefused, Retryable: true, Unsent: true, Unreached: true})
 	neverResponds = succeedsAfter(time.Hour)
 )
@@ -70,7 +70,7 @@ func (tc *testCluster) expectOneBy(deadline time.Duration, rank int) {
 }
 
 // I1: the broken node gets its turns, but does not win every claim.
-func TestRetriesGoRoundTheNodes(t *testing.T) {
+func TestNodesTakeTurnsRetrying(t *testing.T) {
 	for name, b := range map[string]brokenNode{
 		"leader":                          {respond: cannotConnect, isLeader: true},
 		"follower":                        {respond: cannotConnect},
@@ -103,7 +103,7 @@ func TestPermanentErrorOfOneNodeDelaysOthersByAMinute(t *testing.T) {
 		"frequent reloads":         {reloads: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			brokenNode{respond: isForbidden}.inEachRank(t, yaml, func(tc *testCluster, rank int) {
+			brokenNode{respond: getsForbidden}.inEachRank(t, yaml, func(tc *testCluster, rank int) {
 				end := 70 * sec
 				tc.fire("a")
 				if c.resolves {

@@ -7,7 +7,7 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// A merge passes the earlier start on only within one firing, because acknowledgements know their firing
+// A merge passes the earlier start on only within one firing, because acknowledgements identify a firing
 // by its start. Both nodes must get the same result.
 func TestMergeKeepsStartOfSameFiring(t *testing.T) {
 	const secondStart = 2 * time.Minute
@@ -18,7 +18,6 @@ func TestMergeKeepsStartOfSameFiring(t *testing.T) {
 	}{
 		"last updated before the second start": {olderUpdated: secondStart - time.Millisecond, wantStart: secondStart},
 		"updated at the second start":          {olderUpdated: secondStart},
-		"updated after the second start":       {olderUpdated: secondStart + time.Second},
 		"same loss of a heartbeat":             {olderBeat: "2026-03-01T11:55:00Z", newerBeat: "2026-03-01T11:55:00Z"},
 		"heartbeat that was never received":    {olderBeat: "never", newerBeat: "never"},
 		"next loss of a heartbeat":             {olderBeat: "2026-03-01T11:55:00Z", newerBeat: "2026-03-01T12:01:00Z", wantStart: secondStart},

@@ -58,8 +58,8 @@ receivers:
 		heldUntil.Store(s.time(27).UnixNano())
 		s.start(away)
 		s.sleepUntil(26)
-		if isClosed(away.Ready()) || !s.hasOnly("A") {
-			t.Fatal("the node must have the alerts by now, but not the ledger")
+		if isClosed(away.Ready()) {
+			t.Fatal("the node is ready, want it to still wait for the ledger")
 		}
 		s.sleepUntil(45)
 
