@@ -108,9 +108,18 @@ type story struct {
 // zero while it lasts.
 type need struct {
 	from, until time.Time
-	alert       *alertRule
-	// followsPause is set if the alert was already firing before.
-	followsPause bool
+	// followsPause is set if the alert was already firing before. hasEnded is set if the alert's end has
+	// ended the need.
+	followsPause, hasEnded bool
+}
+
+// lastArrival returns the latest time at which a notification for the need may arrive. An alert that was
+// flushed as firing is notified so, even if it ends during the senders' turns (I1).
+func (n need) lastArrival() time.Time {
+	if n.hasEnded {
+		return n.until.Add(2*turnTime + inFlightDelay)
+	}
+	return n.until.Add(inFlightDelay)
 }
 
 func newAbsenceRun(sim *multiSite) *absenceRun {
@@ -221,9 +230,10 @@ func (r *absenceRun) step(s *story) {
 	r.logf("%s fires: %v, is paused: %v", s.name, s.firing != nil, s.paused)
 	switch {
 	case s.needsAttention() && !needed:
-		s.needs = append(s.needs, need{from: at, alert: s.firing, followsPause: paused})
+		s.needs = append(s.needs, need{from: at, followsPause: paused})
 	case needed && !s.needsAttention():
-		s.needs[len(s.needs)-1].until = at
+		last := &s.needs[len(s.needs)-1]
+		last.until, last.hasEnded = at, s.firing == nil
 	}
 }
 
@@ -342,18 +352,13 @@ func (r *absenceRun) mayReviveAck(m *machine, s *story, a *alertRule) bool {
 	return away.saved[s] == a && a.began.After(away.from)
 }
 
-// mayEscalateEarly reports whether a need triggers one of two known faults. In both, a pause ends at about
-// the time at which a node returns.
+// mayEscalateEarly reports whether a need triggers a known fault. An inhibition or a window that ends just
+// before a returning node's first tick leaves no trace there. Until the reminder is recorded, that node
+// continues the timer from before the pause.
 func (r *absenceRun) mayEscalateEarly(s *story, n need) bool {
-	return n.followsPause && slices.ContainsFunc(r.absences, func(away *absence) bool {
+	return n.followsPause && s.kind != byAck && s.kind != bySilence && slices.ContainsFunc(r.absences, func(away *absence) bool {
 		sinceReturn := n.from.Sub(away.until)
-		// An inhibition or a window ends before the node's first tick, and leaves no trace there. Until
-		// the reminder is recorded, the node continues the timer from before the pause.
-		missesPause := s.kind != byAck && s.kind != bySilence && sinceReturn > -groupInterval-slack && sinceReturn < slack
-		// Another alert has replaced the saved one. Until the saved alert's end is resent, it runs the
-		// timer on that node, whose reminder then records the earlier start.
-		keepsAlert := away.saved[s] != nil && away.saved[s] != n.alert && sinceReturn > 0 && sinceReturn < storyTTL/4+groupInterval
-		return missesPause || keepsAlert
+		return sinceReturn > -groupInterval-slack && sinceReturn < slack
 	})
 }
 
@@ -385,7 +390,7 @@ func (r *absenceRun) check(s *story) {
 		pagedAt, ok := r.expect(rule, s, &pages, n, n.from, n.from.Add(healthyDeadline))
 		if r.mayEscalateEarly(s, n) {
 			// The escalation must still come. An early one may precede or replace it.
-			if len(escalations) > 1 && escalations[1].At.Before(n.until.Add(inFlightDelay)) {
+			if len(escalations) > 1 && escalations[1].At.Before(n.lastArrival()) {
 				escalations = escalations[1:]
 			}
 			r.expect("I22", s, &escalations, n, n.from, n.from.Add(healthyDeadline+gateTime+slack))
@@ -412,7 +417,7 @@ func (r *absenceRun) expect(rule string, s *story, arrivals *[]testkit.Arrival, 
 	if r.isTakingOver(earliest, latest) {
 		latest = latest.Add(takeoverDelay)
 	}
-	if len(*arrivals) == 0 || (*arrivals)[0].At.After(n.until.Add(inFlightDelay)) {
+	if len(*arrivals) == 0 || (*arrivals)[0].At.After(n.lastArrival()) {
 		if n.until.After(latest) {
 			r.violate("%s: %s has needed attention since %.3f, but the notification that was due by %.3f is missing", rule, s.name, r.seconds(n.from), r.seconds(latest))
 		}
