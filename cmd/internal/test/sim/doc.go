@@ -103,7 +103,7 @@
 // rotations_test.go checks I27 on one, while faults pile up and overrides are made and ended.
 // In both, people press the buttons of the Telegram messages that they got (chat_test.go).
 //
-// In refused_node_test.go, the receiver refuses one node for good, and has outages for the others.
+// In refused_node_test.go, the receiver always refuses one node, and has outages for the others.
 // That node gets 403, cannot connect, or gets no response. In half of the runs it is the leader, and
 // in half its clock is a few seconds ahead. Each notification must arrive once, within the pauses
 // and deadlines that the refused node's turn can cost after the outage.

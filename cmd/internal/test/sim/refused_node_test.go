@@ -11,7 +11,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestRefusedNode checks I1 and I2 for a receiver that refuses one node for good. That is harmless until
+// TestRefusedNode checks I1 and I2 for a receiver that always refuses one node. That is harmless until
 // the receiver has an outage for the other nodes too, because only then does it matter which node
 // retries. Alerts fire during one outage, and their ends are due during another. Each notification must
 // arrive once, and soon after the outage (see `tocsin help failures`).
