@@ -168,7 +168,7 @@ func (con *console) printNotifications(p *apitypes.ConfigPlan) {
 		con.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, formatLabelSet(n.Example))
 	}
 	if len(p.MissedResolved) > 0 {
-		con.printf("Receivers that would never get the resolved notification: %d\n", len(p.MissedResolved))
+		con.printf("Resolved notifications that would never be sent: %d\n", len(p.MissedResolved))
 	}
 	for i := range p.MissedResolved {
 		o := &p.MissedResolved[i]

@@ -23,7 +23,7 @@ type Plan struct {
 	// Notifications lists the notifications that the change would cause. Most would be sent
 	// immediately.
 	Notifications []Notification
-	// MissedResolved lists the receivers that would never get a resolved notification.
+	// MissedResolved lists the resolved notifications that would never be sent.
 	MissedResolved []MissedResolved
 	// Added, Removed and Changed list names of receivers. A receiver has changed if its
 	// integrations differ. Only receivers that are in use before and after the change are compared.
