@@ -10,6 +10,9 @@ import (
 	"tocsin/fsm/model"
 )
 
+// diskFailureHint starts with the repair, because the node may be the only one.
+const diskFailureHint = "free up or repair the disk, and retry, or use another node if there is one"
+
 var (
 	// ErrNoQuorum means that nothing was applied because no leader was reachable in time. The error
 	// is a *NoQuorumError.
@@ -35,10 +38,10 @@ var (
 	// ErrRefused means that another node refused a request.
 	ErrRefused = model.Errorf(model.ErrInvalid, "refused")
 	// ErrClosed means that the node is stopping or has stopped.
-	ErrClosed = model.Errorf(model.ErrUnavailable, "this node is stopping; use another node")
+	ErrClosed = model.Errorf(model.ErrUnavailable, "this node is stopping; retry after it has restarted, or use another node if there is one")
 	// ErrStorage means that this node has left Raft temporarily because its disk failed or hangs.
 	// Its text is short because it prefixes the cause in the node's status and in startup errors.
-	ErrStorage error = &model.Error{Kind: model.ErrUnavailable, Message: "disk failure", Hint: "use another node until this node's disk works again"}
+	ErrStorage error = &model.Error{Kind: model.ErrUnavailable, Message: "disk failure", Hint: diskFailureHint}
 )
 
 // NoQuorumError is the detailed form of ErrNoQuorum.
@@ -79,7 +82,7 @@ func (e *NoQuorumError) Unwrap() error {
 	case e.NotMember:
 		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node is in no cluster, which silences and the configuration need; alerts are still accepted and notifications sent"}
 	case e.DiskFailed:
-		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node's disk has failed; use another node"}
+		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node's disk has failed; " + diskFailureHint}
 	default:
 		public = model.NoQuorum(cmp.Or(e.LeaderAPI, string(e.Leader)))
 	}

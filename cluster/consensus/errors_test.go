@@ -34,3 +34,20 @@ func TestErrorsAsClientsSeeThem(t *testing.T) {
 		t.Error("a NoQuorumError does not match its cause")
 	}
 }
+
+// A single node returns these errors too, so another node cannot be the only advice.
+func TestErrorsGiveASingleNodeANextStep(t *testing.T) {
+	for _, tc := range []struct {
+		err  error
+		want string
+	}{
+		{&NoQuorumError{DiskFailed: true}, "free up or repair the disk"},
+		{ErrStorage, "free up or repair the disk"},
+		{ErrClosed, "retry after it has restarted"},
+	} {
+		e, ok := model.AsError(tc.err)
+		if !ok || !strings.Contains(e.Message+e.Hint, tc.want) {
+			t.Errorf("AsError(%v) = %#v, want the advice %q", tc.err, e, tc.want)
+		}
+	}
+}
