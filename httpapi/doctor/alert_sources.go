@@ -48,7 +48,8 @@ func checkSources(rep *report, nodes []*Facts) {
 	case enoughPosts:
 		rep.okIfUnreported(CheckSources, "", "all sources post to all nodes")
 	default:
-		rep.unknown(CheckSources, "", "not enough data yet: no Prometheus has sent enough batches", fmt.Sprintf("try again in about %d minutes", minPosts))
+		rep.unknown(CheckSources, "", fmt.Sprintf("not enough data yet: no Prometheus has posted %d times, counting all nodes", minPosts),
+			"Prometheus posts only while an alert fires; try again after one has fired for several minutes")
 	}
 }
 

@@ -198,6 +198,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 			b.SlowSends = []doctor.SlowSend{{Receiver: "ops", Integration: "webhook[0]", Sends: 2, Seconds: 40}}
 		}, doctor.CheckDeliveries, "b", doctor.Warn, "ops/webhook[0] has not responded for 40 s", "check the receiver"},
 		"source posts to one node only":    {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, but not to b, c", "alerting.alertmanagers"},
+		"source has posted too rarely":     {func(a, b, c *doctor.Facts) { a.Sources[0].Posts, b.Sources[0].Posts, c.Sources[0].Posts = 7, 6, 6 }, doctor.CheckSources, "", doctor.Unknown, "20 times", "only while an alert fires"},
 		"source stopped posting to a node": {func(_, _, c *doctor.Facts) { c.Sources[0].Last = now.Add(-9 * time.Minute) }, doctor.CheckSources, "", doctor.Warn, "not to c", "9093"},
 		"replica label not dropped": {func(a, _, _ *doctor.Facts) {
 			a.ReplicaLabels = []doctor.ReplicaLabel{{Label: "prometheus_replica", Values: []string{"p1", "p2"}, Alerts: 7, Example: "Down"}}
