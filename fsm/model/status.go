@@ -87,6 +87,8 @@ type FailingIntegration struct {
 	Partly bool
 	// Since is the time of the first failure.
 	Since Time
+	// Node names the node of the last failure. It is empty if the cluster has only one.
+	Node string
 	// Warning is the corresponding element of NodeStatus.Warnings.
 	Warning string
 }

@@ -93,7 +93,7 @@ func newRules(alerts []alert.Labels, named map[string]bool) []string {
 // describeRun sets the outcome, detail and comment of an entry with one run.
 func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	runs := []*Run{r}
-	details := troubles(runs)
+	details := s.troubles(runs)
 	ack, silenced := r.First(history.Acknowledged), r.First(history.Silenced)
 	switch wait, _ := r.timeToAck(); {
 	case ack != nil && r.Open && r.State() == Unacknowledged:
@@ -152,7 +152,7 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 			lengths = append(lengths, r.End.Sub(r.Start))
 		}
 	}
-	first, details := runs[0], troubles(runs)
+	first, details := runs[0], s.troubles(runs)
 	switch {
 	case len(waits) > 0 && first.Open && first.State() == Unacknowledged:
 		e.Outcome = "Has unacknowledged alerts"
@@ -180,8 +180,9 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 }
 
 // troubles describes the failures, fallbacks and escalations of runs.
-func troubles(runs []*Run) (texts []string) {
+func (s *Summary) troubles(runs []*Run) (texts []string) {
 	var failed []string
+	var nodes model.FailedNodes
 	recovered := true
 	for _, r := range runs {
 		failing := make(map[model.DeliveryKey]bool)
@@ -190,17 +191,21 @@ func troubles(runs []*Run) (texts []string) {
 			case IsFailure(e):
 				failed = appendNew(failed, why.IntegrationName(e.Delivery.Key.Integration))
 				failing[e.Delivery.Key] = true
+				nodes.Add(model.NodesOf(e.Delivery))
 			case isSent(e):
 				delete(failing, e.Delivery.Key)
 			}
 		}
 		recovered = recovered && len(failing) == 0
 	}
-	switch {
-	case len(failed) > 0 && recovered:
+	switch onNodes := nodes.Describe(s.Peers); {
+	case len(failed) == 0:
+	case !recovered:
+		texts = append(texts, list(failed)+" failed"+onNodes)
+	case onNodes == "":
 		texts = append(texts, list(failed)+" failed and later succeeded")
-	case len(failed) > 0:
-		texts = append(texts, list(failed)+" failed")
+	default:
+		texts = append(texts, list(failed)+" failed"+onNodes+", and later succeeded")
 	}
 	if to := receivers(runs, history.Escalated); len(to) > 0 {
 		texts = append(texts, "escalated to "+list(to))

@@ -40,10 +40,8 @@ func (s *Summary) clusterEvents(h *history.History) (events []apitypes.ReportEve
 	if r := s.Recovery; r != nil && s.contains(r.At.Time) {
 		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventRecovery, At: r.At, Text: recoveryText(r)})
 	}
-	for _, o := range h.Outages {
-		if !o.Until.Before(s.Since) && !o.From.After(s.Until) {
-			events = append(events, apitypes.ReportEvent{Kind: apitypes.EventOutage, At: model.At(o.From), Until: model.At(o.Until), Text: outageText(&o)})
-		}
+	for _, o := range s.foldOutages(h.Outages) {
+		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventOutage, At: model.At(o.From), Until: model.At(o.Until), Text: s.outageText(o)})
 	}
 	slices.SortStableFunc(events, func(a, b apitypes.ReportEvent) int { return a.At.Compare(b.At.Time) })
 	more = max(0, len(events)-maxEvents)
@@ -74,11 +72,51 @@ func versionText(v *history.Version) string {
 // recoveryText gives no length of a quorum loss, because a recovery discards the log that dates it.
 func recoveryText(o *model.Origin) string { return "The cluster " + o.Describe() + "." }
 
-func outageText(o *history.Outage) string {
+// Outages of an integration share an event if each is shorter than briefOutage, and at most maxFoldGap
+// follows the one before. A broken node causes such an outage with each of its turns.
+const (
+	briefOutage = time.Minute
+	maxFoldGap  = 6 * time.Hour
+)
+
+// foldedOutage is an outage, or several brief ones. It then lasts from the first to the last.
+type foldedOutage struct {
+	history.Outage
+	count int
+}
+
+// foldOutages returns the outages of the period, and folds the brief ones.
+func (s *Summary) foldOutages(outages []history.Outage) (all []*foldedOutage) {
+	type integrationKey struct{ receiver, integration string }
+	folds := make(map[integrationKey]*foldedOutage)
+	for _, o := range outages {
+		if o.Until.Before(s.Since) || o.From.After(s.Until) {
+			continue
+		}
+		key := integrationKey{o.Receiver, o.Integration}
+		switch f := folds[key]; {
+		case o.Until.Sub(o.From) >= briefOutage || o.FellBack > 0 || !o.Recovered:
+			all = append(all, &foldedOutage{o, 1})
+		case f == nil || o.From.Sub(f.Until) > maxFoldGap:
+			folds[key] = &foldedOutage{o, 1}
+			all = append(all, folds[key])
+		default:
+			f.count, f.Until, f.Error = f.count+1, o.Until, o.Error
+			f.Nodes.Add(o.Nodes)
+		}
+	}
+	return all
+}
+
+func (s *Summary) outageText(o *foldedOutage) string {
 	text := why.IntegrationName(o.Integration) + " of " + o.Receiver + " failed"
-	if length := o.Until.Sub(o.From); length >= time.Second {
+	switch length := o.Until.Sub(o.From); {
+	case o.count > 1:
+		text += fmt.Sprintf(" briefly %d times in %s", o.count, Length(max(length, time.Second)))
+	case length >= time.Second:
 		text += " for " + Length(length)
 	}
+	text += o.Nodes.Describe(s.Peers)
 	if o.Error != "" {
 		text += " (" + wording.Truncate(strings.TrimSpace(o.Error), 120) + ")"
 	}
@@ -92,11 +130,11 @@ func outageText(o *history.Outage) string {
 }
 
 // EventText describes an event of a run, without its time.
-func EventText(e *history.Event) string {
-	return wording.InShadow(e.Delivery != nil && e.Delivery.Note == model.ShadowNote, eventText(e))
+func (s *Summary) EventText(e *history.Event) string {
+	return wording.InShadow(e.Delivery != nil && e.Delivery.Note == model.ShadowNote, s.eventText(e))
 }
 
-func eventText(e *history.Event) string {
+func (s *Summary) eventText(e *history.Event) string {
 	var to string
 	if d := e.Delivery; d != nil {
 		to = why.IntegrationName(d.Key.Integration) + " of " + d.Key.Receiver
@@ -119,7 +157,7 @@ func eventText(e *history.Event) string {
 	case history.Forwarded:
 		return "Forwarded to " + e.Delivery.Key.Receiver
 	case history.Failed:
-		return "Failed to notify " + to
+		return "Failed to notify " + to + model.NodesOf(e.Delivery).Describe(s.Peers)
 	case history.Acknowledged:
 		return e.Ack.By + " acknowledged"
 	case history.AckEnded:
@@ -140,6 +178,8 @@ func EventDetail(e *history.Event) string {
 		return e.Ack.Comment
 	case e.Kind == history.Silenced:
 		return e.Silence.Comment
+	case e.Kind == history.Failed && d.IsMerged():
+		return "last error: " + d.Error
 	case e.Kind == history.Failed:
 		return d.Error
 	case !isSent(e):

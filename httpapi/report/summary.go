@@ -48,6 +48,8 @@ type Options struct {
 	Partner string
 	// IsShadow is set if the notifications were recorded, but not sent.
 	IsShadow bool
+	// Peers provides the names of the nodes on which notifications failed.
+	Peers []model.Peer
 	// Shifts holds the shifts of the period, by rotation.
 	Shifts map[string][]history.Shift
 }

@@ -70,7 +70,9 @@ func TestFailingIntegrationBanner(t *testing.T) {
 	n := newNode()
 	n.status.Node.Warnings = []string{"see `tocsin deliveries`"}
 	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "pagerduty/3c", Since: model.At(now.Add(-time.Hour)), Warning: n.status.Node.Warnings[0]}}
-	n.page(t, "/silences").expectText("warn", "PagerDuty of team has accepted no notification since 01:03 UTC. See")
+	n.page(t, "/silences").expectText("warn", "Notifications to PagerDuty of team have been failing since 01:03 UTC. See")
+	n.status.Node.Failing[0].Node = "b"
+	n.page(t, "/silences").expectText("warn", "since 01:03 UTC. The last attempt was on b. See")
 
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
 	group := n.groups[0].LedgerKey

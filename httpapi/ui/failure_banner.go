@@ -42,13 +42,16 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 			out = append(out, n)
 			continue
 		}
-		n.Lead = name + " has accepted no notification"
+		n.Lead = "Notifications to " + name + " have been failing"
+		if f.Node != "" {
+			n.Text = "The last attempt was on " + clip(f.Node) + ". "
+		}
 		retrying := u.retryingGroups(f)
 		if atStake[f.Receiver] || slices.ContainsFunc(retrying, func(id string) bool { return critical[id] }) {
 			n.Kind = "crit"
 		}
 		if len(retrying) > 0 {
-			n.Text = u.describeFallback(f.Receiver, retrying) + "Firing alerts are retried."
+			n.Text += u.describeFallback(f.Receiver, retrying) + "Firing alerts are retried."
 		}
 		out = append(out, n)
 	}

@@ -139,7 +139,7 @@ func runStories(s *report.Summary) (stories []runStory) {
 		if r.EndUnknown {
 			story.Heading += " or later"
 		}
-		for _, line := range runLines(r) {
+		for _, line := range runLines(s, r) {
 			if n := len(story.Lines) - 1; n >= 0 && story.Lines[n].Text == line.Text && story.Lines[n].Detail == line.Detail {
 				story.Lines[n].Times += max(1, line.Times)
 				continue
@@ -160,11 +160,11 @@ func runStories(s *report.Summary) (stories []runStory) {
 }
 
 // runLines returns the start, the events and the mutes of a run, oldest first.
-func runLines(r *report.Run) []runLine {
+func runLines(s *report.Summary, r *report.Run) []runLine {
 	lines := []runLine{{at: r.Start, Text: "Began to fire", Detail: clip(r.Where.String())}}
 	for i := range r.Events {
 		e := &r.Events[i]
-		line := runLine{at: e.At, Text: clip(report.EventText(e)), Detail: clip(report.EventDetail(e))}
+		line := runLine{at: e.At, Text: clip(s.EventText(e)), Detail: clip(report.EventDetail(e))}
 		if e.Kind == history.Failed {
 			line.Class, line.Times = "failed", int(e.Delivery.Tries)
 		} else if e.Kind.IsNotification() {

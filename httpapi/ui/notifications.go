@@ -24,6 +24,8 @@ type notificationsBody struct {
 	Integrations []integrationRow
 	Rows         []historyRow
 	Outcome      string
+	// HasNodes is set if the cluster has several nodes.
+	HasNodes bool
 	// Counted is the number of notifications that the integrations table is based on. Truncated is set
 	// if older notifications were left out.
 	Counted   int
@@ -34,7 +36,9 @@ type notificationsBody struct {
 
 // failure describes an integration whose notifications are failing.
 type failure struct {
-	Name, Error string
+	Name string
+	// Node and Error describe the last failed attempt. Node is empty if the cluster has only one.
+	Node, Error string
 	Groups      []failedGroup
 	More        int
 	Next        time.Time
@@ -64,6 +68,7 @@ type historyRow struct {
 	At                        time.Time
 	Name, Receiver, ID, Title string
 	Message, Result, Took     string
+	Node                      string
 	Bad                       bool
 }
 
@@ -81,7 +86,8 @@ func (u *UI) getNotifications(c echo.Context) error { return u.showNotifications
 
 func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	vb := u.newBuilder(c.Request().Context())
-	b := notificationsBody{Outcome: c.QueryParam("outcome")}
+	peers := u.svc.Status().Peers
+	b := notificationsBody{Outcome: c.QueryParam("outcome"), HasNodes: len(peers) > 1}
 	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: c.QueryParam("receiver")}
 	q.Before, _ = strconv.ParseUint(c.QueryParam("before"), 10, 64)
 	if b.Outcome == "failed" {
@@ -114,10 +120,10 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 		b.Truncated = b.Truncated || len(pings) == countedPings && vb.now.Sub(pings[len(pings)-1].At.Time()) < 24*time.Hour
 		counted = append(counted, pings...)
 	}
-	b.Failing = vb.failing()
+	b.Failing = vb.failing(peers)
 	b.countIntegrations(c.Request().Context(), vb, counted)
 	for i := range rows {
-		b.Rows = append(b.Rows, vb.historyRow(&rows[i]))
+		b.Rows = append(b.Rows, vb.historyRow(&rows[i], peers))
 	}
 	if len(rows) == historyRows && rows[len(rows)-1].Seq > 1 {
 		b.Older = buildURL("notifications", "outcome", b.Outcome, "receiver", q.Receiver, "before", strconv.FormatUint(rows[len(rows)-1].Seq, 10))
@@ -126,7 +132,7 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 }
 
 // failing returns the integrations that have notifications waiting for a retry.
-func (vb *viewBuilder) failing() []failure {
+func (vb *viewBuilder) failing(peers []model.Peer) []failure {
 	hasRetry := make(map[string]bool)
 	for e := range vb.ui.svc.Ledger.Entries() {
 		if e.Attempt > 0 {
@@ -143,7 +149,7 @@ func (vb *viewBuilder) failing() []failure {
 		names := why.IntegrationNames(all)
 		for j := range all {
 			if all[j].Failures > 0 && !all[j].Next.IsZero() {
-				vb.addFailure(failures, v, all, names, j)
+				vb.addFailure(failures, v, all, names, j, peers)
 			}
 		}
 	}
@@ -155,7 +161,7 @@ func (vb *viewBuilder) failing() []failure {
 }
 
 // addFailure records that the i-th integration of a group is failing.
-func (vb *viewBuilder) addFailure(failures map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
+func (vb *viewBuilder) addFailure(failures map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int, peers []model.Peer) {
 	o := &all[i]
 	receiver, name := v.Receiver, names[i]+" of "+v.Receiver
 	if o.Rotation != "" {
@@ -166,7 +172,7 @@ func (vb *viewBuilder) addFailure(failures map[string]*failure, v *dispatcher.Gr
 	if f == nil {
 		f = &failure{Name: clip(name), Next: o.Next}
 		if rows, err := vb.ui.svc.Ledger.Deliveries(model.HistoryQuery{Receiver: receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
-			f.Error = clip(rows[0].Error)
+			f.Node, f.Error = clip(model.SenderName(peers, rows[0].Node)), clip(rows[0].Error)
 		}
 		failures[key] = f
 	}
@@ -245,11 +251,12 @@ func newIntegrationRow(name, receiver string) *integrationRow {
 	return r
 }
 
-func (vb *viewBuilder) historyRow(d *model.Delivery) historyRow {
+func (vb *viewBuilder) historyRow(d *model.Delivery, peers []model.Peer) historyRow {
 	r := historyRow{
 		At: d.At.Time(), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
 		ID: model.GroupID(d.Key.Routed()), Title: groupTitle(d.Key.Group), Message: why.MessageText(d),
 		Result: "delivered", Took: fmt.Sprintf("%d ms", d.Took), Bad: d.Outcome != model.OutcomeSent,
+		Node: clip(model.SenderName(peers, d.Node)),
 	}
 	if d.Note == model.ShadowNote {
 		r.Result = "would have notified"
@@ -258,7 +265,7 @@ func (vb *viewBuilder) historyRow(d *model.Delivery) historyRow {
 	case model.OutcomeFailed:
 		r.Result = clip(d.Error)
 		if d.IsRetries() && d.Tries > 1 {
-			r.Result += fmt.Sprintf(" (%d retries)", d.Tries)
+			r.Result += fmt.Sprintf(" (%d retries; node and error of the last)", d.Tries)
 		}
 	case model.OutcomeExpired:
 		r.Result = "unknown: the sending node stopped"

@@ -20,11 +20,11 @@ func TestNotifications(t *testing.T) {
 	n.running.Integrations = map[string][]string{"team": {"slack/1a2b", "pagerduty/3c"}, "quiet": nil}
 	n.entries = []*model.Entry{{Key: historyEntry(0, 0, "").Key, Attempt: 3}}
 	n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "503 <b>down</b>"), historyEntry(model.OutcomeSent, 5*time.Hour, ""), historyEntry(model.OutcomeSent, 30*time.Hour, "")}
-	n.history[0].Tries = 3
+	n.history[0].Tries, n.history[0].Node = 3, "b"
 	p := n.page(t, "/notifications")
-	p.expectText("crit", "Slack of team is not accepting notifications: 503 <b>down</b> 1 notification waiting, next attempt in 20 s. Nobody can pay reached PagerDuty")
+	p.expectText("crit", "Notifications to Slack of team failed, last on b: 503 <b>down</b> 1 notification waiting, next attempt in 20 s. Nobody can pay reached PagerDuty")
 	p.expectText("stack", "Slack team 1 3 5 h ago", "PagerDuty team 0 0 none", "none: no one is notified quiet")
-	p.expectText("#history", "Slack team", "503 <b>down</b>", "delivered 64 ms")
+	p.expectText("#history", "Slack team", "b 503 <b>down</b>", "delivered 64 ms")
 	expectSafeHTML(t, p.body)
 	if got := text(n.page(t, "/notifications?outcome=failed").all("#history")[0]); strings.Contains(got, "delivered") {
 		t.Error("the filter outcome=failed lists a delivered notification")
@@ -50,4 +50,16 @@ func TestNotifications(t *testing.T) {
 	n.groups = nil
 	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "slack/1a2b", Since: model.At(now)}}
 	n.page(t, "/notifications").expectText("head", "Some are not delivered.")
+}
+
+func TestFailedAttemptsShowTheirNode(t *testing.T) {
+	n := newNode()
+	n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "403")}
+	n.history[0].Node, n.history[0].Tries, n.history[0].RetriedSince = "c", 21, millis(-time.Hour)
+	n.page(t, "/notifications").expectText("#history", "Node", "c 403 (21 retries; node and error of the last)")
+
+	n.status.Peers = n.status.Peers[:1]
+	if got := text(n.page(t, "/notifications").all("#history")[0]); strings.Contains(got, "Node") || strings.Contains(got, "c 403") {
+		t.Errorf("the history of a single node names a node: %s", got)
+	}
 }

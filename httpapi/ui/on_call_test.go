@@ -51,7 +51,7 @@ func TestFailingMemberIsListed(t *testing.T) {
 	o := &n.outlook["team"][0]
 	o.Notified, o.Failures, o.Next = false, 3, now.Add(time.Second)
 	n.entries = []*model.Entry{{Key: o.Key, Attempt: 3}}
-	n.page(t, "/notifications").expectText("crit", "Pushover of ann is not accepting notifications", "reached no one")
+	n.page(t, "/notifications").expectText("crit", "Notifications to Pushover of ann failed", "reached no one")
 }
 
 func TestRowNamesTheMemberBesideTheRotationsOwnChannel(t *testing.T) {

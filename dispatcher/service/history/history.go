@@ -60,6 +60,7 @@ type Outage struct {
 	// Failures is the number of failed requests, and Error the error of the last one.
 	Failures int
 	Error    string
+	Nodes    model.FailedNodes
 	// FellBack is the number of runs that reached a fallback receiver meanwhile. FallbackTo names
 	// those receivers.
 	FellBack   int

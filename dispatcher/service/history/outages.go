@@ -57,6 +57,7 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 			if !d.At.Time().Before(o.Until) {
 				o.Until, o.Error = d.At.Time(), d.Error
 			}
+			o.Nodes.Add(model.NodesOf(d.Delivery))
 			o.Failures += d.TriesSince(d.start)
 			hit[o] = hit[o] || failed[d.Delivery]
 		}

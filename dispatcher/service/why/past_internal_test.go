@@ -91,9 +91,9 @@ func TestDeliveriesOfAStory(t *testing.T) {
 }
 
 func TestRetryWithinOneDeliveryIsMentioned(t *testing.T) {
-	for tries, want := range map[uint32]string{1: "1 firing, accepted in 500 ms", 2: "1 firing, accepted in 500 ms, after a failed attempt"} {
-		d := &model.Delivery{Outcome: model.OutcomeSent, Firing: 1, Took: 500, Tries: tries}
-		if got := deliveryStep(d, "Slack", false).Note; got != want {
+	for tries, want := range map[uint32]string{1: "1 firing, accepted in 500 ms", 2: "1 firing, accepted in 500 ms, after a failed attempt on b"} {
+		d := &model.Delivery{Outcome: model.OutcomeSent, Firing: 1, Took: 500, Tries: tries, Node: "b"}
+		if got := deliveryStep(d, "Slack", false, func() []model.Peer { return []model.Peer{{ID: "a"}, {ID: "b"}} }).Note; got != want {
 			t.Errorf("%d tries: note = %q, want %q", tries, got, want)
 		}
 	}

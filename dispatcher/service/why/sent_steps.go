@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"tocsin/dispatcher"
@@ -163,47 +164,79 @@ const silenceDelay = 5 * time.Second
 // into one step.
 func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	var out []timeline.Step
-	tries := make(map[string]int)       // number of consecutive failures, by integration
-	failureStep := make(map[string]int) // index of the step that describes those failures
-	firstErr := make(map[string]string) // error of the first of those failures
+	failures := make(map[string]*failureStreak) // by integration
+	peers := sync.OnceValue(func() []model.Peer { return ex.opts.Status().Peers })
 	noResolved := ex.opts.Dispatcher.RunningConfig().NoResolved
 	for _, e := range q.deliveries() {
 		d := new(*e.Delivery)
 		if d.Firing > 0 && noResolved[d.Key.Receiver+"/"+d.Key.Integration] {
 			d.Resolved = 0 // the record counts them, but the message left them out
 		}
-		at, id := e.At, d.Key.Integration
+		id := d.Key.Integration
 		name := cmp.Or(q.names[id], IntegrationName(id))
 		if d.Rotation != "" {
 			id, name = d.Key.String()+d.Rotation, IntegrationName(id)+" of "+OnCallName(d.Key.Receiver, d.Rotation)
 		} else if d.Key.Receiver != q.receiver {
 			id, name = d.Key.String(), IntegrationName(id)+" of receiver "+d.Key.Receiver
 		}
-		s := deliveryStep(d, name, !q.isNamedIn(d))
+		s := deliveryStep(d, name, !q.isNamedIn(d), peers)
 		if s.Kind != timeline.Failed {
-			delete(tries, id)
+			delete(failures, id)
 			out = append(out, s)
 			continue
 		}
-		if tries[id] == 0 {
+		if failures[id] == nil {
 			s.At = model.AtMillis(d.FirstAt())
-			failureStep[id], out = len(out), append(out, s)
-			firstErr[id] = s.Note
+			failures[id], out = &failureStreak{step: len(out), first: d, firstErr: s.Note}, append(out, s)
 		}
-		step := &out[failureStep[id]]
-		step.Text, step.Note = s.Text, s.Note
-		if s.Note != firstErr[id] { // the step has the time of the first failure
-			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", firstErr[id], timeline.Clock(at, ex.opts.Now().UTC()), s.Note)
-		}
-		tries[id] += max(1, int(d.Tries))
-		if tries[id] > 1 {
-			step.Text += fmt.Sprintf(" %d times", tries[id])
-		}
+		f := failures[id]
+		f.add(d)
+		step := &out[f.step]
+		step.Text, step.Note = s.Text+f.describeAttempts(peers()), f.describeErrors(s.Note, ex.opts.Now())
 		if step.At.Before(q.since.Truncate(time.Millisecond)) { // the group's retries share one record
 			step.Text += ", at first for earlier alerts"
 		}
 	}
 	return elideMiddle(out)
+}
+
+// failureStreak holds the consecutive failures of an integration.
+type failureStreak struct {
+	step        int // index of the step that describes them
+	first, last *model.Delivery
+	firstErr    string
+	tries       int
+	nodes       model.FailedNodes
+}
+
+func (f *failureStreak) add(d *model.Delivery) {
+	f.last = d
+	f.tries += max(1, int(d.Tries))
+	f.nodes.Add(model.NodesOf(d))
+}
+
+// describeAttempts returns the words that follow "failed", as in " 9 times, first on node1, last on node3".
+func (f *failureStreak) describeAttempts(peers []model.Peer) (text string) {
+	if f.tries > 1 {
+		text = fmt.Sprintf(" %d times", f.tries)
+	}
+	if name := model.SenderName(peers, f.first.Node); name != "" && f.nodes.Several && !f.first.IsMerged() {
+		text += ", first on " + name
+	}
+	return text + f.nodes.Describe(peers)
+}
+
+// describeErrors returns the note of the step, which has the time of the first failure.
+func (f *failureStreak) describeErrors(lastErr string, now time.Time) string {
+	switch {
+	case lastErr != f.firstErr:
+		at := timeline.Clock(f.last.At.Time(), now.UTC())
+		return fmt.Sprintf("first error: %s; last error, at %s UTC: %s", f.firstErr, at, lastErr)
+	case f.last.IsMerged(): // the errors in between are unknown
+		return "last error: " + lastErr
+	default:
+		return lastErr
+	}
 }
 
 // elideMiddle replaces the middle of a long list with one step.
@@ -221,7 +254,7 @@ func elideMiddle(all []timeline.Step) []timeline.Step {
 }
 
 // deliveryStep describes one notification. aboutGroup is set if its record does not name the alert.
-func deliveryStep(d *model.Delivery, name string, aboutGroup bool) timeline.Step {
+func deliveryStep(d *model.Delivery, name string, aboutGroup bool, peers func() []model.Peer) timeline.Step {
 	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq, Receiver: d.Key.Receiver, Integration: d.Key.Integration, AboutGroup: aboutGroup}
 	switch d.Outcome {
 	case model.OutcomeSent:
@@ -242,7 +275,7 @@ func deliveryStep(d *model.Delivery, name string, aboutGroup bool) timeline.Step
 		}
 		s.Note += fmt.Sprintf(", accepted in %d ms", d.Took)
 		if d.Tries > 1 { // the record does not keep the error of that attempt
-			s.Note += ", after a failed attempt"
+			s.Note += ", after a failed attempt" + model.NodesOf(d).Describe(peers())
 		}
 		if d.Degraded {
 			s.Note += ", sent without a quorum"

@@ -1,0 +1,55 @@
+package report_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/service/history"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/report"
+	"tocsin/httpapi/report/reporttest"
+)
+
+var twoNodes = report.Options{Since: lastDay.From, Until: now, Now: now, Peers: []model.Peer{{ID: "a"}, {ID: "b"}}}
+
+// Each turn of a broken node is a brief outage. They must neither crowd out other events nor hide a real outage.
+func TestBriefOutagesShareAnEvent(t *testing.T) {
+	outage := func(receiver string, minute int, length time.Duration, node model.NodeID, errText string) history.Outage {
+		from := reporttest.At(3, minute)
+		return history.Outage{
+			Receiver: receiver, Integration: "webhook/1", From: from, Until: from.Add(length), Recovered: true, Error: errText,
+			Nodes: model.FailedNodes{Last: node, At: model.MillisOf(from), Several: length > time.Minute},
+		}
+	}
+	h := &history.History{Outages: []history.Outage{
+		outage("ops", 0, 0, "b", "403"), outage("ops", 1, 0, "b", "403"), outage("dev", 2, 0, "a", "500"),
+		outage("ops", 5, 10*time.Minute, "a", "503"), outage("ops", 20, 0, "b", "401"), outage("dev", 32, 0, "b", "500"),
+	}}
+	var got []string
+	for _, e := range report.Summarize(h, twoNodes).Report.Events {
+		got = append(got, e.Text)
+	}
+	want := []string{
+		"Webhook of ops failed briefly 3 times in 20 min on b (401).",
+		"Webhook of dev failed briefly 2 times in 30 min, last on b (500).",
+		"Webhook of ops failed for 10 min, last on a (503).",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("events = %q, want %q", got, want)
+	}
+}
+
+func TestFailuresOfARunShowTheirNode(t *testing.T) {
+	r := critical(30).Deliver(5, history.Failed, "oncall/pagerduty").Deliver(9, history.Notified, "oncall/pagerduty")
+	failure := &r.Events[0]
+	failure.Delivery.Node, failure.Delivery.Error = "b", "403"
+	s := report.Summarize(reporttest.HistoryOf(lastDay, r), twoNodes)
+	if got, want := s.Describe(s.Runs).Detail, "PagerDuty failed on b, and later succeeded"; got != want {
+		t.Errorf("detail = %q, want %q", got, want)
+	}
+	failure.Delivery.RetriedSince = failure.Delivery.At - 1000
+	if got, want := s.EventText(failure)+"; "+report.EventDetail(failure), "Failed to notify PagerDuty of oncall, last on b; last error: 403"; got != want {
+		t.Errorf("merged retries = %q, want %q", got, want)
+	}
+}
