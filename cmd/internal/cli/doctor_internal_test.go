@@ -3,9 +3,11 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"tocsin/cmd/internal/install"
+	"tocsin/httpapi/doctor"
 )
 
 func TestDoctorUsesServicePaths(t *testing.T) {
@@ -32,5 +34,16 @@ func TestDoctorUsesServicePaths(t *testing.T) {
 		if (f.dataDir == install.DataDir) != c.want || (f.files.Main == install.ConfigFile) != c.want {
 			t.Errorf("with %s and %q: paths = %q and %q, want the service's = %v", c.file, c.args, f.dataDir, f.files.Main, c.want)
 		}
+	}
+}
+
+func TestCleanDoctorPrintsNoTable(t *testing.T) {
+	var out strings.Builder
+	con := &console{stdout: &out}
+	if err := con.printChecks([]doctor.Check{{Name: doctor.CheckNode, Result: doctor.OK}}, false); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := out.String(), "1 check passed (show them with --all).\n"; got != want {
+		t.Errorf("output = %q, want %q", got, want)
 	}
 }
