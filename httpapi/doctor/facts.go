@@ -69,6 +69,8 @@ type Facts struct {
 	// FailingGroups lists some groups whose due notification has failed, and MoreFailingGroups counts the rest.
 	FailingGroups     []FailingGroup `json:"failing_groups,omitempty"`
 	MoreFailingGroups int            `json:"more_failing_groups,omitempty"`
+	// BrokenNodes lists the members that cannot notify an integration, according to the delivery history.
+	BrokenNodes []BrokenNode `json:"broken_nodes,omitempty"`
 	// SlowSends lists the integrations that are slow to respond to this node.
 	SlowSends []SlowSend `json:"slow_sends,omitempty"`
 	// Heartbeats counts the watched sources of heartbeats. LostHeartbeats lists those that are lost.

@@ -120,7 +120,14 @@ type FailingIntegration struct {
 	// history. If Partly is set, it counts notifications. Since is the time of the first of them.
 	Times int       `json:"times"`
 	Since time.Time `json:"since"`
-	Error string    `json:"error"`
+	// Node and Error describe the last failure. Node is empty if the cluster has only one.
+	Node  string `json:"node,omitempty"`
+	Error string `json:"error"`
+}
+
+// Describe names the integration, and says since when and how often it has failed. It omits the error.
+func (f *FailingIntegration) Describe() string {
+	return fmt.Sprintf("%s/%s since %s, %s across all groups%s", f.Receiver, f.Integration, formatUTC(f.Since), count(f.Times, "time", "times"), lastOn(f.Node))
 }
 
 // FailingGroup is a group whose notification to an integration has failed, and is still due. The integration
@@ -130,9 +137,22 @@ type FailingGroup struct {
 	Integration string `json:"integration"`
 	// Group holds the group's labels, such as {team="lab"}.
 	Group string `json:"group"`
-	// Since is the time of the first failure, and Error is the error of the last.
+	// Since is the time of the first failure. Node and Error describe the last, as in FailingIntegration.
 	Since time.Time `json:"since"`
+	Node  string    `json:"node,omitempty"`
 	Error string    `json:"error"`
+}
+
+// BrokenNode is a member that keeps failing to notify an integration, while another node notifies it.
+type BrokenNode struct {
+	// Node is the name of the member, and Witness that of the other node.
+	Node        string `json:"node"`
+	Witness     string `json:"witness"`
+	Receiver    string `json:"receiver"`
+	Integration string `json:"integration"`
+	// LastFailure and Error describe the member's last attempt.
+	LastFailure time.Time `json:"last_failure"`
+	Error       string    `json:"error"`
 }
 
 // SlowSend describes one node's long-running sends to one integration.
@@ -144,16 +164,22 @@ type SlowSend struct {
 	Seconds int `json:"seconds"`
 }
 
-// checkDeliveries reports failing groups, and failing and slow integrations. The ledger and the delivery
-// history are replicated, so failures are taken from the node with the highest applied index.
+// checkDeliveries reports broken nodes, failing groups, and failing and slow integrations. The ledger and the
+// delivery history are replicated, so failures are taken from the node with the highest applied index.
 func checkDeliveries(rep *report, nodes []*Facts) {
 	if len(nodes) == 0 {
 		return
 	}
 	newest := slices.MaxFunc(nodes, func(a, b *Facts) int { return cmp.Compare(a.Node.Applied, b.Node.Applied) })
-	const listAttempts = "`tocsin deliveries --outcome failed` lists every attempt; firing alerts are retried"
+	for _, b := range newest.BrokenNodes {
+		rep.warn(CheckDeliveries, b.Node,
+			fmt.Sprintf("the node cannot notify %s/%s, but %s can; it last failed at %s: %s", b.Receiver, b.Integration, b.Witness, formatUTC(b.LastFailure), b.Error),
+			fmt.Sprintf("compare the secret files, firewall, proxy and DNS of %s with those of %s, and check the receiver's allow list; "+
+				"the warning ends with the node's next notification to that integration; see `tocsin help failures`", b.Node, b.Witness))
+	}
+	const listAttempts = "`tocsin deliveries --outcome failed` lists each first failure and the last retry; firing alerts are retried"
 	for _, x := range newest.Failing {
-		details := fmt.Sprintf("%s/%s since %s, %s across all groups: %s", x.Receiver, x.Integration, x.Since.UTC().Format(time.DateTime+" UTC"), count(x.Times, "time", "times"), x.Error)
+		details := x.Describe() + ": " + x.Error
 		if x.Partly {
 			rep.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+details, "`tocsin deliveries` lists every notification")
 			continue
@@ -161,8 +187,8 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 		rep.fail(CheckDeliveries, "", "notifications have been failing for "+details, listAttempts)
 	}
 	for _, g := range newest.FailingGroups {
-		rep.warn(CheckDeliveries, "", fmt.Sprintf("notifications of group %s have been failing for %s/%s since %s: %s",
-			g.Group, g.Receiver, g.Integration, g.Since.UTC().Format(time.DateTime+" UTC"), g.Error), listAttempts)
+		rep.warn(CheckDeliveries, "", fmt.Sprintf("notifications of group %s have been failing for %s/%s since %s%s: %s",
+			g.Group, g.Receiver, g.Integration, formatUTC(g.Since), lastOn(g.Node), g.Error), listAttempts)
 	}
 	if n := newest.MoreFailingGroups; n > 0 {
 		rep.warn(CheckDeliveries, "", count(n, "more notification is", "more notifications are")+" failing", listAttempts)
@@ -170,10 +196,20 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {
 			rep.warn(CheckDeliveries, n.name(), fmt.Sprintf("%s/%s has not responded for %d s (sends waiting: %d)", s.Receiver, s.Integration, s.Seconds, s.Sends),
-				"check the receiver; a send that reaches its deadline is retried, and `tocsin deliveries` shows it")
+				"check the receiver, and this node's connection to it; a send that reaches its deadline is retried, and `tocsin deliveries` shows it")
 		}
 	}
 	if newest.Node.Shadow == nil {
 		rep.okIfUnreportedAnywhere(CheckDeliveries, "recent notifications were delivered")
 	}
 }
+
+// lastOn returns the words that name the node of a last failure, or "" if node is empty.
+func lastOn(node string) string {
+	if node == "" {
+		return ""
+	}
+	return ", last on " + node
+}
+
+func formatUTC(t time.Time) string { return t.UTC().Format(time.DateTime + " UTC") }

@@ -22,7 +22,7 @@ var topics = map[string]string{
 	CheckConfigFile:  "reload-failed",
 	CheckTeams:       "teams",
 	CheckDefects:     "reload-failed",
-	CheckLocalFiles:  "operate",
+	CheckLocalFiles:  "failures",
 	CheckReceivers:   "not-notified",
 	CheckForwards:    "forwarding",
 	CheckPartner:     "two-sites",

@@ -201,7 +201,7 @@ func (c *Collector) firingAlerts() iter.Seq[*alert.Alert] {
 func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
-	r, f := c.reporter, c.statusFacts()
+	r, f, peers := c.reporter, c.statusFacts(), c.cluster.Status().Peers
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Machine = doctor.InspectMachine(ctx, c.opts.DataDir) })
 	wg.Go(func() {
@@ -216,6 +216,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	}
 	wg.Go(func() { f.SignIn = c.probeSignIn(ctx) })
 	wg.Go(func() { f.ReplicaLabels = findReplicaLabels(c.firingAlerts()) })
+	wg.Go(func() { f.BrokenNodes = r.brokenNodes(peers) })
 	f.Partner = r.partnerFacts()
 	f.Sources = c.opts.Sources.List()
 	f.Rejected = r.rejectedSenders()
@@ -240,7 +241,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 		}
 	}
 	f.Failing = r.failingIntegrations()
-	f.FailingGroups, f.MoreFailingGroups = c.failingGroups(f.Failing)
+	f.FailingGroups, f.MoreFailingGroups = c.failingGroups(f.Failing, peers)
 	for _, s := range r.opts.Dispatcher.SlowSends() {
 		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
 	}

@@ -13,7 +13,7 @@ const maxFailingGroups = 10
 
 // failingGroups describes the groups whose notification has failed and is still due, and counts those beyond
 // maxFailingGroups. The groups of the reported integrations come last, so that they hide no other failure.
-func (c *Collector) failingGroups(reported []doctor.FailingIntegration) (groups []doctor.FailingGroup, more int) {
+func (c *Collector) failingGroups(reported []doctor.FailingIntegration, peers []model.Peer) (groups []doctor.FailingGroup, more int) {
 	var unreported, rest []retry
 	for _, r := range c.dueRetries() {
 		key := r.entry.Key
@@ -27,9 +27,10 @@ func (c *Collector) failingGroups(reported []doctor.FailingIntegration) (groups 
 	}
 	all := slices.Concat(unreported, rest)
 	for _, r := range all[:min(len(all), maxFailingGroups)] {
+		node, lastErr := c.lastFailure(r.entry)
 		groups = append(groups, doctor.FailingGroup{
 			Receiver: r.entry.Key.Receiver, Integration: r.entry.Key.Integration, Group: model.TruncateText(r.group.Labels.String()),
-			Since: r.entry.Failing.Time(), Error: c.lastError(r.entry),
+			Since: r.entry.Failing.Time(), Node: model.SenderName(peers, node), Error: lastErr,
 		})
 	}
 	return groups, len(all) - len(groups)
@@ -76,17 +77,17 @@ func (c *Collector) dueRetries() (all []retry) {
 	return all
 }
 
-// lastError returns the error of the last failed attempt of e, from the delivery history.
-func (c *Collector) lastError(e *model.Entry) string {
+// lastFailure returns the node and the error of the last failed attempt of e, from the delivery history.
+func (c *Collector) lastFailure(e *model.Entry) (model.NodeID, string) {
 	last, err := c.reporter.opts.History(model.HistoryQuery{
 		Group: e.Key.Group, Receiver: e.Key.Receiver, Integration: e.Key.Integration, Outcome: model.OutcomeFailed, Limit: 1,
 	})
 	switch {
 	case err != nil:
-		return err.Error()
+		return "", err.Error()
 	case len(last) == 0:
-		return "the error is no longer in the delivery history"
+		return "", "the error is no longer in the delivery history"
 	default:
-		return last[0].Error
+		return last[0].Node, last[0].Error
 	}
 }

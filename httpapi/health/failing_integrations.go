@@ -21,8 +21,7 @@ const failureWindow = 15 * time.Minute
 const partialFailureWindow = 24 * time.Hour
 
 // findFailing returns the failing integrations in a delivery history that is sorted newest first.
-func findFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegration {
-	type integrationKey struct{ receiver, integration string }
+func findFailing(history []model.Delivery, peers []model.Peer, now time.Time) []doctor.FailingIntegration {
 	done, failing := map[integrationKey]bool{}, map[integrationKey]*doctor.FailingIntegration{}
 	for i := range history {
 		d := &history[i]
@@ -43,7 +42,9 @@ func findFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegr
 		case f == nil && now.Sub(at) > failureWindow && !(partly && now.Sub(at) <= partialFailureWindow):
 			continue
 		case f == nil:
-			f = &doctor.FailingIntegration{Receiver: key.receiver, Integration: key.integration, Partly: partly, Error: d.Error, Since: at}
+			f = &doctor.FailingIntegration{
+				Receiver: key.receiver, Integration: key.integration, Partly: partly, Since: at, Node: model.SenderName(peers, d.Node), Error: d.Error,
+			}
 			failing[key] = f
 		}
 		f.Times++
@@ -74,7 +75,7 @@ func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
 		return nil
 	}
 	running := r.opts.Configs.Running()
-	return slices.DeleteFunc(findFailing(history, r.opts.Now()), func(f doctor.FailingIntegration) bool {
+	return slices.DeleteFunc(findFailing(history, r.opts.Cluster.Status().Peers, r.opts.Now()), func(f doctor.FailingIntegration) bool {
 		return running == nil || !running.HasIntegration(f.Receiver, f.Integration)
 	})
 }

@@ -29,7 +29,7 @@ func TestFindFailing(t *testing.T) {
 		delivery("broken", model.OutcomeSent, 30*time.Minute),
 		delivery("broken", model.OutcomeFailed, 40*time.Minute),
 		delivery("long ago", model.OutcomeFailed, time.Hour),
-	}, now)
+	}, nil, now)
 	want := doctor.FailingIntegration{Receiver: "broken", Integration: "webhook[0]", Times: 4, Since: now.Add(-20 * time.Minute), Error: "no route to broken"}
 	if len(got) != 1 || !got[0].Since.Equal(want.Since) {
 		t.Fatalf("findFailing = %+v, want %+v", got, want)
@@ -51,7 +51,7 @@ func TestFindPartlyFailing(t *testing.T) {
 		delivery("recovered", "", time.Hour), delivery("recovered", "not gone@example.org", 2*time.Hour),
 		delivery("dead", "not gone@example.org", 4*time.Hour), delivery("dead", "not gone@example.org", 8*time.Hour), delivery("dead", "", 12*time.Hour),
 		delivery("old", "not gone@example.org", 48*time.Hour),
-	}, now)
+	}, nil, now)
 	if len(got) != 1 || got[0].Receiver != "dead" || !got[0].Partly || got[0].Times != 2 || got[0].Error != "not gone@example.org" {
 		t.Errorf("findFailing = %+v, want two partial failures of receiver dead", got)
 	}

@@ -3,7 +3,6 @@ package health
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
@@ -82,16 +81,13 @@ func (r *Reporter) failingStatus() (all []model.FailingIntegration) {
 		return nil
 	}
 	for _, f := range *failing {
-		times := "1 time"
-		if f.Times != 1 {
-			times = fmt.Sprintf("%d times", f.Times)
-		}
-		details := fmt.Sprintf("%s/%s since %s, %s across all groups", f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), times)
-		warning := "notifications have been failing for " + details + "; firing alerts are retried; see `tocsin deliveries --outcome failed`"
+		warning := "notifications have been failing for " + f.Describe() + "; firing alerts are retried; see `tocsin deliveries --outcome failed`"
 		if f.Partly {
-			warning = "notifications are truncated or miss some recipients at " + details + "; see `tocsin deliveries`"
+			warning = "notifications are truncated or miss some recipients at " + f.Describe() + "; see `tocsin deliveries`"
 		}
-		all = append(all, model.FailingIntegration{Receiver: f.Receiver, Integration: f.Integration, Partly: f.Partly, Since: model.At(f.Since), Warning: warning})
+		all = append(all, model.FailingIntegration{
+			Receiver: f.Receiver, Integration: f.Integration, Partly: f.Partly, Since: model.At(f.Since), Node: f.Node, Warning: warning,
+		})
 	}
 	return all
 }

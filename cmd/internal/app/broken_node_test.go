@@ -1,0 +1,163 @@
+package app_test
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
+)
+
+// twoHooksConfig sends each group to two webhooks. Only the second one fails in these tests.
+const twoHooksConfig = `route: {receiver: ops, group_by: [alertname], group_wait: 1s, group_interval: 5m}
+receivers: [{name: ops, webhook_configs: [{url: "http://10.0.0.100:80/hook"}, {url: "http://10.0.0.101:80/"}]}]
+`
+
+// hangs is a status for a request that gets no response.
+const hangs = -1
+
+// pickyScenario has three nodes, and a webhook whose response can depend on the node.
+type pickyScenario struct {
+	*scenario
+	groups int
+
+	mu      sync.Mutex
+	status  int // of the response to the refused nodes
+	refused []string
+}
+
+func withPickyWebhook(t *testing.T, f func(s *pickyScenario)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s := &pickyScenario{scenario: newScenario(newTestClusterWith(t, 3, func(n *testNode) { n.writeConfig(t, twoHooksConfig) }))}
+		listener, err := s.net.Host("10.0.0.101").Listen(80)
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: s}
+		go func() { _ = server.Serve(listener) }()
+		defer server.Close()
+		f(s)
+	})
+}
+
+func (s *pickyScenario) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ip, _, _ := net.SplitHostPort(r.RemoteAddr)
+	s.mu.Lock()
+	status, isRefused := s.status, slices.Contains(s.refused, "node"+strings.TrimPrefix(ip, "10.0.0."))
+	s.mu.Unlock()
+	switch {
+	case !isRefused:
+	case status == hangs:
+		_, _ = io.Copy(io.Discard, r.Body) // or the server doesn't notice the end of the connection
+		<-r.Context().Done()
+	default:
+		w.WriteHeader(status)
+	}
+}
+
+// refuse makes the webhook respond to the given nodes with status, and accept the others.
+func (s *pickyScenario) refuse(status int, nodes ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status, s.refused = status, nodes
+}
+
+func (s *pickyScenario) acceptAll() { s.refuse(0) }
+
+// fireGroups fires n new groups, with a pause after each.
+func (s *pickyScenario) fireGroups(n int, pause time.Duration) {
+	for range n {
+		s.post(fmt.Sprintf(`{"alertname":"Group%d"}`, s.groups), time.Now().Add(24*time.Hour))
+		s.groups++
+		time.Sleep(pause)
+	}
+}
+
+// brokenNodes returns the findings in which doctor names a node that cannot notify, and their nodes.
+func (s *pickyScenario) brokenNodes(on *testNode) (nodes, findings []string) {
+	for _, c := range doctor.Diagnose(on.Examine(s.t.Context())) {
+		if c.Name == doctor.CheckDeliveries && strings.Contains(c.Finding, "cannot notify") {
+			nodes, findings = append(nodes, c.Node), append(findings, c.Finding)
+		}
+	}
+	return nodes, findings
+}
+
+// wantFailuresOnlyOn checks that why, the report and the web UI attribute failures to these nodes and no others.
+func (s *pickyScenario) wantFailuresOnlyOn(nodes []string) {
+	s.t.Helper()
+	failed, err := s.nodes[0].Machine().History(model.HistoryQuery{Outcome: model.OutcomeFailed, Limit: 1})
+	if err != nil || len(failed) == 0 {
+		s.t.Fatalf("no attempt failed (error: %v)", err)
+	}
+	group := regexp.MustCompile(`Group\d+`).FindString(failed[0].Key.Group)
+	failedOn := regexp.MustCompile(`(?:failed|Failed to notify)[^"<]* on (node\d)`)
+	for _, path := range []string{"/api/tocsin/v1/why?filter=alertname%3D" + group, "/api/tocsin/v1/report", "/history"} {
+		found := failedOn.FindAllStringSubmatch(s.nodes[0].mustDo(s.t, http.MethodGet, path, ""), -1)
+		if len(found) == 0 || slices.ContainsFunc(found, func(m []string) bool { return !slices.Contains(nodes, m[1]) }) {
+			s.t.Errorf("%s has the failures %q, want some, and all on %v", path, found, nodes)
+		}
+	}
+}
+
+func TestDoctorNamesBrokenNodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		status int
+		nodes  []string
+		err    string
+	}{
+		"rejected":     {http.StatusForbidden, []string{"node2"}, "status code 403"},
+		"hangs":        {hangs, []string{"node3"}, "deadline"},
+		"two of three": {http.StatusServiceUnavailable, []string{"node1", "node3"}, "status code 503"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPickyWebhook(t, func(s *pickyScenario) {
+				s.refuse(c.status, c.nodes...)
+				s.fireGroups(60, time.Second)
+				time.Sleep(time.Minute)
+				for _, n := range s.nodes {
+					nodes, findings := s.brokenNodes(n)
+					if !slices.Equal(nodes, c.nodes) || !strings.Contains(findings[0], "ops/webhook/") || !strings.Contains(findings[0], c.err) {
+						t.Errorf("doctor on %s names %v in %q, want %v with %q", n.ip, nodes, findings, c.nodes, c.err)
+					}
+				}
+				s.wantFailuresOnlyOn(c.nodes)
+				s.acceptAll()
+				s.fireGroups(60, 100*time.Millisecond)
+				time.Sleep(5 * time.Second)
+				if _, findings := s.brokenNodes(s.nodes[0]); len(findings) > 0 {
+					t.Errorf("after the repair, doctor found %q", findings)
+				}
+			})
+		})
+	}
+}
+
+// After an outage in a burst, a node's last sends are often all failures.
+func TestDoctorNamesNoNodeAfterOutages(t *testing.T) {
+	withPickyWebhook(t, func(s *pickyScenario) {
+		for _, c := range []struct {
+			groups int
+			outage time.Duration
+		}{{60, 1600 * time.Millisecond}, {1, 6 * time.Second}, {1, 6 * time.Second}, {1, 6 * time.Second}, {30, time.Minute}} {
+			s.refuse(http.StatusServiceUnavailable, "node1", "node2", "node3")
+			s.fireGroups(c.groups, 0)
+			time.Sleep(c.outage)
+			s.acceptAll()
+			time.Sleep(time.Minute)
+			if _, findings := s.brokenNodes(s.nodes[0]); len(findings) > 0 {
+				t.Errorf("after %v with %d groups, doctor found %q", c.outage, c.groups, findings)
+			}
+		}
+	})
+}

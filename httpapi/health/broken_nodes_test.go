@@ -1,0 +1,92 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// historyOf returns a history, newest first, from entries that are a second apart, oldest first. An entry has
+// its node, and then + for a success, - for a first failure, = for one failed retry, or * for merged retries.
+// An entry that ends in ! took a minute.
+func historyOf(entries, errText string) (history []model.Delivery) {
+	for i, e := range strings.Fields(entries) {
+		at := model.MillisOf(now.Add(time.Duration(i) * time.Second))
+		d := model.Delivery{Seq: uint64(i + 1), Node: model.NodeID(e[:1]), Outcome: model.OutcomeFailed, At: at, Stamp: at, Error: errText}
+		switch e[1] {
+		case '+':
+			d.Outcome, d.Error = model.OutcomeSent, ""
+		case '=':
+			d.RetriedSince = at
+		case '*':
+			d.RetriedSince = at - 500
+		}
+		if strings.HasSuffix(e, "!") {
+			d.Took = time.Minute.Milliseconds()
+		}
+		history = append(history, d)
+	}
+	slices.Reverse(history)
+	return history
+}
+
+func pagesOf(history []model.Delivery) func(model.HistoryQuery) ([]model.Delivery, error) {
+	return func(q model.HistoryQuery) ([]model.Delivery, error) {
+		from := 0
+		if q.Before != 0 {
+			from = len(history) - int(q.Before) + 1
+		}
+		return history[from:min(len(history), from+q.Limit)], nil
+	}
+}
+
+func TestFindBrokenNodes(t *testing.T) {
+	peers := []model.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "x", Role: model.RoleOutside}}
+	times := func(n int, entries string) string { return strings.Repeat(entries+" ", n) }
+	for _, c := range []struct{ name, entries, err, want string }{
+		{"three rounds", "a+ a- b+ c+ a- c+ a- b+", "403", "a"},
+		{"two rounds", "a- b+ a+ a- b+ a- c+", "403", ""},
+		{"repaired", times(9, "a- b+") + "a+", "403", ""},
+		{"two of three", times(3, "a- b= c+ b- c+"), "403", "a b"},
+		{"former member", times(9, "x- b+"), "403", ""},
+		{"all fail now", "a+ b+ " + times(9, "a- b- c-"), "503", ""},
+		{"one outage in a burst", times(22, "a-") + times(22, "b+"), "503", ""},
+		{"requests of one outage time out later", times(9, "a-! b+"), "timeout", ""},
+		{"outages with the same first node", times(9, "a- c* b+"), "503", ""},
+		{"a node only gets retries", times(4, "a- b= c+ "+times(recentAttempts, "a+")), "503", ""},
+		{"flaky receiver", "b- c+ b+ c- b+ c+ " + times(4, "a- b+"), "500", ""},
+		{"broken node and flaky receiver", times(20, "a- b+ b- c+ a- b+ c- b+ c+"), "500", "a"},
+		{"outages long ago", times(9, "a- c* a+") + times(recentAttempts, "b+") + times(3, "a- b+"), "403", "a"},
+		{"lost races for a rate limit", times(7, "b+ a- c+"), "status code 429", ""},
+		{"rate limit for one node", times(8, "a- c+"), "status code 429", "a"},
+		{"in the last page", times(3, "a- b+") + times(searchPages*searchPageSize-6, "c+"), "403", "a"},
+		{"beyond the last page", times(3, "a- b+") + times(searchPages*searchPageSize-5, "c+"), "403", ""},
+	} {
+		attempts, err := readAttempts(pagesOf(historyOf(c.entries, c.err)))
+		var got []string
+		for _, b := range findBrokenNodes(integrationKey{}, attempts[integrationKey{}], peers) {
+			got = append(got, b.Node)
+		}
+		if err != nil || strings.Join(got, " ") != c.want {
+			t.Errorf("%s: broken nodes = %v (error: %v), want [%s]", c.name, got, err, c.want)
+		}
+	}
+}
+
+func TestBrokenNodeHasItsLastFailure(t *testing.T) {
+	history := historyOf("a- b+ a- b+ a- c+ a- b-", "older")
+	history[1].Error = "wrong password"
+	attempts, _ := readAttempts(pagesOf(history))
+	peers := []model.Peer{{ID: "a", Name: "node1"}, {ID: "b", Name: "node2"}, {ID: "c", Name: "node3"}}
+	var got []string
+	for _, b := range findBrokenNodes(integrationKey{"ops", "email/1"}, attempts[integrationKey{}], peers) {
+		got = append(got, fmt.Sprintln(b.Node, b.Witness, b.Receiver, b.Integration, b.LastFailure.Sub(now), b.Error))
+	}
+	if want := []string{"node1 node3 ops email/1 6s wrong password\n"}; !slices.Equal(got, want) {
+		t.Errorf("broken nodes = %q, want %q", got, want)
+	}
+}
