@@ -3,11 +3,13 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/clustertest"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -83,6 +85,61 @@ func TestStaleConfigAndDrainingNodesRankLast(t *testing.T) {
 		h.checkRanks(nodes[0], nodes[2])
 		stopAll(nodes...)
 	})
+}
+
+// checkVersionOrder checks that the nodes have distinct fallback ranks for every key, and that they are in
+// the order of the versions that the nodes run.
+func (h *harness) checkVersionOrder(nodes ...*node) {
+	h.Helper()
+	for i := range 100 {
+		k := key(fmt.Sprint(i))
+		order := make([]*node, len(nodes))
+		for _, n := range nodes {
+			rank := n.Peers.FallbackRank(k)
+			if rank >= len(nodes) || order[rank] != nil {
+				h.Fatalf("node %d: FallbackRank(%v) = %d, want a rank of its own below %d", n.num, k, rank, len(nodes))
+			}
+			order[rank] = n
+		}
+		for rank, n := range order {
+			if rev, before := n.Peers.Meta().ConfigRev, order[max(0, rank-1)].Peers.Meta().ConfigRev; rev > before {
+				h.Fatalf("%v: version %d has rank %d, want it before version %d", k, rev, rank, before)
+			}
+			if first := n.Peers.First(k); !n.Peers.Quorum().Held && first != order[0].ID() {
+				h.Fatalf("node %d: First(%v) = %s, want %s", n.num, k, first, order[0].ID())
+			}
+		}
+	}
+}
+
+// I10: the newest configuration sends first, and outdated nodes still take turns. The order is the same
+// with a quorum, because nodes may disagree about the quorum.
+func TestNewestConfigRanksFirstWithoutAClaim(t *testing.T) {
+	for _, hasQuorum := range []bool{false, true} {
+		t.Run(fmt.Sprint("quorum ", hasQuorum), func(t *testing.T) {
+			inBubble(t, func(h *harness) {
+				nodes := h.startThreeNodes()
+				defer stopAll(nodes...)
+				if !hasQuorum {
+					h.block(clustertest.TCP, nodes...) // gossip goes on
+					h.waitFor(10*time.Second, "all nodes lose the quorum", func() bool {
+						return !slices.ContainsFunc(nodes, func(n *node) bool { return n.Peers.Quorum().Held })
+					})
+				}
+				for _, revs := range [][]uint64{{1, 1, 2}, {3, 1, 2}, {3, 3, 2}, {3, 3, 3}} {
+					for i, n := range nodes {
+						n.Peers.ConfigLoaded(revs[i])
+					}
+					time.Sleep(3 * time.Second)
+					h.checkVersionOrder(nodes...)
+					h.checkRanks(nodes...)
+				}
+				if first := h.checkRanks(nodes...); len(first) != len(nodes) {
+					h.Errorf("with equal versions, %d nodes rank first for some key, want all", len(first))
+				}
+			})
+		})
+	}
 }
 
 // slowApply delays each write to the state file.

@@ -18,8 +18,7 @@ type localState struct {
 }
 
 // ConfigLoaded publishes the configuration version that this node runs. Until the first call, the
-// version in the state machine is published. A node that runs a version other than the cluster's
-// ranks last in the sending order.
+// version in the state machine is published. The version affects the sending order; see Rank.
 func (ps *Peers) ConfigLoaded(rev uint64) { ps.updateLocal(func() { ps.local.configRev = &rev }) }
 
 // EnableSending includes this node in the sending order. Before that call, all nodes rank this node

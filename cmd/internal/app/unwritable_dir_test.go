@@ -2,6 +2,8 @@ package app_test
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -77,6 +79,53 @@ func TestStartOnAFullDisk(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		if got := len(tc.receiver.notificationsFor("A", "firing")); got != 1 || n.Cluster().ID() != id {
 			t.Errorf("%d notifications and node ID %s, want 1 and %s", got, n.Cluster().ID(), id)
+		}
+	})
+}
+
+// I10: a node with a full disk misses a change of credentials, and then the quorum is lost. Each new
+// alert must be notified once, with the new credentials.
+func TestOutdatedNodeDoesNotSendFirst(t *testing.T) {
+	if _, err := os.Stat("/dev/full"); err != nil {
+		t.Skip("there is no /dev/full")
+	}
+	t.Setenv("TMPDIR", t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		s := newScenario(newTestCluster(t, 3))
+		current, outdated, drained := s.nodes[0], s.nodes[1], s.nodes[2]
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		check(outdated.Close(context.Background()))
+		local := filepath.Join(outdated.opts.Settings.DataDir, "local.db")
+		check(os.Remove(local))
+		check(os.Symlink("/dev/full", local))
+		s.start(outdated)
+		time.Sleep(30 * time.Second)
+		// Unlike a new URL, new credentials keep the delivery key, so only one of the nodes sends.
+		writeFile(t, current.opts.Settings.ConfigFile, testConfig+"        http_config: {authorization: {credentials: new}}\n")
+		check(current.Reload(socketContext(t.Context())))
+
+		s.partition(drained, s.nodes)
+		check(drained.Close(context.Background()))
+		s.nodes = s.nodes[:2]
+		const alerts = 20
+		for i := range alerts {
+			s.fire(fmt.Sprint("New", i))
+		}
+		time.Sleep(time.Minute)
+		if current.Cluster().Peers.Quorum().Held {
+			t.Fatal("the quorum is held, want it lost")
+		}
+		got := make(map[string]int)
+		for _, a := range s.receiver.Arrivals() {
+			got[a.Header.Get("Authorization")]++
+		}
+		if want := map[string]int{"Bearer new": alerts}; !maps.Equal(got, want) {
+			t.Errorf("notifications by Authorization header = %v, want %v", got, want)
 		}
 	})
 }
