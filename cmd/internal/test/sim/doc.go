@@ -111,8 +111,9 @@
 // returning_node_test.go checks I22 and I27 while a node is away, for less or more time than its saved
 // alerts are valid. Meanwhile the alerts of many groups end and fire again, and acknowledgements,
 // silences, recurring windows and inhibitions begin and end. Each notification, reminder and escalation
-// must come once and on time. mayReviveAck, mayEscalateEarly and reportsOldEnd exempt the stories with
-// known faults. A plain `go test` skips these two scenarios, unless it is given -sim.runs or -sim.seed.
+// must come once and on time. mayReviveAck, mayEscalateEarly, earlyTimerStart and reportsOldEnd exempt
+// the stories with known faults. A plain `go test` skips these two scenarios, unless it is given
+// -sim.runs or -sim.seed.
 //
 // # Reproducing a run
 //

@@ -53,6 +53,8 @@ const (
 	takeoverDelay = electionTime + claimExpiry
 	// inFlightDelay is the longest time from the last check of a notification to its arrival.
 	inFlightDelay = 200 * time.Millisecond
+	// saveDelay is how long a node waits before it saves a changed alert.
+	saveDelay = 150 * time.Millisecond
 )
 
 // absenceRun is a run of TestReturningNode.
@@ -69,7 +71,7 @@ type absenceRun struct {
 type absence struct {
 	machine     *machine
 	from, until time.Time
-	// saved holds the alert of each story that was firing when the node left.
+	// saved holds the alert of each story that the node may have saved as firing.
 	saved map[*story]*alertRule
 }
 
@@ -111,6 +113,8 @@ type need struct {
 	// followsPause is set if the alert was already firing before. hasEnded is set if the alert's end has
 	// ended the need.
 	followsPause, hasEnded bool
+	// earlyStart is the result of earlyTimerStart when the need began.
+	earlyStart time.Time
 }
 
 // lastArrival returns the latest time at which a notification for the need may arrive. An alert that was
@@ -178,6 +182,13 @@ func (r *absenceRun) leave(m *machine) {
 	if r.rng.IntN(2) == 0 {
 		r.logf("kill %s", m.host.ip)
 		m.kill()
+		for _, s := range r.stories {
+			for i := range s.alerts {
+				if a := &s.alerts[i]; !a.fires && away.from.Sub(a.changed) <= saveDelay {
+					away.saved[s] = a // its end may not be on the disk yet
+				}
+			}
+		}
 	} else {
 		r.logf("stop %s", m.host.ip)
 		m.stop()
@@ -230,7 +241,7 @@ func (r *absenceRun) step(s *story) {
 	r.logf("%s fires: %v, is paused: %v", s.name, s.firing != nil, s.paused)
 	switch {
 	case s.needsAttention() && !needed:
-		s.needs = append(s.needs, need{from: at, followsPause: paused})
+		s.needs = append(s.needs, need{from: at, followsPause: paused, earlyStart: r.earlyTimerStart(s, paused)})
 	case needed && !s.needsAttention():
 		last := &s.needs[len(s.needs)-1]
 		last.until, last.hasEnded = at, s.firing == nil
@@ -362,6 +373,21 @@ func (r *absenceRun) mayEscalateEarly(s *story, n need) bool {
 	})
 }
 
+// earlyTimerStart returns the time of a node's return if a need that begins now triggers a known fault, and
+// otherwise the zero time. If an alert was replaced during the absence, and its saved copy has timed out, the
+// node keeps that copy until the end is resent. The acknowledgement of the new alert doesn't cover the copy, so
+// the node starts the timer. If the acknowledgement ends before that resend, the reminder can record this start.
+func (r *absenceRun) earlyTimerStart(s *story, followsPause bool) time.Time {
+	if !followsPause || s.kind != byAck || len(r.absences) == 0 {
+		return time.Time{}
+	}
+	away := r.absences[len(r.absences)-1]
+	if saved := away.saved[s]; saved == nil || saved == s.firing || !r.resentAt.Before(away.until) {
+		return time.Time{}
+	}
+	return away.until
+}
+
 // reportsOldEnd reports whether a notification results from a known fault. A returning node can report
 // the end of an alert that had ended while it was muted, and lists the firing alert again with it.
 func (r *absenceRun) reportsOldEnd(s *story, a testkit.Arrival) bool {
@@ -403,6 +429,9 @@ func (r *absenceRun) check(s *story) {
 		start := pagedAt.Add(-slack)
 		if r.isTakingOver(n.from, pagedAt) {
 			start = n.from
+		}
+		if !n.earlyStart.IsZero() {
+			start = model.MinTime(start, n.earlyStart)
 		}
 		r.expect("I22", s, &escalations, n, start.Add(gateTime), pagedAt.Add(gateTime+slack))
 	}
