@@ -19,8 +19,8 @@ func Bundle(path string) (*model.ConfigVersion, error) { return Paths{Main: path
 // there is no tocsin.yml, which is an error only if p.Extensions is set.
 //
 // Templates are named by their path relative to the main file's directory, or by their full path if
-// they are outside it, or if their pattern is absolute; see also [OutsideDir]. As in Alertmanager, a
-// pattern that matches nothing is not an error. A file that cannot be parsed is bundled without
+// they are outside it, or if their last pattern is absolute; see also [OutsideDir]. As in Alertmanager,
+// a pattern that matches nothing is not an error. A file that cannot be parsed is bundled without
 // templates; use Check to find out why.
 func (p Paths) Bundle() (*model.ConfigVersion, error) { return p.bundle(nil) }
 
@@ -66,7 +66,8 @@ func IsExtensions(text []byte) bool {
 func readTemplates(dir string, globs []string, skip func(error)) ([]model.ConfigFile, error) {
 	var files []model.ConfigFile
 	seen := make(map[string]bool)
-	for _, g := range globs {
+	// The last glob that matches a file names it, because inLoadOrder must find that glob from the name.
+	for _, g := range slices.Backward(globs) {
 		originals, copies, err := findTemplates(dir, g)
 		if err != nil {
 			return nil, err

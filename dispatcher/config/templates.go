@@ -87,24 +87,49 @@ func (t *templates) names() []string {
 }
 
 // inLoadOrder returns files in the order in which Alertmanager would read them: by glob, then by
-// name. Alertmanager reads a file once for each glob that matches it, and the last definition of a
-// template wins. A file is therefore ranked by the last glob that it matches. Files that match no
-// glob come last.
+// each element of the path, because filepath.Glob sorts one directory at a time. Alertmanager reads a
+// file once for each glob that matches it, and the last definition of a template wins. A file is
+// therefore ranked by the last glob that it matches.
 func inLoadOrder(files []model.ConfigFile, globs []string) []model.ConfigFile {
-	rank := func(f model.ConfigFile) int {
-		for i, g := range slices.Backward(globs) {
-			if matchesGlob(g, f.Name) {
-				return i
-			}
-		}
-		return len(globs)
+	ranks := make(map[string]int, len(files))
+	for _, f := range files {
+		ranks[f.Name] = lastGlobOf(f.Name, globs)
 	}
 	out := slices.Clone(files)
 	slices.SortStableFunc(out, func(a, b model.ConfigFile) int {
-		return cmp.Or(rank(a)-rank(b), strings.Compare(a.Name, b.Name))
+		return cmp.Or(ranks[a.Name]-ranks[b.Name], slices.Compare(strings.Split(a.Name, "/"), strings.Split(b.Name, "/")))
 	})
 	return out
 }
+
+// lastGlobOf returns the index of the last glob that matches the named file, or len(globs) if none does.
+//
+// A name has the form of that glob (see readTemplates), so the whole name must match. Otherwise
+// a.tmpl would count as a file of custom/*.tmpl. Only the ends can be compared for a glob that starts
+// with "../", whose names depend on the directory, and for a name that a client of the API has chosen.
+func lastGlobOf(name string, globs []string) int {
+	matchesWhole := func(glob string) bool {
+		return path.IsAbs(glob) == path.IsAbs(name) && strings.Count(glob, "/") == strings.Count(name, "/") && matchesGlob(glob, name)
+	}
+	matchesFromParent := func(glob string) bool {
+		parents := parentPrefix.FindString(glob)
+		return parents != "" && matchesGlob(glob[len(parents):], name)
+	}
+	for _, matches := range []func(glob string) bool{
+		func(glob string) bool { return matchesWhole(glob) || path.IsAbs(name) && matchesFromParent(glob) },
+		matchesFromParent,
+		func(glob string) bool { return matchesGlob(glob, name) },
+	} {
+		for i, glob := range slices.Backward(globs) {
+			if matches(path.Clean(glob)) {
+				return i
+			}
+		}
+	}
+	return len(globs)
+}
+
+var parentPrefix = regexp.MustCompile(`^(\.\./)+`)
 
 // matchesGlob reports whether the named file could have matched glob. File names are relative to an
 // unknown directory, so it compares only the ends of the two paths: as many elements as the shorter
