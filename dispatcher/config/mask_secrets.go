@@ -9,11 +9,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/alertmanager/notify/slack"
 	"gopkg.in/yaml.v3"
 )
 
 // The function mask is the only place that decides what is secret in a configuration file. The
-// status API, config show, diffs, error messages and the rules for joining all use its result.
+// status API, config show, diffs, error messages and the rules for joining all use its result. The
+// only exception is showSlackURL.
 
 const (
 	// secretMark is what Alertmanager shows in place of a secret.
@@ -266,10 +268,32 @@ func maskedText(file []byte) string {
 			root = filledIn.Content[0]
 		}
 	}
-	root, _ = mask(root, configType)
-	written, err := encode(root)
+	masked, _ := mask(root, configType)
+	showSlackURL(masked, root)
+	written, err := encode(masked)
 	if err != nil {
 		return notShown
 	}
 	return string(written)
+}
+
+// showSlackURL restores Slack's public URL in masked, which is the result of mask for original.
+// Alertmanager's parser requires that URL for update_message and post_updates_to_thread, and in a
+// global slack_api_url beside an app token. Any other URL may be a secret, and stays masked.
+func showSlackURL(masked, original *yaml.Node) {
+	show := func(to, from *yaml.Node, name string) {
+		key, value := pair(from, name)
+		if value == nil {
+			return
+		}
+		if u, err := url.Parse(value.Value); err == nil && u.String() == slack.PostMessageURL {
+			setValue(to, key, textNode(value, slack.PostMessageURL))
+		}
+	}
+	show(lookup(masked, "global"), lookup(original, "global"), "slack_api_url")
+	for i, receiver := range elements(lookup(original, "receivers")) {
+		for j, settings := range elements(lookup(receiver, "slack_configs")) {
+			show(entry(entry(masked, "receivers", i), "slack_configs", j), settings, "api_url")
+		}
+	}
 }

@@ -89,6 +89,73 @@ func TestSecretsInsideOtherValues(t *testing.T) {
 	}
 }
 
+// slackURL is the only URL with which Alertmanager's parser accepts update_message.
+const slackURL = "https://slack.com/api/chat.postMessage"
+
+func TestMaskedTextOfSlackBotsParses(t *testing.T) {
+	const (
+		bot    = "http_config: {authorization: {credentials: Hunter2}}"
+		ownURL = "api_url: '" + slackURL + "', " + bot
+		shared = "slack_api_url: '" + slackURL + "'"
+	)
+	for _, tc := range []struct{ global, slack string }{
+		{"", ownURL},
+		{"", "api_url: 'HTTPS://slack.com/api/chat.postMessage', " + bot},
+		{"", "<<: {" + ownURL + "}"},
+		{"", "app_token: Hunter2"},
+		{"", "app_token_file: token, app_url: '" + slackURL + "'"},
+		{shared, bot},
+		{shared + ", slack_app_token: Hunter2", bot},
+		{shared + ", slack_app_token_file: token", "channel: ops"},
+		{"slack_api_url: 'https://hooks.slack.com/Hunter2'", ownURL},
+		{"slack_api_url_file: url", ownURL},
+		{"http_config: {proxy_url: 'http://me:Hunter2@proxy'}", ownURL},
+	} {
+		for _, option := range []string{"send_resolved", "update_message", "post_updates_to_thread"} {
+			text := "global: {" + tc.global + "}\nroute: {receiver: r}\n" +
+				"receivers: [{name: none}, {name: r, slack_configs: [{" + tc.slack + ", " + option + ": true}]}]\n"
+			got := load(t, text).Masked()
+			if _, err := amconfig.Load(got); err != nil || strings.Contains(got, "Hunter2") {
+				t.Errorf("%+v with %s: error = %v, want a text that parses and has no secret:\n%s", tc, option, err, got)
+			}
+		}
+	}
+}
+
+// A Slack bot makes Masked show the file as it was written, which must work for every integration.
+func TestMaskedTextOfAllIntegrationsParses(t *testing.T) {
+	const first = "\nreceivers:\n"
+	bot := "  - {name: bot, slack_configs: [{api_url: '" + slackURL + "', update_message: true}]}\n"
+	got := load(t, strings.Replace(string(readSample(t, "all.yml")), first, first+bot, 1)).Masked()
+	if _, err := amconfig.Load(got); err != nil || strings.Contains(got, "hush") || !strings.Contains(got, slackURL) {
+		t.Errorf("error = %v, want a text that parses, with Slack's URL and no secret:\n%s", err, got)
+	}
+}
+
+func TestOnlySlacksPublicURLIsShown(t *testing.T) {
+	for _, secret := range []string{
+		slackURL + "?token=Hunter2", slackURL + "?Hunter2", slackURL + "#Hunter2", slackURL + "/Hunter2", slackURL + "Hunter2",
+		"https://Hunter2@slack.com/api/chat.postMessage", "https://me:Hunter2@slack.com/api/chat.postMessage",
+		"https://Hunter2.slack.com/api/chat.postMessage", "https://slack.com/Hunter2/../api/chat.postMessage",
+		"http://slack.com/api/chat.postMessage", "https://slack.com:8443/api/chat.postMessage",
+		"https://hooks.slack.com/services/Hunter2",
+	} {
+		got := load(t, strings.NewReplacer("SECRET", secret, "PUBLIC", slackURL).Replace(`
+global: {slack_api_url: 'SECRET'}
+route: {receiver: r}
+receivers:
+- name: r
+  slack_configs:
+  - {api_url: 'SECRET'}
+  - {api_url: 'PUBLIC', update_message: true, http_config: {authorization: {credentials: 'PUBLIC'}}}
+  webhook_configs: [{url: 'PUBLIC'}]
+`)).Masked()
+		if strings.Contains(got, secret) || strings.Count(got, slackURL) != 1 || strings.Count(got, "<secret>") != 4 {
+			t.Errorf("%s: want Slack's public URL once, and four masked values in\n%s", secret, got)
+		}
+	}
+}
+
 func TestUnquotedPasswordGetsWarning(t *testing.T) {
 	const file = "route: {receiver: r}\nreceivers: [{name: r}]\n"
 	for password, want := range map[string]int{"!Hunter2": 1, "!Hunter2 again": 1, "'!Hunter2'": 0, "!!str 1234": 0, "1234": 0, "''": 0} {
