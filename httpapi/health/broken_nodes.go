@@ -2,16 +2,17 @@ package health
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
-	"strings"
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
 
 const (
-	// The search for broken nodes reads the newest searchPages pages of the delivery history.
-	searchPages    = 10
+	// The search for broken nodes reads the newest searchPages pages of the delivery history. That takes
+	// about 0.2 s of CPU time.
+	searchPages    = 6
 	searchPageSize = 5000
 	// minRounds is how often a broken node must have failed before another node delivered.
 	minRounds = 3
@@ -21,6 +22,9 @@ const (
 	// recentAttempts is how many attempts of an integration show whether its receiver is unreliable.
 	recentAttempts = 60
 )
+
+// rateLimited matches the error of a 429. The history has no field for the status code.
+var rateLimited = regexp.MustCompile(`\b429\b`)
 
 // integrationKey identifies an integration of a receiver.
 type integrationKey struct{ receiver, integration string }
@@ -103,7 +107,7 @@ func findBrokenNodes(key integrationKey, attempts []attempt, peers []model.Peer)
 			continue
 		}
 		last := attempts[slices.IndexFunc(attempts, func(a attempt) bool { return a.node == p.ID })]
-		if rounds < minRateLimitedRounds && strings.Contains(last.err, "429") { // the history has no status codes
+		if rounds < minRateLimitedRounds && rateLimited.MatchString(last.err) {
 			continue
 		}
 		delivered := attempts[slices.IndexFunc(attempts, func(a attempt) bool { return !a.failed })]

@@ -63,6 +63,7 @@ func TestFindBrokenNodes(t *testing.T) {
 		{"outages long ago", times(9, "a- c* a+") + times(recentAttempts, "b+") + times(3, "a- b+"), "403", "a"},
 		{"lost races for a rate limit", times(7, "b+ a- c+"), "status code 429", ""},
 		{"rate limit for one node", times(8, "a- c+"), "status code 429", "a"},
+		{"a port is no status code", times(3, "a- c+"), "read tcp 10.0.0.2:42917: timeout", "a"},
 		{"in the last page", times(3, "a- b+") + times(searchPages*searchPageSize-6, "c+"), "403", "a"},
 		{"beyond the last page", times(3, "a- b+") + times(searchPages*searchPageSize-5, "c+"), "403", ""},
 	} {
