@@ -113,7 +113,7 @@ const (
 type ReportEvent struct {
 	Kind string     `json:"kind"`
 	At   model.Time `json:"at"`
-	// Until is zero for a version and a recovery.
+	// Until is zero for a version and a recovery. If brief outages share the event, it is the end of the last.
 	Until   model.Time `json:"until,omitzero"`
 	Version uint64     `json:"version,omitempty"`
 	Text    string     `json:"text"`

@@ -72,8 +72,8 @@ func versionText(v *history.Version) string {
 // recoveryText gives no length of a quorum loss, because a recovery discards the log that dates it.
 func recoveryText(o *model.Origin) string { return "The cluster " + o.Describe() + "." }
 
-// Outages of an integration share an event if each is shorter than briefOutage, and at most maxFoldGap
-// follows the one before. A broken node causes such an outage with each of its turns.
+// Outages of an integration share an event if each is shorter than briefOutage, and starts at most
+// maxFoldGap after the previous one. A broken node causes such an outage with each of its turns.
 const (
 	briefOutage = time.Minute
 	maxFoldGap  = 6 * time.Hour
