@@ -93,14 +93,19 @@ func (s *pickyScenario) brokenNodes(on *testNode) (nodes, findings []string) {
 	return nodes, findings
 }
 
-// wantFailuresOnlyOn checks that why, the report and the web UI attribute failures to these nodes and no others.
-func (s *pickyScenario) wantFailuresOnlyOn(nodes []string) {
+func (s *pickyScenario) lastFailure() *model.Delivery {
 	s.t.Helper()
 	failed, err := s.nodes[0].Machine().History(model.HistoryQuery{Outcome: model.OutcomeFailed, Limit: 1})
 	if err != nil || len(failed) == 0 {
 		s.t.Fatalf("no attempt failed (error: %v)", err)
 	}
-	group := regexp.MustCompile(`Group\d+`).FindString(failed[0].Key.Group)
+	return &failed[0]
+}
+
+// wantFailuresOnlyOn checks that why, the report and the web UI attribute failures to these nodes and no others.
+func (s *pickyScenario) wantFailuresOnlyOn(nodes []string) {
+	s.t.Helper()
+	group := regexp.MustCompile(`Group\d+`).FindString(s.lastFailure().Key.Group)
 	failedOn := regexp.MustCompile(`(?:failed|Failed to notify)[^"<]* on (node\d)`)
 	for _, path := range []string{"/api/tocsin/v1/why?filter=alertname%3D" + group, "/api/tocsin/v1/report", "/history"} {
 		found := failedOn.FindAllStringSubmatch(s.nodes[0].mustDo(s.t, http.MethodGet, path, ""), -1)
@@ -150,11 +155,15 @@ func TestDoctorNamesNoNodeAfterOutages(t *testing.T) {
 			groups int
 			outage time.Duration
 		}{{60, 1600 * time.Millisecond}, {1, 6 * time.Second}, {1, 6 * time.Second}, {1, 6 * time.Second}, {30, time.Minute}} {
+			began := time.Now()
 			s.refuse(http.StatusServiceUnavailable, "node1", "node2", "node3")
 			s.fireGroups(c.groups, 0)
 			time.Sleep(c.outage)
 			s.acceptAll()
 			time.Sleep(time.Minute)
+			if s.lastFailure().At.Time().Before(began) {
+				t.Errorf("no attempt failed in %v with %d groups", c.outage, c.groups)
+			}
 			if _, findings := s.brokenNodes(s.nodes[0]); len(findings) > 0 {
 				t.Errorf("after %v with %d groups, doctor found %q", c.outage, c.groups, findings)
 			}
