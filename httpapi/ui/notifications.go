@@ -265,7 +265,7 @@ func (vb *viewBuilder) historyRow(d *model.Delivery, peers []model.Peer) history
 	case model.OutcomeFailed:
 		r.Result = clip(d.Error)
 		if d.IsRetries() && d.Tries > 1 {
-			r.Result += fmt.Sprintf(" (%d retries; node and error of the last)", d.Tries)
+			r.Result += fmt.Sprintf(" (%d retries; node and error of the last attempt)", d.Tries)
 		}
 	case model.OutcomeExpired:
 		r.Result = "unknown: the sending node stopped"

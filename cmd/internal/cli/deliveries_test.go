@@ -129,7 +129,7 @@ func TestEmptyDeliveriesNameAShadow(t *testing.T) {
 func TestMergedRetriesNameTheirLastAttempt(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/deliveries": {body: `{"deliveries":[{"seq":1,"outcome":"failed","node_name":"node3",` +
 		`"tries":21,"retried_since":"2026-01-01T00:00:00Z","at":"2026-01-01T00:05:00Z","error":"403"}]}`}})
-	if got, want := n.run("deliveries"), "; node and error of the last: 403"; !strings.Contains(got.out, want) {
+	if got, want := n.run("deliveries"), "; node and error of the last attempt: 403"; !strings.Contains(got.out, want) {
 		t.Errorf("got %+v, want %q", got, want)
 	}
 }
