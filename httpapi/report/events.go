@@ -75,7 +75,7 @@ func recoveryText(o *model.Origin) string { return "The cluster " + o.Describe()
 // Outages of an integration share an event if each is shorter than briefOutage, and starts at most
 // maxFoldGap after the previous one. A broken node causes such an outage with each of its turns.
 const (
-	briefOutage = time.Minute
+	briefOutage = 10 * time.Second
 	maxFoldGap  = 6 * time.Hour
 )
 
@@ -112,13 +112,16 @@ func (s *Summary) outageText(o *foldedOutage) string {
 	text := why.IntegrationName(o.Integration) + " of " + o.Receiver + " failed"
 	switch length := o.Until.Sub(o.From); {
 	case o.count > 1:
-		text += fmt.Sprintf(" briefly %d times in %s", o.count, Length(max(length, time.Second)))
+		text += fmt.Sprintf(" %d times in %s", o.count, Length(max(length, time.Second)))
 	case length >= time.Second:
 		text += " for " + Length(length)
 	}
 	text += o.Nodes.Describe(s.Peers)
 	if o.Error != "" {
 		text += " (" + wording.Truncate(strings.TrimSpace(o.Error), 120) + ")"
+	}
+	if o.count > 1 {
+		text += ", with successes in between"
 	}
 	if !o.Recovered {
 		text += ", with no recovery on record"

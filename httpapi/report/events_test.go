@@ -19,21 +19,21 @@ func TestBriefOutagesShareAnEvent(t *testing.T) {
 		from := reporttest.At(3, minute)
 		return history.Outage{
 			Receiver: receiver, Integration: "webhook/1", From: from, Until: from.Add(length), Recovered: true, Error: errText,
-			Nodes: model.FailedNodes{Last: node, At: model.MillisOf(from), Several: length > time.Minute},
+			Nodes: model.FailedNodes{Last: node, At: model.MillisOf(from), Several: length > 0},
 		}
 	}
 	h := &history.History{Outages: []history.Outage{
 		outage("ops", 0, 0, "b", "403"), outage("ops", 1, 0, "b", "403"), outage("dev", 2, 0, "a", "500"),
-		outage("ops", 5, 10*time.Minute, "a", "503"), outage("ops", 20, 0, "b", "401"), outage("dev", 32, 0, "b", "500"),
+		outage("ops", 5, 20*time.Second, "a", "503"), outage("ops", 20, 0, "b", "401"), outage("dev", 32, 0, "b", "500"),
 	}}
 	var got []string
 	for _, e := range report.Summarize(h, twoNodes).Report.Events {
 		got = append(got, e.Text)
 	}
 	want := []string{
-		"Webhook of ops failed briefly 3 times in 20 min on b (401).",
-		"Webhook of dev failed briefly 2 times in 30 min, last on b (500).",
-		"Webhook of ops failed for 10 min, last on a (503).",
+		"Webhook of ops failed 3 times in 20 min on b (401), with successes in between.",
+		"Webhook of dev failed 2 times in 30 min, last on b (500), with successes in between.",
+		"Webhook of ops failed for 20 s, last on a (503).",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("events = %q, want %q", got, want)
