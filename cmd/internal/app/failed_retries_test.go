@@ -37,9 +37,9 @@ func TestRetriesAreSummedUp(t *testing.T) {
 		}
 		peers := n.Cluster().Status().Peers
 		first, last := model.SenderName(peers, failed[1].Node), model.SenderName(peers, failed[0].Node)
-		expect(why, fmt.Sprintf("failed %d times, first on %s, last on %s", len(tc.receiver.Arrivals())-1, first, last))
+		expect(why, fmt.Sprintf("failed %d times across the nodes, first on %s, last on %s", len(tc.receiver.Arrivals())-1, first, last))
 		expect("/api/tocsin/v1/why?filter=pod%3D1", `"note":"last error: unexpected status code 502`)
-		expect("/api/tocsin/v1/why?filter=pod%3D1", "times, last on "+last+", at first for earlier alerts")
+		expect("/api/tocsin/v1/why?filter=pod%3D1", "times across the nodes, last on "+last+", at first for earlier alerts")
 		expect("/api/tocsin/v1/report", "failed for 3 min, last on "+last)
 		expect("/history?hours=240", "This period is incomplete")
 	})

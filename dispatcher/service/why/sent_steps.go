@@ -215,13 +215,16 @@ func (f *failureStreak) add(d *model.Delivery) {
 	f.nodes.Add(model.NodesOf(d))
 }
 
-// describeAttempts returns the words that follow "failed", as in " 9 times, first on node1, last on node3".
+// describeAttempts returns the words that follow "failed", as in " 2 times on node1".
 func (f *failureStreak) describeAttempts(peers []model.Peer) (text string) {
 	if f.tries > 1 {
 		text = fmt.Sprintf(" %d times", f.tries)
 	}
-	if name := model.SenderName(peers, f.first.Node); name != "" && f.nodes.Several && !f.first.IsMerged() {
-		text += ", first on " + name
+	if first := model.SenderName(peers, f.first.Node); first != "" && f.nodes.Several {
+		text += " across the nodes" // the first and the last are often the same
+		if !f.first.IsMerged() {
+			text += ", first on " + first
+		}
 	}
 	return text + f.nodes.Describe(peers)
 }
