@@ -173,7 +173,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	newest := slices.MaxFunc(nodes, func(a, b *Facts) int { return cmp.Compare(a.Node.Applied, b.Node.Applied) })
 	for _, b := range newest.BrokenNodes {
 		rep.warn(CheckDeliveries, b.Node,
-			fmt.Sprintf("the node cannot notify %s/%s, but %s can; it last failed at %s: %s", b.Receiver, b.Integration, b.Witness, formatUTC(b.LastFailure), b.Error),
+			fmt.Sprintf("the node cannot notify %s/%s, but %s could; last failure at %s: %s", b.Receiver, b.Integration, b.Witness, formatUTC(b.LastFailure), b.Error),
 			fmt.Sprintf("compare the secret files, firewall, proxy and DNS of %s with those of %s, and check the receiver's allow list; "+
 				"the warning ends with the node's next successful notification; see `tocsin help failures`", b.Node, b.Witness))
 	}

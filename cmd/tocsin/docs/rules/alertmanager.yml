@@ -33,7 +33,7 @@ groups:
       severity: warning
     annotations:
       summary: A node fails to send notifications.
-      description: "{{ $labels.instance }} fails to send {{ $value | humanizePercentage }} of its {{ $labels.integration }} notifications ({{ $labels.reason }}). Run `tocsin deliveries --outcome failed` for details."
+      description: "{{ $labels.instance }} fails to send {{ $value | humanizePercentage }} of its {{ $labels.integration }} notifications ({{ $labels.reason }}). Run `tocsin doctor` and `tocsin deliveries --outcome failed` for details."
   - alert: AlertmanagerClusterFailedToSendAlerts
     # A node with nothing to send has no failure ratio (0 / 0), so min ignores it. The ratio stays
     # high for 15 minutes after an outage, so a recent failure is required too. A rejected
