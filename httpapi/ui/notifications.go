@@ -70,6 +70,8 @@ type historyRow struct {
 	Message, Result, Took     string
 	Node                      string
 	Bad                       bool
+	// Retries is the number of failed retries that the row stands for, or 0.
+	Retries int
 }
 
 // Limits of the notifications view.
@@ -265,7 +267,7 @@ func (vb *viewBuilder) historyRow(d *model.Delivery, peers []model.Peer) history
 	case model.OutcomeFailed:
 		r.Result = clip(d.Error)
 		if d.IsRetries() && d.Tries > 1 {
-			r.Result += fmt.Sprintf(" (%d retries; node and error of the last attempt)", d.Tries)
+			r.Retries = int(d.Tries)
 		}
 	case model.OutcomeExpired:
 		r.Result = "unknown: the sending node stopped"

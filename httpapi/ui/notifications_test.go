@@ -56,7 +56,7 @@ func TestFailedAttemptsShowTheirNode(t *testing.T) {
 	n := newNode()
 	n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "403")}
 	n.history[0].Node, n.history[0].Tries, n.history[0].RetriedSince = "c", 21, millis(-time.Hour)
-	n.page(t, "/notifications").expectText("#history", "Node", "c 403 (21 retries; node and error of the last attempt)")
+	n.page(t, "/notifications").expectText("#history", "Node", "c 403 21 retries; node and error of the last attempt")
 
 	n.status.Peers = n.status.Peers[:1]
 	if got := text(n.page(t, "/notifications").all("#history")[0]); strings.Contains(got, "Node") || strings.Contains(got, "c 403") {
