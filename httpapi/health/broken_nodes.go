@@ -63,7 +63,7 @@ func (r *Reporter) brokenNodes(peers []model.Peer) (all []doctor.BrokenNode) {
 	return all
 }
 
-// readAttempts returns the recent attempts of each integration, newest first. They are ordered by their
+// readAttempts returns the recent attempts of each integration, oldest first. They are ordered by their
 // start, because a request that hangs is recorded long after those that followed it.
 func readAttempts(history func(model.HistoryQuery) ([]model.Delivery, error)) (map[integrationKey][]attempt, error) {
 	all := make(map[integrationKey][]attempt)
@@ -88,66 +88,77 @@ func readAttempts(history func(model.HistoryQuery) ([]model.Delivery, error)) (m
 		q.Before = page[len(page)-1].Seq
 	}
 	for _, attempts := range all {
-		slices.SortStableFunc(attempts, func(a, b attempt) int { return cmp.Compare(b.began, a.began) })
+		slices.Reverse(attempts)
+		slices.SortStableFunc(attempts, func(a, b attempt) int { return cmp.Compare(a.began, b.began) })
 	}
 	return all, nil
 }
 
-// findBrokenNodes returns the members that are broken for one integration. attempts is sorted newest first.
-//
-// A count of failures doesn't show that a node is broken, because one short outage fails all sends of a
-// burst. So the node must have failed in several rounds. A flaky or rate-limited receiver causes a few rounds
-// by chance, but then failing nodes also recover. So each recent recovery cancels one round.
+// findBrokenNodes returns the members that are broken for one integration. attempts is sorted oldest first.
 func findBrokenNodes(key integrationKey, attempts []attempt, peers []model.Peer) (broken []doctor.BrokenNode) {
-	recoveries := countRecoveries(attempts[:min(len(attempts), recentAttempts)])
+	recoveries := countRecoveries(attempts)
 	for i := range peers {
-		p := &peers[i]
-		rounds := countRounds(attempts, p.ID) - recoveries
-		if !p.IsMember() || rounds < minRounds {
-			continue
+		if s := streakOf(peers[i].ID, attempts, recoveries); s.witness != "" && peers[i].IsMember() {
+			broken = append(broken, doctor.BrokenNode{
+				Node: peers[i].DisplayName(), Witness: model.SenderName(peers, s.witness), Receiver: key.receiver, Integration: key.integration,
+				LastFailure: s.last.ended.Time(), Error: s.last.err,
+			})
 		}
-		last := attempts[slices.IndexFunc(attempts, func(a attempt) bool { return a.node == p.ID })]
-		if rounds < minRateLimitedRounds && rateLimited.MatchString(last.err) {
-			continue
-		}
-		delivered := attempts[slices.IndexFunc(attempts, func(a attempt) bool { return !a.failed })]
-		broken = append(broken, doctor.BrokenNode{
-			Node: p.DisplayName(), Witness: model.SenderName(peers, delivered.node), Receiver: key.receiver, Integration: key.integration,
-			LastFailure: last.ended.Time(), Error: last.err,
-		})
 	}
 	return broken
 }
 
-// countRounds returns how often, since its last success, a node has failed and another node has then
-// delivered. Retries don't count, because another node has failed before them.
-func countRounds(attempts []attempt, node model.NodeID) (rounds int) {
-	deliveredLater := false
-	for _, a := range attempts {
-		switch {
-		case !a.failed && a.node == node:
-			return rounds
-		case !a.failed:
-			deliveredLater = true
-		case a.node == node && !a.retry && deliveredLater:
-			rounds++
-			deliveredLater = false
-		}
-	}
-	return rounds
+// streak describes a node's failures since its last success.
+type streak struct {
+	last attempt
+	// rounds counts how often the node has failed, and another node has then delivered. inRound is set in
+	// between. Retries don't count, because another node has failed before them.
+	rounds  int
+	inRound bool
+	// witness is a node that has delivered. It is set once the rounds show that this node is broken.
+	witness model.NodeID
 }
 
-// countRecoveries returns how often a node has delivered after a failure of its own. Merged retries count
-// as a failure of the next node that delivers, because their nodes are unknown.
-func countRecoveries(attempts []attempt) (recoveries int) {
+// streakOf returns the current streak of a node. recoveries is the result of countRecoveries.
+//
+// A count of failures doesn't show that a node is broken, because one short outage fails all sends of a
+// burst. So the node must have failed in several rounds. A flaky or rate-limited receiver causes a few rounds
+// by chance, but then failing nodes also recover. So each recent recovery cancels one round. A later outage
+// doesn't clear a broken node; only its own success does.
+func streakOf(node model.NodeID, attempts []attempt, recoveries []int) (s streak) {
+	for i, a := range attempts {
+		switch {
+		case a.node == node && !a.failed:
+			s = streak{}
+		case a.node == node:
+			s.last, s.inRound = a, s.inRound || !a.retry
+		case s.inRound && !a.failed:
+			s.rounds, s.inRound = s.rounds+1, false
+			required := minRounds
+			if rateLimited.MatchString(s.last.err) {
+				required = minRateLimitedRounds
+			}
+			if recent := recoveries[i] - recoveries[max(0, i-recentAttempts)]; s.rounds-recent >= required {
+				s.witness = a.node
+			}
+		}
+	}
+	return s
+}
+
+// countRecoveries returns, for each attempt, how often so far a node has delivered after a failure of its own.
+// Merged retries count as a failure of the next node that delivers, because their nodes are unknown.
+func countRecoveries(attempts []attempt) []int {
+	recoveries, count := make([]int, len(attempts)), 0
 	hasFailed, anyHasFailed := make(map[model.NodeID]bool), false
-	for _, a := range slices.Backward(attempts) {
+	for i, a := range attempts {
 		if a.failed {
 			hasFailed[a.node], anyHasFailed = true, anyHasFailed || a.merged
 		} else if hasFailed[a.node] || anyHasFailed {
-			recoveries++
+			count++
 			hasFailed[a.node], anyHasFailed = false, false
 		}
+		recoveries[i] = count
 	}
 	return recoveries
 }

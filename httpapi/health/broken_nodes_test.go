@@ -61,6 +61,7 @@ func TestFindBrokenNodes(t *testing.T) {
 		{"flaky receiver", "b- c+ b+ c- b+ c+ " + times(4, "a- b+"), "500", ""},
 		{"broken node and flaky receiver", times(20, "a- b+ b- c+ a- b+ c- b+ c+"), "500", "a"},
 		{"outages long ago", times(9, "a- c* a+") + times(recentAttempts, "b+") + times(3, "a- b+"), "403", "a"},
+		{"outages after the node broke", times(3, "a- b+") + times(9, "b- c* b+"), "403", "a"},
 		{"lost races for a rate limit", times(7, "b+ a- c+"), "status code 429", ""},
 		{"rate limit for one node", times(8, "a- c+"), "status code 429", "a"},
 		{"a port is no status code", times(3, "a- c+"), "read tcp 10.0.0.2:42917: timeout", "a"},
