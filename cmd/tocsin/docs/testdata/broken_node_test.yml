@@ -215,3 +215,35 @@ tests:
   - { series: 'alertmanager_notifications_total{job="alertmanager",instance="b",integration="webhook"}', values: '0+3x120' }
   promql_expr_test:
   - { eval_time: 2h, expr: 'max_over_time(ALERTS{alertstate="firing"}[2h])', exp_samples: [] }
+
+- name: a permanent error for one node, beside a group that all nodes fail to send
+  interval: 1m
+  input_series:
+  - { series: 'up{job="tocsin",instance="a"}', values: '1x120' }
+  - { series: 'alertmanager_notification_requests_failed_total{job="tocsin",instance="a",integration="webhook"}', values: '0+1x120' }
+  - { series: 'alertmanager_notifications_total{job="tocsin",instance="a",integration="webhook"}', values: '0+9x120' }
+  - { series: 'alertmanager_notifications_failed_total{job="tocsin",instance="a",integration="webhook",reason="clientError"}', values: '0+1x120' }
+  - { series: 'up{job="tocsin",instance="b"}', values: '1x120' }
+  - { series: 'alertmanager_notification_requests_failed_total{job="tocsin",instance="b",integration="webhook"}', values: '0+8x120' }
+  - { series: 'alertmanager_notifications_total{job="tocsin",instance="b",integration="webhook"}', values: '0+8x120' }
+  - { series: 'alertmanager_notifications_failed_total{job="tocsin",instance="b",integration="webhook",reason="clientError"}', values: '0+8x120' }
+  - { series: 'up{job="tocsin",instance="c"}', values: '1x120' }
+  - { series: 'alertmanager_notification_requests_failed_total{job="tocsin",instance="c",integration="webhook"}', values: '0+1x120' }
+  - { series: 'alertmanager_notifications_total{job="tocsin",instance="c",integration="webhook"}', values: '0+9x120' }
+  - { series: 'alertmanager_notifications_failed_total{job="tocsin",instance="c",integration="webhook",reason="clientError"}', values: '0+1x120' }
+  promql_expr_test:
+  - eval_time: 1h
+    expr: count by (instance) (ALERTS{alertname="TocsinNodeCannotNotify",alertstate="firing"})
+    exp_samples: [{ labels: '{instance="b"}', value: 1 }]
+
+- name: a short hang, in which only one node sends three requests
+  interval: 1m
+  input_series:
+  - { series: 'up{job="tocsin",instance="a"}', values: '1x120' }
+  - { series: 'alertmanager_notification_requests_failed_total{job="tocsin",instance="a",integration="webhook"}', values: '0x40 3x79' }
+  - { series: 'alertmanager_notifications_total{job="tocsin",instance="a",integration="webhook"}', values: '0x120' }
+  - { series: 'up{job="tocsin",instance="b"}', values: '1x120' }
+  - { series: 'alertmanager_notification_requests_failed_total{job="tocsin",instance="b",integration="webhook"}', values: '0x120' }
+  - { series: 'alertmanager_notifications_total{job="tocsin",instance="b",integration="webhook"}', values: '0x40 3x79' }
+  promql_expr_test:
+  - { eval_time: 2h, expr: 'max_over_time(ALERTS{alertstate="firing"}[2h])', exp_samples: [] }
