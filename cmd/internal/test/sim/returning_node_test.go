@@ -382,7 +382,8 @@ func (r *absenceRun) earlyTimerStart(s *story, followsPause bool) time.Time {
 		return time.Time{}
 	}
 	away := r.absences[len(r.absences)-1]
-	if saved := away.saved[s]; saved == nil || saved == s.firing || !r.resentAt.Before(away.until) {
+	mayHaveTimedOut := away.until.Sub(away.from) > storyTTL*3/4 // the copy can be one resend old
+	if saved := away.saved[s]; saved == nil || saved == s.firing || !mayHaveTimedOut || !r.resentAt.Before(away.until) {
 		return time.Time{}
 	}
 	return away.until
