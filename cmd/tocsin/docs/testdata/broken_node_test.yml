@@ -237,7 +237,7 @@ tests:
     exp_samples: [{ labels: '{instance="b"}', value: 1 }]
 
 - name: a short hang, in which only one node sends three requests
-  interval: 1m
+  interval: 70s # the range is no multiple of it, so increase extrapolates
   input_series:
   - { series: 'up{job="tocsin",instance="a"}', values: '1x120' }
   - { series: 'alertmanager_notification_requests_failed_total{job="tocsin",instance="a",integration="webhook"}', values: '0x40 3x79' }
