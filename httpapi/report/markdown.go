@@ -30,7 +30,7 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	m.rotations(r)
 	m.section("Still firing", &r.Firing)
 	m.section("Past incidents", &r.Past)
-	m.heading("Changes and failures", len(r.Events))
+	m.heading("Cluster, configuration and receivers", len(r.Events))
 	if r.MoreEvents > 0 {
 		m.line("- Not listed: %s.", wording.Count(r.MoreEvents, "earlier event"))
 	}
