@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 // checkPaused reports a node that sends no notifications. allPaused is set if every node that
@@ -145,6 +147,8 @@ type FailingGroup struct {
 
 // BrokenNode is a member that keeps failing to notify an integration, while another node notifies it.
 type BrokenNode struct {
+	// ID identifies the member, whose name may not be unique.
+	ID model.NodeID `json:"-"`
 	// Node is the name of the member, and Witness that of the other node.
 	Node        string `json:"node"`
 	Witness     string `json:"witness"`

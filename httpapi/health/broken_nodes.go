@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// The search for broken nodes reads the newest searchPages pages of the delivery history. That takes
+	// The search for broken nodes reads the newest searchEntries entries of the delivery history. That takes
 	// about 0.2 s of CPU time.
-	searchPages    = 6
+	searchEntries  = 30_000
 	searchPageSize = 5000
 	// minRounds is how often a broken node must have failed before another node delivered.
 	minRounds = 3
@@ -29,9 +29,14 @@ var rateLimited = regexp.MustCompile(`\b429\b`)
 // integrationKey identifies an integration of a receiver.
 type integrationKey struct{ receiver, integration string }
 
+func (k integrationKey) withGroup(group string) model.DeliveryKey {
+	return model.DeliveryKey{Group: group, Receiver: k.receiver, Integration: k.integration}
+}
+
 // attempt is an entry of the delivery history that has a known result.
 type attempt struct {
-	node model.NodeID
+	node  model.NodeID
+	group string
 	// began and ended are on the leader's clock, so that those of different nodes can be compared.
 	began, ended model.Millis
 	failed       bool
@@ -40,17 +45,21 @@ type attempt struct {
 	err           string
 }
 
-// brokenNodes returns the members that keep failing to notify an integration of the running
-// configuration, although another node notifies it.
-func (r *Reporter) brokenNodes(peers []model.Peer) (all []doctor.BrokenNode) {
+// attemptsByIntegration holds the attempts of each integration, oldest first.
+type attemptsByIntegration map[integrationKey][]attempt
+
+// brokenNodes returns the members that keep failing to notify an integration of the running configuration,
+// although another node notifies it. They are sorted by node. It also returns the attempts that it has read,
+// and logs an error.
+func (r *Reporter) brokenNodes(peers []model.Peer) (all []doctor.BrokenNode, byIntegration attemptsByIntegration, err error) {
 	running := r.opts.Configs.Running()
 	if running == nil || len(peers) <= 1 {
-		return nil
+		return nil, nil, nil
 	}
-	byIntegration, err := readAttempts(r.opts.History)
+	byIntegration, err = readAttempts(r.opts.History, 0, searchEntries)
 	if err != nil {
 		r.opts.Logger.Warn("Failed to read the delivery history", "err", err)
-		return nil
+		return nil, nil, err
 	}
 	for key, attempts := range byIntegration {
 		if running.HasIntegration(key.receiver, key.integration) {
@@ -58,18 +67,18 @@ func (r *Reporter) brokenNodes(peers []model.Peer) (all []doctor.BrokenNode) {
 		}
 	}
 	slices.SortFunc(all, func(a, b doctor.BrokenNode) int {
-		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Integration, b.Integration))
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Integration, b.Integration))
 	})
-	return all
+	return all, byIntegration, nil
 }
 
-// readAttempts returns the recent attempts of each integration, oldest first. They are ordered by their
-// start, because a request that hangs is recorded long after those that followed it.
-func readAttempts(history func(model.HistoryQuery) ([]model.Delivery, error)) (map[integrationKey][]attempt, error) {
-	all := make(map[integrationKey][]attempt)
-	q := model.HistoryQuery{Limit: searchPageSize, Complete: true} // without a filter, Limit bounds the read
-	for range searchPages {
-		page, err := history(q)
+// readAttempts returns the attempts in the newest entries of the history. before is as in model.HistoryQuery.
+// Attempts are ordered by their start, because a request that hangs is recorded long after those that followed it.
+func readAttempts(history func(model.HistoryQuery) ([]model.Delivery, error), before uint64, entries int) (attemptsByIntegration, error) {
+	all := make(attemptsByIntegration)
+	for ; entries > 0; entries -= searchPageSize {
+		// Without a filter, Limit bounds the read.
+		page, err := history(model.HistoryQuery{Before: before, Limit: min(entries, searchPageSize), Complete: true})
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +86,7 @@ func readAttempts(history func(model.HistoryQuery) ([]model.Delivery, error)) (m
 			if d := &page[i]; d.Outcome == model.OutcomeSent || d.Outcome == model.OutcomeFailed {
 				key := integrationKey{d.Key.Receiver, d.Key.Integration}
 				all[key] = append(all[key], attempt{
-					node: d.Node, began: d.Stamp - model.Millis(d.Took), ended: d.Stamp,
+					node: d.Node, group: d.Key.Group, began: d.Stamp - model.Millis(d.Took), ended: d.Stamp,
 					failed: d.Outcome == model.OutcomeFailed, retry: d.IsRetries(), merged: d.IsMerged(), err: d.Error,
 				})
 			}
@@ -85,7 +94,7 @@ func readAttempts(history func(model.HistoryQuery) ([]model.Delivery, error)) (m
 		if len(page) < searchPageSize {
 			break
 		}
-		q.Before = page[len(page)-1].Seq
+		before = page[len(page)-1].Seq
 	}
 	for _, attempts := range all {
 		slices.Reverse(attempts)
@@ -96,12 +105,12 @@ func readAttempts(history func(model.HistoryQuery) ([]model.Delivery, error)) (m
 
 // findBrokenNodes returns the members that are broken for one integration. attempts is sorted oldest first.
 func findBrokenNodes(key integrationKey, attempts []attempt, peers []model.Peer) (broken []doctor.BrokenNode) {
-	recoveries := countRecoveries(attempts)
+	takenOver, recoveries := findTakeovers(attempts), countRecoveries(attempts)
 	for i := range peers {
-		if s := streakOf(peers[i].ID, attempts, recoveries); s.witness != "" && peers[i].IsMember() {
+		if s := streakOf(peers[i].ID, attempts, takenOver, recoveries); s.witness != "" && peers[i].IsMember() {
 			broken = append(broken, doctor.BrokenNode{
-				Node: peers[i].DisplayName(), Witness: model.SenderName(peers, s.witness), Receiver: key.receiver, Integration: key.integration,
-				LastFailure: s.last.ended.Time(), Error: s.last.err,
+				ID: peers[i].ID, Node: peers[i].DisplayName(), Witness: model.SenderName(peers, s.witness),
+				Receiver: key.receiver, Integration: key.integration, LastFailure: s.last.ended.Time(), Error: s.last.err,
 			})
 		}
 	}
@@ -112,26 +121,27 @@ func findBrokenNodes(key integrationKey, attempts []attempt, peers []model.Peer)
 type streak struct {
 	last attempt
 	// rounds counts how often the node has failed, and another node has then delivered. inRound is set in
-	// between. Retries don't count, because another node has failed before them.
+	// between. Only a failure that was taken over starts a round.
 	rounds  int
 	inRound bool
 	// witness is a node that has delivered. It is set once the rounds show that this node is broken.
 	witness model.NodeID
 }
 
-// streakOf returns the current streak of a node. recoveries is the result of countRecoveries.
+// streakOf returns the current streak of a node. takenOver and recoveries are the results of findTakeovers and
+// countRecoveries.
 //
 // A count of failures doesn't show that a node is broken, because one short outage fails all sends of a
 // burst. So the node must have failed in several rounds. A flaky or rate-limited receiver causes a few rounds
 // by chance, but then failing nodes also recover. So each recent recovery cancels one round. A later outage
 // doesn't clear a broken node; only its own success does.
-func streakOf(node model.NodeID, attempts []attempt, recoveries []int) (s streak) {
+func streakOf(node model.NodeID, attempts []attempt, takenOver []bool, recoveries []int) (s streak) {
 	for i, a := range attempts {
 		switch {
 		case a.node == node && !a.failed:
 			s = streak{}
 		case a.node == node:
-			s.last, s.inRound = a, s.inRound || !a.retry
+			s.last, s.inRound = a, s.inRound || takenOver[i]
 		case s.inRound && !a.failed:
 			s.rounds, s.inRound = s.rounds+1, false
 			required := minRounds
@@ -144,6 +154,25 @@ func streakOf(node model.NodeID, attempts []attempt, recoveries []int) (s streak
 		}
 	}
 	return s
+}
+
+// findTakeovers reports, for each attempt, whether it is a first failure whose group another node then delivered
+// without failing itself. Other failures say nothing about a node. A retry follows another node's failure, and the
+// receiver may reject a group from all nodes until the group's alerts or its template change.
+func findTakeovers(attempts []attempt) []bool {
+	takenOver := make([]bool, len(attempts))
+	deliveredBy := make(map[string]model.NodeID) // the node of each group's next success
+	for i, a := range slices.Backward(attempts) {
+		switch node, isDelivered := deliveredBy[a.group]; {
+		case !a.failed:
+			deliveredBy[a.group] = a.node
+		case a.node == node || a.merged: // merged retries may include that node's
+			delete(deliveredBy, a.group)
+		default:
+			takenOver[i] = isDelivered && !a.retry
+		}
+	}
+	return takenOver
 }
 
 // countRecoveries returns, for each attempt, how often so far a node has delivered after a failure of its own.

@@ -12,11 +12,12 @@ import (
 
 // historyOf returns a history, newest first, from entries that are a second apart, oldest first. An entry has
 // its node, and then + for a success, - for a first failure, = for one failed retry, or * for merged retries.
-// An entry that ends in ! took a minute.
+// It may continue with the name of its group, and end in ! if it took a minute.
 func historyOf(entries, errText string) (history []model.Delivery) {
 	for i, e := range strings.Fields(entries) {
 		at := model.MillisOf(now.Add(time.Duration(i) * time.Second))
 		d := model.Delivery{Seq: uint64(i + 1), Node: model.NodeID(e[:1]), Outcome: model.OutcomeFailed, At: at, Stamp: at, Error: errText}
+		d.Key.Group = strings.TrimSuffix(e[2:], "!")
 		switch e[1] {
 		case '+':
 			d.Outcome, d.Error = model.OutcomeSent, ""
@@ -34,6 +35,8 @@ func historyOf(entries, errText string) (history []model.Delivery) {
 	return history
 }
 
+func times(n int, entries string) string { return strings.Repeat(entries+" ", n) }
+
 func pagesOf(history []model.Delivery) func(model.HistoryQuery) ([]model.Delivery, error) {
 	return func(q model.HistoryQuery) ([]model.Delivery, error) {
 		from := 0
@@ -46,7 +49,7 @@ func pagesOf(history []model.Delivery) func(model.HistoryQuery) ([]model.Deliver
 
 func TestFindBrokenNodes(t *testing.T) {
 	peers := []model.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "x", Role: model.RoleOutside}}
-	times := func(n int, entries string) string { return strings.Repeat(entries+" ", n) }
+	steady := times(recentAttempts+1, "a+steady")
 	for _, c := range []struct{ name, entries, err, want string }{
 		{"three rounds", "a+ a- b+ c+ a- c+ a- b+", "403", "a"},
 		{"two rounds", "a- b+ a+ a- b+ a- c+", "403", ""},
@@ -65,10 +68,15 @@ func TestFindBrokenNodes(t *testing.T) {
 		{"lost races for a rate limit", times(7, "b+ a- c+"), "status code 429", ""},
 		{"rate limit for one node", times(8, "a- c+"), "status code 429", "a"},
 		{"a port is no status code", times(3, "a- c+"), "read tcp 10.0.0.2:42917: timeout", "a"},
-		{"in the last page", times(3, "a- b+") + times(searchPages*searchPageSize-6, "c+"), "403", "a"},
-		{"beyond the last page", times(3, "a- b+") + times(searchPages*searchPageSize-5, "c+"), "403", ""},
+		{"a group that no node can deliver", times(4, "b-bad c=bad "+steady), "400", ""},
+		{"groups that no node could deliver until a fix", "b-x " + steady + "b-y " + steady + "b-z " + steady + "b*x c+x a*y c+y c*z a+z", "400", ""},
+		{"a group that flaps, and is rejected only while it fires", times(4, "b-bad "+steady+"b*bad c+bad "+steady), "400", ""},
+		{"a receiver that returns between two retries", times(4, "b-x "+steady+"c=x c+x "+steady), "503", ""},
+		{"broken node and a rejected group", times(3, "b-bad a-x c+x c*bad "+times(recentAttempts, "c+y")), "403", "a"},
+		{"in the last page", times(3, "a- b+") + times(searchEntries-6, "c+"), "403", "a"},
+		{"beyond the last page", times(3, "a- b+") + times(searchEntries-5, "c+"), "403", ""},
 	} {
-		attempts, err := readAttempts(pagesOf(historyOf(c.entries, c.err)))
+		attempts, err := readAttempts(pagesOf(historyOf(c.entries, c.err)), 0, searchEntries)
 		var got []string
 		for _, b := range findBrokenNodes(integrationKey{}, attempts[integrationKey{}], peers) {
 			got = append(got, b.Node)
@@ -82,7 +90,7 @@ func TestFindBrokenNodes(t *testing.T) {
 func TestBrokenNodeHasItsLastFailure(t *testing.T) {
 	history := historyOf("a- b+ a- b+ a- c+ a- b-", "older")
 	history[1].Error = "wrong password"
-	attempts, _ := readAttempts(pagesOf(history))
+	attempts, _ := readAttempts(pagesOf(history), 0, searchEntries)
 	peers := []model.Peer{{ID: "a", Name: "node1"}, {ID: "b", Name: "node2"}, {ID: "c", Name: "node3"}}
 	var got []string
 	for _, b := range findBrokenNodes(integrationKey{"ops", "email/1"}, attempts[integrationKey{}], peers) {

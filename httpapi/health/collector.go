@@ -216,7 +216,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	}
 	wg.Go(func() { f.SignIn = c.probeSignIn(ctx) })
 	wg.Go(func() { f.ReplicaLabels = findReplicaLabels(c.firingAlerts()) })
-	wg.Go(func() { f.BrokenNodes = r.brokenNodes(peers) })
+	wg.Go(func() { f.BrokenNodes, _, _ = r.brokenNodes(peers) })
 	f.Partner = r.partnerFacts()
 	f.Sources = c.opts.Sources.List()
 	f.Rejected = r.rejectedSenders()
