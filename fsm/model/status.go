@@ -51,7 +51,9 @@ type NodeStatus struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Failing lists the integrations that Warnings reports as failing.
 	Failing []FailingIntegration `json:"-"`
-	Started Time                 `json:"started"`
+	// CannotNotify lists the members that Warnings reports as unable to notify an integration.
+	CannotNotify []NodeID `json:"-"`
+	Started      Time     `json:"started"`
 	// DegradedSince is when the node started to notify without a quorum.
 	DegradedSince Time `json:"degraded_since,omitzero"`
 	// PausedUntil is set while the node deliberately holds back all notifications, and Paused gives

@@ -102,6 +102,7 @@ type Reporter struct {
 	opts ReporterOptions
 	// failing is the latest result of failingIntegrations. It is nil until Run first refreshes it.
 	failing atomic.Pointer[[]doctor.FailingIntegration]
+	broken  brokenWatch
 }
 
 // NewReporter returns a Reporter.
@@ -110,9 +111,9 @@ func NewReporter(o ReporterOptions) *Reporter { return &Reporter{opts: o} }
 // refreshInterval is how often Run reads the delivery history and checks for a cluster.
 const refreshInterval = 10 * time.Second
 
-// Run keeps the warnings about failing integrations current. It also logs when notifications are
-// paused by the start delay, and while the node has not joined a cluster. It returns nil when ctx
-// is done.
+// Run keeps the warnings about failing integrations and broken nodes current. It also logs when
+// notifications are paused by the start delay, and while the node has not joined a cluster. It
+// returns nil when ctx is done.
 func (r *Reporter) Run(ctx context.Context) error {
 	if until := r.opts.Dispatcher.StartDelayEnd(); !until.IsZero() {
 		r.opts.Logger.Info("Notifications are paused by --dispatch.start-delay", "until", until.UTC(), "delay", prommodel.Duration(r.opts.StartDelay))
@@ -121,7 +122,10 @@ func (r *Reporter) Run(ctx context.Context) error {
 	// also stop the logging.
 	var wg sync.WaitGroup
 	wg.Go(func() { r.logNoCluster(ctx) })
-	poll(ctx, func() { r.failing.Store(new(r.failingIntegrations())) })
+	poll(ctx, func() {
+		r.failing.Store(new(r.failingIntegrations()))
+		r.refreshBrokenNodes()
+	})
 	wg.Wait()
 	return nil
 }

@@ -21,6 +21,7 @@ func (r *Reporter) Status() model.Status {
 	s.Node.Buttons, s.Node.Shadow = r.opts.Buttons(s.Peers), r.opts.Shadow()
 	s.Node.Failing = r.failingStatus()
 	s.Node.Warnings = r.warnings(&s)
+	r.addBrokenNodes(&s.Node)
 	if s.Node.State == model.StateWaiting {
 		s.Node.NoCluster = withNextStep(r.describeNoCluster(s.Node.Waiting), s.Node.Next)
 	}

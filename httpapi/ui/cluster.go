@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,9 +28,10 @@ type clusterBody struct {
 type nodeRow struct {
 	Name, State string
 	Self, Down  bool
-	Diverged    bool
-	Since       time.Time
-	Facts       [][2]string
+	// Faulty is set if the node is up, but has a fault that State describes.
+	Faulty bool
+	Since  time.Time
+	Facts  [][2]string
 }
 
 func (u *UI) getCluster(c echo.Context) error {
@@ -40,8 +42,12 @@ func (u *UI) getCluster(c echo.Context) error {
 	for i := range st.Peers {
 		peer := &st.Peers[i]
 		n := newNodeRow(peer)
-		if st.Cluster.Divergence.Includes(peer.ID) && !n.Down {
-			n.State, n.Diverged = "Up, but its state differs", true
+		switch {
+		case n.Down:
+		case st.Cluster.Divergence.Includes(peer.ID):
+			n.State, n.Faulty = "Up, but its state differs", true
+		case slices.Contains(st.Node.CannotNotify, peer.ID):
+			n.State, n.Faulty = "Up, but cannot notify some receivers", true
 		}
 		b.Nodes = append(b.Nodes, n)
 		switch {
@@ -52,7 +58,7 @@ func (u *UI) getCluster(c echo.Context) error {
 			voters, up = voters+1, up+1
 		}
 	}
-	b.Title, b.Effect = describeTolerance(up, voters)
+	b.Title, b.Effect = describeTolerance(up, voters, len(st.Node.CannotNotify) > 0)
 	if len(down) > 0 {
 		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", "If a machine is permanently lost: tocsin help recover"}
 	}
@@ -75,13 +81,15 @@ func (u *UI) getCluster(c echo.Context) error {
 
 // describeTolerance returns a title that says how many nodes are up, and a sentence about the
 // effect of further failures.
-func describeTolerance(up, voters int) (title, effect string) {
+func describeTolerance(up, voters int, hasBrokenNode bool) (title, effect string) {
 	title = fmt.Sprintf("%d of %d nodes are up", up, voters)
 	switch spare := up - voters/2 - 1; {
 	case voters <= 1:
 		return "Single node", "If it fails, no one is notified. Add two nodes."
 	case spare < 0:
 		return title, "Notifications are still sent, but may be delayed or duplicated. New silences apply only on the reachable nodes, and the configuration cannot be changed."
+	case hasBrokenNode:
+		return title, "Not every node can notify. If another node fails, notifications may be delayed or lost."
 	case spare == 0:
 		return title, "If one more fails, notifications may be delayed or duplicated."
 	case spare == 1:

@@ -54,6 +54,15 @@ func TestHealth(t *testing.T) {
 	}
 }
 
+func TestClusterWithBrokenNode(t *testing.T) {
+	n := newNode()
+	n.page(t, "/cluster").expectText("head", "Any one may fail without effect.")
+	n.status.Node.CannotNotify = []model.NodeID{n.status.Peers[1].ID}
+	p := n.page(t, "/cluster")
+	p.expectText("head", "3 of 3 nodes are up", "If another node fails, notifications may be delayed or lost.")
+	p.expectText("nodes", "b Up, but cannot notify some receivers", "c Up Role")
+}
+
 func TestCluster(t *testing.T) {
 	n := newNode()
 	peers := n.status.Peers

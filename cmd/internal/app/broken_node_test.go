@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
@@ -24,6 +26,9 @@ receivers: [{name: ops, webhook_configs: [{url: "http://10.0.0.100:80/hook"}, {u
 
 // hangs is a status for a request that gets no response.
 const hangs = -1
+
+// searchDelay is the longest time until the status and the metrics show a change of the history.
+const searchDelay = 70 * time.Second
 
 // pickyScenario has three nodes, and a webhook whose response can depend on the node.
 type pickyScenario struct {
@@ -38,7 +43,11 @@ type pickyScenario struct {
 func withPickyWebhook(t *testing.T, f func(s *pickyScenario)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		s := &pickyScenario{scenario: newScenario(newTestClusterWith(t, 3, func(n *testNode) { n.writeConfig(t, twoHooksConfig) }))}
+		s := &pickyScenario{scenario: newScenario(newTestClusterWith(t, 3, func(n *testNode) {
+			n.writeConfig(t, twoHooksConfig)
+			registry := prometheus.NewRegistry()
+			n.opts.Registerer, n.opts.Gatherer = registry, registry
+		}))}
 		listener, err := s.net.Host("10.0.0.101").Listen(80)
 		if err != nil {
 			t.Fatal(err)
@@ -93,6 +102,42 @@ func (s *pickyScenario) brokenNodes(on *testNode) (nodes, findings []string) {
 	return nodes, findings
 }
 
+// wantNamed checks that doctor, the status and the web UI of every node name exactly these nodes, and that only
+// their gauges are set.
+func (s *pickyScenario) wantNamed(when string, want ...string) {
+	s.t.Helper()
+	namesIn := func(pattern, text string) (names []string) {
+		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+			names = append(names, m[1])
+		}
+		return names
+	}
+	const warning = `(node\d) cannot notify ops/webhook/`
+	for _, n := range s.nodes {
+		name, page := n.opts.Settings.Cluster.PeerName, n.mustDo(s.t, http.MethodGet, "/cluster", "")
+		byDoctor, _ := s.brokenNodes(n)
+		for view, got := range map[string][]string{"doctor": byDoctor, "the status": namesIn(warning, n.statusText()), "the web UI": namesIn(warning, page)} {
+			if !slices.Equal(got, want) {
+				s.t.Errorf("%s: %s on %s names %v, want %v", when, view, name, got, want)
+			}
+		}
+		if promises := strings.Contains(page, "may fail without effect"); promises != (len(want) == 0) {
+			s.t.Errorf("%s: the Cluster page of %s says that a node may fail without effect: %t", when, name, promises)
+		}
+		if got, isBroken := n.cannotNotifyGauge(s.t), slices.Contains(want, name); got == "" || (got == "1") != isBroken {
+			s.t.Errorf("%s: the gauge of %s is %q, want it set: %t", when, name, got, isBroken)
+		}
+	}
+}
+
+// cannotNotifyGauge returns the value of tocsin_node_cannot_notify, or "" if it is absent.
+func (n *testNode) cannotNotifyGauge(t *testing.T) string {
+	t.Helper()
+	_, rest, _ := strings.Cut(n.mustDo(t, http.MethodGet, "/metrics", ""), "\ntocsin_node_cannot_notify ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
+}
+
 func (s *pickyScenario) lastFailure() *model.Delivery {
 	s.t.Helper()
 	failed, err := s.nodes[0].Machine().History(model.HistoryQuery{Outcome: model.OutcomeFailed, Limit: 1})
@@ -115,7 +160,7 @@ func (s *pickyScenario) wantFailuresOnlyOn(nodes []string) {
 	}
 }
 
-func TestDoctorNamesBrokenNodes(t *testing.T) {
+func TestBrokenNodesAreNamed(t *testing.T) {
 	for name, c := range map[string]struct {
 		status int
 		nodes  []string
@@ -129,23 +174,70 @@ func TestDoctorNamesBrokenNodes(t *testing.T) {
 			withPickyWebhook(t, func(s *pickyScenario) {
 				s.refuse(c.status, c.nodes...)
 				s.fireGroups(60, time.Second)
-				time.Sleep(time.Minute)
-				for _, n := range s.nodes {
-					nodes, findings := s.brokenNodes(n)
-					if !slices.Equal(nodes, c.nodes) || !strings.Contains(findings[0], "ops/webhook/") || !strings.Contains(findings[0], c.err) {
-						t.Errorf("doctor on %s names %v in %q, want %v with %q", n.ip, nodes, findings, c.nodes, c.err)
-					}
+				time.Sleep(time.Minute + searchDelay)
+				s.wantNamed("after the failures", c.nodes...)
+				if _, findings := s.brokenNodes(s.nodes[0]); len(findings) == 0 || !strings.Contains(findings[0], "ops/webhook/") || !strings.Contains(findings[0], c.err) {
+					t.Errorf("doctor found %q, want the integration and %q", findings, c.err)
 				}
 				s.wantFailuresOnlyOn(c.nodes)
 				s.acceptAll()
 				s.fireGroups(60, 100*time.Millisecond)
-				time.Sleep(5 * time.Second)
-				if _, findings := s.brokenNodes(s.nodes[0]); len(findings) > 0 {
-					t.Errorf("after the repair, doctor found %q", findings)
-				}
+				time.Sleep(searchDelay)
+				s.wantNamed("after the repair")
 			})
 		})
 	}
+}
+
+// A gauge of 0 would resolve the alert, which reads as a repair.
+func TestBrokenNodeStaysNamedAfterRestart(t *testing.T) {
+	withPickyWebhook(t, func(s *pickyScenario) {
+		broken := s.nodes[1]
+		s.refuse(http.StatusForbidden, "node2")
+		s.fireGroups(30, time.Second)
+		time.Sleep(searchDelay)
+		for _, n := range s.nodes {
+			if err := n.Close(s.t.Context()); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+		s.start(broken)
+		waitFor(s.t, time.Minute, "the gauge appears", func() bool { return broken.cannotNotifyGauge(s.t) != "" })
+		if got := broken.cannotNotifyGauge(s.t); got != "1" {
+			s.t.Errorf("after a restart without a quorum, the gauge is %s, want 1", got)
+		}
+		s.start(s.nodes[0])
+		s.start(s.nodes[2])
+		time.Sleep(searchDelay)
+		s.wantNamed("after the restart of all nodes", "node2")
+	})
+}
+
+func TestFailedTestsNameNoNode(t *testing.T) {
+	withPickyWebhook(t, func(s *pickyScenario) {
+		s.refuse(http.StatusNotFound, "node2")
+		for range 5 {
+			if result := s.nodes[1].mustDo(s.t, http.MethodPost, "/api/tocsin/v1/receivers/ops/test", "{}"); !strings.Contains(result, "404") {
+				s.t.Fatalf("the test did not fail: %s", result)
+			}
+			time.Sleep(time.Minute)
+		}
+		s.wantNamed("after failed tests")
+	})
+}
+
+func TestNetworkOutagesNameNoNode(t *testing.T) {
+	withPickyWebhook(t, func(s *pickyScenario) {
+		for range 4 {
+			s.partition(s.nodes[1], s.nodes)
+			s.refuse(hangs, "node2")
+			s.fireGroups(3, 40*time.Second)
+			s.net.Heal()
+			s.acceptAll()
+			time.Sleep(2 * time.Minute)
+		}
+		s.wantNamed("after four outages of one node's network")
+	})
 }
 
 // After an outage in a burst, a node's last sends are often all failures.

@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 
 	"tocsin/dispatcher/alert"
@@ -46,6 +47,11 @@ func (n *Node) startReporter() error {
 		Now:             n.opts.Now,
 		Logger:          n.opts.Logger,
 	})
+	if n.opts.Registerer != nil {
+		if err := n.opts.Registerer.Register(n.reporter.Metrics()); err != nil {
+			return fmt.Errorf("register health metrics: %w", err)
+		}
+	}
 	n.startTask("health reporter", closeTimeout, n.reporter.Run)
 	n.collector.Store(health.NewCollector(n.reporter, health.CollectorOptions{
 		Peers:             n.cluster,

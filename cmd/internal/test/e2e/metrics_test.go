@@ -44,14 +44,15 @@ func startActiveCluster(t testing.TB) *testkit.Cluster {
 	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return len(hook.Accepted()) > 0 }) {
 		t.Fatal("no notification was sent")
 	}
-	seen := testkit.Eventually(10*time.Second, 100*time.Millisecond, func() bool {
+	seen := testkit.Eventually(30*time.Second, 100*time.Millisecond, func() bool {
 		_, pings := c.Nodes[0].Metric("alertmanager_cluster_pings_seconds_count")
 		_, clocks := c.Nodes[0].Metric("tocsin_clock_skew_seconds")
 		_, lag := c.Nodes[0].Metric("tocsin_raft_peer_lag_entries")
-		return pings && clocks && lag
+		_, broken := c.Nodes[0].Metric("tocsin_node_cannot_notify") // appears after 10 s
+		return pings && clocks && lag && broken
 	})
 	if !seen {
-		t.Fatal("the metrics for pings, clock skew and replication lag did not all appear")
+		t.Fatal("the metrics for pings, clock skew, replication lag and broken nodes did not all appear")
 	}
 	return c
 }
