@@ -18,6 +18,7 @@ import (
 // Target is the network address that an integration connects to. It has only the host and port,
 // because the rest of a URL may be secret.
 type Target struct {
+	// Integration is the identity, as in the delivery history.
 	Receiver, Integration string
 	// Address is host:port. If the address cannot be determined, Address is "" and Problem explains
 	// why.
@@ -32,13 +33,13 @@ func (c *Config) Targets() []Target {
 	var out []Target
 	for _, r := range c.Upstream.Receivers {
 		if c.Receivers[r.Name] != nil {
-			out = append(out, targetsOf(r)...)
+			out = append(out, c.targetsOf(r)...)
 		}
 	}
 	return out
 }
 
-func targetsOf(r amconfig.Receiver) []Target {
+func (c *Config) targetsOf(r amconfig.Receiver) []Target {
 	var out []Target
 	v := reflect.ValueOf(r)
 	for i := range v.NumField() {
@@ -48,7 +49,7 @@ func targetsOf(r amconfig.Receiver) []Target {
 		}
 		for j := range v.Field(i).Len() {
 			t := targetOf(v.Field(i).Index(j))
-			t.Receiver, t.Integration = r.Name, fmt.Sprintf("%s[%d]", name, j)
+			t.Receiver, t.Integration = r.Name, c.identityOf(r.Name, integration{kind: name, index: j})
 			out = append(out, t)
 		}
 	}

@@ -45,9 +45,14 @@ receivers:
 	if err != nil {
 		t.Fatal(err)
 	}
+	// A target names its integration by the identity, as the delivery history does.
+	positions := map[string]string{}
+	for _, i := range c.Integrations("all") {
+		positions[i.Identity()] = fmt.Sprintf("%s[%d]", i.Name(), i.Index())
+	}
 	var got []string
 	for _, x := range c.Targets() {
-		got = append(got, fmt.Sprintf("%s %s %s tls=%v proxy=%v %s", x.Receiver, x.Integration, x.Address, x.TLS, x.Proxy, x.Problem))
+		got = append(got, fmt.Sprintf("%s %s %s tls=%v proxy=%v %s", x.Receiver, positions[x.Integration], x.Address, x.TLS, x.Proxy, x.Problem))
 		if strings.Contains(fmt.Sprint(x), "secret") {
 			t.Errorf("%v shows a secret", x)
 		}
