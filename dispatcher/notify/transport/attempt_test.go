@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -140,7 +141,10 @@ func TestConnectTimeout(t *testing.T) {
 			began := time.Now()
 			r := notifytest.LoadIntegrations(t, text, hangingDial)[0].Send(t.Context(), m)
 			if r.Err == nil || !r.Unsent || !r.Retryable {
-				t.Errorf("Send() = %+v, want an unsent, retryable failure", r)
+				t.Fatalf("Send() = %+v, want an unsent, retryable failure", r)
+			}
+			if !strings.Contains(r.Err.Error(), "DNS") {
+				t.Errorf("Send() = %v, want DNS as a possible cause", r.Err)
 			}
 			if took := time.Since(began); took != m.ConnectTimeout {
 				t.Errorf("Send took %v, want the connect timeout", took)
