@@ -54,7 +54,8 @@ func (m *Notifier) connect(ctx context.Context) (*smtpSession, bool, error) {
 	client, err := smtp.NewClient(conn, m.conf.Smarthost.Host)
 	if err != nil {
 		release()
-		return nil, true, errors.Join(fmt.Errorf("greet mail server: %w", err), conn.Close())
+		_ = conn.Close() // NewClient has closed it already, and err is the error to report
+		return nil, true, fmt.Errorf("greet mail server: %w", err)
 	}
 	if err := m.handshake(transport.AttemptFrom(ctx), client, tlsConfig); err != nil {
 		release()

@@ -2,8 +2,10 @@ package transport
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net"
 	"reflect"
+	"strings"
 	"time"
 
 	"tocsin/dispatcher/notify/tcptime"
@@ -53,6 +55,18 @@ func (att *Attempt) watch(c *net.TCPConn) {
 		timer.Reset(recheckInterval)
 	})
 	att.watchdog = timer
+}
+
+// ExplainClosed returns the message of the attempt's error. If the watchdog has closed the connection,
+// the message says why, in place of "use of closed network connection".
+func (att *Attempt) ExplainClosed(message string) string {
+	att.mu.Lock()
+	defer att.mu.Unlock()
+	if !att.foundDead {
+		return message
+	}
+	reason := fmt.Sprintf("gave up after %s without a TCP acknowledgement", ackTimeout+recheckInterval)
+	return strings.Replace(message, net.ErrClosed.Error(), reason, 1)
 }
 
 // resetOnClose makes c discard its unsent data if it is closed before the response arrives.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -87,6 +88,57 @@ func TestDeadConnectionsAreClosed(t *testing.T) {
 				fresh := <-s.used
 				if r = i.Send(t.Context(), notifytest.Message()); r.Err != nil || <-s.used != fresh {
 					t.Errorf("next Send() = %v, want success on the same connection", r.Err)
+				}
+			})
+		})
+	}
+}
+
+// The error says why the connection was closed. That doesn't change how the failure is classified.
+func TestDeadConnectionError(t *testing.T) {
+	t.Parallel()
+	const want = "gave up after 5s without a TCP acknowledgement"
+	var cases sync.WaitGroup
+	defer cases.Wait()
+	for name, c := range map[string]struct {
+		receiver string
+		unsent   bool
+	}{
+		"HTTP":          {"webhook_configs: [{url: 'http://%s'}]", false},
+		"mail over TLS": {"email_configs: [{to: a@x, from: b@x, smarthost: '%s', force_implicit_tls: true}]", true},
+	} {
+		cases.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				l, err := net.Listen("tcp", "127.0.0.1:0")
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer l.Close()
+				accepted := make(chan net.Conn, 1)
+				dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+					client, err := new(net.Dialer).DialContext(ctx, network, address)
+					if err != nil {
+						return nil, err
+					}
+					server, err := l.Accept()
+					if err != nil {
+						return nil, err
+					}
+					dropIncoming(t, transport.TCPOf(server))
+					accepted <- server
+					return client, nil
+				}
+				text := "route: {receiver: r}\nreceivers: [{name: r, " + fmt.Sprintf(c.receiver, l.Addr()) + "}]\n"
+				r := notifytest.LoadIntegrations(t, text, config.Options{Dial: dial})[0].Send(t.Context(), notifytest.Message())
+				if r.Err == nil || len(accepted) == 0 {
+					t.Fatalf("Send() = %+v, want a failure after connecting", r)
+				}
+				_ = (<-accepted).Close()
+				if !r.Retryable || r.Unsent != c.unsent || r.Unreached || r.Reason != "other" {
+					t.Errorf("Send() = %+v, want a retryable failure with the reason other, and Unsent = %t", r, c.unsent)
+				}
+				if got := r.Err.Error(); !strings.Contains(got, want) || strings.Contains(got, net.ErrClosed.Error()) || strings.Contains(got, "\n") {
+					t.Errorf("Send() = %q, want one line with %q, and no mention of a closed connection", got, want)
 				}
 			})
 		})
