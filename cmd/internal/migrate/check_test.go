@@ -148,6 +148,17 @@ func TestBlockers(t *testing.T) {
 	})
 }
 
+// A Message-Id ends with the host name, so the copy from another node has another one.
+func TestMessageIDFinding(t *testing.T) {
+	file := filepath.Join(writeConfigDir(t), "mail.yml")
+	const text = "route: {receiver: a}\nreceivers: [{name: a, email_configs: [{to: a@x, from: b@x, smarthost: 'mail.test:25'}]}]\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := inspectAndCheck(t, Source{ConfigFile: file, Flags: "--storage.path=/x"})
+	expectFindings(t, got, map[string]Level{"reuse the Message-Id when the same node sends": Changes})
+}
+
 func TestNothingToDo(t *testing.T) {
 	dir := writeConfigDir(t)
 	good := filepath.Join(dir, "good.yml")

@@ -139,7 +139,7 @@ func (r *findings) checkReceivers(c *config.Config) {
 		r.add(Changes, "receivers", "", "webhooks (%d) also get an Idempotency-Key header and a deliveryId field", n)
 	}
 	if n := types["email"]; n > 0 {
-		r.add(Changes, "receivers", "", "email integrations (%d) reuse the Message-Id when a message is sent again", n)
+		r.add(Changes, "receivers", "", "email integrations (%d) reuse the Message-Id when the same node sends a message again", n)
 	}
 	if n := resolvesMuted[true]; n > 0 {
 		r.add(Changes, "receivers", "", "webhooks and incident services (%d) learn that a notified group has resolved even while it is muted", n)
