@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -61,6 +62,54 @@ func TestDefectsAtEachEntryPoint(t *testing.T) {
 					t.Errorf("Defects() after the correction = %v, want none", got)
 				}
 				want("rollback", submit(n, Change{FromRev: 1}), c.comesBack)
+			})
+		})
+	}
+}
+
+// A refused reload warns against a restart if, and only if, the restart then applies the files.
+func TestRefusalWarnsAgainstRestart(t *testing.T) {
+	const (
+		head   = "route: {receiver: a}\nreceivers: [{name: a, pagerduty_configs: [{"
+		masked = head + "routing_key: <secret>}]}]\n"
+		closed = "access: {anonymous: viewer}\n"
+	)
+	for _, c := range []struct {
+		name, yaml, extensions string
+		applies                bool
+	}{
+		{"masked key", masked, closed, true},
+		{"missing key file", head + "routing_key_file: /no/such/file}]}]", closed, true},
+		{"broken destination", head + "routing_key: '{{ nope }}'}]}]", closed, true},
+		{"invalid file", masked + "nope: 1\n", closed, false},
+		{"missing template file", "templates: [gone.tmpl]\n" + head + `routing_key: <secret>, description: '{{ template "gone" }}'}]}]`, closed, false},
+		{"opened API", masked, "messages: tocsin\n", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newTestNode(t, firstYAML)
+				n.writeExtensions(closed)
+				if err := n.reload(); err != nil {
+					t.Fatal(err)
+				}
+				before := n.manager.active().Rev
+
+				n.write(c.yaml)
+				n.writeExtensions(c.extensions)
+				if err := n.reload(); err == nil || strings.Contains(err.Error(), "Don't restart") != c.applies {
+					t.Errorf("reload: error = %v, want a refusal with warning = %v", err, c.applies)
+				}
+				n.expectActive(before, firstYAML)
+
+				n.stop()
+				n.logs.take()
+				n.start()
+				if applied := n.manager.active().Rev != before; applied != c.applies {
+					t.Errorf("restart: applied = %v, want %v", applied, c.applies)
+				}
+				if log := n.logs.take(); strings.Contains(log, "Don't restart") {
+					t.Errorf("restart: the log warns against a restart:\n%s", log)
+				}
 			})
 		})
 	}

@@ -80,7 +80,7 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) (leftOut []stri
 		next := files.next
 		if err == nil {
 			if err := m.checkReload(ctx, next); err != nil {
-				return nil, err
+				return nil, m.withRestartHint(ctx, err, active, next)
 			}
 		}
 		// A node that is behind may still propose an edit, because the state machine checks the
@@ -99,6 +99,20 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) (leftOut []stri
 			return files.leftOut, err
 		}
 	}
+}
+
+// withRestartHint adds a warning to refusal, the result of checkReload for next, if a restart would
+// apply next. The hint is part of the message, because the log and POST /-/reload show only text.
+func (m *Manager) withRestartHint(ctx context.Context, refusal error, active, next *model.ConfigVersion) error {
+	restartApplies := !isAtStart(ctx) && next != active &&
+		len(config.Examine(ctx, proposedFile, next, m.checkOptions(config.ForRestart)).Problems) == 0 &&
+		CheckAccess(ctx, active, next, model.SourceEdit) == nil &&
+		m.checkLostTemplates(next) == nil
+	if !restartApplies {
+		return refusal
+	}
+	return fmt.Errorf("%w\nHint: correct this, and reload again. Don't restart the node first: "+
+		"a restart applies the files to all nodes anyway, and a broken receiver misses notifications", refusal)
 }
 
 // proposeEdits proposes a version with this node's edits as the successor of the active version,
