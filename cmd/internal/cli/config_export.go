@@ -40,7 +40,8 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				result, err := configdir.Write(args[0], files.MainFile, exportedVersion(files), isSameFile(args[0], files.Dir))
+				onNode := isSameFile(args[0], files.Dir)
+				result, err := configdir.Write(args[0], files.MainFile, exportedVersion(files), onNode)
 				if err != nil {
 					return fmt.Errorf("export the configuration to %s: %w", args[0], err)
 				}
@@ -53,7 +54,7 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 				if active.DifferingFile != "" && active.Rev == files.Rev {
 					fmt.Fprintf(r.con.stderr, "Warning: %s on the responding node differs from version %d.\n", active.DifferingFile, active.Rev)
 				}
-				return r.con.printExport(files.Rev, result)
+				return r.con.printExport(files.Rev, result, onNode && active.Rev == files.Rev && active.DifferingFile == "")
 			})
 		},
 	}
@@ -79,7 +80,8 @@ func exportedVersion(files apitypes.ConfigFiles) *model.ConfigVersion {
 	return &model.ConfigVersion{YAML: files.Main, Templates: convert(files.Templates), Tocsin: files.Tocsin, Teams: convert(files.Teams)}
 }
 
-func (con *console) printExport(rev uint64, result configdir.Result) error {
+// printExport prints the result. nodeIsCurrent means that the export has given the node the active files.
+func (con *console) printExport(rev uint64, result configdir.Result, nodeIsCurrent bool) error {
 	out := struct {
 		Rev uint64 `json:"rev"`
 		configdir.Result
@@ -100,6 +102,9 @@ func (con *console) printExport(rev uint64, result configdir.Result) error {
 		if f.CopyOf != "" {
 			con.printf("%s stands in for %s.\n", f.Path, f.CopyOf)
 		}
+	}
+	if nodeIsCurrent {
+		con.printf("Hint: if this node's last reload failed, run `tocsin config reload` to end the alert AlertmanagerFailedReload.\n")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -60,5 +61,26 @@ func TestConfigExport(t *testing.T) {
 	}
 	if got := n.run("config", "export", dir); got.code != 0 || !strings.Contains(got.out, "The previous files are in "+dir) {
 		t.Errorf("got %+v, want the location of the replaced file", got)
+	}
+}
+
+func TestConfigExportSuggestsReload(t *testing.T) {
+	nodeDir := t.TempDir()
+	for _, c := range []struct {
+		name, dir, rev string
+		want           bool
+	}{
+		{"the node's directory", nodeDir, "3", true},
+		{"another directory", t.TempDir(), "3", false},
+		{"an older version, which a reload would apply", nodeDir, "2", false},
+	} {
+		n := newFakeNode(t, map[string]response{
+			"GET /api/tocsin/v1/config":        {body: versionJSON + `}`},
+			"GET /api/tocsin/v1/config/export": {body: `{"rev":` + c.rev + `,"dir":` + strconv.Quote(nodeDir) + `,"main_file":"a.yml","main":"e30="}`},
+		})
+		got := n.run("config", "export", c.dir, "--rev", c.rev)
+		if got.code != 0 || strings.Contains(got.out, "`tocsin config reload` to end the alert AlertmanagerFailedReload") != c.want {
+			t.Errorf("%s: got %+v, want success with hint = %v", c.name, got, c.want)
+		}
 	}
 }
