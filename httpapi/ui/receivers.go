@@ -25,7 +25,9 @@ func (u *UI) getReceiverTest(c echo.Context) error {
 	name := clip(why.IntegrationName(integration) + " of " + receiver)
 	b := commentBody{Back: "notifications", Lead: name + " is not configured."}
 	if slices.Contains(u.svc.Receivers.RunningConfig().Integrations[receiver], integration) {
-		b.Lead, b.Hint = "Send a test to "+name+"?", "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident."
+		b.Lead = "Send a test to " + name + "?"
+		b.Hint = "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident. " +
+			"To close that, run `tocsin receiver test RECEIVER --resolved`."
 		b.Action, b.Button = testURL(receiver, integration), "Send the test"
 		if u.svc.IsShadow {
 			b.Hint = "This is a shadow, so the test is rendered, but not sent."
