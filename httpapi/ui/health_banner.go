@@ -92,6 +92,8 @@ func worstNotice(s *model.Status, up, total int, down []string) notice {
 		return notice{"crit", headline, "Down: " + missing + ". Notifications wait a few seconds for the other nodes, and are then sent. New silences apply only on the reachable nodes, and the configuration cannot be changed."}
 	case !s.Cluster.Quorum.Held:
 		return notice{"warn", "The nodes are electing a leader.", "The configuration cannot be changed for a moment. Notifications may be delayed."}
+	case missing != "" && len(s.Node.CannotNotify) > 0:
+		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, total), "Down: " + missing + "."}
 	case missing != "":
 		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, total), "Down: " + missing + ". Notifications are sent as usual."}
 	default:

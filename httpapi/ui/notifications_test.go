@@ -35,7 +35,7 @@ func TestNotifications(t *testing.T) {
 		t.Errorf("test of an unknown receiver: got %d, want 409", w.Code)
 	}
 	form := p.follow(h, "Test")
-	form.expectText("form", "Send a test to Slack of team?", "may wake someone")
+	form.expectText("form", "Send a test to Slack of team?", "may wake someone", "tocsin receiver test team --resolved")
 	if got := text(parsePage(t, post(h, "/"+attr(form.all("form")[0], "action"), "")).all("#toast")[0]); got != "Slack accepted the test notification in 0 ms." {
 		t.Errorf("toast = %q, want only the result of Slack", got)
 	}

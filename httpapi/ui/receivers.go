@@ -27,7 +27,7 @@ func (u *UI) getReceiverTest(c echo.Context) error {
 	if slices.Contains(u.svc.Receivers.RunningConfig().Integrations[receiver], integration) {
 		b.Lead = "Send a test to " + name + "?"
 		b.Hint = "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident. " +
-			"To close that, run `tocsin receiver test RECEIVER --resolved`."
+			"To close it, run: tocsin receiver test " + model.ShellQuote(receiver) + " --resolved"
 		b.Action, b.Button = testURL(receiver, integration), "Send the test"
 		if u.svc.IsShadow {
 			b.Hint = "This is a shadow, so the test is rendered, but not sent."
