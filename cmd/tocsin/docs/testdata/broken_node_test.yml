@@ -30,10 +30,10 @@ tests:
   promql_expr_test:
   - { eval_time: 1h, expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', exp_samples: [] }
 
-- name: a restart of eight minutes, and a failed scrape
+- name: a restart of 13 minutes, and a failed scrape
   interval: 1m
   input_series:
-  - { series: 'tocsin_node_cannot_notify{job="tocsin",instance="restarted"}', values: '1x19 stale _x7 1x32' }
+  - { series: 'tocsin_node_cannot_notify{job="tocsin",instance="restarted"}', values: '1x19 stale _x12 1x27' }
   - { series: 'tocsin_node_cannot_notify{job="tocsin",instance="unreachable"}', values: '1x19 stale 1x39' }
   promql_expr_test:
   # Each alert fires in every minute from 10 to 60.
@@ -48,10 +48,11 @@ tests:
   - { series: 'tocsin_node_cannot_notify{job="tocsin",instance="second"}', values: '_x21 1x18 stale' }
   - { series: 'tocsin_node_cannot_notify{job="tocsin",instance="third"}', values: '_x41 0x19' }
   promql_expr_test:
-  - eval_time: 28m
-    expr: count by (instance) (ALERTS{alertname="TocsinNodeCannotNotify",alertstate="firing"})
-    exp_samples: [{ labels: '{instance="first"}', value: 1 }]
-  - eval_time: 31m
+  # In every minute from 10 to 50, an alert fires.
+  - eval_time: 50m
+    expr: count_over_time(count(ALERTS{alertname="TocsinNodeCannotNotify",alertstate="firing"})[50m:1m])
+    exp_samples: [{ labels: '{}', value: 41 }]
+  - eval_time: 35m
     expr: count by (instance) (ALERTS{alertname="TocsinNodeCannotNotify",alertstate="firing"})
     exp_samples: [{ labels: '{instance="second"}', value: 1 }]
-  - { eval_time: 50m, expr: 'ALERTS', exp_samples: [] }
+  - { eval_time: 55m, expr: 'ALERTS', exp_samples: [] }
