@@ -49,8 +49,8 @@ type attempt struct {
 type attemptsByIntegration map[integrationKey][]attempt
 
 // brokenNodes returns the members that keep failing to notify an integration of the running configuration,
-// although another node notifies it. They are sorted by node. It also returns the attempts that it has read,
-// and logs an error.
+// although another node notifies it. They are sorted by node. It also returns the attempts that it has read.
+// Any error has been logged.
 func (r *Reporter) brokenNodes(peers []model.Peer) (all []doctor.BrokenNode, byIntegration attemptsByIntegration, err error) {
 	running := r.opts.Configs.Running()
 	if running == nil || len(peers) <= 1 {

@@ -16,8 +16,9 @@ import (
 const (
 	// searchInterval is the minimum time between two of Run's searches for broken nodes.
 	searchInterval = time.Minute
-	// brokenTTL is how long the status and the metrics name a node after its last failure, because a repaired
-	// node may not get a turn for weeks. Neither may a broken one, so `tocsin doctor` has no such limit.
+	// brokenTTL is how long the status and the metrics name a node after its last failure. A node may get no
+	// turn for weeks, and so can't show that it was repaired. It may also still be broken, so `tocsin doctor`
+	// has no such limit.
 	brokenTTL = 24 * time.Hour
 )
 
@@ -59,7 +60,7 @@ func (w *brokenWatch) checkNewEntries(history func(model.HistoryQuery) ([]model.
 	if len(last) > 0 {
 		newest = last[0].Seq
 	}
-	if err != nil || w.found.Load() == nil || newest < w.seen { // a restore can shorten the history
+	if err != nil || w.found.Load() == nil || newest < w.seen { // another cluster's history can be shorter
 		return newest, true
 	}
 	added, err := readAttempts(history, newest+1, int(min(newest-w.seen, searchEntries)))

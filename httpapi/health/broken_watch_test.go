@@ -219,7 +219,7 @@ func TestSearchMissesNoChange(t *testing.T) {
 			n.add("r0", "a- c+")
 			n.add("r1", times(12_000, "c+"))
 		},
-		"a restore shortens the history": func(n *watchedNode) {
+		"a shorter history replaces the old one": func(n *watchedNode) {
 			n.update(func() { n.history = nil })
 			n.add("r0", times(3, "a- c+"))
 		},

@@ -236,6 +236,9 @@ func TestNetworkOutagesNameNoNode(t *testing.T) {
 			s.acceptAll()
 			time.Sleep(2 * time.Minute)
 		}
+		if metrics := s.nodes[1].mustDo(s.t, http.MethodGet, "/metrics", ""); !regexp.MustCompile(`requests_failed_total\{integration="webhook"\} [1-9]`).MatchString(metrics) {
+			s.t.Error("no request of the isolated node failed")
+		}
 		s.wantNamed("after four outages of one node's network")
 	})
 }
