@@ -24,10 +24,10 @@ type watchedNode struct {
 
 	mu      sync.Mutex
 	history []model.Delivery
-	// searches counts the reads of a whole first page.
-	searches int
-	err      error
-	hangs    bool
+	// searches counts the reads of a whole first page, and paged the entries requested from later pages.
+	searches, paged int
+	err             error
+	hangs           bool
 }
 
 func withWatchedNode(t *testing.T, f func(n *watchedNode)) {
@@ -61,6 +61,8 @@ func (n *watchedNode) read(q model.HistoryQuery) ([]model.Delivery, error) {
 	n.mu.Lock()
 	if q.Before == 0 && q.Limit == searchPageSize {
 		n.searches++
+	} else if q.Before != 0 {
+		n.paged += q.Limit
 	}
 	history, err, hangs := n.history, n.err, n.hangs
 	n.mu.Unlock()
@@ -190,12 +192,17 @@ func TestSearchRunsOnlyWhileAttemptsFail(t *testing.T) {
 		}
 		n.add("r0", "a-old b+old c-abandoned")
 		time.Sleep(searchInterval)
-		if got := forTenMinutes("a+ b+"); got != 0 {
+		if got := forTenMinutes("a+ b+old"); got != 0 {
 			t.Errorf("%d searches after old failures, want none", got)
 		}
 		if got := n.searchesDuring(func() { n.add("r0", times(12_000, "a+")); time.Sleep(time.Hour) }); got != 0 {
 			t.Errorf("%d searches after a flood without failures, want none", got)
 		}
+		n.update(func() {
+			if n.paged != 120+12_000 {
+				t.Errorf("%d entries were read, want each new entry once", n.paged)
+			}
+		})
 		if got := forTenMinutes("a- b+"); got != 10 {
 			t.Errorf("%d searches in ten minutes of failures, want 10", got)
 		}
