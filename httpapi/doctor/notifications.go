@@ -154,7 +154,7 @@ type BrokenNode struct {
 	Witness     string `json:"witness"`
 	Receiver    string `json:"receiver"`
 	Integration string `json:"integration"`
-	// LastFailure and Error describe the member's last attempt.
+	// LastFailure and Error describe the member's last failure that another node made up for.
 	LastFailure time.Time `json:"last_failure"`
 	Error       string    `json:"error"`
 }

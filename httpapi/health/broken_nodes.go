@@ -117,11 +117,11 @@ func findBrokenNodes(key integrationKey, attempts []attempt, peers []model.Peer)
 	return broken
 }
 
-// streak describes a node's failures since its last success.
+// streak describes a node's failures since its last success. It ignores those that no node took over.
 type streak struct {
 	last attempt
 	// rounds counts how often the node has failed, and another node has then delivered. inRound is set in
-	// between. Only a failure that was taken over starts a round.
+	// between.
 	rounds  int
 	inRound bool
 	// witness is a node that has delivered. It is set once the rounds show that this node is broken.
@@ -140,8 +140,8 @@ func streakOf(node model.NodeID, attempts []attempt, takenOver []bool, recoverie
 		switch {
 		case a.node == node && !a.failed:
 			s = streak{}
-		case a.node == node:
-			s.last, s.inRound = a, s.inRound || takenOver[i]
+		case a.node == node && takenOver[i]:
+			s.last, s.inRound = a, true
 		case s.inRound && !a.failed:
 			s.rounds, s.inRound = s.rounds+1, false
 			required := minRounds

@@ -87,9 +87,10 @@ func TestFindBrokenNodes(t *testing.T) {
 	}
 }
 
+// A failure on all nodes must not hide the node's own error, or renew the warning about a repaired node.
 func TestBrokenNodeHasItsLastFailure(t *testing.T) {
-	history := historyOf("a- b+ a- b+ a- c+ a- b-", "older")
-	history[1].Error = "wrong password"
+	history := historyOf("a- b+ a- b+ a- b+ a- c+ a-bad b=bad", "another error")
+	history[3].Error = "wrong password"
 	attempts, _ := readAttempts(pagesOf(history), 0, searchEntries)
 	peers := []model.Peer{{ID: "a", Name: "node1"}, {ID: "b", Name: "node2"}, {ID: "c", Name: "node3"}}
 	var got []string
