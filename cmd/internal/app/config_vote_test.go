@@ -31,16 +31,20 @@ func TestVotersAreAskedFirst(t *testing.T) {
 		if err := os.Remove(missing); err != nil {
 			t.Fatal(err)
 		}
-		body, err := json.Marshal(map[string]string{"yaml": strings.Replace(testConfig, "hook\n",
-			"hook\n        http_config: {tls_config: {ca_file: ca.pem}}\n", 1)})
+		text := strings.Replace(testConfig, "hook\n", "hook\n        http_config: {tls_config: {ca_file: ca.pem}}\n", 1)
+		body, err := json.Marshal(map[string]string{"yaml": text})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range tc.nodes {
 			w := n.do(http.MethodPut, "/api/tocsin/v1/config", string(body))
-			if text := w.Body.String(); w.Code != http.StatusUnprocessableEntity || n != tc.nodes[2] && !strings.Contains(text, "node node3 cannot load") {
-				t.Errorf("apply on %s = %d %s, want 422 that names node3", n.ip, w.Code, text)
+			if got := w.Body.String(); w.Code != http.StatusUnprocessableEntity || n != tc.nodes[2] && !strings.Contains(got, "node node3 cannot load") {
+				t.Errorf("apply on %s = %d %s, want 422 that names node3", n.ip, w.Code, got)
 			}
+		}
+		writeFile(t, tc.nodes[0].opts.Settings.ConfigFile, text)
+		if got := tc.nodes[0].do(http.MethodPost, "/-/reload", "").Body.String(); !strings.Contains(got, "node node3 cannot load") || !strings.Contains(got, "Don't restart") {
+			t.Errorf("reload = %s, want a refusal that names node3, and warns against a restart", got)
 		}
 		writeFile(t, missing, ca)
 		if w := tc.nodes[0].do(http.MethodPut, "/api/tocsin/v1/config", string(body)); w.Code != http.StatusOK {

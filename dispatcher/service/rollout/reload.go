@@ -101,8 +101,8 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor) (leftOut []stri
 	}
 }
 
-// withRestartHint adds a warning to refusal, the result of checkReload for next, if a restart would
-// apply next. The hint is part of the message, because the log and POST /-/reload show only text.
+// withRestartHint adds a warning to the refusal of next, if next passes this node's checks for a restart.
+// The hint is part of the message, because the log and POST /-/reload show only text.
 func (m *Manager) withRestartHint(ctx context.Context, refusal error, active, next *model.ConfigVersion) error {
 	restartApplies := !isAtStart(ctx) && next != active &&
 		len(config.Examine(ctx, proposedFile, next, m.checkOptions(config.ForRestart)).Problems) == 0 &&
@@ -112,7 +112,7 @@ func (m *Manager) withRestartHint(ctx context.Context, refusal error, active, ne
 		return refusal
 	}
 	return fmt.Errorf("%w\nHint: correct this, and reload again. Don't restart the node first: "+
-		"a restart applies the files to all nodes anyway, and a broken receiver misses notifications", refusal)
+		"a restart can apply the files to all nodes anyway, and a broken receiver misses notifications", refusal)
 }
 
 // proposeEdits proposes a version with this node's edits as the successor of the active version,
@@ -129,7 +129,11 @@ func (m *Manager) proposeEdits(ctx context.Context, actor model.Actor, active, n
 		return err
 	}
 	if err != nil {
-		return fmt.Errorf("propose the configuration file to the cluster: %w", withProblems(err, m.opts.Files))
+		refusal := fmt.Errorf("propose the configuration file to the cluster: %w", withProblems(err, m.opts.Files))
+		if invalid, ok := errors.AsType[*config.InvalidError](err); ok && invalid.Node != "" { // another voter objects
+			return m.withRestartHint(ctx, refusal, active, next)
+		}
+		return refusal
 	}
 	m.files.markCurrent(split(m.opts.Files, next, onDisk))
 	return m.WaitLoaded(ctx, rev)
