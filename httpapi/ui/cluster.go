@@ -47,7 +47,7 @@ func (u *UI) getCluster(c echo.Context) error {
 		case st.Cluster.Divergence.Includes(peer.ID):
 			n.State, n.Faulty = "Up, but its state differs", true
 		case slices.Contains(st.Node.CannotNotify, peer.ID):
-			n.State, n.Faulty = "Up, but cannot notify some receivers", true
+			n.State, n.Faulty = "Up, but cannot notify", true
 		}
 		b.Nodes = append(b.Nodes, n)
 		switch {

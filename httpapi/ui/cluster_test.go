@@ -61,7 +61,7 @@ func TestClusterWithBrokenNode(t *testing.T) {
 	n.status.Node.CannotNotify = []model.NodeID{n.status.Peers[1].ID}
 	p := n.page(t, "/cluster")
 	p.expectText("head", "3 of 3 nodes are up", "If another node fails, notifications may be delayed or lost.")
-	p.expectText("nodes", "b Up, but cannot notify some receivers", "c Up Role")
+	p.expectText("nodes", "b Up, but cannot notify", "c Up Role")
 	n.status.Peers[2].Alive = false
 	if got := text(n.page(t, "/cluster").all("#banner")[0]); !strings.Contains(got, "Down: c.") || strings.Contains(got, "as usual") {
 		t.Errorf("with one node down and one broken, the banner says %q", got)
