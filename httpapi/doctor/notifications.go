@@ -179,7 +179,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 		rep.warn(CheckDeliveries, b.Node,
 			fmt.Sprintf("the node cannot notify %s/%s, but %s could; last failure at %s: %s", b.Receiver, b.Integration, b.Witness, formatUTC(b.LastFailure), b.Error),
 			fmt.Sprintf("compare the secret files, firewall, proxy and DNS of %s with those of %s, and check the receiver's allow list; "+
-				"the warning ends with the node's next successful notification; see `tocsin help failures`", b.Node, b.Witness))
+				"the warning ends with the node's next successful notification, but not with a test; see `tocsin help failures`", b.Node, b.Witness))
 	}
 	const listAttempts = "`tocsin deliveries --outcome failed` lists each first failure and the last retry; firing alerts are retried"
 	for _, x := range newest.Failing {
