@@ -36,12 +36,12 @@ type difference struct {
 // contentRules has the accepted differences, by their row in the table "Message content" of
 // compatibility.md.
 var contentRules = map[string]func(d difference) bool{
-	"A webhook or an email is sent": func(d difference) bool {
-		switch d.service + " " + d.part {
-		case "webhook header.Idempotency-Key", "webhook body.deliveryId", "email header.Message-Id":
-			return strings.Contains(d.ours, d.message.DeliveryID)
-		}
-		return false
+	"A webhook is sent": func(d difference) bool {
+		isID := d.part == "header.Idempotency-Key" || d.part == "body.deliveryId"
+		return d.service == "webhook" && isID && strings.Contains(d.ours, d.message.DeliveryID)
+	},
+	"An email is sent": func(d difference) bool {
+		return d.service == "email" && d.part == "header.Message-Id" && strings.Contains(d.ours, d.message.DeliveryID)
 	},
 	"A text is too long for the service": func(d difference) bool {
 		truncated := strings.HasSuffix(d.theirs, "…") || strings.Contains(d.theirs, "exceeds Telegram limits") ||
