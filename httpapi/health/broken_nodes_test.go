@@ -60,6 +60,7 @@ func TestFindBrokenNodes(t *testing.T) {
 		{"one outage in a burst", times(22, "a-") + times(22, "b+"), "503", ""},
 		{"requests of one outage time out later", times(9, "a-! b+"), "timeout", ""},
 		{"outages with the same first node", times(9, "a- c* b+"), "503", ""},
+		{"short and long outages with the same first node", times(9, "a- b+ a- c* b+"), "503", ""},
 		{"a node only gets retries", times(4, "a- b= c+ "+times(recentAttempts, "a+")), "503", ""},
 		{"flaky receiver", "b- c+ b+ c- b+ c+ " + times(4, "a- b+"), "500", ""},
 		{"broken node and flaky receiver", times(20, "a- b+ b- c+ a- b+ c- b+ c+"), "500", "a"},
