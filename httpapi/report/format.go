@@ -5,15 +5,15 @@ import (
 	"strings"
 	"time"
 
-	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 )
 
-// Length formats d like timeline.Span, but keeps the minutes of up to six hours.
+// Length formats d like wording.Roughly, but keeps the minutes of up to six hours.
 func Length(d time.Duration) string {
 	if minutes := int(d.Round(time.Minute).Minutes()); minutes >= 90 && minutes < 6*60 && minutes%60 != 0 {
 		return fmt.Sprintf("%d h %d min", minutes/60, minutes%60)
 	}
-	return timeline.Span(d)
+	return wording.Roughly(d)
 }
 
 // Clock formats t in the summary's time zone. It leaves out the day if that is today and the period

@@ -13,7 +13,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why"
-	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/backend"
 )
@@ -111,7 +111,7 @@ func nextStep(svc *backend.Services, now time.Time) func(groupID string) string 
 		}
 		g := why.NewGroup(view)
 		if v := svc.Why.JointVerdict(twins.Groups(&g)); v.At.After(now) && strings.HasSuffix(v.Detail, " in") {
-			return v.Detail + " " + timeline.Span(v.At.Sub(now))
+			return v.Detail + " " + wording.Roughly(v.At.Sub(now))
 		}
 		return ""
 	}

@@ -17,6 +17,7 @@ import (
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -162,7 +163,7 @@ func (u *UI) ackToast(c echo.Context) *toast {
 	case c.QueryParam("done") == "stopped":
 		return &toast{"Acknowledgement ended. Notifications resume.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
-		effect := "Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(u.now())) + "."
+		effect := "Repeats stop for up to " + wording.Roughly(a.Until.Time().Sub(u.now())) + "."
 		if u.svc.IsShadow {
 			effect = "This is a shadow, so Alertmanager still notifies."
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -121,7 +121,7 @@ func newNodeRow(peer *model.Peer) nodeRow {
 	}
 	n.Facts = append(n.Facts, [2]string{"Address", peer.Gossip}, [2]string{"Tocsin", peer.Version})
 	if peer.ClockSkew != nil && math.Abs(*peer.ClockSkew) > 1 {
-		n.Facts = append(n.Facts, [2]string{"Clock", "wrong by " + timeline.Span(time.Duration(*peer.ClockSkew*float64(time.Second)))})
+		n.Facts = append(n.Facts, [2]string{"Clock", "wrong by " + wording.Roughly(time.Duration(*peer.ClockSkew*float64(time.Second)))})
 	}
 	return n
 }

@@ -13,7 +13,6 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
-	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/dispatcher/text/wording"
 )
 
@@ -48,7 +47,7 @@ func stripControls(text string) string {
 // age returns a <time> element that shows how far t is from the current time. app.js keeps it up to
 // date.
 func (u *UI) age(t time.Time) template.HTML {
-	return timeTag("", t, timeline.Span(u.now().Sub(t)))
+	return timeTag("", t, wording.Roughly(u.now().Sub(t)))
 }
 
 // clock returns a <time> element that shows t as a time of day. app.js converts it to local time.

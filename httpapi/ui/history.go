@@ -16,7 +16,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/history"
-	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/report"
 )
@@ -244,7 +244,7 @@ func historyFigures(r *apitypes.Report) []figure {
 		incidents.Note = "all acknowledged"
 	}
 	if n.Acknowledged > 0 {
-		wait.Value, wait.Unit, _ = strings.Cut(timeline.Span(time.Duration(n.MedianAckMillis)*time.Millisecond), " ")
+		wait.Value, wait.Unit, _ = strings.Cut(wording.Roughly(time.Duration(n.MedianAckMillis)*time.Millisecond), " ")
 		wait.Note = "median; slowest " + report.Length(time.Duration(n.SlowestAckMillis)*time.Millisecond)
 	}
 	if n.Failed > 0 {

@@ -13,7 +13,7 @@ import (
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/why"
-	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 )
 
 // routingBody holds the data for routing.html.
@@ -142,7 +142,7 @@ func (vb *viewBuilder) routeNode(r *route.Route, matched []*route.Route, running
 	*remaining--
 	n := &routeNode{Matchers: routeMatchers(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
 	n.Policy = policyText(r.Receiver, running)
-	n.Notes = append(n.Notes, "repeats every "+timeline.Span(r.RepeatInterval))
+	n.Notes = append(n.Notes, "repeats every "+wording.Duration(r.RepeatInterval))
 	if names := strings.Join(r.MuteTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "muted by "+clip(names))
 	}

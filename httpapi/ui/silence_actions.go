@@ -7,8 +7,8 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -107,10 +107,10 @@ func (u *UI) silenceToast(c echo.Context) *toast {
 	if c.QueryParam("done") == "" || !found || !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
-	remaining := timeline.Span(s.EndsAt.Time().Sub(u.now()))
+	remaining := wording.Roughly(s.EndsAt.Time().Sub(u.now()))
 	when := "for " + remaining
 	if start := s.StartsAt.Time(); start.After(u.now()) {
-		when = "in " + timeline.Span(start.Sub(u.now())) + ", for " + timeline.Span(s.EndsAt.Time().Sub(start))
+		when = "in " + wording.Roughly(start.Sub(u.now())) + ", for " + wording.Roughly(s.EndsAt.Time().Sub(start))
 	}
 	undo := buildURL("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
 	switch c.QueryParam("done") {

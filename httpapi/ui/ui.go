@@ -15,7 +15,6 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/service/history"
-	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/backend"
 	"tocsin/httpapi/report"
@@ -102,7 +101,7 @@ func (u *UI) funcs() template.FuncMap {
 		"isFuture": func(t time.Time) bool { return t.After(u.now()) },
 		"zoned":    func(t time.Time) string { return t.Format(zonedLayout) },
 
-		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": thousands, "span": timeline.Span, "markCode": markCode, "linkify": linkify,
+		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": thousands, "span": wording.Duration, "markCode": markCode, "linkify": linkify,
 		"linkTopics": linkTopics, "shiftTime": shiftTime,
 	}
 }

@@ -2,11 +2,12 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"tocsin/dispatcher/text/walltime"
+	"tocsin/dispatcher/text/wording"
 )
 
 // instant is a time.Time or a model.Time.
@@ -52,17 +53,10 @@ func (con *console) formatRelative(t instant) string {
 
 // formatDuration formats d in a single unit, such as "45s" or "3h".
 func formatDuration(d time.Duration) string {
-	switch {
-	case d < 90*time.Second:
-		return fmt.Sprintf("%.0fs", d.Seconds())
-	case d < 90*time.Minute:
-		return fmt.Sprintf("%.0fm", d.Minutes())
-	case d < 36*time.Hour:
-		return fmt.Sprintf("%.0fh", d.Hours())
-	default:
-		return fmt.Sprintf("%.0fd", d.Hours()/24)
-	}
+	return compactUnits.Replace(wording.Roughly(d))
 }
+
+var compactUnits = strings.NewReplacer(" min", "m", " ", "")
 
 func yesNo(b bool) string {
 	if b {

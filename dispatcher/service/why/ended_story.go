@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/telemetry/statelog"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -214,12 +215,12 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 	case o.stillKnown:
 		reason = "No one was notified: the last notification had it as firing already. With send_resolved: false, the receiver never learned that it had resolved."
 	case rt != nil && lasted < rt.GroupWait:
-		reason = fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", timeline.Span(lasted), timeline.Span(rt.GroupWait))
+		reason = fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", wording.Roughly(lasted), wording.Duration(rt.GroupWait))
 	case rt != nil && len(muteSteps) > 0 && c.At.Sub(muteSteps[len(muteSteps)-1].At.Time) < rt.GroupInterval:
-		reason = fmt.Sprintf("No one was notified: it ended within the group_interval of %s after it was unmuted.", timeline.Span(rt.GroupInterval))
+		reason = fmt.Sprintf("No one was notified: it ended within the group_interval of %s after it was unmuted.", wording.Duration(rt.GroupInterval))
 	case rt != nil && e.joinedFiringGroup() && lasted < rt.GroupInterval:
 		reason = fmt.Sprintf("No one was notified: it lasted %s, and alerts of an existing group wait for up to the group_interval of %s.",
-			timeline.Span(lasted), timeline.Span(rt.GroupInterval))
+			wording.Roughly(lasted), wording.Duration(rt.GroupInterval))
 	default:
 		reason = "No one was notified."
 	}

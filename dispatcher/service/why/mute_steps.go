@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/telemetry/statelog"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -219,7 +220,7 @@ func commentWithRule(s *model.Silence, now time.Time) string {
 	case rule == "":
 		return s.Comment
 	case silence.IsUntilResolved(s):
-		rule = "expires earlier when its alerts have been resolved for " + timeline.Span(silence.ResolveDelay)
+		rule = "expires earlier when its alerts have been resolved for " + wording.Duration(silence.ResolveDelay)
 	case len(next) == 0:
 		rule += "; this is the last window"
 	default:

@@ -10,7 +10,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/policy/escalation"
-	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -50,7 +50,7 @@ func wasTried(v *dispatcher.GroupView, outlooks []dispatcher.Outlook) bool {
 // receiver, in one phrase each.
 func DescribePolicy(policies map[string]config.Policy, receiver string) (phrases []string) {
 	if r := policies[receiver].Rotation; r != nil {
-		phrases = append(phrases, fmt.Sprintf("rotates among %s every %s", strings.Join(r.Members, ", "), timeline.Span(r.Shift)))
+		phrases = append(phrases, fmt.Sprintf("rotates among %s every %s", strings.Join(r.Members, ", "), wording.Duration(r.Shift)))
 	}
 	for _, s := range escalation.Stages(policies, receiver) {
 		for _, t := range s.Triggers {
@@ -62,9 +62,9 @@ func DescribePolicy(policies map[string]config.Policy, receiver string) (phrases
 				if len(t.Integrations) > 0 {
 					from = strings.Join(t.Integrations, " or ") + " of " + from
 				}
-				phrases = append(phrases, fmt.Sprintf("falls back to %s if %s fails for %s", s.Receiver, from, timeline.Span(t.After)))
+				phrases = append(phrases, fmt.Sprintf("falls back to %s if %s fails for %s", s.Receiver, from, wording.Duration(t.After)))
 			} else {
-				phrases = append(phrases, fmt.Sprintf("escalates to %s after %s", s.Receiver, timeline.Span(t.After)))
+				phrases = append(phrases, fmt.Sprintf("escalates to %s after %s", s.Receiver, wording.Duration(t.After)))
 			}
 			if t.Member != "" {
 				phrases[len(phrases)-1] += " while " + t.Member + " is on call for " + t.Rotation
@@ -72,7 +72,7 @@ func DescribePolicy(policies map[string]config.Policy, receiver string) (phrases
 		}
 	}
 	if l := policies[receiver].Limit; l != nil {
-		phrases = append(phrases, fmt.Sprintf("limited to %d per %s", l.Messages, timeline.Span(l.Per)))
+		phrases = append(phrases, fmt.Sprintf("limited to %d per %s", l.Messages, wording.Duration(l.Per)))
 	}
 	return phrases
 }

@@ -9,6 +9,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -115,7 +116,7 @@ func about(o *dispatcher.Outlook, s timeline.Step) timeline.Step {
 func sendingStep(name, node string, began, now time.Time) timeline.Step {
 	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified by " + node}
 	if isSlow(began, now) {
-		s.At, s.Note = model.At(began), "The receiver has not responded for "+timeline.Span(now.Sub(began))+"."
+		s.At, s.Note = model.At(began), "The receiver has not responded for "+wording.Roughly(now.Sub(began))+"."
 	}
 	return s
 }
@@ -151,11 +152,11 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 		s.Text, s.Condition = name+" is notified again", ifStillFiring
 	case g.View.Route == nil:
 	case o.Reason == model.ReasonNewAlerts:
-		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))
+		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", wording.Duration(g.View.Route.GroupInterval))
 	case o.Reason == model.ReasonFirst && o.HasTicked:
-		s.Note = fmt.Sprintf("Alerts of an existing group wait for up to the group_interval of %s.", timeline.Span(g.View.Route.GroupInterval))
+		s.Note = fmt.Sprintf("Alerts of an existing group wait for up to the group_interval of %s.", wording.Duration(g.View.Route.GroupInterval))
 	case o.Reason == model.ReasonFirst:
-		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", timeline.Span(g.View.Route.GroupWait))
+		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", wording.Duration(g.View.Route.GroupWait))
 	}
 	return s
 }
@@ -165,7 +166,7 @@ func forwardStep(o *dispatcher.Outlook) timeline.Step {
 	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: "Forwarded to " + o.Key.Receiver}
 	if o.Notified {
 		s.Text += " again"
-		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", timeline.Span(o.ForwardTTL))
+		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", wording.Duration(o.ForwardTTL))
 	}
 	return s
 }
@@ -175,16 +176,16 @@ func forwardStep(o *dispatcher.Outlook) timeline.Step {
 func withPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
 	if p.SendsNext {
 		s.Text += " by partner " + p.Name
-		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.", s.Note, p.Name, timeline.Span(p.After)))
+		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.", s.Note, p.Name, wording.Duration(p.After)))
 	}
 	return s
 }
 
 func limitText(l *config.Limit) string {
 	if l.Messages == 1 {
-		return "its limit of 1 message in " + timeline.Span(l.Per)
+		return "its limit of 1 message in " + wording.Duration(l.Per)
 	}
-	return fmt.Sprintf("its limit of %d messages in %s", l.Messages, timeline.Span(l.Per))
+	return fmt.Sprintf("its limit of %d messages in %s", l.Messages, wording.Duration(l.Per))
 }
 
 // rateLimitStep describes a message that waits for the rate limit of its receiver.

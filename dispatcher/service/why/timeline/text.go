@@ -11,6 +11,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"tocsin/dispatcher/text/wording"
 )
 
 // width is the assumed width of a terminal.
@@ -80,7 +82,7 @@ func (v *Verdict) Text(now time.Time) string {
 	if rest, coming := strings.CutSuffix(text, " in"); coming && !v.At.IsZero() {
 		text = rest + formatDue(v.At.Sub(now))
 	} else if !v.At.IsZero() {
-		text += " " + Span(v.At.Sub(now))
+		text += " " + wording.Roughly(v.At.Sub(now))
 	}
 	if v.TimeSuffix != "" {
 		text += " " + v.TimeSuffix
@@ -98,7 +100,7 @@ func (s *Step) Sentence(now time.Time) string {
 		text += formatDue(s.At.Sub(now))
 	}
 	if !s.Until.IsZero() {
-		text += " until " + formatDeadline(s.Until.Time, now) + " (" + Span(s.Until.Sub(now)) + ")"
+		text += " until " + formatDeadline(s.Until.Time, now) + " (" + wording.Roughly(s.Until.Sub(now)) + ")"
 	}
 	if s.Condition != "" {
 		return strings.TrimSpace(text + " " + s.Condition + ". " + s.Note)
@@ -117,7 +119,7 @@ func formatDue(d time.Duration) string {
 	if d <= time.Second/2 {
 		return " now"
 	}
-	return " in " + Span(d)
+	return " in " + wording.Roughly(d)
 }
 
 // Clock formats t in the time zone of now. It includes the date if t is not on the current day.
@@ -142,20 +144,8 @@ func formatDeadline(t, now time.Time) string {
 	}
 }
 
-// Span formats the absolute value of d in a single unit, for example "5 min".
-func Span(d time.Duration) string {
-	s := d.Abs().Seconds()
-	switch {
-	case s < 90:
-		return fmt.Sprintf("%.0f s", s)
-	case s < 90*60:
-		return fmt.Sprintf("%.0f min", s/60)
-	case s < 36*3600:
-		return fmt.Sprintf("%.0f h", s/3600)
-	default:
-		return fmt.Sprintf("%.0f d", s/86400)
-	}
-}
+// Span is wording.Roughly.
+func Span(d time.Duration) string { return wording.Roughly(d) }
 
 // maxWord is the length in runes at which a word is truncated. It is long enough for a URL, but
 // keeps a 60 kB label value from flooding the output.
