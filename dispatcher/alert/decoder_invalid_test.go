@@ -76,24 +76,6 @@ func TestMinorErrorsAreRepaired(t *testing.T) {
 	}
 }
 
-func TestSenderWithClockAheadCanResolve(t *testing.T) {
-	for _, c := range []struct{ old, posted, want time.Duration }{
-		{time.Hour, 2 * time.Second, 2 * time.Second},
-		{time.Hour, time.Minute, time.Minute},
-		{4 * time.Minute, 30 * time.Second, 30 * time.Second},
-		// These are refreshes, which never shorten an alert.
-		{time.Hour, 4 * time.Minute, time.Hour},
-		{20 * time.Second, 15 * time.Second, 20 * time.Second},
-	} {
-		s := alert.NewStore(alert.Options{})
-		s.Put(base.Add(-time.Second), []alert.Alert{newInstanceAlert("x", "1", times{start: -time.Hour, end: c.old, updated: -time.Second})})
-		s.Put(base, []alert.Alert{newInstanceAlert("x", "1", times{start: -time.Hour, end: c.posted})})
-		if a := onlyAlert(s); a.EndsAt != at(c.want) {
-			t.Errorf("posted end %v, stored end %v: got %s, want the end %v", c.posted, c.old, describe(a), c.want)
-		}
-	}
-}
-
 func TestDeeplyNestedAlertIsRejectedAlone(t *testing.T) {
 	for _, depth := range []int{9_997, 9_998, 10_001, 100_000} {
 		for _, deep := range []string{

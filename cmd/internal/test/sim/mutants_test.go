@@ -30,6 +30,12 @@ func TestMutants(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			binary := filepath.Join(t.TempDir(), "mutant.test")
 			runBuilder(t, "-o", binary, "-mutant", name)
+			if _, test, ok := strings.Cut(menu, ":"); ok {
+				if out, _ := exec.Command(binary, "-test.run=^"+test+"$").CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+test) {
+					t.Fatalf("%s did not catch the mutant:\n%s", test, out)
+				}
+				return
+			}
 			if menu == "TestPages" {
 				catchInPages(t, binary)
 				return

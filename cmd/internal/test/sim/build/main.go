@@ -50,6 +50,9 @@ func main() {
 		if m.faults == pagesTest {
 			o = options{out: *out, pkg: "tocsin/dispatcher", race: *race}
 		}
+		if dir, _, ok := strings.Cut(m.faults, ":"); ok {
+			o = options{out: *out, pkg: "tocsin/" + dir, race: *race}
+		}
 		o.patches = append(o.patches, m.patches...)
 	}
 	if err := build(o); err != nil {
