@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/policy/ack"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -20,7 +20,7 @@ import (
 
 func newAckCmd(s Streams) *cobra.Command {
 	var req apitypes.CreateAckRequest
-	var duration string
+	duration := 8 * time.Hour
 	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "ack MATCHER...",
 		Short: "Acknowledge alerts to stop repeat notifications",
@@ -37,17 +37,13 @@ func newAckCmd(s Streams) *cobra.Command {
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
 	fs.StringVarP(&req.Comment, "comment", "c", "", "Comment to show with the acknowledgement.")
-	fs.StringVarP(&duration, "duration", "d", "8h", "Maximum duration, such as 30m or 2h.")
+	fs.VarP(walltime.NewDurationFlag(&duration, time.Second), "duration", "d", "Maximum duration, such as 30m or 2h.")
 	fs.StringVarP(&req.By, "author", "a", "", "Author of the acknowledgement. Defaults to the token's name, or to your user name.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		d, err := model.ParseDuration(duration)
-		if err != nil || d <= 0 {
-			return usageErrorf("--duration %q is not a duration such as 30m or 2h", duration)
-		}
 		if _, err := r.con.parseMatchers(args); err != nil {
 			return err
 		}
-		req.TTL, req.Matchers = int64(time.Duration(d).Seconds()), expandMatchers(args)
+		req.TTL, req.Matchers = int64(duration.Seconds()), expandMatchers(args)
 		req.By = r.author(req.By)
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, req) })
 	}

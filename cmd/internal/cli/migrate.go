@@ -11,6 +11,7 @@ import (
 
 	"tocsin/cmd/internal/migrate"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/httpapi/client"
 )
 
@@ -55,7 +56,8 @@ func newMigrateCheckCmd(s Streams) *cobra.Command {
 	fs.StringVar(&source.ConfigFile, "config", "", "Alertmanager's configuration file. By default, the configuration is read from its API.")
 	fs.StringVar(&source.Flags, "flags", "", "Alertmanager's command line, such as ExecStart= from its unit file. By default, it is detected.")
 	fs.StringVarP(&r.con.output, "output", "o", formatTable, "Output format: table or json.")
-	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "Timeout for API requests.")
+	r.timeout = 30 * time.Second
+	fs.Var(walltime.NewDurationFlag(&r.timeout, 0), "timeout", "Timeout for API requests.")
 	return cmd
 }
 

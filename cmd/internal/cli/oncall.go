@@ -113,7 +113,7 @@ func newOverrideCmd(r *remote) *cobra.Command {
 		Args:              argsBetween(2, 2, "a rotation and one of its members"),
 		ValidArgsFunction: r.completeRotation(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if times.duration == "" && times.end == "" {
+			if times.duration == 0 && times.end == "" {
 				return usageErrorf("the override has no end\nHint: add -d 12h, for example, or --end")
 			}
 			if r.con.chosenZone == nil && (walltime.NeedsZone(times.start) || walltime.NeedsZone(times.end)) {
@@ -146,7 +146,7 @@ func newOverrideCmd(r *remote) *cobra.Command {
 			})
 		},
 	}
-	times.register(cmd, r.con, "override", "", "that of the rotation")
+	times.register(cmd, r.con, "override", 0, "that of the rotation")
 	cmd.Flags().StringVarP(&req.Comment, "comment", "c", "", "Reason for the override.")
 	cmd.Flags().StringVarP(&req.By, "author", "a", "", "Author of the override. Defaults to the token's name, or to your user name.")
 	return cmd

@@ -3,7 +3,6 @@ package cli
 import (
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/text/walltime"
@@ -11,19 +10,22 @@ import (
 
 // periodFlags holds the flags that set when a silence or an override starts and ends.
 type periodFlags struct {
-	start, end, duration string
+	start, end string
+	// duration is zero if the flag has no default and is not set.
+	duration time.Duration
 	// noun names the object in messages.
 	noun string
 	con  *console
 }
 
 // register adds the flags, including --zone. defaultZone is as for registerZone.
-func (times *periodFlags) register(cmd *cobra.Command, con *console, noun, duration, defaultZone string) {
+func (times *periodFlags) register(cmd *cobra.Command, con *console, noun string, duration time.Duration, defaultZone string) {
 	times.con = con
 	times.noun = noun
+	times.duration = duration
 	con.registerZone(cmd, defaultZone)
 	fs := cmd.Flags()
-	fs.StringVarP(&times.duration, "duration", "d", duration, "Duration of the "+noun+", such as 1h30m or 2d, from now or from a future start.")
+	fs.VarP(walltime.NewDurationFlag(&times.duration, time.Millisecond), "duration", "d", "Duration of the "+noun+", such as 1h30m or 2d, from now or from a future start.")
 	fs.StringVar(&times.start, "start", "", "Start time of the "+noun+", such as "+timeForms+".")
 	fs.StringVar(&times.end, "end", "", "End time of the "+noun+", in the format of --start. Overrides --duration.")
 }
@@ -57,12 +59,8 @@ func (times *periodFlags) apply(startsAt, endsAt *time.Time, now time.Time) erro
 	switch {
 	case !end.IsZero():
 		*endsAt = end
-	case times.duration != "":
-		d, err := model.ParseDuration(times.duration)
-		if err != nil || d <= 0 {
-			return usageErrorf("--duration %q is not a duration such as 1h30m or 2d", times.duration)
-		}
-		*endsAt = from.Add(time.Duration(d))
+	case times.duration != 0:
+		*endsAt = from.Add(times.duration)
 	}
 	if !endsAt.After(*startsAt) {
 		return usageErrorf("the %s would end at %s, before it begins at %s", times.noun, times.con.formatLocal(*endsAt), times.con.formatLocal(*startsAt))

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/cluster/nodeauth"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -60,7 +61,8 @@ func newJoinTokenCreateCmd(r *remote) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.DurationVar(&o.ttl, "ttl", time.Hour, "Lifetime of the token. With --offline, the token never expires by default.")
+	o.ttl = time.Hour
+	fs.Var(walltime.NewDurationFlag(&o.ttl, 0), "ttl", "Lifetime of the token. With --offline, the token never expires by default.")
 	fs.IntVar(&o.uses, "uses", 1, "Number of nodes that may join with the token, or 0 for no limit. Not valid with --offline.")
 	fs.BoolVar(&o.offline, "offline", false, "Create a token for a cluster that does not exist yet. No node is contacted.")
 	fs.StringVar(&o.secretPath, "out", "", "New file to write the token to, with mode 0600, instead of printing it.")

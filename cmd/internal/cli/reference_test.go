@@ -96,11 +96,8 @@ func flagAsMarkdown(f *pflag.Flag) string {
 	usage = regexp.MustCompile(`'tocsin help ([a-z-]+)'`).ReplaceAllString(usage, "[$1]($1.md)")
 	usage = regexp.MustCompile(`'(tocsin [^']+)'`).ReplaceAllString(usage, "`$1`")
 	facts, value := f.Value.Type(), f.DefValue
-	switch facts {
-	case "stringArray":
+	if facts == "stringArray" {
 		facts, value = "string", strings.Trim(value, "[]")
-	case "duration":
-		value = regexp.MustCompile(`(h)0m0s$|(m)0s$`).ReplaceAllString(value, "$1$2")
 	}
 	if value != "" {
 		facts += ", default `" + value + "`"

@@ -13,6 +13,7 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
@@ -44,7 +45,8 @@ func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	fs.StringVar(&r.httpConfigFile, "http.config.file", "", "File with a CA, a client certificate, credentials or a proxy, as for amtool and promtool.")
 	fs.StringVarP(&r.con.output, "output", "o", formatTable, "Output format: table, wide (no truncation) or json.")
 	fs.BoolVar(&r.con.utc, "utc", false, "Show absolute times in UTC instead of relative or local times.")
-	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "Timeout for API requests.")
+	r.timeout = 30 * time.Second
+	fs.Var(walltime.NewDurationFlag(&r.timeout, 0), "timeout", "Timeout for API requests.")
 	return cmd, r
 }
 

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 func TestTopLevelCommandsHaveASection(t *testing.T) {
@@ -29,4 +31,28 @@ func TestHelpTextFormat(t *testing.T) {
 		}
 	}
 	check(newRootCmd(Streams{}))
+}
+
+func TestDurationFlagsTakeDays(t *testing.T) {
+	names := []string{"duration", "for", "ttl", "timeout", "within"}
+	found := 0
+	var visit func(cmd *cobra.Command)
+	visit = func(cmd *cobra.Command) {
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Value.Type() != "duration" && !slices.Contains(names, f.Name) {
+				return
+			}
+			found++
+			if err := f.Value.Set("1d"); err != nil || f.Value.String() != "24h" {
+				t.Errorf("%s --%s 1d: got %s, %v; want 24h from a walltime.DurationFlag", cmd.CommandPath(), f.Name, f.Value, err)
+			}
+		})
+		for _, child := range cmd.Commands() {
+			visit(child)
+		}
+	}
+	visit(newRootCmd(Streams{}))
+	if found < len(names) {
+		t.Errorf("found %d duration flags, want at least %d", found, len(names))
+	}
 }

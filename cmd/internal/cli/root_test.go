@@ -37,7 +37,7 @@ func TestExitCodes(t *testing.T) {
 		{[]string{"alert", "query", "a=~("}, 2, "matcher"},
 		{[]string{"alert", "add"}, 2, "requires at least one name=value label"},
 		{[]string{"silence", "add", "foo"}, 2, "a comment is required\nHint: give the reason with -c"},
-		{[]string{"silence", "add", "foo", "-c", "x", "-d", "soon"}, 2, `--duration "soon"`},
+		{[]string{"silence", "add", "foo", "-c", "x", "-d", "soon"}, 2, `not a duration such as`},
 		{[]string{"alert", "query", "--address", refusing.URL}, 1, "no quorum: the cluster has no leader\nHint: check `tocsin status`, then try again"},
 		{[]string{"alert", "query", "--address", "127.0.0.1:1"}, 1, "check that the node is running, or select another node with --address or TOCSIN_ADDRESS"},
 		{[]string{"server", "--no-such"}, 1, "unknown flag: --no-such"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -33,10 +34,10 @@ func newSilenceAddCmd(r *remote) *cobra.Command {
 		Args: argsBetween(1, -1, "at least one matcher"),
 		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &flags, args) },
 	}
-	flags.times.register(cmd, r.con, "silence", "1h", machineZone)
+	flags.times.register(cmd, r.con, "silence", time.Hour, machineZone)
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
-	flags.rule.register(fs, &flags.times.duration)
+	flags.rule.register(fs)
 	fs.BoolVar(&flags.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
 	fs.StringVarP(&flags.author, "author", "a", "", "Author of the silence. Defaults to the token's name, or to your user name.")
 	fs.StringVarP(&flags.comment, "comment", "c", "", "Reason for the silence.")

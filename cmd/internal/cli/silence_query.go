@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/httpapi/client"
 )
 
@@ -16,7 +16,7 @@ import (
 type silenceQueryFlags struct {
 	expired, idsOnly bool
 	createdBy, id    string
-	within           string
+	within           time.Duration
 }
 
 func newSilenceQueryCmd(r *remote) *cobra.Command {
@@ -31,10 +31,7 @@ func newSilenceQueryCmd(r *remote) *cobra.Command {
 			if _, err := r.con.parseMatchers(args); err != nil {
 				return err
 			}
-			keep, err := q.predicate(r.con.now())
-			if err != nil {
-				return err
-			}
+			keep := q.predicate(r.con.now())
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				all, err := c.Silences(ctx, expandMatchers(args))
 				if err != nil {
@@ -57,32 +54,24 @@ func newSilenceQueryCmd(r *remote) *cobra.Command {
 	fs.BoolVarP(&q.idsOnly, "quiet", "q", false, "Only show IDs.")
 	fs.StringVar(&q.createdBy, "created-by", "", "Filter by author.")
 	fs.StringVar(&q.id, "id", "", "Filter by ID.")
-	fs.StringVar(&q.within, "within", "", "Show only silences that end within this duration or, with --expired, ended within it.")
+	fs.Var(walltime.NewDurationFlag(&q.within, time.Millisecond), "within", "Show only silences that end within this duration or, with --expired, ended within it.")
 	return cmd
 }
 
 // predicate returns a function that reports whether a silence passes the filters at the given time.
-func (q *silenceQueryFlags) predicate(now time.Time) (func(client.Silence) bool, error) {
-	var within time.Duration
-	if q.within != "" {
-		d, err := model.ParseDuration(q.within)
-		if err != nil || d <= 0 {
-			return nil, usageErrorf("--within %q is not a duration such as 2h", q.within)
-		}
-		within = time.Duration(d)
-	}
+func (q *silenceQueryFlags) predicate(now time.Time) func(client.Silence) bool {
 	return func(s client.Silence) bool {
 		remaining := s.EndsAt.Sub(now)
 		switch {
 		case (remaining < 0 && !toModelSilence(&s).Repeats()) != q.expired:
 			return false
-		case within != 0 && remaining.Abs() > within:
+		case q.within != 0 && remaining.Abs() > q.within:
 			return false
 		case q.createdBy != "" && q.createdBy != s.CreatedBy:
 			return false
 		}
 		return q.id == "" || q.id == s.ID
-	}, nil
+	}
 }
 
 func silenceIDs(silences []client.Silence) []string {

@@ -23,10 +23,10 @@ type ruleFlags struct {
 	untilResolved bool
 }
 
-func (f *ruleFlags) register(fs *pflag.FlagSet, duration *string) {
+func (f *ruleFlags) register(fs *pflag.FlagSet) {
 	fs.StringVar(&f.every, "every", "", `Weekly or daily schedule, such as "tue 22:00", "mon-fri 02:30", "sat,sun 06:00" or "day 03:00".`)
 	fs.StringVar(&f.rrule, "rrule", "", `Schedule as an RFC 5545 rule, such as "FREQ=MONTHLY;BYDAY=2TU;BYHOUR=22".`)
-	fs.StringVar(duration, "for", *duration, "Length of each window. Alias for --duration.")
+	fs.Var(fs.Lookup("duration").Value, "for", "Length of each window. Alias for --duration.")
 	fs.BoolVar(&f.untilResolved, "until-resolved", false, "Expire the silence once no matching alert has fired for 10m, and after 7d or --duration at the latest.")
 }
 
@@ -47,7 +47,7 @@ func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet, zone *time.Location) 
 	case f.untilResolved:
 		flags.annotations = append(flags.annotations, model.SilenceUntil+"="+model.UntilResolved)
 		if !fs.Changed("duration") && !fs.Changed("for") {
-			flags.times.duration = silence.MaxUntilResolved.String()
+			flags.times.duration = silence.MaxUntilResolved
 		}
 	}
 	return nil

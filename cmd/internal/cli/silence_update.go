@@ -3,11 +3,10 @@ package cli
 import (
 	"cmp"
 	"strings"
-	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/httpapi/client"
 )
 
@@ -26,7 +25,7 @@ func newSilenceUpdateCmd(r *remote) *cobra.Command {
 			}})
 		},
 	}
-	times.register(cmd, r.con, "silence", "", machineZone)
+	times.register(cmd, r.con, "silence", 0, machineZone)
 	cmd.Flags().StringVarP(&comment, "comment", "c", "", "New comment.")
 	return r.withSilenceArgs(cmd)
 }
@@ -39,12 +38,12 @@ func newSilenceExtendCmd(r *remote) *cobra.Command {
 		Example: "  tocsin silence extend 2080 +2h\n  tocsin silence extend cluster=eu-west-1 +30m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			last := len(args) - 1
-			extension, err := model.ParseDuration(strings.TrimPrefix(args[last], "+"))
+			extension, err := walltime.ParseDuration(strings.TrimPrefix(args[last], "+"))
 			if err != nil || extension <= 0 || last == 0 {
 				return usageErrorf("expected silences followed by a duration, such as: tocsin silence extend 2080 +2h")
 			}
 			return r.changeSilences(cmd, args[:last], silenceChange{write: r.rescheduleSilence, edit: func(s *client.Silence) error {
-				s.EndsAt = s.EndsAt.Add(time.Duration(extension))
+				s.EndsAt = s.EndsAt.Add(extension)
 				return nil
 			}})
 		},

@@ -23,7 +23,7 @@ const snapshotTimeout = 10 * time.Minute
 func newSnapshotCmd(s Streams) *cobra.Command {
 	cmd, r := withRemoteFlags(newParentCmd("snapshot", "Save, inspect and restore backups"), s)
 	r.timeout = snapshotTimeout
-	cmd.PersistentFlags().Lookup("timeout").DefValue = snapshotTimeout.String()
+	cmd.PersistentFlags().Lookup("timeout").DefValue = cmd.Flag("timeout").Value.String()
 	cmd.AddCommand(newSnapshotSaveCmd(r), newSnapshotInspectCmd(r), newSnapshotRestoreCmd(r), newSnapshotScheduleCmd(r))
 	return cmd
 }

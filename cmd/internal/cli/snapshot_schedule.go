@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -23,7 +24,7 @@ func newSnapshotScheduleCmd(r *remote) *cobra.Command {
 		Args:  noArgs,
 	}
 	fs := cmd.Flags()
-	fs.DurationVar(&every, "every", 0, "Interval between backups. At least 1m.")
+	fs.Var(walltime.NewDurationFlag(&every, 0), "every", "Interval between backups. At least 1m.")
 	fs.IntVar(&s.Keep, "keep", 24, "Number of backups to keep on each node.")
 	fs.StringVar(&s.Dir, "dir", "backups", "Backup directory on each node. A relative path is resolved against the data directory.")
 	fs.StringArrayVar(&s.Recipients, "recipient", nil, "Public age key (age1...) to encrypt the backups for. May be repeated.")

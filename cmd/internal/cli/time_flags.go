@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/text/walltime"
@@ -122,8 +121,8 @@ func (con *console) parseRange(sinceText, untilText string) (since, until time.T
 }
 
 func (con *console) parseTimeOrAge(flag, text string, parse timeParser, from time.Time) (time.Time, error) {
-	if age, err := model.ParseDuration(text); err == nil {
-		return con.now().Add(-time.Duration(age)), nil
+	if age, err := walltime.ParseDuration(text); err == nil && age >= 0 {
+		return con.now().Add(-age), nil
 	}
 	t, err := con.confirmTime(flag, text, parse, from)
 	if err != nil {

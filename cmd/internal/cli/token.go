@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	prommodel "github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -25,7 +25,8 @@ do everything, and partner is for a partner cluster. See "tocsin help access".`
 
 // tokenFlags holds the flags of `token create`.
 type tokenFlags struct {
-	name, role, team, ttl, secretPath string
+	name, role, team, secretPath string
+	ttl                          time.Duration
 }
 
 func newTokenCreateCmd(r *remote) *cobra.Command {
@@ -48,7 +49,7 @@ func newTokenCreateCmd(r *remote) *cobra.Command {
 	fs.StringVar(&f.name, "name", "", "Name of the token, such as the user or service that holds it.")
 	fs.StringVar(&f.role, "role", "", "Role of the token: ingest, viewer, operator, admin or partner.")
 	fs.StringVar(&f.team, "team", "", "Team to restrict the token's changes to. See \"tocsin help teams\".")
-	fs.StringVar(&f.ttl, "ttl", "0", "Lifetime of the token, such as 90d. With 0, it never expires.")
+	fs.Var(walltime.NewDurationFlag(&f.ttl, 0), "ttl", "Lifetime of the token, such as 90d. With 0, it never expires.")
 	fs.StringVar(&f.secretPath, "to", "", "New file to write the secret to, with mode 0600, instead of printing it.")
 	return cmd
 }
@@ -60,16 +61,12 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 	if f.role == "" {
 		return usageErrorf("%s requires --role: ingest, viewer, operator, admin or partner", cmd.CommandPath())
 	}
-	ttl, err := prommodel.ParseDuration(f.ttl)
-	if err != nil {
-		return usageErrorf("--ttl: %v", err)
-	}
 	secretOut, err := createSecretFile("--to", f.secretPath)
 	if err != nil {
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		t, err := c.CreateToken(ctx, apitypes.CreateTokenRequest{Name: f.name, Role: f.role, Team: f.team, TTL: int64(time.Duration(ttl).Seconds())})
+		t, err := c.CreateToken(ctx, apitypes.CreateTokenRequest{Name: f.name, Role: f.role, Team: f.team, TTL: int64(f.ttl.Seconds())})
 		if err != nil {
 			return secretOut.discard(err)
 		}

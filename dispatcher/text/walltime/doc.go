@@ -1,2 +1,2 @@
-// Package walltime parses the times that people type into commands and forms, such as "22:00".
+// Package walltime parses the times, durations and time zones that people type into commands and forms.
 package walltime
