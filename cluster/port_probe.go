@@ -64,3 +64,9 @@ func (n *Node) probeTCP(ctx context.Context, address string) error {
 	}
 	return c.Close()
 }
+
+// IsTocsin reports whether address is the cluster port of a Tocsin node, which may be of any cluster.
+func (n *Node) IsTocsin(ctx context.Context, address string) bool {
+	_, err := n.enrollClient.Identify(ctx, address)
+	return err == nil
+}

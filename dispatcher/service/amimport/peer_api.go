@@ -3,11 +3,13 @@ package amimport
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/prometheus/alertmanager/silence/silencepb"
@@ -29,6 +31,9 @@ const (
 	maxSilenceBytes  = 1 << 20
 	maxMetricsBytes  = 32 << 20
 )
+
+// errAPIClosed means that a peer's web port has refused a request.
+var errAPIClosed = errors.New("the web port requires TLS or a password")
 
 // peerAPI is a client for the HTTP API of a peer. It sends only GET requests, and follows no redirects.
 type peerAPI struct {
@@ -62,6 +67,10 @@ func (a peerAPI) identify(ctx context.Context, address string) (peerKind, error)
 		return otherPeer, err
 	}
 	resp.Body.Close()
+	// A port that requires TLS responds to plain HTTP with 400.
+	if slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden}, resp.StatusCode) {
+		return otherPeer, errAPIClosed
+	}
 	isTocsin := resp.StatusCode != http.StatusNotFound
 	if isTocsin && !a.findUnclustered {
 		return otherPeer, nil

@@ -2,6 +2,7 @@ package amimport
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -33,6 +34,8 @@ type PeerOptions struct {
 	Transport http.RoundTripper
 	// PullState returns the gossip state of the peer with the given address.
 	PullState func(ctx context.Context, address string) ([]byte, error)
+	// IsTocsin reports whether a Tocsin node responds at the given address.
+	IsTocsin func(ctx context.Context, address string) bool
 	// Unclustered extends the copy to the silences of Tocsin peers without a cluster port. Such a peer
 	// is the first pod of a StatefulSet that is being scaled up, and joins only after its restart.
 	Unclustered bool
@@ -188,6 +191,9 @@ func (p *peerPoller) read(ctx context.Context, address string, state *peer) {
 	api := peerAPI{transport: p.opts.Transport, url: p.opts.APIURL(address), findUnclustered: p.opts.Unclustered}
 	kind, err := api.identify(ctx, address)
 	switch {
+	case errors.Is(err, errAPIClosed):
+		p.readWithoutAPI(ctx, address, state)
+		return
 	case kind == otherPeer:
 		state.ignored = err == nil
 		return
@@ -214,6 +220,27 @@ func (p *peerPoller) read(ctx context.Context, address string, state *peer) {
 	}
 	if silencesErr != nil {
 		p.log.Warn("Failed to copy silences from a peer", "peer", address, "err", silencesErr)
+	}
+}
+
+// readWithoutAPI is like read, for a peer whose web port is closed to this node. Only an Alertmanager
+// hands out its gossip state, and that has the silences too.
+func (p *peerPoller) readWithoutAPI(ctx context.Context, address string, state *peer) {
+	identifyCtx, cancel := context.WithTimeout(ctx, identifyTimeout)
+	defer cancel()
+	if p.opts.IsTocsin(identifyCtx, address) { // it would log an unencrypted request as a problem
+		state.ignored = true
+		return
+	}
+	switch err := p.readGossipState(ctx, address); {
+	case err == nil:
+		if state.lastSeen.IsZero() {
+			p.log.Info("Copying silences and notification log from an Alertmanager peer", "peer", address)
+		}
+		state.lastSeen = time.Now()
+	case ctx.Err() == nil && time.Since(state.warned) >= warnInterval:
+		state.warned = time.Now()
+		p.log.Warn("Failed to copy silences from a peer", "peer", address, "err", errors.Join(errAPIClosed, err))
 	}
 }
 

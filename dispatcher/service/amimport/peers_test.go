@@ -32,6 +32,8 @@ type fakePeer struct {
 	mu        sync.Mutex
 	responses map[string]string // by path; nil while the peer is down
 	state     []byte            // nil if the gossip state cannot be read
+	refusal   int               // if set, the status of every response
+	isTocsin  bool
 }
 
 func alertmanagerResponses(silences ...string) map[string]string {
@@ -67,6 +69,10 @@ func (p *fakePeer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w := httptest.NewRecorder()
 	body, ok := p.responses[r.URL.Path]
+	if p.refusal != 0 {
+		w.WriteHeader(p.refusal)
+		return w.Result(), nil
+	}
 	if !ok {
 		w.WriteHeader(http.StatusNotFound)
 	}
@@ -87,6 +93,7 @@ func (c *testCluster) copyFrom(p *fakePeer, dir string) (ready, ended chan struc
 			Addresses: func() []string { return []string{peerAddress} },
 			APIURL:    func(string) string { return "http://10.0.0.1:9093" },
 			Transport: p, Unclustered: true,
+			IsTocsin: func(context.Context, string) bool { return p.isTocsin },
 			PullState: func(context.Context, string) ([]byte, error) {
 				if p.state == nil {
 					return nil, io.EOF
@@ -244,6 +251,31 @@ func TestCopyFromTocsinPeer(t *testing.T) {
 			<-ended
 			if s, copied := c.Log.Machine.View().Silence("s1"); copied != wantCopy || copied && len(s.MatcherSets) != 2 {
 				t.Errorf("cluster status %s: the silence is %+v, want a copy with both matcher sets: %t", status, s, wantCopy)
+			}
+		})
+	}
+}
+
+func TestCopyFromPeerWithClosedWebPort(t *testing.T) {
+	for name, p := range map[string]*fakePeer{
+		"password": {refusal: http.StatusUnauthorized},
+		"TLS":      {refusal: http.StatusBadRequest},
+		"Tocsin":   {refusal: http.StatusUnauthorized, isTocsin: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			data, err := os.ReadFile(filepath.Join(alertmanagerDir(t, time.Now(), "kept", 1), silencesFile))
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.responses = alertmanagerResponses()
+			p.state, _ = proto.Marshal(&clusterpb.FullState{Parts: []*clusterpb.Part{{Key: silencesPart, Data: data}}})
+			c := newTestCluster(t, importYAML)
+			ready, ended := c.copyFrom(p, t.TempDir())
+			close(ready)
+			p.serve(nil)
+			<-ended
+			if _, copied := c.Log.Machine.View().Silence("s1"); copied == p.isTocsin {
+				t.Errorf("%s: the silence was copied: %t, want %t", name, copied, !p.isTocsin)
 			}
 		})
 	}
