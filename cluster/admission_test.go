@@ -354,3 +354,32 @@ func TestForwardedAddressIsNotBlamedOnSecrets(t *testing.T) {
 		stopAll(nodes...)
 	})
 }
+
+// withUnreadSecrets configures a node whose only secrets are in files that it cannot read.
+var withUnreadSecrets = withConfiguration(enroll.Secrets{Needed: true, NeverRead: true})
+
+func TestNewNodesWithUnreadSecretsBootstrap(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		start := func(i int) *node { return h.start(i, withPeers(1, 2, 3), withUnreadSecrets) }
+		a, b := start(1), start(2)
+		h.awaitOneCluster(time.Minute, a, b)
+		stranger := h.start(4, withPeers(1), withUnreadSecrets)
+		h.assertRefused(stranger, a, unlisted(4, 1))
+		late := start(3)
+		h.awaitOneCluster(time.Minute, a, b, late)
+		stopAll(stranger, a, b, late)
+	})
+}
+
+// A member that has lost its secret files does not open a cluster whose other members may have them.
+func TestUnreadSecretsDoNotOpenAnExistingCluster(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes(withSecrets("a"))
+		nodes[0].stop()
+		member := h.start(1, withPeers(1, 2, 3, 4), withUnreadSecrets)
+		h.awaitOneCluster(time.Minute, member, nodes[1], nodes[2])
+		applicant := h.start(4, withPeers(1), withUnreadSecrets)
+		h.assertRefused(applicant, member, unprovable)
+		stopAll(applicant, member, nodes[1], nodes[2])
+	})
+}

@@ -62,7 +62,7 @@ func (srv *Server) admit(ctx context.Context, app applicant) (key *nodeauth.Proo
 
 // checkWithoutToken applies the second and third rules. The error is a *refusal or errNoConfiguration.
 func (srv *Server) checkWithoutToken(ctx context.Context, app applicant) error {
-	secrets, known := srv.m.opts.Secrets()
+	secrets, known := srv.m.secrets()
 	if !known {
 		return errNoConfiguration
 	}

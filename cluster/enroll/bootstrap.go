@@ -51,6 +51,7 @@ func (cl *Client) Invite(ctx context.Context, address string, v lifecycle.Voter,
 	if resp.Node != v.ID {
 		return fmt.Errorf("%w: %s", transport.ErrOtherNode, resp.Node)
 	}
+	cl.m.recordAttempt(proposal.Cluster)
 	if err := cl.m.CreateKey(proposal.Cluster); err != nil {
 		return err
 	}
@@ -86,6 +87,7 @@ func (srv *Server) handleInvite(ctx context.Context, app applicant) error {
 	if !srv.lifecycle.IsPromised(proposal.Cluster) {
 		return transport.Refusef("this node has joined another cluster meanwhile")
 	}
+	srv.m.recordAttempt(proposal.Cluster)
 	if err := srv.m.install(*next.Grant, ec.RemoteAddr().String()); err != nil {
 		return err
 	}

@@ -118,7 +118,7 @@ func (cl *Client) apply(ctx context.Context, address string, a Application, toke
 // fileProofFor returns the part of the main file in an application. During the open period, any cluster
 // can call this node, so one without secrets moves by itself only to a cluster with the same file.
 func (cl *Client) fileProofFor(a Application) fileProof {
-	secrets, _ := cl.m.opts.Secrets()
+	secrets, _ := cl.m.secrets()
 	if a.Automatic && len(secrets.Own) == 0 && !cl.m.JoinPolicy().OpenUntil.IsZero() {
 		return fileDemanded
 	}
@@ -142,7 +142,7 @@ func (cl *Client) trustedToken() *nodeauth.Token {
 // byOwnPolicy discounts a peer's proof if this node would demand a token of an applicant, and has
 // used none.
 func (cl *Client) byOwnPolicy(cred credential, proof peerProof) peerProof {
-	secrets, _ := cl.m.opts.Secrets()
+	secrets, _ := cl.m.secrets()
 	needsToken := cl.m.JoinPolicy().Require == model.RequireToken || secrets.Needed && len(secrets.Own) == 0
 	if needsToken && cred.token == "" && !cl.m.UsesExternalCertificates() {
 		return provedNothing

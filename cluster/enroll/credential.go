@@ -92,7 +92,7 @@ func (cl *Client) newCredential(ec *conn, token *nodeauth.Token, file fileProof)
 		cred.token = token.ID.String()
 		return cred, nil
 	}
-	secrets, known := cl.m.opts.Secrets()
+	secrets, known := cl.m.secrets()
 	if len(secrets.Own) > 0 || known && file != withoutFile {
 		return cl.requestChallenges(ec, secrets, file)
 	}
@@ -103,7 +103,7 @@ func (cl *Client) newCredential(ec *conn, token *nodeauth.Token, file fileProof)
 // show the operator if they fail to.
 func (cl *Client) RequiredProof() (proof, advice string) {
 	const useToken = "run `tocsin raft token create --offline --out join.token` once, and start all nodes with --cluster.join-token-file=join.token"
-	switch secrets, known := cl.m.opts.Secrets(); {
+	switch secrets, known := cl.m.secrets(); {
 	case cl.m.opts.JoinToken != nil:
 		return "the same --cluster.join-token-file", "give all nodes the same file"
 	case !known:

@@ -26,7 +26,7 @@ func (m *Manager) JoinPolicy() model.JoinPolicy {
 	p, _ := m.storedPolicy()
 	cfg, raftRunning := m.opts.Raft.Configuration()
 	p.Unproven = slices.DeleteFunc(p.Unproven, func(id model.NodeID) bool { return !cfg.Has(id) })
-	secrets, known := m.opts.Secrets()
+	secrets, known := m.secrets()
 	switch {
 	case p.Require != model.RequireConfiguration, !m.opts.Now().Before(p.OpenUntil), !raftRunning, len(cfg.Servers) >= openMembers,
 		!known, secrets.ClosedAPI, m.opts.Kubernetes, len(backup.ForksOf(m.opts.Machine.View())) > 0:

@@ -67,6 +67,8 @@ type Manager struct {
 	changed chan struct{} // signaled when the replicated records change
 	// applied reports the keys that both TLS and gossip have received.
 	applied atomic.Pointer[nodeauth.Report]
+	// lastAttempt is nil unless this process has bootstrapped a cluster with other nodes.
+	lastAttempt atomic.Pointer[attempt]
 }
 
 // NewManager returns a Manager. Nothing runs before Run.

@@ -27,6 +27,8 @@ type Secrets struct {
 	// Needed is set if the cluster holds any secret, even if only in a team's file or an old version.
 	// If Accepted is empty then, an applicant needs a token.
 	Needed bool
+	// NeverRead is set if the only secrets are in files, and this process has never been able to read one.
+	NeverRead bool
 	// File is a digest of the main file from which Own was taken. It is as secret as that file.
 	File string
 	// ClosedAPI is set if anonymous requests may do less than by default.
@@ -147,7 +149,7 @@ func (cl *Client) requestChallenges(ec *conn, secrets Secrets, file fileProof) (
 // challenge to an applicant that secrets would not admit.
 func (srv *Server) sendChallenges(ctx context.Context, app applicant) (paces []*nodeauth.Pace, err error) {
 	var resp response
-	secrets, known := srv.m.opts.Secrets()
+	secrets, known := srv.m.secrets()
 	sets, file := secrets.Accepted, app.request.File
 	app.conn.coversFile = file == fileDemanded || file == fileOffered && srv.needsSameFile(ctx, app.request)
 	if app.conn.coversFile && known && !secrets.Needed {

@@ -204,7 +204,7 @@ func (srv *Server) handleDescribe(ctx context.Context, app applicant) error {
 	}
 	node := srv.lifecycle.Describe()
 	node.RefusesAddress = app.conn.addressRefused
-	secrets, known := srv.m.opts.Secrets()
+	secrets, known := srv.m.secrets()
 	needsProof := !known || secrets.Needed || policy.Require == model.RequireToken
 	if key == nil && needsProof && !srv.m.UsesExternalCertificates() {
 		node.Pod = nil

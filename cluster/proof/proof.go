@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -44,6 +45,8 @@ type Tracker struct {
 	// historyHasSecrets caches the result of stateHasSecrets for the version historyRev.
 	historyHasSecrets bool
 	historyRev        uint64
+	// hasSeenSecrets is set once any secret was readable, or may have been in a file that did not parse.
+	hasSeenSecrets bool
 }
 
 // New returns a Tracker. It reads the secrets once before it returns.
@@ -119,6 +122,8 @@ func (p *Tracker) Refresh() {
 		}
 		p.files.addTo(&s)
 	}
+	p.hasSeenSecrets = p.hasSeenSecrets || len(s.Accepted) > 0 || v != nil && p.stateHasSecrets(v.Rev) || p.files.isUnparsed
+	s.NeverRead = s.Needed && !p.hasSeenSecrets
 	p.last.Store(&snapshot{rev: model.RevOf(v), secrets: s})
 }
 
@@ -161,6 +166,8 @@ type secretSource struct {
 	// sum identifies the configuration. problem is the text of the last error from reading its secrets.
 	sum     [sha256.Size]byte
 	problem string
+	// isUnparsed is set if that error is config.ErrUnparsed.
+	isUnparsed bool
 }
 
 // update reads the secrets of v. If a file has become unreadable, it keeps the previous secrets,
@@ -170,6 +177,7 @@ func (src *secretSource) update(v *model.ConfigVersion, opts Options) {
 		src.file = config.ContentDigest(v.YAML)
 	}
 	set, err := opts.Files.Secrets(v)
+	src.isUnparsed = errors.Is(err, config.ErrUnparsed)
 	if err == nil {
 		src.set, src.sum, src.problem = set, v.Sum(), ""
 		return

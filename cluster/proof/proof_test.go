@@ -214,3 +214,35 @@ func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestNeverRead(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	withKeyFile := "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key_file: " + path + "}]}]\n"
+	expect := func(when string, p *Tracker, want bool) {
+		t.Helper()
+		p.Refresh()
+		if s, _ := p.Secrets(); s.NeverRead != want || !s.Needed {
+			t.Errorf("%s: Secrets() = %+v, want Needed, and NeverRead = %t", when, s, want)
+		}
+	}
+	expect("invalid YAML", New(newProofFixture(t, "route: {").options()), false)
+
+	fixture := newProofFixture(t, withKeyFile)
+	p := New(fixture.options())
+	expect("without a cluster", p, true)
+	fixture.applyFile()
+	expect("with a cluster", p, true)
+	if err := os.WriteFile(path, []byte("key"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect("the file has appeared", p, false)
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	fixture.apply(model.ConfigVersion{YAML: []byte(withKeyFile + "# edited\n")})
+	expect("the file is gone again", p, false)
+
+	fixture.apply(model.ConfigVersion{YAML: []byte(configWithKey("old"))})
+	fixture.applyFile()
+	expect("an old version has a secret", New(fixture.options()), false)
+}

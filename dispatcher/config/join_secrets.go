@@ -20,8 +20,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// errUnparsed has no details, because the parser's error may quote a secret.
-var errUnparsed = errors.New("the configuration cannot be parsed; run `tocsin config check` to see why")
+// ErrUnparsed has no details, because the parser's error may quote a secret.
+var ErrUnparsed = errors.New("the configuration cannot be parsed; run `tocsin config check` to see why")
 
 // Secrets returns the secrets with which a node proves that it has a configuration, by their place in
 // it. They are the masked values of the main file and tocsin.yml in v, and the contents of the files
@@ -35,7 +35,7 @@ func (p Paths) Secrets(v *model.ConfigVersion) (secrets map[string]string, err e
 	}{{MainFile, dirs.BaseDir, v.YAML}, {ExtensionsFile, dirs.ExtensionsDir, v.Tocsin}} {
 		o := outlineOf(file.name, file.text)
 		if o.unparsed {
-			return secrets, errUnparsed
+			return secrets, ErrUnparsed
 		}
 		for _, s := range o.secrets {
 			secrets[file.name+":"+s.path] += s.text // a URL may hold several

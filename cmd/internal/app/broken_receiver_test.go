@@ -151,31 +151,16 @@ func TestPodsStartWithANewlyBrokenReceiver(t *testing.T) {
 	}
 }
 
-// If the only secret is unreadable, the pods cannot prove that they belong together. Each notifies on
-// its own until the file appears.
+// If the only secret is unreadable on all pods, they have nothing to prove, and still form a cluster.
 func TestPodsWithoutTheirOnlySecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		secret := filepath.Join(t.TempDir(), "url")
 		p := startPods(t, withShop("webhook_configs: [{url_file: "+secret+"}]"))
+		waitFor(t, time.Minute, "the pods form a cluster", func() bool { return len(p.nodes[0].Cluster().Raft.Voters()) == 3 })
 		p.wantNotification("Intact")
-		time.Sleep(5 * time.Minute)
-		for _, n := range p.nodes {
-			if state := n.Cluster().Status().Node.State; state != model.StateWaiting {
-				t.Errorf("%s is %s, want it to wait for a proof", n.ip, state)
-			}
-			for _, want := range []string{"reate the missing secret file", "--cluster.join-token-file", secret} {
-				if status := n.statusText(); !strings.Contains(status, want) {
-					t.Errorf("the status of %s lacks %q: %s", n.ip, want, status)
-				}
-			}
-		}
 		p.nodes[0].wantNamedAsBroken(t, true)
-		if err := p.nodes[0].Reload(socketContext(t.Context())); err != nil {
-			t.Errorf("reload without a cluster: %v", err)
-		}
 
 		writeFile(t, secret, hookURL+"?secret=a")
-		waitFor(t, 3*time.Minute, "the pods form a cluster", func() bool { return len(p.nodes[0].Cluster().Raft.Voters()) == 3 })
 		p.wantNotification("Shop")
 		time.Sleep(time.Minute)
 		p.nodes[0].wantNamedAsBroken(t, false)
