@@ -50,8 +50,8 @@ type Options struct {
 	// BootstrapExpect is the number of initial members. Zero means this node and all of Peers.
 	BootstrapExpect int
 	// AutoRecover enables the rules for pods in package lifecycle. It also makes a stopping node
-	// announce its shutdown and wait for a pending replacement, and makes the leader replace such a
-	// node without delay and remove pods that were scaled away.
+	// wait for a pending replacement, and makes the leader replace a stopped voter without delay and
+	// remove pods that were scaled away.
 	AutoRecover bool
 	// Kubernetes is set if the node runs in a pod. It must be set if AutoRecover is. See package enroll.
 	Kubernetes bool

@@ -266,3 +266,45 @@ func TestUnlistedMemberIsNotReplaced(t *testing.T) {
 		stopAll(nodes...)
 	})
 }
+
+func TestTwoNodesWithoutVolumesAreReplacedInTurn(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		start := func(i int) *node { return h.start(i, withPeers(1, 2), withSecrets("a")) }
+		nodes := []*node{start(1), start(2)}
+		h.awaitOneCluster(time.Minute, nodes...)
+		nodes[0].putSilence("kept")
+		for _, i := range []int{1, 0, 0, 1} { // both a follower and a leader stop
+			nodes[i].stop()
+			h.wipe(i + 1)
+			nodes[i] = start(i + 1)
+			h.awaitOneCluster(20*time.Second, nodes...)
+			if !nodes[i].hasSilence("kept") {
+				h.Fatalf("the replacement of node %d lacks the silence", i+1)
+			}
+		}
+		stopAll(nodes...)
+	})
+}
+
+// The node that has given up its vote must not form a second quorum if it returns alone.
+func TestDemotedNodeHasNoQuorumAlone(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		start := func(i int) *node { return h.start(i, withPeers(1, 2)) }
+		a, b := start(1), start(2)
+		h.awaitOneCluster(time.Minute, a, b)
+		a.stop()
+		b.putSilence("meanwhile")
+		b.stop()
+		a = start(1)
+		time.Sleep(2 * time.Minute)
+		if a.Raft.HasQuorum() {
+			h.Error("the demoted node has a quorum alone")
+		}
+		b = start(2)
+		h.awaitOneCluster(time.Minute, a, b)
+		if !a.hasSilence("meanwhile") {
+			h.Error("the returning node lacks the silence")
+		}
+		stopAll(a, b)
+	})
+}

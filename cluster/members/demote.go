@@ -9,9 +9,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// With automatic recovery, a voter that stops gives up its vote if the number of voters is even. The
-// remaining voters need one vote less for a quorum, so they keep it whenever the old set would have.
-// One of two pods thus has a quorum with which to admit the other's replacement, and a Deployment that
+// A voter that stops gives up its vote if the number of voters is even. The remaining voters need one
+// vote less for a quorum, so they keep it whenever the old set would have.
+// One of two nodes thus has a quorum with which to admit the other's replacement, and a Deployment that
 // starts new pods first does not collect dead voters.
 //
 // The node stays a member, because it cannot know whether it will return with its data. If it does,
@@ -21,7 +21,7 @@ import (
 // that is stopping leaves this to its successor.
 func (a *autopilot) demoteStopping(ctx context.Context) {
 	cfg := a.term.Configuration()
-	if !a.m.demotesOnShutdown(cfg) || a.m.peers.IsDraining() {
+	if !demotesOnShutdown(cfg) || a.m.peers.IsDraining() {
 		return
 	}
 	voters := cfg.Voters()
@@ -44,8 +44,8 @@ func (a *autopilot) demoteStopping(ctx context.Context) {
 }
 
 // demotesOnShutdown reports whether a voter that stops now should give up its vote.
-func (m *Manager) demotesOnShutdown(cfg consensus.Configuration) bool {
-	return m.opts.AutoRecover && len(cfg.Voters())%2 == 0
+func demotesOnShutdown(cfg consensus.Configuration) bool {
+	return len(cfg.Voters())%2 == 0
 }
 
 // awaitDemotion keeps this stopping node running until the leader has demoted it, or ctx ends. It
@@ -63,7 +63,7 @@ func (m *Manager) awaitDemotion(ctx context.Context) {
 // expectsDemotion reports whether this node should give up its vote, and another voter stays to lead.
 func (m *Manager) expectsDemotion() bool {
 	cfg, _ := m.raft.Configuration()
-	if !cfg.IsVoter(m.self) || !m.demotesOnShutdown(cfg) || !m.hasRecentQuorum() {
+	if !cfg.IsVoter(m.self) || !demotesOnShutdown(cfg) || !m.hasRecentQuorum() {
 		return false
 	}
 	return slices.ContainsFunc(cfg.Voters(), func(id model.NodeID) bool { return id != m.self && m.isPromotable(id) })

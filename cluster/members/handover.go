@@ -11,11 +11,11 @@ import (
 )
 
 // HandOver transfers leadership before this node stops, so that the other nodes need not wait for
-// an election timeout. It blocks for at most four seconds, or for at most 20 seconds if automatic
+// an election timeout. It blocks for at most five seconds, or for at most 20 seconds if automatic
 // recovery is enabled.
 func (m *Manager) HandOver(ctx context.Context) {
+	m.peers.AnnounceShutdown(ctx)
 	if m.opts.AutoRecover {
-		m.peers.AnnounceShutdown(ctx)
 		m.awaitReplacement(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)

@@ -14,8 +14,8 @@ import (
 // Otherwise each such restart would add a dead voter to the cluster.
 
 // replaceDelay is how long a member must be unreachable before a new node replaces it, so that a
-// machine that only reboots stays a member. If automatic recovery is enabled, a member that has
-// announced its shutdown is replaced as soon as it stops responding.
+// machine that only reboots stays a member. A member that has announced its shutdown is replaced as
+// soon as it stops responding, if it has given up its vote or automatic recovery is enabled.
 const replaceDelay = time.Minute
 
 // presence describes whether a member is alive.
@@ -74,7 +74,7 @@ func (a *autopilot) sameNameMembers(ctx context.Context, cfg consensus.Configura
 func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence {
 	reachable := s.ID == a.m.self || a.m.peers.IsReachable(ctx, s.ID, a.m.raft.Address(s.ID))
 	peer, _ := a.m.peers.Member(s.ID)
-	switch stopping := a.m.opts.AutoRecover && a.m.peers.HasAnnouncedShutdown(s.ID); {
+	switch stopping := (!s.Voter || a.m.opts.AutoRecover) && a.m.peers.HasAnnouncedShutdown(s.ID); {
 	case stopping && reachable:
 		return presenceUnreachable // otherwise it would stay a voter beside the new node
 	case stopping:

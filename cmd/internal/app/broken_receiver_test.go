@@ -16,7 +16,6 @@ import (
 
 	"tocsin/cmd/internal/app"
 	"tocsin/dispatcher/config"
-	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
 

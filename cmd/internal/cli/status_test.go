@@ -159,3 +159,12 @@ func TestStatusOfDegradedNodeWithQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesStoppedNodeOfAPair(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: `{"node":{"id":"n1","state":"leader"},
+		"cluster":{"id":"c1","enabled":true,"quorum":{"held":true,"reachable":1,"voters":1}},
+		"peers":[{"id":"n2","name":"node2","role":"learner","alive":false}]}`}})
+	if got, want := n.run("status").out, "held, but node2 is down and has no vote"; !strings.Contains(got, want) {
+		t.Errorf("want %q in\n%s", want, got)
+	}
+}
