@@ -3,6 +3,7 @@ package dispatcher_test
 import (
 	"iter"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -48,7 +49,17 @@ func (k *acks) set(all ...model.Record) {
 
 // use is an option that makes a dispatcher honor these acknowledgements.
 func (k *acks) use(o *dispatcher.Options) {
-	o.Acks = ack.NewIndex(func() ack.RecordView { return k }, slog.New(slog.DiscardHandler))
+	index := ack.NewIndex(func() ack.RecordView { return k }, slog.New(slog.DiscardHandler))
+	o.Acks = index
+	o.EndAcks = func(h model.AlertHash, at model.Millis) {
+		ends := index.Ends(map[model.AlertHash]model.Millis{h: at})
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		for _, end := range ends {
+			k.rev++
+			k.all = append(slices.Clip(k.all), end.Record())
+		}
+	}
 }
 
 // recordFor returns an acknowledgement record for alerts that fire on the first node.

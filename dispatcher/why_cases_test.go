@@ -551,6 +551,19 @@ var whyCases = []whyCase{
 		},
 	},
 	{
+		name: "acknowledged, resolved by hand and back", conf: escalationConfig, matchers: []string{`alertname="DiskFull"`},
+		withAcks: func(tc *testCluster, k *acks) {
+			tc.fire("DiskFull")
+			tc.sleepUntil(minute)
+			k.set(k.recordFor(tc, time.Hour, "DiskFull"))
+			tc.sleepUntil(3 * minute)
+			tc.resolve("DiskFull")
+			tc.sleepUntil(7 * minute)
+			tc.fireAgain("DiskFull")
+			tc.sleepUntil(10 * minute)
+		},
+	},
+	{
 		name: "acknowledged and resolved within group_wait", matchers: []string{`alertname="DiskFull"`},
 		withAcks: func(tc *testCluster, k *acks) {
 			tc.fire("DiskFull")

@@ -27,6 +27,17 @@ type Ack struct {
 	EndedBy string `cbor:"9,keyasint,omitempty"`
 	// Groups holds the IDs of at most MaxAckGroups groups that contained Alerts at the time.
 	Groups []string `cbor:"10,keyasint,omitempty"`
+	// resolved is not stored: package ack derives it from other records.
+	resolved map[AlertHash]Millis
+}
+
+// SetResolved sets the results of ResolvedAt.
+func (a *Ack) SetResolved(ends map[AlertHash]Millis) { a.resolved = ends }
+
+// ResolvedAt returns the time at which the end of one of its alerts has ended a for that alert, if it has.
+func (a *Ack) ResolvedAt(h AlertHash) (at Millis, ok bool) {
+	at, ok = a.resolved[h]
+	return at, ok
 }
 
 // IsActive reports whether a is in effect at the given time. An acknowledgement that a user has

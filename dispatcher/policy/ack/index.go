@@ -74,7 +74,7 @@ func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
 func (ix *Index) Past(a *alert.Alert, now time.Time) []*model.Ack {
 	var out []*model.Ack
 	for _, x := range ix.current().byAlert[a.Hash] {
-		if !x.IsActive(model.MillisOf(now)) && startMillis(a) <= x.Newest {
+		if x = For(x, a); !x.IsActive(model.MillisOf(now)) && startMillis(a) <= x.Newest {
 			out = append(out, x)
 		}
 	}
@@ -91,7 +91,7 @@ func (ix *Index) All() []*model.Ack { return ix.current().all }
 func (ix *Index) Last(a *alert.Alert) (by string, end time.Time) {
 	var last model.Millis
 	for _, x := range ix.current().byAlert[a.Hash] {
-		until := x.Until
+		until := For(x, a).Until
 		if startMillis(a) > x.Newest {
 			until = min(x.At, startMillis(a))
 		}
@@ -114,12 +114,11 @@ func (ix *Index) Changed(h model.AlertHash, since, now time.Time) bool {
 // Get returns the acknowledgement with this ID, which may have ended, or nil.
 func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
 
-// covering yields the alert's unexpired acknowledgements. If the alert resolves and fires again, it
-// starts later than Ack.Newest, so the acknowledgement no longer covers it.
+// covering yields the alert's acknowledgements that are in effect.
 func (snap *snapshot) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] {
 	return func(yield func(*model.Ack) bool) {
 		for _, x := range snap.byAlert[a.Hash] {
-			if x.IsActive(model.MillisOf(now)) && startMillis(a) <= x.Newest && !yield(x) {
+			if Covers(x, a, model.MillisOf(now)) && !yield(x) {
 				return
 			}
 		}
@@ -147,10 +146,14 @@ func (ix *Index) current() *snapshot {
 func (ix *Index) build(v RecordView) *snapshot {
 	snap := &snapshot{rev: v.RecordRev()}
 	var all []*model.Ack
+	resolved := make(resolvedAlerts)
 	for r := range v.Records(model.RecordAck) {
 		a, err := model.AckOf(r)
 		if err != nil {
 			ix.logger.Error("Failed to decode acknowledgement; ignoring it", "id", r.Name, "err", err)
+			continue
+		}
+		if resolved.add(a, r.Stamp) {
 			continue
 		}
 		if a.EndedBy != "" && r.Stamp != 0 {
@@ -165,6 +168,7 @@ func (ix *Index) build(v RecordView) *snapshot {
 	snap.byAlert, snap.byID = make(map[model.AlertHash][]*model.Ack), make(map[string]*model.Ack, len(all))
 	snap.all = all
 	for _, a := range all {
+		a.SetResolved(resolved[a.ID])
 		snap.byID[a.ID] = a
 		for _, h := range a.Alerts {
 			snap.byAlert[h] = append(snap.byAlert[h], a)

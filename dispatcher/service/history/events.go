@@ -7,6 +7,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/policy/ack"
 	"tocsin/fsm/model"
 )
 
@@ -106,15 +107,15 @@ func (b *builder) findUnacked(r *Run, s *span) {
 		}
 		start := model.MillisOf(alert.Time(a.Alert.StartsAt))
 		since, acked := start, false
-		for _, ack := range acks {
-			if start <= ack.Newest && ack.Alerts.Has(a.Alert.Hash) {
-				since, acked = max(since, ack.Until), acked || ack.IsActive(b.now)
+		for _, x := range acks {
+			if start <= x.Newest && x.Alerts.Has(a.Alert.Hash) {
+				since, acked = max(since, ack.For(x, a.Alert).Until), acked || ack.Covers(x, a.Alert, b.now)
 			}
 		}
 		anyAcked = anyAcked || acked
 		if !acked {
 			first = min(first, since, b.now)
-			wasAcked := slices.ContainsFunc(acks, func(ack *model.Ack) bool { return ack.Alerts.Has(a.Alert.Hash) })
+			wasAcked := slices.ContainsFunc(acks, func(x *model.Ack) bool { return x.Alerts.Has(a.Alert.Hash) })
 			anyLostAck = anyLostAck || wasAcked
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/fsm/model"
@@ -56,6 +57,7 @@ func (ex *Explainer) pastSteps(q *sentQuery, p *past) []timeline.Step {
 		if !q.isCoveredBy(a) {
 			continue
 		}
+		a = ack.AfterEnd(a, q.alert)
 		s := timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Acked, Text: "Acknowledged by " + a.By, Note: a.Comment}
 		if q.firing && a.IsActive(now) {
 			s.Text = a.By + " is on it"
@@ -109,6 +111,8 @@ func ackEndText(a *model.Ack) string {
 	switch kind, name, _ := strings.Cut(a.EndedBy, ":"); kind {
 	case "":
 		return text + " expired"
+	case ack.EndedByAlert:
+		return text + " ended when the alert resolved"
 	case "user", "token":
 		return text + " was ended by " + name
 	default:
