@@ -104,7 +104,7 @@ func TestOverrideFormKeepsBadInput(t *testing.T) {
 		{"until", "", "Enter a date and a time."},
 		{"until", "2026-12-01T08:00", "would end at Tue 2026-12-01 08:00 CET, but it begins at Tue 2026-12-01 09:00 CET"},
 		{"until", "2062-12-02T09:00", "must end within a year"},
-		{"comment", strings.Repeat("€", 400), "longer than 1000 bytes"},
+		{"comment", strings.Repeat("€", 1000), "longer than 1000 characters"},
 	} {
 		t.Run(tc.field+" "+tc.want, func(t *testing.T) {
 			n := newScheduleNode("")

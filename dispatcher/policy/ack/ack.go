@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"tocsin/dispatcher/alert"
@@ -22,6 +23,7 @@ var ErrInvalid = errors.New("not acknowledged")
 // the maximum of eight hours. There must be 1 to model.MaxAckAlerts alerts. The author and the
 // comment together may have up to model.MaxAckText bytes.
 func New(author, comment string, alerts []*alert.Alert, duration time.Duration, now time.Time) (*model.Ack, error) {
+	author = strings.TrimSpace(author)
 	if duration == 0 {
 		duration = maxDuration
 	}

@@ -117,6 +117,7 @@ func TestNewRejectsInvalidInput(t *testing.T) {
 		"duration too long": {"ann", "", many[:1], 9 * time.Hour, "8 hours at most"},
 		"negative duration": {"ann", "", many[:1], -time.Hour, "8 hours at most"},
 		"no author":         {"", "", many[:1], 0, "a name is required"},
+		"blank author":      {"  ", "", many[:1], 0, "a name is required"},
 		"comment too long":  {"ann", long, many[:1], 0, "longer than"},
 	} {
 		if _, err := ack.New(c.by, c.comment, c.alerts, c.duration, ackedAt); !errors.Is(err, ack.ErrInvalid) || !strings.Contains(err.Error(), c.want) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/policy/ack"
@@ -18,7 +19,7 @@ import (
 const (
 	// maxOverrides limits the overrides of one rotation that have not ended.
 	maxOverrides = 100
-	// maxOverrideText limits the combined size of the author and the comment, in bytes.
+	// maxOverrideText limits the combined size of the author and the comment, in characters.
 	maxOverrideText = 1000
 	// maxOverrideAhead limits how far ahead an override may end. It catches a mistyped year.
 	maxOverrideAhead = 366 * 24 * time.Hour
@@ -156,8 +157,8 @@ func (r Rotation) checkOverride(o *model.Override, now time.Time) error {
 		return invalid("until", fmt.Sprintf("the override would end at %s, but it begins at %s", local(o.Until), local(o.From)), "")
 	case o.Until > model.MillisOf(now.Add(maxOverrideAhead)):
 		return invalid("until", "an override must end within a year", "for a lasting change, edit the members in "+config.ExtensionsFile)
-	case len(o.By)+len(o.Comment) > maxOverrideText:
-		return invalid("comment", fmt.Sprintf("the author and the comment are longer than %d bytes", maxOverrideText), "")
+	case utf8.RuneCountInString(o.By+o.Comment) > maxOverrideText:
+		return invalid("comment", fmt.Sprintf("the author and the comment are longer than %d characters", maxOverrideText), "")
 	case len(r.Unended(now)) >= maxOverrides:
 		return &model.Error{Kind: model.ErrLimit, Message: fmt.Sprintf("%s already has %d overrides", r.Name, maxOverrides), Hint: "end one with `tocsin oncall end`"}
 	}

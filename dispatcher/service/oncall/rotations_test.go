@@ -117,7 +117,7 @@ func TestInvalidOverrides(t *testing.T) {
 		"would end at":              {Rotation: "ops", Member: "bob", From: in(2 * time.Hour), Until: in(time.Hour)},
 		"but it begins at":          {Rotation: "ops", Member: "bob", From: in(-2 * time.Hour), Until: in(-time.Hour)},
 		"within a year":             {Rotation: "ops", Member: "bob", Until: in(10000 * time.Hour)},
-		"longer than 1000 bytes":    {Rotation: "ops", Member: "bob", Until: in(time.Hour), Comment: strings.Repeat("x", 1000)},
+		"than 1000 characters":      {Rotation: "ops", Member: "bob", Until: in(time.Hour), Comment: strings.Repeat("x", 1000)},
 		"already has 100 overrides": {Rotation: "ops", Member: "bob", Until: in(time.Hour)},
 	} {
 		if _, err := s.AddOverride(t.Context(), ann, o); err == nil || !strings.Contains(err.Error(), want) {
