@@ -119,10 +119,27 @@ func ToModel(m *labels.Matcher) model.Matcher {
 	return model.Matcher{Type: t, Name: m.Name, Value: m.Value}
 }
 
-// EqualText returns the matcher for a label in a form that Parse accepts. strconv.Quote is no
-// substitute: the classic syntax takes most of its escapes literally.
+// Text returns m in a form that Parse accepts, and that a browser sends back unchanged. strconv.Quote
+// alone is no substitute: the classic syntax takes most of its escapes literally.
+func Text(m *labels.Matcher) string {
+	if strings.ContainsAny(m.Name+m.Value, "\r\x00") { // the quoted name rules out the classic syntax
+		return strconv.Quote(m.Name) + m.Type.String() + strconv.Quote(m.Value)
+	}
+	return m.String()
+}
+
+// ListText returns the [Text] of each matcher, separated by commas.
+func ListText(ms []*labels.Matcher) string {
+	texts := make([]string, len(ms))
+	for i, m := range ms {
+		texts[i] = Text(m)
+	}
+	return strings.Join(texts, ",")
+}
+
+// EqualText returns the [Text] of the matcher for a label.
 func EqualText(name, value string) string {
-	return (&labels.Matcher{Type: labels.MatchEqual, Name: name, Value: value}).String()
+	return Text(&labels.Matcher{Type: labels.MatchEqual, Name: name, Value: value})
 }
 
 // ShellArg is like EqualText, but returns an argument for a shell, with quotes only if it needs them.
@@ -130,7 +147,7 @@ func ShellArg(name, value string) string {
 	switch word := name + "=" + value; {
 	case strings.HasPrefix(name, "-"): // it must not be taken for a flag
 		return model.ShellQuote(strconv.Quote(name) + "=" + strconv.Quote(value))
-	case model.ShellQuote(word) != word || value == "" || strings.Count(word, "=") > 1:
+	case model.ShellQuote(word) != word || value == "" || strings.Count(word, "=") > 1 || Respell(word) != word:
 		return model.ShellQuote(EqualText(name, value))
 	default:
 		return word

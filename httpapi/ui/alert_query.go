@@ -30,8 +30,12 @@ type alertQuery struct {
 	// By is the label that sections are grouped by. If it is empty, they are grouped by severity.
 	By   string
 	Page int
-	// Problem is the error message if the matchers could not be parsed. They are then ignored.
+	// Problem is the error message if the matchers could not be parsed. The search then finds nothing.
 	Problem string
+	// Hints say how unusual matchers were read.
+	Hints []string
+	// IsUnfolded gives each group its own row.
+	IsUnfolded bool
 	// Matchers holds the search text's matchers, for use in a silence. It is empty if the text also
 	// contains plain words, which a silence cannot express.
 	Matchers string
@@ -48,6 +52,7 @@ type alertQuery struct {
 func parseAlertQuery(q url.Values) *alertQuery {
 	a := &alertQuery{Receiver: q.Get("receiver"), Severity: q.Get("severity"), State: q.Get("state"), By: q.Get("by")}
 	a.Page, _ = strconv.Atoi(q.Get("page"))
+	a.IsUnfolded = q.Get("unfold") != ""
 	a.Text = strings.TrimSpace(strings.Join(append([]string{q.Get("q")}, q["filter"]...), " "))
 	if re, err := match.CompileRegexp(a.Receiver); err == nil {
 		a.pattern = re
@@ -57,13 +62,22 @@ func parseAlertQuery(q url.Values) *alertQuery {
 	if err != nil {
 		a.Problem = fmt.Sprintf("Invalid matcher: %v", err)
 	}
-	a.words = words
+	a.words, a.Hints = words, typingHints(ms, a.Text)
 	a.parsed = match.CompileAll(ms)
 	a.matchers = match.NewFilter(ms)
 	if len(words) == 0 && len(ms) > 0 {
-		a.Matchers = matchersText(ms)
+		a.Matchers = match.ListText(ms)
 	}
 	return a
+}
+
+// typingHints returns match.TypingHints as sentences.
+func typingHints(ms []*labels.Matcher, typed ...string) []string {
+	hints := match.TypingHints(ms, typed...)
+	for i, hint := range hints {
+		hints[i] = clip(sentence(hint))
+	}
+	return hints
 }
 
 // matcherPattern finds matchers in a search text: a name, an operator, and an optionally quoted
@@ -72,7 +86,7 @@ var matcherPattern = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(
 
 // splitSearch splits a search text into lowercase words and matchers.
 func splitSearch(query string) (words, matchers []string) {
-	matchers, query = match.CutSelector(query)
+	matchers, query = match.CutSelector(match.Respell(query))
 	matchers = append(matchers, matcherPattern.FindAllString(query, -1)...)
 	rest := matcherPattern.ReplaceAllString(query, " ")
 	for _, w := range strings.FieldsFunc(rest, func(r rune) bool { return strings.ContainsRune(" \t\n,{}\"", r) }) {
@@ -88,7 +102,11 @@ func (a *alertQuery) IsFiltered() bool {
 
 // params returns the query parameters, except the page number.
 func (a *alertQuery) params() map[string]string {
-	return map[string]string{"q": a.Text, "receiver": a.Receiver, "severity": a.Severity, "state": a.State, "by": a.By}
+	all := map[string]string{"q": a.Text, "receiver": a.Receiver, "severity": a.Severity, "state": a.State, "by": a.By}
+	if a.IsUnfolded {
+		all["unfold"] = "1"
+	}
+	return all
 }
 
 // With returns the URL of the same query with one parameter replaced. An empty value removes the
@@ -135,6 +153,13 @@ func (a *alertQuery) textWith(matchers string) string {
 	return strings.TrimSpace(a.Text + " " + matchers)
 }
 
+// ruleURL returns the URL that lists each group of a rule, within the same search.
+func (a *alertQuery) ruleURL(alertname string) string {
+	rule := *a
+	rule.IsUnfolded = true
+	return rule.With("q", a.textWith(match.EqualText("alertname", alertname)))
+}
+
 // HistoryURL returns the URL of the same search in the history.
 func (a *alertQuery) HistoryURL() string {
 	if a.Text == "" {
@@ -163,6 +188,7 @@ func (a *alertQuery) HiddenParams() map[string]string {
 	kept := a.params()
 	delete(kept, "q")
 	delete(kept, "by") // the form has its own fields for q and by
+	delete(kept, "unfold")
 	maps.DeleteFunc(kept, func(_, v string) bool { return v == "" })
 	return kept
 }
@@ -182,7 +208,7 @@ func (vb *viewBuilder) search(ctx context.Context, a *alertQuery, views []dispat
 		return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool { return !vb.ui.svc.IsHeartbeat(x.Alert) })
 	}
 	return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool {
-		return ctx.Err() == nil && a.matchers.Match(x.Alert.Labels) && a.containsWords(x)
+		return ctx.Err() == nil && a.matchesLabels(x.Alert.Labels) && a.containsWords(x)
 	})
 }
 
@@ -228,6 +254,10 @@ func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupedAle
 	return out
 }
 
+func (a *alertQuery) matchesLabels(ls alert.Labels) bool {
+	return a.Problem == "" && a.matchers.Match(ls)
+}
+
 func (a *alertQuery) matchesReceiver(receiver string) bool {
 	return receiver == a.Receiver || a.pattern != nil && a.pattern.MatchString(receiver)
 }
@@ -249,10 +279,4 @@ func (a *alertQuery) containsWords(x *dispatcher.GroupedAlert) bool {
 	})
 }
 
-func matchersText(ms []*labels.Matcher) string {
-	texts := make([]string, len(ms))
-	for i, m := range ms {
-		texts[i] = m.String()
-	}
-	return strings.Join(texts, ",")
-}
+func matchersText(ms []*labels.Matcher) string { return match.ListText(ms) }

@@ -36,7 +36,7 @@ func TestSearchAndFormTakeSelectors(t *testing.T) {
 		if search := parseAlertQuery(url.Values{"q": {text}}); search.Matchers != want {
 			t.Errorf("the search for %s has the matchers %s, want %s: %s", text, search.Matchers, want, search.Problem)
 		}
-		if ms, err := parseFormMatchers([]string{text}); matchersText(ms) != want {
+		if ms, err := parseFormMatchers([]string{text}); match.ListText(ms) != want {
 			t.Errorf("parseFormMatchers(%s) = %v, %v; want %s", text, ms, err, want)
 		}
 	}

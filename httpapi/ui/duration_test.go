@@ -3,6 +3,8 @@ package ui
 import (
 	"testing"
 	"time"
+
+	"tocsin/dispatcher/text/walltime"
 )
 
 func TestParseUntil(t *testing.T) {
@@ -12,13 +14,13 @@ func TestParseUntil(t *testing.T) {
 		"mon 09:00": "Mon 09:00", "Thursday 9:00": "Thu 09:00", "Fri 18:00": "Fri 18:00",
 		"": "", "0s": "", "-1h": "", "soon": "", "25:00": "", "xx 09:00": "", "Fri 09:00": "",
 	} {
-		got, err := parseUntil(text, now)
+		got, err := parseMoment(text, now, walltime.End)
 		if want == "" {
 			if err == nil {
-				t.Errorf("parseUntil(%q) = %v, want an error", text, got)
+				t.Errorf("parseMoment(%q) = %v, want an error", text, got)
 			}
 		} else if err != nil || got.Format("Mon 15:04") != want || !got.After(now) {
-			t.Errorf("parseUntil(%q) = %v, %v; want %s", text, got, err, want)
+			t.Errorf("parseMoment(%q) = %v, %v; want %s", text, got, err, want)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int,
 func (q *historyQuery) matchesRun(r *history.Run) bool {
 	described := strings.ToLower(r.Name + " " + r.Title + " " + r.Where.String())
 	return r.Matches(func(ls alert.Labels) bool {
-		return q.matchers.Match(ls) && !slices.ContainsFunc(q.words, func(word string) bool {
+		return q.matchesLabels(ls) && !slices.ContainsFunc(q.words, func(word string) bool {
 			for _, v := range ls.All() {
 				if strings.Contains(strings.ToLower(v), word) {
 					return false

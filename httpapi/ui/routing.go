@@ -2,6 +2,7 @@ package ui
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ type routingBody struct {
 	// Labels holds the labels of the test alert, as the user typed them. Problem is the error
 	// message if they cannot be parsed.
 	Labels, Problem string
+	Hints           []string
 	Matches         []routeMatch
 	Root            *routeNode
 	Rules           []ruleRow
@@ -62,6 +64,7 @@ func (u *UI) getRouting(c echo.Context) error {
 	vb := u.newBuilder(c.Request().Context())
 	running := u.svc.Dispatcher.RunningConfig()
 	b := routingBody{Labels: strings.TrimSpace(c.QueryParam("labels"))}
+	b.Hints = parseAlertQuery(url.Values{"q": {b.Labels}}).Hints
 	var matched []*route.Route
 	if b.Labels != "" && running.Routes != nil {
 		ls, err := parseLabels(b.Labels)

@@ -13,13 +13,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// selection holds the firing alerts that a button or link acts on. These query parameters define
+// selection holds the alerts that a button or link acts on. These query parameters define
 // it, and an alert must satisfy all that are set:
 //
 //	group, fold                   the IDs of groups, or of a fold
 //	q, receiver, severity, state  the search
 //	by, in                        the section
 //	seen                          the alerts that were shown; see alert.Seen
+//	held                          suppressed alerts instead of firing ones
 //
 // Alternatively, each value of "row" holds such a query, and the selection is their union.
 type selection struct {
@@ -56,6 +57,20 @@ func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) selection
 	return all
 }
 
+// selectionRows returns the selection in q as values of "row", which a form can carry.
+func selectionRows(q url.Values) []string {
+	if q.Has("row") {
+		return q["row"]
+	}
+	row := parseAlertQuery(q).values()
+	for _, name := range []string{"group", "fold", "in", "seen", "held"} {
+		if q.Has(name) {
+			row[name] = q[name]
+		}
+	}
+	return []string{row.Encode()}
+}
+
 func (vb *viewBuilder) selectRow(ctx context.Context, q url.Values) selection {
 	s := selection{query: parseAlertQuery(q)}
 	ids, fold := q["group"], q.Get("fold")
@@ -68,7 +83,7 @@ func (vb *viewBuilder) selectRow(ctx context.Context, q url.Values) selection {
 	}
 	var groups []*why.Group
 	for _, g := range s.query.list(vb.search(ctx, s.query, views)) {
-		if !g.Held && s.query.inSection(g, q.Get("in")) && (fold == "" || fold == foldKeyOf(g, s.query.By).id()) {
+		if g.Held == q.Has("held") && s.query.inSection(g, q.Get("in")) && (fold == "" || fold == foldKeyOf(g, s.query.By).id()) {
 			groups = append(groups, g)
 		}
 	}

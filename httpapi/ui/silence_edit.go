@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -12,6 +11,7 @@ import (
 
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 )
 
@@ -47,6 +47,12 @@ func newOrigin(s *model.Silence, q url.Values, now time.Time) silenceOrigin {
 		o.KeptRule = clip(silence.RuleText(s))
 	}
 	return o
+}
+
+// wasCanceled reports whether the form copies a silence that was expired before its start. Expiring has
+// replaced both of its times, as in Alertmanager.
+func (o silenceOrigin) wasCanceled() bool {
+	return o.Original != nil && !o.IsEdit && o.Original.StartsAt >= o.Original.EndsAt
 }
 
 // newDraft returns the parts of the original that saving does not take from the form.
@@ -94,12 +100,13 @@ func (o silenceOrigin) prefill(q url.Values, zone *time.Location, now time.Time)
 			q.Set("start", nextStart(s, now))
 		}
 	case o.IsEdit:
+		// The times name their zone, so that they stay when the user chooses another.
 		q.Set("tz", zone.String())
 		if start := s.StartsAt.Time(); start.After(now) {
-			q.Set("start", start.In(zone).Format(wallLayout))
+			q.Set("start", walltime.FormatInZone(start.In(zone)))
 			setLength(q, lengthText(s)) // so that a new start moves the end too
 		} else {
-			setLength(q, s.EndsAt.Time().In(zone).Format(wallLayout))
+			setLength(q, walltime.FormatInZone(s.EndsAt.Time().In(zone)))
 		}
 	case length > 0 && s.UpdatedAt < s.EndsAt: // if it was expired early, its planned length is unknown
 		setLength(q, prommodel.Duration(length).String())
@@ -131,17 +138,17 @@ func setLength(q url.Values, text string) {
 }
 
 // editableMatchers returns the matchers of s as form values. It returns nil unless the form would
-// send back exactly the same matchers. Browsers change line breaks and NUL characters, for example.
+// send back exactly the same matchers.
 func editableMatchers(s *model.Silence) []string {
 	if len(s.MatcherSets) != 1 {
 		return nil
 	}
 	var texts []string
 	for _, m := range s.MatcherSets[0] {
-		texts = append(texts, (&labels.Matcher{Type: match.UpstreamType(m.Type), Name: m.Name, Value: m.Value}).String())
+		texts = append(texts, match.Text(&labels.Matcher{Type: match.UpstreamType(m.Type), Name: m.Name, Value: m.Value}))
 	}
 	ms, err := parseFormMatchers(texts)
-	if err != nil || strings.ContainsAny(strings.Join(texts, ""), "\r\x00") || !slices.EqualFunc(matcherSets(ms), s.MatcherSets, slices.Equal) {
+	if err != nil || !slices.EqualFunc(matcherSets(ms), s.MatcherSets, slices.Equal) {
 		return nil
 	}
 	return texts

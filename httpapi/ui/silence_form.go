@@ -8,10 +8,10 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -32,6 +32,8 @@ type silenceBody struct {
 	// the user can add to narrow the silence.
 	Matchers []matcherChoice
 	Narrow   []choice
+	// Picked holds the queries of the alerts that the user pointed at; see selection.
+	Picked []string
 	// IsOutdated is set if none of the alerts that the user pointed at is left to silence.
 	IsOutdated bool
 	// InvalidMatcher is the text that could not be parsed.
@@ -66,8 +68,10 @@ func (b *silenceBody) Title() string {
 	return "New silence"
 }
 
-// StartsLater reports whether the silence would not be active yet.
-func (b *silenceBody) StartsLater() bool { return b.draft.StartsAt.Time().After(b.now) }
+// StartsLater reports whether the silence would not be active yet, or its start is still open.
+func (b *silenceBody) StartsLater() bool {
+	return b.draft.StartsAt.Time().After(b.now) || b.Problems.Start != ""
+}
 
 // Repeats reports whether the silence would repeat.
 func (b *silenceBody) Repeats() bool { return b.draft.Annotation(model.SilenceRepeat) != "" }
@@ -90,7 +94,9 @@ const (
 	maxPreview  = 5
 	maxNarrow   = 8
 	maxMatchers = 50
-	maxComment  = 2000
+	// maxComment and maxName are in characters.
+	maxComment = 2000
+	maxName    = 200
 )
 
 // errForm is returned for invalid form input.
@@ -133,7 +139,8 @@ func (u *UI) silenceForm(c echo.Context, q url.Values, original *model.Silence) 
 	ctx := c.Request().Context()
 	vb, user := u.newBuilder(ctx), access.SignedIn(access.Actor(ctx))
 	var picked selection
-	if isFirstDisplay := !q.Has("for"); isFirstDisplay && original == nil && !q.Has("filter") {
+	isFirstDisplay := !q.Has("for")
+	if original == nil && !q.Has("filter") && (isFirstDisplay || q.Has("row")) {
 		picked = vb.selectAlerts(ctx, q)
 		picked.alerts = picked.earlier // the user has not seen the others
 	}
@@ -145,18 +152,25 @@ func (u *UI) silenceForm(c echo.Context, q url.Values, original *model.Silence) 
 		Comment: strings.TrimSpace(strings.ReplaceAll(q.Get("comment"), "\r\n", "\n")),
 		Name:    cmp.Or(user, strings.TrimSpace(q.Get("name"))), SignedIn: user != "",
 	}
-	b.IsOutdated = picked.changed && len(picked.alerts) == 0
+	if len(picked.alerts) > 0 {
+		b.Picked = selectionRows(q)
+	}
+	var proposed []*labels.Matcher
+	if isFirstDisplay && len(picked.alerts) > 0 {
+		proposed = picked.matchers()
+	}
+	b.IsOutdated = isFirstDisplay && picked.changed && len(picked.alerts) == 0
 	b.draft.Comment, b.draft.CreatedBy = b.Comment, b.Name
 	if b.KeptRule == "" {
 		b.readSchedule(q, vb.now)
 	}
-	b.readMatchers(ctx, vb, formMatchers(q), picked)
+	b.readMatchers(ctx, vb, formMatchers(q), proposed, picked.alerts)
 	return b
 }
 
-// readMatchers sets the matchers of b.draft, and previews the alerts that they match. If the user
-// picked alerts, their matchers replace texts.
-func (b *silenceBody) readMatchers(ctx context.Context, vb *viewBuilder, texts []string, picked selection) {
+// readMatchers sets the matchers of b.draft, and previews the alerts that they match. Proposed matchers
+// replace texts. picked holds the alerts that the user pointed at.
+func (b *silenceBody) readMatchers(ctx context.Context, vb *viewBuilder, texts []string, proposed []*labels.Matcher, picked []*dispatcher.GroupedAlert) {
 	ms, err := parseFormMatchers(texts)
 	if err != nil {
 		// The typed text comes last. Keep the checked matchers before it, if they are valid.
@@ -169,8 +183,8 @@ func (b *silenceBody) readMatchers(ctx context.Context, vb *viewBuilder, texts [
 		b.Matchers = vb.matcherChoices(ms)
 		return
 	}
-	if len(picked.alerts) > 0 {
-		ms = picked.matchers()
+	if proposed != nil {
+		ms = proposed
 	}
 	if b.KeptMatchers == nil {
 		b.draft.MatcherSets, b.Matchers = matcherSets(ms), vb.matcherChoices(ms)
@@ -194,9 +208,9 @@ func (b *silenceBody) readMatchers(ctx context.Context, vb *viewBuilder, texts [
 		return
 	}
 	b.Narrow, b.Preview = narrowingChoices(ms, found), newPreview(found, vb)
-	b.Preview.Team, b.Preview.Warnings = added, match.QuoteWarnings(ms)
-	if len(picked.alerts) > 0 {
-		b.Preview.Extra = countUnselected(found, picked.alerts)
+	b.Preview.Team, b.Preview.Hints = added, typingHints(ms, texts...)
+	if len(picked) > 0 {
+		b.Preview.Extra = countUnselected(found, picked)
 	}
 }
 
@@ -254,18 +268,10 @@ func formMatchers(q url.Values) []string {
 	return texts
 }
 
-// listEndPattern matches a matcher and the brace that ends its list, but not the brace of x=~a{2}.
-var listEndPattern = regexp.MustCompile(`^(.*"[\s,]*|[^{]*)\}[\s,]*$`)
-
-// parseFormMatchers accepts spaces between matchers, as the search does, and more text after braces.
 func parseFormMatchers(texts []string) ([]*labels.Matcher, error) {
 	var parts []string
 	for _, text := range texts {
-		selector, rest := match.CutSelector(text)
-		parts = append(parts, selector...)
-		for _, part := range match.Split(rest) {
-			parts = append(parts, listEndPattern.ReplaceAllString(strings.TrimLeft(part, "{ "), "$1"))
-		}
+		parts = append(parts, match.SplitTyped(text)...)
 	}
 	ms, err := match.Parse(parts)
 	if len(ms) > maxMatchers {
@@ -321,12 +327,12 @@ func (u *UI) postSilence(c echo.Context) error {
 func (u *UI) saveSilence(ctx context.Context, b *silenceBody, seen model.Millis) (string, error) {
 	limit := maxComment
 	if b.Original != nil {
-		limit = max(limit, len(b.Original.Comment)) // the API allows longer comments
+		limit = max(limit, utf8.RuneCountInString(b.Original.Comment)) // the API allows longer comments
 	}
-	if b.Comment == "" || len(b.Comment) > limit {
+	if b.Comment == "" || utf8.RuneCountInString(b.Comment) > limit {
 		b.Problems.Comment = fmt.Sprintf("Enter a reason of at most %d characters.", limit)
 	}
-	if b.Name == "" || len(b.Name) > maxText {
+	if b.Name == "" || !b.SignedIn && utf8.RuneCountInString(b.Name) > maxName {
 		b.Problems.Name = "Enter your name."
 	}
 	b.Problems.Matchers = b.Problems.Matchers || b.Preview.Empty

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/match/suggest"
 )
 
@@ -39,7 +40,7 @@ type matcherChoice struct {
 // newMatcherChoice describes a list of values in words, because its regular expression is hard to
 // read and can fill a screen. Other matchers are shown as they are.
 func newMatcherChoice(m *labels.Matcher) matcherChoice {
-	c := matcherChoice{choice: choice{Value: m.String(), Text: clip(m.String()), Selected: true}}
+	c := matcherChoice{choice: choice{Value: match.Text(m), Text: clip(match.Text(m)), Selected: true}}
 	values := suggest.ListedValues(m)
 	if i := slices.Index(values, ""); i >= 0 {
 		values = append(slices.Delete(values, i, i+1), "(not set)")

@@ -89,9 +89,9 @@ func TestProposedMatchersCanBeSaved(t *testing.T) {
 	n.page(t, "/silence-new?"+q.Encode()).expectText("#preview", "1 alert would be silenced")
 }
 
-func TestFormWarnsAboutOtherQuotes(t *testing.T) {
+func TestFormReadsOtherQuotes(t *testing.T) {
 	q := url.Values{"for": {"1h"}, "matcher": {"alertname=Down", "env!=“prod”"}}
-	newNode().page(t, "/silence-new?"+q.Encode()).expectText("#preview", "use straight double quotes")
+	newNode().page(t, "/silence-new?"+q.Encode()).expectText("#preview", `Read as alertname="Down",env!="prod"`)
 }
 
 func TestListsOfValuesAreShownInWords(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 // preview describes the alerts that a silence would mute now.
 type preview struct {
 	Problem string
-	// Warnings describe matchers that are valid, but probably mistyped.
-	Warnings []string
+	// Hints say how unusual matchers were read.
+	Hints []string
 	// Denied says why the caller's teams rule out the silence. Team holds the matchers that they add.
 	Denied, Team string
 	N, Critical  int

@@ -50,23 +50,11 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 		return
 	}
 	now = now.In(zone)
-	start := now
-	if f.Start != "" && !strings.EqualFold(f.Start, "now") {
-		start, err = b.parseStart(f.Start, now)
-	}
-	if err != nil {
-		b.Problems.Start = problemText(err)
+	start, problem := b.readStart(now)
+	if problem != "" {
+		b.Problems.Start = problem
 		return
 	}
-	if start.Before(now) && model.MillisOf(start) != s.StartsAt {
-		b.Problems.Start = "This time has passed. Leave the field empty to start now."
-		return
-	}
-	if dated := walltime.SuggestDate(f.Start, start, s.StartsAt.Time()); dated != "" && b.IsEdit && f.Every == "" {
-		b.Problems.Start = "This means " + start.Format(wallLayout) + ", long before the planned start. Add the date, as in " + dated + "."
-		return
-	}
-	start = model.MaxTime(start, now)
 
 	if length == "other" {
 		length = f.Until
@@ -95,7 +83,7 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 	}
 	s.EndsAt = model.MillisOf(end)
 	if f.Every != "" {
-		s.Annotations = append(s.Annotations, model.Pair{Name: model.SilenceRepeat, Value: f.Every}, model.Pair{Name: model.SilenceZone, Value: f.Zone})
+		s.Annotations = append(s.Annotations, model.Pair{Name: model.SilenceRepeat, Value: f.Every}, model.Pair{Name: model.SilenceZone, Value: zone.String()})
 	}
 	slices.SortFunc(s.Annotations, func(x, y model.Pair) int { return cmp.Compare(x.Name, y.Name) })
 	if f.Every == "" {
@@ -109,25 +97,39 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 	f.Windows = windows[:min(len(windows), maxWindows)]
 }
 
-// parseStart parses the start. If text is the stored start as the form showed it, parseStart returns
-// that time, because the text lacks its seconds and may occur twice on that day.
-func (b *silenceBody) parseStart(text string, now time.Time) (time.Time, error) {
-	if t := b.draft.StartsAt.Time().In(now.Location()); b.IsEdit && text == t.Format(wallLayout) {
-		return t, nil
+// readStart returns the start, which is never before now, or else what is wrong with its field.
+func (b *silenceBody) readStart(now time.Time) (start time.Time, problem string) {
+	f, stored := &b.Schedule, b.draft.StartsAt.Time().In(now.Location())
+	switch {
+	case f.Start == "" && f.Every == "" && b.wasCanceled():
+		return now, "This silence was expired before it began, and its times were not kept. Enter a start, or “now”."
+	case f.Start == "":
+		return now, ""
+	case b.IsEdit && walltime.IsTextOf(f.Start, stored):
+		return model.MaxTime(stored, now), ""
 	}
-	return parseMoment(text, now, walltime.Next)
+	start, err := parseMoment(f.Start, now, walltime.Start)
+	if err != nil {
+		return now, problemText(err)
+	}
+	if now.Sub(start) >= walltime.LateStart {
+		return now, "This time has passed. Leave the field empty to start now."
+	}
+	if dated := walltime.SuggestDate(f.Start, start, stored); dated != "" && b.IsEdit && f.Every == "" {
+		return now, "This means " + start.Format(wallLayout) + ", long before the planned start. Add the date, as in " + dated + "."
+	}
+	return model.MaxTime(start, now), ""
 }
 
-// parseEnd is like parseStart for the end, which the form shows as a length if the silence is planned.
+// parseEnd parses the end. If text is the stored end or length as the form showed it, parseEnd returns the
+// stored end.
 func (b *silenceBody) parseEnd(text string, start time.Time) (time.Time, error) {
 	s := &b.draft
-	switch end := s.EndsAt.Time().In(start.Location()); {
-	case b.IsEdit && text == end.Format(wallLayout):
-		return end, nil
-	case b.IsEdit && text == lengthText(s) && model.MillisOf(start) == s.StartsAt:
+	end := s.EndsAt.Time().In(start.Location())
+	if b.IsEdit && (walltime.IsTextOf(text, end) || text == lengthText(s) && model.MillisOf(start) == s.StartsAt) {
 		return end, nil
 	}
-	return parseUntil(text, start)
+	return parseMoment(text, start, walltime.End)
 }
 
 // problemText turns an error into a sentence to show beside a field.

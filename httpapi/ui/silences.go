@@ -160,7 +160,7 @@ func silenceSectionOf(s *model.Silence, now model.Millis) int {
 func (vb *viewBuilder) searchSilences(ctx context.Context, query *alertQuery) []listedSilence {
 	var found []listedSilence
 	for s := range vb.ui.svc.Silences.Silences() {
-		if ctx.Err() == nil && query.findsSilence(s) {
+		if ctx.Err() == nil && query.Problem == "" && query.findsSilence(s) {
 			found = append(found, listedSilence{s, silenceSectionOf(s, model.MillisOf(vb.now))})
 		}
 	}

@@ -68,6 +68,6 @@ func (con *console) parseAlert(labels, annotations []string, start, end string) 
 	if a.StartsAt, err = con.confirmTime("--start", start, walltime.Last, con.now()); err != nil {
 		return a, err
 	}
-	a.EndsAt, err = con.confirmTime("--end", end, nextOrRecent, cmp.Or(a.StartsAt, con.now()))
+	a.EndsAt, err = con.confirmTime("--end", end, walltime.Start, cmp.Or(a.StartsAt, con.now()))
 	return a, err
 }

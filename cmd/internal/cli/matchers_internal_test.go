@@ -53,6 +53,7 @@ func TestOneMatcherPerArgument(t *testing.T) {
 	for arg, isValid := range map[string]bool{
 		`job=node instance=db1`:    false,
 		`job=node,instance=db1`:    false,
+		`job=node;instance=db1`:    false,
 		`env!=prod team=~db.*`:     false,
 		`job="node instance=db1"`:  true,
 		` job = node`:              true,
@@ -71,6 +72,7 @@ func TestSelectors(t *testing.T) {
 	for arg, want := range map[string]string{
 		`{job="node", instance="db1"}`:           `[job="node" instance="db1"]`,
 		`Down{job="node"}`:                       `[alertname="Down" job="node"]`,
+		`env=='prod'`:                            `[env="prod"]`,
 		`Down{}`:                                 `[alertname="Down"]`,
 		`{}`:                                     `[alertname="{}"]`, // it must not select everything
 		" {\n  a != b,\n  c!~\"\",\n}\n":         `[a!="b" c!~""]`,

@@ -34,7 +34,7 @@ func (times *periodFlags) register(cmd *cobra.Command, con *console, noun string
 // and an --end without a date count from the current time, because users mean the remaining time. A
 // period that is moved from or to the future keeps its length, unless the flags set another.
 func (times *periodFlags) apply(startsAt, endsAt *time.Time, now time.Time) error {
-	start, err := times.con.parseTime("--start", times.start, nextOrRecent, now)
+	start, err := times.con.parseTime("--start", times.start, walltime.Start, now)
 	if err != nil {
 		return err
 	}

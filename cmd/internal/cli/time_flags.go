@@ -68,7 +68,7 @@ func localZone() *time.Location {
 	return zone
 }
 
-// timeParser is walltime.Next, walltime.Last or walltime.End.
+// timeParser is a parser of package walltime, such as Next.
 type timeParser func(text string, from time.Time) (time.Time, error)
 
 // parseTime parses a flag's value in the console's time zone. It returns the zero time if text is
@@ -98,12 +98,6 @@ func (con *console) confirmTime(flag, text string, parse timeParser, from time.T
 		fmt.Fprintf(con.stderr, "%s is %s (%s)\n", flag, con.formatLocal(t), con.zone())
 	}
 	return t, err
-}
-
-// nextOrRecent is like walltime.Next, but a time of day in the last hour means that time, and not
-// tomorrow's. People who type 09:00 at 09:02 are late, not early.
-func nextOrRecent(text string, from time.Time) (time.Time, error) {
-	return walltime.Next(text, from.Add(-time.Hour))
 }
 
 // parseRange parses --since and --until. Each is a time, an age such as "24h", or empty, which gives

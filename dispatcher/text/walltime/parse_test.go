@@ -23,6 +23,13 @@ func TestParse(t *testing.T) {
 		{"FRI 12:00", "2027-04-02T12:00:00+02:00", "2027-03-19T12:00:00+01:00", true},
 		{"2027-01-09 18:00", "2027-01-09T18:00:00+01:00", "2027-01-09T18:00:00+01:00", true},
 		{"2027-01-09T18:00:00Z", "2027-01-09T18:00:00Z", "2027-01-09T18:00:00Z", false},
+		{"2027-01-08T22:00", "2027-01-08T22:00:00+01:00", "2027-01-08T22:00:00+01:00", true},
+		{"2027-01-08 22:00:30", "2027-01-08T22:00:30+01:00", "2027-01-08T22:00:30+01:00", true},
+		{"next Friday 22:00", "2027-04-02T22:00:00+02:00", "not a time", true},
+		{"Next sat 22:00", "2027-03-27T22:00:00+01:00", "not a time", true},
+		{"Fri 22:00 america/new_york", "2027-03-26T22:00:00-04:00", "2027-03-19T22:00:00-04:00", true},
+		{"22:00 EST", "no daylight saving", "no daylight saving", false},
+		{"22:00 Mars", "not a time", "not a time", false},
 		{"sun 02:30", "the clocks skip", "2027-03-21T02:30:00+01:00", true},
 		{"2027-10-31 02:30", "occurs twice", "occurs twice", true},
 		{"s 12:00", "not a day of the week", "not a day of the week", false},
@@ -57,6 +64,7 @@ func TestSuggestDate(t *testing.T) {
 		{"2027-04-02 19:00", "Fri 19:37", "2027-04-02 19:37"},
 		{"2027-04-02 19:00", "thu 22:00", "2027-04-01 22:00"},
 		{"2027-03-29 19:00", "Mon 19:37", "2027-03-29 19:37"},
+		{"2027-03-27 19:00", "18:37 UTC", "2027-03-27 18:37 UTC"},
 		{"2027-03-26 19:00", "Fri 19:37", ""},
 		{"2027-03-26 19:00", "Thu 22:00", ""},
 		{"2027-03-22 22:00", "21:00", ""},
@@ -83,11 +91,24 @@ func TestEnd(t *testing.T) {
 	for text, hours := range map[string]time.Duration{
 		"02:00": 4, "21:00": 23, "Fri 23:00": 1, "Sat 02:00": 4, "Mon 08:00": 58, "Thu 09:00": 131, "Fri 22:00": 168,
 		"2027-01-15 02:00": 148, "2027-01-15T02:00:00Z": 148,
+		"2 hours": 2, "next Fri 02:00": 148, "2027-01-15T02:00": 148, "0s": 0,
 		"Fri 02:00": 0, " friday 21:00 ": 0,
 	} {
 		got, err := walltime.End(text, friday)
 		if refused := err != nil; refused != (hours == 0) || !refused && got.Sub(friday) != hours*time.Hour {
 			t.Errorf("End(%q) = %v, %v; want %d hours, where 0 is an error", text, got, err, hours)
+		}
+	}
+}
+
+func TestStart(t *testing.T) {
+	now := time.Date(2027, 1, 8, 0, 20, 30, 0, time.UTC) // a Friday
+	for text, want := range map[string]string{
+		"Now": "Jan 8 00:20", "00:20": "Jan 8 00:20", "23:50": "Jan 7 23:50", "23:00": "Jan 8 23:00", "Fri 00:00": "Jan 8 00:00",
+		"next Fri 00:00": "Jan 15 00:00", "next Fri 22:00": "Jan 15 22:00", "30 min": "Jan 8 00:50",
+	} {
+		if got, err := walltime.Start(text, now); err != nil || got.Format("Jan 2 15:04") != want {
+			t.Errorf("Start(%q) = %v, %v; want %s", text, got, err, want)
 		}
 	}
 }

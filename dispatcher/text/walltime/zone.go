@@ -3,6 +3,8 @@ package walltime
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -22,14 +24,34 @@ func CheckZoneName(name string) error {
 	return nil
 }
 
-// LoadZone returns the time zone that a person has typed.
+// LoadZone returns the time zone that a person has typed, in any case.
 func LoadZone(name string) (*time.Location, error) {
-	if strings.EqualFold(name, "UTC") {
-		return time.UTC, nil
+	// The respelled name comes first, because some file systems ignore case, and a node's may not.
+	for _, spelling := range []string{respellZone(name), name} {
+		if zone, err := time.LoadLocation(spelling); err == nil && name != "" {
+			return zone, CheckZoneName(spelling)
+		}
 	}
-	zone, err := time.LoadLocation(name)
-	if err != nil || name == "" {
-		return nil, ErrUnknownZone
-	}
-	return zone, CheckZoneName(name)
+	return nil, ErrUnknownZone
+}
+
+var letters = regexp.MustCompile(`[a-z]+`)
+
+// irregularWords holds the words of zone names that are not simply capitalized.
+var irregularWords = []string{
+	"of", "es", "au", "US", "GMT", "UTC", "McMurdo", "DumontDUrville", "ComodRivadavia", "DeNoronha", "EasterIsland", "BajaNorte", "BajaSur",
+}
+
+// respellZone returns name in the case that the time zone database uses. The database has no index
+// to search.
+func respellZone(name string) string {
+	return letters.ReplaceAllStringFunc(strings.ToLower(name), func(word string) string {
+		if i := slices.IndexFunc(irregularWords, func(w string) bool { return strings.EqualFold(w, word) }); i >= 0 {
+			return irregularWords[i]
+		}
+		if isAbbreviation := len(word) <= 3 && !strings.Contains(name, "/"); isAbbreviation {
+			return strings.ToUpper(word)
+		}
+		return strings.ToUpper(word[:1]) + word[1:]
+	})
 }

@@ -8,7 +8,11 @@ import (
 )
 
 func TestLoadZone(t *testing.T) {
-	for name, want := range map[string]string{"utc": "UTC", "Europe/Berlin": "Europe/Berlin", "CET": "CET", "EST": "", "Berlin": "", "": ""} {
+	for name, want := range map[string]string{
+		"utc": "UTC", "Europe/Berlin": "Europe/Berlin", "CET": "CET", "EST": "", "Berlin": "", "": "",
+		"america/new_york": "America/New_York", "EUROPE/BERLIN": "Europe/Berlin", "america/port-au-prince": "America/Port-au-Prince",
+		"etc/gmt+1": "Etc/GMT+1", "cet": "CET", "est": "",
+	} {
 		got := ""
 		if zone, err := walltime.LoadZone(name); err == nil {
 			got = zone.String()

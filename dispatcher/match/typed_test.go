@@ -1,0 +1,52 @@
+package match_test
+
+import (
+	"strings"
+	"testing"
+
+	"tocsin/dispatcher/match"
+)
+
+func TestTypedMatchers(t *testing.T) {
+	for _, c := range []struct {
+		typed, want string
+		hasHint     bool
+	}{
+		{`cluster='prod-eu1'`, `cluster="prod-eu1"`, true},
+		{`cluster != “prod eu1” a=„b“ c=‘d’`, `cluster!="prod eu1",a="b",c="d"`, true},
+		{`cluster==prod a == "b"`, `cluster="prod",a="b"`, true},
+		{`team=db;severity=critical; a='b';c="d";e=f`, `team="db",severity="critical",a="b",c="d",e="f"`, true},
+		{`a=~'b\.c'`, `a=~"b\\.c"`, true},
+		{`a=“b`, `a="“b"`, true},
+		{`a="b='c';d==e"`, `a="b='c';d==e"`, false},
+		{`a=b;c`, `a="b;c"`, false},
+		{`a=up==0`, `a="up==0"`, false},
+		{`a=it's b=it's`, `a="it's",b="it's"`, false},
+		{`a='b'c`, `a="'b'c"`, false},
+		{`Down{a="b"} c=d e`, `alertname="Down",a="b",c="d e"`, false},
+	} {
+		ms, err := match.Parse(match.SplitTyped(c.typed))
+		hints := match.TypingHints(ms, c.typed)
+		if got := match.ListText(ms); err != nil || got != c.want || (len(hints) > 0) != c.hasHint {
+			t.Errorf("%s: got %s, %v with the hints %q; want %s, and a hint: %t", c.typed, got, err, hints, c.want, c.hasHint)
+		}
+	}
+}
+
+func TestParseKeepsAlertmanagersSyntax(t *testing.T) {
+	for _, value := range []string{`'prod'`, `“prod”`, `=prod`, `db;severity=critical`} {
+		if ms, err := match.Parse([]string{"a=" + value}); len(ms) != 1 || ms[0].Value != value {
+			t.Errorf("Parse(a=%s) = %v, %v; want that value", value, ms, err)
+		}
+	}
+}
+
+func TestTextIsReadBack(t *testing.T) {
+	for _, value := range []string{"a\rb", "a\r\n", "a\x00\\r\"", `'a'`, `“a”`, `=a`, `a;b=c`} {
+		text := match.EqualText("name", value)
+		ms, err := match.Parse(match.SplitTyped(text))
+		if len(ms) != 1 || ms[0].Name != "name" || ms[0].Value != value || strings.ContainsAny(text, "\r\n\x00") {
+			t.Errorf("value %q: %q is read as %v, %v", value, text, ms, err)
+		}
+	}
+}
