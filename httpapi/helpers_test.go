@@ -23,6 +23,7 @@ import (
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/dispatcher/service/plan"
 	"tocsin/dispatcher/service/silences"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
@@ -80,7 +81,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 			Index: oncall.NewOverrideIndex(func() ack.RecordView { return n.records }, time.Now, slog.New(slog.DiscardHandler)),
 		}),
 		Silences: silences.New(f, catchUp, 0, time.Now),
-		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Join: fakeJoining{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.accessStore,
+		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Join: fakeJoining{}.Join, Ledger: f, Tally: func() (tally.Day, error) { return tally.Day{}, nil }, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.accessStore,
 		Config:   func() *backend.Config { return nil },
 		Status:   func() model.Status { return n.status },
 		Revision: func() uint64 { return 0 },

@@ -100,7 +100,7 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 		}
 		c.SetRequest(c.Request().WithContext(ctx))
 		if err != nil {
-			c.Set(signInKey, policy.WebUI && strings.Contains(c.Request().Header.Get("Accept"), "text/html"))
+			c.Set(signInKey, policy.WebUI && isNavigation(c.Request()))
 			g.reject(c, identity, err)
 			if policy.RequiredRole() == Ingest {
 				g.refusedPosts.WithLabelValues(reasonOf(err)).Inc()
@@ -206,7 +206,10 @@ func (g *Gate) reject(c echo.Context, identity caller, r *model.Error) {
 	g.refused.WithLabelValues(reasonOf(r)).Inc()
 	h := c.Response().Header()
 	if r.Kind == model.ErrUnauthenticated && !OffersSignIn(c) {
-		h.Add("WWW-Authenticate", `Basic realm="Tocsin: the password is a token", charset="UTF-8"`)
+		// A browser would ask for a password, and keep sending it after a sign-out.
+		if !isNavigation(c.Request()) {
+			h.Add("WWW-Authenticate", `Basic realm="Tocsin: the password is a token", charset="UTF-8"`)
+		}
 		h.Add("WWW-Authenticate", `Bearer realm="Tocsin"`)
 	}
 	respond.SetRetryAfter(c.Response(), r)
@@ -216,6 +219,15 @@ func (g *Gate) reject(c echo.Context, identity caller, r *model.Error) {
 		g.logger.Warn("Request denied", "method", c.Request().Method, "path", c.Path(),
 			"who", identity.actor.Name, "from", remoteHost(c.Request()), "reason", reasonOf(r))
 	}
+}
+
+// isNavigation reports whether a browser requests a page.
+func isNavigation(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
+
+// AnonymousMay reports whether a request without credentials has the role. ctx must be a request's.
+func AnonymousMay(ctx context.Context, role Role) bool {
+	a, ok := ctx.Value(admissionKey{}).(admission)
+	return ok && a.gate.store.AnonymousRole().Allows(role)
 }
 
 const signInKey = "access.signIn"

@@ -96,6 +96,9 @@ func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 		g.refused.WithLabelValues(reasonOf(denied)).Inc()
 		return nil, denied
 	}
+	if !t.Role.Allows(Viewer) {
+		return nil, wrongRoleError(tokenCaller(t), Viewer)
+	}
 	c := g.newCookie(r)
 	expires := g.store.now().Add(sessionTTL)
 	c.Value, c.MaxAge = t.newSession(strings.TrimSpace(secret), snap.sessionEpoch, expires), int(sessionTTL.Seconds())

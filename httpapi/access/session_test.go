@@ -97,3 +97,21 @@ func TestSessionCannotBeForgedFromHash(t *testing.T) {
 	fx.expect(http.StatusOK, "token:ann", postReceiverTest, "Cookie", cookieWith(secret))
 	fx.expect(http.StatusUnauthorized, "", postReceiverTest, "Cookie", cookieWith("tocsin_guess"))
 }
+
+func TestTokenThatMayNotViewCannotSignIn(t *testing.T) {
+	fx := newFixture(t, "")
+	_, err := fx.gate.SignIn(httptest.NewRequest(http.MethodPost, "/sign-in", nil), fx.token("prometheus", access.Ingest, 0))
+	if err == nil || !strings.Contains(err.Error(), "you have the ingest role") {
+		t.Errorf("SignIn() = %v, want a refusal that names the role", err)
+	}
+}
+
+// A browser would keep the password, and so stay signed in after a sign-out.
+func TestBrowserIsNotAskedForAPassword(t *testing.T) {
+	fx := newFixture(t, "")
+	fx.token("boss", access.Admin, 0)
+	w := fx.send(getAudit, "Accept", "text/html,*/*")
+	if got := strings.Join(w.Header().Values("WWW-Authenticate"), "; "); w.Code != http.StatusUnauthorized || strings.Contains(got, "Basic") {
+		t.Errorf("got %d with the challenges %q, want 401 without Basic", w.Code, got)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/dispatcher/service/silences"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/dispatcher/service/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -40,6 +41,8 @@ type Services struct {
 	Ledger     Ledger
 	Why        *why.Explainer
 	History    *history.Reader
+	// Tally returns the last day's results of each integration.
+	Tally func() (tally.Day, error)
 	// Revision increases whenever alerts, silences, the configuration or the ledger change. It does
 	// not change merely because time passes.
 	Revision func() uint64

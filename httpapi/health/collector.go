@@ -46,8 +46,6 @@ type CollectorOptions struct {
 	Alerts   *alert.Store
 	Sources  *Sources
 	Silencer *silence.Silencer
-	// Entries iterates over the ledger.
-	Entries func() iter.Seq[*model.Entry]
 	// Losses returns the posted alerts that were recently dropped or repaired.
 	Losses func() []model.Loss
 	// IsUnprovable reports whether a new node has no way to prove that it belongs to the cluster.

@@ -15,7 +15,7 @@ const maxFailingGroups = 10
 // maxFailingGroups. The groups of the reported integrations come last, so that they hide no other failure.
 func (c *Collector) failingGroups(reported []doctor.FailingIntegration, peers []model.Peer) (groups []doctor.FailingGroup, more int) {
 	var unreported, rest []retry
-	for _, r := range c.dueRetries() {
+	for _, r := range c.reporter.dueRetries(func(model.DeliveryKey) bool { return true }) {
 		key := r.entry.Key
 		if slices.ContainsFunc(reported, func(f doctor.FailingIntegration) bool {
 			return f.Receiver == key.Receiver && f.Integration == key.Integration && !f.Partly
@@ -42,14 +42,13 @@ type retry struct {
 	entry *model.Entry
 }
 
-// dueRetries returns the failed notifications that are still due. It starts from the ledger, because the
-// history does not show that a silence or an edit has ended the retries. Also, a busy cluster can send more
-// than historyLimit notifications between two retries.
-func (c *Collector) dueRetries() (all []retry) {
+// dueRetries returns the selected failed notifications that are still due. It starts from the ledger, because the
+// history does not show that a silence or an edit has ended the retries.
+func (r *Reporter) dueRetries(selects func(model.DeliveryKey) bool) (all []retry) {
 	failed := make(map[model.DeliveryKey]*model.Entry)
 	groupsOf := make(map[string]map[string]bool) // ledger keys, by the route's receiver
-	for e := range c.opts.Entries() {
-		if e.Attempt == 0 {
+	for e := range r.opts.Entries() {
+		if e.Attempt == 0 || !selects(e.Key) {
 			continue
 		}
 		receiver, group := e.Key.Routed()
@@ -59,7 +58,7 @@ func (c *Collector) dueRetries() (all []retry) {
 		failed[e.Key], groupsOf[receiver][group] = e, true
 	}
 	hasFailed := func(receiver string) bool { return groupsOf[receiver] != nil }
-	d := c.reporter.opts.Dispatcher
+	d := r.opts.Dispatcher
 	for _, g := range d.Groups(dispatcher.GroupFilter{Receiver: hasFailed, Resolved: true}) {
 		if !groupsOf[g.Receiver][g.LedgerKey] {
 			continue

@@ -5,59 +5,38 @@ import (
 	"slices"
 	"time"
 
+	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
 
-// historyLimit is the number of recent deliveries that are inspected.
-const historyLimit = 500
-
-// failureWindow is how long an integration counts as failing after its latest failure. Retries are
-// at most a few minutes apart, so an ongoing failure stays within the window.
+// failureWindow is how long an integration counts as failing after its latest failure, if nothing waits
+// for a retry.
 const failureWindow = 15 * time.Minute
 
-// partialFailureWindow replaces failureWindow for partial failures. It is longer because a partly
-// delivered notification is not retried before its repeat interval has passed.
-const partialFailureWindow = 24 * time.Hour
-
-// findFailing returns the failing integrations in a delivery history that is sorted newest first.
-func findFailing(history []model.Delivery, peers []model.Peer, now time.Time) []doctor.FailingIntegration {
-	done, failing := map[integrationKey]bool{}, map[integrationKey]*doctor.FailingIntegration{}
-	for i := range history {
-		d := &history[i]
-		key := integrationKey{d.Key.Receiver, d.Key.Integration}
-		if done[key] {
-			continue
-		}
-		at, f := d.Stamp.Time(), failing[key]
-		switch partly := d.Outcome == model.OutcomeSent && d.Error != ""; {
-		case d.Outcome == model.OutcomeExpired:
-			continue
-		case d.Outcome == model.OutcomeSent && !partly, f != nil && f.Partly != partly:
-			done[key] = true
-			if f != nil { // one group's retries can span the successes of others
-				f.Since = model.MaxTime(f.Since, at)
-			}
-			continue
-		case f == nil && now.Sub(at) > failureWindow && !(partly && now.Sub(at) <= partialFailureWindow):
-			continue
-		case f == nil:
-			f = &doctor.FailingIntegration{
-				Receiver: key.receiver, Integration: key.integration, Partly: partly, Since: at, Node: model.SenderName(peers, d.Node), Error: d.Error,
-			}
-			failing[key] = f
-		}
-		f.Times++
-		if first := cmp.Or(d.RetriedSince, d.Stamp).Time(); first.Before(f.Since) {
-			f.Since = first
-		}
-		if !f.Partly && d.Tries > 1 {
-			f.Times += int(d.Tries) - 1
+// findFailing returns the failing integrations. A passed test or failureWindow ends a failure, unless a retry is
+// due, which waiting reports. A partial failure counts for the whole day, because it is not retried before the
+// repeat interval has passed.
+func findFailing(day tally.Day, waiting func(among map[tally.Key]bool) []tally.Key, peers []model.Peer, now time.Time) []doctor.FailingIntegration {
+	quiet := make(map[tally.Key]bool)
+	for key, i := range day.Integrations {
+		if i.IsFailing && !i.Failure.Partly && (i.PassedTest || now.Sub(i.Failure.Last.Time()) > failureWindow) {
+			quiet[key] = true
 		}
 	}
-	out := make([]doctor.FailingIntegration, 0, len(failing))
-	for _, f := range failing {
-		out = append(out, *f)
+	if len(quiet) > 0 {
+		for _, key := range waiting(quiet) {
+			delete(quiet, key)
+		}
+	}
+	out := []doctor.FailingIntegration{}
+	for key, i := range day.Integrations {
+		if f := i.Failure; i.IsFailing && !quiet[key] {
+			out = append(out, doctor.FailingIntegration{
+				Receiver: key.Receiver, Integration: key.Integration, Partly: f.Partly, Times: f.Times, Since: f.Since.Time(),
+				Node: model.SenderName(peers, f.Node), Error: f.Error,
+			})
+		}
 	}
 	slices.SortFunc(out, func(a, b doctor.FailingIntegration) int {
 		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Integration, b.Integration))
@@ -69,13 +48,20 @@ func findFailing(history []model.Delivery, peers []model.Peer, now time.Time) []
 // notifications have failed. Integrations that were removed or changed are omitted, because they
 // are not retried.
 func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
-	history, err := r.opts.History(model.HistoryQuery{Limit: historyLimit})
+	day, err := r.opts.Tally()
 	if err != nil {
 		r.opts.Logger.Warn("Failed to read the delivery history", "err", err)
 		return nil
 	}
 	running := r.opts.Configs.Running()
-	return slices.DeleteFunc(findFailing(history, r.opts.Cluster.Status().Peers, r.opts.Now()), func(f doctor.FailingIntegration) bool {
+	return slices.DeleteFunc(findFailing(day, r.waitingIntegrations, r.opts.Cluster.Status().Peers, r.opts.Now()), func(f doctor.FailingIntegration) bool {
 		return running == nil || !running.HasIntegration(f.Receiver, f.Integration)
 	})
+}
+
+func (r *Reporter) waitingIntegrations(among map[tally.Key]bool) (keys []tally.Key) {
+	for _, due := range r.dueRetries(func(k model.DeliveryKey) bool { return among[tally.KeyOf(k)] }) {
+		keys = append(keys, tally.KeyOf(due.entry.Key))
+	}
+	return keys
 }

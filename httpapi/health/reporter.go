@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"tocsin/dispatcher/policy/heartbeat"
 	"tocsin/dispatcher/sender"
 	"tocsin/dispatcher/service/rollout"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/doctor"
@@ -79,6 +81,9 @@ type ReporterOptions struct {
 	Partner    PartnerLink
 	// History reads the delivery history from disk.
 	History func(model.HistoryQuery) ([]model.Delivery, error)
+	Tally   func() (tally.Day, error)
+	// Entries iterates over the ledger.
+	Entries func() iter.Seq[*model.Entry]
 	// RejectedSenders returns the senders whose alerts were recently rejected, newest first.
 	RejectedSenders func() []apitypes.AlertSender
 	// RefusedImports returns the items that this node recently failed to bring from another cluster.

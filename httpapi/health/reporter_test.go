@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
@@ -39,7 +40,8 @@ func (n *fakeNode) DegradedSince() time.Time {
 }
 
 func (n *fakeNode) options() ReporterOptions {
-	return ReporterOptions{Cluster: n, Dispatcher: n, Configs: n, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}
+	noResults := func() (tally.Day, error) { return tally.Day{}, nil }
+	return ReporterOptions{Cluster: n, Dispatcher: n, Configs: n, Tally: noResults, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}
 }
 
 func TestReady(t *testing.T) {
@@ -78,12 +80,11 @@ func TestRunRefreshesDeliveryWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var recovered atomic.Bool
 		o := (&fakeNode{running: running}).options()
-		o.History = func(model.HistoryQuery) ([]model.Delivery, error) {
-			d := model.Delivery{Key: key, Outcome: model.OutcomeFailed, Stamp: model.MillisOf(time.Now())}
-			if recovered.Load() {
-				d.Outcome = model.OutcomeSent
-			}
-			return []model.Delivery{d, d}, nil
+		o.History = func(model.HistoryQuery) ([]model.Delivery, error) { return nil, nil }
+		o.Tally = func() (tally.Day, error) {
+			at := model.MillisOf(time.Now())
+			results := tally.Integration{IsFailing: !recovered.Load(), Failure: tally.Failure{Times: 2, Since: at, Last: at}}
+			return tally.Day{Integrations: map[tally.Key]tally.Integration{tally.KeyOf(key): results}}, nil
 		}
 		r := NewReporter(o)
 		go r.Run(t.Context())

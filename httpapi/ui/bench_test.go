@@ -7,6 +7,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
 )
 
 // newLoadedNode returns a node with realistic alerts in the given number of groups.
@@ -47,5 +48,32 @@ func BenchmarkAlerts(b *testing.B) {
 				b.ReportMetric(float64(size)/1e3, "kB-body")
 			})
 		}
+	}
+}
+
+// BenchmarkViews renders the views of a large cluster.
+func BenchmarkViews(b *testing.B) {
+	n := newLoadedNode(20_000, 2000)
+	n.loadRoutes(b, manyRoutes())
+	for i := range 3000 {
+		n.silences = append(n.silences, &model.Silence{ID: fmt.Sprint(i), StartsAt: millis(-time.Hour), EndsAt: millis(time.Hour)})
+	}
+	for i := range 30_000 {
+		n.history = append(n.history, historyEntry(model.OutcomeSent, time.Duration(i)*2*time.Second, ""))
+	}
+	for rev := uint64(60); rev > 0; rev-- {
+		n.versions = append(n.versions, &model.ConfigVersion{Rev: rev, YAML: fmt.Appendf(nil, "%s  - receiver: r%d\n", manyRoutes(), rev)})
+	}
+	n.config = n.versions[0]
+	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "slack/1a2b", Since: model.At(now)}}
+	h := n.handler(b)
+	for _, target := range []string{"notifications", "wall?q=host", "routing", "config", "cluster", "?q=alertname%3DAlert1"} {
+		b.Run(target, func(b *testing.B) {
+			get(h, "/"+target)
+			b.ReportAllocs()
+			for b.Loop() {
+				get(h, "/"+target)
+			}
+		})
 	}
 }

@@ -30,9 +30,14 @@ type nodeRow struct {
 	Self, Down  bool
 	// Faulty is set if the node is up, but has a fault that State describes.
 	Faulty bool
-	Since  time.Time
-	Facts  [][2]string
+	// Degraded is set if the node is up, but has no quorum.
+	Degraded bool
+	Since    time.Time
+	Facts    [][2]string
 }
+
+// noQuorum leaves it to the banner to say what happens to notifications.
+const noQuorum = "The cluster has no quorum."
 
 func (u *UI) getCluster(c echo.Context) error {
 	st := u.svc.Status()
@@ -48,6 +53,8 @@ func (u *UI) getCluster(c echo.Context) error {
 			n.State, n.Faulty = "Up, but its state differs", true
 		case slices.Contains(st.Node.CannotNotify, peer.ID):
 			n.State, n.Faulty = "Up, but cannot notify", true
+		case peer.Degraded || peer.Self && !st.Cluster.Quorum.Held:
+			n.State, n.Degraded = "Up, without a quorum", true
 		}
 		b.Nodes = append(b.Nodes, n)
 		switch {
@@ -59,6 +66,9 @@ func (u *UI) getCluster(c echo.Context) error {
 		}
 	}
 	b.Title, b.Effect = describeTolerance(up, voters, len(st.Node.CannotNotify) > 0)
+	if voters > 1 && !st.Cluster.Quorum.Held {
+		b.Effect = noQuorum
+	}
 	if len(down) > 0 {
 		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", "If a machine is permanently lost: tocsin help recover"}
 	}
@@ -87,7 +97,7 @@ func describeTolerance(up, voters int, hasBrokenNode bool) (title, effect string
 	case voters <= 1:
 		return "Single node", "If it fails, no one is notified. Add two nodes."
 	case spare < 0:
-		return title, "Notifications are still sent, but may be delayed or duplicated. New silences apply only on the reachable nodes, and the configuration cannot be changed."
+		return title, noQuorum
 	case hasBrokenNode:
 		return title, "Not every node can notify. If another node fails, notifications may be delayed or lost."
 	case spare == 0:
@@ -110,8 +120,6 @@ func newNodeRow(peer *model.Peer) nodeRow {
 		n.State, n.Down = "Needs an upgrade", true
 	case peer.StorageFailed:
 		n.State, n.Down = "Disk failed", true
-	case peer.Degraded:
-		n.State = "Up, without a quorum"
 	case peer.Draining:
 		n.State = "Stopping"
 	}

@@ -80,3 +80,14 @@ func TestCluster(t *testing.T) {
 	n.status.Peers = peers[:1]
 	n.page(t, "/cluster").expectText("head", "Single node If it fails, no one is notified. Add two nodes.")
 }
+
+func TestLostQuorumHasOneStatement(t *testing.T) {
+	n := newNode()
+	n.status.Peers[1].Alive, n.status.Peers[2].Alive, n.status.Cluster.Quorum.Held = false, false, false
+	n.status.Node.DegradedSince, n.status.Node.Paused = model.At(now), "This node sends no notifications until 02:04."
+	p := n.page(t, "/cluster")
+	p.expectText("<main>", "This node sends no notifications", "The cluster has no quorum.", "Up, without a quorum")
+	if strings.Contains(p.body, "still sent") || strings.Contains(p.body, `data-state="live"`) {
+		t.Errorf("the view looks healthy: %s", text(p.all("<main>")[0]))
+	}
+}

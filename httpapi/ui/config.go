@@ -1,10 +1,14 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -18,10 +22,20 @@ import (
 type configBody struct {
 	Active   uint64
 	Versions []versionRow
-	// From and To are the compared versions. From is 0 if To is the oldest version.
+	// HasOlder is set if Versions lacks the oldest ones.
+	HasOlder bool
+	// From and To are the compared versions. From is 0 if the view shows the whole files of To.
 	From, To uint64
-	Lines    []diffLine
-	Secrets  []string
+	// IsCompared is set if the user chose From. LacksPrevious is set if the version before To is not retained.
+	IsCompared, LacksPrevious bool
+	// Missing is the chosen version that is not retained, or empty.
+	Missing string
+	Lines   []diffLine
+	// MoreLines counts the lines that are left out.
+	MoreLines int
+	// AllURL leads to the same view with all versions and lines.
+	AllURL  string
+	Secrets []string
 	// Equivalent is set if the comparison found no differences.
 	Equivalent bool
 }
@@ -33,88 +47,80 @@ type versionRow struct {
 	Selected, Active bool
 }
 
-// diffLine is a line of a diff. Class is "add", "del", "gap" or empty.
-type diffLine struct{ Class, Text string }
-
-// Limits of the configuration view.
+// Limits of the configuration view, unless the user asks for all.
 const (
 	maxVersions = 50
 	maxDiff     = 2000
 )
 
 func (u *UI) getConfig(c echo.Context) error {
-	versions, err := u.svc.Versions.History(maxVersions)
+	query := maps.Clone(c.QueryParams())
+	listed, shownLines := maxVersions, maxDiff
+	if query.Has("all") {
+		listed, shownLines = math.MaxInt32, math.MaxInt32
+	}
+	versions, err := u.svc.Versions.History(listed + 1)
 	if err != nil {
 		return fmt.Errorf("read the versions of the configuration: %w", err)
 	}
-	b := configBody{}
+	query.Set("all", "1")
+	b := configBody{HasOlder: len(versions) > listed, AllURL: "config?" + query.Encode()}
 	if active := u.svc.Versions.Active(); active != nil {
 		b.Active = active.Rev
 	}
-	b.To = b.Active
-	if rev, err := strconv.ParseUint(c.QueryParam("version"), 10, 64); err == nil {
-		b.To = rev
+	if err := u.addLines(c.Request().Context(), &b, query); err != nil {
+		return err
 	}
-	for i, v := range versions {
+	b.Lines, b.MoreLines = b.Lines[:min(len(b.Lines), shownLines)], max(0, len(b.Lines)-shownLines)
+	for _, v := range versions[:min(len(versions), listed)] {
 		b.Versions = append(b.Versions, versionRow{
 			Rev: v.Rev, Comment: clip(v.Comment), Author: clip(v.Author), At: v.Stamp.Time(), Selected: v.Rev == b.To, Active: v.Rev == b.Active,
 		})
-		if v.Rev == b.To && i+1 < len(versions) {
-			b.From = versions[i+1].Rev
-		}
 	}
-	if rev, err := strconv.ParseUint(c.QueryParam("from"), 10, 64); err == nil {
-		b.From = rev
+	f := frame{Title: "Configuration", Tab: "Configuration", Live: true, Body: b}
+	if b.Missing != "" {
+		f.Status = http.StatusNotFound
 	}
-	if err := u.addDiff(c.Request().Context(), &b); err != nil {
-		return err
-	}
-	return u.show(c, "config", frame{Title: "Configuration", Tab: "Configuration", Live: true, Body: b})
+	return u.show(c, "config", f)
 }
 
-// addDiff fills in the diff between b.From and b.To. Secrets are masked.
-func (u *UI) addDiff(ctx context.Context, b *configBody) error {
-	to, err := u.version(b.To)
+// addLines fills in the diff or the files that the query selects. Secrets are masked.
+func (u *UI) addLines(ctx context.Context, b *configBody, query url.Values) error {
+	to, err := u.version(cmp.Or(query.Get("version"), strconv.FormatUint(b.Active, 10)))
 	if to == nil || err != nil {
+		b.Missing = clip(query.Get("version"))
 		return err
 	}
-	from, err := u.version(b.From)
-	if err != nil {
-		return err
-	}
-	d, err := config.Compare(access.VisibleVersion(ctx, from), access.VisibleVersion(ctx, to))
-	if err != nil {
-		return fmt.Errorf("compare version %d with %d: %w", b.From, b.To, err)
-	}
-	b.Secrets, b.Equivalent = d.Secrets, d.Empty()
-	for line := range strings.Lines(d.Text) {
-		if len(b.Lines) == maxDiff {
-			b.Lines = append(b.Lines, diffLine{"gap", "Truncated. Run `tocsin config diff` for the rest."})
-			break
+	b.To, b.IsCompared = to.Rev, query.Get("from") != ""
+	var from *model.ConfigVersion
+	if !query.Has("files") {
+		if from, err = u.version(cmp.Or(query.Get("from"), strconv.FormatUint(to.Rev-1, 10))); err != nil {
+			return err
 		}
-		if strings.HasSuffix(line, "/dev/null\n") {
-			continue
+		b.LacksPrevious = from == nil && to.Rev > 1
+	}
+	switch {
+	case from == nil && b.IsCompared:
+		b.To, b.Missing = 0, clip(query.Get("from"))
+	case from == nil:
+		files, err := config.MaskedFiles(access.VisibleVersion(ctx, to))
+		if err != nil {
+			return fmt.Errorf("mask version %d: %w", to.Rev, err)
 		}
-		b.Lines = append(b.Lines, parseDiffLine(strings.TrimRight(line, "\n")))
+		b.Lines = fileLines(files)
+	default:
+		d, err := config.Compare(access.VisibleVersion(ctx, from), access.VisibleVersion(ctx, to))
+		if err != nil {
+			return fmt.Errorf("compare version %d with %d: %w", from.Rev, to.Rev, err)
+		}
+		b.From, b.Lines, b.Secrets, b.Equivalent = from.Rev, parseDiff(d.Text), d.Secrets, d.Empty()
 	}
 	return nil
 }
 
-func parseDiffLine(line string) diffLine {
-	switch {
-	case strings.HasPrefix(line, "+++"), strings.HasPrefix(line, "---"), strings.HasPrefix(line, "@@"):
-		return diffLine{"gap", clip(line)}
-	case strings.HasPrefix(line, "+"):
-		return diffLine{"add", clip(line[1:])}
-	case strings.HasPrefix(line, "-"):
-		return diffLine{"del", clip(line[1:])}
-	default:
-		return diffLine{"", clip(strings.TrimPrefix(line, " "))}
-	}
-}
-
-// version returns the given version, or nil if it is not retained.
-func (u *UI) version(rev uint64) (*model.ConfigVersion, error) {
+// version returns the version with the given number, or nil if it is not retained.
+func (u *UI) version(number string) (*model.ConfigVersion, error) {
+	rev, _ := strconv.ParseUint(number, 10, 64)
 	if rev == 0 {
 		return nil, nil
 	}

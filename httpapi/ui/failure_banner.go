@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/why"
 	"tocsin/fsm/model"
@@ -13,6 +14,7 @@ import (
 
 // failureNotice is the banner for a failing integration: "<Lead> since <Since>. <Text>". Kind is
 // "crit" if a critical alert is affected, and otherwise "warn".
+// Since is zero in a banner for several integrations.
 type failureNotice struct {
 	Kind, Lead, Text, Link string
 	Since                  time.Time
@@ -21,7 +23,8 @@ type failureNotice struct {
 // maxFailureNotices limits the banners for failing integrations. The notifications view lists all.
 const maxFailureNotices = 3
 
-// failureNotices returns a banner for each failing integration, the red ones first.
+// failureNotices returns the banners for the failing integrations, the red ones first. The last one counts
+// those that have no banner of their own.
 func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNotice) {
 	if len(failing) == 0 {
 		return nil
@@ -34,8 +37,9 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 			critical[g.ID()], atStake[g.View.Receiver] = true, true
 		}
 	}
+	running := u.svc.Dispatcher.RunningConfig()
 	for _, f := range failing {
-		name := why.IntegrationName(f.Integration) + " of " + clip(f.Receiver)
+		name := why.IntegrationNameAmong(running.Integrations[f.Receiver], f.Integration) + " of " + clip(f.Receiver)
 		n := failureNotice{Kind: "warn", Since: f.Since.Time, Link: buildURL("notifications", "receiver", f.Receiver)}
 		if f.Partly {
 			n.Lead = name + " has truncated notifications or missed recipients"
@@ -51,12 +55,16 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 			n.Kind = "crit"
 		}
 		if len(retrying) > 0 {
-			n.Text += u.describeFallback(f.Receiver, retrying) + "Firing alerts are retried."
+			n.Text += u.describeFallback(&running, f.Receiver, retrying) + "Firing alerts are retried."
 		}
 		out = append(out, n)
 	}
 	slices.SortStableFunc(out, func(a, b failureNotice) int { return btoi(b.Kind == "crit") - btoi(a.Kind == "crit") })
-	return out[:min(len(out), maxFailureNotices)]
+	if more := len(out) - maxFailureNotices; more > 1 {
+		rest := failureNotice{Kind: out[maxFailureNotices].Kind, Lead: "And " + thousands(more) + " more integrations have failures", Link: "notifications#r"}
+		return append(out[:maxFailureNotices], rest)
+	}
+	return out
 }
 
 // retryingGroups returns the sorted IDs of the groups whose last attempt at the integration failed.
@@ -73,8 +81,7 @@ func (u *UI) retryingGroups(f model.FailingIntegration) (ids []string) {
 // describeFallback returns a sentence that counts how many of the groups reached a fallback, or "" if
 // none did. That is the receiver's own fallback, or that of a rotation for which it is on call. ids
 // must be sorted.
-func (u *UI) describeFallback(receiver string, ids []string) string {
-	running := u.svc.Dispatcher.RunningConfig()
+func (u *UI) describeFallback(running *dispatcher.RunningConfig, receiver string, ids []string) string {
 	for _, from := range slices.Concat([]string{receiver}, slices.Sorted(maps.Keys(running.OnCall))) {
 		fallback := running.Policies[from].Fallback
 		if fallback == nil || from != receiver && running.OnCall[from] != receiver {

@@ -75,11 +75,19 @@ func sentence(text string) string {
 func worstNotice(s *model.Status, up, total int, down []string) notice {
 	missing := strings.Join(down, " and ")
 	headline := fmt.Sprintf("Only %d of %d nodes %s up.", up, total, map[bool]string{true: "is", false: "are"}[up == 1])
+	// A pause has its own notice, which says when this node sends.
+	sending := func(text string) string {
+		if s.Node.Paused != "" {
+			return ""
+		}
+		return " " + text
+	}
+	const limits = " New silences apply only on the reachable nodes, and the configuration cannot be changed."
 	switch {
 	case s.Node.State == model.StateOutdated:
-		return notice{"crit", "This node needs an upgrade.", "It cannot read the cluster's log. It still sends notifications, on its own."}
+		return notice{"crit", "This node needs an upgrade.", "It cannot read the cluster's log." + sending("It still sends notifications, on its own.")}
 	case s.Node.Storage != "":
-		return notice{"crit", "The disk of this node failed.", s.Node.Storage + ". It still sends notifications, on its own."}
+		return notice{"crit", "The disk of this node failed.", s.Node.Storage + "." + sending("It still sends notifications, on its own.")}
 	case s.Node.Blocked != "":
 		return notice{"crit", "This node may notify separately from the others.", "It is waiting for " + s.Node.Blocked}
 	case s.Node.NoCluster != "":
@@ -87,15 +95,15 @@ func worstNotice(s *model.Status, up, total int, down []string) notice {
 	case s.Node.Waiting != "":
 		return notice{"warn", "This node is not a member of a cluster yet.", s.Node.Waiting}
 	case !s.Node.DegradedSince.IsZero() && missing != "":
-		return notice{"crit", headline, "Down: " + missing + ". Notifications are still sent, but may be delayed or duplicated. New silences apply only on the reachable nodes, and the configuration cannot be changed."}
+		return notice{"crit", headline, "Down: " + missing + "." + sending("Notifications are still sent, but may be delayed or duplicated.") + limits}
 	case !s.Cluster.Quorum.Held && missing != "":
-		return notice{"crit", headline, "Down: " + missing + ". Notifications wait a few seconds for the other nodes, and are then sent. New silences apply only on the reachable nodes, and the configuration cannot be changed."}
+		return notice{"crit", headline, "Down: " + missing + "." + sending("Notifications wait a few seconds for the other nodes, and are then sent.") + limits}
 	case !s.Cluster.Quorum.Held:
 		return notice{"warn", "The nodes are electing a leader.", "The configuration cannot be changed for a moment. Notifications may be delayed."}
 	case missing != "" && len(s.Node.CannotNotify) > 0:
 		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, total), "Down: " + missing + "."}
 	case missing != "":
-		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, total), "Down: " + missing + ". Notifications are sent as usual."}
+		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, total), "Down: " + missing + "." + sending("Notifications are sent as usual.")}
 	default:
 		return notice{}
 	}

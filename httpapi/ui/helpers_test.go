@@ -25,6 +25,7 @@ import (
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/dispatcher/service/silences"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/telemetry/statelog"
@@ -279,6 +280,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 			Writer:   &n.records, IsPending: func(string) bool { return !n.status.Cluster.Quorum.Held },
 			CatchUp: func(context.Context) error { return nil }, Now: clock,
 		}),
+		Tally:    n.tally().Read,
 		Revision: n.revision.Load, Status: func() model.Status { return n.status }, IsShadow: n.status.Node.Shadow != nil,
 	}, n, "", slog.New(slog.DiscardHandler), clock)
 	if err != nil {
@@ -397,9 +399,33 @@ func (n *node) Escalations(g *dispatcher.GroupView) []dispatcher.Escalation {
 
 func (n *node) Entries() iter.Seq[*model.Entry] { return slices.Values(n.entries) }
 
-// The web UI does not call these methods.
+// tally returns a Tally of n.history, which it numbers, and of n.auditEntries.
+func (n *node) tally() *tally.Tally {
+	return tally.New(tally.Options{
+		Deliveries: func(q model.HistoryQuery) ([]model.Delivery, error) {
+			from := len(n.history) - int(min(q.Before-1, uint64(len(n.history))))
+			page := slices.Clone(n.history[from:min(len(n.history), from+q.Limit)])
+			for i := range page {
+				page[i].Seq = uint64(len(n.history) - from - i)
+			}
+			return page, nil
+		},
+		Audit: n.Audit, Now: func() time.Time { return now },
+	})
+}
 
-func (n *node) Describer(time.Time) func(*alert.Record) dispatcher.GroupedAlert { return nil }
+// Describer says that every silence mutes every alert.
+func (n *node) Describer(time.Time) func(*alert.Record) dispatcher.GroupedAlert {
+	var status dispatcher.AlertStatus
+	for _, s := range n.silences {
+		status.SilencedBy = append(status.SilencedBy, s.ID)
+	}
+	return func(r *alert.Record) dispatcher.GroupedAlert {
+		return dispatcher.GroupedAlert{Alert: r.Load(), Status: &status}
+	}
+}
+
+// The web UI does not call these methods.
 
 func (n *node) Masked(*model.ConfigVersion) (string, error) { return "", nil }
 func (n *node) MainFile() string                            { return "" }

@@ -13,6 +13,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/dispatcher/service/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -23,13 +24,12 @@ type notificationsBody struct {
 	Failing      []failure
 	Integrations []integrationRow
 	Rows         []historyRow
-	Outcome      string
+	// Outcome and Receiver filter the history.
+	Outcome, Receiver string
 	// HasNodes is set if the cluster has several nodes.
 	HasNodes bool
-	// Counted is the number of notifications that the integrations table is based on. Truncated is set
-	// if older notifications were left out.
-	Counted   int
-	Truncated bool
+	// Uncounted is set while notifications that were sent without a quorum are missing from the counts.
+	Uncounted bool
 	// Older is the URL of the next page of the history, or empty.
 	Older string
 }
@@ -54,8 +54,9 @@ type integrationRow struct {
 	Sent, Failed   int
 	Last           time.Time
 	Hours          []hourBar
-	// Test is the URL of the form that tests the integration. It is empty if the caller may not.
-	Test string
+	// Test is the URL of the form that tests the integration. MayTest is set if the caller may use it.
+	Test    string
+	MayTest bool
 }
 
 // hourBar is one bar in the chart of the last day. Class is "ok", "no" or empty.
@@ -65,7 +66,8 @@ type hourBar struct {
 }
 
 type historyRow struct {
-	At                        time.Time
+	At time.Time
+	// ID is the group's, and empty for a test.
 	Name, Receiver, ID, Title string
 	Message, Result, Took     string
 	Node                      string
@@ -77,20 +79,17 @@ type historyRow struct {
 // Limits of the notifications view.
 const (
 	historyRows = 50
-	// countedRows limits the number of history entries that the integrations table is based on.
-	countedRows = 1000
-	// countedPings is more than a day of one ping a minute.
-	countedPings = 1500
-	maxGroups    = 5
+	maxGroups   = 5
 )
 
 func (u *UI) getNotifications(c echo.Context) error { return u.showNotifications(c, 0, nil) }
 
 func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	vb := u.newBuilder(c.Request().Context())
-	peers := u.svc.Status().Peers
-	b := notificationsBody{Outcome: c.QueryParam("outcome"), HasNodes: len(peers) > 1}
-	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: c.QueryParam("receiver")}
+	cluster := u.svc.Status()
+	peers := cluster.Peers
+	b := notificationsBody{Outcome: c.QueryParam("outcome"), Receiver: c.QueryParam("receiver"), HasNodes: len(peers) > 1, Uncounted: cluster.Node.PendingOverlays > 0}
+	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: b.Receiver}
 	q.Before, _ = strconv.ParseUint(c.QueryParam("before"), 10, 64)
 	if b.Outcome == "failed" {
 		q.Outcome = model.OutcomeFailed
@@ -99,49 +98,52 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
-	counted, err := u.svc.Ledger.Deliveries(model.HistoryQuery{NoPings: true, Limit: countedRows})
+	day, err := u.svc.Tally()
 	if err != nil {
-		return fmt.Errorf("read the history: %w", err)
+		return err
 	}
-	b.Truncated = len(counted) == countedRows
-	isSent := func(d model.Delivery) bool { return d.Outcome == model.OutcomeSent }
-	if failed := slices.DeleteFunc(slices.Clone(counted), isSent); b.Truncated && len(failed) > 0 {
-		// Failures must not crowd out the integrations that work.
-		sent, err := u.svc.Ledger.Deliveries(model.HistoryQuery{NoPings: true, Outcome: model.OutcomeSent, Limit: countedRows})
-		if err != nil {
-			return fmt.Errorf("read the history: %w", err)
-		}
-		counted = slices.Concat(failed, sent)
-	}
-	// Pings are read separately, so that they do not crowd out the other notifications.
-	if len(u.svc.Heartbeats.List().Pings) > 0 {
-		pings, err := u.svc.Ledger.Deliveries(model.HistoryQuery{Group: model.PingGroup, Outcome: model.OutcomeSent, Limit: countedPings})
-		if err != nil {
-			return fmt.Errorf("read the history: %w", err)
-		}
-		b.Truncated = b.Truncated || len(pings) == countedPings && vb.now.Sub(pings[len(pings)-1].At.Time()) < 24*time.Hour
-		counted = append(counted, pings...)
-	}
-	b.Failing = vb.failing(peers)
-	b.countIntegrations(c.Request().Context(), vb, counted)
+	b.Failing, b.Integrations = vb.failing(day, peers), vb.integrationRows(c.Request().Context(), day)
 	for i := range rows {
 		b.Rows = append(b.Rows, vb.historyRow(&rows[i], peers))
 	}
+	// A test belongs on the page whose deliveries span its time.
+	var from, until model.Millis
+	if n, err := strconv.ParseInt(c.QueryParam("until"), 10, 64); err == nil {
+		until = model.Millis(n)
+	}
 	if len(rows) == historyRows && rows[len(rows)-1].Seq > 1 {
-		b.Older = buildURL("notifications", "outcome", b.Outcome, "receiver", q.Receiver, "before", strconv.FormatUint(rows[len(rows)-1].Seq, 10))
+		last := &rows[len(rows)-1]
+		from = last.At
+		b.Older = buildURL("notifications", "outcome", b.Outcome, "receiver", q.Receiver,
+			"before", strconv.FormatUint(last.Seq, 10), "until", strconv.FormatInt(int64(from), 10)) + "#h"
+	}
+	for _, test := range day.Tests {
+		isSelected := (q.Receiver == "" || q.Receiver == test.Receiver) && (q.Outcome == 0 || !test.Passed)
+		if isSelected && test.At >= from && (q.Before == 0 || test.At < until) {
+			b.insertRow(vb.testRow(test, peers))
+		}
 	}
 	return u.show(c, "notifications", frame{Status: status, Title: "Notifications", Tab: "Notifications", Live: true, Toast: t, Body: b})
 }
 
+// insertRow adds r to the history, before the first older row.
+func (b *notificationsBody) insertRow(r historyRow) {
+	i := slices.IndexFunc(b.Rows, func(other historyRow) bool { return !other.At.After(r.At) })
+	if i < 0 {
+		i = len(b.Rows)
+	}
+	b.Rows = slices.Insert(b.Rows, i, r)
+}
+
 // failing returns the integrations that have notifications waiting for a retry.
-func (vb *viewBuilder) failing(peers []model.Peer) []failure {
+func (vb *viewBuilder) failing(day tally.Day, peers []model.Peer) []failure {
 	hasRetry := make(map[string]bool)
 	for e := range vb.ui.svc.Ledger.Entries() {
 		if e.Attempt > 0 {
 			hasRetry[model.GroupID(e.Key.Routed())] = true
 		}
 	}
-	failures := make(map[string]*failure)
+	failures := make(map[tally.Key]*failure)
 	for i := range vb.groups {
 		v := &vb.groups[i]
 		if !hasRetry[model.GroupID(v.Receiver, v.LedgerKey)] {
@@ -151,31 +153,31 @@ func (vb *viewBuilder) failing(peers []model.Peer) []failure {
 		names := why.IntegrationNames(all)
 		for j := range all {
 			if all[j].Failures > 0 && !all[j].Next.IsZero() {
-				vb.addFailure(failures, v, all, names, j, peers)
+				vb.addFailure(failures, v, all, names, j)
 			}
 		}
 	}
 	out := make([]failure, 0, len(failures))
-	for _, key := range slices.Sorted(maps.Keys(failures)) {
-		out = append(out, *failures[key])
+	for key, f := range failures {
+		last := day.Integrations[key].Failure
+		f.Node, f.Error = clip(model.SenderName(peers, last.Node)), clip(last.Error)
+		out = append(out, *f)
 	}
+	slices.SortFunc(out, func(a, b failure) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 
 // addFailure records that the i-th integration of a group is failing.
-func (vb *viewBuilder) addFailure(failures map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int, peers []model.Peer) {
+func (vb *viewBuilder) addFailure(failures map[tally.Key]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
 	o := &all[i]
 	receiver, name := v.Receiver, names[i]+" of "+v.Receiver
 	if o.Rotation != "" {
 		receiver, name = o.Key.Receiver, names[i]
 	}
-	key := receiver + "\xff" + o.Integration
+	key := tally.Key{Receiver: receiver, Integration: o.Integration}
 	f := failures[key]
 	if f == nil {
 		f = &failure{Name: clip(name), Next: o.Next}
-		if rows, err := vb.ui.svc.Ledger.Deliveries(model.HistoryQuery{Receiver: receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
-			f.Node, f.Error = clip(model.SenderName(peers, rows[0].Node)), clip(rows[0].Error)
-		}
 		failures[key] = f
 	}
 	if o.Next.Before(f.Next) {
@@ -198,64 +200,62 @@ func (vb *viewBuilder) addFailure(failures map[string]*failure, v *dispatcher.Gr
 // Waiting returns the number of notifications that are waiting for a retry.
 func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 
-// countIntegrations fills the integrations table from the notifications of the last day.
-func (b *notificationsBody) countIntegrations(ctx context.Context, vb *viewBuilder, rows []model.Delivery) {
-	type integrationKey struct{ receiver, integration string }
-	rowByKey := make(map[integrationKey]*integrationRow)
-	running := vb.ui.svc.Dispatcher.RunningConfig().Integrations
+// integrationRows returns the table of integrations, the ones with the most failures first.
+func (vb *viewBuilder) integrationRows(ctx context.Context, day tally.Day) (rows []integrationRow) {
+	running := vb.running().Integrations
 	for _, receiver := range slices.Sorted(maps.Keys(running)) {
+		if len(running[receiver]) == 0 {
+			rows = append(rows, integrationRow{None: true, Receiver: clip(receiver)})
+		}
+		mayTest := access.MayCall(ctx, receiverTestPolicy) && access.CheckReceiverTest(ctx, receiver) == nil
 		for _, id := range running[receiver] {
-			r := newIntegrationRow(why.IntegrationName(id), receiver)
-			if access.MayCall(ctx, receiverTestPolicy) && access.CheckReceiverTest(ctx, receiver) == nil {
-				r.Test = testURL(receiver, id)
+			results := day.Integrations[tally.Key{Receiver: receiver, Integration: id}]
+			r := integrationRow{
+				Name: vb.integrationName(receiver, id), Receiver: clip(receiver), Sent: results.Sent, Failed: results.Failed,
+				Last: model.AtMillis(results.LastSent).Time, Test: testURL(receiver, id), MayTest: mayTest,
 			}
-			rowByKey[integrationKey{receiver, id}] = r
+			for i, n := range results.Hours {
+				r.Hours = append(r.Hours, hourBar{X: 6 * i, Class: hourClass(n)})
+			}
+			rows = append(rows, r)
 		}
 	}
-	for i := range rows {
-		d := &rows[i]
-		r, ago := rowByKey[integrationKey{d.Key.Receiver, d.Key.Integration}], vb.now.Sub(d.At.Time())
-		if r == nil || ago < 0 || ago >= 24*time.Hour {
-			continue
-		}
-		b.Counted++
-		if d.Outcome == model.OutcomeSent {
-			bar := &r.Hours[23-int(ago.Hours())]
-			r.Sent++
-			r.Last = model.MaxTime(r.Last, d.At.Time())
-			bar.Class = cmp.Or(bar.Class, "ok")
-			continue
-		}
-		r.Failed += d.TriesSince(model.MillisOf(vb.now.Add(-24 * time.Hour)))
-		firstAgo := vb.now.Sub(d.FirstAt().Time())
-		for hour := int(ago.Hours()); hour <= min(23, int(firstAgo.Hours())); hour++ {
-			r.Hours[23-hour].Class = "no"
-		}
-	}
-	for _, r := range rowByKey {
-		b.Integrations = append(b.Integrations, *r)
-	}
-	for receiver, ids := range running {
-		if len(ids) == 0 {
-			b.Integrations = append(b.Integrations, integrationRow{None: true, Receiver: clip(receiver)})
-		}
-	}
-	slices.SortFunc(b.Integrations, func(x, y integrationRow) int {
-		return cmp.Or(cmp.Compare(y.Failed, x.Failed), cmp.Compare(x.Receiver, y.Receiver), cmp.Compare(x.Name, y.Name), cmp.Compare(x.Test, y.Test))
-	})
+	slices.SortStableFunc(rows, func(x, y integrationRow) int { return cmp.Compare(y.Failed, x.Failed) })
+	return rows
 }
 
-func newIntegrationRow(name, receiver string) *integrationRow {
-	r := &integrationRow{Name: name, Receiver: clip(receiver), Hours: make([]hourBar, 24)}
-	for i := range r.Hours {
-		r.Hours[i].X = 6 * i
+func hourClass(n tally.Counts) string {
+	switch {
+	case n.Failed > 0:
+		return "no"
+	case n.Sent > 0:
+		return "ok"
+	default:
+		return ""
+	}
+}
+
+func (vb *viewBuilder) integrationName(receiver, id string) string {
+	return why.IntegrationNameAmong(vb.running().Integrations[receiver], id)
+}
+
+func (vb *viewBuilder) testRow(test model.ReceiverTest, peers []model.Peer) historyRow {
+	r := historyRow{
+		At: test.At.Time(), Name: vb.integrationName(test.Receiver, test.Integration), Receiver: clip(test.Receiver),
+		Title: "Test notification", Result: "delivered", Node: clip(model.SenderName(peers, test.Node)), Bad: !test.Passed,
+	}
+	switch {
+	case !test.Passed:
+		r.Result = "failed"
+	case vb.ui.svc.IsShadow:
+		r.Result = "would have notified"
 	}
 	return r
 }
 
 func (vb *viewBuilder) historyRow(d *model.Delivery, peers []model.Peer) historyRow {
 	r := historyRow{
-		At: d.At.Time(), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
+		At: d.At.Time(), Name: vb.integrationName(d.Key.Receiver, d.Key.Integration), Receiver: clip(d.Key.Receiver),
 		ID: model.GroupID(d.Key.Routed()), Title: groupTitle(d.Key.Group), Message: why.MessageText(d),
 		Result: "delivered", Took: fmt.Sprintf("%d ms", d.Took), Bad: d.Outcome != model.OutcomeSent,
 		Node: clip(model.SenderName(peers, d.Node)),

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 func TestNotifications(t *testing.T) {
@@ -41,7 +42,7 @@ func TestNotifications(t *testing.T) {
 	}
 	n.heartbeats.Pings = []model.Ping{{Receiver: "snitch"}}
 	n.running.Integrations["snitch"] = []string{"webhook/1"}
-	n.history = []model.Delivery{{Key: model.DeliveryKey{Receiver: "snitch", Integration: "webhook/1", Group: model.PingGroup}, Outcome: model.OutcomeSent, At: millis(-time.Minute)}}
+	n.history = []model.Delivery{{Key: model.DeliveryKey{Receiver: "snitch", Integration: "webhook/1", Group: model.PingGroup}, Outcome: model.OutcomeSent, At: millis(-time.Minute), Stamp: millis(-time.Minute)}}
 	n.page(t, "/notifications").expectText("stack", "Webhook snitch 1 0 60 s ago")
 	n.entries, n.history = nil, nil
 	n.page(t, "/notifications").expectText("head", "All are delivered.")
@@ -61,5 +62,59 @@ func TestFailedAttemptsShowTheirNode(t *testing.T) {
 	n.status.Peers = n.status.Peers[:1]
 	if got := text(n.page(t, "/notifications").all("#history")[0]); strings.Contains(got, "Node") || strings.Contains(got, "c 403") {
 		t.Errorf("the history of a single node names a node: %s", got)
+	}
+}
+
+func TestIntegrationsAreCountedForTheWholeDay(t *testing.T) {
+	n := newNode()
+	n.running.Integrations = map[string][]string{"team": {"slack/1a2b"}, "busy": {"webhook/1"}}
+	for range 3000 {
+		d := historyEntry(model.OutcomeSent, time.Minute, "")
+		d.Key.Receiver, d.Key.Integration = "busy", "webhook/1"
+		n.history = append(n.history, d)
+	}
+	n.history = append(n.history, historyEntry(model.OutcomeFailed, time.Hour, "401"), historyEntry(model.OutcomeSent, 5*time.Hour, ""))
+	p := n.page(t, "/notifications")
+	p.expectText("stack", "Slack team 1 1 5 h ago", "Webhook busy 3,000 0")
+	if older := p.all("push"); !strings.HasSuffix(attr(older[len(older)-1], "href"), "#h") {
+		t.Error("Older does not lead to the history")
+	}
+}
+
+func TestEveryFailingIntegrationIsNamedOrCounted(t *testing.T) {
+	n := newNode()
+	n.running.Integrations = map[string][]string{"team": {"webhook/a", "webhook/b", "webhook/c", "webhook/d", "webhook/e"}}
+	for _, id := range n.running.Integrations["team"] {
+		n.status.Node.Failing = append(n.status.Node.Failing, model.FailingIntegration{Receiver: "team", Integration: id, Since: model.At(now)})
+	}
+	p := n.page(t, "/notifications")
+	p.expectText("#banner", "Webhook of team", "Webhook 2 of team", "Webhook 3 of team", "And 2 more integrations have failures.")
+	p.expectText("stack", "Webhook 4 team", "Webhook 5 team")
+	n.page(t, "/receiver-test?receiver=team&integration=webhook/b").expectText("form", "Send a test to Webhook 2 of team?")
+
+	var current []string
+	for _, chip := range n.page(t, "/notifications?receiver=team").all("chip") {
+		if attr(chip, "aria-current") != "" {
+			current = append(current, text(chip))
+		}
+	}
+	if got := strings.Join(current, ", "); got != "To team" {
+		t.Errorf("highlighted filters = %q, want only that of the receiver", got)
+	}
+
+	n.role = access.Viewer
+	n.page(t, "/notifications").expectText("stack", "Sign in to test")
+}
+
+func TestReceiverTestLeavesARow(t *testing.T) {
+	n := newNode()
+	n.history = []model.Delivery{historyEntry(model.OutcomeSent, time.Minute, ""), historyEntry(model.OutcomeFailed, time.Hour, "401")}
+	note := model.ReceiverTestNote("team", []model.ReceiverTest{{Receiver: "team", Integration: "slack/1a2b", Passed: true}})
+	n.auditEntries = []model.AuditEntry{{Seq: 1, Stamp: millis(-2 * time.Minute), Action: note.Action, Target: "team", Detail: note.Detail, Node: "id-b"}}
+	n.page(t, "/notifications").expectText("#history", "64 ms 02:01 UTC Slack team Test notification b delivered 01:03 UTC")
+	for _, query := range []string{"outcome=failed", "receiver=other", "before=7&until=1"} {
+		if strings.Contains(n.page(t, "/notifications?"+query).body, "Test notification") {
+			t.Errorf("%s lists the test", query)
+		}
 	}
 }

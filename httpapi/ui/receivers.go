@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -22,9 +23,10 @@ func (u *UI) getReceiverTest(c echo.Context) error {
 		b := commentBody{Back: "notifications", Lead: sentence(err.Error())}
 		return u.show(c, "comment", frame{Status: http.StatusForbidden, Title: "Test", Tab: "Notifications", Body: b})
 	}
-	name := clip(why.IntegrationName(integration) + " of " + receiver)
+	ids := u.svc.Receivers.RunningConfig().Integrations[receiver]
+	name := clip(why.IntegrationNameAmong(ids, integration) + " of " + receiver)
 	b := commentBody{Back: "notifications", Lead: name + " is not configured."}
-	if slices.Contains(u.svc.Receivers.RunningConfig().Integrations[receiver], integration) {
+	if slices.Contains(ids, integration) {
 		b.Lead = "Send a test to " + name + "?"
 		b.Hint = "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident. " +
 			"To close it, run: tocsin receiver test " + model.ShellQuote(receiver) + " --resolved"
@@ -56,22 +58,23 @@ func (u *UI) testReceiver(c echo.Context) error {
 		u.logger.Error("Failed to test receiver", "err", err)
 		return u.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: see the node's log."})
 	}
-	return u.showNotifications(c, 0, &toast{Text: describeTestResults(results)})
+	return u.showNotifications(c, 0, &toast{Text: u.describeTestResults(c.QueryParam("receiver"), results)})
 }
 
-func describeTestResults(results []dispatcher.TestResult) string {
+func (u *UI) describeTestResults(receiver string, results []dispatcher.TestResult) string {
 	if len(results) == 0 {
 		return "This receiver has no integrations: no one is notified."
 	}
-	parts := make([]string, len(results))
+	parts, running := make([]string, len(results)), u.svc.Receivers.RunningConfig().Integrations
 	for i := range results {
 		t := &results[i]
-		parts[i] = fmt.Sprintf("%s accepted the test notification in %d ms.", why.IntegrationName(t.Integration), t.Result.Took.Milliseconds())
+		name := why.IntegrationNameAmong(running[cmp.Or(t.Member, receiver)], t.Integration)
+		parts[i] = fmt.Sprintf("%s accepted the test notification in %d ms.", name, t.Result.Took.Milliseconds())
 		if t.Result.Note == model.ShadowNote {
-			parts[i] = "This shadow would have notified " + why.IntegrationName(t.Integration) + ". Nothing was sent."
+			parts[i] = "This shadow would have notified " + name + ". Nothing was sent."
 		}
 		if t.Result.Err != nil {
-			parts[i] = fmt.Sprintf("%s failed: %s.", why.IntegrationName(t.Integration), strings.TrimSuffix(clip(t.Result.Err.Error()), "."))
+			parts[i] = fmt.Sprintf("%s failed: %s.", name, strings.TrimSuffix(clip(t.Result.Err.Error()), "."))
 		}
 	}
 	return strings.Join(parts, " ")

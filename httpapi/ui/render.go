@@ -44,6 +44,8 @@ type frame struct {
 	// the caller may change silences.
 	User                 string
 	CanSignOut, CanWrite bool
+	// LinksToAPI is unset if the API would refuse the browser, because it accepts no session cookie.
+	LinksToAPI bool
 	// NeedsName makes app.js ask for the user's name. It is set if the caller is not signed in.
 	NeedsName       bool
 	Version, Assets string
@@ -65,6 +67,7 @@ func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
 	f.Assets = u.assetHash
 	f.User = cmp.Or(f.User, describeUser(actor))
 	f.CanSignOut = access.CanSignOut(ctx)
+	f.LinksToAPI = !f.CanSignOut || access.AnonymousMay(ctx, access.Viewer)
 	f.NeedsName = access.SignedIn(actor) == ""
 	f.CanWrite = access.May(ctx, access.Operator)
 	if access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster

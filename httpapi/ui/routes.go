@@ -73,6 +73,7 @@ func (u *UI) Register(r *access.Router) {
 	r.Handle("GET /app.css", asset("app.css", "text/css; charset=utf-8"), publicPolicy, gzip)
 	r.Handle("GET /history.css", asset("history.css", "text/css; charset=utf-8"), publicPolicy, gzip)
 	r.Handle("GET /app.js", asset("app.js", "text/javascript; charset=utf-8"), publicPolicy, gzip)
+	r.Handle("GET /wall.js", asset("wall.js", "text/javascript; charset=utf-8"), publicPolicy, gzip)
 	r.Handle("GET /favicon.ico", asset("favicon.svg", "image/svg+xml"), publicPolicy)
 	r.Handle("GET /favicon.svg", asset("favicon.svg", "image/svg+xml"), publicPolicy)
 	r.Handle("GET /favicon-critical.svg", asset("favicon-critical.svg", "image/svg+xml"), publicPolicy)

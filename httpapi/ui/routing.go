@@ -1,12 +1,17 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"math"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
+	amcommon "github.com/prometheus/alertmanager/config/common"
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
@@ -24,9 +29,16 @@ type routingBody struct {
 	Labels, Problem string
 	Hints           []string
 	Matches         []routeMatch
-	Root            *routeNode
-	Rules           []ruleRow
+	// MutedBy describes the silences and the inhibition that mute the test alert on every route.
+	MutedBy []mute
+	Root    *routeNode
+	// Omitted counts the routes that the tree lacks.
+	Omitted int
+	Rules   []ruleRow
 }
+
+// mute names something that mutes an alert. URL leads to it.
+type mute struct{ Text, URL string }
 
 // routeMatch describes what happens to an alert on one matching route.
 type routeMatch struct {
@@ -57,7 +69,7 @@ type ruleRow struct {
 	Inhibited             int
 }
 
-// maxRoutes limits the routes shown.
+// maxRoutes limits the routes shown, unless the user asks for all. The path to a match is always shown.
 const maxRoutes = 500
 
 func (u *UI) getRouting(c echo.Context) error {
@@ -71,15 +83,19 @@ func (u *UI) getRouting(c echo.Context) error {
 		if err != nil {
 			b.Problem = err.Error()
 		} else {
-			matched = running.Routes.Match(ls)
+			matched, b.MutedBy = running.Routes.Match(ls), vb.mutes(ls)
 		}
 	}
 	for _, r := range matched {
 		b.Matches = append(b.Matches, vb.routeMatch(r, &running))
 	}
 	if running.Routes != nil {
-		remaining := maxRoutes
-		b.Root = vb.routeNode(running.Routes.Root(), matched, &running, &remaining)
+		t := routeTree{vb: vb, running: &running, matched: matched, room: maxRoutes}
+		if c.QueryParam("all") != "" {
+			t.room = math.MaxInt
+		}
+		b.Root = t.node(running.Routes.Root())
+		b.Omitted = t.omitted
 	}
 	b.Rules = vb.ruleRows(&running)
 	return u.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Body: b})
@@ -110,7 +126,7 @@ func parseLabels(text string) (alert.Labels, error) {
 func receiverText(receiver string, running *dispatcher.RunningConfig) string {
 	var names []string
 	for _, id := range running.Integrations[receiver] {
-		names = append(names, why.IntegrationName(id))
+		names = append(names, why.IntegrationNameAmong(running.Integrations[receiver], id))
 	}
 	if member := running.OnCall[receiver]; member != "" {
 		names = append(names, clip(member)+" (on call)")
@@ -134,56 +150,100 @@ func routeMatchers(r *route.Route) []string {
 }
 
 func (vb *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningConfig) routeMatch {
-	a := routeMatch{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: r.RepeatInterval}
+	a := routeMatch{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: repeatInterval(r)}
 	a.Policy = policyText(r.Receiver, running)
 	by, until := vb.ui.svc.Dispatcher.MutingIntervals(r)
 	a.MutedBy, a.Until = clip(strings.Join(by, ", ")), until
 	return a
 }
 
-func (vb *viewBuilder) routeNode(r *route.Route, matched []*route.Route, running *dispatcher.RunningConfig, remaining *int) *routeNode {
-	*remaining--
-	n := &routeNode{Matchers: routeMatchers(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
-	n.Policy = policyText(r.Receiver, running)
-	n.Notes = append(n.Notes, "repeats every "+wording.Duration(r.RepeatInterval))
+// repeatInterval returns the time between two repeats. A group sends only at its ticks.
+func repeatInterval(r *route.Route) time.Duration {
+	return (r.RepeatInterval + r.GroupInterval - 1).Truncate(r.GroupInterval)
+}
+
+// mutes asks the dispatcher what would mute an alert with the labels now.
+func (vb *viewBuilder) mutes(ls alert.Labels) (all []mute) {
+	d, a := vb.ui.svc.Dispatcher, alert.FromLabels(ls)
+	if by, _, ok := d.InhibitedBy(&a); ok {
+		all = append(all, mute{"the inhibiting alert " + clip(by.Name()), buildURL("./", "q", match.EqualText("alertname", by.Name()))})
+	}
+	for _, id := range d.Describer(vb.now)(alert.NewRecord(a)).Status.SilencedBy {
+		all = append(all, mute{"silence " + id[:min(len(id), 8)], buildURL("silence", "id", id)})
+	}
+	return all
+}
+
+// routeTree builds the nodes of the routing tree.
+type routeTree struct {
+	vb      *viewBuilder
+	running *dispatcher.RunningConfig
+	matched []*route.Route
+	// room is the number of nodes that may still be added. omitted counts the routes that got none.
+	room, omitted int
+}
+
+// node returns the node of r, or nil if there is no room for it and it leads to no match.
+func (t *routeTree) node(r *route.Route) *routeNode {
+	t.room--
+	hasRoom := t.room >= 0
+	n := &routeNode{Matched: slices.Contains(t.matched, r)}
+	n.OnPath = n.Matched
+	for _, child := range r.Routes {
+		if childNode := t.node(child); childNode != nil {
+			n.OnPath = n.OnPath || childNode.OnPath
+			n.Routes = append(n.Routes, childNode)
+		}
+	}
+	if !hasRoom && !n.OnPath {
+		t.omitted++
+		return nil
+	}
+	t.describe(n, r)
+	return n
+}
+
+func (t *routeTree) describe(n *routeNode, r *route.Route) {
+	n.Matchers, n.Receiver, n.To = routeMatchers(r), clip(r.Receiver), receiverText(r.Receiver, t.running)
+	n.Policy = policyText(r.Receiver, t.running)
+	n.Notes = append(n.Notes, "repeats every "+wording.Duration(repeatInterval(r)))
 	if names := strings.Join(r.MuteTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "muted by "+clip(names))
 	}
 	if names := strings.Join(r.ActiveTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "active only in "+clip(names))
 	}
-	if by, _ := vb.ui.svc.Dispatcher.MutingIntervals(r); len(by) > 0 {
+	if by, _ := t.vb.ui.svc.Dispatcher.MutingIntervals(r); len(by) > 0 {
 		n.Notes = append(n.Notes, "muted now")
 	}
 	if r.Continue {
 		n.Notes = append(n.Notes, "continues")
 	}
-	for _, t := range matched {
-		n.Matched = n.Matched || t == r
+}
+
+// ruleSide describes the source or the target of an inhibition rule, which has three ways to give matchers.
+func ruleSide(ms amcommon.Matchers, equal map[string]string, regexps amcommon.MatchRegexps) string {
+	var texts []string
+	for _, name := range slices.Sorted(maps.Keys(equal)) {
+		texts = append(texts, match.EqualText(name, equal[name]))
 	}
-	n.OnPath = n.Matched
-	for _, child := range r.Routes {
-		if *remaining > 0 {
-			childNode := vb.routeNode(child, matched, running, remaining)
-			n.OnPath = n.OnPath || childNode.OnPath
-			n.Routes = append(n.Routes, childNode)
-		}
+	for _, name := range slices.Sorted(maps.Keys(regexps)) {
+		texts = append(texts, (&labels.Matcher{Type: labels.MatchRegexp, Name: name, Value: regexps[name].Original}).String())
 	}
-	return n
+	if len(ms) > 0 {
+		texts = append(texts, matchersText(ms))
+	}
+	return clip(cmp.Or(strings.Join(texts, ","), "any alert"))
 }
 
 // ruleRows returns the inhibition rules, each with the number of alerts that it inhibits now.
 func (vb *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
 	out := make([]ruleRow, len(running.InhibitRules))
 	for i, r := range running.InhibitRules {
-		source, target := matchersText(r.SourceMatchers), matchersText(r.TargetMatchers)
-		for n, v := range r.SourceMatch {
-			source = strings.Trim(source+","+match.EqualText(n, v), ",")
+		out[i] = ruleRow{
+			Source: ruleSide(r.SourceMatchers, r.SourceMatch, r.SourceMatchRE), Target: ruleSide(r.TargetMatchers, r.TargetMatch, r.TargetMatchRE),
+			Equal: clip(strings.Join(r.Equal, ", ")),
 		}
-		for n, v := range r.TargetMatch {
-			target = strings.Trim(target+","+match.EqualText(n, v), ",")
-		}
-		out[i] = ruleRow{Source: clip(source), Target: clip(target), Equal: clip(strings.Join(r.Equal, ", "))}
 	}
 	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
 		if len(a.Status.InhibitedBy) == 0 {

@@ -1,7 +1,9 @@
 package ui_test
 
 import (
+	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +13,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 const routes = `
@@ -79,4 +82,113 @@ func TestConfiguration(t *testing.T) {
 	if strings.Contains(p.body, "hunter2") {
 		t.Error("a secret is on the page")
 	}
+}
+
+// loadRoutes makes n run the routes and inhibition rules of a configuration.
+func (n *node) loadRoutes(tb testing.TB, text string) {
+	tb.Helper()
+	conf, err := amconfig.Load(text + "\nreceivers: [{name: team}]")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tree, err := route.New(conf.Route)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	n.running = dispatcher.RunningConfig{Routes: tree, InhibitRules: conf.InhibitRules, Integrations: map[string][]string{"team": {"slack/1a2b"}}}
+}
+
+func TestRoutingStatesRepeatsExactly(t *testing.T) {
+	for timers, want := range map[string]string{
+		"repeat_interval: 90m": "90 min", "repeat_interval: 36h": "36 h", "repeat_interval: 150m": "150 min",
+		"repeat_interval: 1m, group_interval: 10m": "10 min",
+	} {
+		n := newNode()
+		n.loadRoutes(t, "route: {receiver: team, "+timers+"}")
+		n.page(t, "/routing?labels=a%3Db").expectText("#content", "and then every "+want, "repeats every "+want)
+	}
+}
+
+func TestRoutingShowsWhatMutes(t *testing.T) {
+	n := newNode()
+	n.loadRoutes(t, `
+route: {receiver: team}
+inhibit_rules: [{source_match_re: {alertname: Down|Dead}, target_match: {team: db}, target_match_re: {severity: warn.*}}]`)
+	n.inhibitor, n.silences = n.add("Down", "", 0).Alert, []*model.Silence{{ID: "0123456789"}}
+	p := n.page(t, "/routing?labels=a%3Db")
+	p.expectText("#answer", "Muted now by the inhibiting alert Down, silence 01234567. Otherwise, Slack of team would be notified")
+	p.expectText("stack", `alertname=~"Down|Dead" team="db",severity=~"warn.*"`)
+}
+
+func manyRoutes() string {
+	text := "route:\n  receiver: team\n  routes:\n"
+	for i := range 611 {
+		text += fmt.Sprintf("  - matchers: [n=%d]\n", i)
+	}
+	return text
+}
+
+func TestCutRoutingTreeKeepsTheMatch(t *testing.T) {
+	n := newNode()
+	n.loadRoutes(t, manyRoutes())
+	p := n.page(t, "/routing?labels=n%3D600")
+	p.expectText("hit", `n="600"`)
+	p.expectText("#tree", "and 111 more routes")
+	if got := len(p.follow(n.handler(t), "show all").all("node")); got != 612 {
+		t.Errorf("the whole tree has %d routes, want 612", got)
+	}
+}
+
+func TestDiffShowsEveryChangedLine(t *testing.T) {
+	n := newNode()
+	n.role = access.Admin
+	long := strings.Repeat("word ", 130)
+	version := func(rev uint64, template string) *model.ConfigVersion {
+		return &model.ConfigVersion{Rev: rev, YAML: []byte(routes), Templates: []model.ConfigFile{{Name: "a.tmpl", Text: []byte(template)}}}
+	}
+	n.versions = []*model.ConfigVersion{
+		version(2, long+"new\nb >/dev/null\n++ sum\n"+strings.Repeat("x\n", 2100)+"last\n"), version(1, long+"old\na >/dev/null\n-- signature\n"),
+	}
+	n.config = n.versions[0]
+	p := n.page(t, "/config")
+	var got []string
+	for _, cell := range slices.Concat(p.all("del"), p.all("add")[:3]) {
+		got = append(got, strings.TrimPrefix(text(cell), long))
+	}
+	if want := []string{"old", "a >/dev/null", "-- signature", "new", "b >/dev/null", "++ sum"}; !slices.Equal(got, want) {
+		t.Errorf("changed lines = %q, want %q", got, want)
+	}
+	p.expectText("#content", "and 110 more lines")
+	p.follow(n.handler(t), "show all").expectText("diff", "x last")
+
+	n.role = access.Viewer
+	p = p.follow(n.handler(t), "Show its files")
+	p.expectText("#content", "Files of version 2", "receiver: shop-page", "Shown only to admins")
+}
+
+func TestConfigurationNamesWhatItCompares(t *testing.T) {
+	n := newNode()
+	for rev := uint64(60); rev > 2; rev-- {
+		n.versions = append(n.versions, &model.ConfigVersion{Rev: rev, YAML: fmt.Appendf(nil, "route:\n  receiver: r%d\n", rev)})
+	}
+	n.config = n.versions[0]
+	for query, want := range map[string]string{
+		"version=11":        "What version 11 changed",
+		"version=4&from=60": "Version 4 compared with 60",
+		"version=4&from=59": "Version 4 compared with 59",
+		"version=3":         "Files of version 3 The version before it is no longer kept.",
+		"version=999":       "No such version Version 999",
+		"version=4&from=1":  "No such version Version 1",
+	} {
+		p := n.page(t, "/config?"+query)
+		p.expectText("groups", want)
+		if strings.HasPrefix(want, "No such") && strings.Contains(p.body, "rollback") {
+			t.Errorf("%s advises a rollback", query)
+		}
+	}
+	p := n.page(t, "/config?version=11")
+	if added := p.all("add"); len(added) != 1 {
+		t.Errorf("the oldest listed version adds %d lines, want 1", len(added))
+	}
+	p.follow(n.handler(t), "Show older versions").expectText("versions", "ago 3 No comment")
 }

@@ -83,7 +83,7 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		})
 	}
 	sum := fnv.New64a()
-	for _, name := range []string{"app.css", "history.css", "app.js"} {
+	for _, name := range []string{"app.css", "history.css", "app.js", "wall.js"} {
 		b, err := fs.ReadFile(web, "web/"+name)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)

@@ -7,6 +7,18 @@ import (
 	"time"
 )
 
+func TestWallCountsTheRowsThatItLacks(t *testing.T) {
+	n := newNode()
+	for i := range 3 {
+		n.add(fmt.Sprintf("Acked%d severity=critical", i), "Known", time.Hour)
+	}
+	n.page(t, "/ack?severity=critical").submit(n.handler(t), url.Values{})
+	for i := range 65 {
+		n.add(fmt.Sprintf("Slow%d severity=warning", i), "It is slow", time.Hour)
+	}
+	n.page(t, "/wall").expectText("#rest", "and 45 more")
+}
+
 func TestWallLooksPastAPageOfAcknowledgedRows(t *testing.T) {
 	n := newNode()
 	for i := range 45 {

@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/doctor"
@@ -29,6 +30,7 @@ func (n *Node) trackSenders() {
 
 // startReporter starts reporting the node's readiness and status.
 func (n *Node) startReporter() error {
+	n.tally = tally.New(tally.Options{Deliveries: n.machine.History, Audit: n.machine.Audit, Now: n.cluster.Now})
 	n.reporter = health.NewReporter(health.ReporterOptions{
 		Cluster:         n.cluster,
 		Admission:       n.cluster.Enrollment,
@@ -36,6 +38,8 @@ func (n *Node) startReporter() error {
 		Configs:         n.rollout,
 		Partner:         n.partner,
 		History:         n.machine.History,
+		Tally:           n.tally.Read,
+		Entries:         func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
 		RejectedSenders: n.posters.Refused,
 		RefusedImports:  n.joinState.RefusedImports,
 		Buttons:         n.buttonStatus,
@@ -59,7 +63,6 @@ func (n *Node) startReporter() error {
 		Alerts:            n.alerts,
 		Sources:           n.sources,
 		Silencer:          n.silencer,
-		Entries:           func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
 		Losses:            n.losses.Recent,
 		IsUnprovable:      n.proofs.IsUnprovable,
 		CertificateExpiry: n.cluster.Enrollment.CertificateExpiry,

@@ -29,6 +29,7 @@ import (
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/dispatcher/service/rollout"
 	"tocsin/dispatcher/service/silences"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/telemetry/event"
 	"tocsin/dispatcher/telemetry/statelog"
@@ -104,6 +105,7 @@ type Node struct {
 
 	// Observability.
 	reporter       *health.Reporter
+	tally          *tally.Tally
 	collector      atomic.Pointer[health.Collector]
 	sources        *health.Sources
 	posters        *access.PosterLog

@@ -3,7 +3,6 @@ package oncall
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"tocsin/dispatcher"
 	"tocsin/fsm/command"
@@ -47,21 +46,20 @@ func (r *Receivers) SendTest(ctx context.Context, actor model.Actor, t dispatche
 	if err != nil || t.DryRun {
 		return results, err
 	}
-	var outcomes []string
+	var tests []model.ReceiverTest
 	var working []model.DeliveryKey
 	for i := range results {
-		outcome := " ok"
-		if results[i].Result.Err != nil {
-			outcome = " failed"
-		} else {
-			working = append(working, model.DeliveryKey{Receiver: cmp.Or(results[i].Member, t.Receiver), Integration: results[i].Integration})
+		test := model.ReceiverTest{Receiver: cmp.Or(results[i].Member, t.Receiver), Integration: results[i].Integration, Passed: results[i].Result.Err == nil}
+		if test.Passed {
+			working = append(working, model.DeliveryKey{Receiver: test.Receiver, Integration: test.Integration})
 		}
-		outcomes = append(outcomes, strings.TrimPrefix(results[i].Member+"/"+results[i].Integration, "/")+outcome)
+		tests = append(tests, test)
 	}
 	if len(working) > 0 {
 		r.dispatcher.RetryNow(working)
 		r.peers.RetryOnPeers(ctx, working) // they may hold an ended alert that this node no longer has
 	}
-	r.audit.RecordOrLog(ctx, actor, command.Note("receiver.test", t.Receiver, strings.Join(outcomes, ", ")))
+	note := model.ReceiverTestNote(t.Receiver, tests)
+	r.audit.RecordOrLog(ctx, actor, command.Note(note.Action, t.Receiver, note.Detail))
 	return results, nil
 }

@@ -25,6 +25,15 @@ func IntegrationName(identity string) string {
 	return strings.ToUpper(kind[:1]) + kind[1:]
 }
 
+// IntegrationNameAmong is IntegrationName, with the number that IntegrationNames adds. all holds the identities of
+// the receiver's integrations.
+func IntegrationNameAmong(all []string, identity string) string {
+	if i := slices.Index(all, identity); i >= 0 {
+		return displayNames(all)[i]
+	}
+	return IntegrationName(identity)
+}
+
 // OnCallName returns the name of a receiver, with the rotation that it is on call for, if any.
 func OnCallName(receiver, rotation string) string {
 	if rotation == "" {

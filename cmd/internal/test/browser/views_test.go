@@ -1,0 +1,104 @@
+//go:build system
+
+package browser_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// After a permanent error, the next attempt waits for the group interval.
+const slowRetryConfig = `
+route: {receiver: team, group_by: [alertname], group_wait: 100ms, group_interval: 1h}
+receivers: [{name: team, webhook_configs: [{url: "%s"}]}]
+`
+
+// TestPassedTestEndsTheBanner repairs a receiver, and tests it on a node that did not fail last.
+func TestPassedTestEndsTheBanner(t *testing.T) {
+	t.Parallel()
+	sink := testkit.NewSink(t, "team")
+	sink.RespondWith(http.StatusUnauthorized)
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: fmt.Sprintf(slowRetryConfig, sink.URL), Flags: []string{"--cluster.peer-timeout=500ms"}})
+	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical").API(time.Now()))
+	p := openTab(t, siteURL(t, c.Nodes[0])+"/")
+	p.awaitText("#banner", "Notifications to Webhook of team have been failing")
+	arrivals := sink.Arrivals()
+	sender := c.Sender(arrivals[len(arrivals)-1].Message)
+	n := c.Nodes[slices.IndexFunc(c.Nodes, func(n *testkit.Node) bool { return n != sender })]
+	p.signInAsAdmin(n)
+	p.do(chromedp.Navigate(siteURL(t, n) + "/notifications"))
+	p.awaitText("#banner", "have been failing")
+
+	sink.RespondWith(http.StatusOK)
+	p.click(`[href^="receiver-test"]`)
+	p.click("dialog .end button")
+	p.awaitText("#history", "Test notification")
+	p.awaitText(".head", "All are delivered.")
+	var names []string
+	for _, a := range sink.Accepted() {
+		names = append(names, a.Message.CommonLabels["alertname"])
+	}
+	if want := []string{"TocsinTest", "DiskFull"}; !slices.Equal(names, want) {
+		t.Errorf("the receiver got %q, want %q", names, want)
+	}
+}
+
+// TestViewsOfAFailingNode checks the views that show failures and cut lists.
+func TestViewsOfAFailingNode(t *testing.T) {
+	t.Parallel()
+	checker, err := os.ReadFile(axePath)
+	if err != nil {
+		t.Fatalf("axe-core is not installed; run make test-deps: %v", err)
+	}
+	sink := testkit.NewSink(t, "team")
+	sink.RespondWith(http.StatusUnauthorized)
+	hooks := sink.URL + strings.Repeat(`"}, {url: "`+sink.URL, 4)
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(slowRetryConfig, hooks) +
+		"inhibit_rules: [{source_match_re: {alertname: Down0|Dead}, target_match: {team: db}}]\n"})
+	var alerts []testkit.APIAlert
+	for i := range 9 {
+		alerts = append(alerts, testkit.A("alertname", fmt.Sprint("Down", i), "severity", "critical", "instance", "db1").API(time.Now()))
+	}
+	(&testkit.Cluster{Nodes: []*testkit.Node{n}}).Post(t, alerts...)
+	n.MustSilence(t, testkit.NewSilence("team", "db", time.Hour))
+
+	p := openTab(t, siteURL(t, n)+"/wall")
+	p.resize(1920, 1080)
+	p.awaitText("#banner", "And 2 more integrations")
+	p.await("the wall counts the rows that do not fit", `(() => {
+		const rest = document.querySelector("#rest"), rows = [...document.querySelectorAll(".row")];
+		const shown = rows.filter(r => r.getBoundingClientRect().bottom <= rest.getBoundingClientRect().top + 1).length;
+		return shown > 0 && rest.innerText === "and " + (9 - shown) + " more";
+	})()`)
+	p.resize(1920, 3000)
+	p.await("all rows fit", `document.querySelector("#rest").hidden`)
+
+	n.WriteConfig(t, "route: [")
+	n.Reload(t)
+	for _, page := range []string{"wall", "notifications?receiver=team", "routing?labels=team%3Ddb", "config?version=999", "config?files=1"} {
+		p.do(chromedp.Navigate(siteURL(t, n) + "/" + page))
+		p.awaitText("#banner", "last reload failed")
+		p.eval(string(checker) + "; ''")
+		for _, size := range [][2]int64{{390, 1400}, {1280, 1080}, {1920, 1080}} {
+			for _, scheme := range []string{"light", "dark"} {
+				p.resize(size[0], size[1])
+				p.do(call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}))
+				name := fmt.Sprintf("failing-%s-%d-%s", strings.NewReplacer("?", "-", "=", "-", "%", "").Replace(page), size[0], scheme)
+				if (size[0] == 390) == (scheme == "dark") && size[0] < 1920 {
+					p.checkAccessibility("", name)
+				}
+				p.screenshot(name)
+			}
+		}
+	}
+}
