@@ -11,7 +11,7 @@ func menus() []string {
 	out := []string{""}
 	for _, m := range mutants {
 		// The runs that check I29 are too long for that, and every list draws a few of them.
-		if !strings.HasPrefix(m.faults, "Test") && mustViolate[m.name] != "I29" && !slices.Contains(out, m.faults) {
+		if !strings.Contains(m.faults, "Test") && mustViolate[m.name] != "I29" && !slices.Contains(out, m.faults) {
 			out = append(out, m.faults)
 		}
 	}
