@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+
+	"github.com/labstack/echo/v4"
 )
 
 // trimRoutePrefix returns path without prefix, or "" if path is not below prefix.
@@ -61,4 +63,23 @@ func withCleanPath(prefix string, h http.Handler) http.Handler {
 		}
 		h.ServeHTTP(w, r)
 	})
+}
+
+// redirectTrailingSlash is the middleware that moves a browser from /cluster/ to /cluster, because the links
+// of the web UI are relative. So is the redirect: a proxy may add a path that the node does not know.
+func (s *Server) redirectTrailingSlash(next echo.HandlerFunc) echo.HandlerFunc {
+	return func(c echo.Context) error {
+		r := c.Request()
+		sent, _, _ := strings.Cut(r.RequestURI, "?")
+		slashes := len(sent) - len(strings.TrimRight(sent, "/"))
+		if slashes == 0 || r.Method != http.MethodGet || strings.HasSuffix(r.URL.Path, "/") {
+			return next(c)
+		}
+		if policy, _ := s.router.PolicyOf(c); !policy.WebUI {
+			return next(c)
+		}
+		clean := r.URL.EscapedPath()
+		to := strings.Repeat("../", slashes) + clean[strings.LastIndexByte(clean, '/')+1:]
+		return c.Redirect(http.StatusFound, strings.TrimSuffix(to+"?"+r.URL.RawQuery, "?"))
+	}
 }

@@ -80,7 +80,7 @@ func (s *Server) addRoutes() error {
 	if err := s.useOriginChecks(); err != nil {
 		return err
 	}
-	e.Use(s.rejectOptions)
+	e.Use(s.rejectOptions, s.redirectTrailingSlash)
 	s.router = access.NewRouter(e)
 	s.gate = access.NewGate(access.Options{
 		Router: s.router, Store: s.svc.Access, Posters: s.svc.Posters, Teams: s.svc.Teams,

@@ -134,7 +134,7 @@ type Links interface {
 	// OpenLink changes nothing.
 	OpenLink(token string) button.LinkView
 	// PressLink acknowledges the link's alerts for the client at the given address.
-	PressLink(ctx context.Context, token, address string) button.LinkView
+	PressLink(ctx context.Context, token, press, address string) button.LinkView
 }
 
 // Receivers lists and tests the receivers of the active configuration.

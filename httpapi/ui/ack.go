@@ -46,7 +46,7 @@ func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 		}
 		first, authors = cmp.Or(first, a), appendNew(authors, a.By)
 	}
-	r.Acked = true
+	r.Acked, r.ackedAt = true, vb.newestAck(shownAlerts(groups))
 	r.Verdict = why.AckVerdict(first)
 	if len(authors) > 1 {
 		r.Verdict = timeline.Verdict{Summary: strings.Join(authors, ", ") + " are on it"}
@@ -102,36 +102,42 @@ func (u *UI) postAck(c echo.Context) error {
 	if err != nil || parseAlertQuery(q).Problem != "" {
 		return u.showAlertsError(c, fmt.Errorf("%w: select at least one alert", errForm))
 	}
-	var s selection
-	if vb := u.newBuilder(ctx); q.Has("alerts") {
-		s.alerts = vb.decodeAlerts(q.Get("alerts"))
-	} else {
-		s = vb.selectAlerts(ctx, q)
-		if s.changed {
-			f := u.ackForm(ctx, q)
-			f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
-			return u.show(c, "comment", f)
+	id := submissionOf(c).recordID()
+	r, err := saveOnce(func() *model.Ack { return u.svc.Acks.Find(id) }, func() (*model.Ack, error) {
+		var s selection
+		if vb := u.newBuilder(ctx); q.Has("alerts") {
+			s.alerts = vb.decodeAlerts(q.Get("alerts"))
+		} else if s = vb.selectAlerts(ctx, q); s.changed {
+			return nil, errAlertsChanged
 		}
-	}
-	by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
-	created, err := u.svc.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), plainAlerts(s.alerts), 0)
-	if err != nil {
+		by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
+		return u.svc.Acks.AddWithID(ctx, access.Caller(ctx), id, by, q.Get("comment"), plainAlerts(s.alerts), 0)
+	}, func(a *model.Ack) result { return result{afterAckURL(q), u.ackToast(ctx, a, q)} })
+	switch {
+	case errors.Is(err, errAlertsChanged):
+		f := u.ackForm(ctx, q)
+		f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
+		return u.show(c, "comment", f)
+	case err != nil:
 		return u.showAlertsError(c, err)
+	default:
+		return u.finish(c, r)
 	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, afterAckURL(q, "done", "acked", "ack", created.ID))
 }
+
+var errAlertsChanged = errors.New("the alerts have changed")
 
 // changedText is the toast for a button whose row no longer shows the same alerts.
 const changedText = "Not saved: the alerts have changed since they were shown. Check them and try again."
 
-// endAck ends the acknowledgement with the ID in "ack", or else those of the selected alerts.
+// endAck ends the acknowledgement with the ID in "ack", or else those of the selected alerts. "acked"
+// is the time of the latest one that was shown, so that a repetition does not end a newer one.
 func (u *UI) endAck(c echo.Context) error {
 	ctx, q := c.Request().Context(), c.QueryParams()
 	var err error
 	if vb := u.newBuilder(ctx); q.Has("ack") {
 		err = u.svc.Acks.End(ctx, access.Caller(ctx), q.Get("ack"))
-	} else if s := vb.selectAlerts(ctx, q); s.changed {
+	} else if s := vb.selectAlerts(ctx, q); s.changed || q.Has("acked") && vb.newestAck(s.alerts) > parseMillis(q.Get("acked")) {
 		f := vb.alertsFrame(ctx, s.query)
 		f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
 		return u.show(c, "alerts", f)
@@ -141,39 +147,42 @@ func (u *UI) endAck(c echo.Context) error {
 	if err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showAlertsError(c, err)
 	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, afterAckURL(c.QueryParams(), "done", "stopped"))
+	return u.finish(c, result{afterAckURL(q), toast{Text: "Acknowledgement ended. Notifications resume."}})
+}
+
+// newestAck returns the time of the latest acknowledgement of the alerts, or 0.
+func (vb *viewBuilder) newestAck(alerts []*dispatcher.GroupedAlert) (at model.Millis) {
+	for _, a := range alerts {
+		if acks := vb.acksOf(a); len(acks) > 0 {
+			at = max(at, acks[0].At)
+		}
+	}
+	return at
 }
 
 // afterAckURL returns the URL to redirect to after a change. That is the group's view if exactly
 // one group was selected, and otherwise the list of alerts.
-func afterAckURL(q url.Values, toastParams ...string) string {
+func afterAckURL(q url.Values) string {
 	if len(q["group"]) != 1 || q.Get("group") == "" {
-		return buildURL("./", toastParams...)
+		return "./"
 	}
-	return buildURL("group", append(toastParams, "id", q.Get("group"))...)
+	return buildURL("group", "id", q.Get("group"))
 }
 
-// ackToast returns the toast for the previous acknowledgement action, from the query parameters.
-func (u *UI) ackToast(c echo.Context) *toast {
-	if !access.May(c.Request().Context(), access.Operator) {
-		return nil
+// ackToast confirms an acknowledgement of the selection q.
+func (u *UI) ackToast(ctx context.Context, a *model.Ack, q url.Values) toast {
+	if !a.IsActive(model.MillisOf(u.now())) {
+		return toast{Text: "The acknowledgement has ended since."}
 	}
-	switch a := u.svc.Acks.Get(c.QueryParam("ack")); {
-	case c.QueryParam("done") == "stopped":
-		return &toast{"Acknowledgement ended. Notifications resume.", ""}
-	case c.QueryParam("done") == "acked" && a != nil:
-		effect := "Repeats stop for up to " + wording.Roughly(a.Until.Time().Sub(u.now())) + "."
-		if u.svc.IsShadow {
-			effect = "This is a shadow, so Alertmanager still notifies."
-		}
-		return &toast{
-			"You are on " + u.newBuilder(c.Request().Context()).describeAcked(a) + ". " + effect,
-			buildURL("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
-		}
-	default:
-		return nil
+	effect := "Repeats stop for up to " + wording.Roughly(a.Until.Time().Sub(u.now())) + "."
+	if u.svc.IsShadow {
+		effect = "This is a shadow, so Alertmanager still notifies."
 	}
+	undo := buildURL("ack-end", "ack", a.ID)
+	if len(q["group"]) == 1 {
+		undo = buildURL("ack-end", "ack", a.ID, "group", q.Get("group"))
+	}
+	return toast{"You are on " + u.newBuilder(ctx).describeAcked(a) + ". " + effect, undo}
 }
 
 // describeAcked counts and names the alerts of an acknowledgement, so that a wrong one is noticed.

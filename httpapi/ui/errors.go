@@ -34,13 +34,18 @@ func (u *UI) ShowUnavailable(c echo.Context, err error) error { return u.showAle
 func (u *UI) describeError(err error) (int, string) {
 	r, public := model.AsError(err)
 	switch {
+	case public && r.Kind == model.ErrUnknownOutcome:
+		u.logger.Warn("Failed to confirm change from web UI", "err", err, "cause", r.Cause)
+		return http.StatusServiceUnavailable, "Unknown whether it was saved: the cluster did not confirm it in time. Try again: it acts only once."
+	case errors.Is(err, errExpired):
+		return http.StatusConflict, "Not saved: this silence has expired. Use Recreate to mute its alerts again."
 	case public && r.Temporary():
 		u.logger.Warn("Failed to save change from web UI", "err", err, "cause", r.Cause)
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return http.StatusNotFound, "Not saved: this silence no longer exists."
 	case errors.Is(err, silences.ErrChanged):
-		return http.StatusConflict, "Not saved: this silence changed while you were editing it."
+		return http.StatusConflict, "Not saved: this silence has changed since it was shown. Check it and try again."
 	case errors.Is(err, silence.ErrEndInPast), errors.Is(err, silence.ErrEndBeforeStart):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, silences.ErrTooLarge), errors.Is(err, oncall.ErrInvalidNote), errors.Is(err, errForm):

@@ -71,6 +71,11 @@ type node struct {
 	undoURL  string
 	// records stores the acknowledgements and notes.
 	records accesstest.Records
+	// silenceWrites and tests count the calls of WriteSilence and SendTest.
+	silenceWrites int
+	tests         atomic.Int64
+	// toast is the browser's cookie.
+	toast atomic.Pointer[http.Cookie]
 }
 
 func (n *node) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
@@ -112,6 +117,7 @@ func (n *node) Apply(context.Context, model.Actor, *model.ConfigVersion, uint64,
 
 // SendTest reports success for the first integration, and failure for the others.
 func (n *node) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
+	n.tests.Add(1)
 	ids, ok := n.running.Integrations[t.Receiver]
 	if !ok {
 		return nil, dispatcher.ErrNoReceiver
@@ -190,6 +196,7 @@ func (n *node) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) 
 	if n.writeErr != nil {
 		return n.writeErr
 	}
+	n.silenceWrites++
 	for i, s := range n.silences {
 		if changed := *s; s.ID == p.Expire {
 			changed.EndsAt = p.At - 1
@@ -294,8 +301,33 @@ func (n *node) handler(tb testing.TB) http.Handler {
 			return next(c)
 		}
 	})
+	e.Use(n.keepToast)
 	p.Register(access.NewRouter(e))
 	return e
+}
+
+// keepToast stores and sends the cookie with the toast, as a browser does.
+func (n *node) keepToast(next echo.HandlerFunc) echo.HandlerFunc {
+	return func(c echo.Context) error {
+		if cookie := n.toast.Load(); cookie != nil && cookie.MaxAge > 0 {
+			c.Request().AddCookie(cookie)
+		}
+		err := next(c)
+		if cookie, parseErr := http.ParseSetCookie(c.Response().Header().Get("Set-Cookie")); parseErr == nil && cookie.Name == "tocsin_toast" {
+			n.toast.Store(cookie)
+		}
+		return err
+	}
+}
+
+// submit posts a form, and follows the redirect if there is one.
+func submit(t *testing.T, h http.Handler, target, form string) page {
+	t.Helper()
+	w := post(h, target, form)
+	if w.Code == http.StatusSeeOther {
+		w = get(h, "/"+strings.TrimPrefix(w.Header().Get("Location"), "./"))
+	}
+	return parsePage(t, w)
 }
 
 func get(h http.Handler, target string, headers ...string) *httptest.ResponseRecorder {

@@ -37,21 +37,34 @@ func (u *UI) postNote(c echo.Context) error {
 		return u.showNoteError(c, errNoGroup)
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))
-	if _, err := u.svc.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), g.stories...); err != nil {
+	noteID := submissionOf(c).recordID()
+	r, err := saveOnce(func() *model.Note { return u.svc.Notes.Find(noteID) }, func() (*model.Note, error) {
+		return u.svc.Notes.AddWithID(ctx, access.Caller(ctx), noteID, by, c.FormValue("comment"), g.stories...)
+	}, func(*model.Note) result { return result{buildURL("group", "id", id), toast{Text: "Note added."}} })
+	if err != nil {
 		return u.showNoteError(c, err)
 	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, buildURL("group", "id", id))
+	return u.finish(c, r)
 }
 
 var errNoGroup = fmt.Errorf("%w: the group no longer exists", errForm)
+
+// getNoteRemoval asks before a note is removed. An Undo would have to keep the text, which may be a
+// password that was pasted by mistake.
+func (u *UI) getNoteRemoval(c echo.Context) error {
+	b := commentBody{Lead: "This note no longer exists.", Back: buildURL("group", "id", c.QueryParam("group"))}
+	if n := u.svc.Notes.Find(c.QueryParam("note")); n != nil {
+		b.Lead, b.Hint, b.Button = "Remove this note by "+n.By+"?", n.Text, "Remove the note"
+		b.Action = buildURL("note-remove", "note", n.ID, "group", c.QueryParam("group"))
+	}
+	return u.show(c, "comment", frame{Title: "Remove note", Body: b})
+}
 
 func (u *UI) removeNote(c echo.Context) error {
 	if err := u.svc.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showNoteError(c, err)
 	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, buildURL("group", "id", c.QueryParam("group")))
+	return u.finish(c, result{buildURL("group", "id", c.QueryParam("group")), toast{Text: "Note removed."}})
 }
 
 func (u *UI) showNoteError(c echo.Context, err error) error {

@@ -33,7 +33,9 @@ func TestNotes(t *testing.T) {
 		t.Error("a viewer is offered to add or remove a note")
 	}
 	n.role = access.Operator
-	if len(p.press(h, "Remove").all("noted")) != 0 {
+	question := p.follow(h, "Remove")
+	question.expectText("form", "Remove this note by ann?", note)
+	if len(submit(t, h, "/"+attr(question.all("form")[0], "action"), "").all("noted")) != 0 {
 		t.Error("the note is still shown after Remove")
 	}
 	parsePage(t, post(h, "/note?group=none", "comment=x")).expectText("#toast", "no longer exists")

@@ -31,13 +31,13 @@ func TestNotifications(t *testing.T) {
 		t.Error("the filter outcome=failed lists a delivered notification")
 	}
 	h := n.handler(t)
-	parsePage(t, post(h, "/receiver-test?receiver=team", "")).expectText("#toast", "Slack accepted the test notification in 0 ms. PagerDuty failed: 401 no such key.")
+	submit(t, h, "/receiver-test?receiver=team", "").expectText("#toast", "Slack accepted the test notification in 0 ms. PagerDuty failed: 401 no such key.")
 	if w := post(h, "/receiver-test?receiver=nobody", ""); w.Code != http.StatusConflict {
 		t.Errorf("test of an unknown receiver: got %d, want 409", w.Code)
 	}
 	form := p.follow(h, "Test")
 	form.expectText("form", "Send a test to Slack of team?", "may wake someone", "tocsin receiver test team --resolved")
-	if got := text(parsePage(t, post(h, "/"+attr(form.all("form")[0], "action"), "")).all("#toast")[0]); got != "Slack accepted the test notification in 0 ms." {
+	if got := text(submit(t, h, "/"+attr(form.all("form")[0], "action"), "").all("#toast")[0]); got != "Slack accepted the test notification in 0 ms." {
 		t.Errorf("toast = %q, want only the result of Slack", got)
 	}
 	n.heartbeats.Pings = []model.Ping{{Receiver: "snitch"}}

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -90,10 +91,13 @@ func (u *UI) postOverride(c echo.Context) error {
 		return u.show(c, "override", f.frame(http.StatusBadRequest, nil))
 	}
 	var invalid *oncall.OverrideFieldError
-	switch added, err := u.svc.Rotations.AddOverride(ctx, access.Caller(ctx), o); {
+	o.ID = submissionOf(c).recordID()
+	r, err := saveOnce(func() *model.Override { return u.svc.Rotations.FindOverride(o.ID) }, func() (*model.Override, error) {
+		return u.svc.Rotations.AddOverride(ctx, access.Caller(ctx), o)
+	}, u.overrideResult)
+	switch {
 	case err == nil:
-		u.cache.invalidate()
-		return c.Redirect(http.StatusSeeOther, buildURL("on-call", "changed", added.ID))
+		return u.finish(c, r)
 	case errors.As(err, &invalid):
 		f.Problems[invalid.Field] = sentence(invalid.Error())
 		return u.show(c, "override", f.frame(http.StatusBadRequest, nil))
@@ -107,12 +111,41 @@ func (u *UI) postOverride(c echo.Context) error {
 
 func (u *UI) endOverride(c echo.Context) error {
 	ctx := c.Request().Context()
-	ended, err := u.svc.Rotations.EndOverride(ctx, access.Caller(ctx), c.QueryParam("id"))
+	id := c.QueryParam("id")
+	r, err := saveOnce(func() *model.Override {
+		if o := u.svc.Rotations.FindOverride(id); o != nil && o.EndedBy != "" {
+			return o
+		}
+		return nil
+	}, func() (*model.Override, error) {
+		return u.svc.Rotations.EndOverride(ctx, access.Caller(ctx), id)
+	}, u.overrideResult)
 	if err != nil {
 		return u.showOnCallError(c, err)
 	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, buildURL("on-call", "changed", ended.ID))
+	return u.finish(c, r)
+}
+
+// overrideResult confirms that o was added or ended.
+func (u *UI) overrideResult(o *model.Override) result {
+	r, err := u.svc.Rotations.Get(o.Rotation)
+	if err != nil { // the rotation has left the configuration
+		return result{"on-call", toast{Text: "Override ended."}}
+	}
+	var t toast
+	switch now, zone := u.now(), r.Config.Location; {
+	case o.EndedBy != "" && o.From.Time().After(now):
+		t.Text = fmt.Sprintf("Override canceled. %s is on call for %s on %s.", clip(rotation.At(r.Config, r.Overrides, o.From.Time()).Member), clip(r.Name), shiftTime(o.From.Time().In(zone)))
+	case o.IsOver(model.MillisOf(now)):
+		t.Text = fmt.Sprintf("Override ended. %s is on call for %s now.", clip(rotation.At(r.Config, r.Overrides, now).Member), clip(r.Name))
+	default:
+		t.Text = fmt.Sprintf("%s is on call for %s from %s until %s.", clip(o.Member), clip(r.Name), shiftTime(o.From.Time().In(zone)), shiftTime(o.Until.Time().In(zone)))
+		t.Undo = buildURL("override-end", "id", o.ID)
+	}
+	if u.svc.Rotations.IsPending(o.ID) {
+		t.Text += " Until the quorum returns, unreachable nodes may notify the previous member."
+	}
+	return result{"on-call", t}
 }
 
 // showOnCallError responds with the On call view and the reason for a failure.

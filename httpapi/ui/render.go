@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,6 +55,7 @@ type frame struct {
 
 // show renders a view and writes it as the response.
 func (u *UI) show(c echo.Context, name string, f frame) error {
+	f.Toast = cmp.Or(f.Toast, takeToast(c))
 	body, err := u.render(c.Request().Context(), name, f)
 	if err != nil {
 		return err
@@ -74,6 +76,9 @@ func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
 		f.Tabs = tabs
 		f.Health = clusterHealth(&status)
 		f.Version = status.Build.Version
+		if (f.Wall || f.Pane) && hasStartedAlone(&status) {
+			f.Health.Notices = slices.Insert(f.Health.Notices, 0, notice{"crit", "This list may be out of date.", "This node has restarted, and may have missed what the others received."})
+		}
 		f.Health.Failures = u.failureNotices(status.Node.Failing)
 		for _, n := range otherNodes(&status) {
 			f.Nodes = append(f.Nodes, n+u.prefix+"/")
@@ -97,13 +102,13 @@ func (u *UI) writePage(c echo.Context, status int, page *renderedPage) error {
 	// HTTP, the cross-origin check needs Origin to recognize forms from this page.
 	h.Set("Referrer-Policy", "same-origin")
 	if status != 0 {
-		return c.HTMLBlob(status, page.body)
+		return c.HTMLBlob(status, fillTokens(page.body, tokenOf(c.Request())))
 	}
 	h.Set("ETag", page.etag)
 	if c.Request().Header.Get("If-None-Match") == page.etag {
 		return c.NoContent(http.StatusNotModified)
 	}
-	return c.HTMLBlob(http.StatusOK, page.body)
+	return c.HTMLBlob(http.StatusOK, fillTokens(page.body, tokenOf(c.Request())))
 }
 
 // renderedPage is an HTML document with its ETag.
@@ -148,8 +153,14 @@ func describeUser(a model.Actor) string {
 	}
 }
 
-// toast reports the result of an action. Undo is the URL that reverts it, or empty.
-type toast struct{ Text, Undo string }
+// getFrame serves the frame without a view. app.js polls it for the views that are too costly to refresh.
+func (u *UI) getFrame(c echo.Context) error {
+	f := frame{Title: "Status"}
+	if c.QueryParam("root") != "" {
+		f.Root = "../"
+	}
+	return u.show(c, "blank", f)
+}
 
 // buildURL returns the relative URL of a view. params holds the query, as alternating names and
 // values.

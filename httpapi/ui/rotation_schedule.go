@@ -2,7 +2,6 @@ package ui
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -53,7 +52,7 @@ func shiftTime(t time.Time) string { return t.Format("Mon Jan 2 15:04 MST") }
 
 func (u *UI) getOnCall(c echo.Context) error {
 	f := u.onCallFrame(c.Request().Context())
-	f.Live, f.Toast = true, u.overrideToast(c.Request().Context(), c.QueryParam("changed"))
+	f.Live = true
 	return u.show(c, "on-call", f)
 }
 
@@ -103,33 +102,4 @@ func coverURL(name string, s shiftRow) string {
 		params = append(params, "from", s.From.Format(formTimeLayout))
 	}
 	return buildURL("override", params...)
-}
-
-// overrideToast confirms that the override with the ID was added or ended. It returns nil if there
-// is no such override.
-func (u *UI) overrideToast(ctx context.Context, id string) *toast {
-	if id == "" || !access.May(ctx, access.Operator) {
-		return nil
-	}
-	for _, r := range u.svc.Rotations.List() {
-		i := slices.IndexFunc(r.Overrides, func(o *model.Override) bool { return o.ID == id })
-		if i < 0 {
-			continue
-		}
-		var t toast
-		o := r.Overrides[i]
-		now := u.now()
-		zone := r.Config.Location
-		if o.IsOver(model.MillisOf(now)) {
-			t.Text = fmt.Sprintf("Override ended. %s is on call for %s now.", clip(rotation.At(r.Config, r.Overrides, now).Member), clip(r.Name))
-		} else {
-			t.Text = fmt.Sprintf("%s is on call for %s from %s until %s.", clip(o.Member), clip(r.Name), shiftTime(o.From.Time().In(zone)), shiftTime(o.Until.Time().In(zone)))
-			t.Undo = buildURL("override-end", "id", id)
-		}
-		if u.svc.Rotations.IsPending(id) {
-			t.Text += " Until the quorum returns, unreachable nodes may notify the previous member."
-		}
-		return &t
-	}
-	return nil
 }

@@ -48,7 +48,7 @@ func (p page) overrideInput() url.Values {
 		for _, a := range e.Attr {
 			isChecked = isChecked || a.Key == "checked"
 		}
-		if attr(e, "type") != "radio" || isChecked {
+		if attr(e, "name") != "once" && (attr(e, "type") != "radio" || isChecked) {
 			values.Set(attr(e, "name"), attr(e, "value"))
 		}
 	}
@@ -90,9 +90,7 @@ func TestSwapShift(t *testing.T) {
 		}
 	}
 	n.submit(t, end, "").expectText("#toast", "Override ended. ann is on call for ops now.")
-	if w := post(n.handler(t), end, ""); w.Code != http.StatusNotFound {
-		t.Errorf("ending the override again = %d, want 404", w.Code)
-	}
+	n.submit(t, end, "").expectText("#toast", "Already done. Override ended.")
 }
 
 func TestOverrideFormKeepsBadInput(t *testing.T) {

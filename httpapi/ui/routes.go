@@ -19,6 +19,7 @@ var (
 // Register adds the routes to r, the router for the route prefix.
 func (u *UI) Register(r *access.Router) {
 	gzip := middleware.GzipWithConfig(middleware.GzipConfig{Level: 4, MinLength: 1000})
+	r = r.Group("", u.once)
 
 	r.Handle("GET /", u.getAlerts, viewPolicy, u.followReroute("./"), gzip)
 	r.Handle("GET /group", u.getGroup, viewPolicy, gzip)
@@ -40,6 +41,7 @@ func (u *UI) Register(r *access.Router) {
 
 	r.Handle("GET /note", u.getNote, notePolicy, gzip)
 	r.Handle("POST /note", u.postNote, notePolicy)
+	r.Handle("GET /note-remove", u.getNoteRemoval, notePolicy, gzip)
 	r.Handle("POST /note-remove", u.removeNote, notePolicy)
 
 	r.Handle("GET /silences", u.getSilences, viewPolicy, gzip)
@@ -50,6 +52,7 @@ func (u *UI) Register(r *access.Router) {
 	r.Handle("POST /silence-extend", u.extendSilence, onCallPolicy)
 	r.Handle("POST /silence-skip", u.skipWindow, onCallPolicy)
 	r.Handle("POST /silence-renew", u.renewSilence, onCallPolicy)
+	r.Handle("POST /silence-restore", u.restoreSilence, onCallPolicy)
 
 	r.Handle("GET /on-call", u.getOnCall, viewPolicy, gzip)
 	r.Handle("GET /override", u.getOverride, onCallPolicy, gzip)
@@ -70,6 +73,7 @@ func (u *UI) Register(r *access.Router) {
 	r.Handle("GET /docs", u.getDocs, publicPolicy, gzip)
 	r.Handle("GET /docs/:name", u.getDocs, publicPolicy, gzip)
 
+	r.Handle("GET /frame", u.getFrame, publicPolicy, gzip)
 	r.Handle("GET /app.css", asset("app.css", "text/css; charset=utf-8"), publicPolicy, gzip)
 	r.Handle("GET /history.css", asset("history.css", "text/css; charset=utf-8"), publicPolicy, gzip)
 	r.Handle("GET /app.js", asset("app.js", "text/javascript; charset=utf-8"), publicPolicy, gzip)

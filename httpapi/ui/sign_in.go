@@ -44,7 +44,7 @@ func (u *UI) showSignIn(c echo.Context, f frame, b signInBody) error {
 }
 
 func (u *UI) getSignIn(c echo.Context) error {
-	b := signInBody{Form: true}
+	b := signInBody{Form: true, Next: referringView(c)}
 	if c.QueryParam("signed_out") == "here" {
 		b.Why = "This browser is signed out, but this node could not tell the others, which may still accept a copy of its cookie."
 	}
@@ -110,7 +110,7 @@ func (u *UI) signOut(c echo.Context) error {
 // to another site.
 func safeRedirect(target string) string {
 	u, err := url.Parse(target)
-	if err != nil || strings.ContainsAny(u.Path, `/\`) {
+	if err != nil || strings.ContainsAny(topicPath.ReplaceAllString(u.Path, ""), `/\`) {
 		return "./"
 	}
 	return "./" + strings.TrimSuffix(u.EscapedPath()+"?"+u.RawQuery, "?")

@@ -2,8 +2,10 @@ package ui
 
 import (
 	"cmp"
-	"net/http"
+	"errors"
+	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/labstack/echo/v4"
 
@@ -13,86 +15,158 @@ import (
 	"tocsin/httpapi/access"
 )
 
+// errExpired is returned for a button of a silence that has expired since it was shown.
+var errExpired = errors.New("this silence has expired")
+
 // expireSilence expires a silence, and redirects to the list, which offers to undo the change.
 func (u *UI) expireSilence(c echo.Context) error {
-	id := c.QueryParam("id")
-	s, err := u.svc.Silences.Current(c.Request().Context(), id)
+	ctx := c.Request().Context()
+	s, err := u.svc.Silences.Current(ctx, c.QueryParam("id"))
+	if err == nil {
+		err = u.svc.Silences.Expire(ctx, access.Caller(ctx), s.ID)
+	}
+	switch {
+	case err != nil:
+		return u.showSilenceError(c, err)
+	case s.IsOver(model.MillisOf(u.now())):
+		return u.finish(c, result{"silences", toast{Text: "Silence expired."}}.repeated())
+	default:
+		return u.finish(c, result{"silences", toast{"Silence expired.", timesURL("silence-restore", s)}})
+	}
+}
+
+// restoreSilence undoes an expiry with a new silence, which has the times in the query.
+func (u *UI) restoreSilence(c echo.Context) error {
+	ctx, id := c.Request().Context(), submissionOf(c).silenceID()
+	s, err := u.svc.Silences.Current(ctx, c.QueryParam("id"))
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	if err := u.svc.Silences.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id); err != nil {
+	want := withQueryTimes(c, s)
+	want.ID = ""
+	r, err := saveOnce(func() *model.Silence { return u.findSilence(id) }, func() (*model.Silence, error) {
+		if err := silence.ValidateTimes(&want, u.now()); err != nil {
+			return nil, err
+		}
+		return u.savedSilence(id, u.svc.Silences.Create(ctx, access.Caller(ctx), id, want))
+	}, func(s *model.Silence) result {
+		return result{buildURL("silence", "id", id), toast{Text: "This silence is active " + u.describePeriod(s) + "."}}
+	})
+	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, buildURL("silences", "done", "expired", "id", id, "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt)))
+	return u.finish(c, r)
+}
+
+// findSilence returns the silence with the ID, or nil.
+func (u *UI) findSilence(id string) *model.Silence {
+	s, _ := u.svc.Silences.Silence(id)
+	return s
+}
+
+// savedSilence takes the results of a write, and returns the silence as it was stored.
+func (u *UI) savedSilence(id string, err error) (*model.Silence, error) {
+	if s := u.findSilence(id); s != nil || err != nil {
+		return s, err
+	}
+	return nil, silence.ErrNotFound
 }
 
 // extendSilence moves the end of a silence.
 func (u *UI) extendSilence(c echo.Context) error {
-	s, err := u.svc.Silences.Current(c.Request().Context(), c.QueryParam("id"))
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	extension, err := parseDuration(c.QueryParam("by"))
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	want := *s
-	want.EndsAt += model.Millis(extension.Milliseconds())
-	return u.putSilence(c, want, "done", "extended", "end", formatMillis(s.EndsAt))
-}
-
-// renewSilence sets the times of a silence, and recreates it if it has expired.
-func (u *UI) renewSilence(c echo.Context) error {
-	s, err := u.svc.Silences.Current(c.Request().Context(), c.QueryParam("id"))
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	want := *s
-	want.EndsAt = parseMillis(c.QueryParam("end"))
-	if now := model.MillisOf(u.now()); s.IsOver(now) {
-		want.ID, want.StartsAt = "", now
-	}
-	want.StartsAt = cmp.Or(parseMillis(c.QueryParam("start")), want.StartsAt)
-	return u.putSilence(c, want, "done", "renewed")
-}
-
-// putSilence writes a silence and redirects to the list. toastParams holds the query parameters for
-// the toast that the list then shows.
-func (u *UI) putSilence(c echo.Context, want model.Silence, toastParams ...string) error {
-	if err := silence.ValidateTimes(&want, u.now()); err != nil {
-		return u.showSilenceError(c, err)
-	}
-	id, err := u.svc.Silences.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, false)
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, buildURL("silences", append(toastParams, "id", id)...))
+	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) {
+		extension, err := parseDuration(c.QueryParam("by"))
+		s.EndsAt += model.Millis(extension.Milliseconds())
+		return s, err
+	}, func(was, s *model.Silence) toast {
+		return toast{"This silence expires in " + wording.Roughly(s.EndsAt.Time().Sub(u.now())) + ".", undoURL(was, s)}
+	})
 }
 
 // skipWindow skips the current or next window of a repeating silence.
 func (u *UI) skipWindow(c echo.Context) error {
-	s, err := u.svc.Silences.Current(c.Request().Context(), c.QueryParam("id"))
+	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) {
+		return silence.Skip(s, u.now())
+	}, func(was, s *model.Silence) toast {
+		return toast{"Skipped. It is active again " + u.describePeriod(s) + ".", undoURL(was, s)}
+	})
+}
+
+// renewSilence undoes an extension or a skip, by setting the times in the query.
+func (u *UI) renewSilence(c echo.Context) error {
+	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) { return s, nil }, func(_, s *model.Silence) toast {
+		return toast{Text: "This silence is active " + u.describePeriod(s) + "."}
+	})
+}
+
+// moveSilence changes the times of a silence. move starts from the times in the query, and not from the
+// current ones, so a repetition arrives at the same times. The query also names the version that was shown.
+func (u *UI) moveSilence(c echo.Context, move func(model.Silence) (model.Silence, error), describe func(was, s *model.Silence) toast) error {
+	ctx := c.Request().Context()
+	current, err := u.svc.Silences.Current(ctx, c.QueryParam("id"))
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	want, err := silence.Skip(*s, u.now())
+	was, newID := withQueryTimes(c, current), submissionOf(c).silenceID()
+	want, err := move(was)
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	return u.putSilence(c, want, "done", "skipped", "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt))
+	r, err := saveOnce(func() *model.Silence {
+		// An active silence is replaced if its start changes.
+		if s := cmp.Or(u.findSilence(newID), u.findSilence(want.ID)); s != nil && (s.ID == newID || s.EndsAt == want.EndsAt) {
+			return s
+		}
+		return nil
+	}, func() (*model.Silence, error) {
+		if current.IsOver(model.MillisOf(u.now())) {
+			return nil, errExpired
+		}
+		if err := silence.ValidateTimes(&want, u.now()); err != nil {
+			return nil, err
+		}
+		seen := cmp.Or(parseMillis(c.QueryParam("version")), current.UpdatedAt)
+		return u.savedSilence(u.svc.Silences.Update(ctx, access.Caller(ctx), want, seen, newID))
+	}, func(s *model.Silence) result {
+		if s.ID == newID {
+			return result{buildURL("silence", "id", newID), describe(&was, s)}
+		}
+		return result{"silences", describe(&was, s)}
+	})
+	if err != nil {
+		return u.showSilenceError(c, err)
+	}
+	return u.finish(c, r)
+}
+
+// withQueryTimes returns a copy of s with the times of a timesURL.
+func withQueryTimes(c echo.Context, s *model.Silence) model.Silence {
+	out := *s
+	out.StartsAt = cmp.Or(parseMillis(c.QueryParam("start")), s.StartsAt)
+	out.EndsAt = cmp.Or(parseMillis(c.QueryParam("end")), s.EndsAt)
+	return out
+}
+
+// timesURL returns the URL of an action on this version of s.
+func timesURL(path string, s *model.Silence, params ...string) string {
+	return buildURL(path, append(params, "id", s.ID, "version", formatMillis(s.UpdatedAt), "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt))...)
+}
+
+// undoURL returns the URL that gives s its previous times.
+func undoURL(was, s *model.Silence) string {
+	want := *s
+	want.StartsAt, want.EndsAt = was.StartsAt, was.EndsAt
+	return timesURL("silence-renew", &want)
 }
 
 // silenceActions returns the buttons of a silence that has not expired.
 func silenceActions(s *model.Silence) []action {
-	extend := func(text, extension string) action {
-		return action{text, buildURL("silence-extend", "id", s.ID, "by", extension), "opt"}
-	}
+	extendURL := timesURL("silence-extend", s)
+	extend := func(text, extension string) action { return action{text, extendURL + "&by=" + extension, "opt"} }
 	expire := buildURL("silence-expire", "id", s.ID)
 	switch {
 	case s.Repeats():
-		return []action{{"Skip once", buildURL("silence-skip", "id", s.ID), ""}, extend("+1 h", "1h"), {"End series", expire, ""}}
+		return []action{{"Skip once", timesURL("silence-skip", s), ""}, extend("+1 h", "1h"), {"End series", expire, ""}}
 	case silence.IsUntilResolved(s):
 		return []action{{"Expire", expire, ""}}
 	default:
@@ -100,36 +174,44 @@ func silenceActions(s *model.Silence) []action {
 	}
 }
 
-// silenceToast returns the toast for the previous silence action, from the query parameters.
-func (u *UI) silenceToast(c echo.Context) *toast {
-	id, end := c.QueryParam("id"), c.QueryParam("end")
-	s, found := u.svc.Silences.Silence(id)
-	if c.QueryParam("done") == "" || !found || !access.May(c.Request().Context(), access.Operator) {
-		return nil
-	}
-	remaining := wording.Roughly(s.EndsAt.Time().Sub(u.now()))
-	when := "for " + remaining
-	if start := s.StartsAt.Time(); start.After(u.now()) {
-		when = "in " + wording.Roughly(start.Sub(u.now())) + ", for " + wording.Roughly(s.EndsAt.Time().Sub(start))
-	}
-	undo := buildURL("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
-	switch c.QueryParam("done") {
-	case "created":
+// submitSilence saves the silence form once. q holds its fields.
+func (u *UI) submitSilence(c echo.Context, b *silenceBody, q url.Values) (result, error) {
+	newID, seen := submissionOf(c).silenceID(), parseMillis(q.Get("version"))
+	return saveOnce(func() *model.Silence {
+		if s := u.findSilence(q.Get("edit")); s != nil && s.UpdatedAt != seen && isSavedDraft(s, &b.draft, b.now) {
+			return s
+		}
+		return u.findSilence(newID)
+	}, func() (*model.Silence, error) {
+		return u.savedSilence(u.saveSilence(c.Request().Context(), b, seen, newID))
+	}, func(s *model.Silence) result {
+		when := u.describePeriod(s)
+		if q.Has("edit") {
+			return result{buildURL("silence", "id", s.ID), toast{Text: "Saved. This silence is active " + when + "."}}
+		}
 		if silence.IsUntilResolved(s) {
 			when = "until resolved, " + when + " at most"
 		}
-		return &toast{"Silenced " + when + ".", buildURL("silence-expire", "id", id)}
-	case "edited":
-		return &toast{"Saved. This silence is active " + when + ".", ""}
-	case "extended":
-		return &toast{"This silence expires in " + remaining + ".", undo}
-	case "skipped":
-		return &toast{"Skipped. It is active again " + when + ".", undo}
-	case "expired":
-		return &toast{"Silence expired.", undo}
-	default:
-		return &toast{"This silence is active " + when + ".", ""}
+		return result{"silences", toast{"Silenced " + when + ".", buildURL("silence-expire", "id", s.ID)}}
+	})
+}
+
+// isSavedDraft reports whether s is what saving the draft would have stored at an earlier time. An edit in
+// place leaves no other trace. A time such as "4h" depends on when the form is read.
+func isSavedDraft(s, draft *model.Silence, now time.Time) bool {
+	same := func(saved, drafted model.Millis) bool {
+		return saved == drafted || (saved.Time().Sub(s.UpdatedAt.Time())-drafted.Time().Sub(now)).Abs() < time.Minute
 	}
+	return !s.IsOver(model.MillisOf(now)) && s.Comment == draft.Comment && s.CreatedBy == draft.CreatedBy && s.MatcherText() == draft.MatcherText() &&
+		silence.RuleText(s) == silence.RuleText(draft) && same(s.StartsAt, draft.StartsAt) && same(s.EndsAt, draft.EndsAt)
+}
+
+// describePeriod says when s is active, as in "for 4 h" or "in 2 d, for 4 h".
+func (u *UI) describePeriod(s *model.Silence) string {
+	if start := s.StartsAt.Time(); start.After(u.now()) {
+		return "in " + wording.Roughly(start.Sub(u.now())) + ", for " + wording.Roughly(s.EndsAt.Time().Sub(start))
+	}
+	return "for " + wording.Roughly(s.EndsAt.Time().Sub(u.now()))
 }
 
 func formatMillis(m model.Millis) string { return strconv.FormatInt(int64(m), 10) }

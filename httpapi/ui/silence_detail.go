@@ -69,7 +69,7 @@ func (u *UI) getSilence(c echo.Context) error {
 	for _, a := range alerts {
 		b.Alerts = append(b.Alerts, newMatchedAlert(a))
 	}
-	return u.show(c, "silence-detail", frame{Title: "Silence: " + b.Row.Comment, Tab: "Silences", Live: true, Toast: u.silenceToast(c), Body: b})
+	return u.show(c, "silence-detail", frame{Title: "Silence: " + b.Row.Comment, Tab: "Silences", Live: true, Body: b})
 }
 
 func newMatchedAlert(a *dispatcher.GroupedAlert) matchedAlert {

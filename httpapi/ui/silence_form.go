@@ -303,9 +303,9 @@ func (u *UI) postSilence(c echo.Context) error {
 	if id := originID(q); id != "" {
 		original, err = u.svc.Silences.Current(ctx, id)
 	}
-	b, id := u.silenceForm(c, q, original), ""
+	b, r := u.silenceForm(c, q, original), result{}
 	if err == nil {
-		id, err = u.saveSilence(ctx, b, parseMillis(q.Get("version")))
+		r, err = u.submitSilence(c, b, q)
 	}
 	if err != nil {
 		status, text := u.describeError(err)
@@ -315,16 +315,12 @@ func (u *UI) postSilence(c echo.Context) error {
 		}
 		return u.show(c, "silence", f)
 	}
-	u.cache.invalidate()
-	if b.IsEdit {
-		return c.Redirect(http.StatusSeeOther, buildURL("silence", "done", "edited", "id", id))
-	}
-	return c.Redirect(http.StatusSeeOther, buildURL("silences", "done", "created", "id", id))
+	return u.finish(c, r)
 }
 
 // saveSilence writes the silence that b describes, and returns its ID. seen is the UpdatedAt of the
 // silence that the user edited. If a field is invalid, saveSilence says why in b.Problems.
-func (u *UI) saveSilence(ctx context.Context, b *silenceBody, seen model.Millis) (string, error) {
+func (u *UI) saveSilence(ctx context.Context, b *silenceBody, seen model.Millis, newID string) (string, error) {
 	limit := maxComment
 	if b.Original != nil {
 		limit = max(limit, utf8.RuneCountInString(b.Original.Comment)) // the API allows longer comments
@@ -342,8 +338,8 @@ func (u *UI) saveSilence(ctx context.Context, b *silenceBody, seen model.Millis)
 	case b.Problems != silenceProblems{}:
 		return "", errForm
 	case b.IsEdit:
-		return u.svc.Silences.Update(ctx, access.Caller(ctx), b.draft, seen)
+		return u.svc.Silences.Update(ctx, access.Caller(ctx), b.draft, seen, newID)
 	default:
-		return u.svc.Silences.Put(ctx, access.Caller(ctx), b.draft, false)
+		return newID, u.svc.Silences.Create(ctx, access.Caller(ctx), newID, b.draft)
 	}
 }

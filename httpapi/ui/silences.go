@@ -64,7 +64,7 @@ const expiryWarning = 30 * time.Minute
 
 func (u *UI) getSilences(c echo.Context) error {
 	body := u.buildSilencesBody(c.Request().Context(), c.QueryParams())
-	return u.show(c, "silences", frame{Title: "Silences", Tab: "Silences", Live: true, Toast: u.silenceToast(c), Body: body})
+	return u.show(c, "silences", frame{Title: "Silences", Tab: "Silences", Live: true, Body: body})
 }
 
 // listedSilence is a silence with the section that lists it.

@@ -13,7 +13,7 @@ var indentation = regexp.MustCompile(`(?m)^ +`)
 // the tests render every view.
 //
 // It removes the indentation, which would add a tenth to a compressed page. Line breaks stay, so the
-// page looks the same, and errors have the right line number.
+// page looks the same, and errors have the right line number. It adds the token to each form.
 func mustParse(funcs template.FuncMap, files ...string) *template.Template {
 	t := template.New("").Funcs(funcs)
 	for _, file := range files {
@@ -21,7 +21,7 @@ func mustParse(funcs template.FuncMap, files ...string) *template.Template {
 		if err != nil {
 			panic(err)
 		}
-		template.Must(t.New(file).Parse(indentation.ReplaceAllString(string(text), "")))
+		template.Must(t.New(file).Parse(addTokenFields(indentation.ReplaceAllString(string(text), ""))))
 	}
 	return t
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/service/history"
@@ -43,6 +44,7 @@ type UI struct {
 	// browsers can cache them safely.
 	assetHash string
 	cache     pageCache
+	attempts  attempts
 	// summarize reads a part of the history at the given time.
 	summarize func(history.Query, time.Time) (*report.Summary, error)
 }
@@ -69,7 +71,7 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		templates: make(map[string]func() *template.Template),
 		summarize: func(q history.Query, now time.Time) (*report.Summary, error) { return report.Read(svc, q, now) },
 	}
-	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "silence-detail", "on-call", "override", "notifications", "history", "routing", "config", "cluster", "docs", "sign-in", "wall"} {
+	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "silence-detail", "on-call", "override", "notifications", "history", "routing", "config", "cluster", "docs", "sign-in", "wall", "blank"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // the wall board uses its row templates
@@ -81,6 +83,10 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		u.templates[name] = sync.OnceValue(func() *template.Template {
 			return mustParse(u.funcs(), files...)
 		})
+	}
+	var err error
+	if u.attempts.recent, err = simplelru.NewLRU[submission, *attempt](maxSubmissions, nil); err != nil {
+		return nil, fmt.Errorf("create the cache of submissions: %w", err)
 	}
 	sum := fnv.New64a()
 	for _, name := range []string{"app.css", "history.css", "app.js", "wall.js"} {

@@ -30,6 +30,8 @@ type LinkView struct {
 	Alerts []*alert.Alert
 	// Zone is the configured time zone. It is set if there are alerts.
 	Zone *time.Location
+	// Press is the ID of the acknowledgement that the next press would create. It is set if there are alerts.
+	Press string
 }
 
 var (
@@ -46,8 +48,8 @@ func (s *Service) OpenLink(token string) LinkView {
 }
 
 // PressLink verifies the token of an Ack link, and acknowledges its alerts. address is the client's
-// host, for the audit log.
-func (s *Service) PressLink(ctx context.Context, token, address string) LinkView {
+// host, for the audit log. press is the Press of the view that the user saw, or empty. It acts only once.
+func (s *Service) PressLink(ctx context.Context, token, press, address string) LinkView {
 	ctx, cancel := context.WithTimeout(ctx, pressTimeout)
 	defer cancel()
 	v, r := s.readLink(token)
@@ -57,13 +59,9 @@ func (s *Service) PressLink(ctx context.Context, token, address string) LinkView
 	}
 	var err error
 	switch {
+	case r != nil && v.Outcome == Ready && s.opts.Acks.Exists(press):
+		v.Answer = Answer{Repeated, "The acknowledgement of this press has ended since."}
 	case r != nil:
-		// Concurrent presses get the same ID, and so create one acknowledgement. Once that has ended,
-		// the link works again.
-		r.hash = sha256.Sum256([]byte(token))
-		for s.opts.Acks.Exists(ack.IDFrom(r.hash)) {
-			r.hash = sha256.Sum256(r.hash[:])
-		}
 		r.caller.Actor = model.Actor{Name: linkService + ":" + r.by, Address: address}
 		v.Answer, err = s.acknowledge(ctx, r)
 	case v.Outcome == Ready:
@@ -99,7 +97,13 @@ func (s *Service) readLink(token string) (LinkView, *request) {
 	})
 	switch {
 	case len(r.shown) > 0:
-		return LinkView{Answer: s.checkAck(r), Receiver: receiver, Group: link.GroupID(), Alerts: r.unmuted, Zone: c.Zone()}, r
+		// Concurrent presses get the same ID, and so create one acknowledgement. Once that has ended,
+		// the link works again.
+		r.hash = sha256.Sum256([]byte(token))
+		for s.opts.Acks.Exists(ack.IDFrom(r.hash)) {
+			r.hash = sha256.Sum256(r.hash[:])
+		}
+		return LinkView{Answer: s.checkAck(r), Receiver: receiver, Group: link.GroupID(), Alerts: r.unmuted, Zone: c.Zone(), Press: ack.IDFrom(r.hash)}, r
 	case !s.opts.HasAlerts():
 		return LinkView{Answer: starting, Receiver: receiver, Group: link.GroupID()}, nil
 	}

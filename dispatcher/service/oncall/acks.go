@@ -96,6 +96,9 @@ func (s *Acks) Add(ctx context.Context, caller authz.Caller, by, comment string,
 // Exists reports whether this node has an acknowledgement with the ID, even one that has ended.
 func (s *Acks) Exists(id string) bool { return s.index.Get(id) != nil }
 
+// Find returns the acknowledgement with the ID, even one that has ended, or nil.
+func (s *Acks) Find(id string) *model.Ack { return s.index.Get(id) }
+
 // AddWithID is like Add, but uses the given ID unless it is empty. With a quorum, it returns
 // model.ErrConflict if the ID is taken.
 func (s *Acks) AddWithID(ctx context.Context, caller authz.Caller, id, by, comment string, alerts []*alert.Alert, ttl time.Duration) (*model.Ack, error) {

@@ -86,6 +86,20 @@ func (s *Notes) currentIndex() noteIndex {
 
 // Add attaches one note to all of the given groups.
 func (s *Notes) Add(ctx context.Context, caller authz.Caller, by, text string, groups ...*timeline.Story) (*model.Note, error) {
+	return s.AddWithID(ctx, caller, strings.ToLower(rand.Text()[:10]), by, text, groups...)
+}
+
+// Find returns the note with the ID, or nil.
+func (s *Notes) Find(id string) *model.Note {
+	all := s.All()
+	if i := slices.IndexFunc(all, func(n *model.Note) bool { return n.ID == id }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// AddWithID is like Add, but uses the given ID. It returns model.ErrConflict if the ID is taken.
+func (s *Notes) AddWithID(ctx context.Context, caller authz.Caller, noteID, by, text string, groups ...*timeline.Story) (*model.Note, error) {
 	by = caller.Actor.Author(by)
 	by, text = strings.TrimSpace(by), strings.TrimSpace(text)
 	switch {
@@ -97,7 +111,7 @@ func (s *Notes) Add(ctx context.Context, caller authz.Caller, by, text string, g
 		return nil, fmt.Errorf("%w: enter your name, in at most %d characters", ErrInvalidNote, maxNoteName)
 	}
 	n := &model.Note{
-		ID: strings.ToLower(rand.Text()[:10]), By: by, Text: text, At: model.MillisOf(s.now()),
+		ID: noteID, By: by, Text: text, At: model.MillisOf(s.now()),
 		About: fmt.Sprintf("%.*s", maxNoteName, groups[0].Title()),
 	}
 	for _, g := range groups {
@@ -120,17 +134,15 @@ func (s *Notes) Add(ctx context.Context, caller authz.Caller, by, text string, g
 
 // Remove removes a note from all of its groups, or returns model.ErrNotFound.
 func (s *Notes) Remove(ctx context.Context, caller authz.Caller, id string) error {
-	for _, n := range s.All() {
-		if n.ID != id {
-			continue
-		}
-		if err := caller.AuthorizeRecord(n.Teams); err != nil {
-			return err
-		}
-		r := model.Record{Kind: model.RecordNote, Name: id, Rev: model.AnyRev}
-		return s.writer.DropRecord(ctx, caller.ActorFor(n.Teams), r, model.AuditNote{Action: "note.remove", Detail: describeNote(n)})
+	n := s.Find(id)
+	if n == nil {
+		return model.ErrNotFound
 	}
-	return model.ErrNotFound
+	if err := caller.AuthorizeRecord(n.Teams); err != nil {
+		return err
+	}
+	r := model.Record{Kind: model.RecordNote, Name: id, Rev: model.AnyRev}
+	return s.writer.DropRecord(ctx, caller.ActorFor(n.Teams), r, model.AuditNote{Action: "note.remove", Detail: describeNote(n)})
 }
 
 // describeNote returns the detail of a note's audit entry. It omits the text, so that a password

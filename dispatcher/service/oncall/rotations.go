@@ -94,9 +94,10 @@ func (s *Rotations) Get(name string) (Rotation, error) {
 // been replicated yet.
 func (s *Rotations) IsPending(id string) bool { return s.opts.IsPending(id) }
 
-// AddOverride stores a new override with the Rotation, Member, From, Until, By and Comment of o. A
-// start in the past, including 0, means now. The errors include model.ErrNotFound for an unknown
-// rotation, model.ErrLimit, and an *OverrideFieldError that wraps model.ErrInvalid.
+// AddOverride stores a new override with the Rotation, Member, From, Until, By and Comment of o, and its
+// ID if it has one. A start in the past, including 0, means now. The errors include
+// model.ErrNotFound for an unknown rotation, model.ErrLimit,
+// and an *OverrideFieldError that wraps model.ErrInvalid.
 func (s *Rotations) AddOverride(ctx context.Context, caller authz.Caller, o model.Override) (*model.Override, error) {
 	teams, err := caller.AuthorizeRotation(o.Rotation)
 	if err != nil {
@@ -111,7 +112,7 @@ func (s *Rotations) AddOverride(ctx context.Context, caller authz.Caller, o mode
 		return nil, err
 	}
 	now := s.opts.Now()
-	o.ID = ack.NewID()
+	o.ID = cmp.Or(o.ID, ack.NewID())
 	o.At = model.MillisOf(now)
 	o.EndedBy = ""
 	o.From, o.By = max(o.From, o.At), cmp.Or(caller.Actor.Author(o.By), "anonymous")
@@ -129,6 +130,15 @@ func (s *Rotations) AddOverride(ctx context.Context, caller authz.Caller, o mode
 		return nil, err
 	}
 	return &o, nil
+}
+
+// FindOverride returns the override with the ID, even one that has ended, or nil.
+func (s *Rotations) FindOverride(id string) *model.Override {
+	all := s.opts.Index.All()
+	if i := slices.IndexFunc(all, func(o *model.Override) bool { return o.ID == id }); i >= 0 {
+		return all[i]
+	}
+	return nil
 }
 
 // OverrideFieldError says which field of a new override is invalid, so that a form can show the

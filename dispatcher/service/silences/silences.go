@@ -74,9 +74,10 @@ func (s *Service) Put(ctx context.Context, caller authz.Caller, requested model.
 var ErrChanged = errors.New("the silence has changed since it was read")
 
 // Update is like Put for the existing silence requested.ID. seen is the UpdatedAt of the version
-// that the caller edited. If the silence has changed since, Update returns ErrChanged.
-func (s *Service) Update(ctx context.Context, caller authz.Caller, requested model.Silence, seen model.Millis) (id string, err error) {
-	return s.put(ctx, caller, requested, false, &seen, uuid.NewString)
+// that the caller edited. If the silence has changed since, Update returns ErrChanged. If the
+// change replaces the silence, the new one gets newID.
+func (s *Service) Update(ctx context.Context, caller authz.Caller, requested model.Silence, seen model.Millis, newID string) (id string, err error) {
+	return s.put(ctx, caller, requested, false, &seen, func() string { return newID })
 }
 
 // Create creates a silence with the given ID; requested.ID must be empty. With a quorum, it returns

@@ -110,5 +110,5 @@ func TestOverrideWithoutScripts(t *testing.T) {
 	p.awaitText(".rota", "cem for bob")
 	p.focus(".overrides button")
 	p.press("\r")
-	p.awaitText("#toast", "Override ended.")
+	p.awaitText("#toast", "Override canceled. bob is on call")
 }

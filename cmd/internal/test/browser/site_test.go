@@ -31,10 +31,16 @@ func siteURL(t *testing.T, n *testkit.Node) string {
 		return known.(string)
 	}
 	node := &url.URL{Scheme: "http", Host: strings.TrimPrefix(n.Base, "http://")}
-	proxy := httptest.NewServer(&httputil.ReverseProxy{
+	forward := &httputil.ReverseProxy{
 		Rewrite:      func(r *httputil.ProxyRequest) { r.SetURL(node); r.Out.Host = r.In.Host },
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
-	})
+	}
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Otherwise the server closes the request's body when the response begins. If the proxy has not seen
+		// the body's end by then, it drops the connection to the node, and with it the rest of the response.
+		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/1 supports it
+		forward.ServeHTTP(w, r)
+	}))
 	t.Cleanup(proxy.Close)
 	address := strings.Replace(proxy.URL, "127.0.0.1", n.Name+"."+domain, 1)
 	siteURLs.Store(n, address)

@@ -1,0 +1,67 @@
+package ui_test
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+func TestAddressKeepsItsAlert(t *testing.T) {
+	t.Parallel()
+	n := nodesDown()
+	id := model.GroupID("team", n.groups[0].LedgerKey)
+	var link string
+	for _, a := range n.page(t, "/group?id="+id).all("<a>") {
+		if strings.Contains(attr(a, "href"), "alert=") && strings.HasPrefix(text(a), "a") {
+			link = "/" + attr(a, "href")
+		}
+	}
+	addresses := map[string]string{
+		link: "This alert has resolved", strings.Replace(link, "group?id=", "?group=", 1): "This alert has resolved",
+		"/group?q=a.example&id=" + id: "No alert of this group matches",
+	}
+	for address := range addresses {
+		n.page(t, address).expectText("<article>", "This is 1 of the group's 3 alerts.", "a.example.com")
+	}
+	n.groups[0].Alerts = n.groups[0].Alerts[1:]
+	for address, want := range addresses {
+		p := n.page(t, address)
+		p.expectText("<article>", want, "Show the other alerts")
+		if got := text(p.all("<article>")[0]); strings.Contains(got, "Acknowledge") || strings.Contains(got, "Silence") {
+			t.Errorf("%s offers to act on other alerts: %s", address, got)
+		}
+	}
+}
+
+func TestSignInReturnsToTheView(t *testing.T) {
+	t.Parallel()
+	h := newNode().handler(t)
+	for from, want := range map[string]string{
+		"http://proxy/am/silences?q=db": "./silences?q=db", "http://node/?group=1": "./?group=1", "http://node/docs/web-ui": "./docs/web-ui",
+		"http://node/sign-in": "./", "http://wiki/runbook": "./", "": "./",
+	} {
+		form, _ := url.ParseQuery(parsePage(t, get(h, "/sign-in", "Referer", from)).request("/sign-in").form)
+		form.Set("token", "right")
+		if got := post(h, "/sign-in", form.Encode()).Header().Get("Location"); got != want {
+			t.Errorf("from %q: Location = %q, want %q", from, got, want)
+		}
+	}
+}
+
+func TestNodeThatReturnsAloneDoubtsItsList(t *testing.T) {
+	t.Parallel()
+	for started, want := range map[time.Duration]bool{10 * time.Minute: true, time.Hour: false} {
+		n := newNode()
+		n.status.Node.Started = model.At(now.Add(-started))
+		n.status.Cluster.Quorum = model.Quorum{LostAt: model.At(now.Add(-10 * time.Minute)), Reachable: 1, Voters: 3}
+		n.status.Peers[1].Alive, n.status.Peers[2].Alive = false, false
+		for _, view := range []string{"/", "/wall"} {
+			if got := text(n.page(t, view).all("#banner")[0]); strings.Contains(got, "This list may be out of date") != want {
+				t.Errorf("started %v ago: banner of %s = %q, want a doubt: %t", started, view, got, want)
+			}
+		}
+	}
+}
