@@ -75,10 +75,20 @@ func (d *Dispatcher) recordResolved(changes []alert.Change) {
 	}
 }
 
-// recordTimeout adds a history entry if the alert has timed out. The group calls it when it drops
-// the alert.
-func (g *group) recordTimeout(a *alert.Alert, now time.Time) {
-	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
-		g.opts.History.AddEnd(statelog.TimedOut, at, a)
+// recordDrop adds a history entry if the alert has timed out, and one for the group if the alert ended
+// within group_wait, because then no delivery may record it. The group calls it when it drops the alert.
+func (g *group) recordDrop(a *alert.Alert, now time.Time) {
+	at, ok := a.ExpiresAt()
+	if !ok {
+		return
+	}
+	c := statelog.Change{Kind: statelog.Resolved, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
+	if a.TimedOut(now) {
+		c.Kind = statelog.TimedOut
+		g.opts.History.Add(c)
+	}
+	if lasted := at.Sub(c.StartsAt); lasted > 0 && lasted < g.route.GroupWait {
+		c.Receiver, c.Group = g.route.Receiver, g.ledgerKey
+		g.opts.History.Add(c)
 	}
 }

@@ -19,10 +19,6 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-func newNote(n *model.Note) apitypes.Note {
-	return apitypes.Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
-}
-
 func (a *API) getNotes(c echo.Context) error {
 	limit, err := limitParam(c)
 	if err != nil {
@@ -30,7 +26,7 @@ func (a *API) getNotes(c echo.Context) error {
 	}
 	all, out := a.svc.Notes.All(), []apitypes.Note{}
 	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
-		out = append(out, newNote(n))
+		out = append(out, apitypes.NewNote(n))
 	}
 	respond.JSON(c.Response(), http.StatusOK, apitypes.NoteList{Notes: out})
 	return nil
@@ -53,7 +49,7 @@ func (a *API) addNote(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusCreated, newNote(created))
+	respond.JSON(c.Response(), http.StatusCreated, apitypes.NewNote(created))
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/history"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/report"
@@ -38,9 +39,20 @@ func (a *API) getReport(c echo.Context) error {
 	if err != nil {
 		return badRequest("zone is not a known time zone", "pass a name such as Europe/Berlin")
 	}
-	s, err := report.Read(a.svc, history.Query{From: since.Time(), Until: until.Time()}, a.now().In(zone))
+	q := history.Query{From: since.Time(), Until: until.Time(), Receiver: c.QueryParam("receiver")}
+	if q.Matchers, err = match.Parse(c.QueryParams()["filter"]); err != nil {
+		return badRequest("invalid filter: "+err.Error(), `a matcher looks like team="db"`)
+	}
+	wantsList, err := boolParam(c, "list")
 	if err != nil {
 		return err
+	}
+	s, err := report.Read(a.svc, q, a.now().In(zone))
+	if err != nil {
+		return err
+	}
+	if wantsList {
+		s.Report.IncidentList = s.Incidents()
 	}
 	respond.JSON(c.Response(), http.StatusOK, s.Report)
 	return nil

@@ -14,6 +14,11 @@ type Note struct {
 	About string `json:"about"`
 }
 
+// NewNote converts a stored note.
+func NewNote(n *model.Note) Note {
+	return Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
+}
+
 // NoteList is the response of GET /notes. Notes are ordered newest first.
 type NoteList struct {
 	Notes []Note `json:"notes"`

@@ -12,6 +12,11 @@ type Report struct {
 	Until model.Time `json:"until"`
 	// CompleteFrom is set if the history does not go back to Since. Earlier notifications may be missing.
 	CompleteFrom model.Time `json:"complete_from,omitzero"`
+	// Filter and Receiver repeat those of the request. Undecided counts the runs that are left out because
+	// their records lack a label of Filter.
+	Filter    []string `json:"filter,omitempty"`
+	Receiver  string   `json:"receiver,omitempty"`
+	Undecided int      `json:"undecided,omitempty"`
 	// URL opens the period in the web UI.
 	URL string `json:"url,omitempty"`
 	// Partner names the partner cluster, if there is one. The report lacks the notifications that the
@@ -25,11 +30,16 @@ type Report struct {
 	// integrations of a receiver counts once.
 	Notifications int             `json:"notifications"`
 	Incidents     ReportIncidents `json:"incidents"`
+	// IncidentList is nil unless it was requested. It is never cut.
+	IncidentList []ReportIncident `json:"incident_list,omitzero"`
 	// Firing lists the runs that have not ended, most urgent first. Past lists the incidents that
 	// have ended, oldest first. Other lists the remaining runs, noisiest first.
 	Firing ReportSection `json:"firing"`
 	Past   ReportSection `json:"past"`
 	Other  ReportSection `json:"other"`
+	// Notes lists the notes on the runs, oldest first. MoreNotes counts the older ones that are not listed.
+	Notes     []Note `json:"notes,omitempty"`
+	MoreNotes int    `json:"more_notes,omitempty"`
 	// Events lists configuration changes, quorum losses and outages of integrations, oldest first.
 	// MoreEvents counts the older ones that are not listed.
 	Events     []ReportEvent `json:"events"`
@@ -61,6 +71,28 @@ type ReportIncidents struct {
 	// acknowledgement.
 	MedianAckMillis  int64 `json:"median_ack_ms"`
 	SlowestAckMillis int64 `json:"slowest_ack_ms"`
+}
+
+// ReportIncident is a run that overlaps the period, and for which a notification was attempted.
+type ReportIncident struct {
+	// Group is the group's ID. Labels holds the labels that its alerts are known to share.
+	Group  string            `json:"group"`
+	Labels map[string]string `json:"labels"`
+	// Receivers lists those that accepted a notification, in order. NotifiedAt is when the first did.
+	Receivers  []string   `json:"receivers"`
+	StartedAt  model.Time `json:"started_at"`
+	NotifiedAt model.Time `json:"notified_at,omitzero"`
+	// AckedAt and AckedBy describe the first acknowledgement. Unanswered is set if alerts that nobody
+	// acknowledged were repeated or escalated after the last one.
+	AckedAt    model.Time `json:"acked_at,omitzero"`
+	AckedBy    string     `json:"acked_by,omitempty"`
+	Unanswered bool       `json:"unanswered,omitempty"`
+	// EndedAt is zero if the run still fires. If EndUnknown is set, the real end may be later.
+	EndedAt    model.Time `json:"ended_at,omitzero"`
+	EndUnknown bool       `json:"end_unknown,omitempty"`
+	Escalated  bool       `json:"escalated"`
+	// Urgent is set if the run was critical, went to a rotation or escalated. ReportIncidents counts only those.
+	Urgent bool `json:"urgent"`
 }
 
 // ReportSection is a list of runs.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"tocsin/httpapi/apitypes"
 )
@@ -12,14 +13,15 @@ type ackList struct {
 	Acks []apitypes.Ack `json:"acks"`
 }
 
-// Acks returns the acknowledgements, newest first.
+// Acks returns up to [apitypes.MaxLimit] acknowledgements, newest first.
 func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) { return c.MatchingAcks(ctx, nil) }
 
 // MatchingAcks returns the acknowledgements that cover an alert that matches all matchers, newest
 // first.
 func (c *Client) MatchingAcks(ctx context.Context, matchers []string) ([]apitypes.Ack, error) {
 	var out ackList
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}, query: url.Values{"filter": matchers}}, &out)
+	query := url.Values{"filter": matchers, "limit": {strconv.Itoa(apitypes.MaxLimit)}}
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}, query: query}, &out)
 	return out.Acks, err
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -11,14 +12,34 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// Report summarizes the period between two times. If until is zero, the period ends now.
-// zone is the name of a time zone, such as Europe/Berlin.
-func (c *Client) Report(ctx context.Context, since, until time.Time, zone string) (apitypes.Report, error) {
-	query := url.Values{"since": {since.UTC().Format(time.RFC3339)}, "zone": {zone}}
-	if !until.IsZero() {
-		query.Set("until", until.UTC().Format(time.RFC3339))
+// ReportQuery selects what a report covers. If Until is zero, the period ends now.
+type ReportQuery struct {
+	Since, Until time.Time
+	// Zone is the name of a time zone, such as Europe/Berlin.
+	Zone     string
+	Filter   []string
+	Receiver string
+	// List requests apitypes.Report.IncidentList.
+	List bool
+}
+
+// Report summarizes a period. It fails if the node has ignored a part of q.
+func (c *Client) Report(ctx context.Context, q ReportQuery) (apitypes.Report, error) {
+	query := url.Values{"since": {q.Since.UTC().Format(time.RFC3339)}, "zone": {q.Zone}, "filter": q.Filter}
+	if !q.Until.IsZero() {
+		query.Set("until", q.Until.UTC().Format(time.RFC3339))
 	}
-	return call[apitypes.Report](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "report"}, query: query})
+	if q.Receiver != "" {
+		query.Set("receiver", q.Receiver)
+	}
+	if q.List {
+		query.Set("list", "true")
+	}
+	r, err := call[apitypes.Report](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "report"}, query: query})
+	if err == nil && (len(q.Filter) > 0 && len(r.Filter) == 0 || r.Receiver != q.Receiver || q.List && r.IncidentList == nil) {
+		return r, errors.New("this node can neither filter a report nor list its incidents\nHint: upgrade the node, or ask one that is upgraded")
+	}
+	return r, err
 }
 
 // Why explains why alerts were or were not notified. It covers the alerts that match all matchers

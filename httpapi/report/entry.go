@@ -96,7 +96,7 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	details := s.troubles(runs)
 	ack, silenced := r.First(history.Acknowledged), r.First(history.Silenced)
 	switch wait, _ := r.timeToAck(); {
-	case ack != nil && r.Open && r.State() == Unacknowledged:
+	case ack != nil && (r.Unanswered || r.Open && r.State() == Unacknowledged):
 		e.Outcome = "No longer acknowledged"
 		if r.PartlyAcked {
 			e.Outcome = "Only partly acknowledged"
@@ -104,6 +104,9 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 		details = slices.Insert(details, 0, "acknowledged by "+ack.Ack.By+" at "+s.Clock(ack.At))
 	case ack != nil:
 		e.Outcome, e.Comment = ack.Ack.By+" acknowledged after "+Length(wait), ack.Ack.Comment
+		if r.PartlyAcked {
+			details = slices.Insert(details, 0, "not all of its alerts")
+		}
 		if silenced != nil {
 			details = append(details, "silenced at "+s.Clock(silenced.At))
 		}
@@ -138,6 +141,9 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	if to := receivers(runs, history.Notified); len(details) == 0 && e.Comment == "" && r.isIncident() && len(to) > 0 {
 		details = append(details, "sent to "+list(to))
 	}
+	if len(r.Gaps) > 0 {
+		details = append(details, "fired "+wording.Count(len(r.Gaps)+1, "time"))
+	}
 	e.Detail = strings.Join(details, ", ")
 }
 
@@ -154,7 +160,7 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 	}
 	first, details := runs[0], s.troubles(runs)
 	switch {
-	case len(waits) > 0 && first.Open && first.State() == Unacknowledged:
+	case len(e.AcknowledgedBy) > 0 && first.Open && first.State() == Unacknowledged:
 		e.Outcome = "Has unacknowledged alerts"
 	case len(waits) > 0 && !e.NeedsAttention:
 		share := "all"
@@ -163,6 +169,8 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 		}
 		e.Outcome = list(e.AcknowledgedBy) + " acknowledged " + share
 		details = slices.Insert(details, 0, "after "+Length(median(waits))+" (median)")
+	case len(e.AcknowledgedBy) > 0 && !e.NeedsAttention:
+		e.Outcome = "Only partly acknowledged"
 	case first.IsHeld():
 		e.Outcome, details = s.noOneWas("notified"), nil
 		for _, r := range runs {
@@ -193,7 +201,11 @@ func (s *Summary) troubles(runs []*Run) (texts []string) {
 				failing[e.Delivery.Key] = true
 				nodes.Add(model.NodesOf(e.Delivery))
 			case isSent(e):
-				delete(failing, e.Delivery.Key)
+				key := e.Delivery.Key
+				delete(failing, key)
+				for _, key.Integration = range e.Replaces {
+					delete(failing, key)
+				}
 			}
 		}
 		recovered = recovered && len(failing) == 0

@@ -19,6 +19,7 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	m := markdown{now: now}
 	const layout = "Mon 2 Jan 15:04"
 	m.line("# On call, %s to %s\n", r.Since.In(now.Location()).Format(layout), r.Until.In(now.Location()).Format(layout+" MST"))
+	m.filter(r)
 	if r.Shadow {
 		m.line("This report is from a shadow. It shows which receivers Tocsin would have notified; nothing was sent.\n")
 	}
@@ -32,6 +33,7 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	m.rotations(r)
 	m.section("Still firing", &r.Firing)
 	m.section("Past incidents", &r.Past)
+	m.notes(r)
 	m.heading("Cluster, configuration and receivers", len(r.Events))
 	if r.MoreEvents > 0 {
 		m.line("- Not listed: %s.", wording.Count(r.MoreEvents, "earlier event"))

@@ -48,8 +48,13 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 	}
 	s := Summarize(h, o)
 	s.Report.URL = viewURL(svc.ExternalURL, q)
-	s.Report.Silences, s.Report.MoreSilences = activeSilences(svc.Silences.Silences(), q.Until)
-	s.Report.Maintenance, s.Report.MoreMaintenance = upcomingSilences(svc.Silences.Silences(), now)
+	silences := svc.Silences.Silences()
+	if q.Receiver != "" || len(q.Matchers) > 0 {
+		s.narrow(q)
+		silences = slices.Values(relatedSilences(slices.Collect(silences), s.Runs, q, svc.Dispatcher.RunningConfig().Routes))
+	}
+	s.Report.Silences, s.Report.MoreSilences = activeSilences(silences, q.Until)
+	s.Report.Maintenance, s.Report.MoreMaintenance = upcomingSilences(silences, now)
 	return s, nil
 }
 
@@ -125,5 +130,15 @@ func viewURL(base *url.URL, q history.Query) string {
 	hours := min(MaxHours, max(1, int(math.Ceil(q.Until.Sub(q.From).Round(time.Minute).Hours()))))
 	u := base.JoinPath("history")
 	u.User, u.RawQuery = nil, "until="+q.Until.UTC().Format(time.RFC3339)+"&hours="+strconv.Itoa(hours)
+	var search []string
+	for _, m := range q.Matchers {
+		search = append(search, m.String())
+	}
+	if len(search) > 0 {
+		u.RawQuery += "&q=" + url.QueryEscape(strings.Join(search, " "))
+	}
+	if q.Receiver != "" {
+		u.RawQuery += "&receiver=" + url.QueryEscape(q.Receiver)
+	}
 	return u.String()
 }

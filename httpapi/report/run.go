@@ -22,6 +22,7 @@ type Run struct {
 	wentToOnCall bool
 	// wasCritical is set if a notification of a critical alert was attempted. That alert may have ended.
 	wasCritical bool
+	state       State
 }
 
 func newRun(h *history.Run, o *Options) *Run {
@@ -29,6 +30,8 @@ func newRun(h *history.Run, o *Options) *Run {
 	if h.Open {
 		r.Until = o.Now
 	}
+	phases := r.Phases()
+	r.state = phases[len(phases)-1].State
 	// The integrations of a receiver share a notification. The next one begins when an integration
 	// appears for the second time.
 	type recipient struct{ receiver, group string }
@@ -90,14 +93,18 @@ func (r *Run) isIncident() bool {
 	return !r.firstAttempt.IsZero() && (r.Severity == alert.Critical || r.wentToOnCall)
 }
 
+// wasIncident is like isIncident, but also true if the run's critical alerts have ended.
+func (r *Run) wasIncident() bool { return r.isIncident() || r.wasCritical }
+
 func (r *Run) hasFailure() bool {
 	return slices.ContainsFunc(r.Events, func(e history.Event) bool { return IsFailure(&e) })
 }
 
-// timeToAck returns the time from the first attempt to notify until the first acknowledgement.
+// timeToAck returns the time from the first attempt to notify until the first acknowledgement. A run
+// whose later alerts went unanswered does not count as acknowledged.
 func (r *Run) timeToAck() (_ time.Duration, acked bool) {
 	ack := r.First(history.Acknowledged)
-	if ack == nil {
+	if ack == nil || r.Unanswered {
 		return 0, false
 	}
 	from := r.firstAttempt
@@ -115,6 +122,8 @@ const (
 	Unacknowledged State = iota
 	Acknowledged
 	Muted
+	// Resolved is the state between two firings. It is never a run's last state.
+	Resolved
 )
 
 // Phase is a period in which a run had one state.
@@ -126,8 +135,8 @@ type Phase struct {
 // Phases divides the run into at least one phase, oldest first.
 func (r *Run) Phases() []Phase {
 	type change struct {
-		at          time.Time
-		acks, mutes int
+		at                time.Time
+		acks, mutes, gaps int
 	}
 	var changes []change
 	for i := range r.Events {
@@ -138,8 +147,15 @@ func (r *Run) Phases() []Phase {
 			changes = append(changes, change{at: e.At, acks: -1})
 		}
 	}
-	if !r.UnackedSince.IsZero() { // outweighs all acknowledgements, because they cover other alerts
-		changes = append(changes, change{at: r.UnackedSince, acks: -len(changes)})
+	all := len(changes)
+	for _, p := range r.Unacked { // outweighs all acknowledgements, because they cover other alerts
+		changes = append(changes, change{at: p.From, acks: -all})
+		if !p.Until.IsZero() {
+			changes = append(changes, change{at: p.Until, acks: all})
+		}
+	}
+	for _, p := range r.Gaps {
+		changes = append(changes, change{at: p.From, gaps: 1}, change{at: p.Until, gaps: -1})
 	}
 	for _, m := range r.Muted {
 		changes = append(changes, change{at: m.From, mutes: 1})
@@ -149,20 +165,26 @@ func (r *Run) Phases() []Phase {
 	}
 	slices.SortStableFunc(changes, func(a, b change) int { return a.at.Compare(b.at) })
 	phases := []Phase{{Unacknowledged, r.Start, r.Until}}
-	var acks, mutes int
+	var acks, mutes, gaps int
 	for _, c := range changes {
 		if !r.Open && !c.at.Before(r.Until) {
 			break
 		}
-		acks, mutes = acks+c.acks, mutes+c.mutes
+		acks, mutes, gaps = acks+c.acks, mutes+c.mutes, gaps+c.gaps
 		state := Unacknowledged
-		if mutes > 0 {
+		switch {
+		case gaps > 0:
+			state = Resolved
+		case mutes > 0:
 			state = Muted
-		} else if acks > 0 {
+		case acks > 0:
 			state = Acknowledged
 		}
 		if last := &phases[len(phases)-1]; !c.at.After(last.From) {
 			last.State = state
+			if n := len(phases) - 1; n > 0 && phases[n-1].State == state {
+				phases[n-1].Until, phases = r.Until, phases[:n]
+			}
 		} else if state != last.State {
 			last.Until = c.at
 			phases = append(phases, Phase{state, c.at, r.Until})
@@ -172,10 +194,7 @@ func (r *Run) Phases() []Phase {
 }
 
 // State returns the run's last state.
-func (r *Run) State() State {
-	phases := r.Phases()
-	return phases[len(phases)-1].State
-}
+func (r *Run) State() State { return r.state }
 
 // IsHeld reports whether the run was muted, and no notification was attempted.
 func (r *Run) IsHeld() bool { return r.firstAttempt.IsZero() && r.State() == Muted }

@@ -105,7 +105,8 @@ func Summarize(h *history.History, o Options) *Summary {
 	r.Groups, r.Notifications = countGroups(s.Runs), countNotifications(s.Runs)
 	r.Incidents, r.Noisiest = s.countIncidents(), noisiestRules(s.Runs)
 	r.Events, r.MoreEvents = s.clusterEvents(h)
-	r.Rotations = s.rotations()
+	r.Rotations, r.Undecided = s.rotations(), h.Undecided
+	r.Notes, r.MoreNotes = s.notes()
 	return s
 }
 
@@ -165,8 +166,7 @@ func (s *Summary) section(entries [][]*Run, runs int) apitypes.ReportSection {
 func (s *Summary) countIncidents() (n apitypes.ReportIncidents) {
 	var waits []time.Duration
 	for _, r := range s.Runs {
-		wasIncident := r.isIncident() || r.wasCritical
-		if !wasIncident || !s.contains(r.firstAttempt) {
+		if !r.wasIncident() || !s.contains(r.firstAttempt) {
 			continue
 		}
 		n.Total++

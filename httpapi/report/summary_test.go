@@ -71,7 +71,7 @@ func TestOutcomes(t *testing.T) {
 	unsilenced := critical(0).Deliver(0, history.Notified, pager).Silence(5, "bob", "")
 	unsilenced.Muted[0].Until = reporttest.At(4, 0)
 	joined := critical(0).Deliver(0, history.Notified, pager).Ack(2, "ann", "")
-	joined.UnackedSince, joined.PartlyAcked = reporttest.At(4, 0), true
+	joined.Unacked, joined.PartlyAcked = []history.Period{{From: reporttest.At(4, 0)}}, true
 	failedResolved := critical(10).Deliver(0, history.Notified, pager).Deliver(10, history.Failed, pager)
 	failedResolved.Events[1].Delivery.Firing, failedResolved.Events[1].Delivery.Resolved = 0, 1
 	for _, c := range []struct {

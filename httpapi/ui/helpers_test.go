@@ -270,7 +270,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	acks := ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
 	notes := oncall.NewNotes(func() ack.RecordView { return &n.records }, &n.records, clock)
 	past := history.NewReader(history.Options{
-		Deliveries: n.Deliveries, Groups: n.Groups, Acks: acks.All, Silences: n.Silences, Records: n.records.Records, Versions: n, Changes: n.changes, Now: clock,
+		Deliveries: n.Deliveries, Groups: n.Groups, Acks: acks.All, Notes: notes.All, Silences: n.Silences, Records: n.records.Records, Versions: n, Changes: n.changes, Now: clock,
 	})
 	explainer := why.New(why.Options{
 		Notes: notes.Of,

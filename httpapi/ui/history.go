@@ -38,7 +38,7 @@ func (u *UI) initialHours(now time.Time) int {
 // historyQuery holds the query parameters of the History view.
 type historyQuery struct {
 	*alertQuery
-	Group string
+	Group, Receiver string
 	// Hours is the length of the period. It is 0 if the period should fit the runs of Group.
 	Hours int
 	// Until is the end of the period in RFC 3339 format, or empty for the current time.
@@ -48,7 +48,8 @@ type historyQuery struct {
 // parseHistoryQuery ignores invalid parameters.
 func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int, now time.Time) (*historyQuery, history.Query) {
 	q := &historyQuery{alertQuery: parseAlertQuery(url.Values{"q": {params.Get("q")}}), Group: params.Get("group")}
-	selected := history.Query{Until: now, Group: q.Group}
+	q.Receiver = params.Get("receiver")
+	selected := history.Query{Until: now, Group: q.Group, Receiver: q.Receiver}
 	if until, err := time.Parse(time.RFC3339, params.Get("until")); err == nil && until.Before(now) && until.Unix() > 0 {
 		q.Until, selected.Until = until.UTC().Format(time.RFC3339), until
 	}
@@ -67,8 +68,12 @@ func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int,
 }
 
 // matchesRun reports whether one of the run's known alerts has the matchers' labels and all words.
+// A word may also be in a note.
 func (q *historyQuery) matchesRun(r *history.Run) bool {
 	described := strings.ToLower(r.Name + " " + r.Title + " " + r.Where.String())
+	for _, n := range r.Notes {
+		described += " " + strings.ToLower(n.By+" "+n.Text)
+	}
 	return r.Matches(func(ls alert.Labels) bool {
 		return q.matchesLabels(ls) && !slices.ContainsFunc(q.words, func(word string) bool {
 			for _, v := range ls.All() {
@@ -84,7 +89,7 @@ func (q *historyQuery) matchesRun(r *history.Run) bool {
 // URL returns the URL of the same query with one parameter replaced. An empty value removes the
 // parameter.
 func (q *historyQuery) URL(name, value string) string {
-	params := url.Values{"q": {q.Text}, "group": {q.Group}, "until": {q.Until}, "hours": {strconv.Itoa(q.Hours)}}
+	params := url.Values{"q": {q.Text}, "group": {q.Group}, "receiver": {q.Receiver}, "until": {q.Until}, "hours": {strconv.Itoa(q.Hours)}}
 	params.Set(name, value)
 	for n, v := range params {
 		if v[0] == "" || n == "hours" && v[0] == "0" {
@@ -215,6 +220,9 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 	b.Scope = count(s.Report.Groups, "group")
 	if q.Group != "" {
 		b.Scope = count(len(s.Runs), "run") + " of one group"
+	}
+	if q.Receiver != "" {
+		b.Scope += " of receiver " + clip(q.Receiver)
 	}
 	b.Scope += " since " + report.DayClock(s.Since, s.Now) + ", " + zoneText(s.Now)
 	for _, period := range []struct {

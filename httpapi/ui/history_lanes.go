@@ -159,7 +159,7 @@ func runStories(s *report.Summary) (stories []runStory) {
 	return stories
 }
 
-// runLines returns the start, the events and the mutes of a run, oldest first.
+// runLines returns the start, the events, the mutes and the notes of a run, oldest first.
 func runLines(s *report.Summary, r *report.Run) []runLine {
 	lines := []runLine{{at: r.Start, Text: "Began to fire", Detail: clip(r.Where.String())}}
 	for i := range r.Events {
@@ -180,6 +180,12 @@ func runLines(s *report.Summary, r *report.Run) []runLine {
 		if !m.Until.IsZero() && m.Until.Before(r.Until) && (i+1 == len(r.Muted) || r.Muted[i+1].From.After(m.Until)) {
 			lines = append(lines, runLine{at: m.Until, Text: "No longer held back"})
 		}
+	}
+	for _, gap := range r.Gaps {
+		lines = append(lines, runLine{at: gap.From, Text: "Resolved"}, runLine{at: gap.Until, Text: "Fired again"})
+	}
+	for _, n := range r.Notes {
+		lines = append(lines, runLine{at: n.At.Time(), Text: "Note by " + clip(n.By), Detail: n.Text})
 	}
 	slices.SortStableFunc(lines[1:], func(a, b runLine) int { return a.at.Compare(b.at) })
 	return lines

@@ -239,7 +239,7 @@ func (p *plot) drawBars(d *drawing, runs []*report.Run, height float64) {
 	var bars []bar
 	for _, r := range runs {
 		for _, phase := range r.Phases() {
-			if phase.Until.Before(p.since) || phase.From.After(p.until) {
+			if phase.State == report.Resolved || phase.Until.Before(p.since) || phase.From.After(p.until) {
 				continue
 			}
 			b := bar{phase.State, p.x(phase.From), p.x(phase.Until)}

@@ -81,6 +81,7 @@ func newAckListCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				defer r.con.warnIfFull(len(acks))
 				return r.con.printTruncated(acks, func(t *table) { r.con.writeAckRows(t, acks) })
 			})
 		},

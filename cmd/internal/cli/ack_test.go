@@ -79,7 +79,7 @@ func TestAckEndByMatchers(t *testing.T) {
 	} {
 		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/acks": {body: `{"acks":[` + c.acks + `]}`}, "DELETE /api/tocsin/v1/acks/5a1b2c3d4e": {}})
 		got := n.run(strings.Fields("ack end DiskFull " + c.flags)...)
-		if got.code != c.code || n.writes() != c.writes || !strings.Contains(got.err, c.stderr) || !strings.HasSuffix(n.requests[0].line, "?filter=alertname%3D%22DiskFull%22") {
+		if got.code != c.code || n.writes() != c.writes || !strings.Contains(got.err, c.stderr) || !strings.HasSuffix(n.requests[0].line, "?filter=alertname%3D%22DiskFull%22&limit=1000") {
 			t.Errorf("got %+v after %v, want exit code %d, %d writes and %q", got, n.requests, c.code, c.writes, c.stderr)
 		}
 	}

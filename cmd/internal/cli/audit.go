@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -27,18 +28,25 @@ func newAuditListCmd(r *remote) *cobra.Command {
   tocsin audit list --who ann --action silence`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkLimit(q.Limit); err != nil {
+			limit, err := listLimit(cmd, q.Limit)
+			if err != nil {
 				return err
 			}
-			var err error
 			if q.Since, q.Until, err = r.con.parseRange(since, until); err != nil {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				rows, err := c.Audit(ctx, q)
+				rows, notice, err := logListing[apitypes.AuditEntry]{
+					fetch: func(before uint64, size int) ([]apitypes.AuditEntry, error) {
+						q.Before, q.Limit = before, size
+						return c.Audit(ctx, q)
+					},
+					seq: func(a *apitypes.AuditEntry) uint64 { return a.Seq },
+				}.read(q.Before, limit)
 				if err != nil {
 					return err
 				}
+				defer fmt.Fprint(r.con.stderr, notice)
 				return r.con.print(rows, func(t *table) { r.con.writeAuditRows(t, rows) })
 			})
 		},
@@ -51,7 +59,7 @@ func newAuditListCmd(r *remote) *cobra.Command {
 	r.con.registerZone(cmd, machineZone)
 	fs.StringVar(&until, "until", "", "End of the time range, in the same format as --since.")
 	fs.Uint64Var(&q.Before, "before", 0, "Sequence number to continue from: the last one of the previous listing.")
-	fs.IntVarP(&q.Limit, "limit", "n", 50, "Maximum number of entries, from 1 to 1000.")
+	fs.IntVarP(&q.Limit, "limit", "n", 50, "Maximum number of entries, from 1 to 1000. With --since, the default is all.")
 	return cmd
 }
 

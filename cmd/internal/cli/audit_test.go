@@ -11,7 +11,7 @@ func TestAuditList(t *testing.T) {
 {"seq":1,"at":"2026-01-02T03:04:04.000Z","who":"local","node":"id-b","action":"config.apply","outcome":"conflict","index":8}]}`}})
 	got := n.run("audit", "list", "--who", "ann", "--action", "silence", "--target", "5a", "--since", "2026-01-02T03:04:05+01:00", "--before", "7", "-n", "3", "--utc")
 	golden(t, "audit_list.txt", got.out)
-	want := "GET /api/tocsin/v1/audit?action=silence&before=7&limit=3&since=2026-01-02T02%3A04%3A05Z&target=5a&who=ann"
+	want := "GET /api/tocsin/v1/audit?action=silence&before=7&limit=4&since=2026-01-02T02%3A04%3A05Z&target=5a&who=ann"
 	if got.code != 0 || n.requests[0].line != want {
 		t.Errorf("got %+v, requests %s; want all flags in the query", got, n.requests[0].line)
 	}

@@ -96,9 +96,13 @@ func newConfigHistoryCmd(r *remote) *cobra.Command {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				versions, err := c.ConfigHistory(ctx, limit)
+				versions, err := c.ConfigHistory(ctx, min(limit+1, apitypes.MaxLimit))
 				if err != nil {
 					return err
+				}
+				if len(versions) > limit {
+					versions = versions[:limit]
+					defer fmt.Fprintf(r.con.stderr, "The listing is cut after the newest %d.\nHint: to list more, raise --limit\n", limit)
 				}
 				return r.con.print(versions, func(t *table) { writeVersionRows(t, versions) })
 			})

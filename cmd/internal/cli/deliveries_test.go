@@ -73,7 +73,7 @@ func TestDeliveriesByMatcher(t *testing.T) {
 		{[]string{`"a name"=~"x.*"`}, 1, "lack the label a name and"},
 		{[]string{"alertname=~A|B"}, 2, undecidedNotice},
 		{[]string{"C", "-n", "1200"}, -1, "--limit"},
-		{[]string{"C", "-n", "7"}, 7, ""},
+		{[]string{"C", "-n", "7"}, 7, "cut after the newest 7.\nHint: to list a whole period, pass --since without --limit; to continue, pass --before 1494\n"},
 		{[]string{"D"}, 0, undecidedNotice},
 		{[]string{"D", "instance=db1"}, 0, "3 notifications for groups that lack the label alertname, instance and"},
 		{[]string{"-r", "night"}, 0, ""},
@@ -106,7 +106,7 @@ func TestDeliveries(t *testing.T) {
 		{"seq":1,"id":"aa","receiver":"team","integration":"webhook/1","group":"{}:{alertname=\"A\"}","node":"n2","outcome":"failed","reason":"first notification",
 		 "firing":1,"resolved":0,"tries":3,"at":"2026-11-20T07:59:00.000Z","took_ms":10000,"error":"connection refused","degraded":true}]}`}})
 	golden(t, "deliveries.txt", n.run("deliveries", "-r", "team", "--before", "3", "-n", "2", "--utc").out)
-	if want := "GET /api/tocsin/v1/deliveries?before=3&limit=2&receiver=team"; n.requests[0].line != want {
+	if want := "GET /api/tocsin/v1/deliveries?before=3&limit=3&receiver=team"; n.requests[0].line != want {
 		t.Errorf("got request %s, want %s", n.requests[0].line, want)
 	}
 	if got := n.run("deliveries", "-n", "0"); got.code != 2 {

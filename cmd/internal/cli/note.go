@@ -63,6 +63,7 @@ func newNoteListCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				defer r.con.warnIfFull(len(notes))
 				return r.con.printTruncated(notes, func(t *table) {
 					t.row("ID", "TIME", "BY", "ALERT", "NOTE")
 					for _, note := range notes {

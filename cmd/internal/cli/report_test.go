@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -16,5 +17,34 @@ func TestReport(t *testing.T) {
 	}
 	if got := n.run("report", "--zone", "Mars/Olympus"); got.code == 0 || len(n.requests) != 1 {
 		t.Errorf("got %+v, want a usage error for an unknown zone", got)
+	}
+}
+
+func TestReportOfATeam(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/report": {body: `{"filter":["team=\"db\""],"receiver":"pager","groups":1,"undecided":2,
+		"incidents":{"total":7},"incident_list":[{"acked_by":"ann"}],"past":{"unlisted":3}}`}})
+	got := n.run("report", "team=db", "-r", "pager", "-o", "json")
+	var out struct {
+		Incidents []map[string]any    `json:"incidents"`
+		Counts    struct{ Total int } `json:"incident_counts"`
+	}
+	if err := json.Unmarshal([]byte(got.out), &out); err != nil || len(out.Incidents) != 1 || out.Incidents[0]["acked_by"] != "ann" || out.Counts.Total != 7 {
+		t.Errorf("got %+v (%v), want one incident and the counts", got, err)
+	}
+	if want := "?filter=team%3Ddb&list=true&receiver=pager&"; !strings.Contains(n.requests[0].line, want) || !strings.Contains(got.err, "Not counted: 2 runs") {
+		t.Errorf("got %+v, request %s; want %s, and a notice of the undecided runs", got, n.requests[0].line, want)
+	}
+	if got := n.run("report", "team=db", "-r", "pager"); !strings.Contains(got.out, "Only for `team=\"db\"` and receiver `pager`.") || !strings.Contains(got.err, "leaves out 3 items") {
+		t.Errorf("got %+v, want the filter in the report, and a notice that it is cut", got)
+	}
+}
+
+// An earlier release ignores the parameters. Its answer must not pass for one team's report.
+func TestReportNeedsAnUpgradedNode(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/report": {body: `{"groups":1,"incidents":{"total":7}}`}})
+	for _, arg := range []string{"team=db", "--receiver=pager", "--output=json"} {
+		if got := n.run("report", arg); got.code == 0 || got.out != "" || !strings.Contains(got.err, "upgrade the node") {
+			t.Errorf("%s: got %+v, want an error that asks for the upgrade", arg, got)
+		}
 	}
 }

@@ -432,8 +432,13 @@ func TestUnackedAlertsOfAnAcknowledgedRun(t *testing.T) {
 			other.Status.State = dispatcher.StateSuppressed
 		}
 		p.Groups[0].Alerts = append(p.Groups[0].Alerts, other)
-		if r := history.Build(&p.Sources, history.Query{}).Runs[0]; !r.UnackedSince.Equal(c.since) || r.PartlyAcked != c.partly {
-			t.Errorf("%s: unacknowledged since %v, partly %t; want %v, %t", c.name, r.UnackedSince, r.PartlyAcked, c.since, c.partly)
+		r := history.Build(&p.Sources, history.Query{}).Runs[0]
+		var since time.Time
+		if last := r.Unacked[len(r.Unacked)-1]; last.Until.IsZero() {
+			since = last.From
+		}
+		if !since.Equal(c.since) || r.PartlyAcked != c.partly {
+			t.Errorf("%s: unacknowledged since %v, partly %t; want %v, %t", c.name, since, r.PartlyAcked, c.since, c.partly)
 		}
 	}
 }

@@ -3,8 +3,8 @@
 // view and "tocsin report" all read this one model.
 //
 // It stores nothing, and never consults the current routes. [Build] derives the model from the
-// replicated state: the delivery history, acknowledgements, silences, configuration versions and
+// replicated state: the delivery history, acknowledgements, notes, silences, configuration versions and
 // quorum losses. That part survives restarts and is kept for --data.retention. Two sources belong
 // to this node alone: its groups, for what is still firing, and its statelog.Log, for inhibitions,
-// time intervals and groups that were never notified.
+// time intervals, the times of single alerts, and groups that were never notified.
 package history

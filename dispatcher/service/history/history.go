@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/alertmanager/pkg/labels"
+
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
@@ -17,6 +19,10 @@ type Query struct {
 	From, Until time.Time
 	// Group selects the runs that have or had this group ID.
 	Group string
+	// Receiver selects the runs that were routed, escalated or fell back to this receiver.
+	Receiver string
+	// Matchers select the runs with an alert that is known to match all of them.
+	Matchers []*labels.Matcher
 	// Match selects runs. It sees a run before Events and Muted are filled in, and may be nil.
 	Match func(*Run) bool
 }
@@ -26,18 +32,23 @@ type Query struct {
 type History struct {
 	// Runs is sorted by start, oldest first.
 	Runs []*Run
-	// Versions, QuorumLosses and Outages are sorted by time, oldest first. Query.Group and
-	// Query.Match do not apply to Versions and QuorumLosses. Outages covers the selected runs.
+	// Versions, QuorumLosses and Outages are sorted by time, oldest first. Only the period of
+	// the Query applies to Versions and QuorumLosses. Outages covers the selected runs.
 	Versions     []Version
 	QuorumLosses []model.QuorumLoss
 	Outages      []Outage
 	// Acks holds all acknowledgements, newest first, whatever the Query selects. Some belong to no
 	// run, because their alerts were never notified. The slice must not be reordered.
 	Acks []*model.Ack
+	// Undecided counts the runs that are left out although they may match Query.Matchers.
+	Undecided int
 	// CompleteFrom is the time before which deliveries may be missing, because of the retention or a
 	// limit. It is zero if none are.
 	CompleteFrom time.Time
 }
+
+// Period is a part of a run. Until is zero if it lasts to the run's end, or to the present.
+type Period struct{ From, Until time.Time }
 
 // Version is a configuration version that became active.
 type Version struct {
@@ -54,7 +65,8 @@ type Version struct {
 type Outage struct {
 	Receiver, Integration string
 	// From is the first failure. Until is the next success if that followed within half an hour, and
-	// otherwise the last failure. Recovered is set if the next attempt succeeded.
+	// otherwise the last failure. Recovered is set if the next attempt succeeded, or if an edit
+	// replaced the integration with one that did.
 	From, Until time.Time
 	Recovered   bool
 	// Failures is the number of failed requests, and Error the error of the last one.
@@ -104,12 +116,21 @@ type Run struct {
 	Partial bool
 	// Count is the largest number of alerts that are known to have fired at once.
 	Count int
-	// UnackedSince is set if the run is open and was acknowledged, but has alerts that are neither
-	// acknowledged nor muted now. It is when the first of those began or lost its acknowledgement.
-	// PartlyAcked is set if, besides those, an acknowledged alert still fires, or if none of those was
-	// ever acknowledged.
-	UnackedSince time.Time
-	PartlyAcked  bool
+	// Unacked holds the periods in which the run is known to have had an alert that was neither
+	// acknowledged nor muted. They may overlap. It is empty if the run was never acknowledged.
+	Unacked []Period
+	// PartlyAcked is set if an open run has such alerts now, and either an acknowledged alert still fires
+	// or none of them was ever acknowledged. An ended run has it if, after the last acknowledgement, a
+	// notification had an alert that nobody acknowledged.
+	PartlyAcked bool
+	// Unanswered is set if such a notification was a repeat or an escalation. It is false while all alerts
+	// of an open run are acknowledged or muted.
+	Unanswered bool
+	// Gaps holds the periods in which this node saw no alert of the run fire, oldest first. The run
+	// continued, because an alert fired before the receiver was told of the end.
+	Gaps []Period
+	// Notes holds the notes that the group got from the run's start until the next run.
+	Notes []*model.Note
 
 	// Events is sorted by time, oldest first.
 	Events []Event
@@ -190,6 +211,8 @@ type Event struct {
 	// Delivery is set for the kinds from Notified to Failed. It has the receiver, the integration,
 	// the reason, the error and the cause of an escalation.
 	Delivery *model.Delivery
+	// Replaces lists the failing integrations of the receiver that an edit has replaced with that of Delivery.
+	Replaces []string
 	// Ack is set for Acknowledged and AckEnded. It has the author, the comment and the end.
 	Ack *model.Ack
 	// Silence is set for Silenced.

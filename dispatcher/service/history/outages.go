@@ -15,7 +15,7 @@ type integrationKey struct{ receiver, integration string }
 
 // outages returns the outages in a period that hit one of the selected spans. Forwarding is left
 // out, because its successful refreshes are not part of the model.
-func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
+func (b *builder) outages(selected []*span, runs []*Run, from, until model.Millis) []Outage {
 	failed := make(map[*model.Delivery]bool)
 	var fallbacks [][]*model.Delivery // by run
 	for _, s := range selected {
@@ -38,16 +38,14 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 	}
 	var all []*Outage
 	current, hit := make(map[integrationKey]*Outage), make(map[*Outage]bool)
-	for _, d := range attemptsByStart(b.src.Deliveries) {
+	attempts := attemptsByStart(b.src.Deliveries)
+	for _, d := range attempts {
 		key := integrationKey{d.Key.Receiver, d.Key.Integration}
 		o := current[key]
 		continues := o != nil && d.start-model.MillisOf(o.Until) <= maxOutageGap
 		switch {
 		case d.Outcome == model.OutcomeSent && o != nil && !d.At.Time().Before(o.Until):
-			o.Recovered = true
-			if continues {
-				o.Until = d.At.Time()
-			}
+			o.recoverAt(d.At)
 			delete(current, key)
 		case d.Outcome == model.OutcomeFailed:
 			if !continues {
@@ -62,6 +60,7 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 			hit[o] = hit[o] || failed[d.Delivery]
 		}
 	}
+	b.endReplaced(all, attempts, runs)
 	var out []Outage
 	for _, o := range all {
 		if hit[o] && model.MillisOf(o.From) <= until && from <= model.MillisOf(o.Until) {
@@ -71,6 +70,14 @@ func (b *builder) outages(selected []*span, from, until model.Millis) []Outage {
 	}
 	slices.SortStableFunc(out, func(a, b Outage) int { return a.From.Compare(b.From) })
 	return out
+}
+
+// recoverAt ends the outage with a success.
+func (o *Outage) recoverAt(t model.Millis) {
+	o.Recovered = true
+	if t-model.MillisOf(o.Until) <= maxOutageGap {
+		o.Until = latest(o.Until, t.Time())
+	}
 }
 
 // attempt is a delivery, with the time from which it tells the state of its integration.

@@ -37,6 +37,8 @@ type Options struct {
 	// Acks returns all acknowledgements, including ended ones.
 	Acks     func() []*model.Ack
 	Silences func() iter.Seq[*model.Silence]
+	// Notes returns all notes, oldest first.
+	Notes func() []*model.Note
 	// Records returns the replicated records of a kind.
 	Records  func(model.RecordKind) iter.Seq[model.Record]
 	Versions Versions
@@ -76,6 +78,9 @@ func (r *Reader) Read(q Query) (*History, error) {
 	}
 	if r.opts.Acks != nil {
 		src.Acks = r.opts.Acks()
+	}
+	if r.opts.Notes != nil {
+		src.Notes = r.opts.Notes()
 	}
 	if r.opts.Silences != nil {
 		src.Silences = slices.Collect(r.opts.Silences())

@@ -118,7 +118,7 @@ func mergeRuns(twins []*Run) *Run {
 	m.Receiver = named.Receiver
 	m.Group = named.Group
 	m.Start = twins[0].Start
-	m.FormerIDs, m.TwinIDs = nil, nil
+	m.FormerIDs, m.TwinIDs, m.Unacked = nil, nil, nil
 	for _, r := range twins {
 		if r != named {
 			m.TwinIDs = append(m.TwinIDs, r.ID)
@@ -128,9 +128,9 @@ func mergeRuns(twins []*Run) *Run {
 			m.End = r.End
 		}
 		m.EndUnknown = m.EndUnknown && r.EndUnknown
-		if r.UnackedSince.After(m.UnackedSince) {
-			m.UnackedSince, m.PartlyAcked = r.UnackedSince, r.PartlyAcked
-		}
+		m.Unacked = append(m.Unacked, r.Unacked...)
+		m.PartlyAcked, m.Unanswered = m.PartlyAcked || r.PartlyAcked, m.Unanswered || r.Unanswered
+		m.addNotes(r.Notes)
 	}
 	m.Events = mergeEvents(&m, twins)
 	m.Muted = stretchMutes(twins[0], &m)

@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/apitypes"
+)
+
+// logListing reads a log whose entries have sequence numbers, newest first.
+type logListing[T any] struct {
+	// fetch returns at most limit entries before a sequence number, or the newest ones if that is 0.
+	fetch func(before uint64, limit int) ([]T, error)
+	// seq returns 0 for an entry that is not replicated yet. Only the first page has those.
+	seq func(*T) uint64
+	// keep selects the entries to list, and isPast reports whether nothing of interest follows a page.
+	// Both are nil if the node selects the entries.
+	keep   func(*T) bool
+	isPast func([]T) bool
+}
+
+// listLimit returns the number of entries to list. A period is listed whole, unless --limit is given.
+func listLimit(cmd *cobra.Command, limit int) (int, error) {
+	if cmd.Flags().Changed("since") && !cmd.Flags().Changed("limit") {
+		return math.MaxInt - 1, nil
+	}
+	return limit, checkLimit(limit)
+}
+
+// read returns at most limit entries. The notice says what is missing, and is empty if nothing is.
+func (l logListing[T]) read(before uint64, limit int) (rows []T, notice string, _ error) {
+	for rows = []T{}; ; {
+		size := apitypes.MaxLimit
+		if l.keep == nil {
+			size = min(size, limit+1-len(rows)) // one more shows whether the listing is cut
+		}
+		page, err := l.fetch(before, size)
+		if err != nil {
+			return nil, "", err
+		}
+		for i := range page {
+			if l.keep != nil && !l.keep(&page[i]) {
+				continue
+			}
+			if len(rows) == limit {
+				return rows, cutNotice(limit, l.seq(&rows[limit-1])), nil
+			}
+			rows = append(rows, page[i])
+		}
+		if len(page) < size || l.isPast != nil && l.isPast(page) {
+			return rows, notice, nil
+		}
+		last := l.seq(&page[len(page)-1])
+		if last == 0 {
+			notice = fmt.Sprintf("Of the entries from without a quorum, only %d were read. The others appear once the quorum is back.\n", size)
+		}
+		before = cmp.Or(last, math.MaxUint64)
+	}
+}
+
+// cutNotice says that a log has more than the listed entries, the last of which has the number seq.
+func cutNotice(listed int, seq uint64) string {
+	hint := "to list a whole period, pass --since without --limit"
+	if seq != 0 {
+		hint += fmt.Sprintf("; to continue, pass --before %d", seq)
+	}
+	return fmt.Sprintf("The listing is cut after the newest %d.\nHint: %s\n", listed, hint)
+}
+
+// warnIfFull warns if a listing without pages has as many entries as the API returns.
+func (con *console) warnIfFull(listed int) {
+	if listed == apitypes.MaxLimit {
+		fmt.Fprintf(con.stderr, "The listing has only the newest %d. There may be more.\n", listed)
+	}
+}

@@ -1,0 +1,179 @@
+package history
+
+import (
+	"slices"
+	"sort"
+
+	"tocsin/dispatcher/policy/ack"
+	"tocsin/dispatcher/telemetry/statelog"
+	"tocsin/fsm/model"
+)
+
+// addAcks adds the acknowledgements that were made during the run, and that name its group or one of
+// its known alerts. It returns them, newest first.
+func (b *builder) addAcks(r *Run, s *span) (added []*model.Ack) {
+	// The source reports an end some time after it. An unknown end may be much later.
+	latest := s.end + minute
+	if r.EndUnknown {
+		latest = s.end + maxGap
+	}
+	acks := b.src.Acks
+	for _, a := range acks[sort.Search(len(acks), func(i int) bool { return acks[i].At <= latest }):] {
+		if a.At < s.start {
+			break
+		}
+		isLater := a.At > s.end && a.Newest > s.end
+		if isLater || !slices.ContainsFunc(a.Groups, s.hasID) && !a.Alerts.Intersects(r.Hashes) {
+			continue
+		}
+		added, r.Events = append(added, a), append(r.Events, Event{Kind: Acknowledged, At: a.At.Time(), Ack: a})
+		if r.EndUnknown && a.At.Time().After(r.End) {
+			r.End = a.At.Time()
+		}
+		if !a.IsActive(b.now) && (s.open || a.Until < s.end) {
+			r.Events = append(r.Events, Event{Kind: AckEnded, At: a.Until.Time(), Ack: a})
+		}
+	}
+	return added
+}
+
+// findUnacked sets Unacked, PartlyAcked and Unanswered. An acknowledgement covers only the alerts that it
+// names, so the events alone do not tell whether the whole run is acknowledged. The events must be sorted,
+// and acks newest first.
+func (b *builder) findUnacked(r *Run, s *span, acks []*model.Ack) {
+	firings, isComplete := b.firings(r, s)
+	muted := s.mutedIntervals()
+	var unacked, neverAcked []interval
+	var anyAcked, anyUnacked, anyLostAck bool // of the alerts that fire now
+	for _, f := range firings {
+		if f.isMuted {
+			continue
+		}
+		c := b.coverageOf(f, acks)
+		f.from = min(f.from, b.now)
+		rest := f.without(append(c.times, muted[f.alert]...))
+		// An acknowledgement that is still active ends in the future.
+		rest = slices.DeleteFunc(rest, func(i interval) bool { return i.from > b.now })
+		unacked = append(unacked, rest...)
+		if !c.isAnswered {
+			neverAcked = append(neverAcked, rest...)
+		}
+		if f.until == forever {
+			isUnacked := len(rest) > 0 && rest[len(rest)-1].until == forever
+			anyAcked, anyUnacked, anyLostAck = anyAcked || !isUnacked, anyUnacked || isUnacked, anyLostAck || isUnacked && c.isNamed
+		}
+	}
+	isSettled := s.open && !anyUnacked
+	if !isComplete {
+		shown := b.unackedByRecords(r, acks, union(slices.Clone(unacked)))
+		if n := len(shown) - 1; n >= 0 && isSettled {
+			shown[n].until = min(shown[n].until, s.lastDelivery(), b.now)
+		}
+		unacked, neverAcked = append(unacked, shown...), append(neverAcked, shown...)
+	}
+	r.Unacked = periodsOf(union(unacked))
+	if isSettled {
+		return
+	}
+	r.PartlyAcked = anyUnacked && (anyAcked || !anyLostAck)
+	for _, i := range union(neverAcked) {
+		for e := range r.notificationsDuring(interval{max(i.from, acks[0].At+1), i.until}) {
+			r.PartlyAcked = r.PartlyAcked || !s.open
+			r.Unanswered = r.Unanswered || e.Kind == Escalated || e.Delivery.Reason == model.ReasonRepeat
+		}
+	}
+}
+
+// coverage describes the acknowledgements of one firing.
+type coverage struct {
+	times []interval
+	// isAnswered is set if one of them is about the firing, and did not end with an earlier end of the alert.
+	// isNamed is set if one is about any firing of the alert.
+	isAnswered, isNamed bool
+}
+
+func (b *builder) coverageOf(f firing, acks []*model.Ack) (c coverage) {
+	for _, a := range acks {
+		if !a.Alerts.Has(f.alert) {
+			continue
+		}
+		if c.isNamed = true; f.start > a.Newest {
+			continue
+		}
+		// This node learns of an end some time after it, and the alert is acknowledged until then.
+		if ended := ack.AfterEnd(a, f.alert); f.from > ended.Until || f.until-ended.Until > minute {
+			a = ended
+		}
+		c.times, c.isAnswered = append(c.times, b.cover(a)), c.isAnswered || a.EndedBy != ack.EndedByAlert
+	}
+	return c
+}
+
+// cover returns when an acknowledgement was in effect. It may come from a node whose clock is ahead.
+func (b *builder) cover(a *model.Ack) interval {
+	if a.IsActive(b.now) {
+		return interval{min(a.At, b.now), a.Until}
+	}
+	return interval{min(a.At, b.now), min(a.Until, b.now)}
+}
+
+// mutedIntervals returns when this node saw each alert muted, up to the last change that ended that.
+func (s *span) mutedIntervals() map[model.AlertHash][]interval {
+	all := make(map[model.AlertHash][]interval)
+	for _, part := range s.parts() {
+		for _, a := range part.muted {
+			for i, c := range a.changes {
+				until := a.end
+				if i+1 < len(a.changes) {
+					until = model.MillisOf(a.changes[i+1].At)
+				}
+				if from := model.MillisOf(c.At); c.Kind != statelog.Unmuted && from < until {
+					all[c.Hash] = append(all[c.Hash], interval{from, until})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// unackedByRecords finds the notifications that show an unacknowledged alert, except during known. A record
+// does not tell which alerts have ended, so each interval lasts until the next acknowledgement.
+func (b *builder) unackedByRecords(r *Run, acks []*model.Ack, known []interval) (shown []interval) {
+	lastAck := forever
+	for _, e := range r.Events {
+		isOpen := len(shown) > 0 && shown[len(shown)-1].until == forever
+		switch d := e.Delivery; {
+		case e.Kind == Acknowledged:
+			if lastAck = e.Ack.At; isOpen {
+				shown[len(shown)-1].until = lastAck
+			}
+		case isOpen || !e.Kind.IsNotification() || d.Firing == 0 || began(d) <= lastAck:
+		case slices.ContainsFunc(known, func(i interval) bool { return i.contains(began(d)) }):
+		case b.showsUnacked(&e, acks):
+			shown = append(shown, interval{began(d), forever})
+		}
+	}
+	return shown
+}
+
+// showsUnacked reports whether acknowledgements were in effect at a notification, but not for all its alerts.
+func (b *builder) showsUnacked(e *Event, acks []*model.Ack) bool {
+	d := e.Delivery
+	var covered model.AlertSet
+	for _, a := range acks {
+		if b.cover(a).contains(began(d)) {
+			covered = covered.Union(a.Alerts)
+		}
+	}
+	if len(covered) == 0 {
+		return false
+	}
+	if e.Kind == Escalated || int(d.Firing) > len(covered) {
+		return true
+	}
+	return d.Subject != nil && slices.ContainsFunc(d.Subject.Alerts, func(a model.SubjectAlert) bool {
+		// The alert started no earlier than the oldest one of the group.
+		f := firing{interval: interval{d.Subject.Start, forever}, alert: a.Hash, start: d.Subject.Start}
+		return !slices.ContainsFunc(b.coverageOf(f, acks).times, func(i interval) bool { return i.contains(began(d)) })
+	})
+}

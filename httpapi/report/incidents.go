@@ -1,0 +1,34 @@
+package report
+
+import (
+	"tocsin/dispatcher/service/history"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
+)
+
+// Incidents lists every run for which a notification was attempted, oldest first.
+func (s *Summary) Incidents() []apitypes.ReportIncident {
+	all := []apitypes.ReportIncident{}
+	for _, r := range s.Runs {
+		if r.firstAttempt.IsZero() {
+			continue
+		}
+		row := apitypes.ReportIncident{
+			Group: r.ID, Labels: r.Labels.Map(), StartedAt: model.At(r.Start), EndedAt: model.At(r.End), EndUnknown: r.EndUnknown,
+			Urgent: r.wasIncident(), Escalated: r.First(history.Escalated) != nil, Receivers: []string{},
+		}
+		for i := range r.Events {
+			if e := &r.Events[i]; isSent(e) {
+				if len(row.Receivers) == 0 {
+					row.NotifiedAt = model.At(e.At)
+				}
+				row.Receivers = appendNew(row.Receivers, e.Delivery.Key.Receiver)
+			}
+		}
+		if ack := r.First(history.Acknowledged); ack != nil {
+			row.AckedAt, row.AckedBy, row.Unanswered = model.At(ack.At), ack.Ack.By, r.Unanswered
+		}
+		all = append(all, row)
+	}
+	return all
+}
