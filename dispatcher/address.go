@@ -181,6 +181,6 @@ func (r *recipient) hasFailedResend(v *view, base *model.Entry) bool {
 	if base.Attempt == 0 || len(base.Maybe) > 0 || r.group.closer != nil || !r.run.addressOf(r.key).HasFile {
 		return false
 	}
-	s := r.situationToDecide(v, base, false)
+	s := r.situationToDecide(v, base, reach{})
 	return !s.Acked && base.Must.SubsetOf(s.Firing) && due.NeedsUpdate(base, s) == model.ReasonNone
 }

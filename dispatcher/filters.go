@@ -13,8 +13,8 @@ import (
 //	guardEnds           ask whether any alert still fires, including those that were held back
 
 // situationToDecide is the first pass. base records what the receiver knows.
-func (r *recipient) situationToDecide(v *view, base *model.Entry, ignoreTimeouts bool) due.Situation {
-	return r.screen(v, r.selectAlerts(v, base, ignoreTimeouts), base)
+func (r *recipient) situationToDecide(v *view, base *model.Entry, reach reach) due.Situation {
+	return r.screen(v, r.selectAlerts(v, base, reach), base)
 }
 
 // screen is the rest of the first pass, after selectAlerts.
@@ -25,22 +25,23 @@ func (r *recipient) screen(v *view, s due.Situation, base *model.Entry) due.Situ
 }
 
 // situationToSend is the second pass. n holds the alerts of the first that are still to be sent.
-func (r *recipient) situationToSend(v *view, base *model.Entry, ignoreTimeouts bool, n *rechecked) due.Situation {
-	s := v.baseSituation(r.integration.SendResolved(), ignoreTimeouts, base)
-	s = r.withForwarded(v, s, base) // forwarding.go
-	s = r.withRechecked(v, s, n)    // recheck_before_send.go
+func (r *recipient) situationToSend(v *view, base *model.Entry, reach reach, n *rechecked) due.Situation {
+	s := v.baseSituation(r.integration.SendResolved(), base)
+	s = r.withoutDistrusted(v, s, base, reach) // stale_state.go
+	s = r.withForwarded(v, s, base)            // forwarding.go
+	s = r.withRechecked(v, s, n)               // recheck_before_send.go
 	s = r.holdBack(v, s, base)
 	return r.guardEnds(v, s, base)
 }
 
-func (r *recipient) selectAlerts(v *view, base *model.Entry, ignoreTimeouts bool) due.Situation {
-	s := v.baseSituation(r.integration.SendResolved(), ignoreTimeouts, base)
-	s = r.withOwed(v, s, base)             // owed_alerts.go
-	s = r.withoutOutdated(v, s, base)      // partner_cluster.go
-	s = r.withoutRegroupedEnds(v, s, base) // old_ends.go
-	s = r.withEarlierMuting(v, s, base)    // mute.go
-	s = r.withoutReportedEnds(v, s, base)  // old_ends.go
-	return r.withForwarded(v, s, base)     // forwarding.go
+func (r *recipient) selectAlerts(v *view, base *model.Entry, reach reach) due.Situation {
+	s := v.baseSituation(r.integration.SendResolved(), base)
+	s = r.withOwed(v, s, base)                 // owed_alerts.go
+	s = r.withoutDistrusted(v, s, base, reach) // stale_state.go
+	s = r.withoutRegroupedEnds(v, s, base)     // old_ends.go
+	s = r.withEarlierMuting(v, s, base)        // mute.go
+	s = r.withoutReportedEnds(v, s, base)      // old_ends.go
+	return r.withForwarded(v, s, base)         // forwarding.go
 }
 
 func (r *recipient) holdBack(v *view, s due.Situation, base *model.Entry) due.Situation {
@@ -60,7 +61,7 @@ func (r *recipient) guardEnds(v *view, s due.Situation, base *model.Entry) due.S
 func (r *recipient) withoutFalseEnd(v *view, s due.Situation) due.Situation {
 	g := r.group
 	reportsEnd := s.SendResolved && len(s.Firing) == 0 && len(s.Resolved) > 0
-	if !reportsEnd {
+	if !reportsEnd || len(v.released) > 0 {
 		return s
 	}
 	if g.closer != nil || r.forwards() || !r.isFirstLine(v) {

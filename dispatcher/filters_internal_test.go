@@ -75,13 +75,13 @@ func newGatedGroup(t *testing.T) gatedGroup {
 
 func (g gatedGroup) toSend(decided due.Situation) due.Situation {
 	n := g.view.recheck(decided.Firing, decided.Resolved, nil, time.Now())
-	return g.situationToSend(g.view, g.base, false, &n)
+	return g.situationToSend(g.view, g.base, reach{}, &n)
 }
 
 // holdBack follows withRechecked.
 func TestGateThatClosesBeforeTheSendHoldsBack(t *testing.T) {
 	g := newGatedGroup(t)
-	decided := g.situationToDecide(g.view, g.base, false)
+	decided := g.situationToDecide(g.view, g.base, reach{})
 	if s := g.toSend(decided); len(s.Firing) != 1 {
 		t.Fatalf("%d alerts pass the open gate, want 1", len(s.Firing))
 	}
@@ -94,9 +94,9 @@ func TestGateThatClosesBeforeTheSendHoldsBack(t *testing.T) {
 // guardEnds follows holdBack, in both passes.
 func TestHeldBackAlertKeepsTheGroupFiring(t *testing.T) {
 	g := newGatedGroup(t)
-	decided := g.situationToDecide(g.view, g.base, false)
+	decided := g.situationToDecide(g.view, g.base, reach{})
 	g.closeGate()
-	for pass, s := range map[string]due.Situation{"decide": g.situationToDecide(g.view, g.base, false), "send": g.toSend(decided)} {
+	for pass, s := range map[string]due.Situation{"decide": g.situationToDecide(g.view, g.base, reach{}), "send": g.toSend(decided)} {
 		if reason := due.NeedsUpdate(g.base, s); reason != model.ReasonNone {
 			t.Errorf("%s: a message is due (%v) although the group's firing alert is held back", pass, reason)
 		}

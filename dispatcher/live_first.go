@@ -49,7 +49,7 @@ func (r *recipient) splitLate(v *view, dec *decision, s *due.Situation) split {
 	}
 	rest := *base
 	rest.Maybe = base.Maybe.Minus(late) // the ends of muted alerts must not wait for them
-	live := r.screen(v, r.selectAlerts(v, base, dec.ignoreTimeouts).WithoutLate(base, late), &rest)
+	live := r.screen(v, r.selectAlerts(v, base, dec.reach).WithoutLate(base, late), &rest)
 	switch reason := due.NeedsUpdate(base, live); {
 	case reason == model.ReasonNone, reason == model.ReasonDoubt:
 		return split{late: late, held: held}

@@ -18,13 +18,13 @@ const noHorizon = math.MaxInt64
 // sums holds one order-independent checksum per bucket.
 type sums [buckets]uint64
 
-// sumsOf computes the checksums of the alerts that have Entry.Offer set and were last updated at or
+// sumsOf computes the checksums of the alerts that are offered or unconfirmed, and were last updated at or
 // before horizon. Some refreshes are in transit at any moment, and a horizon in the past leaves
 // them out of the comparison.
 func sumsOf(s Store, horizon int64) *sums {
 	var out sums
 	for e := range s.Entries() {
-		if e.Offer && e.State.Updated <= horizon {
+		if (e.Offer || e.Unconfirmed) && e.State.Updated <= horizon {
 			out[bucketOf(e.State.Hash)] += mix(e.State)
 		}
 	}

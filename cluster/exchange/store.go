@@ -19,6 +19,9 @@ type Entry struct {
 	// Offer is set if a node that lacks the alert should receive it. Resolved alerts that need no
 	// further notification are kept for a while but not offered.
 	Offer bool
+	// Unconfirmed is set for an alert that is not offered, but still counts as firing on this node. A comparison
+	// must fetch its end. The field is not sent.
+	Unconfirmed bool
 }
 
 // Store holds this node's alerts. Its methods are called concurrently, and must not wait for

@@ -102,6 +102,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	if e.view != nil {
 		outlooks := ex.opts.Dispatcher.Outlook(e.view)
 		s.Steps = append(s.Steps, ex.postponedEndSteps(e, outlooks)...)
+		s.Steps = append(s.Steps, ex.heldSteps(c.Hash, outlooks)...)
 		upcoming := ex.upcomingSteps(&Group{View: e.view}, outlooks)
 		isForOthers := func(s timeline.Step) bool { return s.Condition == ifStillFiring }
 		s.Steps = append(s.Steps, slices.DeleteFunc(upcoming, isForOthers)...)

@@ -118,8 +118,6 @@ type need struct {
 	// followsPause is set if the alert was already firing before. hasEnded is set if the alert's end has
 	// ended the need.
 	followsPause, hasEnded bool
-	// earlyStart is the result of earlyTimerStart when the need began.
-	earlyStart time.Time
 }
 
 // lastArrival returns the latest time at which a notification for the need may arrive. An alert that was
@@ -247,7 +245,7 @@ func (r *absenceRun) step(s *story) {
 	r.logf("%s fires: %v, is paused: %v", s.name, s.firing != nil, s.paused)
 	switch {
 	case s.needsAttention() && !needed:
-		s.needs = append(s.needs, need{from: at, followsPause: paused, earlyStart: r.earlyTimerStart(s, paused)})
+		s.needs = append(s.needs, need{from: at, followsPause: paused})
 	case needed && !s.needsAttention():
 		last := &s.needs[len(s.needs)-1]
 		last.until, last.hasEnded = at, s.firing == nil
@@ -390,22 +388,6 @@ func (r *absenceRun) mayEscalateEarly(s *story, n need) bool {
 	})
 }
 
-// earlyTimerStart returns the time of a node's return if a need that begins now triggers a known fault, and
-// otherwise the zero time. If an alert was replaced during the absence, and its saved copy has timed out, the
-// node keeps that copy until the end is resent. The acknowledgement of the new alert doesn't cover the copy, so
-// the node starts the timer. If the acknowledgement ends before that resend, the reminder can record this start.
-func (r *absenceRun) earlyTimerStart(s *story, followsPause bool) time.Time {
-	if !followsPause || s.kind != byAck || len(r.absences) == 0 {
-		return time.Time{}
-	}
-	away := r.absences[len(r.absences)-1]
-	mayHaveTimedOut := away.until.Sub(away.from) > storyTTL*3/4 // the copy can be one resend old
-	if saved := away.saved[s]; saved == nil || saved == s.firing || !mayHaveTimedOut || !r.resentAt.Before(away.until) {
-		return time.Time{}
-	}
-	return away.until
-}
-
 // reportsOldEnd reports whether a notification results from a known fault. A returning node can report
 // the end of an alert that had ended while it was muted, and lists the firing alert again with it.
 func (r *absenceRun) reportsOldEnd(s *story, a testkit.Arrival) bool {
@@ -447,9 +429,6 @@ func (r *absenceRun) check(s *story) {
 		start := pagedAt.Add(-slack)
 		if r.isTakingOver(n.from, pagedAt) {
 			start = n.from
-		}
-		if !n.earlyStart.IsZero() {
-			start = model.MinTime(start, n.earlyStart)
 		}
 		r.expect("I22", s, &escalations, n, start.Add(gateTime), pagedAt.Add(gateTime+slack))
 	}

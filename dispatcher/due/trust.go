@@ -1,0 +1,146 @@
+package due
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// Tocsin saves alerts and copies them between nodes, so a node can hold a state that is no longer true.
+// Witness.Distrust decides whether it may act on a state (I17). Except on a node that is cut off, it holds back
+// only what Alertmanager would not have: a copy from a peer, or a state from before a restart.
+
+// Distrust is the reason why a node holds an alert's state back.
+type Distrust uint8
+
+const (
+	// Trusted means that there is no such reason.
+	Trusted Distrust = iota
+	// CutOff is for a timeout on a node that may miss all posts.
+	CutOff
+	// Unheard is for the timeout of an alert whose source posts only to a node that was out of reach.
+	Unheard
+	// NotResent is for a timeout that came before the source could post to this process.
+	NotResent
+	// Outdated is for a state that contradicts a later notification.
+	Outdated
+	// Incomplete is for an old end in a group whose notified alerts this node lacks.
+	Incomplete
+)
+
+const (
+	// UnheardTTL is how long a timeout stays Unheard. The peer may be dead.
+	UnheardTTL = time.Hour
+	// ResendTime is how long the sources have to resend their alerts after a start.
+	ResendTime = 5 * time.Minute
+
+	maxSkew = model.MaxClockSkew * time.Millisecond
+)
+
+// Witness describes what a node can have heard.
+type Witness struct {
+	Now, Started time.Time
+	// IsCutOff is set if the node is isolated, or its alerts are out of sync with all peers.
+	IsCutOff  bool
+	HasQuorum bool
+	// HasPartner is set if a partner cluster also notifies. It shares its notifications, but no alerts.
+	HasPartner bool
+	// Absences holds the last absence of each peer that this process has been in sync with.
+	Absences []Absence
+}
+
+// Absence is a time in which a peer's alerts were out of reach. Until is zero while it lasts.
+type Absence struct{ From, Until time.Time }
+
+// State is a node's state of one alert.
+type State struct {
+	Firing bool
+	// TimedOut is set if the alert has ended without a word from its source. HasOwnEnd is set if the source
+	// has chosen EndsAt, and thereby promised to post again by then.
+	TimedOut, HasOwnEnd bool
+	// Outlived is set if the source has already had its time after a restart.
+	Outlived bool
+	// UpdatedAt is the last post to any node. PostedAt is the last one to this process, or zero.
+	EndsAt, UpdatedAt, PostedAt time.Time
+}
+
+// Told is what a receiver was told, as far as it concerns one alert.
+type Told struct {
+	// OppositeAt is when the receiver was given the opposite state of the same firing, or zero.
+	OppositeAt time.Time
+	// IsOpen is set if the receiver may know the alert as firing.
+	IsOpen bool
+	// HasUnknownAlerts is set if it knows firing alerts of which the node has no record.
+	HasUnknownAlerts bool
+	// MayBeSwitch is set if it may be a dead man's switch, which takes a late message as a sign of life.
+	MayBeSwitch bool
+}
+
+// Distrust returns the reason why the node must not act on a state yet.
+func (w *Witness) Distrust(a State, told Told) Distrust {
+	isOld := a.UpdatedAt.Before(w.Started)
+	awaitsResends := isOld && w.Now.Sub(w.Started) < ResendTime
+	ledgerMayBeAhead := awaitsResends || isOld && w.HasPartner || w.IsCutOff && w.HasQuorum
+	mayStillFire := a.TimedOut && !a.Outlived && told.IsOpen && !told.MayBeSwitch
+	switch {
+	case a.TimedOut && w.IsCutOff:
+		return CutOff
+	case ledgerMayBeAhead && !a.Outlived && a.validAt().Before(told.OppositeAt):
+		return Outdated
+	case awaitsResends && !a.Firing && !told.IsOpen && told.HasUnknownAlerts:
+		return Incomplete
+	case mayStillFire && isOld && w.awaitsPost(a, w.Started):
+		return NotResent
+	case mayStillFire && !isOld && w.isBehindPeer(a):
+		return Unheard
+	default:
+		return Trusted
+	}
+}
+
+// validAt returns the last time at which the state is known to have been true.
+func (a *State) validAt() time.Time {
+	if a.Firing {
+		return a.UpdatedAt
+	}
+	return model.MaxTime(a.UpdatedAt, a.EndsAt)
+}
+
+// validity returns how long a post is valid, up to ResendTime. Prometheus resends after a quarter of that.
+func (a *State) validity() time.Duration { return min(a.EndsAt.Sub(a.UpdatedAt), ResendTime) }
+
+// awaitsPost reports whether an alert has timed out before its source could use a way that opened at the
+// given time, and the source still has time for that.
+func (w *Witness) awaitsPost(a State, opened time.Time) bool {
+	return a.EndsAt.Sub(opened) < a.validity()/4 && w.Now.Sub(opened) < a.validity()
+}
+
+// isBehindPeer reports whether the posts of an alert went only to other nodes, and stopped with a peer's absence.
+func (w *Witness) isBehindPeer(a State) bool {
+	isPostedHere := a.PostedAt.Add(max(a.EndsAt.Sub(a.UpdatedAt), maxSkew)).After(a.UpdatedAt)
+	if isPostedHere || !a.HasOwnEnd || w.Now.Sub(a.EndsAt) >= UnheardTTL {
+		return false
+	}
+	return slices.ContainsFunc(w.Absences, func(peer Absence) bool {
+		hadLastPost := a.UpdatedAt.Sub(peer.From) < maxSkew
+		return hadLastPost && peer.From.Before(a.EndsAt) && (peer.Until.IsZero() || w.awaitsPost(a, peer.Until))
+	})
+}
+
+// Held is an alert whose state is held back.
+type Held struct {
+	Hash model.AlertHash
+	Why  Distrust
+}
+
+// WithHeld treats the given alerts as muted, and retains them. They must be sorted by hash.
+func (s Situation) WithHeld(held []Held) Situation {
+	var alerts model.AlertSet
+	for _, h := range held {
+		alerts = append(alerts, h.Hash)
+	}
+	s.Held = held
+	s.Retain.Alerts, s.EndedMuted = s.Retain.Alerts.Union(alerts), s.EndedMuted.Minus(alerts)
+	return s.WithMuted(alerts)
+}

@@ -1,0 +1,33 @@
+package why
+
+import (
+	"slices"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/due"
+	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/fsm/model"
+)
+
+var distrustNotes = map[due.Distrust]string{
+	due.Unheard: "Its source posted only to a node that this node has lost, so it may still fire. " +
+		"The wait ends after an hour, when that node returns, or just before the group's next notification.",
+	due.NotResent:  "It timed out before its source could reach this node after the start. The wait ends within five minutes.",
+	due.Outdated:   "This node's state of it is older than the last notification. The wait ends when its source posts it again.",
+	due.Incomplete: "The receiver knows alerts of the group that this node has not got since its start. The wait ends within five minutes.",
+}
+
+// heldSteps names the integrations that get no news of an alert, because this node does not trust its state.
+func (ex *Explainer) heldSteps(alert model.AlertHash, outlooks []dispatcher.Outlook) (steps []timeline.Step) {
+	for i := range outlooks {
+		o := &outlooks[i]
+		if j := slices.IndexFunc(o.Held, func(h due.Held) bool { return h.Hash == alert }); j >= 0 {
+			steps = append(steps, about(o, timeline.Step{
+				At: model.At(ex.opts.Now()), Kind: timeline.Paused,
+				Text: "The notification to " + IntegrationName(o.Integration) + " of " + o.Key.Receiver + " waits",
+				Note: distrustNotes[o.Held[j].Why],
+			}))
+		}
+	}
+	return steps
+}

@@ -1,0 +1,167 @@
+package dispatcher
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
+	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/sender/turn"
+	"tocsin/fsm/model"
+)
+
+// This file collects the facts for due.Witness.Distrust, and keeps its holds from costing a page.
+
+// withoutDistrusted is the filter that holds back the states that this node cannot trust (I17).
+func (r *recipient) withoutDistrusted(v *view, s due.Situation, base *model.Entry, reach reach) due.Situation {
+	suspects := s.Resolved.Union(s.EndedMuted).Union(v.firing.Intersect(base.Resolved)).Minus(v.released)
+	if len(suspects) == 0 {
+		return s
+	}
+	w := r.witness(v, reach)
+	told := due.Told{
+		MayBeSwitch:      r.group.route.RepeatInterval < due.UnheardTTL && notify.MayBeSwitch(r.key.Integration),
+		HasUnknownAlerts: w.Now.Sub(w.Started) < due.ResendTime && r.hasUnknownAlerts(v, base),
+	}
+	// Only a cut-off node holds anything back in hidden groups and forwarding, which follow the other deliveries.
+	hasReceiver := !r.group.isHidden() && !r.forwards()
+	late := base.Late()
+	var held []due.Held
+	for _, h := range suspects {
+		a, t := v.find(h), due.Told{}
+		if hasReceiver {
+			t = told
+			t.IsOpen = base.Must.Has(h) || base.Maybe.Has(h)
+			t.OppositeAt = r.oppositeAt(v, a, base, late)
+		}
+		if why := w.Distrust(v.stateOf(a), t); why != due.Trusted {
+			held = append(held, due.Held{Hash: h, Why: why})
+		}
+	}
+	return s.WithHeld(held)
+}
+
+func (r *recipient) witness(v *view, reach reach) due.Witness {
+	now := r.opts.Now()
+	w := due.Witness{
+		Now: now, Started: now.Add(-time.Since(r.dispatcher.started)),
+		IsCutOff: reach.isCutOff, HasQuorum: reach.hasQuorum, HasPartner: r.isShared(),
+	}
+	if len(v.timedOut) > 0 {
+		w.Absences = r.opts.Absences()
+	}
+	return w
+}
+
+func (v *view) stateOf(s *viewedAlert) due.State {
+	a := s.alert
+	state := due.State{
+		Firing: !s.resolved, TimedOut: v.timedOut.Has(a.Hash), HasOwnEnd: !a.Timeout, Outlived: s.resolved && a.Outlived(v.now),
+		EndsAt: alert.Time(a.EndsAt), UpdatedAt: alert.Time(a.UpdatedAt),
+	}
+	if state.TimedOut {
+		state.PostedAt = v.group.opts.Store.PostedAt(a.Hash)
+	}
+	return state
+}
+
+// hasUnknownAlerts implements due.Told.HasUnknownAlerts.
+func (r *recipient) hasUnknownAlerts(v *view, base *model.Entry) bool {
+	others := base.Must.Minus(v.firing)
+	return len(r.dispatcher.storedRecords(others)) < len(others)
+}
+
+// oppositeAt implements due.Told.OppositeAt. late is base.Late.
+func (r *recipient) oppositeAt(v *view, a *viewedAlert, base *model.Entry, late model.AlertSet) time.Time {
+	h, at, sendResolved := a.alert.Hash, base.Tick(), r.integration.SendResolved()
+	switch {
+	case at.IsAhead(model.MillisOf(v.now)) || v.beganAfterMessage(h, base):
+		return time.Time{}
+	case a.resolved:
+		// An owed alert is notified as firing after its end. Only a receiver of ends has a record of that.
+		if !base.Must.Has(h) || late.Has(h) || !sendResolved && !r.isShared() {
+			return time.Time{}
+		}
+	case !sendResolved:
+		at = max(at, base.Changed) // an end that needs no message has no time of its own
+	}
+	return at.Time()
+}
+
+// holdsAllFiring reports whether the group has firing alerts, and all of them are held back.
+func (dec *decision) holdsAllFiring(v *view) bool {
+	n := 0
+	for _, h := range dec.distrusted {
+		if v.firing.Has(h.Hash) {
+			n++
+		}
+	}
+	return n > 0 && n == len(v.firing)
+}
+
+// heldTimeouts holds the timeouts that a delivery has left out of a view, although they may be true.
+type heldTimeouts struct {
+	view   *view
+	alerts model.AlertSet
+}
+
+// noteHolds prepares for the end of the holds of a decision.
+func (d *delivery) noteHolds(v *view, dec *decision) {
+	if len(v.released) > 0 {
+		return
+	}
+	d.heldTimeouts = heldTimeouts{}
+	for _, h := range dec.distrusted {
+		if h.Why == due.Unheard || h.Why == due.NotResent {
+			d.heldTimeouts = heldTimeouts{v, append(d.heldTimeouts.alerts, h.Hash)}
+		}
+	}
+	if dec.holdsAllFiring(v) {
+		// A resend wakes no group. Alertmanager would not know these alerts, and notify them after the group wait.
+		d.group.tickIn(max(d.group.route.GroupWait, turn.CheckInterval))
+	}
+}
+
+// endsFirst returns a view that reports the held ends, if v has a firing that their open incident would swallow.
+// Otherwise it returns nil. After a failed attempt the firing goes first, because the ends may be the cause (I1).
+func (d *delivery) endsFirst(v *view) *view {
+	held := d.heldTimeouts.view
+	if held == nil || held == v || len(v.firing) == 0 {
+		return nil
+	}
+	base := d.known(v)
+	var ends, recurred model.AlertSet
+	for _, h := range d.heldTimeouts.alerts.Intersect(base.Must) {
+		if !v.firing.Has(h) {
+			ends = append(ends, h)
+		} else if v.find(h).alert.StartsAt > held.find(h).alert.UpdatedAt && v.beganAfterMessage(h, &base) {
+			recurred = append(recurred, h)
+		}
+	}
+	continuing := v.firing.Intersect(base.Must).Minus(recurred)
+	switch {
+	case base.Attempt > 0 || !continuing.SubsetOf(held.firing):
+		return nil
+	case len(held.firing) == 0:
+		return held.releasing(ends.Union(recurred), v)
+	default:
+		return held.releasing(recurred, v)
+	}
+}
+
+// releasing returns a copy of v in which the given ends are trusted, and stay ended whatever has been posted
+// since. It comes just before next. It returns nil if there are no ends.
+func (v *view) releasing(ends model.AlertSet, next *view) *view {
+	if len(ends) == 0 {
+		return nil
+	}
+	out := *v
+	out.released, out.alerts = ends, slices.Clone(v.alerts)
+	out.tick, out.seq, out.resumes, out.owed = next.tick.Add(-1), next.seq, false, nil
+	for _, h := range ends {
+		a := out.find(h)
+		a.record = alert.NewRecord(*a.alert)
+	}
+	return &out
+}

@@ -1,0 +1,133 @@
+package dispatcher_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
+	"tocsin/dispatcher/notify"
+)
+
+// merge gives all nodes a state that was posted elsewhere. The times count from the start of the test.
+func (tc *testCluster) merge(spec string, starts, ends, updated time.Duration) {
+	for _, n := range tc.nodes {
+		n.Merge([]alert.Alert{newAlert(spec, tc.t0.Add(starts), tc.t0.Add(ends), tc.t0.Add(updated))})
+	}
+}
+
+// behindLostPeer runs a test on two nodes that have a only from a third, which is lost at 5s. The alert times
+// out at 40s, and the test begins at 100s.
+func behindLostPeer(t *testing.T, repeat string, f func(tc *testCluster)) {
+	t.Helper()
+	withCluster(t, 2, simpleConfig("1s", "10s", repeat), func(tc *testCluster) {
+		tc.merge("a", 0, 40*sec, 0)
+		tc.sleepUntil(5 * sec)
+		tc.expect("1s hook firing a")
+		tc.sleepUntil(100 * sec)
+		f(tc)
+	}, func(o *dispatcher.Options) {
+		lost := []due.Absence{{From: time.Now().Add(5 * sec)}}
+		o.Absences = func() []due.Absence { return lost }
+	})
+}
+
+// I17: the majority does not resolve an alert whose source posts only to a lost node. I1: the incident that
+// stays open swallows no page.
+func TestTimeoutBehindLostPeer(t *testing.T) {
+	for name, tt := range map[string]struct {
+		// The alert gets this state at 100s. want has the messages of the group wait and the next turn.
+		alert        string
+		starts, ends time.Duration
+		want         []string
+	}{
+		"it still fires":      {"a", 0, 3 * time.Hour, nil},
+		"its source ends it":  {"a", 0, 90 * sec, []string{"hook resolved a"}},
+		"it fires again":      {"a", 100 * sec, 3 * time.Hour, []string{"hook resolved a", "hook firing a"}},
+		"another alert fires": {"b", 100 * sec, 3 * time.Hour, []string{"hook resolved a", "hook firing b resolved a"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			behindLostPeer(t, "4h", func(tc *testCluster) {
+				tc.expect()
+				tc.merge(tt.alert, tt.starts, tt.ends, 100*sec)
+				tc.sleepUntil(102 * sec)
+				tc.expectMessages(tt.want...)
+				tc.sleepUntil(2 * time.Hour)
+				tc.expect()
+			})
+		})
+	}
+	behindLostPeer(t, "4h", func(tc *testCluster) {
+		tc.sleepUntil(2 * time.Hour)
+		tc.expect("1h0m41s hook resolved a")
+	})
+}
+
+// I1: a held end that the receiver rejects does not block the next firing.
+func TestRejectedHeldEndBlocksNothing(t *testing.T) {
+	behindLostPeer(t, "4h", func(tc *testCluster) {
+		for _, n := range tc.nodes {
+			n.respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
+				if m.Alerts[0].Resolved {
+					return notify.Result{Err: errRefused}
+				}
+				return notify.Result{}
+			}
+		}
+		tc.merge("a", 100*sec, 3*time.Hour, 100*sec)
+		tc.sleepUntil(115 * sec)
+		if got := tc.notifications(); len(got) != 1 || got[0].firing != "a" {
+			t.Errorf("notified %v, want a as firing", got)
+		}
+	})
+}
+
+// I33: a late message would turn a dead man's switch green again.
+func TestWatchdogBehindLostPeerEndsOnTime(t *testing.T) {
+	behindLostPeer(t, "1m", func(tc *testCluster) { tc.expect("41s hook resolved a") })
+}
+
+// I17: a node that starts with old states does not undo what was notified in its absence. Alertmanager would
+// know none of them, so a post is notified after the group wait.
+func TestSavedStatesUndoNothing(t *testing.T) {
+	const start = 200 * sec
+	for name, tt := range map[string]struct {
+		// fires is what the receiver knows as firing. a has ended at 70s, and may have fired again at 130s.
+		fires string
+		saved func(*testCluster)
+	}{
+		"a firing that has ended":   {"", func(tc *testCluster) { tc.merge("a", 0, time.Hour, 0) }},
+		"an end before a firing":    {"a", func(tc *testCluster) { tc.merge("a", 0, 70*sec, 70*sec) }},
+		"an end beside another":     {"b", func(tc *testCluster) { tc.merge("a", 0, 70*sec, 190*sec) }},
+		"a peer's copy of a firing": {"a", func(tc *testCluster) { tc.merge("a", 130*sec, 195*sec, 135*sec) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			conf := simpleConfig("2s", "30s", "4h")
+			withCluster(t, 1, conf, func(tc *testCluster) {
+				tc.fire("a")
+				tc.sleepUntil(70 * sec)
+				tc.resolve("a")
+				tc.sleepUntil(130 * sec)
+				if tt.fires != "" {
+					tc.fire(tt.fires)
+				}
+				tc.sleepUntil(start)
+				tc.nodes[0].stop()
+				tc.nodes = nil
+				n := tc.addNode(0, 1)
+				tt.saved(tc)
+				n.apply(1, conf)
+				tc.clearNotifications()
+				tc.sleepUntil(start + 41*sec)
+				tc.expect()
+				if tt.fires == "" {
+					tc.fire("a")
+					tc.sleepUntil(start + 43*sec)
+					tc.expect("4m2s hook firing a")
+				}
+			})
+		})
+	}
+}
