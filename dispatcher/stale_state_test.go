@@ -2,6 +2,7 @@ package dispatcher_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,7 +32,7 @@ func behindLostPeer(t *testing.T, repeat string, f func(tc *testCluster)) {
 	}, func(o *dispatcher.Options) {
 		lost := []due.Absence{{From: time.Now().Add(5 * sec)}}
 		o.Absences = func() []due.Absence { return lost }
-	})
+	}, withHistory)
 }
 
 // I17: the majority does not resolve an alert whose source posts only to a lost node. I1: the incident that
@@ -60,6 +61,9 @@ func TestTimeoutBehindLostPeer(t *testing.T) {
 		})
 	}
 	behindLostPeer(t, "4h", func(tc *testCluster) {
+		if got := tc.nodes[0].explain(&acks{}, `alertname="a"`); !strings.Contains(got, "Its source posted only to") {
+			t.Errorf("why does not name the wait:\n%s", got)
+		}
 		tc.sleepUntil(2 * time.Hour)
 		tc.expect("1h0m41s hook resolved a")
 	})
