@@ -165,10 +165,10 @@ func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool) { return nil
 func (f *fakes) RunningConfig() (r dispatcher.RunningConfig)        { return r }
 func (f *fakes) Silence(string) (*model.Silence, bool)              { return nil, false }
 
-func (f *fakes) Silences() iter.Seq[*model.Silence]                              { return func(func(*model.Silence) bool) {} }
-func (f *fakes) WriteSilence(context.Context, model.Actor, silence.Change) error { return nil }
-func (f *fakes) Active() *model.ConfigVersion                                    { return nil }
-func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)              { return nil, false, nil }
+func (f *fakes) Silences() iter.Seq[*model.Silence]                                 { return func(func(*model.Silence) bool) {} }
+func (f *fakes) WriteSilence(context.Context, model.Actor, ...silence.Change) error { return nil }
+func (f *fakes) Active() *model.ConfigVersion                                       { return nil }
+func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)                 { return nil, false, nil }
 
 func (f *fakes) Export(context.Context, model.Actor, uint64, bool) (*model.ConfigVersion, error) {
 	return &model.ConfigVersion{}, nil

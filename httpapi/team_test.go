@@ -37,7 +37,7 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 		o.Web.Pprof = true
 		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": {Name: "db"}}} }
 	})
-	teamRoutes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-skip)|/ack(-end)?|/override(-end)?|/note(-remove)?|/api/tocsin/v1/(acks|overrides|notes|audit|silences/matchers)(/:id)?)$`)
+	teamRoutes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-skip)|/ack(-end)?|/override(-end)?|/note(-remove)?|/api/tocsin/v1/(acks|overrides|notes|audit|silences|silences/matchers)(/:id)?)$`)
 	for _, team := range []string{"db", "gone"} {
 		_, secret, err := n.accessStore.Create(t.Context(), access.TokenSpec{Name: team, Role: access.Admin, Team: team})
 		if err != nil {
@@ -172,4 +172,4 @@ func (f fixedSilences) Silence(id string) (*model.Silence, bool) { return f[id],
 
 func (f fixedSilences) Silences() iter.Seq[*model.Silence] { return maps.Values(f) }
 
-func (fixedSilences) WriteSilence(context.Context, model.Actor, silence.Change) error { return nil }
+func (fixedSilences) WriteSilence(context.Context, model.Actor, ...silence.Change) error { return nil }

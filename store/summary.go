@@ -18,6 +18,8 @@ type Summary struct {
 	// ConfigRev is the newest configuration version, or 0. Claims is the number of live claims.
 	ConfigRev uint64
 	Claims    uint64
+	// Silences holds all silences, including expired ones.
+	Silences []*model.Silence
 	// Counts holds the number of records in each bucket.
 	Counts map[string]uint64
 	// Bytes and Sum are the length and the SHA-256 of the whole snapshot.
@@ -82,7 +84,9 @@ func (s *Summary) count(bucket string, value []byte) (err error) {
 		err = wire.Decode(value, &c)
 		s.ConfigRev = max(s.ConfigRev, c.Rev)
 	case "silences":
-		err = wire.Decode(value, new(model.Silence))
+		silence := new(model.Silence)
+		err = wire.Decode(value, silence)
+		s.Silences = append(s.Silences, silence)
 	case "entries":
 		var e model.Entry
 		if err = wire.Decode(value, &e); e.Claim != nil {

@@ -35,6 +35,8 @@ type Extensions struct {
 	Teams   Teams    `yaml:"teams"`
 	Access  *Access  `yaml:"access"`
 	Slack   Slack    `yaml:"slack"`
+
+	Silences SilenceLimits `yaml:"silences"`
 }
 
 // Policy has the additional settings for one receiver.

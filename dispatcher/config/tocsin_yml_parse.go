@@ -88,7 +88,7 @@ func (r *extensionsReader) readAll(root *yaml.Node) Extensions {
 	r.teams = r.readTeams(root)
 	e := Extensions{Receivers: make(map[string]Policy), Teams: r.teams, Access: r.access(root)}
 	e.Messages, e.TimeZone = r.messages(root), r.timeZone(root)
-	e.Slack = r.slack(root)
+	e.Slack, e.Silences = r.slack(root), r.silenceLimits(root)
 	for name, n := range r.pairs(root, "receivers", maxEntries) {
 		if r.teams.byPrefix(name.Value) == nil {
 			r.receiver(name)

@@ -65,7 +65,7 @@ func PlanChange(existing *model.Silence, requested model.Silence, now time.Time,
 
 // canUpdate reports whether a silence can be updated in place, keeping its ID.
 func canUpdate(old, requested *model.Silence, now model.Millis) bool {
-	if !slices.EqualFunc(old.MatcherSets, requested.MatcherSets, slices.Equal[[]model.Matcher]) {
+	if !sameMatchers(old, requested) {
 		return false
 	}
 	switch old.State(now) {
@@ -76,6 +76,16 @@ func canUpdate(old, requested *model.Silence, now model.Millis) bool {
 	default:
 		return false
 	}
+}
+
+func sameMatchers(a, b *model.Silence) bool {
+	return slices.EqualFunc(a.MatcherSets, b.MatcherSets, slices.Equal[[]model.Matcher])
+}
+
+// UndoCommand returns the command that gives s its times back after it has been expired.
+func UndoCommand(s *model.Silence) string {
+	return fmt.Sprintf("tocsin silence update %s --start %s --end %s",
+		model.ShellQuote(s.ID), s.StartsAt.Time().Format(time.RFC3339), s.EndsAt.Time().Format(time.RFC3339))
 }
 
 // unixSeconds rounds t down to seconds, because clients often drop the fraction.

@@ -122,23 +122,29 @@ func parseRule(s *model.Silence) (calendar, time.Duration, error) {
 // the stored silence has the same rule, the client's times are kept, so that the client can change
 // the current window.
 func applyRule(existing, requested *model.Silence, now time.Time) error {
-	sameRule := existing != nil && !existing.IsOver(model.Millis(now.UnixMilli()))
-	if sameRule && len(requested.Annotations) == 0 { // the client may not know about annotations
+	isLive := existing != nil && !existing.IsOver(model.Millis(now.UnixMilli()))
+	if isLive && len(requested.Annotations) == 0 { // the client may not know about annotations
 		for _, name := range ruleAnnotations {
 			annotate(requested, name, existing.Annotation(name))
 		}
 	}
-	sameRule = sameRule && !slices.ContainsFunc(ruleAnnotations, func(name string) bool { return requested.Annotation(name) != existing.Annotation(name) })
 	switch {
 	case requested.Annotation(model.SilenceUntil) != "":
 		return validateUntil(requested, now)
-	case requested.Annotation(model.SilenceRepeat) == "", sameRule && int64(requested.EndsAt) > now.UnixMilli():
+	case requested.Annotation(model.SilenceRepeat) == "", isLive && sameRule(existing, requested) && int64(requested.EndsAt) > now.UnixMilli():
 		return nil
 	default:
 		_, err := FirstWindows(requested, now)
 		return err
 	}
 }
+
+func sameRule(a, b *model.Silence) bool {
+	return !slices.ContainsFunc(ruleAnnotations, func(name string) bool { return a.Annotation(name) != b.Annotation(name) })
+}
+
+// ErrNoWindow means that all windows of a requested silence are over.
+var ErrNoWindow = errors.New("its rule has no window in the future")
 
 // FirstWindows prepares a new repeating silence. If the rule lacks a start or a window length, it
 // takes them from the silence's times. It then moves the silence to its first window. It returns
@@ -155,7 +161,7 @@ func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 		return nil, err
 	}
 	if len(all) == 0 {
-		return nil, errors.New("its rule has no window in the future")
+		return nil, ErrNoWindow
 	}
 	for i, w := range all[1:] {
 		if !w.Start.After(all[i].End) {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 
+	"tocsin/fsm/model"
 	"tocsin/store"
 )
 
@@ -28,6 +29,16 @@ func Check(r io.Reader, k Key) (Manifest, error) {
 		return Manifest{}, fmt.Errorf("%w: the %s in its manifest does not match its records", ErrDamaged, field)
 	}
 	return m, nil
+}
+
+// Silences returns the silences in a backup, including expired ones.
+func Silences(r io.Reader, k Key) ([]*model.Silence, error) {
+	var sum store.Summary
+	_, err := Read(r, k, func(_ Manifest, state io.Reader) (err error) {
+		sum, err = store.Summarize(state)
+		return err
+	})
+	return sum.Silences, err
 }
 
 // Read reads a backup, and passes its manifest and state to the consume callback. The checksums are

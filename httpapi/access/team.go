@@ -59,7 +59,7 @@ func CheckReceiverTest(ctx context.Context, receiver string) error {
 
 // Caller returns the actor and the teams of a request.
 func Caller(ctx context.Context) authz.Caller {
-	return authz.Caller{Actor: Actor(ctx), Scope: ScopeOf(ctx)}
+	return authz.Caller{Actor: Actor(ctx), Scope: ScopeOf(ctx), IsAdmin: May(ctx, Admin)}
 }
 
 // CallerAt returns the Caller that the request would have at a route with the given policy. A

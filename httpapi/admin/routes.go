@@ -35,6 +35,8 @@ func (a *API) Register(r *access.Router) {
 	r.Handle("GET /notes", a.getNotes, viewer)
 	r.Handle("POST /notes", a.addNote, noteWrite)
 	r.Handle("DELETE /notes/:id", a.removeNote, noteWrite)
+	r.Handle("POST /silences", a.changeSilences, onCallWrite)
+	r.Handle("GET /silences/:id/effect", a.getSilenceEffect, viewer)
 	r.Handle("GET /silences/matchers", a.getSilenceMatchers, access.Policy{Role: access.Operator, OpenToTeams: true})
 
 	r.Handle("GET /config", a.getConfig, viewer)

@@ -1,12 +1,19 @@
 package admin
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/alertmanager/pkg/labels"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/service/silences"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
@@ -29,6 +36,67 @@ func (a *API) getSilenceMatchers(c echo.Context) error {
 	out := apitypes.SilenceMatchers{Matchers: []string{}}
 	for _, m := range set {
 		out.Matchers = append(out.Matchers, (&labels.Matcher{Type: match.UpstreamType(m.Type), Name: m.Name, Value: m.Value}).String())
+	}
+	respond.JSON(c.Response(), http.StatusOK, out)
+	return nil
+}
+
+// changeSilences applies a batch of changes.
+func (a *API) changeSilences(c echo.Context) error {
+	var body apitypes.SilenceBatch
+	if err := readBody(c, &body); err != nil {
+		return err
+	}
+	ctx := c.Request().Context()
+	batch := silences.Batch{ExpireIDs: body.ExpireIDs, ExpireKeys: body.ExpireKeys, Prune: body.Prune, DryRun: body.DryRun}
+	for i, e := range body.Put {
+		s := e.Silence.Model()
+		s.CreatedBy = cmp.Or(s.CreatedBy, access.SignedIn(access.Actor(ctx)))
+		batch.Put = append(batch.Put, silences.Entry{Source: cmp.Or(e.Source, fmt.Sprintf("put[%d]", i)), Silence: *s})
+	}
+	outcomes, err := a.svc.Silences.Apply(ctx, access.Caller(ctx), batch)
+	if errors.Is(err, silence.ErrInvalid) || errors.Is(err, silence.ErrNotFound) || errors.Is(err, silences.ErrTooLarge) {
+		return badRequest(err.Error(), "nothing was changed; correct this and try again")
+	}
+	if err != nil {
+		return err
+	}
+	out := apitypes.SilenceBatchResult{Outcomes: make([]apitypes.SilenceOutcome, len(outcomes)), Quorum: a.svc.Status().Cluster.Quorum.Held}
+	now := model.MillisOf(a.now())
+	for i, o := range outcomes {
+		out.Outcomes[i] = apitypes.SilenceOutcome{Action: o.Action, Silence: apitypes.NewSilence(o.Silence, now)}
+	}
+	respond.JSON(c.Response(), http.StatusOK, out)
+	return nil
+}
+
+// getSilenceEffect summarizes the firing alerts that a silence matches, regardless of its times.
+func (a *API) getSilenceEffect(c echo.Context) error {
+	s, ok := a.svc.Silences.Silence(c.Param("id"))
+	if !ok {
+		return model.Errorf(model.ErrNotFound, "%v", silence.ErrNotFound)
+	}
+	matches, err := silence.Matcher(s)
+	if err != nil {
+		return err
+	}
+	out, now := apitypes.SilenceEffect{Quorum: a.svc.Status().Cluster.Quorum.Held}, a.now()
+	var matched []*alert.Alert
+	for r := range a.svc.Alerts.Candidates(alert.Filter{}) {
+		al := r.Load()
+		if al.Resolved(now) {
+			continue
+		}
+		out.Total++
+		if matches(al.Labels) {
+			matched = append(matched, al)
+			if alert.ParseSeverity(al.Labels.Get(alert.SeverityLabel)) == alert.Critical {
+				out.Critical++
+			}
+		}
+	}
+	if out.Matched = len(matched); out.Matched > 0 {
+		out.Summary = strings.TrimSpace(alert.Title(matched) + " " + alert.Where(matched).String())
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -9,32 +10,12 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// Silence is a silence in the format of the v2 API. The node sets Status and UpdatedAt.
-type Silence struct {
-	ID          string            `json:"id,omitempty"`
-	Status      *SilenceStatus    `json:"status,omitempty"`
-	UpdatedAt   time.Time         `json:"updatedAt,omitzero"`
-	Matchers    []Matcher         `json:"matchers"`
-	StartsAt    time.Time         `json:"startsAt"`
-	EndsAt      time.Time         `json:"endsAt"`
-	CreatedBy   string            `json:"createdBy"`
-	Comment     string            `json:"comment"`
-	Annotations map[string]string `json:"annotations,omitempty"`
-}
-
-// SilenceStatus holds the state of a silence: pending, active or expired.
-type SilenceStatus struct {
-	State string `json:"state"`
-}
-
-// Matcher is a label matcher of a silence. A nil IsEqual means true, as in exports from older
-// versions of Alertmanager.
-type Matcher struct {
-	Name    string `json:"name"`
-	Value   string `json:"value"`
-	IsRegex bool   `json:"isRegex"`
-	IsEqual *bool  `json:"isEqual,omitempty"`
-}
+// The types of a silence in the v2 API.
+type (
+	Silence       = apitypes.Silence
+	SilenceStatus = apitypes.SilenceStatus
+	Matcher       = apitypes.Matcher
+)
 
 // Silences returns the silences that contain all matchers in filter, including expired ones. The
 // result reflects the node's local state, which may be stale.
@@ -75,4 +56,18 @@ func (c *Client) SilenceMatchers(ctx context.Context, matchers []string) ([]stri
 // ExpireSilence expires the silence with the given ID.
 func (c *Client) ExpireSilence(ctx context.Context, id string) error {
 	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootV2, "silence", url.PathEscape(id)}}, nil)
+}
+
+// ChangeSilences checks all changes of a batch, and then applies them.
+func (c *Client) ChangeSilences(ctx context.Context, b apitypes.SilenceBatch) (apitypes.SilenceBatchResult, error) {
+	out, err := call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "silences"}, body: b})
+	if e, ok := errors.AsType[*Error](err); ok && e.Hint == "" && IsNotFound(err) {
+		e.Hint = "upgrade this node, or select another with --address; until then, add silences without a key, and expire one at a time"
+	}
+	return out, err
+}
+
+// SilenceEffect returns a summary of the alerts that a silence matches.
+func (c *Client) SilenceEffect(ctx context.Context, id string) (apitypes.SilenceEffect, error) {
+	return call[apitypes.SilenceEffect](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "silences", url.PathEscape(id), "effect"}})
 }

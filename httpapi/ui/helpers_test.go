@@ -192,7 +192,8 @@ func (n *node) Silence(id string) (*model.Silence, bool) {
 }
 
 // WriteSilence applies a change, unless n.writeErr is set.
-func (n *node) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) error {
+func (n *node) WriteSilence(_ context.Context, _ model.Actor, changes ...silence.Change) error {
+	p := changes[0]
 	if n.writeErr != nil {
 		return n.writeErr
 	}

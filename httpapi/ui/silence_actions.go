@@ -43,8 +43,19 @@ func (u *UI) restoreSilence(c echo.Context) error {
 		return u.showSilenceError(c, err)
 	}
 	want := withQueryTimes(c, s)
-	want.ID = ""
-	r, err := saveOnce(func() *model.Silence { return u.findSilence(id) }, func() (*model.Silence, error) {
+	find := func() *model.Silence { return u.findSilence(id) }
+	if s.Key() == "" {
+		want.ID = ""
+	} else { // it comes back under the ID of its key
+		id = silence.KeyID(s.Key())
+		find = func() *model.Silence {
+			if holder := u.findSilence(id); holder != nil && !holder.IsOver(model.MillisOf(u.now())) {
+				return holder
+			}
+			return nil
+		}
+	}
+	r, err := saveOnce(find, func() (*model.Silence, error) {
 		if err := silence.ValidateTimes(&want, u.now()); err != nil {
 			return nil, err
 		}

@@ -65,6 +65,7 @@ func (o silenceOrigin) newDraft() model.Silence {
 		s.ID = ""
 		s.StartsAt = 0
 		s.EndsAt = 0
+		s.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsKeyAnnotation) // or the copy would overwrite the original
 	}
 	if o.KeptRule == "" {
 		s.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/net/html"
 
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 )
 
@@ -226,5 +227,15 @@ func TestCopyOfAnRRuleKeepsItsWindows(t *testing.T) {
 	}}}
 	if s, want := n.saveForm(t, n.openForm(t, "copy=s1")), first.Time().Add(14*24*time.Hour); !s.StartsAt.Time().Equal(want) {
 		t.Errorf("the copy starts at %v, want the original's next window at %v", s.StartsAt.Time(), want)
+	}
+}
+
+// With the key, the copy would overwrite the original.
+func TestCopyHasNoKey(t *testing.T) {
+	n := newNode()
+	id := silence.KeyID("k")
+	n.silences = []*model.Silence{{ID: id, StartsAt: 1, EndsAt: millis(time.Hour), Comment: "deploy", MatcherSets: matcher("a", "b"), Annotations: []model.Pair{{Name: model.SilenceKey, Value: "k"}}}}
+	if s := n.saveForm(t, n.openForm(t, "copy="+id)); s.ID == id || s.Key() != "" {
+		t.Errorf("the copy is %+v, want a new ID and no key", s)
 	}
 }

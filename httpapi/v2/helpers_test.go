@@ -230,7 +230,8 @@ func (f *fakeSilences) Silences() iter.Seq[*model.Silence] {
 	return slices.Values(all)
 }
 
-func (f *fakeSilences) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) error {
+func (f *fakeSilences) WriteSilence(_ context.Context, _ model.Actor, changes ...silence.Change) error {
+	p := changes[0]
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.beforeWrite != nil {

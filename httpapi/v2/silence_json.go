@@ -13,6 +13,7 @@ import (
 	"github.com/go-openapi/strfmt"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -201,17 +202,7 @@ func (s *postableSilence) silence() model.Silence {
 func matcherSet(set []*postableMatcher) []model.Matcher {
 	out := make([]model.Matcher, 0, len(set))
 	for _, m := range set {
-		equal := m.IsEqual == nil || *m.IsEqual
-		t := model.MatchEqual
-		switch {
-		case equal && *m.IsRegex:
-			t = model.MatchRegexp
-		case !equal && *m.IsRegex:
-			t = model.MatchNotRegexp
-		case !equal:
-			t = model.MatchNotEqual
-		}
-		out = append(out, model.Matcher{Type: t, Name: *m.Name, Value: *m.Value})
+		out = append(out, apitypes.Matcher{Name: *m.Name, Value: *m.Value, IsRegex: *m.IsRegex, IsEqual: m.IsEqual}.Model())
 	}
 	return out
 }

@@ -5,7 +5,6 @@ import (
 
 	"tocsin/dispatcher/service/button"
 	"tocsin/dispatcher/service/oncall"
-	"tocsin/dispatcher/service/silences"
 	"tocsin/fsm/model"
 )
 
@@ -21,7 +20,7 @@ func (n *Node) startButtons() error {
 	n.buttons = button.New(button.Options{
 		Groups:     n.dispatcher.Groups,
 		Acks:       acks,
-		Silences:   silences.New(n.silences, n.proposer.CatchUp, n.opts.Settings.Silences.MaxSizeBytes, n.cluster.Now),
+		Silences:   n.newSilenceService(),
 		CatchUp:    n.proposer.CatchUp,
 		ClusterID:  func() model.ClusterID { return n.machine.View().Cluster() },
 		LinkSecret: n.linkSecret,

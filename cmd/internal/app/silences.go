@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"tocsin/dispatcher/service/silences"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 )
 
@@ -33,6 +34,18 @@ func (n *Node) openSilences() error {
 		}
 	}
 	return nil
+}
+
+// newSilenceService returns the service through which users write silences.
+func (n *Node) newSilenceService() *silences.Service {
+	s := silences.New(n.silences, n.proposer.CatchUp, n.opts.Settings.Silences.MaxSizeBytes, n.cluster.Now)
+	s.Limits = func() silence.Limits {
+		if running := n.rollout.Running(); running != nil {
+			return silence.Limits(running.Extensions.Silences)
+		}
+		return silence.Limits{}
+	}
+	return s
 }
 
 // startSilenceRules starts the loop in which the leader maintains recurring silences, and silences

@@ -241,11 +241,6 @@ func plainAlerts(alerts ...client.Alert) []*alert.Alert {
 	return out
 }
 
-// describeAlerts says in one line what is wrong and where.
-func describeAlerts(alerts []*alert.Alert) string {
-	return strings.TrimSpace(alert.Title(alerts) + " " + alert.Where(alerts).String())
-}
-
 func (con *console) writeAlertRows(t *table, alerts []client.Alert, names *suppressors) {
 	t.row("SEVERITY", "STARTED", "ALERTNAME", "STATE", "SUMMARY", "BY", "LABELS")
 	for i := range alerts {

@@ -2,11 +2,14 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/silence"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -25,10 +28,36 @@ func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Sil
 	if err != nil {
 		return err
 	}
+	s.ID = id
 	if stored, err := c.Silence(ctx, id); err == nil { // the silence is stored even if this fails
 		*s = stored
 	}
-	return r.con.print(map[string]string{"silenceID": id}, func(t *table) { t.row(id) })
+	return r.con.printSilenceID(id)
+}
+
+// putKeyedSilence is like putSilence, for a silence with a key. It avoids API v2, where a node of an
+// earlier release would ignore the key.
+func (r *remote) putKeyedSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
+	result, err := c.ChangeSilences(ctx, apitypes.SilenceBatch{Put: []apitypes.SilenceEntry{{Source: "add silence", Silence: *s}}})
+	if err != nil {
+		return err
+	}
+	if len(result.Outcomes) != 1 || result.Outcomes[0].Action == model.SilenceSkipped || result.Outcomes[0].Action == model.SilenceEnded {
+		return errors.New("the silence's time is already over, so no silence has this key now\nHint: give an end in the future")
+	}
+	*s = result.Outcomes[0].Silence
+	return r.con.printSilenceID(s.ID)
+}
+
+func (con *console) printSilenceID(id string) error {
+	return con.print(map[string]string{"silenceID": id}, func(t *table) { t.row(id) })
+}
+
+// warnWithoutQuorum says how far a change of silences has got, unless the node has a quorum.
+func (con *console) warnWithoutQuorum(hasQuorum bool) {
+	if !hasQuorum {
+		fmt.Fprintln(con.stderr, "Warning: there is no quorum, so the change applies only to the nodes that this node can reach, until the quorum returns.")
+	}
 }
 
 // rescheduleSilence stores s, and prints its ID and when it is active.
@@ -46,7 +75,7 @@ func (con *console) formatActivePeriod(s *client.Silence) string {
 	if s.StartsAt.After(con.now()) {
 		text = "Active from " + con.formatLocal(s.StartsAt) + " until " + con.formatLocal(s.EndsAt)
 	}
-	switch rule := toModelSilence(s); {
+	switch rule := s.Model(); {
 	case silence.IsUntilResolved(rule):
 		text += ", or until resolved"
 	case rule.Repeats():
@@ -56,5 +85,5 @@ func (con *console) formatActivePeriod(s *client.Silence) string {
 }
 
 func isExpired(s *client.Silence) bool {
-	return s.Status != nil && s.Status.State == "expired" && !toModelSilence(s).Repeats()
+	return s.Status != nil && s.Status.State == "expired" && !s.Model().Repeats()
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/client"
@@ -18,6 +17,7 @@ import (
 type silenceAddFlags struct {
 	times           periodFlags
 	author, comment string
+	key             string
 	annotations     []string
 	dryRun          bool
 	rule            ruleFlags
@@ -41,6 +41,7 @@ func newSilenceAddCmd(r *remote) *cobra.Command {
 	fs.BoolVar(&flags.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
 	fs.StringVarP(&flags.author, "author", "a", "", "Author of the silence. Defaults to the token's name, or to your user name.")
 	fs.StringVarP(&flags.comment, "comment", "c", "", "Reason for the silence.")
+	fs.StringVar(&flags.key, "key", "", "Unique name, such as deploy-812. If a silence has it already, that one is updated.")
 	fs.StringArrayVar(&flags.annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
 	return cmd
 }
@@ -69,8 +70,19 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 	if s.Annotations, err = parsePairs("annotation", flags.annotations); err != nil {
 		return err
 	}
+	put := r.putSilence
+	if cmd.Flags().Changed("key") {
+		if err := setKey(&s, flags.key); err != nil {
+			return usageError{err}
+		}
+		// This machine's clock may be ahead, and a start in the future would interrupt the silence.
+		if flags.times.start == "" && !s.Model().Repeats() {
+			s.StartsAt = time.Time{}
+		}
+		put = r.putKeyedSilence
+	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		if err := r.putSilence(ctx, c, &s); err != nil {
+		if err := put(ctx, c, &s); err != nil {
 			return err
 		}
 		r.printSilenceEffect(ctx, c, &s, len(ms))
@@ -80,10 +92,7 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 
 // previewSilence lists the alerts that a new silence with the requested matchers would mute.
 func (r *remote) previewSilence(ctx context.Context, c *client.Client, requested []string) error {
-	if r.tokenFile == "" && r.httpConfig.Authorization == nil { // only a token can belong to a team
-		return r.queryAlerts(ctx, c, queryAllStates(requested))
-	}
-	matchers, err := c.SilenceMatchers(ctx, requested)
+	matchers, err := r.withTeamMatchers(ctx, c, requested)
 	if err != nil {
 		return err
 	}
@@ -91,6 +100,14 @@ func (r *remote) previewSilence(ctx context.Context, c *client.Client, requested
 		fmt.Fprintf(r.con.stderr, "Restricted to your team: %s\n", strings.Join(matchers, " "))
 	}
 	return r.queryAlerts(ctx, c, queryAllStates(matchers))
+}
+
+// withTeamMatchers returns the matchers that a silence gets if the caller creates it with the requested ones.
+func (r *remote) withTeamMatchers(ctx context.Context, c *client.Client, requested []string) ([]string, error) {
+	if r.tokenFile == "" && r.httpConfig.Authorization == nil { // only a token can belong to a team
+		return requested, nil
+	}
+	return c.SilenceMatchers(ctx, requested)
 }
 
 // printSilenceEffect prints when a new silence is active and how many alerts it matches, which
@@ -101,41 +118,23 @@ func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *cl
 		fmt.Fprintf(r.con.stderr, "Restricted to your team: %s\n", formatMatchers(s.Matchers))
 	}
 	active := r.con.formatActivePeriod(s)
-	alerts, err := c.Alerts(ctx, queryAllStates(matcherStrings(s.Matchers)))
+	effect, err := c.SilenceEffect(ctx, s.ID)
 	switch {
 	case err != nil:
 		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)
-	case len(alerts) == 0 && s.Status != nil && s.Status.State == "pending":
-		fmt.Fprintf(r.con.stderr, "%s.\n", active)
-	case len(alerts) == 0:
-		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
-	case len(alerts) == 1:
-		fmt.Fprintf(r.con.stderr, "%s. Matches 1 firing alert.\n", active)
-	default:
-		fmt.Fprintf(r.con.stderr, "%s. Matches %d firing alerts.\n", active, len(alerts))
-	}
-	if len(alerts) > 0 {
-		fmt.Fprintln(r.con.stderr, "  "+sanitize(describeAlerts(plainAlerts(alerts...))))
-	}
-	r.warnIfBroad(ctx, c, alerts)
-}
-
-// warnIfBroad warns if a silence matches critical alerts or nearly all alerts.
-func (r *remote) warnIfBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
-	critical := 0
-	for i := range matched {
-		if alert.ParseSeverity(matched[i].Labels[alert.SeverityLabel]) == alert.Critical {
-			critical++
-		}
-	}
-	if critical > 0 {
-		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", wording.Count(critical, "critical alert"))
-	}
-	if len(matched) <= silence.FewAlerts {
 		return
+	case effect.Matched > 0:
+		fmt.Fprintf(r.con.stderr, "%s. Matches %s.\n  %s\n", active, wording.Count(effect.Matched, "firing alert"), sanitize(effect.Summary))
+	case s.Status != nil && s.Status.State == "pending":
+		fmt.Fprintf(r.con.stderr, "%s.\n", active)
+	default:
+		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
 	}
-	all, err := c.Alerts(ctx, queryAllStates(nil))
-	if err == nil && silence.MatchesNearlyAll(len(matched), len(all)) {
-		fmt.Fprintf(r.con.stderr, "Warning: the silence matches nearly all alerts (%d of %d).\n", len(matched), len(all))
+	if effect.Critical > 0 {
+		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", wording.Count(effect.Critical, "critical alert"))
 	}
+	if silence.MatchesNearlyAll(effect.Matched, effect.Total) {
+		fmt.Fprintf(r.con.stderr, "Warning: the silence matches nearly all alerts (%d of %d).\n", effect.Matched, effect.Total)
+	}
+	r.con.warnWithoutQuorum(effect.Quorum)
 }

@@ -63,7 +63,7 @@ func (q *silenceQueryFlags) predicate(now time.Time) func(client.Silence) bool {
 	return func(s client.Silence) bool {
 		remaining := s.EndsAt.Sub(now)
 		switch {
-		case (remaining < 0 && !toModelSilence(&s).Repeats()) != q.expired:
+		case (remaining < 0 && !s.Model().Repeats()) != q.expired:
 			return false
 		case q.within != 0 && remaining.Abs() > q.within:
 			return false

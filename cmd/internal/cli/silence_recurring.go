@@ -53,22 +53,16 @@ func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet, zone *time.Location) 
 	return nil
 }
 
-// toModelSilence converts s for use with package silence. It copies only the times and annotations,
-// which define the rule.
-func toModelSilence(s *client.Silence) *model.Silence {
-	out := &model.Silence{StartsAt: model.MillisOf(s.StartsAt), EndsAt: model.MillisOf(s.EndsAt), UpdatedAt: model.MillisOf(s.UpdatedAt)}
-	for name, value := range s.Annotations {
-		out.Annotations = append(out.Annotations, model.Pair{Name: name, Value: value})
-	}
-	return out
-}
-
-// commentWithRule returns the comment of s, followed by its rule if it has one.
+// commentWithRule returns the comment of s, followed by its rule and its key if it has them.
 func commentWithRule(s *client.Silence) string {
-	if rule := silence.RuleText(toModelSilence(s)); rule != "" {
-		return strings.TrimSpace(s.Comment) + " (" + rule + ")"
+	text := strings.TrimSpace(s.Comment)
+	if rule := silence.RuleText(s.Model()); rule != "" {
+		text += " (" + rule + ")"
 	}
-	return strings.TrimSpace(s.Comment)
+	if key := s.Annotations[model.SilenceKey]; key != "" {
+		text += " (key " + key + ")"
+	}
+	return text
 }
 
 // silenceWindow is one entry in the output of `silence next`.
@@ -114,11 +108,11 @@ func newSilenceNextCmd(r *remote) *cobra.Command {
 func (con *console) upcomingWindows(all []client.Silence, perSilence int) []silenceWindow {
 	rows, now := []silenceWindow{}, con.now()
 	for _, s := range all {
-		next, err := silence.NextWindows(toModelSilence(&s), now, perSilence)
+		next, err := silence.NextWindows(s.Model(), now, perSilence)
 		if err != nil {
 			fmt.Fprintf(con.stderr, "Warning: silence %s: %v\n", s.ID, err)
 		}
-		if s.StartsAt.After(now) || toModelSilence(&s).Repeats() && s.EndsAt.After(now) {
+		if s.StartsAt.After(now) || s.Model().Repeats() && s.EndsAt.After(now) {
 			next = slices.Insert(next, 0, silence.Window{Start: s.StartsAt, End: s.EndsAt})
 		}
 		for _, w := range next[:min(len(next), perSilence)] {
@@ -144,7 +138,7 @@ func newSilenceSkipCmd(r *remote) *cobra.Command {
 		Long:  "End the active window, or skip the next one. Later windows are not affected. Matchers\nselect only recurring silences.\n\n" + silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, selectors []string) error {
 			return r.changeSilences(cmd, selectors, silenceChange{recurringOnly: true, write: r.rescheduleSilence, edit: func(s *client.Silence) error {
-				next, err := silence.Skip(*toModelSilence(s), r.con.now())
+				next, err := silence.Skip(*s.Model(), r.con.now())
 				if err != nil {
 					return err
 				}

@@ -7,8 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/match"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
 
@@ -20,7 +23,7 @@ If they select several, the command lists them and asks for confirmation.`
 // withSilenceArgs adds validation, completion and --yes to a command whose arguments select silences.
 func (r *remote) withSilenceArgs(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = argsBetween(1, -1, "at least one silence ID or matcher")
-	cmd.Flags().Bool("yes", false, "Do not prompt for confirmation if the matchers select several silences.")
+	cmd.Flags().Bool("yes", false, "Do not prompt for confirmation of the silences that the matchers select.")
 	cmd.ValidArgsFunction = r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
 		all, err := c.Silences(ctx, nil)
 		var out []string
@@ -38,10 +41,14 @@ func (r *remote) withSilenceArgs(cmd *cobra.Command) *cobra.Command {
 type silenceChange struct {
 	// recurringOnly makes matchers select only recurring silences.
 	recurringOnly bool
+	// confirmNarrower asks even for a single silence, if it has more matchers than those that select it.
+	confirmNarrower bool
 	// edit, if set, changes the local copy of a silence. It runs for all silences before the first
 	// write, so that its error leaves all of them unchanged.
 	edit  func(*client.Silence) error
 	write func(context.Context, *client.Client, *client.Silence) error
+	// writeAll, if set, replaces write.
+	writeAll func(context.Context, *client.Client, []client.Silence) error
 }
 
 // changeSilences applies a change to the selected silences. A selector is an ID, an ID prefix or a
@@ -53,7 +60,7 @@ func (r *remote) changeSilences(cmd *cobra.Command, selectors []string, change s
 		return err
 	}
 	if len(matchers) > 0 {
-		matched, err := r.confirmedSilences(cmd, expandMatchers(matchers), change.recurringOnly)
+		matched, err := r.confirmedSilences(cmd, expandMatchers(matchers), change)
 		if err != nil {
 			return err
 		}
@@ -61,7 +68,9 @@ func (r *remote) changeSilences(cmd *cobra.Command, selectors []string, change s
 	}
 	// Read the silences again, because they may have changed during the prompt.
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		selected, err := lookUpSilences(ctx, c, func(all []client.Silence) ([]client.Silence, error) { return findSilences(all, ids) })
+		selected, err := lookUpSilences(ctx, c, func(all []client.Silence) ([]client.Silence, error) {
+			return findSilences(all, ids, "`tocsin silence query`")
+		})
 		if err != nil {
 			return err
 		}
@@ -69,7 +78,7 @@ func (r *remote) changeSilences(cmd *cobra.Command, selectors []string, change s
 	})
 }
 
-// apply edits and writes the silences. The API writes one silence per request, so if a node rejects
+// apply edits and writes the silences. API v2 writes one silence per request, so if a node rejects
 // one, apply stops and reports which are unchanged.
 func (change silenceChange) apply(ctx context.Context, c *client.Client, silences []client.Silence) error {
 	ids := silenceIDs(silences)
@@ -77,6 +86,9 @@ func (change silenceChange) apply(ctx context.Context, c *client.Client, silence
 		if err := change.edit(&silences[i]); err != nil {
 			return fmt.Errorf("nothing was changed: silence %s: %w", ids[i], err)
 		}
+	}
+	if change.writeAll != nil {
+		return change.writeAll(ctx, c, silences)
 	}
 	for i := range silences {
 		switch err := change.write(ctx, c, &silences[i]); {
@@ -91,22 +103,41 @@ func (change silenceChange) apply(ctx context.Context, c *client.Client, silence
 
 // confirmedSilences returns the unexpired silences that contain the matchers. If there are several,
 // it asks for confirmation unless --yes is set.
-func (r *remote) confirmedSilences(cmd *cobra.Command, matchers []string, recurringOnly bool) (matched []client.Silence, err error) {
+func (r *remote) confirmedSilences(cmd *cobra.Command, matchers []string, change silenceChange) (matched []client.Silence, err error) {
+	isConfirmed, isNarrower := cmd.Flag("yes").Value.String() == "true", false
 	err = r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		matched, err = lookUpSilences(ctx, c, func([]client.Silence) ([]client.Silence, error) {
-			return matchSilences(ctx, c, matchers, recurringOnly)
+			return matchSilences(ctx, c, matchers, change.recurringOnly)
 		})
+		if err == nil && len(matched) == 1 && change.confirmNarrower && !isConfirmed {
+			isNarrower, err = r.hasOtherMatchers(ctx, c, &matched[0], matchers)
+		}
 		return err
 	})
-	if err != nil || len(matched) == 1 || cmd.Flag("yes").Value.String() == "true" {
+	switch {
+	case err != nil || isConfirmed || len(matched) == 1 && !isNarrower:
 		return matched, err
+	case isNarrower:
+		fmt.Fprintln(r.con.stderr, "The silence has more matchers than you gave, so it may be someone else's.")
 	}
 	return matched, r.con.confirmSeveral(len(matched), "silence", func(t *table) { r.con.writeSilenceRows(t, matched) })
 }
 
+// hasOtherMatchers reports whether s has a matcher that the caller's silence with the given ones would lack.
+func (r *remote) hasOtherMatchers(ctx context.Context, c *client.Client, s *client.Silence, given []string) (bool, error) {
+	given, err := r.withTeamMatchers(ctx, c, given)
+	if err != nil {
+		return false, err
+	}
+	parsed, err := match.Parse(given)
+	return slices.ContainsFunc(slices.Concat(s.Model().MatcherSets...), func(m model.Matcher) bool {
+		return !slices.ContainsFunc(parsed, func(p *labels.Matcher) bool { return match.ToModel(p) == m })
+	}), err
+}
+
 func matchSilences(ctx context.Context, c *client.Client, matchers []string, recurringOnly bool) ([]client.Silence, error) {
 	matched, err := c.Silences(ctx, matchers)
-	matched = slices.DeleteFunc(matched, func(s client.Silence) bool { return isExpired(&s) || recurringOnly && !toModelSilence(&s).Repeats() })
+	matched = slices.DeleteFunc(matched, func(s client.Silence) bool { return isExpired(&s) || recurringOnly && !s.Model().Repeats() })
 	if err != nil || len(matched) > 0 {
 		return matched, err
 	}
@@ -136,12 +167,13 @@ func lookUpSilences(ctx context.Context, c *client.Client, find func([]client.Si
 	return found, err
 }
 
-// findSilences returns the silences with the given IDs or ID prefixes, without duplicates.
-func findSilences(all []client.Silence, ids []string) ([]client.Silence, error) {
+// findSilences returns the silences with the given IDs or ID prefixes, without duplicates. listing is
+// the command that lists all, for errors.
+func findSilences(all []client.Silence, ids []string, listing string) ([]client.Silence, error) {
 	var found []client.Silence
 	var errs []error
 	for _, id := range ids {
-		s, err := findSilence(all, id)
+		s, err := findSilence(all, id, listing)
 		errs = append(errs, err)
 		if !slices.ContainsFunc(found, func(other client.Silence) bool { return other.ID == s.ID }) {
 			found = append(found, s)
@@ -152,7 +184,7 @@ func findSilences(all []client.Silence, ids []string) ([]client.Silence, error) 
 
 // findSilence returns the silence whose ID is selector, or else the only unexpired silence whose ID
 // starts with selector.
-func findSilence(all []client.Silence, selector string) (client.Silence, error) {
+func findSilence(all []client.Silence, selector, listing string) (client.Silence, error) {
 	var found []client.Silence
 	for _, s := range all {
 		if s.ID == selector {
@@ -169,7 +201,7 @@ func findSilence(all []client.Silence, selector string) (client.Silence, error) 
 		if strings.Trim(selector, "0123456789abcdef-") != "" {
 			return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: to select silences by alert name, write %s", selector, formatLabelArgs(map[string]string{"alertname": selector}))
 		}
-		return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: `tocsin silence query` lists the silences", selector)
+		return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: %s lists the silences", selector, listing)
 	default:
 		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s\nHint: use a longer prefix", len(found), selector, found[0].ID, found[1].ID)
 	}

@@ -2,7 +2,6 @@ package cli_test
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,6 +18,8 @@ const twoSilences = `[
   "startsAt":"2020-11-20T08:00:00.000Z","endsAt":"2020-11-20T09:00:00.000Z",
   "matchers":[{"name":"a","value":"b","isRegex":false}]}
 ]`
+
+const effectRoute = "GET /api/tocsin/v1/silences/abc/effect"
 
 func TestSilenceQuery(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"GET /api/v2/silences": {body: twoSilences}})
@@ -56,7 +57,7 @@ func TestSilenceStartWithoutOffset(t *testing.T) {
 		"--rrule FREQ=DAILY --zone Europe/Berlin": "2126-11-20T09:00:00+01:00",
 	} {
 		n := newFakeNode(t, map[string]response{
-			"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500}, "GET /api/v2/alerts": {body: "[]"},
+			"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500}, effectRoute: {body: "{}"},
 		})
 		got := n.run(append([]string{"silence", "add", "DiskFull", "-c", "x", "--start", "2126-11-20 09:00"}, strings.Fields(flags)...)...)
 		if got.code != 0 || !strings.Contains(n.requests[0].body, `"startsAt":"`+want+`"`) {
@@ -66,26 +67,23 @@ func TestSilenceStartWithoutOffset(t *testing.T) {
 }
 
 func TestSilenceAdd(t *testing.T) {
-	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/alerts": {body: twoAlerts}})
+	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, effectRoute: {body: `{"matched":2,"summary":"Slow (+1 rule)","quorum":true}`}})
 	n.responses["GET /api/v2/silence/abc"] = response{code: 500} // the command must still succeed
 	got := n.run("silence", "add", "DiskFull", "instance!~db.*", "-a", "ada", "-c", "new disk", "-d", "2d", "--annotation", "ticket=7",
 		"--start", "2126-11-20T08:00:00Z")
 	if got.code != 0 || got.out != "abc\n" || got.err != "Active from 2126-11-20 08:00:00 UTC until 2126-11-22 08:00:00 UTC. Matches 2 firing alerts.\n  Slow (+1 rule)\n" {
 		t.Fatalf("got %+v, want the ID, the active period and 2 matches", got)
 	}
-	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~%22db.%2A%22&inhibited=true&silenced=true&unprocessed=true"; n.requests[2].line != want {
-		t.Errorf("got request %s, want %s", n.requests[2].line, want)
-	}
 	assertJSON(t, n.requests[0].body, `{"matchers":[{"name":"alertname","value":"DiskFull","isRegex":false,"isEqual":true},
 		{"name":"instance","value":"db.*","isRegex":true,"isEqual":false}],"startsAt":"2126-11-20T08:00:00Z","endsAt":"2126-11-22T08:00:00Z",
 		"createdBy":"ada","comment":"new disk","annotations":{"ticket":"7"}}`)
 
 	before := time.Now().Add(-time.Second)
-	n.requests, n.responses["GET /api/v2/alerts"] = nil, response{body: "[]"}
+	n.requests, n.responses[effectRoute] = nil, response{body: "{}"}
 	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Warning: no firing alert matches. Check the labels") {
 		t.Fatalf("got %+v, want the ID and a warning that nothing matches", got)
 	}
-	n.responses["GET /api/v2/alerts"] = response{code: 500}
+	n.responses[effectRoute] = response{code: 500}
 	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Failed to count") {
 		t.Errorf("failing alert query: got %+v, want the ID and a warning", got)
 	}
@@ -195,7 +193,7 @@ func TestSilenceExpire(t *testing.T) {
 	}{
 		{activeID, ""},
 		{"1", ""},
-		{"alertname=DiskFull", ""},
+		{"alertname=DiskFull", "The silence has more matchers than you gave"},
 		{"2222", "no silence has the ID 2222\nHint: `tocsin silence query`"},
 		{"DiskFull", "Hint: to select silences by alert name, write alertname=DiskFull"},
 		{"", "2 silences have IDs that begin with"},
@@ -219,29 +217,6 @@ func TestSilenceExpire(t *testing.T) {
 	}
 }
 
-func TestSilenceImport(t *testing.T) {
-	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}})
-	file := filepath.Join(t.TempDir(), "silences.json")
-	if err := os.WriteFile(file, []byte(twoSilences), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	got := n.run("silence", "import", "-w", "1", file)
-	if got.code != 0 || got.out != "imported 2 silences\n" || len(n.requests) != 2 || !strings.Contains(n.requests[0].body, `"id":"11111111`) {
-		t.Errorf("got %+v, %+v; want 2 silences imported with their IDs", got, n.requests)
-	}
-	if got := n.run("silence", "import", "-w", "1", "--force", file); got.code != 0 || strings.Contains(n.requests[2].body, `"id"`) {
-		t.Errorf("got %+v, %+v; want a silence without an ID", got, n.requests[2])
-	}
-	if got := run("{", "silence", "import", "--address", n.URL); got.code != 1 || !strings.Contains(got.err, "couldn't unmarshal input data") {
-		t.Errorf("got %+v, want a parse error", got)
-	}
-	refusing := newFakeNode(t, map[string]response{"POST /api/v2/silences": {code: 400, body: `"invalid silence"`}})
-	got = run(twoSilences, "silence", "import", "-w", "1", "--address", refusing.URL)
-	if got.code != 1 || !strings.Contains(got.err, "couldn't import 2 out of 2 silences") {
-		t.Errorf("got %+v, want both imports to fail", got)
-	}
-}
-
 func TestSilenceRuleFlags(t *testing.T) {
 	n := newFakeNode(t, nil)
 	for flags, want := range map[string]string{
@@ -256,14 +231,13 @@ func TestSilenceRuleFlags(t *testing.T) {
 
 // The command reports the silence that the node stored, and warns of a broad one.
 func TestSilenceAddReports(t *testing.T) {
-	const critical = `{"labels":{"severity":"critical"}}`
 	n := newFakeNode(t, map[string]response{
 		"POST /api/v2/silences":   {body: `{"silenceID":"abc"}`},
-		"GET /api/v2/silence/abc": {body: `{"endsAt":"2126-11-20T09:00:00Z"}`},
-		"GET /api/v2/alerts":      {body: "[" + strings.Repeat(critical+",", 11) + "{}]"},
+		"GET /api/v2/silence/abc": {body: `{"id":"abc","endsAt":"2126-11-20T09:00:00Z"}`},
+		effectRoute:               {body: `{"matched":12,"critical":11,"total":12}`},
 	})
 	got := n.run("silence", "add", "job=~.+", "-c", "x")
-	for _, want := range []string{"Active until 2126-11-20 09:00:00", "matches 11 critical alerts", "nearly all alerts (12 of 12)"} {
+	for _, want := range []string{"Active until 2126-11-20 09:00:00", "matches 11 critical alerts", "nearly all alerts (12 of 12)", "there is no quorum"} {
 		if !strings.Contains(got.err, want) {
 			t.Errorf("got %q, want %q", got.err, want)
 		}
@@ -285,19 +259,22 @@ func TestSilenceMatchersSelectSeveral(t *testing.T) {
 		{"expire cluster=db", "", 1, 0, `cluster="db" instance="db7"  bob`},
 		{"extend cluster=db +1h", "no\n", 1, 0, "select 2 silences"},
 		{"update cluster=db -c x", "", 1, 0, "--yes"},
-		{"expire cluster=db", "yes\n", 0, 2, "select 2 silences"},
+		{"expire cluster=db", "yes\n", 0, 1, "select 2 silences"},
 		{"extend cluster=db +1h --yes", "", 0, 2, ""},
 		{"extend window win +1h", "", 0, 1, ""},
-		{"expire window other", "", 0, 2, ""},
+		{"expire window other", "", 0, 1, "To undo: tocsin silence update window --start 2126-11-19T22:00:00Z --end 2126-11-19T23:00:00Z"},
 		{"skip cluster=db", "", 0, 1, "Active from 2126-11-20 22:00:00"},
 		{"skip window other", "", 1, 0, "nothing was changed: silence other"},
 		{"update other window --end 2100-01-01T00:00:00Z", "", 2, 0, "nothing was changed: silence window"},
 	} {
 		n := newFakeNode(t, map[string]response{
 			"GET /api/v2/silences": {body: both}, "POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500},
-			"DELETE /api/v2/silence/window": {}, "DELETE /api/v2/silence/other": {},
+			batchRoute: {body: `{"outcomes":[{"silence":{"id":"window","startsAt":"2126-11-19T22:00:00Z","endsAt":"2126-11-19T23:00:00Z"}}]}`},
 		})
 		got := run(c.typed, strings.Fields("silence "+c.args+" --address "+n.URL)...)
+		if ids := strings.Join(n.lastBatch().ExpireIDs, " "); strings.HasPrefix(c.args, "expire") && c.writes > 0 && ids != "window other" {
+			t.Errorf("%s: expired %q, want both silences", c.args, ids)
+		}
 		if got.code != c.code || n.writes() != c.writes || !strings.Contains(got.err, c.stderr) {
 			t.Errorf("%s: got %+v and %d writes, want exit code %d, %d writes and %q", c.args, got, n.writes(), c.code, c.writes, c.stderr)
 		}
@@ -307,16 +284,16 @@ func TestSilenceMatchersSelectSeveral(t *testing.T) {
 // The node may restrict a new silence to a team, or move it to a later window.
 func TestSilenceAddExplainsStoredSilence(t *testing.T) {
 	token := filepath.Join(writeFiles(t, "token", "tocsin_x_y"), "token")
-	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/alerts": {body: "[]"}})
+	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, effectRoute: {body: `{"quorum":true}`}})
 	add := func(stored string) result {
 		n.requests, n.responses["GET /api/v2/silence/abc"] = nil, response{body: stored}
 		return n.run("silence", "add", "a=b", "-c", "x", "--end", "2126-11-20T12:00:00Z", "--token-file", token)
 	}
-	got := add(`{"matchers":[{"name":"a","value":"b"},{"name":"team","value":"db"}]}`)
-	if !strings.Contains(got.err, `your team: a="b" team="db"`) || !strings.Contains(n.requests[2].line, "filter=team%3D%22db%22") || !strings.Contains(n.requests[0].body, `"createdBy":""`) {
-		t.Errorf("team: got %+v after %+v, want no author, and the team's alerts counted", got, n.requests)
+	got := add(`{"id":"abc","matchers":[{"name":"a","value":"b"},{"name":"team","value":"db"}]}`)
+	if !strings.Contains(got.err, `your team: a="b" team="db"`) || !strings.Contains(n.requests[0].body, `"createdBy":""`) {
+		t.Errorf("team: got %+v after %+v, want no author, and the team's matchers", got, n.requests)
 	}
-	if got := add(`{"status":{"state":"pending"},"startsAt":"2126-11-20T08:00:00Z","endsAt":"2126-11-20T09:00:00Z"}`); got.code != 0 || strings.Contains(got.err, "Warning") {
+	if got := add(`{"id":"abc","status":{"state":"pending"},"startsAt":"2126-11-20T08:00:00Z","endsAt":"2126-11-20T09:00:00Z"}`); got.code != 0 || strings.Contains(got.err, "Warning") {
 		t.Errorf("future window: got %+v, want no warning", got)
 	}
 }

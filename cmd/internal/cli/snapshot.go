@@ -135,17 +135,28 @@ func (con *console) printSaved(s backup.Saved, k backup.Key) error {
 
 func newSnapshotInspectCmd(r *remote) *cobra.Command {
 	var key keyFlags
+	var silences bool
 	cmd := &cobra.Command{
-		Use:   "inspect FILE",
-		Short: "Verify a backup offline and show its contents",
-		Long:  "Verify a backup offline and show its contents. If FILE is -, read standard input.",
-		Args:  argsBetween(1, 1, "a file name"),
+		Use:     "inspect FILE [--silences [ID...]]",
+		Short:   "Verify a backup offline and show its contents",
+		Long:    "Verify a backup offline and show its contents. If FILE is -, read standard input.",
+		Example: "  tocsin snapshot inspect backup.tar.gz --silences 4cd8 -o json | tocsin silence import",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if silences && len(args) > 1 {
+				return nil
+			}
+			return argsBetween(1, 1, "a file name")(cmd, args)
+		},
 	}
 	key.register(cmd, false)
+	cmd.Flags().BoolVar(&silences, "silences", false, "List the silences whose time is not over, or only those with the given IDs.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		src, err := r.verifyBackup(args[0], &key)
 		if err != nil {
 			return err
+		}
+		if silences {
+			return r.con.printBackupSilences(src, args[1:])
 		}
 		return r.con.print(src.manifest, func(t *table) { writeManifestRows(t, &src.manifest) })
 	}

@@ -33,7 +33,7 @@ func TestTimeFlags(t *testing.T) {
 func TestRecurringSilenceStoresTheMachinesZone(t *testing.T) {
 	t.Setenv("TZ", "Asia/Tokyo")
 	n := newFakeNode(t, map[string]response{
-		"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500}, "GET /api/v2/alerts": {body: "[]"},
+		"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500}, effectRoute: {body: "{}"},
 	})
 	if got := n.run("silence", "add", "a=b", "-c", "x", "--every", "day 22:00"); got.code != 0 || !strings.Contains(n.requests[0].body, `"tocsin_zone":"Asia/Tokyo"`) {
 		t.Errorf("got %+v after %+v, want the zone's name in the request", got, n.requests)

@@ -51,10 +51,10 @@ func TestApplyReadsEncodings(t *testing.T) {
 func TestImportReadsEveryExport(t *testing.T) {
 	const export = "\uFEFF" + `[{"matchers":[{"name":"a","value":"b"}],"startsAt":"2090-01-01T00:00:00Z","endsAt":"2090-01-02T00:00:00Z"}]` + "\r\n"
 	for input, want := range map[string]int{export: 1, export + export: 2, export + "]": 0, "": 0} {
-		n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"s"}`}, "GET /api/v2/silences": {body: "[]"}})
-		got := run(input, "silence", "import", "--worker", "1", "--address", n.URL)
-		if n.writes() != want || (got.code == 0) != (want > 0) {
-			t.Errorf("%q: got %+v and %d silences, want %d", input, got, n.writes(), want)
+		n := newFakeNode(t, map[string]response{batchRoute: {body: "{}"}})
+		got := run(input, "silence", "import", "--address", n.URL)
+		if sent := len(n.lastBatch().Put); sent != want || (got.code == 0) != (want > 0) {
+			t.Errorf("%q: got %+v and %d silences, want %d", input, got, sent, want)
 		}
 	}
 }

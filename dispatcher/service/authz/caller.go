@@ -17,6 +17,8 @@ type Caller struct {
 	// Scope holds the caller's teams, if it has any. Such a caller may only affect the alerts of
 	// these teams; anything else fails with model.ErrPermissionDenied.
 	Scope config.Scope
+	// IsAdmin is set for an admin of the whole cluster, to whom the limits on silences don't apply.
+	IsAdmin bool
 }
 
 // ForeignAlertsError returns the error for alerts that none of the caller's teams owns.
@@ -77,6 +79,19 @@ func (c Caller) AuthorizeRotation(name string) (teams model.TeamSet, err error) 
 func (c Caller) MayOverride(name string) bool {
 	_, err := c.AuthorizeRotation(name)
 	return err == nil
+}
+
+// QualifyKey returns the full form of a silence's key, or of a prefix of keys. The keys of a team begin
+// with its name and a slash, so that teams can choose the same key, and can't reach each other's.
+func (c Caller) QualifyKey(key string) (string, error) {
+	switch {
+	case !c.Scope.IsRestricted(), slices.ContainsFunc(c.Scope, func(t *config.Team) bool { return t.Owns(key) }):
+		return key, nil
+	case len(c.Scope) > 1:
+		return "", c.Scope.Deny("the key must say which; begin it with the team's name and a slash")
+	default:
+		return c.Scope[0].Name + "/" + key, nil
+	}
 }
 
 // AuthorizeSilence checks that the caller may change s. For a caller with teams, every matcher set

@@ -23,6 +23,7 @@ import (
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/authz"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 )
 
@@ -70,6 +71,8 @@ func (s *Service) conclude(service, user string, a Answer, err error) Answer {
 	switch {
 	case errors.Is(err, model.ErrConflict):
 		a = handled // another node was faster
+	case errors.Is(err, silence.ErrInvalid):
+		a = Answer{Failed, "Not silenced: " + err.Error() + "."}
 	case err != nil:
 		s.opts.Logger.Warn("Failed to carry out button press", "service", service, "user", user, "err", err)
 		a = Answer{Failed, "Tocsin could not confirm this press. Press again, or use the web UI."}

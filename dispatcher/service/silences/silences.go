@@ -21,12 +21,15 @@ import (
 type Storage interface {
 	Silence(id string) (*model.Silence, bool)
 	Silences() iter.Seq[*model.Silence]
-	// WriteSilence applies a change, and returns once it is visible on this node (I14).
-	WriteSilence(ctx context.Context, actor model.Actor, change silence.Change) error
+	// WriteSilence applies changes, and returns once they are visible on this node (I14).
+	WriteSilence(ctx context.Context, actor model.Actor, changes ...silence.Change) error
 }
 
 // Service creates, changes and expires silences. It is safe for concurrent use.
 type Service struct {
+	// Limits returns the limits of the running configuration. Replace it only before the first call.
+	Limits func() silence.Limits
+
 	store    Storage
 	catchUp  func(context.Context) error
 	maxBytes int
@@ -36,7 +39,7 @@ type Service struct {
 // New returns a Service that rejects silences larger than maxBytes. If maxBytes is 0 or
 // less, there is no limit. catchUp waits until this node's state includes every acknowledged write.
 func New(store Storage, catchUp func(context.Context) error, maxBytes int, now func() time.Time) *Service {
-	return &Service{store: store, catchUp: catchUp, maxBytes: maxBytes, now: now}
+	return &Service{Limits: func() silence.Limits { return silence.Limits{} }, store: store, catchUp: catchUp, maxBytes: maxBytes, now: now}
 }
 
 // ErrTooLarge is returned for a silence that exceeds the size limit. The text is Alertmanager's.
@@ -60,8 +63,8 @@ func (s *Service) Current(ctx context.Context, id string) (*model.Silence, error
 	return nil, cmp.Or(staleErr, silence.ErrNotFound)
 }
 
-// Put creates a silence, or changes an existing one if the request has an ID. It returns the ID of
-// the resulting silence.
+// Put creates a silence, or changes an existing one if the request has its ID or its key. It returns
+// the ID of the resulting silence.
 //
 // singleSet indicates a client that supports only one matcher set per silence. If such a client
 // leaves the first set unchanged, Put keeps the other sets, so that the client does not remove them
@@ -80,53 +83,100 @@ func (s *Service) Update(ctx context.Context, caller authz.Caller, requested mod
 	return s.put(ctx, caller, requested, false, &seen, func() string { return newID })
 }
 
-// Create creates a silence with the given ID; requested.ID must be empty. With a quorum, it returns
-// model.ErrConflict if the ID is taken.
+// Create is like Put, but gives a new silence without a key the ID id. With a quorum, it returns
+// model.ErrConflict if that ID is taken.
 func (s *Service) Create(ctx context.Context, caller authz.Caller, id string, requested model.Silence) error {
 	_, err := s.put(ctx, caller, requested, false, nil, func() string { return id })
 	return err
 }
 
 func (s *Service) put(ctx context.Context, caller authz.Caller, requested model.Silence, singleSet bool, seen *model.Millis, newID func() string) (id string, err error) {
-	requested.CreatedBy = caller.Actor.Author(requested.CreatedBy)
-	err = retryOnConflict(func() (err error) {
+	err = retryOnConflict(maxAttempts, func() (err error) {
 		requested := requested
 		var existing *model.Silence
 		if requested.ID != "" {
 			if existing, err = s.Current(ctx, requested.ID); err != nil {
 				return err
 			}
+		} else if requested.Key() != "" {
+			_ = s.catchUp(ctx) // without a quorum, this node's copy must do
 		}
 		hasSeveralSets := existing != nil && len(existing.MatcherSets) > 1
 		if singleSet && hasSeveralSets && slices.Equal(existing.MatcherSets[0], requested.MatcherSets[0]) {
 			requested.MatcherSets = existing.MatcherSets
 		}
-		if err := caller.RestrictSilence(&requested); err != nil {
-			return err
-		}
-		if err := caller.AuthorizeSilence(existing); err != nil {
-			return err
-		}
 		if seen != nil && (existing == nil || existing.UpdatedAt != *seen) {
-			return ErrChanged
+			return cmp.Or(caller.AuthorizeSilence(existing), ErrChanged)
 		}
-		if n := encodedSize(&requested); s.maxBytes > 0 && n > s.maxBytes {
-			return fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, s.maxBytes)
-		}
-		change, err := silence.PlanChange(existing, requested, s.now(), newID)
+		change, old, err := s.plan(caller, existing, requested, newID)
 		if err != nil {
 			return err
 		}
 		id = change.ID
-		return s.store.WriteSilence(ctx, caller.ActorFor(caller.TeamsOf(existing, &requested)), change)
+		return s.store.WriteSilence(ctx, caller.ActorFor(caller.TeamsOf(existing, old, &change.Put)), change)
 	})
 	return id, err
+}
+
+// plan checks a request against the caller's teams and all limits. Every silence that a user creates or
+// edits passes through it. existing is the silence with the request's ID, or nil. plan returns the change,
+// and the silence that it overwrites or replaces, if any.
+func (s *Service) plan(caller authz.Caller, existing *model.Silence, requested model.Silence, newID func() string) (change silence.Change, old *model.Silence, err error) {
+	requested.CreatedBy = caller.Actor.Author(requested.CreatedBy)
+	if err := cmp.Or(caller.RestrictSilence(&requested), caller.AuthorizeSilence(existing)); err != nil {
+		return change, nil, err
+	}
+	if n := encodedSize(&requested); s.maxBytes > 0 && n > s.maxBytes {
+		return change, nil, fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, s.maxBytes)
+	}
+	key, err := keyOf(caller, existing, &requested)
+	if err != nil {
+		return change, nil, err
+	}
+	old, now := existing, s.now()
+	if key == "" {
+		change, err = silence.PlanChange(existing, requested, now, newID)
+	} else {
+		holder, _ := s.store.Silence(silence.KeyID(key))
+		if holder != nil && !holder.IsOver(model.MillisOf(now)) {
+			if err := caller.AuthorizeSilence(holder); err != nil {
+				return change, nil, err
+			}
+			old = holder
+		}
+		change, err = silence.PlanKeyed(key, holder, existing, requested, now)
+	}
+	if err == nil && !caller.IsAdmin {
+		err = s.Limits().Check(old, &change.Put, now)
+	}
+	return change, old, err
+}
+
+// keyOf returns the key that a request gives its silence, or "". An edit keeps the key of the existing
+// silence, which may be nil, because the client may not know about annotations.
+func keyOf(caller authz.Caller, existing, requested *model.Silence) (string, error) {
+	key := requested.Key()
+	if existing != nil && existing.ID == silence.KeyID(cmp.Or(key, existing.Key())) {
+		return existing.Key(), nil
+	}
+	if key == "" {
+		return "", nil
+	}
+	return qualifyKey(caller, key)
+}
+
+// qualifyKey returns the full form of a key that the caller has given.
+func qualifyKey(caller authz.Caller, key string) (string, error) {
+	if err := silence.ValidateKey(key); err != nil {
+		return "", err
+	}
+	return caller.QualifyKey(key)
 }
 
 // Expire ends a silence, or returns silence.ErrNotFound. It does nothing if the silence has already
 // expired. Without a quorum it can only end a silence that this node knows to be in effect.
 func (s *Service) Expire(ctx context.Context, caller authz.Caller, id string) error {
-	return retryOnConflict(func() error {
+	return retryOnConflict(maxAttempts, func() error {
 		staleErr := s.catchUp(ctx)
 		known, ok := s.store.Silence(id)
 		if !ok {
@@ -147,9 +197,9 @@ func (s *Service) Expire(ctx context.Context, caller authz.Caller, id string) er
 // silence.
 const maxAttempts = 4
 
-func retryOnConflict(attempt func() error) error {
+func retryOnConflict(attempts int, attempt func() error) error {
 	var err error
-	for range maxAttempts {
+	for range attempts {
 		if err = attempt(); !errors.Is(err, model.ErrConflict) {
 			return err
 		}

@@ -1,0 +1,233 @@
+package silences
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"tocsin/dispatcher/service/authz"
+	"tocsin/dispatcher/silence"
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+)
+
+// Batch is a request to change several silences.
+type Batch struct {
+	Put []Entry
+	// ExpireIDs must all exist. A key in ExpireKeys need not.
+	ExpireIDs, ExpireKeys []string
+	// Prune, if set, expires the silences whose key has this prefix, except for those in Put.
+	Prune  string
+	DryRun bool
+}
+
+// Entry is a silence to create or update. An unknown ID is ignored.
+type Entry struct {
+	// Source names the entry in errors, for example by its file and line.
+	Source  string
+	Silence model.Silence
+}
+
+// Outcome is what a batch does to one silence.
+type Outcome struct {
+	Action model.SilenceAction
+	// Silence is the new version, or the last one before an expiry.
+	Silence *model.Silence
+}
+
+const (
+	// maxBatchAttempts is high because many runs of a script may write one key at once. In each
+	// round, at least one of them succeeds.
+	maxBatchAttempts = 50
+	// maxProblems limits the entries that an error lists.
+	maxProblems = 10
+)
+
+// Apply carries out a batch. It writes nothing unless the caller may make all of the changes. The
+// outcomes start with one for each entry of b.Put.
+func (s *Service) Apply(ctx context.Context, caller authz.Caller, b Batch) (outcomes []Outcome, err error) {
+	// With the same IDs, a later attempt recognizes the silences that an earlier one has created.
+	newIDs := make([]string, len(b.Put))
+	for i := range newIDs {
+		newIDs[i] = uuid.NewString()
+	}
+	err = retryOnConflict(maxBatchAttempts, func() error {
+		p := batchPlan{Service: s, caller: caller, staleErr: s.catchUp(ctx), sources: make(map[string]string)}
+		p.at = model.MillisOf(s.now())
+		if err := p.add(b, newIDs); err != nil {
+			return err
+		}
+		outcomes = p.outcomes
+		if b.DryRun || len(p.changes) == 0 {
+			return nil
+		}
+		return s.store.WriteSilence(ctx, caller.ActorFor(caller.TeamsOf(p.affected...)), p.changes...)
+	})
+	return outcomes, err
+}
+
+// batchPlan collects the changes of one attempt.
+type batchPlan struct {
+	*Service
+	caller authz.Caller
+	at     model.Millis
+	// staleErr is set if this node may not know the latest changes.
+	staleErr error
+	// sources names the part of the batch that has decided about each silence, by ID.
+	sources  map[string]string
+	changes  []silence.Change
+	affected []*model.Silence
+	outcomes []Outcome
+}
+
+func (p *batchPlan) add(b Batch, newIDs []string) error {
+	var problems []error
+	for i, e := range b.Put {
+		if err := p.addEntry(e, newIDs[i]); err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", e.Source, err))
+		}
+	}
+	if more := len(problems) - maxProblems; more > 0 {
+		problems = append(problems[:maxProblems], fmt.Errorf("and %d more", more))
+	}
+	if len(problems) > 0 {
+		return errors.Join(problems...)
+	}
+	for _, id := range b.ExpireIDs {
+		known, ok := p.store.Silence(id)
+		if !ok {
+			return cmp.Or(p.staleErr, fmt.Errorf("%w: %.50q", silence.ErrNotFound, id))
+		}
+		if err := p.expire(known); err != nil {
+			return err
+		}
+	}
+	for _, key := range b.ExpireKeys {
+		found, err := p.expireKeyed(key, func(a, b string) bool { return a == b })
+		if err != nil || !found && p.staleErr != nil {
+			return cmp.Or(err, p.staleErr)
+		}
+	}
+	if b.Prune != "" {
+		_, err := p.expireKeyed(b.Prune, strings.HasPrefix)
+		return err
+	}
+	return nil
+}
+
+func (p *batchPlan) addEntry(e Entry, newID string) error {
+	if created, ok := p.store.Silence(newID); ok {
+		p.outcomes = append(p.outcomes, Outcome{model.SilenceCreated, created})
+		return nil
+	}
+	requested := e.Silence
+	existing, _ := p.store.Silence(requested.ID)
+	if existing == nil {
+		requested.ID = ""
+	}
+	key, err := keyOf(p.caller, existing, &requested)
+	if err != nil {
+		return err
+	}
+	if err := p.claim(e.Source, requested.ID, key); err != nil {
+		return err
+	}
+	switch err := silence.ValidateTimes(&requested, p.at.Time()); {
+	case requested.EndsAt <= 0:
+		return fmt.Errorf("%w: endsAt is missing", silence.ErrInvalid)
+	case requested.EndsAt < requested.StartsAt, err != nil && requested.EndsAt > p.at:
+		return fmt.Errorf("%w: endsAt must be after startsAt", silence.ErrInvalid)
+	case err != nil:
+		return p.addEnded(key, &requested)
+	}
+	change, old, err := p.plan(p.caller, existing, requested, func() string { return newID })
+	if errors.Is(err, silence.ErrNoWindow) {
+		return p.addEnded(key, &requested)
+	}
+	if err != nil {
+		return err
+	}
+	action := model.SilenceUpdated
+	switch {
+	case old == nil || old.IsOver(p.at):
+		action = model.SilenceCreated
+	case change.Expire == "" && fsm.SameSilence(old, &change.Put):
+		action = model.SilenceUnchanged
+	}
+	p.outcomes = append(p.outcomes, Outcome{action, &change.Put})
+	// Without a quorum, the write must also win over the changes that this node has missed.
+	if action != model.SilenceUnchanged || p.staleErr != nil {
+		p.changes, p.affected = append(p.changes, change), append(p.affected, existing, old, &change.Put)
+	}
+	return nil
+}
+
+// claim records that an entry decides about the silences with this ID and key, either of which may be
+// empty. It returns an error if another entry has done so.
+func (p *batchPlan) claim(source, id, key string) error {
+	names := map[string]string{id: "ID " + id}
+	if key != "" {
+		names[silence.KeyID(key)] = "key " + key
+	}
+	delete(names, "")
+	for id, name := range names {
+		if other, ok := p.sources[id]; ok {
+			return fmt.Errorf("%w: the %s also appears at %s; keep one of the two", silence.ErrInvalid, name, other)
+		}
+		p.sources[id] = source
+	}
+	return nil
+}
+
+// addEnded handles an entry whose time is over. That is no error, because a file stays in use while its
+// silences end. If the entry has a key, no silence with that key may remain.
+func (p *batchPlan) addEnded(key string, requested *model.Silence) error {
+	if holder, ok := p.store.Silence(silence.KeyID(key)); ok && !holder.IsOver(p.at) {
+		return p.expire(holder)
+	}
+	p.outcomes = append(p.outcomes, Outcome{model.SilenceSkipped, requested})
+	return nil
+}
+
+// expireKeyed expires the silences whose key matches the caller's text, unless the batch has decided
+// about them already. It reports whether this node knows any such silence, even an expired one.
+func (p *batchPlan) expireKeyed(text string, matches func(key, text string) bool) (found bool, err error) {
+	if text, err = qualifyKey(p.caller, text); err != nil {
+		return false, err
+	}
+	var selected []*model.Silence
+	for s := range p.store.Silences() {
+		if _, decided := p.sources[s.ID]; matches(s.Key(), text) {
+			found = true
+			if !decided && (!s.IsOver(p.at) || p.staleErr != nil) {
+				selected = append(selected, s)
+			}
+		}
+	}
+	slices.SortFunc(selected, func(a, b *model.Silence) int { return cmp.Compare(a.Key(), b.Key()) })
+	for _, s := range selected {
+		if err := p.expire(s); err != nil {
+			return found, err
+		}
+	}
+	return found, nil
+}
+
+func (p *batchPlan) expire(s *model.Silence) error {
+	if err := p.caller.AuthorizeSilence(s); err != nil {
+		return fmt.Errorf("silence %s: %w", s.ID, err)
+	}
+	p.sources[s.ID] = "an expiry"
+	if !s.IsOver(p.at) {
+		p.outcomes = append(p.outcomes, Outcome{model.SilenceEnded, s})
+	} else if p.staleErr == nil { // otherwise the silence may have been extended
+		return nil
+	}
+	p.changes, p.affected = append(p.changes, silence.Change{ID: s.ID, Expire: s.ID, At: p.at}), append(p.affected, s)
+	return nil
+}
