@@ -196,6 +196,12 @@ func (f *fakes) SendTest(context.Context, model.Actor, dispatcher.TestRequest) (
 	return nil, nil
 }
 
+func (f *fakes) ReloadFailed() bool { return false }
+
+func (f *fakes) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVersion) (plan.Plan, error) {
+	return f.Plan(ctx, v)
+}
+
 func (f *fakes) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"path/filepath"
 	"reflect"
 	"slices"
 
@@ -77,6 +78,19 @@ func (c *Config) probeDependencies() (all []Defect) {
 		all = append(all, d.probe()...)
 	}
 	return all
+}
+
+// RelativeFiles returns a warning for each path that is relative to the working directory; see setDirectory.
+func (c *Config) RelativeFiles() (all Problems) {
+	for _, d := range c.dependencies {
+		for path, at := range d.files {
+			if !filepath.IsAbs(path) {
+				at.Message = d.redact(path + " is relative to the working directory of each node, not to this file, so this check may look in the wrong place; write an absolute path")
+				all = append(all, at)
+			}
+		}
+	}
+	return sortProblems(all, MainFile)
 }
 
 // SecretSums reads the secrets and certificates of each integration that has such files, and returns a

@@ -32,7 +32,11 @@ func Removed(from, to *model.ConfigVersion) ([]string, error) {
 	var all []string
 	files := []string{MainFile, ExtensionsFile}
 	for _, f := range from.Teams {
-		files = append(files, TeamFile(f.Name))
+		if _, kept := after[TeamFile(f.Name)]; kept {
+			files = append(files, TeamFile(f.Name))
+		} else {
+			all = append(all, TeamFile(f.Name))
+		}
 	}
 	for _, name := range files {
 		if before[name] == after[name] {

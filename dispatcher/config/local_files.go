@@ -63,18 +63,32 @@ func localFiles(c any, dir string) []File {
 // namedFiles returns the file paths in c, each mapped to the YAML key under which it appears.
 func namedFiles(c any) map[string]string {
 	keys := make(map[string]string)
-	eachString(reflect.ValueOf(c), "", func(key, text string) {
-		if text != "" && namesFile(key) {
-			keys[text] = key
+	eachString(reflect.ValueOf(c), "", func(key string, text reflect.Value) {
+		if text.Len() > 0 && namesFile(key) {
+			keys[text.String()] = key
 		}
 	})
 	return keys
 }
 
+// replaceFiles changes the file paths in c, which must be reached through pointers; see Options.ReplaceFile.
+func replaceFiles(c any, replace func(key, path string) string) {
+	eachString(reflect.ValueOf(c), "", func(key string, text reflect.Value) {
+		if text.Len() > 0 && namesFile(key) {
+			text.SetString(replace(key, text.String()))
+		}
+	})
+}
+
 func namesFile(key string) bool { return strings.HasSuffix(key, "_file") || key == "files" }
 
+// eachText visits the strings in v.
+func eachText(v any, visit func(text string)) {
+	eachString(reflect.ValueOf(v), "", func(_ string, text reflect.Value) { visit(text.String()) })
+}
+
 // eachString visits the strings in v, each with its YAML key. It skips fields that are not set.
-func eachString(v reflect.Value, key string, visit func(key, text string)) {
+func eachString(v reflect.Value, key string, visit func(key string, text reflect.Value)) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		if !v.IsNil() {
@@ -99,7 +113,7 @@ func eachString(v reflect.Value, key string, visit func(key, text string)) {
 			eachString(it.Value(), "", visit)
 		}
 	case reflect.String:
-		visit(key, v.String())
+		visit(key, v)
 	}
 }
 

@@ -25,7 +25,8 @@ type RouteTest struct {
 
 // TestAlert is an alert of a RouteTest.
 type TestAlert struct {
-	Labels map[string]string `yaml:"labels"`
+	Labels      map[string]string `yaml:"labels"`
+	Annotations map[string]string `yaml:"annotations"`
 	// Notifies holds the expected receivers, sorted and distinct. It is nil if the test expects
 	// nothing of the alert, and empty if the alert must notify no one.
 	Notifies []string `yaml:"notifies"`
@@ -90,7 +91,7 @@ func (r *extensionsReader) routeTest(c *Config, n *yaml.Node) RouteTest {
 
 func (r *extensionsReader) testAlert(c *Config, n *yaml.Node) TestAlert {
 	r.required(n, "labels", "{alertname: DiskFull}")
-	a := TestAlert{Labels: r.labels(n), Line: n.Line, Column: n.Column}
+	a := TestAlert{Labels: r.labels(n), Annotations: valueOf[map[string]string](r.optional(n, "annotations")), Line: n.Line, Column: n.Column}
 	list := lookup(n, "notifies")
 	if list == nil {
 		return a
@@ -104,7 +105,7 @@ func (r *extensionsReader) testAlert(c *Config, n *yaml.Node) TestAlert {
 			for _, known := range c.ReceiverNames {
 				names = append(names, known.Name)
 			}
-			r.w.report(e, "there is no receiver %q%s", e.Value, cmp.Or(DidYouMean(e.Value, names), "; the receivers of a team's file are named TEAM/NAME, and need --team"))
+			r.w.report(e, "there is no receiver %q%s", e.Value, cmp.Or(DidYouMean(e.Value, names), "; the receivers of a team's file are named TEAM/NAME, and need the directory or --team"))
 		}
 		a.Notifies = append(a.Notifies, e.Value)
 	}

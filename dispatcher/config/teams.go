@@ -76,7 +76,7 @@ func (ts Teams) SkippedFiles() []string {
 }
 
 // TeamFile returns the name of a team's file in problems and diffs.
-func TeamFile(team string) string { return "teams/" + team + ".yml" }
+func TeamFile(team string) string { return TeamsDir + "/" + team + ".yml" }
 
 // readTeams reads the teams section of tocsin.yml.
 func (r *extensionsReader) readTeams(root *yaml.Node) Teams {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	htmltemplate "html/template"
 	"path"
-	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -306,7 +305,7 @@ func (t *templates) reachable(configuration any) map[string]bool {
 		}
 	}
 	seen := make(map[string]bool)
-	eachString(reflect.ValueOf(configuration), "", func(_, text string) {
+	eachText(configuration, func(text string) {
 		if seen[text] || !strings.Contains(text, "{{") {
 			return
 		}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"text/template/parse"
@@ -95,7 +94,7 @@ func (t *templates) findSummaryUsers() {
 // UsesSummary implements render.Templates. It searches the texts instead of parsing them, because a
 // false positive only wastes a summary.
 func (t *templates) UsesSummary(conf any) (uses bool) {
-	eachString(reflect.ValueOf(conf), "", func(_, text string) {
+	eachText(conf, func(text string) {
 		if uses || !strings.Contains(text, "{{") {
 			return
 		}

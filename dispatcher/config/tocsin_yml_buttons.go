@@ -1,7 +1,6 @@
 package config
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -108,7 +107,7 @@ func (c *checker) warnMissingAckLinks(files []model.ConfigFile) {
 
 // usesAckLink reports whether a text of the receiver, or a template that it calls, names the Ack link.
 func (t *templates) usesAckLink(r *amconfig.Receiver) (uses bool) {
-	eachString(reflect.ValueOf(r), "", func(_, text string) { uses = uses || notify.MentionsAckLink(text) })
+	eachText(r, func(text string) { uses = uses || notify.MentionsAckLink(text) })
 	for name := range t.reachable(r) {
 		if d := t.text.Lookup(name); d != nil && d.Tree != nil && notify.MentionsAckLink(d.Root.String()) {
 			return true

@@ -17,6 +17,8 @@ type Policy struct {
 	// because Alertmanager lets anyone create silences. On other routes, they can at most read, and
 	// post alerts and heartbeats.
 	OpenToAnonymous bool
+	// ClosedToAnonymous requires credentials on a route for viewers.
+	ClosedToAnonymous bool
 	// OpenToLocal admits a pod's sidecar, whatever the role of anonymous callers. A proxy in the pod
 	// can make strangers look local, so the route must be harmless.
 	OpenToLocal bool
@@ -40,6 +42,9 @@ func (p Policy) RequiredRole() Role {
 
 // effectiveRole returns the role that a caller with the given role has on this route.
 func (p Policy) effectiveRole(role Role, anonymous bool) Role {
+	if anonymous && p.ClosedToAnonymous {
+		return None
+	}
 	keepsRole := !anonymous || p.OpenToAnonymous || p.RequiredRole() == Ingest
 	if keepsRole {
 		return role

@@ -21,7 +21,9 @@ func (a *API) getConfig(c echo.Context) error {
 	if v == nil {
 		return errNoConfig
 	}
-	return a.writeVersion(c, v, a.svc.Versions.DifferingFile())
+	out := a.versionSummary(v)
+	out.DifferingFile, out.ReloadFailed = a.svc.Versions.DifferingFile(), a.svc.Versions.ReloadFailed()
+	return a.writeVersion(c, v, out)
 }
 
 func (a *API) getVersion(c echo.Context) error {
@@ -33,7 +35,7 @@ func (a *API) getVersion(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	return a.writeVersion(c, v, "")
+	return a.writeVersion(c, v, a.versionSummary(v))
 }
 
 func (a *API) version(rev uint64) (*model.ConfigVersion, error) {
@@ -47,13 +49,13 @@ func (a *API) version(rev uint64) (*model.ConfigVersion, error) {
 	return v, nil
 }
 
-func (a *API) writeVersion(c echo.Context, v *model.ConfigVersion, differingFile string) error {
+// writeVersion adds the files of v to its summary, and responds with the result.
+func (a *API) writeVersion(c echo.Context, v *model.ConfigVersion, out apitypes.ConfigVersion) error {
 	masked, err := a.svc.Versions.Masked(v)
 	if err != nil {
 		return err
 	}
-	out := a.versionSummary(v)
-	out.YAML, out.DifferingFile = masked, differingFile
+	out.YAML = masked
 	maskedFiles, err := config.MaskedFiles(access.VisibleVersion(c.Request().Context(), v))
 	if err != nil {
 		return err

@@ -27,7 +27,11 @@ func (a *API) planConfig(c echo.Context) error {
 	if err != nil {
 		return err
 	}
+	if !mayPlanFully(ctx, p.Team) {
+		return a.planForViewer(c, &p, active, v)
+	}
 	out := newPlan(active)
+	out.Hash = v.Hash()
 	out.Problems = a.svc.Versions.Check(ctx, v, sourceOf(&p))
 	if len(out.Problems) > 0 {
 		respond.JSON(c.Response(), http.StatusOK, out)

@@ -75,7 +75,7 @@ func (a *API) applyConfig(c echo.Context) error {
 	ctx := c.Request().Context()
 	v, changed, err := rollout.Submit(ctx, a.svc.Versions, access.Actor(ctx), change)
 	if base != 0 && errors.Is(err, model.ErrConflict) {
-		return a.conflictError(base)
+		return a.conflictError(base, p.Team)
 	}
 	if err != nil {
 		return err
@@ -110,21 +110,25 @@ func (a *API) changeEffects(ctx context.Context, from, to *model.ConfigVersion) 
 	return apitypes.ConfigEffects{Removed: removed, AccessWarnings: warnings}
 }
 
-// proposalWarnings returns the warnings for the main files of v. For a team's proposal it returns
-// those for the proposed file, because a team cannot change the others.
+// proposalWarnings returns the warnings for the main files of v, and for the teams' files in p. For a
+// team's proposal it returns only those for the proposed file, because a team cannot change the others.
 func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config.Problems {
 	if p.Team != "" {
 		return config.TeamWarnings(config.TeamFile(p.Team), []byte(p.YAML))
 	}
-	return config.Warnings(config.MainFile, v)
+	all := config.Warnings(config.MainFile, v)
+	for _, t := range p.Teams {
+		all = append(all, config.TeamWarnings(config.TeamFile(t.Name), []byte(t.Text))...)
+	}
+	return all
 }
 
 // maxConflictVersions limits the versions listed in a conflict response.
 const maxConflictVersions = 20
 
 // conflictError returns the error for a change based on an outdated version. The error lists the
-// versions that were applied after the base version.
-func (a *API) conflictError(base uint64) error {
+// versions that were applied after the base version. team is set if the change is to that team's file.
+func (a *API) conflictError(base uint64, team string) error {
 	versions, err := a.svc.Versions.History(maxConflictVersions)
 	if err != nil {
 		return err
@@ -134,6 +138,9 @@ func (a *API) conflictError(base uint64) error {
 		Error: fmt.Sprintf("version %d is active, not %d", active, base),
 		Hint:  fmt.Sprintf("review the changes with `tocsin config diff %d %d`, then base the change on version %d", base, active, active),
 	}}
+	if team != "" {
+		apiErr.body.Error += fmt.Sprintf(", and the file of team %s has changed since, or version %d is not in the history", team, base)
+	}
 	for _, v := range versions {
 		if v.Rev <= base {
 			break
@@ -163,7 +170,7 @@ func parseChange(p *apitypes.ConfigProposal) (rollout.Change, error) {
 	if err := validateProposal(p); err != nil {
 		return rollout.Change{}, err
 	}
-	return rollout.Change{Files: proposalFiles(p), FromRev: p.FromRev, ChangeAccess: p.ChangeAccess, Team: p.Team, Author: p.Author, Comment: p.Comment}, nil
+	return rollout.Change{Files: proposalFiles(p), Whole: p.Teams != nil, FromRev: p.FromRev, ChangeAccess: p.ChangeAccess, Team: p.Team, Author: p.Author, Comment: p.Comment}, nil
 }
 
 // sourceOf returns the source of the version that p proposes.
@@ -186,6 +193,9 @@ func proposalFiles(p *apitypes.ConfigProposal) *model.ConfigVersion {
 	for _, t := range p.Templates {
 		v.Templates = append(v.Templates, model.ConfigFile{Name: t.Name, Text: []byte(t.Text)})
 	}
+	for _, t := range p.Teams {
+		v.Teams = append(v.Teams, model.ConfigFile{Name: t.Name, Text: []byte(t.Text)})
+	}
 	slices.SortFunc(v.Templates, func(x, y model.ConfigFile) int { return strings.Compare(x.Name, y.Name) })
 	return v
 }
@@ -196,6 +206,8 @@ func validateProposal(p *apitypes.ConfigProposal) error {
 		return badRequest("from_rev excludes yaml, templates and tocsin", "set one or the other")
 	case p.Team != "" && (len(p.Templates) > 0 || p.Tocsin != nil):
 		return badRequest("team excludes templates and tocsin", "pass the team's file in yaml")
+	case p.Teams != nil && (p.Team != "" || p.YAML == ""):
+		return badRequest("teams needs the main file in yaml, and excludes team", "to change one team's file, set only team and yaml")
 	case p.FromRev == 0 && p.Team == "" && p.YAML == "" && (p.Tocsin == nil || len(p.Templates) > 0):
 		return badRequest("yaml is missing", "pass the configuration as a string, or set from_rev to restore an older version")
 	case len(p.Author) > maxCommentBytes || len(p.Comment) > maxCommentBytes:
@@ -205,6 +217,13 @@ func validateProposal(p *apitypes.ConfigProposal) error {
 		if t.Name == "" || strings.ContainsAny(t.Name, "\x00\n") {
 			return badRequest("a template has no name", "each template is an object with a name and a text")
 		}
+	}
+	listed := make(map[string]bool)
+	for _, t := range p.Teams {
+		if listed[t.Name] {
+			return badRequest(fmt.Sprintf("teams has two files for the team %q", t.Name), "")
+		}
+		listed[t.Name] = true
 	}
 	return nil
 }

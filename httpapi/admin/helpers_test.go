@@ -181,6 +181,12 @@ func (f *fakeServices) Plan(_ context.Context, v *model.ConfigVersion) (plan.Pla
 	return f.plan, f.err
 }
 
+func (f *fakeServices) ReloadFailed() bool { return false }
+
+func (f *fakeServices) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVersion) (plan.Plan, error) {
+	return f.Plan(ctx, v)
+}
+
 func (f *fakeServices) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
 	return f.objections
 }

@@ -47,7 +47,7 @@ func (a *API) Register(r *access.Router) {
 	r.Handle("GET /config/:rev", a.getVersion, viewer)
 	r.Handle("GET /config/export", a.exportConfig, admin) // the original files contain secrets
 	r.Handle("POST /config/check", a.checkConfig, access.Policy{Role: access.Operator, OpenToTeams: true, WithoutQuorum: true})
-	r.Handle("POST /config/plan", a.planConfig, access.Policy{Role: access.Operator, OpenToTeams: true})
+	r.Handle("POST /config/plan", a.planConfig, access.Policy{Role: access.Viewer, ClosedToAnonymous: true, OpenToTeams: true})
 	r.Handle("POST /config", a.applyConfig, access.Policy{Role: access.Admin, OpenToTeams: true})
 	r.Handle("PUT /config", a.applyConfig, access.Policy{Role: access.Admin, OpenToTeams: true})
 

@@ -20,6 +20,8 @@ type ConfigVersion struct {
 	// DifferingFile is set if the responding node's configuration file has a change that has not
 	// been applied. It holds the file's path. Only GET /config sets it.
 	DifferingFile string `json:"differing_file,omitempty"`
+	// ReloadFailed is set if the responding node's last reload has failed. Only GET /config sets it.
+	ReloadFailed bool `json:"reload_failed,omitempty"`
 	// YAML is the text of alertmanager.yml.
 	YAML      string `json:"yaml,omitempty"`
 	Templates []File `json:"templates,omitempty"`
@@ -84,10 +86,13 @@ type ConfigProposal struct {
 	YAML      string `json:"yaml,omitempty"`
 	Templates []File `json:"templates,omitempty"`
 	// Tocsin is the text of tocsin.yml. An empty string removes the file.
-	Tocsin  *string `json:"tocsin,omitempty"`
-	Author  string  `json:"author,omitempty"`
-	Comment string  `json:"comment,omitempty"`
-	// BaseRev, if not 0, is the version that must be active for the change to apply.
+	Tocsin *string `json:"tocsin,omitempty"`
+	// Teams, unless it is nil, holds the files of all teams. Each file's Name is the name of its team.
+	Teams   []File `json:"teams,omitzero"`
+	Author  string `json:"author,omitempty"`
+	Comment string `json:"comment,omitempty"`
+	// BaseRev, if not 0, is the version that must be active for the change to apply. With Team, only
+	// the team's file must be as in that version.
 	BaseRev uint64 `json:"base_rev,omitempty"`
 	// FromRev, if not 0, is an older version to apply instead of files.
 	FromRev uint64 `json:"from_rev,omitempty"`

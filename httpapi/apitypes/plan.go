@@ -10,6 +10,8 @@ import (
 type ConfigPlan struct {
 	// BaseRev is the active version.
 	BaseRev uint64 `json:"base_rev"`
+	// Hash is the one that the new version would have. Viewers don't get it.
+	Hash string `json:"hash,omitempty"`
 	// Changes is set if the proposal differs from the active version in more than formatting.
 	Changes bool `json:"changes"`
 	model.ConfigDiff

@@ -22,6 +22,8 @@ type Versions interface {
 	// DifferingFile returns the path of this node's configuration file if it has a change that has
 	// not been applied, and otherwise "".
 	DifferingFile() string
+	// ReloadFailed reports whether this node's last reload has failed.
+	ReloadFailed() bool
 	// MainFile returns the path of this node's main configuration file.
 	MainFile() string
 	// Export returns version rev with its secrets, or the active version if rev is 0, and records
@@ -35,10 +37,13 @@ type Versions interface {
 	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64, source model.ConfigSource) (uint64, error)
 }
 
-// Planner predicts the effects of activating a version that has passed Versions.Check.
+// Planner predicts the effects of activating a version.
 type Planner interface {
-	// Plan evaluates the version against the current alerts.
+	// Plan evaluates a version that has passed Versions.Check against the current alerts.
 	Plan(context.Context, *model.ConfigVersion) (plan.Plan, error)
+	// PlanWithKnownFiles checks and plans the version, and reads only files that the running one names.
+	// If the version is invalid, the error has type config.Problems.
+	PlanWithKnownFiles(context.Context, *model.ConfigVersion) (plan.Plan, error)
 	// Objections returns an error for each voter that cannot load the version.
 	Objections(context.Context, *model.ConfigVersion) []config.InvalidError
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -18,10 +19,11 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 	var team, extensions string
 	var allowMissing bool
 	cmd := &cobra.Command{
-		Use:   "check FILE...",
+		Use:   "check {DIRECTORY | FILE}...",
 		Short: "Validate configuration files offline",
 		Long: "Validate configuration files without contacting a node. A main file is checked\n" +
-			"together with its tocsin.yml, which is located as `tocsin server` does.\n\n" +
+			"together with its tocsin.yml, which is located as `tocsin server` does. A DIRECTORY\n" +
+			"from `tocsin config export` is checked together with the teams' files.\n\n" +
 			"Referenced files (url_file, password_file, ca_file, templates) are read on this\n" +
 			"machine as the current user. If they exist only on the nodes, as in a CI job, pass\n" +
 			"--allow-missing-files. An unreadable file is then a warning (\"missing_files\" with\n" +
@@ -29,7 +31,7 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 			"Settings that are valid but cannot work are also warnings (\"warnings\"): undeliverable\n" +
 			"email addresses, unexpanded placeholders such as ${NAME}, a second YAML document,\n" +
 			"and references to missing templates that no receiver uses.",
-		Args: argsBetween(1, -1, "at least one configuration file"),
+		Args: argsBetween(1, -1, "at least one directory or configuration file"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			config.UseDefaultMatcherSyntax()
 			failed := 0
@@ -37,7 +39,7 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 				return r.checkConfigFile(config.Paths{Main: file, Extensions: extensions}, allowMissing)
 			}
 			if team != "" {
-				check = r.checkTeamFile
+				check = func(path string) error { return r.checkTeamFile(teamFilePath(team, path)) }
 			}
 			for _, file := range args {
 				if err := check(file); err != nil {
@@ -81,34 +83,60 @@ func (r *remote) checkConfigFile(files config.Paths, allowMissing bool) error {
 	} else if ok {
 		return r.checkExtensionsFile(file, text, allowMissing)
 	}
-	v, err := files.BundleStorable()
+	local, err := readLocalConfig(files)
 	if err != nil {
 		return err
 	}
-	o := files.Options(config.Options{Elsewhere: true})
-	if err := files.Check(v, o).Err(); err != nil {
-		return err
-	}
-	loaded, err := config.Load(v, o)
+	loaded, missing, warnings, err := local.check()
 	if err != nil {
 		return err
 	}
-	missing := missingFiles(files, v, o)
+	relative := local.locate(loaded.RelativeFiles())
 	if len(missing) > 0 && !allowMissing {
+		r.con.printWarnings("warning: ", relative)
 		return fmt.Errorf("%w\nHint: if these files exist only on the nodes, pass --allow-missing-files", missing)
 	}
-	warnings := slices.DeleteFunc(files.Warnings(v), func(p config.Problem) bool { return slices.Contains(missing, p) })
-	warnings = append(warnings, misnamedExtensions(files)...)
+	warnings = slices.Concat(warnings, relative, misnamedExtensions(local.files))
+	if !isDirectory(file) {
+		warnings = append(warnings, unreadTeams(file, "checked", func([]model.ConfigFile) bool { return false })...)
+	}
+	file, v := local.files.Main, local.version
 	r.con.printWarnings("warning: on this machine: ", missing)
 	r.con.printWarnings("warning: ", warnings)
 	return r.con.print(checkSummary(file, v, loaded, missing, warnings), func(t *table) {
 		t.row(fmt.Sprintf("%s: valid: %s, %s, %s", file,
 			wording.Count(len(loaded.ReceiverNames), "receiver"), wording.Count(len(loaded.InhibitRules), "inhibit rule"), wording.Count(len(v.Templates), "template")))
 		if e := &loaded.Extensions; v.Tocsin != nil {
-			t.row(fmt.Sprintf("%s: valid: %s, %s, %s, %s", files.ExtensionsPath(),
+			t.row(fmt.Sprintf("%s: valid: %s, %s, %s, %s", local.files.ExtensionsPath(),
 				wording.Count(len(e.Receivers), "receiver"), wording.Count(len(e.Heartbeats), "heartbeat"), wording.Count(len(e.Pings), "ping"), wording.Count(len(e.Teams), "team")))
 		}
+		for _, f := range v.Teams {
+			t.row(local.teams.path(config.TeamFile(f.Name)) + ": valid")
+		}
 	})
+}
+
+// check compiles the configuration. missing has a problem for each referenced file, such as a
+// password_file, that cannot be read on this machine. The error lists the other problems.
+func (c *localConfig) check() (loaded *config.Config, missing, warnings config.Problems, err error) {
+	// Most configurations pass the strictest check, and are parsed only once.
+	o := c.files.Options(config.Options{NeedFiles: true})
+	e := config.Examine(context.Background(), config.MainFile, c.version, o)
+	if missing = c.locate(e.Problems); len(missing) > 0 {
+		o.NeedFiles, o.Elsewhere = false, true
+		e = config.Examine(context.Background(), config.MainFile, c.version, o)
+	}
+	if len(e.Problems) > 0 {
+		return nil, nil, nil, c.locate(e.Problems)
+	}
+	if loaded, err = e.Load(o); err != nil {
+		return nil, nil, nil, err
+	}
+	warnings = e.Warnings()
+	for _, f := range c.version.Teams {
+		warnings = append(warnings, config.TeamWarnings(config.TeamFile(f.Name), f.Text)...)
+	}
+	return loaded, missing, slices.DeleteFunc(c.locate(warnings), func(p config.Problem) bool { return slices.Contains(missing, p) }), nil
 }
 
 // misnamedExtensions returns a warning if there is a tocsin.yaml where Tocsin looks for tocsin.yml.
@@ -172,13 +200,6 @@ func (con *console) printProblemsJSON(file string, err error) error {
 		out.Problems = config.Problems{{File: file, Message: err.Error()}}
 	}
 	return printJSON(con.stdout, out)
-}
-
-// missingFiles returns a problem for each referenced file, such as a password_file, that cannot be
-// read on this machine. The configuration must otherwise be valid.
-func missingFiles(files config.Paths, v *model.ConfigVersion, o config.Options) config.Problems {
-	o.NeedFiles, o.Elsewhere = true, false
-	return files.Check(v, o)
 }
 
 func checkSummary(file string, v *model.ConfigVersion, c *config.Config, missing, warnings config.Problems) any {

@@ -54,7 +54,7 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 				if active.DifferingFile != "" && active.Rev == files.Rev {
 					fmt.Fprintf(r.con.stderr, "Warning: %s on the responding node differs from version %d.\n", active.DifferingFile, active.Rev)
 				}
-				return r.con.printExport(files.Rev, result, onNode && active.Rev == files.Rev && active.DifferingFile == "")
+				return r.con.printExport(files.Rev, result, onNode && active.ReloadFailed && active.Rev == files.Rev && active.DifferingFile == "")
 			})
 		},
 	}
@@ -80,8 +80,8 @@ func exportedVersion(files apitypes.ConfigFiles) *model.ConfigVersion {
 	return &model.ConfigVersion{YAML: files.Main, Templates: convert(files.Templates), Tocsin: files.Tocsin, Teams: convert(files.Teams)}
 }
 
-// printExport prints the result. nodeIsCurrent means that the export has given the node the active files.
-func (con *console) printExport(rev uint64, result configdir.Result, nodeIsCurrent bool) error {
+// printExport prints the result. needsReload means that the export has replaced files whose reload has failed.
+func (con *console) printExport(rev uint64, result configdir.Result, needsReload bool) error {
 	out := struct {
 		Rev uint64 `json:"rev"`
 		configdir.Result
@@ -103,8 +103,8 @@ func (con *console) printExport(rev uint64, result configdir.Result, nodeIsCurre
 			con.printf("%s stands in for %s.\n", f.Path, f.CopyOf)
 		}
 	}
-	if nodeIsCurrent {
-		con.printf("Hint: if this node's last reload failed, run `tocsin config reload` to end the alert AlertmanagerFailedReload.\n")
+	if needsReload {
+		con.printf("Hint: this node's last reload failed. Run `tocsin config reload` to end the alert AlertmanagerFailedReload.\n")
 	}
 	return nil
 }

@@ -22,18 +22,20 @@ var errInvalidPlan = errors.New("this configuration cannot be applied")
 func newConfigPlanCmd(r *remote) *cobra.Command {
 	var p apitypes.ConfigProposal
 	cmd := &cobra.Command{
-		Use:   "plan [FILE [tocsin.yml]]",
+		Use:   "plan [DIRECTORY | FILE [tocsin.yml]]",
 		Short: "Preview the effect of a configuration on firing alerts",
 		Long: "Preview a configuration without applying it. The plan shows the diff, the alerts that\n" +
 			"would be routed differently, the notifications that would be sent, the receivers that\n" +
 			"would miss a resolved notification, and whether all nodes can load the configuration.\n" +
 			"It also routes the ended alerts of the last 24 hours that the node remembers.\n" +
-			"Use --from-rev to preview a rollback.\n\n" +
+			"The arguments are those of `tocsin config apply`. Use --from-rev to preview a rollback.\n\n" +
+			"A viewer's token is enough for a directory or a team's file. Such a plan doesn't check\n" +
+			"the nodes' files or say which secrets differ, and counts a changed comment as a change.\n\n" +
 			"Exit codes: 0 if nothing would change, 2 if something would, 1 on error.",
-		Args: argsBetween(0, 2, "a configuration file, tocsin.yml or both"),
+		Args: argsBetween(0, 2, "a directory, or a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (len(args) > 0) == (p.FromRev != 0) {
-				return usageErrorf("specify either a configuration file or --from-rev")
+				return usageErrorf("specify either a directory, a configuration file or --from-rev")
 			}
 			paths, err := readProposal(&p, args)
 			if err != nil {
@@ -54,11 +56,12 @@ func (r *remote) planConfig(cmd *cobra.Command, p apitypes.ConfigProposal, paths
 		defer done()
 		var err error
 		result, err = c.PlanConfig(ctx, p)
-		return err
+		return explainOldNode(err)
 	})
 	if err != nil {
 		return err
 	}
+	result.FileWarnings = append(result.FileWarnings, unappliedTeams(&p, paths, result.Hash)...)
 	if r.con.output == formatJSON {
 		if err := printJSON(r.con.stdout, result); err != nil {
 			return err

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,26 +24,34 @@ import (
 func newConfigTestCmd(r *remote) *cobra.Command {
 	var team string
 	var files config.Paths
+	var showMessages bool
 	cmd := &cobra.Command{
-		Use:   "test FILE TESTS...",
-		Short: "Run routing tests against a configuration file offline",
-		Long: "Check that the alerts in each TESTS file notify the expected receivers. No node is\n" +
-			"contacted. FILE is loaded together with its tocsin.yml. With --team, FILE is the team's\n" +
+		Use:   "test {DIRECTORY | FILE} TESTS...",
+		Short: "Run routing tests and render their messages offline",
+		Long: "Check that the alerts in each TESTS file notify the expected receivers, and that their\n" +
+			"messages render. No node is contacted. A DIRECTORY from `tocsin config export` is loaded\n" +
+			"with the teams' files, and a FILE only with its tocsin.yml. With --team, FILE is the team's\n" +
 			"file, and is tested as part of the main file. For the format, see `tocsin help config-tests`.\n\n" +
 			"The exit code is 1 if a test fails or a file is invalid.",
-		Example: "  tocsin config test alertmanager.yml routes.test.yml\n  tocsin config test --team db db.yml db.test.yml",
-		Args:    argsBetween(2, -1, "a configuration file and at least one file of tests"),
-		RunE: func(_ *cobra.Command, args []string) error {
+		Example: "  tocsin config test . routes.test.yml --show-messages\n  tocsin config test --team db db.yml db.test.yml",
+		Args:    argsBetween(2, -1, "a directory or a configuration file, and at least one file of tests"),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if team == "" && files.Main != "" {
 				return usageErrorf("--config.file needs --team; without it, the first argument is the main file")
 			}
-			c, err := loadForTests(files, team, args[0])
+			secrets, err := newStandInSecrets()
+			if err != nil {
+				return err
+			}
+			defer secrets.remove()
+			c, err := loadForTests(files, team, args[0], secrets)
 			if err != nil {
 				return errors.Join(err, r.con.printProblemsJSON(args[0], err))
 			}
-			report := routeTestReport{Failures: config.Problems{}}
+			report := routeTestReport{Failures: config.Problems{}, showsMessages: showMessages}
+			hasTeam := func(name string) bool { return name == team || team == "" && isDirectory(args[0]) }
 			for _, file := range args[1:] {
-				if err := report.run(c, team, file); err != nil {
+				if err := report.run(cmd.Context(), c, file, hasTeam); err != nil {
 					return errors.Join(err, r.con.printProblemsJSON(file, err))
 				}
 			}
@@ -49,41 +59,42 @@ func newConfigTestCmd(r *remote) *cobra.Command {
 		},
 	}
 	addTeamFlag(cmd, &team)
+	cmd.Flags().BoolVar(&showMessages, "show-messages", false, "Print the requests and emails, with secrets masked.")
 	cmd.Flags().StringVar(&files.Main, "config.file", "", "Main file for --team. The default is alertmanager.yml in the directory of the team's file.")
 	cmd.Flags().StringVar(&files.Extensions, "config.extensions-file", "", "Path of tocsin.yml, if it is not in its default location.")
 	return cmd
 }
 
-// loadForTests compiles the main file, or a team's file as part of the main file. The files that
-// they refer to, such as password files, need not exist.
-func loadForTests(files config.Paths, team, file string) (*config.Config, error) {
+// loadForTests compiles a directory, a main file, or a team's file as part of the main file. The files
+// that they refer to, such as password files, need not exist.
+func loadForTests(files config.Paths, team, path string, secrets standInSecrets) (*config.Config, error) {
 	config.UseDefaultMatcherSyntax()
-	var teams []model.ConfigFile
-	if team == "" {
-		files.Main = file
+	isTeamFile := team != "" && !isDirectory(path)
+	if isTeamFile {
+		files.Main = cmp.Or(files.Main, filepath.Join(filepath.Dir(path), config.MainFile))
 	} else {
-		text, err := config.ReadFile(file)
-		if err != nil {
-			return nil, fmt.Errorf("read team file: %w", err)
-		}
-		teams = []model.ConfigFile{{Name: team, Text: text}}
-		files.Main = cmp.Or(files.Main, filepath.Join(filepath.Dir(file), config.MainFile))
+		files.Main = path
 	}
-	v, err := files.BundleStorable()
-	if team != "" && errors.Is(err, os.ErrNotExist) {
+	local, err := readLocalConfig(files)
+	if isTeamFile && errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w\nHint: a team's file is tested as part of the main file; pass that with --config.file", err)
 	} else if err != nil {
 		return nil, err
 	}
-	v.Teams = teams
-	o := files.Options(config.Options{Elsewhere: true, Purpose: config.ForStart})
-	if problems := files.Check(v, o); len(problems) > 0 {
-		for i := range problems {
-			problems[i].File = sourcePaths{config.TeamFile(team): file}.path(problems[i].File)
+	if team != "" {
+		file := teamFilePath(team, path)
+		text, err := config.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("read team file: %w", err)
 		}
-		return nil, problems
+		local.version.Teams, local.teams = []model.ConfigFile{{Name: team, Text: text}}, sourcePaths{config.TeamFile(team): file}
 	}
-	return config.Load(v, o)
+	o := local.files.Options(config.Options{
+		Elsewhere: true, Purpose: config.ForStart, ReplaceFile: secrets.replace, ExternalURL: &url.URL{Scheme: "https", Host: "tocsin.example.com"},
+	})
+	e := config.Examine(context.Background(), config.MainFile, local.version, o)
+	e.Problems = local.locate(e.Problems)
+	return e.Load(o)
 }
 
 // routeTestReport is the JSON output of `tocsin config test`. A test can have several failures.
@@ -92,10 +103,13 @@ type routeTestReport struct {
 	Failed   int             `json:"failed"`
 	Failures config.Problems `json:"failures"`
 	Warnings config.Problems `json:"warnings,omitempty"`
+	// Messages is empty unless showsMessages is set.
+	Messages      []testMessage `json:"messages,omitempty"`
+	showsMessages bool
 }
 
-// run adds the results of the tests in file. c includes the file of the named team, if any.
-func (report *routeTestReport) run(c *config.Config, team, file string) error {
+// run adds the results of the tests in file. hasTeam reports whether c has a team's file, if there is one.
+func (report *routeTestReport) run(ctx context.Context, c *config.Config, file string, hasTeam func(string) bool) error {
 	text, err := config.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("read tests: %w", err)
@@ -115,8 +129,8 @@ func (report *routeTestReport) run(c *config.Config, team, file string) error {
 				continue
 			}
 			p := config.Problem{File: file, Line: a.Line, Column: a.Column}
-			if owner := c.Extensions.Teams.Owner(alert.NewLabels(a.Labels)); owner != nil && owner.Name != team {
-				p.Message = fmt.Sprintf("if team %s has a file, a node routes this alert with it; test that with --team %[1]s", owner.Name)
+			if owner := c.Extensions.Teams.Owner(alert.NewLabels(a.Labels)); owner != nil && !hasTeam(owner.Name) {
+				p.Message = fmt.Sprintf("if team %s has a file, a node routes this alert with it; test the directory, or use --team %[1]s", owner.Name)
 				report.Warnings = append(report.Warnings, p)
 			}
 			var got []string
@@ -133,6 +147,9 @@ func (report *routeTestReport) run(c *config.Config, team, file string) error {
 					formatReceivers(got), formatReceivers(a.Notifies), formatDestinations(routed)) + memberHint(c, got, a.Notifies)
 				report.Failures = append(report.Failures, p)
 			}
+		}
+		for _, g := range testGroups(c, t, places) {
+			report.render(ctx, c, g, file, t.Name)
 		}
 		report.Tests++
 		if len(report.Failures) > failures {
@@ -160,6 +177,10 @@ func (con *console) printRouteTestReport(report *routeTestReport) error {
 		return err
 	}
 	con.printWarnings("warning: ", report.Warnings)
+	for _, m := range report.Messages {
+		con.printf("# %s: %s (%s), %s\n", m.Test, m.Receiver, m.Integration, m.Status)
+		con.printRequests(m.Requests)
+	}
 	for _, f := range report.Failures {
 		con.printf("%v\n", f)
 	}

@@ -133,15 +133,20 @@ func (con *console) printDryRun(results []apitypes.TestResult) {
 		case item.Warning != "":
 			con.printf("warning: %s\n\n", item.Warning)
 		}
-		for _, r := range item.Requests {
-			head, body, _ := strings.Cut(r, "\n\n")
-			if indented := new(bytes.Buffer); json.Indent(indented, []byte(body), "", "  ") == nil {
-				body = markupUnescaper.Replace(indented.String())
-			}
-			con.printf("%s\n\n%s\n\n", head, body)
-		}
+		con.printRequests(item.Requests)
 	}
 	con.printf("Nothing was sent.\n")
+}
+
+// printRequests prints the requests and emails of a dry run.
+func (con *console) printRequests(requests []string) {
+	for _, r := range requests {
+		head, body, _ := strings.Cut(r, "\n\n")
+		if indented := new(bytes.Buffer); json.Indent(indented, []byte(body), "", "  ") == nil {
+			body = markupUnescaper.Replace(indented.String())
+		}
+		con.printf("%s\n\n%s\n\n", head, body)
+	}
 }
 
 // markupUnescaper makes the HTML in a JSON text readable, without changing its value. The first pair

@@ -52,7 +52,7 @@ type entry struct {
 }
 
 // Write makes dir hold the files of v, with the main file under mainName. It creates dir if needed.
-// It also removes the files that a reload would add to v: a tocsin.yml, and further templates.
+// It also removes the files that a reload or an apply would add to v: a tocsin.yml, templates and teams' files.
 //
 // isNodeDir says that a node reads dir. The templates that it reads elsewhere are then updated where
 // they are, if that is safe; see mayUpdate. Otherwise they are copied to [config.OutsideDir].
@@ -126,6 +126,13 @@ func (w *writer) extraFiles(mainName string, v *model.ConfigVersion) ([]string, 
 	var names []string
 	if info, err := w.root.Stat(config.ExtensionsFile); err == nil && info.Size() > 0 {
 		names = append(names, config.ExtensionsFile)
+	}
+	teams, err := config.ReadTeams(w.dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range teams {
+		names = append(names, config.TeamFile(t.Name))
 	}
 	templates, err := config.TemplatePaths(filepath.Join(w.dir, mainName), v.YAML)
 	for _, file := range templates {

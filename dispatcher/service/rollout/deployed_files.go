@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -82,10 +83,12 @@ func (m *Manager) isTakenBack(ctx context.Context, active *model.ConfigVersion, 
 	return 1+len(others) == members && len(f.otherTexts(others)) == 0 && slices.ContainsFunc(others, hadCopy)
 }
 
-// cameFromReload reports whether a reload made the cluster's copy of f.
+// cameFromReload reports whether a reload or a start made the cluster's copy of f.
 func (m *Manager) cameFromReload(f localFile) bool {
 	v, retained, _ := m.Version(f.upstream.Rev) // if in doubt, the copy stays
-	return retained && (v.Comment == reloadComment(m.opts.Files.Main) || v.Comment == reloadComment(config.ExtensionsFile))
+	return retained && slices.ContainsFunc([]string{filepath.Base(m.opts.Files.Main), config.ExtensionsFile}, func(file string) bool {
+		return v.Comment == reloadComment+file || v.Comment == startComment+file
+	})
 }
 
 // overruledRecord is the replicated list of the texts that the cluster's copy of a file has overruled.

@@ -2,6 +2,8 @@ package rollout
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"time"
 
 	"tocsin/dispatcher"
@@ -50,7 +52,37 @@ func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	running := p.manager.Running()
+	return p.compute(next)
+}
+
+// PlanWithKnownFiles checks v, and is otherwise like Plan. It takes a file that the running version does
+// not name for missing, and accepts that, so the result tells nothing about the node's other files. If
+// v is invalid, the error has type config.Problems.
+func (p *Planner) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVersion) (plan.Plan, error) {
+	known := make(map[string]bool)
+	if running := p.manager.Running(); running != nil {
+		for _, f := range running.Files {
+			known[f.Path] = true
+		}
+	}
+	o := p.manager.checkOptions(config.ForApply)
+	o.NeedFiles = false
+	o.ReplaceFile = func(_, path string) string {
+		if known[path] {
+			return path
+		}
+		return filepath.Join(os.DevNull, "missing") // it cannot exist
+	}
+	// The result must never run, so it doesn't become the candidate.
+	next, err := config.Examine(ctx, proposedFile, v, o).Load(o)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	return p.compute(next)
+}
+
+func (p *Planner) compute(next *config.Config) (plan.Plan, error) {
+	opts, running := &p.manager.opts, p.manager.Running()
 	view := opts.Machine.View()
 	now := opts.Cluster.Now()
 	effects, err := plan.Compute(plan.Input{

@@ -102,18 +102,25 @@ func (m *Manager) reload(ctx context.Context, actor model.Actor, onDisk *model.C
 	}
 }
 
-// reloadComment returns the comment of a version that a reload of the file has made.
-func reloadComment(path string) string { return "reload of " + filepath.Base(path) }
+// These prefixes, and the name of the file, form the comment of a version from a node's own files.
+const (
+	reloadComment = "reload of "
+	startComment  = "start with "
+)
 
 // proposeEdits proposes a version with this node's edits as the successor of the active version,
 // and waits until this node runs it. onDisk holds the files that the new version was built from.
 // proposeEdits returns model.ErrConflict if another version has become active in the meantime.
 func (m *Manager) proposeEdits(ctx context.Context, actor model.Actor, active, next, onDisk *model.ConfigVersion) error {
 	next.Follow(active)
-	next.Comment = reloadComment(m.opts.Files.Main)
-	if next.MainRev != next.Rev {
-		next.Comment = reloadComment(config.ExtensionsFile)
+	prefix, file := reloadComment, filepath.Base(m.opts.Files.Main)
+	if isAtStart(ctx) {
+		prefix = startComment
 	}
+	if next.MainRev != next.Rev {
+		file = config.ExtensionsFile
+	}
+	next.Comment = prefix + file
 	rev, err := m.proposeFrom(ctx, actor, model.SourceEdit, command.PutConfig{Seed: active == nil, BaseRev: model.RevOf(active), Token: newToken(), Version: *next})
 	if errors.Is(err, model.ErrConflict) {
 		return err

@@ -33,6 +33,9 @@ type reloadFailure struct {
 	outdated bool
 }
 
+// ReloadFailed reports whether the last reload has failed.
+func (m *Manager) ReloadFailed() bool { return m.failure.Load() != nil }
+
 // FailedReload returns the last reload if it has failed, or else nil. It does not block.
 func (m *Manager) FailedReload() *FailedReload {
 	f := m.failure.Load()

@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
 // maxSubmitAttempts limits how often Submit rebuilds a change because another version was committed
 // first.
 const maxSubmitAttempts = 32
+
+var errOutdatedBase = model.Errorf(model.ErrConflict, "the change is based on an outdated version")
 
 // Versions is the part of [Manager] that a [Change] is applied to.
 type Versions interface {
@@ -24,28 +28,31 @@ type Versions interface {
 type Change struct {
 	// Files holds the new files, as for [model.ConfigVersion.Over]. It is ignored if FromRev is set.
 	Files *model.ConfigVersion
+	// Whole is set if Files comes from a directory. The file of a team that it lacks is then removed.
+	Whole bool
 	// FromRev, if not 0, is an earlier version whose files are restored. The teams' files stay.
 	FromRev uint64
 	// ChangeAccess allows version FromRev to have a different access block than the active version.
 	ChangeAccess bool
-	// Team, if set, restores only that team's file from version FromRev.
+	// Team is set if only that team's file changes.
 	Team string
-	// BaseRev, if not 0, is the version that must be active for the change to succeed.
+	// BaseRev, if not 0, is the version that must be active for the change to succeed. With Team, it is
+	// enough that the team's file is still as in that version.
 	BaseRev uint64
 	// Author is the name that the client gives. Author and Comment are optional.
 	Author, Comment string
 }
 
 // Submit applies c to the active version, and returns the resulting version once this node runs it.
-// If c changes nothing, it returns the active version and false.
+// If c changes nothing, it returns the active version and false, whatever its BaseRev, so that a retry succeeds.
 //
-// If another version is committed first, a change without a BaseRev is rebuilt on top of it, so
+// If another version is committed first, the change is rebuilt on top of it if BaseRev allows, so
 // that concurrent changes to different files all take effect. The errors are those of
 // [Manager.Apply] and [Change.Build].
 func Submit(ctx context.Context, versions Versions, actor model.Actor, c Change) (v *model.ConfigVersion, changed bool, err error) {
 	for range maxSubmitAttempts {
 		v, changed, err = submitOnce(ctx, versions, actor, c)
-		if c.BaseRev != 0 || !errors.Is(err, model.ErrConflict) {
+		if errors.Is(err, errOutdatedBase) || !errors.Is(err, model.ErrConflict) {
 			break
 		}
 	}
@@ -58,10 +65,11 @@ func submitOnce(ctx context.Context, versions Versions, actor model.Actor, c Cha
 	switch {
 	case err != nil:
 		return nil, false, err
-	case c.BaseRev != 0 && c.BaseRev != model.RevOf(active):
-		return nil, false, model.ErrConflict
 	case active != nil && active.Sum() == next.Sum():
 		return active, false, nil
+	}
+	if err := c.checkBase(versions, active); err != nil {
+		return nil, false, err
 	}
 	next.Author, next.Comment = actor.ConfigAuthor(c.Author), c.Comment
 	rev, err := versions.Apply(ctx, actor, next, model.RevOf(active), c.Source())
@@ -71,6 +79,29 @@ func submitOnce(ctx context.Context, versions Versions, actor model.Actor, c Cha
 	applied := *next
 	applied.Rev = rev
 	return &applied, true, nil
+}
+
+// checkBase returns errOutdatedBase if BaseRev forbids applying c to the active version.
+func (c Change) checkBase(versions Versions, active *model.ConfigVersion) error {
+	if c.BaseRev == 0 || c.BaseRev == model.RevOf(active) {
+		return nil
+	}
+	base, retained, err := versions.Version(c.BaseRev)
+	if err != nil {
+		return err
+	}
+	if c.Team == "" || !retained || !teamFile(base, c.Team).Equal(teamFile(active, c.Team)) {
+		return errOutdatedBase
+	}
+	return nil
+}
+
+// teamFile returns a team's file in v. Its text is empty if there is none.
+func teamFile(v *model.ConfigVersion, team string) model.ConfigFile {
+	if i := slices.IndexFunc(v.Teams, func(f model.ConfigFile) bool { return f.Name == team }); i >= 0 {
+		return v.Teams[i]
+	}
+	return model.ConfigFile{Name: team}
 }
 
 // Source returns the source of the version that c builds.
@@ -84,6 +115,9 @@ func (c Change) Source() model.ConfigSource {
 // Build returns the files that result from applying c to base, which may be nil. It returns
 // model.ErrNotFound if version FromRev is not retained.
 func (c Change) Build(versions Versions, base *model.ConfigVersion) (*model.ConfigVersion, error) {
+	if c.Whole {
+		return c.Files.Over(nil), checkComplete(c.Files, base)
+	}
 	if c.FromRev == 0 {
 		return c.Files.Over(base), nil
 	}
@@ -98,10 +132,27 @@ func (c Change) Build(versions Versions, base *model.ConfigVersion) (*model.Conf
 		files.Teams = cmp.Or(base, old).Teams
 		return files.Texts(), nil
 	}
-	file := model.ConfigFile{Name: c.Team} // an empty file removes the team's file, in case that version had none
-	if i := slices.IndexFunc(old.Teams, func(f model.ConfigFile) bool { return f.Name == c.Team }); i >= 0 {
-		file = old.Teams[i]
-	}
-	teamOnly := model.ConfigVersion{Teams: []model.ConfigFile{file}}
+	teamOnly := model.ConfigVersion{Teams: []model.ConfigFile{teamFile(old, c.Team)}}
 	return teamOnly.Over(base), nil
+}
+
+// checkComplete refuses a directory that lacks tocsin.yml, or has no team's file at all, unless base does
+// too. That is more likely a wrong path or a partial checkout than a removal. base may be nil.
+func checkComplete(dir, base *model.ConfigVersion) error {
+	var lacks, emptyFile string
+	switch {
+	case base == nil:
+		return nil
+	case dir.Tocsin == nil && len(base.Tocsin) > 0:
+		lacks, emptyFile = config.ExtensionsFile, config.ExtensionsFile
+	case len(dir.Teams) == 0 && len(base.Teams) > 0:
+		lacks, emptyFile = "files of teams", config.TeamFile(base.Teams[0].Name)
+	default:
+		return nil
+	}
+	return &model.Error{
+		Kind:    model.ErrInvalid,
+		Message: fmt.Sprintf("the directory has no %s, unlike version %d", lacks, base.Rev),
+		Hint:    "check the path, or name the main file to keep the cluster's copy; to remove that, add an empty " + emptyFile,
+	}
 }
