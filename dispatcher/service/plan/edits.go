@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"maps"
 	"slices"
 
 	"tocsin/dispatcher"
@@ -29,19 +28,13 @@ func (ev *evaluation) isReaddressed(in *Input, g *group, e *model.Entry) bool {
 // continuedKey returns the ledger key under which the group would continue an open incident, or "". That is its own
 // key, or else the first former key that no other group has a claim to.
 func (ev *evaluation) continuedKey(g *group) string {
-	notified := make(map[string]model.AlertSet)
-	for _, e := range ev.open.byAudience[g.audience] {
-		_, key := e.Key.Routed()
-		notified[key] = notified[key].Union(e.Must).Union(e.Maybe)
-	}
-	if notified[g.ledgerKey].Intersects(g.members()) || ev.hasAbandonedIncident(g) {
+	notified := func(key string) model.AlertSet { return ev.open.notified[audienceKey{g.audience, key}] }
+	if notified(g.ledgerKey).Intersects(g.members()) || ev.hasAbandonedIncident(g) {
 		return g.ledgerKey
 	}
-	for _, key := range slices.Sorted(maps.Keys(notified)) {
-		claims := func(other *group) bool {
-			return other != g && (route.GroupKeyOf(other.ledgerKey) == route.GroupKeyOf(key) || other.members().Intersects(notified[key]))
-		}
-		if notified[key].Intersects(g.firing) && !slices.ContainsFunc(ev.audiences[g.audience], claims) {
+	for _, key := range ev.open.keysWith(g) {
+		claimants := slices.Concat(ev.byGroupKey[audienceKey{g.audience, route.GroupKeyOf(key)}], withAny(ev.byAlert, g.audience, notified(key)))
+		if !slices.ContainsFunc(claimants, func(other *group) bool { return other != g }) {
 			return key
 		}
 	}

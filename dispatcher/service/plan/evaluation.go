@@ -26,6 +26,9 @@ type evaluation struct {
 	groups map[groupKey]*group
 	// audiences indexes the same groups by receiver and labels.
 	audiences map[dispatcher.Audience][]*group
+	// byAlert and byGroupKey narrow an audience down, because thousands of routes can share one.
+	byAlert    map[audienceAlert][]*group
+	byGroupKey map[audienceKey][]*group
 	// addresses holds the address of each integration. Its keys have no group.
 	addresses map[model.DeliveryKey]config.Address
 	// open indexes the ledger.
@@ -38,6 +41,31 @@ type evaluation struct {
 
 // groupKey identifies a group within one configuration.
 type groupKey struct{ receiver, ledger string }
+
+// audienceAlert is an alert within an audience.
+type audienceAlert struct {
+	audience dispatcher.Audience
+	hash     model.AlertHash
+}
+
+// audienceKey is a group key or a ledger key within an audience.
+type audienceKey struct {
+	audience dispatcher.Audience
+	key      string
+}
+
+// withAny returns the distinct elements that index has for any of the alerts within an audience.
+func withAny[T comparable](index map[audienceAlert][]T, audience dispatcher.Audience, alerts model.AlertSet) (found []T) {
+	seen := make(map[T]bool)
+	for _, h := range alerts {
+		for _, item := range index[audienceAlert{audience, h}] {
+			if !seen[item] {
+				seen[item], found = true, append(found, item)
+			}
+		}
+	}
+	return found
+}
 
 // group is a set of firing alerts that are notified together.
 type group struct {
@@ -63,9 +91,11 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record, open openEnt
 		places: make(map[model.AlertHash][]Place),
 		groups: make(map[groupKey]*group),
 
-		audiences: make(map[dispatcher.Audience][]*group),
-		open:      open,
-		stages:    make(map[string][]escalation.Stage),
+		audiences:  make(map[dispatcher.Audience][]*group),
+		byAlert:    make(map[audienceAlert][]*group),
+		byGroupKey: make(map[audienceKey][]*group),
+		open:       open,
+		stages:     make(map[string][]escalation.Stage),
 	}
 	if c == nil {
 		return ev, nil
@@ -128,9 +158,13 @@ func (ev *evaluation) addToGroup(sets map[*group]*groupHashes, a *alert.Alert, r
 	if g == nil {
 		g = &group{route: r, ledgerKey: key.ledger, audience: dispatcher.Audience{Receiver: r.Receiver, Labels: r.GroupHash(a.Labels)}}
 		ev.audiences[g.audience] = append(ev.audiences[g.audience], g)
+		shared := audienceKey{g.audience, route.GroupKeyOf(key.ledger)}
+		ev.byGroupKey[shared] = append(ev.byGroupKey[shared], g)
 		ev.groups[key] = g
 		sets[g] = &groupHashes{}
 	}
+	member := audienceAlert{g.audience, a.Hash}
+	ev.byAlert[member] = append(ev.byAlert[member], g)
 	s := sets[g]
 	if muted {
 		s.muted = append(s.muted, a.Hash)

@@ -52,14 +52,18 @@ func mayChangeService(before, after *evaluation, key model.DeliveryKey) bool {
 // a new configuration.
 func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
 	groups := make(map[string]int)
-	for _, g := range after.groups {
-		var alreadyEscalated []string
-		for _, old := range before.audiences[g.audience] { // a route edit changes the group's key
-			alreadyEscalated = append(alreadyEscalated, before.escalatedTo(in, old)...)
+	for audience, current := range after.audiences { // a route edit changes the groups' keys
+		alreadyEscalated := make(map[string]bool)
+		for _, old := range before.audiences[audience] {
+			for _, to := range before.escalatedTo(in, old) {
+				alreadyEscalated[to] = true
+			}
 		}
-		for _, to := range after.escalatedTo(in, g) {
-			if !slices.Contains(alreadyEscalated, to) {
-				groups[to]++
+		for _, g := range current {
+			for _, to := range after.escalatedTo(in, g) {
+				if !alreadyEscalated[to] {
+					groups[to]++
+				}
 			}
 		}
 	}
