@@ -72,8 +72,7 @@ func IsExtensions(text []byte) bool {
 	if len(text) > model.MaxConfigBytes {
 		return false // it is refused either way, and slow to parse
 	}
-	d, _ := newDocument(ExtensionsFile, text)
-	return d != nil && lookup(d.root, "route") == nil && hasExtensionsKey(d.root)
+	return outlineOf(MainFile, text).isExtensions // a main file is bundled next, which needs the same outline
 }
 
 // readTemplates reads each file that matches any of the globs, and returns them sorted by name. An

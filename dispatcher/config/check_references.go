@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,9 +27,8 @@ func (w *walker) checkReferences() {
 	w.checkRouteReferences(root, receivers, intervals)
 }
 
-// uniqueNames returns the names of the entries in the given top-level lists, and reports
-// duplicates.
-func (w *walker) uniqueNames(lists []string, kind string) []string {
+// uniqueNames returns the line of each name in the given top-level lists, and reports duplicates.
+func (w *walker) uniqueNames(lists []string, kind string) map[string]int {
 	var found []*yaml.Node
 	for _, list := range lists {
 		for _, e := range elements(lookup(w.doc.root, list)) {
@@ -39,16 +39,14 @@ func (w *walker) uniqueNames(lists []string, kind string) []string {
 	}
 	slices.SortStableFunc(found, func(a, b *yaml.Node) int { return a.Line - b.Line })
 	lines := make(map[string]int)
-	var all []string
 	for _, name := range found {
 		if line, ok := lines[name.Value]; ok {
 			w.report(name, "%s %q is already defined in line %d; rename one of them", kind, name.Value, line)
 			continue
 		}
 		lines[name.Value] = name.Line
-		all = append(all, name.Value)
 	}
-	return all
+	return lines
 }
 
 // checkRootRoute checks the rules that apply only to the root route.
@@ -74,7 +72,7 @@ func (w *walker) checkRootRoute(root *yaml.Node) {
 }
 
 // checkRouteReferences checks the names used in the subtree of r.
-func (w *walker) checkRouteReferences(r *yaml.Node, receivers, intervals []string) {
+func (w *walker) checkRouteReferences(r *yaml.Node, receivers, intervals map[string]int) {
 	if name := lookup(r, "receiver"); name != nil {
 		w.checkDefined(name, receivers, "receiver")
 	}
@@ -88,16 +86,13 @@ func (w *walker) checkRouteReferences(r *yaml.Node, receivers, intervals []strin
 	}
 }
 
-func (w *walker) checkDefined(name *yaml.Node, defined []string, kind string) {
+func (w *walker) checkDefined(name *yaml.Node, defined map[string]int, kind string) {
 	if !isNonEmptyScalar(name) || w.stopped() {
 		return
 	}
-	for _, d := range defined {
-		if d == name.Value {
-			return
-		}
+	if _, ok := defined[name.Value]; !ok {
+		w.report(name, "there is no %s %q%s", kind, name.Value, DidYouMean(name.Value, slices.Sorted(maps.Keys(defined))))
 	}
-	w.report(name, "there is no %s %q%s", kind, name.Value, DidYouMean(name.Value, defined))
 }
 
 func isNonEmptyScalar(n *yaml.Node) bool {

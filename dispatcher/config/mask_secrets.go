@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/alertmanager/notify/slack"
 	"gopkg.in/yaml.v3"
@@ -200,20 +201,31 @@ func maskCredentials(pattern *regexp.Regexp, text string, record func(string)) s
 // ones would garble more than it hides.
 const minSecretLen = 4
 
-// redact removes the secrets, and any credentials in URLs, from text.
-func redact(text string, secrets []secret) string {
-	text = maskURLs(text, func(string) {})
-	for _, s := range secrets {
-		if placeholder.FindString(s.text) == s.text {
-			continue
-		}
-		for _, form := range slices.Compact([]string{s.text, strings.Trim(strconv.Quote(s.text), `"`)}) {
-			if len(form) >= minSecretLen {
-				text = strings.ReplaceAll(text, form, secretMark)
+// newRedactor returns a function that removes the secrets, and any credentials in URLs, from a text. It
+// reads the text once, however many secrets there are, and is safe for concurrent use.
+func newRedactor(secrets []secret) func(string) string {
+	replacer := sync.OnceValue(func() *strings.Replacer {
+		var forms, pairs []string
+		for _, s := range secrets {
+			if placeholder.FindString(s.text) != s.text {
+				forms = append(forms, s.text, strings.Trim(strconv.Quote(s.text), `"`))
 			}
 		}
-	}
-	return text
+		slices.Sort(forms)
+		for _, form := range slices.Backward(slices.Compact(forms)) { // a secret goes before its prefixes
+			if len(form) >= minSecretLen {
+				pairs = append(pairs, form, secretMark)
+			}
+		}
+		return strings.NewReplacer(pairs...)
+	})
+	return func(text string) string { return replacer().Replace(maskURLs(text, func(string) {})) }
+}
+
+// findSecrets records the secrets of the document, which has the given type.
+func (w *walker) findSecrets(typ reflect.Type) {
+	_, w.secrets = mask(w.doc.root, typ)
+	w.redact = newRedactor(w.secrets)
 }
 
 // checkMaskedValue reports a value that was copied from a masked view of the configuration.

@@ -13,6 +13,7 @@ type outline struct {
 	// unparsed is set if the text is neither blank nor a valid YAML mapping.
 	unparsed        bool
 	hasIntegrations bool
+	isExtensions    bool
 	globs           []string
 	secrets         []secret
 	// secretFiles has the paths of the files with secrets, by their place.
@@ -48,6 +49,7 @@ func newOutline(name string, text []byte) outline {
 	}
 	return outline{
 		hasIntegrations: slices.ContainsFunc(elements(lookup(d.root, "receivers")), hasIntegrations),
+		isExtensions:    lookup(d.root, "route") == nil && hasExtensionsKey(d.root),
 		globs:           globsOf(d.root),
 		secrets:         writtenSecrets(name, d),
 		secretFiles:     secretFiles(d.root, ""),

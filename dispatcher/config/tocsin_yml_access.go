@@ -144,7 +144,7 @@ func ParseAccess(ctx context.Context, text []byte, dir string) (*Access, error) 
 	}
 	r := extensionsReader{w: newWalker(ctx, d)}
 	r.w.decodeAs = decodeAs
-	_, r.w.secrets = mask(d.root, extensionsType)
+	r.w.findSecrets(extensionsType)
 	r.w.visit(position{node: n, key: "access", typ: reflect.TypeFor[*Access]()})
 	a := r.access(d.root)
 	if err := (&checker{extWalker: r.w}).result().Err(); err != nil {

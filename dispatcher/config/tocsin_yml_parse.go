@@ -2,6 +2,8 @@ package config
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"gopkg.in/yaml.v3"
@@ -103,7 +105,7 @@ func (r *extensionsReader) readAll(root *yaml.Node) Extensions {
 	for _, n := range r.items(root, "heartbeats", maxEntries) {
 		e.Heartbeats = append(e.Heartbeats, r.heartbeat(n))
 	}
-	heartbeats := r.w.uniqueNames([]string{"heartbeats"}, "heartbeat")
+	heartbeats := slices.Sorted(maps.Keys(r.w.uniqueNames([]string{"heartbeats"}, "heartbeat")))
 	var pinged []*yaml.Node
 	for _, n := range r.items(root, "pings", maxEntries) {
 		e.Pings = append(e.Pings, r.ping(n, heartbeats))

@@ -143,58 +143,6 @@ func isLiteral(n *yaml.Node) bool {
 	return isScalar && n.Value != "" && !strings.Contains(n.Value, "{{")
 }
 
-// warnUnreachableRoutes reports the routes below r that contradict their parent, or follow a sibling
-// which takes all their alerts. n is the YAML node of r.
-func (w *walker) warnUnreachableRoutes(r *route.Route, n *yaml.Node) {
-	for i, child := range r.Routes {
-		if contradicts(r.Matchers, child.Matchers) {
-			w.report(entry(n, "routes", i), "this route is never reached, because no alert matches both it and its parent; check its indentation and its matchers")
-			continue
-		}
-		j := slices.IndexFunc(r.Routes[:i], func(earlier *route.Route) bool { return !earlier.Continue && matchesAllAlertsOf(earlier, child) })
-		if j < 0 {
-			w.warnUnreachableRoutes(child, entry(n, "routes", i))
-			continue
-		}
-		even := ""
-		if len(r.Routes[j].ActiveTimeIntervals)+len(r.Routes[j].MuteTimeIntervals) > 0 {
-			even = ", even while it is muted"
-		}
-		w.report(entry(n, "routes", i), "this route is never reached, because the route in line %d takes all its alerts%s; add continue: true there, or change the order or the matchers",
-			entry(n, "routes", j).Line, even)
-	}
-}
-
-// matchesAllAlertsOf reports whether r matches every alert that other matches. Except for .*, it does not
-// notice that one regular expression includes another.
-func matchesAllAlertsOf(r, other *route.Route) bool {
-	for _, m := range r.Matchers {
-		matchesAll := m.Type == labels.MatchRegexp && m.Value == ".*"
-		if !matchesAll && !slices.ContainsFunc(other.Matchers, func(o *labels.Matcher) bool { return implies(o, m) }) {
-			return false
-		}
-	}
-	return true
-}
-
-// implies reports whether every alert that matches a certainly matches b.
-func implies(a, b *labels.Matcher) bool {
-	if a.Type == labels.MatchEqual {
-		return a.Name == b.Name && b.Matches(a.Value)
-	}
-	return a.Name == b.Name && a.Type == b.Type && a.Value == b.Value
-}
-
-// contradicts reports whether either list requires a label value that the other list excludes.
-func contradicts(a, b labels.Matchers) bool {
-	excludes := func(m, equal *labels.Matcher) bool {
-		return equal.Type == labels.MatchEqual && m.Name == equal.Name && !m.Matches(equal.Value)
-	}
-	return slices.ContainsFunc(a, func(x *labels.Matcher) bool {
-		return slices.ContainsFunc(b, func(y *labels.Matcher) bool { return excludes(x, y) || excludes(y, x) })
-	})
-}
-
 // minHeartbeatAfter outlasts one lost post. At its defaults, Prometheus resends an alert at every second
 // evaluation, which is every two minutes.
 const minHeartbeatAfter = 5 * time.Minute

@@ -31,8 +31,9 @@ type walker struct {
 	// needs no further checks. A discarded node is left out when its parent is decoded.
 	failed, discarded map[*yaml.Node]bool
 	// secrets are the document's secret values, which are removed from the messages of all
-	// problems.
+	// problems. redact does that.
 	secrets []secret
+	redact  func(string) string
 	// templates are the values that contain a template. placeholders are the values that refer to
 	// an environment variable. masked are the secrets whose value is secretMark.
 	templates, placeholders, masked []position
@@ -59,7 +60,7 @@ type position struct {
 }
 
 func newWalker(ctx context.Context, d *document) *walker {
-	return &walker{ctx: ctx, doc: d, locatesErrors: true, failed: make(map[*yaml.Node]bool), discarded: make(map[*yaml.Node]bool)}
+	return &walker{ctx: ctx, doc: d, locatesErrors: true, redact: newRedactor(nil), failed: make(map[*yaml.Node]bool), discarded: make(map[*yaml.Node]bool)}
 }
 
 // discard marks a node as invalid and excludes it from further checks.
@@ -78,7 +79,7 @@ func (w *walker) visit(p position) {
 		p.typ = substitute
 	}
 	if p.node == w.doc.root {
-		_, w.secrets = mask(p.node, p.typ)
+		w.findSecrets(p.typ)
 	}
 	w.checkMaskedValue(p)
 	w.warnRetiredConnector(p)
