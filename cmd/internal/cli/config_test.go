@@ -68,14 +68,15 @@ func TestConfigExportSuggestsReload(t *testing.T) {
 	nodeDir := t.TempDir()
 	for _, c := range []struct {
 		name, dir, rev string
-		want           bool
+		failed, want   bool
 	}{
-		{"the node's directory", nodeDir, "3", true},
-		{"another directory", t.TempDir(), "3", false},
-		{"an older version, which a reload would apply", nodeDir, "2", false},
+		{"the node's directory", nodeDir, "3", true, true},
+		{"no reload has failed", nodeDir, "3", false, false},
+		{"another directory", t.TempDir(), "3", true, false},
+		{"an older version, which a reload would apply", nodeDir, "2", true, false},
 	} {
 		n := newFakeNode(t, map[string]response{
-			"GET /api/tocsin/v1/config":        {body: versionJSON + `}`},
+			"GET /api/tocsin/v1/config":        {body: versionJSON + `,"reload_failed":` + strconv.FormatBool(c.failed) + `}`},
 			"GET /api/tocsin/v1/config/export": {body: `{"rev":` + c.rev + `,"dir":` + strconv.Quote(nodeDir) + `,"main_file":"a.yml","main":"e30="}`},
 		})
 		got := n.run("config", "export", c.dir, "--rev", c.rev)

@@ -127,10 +127,7 @@ func (w *writer) extraFiles(mainName string, v *model.ConfigVersion) ([]string, 
 	if info, err := w.root.Stat(config.ExtensionsFile); err == nil && info.Size() > 0 {
 		names = append(names, config.ExtensionsFile)
 	}
-	teams, err := config.ReadTeams(w.dir)
-	if err != nil {
-		return nil, err
-	}
+	teams, _ := config.ReadTeams(w.dir) // an apply would refuse the directory too, and name the file
 	for _, t := range teams {
 		names = append(names, config.TeamFile(t.Name))
 	}

@@ -214,3 +214,19 @@ func TestWriteChangesOnlyTemplatesOutsideTheDirectory(t *testing.T) {
 		expectFile(t, filepath.Join(etc, "link.tmpl"), "important", 0o600)
 	}
 }
+
+// An apply of the directory would bring back the file of a team that the version lacks.
+func TestWriteRemovesOtherTeams(t *testing.T) {
+	dir := t.TempDir()
+	writeFile(t, filepath.Join(dir, "teams/gone.yml"), "route: {}", 0o600)
+	writeFile(t, filepath.Join(dir, "teams/db.test.yml"), "- name: a", 0o600)
+	result, err := Write(dir, config.MainFile, &model.ConfigVersion{YAML: []byte(mainYAML), Teams: []model.ConfigFile{{Name: "db", Text: []byte("a")}}}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if teams, err := config.ReadTeams(dir); err != nil || len(teams) != 1 || teams[0].Name != "db" {
+		t.Errorf("ReadTeams() = %q, %v; want only db", teams, err)
+	}
+	expectFile(t, filepath.Join(result.KeptIn, "teams/gone.yml.old"), "route: {}", 0o600)
+	expectFile(t, filepath.Join(dir, "teams/db.test.yml"), "- name: a", 0o600)
+}

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -65,4 +66,30 @@ func TestStartCountsAsAReload(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestVersionFromAStartSaysSo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.stop()
+		n.write(secondYAML)
+		n.start()
+		if got, want := n.manager.active().Comment, "start with alertmanager.yml"; got != want {
+			t.Errorf("the comment is %q, want %q", got, want)
+		}
+	})
+}
+
+func TestReplayedVersionsDoNotRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newStandaloneNode(t, firstYAML)
+		n.applyElsewhere("route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url_file: /missing}]}]\n")
+		synctest.Wait()
+		n.applyElsewhere(secondYAML)
+		time.Sleep(replayDelay) // the node never catches up
+		n.expectApplied(2)
+		if log := n.logs.take(); strings.Contains(log, "broken") {
+			t.Errorf("the log warns of a replaced version:\n%s", log)
+		}
+	})
 }

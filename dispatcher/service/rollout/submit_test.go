@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"tocsin/dispatcher/config"
+	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
 
@@ -96,5 +97,45 @@ func TestRollbackKeepsTeamFiles(t *testing.T) {
 		if got := n.manager.active().Teams; len(got) != 1 || !got[0].Equal(plain.Teams[0]) {
 			t.Errorf("the teams' files are %q, want %q", got, plain.Teams)
 		}
+	})
+}
+
+func teamChange(team, receiver string, base uint64) Change {
+	text := "route: {receiver: " + receiver + "}\nreceivers: [{name: " + receiver + "}]\n"
+	return Change{Team: team, BaseRev: base, Files: &model.ConfigVersion{Teams: []model.ConfigFile{{Name: team, Text: []byte(text)}}}}
+}
+
+func TestSubmitWithBaseRev(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		teams := Change{BaseRev: 1, Files: &model.ConfigVersion{Tocsin: []byte("teams: {db: {matchers: [team=db]}, web: {matchers: [team=web]}}")}}
+		for _, step := range []struct {
+			name   string
+			change Change
+			rev    uint64 // 0 for a conflict
+		}{
+			{"first attempt", teams, 2},
+			{"repeated", teams, 2},
+			{"one team", teamChange("db", "a", 2), 3},
+			{"another team", teamChange("web", "a", 2), 4},
+			{"repeated by a team", teamChange("db", "a", 2), 4},
+			{"the team's file has changed", teamChange("db", "b", 2), 0},
+			{"unknown version", teamChange("db", "b", 9), 0},
+			{"the main file", Change{BaseRev: 3, Files: &model.ConfigVersion{YAML: []byte(secondYAML)}}, 0},
+			{"the team's file is unchanged", teamChange("db", "b", 3), 5},
+		} {
+			v, _, err := Submit(t.Context(), n.manager, model.Actor{}, step.change)
+			if model.RevOf(v) != step.rev || errors.Is(err, model.ErrConflict) != (step.rev == 0) {
+				t.Fatalf("%s: Submit() = version %d, %v; want version %d", step.name, model.RevOf(v), err, step.rev)
+			}
+		}
+		n.log.BeforeNext(func() {
+			next := (&model.ConfigVersion{YAML: []byte(secondYAML)}).Over(n.manager.active())
+			n.log.MustApply(command.PutConfig{Token: newToken(), Version: *next})
+		})
+		if _, _, err := Submit(t.Context(), n.manager, model.Actor{}, teamChange("db", "c", 5)); err != nil {
+			t.Errorf("during a change to another file: Submit() = %v, want nil", err)
+		}
+		n.expectActive(7, secondYAML)
 	})
 }
