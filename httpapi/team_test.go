@@ -45,7 +45,8 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 		}
 		for _, route := range n.server.Routes() {
 			method, path, need := route.Method, route.Path, n.server.RequiredRole(route)
-			want := need == roleNone || need == roleViewer || team == "db" && teamRoutes.MatchString(path)
+			isRead := need == roleViewer && path != "/api/tocsin/v1/config/plan" // an empty plan is not the team's
+			want := need == roleNone || isRead || team == "db" && teamRoutes.MatchString(path)
 			if code := n.statusOf(method, path, bearer(secret)); (code != http.StatusForbidden) != want {
 				t.Errorf("%s %s as team %s = %d, want allowed: %t", method, path, team, code, want)
 			}

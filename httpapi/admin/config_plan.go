@@ -31,13 +31,12 @@ func (a *API) planConfig(c echo.Context) error {
 		return a.planForViewer(c, &p, active, v)
 	}
 	out := newPlan(active)
-	out.Hash = v.Hash()
 	out.Problems = a.svc.Versions.Check(ctx, v, sourceOf(&p))
 	if len(out.Problems) > 0 {
 		respond.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}
-	out.FileWarnings = proposalWarnings(&p, v)
+	out.Hash, out.FileWarnings = v.Hash(), proposalWarnings(&p, v)
 	for _, o := range a.svc.Planner.Objections(ctx, v) {
 		out.Objections = append(out.Objections, apitypes.NodeProblems{Node: o.Node, Problems: o.Problems})
 	}

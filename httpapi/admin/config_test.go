@@ -117,6 +117,7 @@ time_intervals: [{name: day, time_intervals: [{times: [{start_time: "09:00", end
 func TestPlan(t *testing.T) {
 	n := newNode(t)
 	n.fake.versions = []*model.ConfigVersion{plainVersion(1, treeTwo)}
+	n.role = access.Operator
 	key := model.DeliveryKey{Receiver: "r", Integration: "i", Group: "g"}
 	labels := alert.NewLabels(map[string]string{"a": "b"})
 	n.fake.plan = plan.Plan{
@@ -128,7 +129,7 @@ func TestPlan(t *testing.T) {
 	}
 	w := n.do("POST", "/config/plan", `{"from_rev":1}`)
 	for _, want := range []string{
-		`{"base_rev":1,"changes":false,"diff":"","receivers":{"added":["new"]},"alerts":7,`,
+		`{"base_rev":1,"hash":"` + n.fake.versions[0].Texts().Hash() + `","changes":false,"diff":"","receivers":{"added":["new"]},"alerts":7,`,
 		`"moves":[{"alerts":2,"example":{"a":"b"},"from":[],"to":[{"receiver":"r","group":"g","muted":"inhibition"}]}]`,
 		`"past":{"alerts":5,"since":"0001-01-01T00:00:00Z","moves":[{"alerts":1,"example":{"a":"b"},"from":[],"to":[]}]}`,
 		`"notifications":[{"receiver":"r","integration":"i","group":"g","reason":"first notification","firing":3,"example":{"a":"b"}}]`,
