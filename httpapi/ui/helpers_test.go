@@ -468,10 +468,6 @@ func (n *node) Export(context.Context, model.Actor, uint64, bool) (*model.Config
 func (n *node) DifferingFile() string { return "" }
 func (n *node) ReloadFailed() bool    { return false }
 
-func (n *node) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVersion) (plan.Plan, error) {
-	return n.Plan(ctx, v)
-}
-
 func (n *node) Objections(context.Context, *model.ConfigVersion) []config.InvalidError { return nil }
 
 // fakeHeartbeats lists the node's heartbeats. If there are any, every alert feeds them.
