@@ -185,7 +185,13 @@ func (w *walker) checkRegexpCost(p position) bool {
 		if n.Kind == yaml.ScalarNode {
 			_ = n.Decode(&text) // undoes !!binary; the parser reports any error
 		}
-		if err := check(text); errors.Is(err, match.ErrCostly) {
+		var err error
+		if known, ok := w.costs[costKey{deref(p.typ), text}]; ok {
+			*work = known
+		} else if err = check(text); err == nil && *work > 0 {
+			w.costs[costKey{deref(p.typ), text}] = *work
+		}
+		if errors.Is(err, match.ErrCostly) {
 			w.report(n, "%v", err)
 			w.discard(n)
 			found = true
@@ -204,4 +210,10 @@ func (w *walker) checkRegexpCost(p position) bool {
 		w.discard(p.node)
 	}
 	return found
+}
+
+// costKey is a list of matchers or a regular expression.
+type costKey struct {
+	typ  reflect.Type
+	text string
 }

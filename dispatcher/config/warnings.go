@@ -35,7 +35,7 @@ func (c *checker) warnings(v *model.ConfigVersion) Problems {
 	w.warnEmailAddresses()
 	w.warnBypassedProxies()
 	c.warnPayloads()
-	if tree, err := route.New(c.upstream.Route); err == nil {
+	if tree, err := c.mainRoutes(v); err == nil {
 		w.warnUnreachableRoutes(tree.Root(), lookup(w.doc.root, "route"))
 		w.warnEmptyRecipients(tree.Root(), lookup(w.doc.root, "route"))
 		c.warnExtensions(tree)
@@ -52,6 +52,14 @@ func (c *checker) warnings(v *model.ConfigVersion) Problems {
 	w.problems = append(w.problems, w.doc.hiddenByMerge...)
 	c.warnUnusedTemplates(v.Templates)
 	return c.resultWith(c.mainDefects)
+}
+
+// mainRoutes returns the routing tree of the main file. Only tocsin.yml makes the compiled one differ.
+func (c *checker) mainRoutes(v *model.ConfigVersion) (*route.Tree, error) {
+	if c.built != nil && len(v.Tocsin) == 0 {
+		return c.built.Routes, nil
+	}
+	return route.New(c.upstream.Route)
 }
 
 // reportSecondDocument reports a second YAML document in the file.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -94,22 +95,60 @@ func listNode(pos *yaml.Node, items ...*yaml.Node) *yaml.Node {
 // Alertmanager's parser decides their type. Multi-line strings are quoted, because the two parsers
 // differ on block scalars.
 func encode(n *yaml.Node) ([]byte, error) {
-	b, err := yaml.Marshal(quoted(n))
-	if err != nil {
-		return nil, fmt.Errorf("write YAML: %w", err)
-	}
-	return b, nil
+	var out bytes.Buffer
+	err := encodeIndented(&out, n, nil)
+	return out.Bytes(), err
 }
 
-func quoted(n *yaml.Node) *yaml.Node {
+// maxNodesAtOnce is the size above which a list is written entry by entry, because the library keeps
+// about a kilobyte for each node until it is done.
+const maxNodesAtOnce = 1000
+
+// largeLists names the lists that can be that large.
+var largeLists = []string{"routes", "receivers", "inhibit_rules"}
+
+// listMark stands for the entries of such a list. A resolved tree has no other aliases.
+var listMark = &yaml.Node{Kind: yaml.AliasNode, Value: "entries"}
+
+func encodeIndented(out *bytes.Buffer, n *yaml.Node, indent []byte) error {
+	var lists []*yaml.Node
+	text, err := yaml.Marshal(quoted(n, &lists))
+	if err != nil {
+		return fmt.Errorf("write YAML: %w", err)
+	}
+	for line := range bytes.Lines(text) {
+		margin, isMark := bytes.CutSuffix(line, []byte("- *entries\n"))
+		if !isMark || len(bytes.TrimLeft(margin, " ")) > 0 {
+			out.Write(indent)
+			out.Write(line)
+			continue
+		}
+		for _, e := range lists[0].Content {
+			if err := encodeIndented(out, listNode(e, e), slices.Concat(indent, margin)); err != nil {
+				return err
+			}
+		}
+		lists = lists[1:]
+	}
+	return nil
+}
+
+// quoted returns a copy of n in the styles that encode needs. It moves the large lists to lists.
+func quoted(n *yaml.Node, lists *[]*yaml.Node) *yaml.Node {
 	c := *n
-	if c.Kind == yaml.ScalarNode && (strings.ContainsAny(c.Value, "\n\r\t") || c.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0) {
+	// To the library, the last three also break a line.
+	if c.Kind == yaml.ScalarNode && (strings.ContainsAny(c.Value, "\n\r\t\u0085\u2028\u2029") || c.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0) {
 		c.Style = c.Style&yaml.TaggedStyle | yaml.DoubleQuotedStyle
 	}
 	c.Style &^= yaml.FlowStyle
 	c.Content = make([]*yaml.Node, len(n.Content))
 	for i, child := range n.Content {
-		c.Content[i] = quoted(child)
+		isValue := n.Kind == yaml.MappingNode && i%2 == 1
+		if isValue && child.Kind == yaml.SequenceNode && slices.Contains(largeLists, n.Content[i-1].Value) && countNodes(child) > maxNodesAtOnce {
+			c.Content[i], *lists = listNode(child, listMark), append(*lists, child)
+		} else {
+			c.Content[i] = quoted(child, lists)
+		}
 	}
 	if len(c.Content) == 0 && c.Kind != yaml.ScalarNode {
 		c.Style |= yaml.FlowStyle

@@ -27,6 +27,8 @@ type walker struct {
 	// none.
 	work, maxWork match.Work
 	problems      Problems
+	// costs caches the work of texts, because many routes repeat an expression.
+	costs map[costKey]match.Work
 	// failed is the set of nodes with a problem at or below them. discarded is the subset that
 	// needs no further checks. A discarded node is left out when its parent is decoded.
 	failed, discarded map[*yaml.Node]bool
@@ -60,7 +62,10 @@ type position struct {
 }
 
 func newWalker(ctx context.Context, d *document) *walker {
-	return &walker{ctx: ctx, doc: d, locatesErrors: true, redact: newRedactor(nil), failed: make(map[*yaml.Node]bool), discarded: make(map[*yaml.Node]bool)}
+	return &walker{
+		ctx: ctx, doc: d, locatesErrors: true, redact: newRedactor(nil),
+		costs: make(map[costKey]match.Work), failed: make(map[*yaml.Node]bool), discarded: make(map[*yaml.Node]bool),
+	}
 }
 
 // discard marks a node as invalid and excludes it from further checks.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,9 @@ import (
 	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
+
+// checkGCPercent saves a quarter of the time for a large file, whose size is limited anyway.
+const checkGCPercent = 400
 
 func newConfigCheckCmd(r *remote) *cobra.Command {
 	var team, extensions string
@@ -34,6 +38,7 @@ func newConfigCheckCmd(r *remote) *cobra.Command {
 		Args: argsBetween(1, -1, "at least one directory or configuration file"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			config.UseDefaultMatcherSyntax()
+			defer debug.SetGCPercent(debug.SetGCPercent(checkGCPercent))
 			failed := 0
 			check := func(file string) error {
 				return r.checkConfigFile(config.Paths{Main: file, Extensions: extensions}, allowMissing)
