@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,8 @@ inhibit_rules: [{source_matchers: [alertname=DiskFull], target_matchers: [alertn
 
 	p := openTab(t, site)
 	p.awaitElement("#sec-held .row")
+	p.do(call(emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "America/New_York"}))
+	p.eval(`localStorage.setItem("name", "ann"); ""`)
 	group := p.eval(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, size := range [][2]int64{{320, 568}, {390, 800}, {1280, 800}, {1920, 1080}} {
 		p.resize(size[0], size[1])
@@ -81,6 +84,12 @@ inhibit_rules: [{source_matchers: [alertname=DiskFull], target_matchers: [alertn
 		p.expectUncovered("#go")
 		picture("sheet")
 
+		if size[0] >= 1280 {
+			open(strings.Replace(group, "group?id=", "?group=", 1))
+			p.expectUncovered(".row [data-key=s]")
+			picture("pane")
+		}
+
 		open(edit)
 		p.expectUncovered("#windows")
 		picture("edit")
@@ -89,7 +98,6 @@ inhibit_rules: [{source_matchers: [alertname=DiskFull], target_matchers: [alertn
 		p.expectOneLine(".acts .main")
 		picture("group")
 		p.click("[data-key=n]")
-		p.write("dialog[open] [name=name]", "ann")
 		p.write("dialog[open] [name=comment]", " \r")
 		p.awaitText("#toast", "characters")
 		p.expectUncovered("dialog .end .main")
