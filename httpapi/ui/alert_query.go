@@ -278,5 +278,3 @@ func (a *alertQuery) containsWords(x *dispatcher.GroupedAlert) bool {
 		return true
 	})
 }
-
-func matchersText(ms []*labels.Matcher) string { return match.ListText(ms) }

@@ -231,7 +231,7 @@ func ruleSide(ms amcommon.Matchers, equal map[string]string, regexps amcommon.Ma
 		texts = append(texts, (&labels.Matcher{Type: labels.MatchRegexp, Name: name, Value: regexps[name].Original}).String())
 	}
 	if len(ms) > 0 {
-		texts = append(texts, matchersText(ms))
+		texts = append(texts, match.ListText(ms))
 	}
 	return clip(cmp.Or(strings.Join(texts, ","), "any alert"))
 }
