@@ -64,7 +64,8 @@ func (ex *Explainer) pastSteps(q *sentQuery, p *past) []timeline.Step {
 			s.Until = model.AtMillis(a.Until)
 		}
 		after = append(after, s)
-		if !a.IsActive(now) && (q.until.IsZero() || a.Until.Time().Before(q.until)) {
+		// An end together with this firing needs no step of its own.
+		if !a.IsActive(now) && (q.until.IsZero() || q.until.Sub(a.Until.Time()) > time.Second) {
 			before = append(before, timeline.Step{At: model.AtMillis(a.Until), Kind: timeline.Unmuted, Text: ackEndText(a)})
 		}
 	}
