@@ -40,8 +40,10 @@ type failure struct {
 	// Node and Error describe the last failed attempt. Node is empty if the cluster has only one.
 	Node, Error string
 	Groups      []failedGroup
-	More        int
-	Next        time.Time
+	// More counts the groups that are not listed, and MoreURL leads to them.
+	More    int
+	MoreURL string
+	Next    time.Time
 }
 
 // failedGroup is a group whose notification is waiting for a retry. Reached lists the group's other
@@ -158,12 +160,14 @@ func (vb *viewBuilder) failing(day tally.Day, peers []model.Peer) []failure {
 		}
 	}
 	out := make([]failure, 0, len(failures))
-	for key, f := range failures {
-		last := day.Integrations[key].Failure
+	byName := func(a, b tally.Key) int {
+		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(vb.integrationName(a.Receiver, a.Integration), vb.integrationName(b.Receiver, b.Integration)))
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(failures), byName) {
+		f, last := failures[key], day.Integrations[key].Failure
 		f.Node, f.Error = clip(model.SenderName(peers, last.Node)), clip(last.Error)
 		out = append(out, *f)
 	}
-	slices.SortFunc(out, func(a, b failure) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 
@@ -177,7 +181,7 @@ func (vb *viewBuilder) addFailure(failures map[tally.Key]*failure, v *dispatcher
 	key := tally.Key{Receiver: receiver, Integration: o.Integration}
 	f := failures[key]
 	if f == nil {
-		f = &failure{Name: clip(name), Next: o.Next}
+		f = &failure{Name: clip(name), Next: o.Next, MoreURL: buildURL("./", "receiver", receiver)}
 		failures[key] = f
 	}
 	if o.Next.Before(f.Next) {

@@ -1,11 +1,11 @@
-/* The wall board cannot scroll, so it counts the rows that are below the edge of the screen. */
+/* The wall board cannot scroll, so it counts the rows whose titles are below the edge of the screen. */
 (() => {
   "use strict";
   function countRest() {
     const rest = document.getElementById("rest"),
-      rows = [...document.querySelectorAll("#groups .row")];
+      titles = [...document.querySelectorAll("#groups .what")];
     if (!rest) return;
-    const below = edge => rows.filter(row => row.getBoundingClientRect().bottom > edge + 1).length,
+    const below = edge => titles.filter(title => title.getBoundingClientRect().bottom > edge + 1).length,
       unsent = Number(rest.dataset.more);
     rest.hidden = unsent + below(innerHeight) === 0;
     const more = unsent + below(rest.getBoundingClientRect().top);

@@ -26,6 +26,13 @@ receivers: [{name: team, webhook_configs: [{url: "%s"}]}]
 // TestPassedTestEndsTheBanner repairs a receiver, and tests it on a node that did not fail last.
 func TestPassedTestEndsTheBanner(t *testing.T) {
 	t.Parallel()
+	t.Run("waiting", func(t *testing.T) { checkPassedTest(t, false, "TocsinTest", "DiskFull") })
+	t.Run("silenced", func(t *testing.T) { checkPassedTest(t, true, "TocsinTest") })
+}
+
+func checkPassedTest(t *testing.T, isSilenced bool, want ...string) {
+	t.Helper()
+	t.Parallel()
 	sink := testkit.NewSink(t, "team")
 	sink.RespondWith(http.StatusUnauthorized)
 	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: fmt.Sprintf(slowRetryConfig, sink.URL), Flags: []string{"--cluster.peer-timeout=500ms"}})
@@ -35,6 +42,9 @@ func TestPassedTestEndsTheBanner(t *testing.T) {
 	arrivals := sink.Arrivals()
 	sender := c.Sender(arrivals[len(arrivals)-1].Message)
 	n := c.Nodes[slices.IndexFunc(c.Nodes, func(n *testkit.Node) bool { return n != sender })]
+	if isSilenced {
+		n.MustSilence(t, testkit.NewSilence("alertname", "DiskFull", time.Hour))
+	}
 	p.signInAsAdmin(n)
 	p.do(chromedp.Navigate(siteURL(t, n) + "/notifications"))
 	p.awaitText("#banner", "have been failing")
@@ -48,7 +58,7 @@ func TestPassedTestEndsTheBanner(t *testing.T) {
 	for _, a := range sink.Accepted() {
 		names = append(names, a.Message.CommonLabels["alertname"])
 	}
-	if want := []string{"TocsinTest", "DiskFull"}; !slices.Equal(names, want) {
+	if !slices.Equal(names, want) {
 		t.Errorf("the receiver got %q, want %q", names, want)
 	}
 }
@@ -76,7 +86,7 @@ func TestViewsOfAFailingNode(t *testing.T) {
 	p.resize(1920, 1080)
 	p.awaitText("#banner", "And 2 more integrations")
 	p.await("the wall counts the rows that do not fit", `(() => {
-		const rest = document.querySelector("#rest"), rows = [...document.querySelectorAll(".row")];
+		const rest = document.querySelector("#rest"), rows = [...document.querySelectorAll(".what")];
 		const shown = rows.filter(r => r.getBoundingClientRect().bottom <= rest.getBoundingClientRect().top + 1).length;
 		return shown > 0 && rest.innerText === "and " + (9 - shown) + " more";
 	})()`)
@@ -85,7 +95,7 @@ func TestViewsOfAFailingNode(t *testing.T) {
 
 	n.WriteConfig(t, "route: [")
 	n.Reload(t)
-	for _, page := range []string{"wall", "notifications?receiver=team", "routing?labels=team%3Ddb", "config?version=999", "config?files=1"} {
+	for _, page := range []string{"wall", "notifications?receiver=team#r", "routing?labels=team%3Ddb", "config?version=999", "config?files=1"} {
 		p.do(chromedp.Navigate(siteURL(t, n) + "/" + page))
 		p.awaitText("#banner", "last reload failed")
 		p.eval(string(checker) + "; ''")
@@ -93,7 +103,7 @@ func TestViewsOfAFailingNode(t *testing.T) {
 			for _, scheme := range []string{"light", "dark"} {
 				p.resize(size[0], size[1])
 				p.do(call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}))
-				name := fmt.Sprintf("failing-%s-%d-%s", strings.NewReplacer("?", "-", "=", "-", "%", "").Replace(page), size[0], scheme)
+				name := fmt.Sprintf("failing-%s-%d-%s", strings.NewReplacer("?", "-", "=", "-", "%", "", "#", "").Replace(page), size[0], scheme)
 				if (size[0] == 390) == (scheme == "dark") && size[0] < 1920 {
 					p.checkAccessibility("", name)
 				}
@@ -101,4 +111,24 @@ func TestViewsOfAFailingNode(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestFailoverExplainsTheSignIn moves a page to a node that does not get its cookie.
+func TestFailoverExplainsTheSignIn(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	advertiseSites(t, c)
+	p := openTab(t, siteURL(t, c.Nodes[0])+"/")
+	p.signInAsAdmin(c.Nodes[0])
+	if err := c.Nodes[0].Admin.DoJSON(t.Context(), "POST", "/api/tocsin/v1/config", map[string]string{"tocsin": "access: {anonymous: none}"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitAgreement(t, waitTimeout)
+	p.do(chromedp.Navigate(siteURL(t, c.Nodes[0]) + "/cluster"))
+	if p.isTrue(`document.querySelector("footer [href=metrics]")`) {
+		t.Error("the footer links to metrics that the browser may not read")
+	}
+	c.Nodes[0].Kill()
+	p.awaitText("h1", "Sign in")
+	p.awaitText("body", "A node has failed")
 }
