@@ -45,6 +45,7 @@ func checkPassedTest(t *testing.T, isSilenced bool, want ...string) {
 	if isSilenced {
 		n.MustSilence(t, testkit.NewSilence("alertname", "DiskFull", time.Hour))
 	}
+	p.do(chromedp.Navigate(siteURL(t, n) + "/"))
 	p.signInAsAdmin(n)
 	p.do(chromedp.Navigate(siteURL(t, n) + "/notifications"))
 	p.awaitText("#banner", "have been failing")
@@ -66,10 +67,6 @@ func checkPassedTest(t *testing.T, isSilenced bool, want ...string) {
 // TestViewsOfAFailingNode checks the views that show failures and cut lists.
 func TestViewsOfAFailingNode(t *testing.T) {
 	t.Parallel()
-	checker, err := os.ReadFile(axePath)
-	if err != nil {
-		t.Fatalf("axe-core is not installed; run make test-deps: %v", err)
-	}
 	sink := testkit.NewSink(t, "team")
 	sink.RespondWith(http.StatusUnauthorized)
 	hooks := sink.URL + strings.Repeat(`"}, {url: "`+sink.URL, 4)
@@ -98,19 +95,41 @@ func TestViewsOfAFailingNode(t *testing.T) {
 	for _, page := range []string{"wall", "notifications?receiver=team#r", "routing?labels=team%3Ddb", "config?version=999", "config?files=1"} {
 		p.do(chromedp.Navigate(siteURL(t, n) + "/" + page))
 		p.awaitText("#banner", "last reload failed")
-		p.eval(string(checker) + "; ''")
-		for _, size := range [][2]int64{{390, 1400}, {1280, 1080}, {1920, 1080}} {
-			for _, scheme := range []string{"light", "dark"} {
-				p.resize(size[0], size[1])
-				p.do(call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}))
-				name := fmt.Sprintf("failing-%s-%d-%s", strings.NewReplacer("?", "-", "=", "-", "%", "", "#", "").Replace(page), size[0], scheme)
-				if (size[0] == 390) == (scheme == "dark") && size[0] < 1920 {
-					p.checkAccessibility("", name)
-				}
-				p.screenshot(name)
+		p.checkLooks("failing-" + strings.NewReplacer("?", "-", "=", "-", "%", "", "#", "").Replace(page))
+	}
+}
+
+// checkLooks checks the accessibility of the page, and takes screenshots of three widths in both color schemes.
+func (p *tab) checkLooks(name string) {
+	p.t.Helper()
+	checker, err := os.ReadFile(axePath)
+	if err != nil {
+		p.t.Fatalf("axe-core is not installed; run make test-deps: %v", err)
+	}
+	p.eval(string(checker) + "; ''")
+	for _, width := range []int64{390, 1280, 1920} {
+		for _, scheme := range []string{"light", "dark"} {
+			p.resize(width, 1080)
+			p.do(call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}))
+			p.eval(`document.getElementById(location.hash.slice(1))?.scrollIntoView(); ""`)
+			variant := fmt.Sprintf("%s-%d-%s", name, width, scheme)
+			if width == 390 && scheme == "dark" || width == 1280 && scheme == "light" {
+				p.checkAccessibility("", variant)
 			}
+			p.screenshot(variant)
 		}
 	}
+}
+
+func TestClusterViewWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	p := openTab(t, siteURL(t, c.Nodes[0])+"/cluster")
+	c.Nodes[1].Kill()
+	c.Nodes[2].Kill()
+	p.awaitText(".head", "1 of 3 nodes")
+	p.awaitText(".nodes", "Up, without a quorum")
+	p.checkLooks("failing-cluster")
 }
 
 // TestFailoverExplainsTheSignIn moves a page to a node that does not get its cookie.
@@ -123,7 +142,10 @@ func TestFailoverExplainsTheSignIn(t *testing.T) {
 	if err := c.Nodes[0].Admin.DoJSON(t.Context(), "POST", "/api/tocsin/v1/config", map[string]string{"tocsin": "access: {anonymous: none}"}, nil); err != nil {
 		t.Fatal(err)
 	}
-	c.AwaitAgreement(t, waitTimeout)
+	isOpen := func(n *testkit.Node) bool { return n.Get("/").Code != http.StatusUnauthorized }
+	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return !slices.ContainsFunc(c.Nodes, isOpen) }) {
+		t.Fatal("a node still admits anonymous requests")
+	}
 	p.do(chromedp.Navigate(siteURL(t, c.Nodes[0]) + "/cluster"))
 	if p.isTrue(`document.querySelector("footer [href=metrics]")`) {
 		t.Error("the footer links to metrics that the browser may not read")

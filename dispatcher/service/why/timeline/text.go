@@ -144,9 +144,6 @@ func formatDeadline(t, now time.Time) string {
 	}
 }
 
-// Span is wording.Roughly.
-func Span(d time.Duration) string { return wording.Roughly(d) }
-
 // maxWord is the length in runes at which a word is truncated. It is long enough for a URL, but
 // keeps a 60 kB label value from flooding the output.
 const maxWord = 500
