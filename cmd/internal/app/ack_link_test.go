@@ -185,6 +185,29 @@ func TestAckLink(t *testing.T) {
 	})
 }
 
+// TestAckLinkFormActsOnce repeats a press on another node, after somebody has ended its acknowledgement.
+func TestAckLinkFormActsOnce(t *testing.T) {
+	t.Parallel()
+	withLinks(t, 3, func(s *linkScenario) {
+		link := s.linkFor(`{"alertname":"Disk","instance":"db1"}`)
+		form := "once=" + regexp.MustCompile(`name="once" value="(\w+)"`).FindStringSubmatch(s.visit(s.nodes[0], "GET", link))[1]
+		press := func(n *testNode) (cookie string) {
+			w := n.doRemote("POST", link, form, "Origin", "null", "Content-Type", "application/x-www-form-urlencoded")
+			if got := w.Header().Get("Location"); w.Code != http.StatusSeeOther || got != "."+link {
+				s.t.Fatalf("press = %d to %q, want 303 to the link", w.Code, got)
+			}
+			cookie, _, _ = strings.Cut(w.Header().Get("Set-Cookie"), ";")
+			return cookie
+		}
+		if got := s.nodes[0].doRemote("GET", link, "", "Cookie", press(s.nodes[0])).Body.String(); !strings.Contains(got, "ann is on it: 1 alert") {
+			s.t.Errorf("the result does not confirm the press:\n%s", got)
+		}
+		s.nodes[0].mustDo(s.t, http.MethodDelete, "/api/tocsin/v1/acks/"+s.wantState(1, 0)[0].ID, "")
+		press(s.nodes[1])
+		s.visit(s.nodes[1], "GET", link, "<button>")
+	})
+}
+
 func TestAckLinkCoversOnlyItsMessage(t *testing.T) {
 	t.Parallel()
 	withLinks(t, 1, func(s *linkScenario) {
@@ -199,7 +222,7 @@ func TestAckLinkCoversOnlyItsMessage(t *testing.T) {
 		postAt("Disk", "hidden-backdated", time.Now().Add(-time.Hour))
 		postAt("Load", "hidden-other-group", time.Now().Add(-time.Hour))
 		time.Sleep(time.Minute)
-		if got := s.visit(n, "GET", link, "db1") + s.visit(n, "POST", link, "on it: 1 alert,"); strings.Contains(got, "hidden") {
+		if got := s.visit(n, "GET", link, "db1") + s.visit(n, "POST", link, "on it: 1 alert,"); strings.Contains(got, "hidden-") {
 			s.t.Errorf("the link shows another alert:\n%s", got)
 		}
 

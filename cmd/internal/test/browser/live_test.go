@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
@@ -155,6 +156,15 @@ func (p *tab) checkState(name string) {
 	for _, width := range []int64{390, 1440} {
 		p.resize(width, 900)
 		p.checkAccessibility("", fmt.Sprintf("%s at %d px", name, width))
-		p.screenshot(fmt.Sprint(name, "-", width))
+	}
+	if os.Getenv("TOCSIN_PICTURES") == "" {
+		return
+	}
+	for _, scheme := range []string{"dark", "light"} {
+		p.do(call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}))
+		for _, width := range []int64{390, 1920, 1280} {
+			p.resize(width, 900)
+			p.screenshot(fmt.Sprint(name, "-", width, "-", scheme))
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,12 +40,41 @@ func siteURL(t *testing.T, n *testkit.Node) string {
 		// Otherwise the server closes the request's body when the response begins. If the proxy has not seen
 		// the body's end by then, it drops the connection to the node, and with it the rest of the response.
 		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/1 supports it
+		if f, ok := interceptors.Load(n); ok {
+			f.(interceptor)(w, r, forward)
+			return
+		}
 		forward.ServeHTTP(w, r)
 	}))
 	t.Cleanup(proxy.Close)
 	address := strings.Replace(proxy.URL, "127.0.0.1", n.Name+"."+domain, 1)
 	siteURLs.Store(n, address)
 	return address
+}
+
+// interceptor handles the browser's requests to a node, which it may pass on.
+type interceptor func(w http.ResponseWriter, r *http.Request, node http.Handler)
+
+// interceptors holds the interceptor of each *testkit.Node that has one.
+var interceptors sync.Map
+
+func intercept(t *testing.T, n *testkit.Node, f interceptor) {
+	t.Helper()
+	interceptors.Store(n, f)
+	t.Cleanup(func() { interceptors.Delete(n) })
+}
+
+// cutOff makes the node look dead to the browser while the result is set.
+func cutOff(t *testing.T, n *testkit.Node) *atomic.Bool {
+	t.Helper()
+	var isDead atomic.Bool
+	intercept(t, n, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if isDead.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		node.ServeHTTP(w, r)
+	})
+	return &isDead
 }
 
 // advertiseSites restarts all nodes with the given flags, and makes each node advertise its siteURL
@@ -67,12 +97,9 @@ func advertiseSites(t *testing.T, c *testkit.Cluster, flags ...string) {
 // signInAsAdmin signs a tab in with a new admin token.
 func (p *tab) signInAsAdmin(n *testkit.Node) {
 	p.t.Helper()
-	var created struct{ Secret string }
-	if err := n.Admin.DoJSON(p.t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "root", "role": "admin"}, &created); err != nil {
-		p.t.Fatal(err)
-	}
+	secret := createAdminToken(p.t, n, "root")
 	p.click("footer a[href=sign-in]")
-	p.write("[name=token]", created.Secret+"\r")
+	p.write("[name=token]", secret+"\r")
 	p.awaitText("footer", "signed in as root")
 	p.awaitElement("footer")
 }
