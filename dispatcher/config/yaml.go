@@ -100,9 +100,12 @@ func encode(n *yaml.Node) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// maxNodesAtOnce is the size above which a list is written entry by entry, because the library keeps
-// about a kilobyte for each node until it is done.
-const maxNodesAtOnce = 1000
+// A list with more than maxNodesAtOnce nodes is written in parts of entriesAtOnce entries, because the
+// library keeps about a kilobyte for each node until it is done.
+const (
+	maxNodesAtOnce = 1000
+	entriesAtOnce  = 8
+)
 
 // largeLists names the lists that can be that large.
 var largeLists = []string{"routes", "receivers", "inhibit_rules"}
@@ -123,8 +126,8 @@ func encodeIndented(out *bytes.Buffer, n *yaml.Node, indent []byte) error {
 			out.Write(line)
 			continue
 		}
-		for _, e := range lists[0].Content {
-			if err := encodeIndented(out, listNode(e, e), slices.Concat(indent, margin)); err != nil {
+		for entries := range slices.Chunk(lists[0].Content, entriesAtOnce) {
+			if err := encodeIndented(out, listNode(lists[0], entries...), slices.Concat(indent, margin)); err != nil {
 				return err
 			}
 		}

@@ -36,13 +36,13 @@ func (a *API) planConfig(c echo.Context) error {
 		respond.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}
-	out.Hash, out.FileWarnings = v.Hash(), proposalWarnings(&p, v)
 	for _, o := range a.svc.Planner.Objections(ctx, v) {
 		out.Objections = append(out.Objections, apitypes.NodeProblems{Node: o.Node, Problems: o.Problems})
 	}
 	if err := a.predictChange(ctx, &out, active, v); err != nil {
 		return err
 	}
+	out.Hash, out.FileWarnings = v.Hash(), proposalWarnings(&p, v)
 	// A rollback has a flag for changing the access block, so only an edit can have this problem.
 	if p.FromRev == 0 {
 		if invalid, ok := errors.AsType[*config.InvalidError](rollout.CheckAccess(c.Request().Context(), active, v, model.SourceEdit)); ok {
@@ -58,17 +58,16 @@ func newPlan(active *model.ConfigVersion) apitypes.ConfigPlan {
 }
 
 // predictChange adds to out the diff and the effects of replacing the active version with v, which must be valid.
-func (a *API) predictChange(ctx context.Context, out *apitypes.ConfigPlan, active, v *model.ConfigVersion) (err error) {
-	if out.ConfigDiff, err = config.Compare(access.VisibleVersion(ctx, active), access.VisibleVersion(ctx, v)); err != nil {
-		return err
-	}
-	out.Changes = !out.Empty()
+func (a *API) predictChange(ctx context.Context, out *apitypes.ConfigPlan, active, v *model.ConfigVersion) error {
+	// This goes first, because it frees the compiled version before the files are parsed again.
 	effects, err := a.svc.Planner.Plan(ctx, v)
 	if err != nil {
 		return err
 	}
 	fillPlan(out, &effects)
-	return nil
+	out.ConfigDiff, err = config.Compare(access.VisibleVersion(ctx, active), access.VisibleVersion(ctx, v))
+	out.Changes = !out.Empty()
+	return err
 }
 
 func fillPlan(out *apitypes.ConfigPlan, p *plan.Plan) {
