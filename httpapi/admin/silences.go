@@ -70,6 +70,9 @@ func (a *API) changeSilences(c echo.Context) error {
 	return nil
 }
 
+// maxSummarized is the most alerts that get a summary, which would take longer than the silence's write.
+const maxSummarized = 1000
+
 // getSilenceEffect summarizes the firing alerts that a silence matches, regardless of its times.
 func (a *API) getSilenceEffect(c echo.Context) error {
 	s, ok := a.svc.Silences.Silence(c.Param("id"))
@@ -95,7 +98,7 @@ func (a *API) getSilenceEffect(c echo.Context) error {
 			}
 		}
 	}
-	if out.Matched = len(matched); out.Matched > 0 {
+	if out.Matched = len(matched); out.Matched > 0 && out.Matched <= maxSummarized {
 		out.Summary = strings.TrimSpace(alert.Title(matched) + " " + alert.Where(matched).String())
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)

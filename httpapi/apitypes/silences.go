@@ -138,7 +138,7 @@ type SilenceEffect struct {
 	Matched  int `json:"matched"`
 	Critical int `json:"critical"`
 	Total    int `json:"total"`
-	// Summary describes the matched alerts in one line.
+	// Summary describes the matched alerts in one line, unless they are very many.
 	Summary string `json:"summary,omitempty"`
 	// Quorum is false if the node has no quorum.
 	Quorum bool `json:"quorum"`

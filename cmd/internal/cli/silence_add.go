@@ -124,11 +124,14 @@ func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *cl
 		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)
 		return
 	case effect.Matched > 0:
-		fmt.Fprintf(r.con.stderr, "%s. Matches %s.\n  %s\n", active, wording.Count(effect.Matched, "firing alert"), sanitize(effect.Summary))
+		fmt.Fprintf(r.con.stderr, "%s. Matches %s.\n", active, wording.Count(effect.Matched, "firing alert"))
 	case s.Status != nil && s.Status.State == "pending":
 		fmt.Fprintf(r.con.stderr, "%s.\n", active)
 	default:
 		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
+	}
+	if effect.Summary != "" {
+		fmt.Fprintln(r.con.stderr, "  "+sanitize(effect.Summary))
 	}
 	if effect.Critical > 0 {
 		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", wording.Count(effect.Critical, "critical alert"))
