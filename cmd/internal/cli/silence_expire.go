@@ -22,7 +22,7 @@ func newSilenceExpireCmd(r *remote) *cobra.Command {
 		Example: "  tocsin silence expire 2080\n  tocsin silence expire cluster=eu-west-1\n  tocsin silence expire --key deploy-812",
 		RunE: func(cmd *cobra.Command, selectors []string) error {
 			if len(keys) == 0 {
-				return r.changeSilences(cmd, selectors, silenceChange{confirmNarrower: true, writeAll: r.expireSilences})
+				return r.changeSilences(cmd, selectors, silenceChange{confirmNarrower: true, write: r.expireSilence, writeSeveral: r.expireSeveral})
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				return r.expireBatch(ctx, c, apitypes.SilenceBatch{ExpireKeys: keys})
@@ -45,18 +45,17 @@ func newSilenceExpireCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-// expireSilences expires all of the silences or none. For a single one it uses API v2, so that this
-// works with a node of any release.
-func (r *remote) expireSilences(ctx context.Context, c *client.Client, silences []client.Silence) error {
-	if len(silences) > 1 {
-		return r.expireBatch(ctx, c, apitypes.SilenceBatch{ExpireIDs: silenceIDs(silences)})
-	}
-	s := &silences[0]
+// expireSilence uses API v2, so that it works with a node of any release.
+func (r *remote) expireSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
 	if err := c.ExpireSilence(ctx, s.ID); err != nil {
-		return fmt.Errorf("silence %s: %w", s.ID, err)
+		return err
 	}
 	r.con.printExpired(s)
 	return nil
+}
+
+func (r *remote) expireSeveral(ctx context.Context, c *client.Client, ids []string) error {
+	return r.expireBatch(ctx, c, apitypes.SilenceBatch{ExpireIDs: ids})
 }
 
 func (r *remote) expireBatch(ctx context.Context, c *client.Client, b apitypes.SilenceBatch) error {

@@ -86,6 +86,14 @@ func TestSilenceKeyFlags(t *testing.T) {
 	}
 }
 
+func TestExpireOfWholeIDsListsNothing(t *testing.T) {
+	const otherID = "22222222-0000-4000-8000-000000000000"
+	n := newFakeNode(t, map[string]response{batchRoute: {body: "{}"}})
+	if got := n.run("silence", "expire", activeID, otherID, activeID); got.code != 0 || strings.Join(n.lastBatch().ExpireIDs, " ") != activeID+" "+otherID {
+		t.Errorf("got %+v after %+v, want one request with each ID once", got, n.requests)
+	}
+}
+
 // The team's matchers don't count, because the node has added them.
 func TestExpireSparesNarrowerSilence(t *testing.T) {
 	token := filepath.Join(writeFiles(t, "token", "tocsin_x_y"), "token")

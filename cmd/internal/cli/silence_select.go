@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/spf13/cobra"
 
@@ -47,8 +48,8 @@ type silenceChange struct {
 	// write, so that its error leaves all of them unchanged.
 	edit  func(*client.Silence) error
 	write func(context.Context, *client.Client, *client.Silence) error
-	// writeAll, if set, replaces write.
-	writeAll func(context.Context, *client.Client, []client.Silence) error
+	// writeSeveral, if set, replaces write for more than one silence. It needs only their IDs.
+	writeSeveral func(context.Context, *client.Client, []string) error
 }
 
 // changeSilences applies a change to the selected silences. A selector is an ID, an ID prefix or a
@@ -66,8 +67,12 @@ func (r *remote) changeSilences(cmd *cobra.Command, selectors []string, change s
 		}
 		ids = append(ids, silenceIDs(matched)...)
 	}
-	// Read the silences again, because they may have changed during the prompt.
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		mayBePrefix := func(id string) bool { return uuid.Validate(id) != nil }
+		if change.writeSeveral != nil && len(ids) > 1 && !slices.ContainsFunc(ids, mayBePrefix) {
+			return change.writeSeveral(ctx, c, slices.Compact(slices.Sorted(slices.Values(ids))))
+		}
+		// Read the silences again, because they may have changed during the prompt.
 		selected, err := lookUpSilences(ctx, c, func(all []client.Silence) ([]client.Silence, error) {
 			return findSilences(all, ids, "`tocsin silence query`")
 		})
@@ -87,8 +92,8 @@ func (change silenceChange) apply(ctx context.Context, c *client.Client, silence
 			return fmt.Errorf("nothing was changed: silence %s: %w", ids[i], err)
 		}
 	}
-	if change.writeAll != nil {
-		return change.writeAll(ctx, c, silences)
+	if change.writeSeveral != nil && len(ids) > 1 {
+		return change.writeSeveral(ctx, c, ids)
 	}
 	for i := range silences {
 		switch err := change.write(ctx, c, &silences[i]); {
