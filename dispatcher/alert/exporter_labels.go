@@ -72,6 +72,10 @@ func ownValue(a *Alert, name string) string {
 
 // subjectValues is like labelValues, but returns nil if the label describes the exporter in all alerts.
 func subjectValues(alerts []*Alert, name string) []string {
+	// Most names that callers try are absent, and one search of the text shows that for both spellings.
+	if len(alerts) == 0 || !strings.Contains(alerts[0].Labels.text, name) {
+		return nil
+	}
 	// Prometheus renames a series' own label if the target has the same.
 	if values := labelValues(alerts, "exported_"+name); len(values) > 0 {
 		return values

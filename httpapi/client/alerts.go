@@ -52,6 +52,36 @@ type AlertQuery struct {
 
 // Alerts returns the alerts that match q.
 func (c *Client) Alerts(ctx context.Context, q AlertQuery) ([]Alert, error) {
+	return call[[]Alert](ctx, c, q.request())
+}
+
+// AlertStatuses returns only the status of each alert that matches q, which is much faster. Empty lists may be nil.
+func (c *Client) AlertStatuses(ctx context.Context, q AlertQuery) ([]AlertStatus, error) {
+	r := q.request()
+	r.query.Set("tocsin_only", "status")
+	alerts, err := call[[]struct {
+		Status AlertStatus `json:"status"`
+	}](ctx, c, r)
+	statuses := make([]AlertStatus, len(alerts))
+	for i := range alerts {
+		statuses[i] = alerts[i].Status
+	}
+	return statuses, err
+}
+
+// maxFingerprints keeps a URL within the 8 KiB that proxies commonly allow.
+const maxFingerprints = 200
+
+// AlertsIncluding returns the alerts with the given fingerprints, in any state. It may return others too.
+func (c *Client) AlertsIncluding(ctx context.Context, fingerprints []string) ([]Alert, error) {
+	r := AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true}.request()
+	if len(fingerprints) <= maxFingerprints {
+		r.query["tocsin_fingerprint"] = fingerprints
+	}
+	return call[[]Alert](ctx, c, r)
+}
+
+func (q AlertQuery) request() request {
 	query := url.Values{
 		"active":      {strconv.FormatBool(q.Active)},
 		"silenced":    {strconv.FormatBool(q.Silenced)},
@@ -62,7 +92,7 @@ func (c *Client) Alerts(ctx context.Context, q AlertQuery) ([]Alert, error) {
 	if q.Receiver != "" {
 		query.Set("receiver", q.Receiver)
 	}
-	return call[[]Alert](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "alerts"}, query: query})
+	return request{method: http.MethodGet, path: []string{rootV2, "alerts"}, query: query}
 }
 
 // PostAlerts creates or updates alerts.
@@ -83,7 +113,15 @@ type AlertGroup struct {
 // Unlike [Client.Alerts], Groups sets AlertStatus.MutedBy. Time intervals apply to routes, so an
 // alert can be muted in one group and active in another.
 func (c *Client) Groups(ctx context.Context, receiver string, filter []string) ([]AlertGroup, error) {
-	query := url.Values{"filter": filter}
+	return c.groups(ctx, receiver, url.Values{"filter": filter})
+}
+
+// MutedGroups is like [Client.Groups], but may omit the alerts that no time interval mutes in any group.
+func (c *Client) MutedGroups(ctx context.Context, receiver string, filter []string) ([]AlertGroup, error) {
+	return c.groups(ctx, receiver, url.Values{"filter": filter, "tocsin_only": {"muted"}})
+}
+
+func (c *Client) groups(ctx context.Context, receiver string, query url.Values) ([]AlertGroup, error) {
 	if receiver != "" {
 		query.Set("receiver", receiver)
 	}

@@ -41,6 +41,11 @@ func (a *API) getAlerts(c echo.Context) error {
 	if err != nil {
 		return err
 	}
+	wanted, err := parseFingerprints(c.QueryParams())
+	if err != nil {
+		return err
+	}
+	onlyStatus := c.QueryParam(paramOnly) == "status"
 	escalated := a.escalatedAlerts(s.receivers)
 	b := newStreamWriter(c.Response())
 	defer b.release()
@@ -52,7 +57,7 @@ func (a *API) getAlerts(c echo.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
-		if al := r.Load(); al.Resolved(justBefore) || !s.filter.Match(al.Labels) {
+		if al := r.Load(); al.Resolved(justBefore) || !s.filter.Match(al.Labels) || len(wanted) > 0 && !wanted[al.Fingerprint] {
 			continue
 		}
 		al := describe(r)
@@ -63,7 +68,14 @@ func (a *API) getAlerts(c echo.Context) error {
 			b.buf = append(b.buf, ',')
 		}
 		first = false
-		b.appendAlert(&al)
+		switch {
+		case !onlyStatus:
+			b.appendAlert(&al)
+		case al.Status.State == dispatcher.StateActive: // the empty lists would triple the client's work
+			b.appendRaw(`{"status":{"state":"active"}}`)
+		default:
+			b.buf = append(appendStatus(append(b.buf, '{'), al.Status), '}')
+		}
 		if !b.flushIfFull() {
 			break
 		}

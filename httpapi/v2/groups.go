@@ -29,8 +29,30 @@ func (a *API) getGroups(c echo.Context) error {
 	if !boolParam(c.QueryParams(), "muted") {
 		groups = slices.DeleteFunc(groups, func(g dispatcher.GroupView) bool { return len(g.MutedBy) > 0 })
 	}
+	if c.QueryParam(paramOnly) == "muted" {
+		groups = withMutedAlerts(groups)
+	}
 	a.writeGroups(c, groups)
 	return nil
+}
+
+// withMutedAlerts reduces the groups to the alerts that a time interval mutes in at least one of them.
+func withMutedAlerts(groups []dispatcher.GroupView) (out []dispatcher.GroupView) {
+	isMuted := make(map[uint64]bool)
+	for i := range groups {
+		for _, a := range groups[i].Alerts {
+			if len(a.Status.MutedBy) > 0 {
+				isMuted[a.Alert.Fingerprint] = true
+			}
+		}
+	}
+	for _, g := range groups {
+		g.Alerts = slices.DeleteFunc(slices.Clone(g.Alerts), func(a dispatcher.GroupedAlert) bool { return !isMuted[a.Alert.Fingerprint] })
+		if len(g.Alerts) > 0 {
+			out = append(out, g)
+		}
+	}
+	return out
 }
 
 func (a *API) writeGroups(c echo.Context, groups []dispatcher.GroupView) {

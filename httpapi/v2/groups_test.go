@@ -2,7 +2,9 @@ package v2_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/alertmanager/api/v2/models"
@@ -85,5 +87,27 @@ func TestGroupFilters(t *testing.T) {
 		if got != want {
 			t.Errorf("?%s: got %d alerts, want %d: %s", query, got, want, w.Body)
 		}
+	}
+}
+
+func TestParametersThatShortenListings(t *testing.T) {
+	n := newGroupedNode(t)
+	muted := n.disp.groups[1].Alerts[0]
+	active := dispatcher.GroupedAlert{Alert: muted.Alert, Status: &dispatcher.AlertStatus{State: dispatcher.StateActive}}
+	n.disp.groups[0].Alerts = append(n.disp.groups[0].Alerts, active)
+	fingerprint := fmt.Sprintf("%016x", muted.Alert.Fingerprint)
+	for path, want := range map[string]struct{ alerts, fingerprints, ofMuted int }{
+		"/api/v2/alerts/groups?tocsin_only=muted":          {2, 2, 2}, // also where it is not muted
+		"/api/v2/alerts?tocsin_only=status":                {3, 0, 0},
+		"/api/v2/alerts?tocsin_fingerprint=" + fingerprint: {1, 1, 1},
+	} {
+		got := n.do("GET", path, "").Body.String()
+		if !json.Valid([]byte(got)) || strings.Count(got, `"status"`) != want.alerts ||
+			strings.Count(got, `"fingerprint"`) != want.fingerprints || strings.Count(got, fingerprint) != want.ofMuted {
+			t.Errorf("%s: got %s, want %+v", path, got, want)
+		}
+	}
+	if got := n.do("GET", "/api/v2/alerts?tocsin_fingerprint=x", "").Code; got != http.StatusBadRequest {
+		t.Errorf("an invalid fingerprint: status %d, want 400", got)
 	}
 }

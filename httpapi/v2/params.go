@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/prometheus/alertmanager/matcher/compat"
@@ -14,6 +15,26 @@ import (
 	"tocsin/dispatcher/match"
 	"tocsin/httpapi/backend"
 )
+
+// Query parameters that Alertmanager lacks. They only leave things out of a response, so a client also
+// works with a server that ignores them.
+const (
+	paramOnly        = "tocsin_only"
+	paramFingerprint = "tocsin_fingerprint"
+)
+
+// parseFingerprints returns the set of the values of paramFingerprint.
+func parseFingerprints(q url.Values) (map[uint64]bool, error) {
+	set := make(map[uint64]bool)
+	for _, text := range q[paramFingerprint] {
+		fingerprint, err := strconv.ParseUint(text, 16, 64)
+		if err != nil {
+			return nil, handlerErrorf(http.StatusBadRequest, "%s must have 16 hexadecimal digits, but is %.32q", paramFingerprint, text)
+		}
+		set[fingerprint] = true
+	}
+	return set, nil
+}
 
 // boolParam parses a boolean query parameter as go-openapi does. A missing or empty value is true,
 // because every boolean parameter of the API defaults to true. Unknown words are false.

@@ -170,15 +170,20 @@ func (b *streamWriter) appendAlert(a *dispatcher.GroupedAlert) {
 		dst = appendReceiver(dst, r)
 	}
 	dst = b.appendPostedTime(append(dst, `],"startsAt":`...), a.Alert.StartsAt, a.Alert.StartZone)
-	dst = appendStrings(append(dst, `,"status":{"inhibitedBy":[`...), a.Status.InhibitedBy)
-	dst = appendStrings(append(dst, `],"mutedBy":[`...), a.Status.MutedBy)
-	dst = appendStrings(append(dst, `],"silencedBy":[`...), a.Status.SilencedBy)
-	dst = append(append(dst, `],"state":"`...), a.Status.State...)
-	dst = b.appendTime(append(dst, `"},"updatedAt":`...), a.Alert.UpdatedAt)
+	dst = appendStatus(append(dst, ','), a.Status)
+	dst = b.appendTime(append(dst, `,"updatedAt":`...), a.Alert.UpdatedAt)
 	if a.Alert.GeneratorURL != "" {
 		dst = b.appendURL(append(dst, `,"generatorURL":`...), a.Alert.GeneratorURL)
 	}
 	b.buf = append(a.Alert.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
+}
+
+// appendStatus appends the member "status" of an alert.
+func appendStatus(dst []byte, st *dispatcher.AlertStatus) []byte {
+	dst = appendStrings(append(dst, `"status":{"inhibitedBy":[`...), st.InhibitedBy)
+	dst = appendStrings(append(dst, `],"mutedBy":[`...), st.MutedBy)
+	dst = appendStrings(append(dst, `],"silencedBy":[`...), st.SilencedBy)
+	return append(append(append(dst, `],"state":"`...), st.State...), `"}`...)
 }
 
 func (b *streamWriter) appendURL(dst []byte, url string) []byte {

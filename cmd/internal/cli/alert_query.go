@@ -23,7 +23,7 @@ func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alert
 	if len(alerts) == 0 {
 		return nil
 	}
-	groups, err := c.Groups(ctx, q.Receiver, q.Filter)
+	groups, err := c.MutedGroups(ctx, q.Receiver, q.Filter)
 	if err != nil {
 		return fmt.Errorf("list alert groups: %w", err)
 	}
@@ -111,14 +111,17 @@ func ackAuthors(acks []apitypes.Ack) map[string][]string {
 	return out
 }
 
-// fetchAlertNames returns the name and labels of every alert by fingerprint, so that inhibiting
-// alerts can be shown by name. If no listed alert is inhibited, it skips the request and returns
-// nil.
+// fetchAlertNames returns the name and labels of the alerts that inhibit the given ones, by fingerprint.
 func fetchAlertNames(ctx context.Context, c *client.Client, alerts []client.Alert) (map[string]string, error) {
-	if !slices.ContainsFunc(alerts, func(a client.Alert) bool { return len(a.Status.InhibitedBy) > 0 }) {
+	var inhibiting []string
+	for i := range alerts {
+		inhibiting = append(inhibiting, alerts[i].Status.InhibitedBy...)
+	}
+	if len(inhibiting) == 0 {
 		return nil, nil
 	}
-	all, err := c.Alerts(ctx, queryAllStates(nil))
+	slices.Sort(inhibiting)
+	all, err := c.AlertsIncluding(ctx, slices.Compact(inhibiting))
 	if err != nil {
 		return nil, fmt.Errorf("list inhibiting alerts: %w", err)
 	}
@@ -203,7 +206,7 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client
 	if err != nil {
 		return fmt.Errorf("list acknowledgements: %w", err)
 	}
-	slices.SortStableFunc(alerts, byUrgency)
+	alerts = sortedByUrgency(alerts)
 	if err := r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{alertNames, ackAuthors(acks)}) }); err != nil {
 		return err
 	}
@@ -215,8 +218,20 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client
 	return r.printHiddenCounts(ctx, c, q)
 }
 
-// byUrgency orders alerts as the web UI does.
-func byUrgency(a, b client.Alert) int { return rankOf(&a).Compare(rankOf(&b)) }
+// sortedByUrgency returns the alerts in the order of the web UI. It sorts indexes, because an alert is costly
+// to rank and to move.
+func sortedByUrgency(alerts []client.Alert) []client.Alert {
+	ranks, order := make([]alert.Rank, len(alerts)), make([]int, len(alerts))
+	for i := range alerts {
+		ranks[i], order[i] = rankOf(&alerts[i]), i
+	}
+	slices.SortFunc(order, func(i, j int) int { return cmp.Or(ranks[i].Compare(ranks[j]), i-j) })
+	sorted := make([]client.Alert, len(alerts))
+	for to, from := range order {
+		sorted[to] = alerts[from]
+	}
+	return sorted
+}
 
 func rankOf(a *client.Alert) alert.Rank {
 	urgency := alert.ParseUrgency(a.Labels[alert.SeverityLabel])
@@ -267,7 +282,7 @@ func (r *remote) printHiddenCounts(ctx context.Context, c *client.Client, q clie
 	all.Active = !q.Active
 	all.Silenced = true
 	all.Inhibited = true
-	found, err := c.Alerts(ctx, all)
+	found, err := c.AlertStatuses(ctx, all)
 	if err != nil {
 		return fmt.Errorf("count hidden alerts: %w", err)
 	}
@@ -280,10 +295,10 @@ func (r *remote) printHiddenCounts(ctx context.Context, c *client.Client, q clie
 // formatHiddenCounts returns a line with the number of alerts in each state that q excludes, or ""
 // if there are none. As in the web UI, an alert that is both inhibited and silenced counts as
 // inhibited.
-func formatHiddenCounts(found []client.Alert, q client.AlertQuery) string {
+func formatHiddenCounts(found []client.AlertStatus, q client.AlertQuery) string {
 	var active, silenced, inhibited int
 	for i := range found {
-		s := &found[i].Status
+		s := &found[i]
 		isActive := s.State == "active"
 		isSilenced := len(s.SilencedBy) > 0
 		isInhibited := len(s.InhibitedBy) > 0

@@ -31,7 +31,7 @@ func TestAlertQuery(t *testing.T) {
 	if n.requests[0].line != want {
 		t.Errorf("got request %s, want %s", n.requests[0].line, want)
 	}
-	if want := "GET /api/v2/alerts/groups?filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&receiver=te.%2A"; n.requests[1].line != want {
+	if want := "GET /api/v2/alerts/groups?filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&receiver=te.%2A&tocsin_only=muted"; n.requests[1].line != want {
 		t.Errorf("got request %s, want %s", n.requests[1].line, want)
 	}
 	n.requests = nil
@@ -62,7 +62,7 @@ func TestAlertQueryCountsHiddenAlerts(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", c.flag, got, c.stderr)
 		}
 		if last := n.requests[len(n.requests)-1].line; c.stderr != "" &&
-			last != "GET /api/v2/alerts?active="+strconv.FormatBool(c.flag != "-a")+"&filter=alertname%3D%22A%22&inhibited=true&silenced=true&unprocessed=false" {
+			last != "GET /api/v2/alerts?active="+strconv.FormatBool(c.flag != "-a")+"&filter=alertname%3D%22A%22&inhibited=true&silenced=true&tocsin_only=status&unprocessed=false" {
 			t.Errorf("%s: requested %s, want a query for the hidden states", c.flag, last)
 		}
 	}

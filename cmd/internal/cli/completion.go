@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,7 +32,7 @@ func (r *remote) completeFromAPI(fetch func(context.Context, *client.Client) ([]
 func (r *remote) completeAlerts() cobra.CompletionFunc {
 	return r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
 		alerts, err := c.Alerts(ctx, queryAllStates(nil))
-		slices.SortStableFunc(alerts, byUrgency)
+		alerts = sortedByUrgency(alerts)
 		seen := make(map[string]bool)
 		var out []string
 		for i := range alerts {
