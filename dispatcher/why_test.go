@@ -374,3 +374,16 @@ func TestWhyDoesNotDateAnAlertByItsPreviousFiring(t *testing.T) {
 		}
 	}, withHistory)
 }
+
+func TestWhyShowsDescriptionAndRunbook(t *testing.T) {
+	withCluster(t, 1, whyConf, func(tc *testCluster) {
+		n := tc.nodes[0]
+		a := newAlert("a", n.now(), n.now().Add(time.Hour), n.now())
+		a.Annotations = alert.NewAnnotations(map[string]string{"description": "The disk\nis full.", "runbook_url": "https://example.org/disk"})
+		n.Post([]alert.Alert{a})
+		tc.sleepUntil(minute)
+		if got, want := n.explain(&acks{}, `alertname="a"`), "\nDescription: The disk is full.\nRunbook: https://example.org/disk\n"; !strings.Contains(got, want) {
+			t.Errorf("want %q in\n%s", want, got)
+		}
+	}, withHistory)
+}

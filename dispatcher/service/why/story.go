@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -12,8 +13,12 @@ import (
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/dispatcher/telemetry/statelog"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
+
+// maxAnnotationLen keeps a long annotation from pushing the timeline off the screen.
+const maxAnnotationLen = 1000
 
 // Story returns the story of a group with firing alerts.
 func (ex *Explainer) Story(g *Group) timeline.Story {
@@ -23,6 +28,8 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 		Labels: a.Labels.Map(), More: len(g.View.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.View.Receiver, Group: g.View.LedgerKey,
 		Notified: slices.ContainsFunc(outlooks, isNotified),
 	}
+	s.Description = wording.Truncate(a.Annotations.Get("description"), maxAnnotationLen)
+	s.Runbook = wording.Truncate(cmp.Or(a.Annotations.Get("runbook_url"), a.Annotations.Get("runbook")), maxAnnotationLen)
 	startsAt := alert.Time(a.StartsAt)
 	since := ex.leadFiringSince(g)
 	p := ex.readPast(history.Query{From: slices.MinFunc([]time.Time{since, now}, time.Time.Compare), Group: g.ID()})
@@ -52,6 +59,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	s.Steps[0].Note = ex.Recent().Again(a.Hash, startsAt)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
+		s.Description = "" // the note has it
 	}
 	if len(outlooks) == 0 {
 		step := noIntegrationsStep(g.View.Receiver)
@@ -94,8 +102,7 @@ func wasRoutedBefore(r *history.Run, t time.Time) bool {
 // steps keep their times.
 func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 	if slices.ContainsFunc(steps, func(s timeline.Step) bool {
-		isDeliveryOrAck := s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Acked
-		return isDeliveryOrAck && !s.At.Before(startsAt) && s.At.Before(steps[0].At.Time)
+		return isDeliveryOrAck(s) && !s.At.Before(startsAt) && s.At.Before(steps[0].At.Time)
 	}) {
 		steps = slices.Insert(steps, 0, timeline.Step{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing", Note: steps[0].Note})
 		steps[1].Note = ""
@@ -108,7 +115,23 @@ func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 		}
 	}
 	slices.SortStableFunc(steps, byTime)
+	explainLateArrival(steps, startsAt)
 	return steps
+}
+
+// explainLateArrival rewords an arrival that follows a notification, so that it is not read as the alert's first.
+func explainLateArrival(sorted []timeline.Step, startsAt time.Time) {
+	isKnown := false
+	for i, s := range sorted {
+		if from, ok := strings.CutPrefix(s.Text, receivedFrom); ok && isKnown && s.Kind == timeline.Received {
+			sorted[i].Text = "Still firing when this node heard of it from " + from
+		}
+		isKnown = isKnown || isDeliveryOrAck(s) && !s.At.Before(startsAt)
+	}
+}
+
+func isDeliveryOrAck(s timeline.Step) bool {
+	return s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Acked
 }
 
 func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
@@ -172,6 +195,8 @@ func firingSince(startsAt time.Time, changes []*statelog.Change) time.Time {
 // usualReceiveDelay is how soon after its start an alert is normally received.
 const usualReceiveDelay = time.Minute
 
+const receivedFrom = "Received from "
+
 // receivedSteps describes when and from where this node received an alert.
 func receivedSteps(startsAt time.Time, changes []*statelog.Change) []timeline.Step {
 	i := slices.IndexFunc(changes, func(c *statelog.Change) bool { return c.Kind == statelog.Received })
@@ -182,7 +207,7 @@ func receivedSteps(startsAt time.Time, changes []*statelog.Change) []timeline.St
 	if from == "" {
 		from = "this machine"
 	}
-	s := timeline.Step{At: model.At(changes[i].At), Kind: timeline.Received, Text: "Received from " + from}
+	s := timeline.Step{At: model.At(changes[i].At), Kind: timeline.Received, Text: receivedFrom + from}
 	if cluster, address, ok := statelog.CutForwarder(from); ok {
 		s.Text = "Forwarded by " + cluster + " (" + address + ")"
 	}

@@ -63,6 +63,12 @@ func (s *Explanation) write(b *strings.Builder, now time.Time) {
 	}
 	wrap(b, "", title)
 	wrap(b, "", s.Verdict.Text(now))
+	if s.Description != "" {
+		wrap(b, "Description: ", s.Description)
+	}
+	if s.Runbook != "" {
+		wrap(b, "Runbook: ", s.Runbook)
+	}
 	column := 0
 	for i := range s.Steps {
 		column = max(column, len(Clock(s.Steps[i].At.Time, now)))

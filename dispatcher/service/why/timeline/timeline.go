@@ -46,6 +46,9 @@ type Story struct {
 	// group. In an Answer, it counts only those with the same State.
 	Labels map[string]string `json:"labels"`
 	More   int               `json:"more_alerts,omitempty"`
+	// Description and Runbook are annotations of the lead alert. They are known only while it fires.
+	Description string `json:"description,omitempty"`
+	Runbook     string `json:"runbook,omitempty"`
 	// State is firing, silenced, inhibited, muted or over.
 	State    string `json:"state"`
 	Receiver string `json:"receiver"`
