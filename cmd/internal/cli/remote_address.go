@@ -112,13 +112,17 @@ func isLocalAPI(ctx context.Context, address, advertised string) bool {
 	return err == nil && slices.Contains(ips, host)
 }
 
-// addAddressHint names TOCSIN_ADDRESS in the hint of err if a node denied an anonymous request that
-// the variable sent to it. Other errors are returned unchanged.
+// addAddressHint replaces the hint of a denial if a setting has kept the caller from the admin socket's
+// role: TOCSIN_ADDRESS, or a token. Other errors are returned unchanged.
 func (r *remote) addAddressHint(cmd *cobra.Command, c *client.Client, err error) error {
 	apiErr, ok := errors.AsType[*client.Error](err)
 	if ok && isDenied(apiErr) && r.usesVariableAnonymously(cmd) {
 		apiErr.Hint = addressVariable + " sent this command to " + c.Address() + " without a token; set TOCSIN_TOKEN_FILE, " +
 			"or run it on a node with sudo and without " + addressVariable
+	}
+	if ok && isDenied(apiErr) && r.tokenFile != "" && strings.HasPrefix(c.Address(), socketScheme) {
+		apiErr.Hint = "the token in " + r.tokenFile + " limits this command; for the admin socket's admin role, " +
+			"unset TOCSIN_TOKEN_FILE and omit --token-file"
 	}
 	return err
 }

@@ -178,3 +178,22 @@ func TestAddressVariableOnNode(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenOnAdminSocketIsNamed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("TOCSIN_TOKEN_FILE", "token")
+	if err := os.WriteFile("token", []byte("secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l, err := net.Listen("unix", "admin.sock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })}
+	done := make(chan struct{})
+	go func() { defer close(done); srv.Serve(l) }()
+	defer func() { srv.Close(); <-done }()
+	if r := run("", "token", "list", "--address", "unix://admin.sock"); !strings.Contains(r.err, "unset TOCSIN_TOKEN_FILE") {
+		t.Errorf("got %+v, want a hint that names the variable", r)
+	}
+}
