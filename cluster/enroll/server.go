@@ -203,7 +203,7 @@ func (srv *Server) handleDescribe(ctx context.Context, app applicant) error {
 		srv.resolveIfUnlisted(lookupCtx, req.Address)
 	}
 	node := srv.lifecycle.Describe()
-	node.RefusesAddress = app.conn.addressRefused
+	node.RefusesAddress, node.RequiresToken = app.conn.addressRefused, policy.Require == model.RequireToken
 	secrets, known := srv.m.secrets()
 	needsProof := !known || secrets.Needed || policy.Require == model.RequireToken
 	if key == nil && needsProof && !srv.m.UsesExternalCertificates() {

@@ -30,7 +30,7 @@ func (v View) move() (Step, bool) {
 		step := wait(fmt.Sprintf("its move to cluster %s at %s, because %s: ", target.Node.Cluster, target.Address, reason), "")
 		switch {
 		case !target.Trusted:
-			step.Reason += "that node has not proved that it has " + v.RequiredProof
+			step.Reason += v.explainDistrust(target.Node)
 			step.Advice = fmt.Sprintf("run `tocsin raft token create --out join.token` there, copy the file to this node, "+
 				"and run `tocsin raft join %s --join-token-file join.token` here", model.ShellQuote(target.Address))
 		case v.isReplaced():
@@ -46,6 +46,18 @@ func (v View) move() (Step, bool) {
 		return step, true
 	}
 	return Step{}, false
+}
+
+// explainDistrust returns why a member of another cluster has given no proof.
+func (v View) explainDistrust(target Node) string {
+	switch {
+	case target.RequiresToken:
+		return "that cluster requires a join token"
+	case target.RefusesAddress:
+		return "that node does not list or reach this node's address " + v.Self.Address
+	default:
+		return "that node has not proved that it has " + v.RequiredProof
+	}
 }
 
 // reasonToMove returns why this node should move to the cluster of target, or "".

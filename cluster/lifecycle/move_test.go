@@ -93,6 +93,7 @@ func TestMoveGuards(t *testing.T) {
 	}{
 		"no proof":                    {peers(untrusted(b)), "wait: tocsin raft join b:9094 --join-token-file"},
 		"all members have a proof":    {peers(trusted(c), trusted(b)), "move b,c"},
+		"tokens are required":         {peers(untrusted(requiringToken(b))), "wait: that cluster requires a join token"},
 		"one member has a proof":      {peers(untrusted(b), trusted(c)), "move c"},
 		"a larger cluster has none":   {peers(untrusted(member("a", "z", 5)), trusted(b)), "move b"},
 		"the larger of two clusters":  {peers(trusted(b), trusted(member("d", "z", 3))), "move d"},
@@ -132,4 +133,9 @@ func TestSingleNodesTakeTurns(t *testing.T) {
 			t.Errorf("%s: BothAlone = %t, want %t", name, got, test.bothAlone)
 		}
 	}
+}
+
+func requiringToken(n lifecycle.Node) lifecycle.Node {
+	n.RequiresToken = true
+	return n
 }

@@ -42,6 +42,8 @@ type Node struct {
 	// RefusesAddress is set if the node has not compared secrets with the asking node, because it does
 	// not list or cannot reach the address which that node advertises.
 	RefusesAddress bool `json:"refuses_address,omitempty"`
+	// RequiresToken is set if the node compares no secrets, because only a join token admits a node.
+	RequiresToken bool `json:"requires_token,omitempty"`
 	// Commands is the newest command version that the node supports.
 	Commands uint32 `json:"commands,omitempty"`
 	// Pod is nil unless the node recovers automatically.
