@@ -195,6 +195,7 @@ func fillFromMeta(p *model.Peer, m gossip.Meta) {
 	p.Raft = cmp.Or(m.Raft, p.Raft)
 	p.ConfigRev, p.Commands = m.ConfigRev, m.Commands
 	p.Degraded, p.Draining = m.Has(gossip.FlagDegraded), m.Has(gossip.FlagDraining)
+	p.LacksFile = m.Has(gossip.FlagLacksFile)
 	p.StorageFailed, p.Silent = m.Has(gossip.FlagStorageFailed), m.Has(gossip.FlagSilent)
 	p.Outdated = m.Has(gossip.FlagOutdated)
 	p.Waiting = m.Cluster == ""

@@ -12,7 +12,8 @@ import (
 // localState holds the parts of this node's metadata that other packages set.
 type localState struct {
 	mu        sync.Mutex // guards the fields below
-	configRev *uint64    // loaded configuration version; nil until ConfigLoaded
+	lacksFile bool
+	configRev *uint64 // loaded configuration version; nil until ConfigLoaded
 	draining  bool
 	sending   bool // set by EnableSending
 
@@ -30,6 +31,9 @@ func (ps *Peers) EnableSending() { ps.updateLocal(func() { ps.local.sending = tr
 // SetDraining sets whether this node is draining. A draining node leaves its notifications to the
 // other nodes, but keeps serving requests.
 func (ps *Peers) SetDraining(draining bool) { ps.updateLocal(func() { ps.local.draining = draining }) }
+
+// SetLacksFile sets gossip.FlagLacksFile.
+func (ps *Peers) SetLacksFile(lacks bool) { ps.updateLocal(func() { ps.local.lacksFile = lacks }) }
 
 // SetFailingBots sets gossip.Meta.FailingBots. It does not block; Run publishes the value.
 func (ps *Peers) SetFailingBots(bots uint64) {
@@ -79,6 +83,7 @@ func (ps *Peers) Meta() gossip.Meta {
 	for flag, set := range map[gossip.Flags]bool{
 		gossip.FlagDegraded:      !hasQuorum && id.Member,
 		gossip.FlagQuorum:        hasQuorum && id.Member,
+		gossip.FlagLacksFile:     ps.local.lacksFile,
 		gossip.FlagDraining:      ps.local.draining,
 		gossip.FlagStorageFailed: storageErr != nil,
 		gossip.FlagOutdated:      consensus.IsOutdated(storageErr),

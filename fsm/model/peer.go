@@ -29,6 +29,8 @@ type Peer struct {
 	Unanswering bool `json:"unanswering,omitempty"`
 	// Unproven is set for a member that was admitted for its address alone; see JoinPolicy.
 	Unproven bool `json:"without_proof,omitempty"`
+	// LacksFile is set if the node cannot read a secret or certificate that its configuration names.
+	LacksFile bool `json:"-"`
 	// Silent is set if the node has not started sending notifications yet.
 	Silent   bool `json:"silent,omitempty"`
 	Draining bool `json:"draining,omitempty"`

@@ -87,6 +87,8 @@ type FailingIntegration struct {
 	Receiver, Integration string
 	// Partly is set if notifications are delivered, but are truncated or miss some recipients.
 	Partly bool
+	// TemplateFailed is set with Partly if the only fault is that a fallback replaced a template.
+	TemplateFailed bool
 	// Since is the time of the first failure.
 	Since Time
 	// Node names the node of the last failure. It is empty if the cluster has only one.

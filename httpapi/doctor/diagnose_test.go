@@ -75,6 +75,13 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		finding string // substring
 		fix     string // substring
 	}{
+		"DNS fails, but the address is known": {
+			func(a, _, _ *doctor.Facts) { a.Receivers[0].DNSFailed = true },
+			doctor.CheckReceivers, "a", doctor.Warn, "last known addresses", "don't restart",
+		},
+		"DNS fails for two receivers": {func(a, _, _ *doctor.Facts) {
+			a.Receivers = []doctor.Target{{Address: "a.test:80", Error: "x", DNSFailed: true}, {Address: "b.test:80", Error: "x", DNSFailed: true}}
+		}, doctor.CheckReceivers, "a", doctor.Fail, "cannot reach a.test:80, b.test:80", "resolv.conf"},
 		"node has no cluster": {func(a, _, _ *doctor.Facts) {
 			a.Node.State, a.Cluster.Quorum.Held, a.Node.Waiting, a.Node.NoCluster = "waiting", false, "the others", "This node has no cluster. It notifies using its own file."
 		}, doctor.CheckMember, "a", doctor.Fail, "It notifies using its own file", "--cluster.peer"},

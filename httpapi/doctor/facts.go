@@ -112,6 +112,8 @@ type Target struct {
 	// Proxy is set if Address is the address of a proxy.
 	Proxy bool   `json:"proxy,omitempty"`
 	Error string `json:"error,omitempty"`
+	// DNSFailed is set if no name server gave an answer. If Error is empty, the last known address works.
+	DNSFailed bool `json:"dns_failed,omitempty"`
 }
 
 // Source is a Prometheus, or another client, that posts alerts to the node.

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -56,6 +58,9 @@ type endpointResult struct {
 
 // checkReceivers reports the receiver addresses that nodes cannot connect to.
 func checkReceivers(rep *report, nodes []*Facts) {
+	for _, n := range nodes {
+		checkDNS(rep, n)
+	}
 	endpoints := groupByEndpoint(rep, nodes)
 	for _, p := range slices.SortedFunc(maps.Keys(endpoints), func(a, b endpoint) int { return cmp.Compare(a.address, b.address) }) {
 		o := endpoints[p]
@@ -79,6 +84,28 @@ func checkReceivers(rep *report, nodes []*Facts) {
 	}
 }
 
+// checkDNS reports a failure of a node's name servers once, instead of for each address.
+func checkDNS(rep *report, n *Facts) {
+	const fix = "check the name servers in /etc/resolv.conf; until they respond, don't restart the node, because it would forget the known addresses"
+	var unreachable []string
+	for _, t := range n.Receivers {
+		if t.DNSFailed && t.Error != "" && !slices.Contains(unreachable, t.Address) {
+			unreachable = append(unreachable, t.Address)
+		}
+	}
+	switch {
+	case len(unreachable) > 0:
+		rep.fail(CheckReceivers, n.name(), "DNS fails, so the node cannot reach "+strings.Join(unreachable, ", "), fix)
+	case slices.ContainsFunc(n.Receivers, func(t Target) bool { return t.DNSFailed }):
+		rep.warn(CheckReceivers, n.name(), "DNS fails, but the node still reaches the receivers at their last known addresses", fix)
+	}
+}
+
+// isBroken reports whether one of the node's defects names the receiver.
+func isBroken(n *Facts, receiver string) bool {
+	return slices.ContainsFunc(n.Config.Defects, func(d string) bool { return strings.Contains(d, strconv.Quote(receiver)+" is broken") })
+}
+
 // groupByEndpoint groups the connection attempts by endpoint. If an integration's address is not
 // known before sending, it adds an Unknown result to rep instead.
 func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
@@ -87,6 +114,9 @@ func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 		seen := map[endpoint]bool{}
 		for _, t := range n.Receivers {
 			integration := t.Receiver + "/" + t.Integration
+			if t.Address == "" && isBroken(n, t.Receiver) {
+				continue // checkConfigFile reports the cause
+			}
 			if t.Address == "" {
 				rep.unknown(CheckReceivers, n.name(), fmt.Sprintf("the address of %s is unknown: %s", integration, t.Error), "send a test alert: `tocsin alert add`")
 				continue
@@ -104,7 +134,7 @@ func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 				seen[p] = true
 				o.nodes++
 			}
-			if t.Error != "" {
+			if t.Error != "" && !t.DNSFailed {
 				o.failed[n.name()] = t.Error
 			}
 		}
@@ -130,6 +160,22 @@ type FailingIntegration struct {
 // Describe names the integration, and says since when and how often it has failed. It omits the error.
 func (f *FailingIntegration) Describe() string {
 	return fmt.Sprintf("%s/%s since %s, %s across all groups%s", f.Receiver, f.Integration, formatUTC(f.Since), count(f.Times, "time", "times"), lastOn(f.Node))
+}
+
+// templateError matches the errors of the template packages. The history has no field for the cause.
+var templateError = regexp.MustCompile(`\btemplate: `)
+
+// IsTemplateFailure reports whether notifications are delivered, but without a template that has failed.
+func (f *FailingIntegration) IsTemplateFailure() bool {
+	return f.Partly && templateError.MatchString(f.Error)
+}
+
+// DescribePartly is like Describe, but begins with what is wrong with the delivered notifications.
+func (f *FailingIntegration) DescribePartly() string {
+	if f.IsTemplateFailure() {
+		return "a template failed, so simpler notifications were sent to " + f.Describe()
+	}
+	return "notifications are truncated or miss some recipients at " + f.Describe()
 }
 
 // FailingGroup is a group whose notification to an integration has failed, and is still due. The integration
@@ -183,12 +229,11 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	}
 	const listAttempts = "`tocsin deliveries --outcome failed` lists each first failure and the last retry; firing alerts are retried"
 	for _, x := range newest.Failing {
-		details := x.Describe() + ": " + x.Error
 		if x.Partly {
-			rep.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+details, "`tocsin deliveries` lists every notification")
+			rep.warn(CheckDeliveries, "", x.DescribePartly()+": "+x.Error, "`tocsin deliveries` lists every notification")
 			continue
 		}
-		rep.fail(CheckDeliveries, "", "notifications have been failing for "+details, listAttempts)
+		rep.fail(CheckDeliveries, "", "notifications have been failing for "+x.Describe()+": "+x.Error, listAttempts)
 	}
 	for _, g := range newest.FailingGroups {
 		rep.warn(CheckDeliveries, "", fmt.Sprintf("notifications of group %s have been failing for %s/%s since %s%s: %s",

@@ -46,7 +46,7 @@ func findFailing(day tally.Day, waiting func(among map[tally.Key]bool) []tally.K
 
 // failingIntegrations returns the integrations of the running configuration whose recent
 // notifications have failed. Integrations that were removed or changed are omitted, because they
-// are not retried.
+// are not retried. So is a template that failed before the last edit, which may have repaired it.
 func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
 	day, err := r.opts.Tally()
 	if err != nil {
@@ -55,7 +55,8 @@ func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
 	}
 	running := r.opts.Configs.Running()
 	return slices.DeleteFunc(findFailing(day, r.waitingIntegrations, r.opts.Cluster.Status().Peers, r.opts.Now()), func(f doctor.FailingIntegration) bool {
-		return running == nil || !running.HasIntegration(f.Receiver, f.Integration)
+		last := day.Integrations[tally.Key{Receiver: f.Receiver, Integration: f.Integration}].Failure.Last
+		return running == nil || !running.HasIntegration(f.Receiver, f.Integration) || f.IsTemplateFailure() && last < running.EditedAt
 	})
 }
 

@@ -51,7 +51,7 @@ func TestDial(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if got := new(Collector).dial(ctx, "127.0.0.1:1", false); got == "" {
+	if got := new(Collector).dial(ctx, "127.0.0.1:1", false); got.Error == "" {
 		t.Error("dial succeeded with a canceled context")
 	}
 }
@@ -59,5 +59,17 @@ func TestDial(t *testing.T) {
 func TestIsTimeout(t *testing.T) {
 	if !isTimeout(fmt.Errorf("tls handshake: %w", context.DeadlineExceeded)) || isTimeout(errors.New("no")) || isTimeout(nil) {
 		t.Error("isTimeout must be true for an expired deadline only")
+	}
+}
+
+func TestDialTellsAFailureOfDNSFromAnUnknownName(t *testing.T) {
+	for _, notFound := range []bool{false, true} {
+		var c Collector
+		c.opts.DialReceiver = func(context.Context, string, string) (net.Conn, error) {
+			return nil, &net.DNSError{Name: "hook.test", IsNotFound: notFound}
+		}
+		if got := c.dial(t.Context(), "hook.test:80", false); got.Error == "" || got.DNSFailed == notFound {
+			t.Errorf("IsNotFound = %t: dial() = %+v, want an error and DNSFailed = %t", notFound, got, !notFound)
+		}
 	}
 }

@@ -54,6 +54,7 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 	}
 	all = append(all, r.opts.Configs.Teams().SkippedFiles()...)
 	all = append(all, config.DescribeDefects(r.opts.Configs.Defects())...)
+	all = append(all, describeLackingPeers(s.Peers)...)
 	if failed := r.opts.Configs.FailedReload(); failed != nil {
 		all = append(all, withNextStep(failed.Problem, failed.Next))
 	}
@@ -78,6 +79,23 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 	return all
 }
 
+// describeLackingPeers warns of other members that cannot read a file, unless this node has its own warning.
+func describeLackingPeers(peers []model.Peer) []string {
+	var names []string
+	for i := range peers {
+		switch p := &peers[i]; {
+		case p.LacksFile && p.Self:
+			return nil
+		case p.LacksFile && p.Alive && p.IsMember():
+			names = append(names, p.DisplayName())
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return []string{"a secret or certificate file cannot be read on " + strings.Join(names, " and ") + "; run `tocsin doctor` for details"}
+}
+
 // failingStatus returns the failing integrations, each with a sentence that describes it.
 func (r *Reporter) failingStatus() (all []model.FailingIntegration) {
 	failing := r.failing.Load()
@@ -87,10 +105,11 @@ func (r *Reporter) failingStatus() (all []model.FailingIntegration) {
 	for _, f := range *failing {
 		warning := "notifications have been failing for " + f.Describe() + "; firing alerts are retried; see `tocsin deliveries --outcome failed`"
 		if f.Partly {
-			warning = "notifications are truncated or miss some recipients at " + f.Describe() + "; see `tocsin deliveries`"
+			warning = f.DescribePartly() + "; see `tocsin deliveries`"
 		}
 		all = append(all, model.FailingIntegration{
-			Receiver: f.Receiver, Integration: f.Integration, Partly: f.Partly, Since: model.At(f.Since), Node: f.Node, Warning: warning,
+			Receiver: f.Receiver, Integration: f.Integration, Partly: f.Partly, TemplateFailed: f.IsTemplateFailure(),
+			Since: model.At(f.Since), Node: f.Node, Warning: warning,
 		})
 	}
 	return all

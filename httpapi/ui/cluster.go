@@ -70,7 +70,11 @@ func (u *UI) getCluster(c echo.Context) error {
 		b.Effect = noQuorum
 	}
 	if len(down) > 0 {
-		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", "If a machine is permanently lost: tocsin help recover"}
+		ifLost := "If a machine is permanently lost, replace it: tocsin help operate"
+		if up <= voters/2 {
+			ifLost = "If a machine is permanently lost: tocsin help recover"
+		}
+		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", ifLost}
 	}
 	b.Facts = [][2]string{{"Cluster", string(st.Cluster.ID)}, {"Leader", cmp.Or(st.Cluster.LeaderName(), "none")}}
 	if s := st.Node.Shadow; s != nil {

@@ -43,6 +43,9 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 		n := failureNotice{Kind: "warn", Since: f.Since.Time, Link: buildURL("notifications", "receiver", f.Receiver)}
 		if f.Partly {
 			n.Lead = name + " has truncated notifications or missed recipients"
+			if f.TemplateFailed {
+				n.Lead = name + " has had a failing template"
+			}
 			out = append(out, n)
 			continue
 		}

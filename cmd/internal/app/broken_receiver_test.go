@@ -261,3 +261,54 @@ func TestStartsWithoutAdminSocket(t *testing.T) {
 	o.Settings.Web.AdminSocket = filepath.Join(o.Settings.ConfigFile, "admin.sock") // not a directory
 	postOne(t, openNode(t, o), "A")
 }
+
+func TestFileThatOnlyOtherNodesLack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const text = `webhook_configs: [{url: "` + hookURL + `", http_config: {authorization: {credentials_file: key}}}]`
+		var secrets []string
+		tc := newTestClusterWith(t, 3, func(n *testNode) {
+			dir := t.TempDir()
+			n.opts.Settings.ConfigFile = filepath.Join(dir, "alertmanager.yml")
+			secrets = append(secrets, filepath.Join(dir, "key"))
+			writeFile(t, n.opts.Settings.ConfigFile, withShop(text))
+			writeFile(t, filepath.Join(dir, "key"), "hush")
+		})
+		tc.awaitOneCluster(tc.nodes...)
+		if err := os.Remove(secrets[2]); err != nil {
+			t.Fatal(err)
+		}
+		isWarned := func() bool { return strings.Contains(tc.nodes[0].statusText(), "file cannot be read on node3") }
+		waitFor(t, time.Minute, "another node warns", isWarned)
+		var rows []doctor.Check
+		for _, c := range doctor.Diagnose(tc.nodes[0].Examine(t.Context())) {
+			if strings.Contains(c.Finding, secrets[2]) {
+				rows = append(rows, c)
+			}
+		}
+		if len(rows) != 1 {
+			t.Errorf("doctor names the file in %+v, want one row", rows)
+		}
+		writeFile(t, secrets[2], "hush")
+		waitFor(t, time.Minute, "the warning ends", func() bool { return !isWarned() })
+	})
+}
+
+func TestWarningOfFailedTemplateEndsWithItsRepair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		withPayload := func(text string) string {
+			return withShop(`webhook_configs: [{url: "` + hookURL + `", payload: {a: '` + text + `'}}]`)
+		}
+		tc := newTestClusterWith(t, 1, func(n *testNode) {
+			writeFile(t, n.opts.Settings.ConfigFile, withPayload(`{{ if eq .CommonLabels.alertname "Shop" }}{{ .Labels.oops }}{{ end }}`))
+		})
+		n := tc.nodes[0]
+		tc.wantNotification("Shop")
+		isWarned := func() bool { return strings.Contains(n.statusText(), "a template failed") }
+		waitFor(t, time.Minute, "the status blames the template", isWarned)
+		writeFile(t, n.opts.Settings.ConfigFile, withPayload("text"))
+		if err := n.Reload(socketContext(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		waitFor(t, time.Minute, "the warning ends", func() bool { return !isWarned() })
+	})
+}

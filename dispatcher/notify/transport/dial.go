@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // DialFunc opens a connection, like net.Dialer.DialContext.
@@ -24,6 +27,9 @@ type Dialer struct {
 	// override, if set, opens the connections in place of the base dialer.
 	override  DialFunc
 	addresses *addressCache
+	log       *slog.Logger
+	// fallbackLogs limits the warnings about DNS, because an outage affects every connection.
+	fallbackLogs *rate.Sometimes
 }
 
 // DialOptions configures a dialer.
@@ -33,15 +39,20 @@ type DialOptions struct {
 	// Team forbids connections to the node's own machine and to a cloud's metadata service, unless
 	// LocalAddresses is set too.
 	Team, LocalAddresses bool
+	// Logger may be nil.
+	Logger *slog.Logger
 }
 
 // strictResolver fails as soon as a name server does. The default resolver goes on to the next search
 // domain, where a wildcard record can lead to another host.
 var strictResolver = &net.Resolver{StrictErrors: true}
 
+const fallbackLogInterval = 10 * time.Minute
+
 // NewDialer returns a dialer for the integrations of one receiver.
 func NewDialer(o DialOptions) *Dialer {
 	d := &Dialer{strict: strictResolver, override: o.Dial, addresses: &sharedAddresses}
+	d.log, d.fallbackLogs = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &rate.Sometimes{Interval: fallbackLogInterval}
 	if o.Team {
 		d.addresses = &addressCache{} // a team must not evict other receivers' addresses
 	}
@@ -121,18 +132,21 @@ func (d *Dialer) dialWithin(ctx context.Context, network, address string, timeou
 	if ctx.Err() != nil {
 		return nil, err
 	}
-	c, knownErr := d.dialKnown(ctx, network, address)
+	c, knownErr := d.DialKnown(ctx, network, address)
 	if knownErr != nil {
 		return nil, fmt.Errorf("%w; at the last known address: %w", err, knownErr)
 	}
+	d.fallbackLogs.Do(func() {
+		d.log.Warn("DNS failed; using the last known address, which a restart forgets", "address", c.RemoteAddr())
+	})
 	return c, nil
 }
 
 // minAddressTimeout is the least time that one of several IP addresses gets, as in package net.
 const minAddressTimeout = 2 * time.Second
 
-// dialKnown tries the known IP addresses in turn. They share the time until the deadline of ctx.
-func (d *Dialer) dialKnown(ctx context.Context, network, address string) (c net.Conn, err error) {
+// DialKnown tries the IP addresses that are known for address in turn. They share the time until the deadline of ctx.
+func (d *Dialer) DialKnown(ctx context.Context, network, address string) (c net.Conn, err error) {
 	deadline, _ := ctx.Deadline()
 	base, known := d.base, d.addresses.get(address)
 	err = errors.New("it is no longer known")

@@ -1,8 +1,10 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
+	"golang.org/x/time/rate"
 )
 
 func TestTeamAddresses(t *testing.T) {
@@ -178,6 +181,7 @@ func dialerWithDNS(code func(dnsmessage.Type) dnsmessage.RCode) *Dialer {
 		return client, nil
 	}
 	return &Dialer{
+		log: slog.New(slog.DiscardHandler), fallbackLogs: new(rate.Sometimes),
 		addresses: &addressCache{},
 		base:      net.Dialer{Resolver: &net.Resolver{PreferGo: true, Dial: dial}},
 		strict:    &net.Resolver{PreferGo: true, Dial: dial, StrictErrors: true},
@@ -222,4 +226,27 @@ func answerDNS(c net.Conn, codeFor func(dnsmessage.Type) dnsmessage.RCode) {
 	}
 	answer, _ := m.Pack() // after an error the lookup fails, and so does the test
 	_, _ = c.Write(append([]byte{0, byte(len(answer))}, answer...))
+}
+
+func TestKnownAddressIsLogged(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	var log bytes.Buffer
+	dialer := dialerWithDNS(func(dnsmessage.Type) dnsmessage.RCode { return dnsmessage.RCodeServerFailure })
+	dialer.log = slog.New(slog.NewTextHandler(&log, nil))
+	dialer.addresses.set("hook.example.:80", l.Addr().String())
+	for range 2 {
+		c, err := dialer.Dial(t.Context(), "tcp", "hook.example.:80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Close()
+	}
+	if got := bytes.Count(log.Bytes(), []byte("last known address")); got != 1 {
+		t.Errorf("got %d warnings, want one: %s", got, &log)
+	}
 }

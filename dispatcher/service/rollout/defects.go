@@ -47,6 +47,7 @@ func (m *Manager) findDefectsLocked() {
 		return
 	}
 	m.defects.Store(&now)
+	m.opts.Peers.SetLacksFile(slices.ContainsFunc(now, func(d config.Defect) bool { return d.UnreadableFile != "" }))
 	m.metrics.recordDefects(now)
 	for _, d := range now {
 		if !slices.Contains(before, d) {

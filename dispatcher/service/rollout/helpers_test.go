@@ -279,6 +279,7 @@ func (*testNode) Name() string                  { return "test" }
 func (*testNode) Now() time.Time                { return time.Now() }
 func (n *testNode) Ready() <-chan struct{}      { return n.ready }
 func (*testNode) Quorum() model.Quorum          { return model.Quorum{Voters: 1} }
+func (*testNode) SetLacksFile(bool)             {}
 func (n *testNode) ConfigLoaded(rev uint64)     { n.announced = rev }
 func (n *testNode) Renumber(c *config.Config)   { n.renumbered = c.Rev }
 
