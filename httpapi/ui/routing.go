@@ -3,7 +3,6 @@ package ui
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
 	"net/url"
 	"slices"
@@ -11,11 +10,11 @@ import (
 	"time"
 
 	"github.com/labstack/echo/v4"
-	amcommon "github.com/prometheus/alertmanager/config/common"
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/why"
@@ -221,27 +220,13 @@ func (t *routeTree) describe(n *routeNode, r *route.Route) {
 	}
 }
 
-// ruleSide describes the source or the target of an inhibition rule, which has three ways to give matchers.
-func ruleSide(ms amcommon.Matchers, equal map[string]string, regexps amcommon.MatchRegexps) string {
-	var texts []string
-	for _, name := range slices.Sorted(maps.Keys(equal)) {
-		texts = append(texts, match.EqualText(name, equal[name]))
-	}
-	for _, name := range slices.Sorted(maps.Keys(regexps)) {
-		texts = append(texts, (&labels.Matcher{Type: labels.MatchRegexp, Name: name, Value: regexps[name].Original}).String())
-	}
-	if len(ms) > 0 {
-		texts = append(texts, match.ListText(ms))
-	}
-	return clip(cmp.Or(strings.Join(texts, ","), "any alert"))
-}
-
 // ruleRows returns the inhibition rules, each with the number of alerts that it inhibits now.
 func (vb *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
 	out := make([]ruleRow, len(running.InhibitRules))
 	for i, r := range running.InhibitRules {
+		source, target := inhibit.Describe(r)
 		out[i] = ruleRow{
-			Source: ruleSide(r.SourceMatchers, r.SourceMatch, r.SourceMatchRE), Target: ruleSide(r.TargetMatchers, r.TargetMatch, r.TargetMatchRE),
+			Source: cmp.Or(clip(match.ListText(source)), "any alert"), Target: cmp.Or(clip(match.ListText(target)), "any alert"),
 			Equal: clip(strings.Join(r.Equal, ", ")),
 		}
 	}
