@@ -45,7 +45,7 @@ func (r *recipient) withoutDistrusted(v *view, s due.Situation, base *model.Entr
 func (r *recipient) witness(v *view, reach reach) due.Witness {
 	now := r.opts.Now()
 	w := due.Witness{
-		Now: now, Started: now.Add(-time.Since(r.dispatcher.started)),
+		Now: now, Started: now.Add(-time.Since(r.dispatcher.started)), LeftAt: r.opts.LeftAt,
 		IsCutOff: reach.isCutOff, HasQuorum: reach.hasQuorum, HasPartner: r.isShared(),
 	}
 	if len(v.timedOut) > 0 {

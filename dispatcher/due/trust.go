@@ -41,6 +41,8 @@ const (
 // Witness describes what a node can have heard.
 type Witness struct {
 	Now, Started time.Time
+	// LeftAt is the last change in the ledger on the node's disk. The node was there for earlier notifications.
+	LeftAt time.Time
 	// IsCutOff is set if the node is isolated, or its alerts are out of sync with all peers.
 	IsCutOff  bool
 	HasQuorum bool
@@ -67,7 +69,8 @@ type State struct {
 
 // Told is what a receiver was told, as far as it concerns one alert.
 type Told struct {
-	// OppositeAt is when the receiver was given the opposite state of the same firing, or zero.
+	// OppositeAt is the time of the last notification, if the receiver has the opposite state and the alert
+	// began before that notification. Otherwise it is zero.
 	OppositeAt time.Time
 	// IsOpen is set if the receiver may know the alert as firing.
 	IsOpen bool
@@ -81,7 +84,8 @@ type Told struct {
 func (w *Witness) Distrust(a State, told Told) Distrust {
 	isOld := a.UpdatedAt.Before(w.Started)
 	awaitsResends := isOld && w.Now.Sub(w.Started) < ResendTime
-	ledgerMayBeAhead := awaitsResends || isOld && w.HasPartner || w.IsCutOff && w.HasQuorum
+	missedMessage := told.OppositeAt.After(w.LeftAt) && (awaitsResends || isOld && w.HasPartner)
+	ledgerMayBeAhead := missedMessage || w.IsCutOff && w.HasQuorum
 	mayStillFire := a.TimedOut && !a.Outlived && told.IsOpen && !told.MayBeSwitch
 	switch {
 	case a.TimedOut && w.IsCutOff:

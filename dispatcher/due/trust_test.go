@@ -63,6 +63,7 @@ func TestDistrust(t *testing.T) {
 		{"a saved firing whose end was notified", savedFiring, nil, due.Outdated},
 		{"a saved end whose next firing was notified", savedEnd, nil, due.Outdated},
 		{"a saved state after the message", savedFiring, func(f *facts) { f.OppositeAt = at(-150) }, due.Trusted},
+		{"a message before the node left", savedFiring, func(f *facts) { f.LeftAt = at(-40) }, due.Trusted},
 		{"a post to this process", savedEnd, func(f *facts) { f.UpdatedAt, f.OppositeAt = at(5), at(8) }, due.Trusted},
 		{"the sources have had their time", savedFiring, func(f *facts) { f.Now = at(300) }, due.Trusted},
 		{"a partner shares no alerts", savedFiring, func(f *facts) { f.Now, f.HasPartner = at(3000), true }, due.Outdated},

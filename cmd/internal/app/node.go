@@ -64,6 +64,8 @@ type Node struct {
 	// Storage.
 	local   *store.Local
 	machine *fsm.Machine
+	// leftAt is dispatcher.Options.LeftAt.
+	leftAt  time.Time
 	backups *snapshot.Service
 
 	// Cluster.
@@ -143,6 +145,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		func() error { return markUnwritable(n.loadJoin()) },
 		func() error { return markUnwritable(n.openData()) },
 		n.checkShadowMark,
+		n.readLeftAt,
 		n.readOwnExtensions,
 		n.openEvents,
 		n.checkFirstConfig,
