@@ -26,6 +26,7 @@ type plan struct {
 	baseline     server.Program
 	selected     []string
 	teams        int
+	routes       int
 	repeats      int
 	soakDuration time.Duration
 }
@@ -74,10 +75,18 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		results = append(results, c.rows()...)
 	}
 	limited, limitedErr := p.compareLimited(ctx, log)
-	others, othersErr := p.compare(ctx, log)
+	others, othersErr := p.compare(ctx, false, log)
+	commands, commandsErr := p.compare(ctx, true, log)
+	growth, growthErr := p.compareSizes(ctx, log)
 	results = slices.Concat(results, limited, others)
-	printErr := errors.Join(printResults(out, baseline, results), printCapacity(out, companies))
-	return errors.Join(companiesErr, limitedErr, othersErr, printErr, rec.check(baseline, results, log))
+	printErr := errors.Join(
+		printResults(out, headings{"Three nodes, per node", "Tocsin", baseline}, results),
+		printCapacity(out, companies),
+		printResults(out, headings{"Command", "Tocsin, three nodes", baseline + ", one node"}, commands),
+		printResults(out, headings{"Tocsin, three nodes", "All routes", "A tenth of them"}, growth),
+	)
+	checkErr := rec.check(baseline, slices.Concat(results, commands, growth), log)
+	return errors.Join(companiesErr, limitedErr, othersErr, commandsErr, growthErr, printErr, checkErr)
 }
 
 // compareCompanies runs the company's workload at the selected sizes. It continues after an error,
@@ -134,12 +143,12 @@ func (p plan) turns(repeats int) []setup {
 	return slices.Repeat(round, repeats)
 }
 
-// compare runs the selected measurements. It continues after an error.
-func (p plan) compare(ctx context.Context, log io.Writer) ([]result, error) {
+// compare runs the selected measurements of commands, or those of servers. It continues after an error.
+func (p plan) compare(ctx context.Context, commands bool, log io.Writer) ([]result, error) {
 	var all []result
 	var errs []error
-	for _, m := range measurements {
-		if !slices.Contains(p.selected, m.name) {
+	for _, m := range p.measurements() {
+		if m.againstAmtool != commands || !slices.Contains(p.selected, m.name) {
 			continue
 		}
 		results, err := p.alternate(ctx, m, log)
@@ -160,6 +169,9 @@ func (p plan) alternate(ctx context.Context, m measurement, log io.Writer) ([]re
 		results[i].row = r
 	}
 	for _, s := range p.turns(repeats) {
+		if m.againstAmtool && s.isBaseline {
+			s.singleNodeFlags = []string{}
+		}
 		began := time.Now()
 		var got []float64
 		if err := s.run(ctx, func(tb *testbed) { got = m.measure(tb) }); err != nil {
@@ -178,19 +190,20 @@ func (p plan) alternate(ctx context.Context, m measurement, log io.Writer) ([]re
 }
 
 func parse(args []string, log io.Writer) (plan, error) {
-	names := []string{ordinaryName, largeName, limitedName}
-	for _, m := range measurements {
+	var p plan
+	names := []string{ordinaryName, largeName, limitedName, planName}
+	for _, m := range p.measurements() {
 		names = append(names, m.name)
 	}
 	installed, _ := exec.LookPath("prometheus-alertmanager") // empty if it is not installed
-	var p plan
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.SetOutput(log)
 	bin := fs.String("bin", "bin/tocsin", "the Tocsin binary")
-	am := fs.String("alertmanager", installed, "the Alertmanager binary; empty for none")
+	am := fs.String("alertmanager", installed, "the Alertmanager binary, with amtool in the same directory; empty for none")
 	selectedNames := fs.String("rows", strings.Join(names, ","), "what to measure")
-	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure the large company and notifications")
-	fs.IntVar(&p.teams, "teams", 500, "the size of the large company; each team has 40 alerts and 6 silences")
+	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure all but ordinary, limited and idle")
+	fs.IntVar(&p.teams, "teams", 500, "the size of the large company and of commands; each team has 40 alerts and 6 silences")
+	fs.IntVar(&p.routes, "routes", 10000, "the number of routes for check and plan")
 	fs.DurationVar(&p.soakDuration, "long", 0, "instead, run one node at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
 		return p, err
@@ -203,8 +216,8 @@ func parse(args []string, log io.Writer) (plan, error) {
 			return p, fmt.Errorf("-rows: %q is not one of %s", name, strings.Join(names, ", "))
 		}
 	}
-	if p.repeats < 1 || p.teams < 1 || fs.NArg() > 0 {
-		return p, errors.New("-repeats and -teams must be positive, and positional arguments are not accepted")
+	if p.repeats < 1 || p.teams < 1 || p.routes < growthFactor || fs.NArg() > 0 {
+		return p, errors.New("-repeats and -teams must be positive, -routes at least 10, and positional arguments are not accepted")
 	}
 	return p, nil
 }

@@ -14,6 +14,8 @@ type row struct {
 	// noLimit is set if the ratio is not checked, because it depends on the disk or varies too
 	// much between runs.
 	noLimit bool
+	// absolute is set if the limit applies to Tocsin's value instead of the ratio.
+	absolute bool
 }
 
 // measurement is a set of rows that come from one cluster with the small configuration.
@@ -21,12 +23,19 @@ type measurement struct {
 	name string
 	// once is set if the measurement mostly waits, and takes too long to repeat.
 	once bool
+	// againstAmtool is set if the rows time commands. The baseline is then a single Alertmanager.
+	againstAmtool bool
 	// measure returns a value for each row.
 	measure func(*testbed) []float64
 	rows    []row
 }
 
-var measurements = []measurement{
+// measurements returns all measurements, at the plan's sizes.
+func (p plan) measurements() []measurement {
+	return append([]measurement{commandsMeasurement(load.Company{Teams: p.teams}), checkMeasurement(p.routes)}, serverMeasurements...)
+}
+
+var serverMeasurements = []measurement{
 	{name: "notifications", measure: measureNotifications, rows: []row{
 		{title: "One sync of the disk, ms", noLimit: true},
 		{title: "One alert to its webhook, ms", noLimit: true},

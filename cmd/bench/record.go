@@ -30,12 +30,15 @@ func (r result) hasRatio() bool { return len(r.baseline) > 0 && slices.Min(r.bas
 // Alertmanager's CPU time varies widely, and a lucky ratio would make later runs fail.
 func (r result) worstRatio() float64 { return slices.Max(r.tocsin) / slices.Min(r.baseline) }
 
-// printResults prints the table for the manual. It prints nothing if there are no results.
-func printResults(out io.Writer, baseline string, results []result) error {
+// headings are those of the columns with a result's title and its two samples.
+type headings struct{ title, tocsin, baseline string }
+
+// printResults prints a table for the manual. It prints nothing if there are no results.
+func printResults(out io.Writer, h headings, results []result) error {
 	if len(results) == 0 {
 		return nil
 	}
-	t := newTable(out, "Three nodes, per node", "Tocsin", baseline, "Worst ratio")
+	t := newTable(out, h.title, h.tocsin, h.baseline, "Worst ratio")
 	for _, r := range results {
 		ratio := "–"
 		if r.hasRatio() {
@@ -102,9 +105,12 @@ func (rec record) check(baseline string, results []result, log io.Writer) error 
 		case !isRecorded:
 			verdict = "not recorded"
 		default:
-			ratio := r.tocsin.median() / r.baseline.median()
-			verdict = fmt.Sprintf("ratio %.3g, recorded %.3g", ratio, recorded)
-			if ratio > tolerance*recorded {
+			kind, value := "ratio", r.tocsin.median()/r.baseline.median()
+			if r.absolute {
+				kind, value = "value", r.tocsin.median()
+			}
+			verdict = fmt.Sprintf("%s %.3g, recorded %.3g", kind, value, recorded)
+			if value > tolerance*recorded {
 				verdict += ", clearly worse"
 				worse = append(worse, r.title)
 			}
@@ -112,7 +118,7 @@ func (rec record) check(baseline string, results []result, log io.Writer) error 
 		fmt.Fprintf(log, "%s: %s\n", r.title, verdict)
 	}
 	if len(worse) > 0 {
-		return fmt.Errorf("more than %v times the ratio in %s: %s", tolerance, recordFile, strings.Join(worse, "; "))
+		return fmt.Errorf("more than %v times the figure in %s: %s", tolerance, recordFile, strings.Join(worse, "; "))
 	}
 	return nil
 }

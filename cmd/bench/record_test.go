@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -17,7 +18,7 @@ func TestResultsShowRangesAndTheWorstRatio(t *testing.T) {
 		{row{title: "zero"}, sample{2}, sample{0}},
 		{row{title: "missing"}, sample{0}, nil},
 	}
-	if err := printResults(&out, "Alertmanager", results); err != nil {
+	if err := printResults(&out, headings{}, results); err != nil {
 		t.Fatal(err)
 	}
 	const want = "|three|13–19|48–122|0.396|\n|equal|4000|8000|0.5|\n|zero|2|0|–|\n|missing|0|–|–|\n"
@@ -30,9 +31,10 @@ func TestOnlyAClearlyWorseRatioFails(t *testing.T) {
 	const current = "Alertmanager 0.35.1"
 	cpu := row{title: "CPU, s"}
 	latency := row{title: "Latency, ms", noLimit: true}
+	memory := row{title: "Memory, MiB", absolute: true}
 	rec, err := readRecord(fstest.MapFS{
 		"go.mod":   {Data: []byte("require (\n\tgithub.com/prometheus/alertmanager v0.35.1\n)\n")},
-		recordFile: {Data: []byte("# A comment\n\n0.2  CPU, s\n3 Latency, ms\n")},
+		recordFile: {Data: []byte("# A comment\n\n0.2  CPU, s\n3 Latency, ms\n400 Memory, MiB\n")},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -49,6 +51,7 @@ func TestOnlyAClearlyWorseRatioFails(t *testing.T) {
 		{"one bad run", current, result{cpu, sample{2, 9, 2}, sample{10, 10, 3}}, "ratio 0.2, recorded 0.2\n", false},
 		{"no baseline", current, result{cpu, sample{2}, nil}, "no baseline", false},
 		{"slower disk", current, result{latency, sample{30}, sample{1}}, "no limit", false},
+		{"too much memory", current, result{memory, sample{700}, sample{100}}, "value 700, recorded 400, clearly worse", true},
 		{"new row", current, result{row{title: "New"}, sample{9}, sample{1}}, "not recorded", false},
 		{"other version", "Alertmanager 0.25.0", result{cpu, sample{9}, sample{1}}, "not checked", false},
 	} {
@@ -66,13 +69,17 @@ func TestEachCheckedRowHasARatio(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var rows []row
+	defaults, err := parse(nil, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := planRows(defaults.routes)
 	for _, company := range []load.Company{load.Ordinary(), {Teams: 500}} {
 		for _, r := range (companyResult{Company: company}).rows() {
 			rows = append(rows, r.row)
 		}
 	}
-	for _, m := range measurements {
+	for _, m := range defaults.measurements() {
 		rows = append(rows, m.rows...)
 	}
 	for _, r := range rows {

@@ -70,6 +70,8 @@ type testbed struct {
 	fail    context.CancelCauseFunc
 	cluster *server.Cluster
 	client  *load.Client
+	// cli is the path of the command-line client.
+	cli string
 	// sink is nil unless the servers have the small configuration.
 	sink *load.Sink
 	// probed is the number of probe alerts posted so far.
@@ -96,7 +98,7 @@ func (s setup) runWith(ctx context.Context, files server.Files, measure func(*te
 		return err
 	}
 	defer cluster.Stop()
-	tb := &testbed{cluster: cluster, client: load.NewClient(connections), isBaseline: s.isBaseline}
+	tb := &testbed{cluster: cluster, client: load.NewClient(connections), cli: s.program.CLI, isBaseline: s.isBaseline}
 	defer tb.client.Close()
 	tb.ctx, tb.fail = context.WithCancelCause(ctx)
 	defer tb.fail(nil)
@@ -119,6 +121,8 @@ func (tb *testbed) check(err error) {
 }
 
 func (tb *testbed) node() *server.Server { return tb.cluster.Nodes[0] }
+
+func (tb *testbed) lastNode() *server.Server { return tb.cluster.Nodes[len(tb.cluster.Nodes)-1] }
 
 // post sends the alerts to all nodes concurrently, as Prometheus does. The alerts expire after the
 // given lifetime.

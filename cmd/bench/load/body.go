@@ -78,6 +78,15 @@ func Silence(i int) []byte {
 	return silenceBody(fmt.Sprintf(`{"name":"pod","value":%q,"isRegex":false}`, podName(i)))
 }
 
+// SilenceFile returns a JSON array of the first n silences of [Silence].
+func SilenceFile(n int) string {
+	silences := make([][]byte, n)
+	for i := range silences {
+		silences[i] = Silence(i)
+	}
+	return fmt.Sprintf("[%s]", bytes.Join(silences, []byte(",\n")))
+}
+
 func silenceBody(matchers string) []byte {
 	return fmt.Appendf(nil, `{"matchers":[%s],"startsAt":"%s","endsAt":"%s","createdBy":"bench","comment":"load"}`,
 		matchers, formatTime(time.Now()), formatTime(time.Now().Add(time.Hour)))

@@ -22,17 +22,21 @@ type Program struct {
 	// subcommand.
 	Path string
 	Args []string
+	// CLI is the path of the command-line client.
+	CLI string
 	// Millicores, if not 0, is the CPU limit of each server. Start may then return ErrNoCgroup.
 	Millicores int
 }
 
 // Tocsin returns the Program for a Tocsin binary.
 func Tocsin(path string) Program {
-	return Program{Name: "Tocsin", Path: path, Args: []string{"server"}}
+	return Program{Name: "Tocsin", Path: path, Args: []string{"server"}, CLI: path}
 }
 
-// Alertmanager returns the Program for an Alertmanager binary.
-func Alertmanager(path string) Program { return Program{Name: "Alertmanager", Path: path} }
+// Alertmanager returns the Program for an Alertmanager binary, with the amtool beside it.
+func Alertmanager(path string) Program {
+	return Program{Name: "Alertmanager", Path: path, CLI: filepath.Join(filepath.Dir(path), "amtool")}
+}
 
 // Title returns the program's name and version, such as "Alertmanager 0.35.1".
 func (p Program) Title(ctx context.Context) (string, error) {
@@ -120,6 +124,9 @@ func (s *Server) run(ctx context.Context, p Program, flags []string) error {
 	s.URL = "http://" + address
 	return nil
 }
+
+// AdminAddress returns the address of a Tocsin node's admin socket.
+func (s *Server) AdminAddress() string { return "unix://" + filepath.Join(s.Dir, "data", "admin.sock") }
 
 // pid returns the process ID.
 func (s *Server) pid() int { return s.process.PID() }

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"tocsin/cmd/bench/load"
+	"tocsin/cmd/bench/server"
+)
+
+const (
+	// commandSamples is how often a command that can be repeated is timed in one cluster.
+	commandSamples = 5
+	// maxExpired is the number of silences that one command expires.
+	maxExpired = 100
+)
+
+// commandsMeasurement times the commands for alerts and silences. It takes only the numbers of these
+// from the company, whose regular expressions would hide the cost of the commands themselves.
+func commandsMeasurement(size load.Company) measurement {
+	alerts, silences := size.NumAlerts(), size.NumSilences()
+	expired := min(maxExpired, silences)
+	return measurement{
+		name: "commands", againstAmtool: true,
+		measure: func(tb *testbed) []float64 { return tb.timeCommands(alerts, silences, expired) },
+		rows: []row{
+			{title: fmt.Sprintf("%d alerts: alert query, ms", alerts)},
+			{title: fmt.Sprintf("%d alerts: alert query --silenced, ms", alerts)},
+			{title: fmt.Sprintf("%d alerts: silence add, ms", alerts)},
+			{title: fmt.Sprintf("%d silences: import all, ms", silences)},
+			{title: fmt.Sprintf("%d silences: expire %d, ms", silences, expired)},
+		},
+	}
+}
+
+func (tb *testbed) timeCommands(alerts, silences, expired int) []float64 {
+	imported := tb.remoteCommand("silence", "import", tb.file("silences.json", load.SilenceFile(silences)))
+	tb.post(load.Pods(0, alerts, time.Now()), companyLifetime)
+	tb.pause(settleDelay)
+
+	median := func(minLines int, args ...string) float64 {
+		return medianMillis(commandSamples, func(int) time.Duration {
+			c := tb.remoteCommand(args...)
+			if lines := strings.Count(c.output, "\n"); lines < minLines {
+				tb.fail(fmt.Errorf("%s printed %d lines, want at least %d", args, lines, minLines))
+			}
+			return c.took
+		})
+	}
+	query := median(alerts-silences, "alert", "query")
+	silenced := median(silences, "alert", "query", "--silenced")
+
+	ids := strings.Fields(tb.remoteCommand("silence", "query", "-q").output)
+	if len(ids) != silences {
+		tb.fail(fmt.Errorf("%d of %d silences were imported", len(ids), silences))
+		return nil
+	}
+	add := median(1, "silence", "add", "alertname=KubePodCrashLooping07", "-a", "bench", "-c", "load")
+	expire := tb.remoteCommand(slices.Concat([]string{"silence", "expire"}, ids[:expired])...)
+	return []float64{query, silenced, add, imported.millis(), expire.millis()}
+}
+
+// checkMeasurement times the validation of a configuration, which involves no server.
+func checkMeasurement(routes int) measurement {
+	measure := func(tb *testbed) []float64 {
+		file := tb.file("routes.yml", load.RoutesConfig(routes, tb.sink.URL, "30s"))
+		args := []string{"config", "check", file}
+		if tb.isBaseline {
+			args = []string{"check-config", file}
+		}
+		return []float64{medianMillis(commandSamples, func(int) time.Duration { return tb.command(0, args...).took })}
+	}
+	return measurement{name: "check", againstAmtool: true, measure: measure, rows: []row{
+		{title: fmt.Sprintf("%d routes: config check, ms", routes)},
+	}}
+}
+
+// file writes a file for a command, and returns its path.
+func (tb *testbed) file(name, text string) string {
+	tb.check(tb.node().Write(server.Files{name: text}))
+	return filepath.Join(tb.node().Dir, name)
+}
+
+// commandResult is the standard output and the wall time of a command.
+type commandResult struct {
+	output string
+	took   time.Duration
+}
+
+func (c commandResult) millis() float64 { return c.took.Seconds() * 1000 }
+
+// remoteCommand runs a command against the last node. In Tocsin, that is a follower, as most nodes are.
+func (tb *testbed) remoteCommand(args ...string) commandResult {
+	flag := "--address="
+	if tb.isBaseline {
+		flag = "--alertmanager.url="
+	}
+	return tb.command(0, append([]string{flag + tb.lastNode().URL}, args...)...)
+}
+
+// command runs the program's CLI without the user's settings. Any exit
+// code but wantExit fails the measurement.
+func (tb *testbed) command(wantExit int, args ...string) commandResult {
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(tb.ctx, tb.cli, args...)
+	cmd.Env = []string{"HOME=" + tb.node().Dir}
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	began := time.Now()
+	err := cmd.Run()
+	took := time.Since(began)
+	if exit := cmd.ProcessState.ExitCode(); exit != wantExit {
+		tb.fail(errors.Join(fmt.Errorf("%.200s: exit code %d, want %d: %s", cmd, exit, wantExit, &stderr), err))
+	}
+	return commandResult{stdout.String(), took}
+}
