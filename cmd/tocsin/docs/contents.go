@@ -11,7 +11,7 @@ var contents = []struct{ title, names string }{
 	{"Everyday", "tutorial operate on-call silences why doctor"},
 	{"Migrate and deploy", "shadow migrating kubernetes compose-ansible two-sites three-sites forwarding federation"},
 	{"Notify and respond", "rotations escalation buttons phones templates heartbeats maintenance web-ui"},
-	{"Administer", "monitoring config config-tests secrets teams access sso nodes security-nodes"},
+	{"Administer", "monitoring git config config-tests secrets teams access sso nodes security-nodes"},
 	{"Troubleshoot", "not-notified notified-twice reload-failed cannot-join recover divergence"},
 	{"Reference", "tocsin-yml flags limits api metrics failures rare-failures compatibility glossary changelog"},
 	{"For developers", "architecture invariants measured style"},
