@@ -106,9 +106,28 @@ type heldTimeouts struct {
 	alerts model.AlertSet
 }
 
-// noteHolds prepares for the end of the holds of a decision.
+// recurred returns the held alerts that have fired again in v, muted or not, while the receiver still has their last firing.
+func (t heldTimeouts) recurred(v *view, base *model.Entry) (alerts model.AlertSet) {
+	for _, h := range t.alerts.Intersect(base.Must) {
+		if a := v.find(h); a != nil && !a.resolved && a.alert.StartsAt > t.view.find(h).alert.UpdatedAt && v.beganAfterMessage(h, base) {
+			alerts = append(alerts, h)
+		}
+	}
+	return alerts
+}
+
+// withoutHeldFirings returns base without the certainty that the receiver knows the alerts that have fired again
+// after a held end. They are then notified even if that end could not be delivered.
+func (d *delivery) withoutHeldFirings(v *view, base model.Entry) model.Entry {
+	recurred := d.heldTimeouts.recurred(v, &base).Intersect(v.firing)
+	base.Must, base.Maybe = base.Must.Minus(recurred), base.Maybe.Union(recurred)
+	return base
+}
+
+// noteHolds prepares for the end of the holds of a decision. The earlier holds stay until their alerts' next firings
+// are notified, which a silence can delay.
 func (d *delivery) noteHolds(v *view, dec *decision) {
-	if len(v.released) > 0 {
+	if len(v.released) > 0 || d.heldTimeouts.view != nil && len(d.heldTimeouts.recurred(v, new(d.known(v)))) > 0 {
 		return
 	}
 	d.heldTimeouts = heldTimeouts{}
@@ -131,14 +150,8 @@ func (d *delivery) endsFirst(v *view) *view {
 		return nil
 	}
 	base := d.known(v)
-	var ends, recurred model.AlertSet
-	for _, h := range d.heldTimeouts.alerts.Intersect(base.Must) {
-		if !v.firing.Has(h) {
-			ends = append(ends, h)
-		} else if v.find(h).alert.StartsAt > held.find(h).alert.UpdatedAt && v.beganAfterMessage(h, &base) {
-			recurred = append(recurred, h)
-		}
-	}
+	ends := d.heldTimeouts.alerts.Intersect(base.Must).Minus(v.firing)
+	recurred := d.heldTimeouts.recurred(v, &base).Intersect(v.firing)
 	continuing := v.firing.Intersect(base.Must).Minus(recurred)
 	switch {
 	case base.Attempt > 0 || !continuing.SubsetOf(held.firing):

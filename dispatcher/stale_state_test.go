@@ -69,23 +69,42 @@ func TestTimeoutBehindLostPeer(t *testing.T) {
 	})
 }
 
-// I1: a held end that the receiver rejects does not block the next firing.
+// I1: a held end that fails does not block the next firing.
 func TestRejectedHeldEndBlocksNothing(t *testing.T) {
-	behindLostPeer(t, "4h", func(tc *testCluster) {
-		for _, n := range tc.nodes {
-			n.respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
-				if m.Alerts[0].Resolved {
-					return notify.Result{Err: errRefused}
+	for _, failure := range []notify.Result{{Err: errRefused}, {Err: errRefused, Retryable: true, Unsent: true}} {
+		behindLostPeer(t, "4h", func(tc *testCluster) {
+			for _, n := range tc.nodes {
+				n.respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
+					if m.Alerts[0].Resolved {
+						return failure
+					}
+					return notify.Result{}
 				}
-				return notify.Result{}
 			}
-		}
-		tc.merge("a", 100*sec, 3*time.Hour, 100*sec)
-		tc.sleepUntil(115 * sec)
-		if got := tc.notifications(); len(got) != 1 || got[0].firing != "a" {
-			t.Errorf("notified %v, want a as firing", got)
-		}
-	})
+			tc.merge("a", 100*sec, 3*time.Hour, 100*sec)
+			tc.sleepUntil(115 * sec)
+			tc.expectMessages("hook firing a")
+			tc.sleepUntil(2 * time.Hour)
+			tc.expect()
+		})
+	}
+}
+
+// I1: a firing that begins under a silence, after a held end, is notified when the silence ends.
+func TestSilencedFiringAfterHeldEnd(t *testing.T) {
+	for _, at := range []time.Duration{100 * sec, 150 * sec} {
+		behindLostPeer(t, "4h", func(tc *testCluster) {
+			tc.silences.put("s", "a", tc.t0.Add(100*sec), tc.t0.Add(200*sec))
+			tc.sleepUntil(at)
+			tc.merge("a", at, 3*time.Hour, at)
+			tc.sleepUntil(199 * sec)
+			tc.expect()
+			tc.sleepUntil(215 * sec)
+			tc.expectMessages("hook resolved a", "hook firing a")
+			tc.sleepUntil(2 * time.Hour)
+			tc.expect()
+		})
+	}
 }
 
 // I33: a late message would turn a dead man's switch green again.
