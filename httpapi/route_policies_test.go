@@ -87,7 +87,7 @@ func TestFormsHaveThePolicyOfTheirAPIRoute(t *testing.T) {
 		"/override": admin + "/overrides", "/override-end": admin + "/overrides/:id",
 		"/receiver-test": admin + "/receivers/:name/test",
 		"/silences":      "/api/v2/silences", "/silence-extend": "/api/v2/silences", "/silence-renew": "/api/v2/silences",
-		"/silence-skip": "/api/v2/silences", "/silence-expire": "/api/v2/silence/:silenceID",
+		"/silence-skip": "/api/v2/silences", "/silence-restore": "/api/v2/silences", "/silence-expire": "/api/v2/silence/:silenceID",
 	}
 	golden, err := os.ReadFile("testdata/route_policies.txt")
 	if err != nil {
