@@ -21,7 +21,7 @@ func (r *recipient) withoutDistrusted(v *view, s due.Situation, base *model.Entr
 	}
 	w := r.witness(v, reach)
 	told := due.Told{
-		MayBeSwitch:      r.group.route.RepeatInterval < due.UnheardTTL && notify.MayBeSwitch(r.key.Integration),
+		MayBeSwitch:      r.mayFeedSwitch(v, base),
 		HasUnknownAlerts: w.Now.Sub(w.Started) < due.ResendTime && r.hasUnknownAlerts(v, base),
 	}
 	// Only a cut-off node holds anything back in hidden groups and forwarding, which follow the other deliveries.
@@ -64,6 +64,14 @@ func (v *view) stateOf(s *viewedAlert) due.State {
 		state.PostedAt = v.group.opts.Store.PostedAt(a.Hash)
 	}
 	return state
+}
+
+// mayFeedSwitch implements due.Told.MayBeSwitch. A switch that expects rare messages stays green until a repeat is due,
+// so a hold can last until the tick before that.
+func (r *recipient) mayFeedSwitch(v *view, base *model.Entry) bool {
+	rt := r.group.route
+	isRepeatNear := v.now.Sub(base.Stamp.Time()) >= rt.RepeatInterval-rt.GroupInterval
+	return notify.MayBeSwitch(r.key.Integration) && (rt.RepeatInterval < due.UnheardTTL || isRepeatNear)
 }
 
 // hasUnknownAlerts implements due.Told.HasUnknownAlerts.

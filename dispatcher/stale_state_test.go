@@ -110,6 +110,10 @@ func TestSilencedFiringAfterHeldEnd(t *testing.T) {
 // I33: a late message would turn a dead man's switch green again.
 func TestWatchdogBehindLostPeerEndsOnTime(t *testing.T) {
 	behindLostPeer(t, "1m", func(tc *testCluster) { tc.expect("41s hook resolved a") })
+	behindLostPeer(t, "1h", func(tc *testCluster) {
+		tc.sleepUntil(2 * time.Hour)
+		tc.expect("59m51s hook resolved a")
+	})
 }
 
 // I17: a node that starts with old states does not undo what was notified in its absence. Alertmanager would
