@@ -1,20 +1,16 @@
 package model
 
-import (
-	"cmp"
-	"regexp"
-	"strings"
-)
+import "strings"
 
-// receiverTestAction is the audit log's action for a test notification.
-const receiverTestAction = "receiver.test"
+// ReceiverTestAction is the audit log's action for a test notification.
+const ReceiverTestAction = "receiver.test"
 
 // ReceiverTest is the result of a test notification to one integration. The test of a rotation has the
 // member as its Receiver.
 type ReceiverTest struct {
 	Receiver, Integration string
 	Passed                bool
-	// At and Node are set by ReceiverTestsOf.
+	// At and Node are set when a result is read from the audit log.
 	At   Millis
 	Node NodeID
 }
@@ -31,19 +27,5 @@ func ReceiverTestNote(receiver string, results []ReceiverTest) AuditNote {
 			parts[i] = r.Receiver + "/" + parts[i]
 		}
 	}
-	return AuditNote{Action: receiverTestAction, Detail: strings.Join(parts, ", ")}
+	return AuditNote{Action: ReceiverTestAction, Detail: strings.Join(parts, ", ")}
 }
-
-// ReceiverTestsOf returns the results in an entry that was made from a ReceiverTestNote, and otherwise nil.
-func ReceiverTestsOf(a *AuditEntry) (results []ReceiverTest) {
-	if a.Action != receiverTestAction {
-		return nil
-	}
-	for _, m := range testResultPattern.FindAllStringSubmatch(a.Detail, -1) {
-		results = append(results, ReceiverTest{Receiver: cmp.Or(m[1], a.Target), Integration: m[2], Passed: m[3] == "ok", At: a.Stamp, Node: a.Node})
-	}
-	return results
-}
-
-// testResultPattern matches the optional member, the integration's identity and the result.
-var testResultPattern = regexp.MustCompile(`(?:(.+?)/)??(\w+/[^/ ]+) (ok|failed)(?:, |$)`)
