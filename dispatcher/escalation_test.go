@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tocsin/dispatcher"
@@ -150,6 +151,7 @@ func TestEscalatesWhileAlertsAreReplaced(t *testing.T) {
 				tc.sleepUntil(time.Duration(i+1)*4*minute - minute)
 				if restarts && i == 2 {
 					tc.restartAll(escalationConfig)
+					synctest.Wait() // the first tick must not read the group between the two posts
 				}
 				tc.fire(fmt.Sprint("p", i+1)) // first, so that no tick sees the group without a firing alert
 				tc.resolve(fmt.Sprint("p", i))

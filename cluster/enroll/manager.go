@@ -68,7 +68,7 @@ type Manager struct {
 	// applied reports the keys that both TLS and gossip have received.
 	applied atomic.Pointer[nodeauth.Report]
 	// lastAttempt is nil unless this process has bootstrapped a cluster with other nodes.
-	lastAttempt atomic.Pointer[attempt]
+	lastAttempt atomic.Pointer[joinAttempt]
 }
 
 // NewManager returns a Manager. Nothing runs before Run.

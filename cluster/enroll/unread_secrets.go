@@ -13,14 +13,14 @@ import (
 // latePeerTTL is how long after such a bootstrap a listed node that has missed it needs no proof either.
 const latePeerTTL = time.Hour
 
-// attempt is a bootstrap in which this process has taken part.
-type attempt struct {
+// joinAttempt is a bootstrap in which this process has taken part.
+type joinAttempt struct {
 	cluster model.ClusterID
 	at      time.Time
 }
 
 func (m *Manager) recordAttempt(cluster model.ClusterID) {
-	m.lastAttempt.Store(&attempt{cluster: cluster, at: time.Now()})
+	m.lastAttempt.Store(&joinAttempt{cluster: cluster, at: time.Now()})
 }
 
 // secrets returns the result of Options.Secrets, with Needed cleared where the rule above applies.

@@ -14,6 +14,7 @@ var allowedDeps = []string{
 	"tocsin/httpapi/apitypes",
 	"tocsin/httpapi/doctor",
 	"tocsin/dispatcher/service/why/timeline",
+	"tocsin/dispatcher/text/wording",
 	"tocsin/fsm/model",
 	"tocsin/fsm/wire",
 	"github.com/fxamacker/cbor/v2",

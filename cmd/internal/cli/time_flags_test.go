@@ -18,7 +18,7 @@ func TestTimeFlags(t *testing.T) {
 			for _, form := range []string{clock, "Fri " + clock, "2126-11-20 " + clock} {
 				n := newFakeNode(t, map[string]response{
 					"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500},
-					"GET /api/v2/alerts": {body: "[]"}, "POST /api/v2/alerts": {},
+					"GET /api/v2/alerts": {body: "[]"}, "POST /api/v2/alerts": {}, effectRoute: {body: "{}"},
 					"GET /api/tocsin/v1/audit": {code: 500}, "GET /api/tocsin/v1/deliveries": {code: 500}, "GET /api/tocsin/v1/report": {code: 500},
 				})
 				args := append(append(strings.Fields(command), form), strings.Fields(zoneFlag)...)
