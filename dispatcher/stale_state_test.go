@@ -29,10 +29,12 @@ func behindLostPeer(t *testing.T, repeat string, f func(tc *testCluster)) {
 		tc.expect("1s hook firing a")
 		tc.sleepUntil(100 * sec)
 		f(tc)
-	}, func(o *dispatcher.Options) {
-		lost := []due.Absence{{From: time.Now().Add(5 * sec)}}
-		o.Absences = func() []due.Absence { return lost }
-	}, withHistory)
+	}, losesPeer, withHistory)
+}
+
+func losesPeer(o *dispatcher.Options) {
+	lost := []due.Absence{{From: time.Now().Add(5 * sec)}}
+	o.Absences = func() []due.Absence { return lost }
 }
 
 // I17: the majority does not resolve an alert whose source posts only to a lost node. I1: the incident that
@@ -157,4 +159,19 @@ func TestSavedStatesUndoNothing(t *testing.T) {
 			})
 		})
 	}
+}
+
+// I22: a timeout that is held back ends no acknowledgement, although the escalation doesn't know the alert.
+func TestHeldTimeoutKeepsAck(t *testing.T) {
+	k := &acks{}
+	withCluster(t, 1, oneStepConfig, func(tc *testCluster) {
+		tc.merge("a", 0, 2*minute, 0)
+		tc.sleepUntil(minute)
+		k.set(k.recordFor(tc, time.Hour, "a"))
+		tc.silences.put("s", "a", tc.t0, tc.t0.Add(8*minute))
+		tc.sleepUntil(10 * minute)
+		tc.merge("a", 0, time.Hour, 10*minute)
+		tc.sleepUntil(40 * minute)
+		tc.expectSentTo("leads")
+	}, k.use, losesPeer)
 }
