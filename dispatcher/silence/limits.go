@@ -48,7 +48,13 @@ func (l Limits) lacksLabel(set []model.Matcher) bool {
 
 // lastsLonger reports whether s, or one of its windows, ends more than d after now and after its start.
 func lastsLonger(s *model.Silence, d time.Duration, now time.Time) bool {
-	limit := max(s.StartsAt, model.MillisOf(now)).Time().Add(d)
+	start := s.StartsAt
+	if s.Repeats() { // skipped windows count, because anyone may bring them back
+		if first, _ := findWindows(s, 1, func(w Window) bool { return w.End.After(now) }); len(first) > 0 {
+			start = min(start, model.MillisOf(first[0].Start))
+		}
+	}
+	limit := max(start, model.MillisOf(now)).Time().Add(d)
 	if s.EndsAt.Time().After(limit) {
 		return true
 	}

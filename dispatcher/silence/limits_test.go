@@ -59,6 +59,9 @@ func TestLimits(t *testing.T) {
 		"endless series":         {nil, daily, "COUNT or UNTIL"},
 		"short series":           {nil, series("FREQ=DAILY;COUNT=30", 0, 2*time.Hour), ""},
 		"window skipped":         {daily, series("FREQ=DAILY", day, day+2*time.Hour), ""},
+		"skip undone":            {series("FREQ=DAILY", day, day+2*time.Hour), daily, ""},
+		"only the last windows":  {nil, series("FREQ=DAILY;COUNT=90", 80*day, 80*day+2*time.Hour), "COUNT or UNTIL"},
+		"planned series":         {nil, series("FREQ=YEARLY;BYMONTH=6;BYMONTHDAY=1,2;COUNT=2", 147*day, 147*day+2*time.Hour), ""},
 		"window stretched":       {daily, series("FREQ=DAILY", 0, 90*day), "max_duration"},
 	} {
 		err := limits.Check(c.old, c.s, now)
