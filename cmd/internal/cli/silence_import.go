@@ -21,7 +21,7 @@ func newSilenceImportCmd(r *remote) *cobra.Command {
 		Short: "Import silences from JSON",
 		Long: "Import JSON arrays of silences, as printed by `silence query -o json`, from a file or\n" +
 			"standard input. A silence with a known \"key\" or \"id\" is updated, and any other is created.\n" +
-			"One that has ended is skipped. If one is invalid, nothing is changed.",
+			"One that has ended is skipped, or ends the silence with its key. If one is invalid, nothing is changed.",
 		Example: "  tocsin silence import silences.json --prune git/ --dry-run",
 		Args:    argsBetween(0, 1, "at most one file"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -46,7 +46,7 @@ func newSilenceImportCmd(r *remote) *cobra.Command {
 	fs := cmd.Flags()
 	fs.BoolVarP(&force, "force", "f", false, "Ignore the IDs in the file.")
 	fs.BoolVar(&batch.DryRun, "dry-run", false, "List the changes without making them.")
-	fs.StringVar(&batch.Prune, "prune", "", "Expire the silences whose key has this prefix and is not in the file.")
+	fs.StringVar(&batch.Prune, "prune", "", "Expire the silences whose key has this prefix and is not in the file. Each entry needs a key.")
 	fs.IntP("worker", "w", 0, "Ignored; for compatibility with amtool.")
 	fs.Lookup("worker").Hidden = true
 	return cmd

@@ -21,7 +21,8 @@ type Batch struct {
 	Put []Entry
 	// ExpireIDs must all exist. A key in ExpireKeys need not.
 	ExpireIDs, ExpireKeys []string
-	// Prune, if set, expires the silences whose key has this prefix, except for those in Put.
+	// Prune, if set, expires the silences whose key has this prefix, except for those in Put. Each
+	// of these then needs a key.
 	Prune  string
 	DryRun bool
 }
@@ -88,7 +89,7 @@ type batchPlan struct {
 func (p *batchPlan) add(b Batch, newIDs []string) error {
 	var problems []error
 	for i, e := range b.Put {
-		if err := p.addEntry(e, newIDs[i]); err != nil {
+		if err := p.addEntry(e, newIDs[i], b.Prune != ""); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", e.Source, err))
 		}
 	}
@@ -120,7 +121,7 @@ func (p *batchPlan) add(b Batch, newIDs []string) error {
 	return nil
 }
 
-func (p *batchPlan) addEntry(e Entry, newID string) error {
+func (p *batchPlan) addEntry(e Entry, newID string, needsKey bool) error {
 	if created, ok := p.store.Silence(newID); ok {
 		p.outcomes = append(p.outcomes, Outcome{model.SilenceCreated, created})
 		return nil
@@ -133,6 +134,9 @@ func (p *batchPlan) addEntry(e Entry, newID string) error {
 	key, err := keyOf(p.caller, existing, &requested)
 	if err != nil {
 		return err
+	}
+	if needsKey && key == "" {
+		return fmt.Errorf("%w: it has no key, so each import would add a copy that pruning never ends; give it one", silence.ErrInvalid)
 	}
 	if err := p.claim(e.Source, requested.ID, key); err != nil {
 		return err

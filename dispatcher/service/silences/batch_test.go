@@ -123,6 +123,7 @@ func TestBadBatchAppliesNothing(t *testing.T) {
 		"file:2: invalid silence: endsAt is missing":                    {endless},
 		"file:2: invalid silence: endsAt must be after":                 {keyed("git/b", "b", -time.Hour)},
 		"file:3: invalid silence: matcher set 0":                        {keyed("git/b", "b", time.Hour), keyed("git/c", "", time.Hour)},
+		"file:2: invalid silence: it has no key":                        {newSilence("job", "b", time.Hour)},
 		"too many silences":                                             {keyed("git/b", "b", time.Hour), keyed("git/c", "c", time.Hour)},
 	} {
 		b := batchOf(append([]model.Silence{keyed("git/a", "a", time.Hour)}, bad...)...)
