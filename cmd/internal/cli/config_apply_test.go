@@ -52,12 +52,13 @@ func TestConfigApply(t *testing.T) {
 func TestConfigRollback(t *testing.T) {
 	const warning = "configuration files were not changed"
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":5,"hash":"0123456789ab","active":true}`}})
+	n.responses["GET /api/tocsin/v1/config/3"] = response{body: `{"hash":"0123456789ab"}`}
 	if got := n.run("config", "rollback", "3", "-a", "ada", "--if-version", "4"); got.code != 0 || got.out != "version 5 is active\n" || !strings.Contains(got.err, warning) {
 		t.Errorf("got %+v, want version 5 to be active, and the rollback warning", got)
 	}
 	assertJSON(t, n.requests[0].body, `{"author":"ada","comment":"rollback to version 3","from_rev":3,"base_rev":4}`)
 	n.run("config", "rollback", "3", "-a", "ada", "-m", "it paged everybody", "--change-access")
-	assertJSON(t, n.requests[1].body, `{"author":"ada","comment":"it paged everybody","from_rev":3,"change_access":true}`)
+	assertJSON(t, n.requests[2].body, `{"author":"ada","comment":"it paged everybody","from_rev":3,"change_access":true}`)
 	for _, bad := range [][]string{{"config", "rollback"}, {"config", "rollback", "0"}, {"config", "rollback", "x"}, {"config", "show", "x"}, {"config", "diff", "1", "2", "3"}} {
 		if got := n.run(bad...); got.code != 2 {
 			t.Errorf("%v: got %+v, want a usage error", bad, got)
@@ -65,12 +66,25 @@ func TestConfigRollback(t *testing.T) {
 	}
 }
 
+func TestRollbackNamesKeptTeams(t *testing.T) {
+	const undo = "tocsin config export --rev 3 version-3 && tocsin config apply version-3"
+	for _, applied := range []string{`{"rev":5,"hash":"aa"}`, `{"rev":4,"hash":"aa","unchanged":true}`} {
+		for target, differs := range map[string]bool{`{"hash":"aa"}`: false, `{"hash":"bb"}`: true} {
+			n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: applied}, "GET /api/tocsin/v1/config/3": {body: target}})
+			if got := n.run("config", "rollback", "3"); got.code != 0 || strings.Contains(got.err, undo) != differs {
+				t.Errorf("%s after a rollback to %s: got %+v, want a warning only if the hashes differ", applied, target, got)
+			}
+		}
+	}
+}
+
 func TestConfigApplyUnchanged(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":4,"hash":"0123456789ab","active":true,"unchanged":true}`}})
+	n.responses["GET /api/tocsin/v1/config/3"] = response{body: `{"hash":"0123456789ab"}`}
 	file := filepath.Join(writeFiles(t, "a.yml", routedConfig), "a.yml")
-	for hint, args := range map[string][]string{"": {"apply", file}, "Hint: to roll back a team's file, add --team.\n": {"rollback", "3"}} {
-		if got := n.run(append([]string{"config"}, args...)...); got.code != 0 || got.out != "nothing to change: version 4 is identical\n" || got.err != hint {
-			t.Errorf("%v: got %+v, want nothing to change, no warning, and the hint %q", args, got, hint)
+	for _, args := range [][]string{{"config", "apply", file}, {"config", "rollback", "3"}} {
+		if got := n.run(args...); got.code != 0 || got.out != "nothing to change: version 4 is identical\n" || got.err != "" {
+			t.Errorf("%v: got %+v, want nothing to change, and no warning", args, got)
 		}
 	}
 }
