@@ -40,6 +40,12 @@ func IsNotFound(err error) bool {
 	return errors.As(err, &e) && e.Status == http.StatusNotFound
 }
 
+// IsUnsupported reports whether err is how an older node, or Alertmanager, responds to a path that it lacks.
+func IsUnsupported(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.Status == http.StatusNotFound || e.Status == http.StatusNotImplemented)
+}
+
 // noQuorumPrefix starts the message of a 503 response that is caused by a lost quorum. A busy or
 // stopping node also responds with 503, but with a different message.
 const noQuorumPrefix = "no quorum"

@@ -61,8 +61,8 @@ func (c *Client) ExpireSilence(ctx context.Context, id string) error {
 // ChangeSilences checks all changes of a batch, and then applies them.
 func (c *Client) ChangeSilences(ctx context.Context, b apitypes.SilenceBatch) (apitypes.SilenceBatchResult, error) {
 	out, err := call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "silences"}, body: b})
-	if e, ok := errors.AsType[*Error](err); ok && e.Hint == "" && IsNotFound(err) {
-		e.Hint = "upgrade this node, or select another with --address; until then, add silences without a key, and expire one at a time"
+	if e, ok := errors.AsType[*Error](err); ok && e.Hint == "" && IsUnsupported(err) {
+		e.Hint = "upgrade this node, or select another with --address; for silences without a key, amtool works too"
 	}
 	return out, err
 }

@@ -120,6 +120,9 @@ func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *cl
 	active := r.con.formatActivePeriod(s)
 	effect, err := c.SilenceEffect(ctx, s.ID)
 	switch {
+	case client.IsUnsupported(err):
+		fmt.Fprintf(r.con.stderr, "%s. The server needs an upgrade to count the matching alerts.\n", active)
+		return
 	case err != nil:
 		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)
 		return

@@ -42,9 +42,11 @@ func TestSilenceImport(t *testing.T) {
 	if b := n.lastBatch(); !b.DryRun || b.Put[0].Silence.ID != "" || !strings.Contains(got.out, "would import 2") || strings.Contains(got.out, "abc") {
 		t.Errorf("got %+v after %+v, want a dry run without IDs", got, b)
 	}
-	n.responses[batchRoute] = response{code: 404, body: `{"error":"no such path"}`}
-	if got := n.run("silence", "import", file); got.code != 1 || !strings.Contains(got.err, "upgrade this node") {
-		t.Errorf("with an old node: got %+v, want a hint to upgrade", got)
+	for server, code := range map[string]int{"an old node": 404, "Alertmanager": 501} {
+		n.responses[batchRoute] = response{code: code, body: `{"error":"no such path"}`}
+		if got := n.run("silence", "import", file); got.code != 1 || !strings.Contains(got.err, "upgrade this node") || !strings.Contains(got.err, "amtool") {
+			t.Errorf("with %s: got %+v, want a hint to upgrade or use amtool", server, got)
+		}
 	}
 }
 

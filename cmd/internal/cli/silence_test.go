@@ -83,6 +83,10 @@ func TestSilenceAdd(t *testing.T) {
 	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Warning: no firing alert matches. Check the labels") {
 		t.Fatalf("got %+v, want the ID and a warning that nothing matches", got)
 	}
+	n.responses[effectRoute] = response{code: 404}
+	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || !strings.Contains(got.err, "needs an upgrade") {
+		t.Errorf("old node: got %+v, want a note about the upgrade", got)
+	}
 	n.responses[effectRoute] = response{code: 500}
 	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Failed to count") {
 		t.Errorf("failing alert query: got %+v, want the ID and a warning", got)

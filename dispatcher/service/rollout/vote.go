@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
@@ -91,6 +92,10 @@ func decodeObjection(o model.Objection) config.InvalidError {
 	}
 	invalid := config.InvalidError{Node: o.Node, LacksOnlyFiles: true}
 	for _, p := range problems {
+		if strings.HasPrefix(p.Message, "unknown key ") { // this node has accepted the key
+			problem, _, _ := strings.Cut(p.Message, ";")
+			p.Message = problem + "; upgrade node " + o.Node + " first"
+		}
 		invalid.Problems = append(invalid.Problems, p.Problem)
 		invalid.LacksOnlyFiles = invalid.LacksOnlyFiles && p.LacksFile
 	}

@@ -28,6 +28,12 @@ func TestVote(t *testing.T) {
 			t.Errorf("Objections() = %+v, want the missing file on b and the decoding error on c", got)
 		}
 
+		reason, _ = Vote(t.Context(), voter, new(Candidate), wire.Encode(voteRequest{Version: model.ConfigVersion{YAML: []byte(firstYAML), Tocsin: []byte("later_feature: 1")}}))
+		n.objections = []model.Objection{{Node: "b", Reason: reason}}
+		if got := n.manager.Objections(t.Context(), v); len(got) != 1 || got[0].Problems[0].Message != "unknown key later_feature; upgrade node b first" {
+			t.Errorf("Objections() = %+v, want the advice to upgrade b", got)
+		}
+
 		if reason, err := Vote(t.Context(), voter, new(Candidate), wire.Encode(voteRequest{Version: model.ConfigVersion{YAML: []byte(firstYAML)}})); reason != nil || err != nil {
 			t.Errorf("Vote(valid version) = %q, %v; want no objection", reason, err)
 		}
