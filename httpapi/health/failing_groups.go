@@ -15,7 +15,7 @@ const maxFailingGroups = 10
 // maxFailingGroups. The groups of the reported integrations come last, so that they hide no other failure.
 func (c *Collector) failingGroups(reported []doctor.FailingIntegration, peers []model.Peer) (groups []doctor.FailingGroup, more int) {
 	var unreported, rest []retry
-	for _, r := range c.reporter.dueRetries(func(model.DeliveryKey) bool { return true }) {
+	for _, r := range c.reporter.dueRetries(func(*model.Entry) bool { return true }) {
 		key := r.entry.Key
 		if slices.ContainsFunc(reported, func(f doctor.FailingIntegration) bool {
 			return f.Receiver == key.Receiver && f.Integration == key.Integration && !f.Partly
@@ -44,11 +44,11 @@ type retry struct {
 
 // dueRetries returns the selected failed notifications that are still due. It starts from the ledger, because the
 // history does not show that a silence or an edit has ended the retries.
-func (r *Reporter) dueRetries(selects func(model.DeliveryKey) bool) (all []retry) {
+func (r *Reporter) dueRetries(selects func(*model.Entry) bool) (all []retry) {
 	failed := make(map[model.DeliveryKey]*model.Entry)
 	groupsOf := make(map[string]map[string]bool) // ledger keys, by the route's receiver
 	for e := range r.opts.Entries() {
-		if e.Attempt == 0 || !selects(e.Key) {
+		if e.Attempt == 0 || !selects(e) {
 			continue
 		}
 		receiver, group := e.Key.Routed()
@@ -56,6 +56,9 @@ func (r *Reporter) dueRetries(selects func(model.DeliveryKey) bool) (all []retry
 			groupsOf[receiver] = make(map[string]bool)
 		}
 		failed[e.Key], groupsOf[receiver][group] = e, true
+	}
+	if len(failed) == 0 {
+		return nil
 	}
 	hasFailed := func(receiver string) bool { return groupsOf[receiver] != nil }
 	d := r.opts.Dispatcher

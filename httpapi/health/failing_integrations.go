@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -61,8 +62,42 @@ func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
 }
 
 func (r *Reporter) waitingIntegrations(among map[tally.Key]bool) (keys []tally.Key) {
-	for _, due := range r.dueRetries(func(k model.DeliveryKey) bool { return among[tally.KeyOf(k)] }) {
+	for _, due := range r.dueRetries(func(e *model.Entry) bool { return among[tally.KeyOf(e.Key)] }) {
 		keys = append(keys, tally.KeyOf(due.entry.Key))
 	}
 	return keys
+}
+
+// failureWarnings describes the failing integrations, and those that work for some groups while the
+// notification of another still waits.
+func (r *Reporter) failureWarnings(failing []doctor.FailingIntegration) []model.FailingIntegration {
+	const advice = "; firing alerts are retried; see `tocsin deliveries --outcome failed`"
+	all := make(map[tally.Key]model.FailingIntegration)
+	for _, f := range failing {
+		warning := "notifications have been failing for " + f.Describe() + advice
+		if f.Partly {
+			warning = f.DescribePartly() + "; see `tocsin deliveries`"
+		}
+		all[tally.Key{Receiver: f.Receiver, Integration: f.Integration}] = model.FailingIntegration{
+			Receiver: f.Receiver, Integration: f.Integration, Partly: f.Partly, TemplateFailed: f.IsTemplateFailure(),
+			Since: model.At(f.Since), Node: f.Node, Warning: warning,
+		}
+	}
+	// isHidden reports whether another group's delivery has followed the first failure of e.
+	isHidden := func(e *model.Entry) bool {
+		f, ok := all[tally.KeyOf(e.Key)]
+		return !ok || f.Partly || e.Failing.Time().Before(f.Since.Time)
+	}
+	for _, due := range r.dueRetries(isHidden) {
+		if e, k := due.entry, tally.KeyOf(due.entry.Key); isHidden(e) {
+			all[k] = model.FailingIntegration{
+				Receiver: k.Receiver, Integration: k.Integration, Since: model.AtMillis(e.Failing),
+				Warning: "notifications of some groups have been failing for " + k.Receiver + "/" + k.Integration + " since " +
+					e.Failing.Time().UTC().Format(time.DateTime+" UTC") + advice,
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(all), func(a, b model.FailingIntegration) int {
+		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Integration, b.Integration))
+	})
 }

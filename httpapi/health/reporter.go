@@ -20,7 +20,6 @@ import (
 	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/doctor"
 )
 
 // Cluster is the part of *cluster.Node that a Reporter uses.
@@ -106,8 +105,8 @@ type ReporterOptions struct {
 // Reporter describes the condition of a node. It is safe for concurrent use.
 type Reporter struct {
 	opts ReporterOptions
-	// failing is the latest result of failingIntegrations. It is nil until Run first refreshes it.
-	failing atomic.Pointer[[]doctor.FailingIntegration]
+	// failing is the latest result of failureWarnings. It is nil until Run first refreshes it.
+	failing atomic.Pointer[[]model.FailingIntegration]
 	broken  brokenWatch
 }
 
@@ -129,7 +128,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.logNoCluster(ctx) })
 	poll(ctx, func() {
-		r.failing.Store(new(r.failingIntegrations()))
+		r.failing.Store(new(r.failureWarnings(r.failingIntegrations())))
 		r.refreshBrokenNodes()
 	})
 	wg.Wait()

@@ -1,7 +1,9 @@
 package health
 
 import (
+	"iter"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -41,7 +43,10 @@ func (n *fakeNode) DegradedSince() time.Time {
 
 func (n *fakeNode) options() ReporterOptions {
 	noResults := func() (tally.Day, error) { return tally.Day{}, nil }
-	return ReporterOptions{Cluster: n, Dispatcher: n, Configs: n, Tally: noResults, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}
+	return ReporterOptions{
+		Cluster: n, Dispatcher: n, Configs: n, Tally: noResults, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+		Entries: func() iter.Seq[*model.Entry] { return slices.Values([]*model.Entry{}) },
+	}
 }
 
 func TestReady(t *testing.T) {
@@ -106,9 +111,8 @@ func TestRunRefreshesDeliveryWarnings(t *testing.T) {
 
 // A partly delivered notification is not retried, so the warning must not claim that it is.
 func TestPartialDeliveryWarning(t *testing.T) {
-	var r Reporter
-	r.failing.Store(&[]doctor.FailingIntegration{{Receiver: "team", Integration: "email", Partly: true, Times: 1}})
-	if got := r.failingStatus(); len(got) != 1 || !strings.Contains(got[0].Warning, "truncated") || strings.Contains(got[0].Warning, "retrying") {
+	partly := []doctor.FailingIntegration{{Receiver: "team", Integration: "email", Partly: true, Times: 1}}
+	if got := NewReporter(new(fakeNode).options()).failureWarnings(partly); len(got) != 1 || !strings.Contains(got[0].Warning, "truncated") || strings.Contains(got[0].Warning, "retrying") {
 		t.Errorf("warnings = %v, want one about truncation that promises no retry", got)
 	}
 }

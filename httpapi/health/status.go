@@ -97,22 +97,12 @@ func describeLackingPeers(peers []model.Peer) []string {
 }
 
 // failingStatus returns the failing integrations, each with a sentence that describes it.
-func (r *Reporter) failingStatus() (all []model.FailingIntegration) {
+func (r *Reporter) failingStatus() []model.FailingIntegration {
 	failing := r.failing.Load()
 	if failing == nil {
 		return nil
 	}
-	for _, f := range *failing {
-		warning := "notifications have been failing for " + f.Describe() + "; firing alerts are retried; see `tocsin deliveries --outcome failed`"
-		if f.Partly {
-			warning = f.DescribePartly() + "; see `tocsin deliveries`"
-		}
-		all = append(all, model.FailingIntegration{
-			Receiver: f.Receiver, Integration: f.Integration, Partly: f.Partly, TemplateFailed: f.IsTemplateFailure(),
-			Since: model.At(f.Since), Node: f.Node, Warning: warning,
-		})
-	}
-	return all
+	return *failing
 }
 
 // withNextStep appends the suggested next step to the text, as a separate sentence. An empty text

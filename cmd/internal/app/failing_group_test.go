@@ -3,6 +3,7 @@ package app_test
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -83,5 +84,27 @@ func TestDoctorLimitsFailingGroups(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		s.wantDeliveryFindings("while all groups fail", append(want[:10], "2 more notifications", "across all groups")...)
+	})
+}
+
+func TestWarningOutlastsAnotherGroupsSuccess(t *testing.T) {
+	failing := regexp.MustCompile(`failing for teams/\S+ since .*? UTC`)
+	withDeadChannels(t, func(s *scenario, repair func()) {
+		warning := func() string { return failing.FindString(strings.Join(s.nodes[0].status(s.t).Node.Warnings, "\n")) }
+		s.fire("Dead")
+		time.Sleep(time.Minute)
+		want := warning()
+		s.fire("Working")
+		for range 25 { // beyond the next retry
+			time.Sleep(time.Minute)
+			if got := warning(); got == "" || got != want {
+				s.t.Fatalf("after another group's success: warning = %q, want it to stay %q", got, want)
+			}
+		}
+		repair()
+		time.Sleep(21 * time.Minute)
+		if got := warning(); got != "" {
+			s.t.Errorf("after a successful retry: warning = %q, want none", got)
+		}
 	})
 }
