@@ -35,6 +35,8 @@ const (
 	failureShift = 1.8
 	// letterWidth is the room that a label needs for each letter on a narrow screen.
 	letterWidth = 2
+	// markRoom is what a label needs in addition between two marks, on a narrow screen.
+	markRoom = 5
 )
 
 func newPlot(s *report.Summary) *plot {
@@ -209,7 +211,10 @@ func (p *plot) clusterEvents(events []apitypes.ReportEvent) template.HTML {
 		default:
 			continue
 		}
-		if x-previous > float64(letterWidth*len(label)) {
+		if spare := x - previous - float64(letterWidth*len(label)); spare > 0 {
+			if spare < markRoom {
+				class += " minor"
+			}
 			d.add(`<text class="%s" x="%.2f%%" dx="-8" y="18" text-anchor="end">%s</text>`, class, x, label)
 		}
 		previous = max(previous, x, p.x(e.Until.Time))

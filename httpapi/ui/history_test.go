@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -149,6 +150,18 @@ func TestHistoryShowsARecovery(t *testing.T) {
 	n.status.Cluster.Origin.At = model.At(now.Add(-48 * time.Hour))
 	if strings.Contains(n.page(t, "/history").body, "recovered automatically") {
 		t.Error("the view shows a recovery from before its period")
+	}
+}
+
+func TestHistoryHidesCrowdedVersionsOnAPhone(t *testing.T) {
+	n := newNode()
+	n.add("DiskFull", "Disk is full", time.Hour)
+	for i, ago := range []time.Duration{10, 27, 30} {
+		n.versions = append(n.versions, &model.ConfigVersion{Rev: uint64(3 - i), Stamp: millis(-ago * time.Minute)})
+	}
+	labels := regexp.MustCompile(`minor"[^>]*>(v\d)<`).FindAllStringSubmatch(n.page(t, "/history?hours=1").body, -1)
+	if len(labels) != 1 || labels[0][1] != "v2" {
+		t.Errorf("a phone hides %q, want only v2", labels)
 	}
 }
 
