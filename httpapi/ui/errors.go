@@ -36,7 +36,9 @@ func (u *UI) describeError(err error) (int, string) {
 	switch {
 	case public && r.Kind == model.ErrUnknownOutcome:
 		u.logger.Warn("Failed to confirm change from web UI", "err", err, "cause", r.Cause)
-		return http.StatusServiceUnavailable, "Unknown whether it was saved: the cluster did not confirm it in time. Try again: it acts only once."
+		return http.StatusServiceUnavailable, "Unknown whether it was saved: the cluster did not confirm it in time. Try again if it does not show up."
+	case errors.Is(err, errOtherValues):
+		return http.StatusConflict, "Not saved: this form was already saved with other values. Send it again to save these too."
 	case errors.Is(err, errExpired):
 		return http.StatusConflict, "Not saved: this silence has expired. Use Recreate to mute its alerts again."
 	case public && r.Temporary():

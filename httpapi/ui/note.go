@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/labstack/echo/v4"
 
@@ -38,7 +39,8 @@ func (u *UI) postNote(c echo.Context) error {
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))
 	noteID := submissionOf(c).recordID()
-	r, err := saveOnce(func() *model.Note { return u.svc.Notes.Find(noteID) }, func() (*model.Note, error) {
+	isSame := func(n *model.Note) bool { return n.Text == strings.TrimSpace(c.FormValue("comment")) }
+	r, err := saveFormOnce(c, func() *model.Note { return u.svc.Notes.Find(noteID) }, isSame, func() (*model.Note, error) {
 		return u.svc.Notes.AddWithID(ctx, access.Caller(ctx), noteID, by, c.FormValue("comment"), g.stories...)
 	}, func(*model.Note) result { return result{buildURL("group", "id", id), toast{Text: "Note added."}} })
 	if err != nil {

@@ -92,7 +92,12 @@ func (u *UI) postOverride(c echo.Context) error {
 	}
 	var invalid *oncall.OverrideFieldError
 	o.ID = submissionOf(c).recordID()
-	r, err := saveOnce(func() *model.Override { return u.svc.Rotations.FindOverride(o.ID) }, func() (*model.Override, error) {
+	isSame := func(saved *model.Override) bool {
+		// A start in the past is saved as the present, and an early end replaces Until.
+		return saved.Member == o.Member && saved.Comment == o.Comment && (saved.Until == o.Until || saved.EndedBy != "") &&
+			(saved.From == o.From || max(saved.From, o.From) <= model.MillisOf(f.Now))
+	}
+	r, err := saveFormOnce(c, func() *model.Override { return u.svc.Rotations.FindOverride(o.ID) }, isSame, func() (*model.Override, error) {
 		return u.svc.Rotations.AddOverride(ctx, access.Caller(ctx), o)
 	}, u.overrideResult)
 	switch {

@@ -188,12 +188,19 @@ func silenceActions(s *model.Silence) []action {
 // submitSilence saves the silence form once. q holds its fields.
 func (u *UI) submitSilence(c echo.Context, b *silenceBody, q url.Values) (result, error) {
 	newID, seen := submissionOf(c).silenceID(), parseMillis(q.Get("version"))
-	return saveOnce(func() *model.Silence {
-		if s := u.findSilence(q.Get("edit")); s != nil && s.UpdatedAt != seen && isSavedDraft(s, &b.draft, b.now) {
+	isSame := func(s *model.Silence) bool {
+		draft := b.draft
+		if b.Schedule.Every != "" { // saving moves it to its first window
+			_, _ = silence.FirstWindows(&draft, b.now) // an invalid rule differs from any that was saved
+		}
+		return isSavedDraft(s, &draft, b.now)
+	}
+	return saveFormOnce(c, func() *model.Silence {
+		if s := u.findSilence(q.Get("edit")); s != nil && s.UpdatedAt != seen && isSame(s) {
 			return s
 		}
 		return u.findSilence(newID)
-	}, func() (*model.Silence, error) {
+	}, isSame, func() (*model.Silence, error) {
 		return u.savedSilence(u.saveSilence(c.Request().Context(), b, seen, newID))
 	}, func(s *model.Silence) result {
 		when := u.describePeriod(s)
@@ -213,8 +220,9 @@ func isSavedDraft(s, draft *model.Silence, now time.Time) bool {
 	same := func(saved, drafted model.Millis) bool {
 		return saved == drafted || (saved.Time().Sub(s.UpdatedAt.Time())-drafted.Time().Sub(now)).Abs() < time.Minute
 	}
+	haveStarted := max(s.StartsAt, draft.StartsAt) <= model.MillisOf(now) // a start in the past is saved as the present
 	return !s.IsOver(model.MillisOf(now)) && s.Comment == draft.Comment && s.CreatedBy == draft.CreatedBy && s.MatcherText() == draft.MatcherText() &&
-		silence.RuleText(s) == silence.RuleText(draft) && same(s.StartsAt, draft.StartsAt) && same(s.EndsAt, draft.EndsAt)
+		silence.RuleText(s) == silence.RuleText(draft) && (haveStarted || same(s.StartsAt, draft.StartsAt)) && same(s.EndsAt, draft.EndsAt)
 }
 
 // describePeriod says when s is active, as in "for 4 h" or "in 2 d, for 4 h".

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"html"
 	"net/http"
@@ -58,6 +59,9 @@ func tokenOf(r *http.Request) string {
 	}
 	return rand.Text()
 }
+
+// errOtherValues is returned for a form that was saved, and is sent again with other values.
+var errOtherValues = errors.New("the form was already saved with other values")
 
 // submission identifies one press of a button, and all its repetitions.
 type submission [sha256.Size]byte
@@ -123,7 +127,8 @@ func (u *UI) once(next echo.HandlerFunc) echo.HandlerFunc {
 		}
 		// The buttons of a page share its token, and differ in their URL. Nodes may differ in their prefix.
 		s := submission(sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", access.Actor(r.Context()).Name, tokenOf(r), c.Path()[len(u.prefix):], r.URL.RawQuery)))
-		a := u.attempts.of(s)
+		// With other values, the handler must compare them to what it has saved.
+		a := u.attempts.of(sha256.Sum256(append(s[:], r.PostForm.Encode()...)))
 		select {
 		case a.turn <- struct{}{}:
 			defer func() { <-a.turn }()
@@ -166,4 +171,14 @@ func saveOnce[T any](find func() *T, save func() (*T, error), describe func(*T) 
 		return describe(earlier).repeated(), nil
 	}
 	return result{}, err
+}
+
+// saveFormOnce is saveOnce for a form that the user can change and send again, after Back or a lost
+// response. Unless isSame accepts what was saved before, the form gets a new token, and errOtherValues.
+func saveFormOnce[T any](c echo.Context, find func() *T, isSame func(*T) bool, save func() (*T, error), describe func(*T) result) (result, error) {
+	if earlier := find(); earlier != nil && !isSame(earlier) {
+		c.Request().PostForm.Del(tokenField)
+		return result{}, errOtherValues
+	}
+	return saveOnce(find, save, describe)
 }

@@ -269,3 +269,33 @@ func TestCancelingAnOverrideNamesThePersonOfItsTime(t *testing.T) {
 	r := n.page(t, "/on-call").request("/override-end")
 	n.submit(t, "/"+r.target, r.form).expectText("#toast", "Override canceled. cem is on call for ops on Tue Dec 1 09:00 CET.")
 }
+
+// TestChangedFormIsNoRepetition sends a saved form again with other values, as after Back or a lost response.
+func TestChangedFormIsNoRepetition(t *testing.T) {
+	t.Parallel()
+	const override = "rotation=ops&from=2026-12-05T09:00&until=2026-12-06T09:00&member=cem"
+	note := "note?group=" + model.GroupID("team", newBusyNode(t).groups[0].LedgerKey)
+	for _, c := range []struct{ target, form, from, to string }{
+		{"silences", "matcher=job%3Done&for=4h&comment=typed", "one", "two"},
+		{"silences", "matcher=job%3Done&for=4h&comment=typed", "4h", "1h"},
+		{"override", override, "12-06", "12-07"},
+		{"override", override, "12-05", "12-04"},
+		{note, "comment=one", "one", "two"},
+	} {
+		n := newBusyNode(t)
+		h, other := n.handler(t), n.handler(t)
+		request{c.target, c.form + "&once=first"}.send(h)
+		saved, changed := n.state(), request{c.target, strings.Replace(c.form, c.from, c.to, 1) + "&once=first"}
+		var form page
+		for _, node := range []http.Handler{h, other} {
+			form = parsePage(t, changed.send(node))
+			form.expectText("#toast", "already saved with other values")
+		}
+		if n.state() != saved {
+			t.Errorf("%v: saved without asking", changed)
+		}
+		if code := form.request(changed.path()).send(h).Code; code != http.StatusSeeOther || n.state() == saved {
+			t.Errorf("%v: the next press = %d, want it to be saved", changed, code)
+		}
+	}
+}

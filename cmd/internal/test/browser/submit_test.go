@@ -178,3 +178,37 @@ func TestBackClosesTheSheet(t *testing.T) {
 	p.eval("history.back(); ''")
 	p.await("Back leaves the page", `location.pathname == "/cluster"`)
 }
+
+// TestPressAfterALostResponseActs acknowledges again, after the first acknowledgement has ended.
+func TestPressAfterALostResponseActs(t *testing.T) {
+	t.Parallel()
+	n := startTeamNode(t)
+	postCritical(n, "DiskFull")
+	var lost atomic.Bool
+	lost.Store(true)
+	p := openTab(t, siteURL(t, n)+"/")
+	loseResponses(t, n, &lost)
+	p.eval(`localStorage.setItem("name", "ann"); ""`)
+	press := func(path string) {
+		button := fmt.Sprintf(`document.querySelector('.row [formaction^="%s?"]')`, path)
+		p.await("the row offers "+path, button+` && !document.querySelector("[aria-busy]")`)
+		p.eval(button + `.form.requestSubmit(` + button + `); ""`)
+	}
+	press("ack")
+	p.awaitText("#toast", "Try again if it does not show up")
+	lost.Store(false)
+	press("ack-end")
+	p.awaitText("#toast", "Acknowledgement ended")
+	press("ack")
+	p.awaitText("#groups", "ann is on it")
+}
+
+func TestIdleFormFollowsTheAlerts(t *testing.T) {
+	t.Parallel()
+	n := startTeamNode(t)
+	postCritical(n, "DiskFull")
+	p := openTab(t, siteURL(t, n)+"/silence-new?filter=severity%3Dcritical")
+	p.awaitText("#go", "Silence 1 critical alert")
+	postCritical(n, "NodeDown")
+	p.awaitText("#go", "Silence 2 critical alerts")
+}
