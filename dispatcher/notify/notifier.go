@@ -185,23 +185,23 @@ func checksum(files []string) (sum [sha256.Size]byte) {
 // safe for concurrent use.
 type notifierCache struct {
 	build func() (*notifier, error)
-	// failedAtStart is set if the first notifier could not be built.
+	// failedAtStart is set if the trial notifier could not be built.
 	failedAtStart bool
 
 	mu sync.Mutex
-	// current is nil after a failure.
+	// current is nil before the first attempt and after a failure.
 	current *notifier
 }
 
-// start builds and returns the first notifier, or nil if that fails. It must be called before the
-// cache is shared.
+// start builds a trial notifier and returns it, or nil if that fails. It doesn't keep the notifier,
+// because most integrations of a large configuration never send. It must be called before the cache is
+// shared.
 func (cache *notifierCache) start() *notifier {
 	n, err := cache.build()
-	cache.failedAtStart = err != nil
-	if err == nil {
-		cache.current = n
+	if cache.failedAtStart = err != nil; cache.failedAtStart {
+		return nil
 	}
-	return cache.current
+	return n
 }
 
 // BuildError returns the reason why the integration could not be built, unless it can be built now.
