@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	amconfig "github.com/prometheus/alertmanager/config"
+	"github.com/prometheus/alertmanager/pkg/labels"
 	yamlv2 "go.yaml.in/yaml/v2"
 	"gopkg.in/yaml.v3"
 )
@@ -274,6 +275,7 @@ func (w *walker) parseWhole() *amconfig.Config {
 		if len(w.problems) > 0 {
 			return nil
 		}
+		shareMatchers(cfg.Route, make(map[matcherKey]*labels.Matcher))
 		return cfg
 	}
 	if !w.locatesErrors {

@@ -57,13 +57,12 @@ var selectors = map[string][]string{
 // are excluded, because they can change with Alertmanager's version. Integrations with the same
 // destination also get a hash of their selectors, and a sequence number if their selectors are
 // equal too.
-type identities struct {
-	byIntegration map[integrationRef]string
-}
+type identities []typeIdentities
 
-type integrationRef struct {
-	name  string
-	index int
+// typeIdentities holds the identities of the integrations of one type, in their order.
+type typeIdentities struct {
+	name string
+	list []string
 }
 
 // These are the numbers of hex digits that an identity takes from the destination hash and from the
@@ -74,25 +73,31 @@ const (
 )
 
 // newIdentities names the integrations of a receiver.
-func newIdentities(receiver *yaml.Node) *identities {
-	ids := &identities{byIntegration: make(map[integrationRef]string)}
+func newIdentities(receiver *yaml.Node) identities {
+	var ids identities
 	receiverSchema := schemaOf(receiverType)
 	for i := 0; i+1 < len(receiver.Content); i += 2 {
 		list := receiver.Content[i].Value
 		name, ok := integrationKey(list)
 		if typ := receiverSchema.typeOf(list); ok && typ != nil {
-			ids.add(name, elements(receiver.Content[i+1]), typ.Elem())
+			ids = append(ids, typeIdentities{name, identify(name, elements(receiver.Content[i+1]), typ.Elem())})
 		}
 	}
 	return ids
 }
 
 // lookup returns the identity of the integration with the given type and index.
-func (ids *identities) lookup(name string, index int) string {
-	return ids.byIntegration[integrationRef{name, index}]
+func (ids identities) lookup(name string, index int) string {
+	for _, t := range ids {
+		if t.name == name && index < len(t.list) {
+			return t.list[index]
+		}
+	}
+	return ""
 }
 
-func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) {
+// identify returns the identities of a receiver's integrations of the named type.
+func identify(name string, entries []*yaml.Node, typ reflect.Type) (list []string) {
 	bases := make([]string, len(entries))
 	count := make(map[string]int)
 	for i, e := range entries {
@@ -109,8 +114,9 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 		if occurrences[id] > 1 {
 			id += "#" + strconv.Itoa(occurrences[id])
 		}
-		ids.byIntegration[integrationRef{name, i}] = id
+		list = append(list, id)
 	}
+	return list
 }
 
 // SameDestination reports whether two identities have the same type and destination. It ignores

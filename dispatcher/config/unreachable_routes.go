@@ -42,13 +42,6 @@ type siblingIndex struct {
 	byName map[string][]int
 }
 
-type matcherKey struct {
-	typ         labels.MatchType
-	name, value string
-}
-
-func keyOfMatcher(m *labels.Matcher) matcherKey { return matcherKey{m.Type, m.Name, m.Value} }
-
 func newSiblingIndex(routes []*route.Route) siblingIndex {
 	uses := make(map[matcherKey]int)
 	for _, r := range routes {
