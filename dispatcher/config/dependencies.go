@@ -154,10 +154,16 @@ type integration struct {
 // integrationsOf returns the integrations of rc, which was parsed from the node at.
 func integrationsOf(rc amconfig.Receiver, at *yaml.Node) iter.Seq[integration] {
 	return func(yield func(integration) bool) {
-		for field, list := range reflect.ValueOf(rc).Fields() {
-			kind, ok := integrationKey(render.YAMLKey(field))
+		v := reflect.ValueOf(rc)
+		for f := range v.NumField() {
+			list := v.Field(f)
+			if list.IsZero() {
+				continue
+			}
+			key := render.YAMLKey(v.Type().Field(f))
+			kind, ok := integrationKey(key)
 			for i := 0; ok && i < list.Len(); i++ {
-				if !yield(integration{kind: kind, index: i, conf: list.Index(i).Interface(), node: entry(at, render.YAMLKey(field), i)}) {
+				if !yield(integration{kind: kind, index: i, conf: list.Index(i).Interface(), node: entry(at, key, i)}) {
 					return
 				}
 			}

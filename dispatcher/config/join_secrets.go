@@ -65,7 +65,10 @@ func ContentDigest(text []byte) string {
 // HasSecrets reports whether a secret is written in a file. name is MainFile, ExtensionsFile or the
 // name of a team's file. It returns true for a file that cannot be parsed, and reads no other files.
 func HasSecrets(name string, text []byte) bool {
-	o := newOutline(name, text) // many teams would overflow the cache
+	o, ok := outlines.Peek(outlineKey{name, sha256.Sum256(text)})
+	if !ok {
+		o = newOutline(name, text) // many teams would overflow the cache
+	}
 	return o.unparsed || len(o.secrets) > 0
 }
 

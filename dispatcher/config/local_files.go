@@ -127,11 +127,9 @@ func (c *Config) setDirectory(dir string) {
 	}
 	c.Upstream.Global.HTTPConfig.SetDirectory(dir)
 	for _, r := range c.Upstream.Receivers {
-		v := reflect.ValueOf(r)
-		for i := range v.NumField() {
-			key, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("yaml"), ",")
-			if name, ok := integrationKey(key); ok && name != "incidentio" {
-				setDirectories(v.Field(i), dir)
+		for in := range integrationsOf(r, nil) {
+			if in.kind != "incidentio" {
+				setHTTPDirectory(in.conf, dir)
 			}
 		}
 	}
@@ -150,15 +148,13 @@ func (e *Extensions) setDirectory(dir string) {
 	e.Access.setDirectory(dir)
 }
 
-func setDirectories(list reflect.Value, dir string) {
-	for i := range list.Len() {
-		f := list.Index(i).Elem().FieldByName("HTTPConfig")
-		if !f.IsValid() {
-			continue
-		}
-		if h, ok := f.Interface().(*commoncfg.HTTPClientConfig); ok && h != nil {
-			h.SetDirectory(dir)
-		}
+func setHTTPDirectory(conf any, dir string) {
+	f := reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig")
+	if !f.IsValid() {
+		return
+	}
+	if h, ok := f.Interface().(*commoncfg.HTTPClientConfig); ok && h != nil {
+		h.SetDirectory(dir)
 	}
 }
 

@@ -17,8 +17,10 @@ type Set struct {
 }
 
 // NewSet returns a set of the given matchers, which must not be modified afterwards.
-func NewSet(ms []*labels.Matcher) Set {
-	all := CompileAll(ms)
+func NewSet(ms []*labels.Matcher) Set { return SetOf(CompileAll(ms)) }
+
+// SetOf is like NewSet, for compiled matchers. It takes over the slice.
+func SetOf(all []*Matcher) Set {
 	slices.SortStableFunc(all, func(a, b *Matcher) int { return cmp.Compare(a.work, b.work) })
 	return Set{all}
 }

@@ -23,17 +23,17 @@ var listFields = func() map[string]int {
 }()
 
 // withOnly returns a copy of rc that has only the given integration.
-func withOnly(rc amconfig.Receiver, name string, index int) amconfig.Receiver {
+func withOnly(rc *amconfig.Receiver, name string, index int) amconfig.Receiver {
 	single := amconfig.Receiver{Name: rc.Name}
 	f := listFields[name]
-	reflect.ValueOf(&single).Elem().Field(f).Set(reflect.ValueOf(rc).Field(f).Slice(index, index+1))
+	reflect.ValueOf(&single).Elem().Field(f).Set(reflect.ValueOf(rc).Elem().Field(f).Slice(index, index+1))
 	return single
 }
 
 // configOf returns the configuration of one integration, such as webhook_configs[index] for
 // "webhook". It returns nil if there is no such integration.
-func configOf(rc amconfig.Receiver, name string, index int) any {
-	v := reflect.ValueOf(rc)
+func configOf(rc *amconfig.Receiver, name string, index int) any {
+	v := reflect.ValueOf(rc).Elem()
 	if f, ok := listFields[name]; ok && index < v.Field(f).Len() {
 		return v.Field(f).Index(index).Interface()
 	}

@@ -74,7 +74,7 @@ func (n *notifier) survivesFailure() bool {
 
 // newNotifier builds the notifier for the only integration in rc.
 func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Options) (*notifier, error) {
-	conf := configOf(rc, name, 0)
+	conf := configOf(&rc, name, 0)
 	n := &notifier{conns: transport.Connections{Dialer: d}, secretFiles: filesReadOnce(conf)}
 	n.secretSum = checksum(n.secretFiles)
 	dial := commoncfg.WithDialContextFunc(n.conns.Dial)

@@ -19,8 +19,8 @@ var errTokenRedirect = errors.New("the token endpoint responded with a redirect,
 // that rejects redirects.
 func forbidTokenRedirects(rc amconfig.Receiver) {
 	for _, name := range typeOrder {
-		for index := 0; name != "email" && configOf(rc, name, index) != nil; index++ {
-			conf := configOf(rc, name, index)
+		for index := 0; name != "email" && configOf(&rc, name, index) != nil; index++ {
+			conf := configOf(&rc, name, index)
 			shared := httpConfigOf(conf)
 			if shared == nil || shared.OAuth2 == nil {
 				continue

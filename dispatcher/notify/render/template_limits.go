@@ -48,6 +48,9 @@ func notTemplated(f reflect.StructField) bool {
 func WithLimits(rc amconfig.Receiver) amconfig.Receiver {
 	v := reflect.ValueOf(&rc).Elem()
 	for i := range v.NumField() {
+		if v.Field(i).IsZero() {
+			continue
+		}
 		service, ok := strings.CutSuffix(YAMLKey(v.Type().Field(i)), "_configs")
 		if !ok {
 			continue
