@@ -10,12 +10,14 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// The types of a silence in the v2 API.
-type (
-	Silence       = apitypes.Silence
-	SilenceStatus = apitypes.SilenceStatus
-	Matcher       = apitypes.Matcher
-)
+// Silence is a silence in the v2 API.
+type Silence = apitypes.Silence
+
+// SilenceStatus is the status of a Silence.
+type SilenceStatus = apitypes.SilenceStatus
+
+// Matcher is a matcher of a Silence.
+type Matcher = apitypes.Matcher
 
 // Silences returns the silences that contain all matchers in filter, including expired ones. The
 // result reflects the node's local state, which may be stale.

@@ -159,8 +159,8 @@ func withQueryTimes(c echo.Context, s *model.Silence) model.Silence {
 }
 
 // timesURL returns the URL of an action on this version of s.
-func timesURL(path string, s *model.Silence, params ...string) string {
-	return buildURL(path, append(params, "id", s.ID, "version", formatMillis(s.UpdatedAt), "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt))...)
+func timesURL(path string, s *model.Silence) string {
+	return buildURL(path, "id", s.ID, "version", formatMillis(s.UpdatedAt), "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt))
 }
 
 // undoURL returns the URL that gives s its previous times.
