@@ -1,6 +1,8 @@
 package match
 
 import (
+	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -154,6 +156,9 @@ func ShellArg(name, value string) string {
 	}
 }
 
+// openQuotePattern matches a text that ends within double quotes.
+var openQuotePattern = regexp.MustCompile(`(?s)^(?:[^"\\]|\\.|` + quotedPattern + `)*"(?:[^"\\]|\\.)*\\?$`)
+
 // Parse parses matchers entered by a user. Each text may contain several matchers. The error wraps
 // ErrCostly if the regular expressions together exceed MaxWork.
 func Parse(texts []string) ([]*labels.Matcher, error) {
@@ -171,6 +176,9 @@ func Parse(texts []string) ([]*labels.Matcher, error) {
 			text += "," // or the classic parser would drop the last brace of x=~a{2}
 		}
 		ms, err := parse(text, "request")
+		if err != nil && openQuotePattern.MatchString(text) {
+			return nil, fmt.Errorf(`a closing quote is missing in %.200s (within a value, write \")`, text)
+		}
 		if err != nil {
 			return nil, err
 		}

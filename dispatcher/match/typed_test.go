@@ -50,3 +50,13 @@ func TestTextIsReadBack(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingQuote(t *testing.T) {
+	for text, isMissing := range map[string]bool{
+		`a="b`: true, `a="b\"`: true, `{a="b",c=~"d}`: true, `a="b,c="d"`: true, `a="b"c"d"`: false, `a=~"("`: false, `a=~"(\""`: false,
+	} {
+		if _, err := match.Parse([]string{text}); err == nil || strings.Contains(err.Error(), "a closing quote is missing") != isMissing {
+			t.Errorf("Parse(%s) = %v, want an error, and missing quote = %v", text, err, isMissing)
+		}
+	}
+}
