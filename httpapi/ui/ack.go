@@ -56,21 +56,28 @@ func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 // getAck shows the alerts to acknowledge, and asks for a reason. Links in notifications lead here.
 // It changes nothing, because mail scanners follow links.
 func (u *UI) getAck(c echo.Context) error {
-	return u.show(c, "comment", u.ackForm(c.Request().Context(), c.Request().URL.Query()))
+	return u.show(c, "comment", u.ackForm(c.Request().Context(), c.Request().URL.Query(), false))
 }
 
-func (u *UI) ackForm(ctx context.Context, q url.Values) frame {
+// ackForm returns the form for the selection q. If isResent is set, q holds a form that was already
+// saved with another reason. It keeps its input, and can be sent although its alerts are acknowledged.
+func (u *UI) ackForm(ctx context.Context, q url.Values, isResent bool) frame {
 	vb, a := u.newBuilder(ctx), parseAlertQuery(q)
 	b := commentBody{Back: a.With("group", q.Get("group")), Label: "Reason (optional)", Lead: a.Problem}
 	if a.Problem != "" {
 		return frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b}
 	}
-	chosen := vb.selectAlerts(ctx, q).alerts
+	var chosen []*dispatcher.GroupedAlert
+	if isResent {
+		chosen, b.Comment, b.Name = vb.decodeAlerts(q.Get("alerts")), q.Get("comment"), q.Get("name")
+	} else {
+		chosen = vb.selectAlerts(ctx, q).alerts
+	}
 	b.Preview = newPreview(chosen, vb)
 	switch existing := vb.ackOfAll(chosen); {
 	case len(chosen) == 0:
 		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
-	case existing != nil:
+	case existing != nil && !isResent:
 		b.Lead, b.Hint = existing.By+" is on it already", existing.Comment
 	default:
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
@@ -103,7 +110,8 @@ func (u *UI) postAck(c echo.Context) error {
 		return u.showAlertsError(c, fmt.Errorf("%w: select at least one alert", errForm))
 	}
 	id := submissionOf(c).recordID()
-	r, err := saveOnce(func() *model.Ack { return u.svc.Acks.Find(id) }, func() (*model.Ack, error) {
+	isSame := func(a *model.Ack) bool { return a.Comment == q.Get("comment") }
+	r, err := saveFormOnce(c, func() *model.Ack { return u.svc.Acks.Find(id) }, isSame, func() (*model.Ack, error) {
 		var s selection
 		if vb := u.newBuilder(ctx); q.Has("alerts") {
 			s.alerts = vb.decodeAlerts(q.Get("alerts"))
@@ -115,8 +123,13 @@ func (u *UI) postAck(c echo.Context) error {
 	}, func(a *model.Ack) result { return result{afterAckURL(q), u.ackToast(ctx, a, q)} })
 	switch {
 	case errors.Is(err, errAlertsChanged):
-		f := u.ackForm(ctx, q)
+		f := u.ackForm(ctx, q, false)
 		f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
+		return u.show(c, "comment", f)
+	case errors.Is(err, errOtherValues):
+		f := u.ackForm(ctx, q, true)
+		status, text := u.describeError(err)
+		f.Status, f.Toast = status, &toast{Text: text}
 		return u.show(c, "comment", f)
 	case err != nil:
 		return u.showAlertsError(c, err)

@@ -91,3 +91,18 @@ func TestLostQuorumHasOneStatement(t *testing.T) {
 		t.Errorf("the view looks healthy: %s", text(p.all("<main>")[0]))
 	}
 }
+
+// The browser converts each <time> element to local time.
+func TestBannersMarkTheirTimes(t *testing.T) {
+	for _, c := range []struct {
+		layout string
+		after  time.Duration
+	}{{"15:04:05 UTC", 11 * time.Hour}, {"15:04:05 UTC", -11 * time.Hour}, {"2006-01-02 15:04 UTC", 40 * time.Hour}} {
+		n, at := newNode(), now.Add(c.after).UTC().Truncate(time.Minute)
+		n.status.Node.Paused = "This node sends no notifications until " + at.Format(c.layout) + ": it is waiting for a quorum."
+		n.status.Node.NoCluster = "It notifies from " + at.Format(c.layout) + " on."
+		if p, want := n.page(t, "/"), `<time class="at" datetime="`+at.Format(time.RFC3339); strings.Count(p.body, want) != 2 {
+			t.Errorf("the banners %q lack two of %s", text(p.all("#banner")[0]), want)
+		}
+	}
+}

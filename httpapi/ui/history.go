@@ -161,6 +161,9 @@ func (u *UI) getHistory(c echo.Context) error {
 	if c.QueryParam("format") == "text" {
 		c.Response().Header().Set("Cache-Control", "no-store")
 		c.Response().Header().Set("X-Content-Type-Options", "nosniff")
+		if q.Problem != "" {
+			return c.String(http.StatusBadRequest, clip(q.Problem)+"\n")
+		}
 		return c.String(http.StatusOK, report.Markdown(&s.Report, now))
 	}
 	return u.show(c, "history", frame{Title: "History", Tab: "History", Body: newHistoryBody(s, q)})

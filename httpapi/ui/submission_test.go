@@ -299,3 +299,30 @@ func TestChangedFormIsNoRepetition(t *testing.T) {
 		}
 	}
 }
+
+func TestAckWithAnotherReasonIsNoRepetition(t *testing.T) {
+	t.Parallel()
+	n := newNode()
+	n.add("Down severity=critical", "down", time.Minute)
+	h, other := n.handler(t), n.handler(t)
+	first := n.page(t, "/ack?filter=alertname%3DDown").request("/ack")
+	withReason := func(reason string) request {
+		form, _ := url.ParseQuery(first.form)
+		form.Set("comment", reason)
+		return request{first.target, form.Encode()}
+	}
+	withReason("one").send(h)
+	saved := n.state()
+	submit(t, other, "/"+first.target, withReason("one").form).expectText("#toast", "Already done")
+	var form page
+	for _, node := range []http.Handler{h, other} {
+		form = parsePage(t, withReason("second thoughts").send(node))
+		form.expectText("#toast", "already saved with other values")
+	}
+	if n.state() != saved {
+		t.Error("the other reason was saved without asking")
+	}
+	if code := form.request("/ack").send(h).Code; code != http.StatusSeeOther || n.state() == saved {
+		t.Errorf("the next press = %d, want it to be saved", code)
+	}
+}

@@ -78,10 +78,16 @@ func TestInvalidSearchFindsNothing(t *testing.T) {
 	n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(time.Hour), MatcherSets: matcher("a", "b")}}
 	for _, view := range []string{"/", "/silences", "/history", "/wall"} {
 		p := n.page(t, view+"?q="+url.QueryEscape(`cluster="prod-eu1`))
-		p.expectText("#content", "Invalid matcher")
+		p.expectText("#content", `Invalid matcher: a closing quote is missing in cluster="prod-eu1`)
+		if shown := text(p.all("<title>")[0]) + text(p.all("#content")[0]); strings.Contains(shown, "0 critical") || strings.Contains(shown, "s match") {
+			t.Errorf("%s shows a result beside the error: %s", view, shown)
+		}
 		if rows := len(p.all("row")) + len(p.all("lane")); rows > 0 || p.link("Silence 1 alert") != "" {
 			t.Errorf("%s shows %d rows or a Silence button, want only the error", view, rows)
 		}
+	}
+	if w := get(n.handler(t), "/history?format=text&q=a%3D%22b"); w.Code != http.StatusBadRequest || !strings.HasPrefix(w.Body.String(), "Invalid matcher") {
+		t.Errorf("the history as text: got %d %s, want only the error", w.Code, w.Body)
 	}
 }
 
