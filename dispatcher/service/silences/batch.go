@@ -144,6 +144,8 @@ func (p *batchPlan) addEntry(e Entry, newID string, needsKey bool) error {
 	switch err := silence.ValidateTimes(&requested, p.at.Time()); {
 	case requested.EndsAt <= 0:
 		return fmt.Errorf("%w: endsAt is missing", silence.ErrInvalid)
+	case lacksFirstWindow(&requested):
+		return fmt.Errorf("%w: startsAt is missing; for a recurring silence, set startsAt and endsAt to its first window", silence.ErrInvalid)
 	case requested.EndsAt < requested.StartsAt, err != nil && requested.EndsAt > p.at:
 		return fmt.Errorf("%w: endsAt must be after startsAt", silence.ErrInvalid)
 	case err != nil:
@@ -169,6 +171,13 @@ func (p *batchPlan) addEntry(e Entry, newID string, needsKey bool) error {
 		p.changes, p.affected = append(p.changes, change), append(p.affected, existing, old, &change.Put)
 	}
 	return nil
+}
+
+// lacksFirstWindow reports whether the rule of s needs a start time that s doesn't have. The present is
+// no default, because each import would then change the schedule.
+func lacksFirstWindow(s *model.Silence) bool {
+	hasWholeRule := s.Annotation(model.SilenceSince) != "" && s.Annotation(model.SilenceLength) != ""
+	return s.Annotation(model.SilenceRepeat) != "" && !hasWholeRule && s.StartsAt.Time().IsZero()
 }
 
 // claim records that an entry decides about the silences with this ID and key, either of which may be

@@ -187,3 +187,23 @@ func TestAuditEntryUndoesExpiry(t *testing.T) {
 	}
 	check(n.Offline[0].Detail, second)
 }
+
+func TestRecurringEntryWithoutAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		entry := func(rule ...model.Pair) silences.Batch {
+			s := keyed("k", "db", time.Hour)
+			s.StartsAt, s.Annotations = model.MillisOf(time.Time{}), append(s.Annotations, rule...)
+			return batchOf(s)
+		}
+		length, repeat := model.Pair{Name: model.SilenceLength, Value: "2h"}, model.Pair{Name: model.SilenceRepeat, Value: "tue 22:00"}
+		since := model.Pair{Name: model.SilenceSince, Value: "2000-01-01T00:00:00Z"}
+		for _, b := range []silences.Batch{entry(repeat), entry(length, repeat), entry(repeat, since)} {
+			if _, err := n.silences.Apply(t.Context(), ann, b); err == nil || !strings.Contains(err.Error(), "file:1: invalid silence: startsAt is missing") {
+				t.Errorf("Apply(%v) = %v, want an error about startsAt", b.Put[0].Silence.Annotations, err)
+			}
+		}
+		n.wantOutcomes(t, ann, entry(length, repeat, since), "created k")
+		n.wantOutcomes(t, ann, entry(), "updated k")
+	})
+}
