@@ -22,8 +22,9 @@ func mayPlanFully(ctx context.Context, team string) bool {
 	return err == nil && access.MayCall(ctx, operators) && caller.Scope.Includes(team)
 }
 
-// planForViewer responds with a plan that tells nothing about the nodes' files, and doesn't say which
-// secrets are the active ones. Anyone who can open a pull request may choose the proposal.
+// planForViewer responds with a plan that tells nothing about the nodes' files, and whose diff doesn't say
+// which secrets differ. Anyone who can open a pull request may choose the proposal. Its effects still
+// depend on the secrets that select a recipient, because they would be wrong otherwise.
 func (a *API) planForViewer(c echo.Context, p *apitypes.ConfigProposal, active, v *model.ConfigVersion) error {
 	// The two main files are masked together, so a guess in one would be tested against the secrets of
 	// the other. And the warnings can quote the templates that come with the cluster's main file.
@@ -48,7 +49,7 @@ func (a *API) planForViewer(c echo.Context, p *apitypes.ConfigProposal, active, 
 	fillPlan(&out, &effects)
 	out.Text, out.FileWarnings = diff.Text, proposalWarnings(p, v)
 	out.Changes = active == nil || active.Sum() != v.Sum() // viewers see the hash of every version anyway
-	out.Warnings = append(out.Warnings, "With the viewer role, secrets are not compared, and the nodes' files are not checked")
+	out.Warnings = append(out.Warnings, "With the viewer role, the diff omits changed secrets, and the nodes' files are not checked")
 	if invalid, ok := errors.AsType[*config.InvalidError](rollout.CheckAccess(ctx, active, v, model.SourceEdit)); ok {
 		out.Problems = invalid.Problems
 	}

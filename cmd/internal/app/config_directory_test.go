@@ -153,6 +153,10 @@ func TestViewerPlans(t *testing.T) {
 		if right != wrong || !strings.Contains(wrong, `"changes":true`) {
 			t.Errorf("a right guess gives %s, and a wrong one %s; want the same change", right, wrong)
 		}
+		moved := plan(viewer, directoryOf(strings.Replace(same.YAML, "example.com/", "example.com/other", 1), "db", "web"))
+		if !strings.Contains(moved, `"changed":["a"]`) || !strings.Contains(moved, "the diff omits changed secrets") || strings.Contains(moved, "example.com") {
+			t.Errorf("another URL gives %s, want the receiver, but no URL", moved)
+		}
 
 		file := filepath.Join(t.TempDir(), "file")
 		withFile := directoryOf(main("tls_config: {ca_file: "+file+"}, http_headers: {A: {files: ["+file+"]}}"), "db", "web")

@@ -30,7 +30,7 @@ func newConfigPlanCmd(r *remote) *cobra.Command {
 			"It also routes the ended alerts of the last 24 hours that the node remembers.\n" +
 			"The arguments are those of `tocsin config apply`. Use --from-rev to preview a rollback.\n\n" +
 			"A viewer's token is enough for a directory or a team's file. Such a plan doesn't check\n" +
-			"the nodes' files or say which secrets differ, and counts a changed comment as a change.\n\n" +
+			"the nodes' files or list changed secrets, and counts a changed comment as a change.\n\n" +
 			"Exit codes: 0 if nothing would change, 2 if something would, 1 on error.",
 		Args: argsBetween(0, 2, "a directory, or a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
