@@ -36,24 +36,26 @@ func (f *failover) send(ctx context.Context, r request) (*http.Response, error) 
 	if r.singleNode {
 		return nil, errSingleAddress
 	}
+	first := int(f.index.Load()) // a concurrent request may change f.index
 	for range f.nodes {
-		if err := f.selectNode(ctx, r.method != http.MethodGet || r.consistent); err != nil {
+		index, err := f.selectNode(ctx, first, r.method != http.MethodGet || r.consistent)
+		if err != nil {
 			return nil, err
 		}
-		resp, err := f.current().send(ctx, r)
+		resp, err := f.nodes[index].send(ctx, r)
 		if err == nil || r.method != http.MethodGet || ctx.Err() != nil {
 			return resp, err
 		}
-		f.index.Store((f.index.Load() + 1) % int32(len(f.nodes)))
+		first = index + 1
 	}
 	return nil, f.noNodeError(nil)
 }
 
-// selectNode pings the nodes in turn, starting with the current one, and switches to the first that
-// responds. If preferQuorum is set, it keeps looking for a node that has a quorum, and falls back
+// selectNode pings the nodes in turn, starting at first, and switches to the first that
+// responds. It returns its index. If preferQuorum is set, it keeps looking for a node that has a quorum, and falls back
 // to the first that responded.
-func (f *failover) selectNode(ctx context.Context, preferQuorum bool) error {
-	first, found := int(f.index.Load()), -1
+func (f *failover) selectNode(ctx context.Context, first int, preferQuorum bool) (int, error) {
+	found := -1
 	var errs []error
 	for i := range f.nodes {
 		index := (first + i) % len(f.nodes)
@@ -70,10 +72,10 @@ func (f *failover) selectNode(ctx context.Context, preferQuorum bool) error {
 		}
 	}
 	if found < 0 {
-		return f.noNodeError(errs)
+		return 0, f.noNodeError(errs)
 	}
 	f.index.Store(int32(found))
-	return nil
+	return found, nil
 }
 
 // ping reports whether the node has a quorum. It fails if the node does not respond.

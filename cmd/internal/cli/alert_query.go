@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -16,17 +17,10 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// markMuted fills in Status.MutedBy, the time intervals that mute each alert. It has to fetch the
+// markMuted fills in Status.MutedBy, the time intervals that mute each alert. It needs the
 // alert groups, because the API reports muting only there. If an alert is muted for all its
 // receivers, markMuted also sets its state to suppressed.
-func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
-	if len(alerts) == 0 {
-		return nil
-	}
-	groups, err := c.MutedGroups(ctx, q.Receiver, q.Filter)
-	if err != nil {
-		return fmt.Errorf("list alert groups: %w", err)
-	}
+func markMuted(alerts []client.Alert, groups []client.AlertGroup) {
 	mutedBy, notified := make(map[string][]string), make(map[string]bool)
 	for _, g := range groups {
 		for i := range g.Alerts {
@@ -46,7 +40,6 @@ func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alert
 			a.Status.State = stateSuppressed
 		}
 	}
-	return nil
 }
 
 // stateSuppressed is the API state of a silenced, inhibited or muted alert.
@@ -182,27 +175,59 @@ func queryAllStates(filter []string) client.AlertQuery {
 	return client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: filter}
 }
 
+// alertDetails fetches what is shown beside the alerts. Each function sends its requests only once.
+type alertDetails struct {
+	mutedGroups func() ([]client.AlertGroup, error)
+	acks        func() ([]apitypes.Ack, error)
+	notes       func() (string, error)
+}
+
+func newAlertDetails(ctx context.Context, c *client.Client, q client.AlertQuery) alertDetails {
+	return alertDetails{
+		mutedGroups: sync.OnceValues(func() ([]client.AlertGroup, error) { return c.MutedGroups(ctx, q.Receiver, q.Filter) }),
+		acks:        sync.OnceValues(func() ([]apitypes.Ack, error) { return c.Acks(ctx) }),
+		notes:       sync.OnceValues(func() (string, error) { return fetchTableNotes(ctx, c, q) }),
+	}
+}
+
+// prefetch fetches the details in the order of their use. It sends one request at a time, because a
+// node limits concurrent reads. Whoever uses a result reports its error.
+func (d alertDetails) prefetch(isTable bool) {
+	if _, err := d.mutedGroups(); err == nil && isTable {
+		_, _ = d.acks()
+		_, _ = d.notes()
+	}
+}
+
 func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.AlertQuery) error {
+	var prefetching sync.WaitGroup
+	defer prefetching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	details, isTable := newAlertDetails(ctx, c, q), r.con.output != formatJSON
+	prefetching.Go(func() { details.prefetch(isTable) })
 	alerts, err := c.Alerts(ctx, q)
 	if err != nil {
 		return err
 	}
-	if err := markMuted(ctx, c, q, alerts); err != nil {
-		return err
+	groups, err := details.mutedGroups()
+	if err != nil {
+		return fmt.Errorf("list alert groups: %w", err)
 	}
-	if r.con.output == formatJSON {
+	markMuted(alerts, groups)
+	if !isTable {
 		return printJSON(r.con.stdout, alerts)
 	}
-	return r.printAlertTable(ctx, c, q, alerts)
+	return r.printAlertTable(ctx, c, alerts, details)
 }
 
-// printAlertTable prints the alerts, followed by the number of alerts that q excludes by state.
-func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
+// printAlertTable prints the alerts, followed by notes. These go to stderr so that scripts can count lines.
+func (r *remote) printAlertTable(ctx context.Context, c *client.Client, alerts []client.Alert, details alertDetails) error {
 	alertNames, err := fetchAlertNames(ctx, c, alerts)
 	if err != nil {
 		return err
 	}
-	acks, err := c.Acks(ctx)
+	acks, err := details.acks()
 	if err != nil {
 		return fmt.Errorf("list acknowledgements: %w", err)
 	}
@@ -210,12 +235,9 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client
 	if err := r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{alertNames, ackAuthors(acks)}) }); err != nil {
 		return err
 	}
-	// Warn if notifications are paused, because the user would otherwise assume that the active
-	// alerts were notified. Ignore errors, because the user may lack permission to read the status.
-	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
-		fmt.Fprintln(r.con.stderr, st.Node.Paused)
-	}
-	return r.printHiddenCounts(ctx, c, q)
+	notes, err := details.notes()
+	fmt.Fprint(r.con.stderr, notes)
+	return err
 }
 
 // sortedByUrgency returns the alerts in the order of the web UI. It sorts indexes, because an alert is costly
@@ -272,11 +294,16 @@ func formatOtherLabels(a *client.Alert) string {
 	return formatLabelArgs(others)
 }
 
-// printHiddenCounts prints how many alerts q excludes by state, so that an empty table is not
-// mistaken for "nothing is firing". It writes to stderr so that scripts can count lines.
-func (r *remote) printHiddenCounts(ctx context.Context, c *client.Client, q client.AlertQuery) error {
+// fetchTableNotes returns the lines below the table, even with an error. They count the alerts that q
+// excludes by state, so that an empty table is not mistaken for "nothing is firing".
+func fetchTableNotes(ctx context.Context, c *client.Client, q client.AlertQuery) (notes string, err error) {
+	// Warn if notifications are paused, because the user would otherwise assume that the active
+	// alerts were notified. Ignore errors, because the user may lack permission to read the status.
+	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
+		notes = st.Node.Paused + "\n"
+	}
 	if q.Active && q.Silenced && q.Inhibited {
-		return nil
+		return notes, nil
 	}
 	all := q
 	all.Active = !q.Active
@@ -284,12 +311,12 @@ func (r *remote) printHiddenCounts(ctx context.Context, c *client.Client, q clie
 	all.Inhibited = true
 	found, err := c.AlertStatuses(ctx, all)
 	if err != nil {
-		return fmt.Errorf("count hidden alerts: %w", err)
+		return notes, fmt.Errorf("count hidden alerts: %w", err)
 	}
 	if text := formatHiddenCounts(found, q); text != "" {
-		fmt.Fprintln(r.con.stderr, text)
+		notes += text + "\n"
 	}
-	return nil
+	return notes, nil
 }
 
 // formatHiddenCounts returns a line with the number of alerts in each state that q excludes, or ""

@@ -3,6 +3,8 @@ package cli_test
 import (
 	"bytes"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,16 +30,37 @@ func TestAlertQuery(t *testing.T) {
 	}
 	golden(t, "alert_query.txt", got.out)
 	want := "GET /api/v2/alerts?active=false&filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&inhibited=false&receiver=te.%2A&silenced=true&unprocessed=false"
-	if n.requests[0].line != want {
-		t.Errorf("got request %s, want %s", n.requests[0].line, want)
+	if !n.hasReceived(want) {
+		t.Errorf("got requests %v, want %s", n.requests, want)
 	}
-	if want := "GET /api/v2/alerts/groups?filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&receiver=te.%2A&tocsin_only=muted"; n.requests[1].line != want {
-		t.Errorf("got request %s, want %s", n.requests[1].line, want)
+	if want := "GET /api/v2/alerts/groups?filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&receiver=te.%2A&tocsin_only=muted"; !n.hasReceived(want) {
+		t.Errorf("got requests %v, want %s", n.requests, want)
 	}
 	n.requests = nil
 	golden(t, "alert_query.json", n.run("alert", "query", "-o", "json").out)
-	if n.requests[0].line != "GET /api/v2/alerts?active=true&inhibited=false&silenced=false&unprocessed=false" || len(n.requests) != 2 {
+	if !n.hasReceived("GET /api/v2/alerts?active=true&inhibited=false&silenced=false&unprocessed=false") || len(n.requests) != 2 {
 		t.Errorf("without a state requested %v, want active alerts and their groups only", n.requests)
+	}
+}
+
+// The node holds the list of alerts back until the last of the other requests has arrived.
+func TestAlertQueryOverlapsItsRequests(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": healthyStatus})
+	counted := make(chan struct{})
+	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("tocsin_only") == "status" {
+			close(counted)
+		} else if r.URL.Path == "/api/v2/alerts" {
+			select {
+			case <-counted:
+			case <-r.Context().Done():
+			}
+		}
+		n.serve(w, r)
+	}))
+	defer slow.Close()
+	if got := run("", "alert", "query", "-s", "--address", slow.URL); got.code != 0 || !strings.HasPrefix(got.err, "1 active not shown") || len(n.requests) != 5 {
+		t.Errorf("got %+v after %v, want the table and the count after five requests", got, n.requests)
 	}
 }
 
@@ -61,9 +84,9 @@ func TestAlertQueryCountsHiddenAlerts(t *testing.T) {
 		if got := n.run("alert", "query", "A", c.flag); got.code != 0 || got.err != c.stderr {
 			t.Errorf("%s: %+v, want %q", c.flag, got, c.stderr)
 		}
-		if last := n.requests[len(n.requests)-1].line; c.stderr != "" &&
-			last != "GET /api/v2/alerts?active="+strconv.FormatBool(c.flag != "-a")+"&filter=alertname%3D%22A%22&inhibited=true&silenced=true&tocsin_only=status&unprocessed=false" {
-			t.Errorf("%s: requested %s, want a query for the hidden states", c.flag, last)
+		if c.stderr != "" &&
+			!n.hasReceived("GET /api/v2/alerts?active="+strconv.FormatBool(c.flag != "-a")+"&filter=alertname%3D%22A%22&inhibited=true&silenced=true&tocsin_only=status&unprocessed=false") {
+			t.Errorf("%s: requested %v, want a query for the hidden states", c.flag, n.requests)
 		}
 	}
 	n.responses["GET /api/v2/alerts"] = response{body: twoAlerts}

@@ -10,7 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/diff"
@@ -47,6 +49,7 @@ func run(stdin string, args ...string) result {
 type fakeNode struct {
 	t         *testing.T
 	responses map[string]response // by "METHOD /path"
+	mu        sync.Mutex          // guards requests while a command runs
 	requests  []request
 	*httptest.Server
 }
@@ -73,13 +76,20 @@ func newFakeNode(t *testing.T, responses map[string]response) *fakeNode {
 	return n
 }
 
+// hasReceived reports whether one of the requests has the line.
+func (n *fakeNode) hasReceived(line string) bool {
+	return slices.ContainsFunc(n.requests, func(r request) bool { return r.line == line })
+}
+
 func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		n.t.Error(err)
 	}
 	route := r.Method + " " + r.URL.Path
+	n.mu.Lock()
 	n.requests = append(n.requests, request{r.Method + " " + r.URL.RequestURI(), string(body)})
+	n.mu.Unlock()
 	a, ok := n.responses[route]
 	if !ok {
 		n.t.Errorf("unexpected request %s", route)

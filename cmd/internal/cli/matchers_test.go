@@ -5,22 +5,28 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
 // A selector causes the same requests as its matchers in separate arguments.
 func TestCommandsTakeSelectors(t *testing.T) {
 	requestsOf := func(command string, args ...string) string {
-		var requests strings.Builder
+		var mu sync.Mutex
+		var requests []string
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			requests.WriteString(r.URL.RequestURI())
-			io.Copy(&requests, r.Body)
+			body, _ := io.ReadAll(r.Body)
+			mu.Lock()
+			defer mu.Unlock()
+			requests = append(requests, r.URL.RequestURI()+string(body))
 			io.WriteString(w, "null")
 		}))
 		run("", append(strings.Fields(command+" --address "+server.URL), args...)...)
 		server.Close()
-		return requests.String()
+		slices.Sort(requests) // some overlap
+		return strings.Join(requests, "\n")
 	}
 	for _, command := range []string{
 		"ack", "ack end", "alert add", "alert query", "deliveries", "note add -c x", "why",

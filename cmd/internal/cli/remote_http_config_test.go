@@ -75,6 +75,7 @@ func TestDryRunAppliesTeamOfHTTPConfigFile(t *testing.T) {
 	n := newFakeNode(t, map[string]response{
 		"GET /api/tocsin/v1/silences/matchers": {body: `{"matchers":["alertname=Down","team=db"]}`},
 		"GET /api/v2/alerts":                   {body: "[]"},
+		"GET /api/v2/alerts/groups":            {body: "[]"},
 		"GET /api/tocsin/v1/status":            {body: "{}"},
 	})
 	file := writeFiles(t, "http.yml", "bearer_token: hush") + "/http.yml"

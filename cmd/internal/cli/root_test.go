@@ -9,6 +9,7 @@ import (
 func TestExitCodes(t *testing.T) {
 	refusing := newFakeNode(t, map[string]response{
 		"GET /api/v2/alerts":            {code: 503, body: `{"message":"no quorum: the cluster has no leader"}`, header: http.Header{"Retry-After": {"2"}}},
+		"GET /api/v2/alerts/groups":     {code: 503},
 		"GET /api/tocsin/v1/raft/peers": {code: 503},
 	})
 	for _, c := range []struct {
