@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -79,7 +80,7 @@ func TestInvalidSearchFindsNothing(t *testing.T) {
 	for _, view := range []string{"/", "/silences", "/history", "/wall"} {
 		p := n.page(t, view+"?q="+url.QueryEscape(`cluster="prod-eu1`))
 		p.expectText("#content", `Invalid matcher: a closing quote is missing in cluster="prod-eu1`)
-		if shown := text(p.all("<title>")[0]) + text(p.all("#content")[0]); strings.Contains(shown, "0 critical") || strings.Contains(shown, "s match") {
+		if shown := text(p.all("<title>")[0]) + text(p.all("#content")[0]); regexp.MustCompile(`0 critical|0 groups|All 0|s match`).MatchString(shown) {
 			t.Errorf("%s shows a result beside the error: %s", view, shown)
 		}
 		if rows := len(p.all("row")) + len(p.all("lane")); rows > 0 || p.link("Silence 1 alert") != "" {
