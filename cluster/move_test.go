@@ -139,7 +139,7 @@ func TestInvalidTokenAttractsNoMember(t *testing.T) {
 				h.noError(err)
 				time.Sleep(2 * lifecycle.GiveUpDelay)
 				for _, n := range members {
-					if s := n.Status().Node; len(n.restarts) > 0 || !strings.Contains(s.Blocked, string(recovered.Cluster)) || !strings.Contains(s.Blocked, "has not proved") {
+					if s := n.Status().Node; len(n.restarts) > 0 || !strings.Contains(s.Blocked, string(recovered.Cluster)) || !strings.Contains(s.Blocked, "requires a join token") {
 						h.Errorf("node %d has the step %s and is blocked by %q, want it to distrust the other cluster (restarts: %d)", n.num, s.Step, s.Blocked, len(n.restarts))
 					}
 				}
@@ -205,7 +205,7 @@ func TestOldMembersThatAreNotAdmittedAreBlocked(t *testing.T) {
 		want string
 	}{
 		"no secrets": {withSecrets(), "is neither a member's nor listed in --cluster.peer"},
-		"secrets":    {withSecrets("a"), "has not proved that it has the same secrets"},
+		"secrets":    {withSecrets("a"), "does not list or reach this node's address"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(h *harness) {

@@ -22,7 +22,7 @@ func TestReturningNodeGetsEndOfKeptAlert(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		peer.store.alerts.Merge(peer.now(), []alert.Alert{peer.newAlert("a", 0, "")})
 		back.store.alerts.Merge(back.now(), []alert.Alert{alert.Restore(saved, back.now(), false)})
-		if since := peer.PeerMissingSince(); since.Sub(lost).Abs() > 3*time.Second {
+		if since, _ := peer.PeerMissingSince(); since.Sub(lost).Abs() > 3*time.Second {
 			t.Errorf("the peer is missing since %v, want %v", since, lost)
 		}
 		s.net.Reconnect(back.ip, peer.ip)
@@ -36,8 +36,8 @@ func TestReturningNodeGetsEndOfKeptAlert(t *testing.T) {
 		for from, until := range peer.Absences() {
 			lengths = append(lengths, until.Sub(from).Truncate(time.Minute))
 		}
-		if len(lengths) != 1 || lengths[0] != 2*time.Minute || !peer.PeerMissingSince().IsZero() {
-			t.Errorf("absences of %v, missing since %v; want one of 2m that has ended", lengths, peer.PeerMissingSince())
+		if _, isMissing := peer.PeerMissingSince(); len(lengths) != 1 || lengths[0] != 2*time.Minute || isMissing {
+			t.Errorf("absences of %v, still missing: %v; want one of 2m that has ended", lengths, isMissing)
 		}
 	})
 }

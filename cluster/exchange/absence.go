@@ -7,23 +7,23 @@ import (
 	"tocsin/fsm/model"
 )
 
-// PeerMissingSince returns the latest time at which a peer that is out of sync may still have had all alerts, or
-// the zero time if all peers are in sync. Such a peer may have alerts as firing that have ended here.
-func (x *Exchange) PeerMissingSince() (since time.Time) {
+// PeerMissingSince reports whether any peer is out of sync, and the latest time at which such a peer was lost. That
+// time is zero if none of them has been in sync with this process. They may have alerts as firing that have ended here.
+func (x *Exchange) PeerMissingSince() (since time.Time, isMissing bool) {
 	if x.sinceLastPoll() > suspendedGap {
-		return x.opts.Now()
+		return x.opts.Now(), true
 	}
 	for _, l := range x.allLinks() {
 		l.mu.Lock()
 		switch {
 		case l.backAt.IsZero():
-			since = model.MaxTime(since, model.MaxTime(l.created, l.lostAt))
+			since, isMissing = model.MaxTime(since, l.lostAt), true
 		case !l.compared:
-			since = time.Now()
+			since, isMissing = time.Now(), true
 		}
 		l.mu.Unlock()
 	}
-	return x.wall(since)
+	return x.wall(since), isMissing
 }
 
 // Absences yields the start and end of each peer's last absence. The end is zero while it lasts. A peer that

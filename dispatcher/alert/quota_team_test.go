@@ -137,7 +137,7 @@ func TestEndsForAMissingPeerCountAgainstNoLimit(t *testing.T) {
 	limits := []alert.TeamLimit{{Name: "db", Max: 40, Owns: func(alert.Labels) bool { return true }}}
 	large := alert.NewAnnotations(map[string]string{"a": strings.Repeat("x", 1<<20)})
 	for _, reloads := range []bool{false, true} {
-		s := alert.NewStore(alert.Options{PerAlertnameLimit: 40, PeerMissingSince: func() time.Time { return time.Unix(1, 0) }})
+		s := alert.NewStore(alert.Options{PerAlertnameLimit: 40, PeerMissingSince: func() (time.Time, bool) { return time.Time{}, true }})
 		s.SetTeamLimits(base, limits)
 		isWhole := func(instance int, now, end time.Duration) bool {
 			a := newInstanceAlert("x", strconv.Itoa(instance), times{end: end, updated: now})

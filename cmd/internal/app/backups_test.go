@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,7 @@ func TestRestorePreviewHasThePlan(t *testing.T) {
 		apply("hunter2-current")
 
 		want := strings.TrimSpace(n.mustDo(t, "POST", adminPath+"/config/plan", `{"from_rev":2}`))
+		want = regexp.MustCompile(`"hash":"\w+",`).ReplaceAllString(want, "") // only a proposal has one
 		got := n.mustDo(t, "POST", adminPath+"/snapshot/restore?dry_run=true", backup)
 		if !strings.Contains(got, `"config_plan":`+want) || !strings.Contains(got, "routing_key") || strings.Contains(got, "hunter2") {
 			t.Errorf("dry run = %s\nwant the name of the secret but not its value, and the plan %s", got, want)
