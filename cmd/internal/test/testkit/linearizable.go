@@ -108,9 +108,9 @@ func (a operation) step(r register) (possible bool, next register) {
 	baseMatches := a.base == 0 || a.base == r.rev
 	switch {
 	case a.kind == "read", a.kind == "unchanged":
-		return baseMatches && a.register == r, r
+		return a.register == r, r // an apply that changes nothing succeeds with any base, so that a retry does
 	case a.kind == "conflict":
-		return !baseMatches, r
+		return !baseMatches && a.value != r.value, r
 	case a.key != "":
 		return true, a.register
 	case a.kind == "write":
