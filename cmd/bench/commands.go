@@ -99,7 +99,8 @@ func (c commandResult) millis() float64 { return c.took.Seconds() * 1000 }
 func (tb *testbed) remoteCommand(args ...string) commandResult {
 	flag := "--address="
 	if tb.isBaseline {
-		flag = "--alertmanager.url="
+		// Alertmanager's first listing checks every silence against every alert.
+		flag, args = "--alertmanager.url=", append([]string{"--timeout=10m"}, args...)
 	}
 	return tb.command(0, append([]string{flag + tb.lastNode().URL}, args...)...)
 }
