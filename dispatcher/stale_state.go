@@ -84,13 +84,14 @@ func (r *recipient) hasUnknownAlerts(v *view, base *model.Entry) bool {
 func (r *recipient) oppositeAt(v *view, a *viewedAlert, base *model.Entry, late model.AlertSet) time.Time {
 	h, at, sendResolved := a.alert.Hash, base.Tick(), r.integration.SendResolved()
 	switch {
+	case a.resolved && (!base.Must.Has(h) || late.Has(h)): // an owed alert is notified as firing after its end
+		return time.Time{}
+	case r.isShared():
+		at = base.Stamp // the tick may be on the partner's clock
 	case at.IsAhead(model.MillisOf(v.now)) || v.beganAfterMessage(h, base):
 		return time.Time{}
-	case a.resolved:
-		// An owed alert is notified as firing after its end. Only a receiver of ends has a record of that.
-		if !base.Must.Has(h) || late.Has(h) || !sendResolved && !r.isShared() {
-			return time.Time{}
-		}
+	case a.resolved && !sendResolved: // only a receiver of ends has a record of late alerts
+		return time.Time{}
 	case !sendResolved:
 		at = max(at, base.Changed) // an end that needs no message has no time of its own
 	}

@@ -69,8 +69,8 @@ type State struct {
 
 // Told is what a receiver was told, as far as it concerns one alert.
 type Told struct {
-	// OppositeAt is the time of the last notification, if the receiver has the opposite state and the alert
-	// began before that notification. Otherwise it is zero.
+	// OppositeAt is the time of the last notification, if the receiver has the opposite state and that may
+	// concern this firing. Otherwise it is zero.
 	OppositeAt time.Time
 	// IsOpen is set if the receiver may know the alert as firing.
 	IsOpen bool
@@ -84,7 +84,7 @@ type Told struct {
 func (w *Witness) Distrust(a State, told Told) Distrust {
 	isOld := a.UpdatedAt.Before(w.Started)
 	awaitsResends := isOld && w.Now.Sub(w.Started) < ResendTime
-	missedMessage := told.OppositeAt.After(w.LeftAt) && (awaitsResends || isOld && w.HasPartner)
+	missedMessage := awaitsResends && told.OppositeAt.After(w.LeftAt) || isOld && w.HasPartner
 	ledgerMayBeAhead := missedMessage || w.IsCutOff && w.HasQuorum
 	mayStillFire := a.TimedOut && !a.Outlived && told.IsOpen && !told.MayBeSwitch
 	switch {
