@@ -16,6 +16,7 @@ import (
 	amnotify "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
@@ -187,7 +188,7 @@ func (c *tocsinTrio) apply(step storyStep) {
 		c.nodes[step.node] = nil
 		c.updateQuorum()
 	case "start":
-		n := tc.addNode(step.node, len(c.nodes))
+		n := tc.addNode(step.node, len(c.nodes), func(o *dispatcher.Options) { o.LeftAt = time.Now() }) // it has saved nothing
 		for r := range c.running()[0].store.All() {
 			n.Merge([]alert.Alert{*r.Load()})
 		}

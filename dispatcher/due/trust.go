@@ -41,7 +41,7 @@ const (
 // Witness describes what a node can have heard.
 type Witness struct {
 	Now, Started time.Time
-	// LeftAt is the last change in the ledger on the node's disk. The node was there for earlier notifications.
+	// LeftAt is the last change in the ledger on the node's disk. The node was there for earlier notifications and timeouts.
 	LeftAt time.Time
 	// IsCutOff is set if the node is isolated, or its alerts are out of sync with all peers.
 	IsCutOff  bool
@@ -94,7 +94,7 @@ func (w *Witness) Distrust(a State, told Told) Distrust {
 		return Outdated
 	case awaitsResends && !a.Firing && !told.IsOpen && told.HasUnknownAlerts:
 		return Incomplete
-	case mayStillFire && isOld && w.awaitsPost(a, w.Started):
+	case mayStillFire && isOld && a.EndsAt.After(w.LeftAt) && w.awaitsPost(a, w.Started):
 		return NotResent
 	case mayStillFire && !isOld && w.isBehindPeer(a):
 		return Unheard

@@ -56,6 +56,7 @@ func TestDistrust(t *testing.T) {
 		{"an earlier process may have had the post", behindPeer, func(f *facts) { f.Started = at(1010) }, due.Trusted},
 
 		{"a timeout while the node was down", whileDown, nil, due.NotResent},
+		{"a timeout before the node left", whileDown, func(f *facts) { f.LeftAt = at(-300) }, due.Trusted},
 		{"the source has had its time", whileDown, func(f *facts) { f.Now = at(240) }, due.Trusted},
 		{"the alert was kept for that time", whileDown, func(f *facts) { f.Outlived = true }, due.Trusted},
 		{"a timeout well after the start", timeout(-100, 150), nil, due.Trusted},
