@@ -20,15 +20,15 @@ func (r *recipient) situationToDecide(v *view, base *model.Entry, reach reach) d
 // screen is the rest of the first pass, after selectAlerts.
 func (r *recipient) screen(v *view, s due.Situation, base *model.Entry) due.Situation {
 	s = r.holdBack(v, s, base)
-	s = r.withMutedEnds(s, base) // resolve_muted.go
+	s = r.withMutedEnds(s, base) // rule_resolve_muted.go
 	return r.guardEnds(v, s, base)
 }
 
 // situationToSend is the second pass. n holds the alerts of the first that are still to be sent.
 func (r *recipient) situationToSend(v *view, base *model.Entry, reach reach, n *rechecked) due.Situation {
 	s := v.baseSituation(r.integration.SendResolved(), base)
-	s = r.withoutDistrusted(v, s, base, reach) // stale_state.go
-	s = r.withForwarded(v, s, base)            // forwarding.go
+	s = r.withoutDistrusted(v, s, base, reach) // rule_stale_state.go
+	s = r.withForwarded(v, s, base)            // feature_forwarding.go
 	s = r.withRechecked(v, s, n)               // recheck_before_send.go
 	s = r.holdBack(v, s, base)
 	return r.guardEnds(v, s, base)
@@ -36,22 +36,22 @@ func (r *recipient) situationToSend(v *view, base *model.Entry, reach reach, n *
 
 func (r *recipient) selectAlerts(v *view, base *model.Entry, reach reach) due.Situation {
 	s := v.baseSituation(r.integration.SendResolved(), base)
-	s = r.withOwed(v, s, base)                 // owed_alerts.go
-	s = r.withoutDistrusted(v, s, base, reach) // stale_state.go
-	s = r.withoutRegroupedEnds(v, s, base)     // old_ends.go
+	s = r.withOwed(v, s, base)                 // rule_owed_alerts.go
+	s = r.withoutDistrusted(v, s, base, reach) // rule_stale_state.go
+	s = r.withoutRegroupedEnds(v, s, base)     // rule_old_ends.go
 	s = r.withEarlierMuting(v, s, base)        // mute.go
-	s = r.withoutReportedEnds(v, s, base)      // old_ends.go
-	return r.withForwarded(v, s, base)         // forwarding.go
+	s = r.withoutReportedEnds(v, s, base)      // rule_old_ends.go
+	return r.withForwarded(v, s, base)         // feature_forwarding.go
 }
 
 func (r *recipient) holdBack(v *view, s due.Situation, base *model.Entry) due.Situation {
-	s = r.gateStage(v, s, base)     // escalation.go
-	s = r.gatePing(s, base)         // outgoing_ping.go
-	return r.gateCloser(v, s, base) // incident_closer.go
+	s = r.gateStage(v, s, base)     // feature_escalation.go
+	s = r.gatePing(s, base)         // feature_outgoing_ping.go
+	return r.gateCloser(v, s, base) // rule_incident_closer.go
 }
 
 func (r *recipient) guardEnds(v *view, s due.Situation, base *model.Entry) due.Situation {
-	s = r.withoutSharedEnd(v, s, base) // shared_incident.go
+	s = r.withoutSharedEnd(v, s, base) // rule_shared_incident.go
 	return r.withoutFalseEnd(v, s)
 }
 

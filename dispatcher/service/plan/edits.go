@@ -10,7 +10,7 @@ import (
 )
 
 // This file predicts how the dispatcher's groups would treat the ledger entries from before the change. It follows
-// route_edit.go, address.go and replaced_integration.go there.
+// rule_route_edit.go, rule_address.go and rule_replaced_integration.go there.
 
 // isReaddressed reports whether the change gives the integration of e another address than its last message had.
 func (ev *evaluation) isReaddressed(in *Input, g *group, e *model.Entry) bool {

@@ -9,7 +9,7 @@ import (
 
 // Some receivers keep an incident open until they get a resolved notification. They get it as soon
 // as all the alerts that they know in a group have resolved. That holds even if the alerts are
-// muted by then, or a route edit has moved them elsewhere. See wasOnlyRejected and shared_incident.go
+// muted by then, or a route edit has moved them elsewhere. See wasOnlyRejected and rule_shared_incident.go
 // for the exceptions.
 
 // resolvesMuted reports whether the receiver gets resolved notifications even for muted alerts.

@@ -10,7 +10,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// An alert that ends before its first delivery is late: first as firing, while it is owed (owed_alerts.go),
+// An alert that ends before its first delivery is late: first as firing, while it is owed (rule_owed_alerts.go),
 // and then as resolved. Alertmanager would have dropped it, so it must cost no other alert anything (I1).
 //
 // The rule: a message that is also due without its late alerts, its live part, is sent without them if they

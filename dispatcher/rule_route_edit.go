@@ -25,9 +25,9 @@ import (
 //     must not cost a new alert its page (group.needsOwnIncident).
 //   - Otherwise, as when groups were split or merged, the new group inherits the moved alerts
 //     (Inherit). They count as already notified, unless the receiver files incidents by key, or
-//     its address has changed (address.go).
+//     its address has changed (rule_address.go).
 //   - If no group takes over a former key, a closer settles its entry once its alerts have
-//     resolved (incident_closer.go).
+//     resolved (rule_incident_closer.go).
 
 // scanInterval is how often the ledger is scanned for former keys. A reload triggers a scan at
 // once. The periodic scan finds entries and alerts that arrive later.

@@ -14,7 +14,7 @@ import (
 // the delivery reports its end.
 //
 // There are two records of an undelivered message. The ledger has the attempts, which outlast a restart
-// and reach all nodes, and the alerts that the last message left out (live_first.go). A delivery's own view also
+// and reach all nodes, and the alerts that the last message left out (rule_live_first.go). A delivery's own view also
 // covers a message that has had no attempt yet, because it waits for a back-off, a permit or the quorum.
 
 // owedTTL is how long after its end an alert can be owed. After a longer outage, the receiver would get
