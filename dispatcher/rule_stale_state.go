@@ -115,6 +115,27 @@ type heldTimeouts struct {
 	alerts model.AlertSet
 }
 
+// noHolds is shared by the deliveries that hold nothing back.
+var noHolds heldTimeouts
+
+// heldTimeouts returns the holds of the last decision, even if that was made before a reload.
+func (d *delivery) heldTimeouts() heldTimeouts {
+	if t := d.held.Load(); t != nil {
+		return *t
+	}
+	if d.group.rebuilt {
+		return d.run.previous.held[d.key]
+	}
+	return noHolds
+}
+
+// detached returns t without its reference to the group, which would keep a whole run in memory.
+func (t heldTimeouts) detached() heldTimeouts {
+	v := *t.view
+	v.group = nil
+	return heldTimeouts{&v, t.alerts}
+}
+
 // recurred returns the held alerts that have fired again in v, muted or not, while the receiver still has their last firing.
 func (t heldTimeouts) recurred(v *view, base *model.Entry) (alerts model.AlertSet) {
 	for _, h := range t.alerts.Intersect(base.Must) {
@@ -128,7 +149,7 @@ func (t heldTimeouts) recurred(v *view, base *model.Entry) (alerts model.AlertSe
 // withoutHeldFirings returns base without the certainty that the receiver knows the alerts that have fired again
 // after a held end. They are then notified even if that end could not be delivered.
 func (d *delivery) withoutHeldFirings(v *view, base model.Entry) model.Entry {
-	recurred := d.heldTimeouts.recurred(v, &base).Intersect(v.firing)
+	recurred := d.heldTimeouts().recurred(v, &base).Intersect(v.firing)
 	base.Must, base.Maybe = base.Must.Minus(recurred), base.Maybe.Union(recurred)
 	return base
 }
@@ -136,15 +157,16 @@ func (d *delivery) withoutHeldFirings(v *view, base model.Entry) model.Entry {
 // noteHolds prepares for the end of the holds of a decision. The earlier holds stay until their alerts' next firings
 // are notified, which a silence can delay.
 func (d *delivery) noteHolds(v *view, dec *decision) {
-	if len(v.released) > 0 || d.heldTimeouts.view != nil && len(d.heldTimeouts.recurred(v, new(d.known(v)))) > 0 {
+	if t := d.heldTimeouts(); len(v.released) > 0 || t.view != nil && len(t.recurred(v, new(d.known(v)))) > 0 {
 		return
 	}
-	d.heldTimeouts = heldTimeouts{}
+	held := &noHolds
 	for _, h := range dec.distrusted {
 		if h.Why == due.Unheard || h.Why == due.NotResent {
-			d.heldTimeouts = heldTimeouts{v, append(d.heldTimeouts.alerts, h.Hash)}
+			held = &heldTimeouts{v, append(held.alerts, h.Hash)}
 		}
 	}
+	d.held.Store(held)
 	if dec.holdsAllFiring(v) {
 		// A resend wakes no group. Alertmanager would not know these alerts, and notify them after the group wait.
 		d.group.tickIn(max(d.group.route.GroupWait, turn.CheckInterval))
@@ -154,13 +176,14 @@ func (d *delivery) noteHolds(v *view, dec *decision) {
 // endsFirst returns a view that reports the held ends, if v has a firing that their open incident would swallow.
 // Otherwise it returns nil. After a failed attempt the firing goes first, because the ends may be the cause (I1).
 func (d *delivery) endsFirst(v *view) *view {
-	held := d.heldTimeouts.view
+	t := d.heldTimeouts()
+	held := t.view
 	if held == nil || held == v || len(v.firing) == 0 {
 		return nil
 	}
 	base := d.known(v)
-	ends := d.heldTimeouts.alerts.Intersect(base.Must).Minus(v.firing)
-	recurred := d.heldTimeouts.recurred(v, &base).Intersect(v.firing)
+	ends := t.alerts.Intersect(base.Must).Minus(v.firing)
+	recurred := t.recurred(v, &base).Intersect(v.firing)
 	continuing := v.firing.Intersect(base.Must).Minus(recurred)
 	switch {
 	case base.Attempt > 0 || !continuing.SubsetOf(held.firing):
@@ -179,7 +202,7 @@ func (v *view) releasing(ends model.AlertSet, next *view) *view {
 		return nil
 	}
 	out := *v
-	out.released, out.alerts = ends, slices.Clone(v.alerts)
+	out.group, out.released, out.alerts = next.group, ends, slices.Clone(v.alerts)
 	out.tick, out.seq, out.resumes, out.owed = next.tick.Add(-1), next.seq, false, nil
 	for _, h := range ends {
 		a := out.find(h)

@@ -71,6 +71,22 @@ func TestTimeoutBehindLostPeer(t *testing.T) {
 	})
 }
 
+// I1: reloads in the group wait of the next firing do not make it join the open incident.
+func TestReloadKeepsHeldEnd(t *testing.T) {
+	for _, reloads := range []int{1, 3} {
+		behindLostPeer(t, "4h", func(tc *testCluster) {
+			tc.merge("a", 100*sec, 3*time.Hour, 100*sec)
+			for range reloads {
+				tc.edit(simpleConfig("1s", "10s", "4h"))
+			}
+			tc.sleepUntil(102 * sec)
+			tc.expectMessages("hook resolved a", "hook firing a")
+			tc.sleepUntil(2 * time.Hour)
+			tc.expect()
+		})
+	}
+}
+
 // I1: a held end that fails does not block the next firing.
 func TestRejectedHeldEndBlocksNothing(t *testing.T) {
 	for _, failure := range []notify.Result{{Err: errRefused}, {Err: errRefused, Retryable: true, Unsent: true}} {

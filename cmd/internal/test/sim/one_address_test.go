@@ -38,8 +38,11 @@ func (sim *simulation) doOneAddress(x step, a, _ *member, s *source) {
 	s.setFiring(false)
 	s.reachOnly(sim.members[(a.index+1)%len(sim.members)].index)
 	s.setFiring(true)
-	isPaged := sim.await(sim.degradedDeadline(), func() bool { return told().seq == s.state().seq })
-	if isPaged && !sim.schedule.FiringOnly && !r.wasResolvedSince(s.name, since) {
+	if !sim.await(sim.degradedDeadline(), func() bool { return told().seq == s.state().seq }) {
+		if !sim.checker.wasSilenced(s.name) && !s.acked.Load() {
+			sim.violate("I1", "%s fired again after a held end, and was not notified", s.name)
+		}
+	} else if !sim.schedule.FiringOnly && !r.wasResolvedSince(s.name, since) {
 		sim.violate("I1", "%s fired again into its open incident", s.name)
 	}
 }
