@@ -39,7 +39,12 @@ func (sim *simulation) doOneAddress(x step, a, _ *member, s *source) {
 	s.reachOnly(sim.members[(a.index+1)%len(sim.members)].index)
 	s.setFiring(true)
 	if !sim.await(sim.degradedDeadline(), func() bool { return told().seq == s.state().seq }) {
-		if !sim.checker.wasSilenced(s.name) && !s.acked.Load() {
+		// Without send_resolved, two firings count as one while the rest of the group fires, as in Alertmanager.
+		countsAsOne := sim.schedule.FiringOnly && slices.ContainsFunc(sim.alerts, func(o *source) bool {
+			b, _ := r.beliefOf(o.name)
+			return o != s && groupOf[o.name] == groupOf[s.name] && b.firing
+		})
+		if !countsAsOne && !sim.checker.wasSilenced(s.name) && !s.acked.Load() {
 			sim.violate("I1", "%s fired again after a held end, and was not notified", s.name)
 		}
 	} else if !sim.schedule.FiringOnly && !r.wasResolvedSince(s.name, since) {
