@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/sender"
 	"tocsin/dispatcher/text/wording"
@@ -80,13 +81,13 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 	if len(news) == 0 {
 		news, old = old, nil
 	}
-	samples := slices.Concat(append(alert.ByRule(news), alert.ByRule(old)...)...)
+	samples := slices.Concat(append(describe.ByRule(news), describe.ByRule(old)...)...)
 	// The known alerts of the leading rule show how far it has spread.
-	titled := slices.Concat(news, slices.DeleteFunc(old, func(a *alert.Alert) bool { return a.Rule() != samples[0].Rule() }))
-	if title := alert.Title(titled); title != samples[0].Name() {
+	titled := slices.Concat(news, slices.DeleteFunc(old, func(a *alert.Alert) bool { return describe.RuleOf(a) != describe.RuleOf(samples[0]) }))
+	if title := describe.Title(titled); title != samples[0].Name() {
 		s.Title = wording.Truncate(title, maxSubjectTitle)
 	}
-	where := alert.Place(titled)
+	where := describe.Place(titled)
 	room := maxSubjectWhere
 	for i, part := range where {
 		if i > 0 && len(part) >= room {
@@ -96,7 +97,7 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 		room -= 1 + len(s.Where[i])
 	}
 
-	shared := alert.SharedLabels(alerts)
+	shared := describe.SharedLabels(alerts)
 	s.Alerts = []model.SubjectAlert{{Hash: samples[0].Hash}}
 	room = model.MaxSubjectBytes - s.Size()
 	omitted := make(map[string]bool)
@@ -116,7 +117,7 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 	}
 	if len(alerts) == 1 {
 		kept := alerts[0].Labels.Select(func(name string) bool { return !omitted[name] })
-		if !s.Cut || slices.Equal(where, alert.Place([]*alert.Alert{{Labels: kept}})) {
+		if !s.Cut || slices.Equal(where, describe.Place([]*alert.Alert{{Labels: kept}})) {
 			s.Where = nil
 		}
 	}
@@ -145,7 +146,7 @@ func labelsByValue(ls, groupLabels alert.Labels, where string) (out []model.Pair
 	}
 	rank := func(l model.Pair) int {
 		switch {
-		case alert.IsGenericLabel(l.Name):
+		case describe.IsGenericLabel(l.Name):
 			return 0
 		case l.Name == "instance" || strings.Contains(where, l.Value):
 			return 1

@@ -3,6 +3,7 @@
 // It defines the immutable [Alert] and its [Labels] and [Annotations], the [Store], which has
 // one [Record] per label set, and the [Decoder] for bodies of POST /api/v2/alerts. It knows
 // nothing about routes, silences or other nodes. It does no I/O and starts no goroutines.
+// Package describe chooses the words for alerts.
 //
 // # Memory layout
 //

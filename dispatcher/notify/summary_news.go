@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/notify/render"
 	"tocsin/fsm/model"
 )
@@ -71,7 +72,7 @@ func findNews(m *Message, all []MessageAlert, b Background) news {
 		top, known := prefer(firing, isNew)
 		top, outdated := prefer(top, isLive)
 		top, acked := prefer(top, isOpen)
-		n = news{kind: knownAlerts, top: top, rest: slices.Concat(acked, known), resolved: resolved, mostUrgent: alert.Lead(top)}
+		n = news{kind: knownAlerts, top: top, rest: slices.Concat(acked, known), resolved: resolved, mostUrgent: describe.Lead(top)}
 		n.outdated = outdated
 		n.mayBeOver = !isLive(top[0])
 		if isNew(top[0]) {
@@ -111,9 +112,9 @@ func (n news) isGood() bool { return n.kind == someResolved || n.kind == allReso
 
 // listed returns the firing alerts, starting with the news. If none fires, it returns the resolved ones.
 func (n news) listed() []*alert.Alert {
-	rules := append(alert.ByRule(n.rest), alert.ByRule(n.outdated)...)
+	rules := append(describe.ByRule(n.rest), describe.ByRule(n.outdated)...)
 	if n.kind != someResolved {
-		rules = append(alert.ByRule(n.top), rules...)
+		rules = append(describe.ByRule(n.top), rules...)
 	}
 	return slices.Concat(rules...)
 }
@@ -142,7 +143,7 @@ func (n news) title() string {
 
 // describe returns the location of the title's rule, and sentences about the other rules. A push has
 // no list of alerts, so those are all that its reader learns of them.
-func (n news) describe(groupLabels alert.Labels) (where alert.Location, others string) {
+func (n news) describe(groupLabels alert.Labels) (where describe.Location, others string) {
 	var also string
 	switch n.kind {
 	case newAlerts:
@@ -152,12 +153,12 @@ func (n news) describe(groupLabels alert.Labels) (where alert.Location, others s
 	default:
 		also = "Also resolved"
 	}
-	top := alert.ByRule(n.top)
-	resolved := alert.ByRule(n.resolved)
-	rest := alert.ByRule(n.rest)
-	outdated := alert.ByRule(n.outdated)
+	top := describe.ByRule(n.top)
+	resolved := describe.ByRule(n.resolved)
+	rest := describe.ByRule(n.rest)
+	outdated := describe.ByRule(n.outdated)
 	// Together, so that a second certificate does not read like the first.
-	locations := alert.WhereEach(slices.Concat(top, resolved, rest, outdated), slices.Collect(maps.Keys(groupLabels.Map()))...)
+	locations := describe.WhereEach(slices.Concat(top, resolved, rest, outdated), slices.Collect(maps.Keys(groupLabels.Map()))...)
 
 	others = describeRules(also, top[1:], locations[1:]) +
 		describeRules("Delayed, may be over", outdated, locations[len(locations)-len(outdated):]) +
@@ -170,14 +171,14 @@ func (n news) describe(groupLabels alert.Labels) (where alert.Location, others s
 }
 
 // describeRules returns a sentence about the first rules, followed by a space, or "" if there are none.
-func describeRules(heading string, rules [][]*alert.Alert, locations []alert.Location) string {
+func describeRules(heading string, rules [][]*alert.Alert, locations []describe.Location) string {
 	if len(rules) == 0 {
 		return ""
 	}
 	var parts []string
 	for i, rule := range rules[:min(len(rules), maxOtherRules)] {
 		text := render.TruncateValue(titleOf(rule), maxRestLen)
-		if lead := alert.Lead(rule); severityOf(lead) == alert.Other && lead.SeverityWord() != "" {
+		if lead := describe.Lead(rule); severityOf(lead) == alert.Other && lead.SeverityWord() != "" {
 			text = "[" + stateOf(lead) + "] " + text // it may be worse than the alert in the title
 		}
 		if where := locationText(locations[i]); where != "" {

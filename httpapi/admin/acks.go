@@ -14,6 +14,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/oncall"
@@ -111,7 +112,7 @@ func (a *API) endAck(c echo.Context) error {
 func newAck(k *model.Ack, firing []*alert.Alert) apitypes.Ack {
 	out := apitypes.Ack{
 		ID: k.ID, By: k.By, Comment: k.Comment, At: model.AtMillis(k.At), Until: model.AtMillis(k.Until),
-		Firing: len(firing), Title: alert.Title(firing), Where: alert.Where(firing).String(), Alerts: []apitypes.AckedAlert{},
+		Firing: len(firing), Title: describe.Title(firing), Where: describe.Where(firing).String(), Alerts: []apitypes.AckedAlert{},
 	}
 	for _, x := range firing[:min(len(firing), maxAckedAlerts)] {
 		out.Alerts = append(out.Alerts, apitypes.AckedAlert{Fingerprint: fmt.Sprintf("%016x", x.Fingerprint), Labels: x.Labels.Map()})

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/silences"
 	"tocsin/dispatcher/silence"
@@ -99,7 +100,7 @@ func (a *API) getSilenceEffect(c echo.Context) error {
 		}
 	}
 	if out.Matched = len(matched); out.Matched > 0 && out.Matched <= maxSummarized {
-		out.Summary = strings.TrimSpace(alert.Title(matched) + " " + alert.Where(matched).String())
+		out.Summary = strings.TrimSpace(describe.Title(matched) + " " + describe.Where(matched).String())
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/text/wording"
@@ -305,7 +306,7 @@ func receivers(runs []*Run, kind history.Kind) (names []string) {
 
 // where returns the location of runs. It counts pods or hosts only if the labels of all alerts are
 // known, and otherwise names just their places. Of an open run, it counts the alerts that fire now.
-func where(runs []*Run) alert.Location {
+func where(runs []*Run) describe.Location {
 	if !slices.ContainsFunc(runs, func(r *Run) bool { return !slices.Equal(r.Where, runs[0].Where) }) {
 		return runs[0].Where
 	}
@@ -328,16 +329,16 @@ func where(runs []*Run) alert.Location {
 		}
 	}
 	if complete {
-		return alert.Place(alerts)
+		return describe.Place(alerts)
 	}
 	isKept := isPlaceLabel
-	if slices.ContainsFunc(alerts, alert.HasProcessID) { // the namespace may be that of a collector
+	if slices.ContainsFunc(alerts, describe.HasProcessID) { // the namespace may be that of a collector
 		isKept = func(name string) bool { return name == "job" || name == "exported_job" || name == "cluster" }
 	}
 	for _, r := range runs {
 		places = append(places, &alert.Alert{Labels: r.Labels.Select(isKept)})
 	}
-	return alert.Place(places)
+	return describe.Place(places)
 }
 
 func isPlaceLabel(name string) bool {

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode"
 
-	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/apitypes"
@@ -115,7 +115,7 @@ func (m *markdown) section(title string, s *apitypes.ReportSection) {
 }
 
 func (m *markdown) entry(e *apitypes.ReportEntry) {
-	start, where := DayClock(e.Start.Time, m.now), strings.TrimRight(" "+escape(alert.Location(e.Where).String()), " ")
+	start, where := DayClock(e.Start.Time, m.now), strings.TrimRight(" "+escape(describe.Location(e.Where).String()), " ")
 	var facts []string
 	if e.Rule != "" {
 		facts = append(facts, code(e.Rule))

@@ -14,6 +14,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/service/why/timeline"
@@ -210,8 +211,8 @@ func (vb *viewBuilder) describeAcked(acked *model.Ack) string {
 	if len(alerts) == 0 { // they have resolved since
 		return text
 	}
-	text += ": " + strings.TrimSuffix(clip(alert.Title(alerts)), ".")
-	if where := alert.Where(alerts).String(); where != "" {
+	text += ": " + strings.TrimSuffix(clip(describe.Title(alerts)), ".")
+	if where := describe.Where(alerts).String(); where != "" {
 		text += " · " + clip(where)
 	}
 	return text

@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/text/wording"
 )
@@ -160,5 +161,5 @@ func groupTitle(ledgerKey string) string {
 
 // describeAlerts says in one line what is wrong and where.
 func describeAlerts(alerts []*alert.Alert) string {
-	return strings.TrimSpace(clip(alert.Title(alerts)) + " " + clip(alert.Where(alerts).String()))
+	return strings.TrimSpace(clip(describe.Title(alerts)) + " " + clip(describe.Where(alerts).String()))
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/service/history"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/report"
@@ -106,7 +106,7 @@ func newLane(s *report.Summary, p *plot, e *apitypes.ReportEntry, runs []*report
 	default:
 		l.Length = report.Length(r.Until.Sub(r.Start))
 	}
-	subject, _ := alert.Location(e.Where).Subject()
+	subject, _ := describe.Location(e.Where).Subject()
 	l.Subject = clip(subject)
 	for _, place := range e.Where[min(1, len(e.Where)):] {
 		l.Places = append(l.Places, clip(place))

@@ -5,19 +5,20 @@ import (
 	"strings"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 )
 
 // lineTexts returns the text of each alert's line in a group. No two alerts of a rule get the same
 // text: if their labels differ only in text that is cut off or invisible, it adds the hash.
 func lineTexts(alerts []*alert.Alert) map[*alert.Alert]string {
 	texts := make(map[*alert.Alert]string, len(alerts))
-	for i, where := range alert.WhereInGroup(alerts) {
+	for i, where := range describe.WhereInGroup(alerts) {
 		for _, part := range where {
 			texts[alerts[i]] = appendPart(texts[alerts[i]], part)
 		}
 	}
 	for _, alike := range lookAlikes(alerts, texts) {
-		shared := alert.SharedLabels(alike).Get(alert.SeverityLabel)
+		shared := describe.SharedLabels(alike).Get(alert.SeverityLabel)
 		for _, a := range alike {
 			if severity := a.Labels.Get(alert.SeverityLabel); severity != shared {
 				texts[a] = appendPart(texts[a], alert.SeverityLabel+"="+severity)

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/service/why"
 )
 
@@ -19,9 +20,9 @@ type problem []*dispatcher.GroupedAlert
 func splitProblems(alerts []*dispatcher.GroupedAlert) []problem {
 	newestFirst := func(a, b *dispatcher.GroupedAlert) int { return cmp.Compare(b.Alert.StartsAt, a.Alert.StartsAt) }
 	var problems []problem
-	index := make(map[alert.Rule]int)
+	index := make(map[describe.Rule]int)
 	for _, a := range slices.SortedStableFunc(slices.Values(alerts), newestFirst) {
-		k := a.Alert.Rule()
+		k := describe.RuleOf(a.Alert)
 		if _, known := index[k]; !known {
 			index[k] = len(problems)
 			problems = append(problems, nil)
@@ -63,18 +64,18 @@ type headline struct {
 // startedTogether is the time within which the starts of alerts count as one event.
 const startedTogether = time.Minute
 
-func newHeadline(p problem, where alert.Location) headline {
+func newHeadline(p problem, where describe.Location) headline {
 	alerts := plainAlerts(p)
 	h := headline{
-		Title: clip(alert.Title(alerts)), Where: newLocation(where),
+		Title: clip(describe.Title(alerts)), Where: newLocation(where),
 		Since: alert.Time(alerts[len(alerts)-1].StartsAt), LatestAt: alert.Time(alerts[0].StartsAt),
 	}
-	h.Kind, h.Label = severityMark(alert.Lead(alerts))
+	h.Kind, h.Label = severityMark(describe.Lead(alerts))
 	h.ShowsLabel = !strings.EqualFold(h.Label, severityLabel(p.severity()))
 	isOlder := func(a *alert.Alert) bool { return h.LatestAt.Sub(alert.Time(a.StartsAt)) >= startedTogether }
 	if n := slices.IndexFunc(alerts, isOlder); n > 0 {
 		isKnown := func(part string) bool { return slices.Contains(where, part) }
-		h.Latest = newLocation(slices.DeleteFunc(alert.Where(alerts[:n]), isKnown))
+		h.Latest = newLocation(slices.DeleteFunc(describe.Where(alerts[:n]), isKnown))
 	}
 	return h
 }
@@ -98,7 +99,7 @@ func otherHeadlines(others []problem) (headlines []headline, omitted int) {
 			omitted += len(p)
 		}
 	}
-	for i, where := range alert.WhereInFull(rows) {
+	for i, where := range describe.WhereInFull(rows) {
 		headlines = append(headlines, newHeadline(shown[i], where))
 	}
 	return headlines, omitted

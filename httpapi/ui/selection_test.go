@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/fsm/model"
 )
 
@@ -41,7 +41,7 @@ func (n *node) expectAcked(t *testing.T, want string) {
 	for _, g := range n.groups {
 		for _, a := range g.Alerts {
 			if host := a.Alert.Labels.Get("instance"); len(n.page(t, "/?q=instance%3D"+host).all("calm")) > 0 {
-				got = append(got, alert.ShortHost(host))
+				got = append(got, describe.ShortHost(host))
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/wording"
@@ -74,7 +75,7 @@ func (u *UI) getSilence(c echo.Context) error {
 
 func newMatchedAlert(a *dispatcher.GroupedAlert) matchedAlert {
 	labelText := labelMatchers(maps.Collect(a.Alert.Labels.All()), ", ")
-	m := matchedAlert{Title: clip(alert.Title([]*alert.Alert{a.Alert})), Labels: clip(labelText)}
+	m := matchedAlert{Title: clip(describe.Title([]*alert.Alert{a.Alert})), Labels: clip(labelText)}
 	m.Kind, m.Severity = severityMark(a.Alert)
 	query := alertQuery{Text: labelText}
 	if state := why.StateOf(a); state != why.Firing {

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/silence"
@@ -43,9 +44,9 @@ func newPreview(found []*dispatcher.GroupedAlert, vb *viewBuilder) preview {
 	}
 	rows, severities := previewRows(found)
 	pr.More = pr.N
-	for i, where := range alert.WhereEach(rows) {
+	for i, where := range describe.WhereEach(rows) {
 		class := severityClass(severities[i])
-		pr.Rows = append(pr.Rows, previewRow{class, clip(alert.Title(rows[i])), newLocation(where)})
+		pr.Rows = append(pr.Rows, previewRow{class, clip(describe.Title(rows[i])), newLocation(where)})
 		pr.More -= len(rows[i])
 	}
 	all := 0
@@ -115,5 +116,5 @@ func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []
 
 // sortByUrgency sorts alerts by severity, and then the newest first.
 func sortByUrgency(found []*dispatcher.GroupedAlert) {
-	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int { return alert.CompareLeads(a.Alert, b.Alert) })
+	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int { return describe.CompareLeads(a.Alert, b.Alert) })
 }

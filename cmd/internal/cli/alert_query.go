@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -243,7 +244,7 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, alerts [
 // sortedByUrgency returns the alerts in the order of the web UI. It sorts indexes, because an alert is costly
 // to rank and to move.
 func sortedByUrgency(alerts []client.Alert) []client.Alert {
-	ranks, order := make([]alert.Rank, len(alerts)), make([]int, len(alerts))
+	ranks, order := make([]describe.Rank, len(alerts)), make([]int, len(alerts))
 	for i := range alerts {
 		ranks[i], order[i] = rankOf(&alerts[i]), i
 	}
@@ -255,17 +256,17 @@ func sortedByUrgency(alerts []client.Alert) []client.Alert {
 	return sorted
 }
 
-func rankOf(a *client.Alert) alert.Rank {
+func rankOf(a *client.Alert) describe.Rank {
 	urgency := alert.ParseUrgency(a.Labels[alert.SeverityLabel])
-	return alert.Rank{Muted: a.Status.State == stateSuppressed, Urgency: urgency, StartsAt: alert.Nanos(a.StartsAt)}
+	return describe.Rank{Muted: a.Status.State == stateSuppressed, Urgency: urgency, StartsAt: alert.Nanos(a.StartsAt)}
 }
 
 // titleOf returns the alert's summary, or else its name, and what that omits of its location.
 // The alerts of a rule often have the same summary, and their labels do not fit the terminal.
 func titleOf(a *client.Alert) string {
 	one := plainAlerts(*a)
-	where := slices.DeleteFunc(alert.Where(one), func(part string) bool { return strings.Contains(one[0].Summary(), part) })
-	return strings.TrimSpace(alert.Title(one) + " " + where.String())
+	where := slices.DeleteFunc(describe.Where(one), func(part string) bool { return strings.Contains(describe.Summary(one[0]), part) })
+	return strings.TrimSpace(describe.Title(one) + " " + where.String())
 }
 
 // plainAlerts converts the labels and annotations of alerts for package alert.

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -99,7 +100,7 @@ type Run struct {
 	// Severity is that of the most severe alert. Name is the name of its rule, and Title its summary.
 	Severity    alert.Severity
 	Name, Title string
-	Where       alert.Location
+	Where       describe.Location
 	// Labels holds the group's labels and the labels that its alerts share. Long lists are cut.
 	Labels alert.Labels
 	// Alerts holds the labels of some of the alerts, to search by. It has all firing alerts of an

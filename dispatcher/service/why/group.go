@@ -6,6 +6,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/fsm/model"
 )
 
@@ -30,7 +31,7 @@ func NewGroup(v *dispatcher.GroupView) Group {
 		if !g.Held && StateOf(a) != Firing {
 			continue
 		}
-		if g.Lead == nil || alert.CompareLeads(a.Alert, g.Lead.Alert) < 0 {
+		if g.Lead == nil || describe.CompareLeads(a.Alert, g.Lead.Alert) < 0 {
 			g.Lead, g.Severity = a, SeverityOf(a)
 		}
 	}
@@ -86,6 +87,6 @@ func ByUrgency(a, b *Group) int {
 	return cmp.Or(a.rank().Compare(b.rank()), cmp.Compare(a.View.Key, b.View.Key))
 }
 
-func (g *Group) rank() alert.Rank {
-	return alert.Rank{Muted: g.Held, Urgency: g.Lead.Alert.Urgency(), StartsAt: g.Lead.Alert.StartsAt}
+func (g *Group) rank() describe.Rank {
+	return describe.Rank{Muted: g.Held, Urgency: g.Lead.Alert.Urgency(), StartsAt: g.Lead.Alert.StartsAt}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/service/history"
 	"tocsin/fsm/model"
 )
@@ -45,7 +46,7 @@ func NewRun(severity alert.Severity, rule, title string, start time.Time, minute
 		a := &alert.Alert{Labels: alert.NewLabels(set)}
 		all, r.Alerts = append(all, a), append(r.Alerts, a.Labels)
 	}
-	r.Where, r.Labels = alert.Place(all), alert.SharedLabels(all)
+	r.Where, r.Labels = describe.Place(all), describe.SharedLabels(all)
 	return r
 }
 

@@ -1,16 +1,18 @@
-package alert
+package describe
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"tocsin/dispatcher/alert"
 )
 
 // Title says what is wrong: the summary of the Lead, or else its name. Alerts of
 // several rules are titled after their Lead, as in "Node is unreachable. (+2 rules)". The
 // result is untrusted text of any length, and is empty only if there are no alerts.
-func Title(alerts []*Alert) string {
+func Title(alerts []*alert.Alert) string {
 	if len(alerts) == 0 {
 		return ""
 	}
@@ -28,62 +30,64 @@ func Title(alerts []*Alert) string {
 
 // Lead returns the alert that represents the others: the newest of the most severe. Title and Where
 // describe its rule. There must be at least one alert.
-func Lead(alerts []*Alert) *Alert {
-	return slices.MinFunc(alerts, func(a, b *Alert) int { return cmp.Or(CompareLeads(a, b), cmp.Compare(a.Hash, b.Hash)) })
+func Lead(alerts []*alert.Alert) *alert.Alert {
+	return slices.MinFunc(alerts, func(a, b *alert.Alert) int { return cmp.Or(CompareLeads(a, b), cmp.Compare(a.Hash, b.Hash)) })
 }
 
 // CompareLeads orders alerts by urgency, then newest first, and then by name.
-func CompareLeads(a, b *Alert) int {
-	return cmp.Or(CompareUrgency(a, b), cmp.Compare(b.StartsAt, a.StartsAt), cmp.Compare(a.Name(), b.Name()))
+func CompareLeads(a, b *alert.Alert) int {
+	return cmp.Or(alert.CompareUrgency(a, b), cmp.Compare(b.StartsAt, a.StartsAt), cmp.Compare(a.Name(), b.Name()))
 }
 
 // Rule identifies an alerting rule. Rules for a warning and a critical threshold often share a name.
 type Rule struct {
 	Name     string
-	Severity Severity
+	Severity alert.Severity
 }
 
-// Rule returns the rule that the alert comes from.
-func (a *Alert) Rule() Rule { return Rule{a.Name(), ParseSeverity(a.Labels.Get(SeverityLabel))} }
+// RuleOf returns the rule that the alert comes from.
+func RuleOf(a *alert.Alert) Rule {
+	return Rule{a.Name(), alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel))}
+}
 
 // ByRule splits the alerts by their Rule, and keeps their order within each. The rule of the Lead is
 // first, and the others follow by the same criteria. The result may share memory with alerts.
-func ByRule(alerts []*Alert) [][]*Alert {
+func ByRule(alerts []*alert.Alert) [][]*alert.Alert {
 	if len(alerts) == 0 {
 		return nil
 	}
-	first := alerts[0].Rule()
-	if !slices.ContainsFunc(alerts[1:], func(a *Alert) bool { return a.Rule() != first }) {
-		return [][]*Alert{alerts}
+	first := RuleOf(alerts[0])
+	if !slices.ContainsFunc(alerts[1:], func(a *alert.Alert) bool { return RuleOf(a) != first }) {
+		return [][]*alert.Alert{alerts}
 	}
-	byRule := make(map[Rule][]*Alert)
+	byRule := make(map[Rule][]*alert.Alert)
 	for _, a := range alerts {
-		rule := a.Rule()
+		rule := RuleOf(a)
 		byRule[rule] = append(byRule[rule], a)
 	}
-	var leads []*Alert
+	var leads []*alert.Alert
 	for _, rule := range byRule {
 		leads = append(leads, Lead(rule))
 	}
 	slices.SortFunc(leads, CompareLeads)
-	rules := make([][]*Alert, len(leads))
+	rules := make([][]*alert.Alert, len(leads))
 	for i, lead := range leads {
-		rules[i] = byRule[lead.Rule()]
+		rules[i] = byRule[RuleOf(lead)]
 	}
 	return rules
 }
 
 // leadSummary returns the summary of the Lead. If that is not true of all alerts, it counts the others.
-func leadSummary(alerts []*Alert) string {
-	text := Lead(alerts).Summary()
-	if text != "" && slices.ContainsFunc(alerts, func(a *Alert) bool { return a.Summary() != text }) {
+func leadSummary(alerts []*alert.Alert) string {
+	text := Summary(Lead(alerts))
+	if text != "" && slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return Summary(a) != text }) {
 		return fmt.Sprintf("%s, and %d more", strings.TrimSuffix(text, "."), len(alerts)-1)
 	}
 	return text
 }
 
 // Summary returns the summary, message or title annotation, or "" if the alert has none of them.
-func (a *Alert) Summary() string {
+func Summary(a *alert.Alert) string {
 	for _, name := range []string{"summary", "message", "title"} {
 		if text := strings.TrimSpace(a.Annotations.Get(name)); text != "" {
 			return text

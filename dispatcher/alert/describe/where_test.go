@@ -1,4 +1,4 @@
-package alert_test
+package describe_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 )
 
 // parseRow parses alerts of the form "a=1 b=2; a=3". The name "summary" sets that annotation.
@@ -64,13 +65,13 @@ func TestPlace(t *testing.T) {
 	} {
 		alerts := parseRow(c.alerts)
 		for range 2 {
-			if got := alert.Place(alerts).String(); got != c.want {
+			if got := describe.Place(alerts).String(); got != c.want {
 				t.Errorf("Place(%s) = %q, want %q", c.alerts, got, c.want)
 			}
 			slices.Reverse(alerts)
 		}
 	}
-	if got := alert.Where(nil); got != nil {
+	if got := describe.Where(nil); got != nil {
 		t.Errorf("Where(nil) = %q", got)
 	}
 }
@@ -109,10 +110,10 @@ func TestPlaceOfProcesses(t *testing.T) {
 	} {
 		alerts := parseRow(c.alerts)
 		for range 2 {
-			if got := alert.Place(alerts).String(); got != c.want {
+			if got := describe.Place(alerts).String(); got != c.want {
 				t.Errorf("Place(%s) = %q, want %q", c.alerts, got, c.want)
 			}
-			if got, want := alert.Where(alerts)[0], alert.Place(alerts)[0]; got != want {
+			if got, want := describe.Where(alerts)[0], describe.Place(alerts)[0]; got != want {
 				t.Errorf("Where(%s) begins with %q, want %q", c.alerts, got, want)
 			}
 			slices.Reverse(alerts)
@@ -125,7 +126,7 @@ func TestLocationSubject(t *testing.T) {
 		"1,200 hosts (a, b, …)": {"1,200 hosts", "(a, b, …)"},
 		"disk (old)":            {"disk (old)", ""},
 	} {
-		if subject, examples := (alert.Location{part, "eu"}).Subject(); [2]string{subject, examples} != want {
+		if subject, examples := (describe.Location{part, "eu"}).Subject(); [2]string{subject, examples} != want {
 			t.Errorf("Subject of %q = %q, %q, want %q", part, subject, examples, want)
 		}
 	}
@@ -155,7 +156,7 @@ func TestWhereEach(t *testing.T) {
 		for _, text := range c.rows {
 			rows = append(rows, parseRow(text))
 		}
-		if got := fmt.Sprint(alert.WhereEach(rows)); got != c.want {
+		if got := fmt.Sprint(describe.WhereEach(rows)); got != c.want {
 			t.Errorf("WhereEach(%q) = %s, want %s", c.rows, got, c.want)
 		}
 	}
@@ -172,19 +173,19 @@ func TestTitle(t *testing.T) {
 		{"alertname=A severity=info; alertname=B severity=kritisch", "B (+1 rule)"},
 		{"host=a", "Unnamed alert"},
 	} {
-		if got := alert.Title(parseRow(c.alerts)); got != c.want {
+		if got := describe.Title(parseRow(c.alerts)); got != c.want {
 			t.Errorf("Title(%s) = %q, want %q", c.alerts, got, c.want)
 		}
 	}
 	a := alert.Alert{Annotations: alert.NewAnnotations(map[string]string{"summary": " ", "message": " Full\n"})}
-	if got := a.Summary(); got != "Full" {
+	if got := describe.Summary(&a); got != "Full" {
 		t.Errorf("Summary() = %q, want the trimmed message", got)
 	}
 }
 
 func TestDifferingLabels(t *testing.T) {
 	alerts := parseRow("job=node pod=node-exporter-a instance=a role=db device=sda zone=z; job=node pod=node-exporter-b instance=b device=sdb zone=z")
-	if got, want := fmt.Sprint(alert.DifferingLabels(alerts)), "[instance device role pod]"; got != want {
+	if got, want := fmt.Sprint(describe.DifferingLabels(alerts)), "[instance device role pod]"; got != want {
 		t.Errorf("DifferingLabels() = %s, want %s", got, want)
 	}
 }
@@ -198,7 +199,7 @@ func TestWhereDoesNotMislead(t *testing.T) {
 		{"server=kubernetes.default.svc project=default", "", "project=default"},
 		{"app=x shard=1; app=x shard=2; app=y shard=1", "", "app=x, x, y · shard=1, 2, 1"},
 	} {
-		if got := alert.WhereEach([][]*alert.Alert{parseRow(c.alerts)}, c.key)[0].String(); !strings.Contains(got, c.want) {
+		if got := describe.WhereEach([][]*alert.Alert{parseRow(c.alerts)}, c.key)[0].String(); !strings.Contains(got, c.want) {
 			t.Errorf("the location of %s is %q, which lacks %q", c.alerts, got, c.want)
 		}
 	}
@@ -210,7 +211,7 @@ func TestWhereWithHostileLabelNames(t *testing.T) {
 	for i := range 5000 {
 		alerts = append(alerts, parseRow(fmt.Sprintf("label%d=x", i))...)
 	}
-	if allocs := testing.AllocsPerRun(1, func() { alert.Where(alerts) }); allocs > float64(len(alerts)) {
+	if allocs := testing.AllocsPerRun(1, func() { describe.Where(alerts) }); allocs > float64(len(alerts)) {
 		t.Errorf("%v allocations for %d alerts", allocs, len(alerts))
 	}
 }

@@ -1,4 +1,4 @@
-package alert
+package describe
 
 import (
 	"maps"
@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"tocsin/dispatcher/alert"
 )
 
 // Location says where alerts fire, most specific part first, as in
@@ -85,7 +87,7 @@ var partLabels = []struct{ name, prefix string }{
 // alerts have. If none of them is well known, it lists shared labels as name=value.
 // The result may be empty, and does not depend on the order of the alerts.
 // Unlike Where, it needs no annotations, which the history does not keep.
-func Place(alerts []*Alert) Location {
+func Place(alerts []*alert.Alert) Location {
 	if len(alerts) == 0 {
 		return nil
 	}
@@ -104,7 +106,7 @@ func Place(alerts []*Alert) Location {
 
 // knownPlace returns what the well-known labels say about the alerts of one rule. It counts the things
 // if there are more than maxThings.
-func knownPlace(alerts []*Alert, maxThings int) Location {
+func knownPlace(alerts []*alert.Alert, maxThings int) Location {
 	var l Location
 	thing, things := findThing(alerts)
 	if len(things) > 0 {
@@ -131,7 +133,7 @@ func knownPlace(alerts []*Alert, maxThings int) Location {
 }
 
 // findThing returns the first of thingLabels or processLabels that all alerts have, and its values.
-func findThing(alerts []*Alert) (thingLabel, []string) {
+func findThing(alerts []*alert.Alert) (thingLabel, []string) {
 	candidates, areProcesses := thingLabels, slices.ContainsFunc(alerts, HasProcessID)
 	if areProcesses {
 		candidates = processLabels
@@ -191,7 +193,7 @@ func ShortHost(address string) string {
 	return host
 }
 
-func appendPlaces(l Location, alerts []*Alert, thing thingLabel, things, maxThings int) Location {
+func appendPlaces(l Location, alerts []*alert.Alert, thing thingLabel, things, maxThings int) Location {
 	namesEach := maxThings == maxListed && len(alerts) <= maxListed
 	// The namespace of a host's alert is that of the exporter.
 	if thing.noun != "host" {
@@ -217,7 +219,7 @@ func appendPlaces(l Location, alerts []*Alert, thing thingLabel, things, maxThin
 }
 
 // appendEnvironment adds the environment, unless the last part has it already, as in "prod-eu1".
-func appendEnvironment(l Location, alerts []*Alert) Location {
+func appendEnvironment(l Location, alerts []*alert.Alert) Location {
 	for _, name := range []string{"env", "environment"} {
 		values := labelValues(alerts, name)
 		text := strings.Join(values, ", ")
@@ -229,7 +231,7 @@ func appendEnvironment(l Location, alerts []*Alert) Location {
 }
 
 // labelValues returns the distinct values of a label in sorted order, or nil if an alert lacks it.
-func labelValues(alerts []*Alert, name string) []string {
+func labelValues(alerts []*alert.Alert, name string) []string {
 	values := make(map[string]struct{})
 	for _, a := range alerts {
 		v := a.Labels.Get(name)
@@ -254,9 +256,9 @@ func countOf(n int, noun string) string {
 }
 
 // SharedLabels returns the labels that have the same value in all alerts.
-func SharedLabels(alerts []*Alert) Labels {
+func SharedLabels(alerts []*alert.Alert) alert.Labels {
 	if len(alerts) == 0 {
-		return Labels{}
+		return alert.Labels{}
 	}
 	shared := alerts[0].Labels
 	for _, a := range alerts[1:] {
@@ -267,7 +269,7 @@ func SharedLabels(alerts []*Alert) Labels {
 
 // DifferingLabels returns the names of the labels that are not the same in all alerts. Those that
 // say most about where an alert fires come first.
-func DifferingLabels(alerts []*Alert) []string {
+func DifferingLabels(alerts []*alert.Alert) []string {
 	if len(alerts) <= 1 {
 		return nil
 	}
@@ -305,4 +307,4 @@ func DifferingLabels(alerts []*Alert) []string {
 
 // IsGenericLabel reports whether the named label describes the kind of alert rather than where it
 // fires.
-func IsGenericLabel(name string) bool { return name == "alertname" || name == SeverityLabel }
+func IsGenericLabel(name string) bool { return name == "alertname" || name == alert.SeverityLabel }

@@ -1,13 +1,17 @@
-package alert
+package describe
 
-import "cmp"
+import (
+	"cmp"
+
+	"tocsin/dispatcher/alert"
+)
 
 // Rank determines the position of an alert in the web UI and in CLI listings. A group has the rank
 // of its most urgent alert.
 type Rank struct {
 	// Muted is set if notifications for the alert are suppressed.
 	Muted   bool
-	Urgency Urgency
+	Urgency alert.Urgency
 	// StartsAt is in nanoseconds since the Unix epoch.
 	StartsAt int64
 }

@@ -1,14 +1,15 @@
-package alert_test
+package describe_test
 
 import (
 	"slices"
 	"testing"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alert/describe"
 )
 
 func TestRank(t *testing.T) {
-	want := []alert.Rank{
+	want := []describe.Rank{
 		{Urgency: alert.UrgencyCritical, StartsAt: 9},
 		{Urgency: alert.UrgencyCritical, StartsAt: 1},
 		{Urgency: alert.UrgencyWarning, StartsAt: 9},
@@ -16,7 +17,7 @@ func TestRank(t *testing.T) {
 	}
 	got := slices.Clone(want)
 	slices.Reverse(got)
-	slices.SortFunc(got, alert.Rank.Compare)
+	slices.SortFunc(got, describe.Rank.Compare)
 	if !slices.Equal(got, want) {
 		t.Errorf("sorted ranks = %+v, want %+v", got, want)
 	}

@@ -1,7 +1,9 @@
-package alert
+package describe
 
 import (
 	"slices"
+
+	"tocsin/dispatcher/alert"
 )
 
 // Place knows the common labels, but any other may name what is broken. This file adds those.
@@ -19,11 +21,11 @@ const (
 // name=value, the labels that tell the alerts apart and those that their description cites. If that
 // cites none, any label may matter, and Where adds the likeliest. OtherLabels returns more.
 // The result may be empty, and does not depend on the order of the alerts.
-func Where(alerts []*Alert) Location { return WhereEach([][]*Alert{alerts})[0] }
+func Where(alerts []*alert.Alert) Location { return WhereEach([][]*alert.Alert{alerts})[0] }
 
 // WhereEach is Where for each row of a list. Rows that would read the same get the labels in which
 // they differ. keys names labels that tell the rows from others outside the list, such as group labels.
-func WhereEach(rows [][]*Alert, keys ...string) []Location {
+func WhereEach(rows [][]*alert.Alert, keys ...string) []Location {
 	locations, titles := make([]Location, len(rows)), make([]string, len(rows))
 	for i, alerts := range rows {
 		if len(alerts) > 0 {
@@ -40,7 +42,7 @@ func WhereEach(rows [][]*Alert, keys ...string) []Location {
 }
 
 // WhereInFull is WhereEach followed by OtherLabels, for rows that have no further text.
-func WhereInFull(rows [][]*Alert) []Location {
+func WhereInFull(rows [][]*alert.Alert) []Location {
 	locations := WhereEach(rows)
 	for i, alerts := range rows {
 		locations[i] = append(locations[i], OtherLabels(alerts, keptTitle(alerts)+" "+locations[i].String())...)
@@ -50,15 +52,15 @@ func WhereInFull(rows [][]*Alert) []Location {
 
 // WhereInGroup is Where for a list of a group's alerts, which shows their names but no titles. Of
 // the parts that all alerts share, it keeps only a leading one.
-func WhereInGroup(alerts []*Alert) []Location {
+func WhereInGroup(alerts []*alert.Alert) []Location {
 	keys := make(map[string][]string)
-	for name, ofRule := range groupBy(alerts, (*Alert).Name) {
+	for name, ofRule := range groupBy(alerts, (*alert.Alert).Name) {
 		keys[name] = DifferingLabels(ofRule)
 	}
-	rows, names := make([][]*Alert, len(alerts)), make([]string, len(alerts))
+	rows, names := make([][]*alert.Alert, len(alerts)), make([]string, len(alerts))
 	locations, uses := make([]Location, len(alerts)), make(map[string]int)
 	for i, a := range alerts {
-		rows[i], names[i] = []*Alert{a}, a.Name()
+		rows[i], names[i] = []*alert.Alert{a}, a.Name()
 		locations[i] = locate(rows[i], "", keys[a.Name()])
 		for _, part := range slices.Compact(slices.Sorted(slices.Values(locations[i]))) {
 			uses[part]++
@@ -73,20 +75,20 @@ func WhereInGroup(alerts []*Alert) []Location {
 
 // OtherLabels returns, as name=value, the labels of the Lead's rule that text does not mention. It
 // leaves out those that only say how the series were collected.
-func OtherLabels(alerts []*Alert, text string) Location {
+func OtherLabels(alerts []*alert.Alert, text string) Location {
 	if len(alerts) == 0 {
 		return nil
 	}
 	return pickLabels(ByRule(alerts)[0], text, nil, maxOtherPairs, func(l rankedLabel) bool { return !l.isTechnical })
 }
 
-func keptTitle(alerts []*Alert) string {
+func keptTitle(alerts []*alert.Alert) string {
 	title := Title(alerts)
 	return title[:min(len(title), keptTitleBytes)]
 }
 
 // locate returns the Location of the alerts of one rule, without repeating their title.
-func locate(alerts []*Alert, title string, keys []string) Location {
+func locate(alerts []*alert.Alert, title string, keys []string) Location {
 	place, lead := knownPlace(alerts, maxListed), Lead(alerts)
 	description, citesLabels := lead.Annotations.Get("description"), false
 	for name, value := range lead.Labels.All() {
@@ -102,9 +104,9 @@ func locate(alerts []*Alert, title string, keys []string) Location {
 
 // pickLabels returns at most limit labels that text lacks: first those that tell the alerts apart, and
 // then wanted ones.
-func pickLabels(alerts []*Alert, text string, keys []string, limit int, isWanted func(rankedLabel) bool) (pairs Location) {
+func pickLabels(alerts []*alert.Alert, text string, keys []string, limit int, isWanted func(rankedLabel) bool) (pairs Location) {
 	labels := rankLabels(alerts, keys)
-	alike := [][]*Alert{alerts}
+	alike := [][]*alert.Alert{alerts}
 	canTellApart := func(l rankedLabel) bool {
 		return l.differs && !l.isCounted && (len(alerts) <= maxListed || !l.isTechnical)
 	}
@@ -138,9 +140,9 @@ func pickLabels(alerts []*Alert, text string, keys []string, limit int, isWanted
 
 // splitAlike divides sets of alerts by a label. It returns the sets that still have several alerts,
 // and whether the label divided any.
-func splitAlike(sets [][]*Alert, name string) (alike [][]*Alert, divided bool) {
+func splitAlike(sets [][]*alert.Alert, name string) (alike [][]*alert.Alert, divided bool) {
 	for _, set := range sets {
-		for _, same := range groupBy(set, func(a *Alert) string { return a.Labels.Get(name) }) {
+		for _, same := range groupBy(set, func(a *alert.Alert) string { return a.Labels.Get(name) }) {
 			divided = divided || len(same) < len(set)
 			if len(same) > 1 {
 				alike = append(alike, same)
@@ -151,7 +153,7 @@ func splitAlike(sets [][]*Alert, name string) (alike [][]*Alert, divided bool) {
 }
 
 // tellRowsApart adds labels to the locations of rows that read the same, until they differ.
-func tellRowsApart(rows [][]*Alert, titles []string, locations []Location) {
+func tellRowsApart(rows [][]*alert.Alert, titles []string, locations []Location) {
 	byText := make(map[string][]int)
 	for i := range rows {
 		text := titles[i] + "\n" + locations[i].String()
@@ -162,13 +164,13 @@ func tellRowsApart(rows [][]*Alert, titles []string, locations []Location) {
 			continue
 		}
 		// One alert with the shared labels stands for each row.
-		var standIns []*Alert
-		locationOf := make(map[*Alert]*Location)
+		var standIns []*alert.Alert
+		locationOf := make(map[*alert.Alert]*Location)
 		for _, i := range indexes {
-			a := &Alert{Labels: SharedLabels(rows[i])}
+			a := &alert.Alert{Labels: SharedLabels(rows[i])}
 			standIns, locationOf[a] = append(standIns, a), &locations[i]
 		}
-		alike := [][]*Alert{standIns}
+		alike := [][]*alert.Alert{standIns}
 		for _, l := range rankLabels(standIns, nil) {
 			for _, set := range alike {
 				appendIfDifferent(set, l.name, locationOf)
@@ -178,7 +180,7 @@ func tellRowsApart(rows [][]*Alert, titles []string, locations []Location) {
 	}
 }
 
-func appendIfDifferent(alerts []*Alert, name string, locationOf map[*Alert]*Location) {
+func appendIfDifferent(alerts []*alert.Alert, name string, locationOf map[*alert.Alert]*Location) {
 	values := distinctValues(alerts, name)
 	if len(values) == 1 {
 		return
@@ -194,8 +196,8 @@ func appendIfDifferent(alerts []*Alert, name string, locationOf map[*Alert]*Loca
 	}
 }
 
-func groupBy(alerts []*Alert, key func(*Alert) string) map[string][]*Alert {
-	groups := make(map[string][]*Alert)
+func groupBy(alerts []*alert.Alert, key func(*alert.Alert) string) map[string][]*alert.Alert {
+	groups := make(map[string][]*alert.Alert)
 	for _, a := range alerts {
 		k := key(a)
 		groups[k] = append(groups[k], a)

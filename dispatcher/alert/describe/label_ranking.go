@@ -1,4 +1,4 @@
-package alert
+package describe
 
 import (
 	"cmp"
@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"tocsin/dispatcher/alert"
 )
 
 // Alerts are untrusted, and each label costs a pass over all alerts and over the text.
@@ -36,7 +38,7 @@ type rankedLabel struct {
 }
 
 // rankLabels returns the labels of one or more alerts, except the severity, the most telling first.
-func rankLabels(alerts []*Alert, keys []string) (labels []rankedLabel) {
+func rankLabels(alerts []*alert.Alert, keys []string) (labels []rankedLabel) {
 	lead, differing := Lead(alerts), DifferingLabels(alerts)
 	differing = differing[:min(len(differing), maxRankedLabels)]
 	thing, _ := findThing(alerts)
@@ -52,7 +54,7 @@ func rankLabels(alerts []*Alert, keys []string) (labels []rankedLabel) {
 	}
 	identifiesEach := func(name string) bool { return len(distinctValues(alerts, name)) == len(alerts) }
 	needsRepeats := isFew && !slices.ContainsFunc(differing, identifiesEach)
-	summary, description := lead.Summary(), lead.Annotations.Get("description")
+	summary, description := Summary(lead), lead.Annotations.Get("description")
 	for i, name := range names {
 		l := rankedLabel{name: name, values: []string{lead.Labels.Get(name)}, differs: i < len(differing)}
 		own := strings.TrimPrefix(name, "exported_")
@@ -82,7 +84,7 @@ func rankLabels(alerts []*Alert, keys []string) (labels []rankedLabel) {
 	slices.SortFunc(labels, func(a, b rankedLabel) int {
 		return cmp.Or(b.score-a.score, len(b.values[0])-len(a.values[0]), cmp.Compare(a.name, b.name))
 	})
-	return slices.DeleteFunc(labels, func(l rankedLabel) bool { return l.name == SeverityLabel })
+	return slices.DeleteFunc(labels, func(l rankedLabel) bool { return l.name == alert.SeverityLabel })
 }
 
 var (
@@ -198,7 +200,7 @@ func areDistinct(values []string) bool {
 }
 
 // distinctValues returns the values of a label in the order of the alerts.
-func distinctValues(alerts []*Alert, name string) (values []string) {
+func distinctValues(alerts []*alert.Alert, name string) (values []string) {
 	seen := make(map[string]bool)
 	for _, a := range alerts {
 		if v := a.Labels.Get(name); !seen[v] {
@@ -209,8 +211,8 @@ func distinctValues(alerts []*Alert, name string) (values []string) {
 	return values
 }
 
-func sortedByLabels(alerts []*Alert, names []string) []*Alert {
-	return slices.SortedFunc(slices.Values(alerts), func(a, b *Alert) (order int) {
+func sortedByLabels(alerts []*alert.Alert, names []string) []*alert.Alert {
+	return slices.SortedFunc(slices.Values(alerts), func(a, b *alert.Alert) (order int) {
 		for _, name := range names {
 			order = cmp.Or(order, cmp.Compare(a.Labels.Get(name), b.Labels.Get(name)))
 		}

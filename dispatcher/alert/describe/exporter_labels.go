@@ -1,4 +1,4 @@
-package alert
+package describe
 
 import (
 	"cmp"
@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+
+	"tocsin/dispatcher/alert"
 )
 
 // In Kubernetes, Prometheus labels each series with the pod that it scraped, unless the series has
@@ -16,7 +18,7 @@ import (
 
 // describesExporter reports whether the named label of a identifies an exporter, and not the thing
 // that it monitors.
-func describesExporter(a *Alert, name string) bool {
+func describesExporter(a *alert.Alert, name string) bool {
 	if !isScrapedPod(a) {
 		return false
 	}
@@ -37,7 +39,7 @@ func describesExporter(a *Alert, name string) bool {
 }
 
 // isScrapedPod reports whether the pod label seems to name the target of the alert's job.
-func isScrapedPod(a *Alert) bool {
+func isScrapedPod(a *alert.Alert) bool {
 	job := a.Labels.Get("job")
 	// Only series about a pod have its UID.
 	if job == "" || a.Labels.Get("uid") != "" {
@@ -51,7 +53,7 @@ func isScrapedPod(a *Alert) bool {
 var containerID = regexp.MustCompile(`^([\w-]+)\.[\w-]+?(-[bcdfghj-np-tv-xz24-9]{5})?\.[\w-]+$`)
 
 // HasProcessID reports whether a comes from OpenTelemetry: its job is a service, and its instance no host.
-func HasProcessID(a *Alert) bool {
+func HasProcessID(a *alert.Alert) bool {
 	id, job := ownValue(a, "instance"), ownValue(a, "job")
 	if !strings.Contains(id, ".") || strings.Contains(id, ":") {
 		return job != "" && uuid.Validate(id) == nil
@@ -61,19 +63,19 @@ func HasProcessID(a *Alert) bool {
 }
 
 // hasCollectorPod reports whether the pod label of a seems to name an OpenTelemetry collector.
-func hasCollectorPod(a *Alert) bool {
+func hasCollectorPod(a *alert.Alert) bool {
 	pod := a.Labels.Get("pod")
 	return pod != "" && !strings.Contains(pod, path.Base(ownValue(a, "job"))) && HasProcessID(a)
 }
 
-func ownValue(a *Alert, name string) string {
+func ownValue(a *alert.Alert, name string) string {
 	return cmp.Or(a.Labels.Get("exported_"+name), a.Labels.Get(name))
 }
 
 // subjectValues is like labelValues, but returns nil if the label describes the exporter in all alerts.
-func subjectValues(alerts []*Alert, name string) []string {
+func subjectValues(alerts []*alert.Alert, name string) []string {
 	// Most names that callers try are absent, and one search of the text shows that for both spellings.
-	if len(alerts) == 0 || !strings.Contains(alerts[0].Labels.text, name) {
+	if len(alerts) == 0 || !alerts[0].Labels.Mentions(name) {
 		return nil
 	}
 	// Prometheus renames a series' own label if the target has the same.
@@ -93,7 +95,7 @@ func subjectValues(alerts []*Alert, name string) []string {
 
 // isTechnicalLabel reports whether the named label of a says how its series was collected. Such a label
 // is shown only as the Place, or to tell alerts apart.
-func isTechnicalLabel(a *Alert, name string) bool {
+func isTechnicalLabel(a *alert.Alert, name string) bool {
 	has := func(name string) bool { return a.Labels.Get(name) != "" }
 	switch name {
 	case "container", "endpoint", "instance", "job", "metrics_path", "namespace", "pod", "service", "uid":
