@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	amcommon "github.com/prometheus/alertmanager/config/common"
 	"github.com/prometheus/alertmanager/matcher/compat"
@@ -225,4 +226,41 @@ func isHTTPURL(u *url.URL) bool {
 func (r *extensionsReader) client(n *yaml.Node) *commoncfg.HTTPClientConfig {
 	defaults := commoncfg.DefaultHTTPClientConfig
 	return cmp.Or(valueOf[*commoncfg.HTTPClientConfig](r.optional(n, "http_config")), &defaults)
+}
+
+// filled is like the optional method, but reports a key that has no value. An unset variable in a
+// generated file would otherwise widen a grant to every group or team.
+func (r *extensionsReader) filled(n *yaml.Node, key string) *yaml.Node {
+	k, v := pair(n, key)
+	if v != nil && !r.w.discarded[v] && isEmptyNode(v) {
+		r.w.report(k, "%s is empty; fill it in or remove it", key)
+		return nil
+	}
+	return r.optional(n, key)
+}
+
+func isEmptyNode(n *yaml.Node) bool {
+	return isNull(n) || n.Value == "" && len(n.Content) == 0
+}
+
+// text returns the string at n, or "" if n is nil.
+func (r *extensionsReader) text(n *yaml.Node) string {
+	if n == nil {
+		return ""
+	}
+	isEmpty := isNull(n) || n.Value == ""
+	if isEmpty || len(n.Value) > maxAccessText || strings.ContainsFunc(n.Value, unicode.IsControl) {
+		r.w.report(n, "write a value of 1 to %d bytes on one line", maxAccessText)
+	}
+	return n.Value
+}
+
+// texts returns the list of strings under key, which must not be empty if it is present.
+func (r *extensionsReader) texts(n *yaml.Node, key string, limit int) []string {
+	r.filled(n, key)
+	var all []string
+	for _, e := range r.items(n, key, limit) {
+		all = append(all, r.text(e))
+	}
+	return all
 }
