@@ -290,3 +290,11 @@ func (m *Mux) sleep(d time.Duration) bool {
 		return false
 	}
 }
+
+// setTimeout sets c's deadline to d from now, or clears it if d is 0.
+func setTimeout(c net.Conn, d time.Duration) error {
+	if d == 0 {
+		return c.SetDeadline(time.Time{})
+	}
+	return c.SetDeadline(time.Now().Add(d))
+}
