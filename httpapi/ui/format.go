@@ -110,40 +110,6 @@ func markCode(text string) template.HTML {
 	return template.HTML(b.String())
 }
 
-// urlPattern finds URLs in text, with any punctuation that follows them.
-var urlPattern = regexp.MustCompile("(?i)https?://[^\\s<>\"`]+")
-
-// trimURL removes the surrounding text's punctuation from a match of urlPattern. before precedes the match.
-func trimURL(before, match string) string {
-	if strings.HasSuffix(before, "<") {
-		match, _, _ = strings.Cut(match, "|") // Slack's <URL|label>
-	}
-	end := len(strings.TrimRight(match, ".,;:!?)'*"))
-	// Parentheses that the URL has opened belong to it, as in Kibana's links.
-	for range strings.Count(match[:end], "(") - strings.Count(match[:end], ")") {
-		i := strings.IndexByte(match[end:], ')')
-		if i < 0 {
-			break
-		}
-		end += i + 1
-	}
-	return match[:end]
-}
-
-// linkify escapes text, and turns its URLs into links.
-func linkify(text string) template.HTML {
-	var b strings.Builder
-	text, copied := stripControls(text), 0
-	for _, loc := range urlPattern.FindAllStringIndex(text, -1) {
-		address := trimURL(text[:loc[0]], text[loc[0]:loc[1]])
-		if target := template.HTMLEscapeString(safeURL(address)); target != "" {
-			fmt.Fprintf(&b, `%s<a href="%s" rel="noreferrer">%[2]s</a>`, template.HTMLEscapeString(text[copied:loc[0]]), target)
-			copied = loc[0] + len(address)
-		}
-	}
-	return template.HTML(b.String() + template.HTMLEscapeString(text[copied:]))
-}
-
 // groupTitle returns a title for a group from the labels in its ledger key.
 func groupTitle(ledgerKey string) string {
 	labelSet := route.ParseKeyLabels(ledgerKey)
