@@ -79,7 +79,6 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *f
 	result.Doubted = plan.Doubted
 	result.Settings = plan.Settings
 	result.Tokens = plan.Tokens
-	result.StoredAnonymousRole = backup.StoredAnonymousRole(backupState.View())
 	result.Overrides, result.Changes = plan.Overrides, len(plan.Commands)
 	if plan.Config != nil {
 		result.Changes++

@@ -37,8 +37,9 @@ const (
 	// missingTemplates is a pattern that matches no file, or a file that is gone, while
 	// a template is undefined.
 	missingTemplates
-	// ambiguousLimit is a limit in tocsin.yml that is ignored, because its number can be read in two ways.
-	ambiguousLimit
+	// ignoredSetting is a setting in tocsin.yml without effect: a limit whose number can be read in two ways,
+	// or a removed key.
+	ignoredSetting
 	// brokenDestination is a template for a destination or a key.
 	brokenDestination
 	// unusableSetting is any other setting that cannot work, such as an invalid certificate.

@@ -104,7 +104,9 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i].Value
 		if isRemovedKey(t, key) {
-			continue // its value has no type that would identify the secrets
+			// Its value has no type that would identify the secrets.
+			c.Content = append(c.Content, n.Content[i], textNode(n.Content[i+1], secretMark))
+			continue
 		}
 		_, integration := integrationKey(key)
 		inner := maskPosition{path: pos.extend(".", key), key: key, sentToService: pos.sentToService || integration || key == "http_config"}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"tocsin/dispatcher/config"
-	"tocsin/fsm/model"
 )
 
 func TestAccessDefaults(t *testing.T) {
@@ -95,17 +94,6 @@ func TestGrantsWithoutAnonymousRole(t *testing.T) {
 }
 
 // An interrupted parse must not pass for a file without restrictions.
-// The configuration in a backup of an earlier build must still load.
-func TestRemovedLoopbackKeyIsIgnored(t *testing.T) {
-	v := &model.ConfigVersion{YAML: []byte("route: {receiver: r}\nreceivers: [{name: r}]"), Tocsin: []byte("access: {loopback: false, anonymous: viewer}")}
-	if a, err := config.ParseAccess(t.Context(), v.Tocsin, "/"); err != nil || a.Anonymous != "viewer" {
-		t.Errorf("ParseAccess = %+v, %v; want the anonymous role viewer", a, err)
-	}
-	if c, err := config.Load(v, config.Options{}); err != nil || c.Extensions.Access.Anonymous != "viewer" {
-		t.Errorf("Load returned %v, want the anonymous role viewer", err)
-	}
-}
-
 func TestParseAccessIsInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

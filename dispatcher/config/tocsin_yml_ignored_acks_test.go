@@ -1,10 +1,8 @@
 package config_test
 
 import (
-	"strings"
 	"testing"
 
-	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
@@ -25,18 +23,4 @@ func TestEscalationThatIgnoresExternalAcksWarns(t *testing.T) {
 	wantWarnings(t, withPagers("oncall: {"+escalate+"}"), `tocsin.yml:3:12: "oncall" escalates even if somebody acknowledges in PagerDuty`)
 	wantWarnings(t, withPagers("db/r: {"+escalate+"}"), `tocsin.yml:3:10: "db/r" escalates even if somebody acknowledges in Opsgenie`)
 	wantWarnings(t, withPagers("oncall: {fallback: {after: 5m, to: leads}}"))
-}
-
-// The configuration in a backup of an earlier build must still load.
-func TestRemovedAcksFromKeyIsIgnored(t *testing.T) {
-	v := withPagers(`oncall: {escalate: [{after: 15m, to: leads}],
-    acks_from: {pagerduty: {api_key_file: missing, http_config: {tls_config: {cert: c, key: hunter2}}}}}`)
-	c, err := config.Load(v, config.Options{})
-	if err != nil || len(c.Extensions.Receivers["oncall"].Escalate) != 1 {
-		t.Fatalf("Load returned %v, want one escalation level", err)
-	}
-	wantWarnings(t, v, `tocsin.yml:3:12: "oncall" escalates even if somebody acknowledges in PagerDuty`)
-	if d, err := config.Compare(nil, v); err != nil || strings.Contains(d.Text, "hunter2") {
-		t.Errorf("Compare = %+v, %v; want a diff without the secret of the ignored block", d, err)
-	}
 }

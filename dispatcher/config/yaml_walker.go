@@ -39,6 +39,8 @@ type walker struct {
 	// templates are the values that contain a template. placeholders are the values that refer to
 	// an environment variable. masked are the secrets whose value is secretMark.
 	templates, placeholders, masked []position
+	// removedKeys are the keys for which isRemovedKey holds.
+	removedKeys []*yaml.Node
 	// forbiddenReason, if set, is called for each known key. It returns the reason why the key at p
 	// is forbidden, or "" if it is allowed.
 	forbiddenReason func(parent, p position) string
@@ -194,8 +196,9 @@ func templatedBelow(p position, key string, typ reflect.Type) bool {
 	}
 }
 
-// isRemovedKey reports whether a key no longer has an effect. Such a key is ignored, because the
-// configuration in the backups of earlier builds must still load.
+// isRemovedKey reports whether a key of tocsin.yml is one that a stored version may have, although it
+// has no effect. Such a key is a defect. As an unknown key, it would keep the version from loading,
+// and an upgraded cluster would notify no one.
 func isRemovedKey(parent reflect.Type, key string) bool {
 	switch parent {
 	case reflect.TypeFor[Access]():
@@ -212,6 +215,7 @@ func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
 		return
 	}
 	if isRemovedKey(deref(typ), key.Value) {
+		w.removedKeys = append(w.removedKeys, key)
 		w.discard(key)
 		return
 	}

@@ -16,7 +16,7 @@ type Key struct {
 	// Passphrase both encrypts and decrypts.
 	Passphrase string
 	// MarkedPassphrase only decrypts. It is Passphrase as its file holds it, with a byte order mark, because
-	// earlier builds encrypted with those bytes.
+	// a backup of an earlier release may be encrypted with those bytes.
 	MarkedPassphrase string
 	// Recipients holds age public keys (age1…) to encrypt for.
 	Recipients []string

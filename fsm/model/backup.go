@@ -61,13 +61,10 @@ type RestoreResult struct {
 	// ConfigWarnings lists the parts of the restored configuration that cannot work.
 	ConfigWarnings []string `json:"config_warnings,omitempty"`
 	// AccessChange describes how the access block changes, if it does.
-	AccessChange string `json:"access_change,omitempty"`
-	// StoredAnonymousRole is the role of anonymous requests that an earlier build stored outside the
-	// configuration. It is not restored.
-	StoredAnonymousRole string `json:"stored_anonymous_role,omitempty"`
-	SilencesCreated     int    `json:"silences_created"`
-	SilencesChanged     int    `json:"silences_changed"`
-	SilencesExpired     int    `json:"silences_expired"`
+	AccessChange    string `json:"access_change,omitempty"`
+	SilencesCreated int    `json:"silences_created"`
+	SilencesChanged int    `json:"silences_changed"`
+	SilencesExpired int    `json:"silences_expired"`
 	// EndedSilences holds the IDs of the expired silences, and of those that had ended in the backup.
 	EndedSilences []string `json:"ended_silences,omitempty"`
 	// Overrides is the number of overrides that were recreated.

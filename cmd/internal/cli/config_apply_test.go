@@ -16,7 +16,7 @@ func TestConfigApply(t *testing.T) {
 	dir := writeFiles(t, "a.yml", goodConfig, "team.tmpl", `{{ define "x" }}y{{ end }}`)
 	file := filepath.Join(dir, "a.yml")
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":4,"hash":"0123456789ab","active":true}`}})
-	got := n.run("config", "apply", file, "-a", "ada", "-c", "why", "--if-rev", "3")
+	got := n.run("config", "apply", file, "-a", "ada", "-c", "why", "--if-version", "3")
 	if got.code != 0 || got.out != "version 4 is active\n" {
 		t.Fatalf("got %+v, want version 4 to be active", got)
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -9,7 +8,6 @@ import (
 	"tocsin/cmd/internal/install"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm"
-	"tocsin/fsm/backup"
 )
 
 // installedExtensions is the path of tocsin.yml on a machine that `tocsin install` has set up.
@@ -18,9 +16,9 @@ var installedExtensions = filepath.Join(install.ConfigDir, config.ExtensionsFile
 // checkBootstrapAccess returns the role of anonymous requests in a cluster that is bootstrapped from
 // the backup in saved.
 //
-// Such a cluster has no active version to compare the backup with. Two things may still show that
-// its API was closed: the tocsin.yml at ownFile, and a policy that an earlier build stored in the
-// backup. Neither has any effect after the restore, so opening the API needs changeAccess.
+// Such a cluster has no active version to compare the backup with, but the tocsin.yml at ownFile may
+// show that its API was closed. That file has no effect after the restore, so opening the API needs
+// changeAccess.
 func checkBootstrapAccess(ctx context.Context, saved *fsm.View, ownFile string, changeAccess bool) (string, error) {
 	var block *config.Access
 	if v := saved.Config(); v != nil {
@@ -34,9 +32,6 @@ func checkBootstrapAccess(ctx context.Context, saved *fsm.View, ownFile string, 
 		return role, nil
 	}
 	const hint = "Hint: pass --change-access. Keep port 9093 blocked until you have started the node and applied a tocsin.yml that sets access.anonymous"
-	if stored := backup.StoredAnonymousRole(saved); cmp.Or(stored, role) != role && (block == nil || block.Anonymous == "") {
-		return "", fmt.Errorf("the restore would open the API: the backup has the anonymous role %s in a stored policy, which is no longer supported\n%s", stored, hint)
-	}
 	if text, err := config.ReadFile(ownFile); err == nil { // most clients have no such file
 		if own, err := config.ParseAccess(ctx, text, "/"); err != nil || own.IsClosed() && own.AnonymousRole() != role && role != "none" {
 			return "", fmt.Errorf("the restore may open the API: unlike %s, the backup gives anonymous requests the role %s\n%s", ownFile, role, hint)

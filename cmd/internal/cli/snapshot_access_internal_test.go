@@ -14,26 +14,20 @@ import (
 func TestBootstrapDoesNotOpenTheAPI(t *testing.T) {
 	const closed, open = "access: {anonymous: viewer}", "access: {anonymous: operator}"
 	for _, c := range []struct {
-		name, saved, policy, own string
+		name, saved, own string
 		// role is the resulting anonymous role. refusal is part of the error without the flag.
 		role, refusal string
 	}{
 		{name: "never closed", own: "time_zone: UTC", role: "operator"},
-		{name: "closed backup", saved: closed, policy: "none", own: open, role: "viewer"},
+		{name: "closed backup", saved: closed, own: open, role: "viewer"},
 		{name: "closed since the backup", own: closed, role: "operator", refusal: "tocsin.yml, the backup gives anonymous requests the role operator"},
 		{name: "closed further since the backup", saved: closed, own: "access: {anonymous: none}", role: "viewer", refusal: "the role viewer"},
 		{name: "same role", saved: closed, own: closed, role: "viewer"},
-		{name: "stored policy", policy: "ingest", role: "operator", refusal: "the anonymous role ingest"},
-		{name: "open stored policy", policy: "operator", role: "operator"},
-		{name: "overruled stored policy", saved: open, policy: "none", role: "operator"},
 	} {
 		log := fsmtest.NewLog(t)
 		log.Bootstrap("c1")
 		v := (&model.ConfigVersion{YAML: []byte("route: {}"), Tocsin: []byte(c.saved)}).Texts()
 		log.MustApply(command.PutConfig{Token: model.Token{1}, Version: *v})
-		if c.policy != "" {
-			log.MustApply(command.PutRecord{Record: model.RecordPolicy, Name: model.AccessPolicyRecord, Body: []byte(`{"anonymous":"` + c.policy + `"}`)})
-		}
 		own := filepath.Join(t.TempDir(), "tocsin.yml")
 		if err := os.WriteFile(own, []byte(c.own), 0o600); err != nil {
 			t.Fatal(err)

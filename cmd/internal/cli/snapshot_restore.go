@@ -187,9 +187,6 @@ func (con *console) printRestoreWarnings(result *apitypes.Restored) {
 	for _, w := range result.ConfigWarnings {
 		fmt.Fprintf(con.stderr, "Warning: %s\n", w)
 	}
-	if role := result.StoredAnonymousRole; role != "" {
-		fmt.Fprintf(con.stderr, "Warning: the backup has the anonymous role %s in a stored policy, which is no longer supported. Set access.anonymous in tocsin.yml instead.\n", role)
-	}
 }
 
 func formatRestoreResult(d *apitypes.Restored) string {

@@ -148,7 +148,7 @@ func TestRestoreListsConfigurationProblems(t *testing.T) {
 func TestRestoreOfAnotherAccessBlock(t *testing.T) {
 	t.Setenv("SUDO_USER", "ann")
 	n := newFakeNode(t, map[string]response{
-		"POST /api/tocsin/v1/snapshot/restore": {body: `{"dry_run":true,"access_change":"it opens","stored_anonymous_role":"none","changes":1}`},
+		"POST /api/tocsin/v1/snapshot/restore": {body: `{"dry_run":true,"access_change":"it opens","changes":1}`},
 	})
 	file := filepath.Join(writeFiles(t, "b", string(newBackup(t))), "b")
 	got := run("yes\n", "snapshot", "restore", file, "--address", n.URL)
@@ -156,19 +156,7 @@ func TestRestoreOfAnotherAccessBlock(t *testing.T) {
 		t.Errorf("got %+v after %d requests, want a preview and a refusal", got, len(n.requests))
 	}
 	got = run("yes\n", "snapshot", "restore", file, "--address", n.URL, "--change-access")
-	if last := n.requests[len(n.requests)-1].line; got.code != 0 || !strings.HasSuffix(last, "/restore?author=ann&change_access=true") || !strings.Contains(got.err, "anonymous role none") {
-		t.Errorf("got %+v after %s, want a restore with change_access, and a warning about the stored policy", got, last)
-	}
-}
-
-func TestBootstrapFromBackupWithStoredPolicy(t *testing.T) {
-	policy := command.PutRecord{Record: model.RecordPolicy, Name: model.AccessPolicyRecord, Body: []byte(`{"anonymous":"none"}`)}
-	dir := writeFiles(t, "b", string(newBackup(t, policy)))
-	args := []string{"snapshot", "restore", dir + "/b", "--storage.path", dir + "/data"}
-	if got := run("", args...); got.code != 1 || !strings.Contains(got.err, "would open the API") {
-		t.Errorf("got %+v, want a refusal", got)
-	}
-	if got := run("", append(args, "--change-access")...); got.code != 0 || !strings.Contains(got.out, "configuration: operator") {
-		t.Errorf("with the flag: got %+v, want success and the anonymous role", got)
+	if last := n.requests[len(n.requests)-1].line; got.code != 0 || !strings.HasSuffix(last, "/restore?author=ann&change_access=true") {
+		t.Errorf("got %+v after %s, want a restore with change_access", got, last)
 	}
 }

@@ -12,8 +12,6 @@
 //	node.txt          what local.db, alerts.wal and node.json contain
 //	declarations.txt  the fields and constants that are stored or sent to other nodes
 //
-// Beside these directories, development-*.tar.gz are backups from before the first release.
-//
 // The files never change. The one exception is the new name of a renamed Go identifier in the last
 // three. To add the directory of a new release, run:
 //

@@ -159,19 +159,6 @@ func checkBackup(t *testing.T, dir string) {
 	}
 }
 
-// Backups of development builds must still restore. The first has records and fields that no release
-// writes, such as a CA and the settings of an autopilot.
-func TestDevelopmentBackups(t *testing.T) {
-	explainFailure(t)
-	for _, name := range []string{"development-1.tar.gz", "development-2.tar.gz", "development-3.tar.gz", "development-4.tar.gz"} {
-		m, _ := checkRestore(t, readFile(t, releasesDir, name))
-		v := m.View()
-		if rev, silences, tokens := v.Config().Rev, v.SilenceCount(), v.RecordCount(model.RecordAPIToken); rev != 2 || silences != 1 || tokens != 1 {
-			t.Errorf("%s has configuration %d, %d silences and %d API tokens, want 2, 1 and 1", name, rev, silences, tokens)
-		}
-	}
-}
-
 // checkRestore checks that a new cluster and a running one can restore the archive. It returns the
 // archive's state and manifest.
 func checkRestore(t *testing.T, archive []byte) (*fsm.Machine, backup.Manifest) {
