@@ -5,12 +5,12 @@ import (
 	"context"
 	"log/slog"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
+	"tocsin/cluster/logthrottle"
 	"tocsin/fsm/model"
 )
 
@@ -19,7 +19,7 @@ import (
 // level. Anyone can send unreadable messages, so those are throttled per sender.
 type logWriter struct {
 	logger   *slog.Logger
-	throttle throttle
+	throttle logthrottle.Throttle
 
 	mu           sync.Mutex           // guards firstFailure
 	firstFailure map[string]time.Time // when each sender's gossip first failed to decrypt
@@ -42,7 +42,7 @@ var tcpOnlyPattern = regexp.MustCompile(`Was able to connect to (\S+) over TCP b
 
 var senderPattern = regexp.MustCompile(`from=(\S+?)(:\d+)?$`)
 
-// maxSenders limits the senders that are tracked for logging.
+// maxSenders limits the senders in firstFailure.
 const maxSenders = 256
 
 // Write logs one line.
@@ -66,7 +66,7 @@ func (w *logWriter) Write(b []byte) (int, error) {
 		return len(b), nil
 	}
 	if m := tcpOnlyPattern.FindStringSubmatch(text); m != nil {
-		if w.throttle.allow(m[1]) {
+		if w.throttle.Allow(m[1]) {
 			w.logger.Info("Node does not respond over UDP; gossip falls back to TCP", "node", model.NodeID(m[1]))
 		}
 		return len(b), nil
@@ -81,7 +81,7 @@ func (w *logWriter) logUnreadable(text string) {
 		from = m[1]
 	}
 	otherKey := containsAny(text, undecryptablePatterns)
-	if otherKey && !w.isPersistent(from) || !w.throttle.allow(from) {
+	if otherKey && !w.isPersistent(from) || !w.throttle.Allow(from) {
 		w.logger.Debug("Ignoring unreadable gossip", "address", from)
 		return
 	}
@@ -109,31 +109,6 @@ func (w *logWriter) isPersistent(from string) bool {
 	return false
 }
 
-// throttle allows one log message per minute for each key. The zero value is ready to use.
-type throttle struct {
-	mu   sync.Mutex // guards keys
-	keys map[string]*rate.Sometimes
-}
-
-// allow reports whether a message about key may be logged now.
-func (t *throttle) allow(key string) (ok bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.keys[key] == nil {
-		if t.keys == nil || len(t.keys) >= maxSenders {
-			t.keys = make(map[string]*rate.Sometimes)
-		}
-		t.keys[key] = &rate.Sometimes{Interval: time.Minute}
-	}
-	t.keys[key].Do(func() { ok = true })
-	return ok
-}
-
 func containsAny(text string, patterns []string) bool {
-	for _, s := range patterns {
-		if strings.Contains(text, s) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(patterns, func(s string) bool { return strings.Contains(text, s) })
 }

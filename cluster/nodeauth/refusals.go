@@ -3,8 +3,9 @@ package nodeauth
 import (
 	"log/slog"
 	"net"
-	"sync"
-	"time"
+	"sync/atomic"
+
+	"tocsin/cluster/logthrottle"
 )
 
 // Refusals counts refused peers and logs each kind of refusal at most once a minute per host. It is
@@ -12,22 +13,16 @@ import (
 type Refusals struct {
 	Logger *slog.Logger
 
-	mu         sync.Mutex // guards the fields below
-	lastLogged map[string]time.Time
-	count      uint64
+	throttle logthrottle.Throttle
+	count    atomic.Uint64
 }
-
-// Limits for the log messages of Refusals.
-const (
-	refusalLogInterval = time.Minute
-	maxRefusalKeys     = 1024
-)
 
 // Log counts a refusal and logs msg with the address, the reason and its hint. It logs the same
 // message for the same host at most once a minute. args are additional slog attributes.
 func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
+	r.count.Add(1)
 	host := hostOf(from)
-	if !r.allow(msg + host) {
+	if !r.throttle.Allow(msg + host) {
 		return
 	}
 	args = append(args, "address", host, "reason", reason)
@@ -38,36 +33,7 @@ func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
 }
 
 // Count returns the number of refusals, including those that were not logged.
-func (r *Refusals) Count() uint64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.count
-}
-
-func (r *Refusals) allow(key string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.count++
-	now := time.Now()
-	if at, ok := r.lastLogged[key]; ok && now.Sub(at) < refusalLogInterval {
-		return false
-	}
-	if r.lastLogged == nil {
-		r.lastLogged = make(map[string]time.Time)
-	}
-	if len(r.lastLogged) >= maxRefusalKeys {
-		for k, at := range r.lastLogged {
-			if now.Sub(at) >= refusalLogInterval {
-				delete(r.lastLogged, k)
-			}
-		}
-	}
-	if len(r.lastLogged) >= maxRefusalKeys {
-		return false
-	}
-	r.lastLogged[key] = now
-	return true
-}
+func (r *Refusals) Count() uint64 { return r.count.Load() }
 
 func hostOf(a net.Addr) string {
 	if a == nil {

@@ -1,0 +1,2 @@
+// Package logthrottle limits a repeated log message to one line a minute.
+package logthrottle
