@@ -37,6 +37,8 @@ var (
 	exampleHook    = regexp.MustCompile(`https://hooks\.example\.com/\w+`)
 	exampleWait    = regexp.MustCompile(`(group_wait|group_interval): \w+`)
 	examplePeers   = regexp.MustCompile(`--peers (\S+)`)
+	topicHeading   = regexp.MustCompile(`(?m)^(#+) (.+)$`)
+	notInAnchor    = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
 func newDeployment(t *testing.T) *deployment {
@@ -45,16 +47,44 @@ func newDeployment(t *testing.T) *deployment {
 	return &deployment{t, t.TempDir(), map[string]string{}, map[string]*testkit.Sink{}, map[string]*testkit.Node{}, map[string]*testkit.Cluster{}}
 }
 
-// followTopic runs the examples of a help topic in order. changes holds pairs of old and new text
-// to replace first.
-func followTopic(t *testing.T, topic string, changes ...string) *deployment {
+// topicText returns the text of "topic", or for "topic#anchor" that of one section with its
+// subsections.
+func topicText(t *testing.T, target string) string {
 	t.Helper()
-	d := newDeployment(t)
-	helpTopic, err := docs.Find(topic)
+	name, anchor, _ := strings.Cut(target, "#")
+	topic, err := docs.Find(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range example.FindAllStringSubmatch(strings.NewReplacer(changes...).Replace(helpTopic.Text), -1) {
+	if anchor == "" {
+		return topic.Text
+	}
+	start, level := 0, 0
+	for _, m := range topicHeading.FindAllStringSubmatchIndex(topic.Text, -1) {
+		depth, title := m[3]-m[2], strings.ToLower(topic.Text[m[4]:m[5]])
+		if depth <= level {
+			return topic.Text[start:m[0]]
+		}
+		if level == 0 && strings.ReplaceAll(notInAnchor.ReplaceAllString(title, ""), " ", "-") == anchor {
+			start, level = m[0], depth
+		}
+	}
+	if level == 0 {
+		t.Fatalf("the topic %s has no heading with the anchor %q", name, anchor)
+	}
+	return topic.Text[start:]
+}
+
+// followTopic runs the examples of "topic" or "topic#anchor" in order. changes holds pairs of old
+// and new text to replace first.
+func followTopic(t *testing.T, topic string, changes ...string) *deployment {
+	t.Helper()
+	d := newDeployment(t)
+	examples := example.FindAllStringSubmatch(strings.NewReplacer(changes...).Replace(topicText(t, topic)), -1)
+	if len(examples) == 0 {
+		t.Fatalf("%s has no examples", topic)
+	}
+	for _, m := range examples {
 		file, where, text := m[1], m[2], strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
 		for place := range strings.SplitSeq(where, " and ") {
 			if file != "" {
