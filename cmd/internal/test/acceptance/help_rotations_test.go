@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
-	"tocsin/cmd/tocsin/docs"
 )
 
 const (
@@ -32,15 +31,6 @@ func followRotations(t *testing.T) (d *deployment, start time.Time) {
       - {name: cem, webhook_configs: [{url: "https://hooks.example.com/cem"}]}
 `
 	return followTopic(t, "rotations", pushes, webhooks, exampleStart, start.Format(startLayout)), start
-}
-
-func topicText(t *testing.T, name string) string {
-	t.Helper()
-	topic, err := docs.Find(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return topic.Text
 }
 
 // rotationFiles returns the topic's configuration files by name, with short group timers.
