@@ -173,6 +173,6 @@ func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
 		g.logOtherClusterNodes(ourCluster, []sighting{contact})
 	default:
 		g.opts.Logger.Error("Peer encrypts its gossip with an unknown key", "address", address, "our_cluster", ourCluster,
-			"next", "see `tocsin help cannot-join`")
+			"next", "see `tocsin help security-nodes`")
 	}
 }

@@ -3,7 +3,7 @@ package model
 import "fmt"
 
 // A shadow is a single node that runs beside an Alertmanager. It decides and records notifications,
-// but sends none. See `tocsin help shadow`.
+// but sends none. See `tocsin help migrating`.
 const (
 	// ShadowRecord names the RecordPolicy record that marks the state of a shadow. The ledger in such a
 	// state lists notifications that were never sent, so a node that notifies must never use it.

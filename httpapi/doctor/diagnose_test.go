@@ -230,7 +230,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"low open-file limit":            {func(a, _, _ *doctor.Facts) { a.Machine.FilesLimit = 1024 }, doctor.CheckOpenFiles, "a", doctor.Warn, "1024 files", "LimitNOFILE"},
 		"open-file limit nearly reached": {func(a, _, _ *doctor.Facts) { a.Machine.OpenFiles = 60000 }, doctor.CheckOpenFiles, "a", doctor.Fail, "60000 of 65536", "LimitNOFILE"},
 		"certificate expires soon":       {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "--cluster.tls-config"},
-		"certificate expired":            {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help cannot-join"},
+		"certificate expired":            {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help security-nodes"},
 		"backup old":                     {func(a, _, _ *doctor.Facts) { a.LastBackup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -22,7 +22,7 @@ func checkCertificatesAndBackup(rep *report, n *Facts) {
 		remaining := n.CertificateExpiry.Sub(n.Time)
 		switch text := "the node's certificate expires at " + n.CertificateExpiry.UTC().Format("2006-01-02 15:04 MST"); {
 		case remaining <= 0:
-			rep.fail(CheckCertificate, name, text, "the other nodes reject the certificate; see this node's log and `tocsin help cannot-join`")
+			rep.fail(CheckCertificate, name, text, "the other nodes reject the certificate; see this node's log and `tocsin help security-nodes`")
 		case remaining < minCertificateValidity:
 			rep.warn(CheckCertificate, name, text, "replace the files that --cluster.tls-config names; no restart is needed")
 		default:

@@ -76,7 +76,7 @@ func checkPartner(rep *report, n *Facts) {
 	switch p, node := n.Partner, n.name(); {
 	case p == nil:
 	case p.Error != "":
-		rep.fail(CheckPartner, node, p.Name+" is unreachable: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help two-sites`")
+		rep.fail(CheckPartner, node, p.Name+" is unreachable: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help sites`")
 	case p.LastContact.IsZero():
 		rep.unknown(CheckPartner, node, p.Name+" has not responded yet", "try again in a few seconds")
 	case !p.Mutual:

@@ -70,7 +70,7 @@ func (u *UI) getCluster(c echo.Context) error {
 		b.Effect = noQuorum
 	}
 	if len(down) > 0 {
-		ifLost := "If a machine is permanently lost, replace it: tocsin help operate"
+		ifLost := "If a machine is permanently lost, replace it: tocsin help nodes"
 		if up <= voters/2 {
 			ifLost = "If a machine is permanently lost: tocsin help recover"
 		}

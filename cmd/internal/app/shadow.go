@@ -103,6 +103,6 @@ func (n *Node) startShadow(ctx context.Context) error {
 func refuseJoin(context.Context, model.JoinRequest) (model.JoinResult, error) {
 	return model.JoinResult{}, &model.Error{
 		Kind: model.ErrInvalid, Message: "this node is a shadow, and joins no cluster",
-		Hint: "start it without --shadow and with an empty --storage.path; see `tocsin help shadow`",
+		Hint: "start it without --shadow and with an empty --storage.path; see `tocsin help migrating`",
 	}
 }

@@ -31,7 +31,7 @@ func newConfigTestCmd(r *remote) *cobra.Command {
 		Long: "Check that the alerts in each TESTS file notify the expected receivers, and that their\n" +
 			"messages render. No node is contacted. A DIRECTORY from `tocsin config export` is loaded\n" +
 			"with the teams' files, and a FILE only with its tocsin.yml. With --team, FILE is the team's\n" +
-			"file, and is tested as part of the main file. For the format, see `tocsin help config-tests`.\n\n" +
+			"file, and is tested as part of the main file. For the format, see `tocsin help config`.\n\n" +
 			"The exit code is 1 if a test fails or a file is invalid.",
 		Example: "  tocsin config test . routes.test.yml --show-messages\n  tocsin config test --team db db.yml db.test.yml",
 		Args:    argsBetween(2, -1, "a directory or a configuration file, and at least one file of tests"),

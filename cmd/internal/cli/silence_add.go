@@ -30,7 +30,7 @@ func newSilenceAddCmd(r *remote) *cobra.Command {
 		Short: "Add a silence and print its ID",
 		Long: "Silence the alerts that match all matchers. Use --dry-run to list those alerts first.\n" +
 			"A time without an offset is in this machine's time zone, or in --zone. A recurring\n" +
-			"silence stores the name of that zone; see `tocsin help maintenance`.\n\n" + matcherHelp,
+			"silence stores the name of that zone; see `tocsin help silences`.\n\n" + matcherHelp,
 		Args: argsBetween(1, -1, "at least one matcher"),
 		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &flags, args) },
 	}

@@ -1,5 +1,5 @@
 # Three Tocsin nodes on one machine. Put alertmanager.yml, and tocsin.yml if you have one, in
-# ./config. See `tocsin help compose-ansible`.
+# ./config. See `tocsin help install`.
 name: tocsin
 
 x-node: &node

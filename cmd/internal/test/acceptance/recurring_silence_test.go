@@ -47,7 +47,7 @@ func TestLeaderDiesAtEndOfWindow(t *testing.T) {
 	}
 }
 
-// TestHelpMaintenance runs the commands of `tocsin help maintenance` in order.
+// TestHelpMaintenance runs the commands of `tocsin help silences` in order.
 func TestHelpMaintenance(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "recurring silences")

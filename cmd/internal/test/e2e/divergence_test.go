@@ -18,7 +18,7 @@ import (
 
 // TestDivergence alters a silence in the state file of one node (I5). All nodes must report that
 // node as diverged, the shipped alerting rule must fire in a real Prometheus, and the steps in
-// `tocsin help divergence` must repair the node.
+// `tocsin help recover` must repair the node.
 func TestDivergence(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "comparing the states of nodes")

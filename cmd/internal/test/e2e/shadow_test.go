@@ -79,7 +79,7 @@ type shadowTrial struct {
 	raftAddresses []string
 }
 
-// TestShadow follows `tocsin help shadow`.
+// TestShadow follows `tocsin help migrating`.
 func TestShadow(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "shadow mode")

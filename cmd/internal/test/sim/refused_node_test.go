@@ -14,7 +14,7 @@ import (
 // TestRefusedNode checks I1 and I2 for a receiver that always refuses one node. That is harmless until
 // the receiver has an outage for the other nodes too, because only then does it matter which node
 // retries. Alerts fire during one outage, and their ends are due during another. Each notification must
-// arrive once, and soon after the outage (see `tocsin help rare-failures`).
+// arrive once, and soon after the outage (see `tocsin help failures`).
 func TestRefusedNode(t *testing.T) {
 	if !exact && *simRuns == 0 && *simSeed == 0 {
 		t.Skip("takes seconds of CPU time: make sim-scenarios, or pass -sim.runs")

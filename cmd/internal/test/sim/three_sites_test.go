@@ -35,7 +35,7 @@ func (sim *multiSite) wantOneNotification(limit time.Duration) {
 	sim.logf("notified %v after it was due", got[0].At.Sub(r.began)-groupWait)
 }
 
-// TestThreeSites checks the statements in `tocsin help three-sites`. Each site is lost in turn,
+// TestThreeSites checks the statements in `tocsin help sites`. Each site is lost in turn,
 // including the leader's.
 func TestThreeSites(t *testing.T) {
 	runMultiSite(t, 1, func(sim *multiSite) {
