@@ -8,33 +8,28 @@ import (
 
 // contents is the table of contents: the title of each section, and its topics in reading order.
 var contents = []struct{ title, names string }{
-	{"Everyday", "tutorial operate on-call silences why doctor"},
-	{"Migrate and deploy", "shadow migrating kubernetes compose-ansible two-sites three-sites forwarding federation"},
-	{"Notify and respond", "rotations escalation buttons phones templates heartbeats maintenance web-ui"},
-	{"Administer", "monitoring git config config-tests secrets teams access sso nodes security-nodes"},
-	{"Troubleshoot", "not-notified notified-twice reload-failed cannot-join recover divergence"},
-	{"Reference", "tocsin-yml flags limits api metrics failures rare-failures compatibility glossary changelog"},
-	{"For developers", "architecture invariants measured style"},
+	{"Start", "tutorial install kubernetes migrating"},
+	{"Operate", "operate config git access sso teams nodes security-nodes backup upgrade capacity monitoring sites forwarding"},
+	{"Respond", "on-call web-ui silences rotations buttons phones heartbeats templates"},
+	{"Troubleshoot", "doctor why reload-failed recover failures"},
+	{"Reference", "tocsin-yml compatibility flags limits metrics api measured glossary changelog"},
+	{"For developers", "architecture invariants style"},
 }
 
 // aliases maps other names that readers try to the names of topics.
 var aliases = map[string]string{
 	"tocsin.yml":       "tocsin-yml",
-	"alertmanager.yml": "operate",
-	"configuration":    "operate",
+	"alertmanager.yml": "config",
+	"configuration":    "config",
+	"secret":           "config",
 	"ui":               "web-ui",
 	"silence":          "silences",
 	"join":             "nodes",
-	"install":          "operate",
-	"deploy":           "operate",
-	"upgrade":          "operate",
-	"backup":           "operate",
-	"restore":          "operate",
-	"secret":           "secrets",
-	"capacity":         "operate",
+	"restore":          "backup",
 	"helm":             "kubernetes",
-	"compose":          "compose-ansible",
-	"ansible":          "compose-ansible",
+	"deploy":           "install",
+	"compose":          "install",
+	"ansible":          "install",
 }
 
 // Section is a part of the table of contents.

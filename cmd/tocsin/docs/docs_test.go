@@ -51,9 +51,14 @@ func TestTopics(t *testing.T) {
 }
 
 func TestFind(t *testing.T) {
-	for _, name := range []string{"OPERATE", "operate.md", "operate", "alertmanager.yml", "install", "deploy", "upgrade", "backup"} {
+	for _, name := range []string{"OPERATE", "operate.md", "operate"} {
 		if topic, err := Find(name); err != nil || topic.Name != "operate" {
 			t.Errorf("%s: %q, %v; want the topic operate", name, topic.Name, err)
+		}
+	}
+	for alias, want := range aliases {
+		if topic, err := Find(alias); err != nil || topic.Name != want {
+			t.Errorf("the alias %s: %q, %v; want the topic %s", alias, topic.Name, err, want)
 		}
 	}
 	for _, name := range []string{"", "nothing", "../doc", "docs.go", indexFile} {
