@@ -45,13 +45,17 @@ var (
 	notInAnchor = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
+// headingAnchor follows GitHub's rules, so that the same links work in the repository.
+func headingAnchor(heading string) string {
+	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
+}
+
 func renderHTML(source []byte) (template.HTML, error) {
 	doc, anchors := parse(source), map[string]int{}
 	for _, n := range descendants(doc) {
 		switch n := n.(type) {
 		case *ast.Heading:
-			// Anchors follow GitHub's rules, so that the same links work in the repository.
-			id := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(plainText(n, source)), ""), " ", "-")
+			id := headingAnchor(plainText(n, source))
 			anchors[id]++
 			if anchors[id] > 1 {
 				id = fmt.Sprintf("%s-%d", id, anchors[id]-1)
