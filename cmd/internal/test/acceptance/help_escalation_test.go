@@ -14,7 +14,7 @@ import (
 // followEscalation starts a cluster with the rules of the help topic, and an acknowledged alert DiskFull.
 func followEscalation(t *testing.T) *deployment {
 	t.Helper()
-	d := followTopic(t, "escalation")
+	d := followTopic(t, "rotations#escalate-fall-back-and-limit-a-storm")
 	d.write("node", "alertmanager.yml", `
 route: {receiver: oncall, group_by: [alertname], group_wait: 1s, group_interval: 1s}
 receivers:

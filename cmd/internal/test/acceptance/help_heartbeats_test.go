@@ -14,6 +14,8 @@ func TestHelpHeartbeats(t *testing.T) {
 	t.Parallel()
 	prometheus := testkit.NeedTool(t, "prometheus")
 	d := followTopic(t, "heartbeats", "every: 1m", "every: 2s")
+	d.install(strings.Fields(allNodes))
+	d.mustRun("node1", findInTopic(t, "heartbeats", `(?m)^    (tocsin heartbeat call .+)`))
 	d.awaitOutput("node3", "tocsin heartbeat list", "nightly-backup ok")
 	d.awaitNotification("snitch", "TocsinPing", "firing")
 	d.write("node", "rules.yml", "groups: [{name: all, rules: [{alert: Watchdog, expr: vector(1)}]}]")

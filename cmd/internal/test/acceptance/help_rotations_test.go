@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	startLayout  = "2006-01-02 15:04"
-	exampleStart = "2026-12-21 09:00, zone: Europe/Berlin"
+	rotationSetup = "rotations#set-up-a-rotation"
+	startLayout   = "2006-01-02 15:04"
+	exampleStart  = "2026-12-21 09:00, zone: Europe/Berlin"
 )
 
 // followRotations sets up the rotations of the help topic. ann's shift began at start, an hour ago.
@@ -30,14 +31,16 @@ func followRotations(t *testing.T) (d *deployment, start time.Time) {
       - {name: bob, webhook_configs: [{url: "https://hooks.example.com/bob"}]}
       - {name: cem, webhook_configs: [{url: "https://hooks.example.com/cem"}]}
 `
-	return followTopic(t, "rotations", pushes, webhooks, exampleStart, start.Format(startLayout)), start
+	d = followTopic(t, rotationSetup, pushes, webhooks, exampleStart, start.Format(startLayout))
+	d.install(strings.Fields(allNodes))
+	return d, start
 }
 
 // rotationFiles returns the topic's configuration files by name, with short group timers.
 func rotationFiles(t *testing.T) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	text := exampleWait.ReplaceAllString(topicText(t, "rotations"), "$1: 1s")
+	text := exampleWait.ReplaceAllString(topicText(t, rotationSetup), "$1: 1s")
 	for _, m := range example.FindAllStringSubmatch(text, -1) {
 		if m[1] != "" {
 			files[m[1]] = strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
@@ -120,7 +123,7 @@ func checkAlertOutlastsTimers(t *testing.T, n *testkit.Node) {
 	t.Helper()
 	var need time.Duration
 	for _, key := range []string{"group_wait", "after", "repeat_interval", "group_interval"} {
-		timer, err := time.ParseDuration(regexp.MustCompile(key + `: (\w+)`).FindStringSubmatch(topicText(t, "rotations"))[1])
+		timer, err := time.ParseDuration(regexp.MustCompile(key + `: (\w+)`).FindStringSubmatch(topicText(t, rotationSetup))[1])
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
-	"tocsin/cmd/tocsin/docs"
 )
 
 // TestLeaderDiesAtEndOfWindow kills the leader as a recurring silence's window ends. The firing
@@ -47,16 +46,13 @@ func TestLeaderDiesAtEndOfWindow(t *testing.T) {
 	}
 }
 
-// TestHelpMaintenance runs the commands of `tocsin help silences` in order.
+// TestHelpMaintenance runs the commands for maintenance windows of `tocsin help silences` in order.
 func TestHelpMaintenance(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "recurring silences")
-	topic, err := docs.Find("maintenance")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := topicText(t, "silences#schedule-maintenance-windows")
 	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
-	for _, line := range regexp.MustCompile(`(?m)^    (?:\$ )?tocsin ([^#\n]+)`).FindAllStringSubmatch(topic.Text, -1) {
+	for _, line := range regexp.MustCompile(`(?m)^    (?:\$ )?tocsin ([^#\n]+)`).FindAllStringSubmatch(text, -1) {
 		var args []string
 		for _, word := range regexp.MustCompile(`"[^"]*"|\S+`).FindAllString(line[1], -1) {
 			args = append(args, strings.Trim(word, `"`))
