@@ -9,9 +9,9 @@
 // capacity planning. Network traffic is read from the loopback interface, so nothing else should use it.
 // Two more tables compare commands with amtool, and the cost of a plan at two sizes.
 //
-// Standard output is the Markdown for cmd/tocsin/docs/measured.md. It has the range of a row's runs,
-// and the ratio that favors Tocsin least. Progress and verdicts go to standard error. The command
-// fails if:
+// Standard output is the Markdown for results.md, which cmd/tocsin/docs/measured.md summarizes. It
+// has the range of a row's runs, and the ratio that favors Tocsin least. Progress and verdicts go to
+// standard error. The command fails if:
 //   - a program doesn't notify all of the company's groups, as firing and as resolved;
 //   - Tocsin loses its leader during a reload, or sends a duplicate in a burst without a CPU limit;
 //   - a ratio of medians is more than 1.5 times the ratio that ratios.txt records for its

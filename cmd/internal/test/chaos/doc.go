@@ -18,6 +18,8 @@
 // The cluster's status is read only to choose the target of a fault, such as the leader. The nodes'
 // logs are read only to allow extra time for split votes.
 //
+// The file results.md records each scenario's figures, which cmd/tocsin/docs/measured.md summarizes.
+//
 // The suite runs in a network namespace with no route to the outside, and refuses to run anywhere
 // else. Its processes do not outlive the test.
 package chaos
