@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -123,50 +122,60 @@ func TestFlagsReference(t *testing.T) {
 	checkGenerated(t, "flags.md", body.String())
 }
 
-// ownAPIAsMarkdown lists the operations of openapi.yaml, in one section for each tag.
-func ownAPIAsMarkdown(t *testing.T) string {
+// servedRoutes returns the routes whose path matches pattern, as "`METHOD PATH` (ROLE)". Path
+// parameters are in OpenAPI's syntax.
+func servedRoutes(t *testing.T, pattern string) []string {
 	t.Helper()
+	var served []string
+	routes := readRepositoryFile(t, "httpapi/testdata/route_policies.txt")
+	for _, r := range regexp.MustCompile(`(?m)^(GET|POST|PUT|DELETE) +(`+pattern+`) +([a-z]+)`).FindAllStringSubmatch(routes, -1) {
+		path := regexp.MustCompile(`:(\w+)`).ReplaceAllString(r[2], "{$1}")
+		served = append(served, fmt.Sprintf("`%s %s` (%s)", r[1], path, r[3]))
+	}
+	if len(served) == 0 {
+		t.Fatalf("no served route matches %s", pattern)
+	}
+	return served
+}
+
+func TestOpenAPIReference(t *testing.T) {
 	var spec struct {
-		Tags  []struct{ Name, Description string }
 		Paths map[string]map[string]struct {
-			Tags    []string
-			Summary string
-			Role    string `yaml:"x-tocsin-role"`
+			Role string `yaml:"x-tocsin-role"`
 		}
 	}
 	if err := yaml.Unmarshal([]byte(readRepositoryFile(t, "httpapi/admin/openapi.yaml")), &spec); err != nil {
 		t.Fatal(err)
 	}
-	var body strings.Builder
-	for _, tag := range spec.Tags {
-		fmt.Fprintf(&body, "\n### %s\n\n", tag.Description)
-		for _, path := range slices.Sorted(maps.Keys(spec.Paths)) {
-			for _, method := range []string{"get", "post", "put", "delete"} {
-				if op := spec.Paths[path][method]; slices.Contains(op.Tags, tag.Name) {
-					body.WriteString(referenceEntry(strings.ToUpper(method)+" "+path, op.Role, op.Summary+"."))
-				}
-			}
+	var described []string
+	for path, operations := range spec.Paths {
+		for method, op := range operations {
+			described = append(described, fmt.Sprintf("`%s /api/tocsin/v1%s` (%s)", strings.ToUpper(method), path, op.Role))
 		}
 	}
-	return body.String()
+	checkDocumented(t, "openapi.yaml", described, servedRoutes(t, `/api/tocsin/\S+`))
 }
 
+// TestAPIReference leaves out the web UI, Go's profiles, and API v1, which has been removed.
 func TestAPIReference(t *testing.T) {
-	checkGenerated(t, "api.md", ownAPIAsMarkdown(t))
+	text := readRepositoryFile(t, topicsDir+"api.md")
+	checkDocumented(t, "api.md", captures("(?m)^- (`[A-Z]+ /\\S+` \\(\\w+\\))", text), servedRoutes(t, `/-/\S+|/metrics`))
 
-	// This leaves out the web UI, Go's profiles, and API v1, which has been removed.
-	public := regexp.MustCompile(`^/(api/v2/|api/tocsin/|-/|metrics$)`)
-	var served []string
-	routes := readRepositoryFile(t, "httpapi/testdata/route_policies.txt")
-	for _, r := range regexp.MustCompile(`(?m)^(GET|POST|PUT|DELETE) +(\S+) +([a-z]+)`).FindAllStringSubmatch(routes, -1) {
-		method, path, role := r[1], r[2], r[3]
-		if public.MatchString(path) {
-			path = regexp.MustCompile(`:(\w+)`).ReplaceAllString(strings.TrimPrefix(path, "/api/tocsin/v1"), "{$1}")
-			served = append(served, fmt.Sprintf("`%s %s` (%s)", method, path, role))
+	downloads := captures(`(?m)^    curl -O http://localhost:9093(\S+/openapi\.yaml)$`, text)
+	if len(downloads) != 1 || !slices.Contains(servedRoutes(t, `\S+`), "`GET "+downloads[0]+"` (viewer)") {
+		t.Errorf("api.md downloads %q, want the path at which a node serves openapi.yaml", downloads)
+	}
+
+	const roles = "Reading it needs the `viewer` role, posting alerts `ingest`, and changing silences `operator`."
+	if !strings.Contains(strings.Join(strings.Fields(text), " "), roles) {
+		t.Errorf("api.md lacks the roles of API v2: %s", roles)
+	}
+	hasStatedRole := regexp.MustCompile(`^.(GET \S+ \(viewer|POST /api/v2/alerts. \(ingest|(POST|DELETE) /api/v2/silence\S+ \(operator)\)$`)
+	for _, route := range servedRoutes(t, `/api/v2/\S+`) {
+		if !hasStatedRole.MatchString(route) {
+			t.Errorf("%s contradicts api.md: %s", route, roles)
 		}
 	}
-	text := readRepositoryFile(t, topicsDir+"api.md")
-	checkDocumented(t, "api.md", captures("(?m)^- (`[A-Z]+ /\\S+` \\(\\w+\\))", text), served)
 }
 
 // TestMetricsReference reads the sources, because a node exports many metrics only while a feature
