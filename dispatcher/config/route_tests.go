@@ -36,7 +36,7 @@ type TestAlert struct {
 
 // ReadRouteTests parses a file of tests for c. If the file is invalid, the error has type Problems.
 func (c *Config) ReadRouteTests(name string, text []byte) ([]RouteTest, error) {
-	noTests := Problems{{File: name, Line: 1, Column: 1, Message: "the file has no tests; write a list as in `tocsin help config`"}}
+	noTests := Problems{{File: name, Line: 1, Column: 1, Message: "the file has no tests; write a list as shown under \"Test the routes\" in `tocsin help config`"}}
 	if len(text) > maxRouteTestsBytes {
 		return nil, Problems{tooLarge(name, len(text), maxRouteTestsBytes)}
 	} else if isBlank(text) {

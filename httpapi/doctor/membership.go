@@ -68,7 +68,7 @@ const removedFix = "stop it, or add it again with `tocsin raft join ADDRESS`"
 
 // mergeFix is the fix for two clusters. A node cannot tell which of them has the state that matters,
 // so the advice must not delete any.
-const mergeFix = "to merge them, run `tocsin raft join` on each node of the cluster whose configuration you give up, or see `tocsin help security-nodes`"
+const mergeFix = "to merge them, run `tocsin raft join` on each node of the cluster whose configuration you give up, or see \"A node cannot join\" in `tocsin help security-nodes`"
 
 // DescribeOtherCluster returns the finding and the fix for a node of another cluster.
 func DescribeOtherCluster(o *model.OtherClusterNode) (finding, fix string) {
@@ -79,7 +79,7 @@ func DescribeOtherCluster(o *model.OtherClusterNode) (finding, fix string) {
 	switch {
 	case o.Cluster == "":
 		return fmt.Sprintf("peer %s gossips with a key that this node does not have: it belongs to another cluster, or one of the two missed a key rotation", name),
-			"compare `tocsin raft keys show` on both, and see `tocsin help security-nodes`"
+			"compare `tocsin raft keys show` on both, and see \"A node cannot join\" in `tocsin help security-nodes`"
 	case o.Peer:
 		return fmt.Sprintf("peer %s belongs to another cluster (%s)", name, o.Cluster),
 			mergeFix + "; until then both clusters notify people"

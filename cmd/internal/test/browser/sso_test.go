@@ -21,7 +21,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// escalationConfig has a second receiver, whose messages have the link of `tocsin help on-call`.
+// escalationConfig has a second receiver, whose messages link to the Ack form.
 const escalationConfig = `
 route: {receiver: team, group_by: [alertname], group_wait: 100ms, group_interval: 1s}
 receivers:
