@@ -80,9 +80,16 @@ func topicText(t *testing.T, target string) string {
 func followTopic(t *testing.T, topic string, changes ...string) *deployment {
 	t.Helper()
 	d := newDeployment(t)
-	examples := example.FindAllStringSubmatch(strings.NewReplacer(changes...).Replace(topicText(t, topic)), -1)
+	d.follow(topic, changes...)
+	return d
+}
+
+// follow is followTopic for a deployment that the test has prepared.
+func (d *deployment) follow(topic string, changes ...string) {
+	d.t.Helper()
+	examples := example.FindAllStringSubmatch(strings.NewReplacer(changes...).Replace(topicText(d.t, topic)), -1)
 	if len(examples) == 0 {
-		t.Fatalf("%s has no examples", topic)
+		d.t.Fatalf("%s has no examples", topic)
 	}
 	for _, m := range examples {
 		file, where, text := m[1], m[2], strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
@@ -96,7 +103,6 @@ func followTopic(t *testing.T, topic string, changes ...string) *deployment {
 			}
 		}
 	}
-	return d
 }
 
 func clusterOf(machine string) string { return strings.TrimRight(machine, "0123456789") }

@@ -21,6 +21,7 @@ func TestHelpForwarding(t *testing.T) {
 		t.Errorf("forwarded %+v, but the target has %+v; want the same labels and no annotations", original, forwarded)
 	}
 	d.awaitOutput("eu2", "tocsin why DatabaseDown", "Forwarded to global again")
+	d.awaitOutput("global1", "tocsin why DatabaseDown", "Forwarded by eu")
 	d.awaitOutput("eu2", "tocsin doctor --all", "all forwarding targets accept alerts")
 
 	d.nodes["eu1"].Kill()
@@ -33,17 +34,21 @@ func TestHelpForwarding(t *testing.T) {
 	}
 }
 
-func TestHelpFederation(t *testing.T) {
+// TestHelpForwardingForTeams checks the topic's variant for teams, with one node in each cluster.
+func TestHelpForwardingForTeams(t *testing.T) {
 	t.Parallel()
-	d := followTopic(t, "federation")
-	d.awaitNotification("oncall", "CheckoutDown", "firing")
-	d.awaitNotification("support", "CheckoutDown", "firing")
+	d := followTopic(t, "forwarding", "{region: eu}", "{team: shop}",
+		"route: {receiver: noc,", `route: {receiver: noc, routes: [{matchers: [team="shop"], receiver: support}],`,
+		"receivers: [{name: noc,", `receivers: [{name: support, webhook_configs: [{url: "https://hooks.example.com/support"}]}, {name: noc,`,
+		" --peers global1,global2,global3", "", " --peers eu1,eu2,eu3", "", `, "http://global2:9093", "http://global3:9093"`, "")
+	d.awaitNotification("oncall", "DatabaseDown", "firing")
+	d.awaitNotification("support", "DatabaseDown", "firing")
 	d.await("the metric shows a successful forward", func() bool {
-		at, _ := d.nodes["shop1"].Metric(`tocsin_forward_last_success_timestamp_seconds{receiver="central"}`)
+		at, _ := d.nodes["eu1"].Metric(`tocsin_forward_last_success_timestamp_seconds{receiver="global"}`)
 		return at > 0
 	})
-	d.mustRun("central1", "tocsin token create other --role viewer && tocsin token revoke shop --yes")
-	d.awaitOutput("shop1", "tocsin doctor", "rejects the token")
+	d.mustRun("global1", "tocsin token create other --role viewer && tocsin token revoke eu --yes")
+	d.awaitOutput("eu1", "tocsin doctor", "rejects the token")
 }
 
 // forwardAll configures cluster to forward all alerts to the given machine.

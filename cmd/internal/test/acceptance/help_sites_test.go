@@ -13,7 +13,10 @@ import (
 // adds no latency between the sites, because the simulation covers that.
 func TestHelpThreeSites(t *testing.T) {
 	t.Parallel()
-	d := followTopic(t, "three-sites")
+	d := newDeployment(t)
+	d.write("node", "alertmanager.yml", `route: {receiver: oncall, group_by: [alertname], group_wait: 30s, group_interval: 5m}
+receivers: [{name: oncall, webhook_configs: [{url: "https://hooks.example.com/oncall"}]}]`)
+	d.follow("sites#three-sites")
 	d.awaitNotification("oncall", "DatabaseDown", "firing")
 	d.nodes["node1"].Kill()
 	d.nodes["node2"].Kill()
@@ -25,7 +28,7 @@ func TestHelpThreeSites(t *testing.T) {
 // TestHelpTwoSites checks that each notification is sent once while a site fails and returns (I24).
 func TestHelpTwoSites(t *testing.T) {
 	t.Parallel()
-	d := followTopic(t, "two-sites", "after: 1m", "after: 10s")
+	d := followTopic(t, "sites#two-sites", "after: 1m", "after: 10s")
 	checkSentBy := func(cluster, status string, a testkit.APIAlert) {
 		t.Helper()
 		d.clusters["eu"].Post(t, a)
