@@ -78,8 +78,8 @@ func captures(pattern, text string) []string {
 }
 
 // referenceEntry formats a list item in lines of at most 100 characters.
-func referenceEntry(name, facts, description string) string {
-	lines := []string{fmt.Sprintf("- `%s` (%s):", name, facts)}
+func referenceEntry(name, description string) string {
+	lines := []string{"- " + name + ":"}
 	for word := range strings.FieldsSeq(description) {
 		if len(lines[len(lines)-1])+1+len(word) > 100 {
 			lines = append(lines, " ")
@@ -94,14 +94,11 @@ func flagAsMarkdown(f *pflag.Flag) string {
 	usage := regexp.MustCompile(`--[a-z.-]*[a-z]|vsock://:port`).ReplaceAllString(f.Usage, "`$0`")
 	usage = regexp.MustCompile(`'tocsin help ([a-z-]+)'`).ReplaceAllString(usage, "[$1]($1.md)")
 	usage = regexp.MustCompile(`'(tocsin [^']+)'`).ReplaceAllString(usage, "`$1`")
-	facts, value := f.Value.Type(), f.DefValue
-	if facts == "stringArray" {
-		facts, value = "string", strings.Trim(value, "[]")
+	name := "`--" + f.Name + "`"
+	if value := strings.Trim(f.DefValue, "[]"); value != "" {
+		name += " (" + f.Value.Type() + ", `" + value + "`)"
 	}
-	if value != "" {
-		facts += ", default `" + value + "`"
-	}
-	return referenceEntry("--"+f.Name, facts, usage)
+	return referenceEntry(name, usage)
 }
 
 func TestFlagsReference(t *testing.T) {
