@@ -3,7 +3,6 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
-	"unicode/utf8"
 
 	"tocsin/fsm/model"
 	"tocsin/store"
@@ -52,7 +51,7 @@ func (s *stage) addDelivery(d model.Delivery) {
 	s.v.historyLen++
 	d.Seq = s.v.historySeq
 	d.Stamp = s.stamp
-	d.Error = truncate(d.Error, model.MaxErrorBytes)
+	d.Error = model.TruncateText(d.Error)
 	s.addValueToHash('d', &d)
 	s.recordErr(s.tx.PutDelivery(&d))
 }
@@ -61,15 +60,4 @@ func (s *stage) deleteDelivery(seq uint64) {
 	s.v.historyLen--
 	s.addToHash('D', binary.BigEndian.AppendUint64(nil, seq))
 	s.recordErr(s.tx.DeleteDelivery(seq))
-}
-
-// truncate returns at most n bytes of s, without splitting a character.
-func truncate(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
 }

@@ -151,7 +151,7 @@ func (srv *Server) handleRequest(ctx context.Context, app applicant) error {
 	if strings.ContainsFunc(app.request.Name, unicode.IsControl) {
 		return errors.New("the node's name contains a control character; set another with --cluster.peer-name")
 	}
-	if app.request.Node == "" || len(app.request.Node) > maxLoggedBytes {
+	if app.request.Node == "" || len(app.request.Node) > maxNodeIDBytes {
 		return fmt.Errorf("%w node ID", nodeauth.ErrMalformed)
 	}
 	switch app.request.Kind {
@@ -174,15 +174,11 @@ func refusalResponse(err error) response {
 	return response{Refused: err.Error(), Advice: nodeauth.Hint(err)}
 }
 
-// maxLoggedBytes limits untrusted text in the log.
-const maxLoggedBytes = 64
+// maxNodeIDBytes limits the ID of a joining node.
+const maxNodeIDBytes = 64
 
-func truncate(s string) string {
-	if len(s) <= maxLoggedBytes {
-		return s
-	}
-	return s[:maxLoggedBytes] + "…"
-}
+// truncate limits untrusted text for the log.
+func truncate(s string) string { return fmt.Sprintf("%.64s", s) }
 
 // describeLookupTimeout keeps a slow DNS server from making this node seem unresponsive.
 const describeLookupTimeout = 500 * time.Millisecond
