@@ -25,6 +25,9 @@ const (
 // ParseSeverity returns the severity for a value of SeverityLabel.
 func ParseSeverity(value string) Severity { return ParseUrgency(value).Severity() }
 
+// Severity returns the severity for the SeverityLabel in ls.
+func (ls Labels) Severity() Severity { return ParseSeverity(ls.Get(SeverityLabel)) }
+
 // String returns the name of s, in lower case.
 func (s Severity) String() string {
 	switch s {

@@ -111,7 +111,7 @@ type Limit struct {
 // Exempts reports whether an alert with these labels bypasses the limit.
 func (l *Limit) Exempts(ls alert.Labels) bool {
 	if l.Always.Empty() {
-		return alert.ParseSeverity(ls.Get(alert.SeverityLabel)) == alert.Critical
+		return ls.Severity() == alert.Critical
 	}
 	return l.Always.Match(ls)
 }

@@ -127,14 +127,14 @@ func (n news) severity() string {
 	case n.mostUrgent == nil:
 		return alert.Info.String()
 	default:
-		return severityOf(n.mostUrgent).String()
+		return n.mostUrgent.Labels.Severity().String()
 	}
 }
 
 // title returns the title of the alerts on top. An SMS or a subject has no further line, so it also
 // mentions an unacknowledged critical alert that they displace.
 func (n news) title() string {
-	isCritical := n.mostUrgent != nil && severityOf(n.mostUrgent) == alert.Critical
+	isCritical := n.mostUrgent != nil && n.mostUrgent.Labels.Severity() == alert.Critical
 	if isCritical && !slices.Contains(n.top, n.mostUrgent) {
 		return titleOf(n.top) + " (+ earlier critical)"
 	}
@@ -178,7 +178,7 @@ func describeRules(heading string, rules [][]*alert.Alert, locations []describe.
 	var parts []string
 	for i, rule := range rules[:min(len(rules), maxOtherRules)] {
 		text := render.TruncateValue(titleOf(rule), maxRestLen)
-		if lead := describe.Lead(rule); severityOf(lead) == alert.Other && lead.SeverityWord() != "" {
+		if lead := describe.Lead(rule); lead.Labels.Severity() == alert.Other && lead.SeverityWord() != "" {
 			text = "[" + stateOf(lead) + "] " + text // it may be worse than the alert in the title
 		}
 		if where := locationText(locations[i]); where != "" {

@@ -94,7 +94,7 @@ func (a *API) getSilenceEffect(c echo.Context) error {
 		out.Total++
 		if matches(al.Labels) {
 			matched = append(matched, al)
-			if alert.ParseSeverity(al.Labels.Get(alert.SeverityLabel)) == alert.Critical {
+			if al.Labels.Severity() == alert.Critical {
 				out.Critical++
 			}
 		}

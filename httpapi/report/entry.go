@@ -75,7 +75,7 @@ func otherRules(runs []*Run) string {
 func newRules(alerts []alert.Labels, named map[string]bool) []string {
 	var bySeverity [alert.Info + 1][]string
 	for _, ls := range alerts {
-		severity := alert.ParseSeverity(ls.Get(alert.SeverityLabel))
+		severity := ls.Severity()
 		bySeverity[severity] = append(bySeverity[severity], ls.Get("alertname"))
 	}
 	var names []string

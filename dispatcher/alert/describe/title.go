@@ -47,7 +47,7 @@ type Rule struct {
 
 // RuleOf returns the rule that the alert comes from.
 func RuleOf(a *alert.Alert) Rule {
-	return Rule{a.Name(), alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel))}
+	return Rule{a.Name(), a.Labels.Severity()}
 }
 
 // ByRule splits the alerts by their Rule, and keeps their order within each. The rule of the Lead is

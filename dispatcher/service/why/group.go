@@ -53,7 +53,7 @@ func splitByState(v *dispatcher.GroupView) (parts []Group) {
 
 // SeverityOf returns the severity of a.
 func SeverityOf(a *dispatcher.GroupedAlert) alert.Severity {
-	return alert.ParseSeverity(a.Alert.Labels.Get(alert.SeverityLabel))
+	return a.Alert.Labels.Severity()
 }
 
 // The states of an alert, as shown to users.
