@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
@@ -111,7 +112,7 @@ func withNextStep(text, next string) string {
 	if text == "" || next == "" {
 		return text
 	}
-	return strings.TrimSuffix(text, ".") + ". " + strings.ToUpper(next[:1]) + next[1:] + "."
+	return strings.TrimSuffix(text, ".") + ". " + wording.Capitalize(next) + "."
 }
 
 // Summarize describes a node's status in one line, as shown by `systemctl status`.

@@ -37,7 +37,7 @@ func (s *Summary) Describe(runs []*Run) apitypes.ReportEntry {
 		}
 		e.EndUnknown = e.EndUnknown || r.EndUnknown
 		if ack := r.First(history.Acknowledged); ack != nil {
-			e.AcknowledgedBy = appendNew(e.AcknowledgedBy, ack.Ack.By)
+			e.AcknowledgedBy = wording.AppendNew(e.AcknowledgedBy, ack.Ack.By)
 		}
 	}
 	if len(runs) == 1 {
@@ -175,7 +175,7 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 	case first.IsHeld():
 		e.Outcome, details = s.noOneWas("notified"), nil
 		for _, r := range runs {
-			details = appendNew(details, MuteText(&r.Muted[len(r.Muted)-1]))
+			details = wording.AppendNew(details, MuteText(&r.Muted[len(r.Muted)-1]))
 		}
 	case first.isIncident() && slices.ContainsFunc(runs, (*Run).Reached):
 		e.Outcome = "Not acknowledged"
@@ -198,7 +198,7 @@ func (s *Summary) troubles(runs []*Run) (texts []string) {
 		for i := range r.Events {
 			switch e := &r.Events[i]; {
 			case IsFailure(e):
-				failed = appendNew(failed, why.IntegrationName(e.Delivery.Key.Integration))
+				failed = wording.AppendNew(failed, why.IntegrationName(e.Delivery.Key.Integration))
 				failing[e.Delivery.Key] = true
 				nodes.Add(model.NodesOf(e.Delivery))
 			case isSent(e):
@@ -234,7 +234,7 @@ func (s *Summary) notifiedText(runs []*Run) string {
 	var to []string
 	for _, r := range runs {
 		for _, e := range r.Notifications {
-			to = appendNew(to, e.Delivery.Key.Receiver)
+			to = wording.AppendNew(to, e.Delivery.Key.Receiver)
 		}
 	}
 	switch forwarded := receivers(runs, history.Forwarded); {
@@ -297,7 +297,7 @@ func receivers(runs []*Run, kind history.Kind) (names []string) {
 	for _, r := range runs {
 		for i := range r.Events {
 			if e := &r.Events[i]; e.Kind == kind {
-				names = appendNew(names, e.Delivery.Key.Receiver)
+				names = wording.AppendNew(names, e.Delivery.Key.Receiver)
 			}
 		}
 	}
@@ -343,11 +343,4 @@ func where(runs []*Run) describe.Location {
 
 func isPlaceLabel(name string) bool {
 	return name == "namespace" || name == "rack" || name == "zone" || name == "cluster"
-}
-
-func appendNew(names []string, name string) []string {
-	if slices.Contains(names, name) {
-		return names
-	}
-	return append(names, name)
 }

@@ -2,6 +2,7 @@ package report
 
 import (
 	"tocsin/dispatcher/service/history"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 )
@@ -22,7 +23,7 @@ func (s *Summary) Incidents() []apitypes.ReportIncident {
 				if len(row.Receivers) == 0 {
 					row.NotifiedAt = model.At(e.At)
 				}
-				row.Receivers = appendNew(row.Receivers, e.Delivery.Key.Receiver)
+				row.Receivers = wording.AppendNew(row.Receivers, e.Delivery.Key.Receiver)
 			}
 		}
 		if ack := r.First(history.Acknowledged); ack != nil {

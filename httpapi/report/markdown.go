@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"strings"
 	"time"
-	"unicode"
 
 	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/notify/render"
@@ -127,7 +126,7 @@ func (m *markdown) entry(e *apitypes.ReportEntry) {
 	}
 	switch {
 	case e.End.IsZero():
-		m.line("- **%s: %s**%s", capitalize(e.Severity), escape(e.Title), where)
+		m.line("- **%s: %s**%s", wording.Capitalize(e.Severity), escape(e.Title), where)
 		facts = append(facts, fmt.Sprintf("since %s (%s)", start, Length(m.now.Sub(e.Start.Time))))
 	case e.Runs > 1:
 		m.line("- %s to %s: **%s**%s", start, DayClock(e.End.Time, m.now), escape(e.Title), where)
@@ -144,28 +143,15 @@ func (m *markdown) entry(e *apitypes.ReportEntry) {
 		story = strings.Join(facts, ", ") + ": " + story
 	}
 	if e.Detail != "" {
-		story += " " + escape(capitalize(e.Detail)) + "."
+		story += " " + escape(wording.Capitalize(e.Detail)) + "."
 	}
 	m.line("  %s%s", story, quote(e.Comment))
-}
-
-// capitalize changes the first letter of text to upper case, if it is an ASCII letter.
-func capitalize(text string) string {
-	if text == "" || text[0] > unicode.MaxASCII {
-		return text
-	}
-	return strings.ToUpper(text[:1]) + text[1:]
 }
 
 // oneLine truncates untrusted text, and replaces its control characters with spaces.
 func oneLine(text string) string {
 	const maxText = 500
-	return strings.TrimSpace(strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
-			return ' '
-		}
-		return r
-	}, wording.Truncate(text, maxText)))
+	return strings.TrimSpace(wording.StripControls(wording.Truncate(text, maxText)))
 }
 
 var markup = strings.NewReplacer(`\`, `\\`, "*", `\*`, "`", "\\`", "[", `\[`, "<", `\<`, "~", `\~`)

@@ -45,7 +45,7 @@ func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 		if a == nil {
 			return
 		}
-		first, authors = cmp.Or(first, a), appendNew(authors, a.By)
+		first, authors = cmp.Or(first, a), wording.AppendNew(authors, a.By)
 	}
 	r.Acked, r.ackedAt = true, vb.newestAck(shownAlerts(groups))
 	r.Verdict = why.AckVerdict(first)

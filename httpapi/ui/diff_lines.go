@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"tocsin/dispatcher/text/wording"
 )
 
 // diffLine is a line of a diff or a file. Class is "add", "del", "gap" or empty. Text is never truncated,
@@ -13,7 +15,7 @@ import (
 type diffLine struct{ Class, Text string }
 
 func newDiffLine(class, text string) diffLine {
-	return diffLine{class, stripControls(strings.TrimSuffix(text, "\n"))}
+	return diffLine{class, wording.StripControls(strings.TrimSuffix(text, "\n"))}
 }
 
 // hunkPattern matches the header of a hunk, with its numbers of old and new lines.

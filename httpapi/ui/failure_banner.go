@@ -9,6 +9,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/why"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -64,7 +65,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 	}
 	slices.SortStableFunc(out, func(a, b failureNotice) int { return btoi(b.Kind == "crit") - btoi(a.Kind == "crit") })
 	if more := len(out) - maxFailureNotices; more > 1 {
-		rest := failureNotice{Kind: out[maxFailureNotices].Kind, Lead: "And " + thousands(more) + " more integrations have failures", Link: "notifications#r"}
+		rest := failureNotice{Kind: out[maxFailureNotices].Kind, Lead: "And " + wording.Thousands(more) + " more integrations have failures", Link: "notifications#r"}
 		return append(out[:maxFailureNotices], rest)
 	}
 	return out

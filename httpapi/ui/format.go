@@ -2,14 +2,12 @@ package ui
 
 import (
 	"cmp"
-	"fmt"
 	"html/template"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/alert/describe"
@@ -30,19 +28,7 @@ const (
 // clip prepares untrusted text for display. It truncates the text to maxText at a character
 // boundary, and removes control characters.
 func clip(text string) string {
-	return stripControls(wording.Truncate(text, maxText))
-}
-
-func stripControls(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		if unicode.Is(unicode.Bidi_Control, r) {
-			return -1
-		}
-		return r
-	}, text)
+	return wording.StripControls(wording.Truncate(text, maxText))
 }
 
 // age returns a <time> element that shows how far t is from the current time. app.js keeps it up to
@@ -85,16 +71,7 @@ func timeTag(class string, t time.Time, text string) template.HTML {
 
 // count formats n with a noun in the singular or plural.
 func count(n int, noun string) string {
-	return thousands(n) + " " + wording.Noun(n, noun)
-}
-
-// thousands formats n with thousands separators.
-func thousands(n int) string {
-	s := fmt.Sprint(n)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
+	return wording.Thousands(n) + " " + wording.Noun(n, noun)
 }
 
 // markCode escapes text, and turns the parts in backticks into <code> elements.

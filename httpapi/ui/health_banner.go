@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -68,7 +69,7 @@ func sentence(text string) string {
 	if !strings.HasSuffix(text, "?") {
 		text = strings.TrimSuffix(text, ".") + "."
 	}
-	return strings.ToUpper(text[:1]) + text[1:]
+	return wording.Capitalize(text)
 }
 
 // worstNotice returns the notice for the cluster's most serious problem, or the zero notice.

@@ -242,15 +242,15 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 
 func historyFigures(r *apitypes.Report) []figure {
 	n := &r.Incidents
-	incidents := figure{Value: thousands(n.Total), Label: "incidents", Note: "critical and notified"}
+	incidents := figure{Value: wording.Thousands(n.Total), Label: "incidents", Note: "critical and notified"}
 	wait := figure{Value: "–", Label: "to acknowledge", Note: "no acknowledgements"}
-	escalated := figure{Value: thousands(n.Escalated), Label: "escalated", Note: "none had a failed notification"}
+	escalated := figure{Value: wording.Thousands(n.Escalated), Label: "escalated", Note: "none had a failed notification"}
 	noisiest := figure{Value: "0", Label: "from the noisiest rule", Note: "no notifications"}
 	if n.Total == 1 {
 		incidents.Label = "incident"
 	}
 	if n.Total > n.Acknowledged {
-		incidents.Note = fmt.Sprintf("%s acknowledged, %s not", thousands(n.Acknowledged), thousands(n.Total-n.Acknowledged))
+		incidents.Note = fmt.Sprintf("%s acknowledged, %s not", wording.Thousands(n.Acknowledged), wording.Thousands(n.Total-n.Acknowledged))
 	} else if n.Total > 0 {
 		incidents.Note = "all acknowledged"
 	}
@@ -259,12 +259,12 @@ func historyFigures(r *apitypes.Report) []figure {
 		wait.Note = "median; slowest " + report.Length(time.Duration(n.SlowestAckMillis)*time.Millisecond)
 	}
 	if n.Failed > 0 {
-		escalated.Note = thousands(n.Failed) + " had a failed notification"
+		escalated.Note = wording.Thousands(n.Failed) + " had a failed notification"
 	}
 	if len(r.Noisiest) > 0 {
-		noisiest.Value, noisiest.Note = thousands(r.Noisiest[0].Notifications), clip(r.Noisiest[0].Rule)
+		noisiest.Value, noisiest.Note = wording.Thousands(r.Noisiest[0].Notifications), clip(r.Noisiest[0].Rule)
 	}
-	night := figure{Value: thousands(n.AtNight), Label: "at night", Note: fmt.Sprintf("%02d:00 to %02d:00", report.NightStart, report.NightEnd)}
+	night := figure{Value: wording.Thousands(n.AtNight), Label: "at night", Note: fmt.Sprintf("%02d:00 to %02d:00", report.NightStart, report.NightEnd)}
 	return []figure{incidents, night, wait, escalated, noisiest}
 }
 

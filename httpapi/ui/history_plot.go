@@ -11,6 +11,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/history"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/report"
@@ -184,8 +185,8 @@ func (p *plot) histogram(s *report.Summary) (_ template.HTML, caption string) {
 			}
 		}
 		if totals[i] == top && caption == "" {
-			d.add(`<text class="strong" x="%.2f%%" y="%g" text-anchor="middle">%s</text>`, (from+to)/2, y-3, thousands(top))
-			caption = thousands(s.Report.Notifications) + " in all, most at " + s.Clock(start)
+			d.add(`<text class="strong" x="%.2f%%" y="%g" text-anchor="middle">%s</text>`, (from+to)/2, y-3, wording.Thousands(top))
+			caption = wording.Thousands(s.Report.Notifications) + " in all, most at " + s.Clock(start)
 		}
 	}
 	return d.html(), caption
@@ -347,7 +348,7 @@ func (p *plot) drawConcurrency(d *drawing, runs []*report.Run) {
 		}
 	}
 	d.add(`V28z"/></svg>`)
-	label := thousands(top) + " at once"
+	label := wording.Thousands(top) + " at once"
 	room := float64(letterWidth * len(label))
 	if from, to := 100*float64(first)/columns, 100*float64(last+1)/columns; from > room {
 		d.add(`<text x="%.2f%%" dx="-6" y="13" text-anchor="end">%s</text>`, from, label)

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/text/wording"
 )
 
 // link is a link from an annotation. Key is its keyboard shortcut.
@@ -93,7 +94,7 @@ func trimURL(before, match string) string {
 // linkify escapes text, and turns its URLs into links.
 func linkify(text string) template.HTML {
 	var b strings.Builder
-	text, copied := stripControls(text), 0
+	text, copied := wording.StripControls(text), 0
 	for _, loc := range urlPattern.FindAllStringIndex(text, -1) {
 		address := trimURL(text[:loc[0]], text[loc[0]:loc[1]])
 		if target := template.HTMLEscapeString(safeURL(address)); target != "" {

@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/walltime"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -159,7 +160,7 @@ func editableMatchers(s *model.Silence) []string {
 func matcherSetTexts(s *model.Silence) []string {
 	texts := make([]string, len(s.MatcherSets))
 	for i := range texts {
-		texts[i] = stripControls((&model.Silence{MatcherSets: s.MatcherSets[i : i+1]}).MatcherText())
+		texts[i] = wording.StripControls((&model.Silence{MatcherSets: s.MatcherSets[i : i+1]}).MatcherText())
 	}
 	return texts
 }

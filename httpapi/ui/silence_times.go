@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/walltime"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -135,7 +136,7 @@ func (b *silenceBody) parseEnd(text string, start time.Time) (time.Time, error) 
 // problemText turns an error into a sentence to show beside a field.
 func problemText(err error) string {
 	text := strings.TrimPrefix(err.Error(), errForm.Error()+": ")
-	return clip(strings.ToUpper(text[:1]) + text[1:] + ".")
+	return clip(wording.Capitalize(text) + ".")
 }
 
 func durationChoices(selected string) []choice {

@@ -107,7 +107,7 @@ func (u *UI) funcs() template.FuncMap {
 		"isFuture": func(t time.Time) bool { return t.After(u.now()) },
 		"zoned":    func(t time.Time) string { return t.Format(zonedLayout) },
 
-		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": thousands, "span": wording.Duration, "markCode": markCode, "markTimes": u.markTimes, "linkify": linkify,
+		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": wording.Thousands, "span": wording.Duration, "markCode": markCode, "markTimes": u.markTimes, "linkify": linkify,
 		"linkTopics": linkTopics, "shiftTime": shiftTime,
 	}
 }

@@ -62,7 +62,7 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.Crea
 	}
 	fmt.Fprintf(r.con.stderr, "%s acknowledged %s until %s at the latest. New alerts are still notified.\n", a.By, wording.Count(a.Firing, "alert"), r.con.formatLocal(a.Until))
 	if a.Title != "" {
-		fmt.Fprintln(r.con.stderr, "  "+sanitize(strings.TrimSpace(a.Title+" "+a.Where)))
+		fmt.Fprintln(r.con.stderr, "  "+wording.StripControls(strings.TrimSpace(a.Title+" "+a.Where)))
 	}
 	if isShadow(ctx, c) {
 		fmt.Fprintln(r.con.stderr, "This node is a shadow: Alertmanager still repeats the notifications.")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -42,7 +43,7 @@ func newConfigShowCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				r.con.printf("# version %d, %s, by %s: %s\n%s", v.Rev, formatTime(v.At), orDash(sanitize(v.Author)), orDash(sanitize(v.Comment)), v.YAML)
+				r.con.printf("# version %d, %s, by %s: %s\n%s", v.Rev, formatTime(v.At), orDash(wording.StripControls(v.Author)), orDash(wording.StripControls(v.Comment)), v.YAML)
 				for _, f := range extensionFiles(&v) {
 					r.con.printf("---\n# %s\n%s", f.Name, f.Text)
 				}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/text/walltime"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -206,9 +207,9 @@ func (r *remote) printOverrideEffect(ctx context.Context, c *client.Client, verb
 	if o.Until.After(o.From.Time) { // a canceled override has no period
 		text += ", from " + r.con.formatShiftTime(o.From) + " until " + r.con.formatShiftTime(o.Until)
 	}
-	fmt.Fprintln(r.con.stderr, sanitize(text+"."))
+	fmt.Fprintln(r.con.stderr, wording.StripControls(text+"."))
 	if all, err := c.Rotations(ctx, o.Rotation); err == nil && len(all) == 1 {
-		fmt.Fprintln(r.con.stderr, sanitize("On call now: "+formatOnCall(&all[0].Shifts[0])+"."))
+		fmt.Fprintln(r.con.stderr, wording.StripControls("On call now: "+formatOnCall(&all[0].Shifts[0])+"."))
 	}
 	if o.Pending {
 		fmt.Fprintln(r.con.stderr, "Warning: this node has no quorum, so the change applies only to the nodes that it can reach.\n"+

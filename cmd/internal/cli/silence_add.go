@@ -134,7 +134,7 @@ func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *cl
 		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
 	}
 	if effect.Summary != "" {
-		fmt.Fprintln(r.con.stderr, "  "+sanitize(effect.Summary))
+		fmt.Fprintln(r.con.stderr, "  "+wording.StripControls(effect.Summary))
 	}
 	if effect.Critical > 0 {
 		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", wording.Count(effect.Critical, "critical alert"))

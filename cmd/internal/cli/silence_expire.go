@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -75,7 +76,7 @@ func (r *remote) expireBatch(ctx context.Context, c *client.Client, b apitypes.S
 
 // printExpired describes an expired silence, given its last version before the expiry.
 func (con *console) printExpired(s *client.Silence) {
-	fmt.Fprintf(con.stderr, "Expired: %s (%s)\n", sanitize(formatMatchers(s.Matchers)), sanitize(commentWithRule(s)))
+	fmt.Fprintf(con.stderr, "Expired: %s (%s)\n", wording.StripControls(formatMatchers(s.Matchers)), wording.StripControls(commentWithRule(s)))
 	if !isExpired(s) {
 		fmt.Fprintf(con.stderr, "To undo: %s\n", silence.UndoCommand(s.Model()))
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -46,14 +45,4 @@ func unescaped(w io.Writer) io.Writer {
 		return v.Writer
 	}
 	return w
-}
-
-// sanitize replaces control characters and line separators with spaces.
-func sanitize(text string) string {
-	return strings.Map(func(r rune) rune {
-		if isControl(r) || unicode.In(r, unicode.Zl, unicode.Zp) {
-			return ' '
-		}
-		return r
-	}, text)
 }

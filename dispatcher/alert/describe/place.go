@@ -5,10 +5,10 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/text/wording"
 )
 
 // Location says where alerts fire, most specific part first, as in
@@ -248,11 +248,7 @@ func labelValues(alerts []*alert.Alert, name string) []string {
 
 // countOf formats a number greater than one, with thousands separators and the plural of noun.
 func countOf(n int, noun string) string {
-	s := strconv.Itoa(n)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s + " " + noun + "s"
+	return wording.Thousands(n) + " " + noun + "s"
 }
 
 // SharedLabels returns the labels that have the same value in all alerts.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/text/wording"
 )
 
 // serviceNames maps integration types to display names. Other types are displayed with their first
@@ -22,7 +23,7 @@ func IntegrationName(identity string) string {
 	if name := serviceNames[kind]; name != "" || kind == "" {
 		return cmp.Or(name, "Integration")
 	}
-	return strings.ToUpper(kind[:1]) + kind[1:]
+	return wording.Capitalize(kind)
 }
 
 // IntegrationNameAmong is IntegrationName, with the number that IntegrationNames adds. all holds the identities of

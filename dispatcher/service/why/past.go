@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -166,21 +167,14 @@ func (q *sentQuery) outcome() (o outcome) {
 		case e.Kind == history.Failed:
 			o.failed = o.failed || !q.isAfterEnd(e)
 		case !q.isLeftOutOf(d):
-			o.groupReached = appendNew(o.groupReached, d.Key.Receiver)
+			o.groupReached = wording.AppendNew(o.groupReached, d.Key.Receiver)
 			o.inTime = o.inTime || !q.isAfterEnd(e)
 			if q.isNamedIn(d) {
-				o.reached = appendNew(o.reached, d.Key.Receiver)
+				o.reached = wording.AppendNew(o.reached, d.Key.Receiver)
 			}
 		}
 	}
 	return o
-}
-
-func appendNew(names []string, name string) []string {
-	if slices.Contains(names, name) {
-		return names
-	}
-	return append(names, name)
 }
 
 func (o outcome) text() string {

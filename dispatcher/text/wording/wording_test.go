@@ -1,6 +1,7 @@
 package wording_test
 
 import (
+	"strings"
 	"testing"
 
 	"tocsin/dispatcher/text/wording"
@@ -32,6 +33,22 @@ func TestTruncate(t *testing.T) {
 	} {
 		if got := wording.Truncate(text, 6); got != want {
 			t.Errorf("Truncate(%q, 6) = %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestPlainText(t *testing.T) {
+	for _, c := range []struct{ name, got, want string }{
+		{"Thousands", wording.Thousands(999), "999"},
+		{"Thousands", wording.Thousands(1234567), "1,234,567"},
+		{"StripControls", wording.StripControls("a\nb\x1b\u009bc\u2028d\u202eü"), "a b  c dü"},
+		{"Capitalize", wording.Capitalize("no quorum"), "No quorum"},
+		{"Capitalize", wording.Capitalize("über"), "über"},
+		{"Capitalize", wording.Capitalize(""), ""},
+		{"AppendNew", strings.Join(wording.AppendNew(wording.AppendNew([]string{"b"}, "a"), "b"), " "), "b a"},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s() = %q, want %q", c.name, c.got, c.want)
 		}
 	}
 }
