@@ -245,21 +245,21 @@ func (n *naiveEntry) applySettle(s model.Settlement, stamp model.Millis) command
 		return command.CodeConflict
 	}
 	after := n.current.delivered(s.Firing, s.Resolved)
-	quiet := s.Delivery.Outcome == 0
+	silent := s.Delivery.Outcome == 0
 	switch {
 	case last:
 		n.collapseTo(after)
 		n.attempt, n.notBefore = 0, 0
-		if !quiet {
+		if !silent {
 			n.clearDoubt(s.Firing, s.Resolved)
 		}
-		if !quiet {
+		if !silent {
 			n.stamp = stamp
 		}
 	default:
 		n.addDoubt(concurrentCause, disputedAlerts(n.current, after))
 		n.collapseTo(naiveJoin([]naiveBranch{n.current, after}))
-		if !quiet {
+		if !silent {
 			n.stamp = min(n.stamp, stamp)
 		}
 	}

@@ -88,7 +88,7 @@ type Grant struct {
 // Settlement reports what the holder of a claim has sent. Firing and Resolved are the alerts that
 // the notification contained. They are subsets of the claim's Firing and Resolved.
 //
-// A settlement whose Delivery has no Outcome is called quiet: nothing was sent, but the entry's
+// A settlement whose Delivery has no Outcome is called silent: nothing was sent, but the entry's
 // alert sets are updated. The entry's Stamp and Data are unchanged, and the history gets only
 // the end of the group, if Delivery.Ended is set.
 type Settlement struct {

@@ -179,7 +179,7 @@ func (s *source) visit(name string) {
 			}
 			for _, field := range f.Names {
 				if field.IsExported() {
-					s.addLine(name+"."+field.Name, f.Type, tag)
+					s.addLine(name+"."+frozenName(name, field.Name), f.Type, tag)
 				}
 			}
 		}

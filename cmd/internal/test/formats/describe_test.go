@@ -51,7 +51,7 @@ func (d *description) format(v reflect.Value) string {
 			empty := value.IsZero() || value.Kind() == reflect.Slice && value.Len() == 0
 			d.isSet[name] = d.isSet[name] || !empty
 			if !empty {
-				parts = append(parts, field.Name+":"+d.format(value))
+				parts = append(parts, frozenName(v.Type().String(), field.Name)+":"+d.format(value))
 			}
 		}
 		return "{" + strings.Join(parts, " ") + "}"

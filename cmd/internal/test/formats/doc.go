@@ -12,8 +12,8 @@
 //	node.txt          what local.db, alerts.wal and node.json contain
 //	declarations.txt  the fields and constants that are stored or sent to other nodes
 //
-// The files never change. The one exception is the new name of a renamed Go identifier in the last
-// three. To add the directory of a new release, run:
+// The files never change. The last three keep the first name of a field that is renamed later; list
+// it in renamed_fields_test.go. To add the directory of a new release, run:
 //
 //	go test ./cmd/internal/test/formats -run TestFreeze -freeze VERSION
 //
