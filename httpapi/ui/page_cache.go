@@ -42,7 +42,7 @@ type cacheEntry struct {
 
 // cachedPage is a rendered page and the inputs that it was rendered from. It is immutable.
 type cachedPage struct {
-	page renderedPage
+	page *renderedPage
 	at   time.Time // identifies the snapshot
 	// clusterState encodes the cluster's health and nodes, which the page also shows.
 	clusterState string
@@ -76,7 +76,7 @@ func (u *UI) currentSnapshot() *snapshot {
 // page returns the page for key, and renders it again if the snapshot or clusterState has changed.
 // While one caller renders the page, other callers get the previous page if it is recent. If they
 // waited instead, they would use up the slots of --web.get-concurrency.
-func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot, render func(*snapshot) ([]byte, error)) (*renderedPage, error) {
+func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot, render func(*snapshot) (*renderedPage, error)) (*renderedPage, error) {
 	s.mu.Lock()
 	p := s.pages[key]
 	if p == nil {
@@ -89,22 +89,21 @@ func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot,
 	s.mu.Unlock()
 	if !p.renderMu.TryLock() {
 		if e := p.latest.Load(); e != nil && time.Since(e.at) < 2*maxAge {
-			return &e.page, nil
+			return e.page, nil
 		}
 		p.renderMu.Lock()
 	}
 	defer p.renderMu.Unlock()
 	snap := getSnapshot()
 	if e := p.latest.Load(); e != nil && e.at.Equal(snap.at) && e.clusterState == clusterState {
-		return &e.page, nil
+		return e.page, nil
 	}
-	body, err := render(snap)
+	page, err := render(snap)
 	if err != nil {
 		return nil, err
 	}
-	e := &cachedPage{renderedPage{body, computeETag(body)}, snap.at, clusterState}
-	p.latest.Store(e)
-	return &e.page, nil
+	p.latest.Store(&cachedPage{page, snap.at, clusterState})
+	return page, nil
 }
 
 // userPlaceholder replaces the user's name in the footer of a cached page, so that different users
@@ -113,12 +112,14 @@ const userPlaceholder = "(user)"
 
 // withUser returns a copy of a cached page with the given user in its footer.
 func (m *renderedPage) withUser(user string) *renderedPage {
-	footer := bytes.LastIndex(m.body, []byte("<footer>"))
+	footer := bytes.LastIndex(m.tail, []byte("<footer>"))
 	if footer < 0 {
 		return m
 	}
-	named := bytes.Replace(m.body[footer:], []byte(userPlaceholder), []byte(html.EscapeString(user)), 1)
-	return &renderedPage{slices.Concat(m.body[:footer], named), m.etag}
+	named := bytes.Replace(m.tail[footer:], []byte(userPlaceholder), []byte(html.EscapeString(user)), 1)
+	page := *m
+	page.tail = slices.Concat(m.tail[:footer], named)
+	return &page
 }
 
 // invalidate empties the cache, so that a user sees their own change at once.

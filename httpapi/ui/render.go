@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"hash/fnv"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
@@ -56,15 +56,16 @@ type frame struct {
 // show renders a view and writes it as the response.
 func (u *UI) show(c echo.Context, name string, f frame) error {
 	f.Toast = cmp.Or(f.Toast, takeToast(c))
-	body, err := u.render(c.Request().Context(), name, f)
+	page, err := u.render(c.Request().Context(), name, f)
 	if err != nil {
 		return err
 	}
-	return u.writePage(c, f.Status, &renderedPage{body, computeETag(body)})
+	return writePage(c, f.Status, page)
 }
 
-func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
+func (u *UI) render(ctx context.Context, name string, f frame) (*renderedPage, error) {
 	status, actor := u.svc.Status(), access.Actor(ctx)
+	nodes := otherNodes(&status)
 	f.Now = u.now().UTC()
 	f.Assets = u.assetHash
 	f.User = cmp.Or(f.User, describeUser(actor))
@@ -80,7 +81,7 @@ func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
 			f.Health.Notices = slices.Insert(f.Health.Notices, 0, notice{"crit", "This list may be out of date.", "This node has restarted, and may have missed what the others received."})
 		}
 		f.Health.Failures = u.failureNotices(status.Node.Failing)
-		for _, n := range otherNodes(&status) {
+		for _, n := range nodes {
 			f.Nodes = append(f.Nodes, n+u.prefix+"/")
 		}
 	}
@@ -88,39 +89,45 @@ func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
 	if err := u.templates[name]().ExecuteTemplate(&out, "frame", f); err != nil {
 		return nil, fmt.Errorf("render view %s: %w", name, err)
 	}
-	return out.Bytes(), nil
+	return newRenderedPage(out.Bytes(), contentSecurityPolicy(nodes)), nil
 }
 
 // writePage writes a rendered page. A status of 0 means 200, or 304 if the browser's copy is
 // current.
-func (u *UI) writePage(c echo.Context, status int, page *renderedPage) error {
-	h, now := c.Response().Header(), u.svc.Status()
+func writePage(c echo.Context, status int, page *renderedPage) error {
+	h := c.Response().Header()
 	h.Set("Cache-Control", "no-store")
-	h.Set("Content-Security-Policy", contentSecurityPolicy(otherNodes(&now)))
+	h.Set("Content-Security-Policy", page.policy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	// Do not use no-referrer, which makes browsers send "Origin: null" with a form. Over plain
 	// HTTP, the cross-origin check needs Origin to recognize forms from this page.
 	h.Set("Referrer-Policy", "same-origin")
-	if status != 0 {
-		return c.HTMLBlob(status, fillTokens(page.body, tokenOf(c.Request())))
+	if status == 0 {
+		h.Set("ETag", page.etag)
+		if c.Request().Header.Get("If-None-Match") == page.etag {
+			return c.NoContent(http.StatusNotModified)
+		}
 	}
-	h.Set("ETag", page.etag)
-	if c.Request().Header.Get("If-None-Match") == page.etag {
-		return c.NoContent(http.StatusNotModified)
-	}
-	return c.HTMLBlob(http.StatusOK, fillTokens(page.body, tokenOf(c.Request())))
+	return send(c, cmp.Or(status, http.StatusOK), echo.MIMETextHTMLCharsetUTF8, page.head, fillTokens(page.tail, tokenOf(c.Request())))
 }
 
-// renderedPage is an HTML document with its ETag.
+// renderedPage is an HTML document with its ETag and content security policy. It is immutable.
 type renderedPage struct {
-	body []byte
-	etag string
+	// head is the same in every response, so that a cached page is not copied. tail holds the footer and
+	// the tokens.
+	head, tail   []byte
+	etag, policy string
+}
+
+func newRenderedPage(body []byte, policy string) *renderedPage {
+	cut := min(max(0, bytes.LastIndex(body, []byte("</main>"))), max(0, bytes.Index(body, []byte(emptyToken))))
+	return &renderedPage{head: body[:cut], tail: body[cut:], etag: computeETag(body), policy: policy}
 }
 
 // computeETag hashes a page, leaving out the current time and the text of <time> elements. app.js
 // updates these itself, so a change in them must not force a reload.
 func computeETag(page []byte) string {
-	h := fnv.New64a()
+	h := xxhash.New()
 	if i := bytes.Index(page, []byte("<head>")); i > 0 {
 		page = page[i:]
 	}

@@ -1,8 +1,6 @@
 package ui
 
 import (
-	"github.com/labstack/echo/v4/middleware"
-
 	"tocsin/dispatcher/notify"
 	"tocsin/httpapi/access"
 )
@@ -18,19 +16,18 @@ var (
 
 // Register adds the routes to r, the router for the route prefix.
 func (u *UI) Register(r *access.Router) {
-	gzip := middleware.GzipWithConfig(middleware.GzipConfig{Level: 4, MinLength: 1000})
 	r = r.Group("", u.once)
 
-	r.Handle("GET /", u.getAlerts, viewPolicy, u.followReroute("./"), gzip)
-	r.Handle("GET /group", u.getGroup, viewPolicy, gzip)
-	r.Handle("GET /wall", u.getWall, viewPolicy, gzip)
-	r.Handle("GET /history", u.getHistory, viewPolicy, gzip)
-	r.Handle("GET /routing", u.getRouting, viewPolicy, gzip)
-	r.Handle("GET /config", u.getConfig, viewPolicy, gzip)
-	r.Handle("GET /cluster", u.getCluster, viewPolicy, gzip)
+	r.Handle("GET /", u.getAlerts, viewPolicy, u.followReroute("./"))
+	r.Handle("GET /group", u.getGroup, viewPolicy)
+	r.Handle("GET /wall", u.getWall, viewPolicy)
+	r.Handle("GET /history", u.getHistory, viewPolicy)
+	r.Handle("GET /routing", u.getRouting, viewPolicy)
+	r.Handle("GET /config", u.getConfig, viewPolicy)
+	r.Handle("GET /cluster", u.getCluster, viewPolicy)
 
 	// The form needs the role too, so that a link in a notification asks the user to sign in first.
-	r.Handle("GET /ack", u.getAck, onCallPolicy, u.followReroute("ack"), gzip)
+	r.Handle("GET /ack", u.getAck, onCallPolicy, u.followReroute("ack"))
 	r.Handle("POST /ack", u.postAck, onCallPolicy)
 	r.Handle("POST /ack-end", u.endAck, onCallPolicy)
 
@@ -39,14 +36,14 @@ func (u *UI) Register(r *access.Router) {
 	r.Handle("GET "+notify.LinkPath, u.serveAckLink, publicPolicy)
 	r.Handle("POST "+notify.LinkPath, u.serveAckLink, publicPolicy)
 
-	r.Handle("GET /note", u.getNote, notePolicy, gzip)
+	r.Handle("GET /note", u.getNote, notePolicy)
 	r.Handle("POST /note", u.postNote, notePolicy)
-	r.Handle("GET /note-remove", u.getNoteRemoval, notePolicy, gzip)
+	r.Handle("GET /note-remove", u.getNoteRemoval, notePolicy)
 	r.Handle("POST /note-remove", u.removeNote, notePolicy)
 
-	r.Handle("GET /silences", u.getSilences, viewPolicy, gzip)
-	r.Handle("GET /silence", u.getSilence, viewPolicy, gzip)
-	r.Handle("GET /silence-new", u.getSilenceForm, viewPolicy, u.followReroute("silence-new"), gzip)
+	r.Handle("GET /silences", u.getSilences, viewPolicy)
+	r.Handle("GET /silence", u.getSilence, viewPolicy)
+	r.Handle("GET /silence-new", u.getSilenceForm, viewPolicy, u.followReroute("silence-new"))
 	r.Handle("POST /silences", u.postSilence, onCallPolicy)
 	r.Handle("POST /silence-expire", u.expireSilence, onCallPolicy)
 	r.Handle("POST /silence-extend", u.extendSilence, onCallPolicy)
@@ -54,30 +51,30 @@ func (u *UI) Register(r *access.Router) {
 	r.Handle("POST /silence-renew", u.renewSilence, onCallPolicy)
 	r.Handle("POST /silence-restore", u.restoreSilence, onCallPolicy)
 
-	r.Handle("GET /on-call", u.getOnCall, viewPolicy, gzip)
-	r.Handle("GET /override", u.getOverride, onCallPolicy, gzip)
+	r.Handle("GET /on-call", u.getOnCall, viewPolicy)
+	r.Handle("GET /override", u.getOverride, onCallPolicy)
 	r.Handle("POST /override", u.postOverride, onCallPolicy)
 	r.Handle("POST /override-end", u.endOverride, onCallPolicy)
 
-	r.Handle("GET /notifications", u.getNotifications, viewPolicy, gzip)
-	r.Handle("GET /receiver-test", u.getReceiverTest, receiverTestPolicy, gzip)
+	r.Handle("GET /notifications", u.getNotifications, viewPolicy)
+	r.Handle("GET /receiver-test", u.getReceiverTest, receiverTestPolicy)
 	r.Handle("POST /receiver-test", u.testReceiver, receiverTestPolicy)
 
-	r.Handle("GET /sign-in", u.getSignIn, publicPolicy, gzip)
+	r.Handle("GET /sign-in", u.getSignIn, publicPolicy)
 	r.Handle("POST /sign-in", u.postSignIn, publicPolicy)
 	r.Handle("GET "+access.StartPath, u.startSignIn, publicPolicy)
 	r.Handle("GET "+access.CallbackPath, u.finishSignIn, publicPolicy)
 	r.Handle("POST /sign-out", u.signOut, publicPolicy)
 
 	// The documentation is the same on every cluster, and a user who cannot sign in needs it too.
-	r.Handle("GET /docs", u.getDocs, publicPolicy, gzip)
-	r.Handle("GET /docs/:name", u.getDocs, publicPolicy, gzip)
+	r.Handle("GET /docs", u.getDocs, publicPolicy)
+	r.Handle("GET /docs/:name", u.getDocs, publicPolicy)
 
-	r.Handle("GET /frame", u.getFrame, publicPolicy, gzip)
-	r.Handle("GET /app.css", asset("app.css", "text/css; charset=utf-8"), publicPolicy, gzip)
-	r.Handle("GET /history.css", asset("history.css", "text/css; charset=utf-8"), publicPolicy, gzip)
-	r.Handle("GET /app.js", asset("app.js", "text/javascript; charset=utf-8"), publicPolicy, gzip)
-	r.Handle("GET /wall.js", asset("wall.js", "text/javascript; charset=utf-8"), publicPolicy, gzip)
+	r.Handle("GET /frame", u.getFrame, publicPolicy)
+	r.Handle("GET /app.css", asset("app.css", "text/css; charset=utf-8"), publicPolicy)
+	r.Handle("GET /history.css", asset("history.css", "text/css; charset=utf-8"), publicPolicy)
+	r.Handle("GET /app.js", asset("app.js", "text/javascript; charset=utf-8"), publicPolicy)
+	r.Handle("GET /wall.js", asset("wall.js", "text/javascript; charset=utf-8"), publicPolicy)
 	r.Handle("GET /favicon.ico", asset("favicon.svg", "image/svg+xml"), publicPolicy)
 	r.Handle("GET /favicon.svg", asset("favicon.svg", "image/svg+xml"), publicPolicy)
 	r.Handle("GET /favicon-critical.svg", asset("favicon-critical.svg", "image/svg+xml"), publicPolicy)

@@ -121,6 +121,6 @@ func asset(name, contentType string) echo.HandlerFunc {
 		}
 		c.Response().Header().Set("Cache-Control", "public, max-age=86400")
 		c.Response().Header().Set("X-Content-Type-Options", "nosniff")
-		return c.Blob(http.StatusOK, contentType, b)
+		return send(c, http.StatusOK, contentType, b)
 	}
 }

@@ -57,7 +57,9 @@ func (vb *viewBuilder) eachAlert(visit func(*dispatcher.GroupedAlert)) {
 	for i := range vb.groups {
 		for j := range vb.groups[i].Alerts {
 			a := &vb.groups[i].Alerts[j]
-			if _, duplicate := seen[a.Alert.Hash]; !duplicate {
+			if len(a.Receivers) == 1 { // it is in no other group
+				visit(a)
+			} else if _, duplicate := seen[a.Alert.Hash]; !duplicate {
 				seen[a.Alert.Hash] = struct{}{}
 				visit(a)
 			}
