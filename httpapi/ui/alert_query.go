@@ -40,8 +40,9 @@ type alertQuery struct {
 	// contains plain words, which a silence cannot express.
 	Matchers string
 
-	// ackedLast lists acknowledged groups after all other firing ones, not only those of their severity.
-	ackedLast bool
+	// isWall selects the rows of the wall board. It cannot scroll, so acknowledged groups follow all other
+	// firing ones, not only those of their severity.
+	isWall bool
 
 	pattern  *regexp.Regexp
 	words    []string
