@@ -175,6 +175,9 @@ func (t *timers) stageOutlooks(s *escalation.Stage) (all []Outlook) {
 		if d.stage != s {
 			continue
 		}
+		if all == nil {
+			all = make([]Outlook, 0, len(t.group.deliveries))
+		}
 		o := t.outlook(d)
 		if !o.Next.IsZero() {
 			o.Next = model.MaxTime(o.Next, pausedUntil)

@@ -128,7 +128,11 @@ func labelsReadBy(a config.Address, rt *route.Route) string {
 // WentElsewhere reports whether the last message of e is known to have had another address than a on route rt.
 func WentElsewhere(e *model.Entry, secret []byte, a config.Address, rt *route.Route) bool {
 	f, ok := fingerprintIn(e, secret)
-	return ok && a.Digest != "" &&
+	return ok && f.differsFrom(secret, a, rt)
+}
+
+func (f fingerprint) differsFrom(secret []byte, a config.Address, rt *route.Route) bool {
+	return a.Digest != "" &&
 		(f.settings != newFingerprintPart(secret, a.Digest) || f.labels != newFingerprintPart(secret, labelsReadBy(a, rt)))
 }
 
@@ -156,7 +160,7 @@ func (r *recipient) isReaddressed(e *model.Entry) bool {
 	if !ok {
 		return e.Tick() < a.changedAt
 	}
-	if !WentElsewhere(e, secret, a.Address, r.group.route) {
+	if !f.differsFrom(secret, a.Address, r.group.route) {
 		return false
 	}
 	// After a restart, only the fingerprint of its own message tells a node that its files have changed.

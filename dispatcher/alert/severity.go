@@ -105,7 +105,13 @@ func (u Urgency) Severity() Severity {
 func (a *Alert) Urgency() Urgency { return ParseUrgency(a.Labels.Get(SeverityLabel)) }
 
 // CompareUrgency orders the more urgent alert first.
-func CompareUrgency(a, b *Alert) int { return cmp.Compare(a.Urgency(), b.Urgency()) }
+func CompareUrgency(a, b *Alert) int {
+	wordA, wordB := a.Labels.Get(SeverityLabel), b.Labels.Get(SeverityLabel)
+	if wordA == wordB { // the usual case needs no parsing
+		return 0
+	}
+	return cmp.Compare(ParseUrgency(wordA), ParseUrgency(wordB))
+}
 
 // SeverityWord returns the alert's own word for its severity, capitalized, such as "P1" or "Emergency". It
 // is untrusted text of any length, and is empty if the severity is missing or "none".

@@ -39,9 +39,9 @@ type rankedLabel struct {
 
 // rankLabels returns the labels of one or more alerts, except the severity, the most telling first.
 func rankLabels(alerts []*alert.Alert, keys []string) (labels []rankedLabel) {
-	lead, differing := Lead(alerts), DifferingLabels(alerts)
-	differing = differing[:min(len(differing), maxRankedLabels)]
 	thing, _ := findThing(alerts)
+	lead, differing := Lead(alerts), differingLabels(alerts, thing)
+	differing = differing[:min(len(differing), maxRankedLabels)]
 	isFew := len(alerts) <= maxListed
 	if isFew { // so that the values of all labels are in the order of the things
 		alerts = sortedByLabels(alerts, differing)

@@ -232,18 +232,18 @@ func appendEnvironment(l Location, alerts []*alert.Alert) Location {
 
 // labelValues returns the distinct values of a label in sorted order, or nil if an alert lacks it.
 func labelValues(alerts []*alert.Alert, name string) []string {
-	values := make(map[string]struct{})
+	var values []string
 	for _, a := range alerts {
 		v := a.Labels.Get(name)
-		switch {
-		case v == "":
+		if v == "" {
 			return nil
-		case len(alerts) == 1:
-			return []string{v}
 		}
-		values[v] = struct{}{}
+		if len(values) == 0 || v != values[len(values)-1] {
+			values = append(values, v)
+		}
 	}
-	return slices.Sorted(maps.Keys(values))
+	slices.Sort(values)
+	return slices.Compact(values)
 }
 
 // countOf formats a number greater than one, with thousands separators and the plural of noun.
@@ -266,6 +266,12 @@ func SharedLabels(alerts []*alert.Alert) alert.Labels {
 // DifferingLabels returns the names of the labels that are not the same in all alerts. Those that
 // say most about where an alert fires come first.
 func DifferingLabels(alerts []*alert.Alert) []string {
+	thing, _ := findThing(alerts)
+	return differingLabels(alerts, thing)
+}
+
+// differingLabels is DifferingLabels for a caller that has the result of findThing, which is costly.
+func differingLabels(alerts []*alert.Alert, thing thingLabel) []string {
 	if len(alerts) <= 1 {
 		return nil
 	}
@@ -278,7 +284,6 @@ func DifferingLabels(alerts []*alert.Alert) []string {
 	for n := range shared.All() {
 		delete(names, n)
 	}
-	thing, _ := findThing(alerts)
 	preferred := []string{"alertname", thing.name, "namespace", "cluster"}
 	for _, part := range partLabels {
 		preferred = append(preferred, part.name)

@@ -36,7 +36,10 @@ func Lead(alerts []*alert.Alert) *alert.Alert {
 
 // CompareLeads orders alerts by urgency, then newest first, and then by name.
 func CompareLeads(a, b *alert.Alert) int {
-	return cmp.Or(alert.CompareUrgency(a, b), cmp.Compare(b.StartsAt, a.StartsAt), cmp.Compare(a.Name(), b.Name()))
+	if order := cmp.Or(alert.CompareUrgency(a, b), cmp.Compare(b.StartsAt, a.StartsAt)); order != 0 {
+		return order
+	}
+	return cmp.Compare(a.Name(), b.Name())
 }
 
 // Rule identifies an alerting rule. Rules for a warning and a critical threshold often share a name.

@@ -32,6 +32,9 @@ func WhereEach(rows [][]*alert.Alert, keys ...string) []Location {
 			titles[i] = keptTitle(alerts)
 			ofRule := ByRule(alerts)[0]
 			locations[i] = locate(ofRule, titles[i], keys)
+			if len(keys) == 0 {
+				continue
+			}
 			if thing, values := findThing(ofRule); len(values) == 1 && slices.Contains(keys, thing.name) {
 				locations[i][0] = values[0] // another group may differ only in the port or the domain
 			}
@@ -94,9 +97,12 @@ func locate(alerts []*alert.Alert, title string, keys []string) Location {
 	for name, value := range lead.Labels.All() {
 		citesLabels = citesLabels || !IsGenericLabel(name) && mentions(description, value)
 	}
-	_, things := findThing(alerts)
+	var things []string
+	if len(alerts) <= maxListed {
+		_, things = findThing(alerts)
+	}
 	matters := func(l rankedLabel) bool {
-		isPartOfEach := l.differs && len(things) > 1 && len(alerts) <= maxListed // Place omits these
+		isPartOfEach := l.differs && len(things) > 1 // Place omits these
 		return !l.isTechnical && (l.isKey || l.isCited || isPartOfEach || !citesLabels || len(place) == 0)
 	}
 	return append(place, pickLabels(alerts, title+" "+place.String(), keys, maxWherePairs, matters)...)
