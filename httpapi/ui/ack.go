@@ -237,6 +237,8 @@ type commentBody struct {
 	// submitting the form.
 	Lead, Hint string
 	Preview    preview
+	// Command is a command line that ends the Hint.
+	Command string
 	// Alerts is the list of alerts to acknowledge; see encodeAlerts.
 	Alerts string
 	// Label is the caption of the comment field. If it is empty, the form only asks to confirm.

@@ -28,11 +28,11 @@ func (u *UI) getReceiverTest(c echo.Context) error {
 	b := commentBody{Back: "notifications", Lead: name + " is not configured."}
 	if slices.Contains(ids, integration) {
 		b.Lead = "Send a test to " + name + "?"
-		b.Hint = "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident. " +
-			"To close it, run: tocsin receiver test " + model.ShellQuote(receiver) + " --resolved"
+		b.Hint = "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident. To close it, run:"
+		b.Command = "tocsin receiver test " + model.ShellQuote(receiver) + " --resolved"
 		b.Action, b.Button = testURL(receiver, integration), "Send the test"
 		if u.svc.IsShadow {
-			b.Hint = "This is a shadow, so the test is rendered, but not sent."
+			b.Hint, b.Command = "This is a shadow, so the test is rendered, but not sent.", ""
 		}
 	}
 	return u.show(c, "comment", frame{Title: "Test", Tab: "Notifications", Body: b})
