@@ -238,19 +238,24 @@ func (a *alertQuery) filterByState(views []dispatcher.GroupView) []dispatcher.Gr
 	})
 }
 
+// filterAlerts returns the groups, reduced to the alerts to keep. A group that keeps all shares them with views.
 func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupedAlert) bool) []dispatcher.GroupView {
 	out := make([]dispatcher.GroupView, 0, len(views))
+	var kept []dispatcher.GroupedAlert
 	for _, g := range views {
-		var kept []dispatcher.GroupedAlert
+		kept = kept[:0]
 		for i := range g.Alerts {
 			if keep(&g.Alerts[i]) {
 				kept = append(kept, g.Alerts[i])
 			}
 		}
-		g.Alerts = kept
-		if len(kept) > 0 {
-			out = append(out, g)
+		if len(kept) == 0 {
+			continue
 		}
+		if len(kept) < len(g.Alerts) {
+			g.Alerts = slices.Clone(kept)
+		}
+		out = append(out, g)
 	}
 	return out
 }

@@ -67,12 +67,12 @@ func BenchmarkViews(b *testing.B) {
 	n.config = n.versions[0]
 	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "slack/1a2b", Since: model.At(now)}}
 	h := n.handler(b)
-	for _, target := range []string{"notifications", "wall?q=host", "routing", "config", "cluster", "?q=alertname%3DAlert1"} {
-		b.Run(target, func(b *testing.B) {
+	for _, target := range []string{"", "wall", "?q=host", "silences", "silence?id=1", "silence-new", "on-call", "notifications", "wall?q=host", "routing", "config", "cluster", "?q=alertname%3DAlert1"} {
+		b.Run("/"+target, func(b *testing.B) {
 			get(h, "/"+target)
 			b.ReportAllocs()
 			for b.Loop() {
-				get(h, "/"+target)
+				get(h, "/"+target, "Accept-Encoding", "gzip")
 			}
 		})
 	}

@@ -28,6 +28,8 @@ type pageCache struct {
 // snapshot holds the groups at one moment. It is immutable.
 type snapshot struct {
 	groups []dispatcher.GroupView
+	// commonLabels reads all alerts, so it is computed once.
+	commonLabels func() []string
 	// rev is the value of Services.Revision just before the groups were read.
 	rev  uint64
 	at   time.Time
@@ -70,6 +72,7 @@ func (u *UI) currentSnapshot() *snapshot {
 	began := time.Now()
 	groups := u.svc.Dispatcher.Groups(dispatcher.GroupFilter{})
 	s.latest = &snapshot{groups: groups, rev: rev, at: began, took: time.Since(began)}
+	s.latest.commonLabels = sync.OnceValue(func() []string { return commonLabels(groups) })
 	return s.latest
 }
 

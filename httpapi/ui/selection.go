@@ -110,6 +110,9 @@ func (vb *viewBuilder) listedGroups(views []dispatcher.GroupView, wanted func(*d
 		twins := vb.twins().Of(v)
 		hasRow := twins[0].Receiver == v.Receiver && twins[0].LedgerKey == v.LedgerKey
 		if hasRow && slices.ContainsFunc(twins, wanted) {
+			if len(found) == 1 { // probably all are wanted
+				found = slices.Grow(found, len(views)-i)
+			}
 			found = append(found, *v)
 		}
 	}

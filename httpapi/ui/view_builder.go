@@ -19,6 +19,8 @@ type viewBuilder struct {
 	groups []dispatcher.GroupView
 	// twins returns the index of the groups with the same alerts, which share a row.
 	twins func() why.Twins
+	// commonLabels returns the labels to offer for grouping. The caller must not modify them.
+	commonLabels func() []string
 	// canWrite is set if the caller may silence and acknowledge alerts.
 	canWrite bool
 	// foldLines is the number of groups that each fold shows.
@@ -36,7 +38,7 @@ func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 	vb := &viewBuilder{
 		ui: u, now: u.now(), recent: sync.OnceValue(u.svc.Why.Recent),
 		canWrite: access.May(ctx, access.Operator), verdicts: make(map[string]timeline.Verdict),
-		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig),
+		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig), commonLabels: snap.commonLabels,
 	}
 	vb.setGroups(snap.groups)
 	return vb
