@@ -152,7 +152,7 @@ func (r *recipient) fingerprint() string {
 
 // isReaddressed reports whether this node's address for r has changed since the last message of e.
 func (r *recipient) isReaddressed(e *model.Entry) bool {
-	if len(e.Must) == 0 || r.group.closer != nil || r.group.ping != nil {
+	if len(e.Must) == 0 || r.group.isHidden() {
 		return false
 	}
 	a, secret := r.run.addressOf(r.key), r.opts.FingerprintSecret()

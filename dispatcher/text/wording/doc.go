@@ -1,3 +1,3 @@
-// Package wording writes counts, durations and shortened texts the same way in notifications, the web UI and
-// the command line.
+// Package wording writes counts, durations, lists of names and untrusted text the same way in notifications,
+// the web UI and the command line.
 package wording
