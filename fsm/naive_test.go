@@ -13,10 +13,10 @@ import (
 type naiveEntry struct {
 	rev, gen, floor uint64
 	exists          bool
-	// knowledgeRev is the last revision that changed the receiver's knowledge. blank is set if no
-	// revision has changed it.
+	// knowledgeRev is the last revision that changed the receiver's knowledge. neverNotified is set
+	// if no revision has changed it.
 	knowledgeRev   uint64
-	blank          bool
+	neverNotified  bool
 	stamp, changed model.Millis
 	attempt        uint32
 	notBefore      model.Millis
@@ -76,13 +76,13 @@ func isNaiveMember(n model.NodeID) bool { return n == "n1" || n == "n2" || n == 
 // advance increments the revision for a change that affects the receiver's knowledge.
 func (n *naiveEntry) advance() {
 	n.advanceIdle()
-	n.knowledgeRev, n.blank = n.rev, false
+	n.knowledgeRev, n.neverNotified = n.rev, false
 }
 
 // advanceIdle increments the revision for a change that does not affect the receiver's knowledge.
 func (n *naiveEntry) advanceIdle() {
 	if !n.exists {
-		n.rev, n.knowledgeRev, n.exists, n.blank = n.floor, n.floor, true, true
+		n.rev, n.knowledgeRev, n.exists, n.neverNotified = n.floor, n.floor, true, true
 		n.gen = n.floor
 	}
 	n.rev++
@@ -359,7 +359,7 @@ func (n *naiveEntry) applyMerge(o model.Overlay) command.Code {
 	if n.branches == nil {
 		l := n.current
 		l.origin, l.at, l.pinned, l.stamp = "", n.knowledgeRev, n.claim != nil, n.stamp
-		l.absent = n.blank
+		l.absent = n.neverNotified
 		if !n.exists {
 			l.at, l.absent = n.floor, true
 		}
