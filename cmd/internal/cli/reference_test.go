@@ -96,7 +96,7 @@ func flagAsMarkdown(f *pflag.Flag) string {
 	usage = regexp.MustCompile(`'(tocsin [^']+)'`).ReplaceAllString(usage, "`$1`")
 	name := "`--" + f.Name + "`"
 	if value := strings.Trim(f.DefValue, "[]"); value != "" {
-		name += " (" + f.Value.Type() + ", `" + value + "`)"
+		name += " (" + strings.TrimSuffix(f.Value.Type(), "Array") + ", `" + value + "`)"
 	}
 	return referenceEntry(name, usage)
 }
