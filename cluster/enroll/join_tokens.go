@@ -40,7 +40,7 @@ func (m *Manager) CreateJoinToken(ctx context.Context, actor model.Actor, ttl ti
 	out := describeToken(t.ID.String(), admission)
 	out.Text = t.Text()
 	cmd := command.PutRecord{Record: model.RecordJoinToken, Name: out.ID, Body: admission.Encode()}
-	detail := fmt.Sprintf("for %d nodes, until %s", maxUses, t.Expires.UTC().Format(time.RFC3339))
+	detail := fmt.Sprintf("with --uses %d, until %s", maxUses, t.Expires.UTC().Format(time.RFC3339))
 	return out, m.changeRecord(ctx, actor, command.As(cmd, "join_token.create", out.ID, detail))
 }
 

@@ -60,7 +60,7 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.Crea
 	if err := r.con.print(a, func(t *table) { t.row(a.ID) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.con.stderr, "%s acknowledged %s until %s at the latest. New alerts are still notified.\n", a.By, wording.Count(a.Firing, "alert"), r.con.formatLocal(a.Until))
+	fmt.Fprintf(r.con.stderr, "%s acknowledged %s until %s at the latest. New alerts are still notified.\n", oneLine(a.By), wording.Count(a.Firing, "alert"), r.con.formatLocal(a.Until))
 	if a.Title != "" {
 		fmt.Fprintln(r.con.stderr, "  "+wording.StripControls(strings.TrimSpace(a.Title+" "+a.Where)))
 	}
@@ -165,7 +165,7 @@ func (r *remote) endAcks(ctx context.Context, c *client.Client, acks []apitypes.
 		if err := c.EndAck(ctx, a.ID); err != nil {
 			errs = append(errs, err)
 		} else if a.Firing > 0 {
-			fmt.Fprintf(r.con.stderr, "Ended the acknowledgement by %s of %s: %s\n", a.By, wording.Count(a.Firing, "alert"), formatAckedAlerts(&a))
+			fmt.Fprintf(r.con.stderr, "Ended the acknowledgement by %s of %s: %s\n", oneLine(a.By), wording.Count(a.Firing, "alert"), oneLine(formatAckedAlerts(&a)))
 		}
 	}
 	return errors.Join(errs...)

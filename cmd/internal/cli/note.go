@@ -45,7 +45,7 @@ func newNoteAddCmd(r *remote) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(r.con.stderr, "Added a note to the group of %s\n", note.About)
+			fmt.Fprintf(r.con.stderr, "Added a note to the group of %s\n", oneLine(note.About))
 			return r.con.print(note, func(t *table) { t.row(note.ID) })
 		})
 	}

@@ -11,7 +11,7 @@ import (
 // maxColumnWidth is the width beyond which a cell doesn't widen its column.
 const maxColumnWidth = 120
 
-// wideCell stands in for a wide cell during the alignment. flattenRune removes it from all other cells.
+// wideCell stands in for a wide cell during the alignment. oneLine removes it from all other cells.
 const wideCell = "\r"
 
 // table writes aligned columns. A cell that is wider than maxWidth shifts the rest of its own row, instead
@@ -33,7 +33,7 @@ func newTable(w io.Writer) *table {
 
 func (t *table) row(cells ...string) {
 	for i, c := range cells {
-		cells[i] = strings.Map(flattenRune, c)
+		cells[i] = oneLine(c)
 		if isLast := i == len(cells)-1; !isLast && utf8.RuneCountInString(cells[i]) > t.maxWidth {
 			t.wide, cells[i] = append(t.wide, cells[i]), wideCell
 		}
@@ -55,12 +55,4 @@ func (t *table) flush() error {
 	t.wide = nil
 	_, err := io.WriteString(t.out, text.String())
 	return err
-}
-
-// flattenRune maps tabs and line breaks to spaces.
-func flattenRune(r rune) rune {
-	if r == '\n' || r == '\t' || r == '\r' {
-		return ' '
-	}
-	return r
 }

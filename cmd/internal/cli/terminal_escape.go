@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -36,6 +37,18 @@ func (v escapingWriter) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+var whiteSpace = strings.NewReplacer("\n", " ", "\t", " ", "\r", " ")
+
+// oneLine returns text as it is printed within a line, so that its width is known.
+func oneLine(text string) string {
+	if !strings.ContainsFunc(text, isControl) {
+		return text
+	}
+	var escaped strings.Builder
+	_, _ = whiteSpace.WriteString(escapingWriter{&escaped}, text) // a strings.Builder cannot fail
+	return escaped.String()
 }
 
 // unescaped returns the writer that an escapingWriter wraps. It is needed for binary output, and for

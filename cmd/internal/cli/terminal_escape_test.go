@@ -38,3 +38,20 @@ func TestOutputEscapesControlCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestLabelCannotForgeALine(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/notes": {body: `{"id": "n1", "about": "Disk\nFull"}`}})
+	if got, want := n.run("note", "add", "Disk", "-c", "x").err, "Added a note to the group of Disk Full\n"; got != want {
+		t.Errorf("note add printed %q, want %q", got, want)
+	}
+}
+
+func TestEscapesKeepColumnsAligned(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/notes": {body: `{"notes": [{"id": "n1", "about": "a\u001b", "text": "one"}, {"id": "n2", "about": "b", "text": "two"}]}`},
+	})
+	lines := strings.Split(n.run("note", "list").out, "\n")
+	if len(lines) < 3 || !strings.HasSuffix(lines[1], "one") || len(lines[1]) != len(lines[2]) {
+		t.Errorf("note list printed %q, want two rows of the same width", lines)
+	}
+}
