@@ -146,6 +146,11 @@ func (t heldTimeouts) recurred(v *view, base *model.Entry) (alerts model.AlertSe
 	return alerts
 }
 
+// hasResumed reports whether a, the current state of a held alert, shows that its firing never ended.
+func (t heldTimeouts) hasResumed(a *alert.Alert, now time.Time) bool {
+	return !a.Resolved(now) && a.StartsAt <= t.view.find(a.Hash).alert.UpdatedAt
+}
+
 // withoutHeldFirings returns base without the certainty that the receiver knows the alerts that have fired again
 // after a held end. They are then notified even if that end could not be delivered.
 func (d *delivery) withoutHeldFirings(v *view, base model.Entry) model.Entry {
@@ -182,7 +187,10 @@ func (d *delivery) endsFirst(v *view) *view {
 		return nil
 	}
 	base := d.known(v)
-	ends := t.alerts.Intersect(base.Must).Minus(v.firing)
+	ends := slices.DeleteFunc(slices.Clone(t.alerts.Intersect(base.Must).Minus(v.firing)), func(h model.AlertHash) bool {
+		r, ok := d.opts.Store.Get(h)
+		return ok && t.hasResumed(r.Load(), v.now) // and is muted, or in another group
+	})
 	recurred := t.recurred(v, &base).Intersect(v.firing)
 	continuing := v.firing.Intersect(base.Must).Minus(recurred)
 	switch {

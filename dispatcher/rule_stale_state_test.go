@@ -87,6 +87,17 @@ func TestReloadKeepsHeldEnd(t *testing.T) {
 	}
 }
 
+// I17: a held end is not reported once its alert is posted again, even if an edit moves it to another group.
+func TestResumedAlertHasNoHeldEnd(t *testing.T) {
+	behindLostPeer(t, "4h", func(tc *testCluster) {
+		tc.merge("a", 0, 3*time.Hour, 100*sec)
+		tc.merge("b", 100*sec, 3*time.Hour, 100*sec)
+		tc.edit(strings.Replace(simpleConfig("1s", "10s", "4h"), "receivers:", "  routes: [{matchers: [alertname=a]}]\nreceivers:", 1))
+		tc.sleepUntil(130 * sec)
+		tc.expectMessages("hook firing b", "hook firing a")
+	})
+}
+
 // I1: a held end that fails does not block the next firing.
 func TestRejectedHeldEndBlocksNothing(t *testing.T) {
 	for _, failure := range []notify.Result{{Err: errRefused}, {Err: errRefused, Retryable: true, Unsent: true}} {
