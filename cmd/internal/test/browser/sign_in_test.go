@@ -5,7 +5,11 @@ package browser_test
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,6 +64,47 @@ func TestSignIn(t *testing.T) {
 	if r := otherNode.Do(http.MethodGet, "/api/v2/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusUnauthorized {
 		t.Errorf("the API accepts the cookie: %v", r)
 	}
+	p.click("footer button")
+	p.awaitText("h1", "Sign in")
+	if p.cookie() != "" {
+		t.Error("the cookie still exists after signing out")
+	}
+}
+
+// TestSlowSignOut holds the response to a sign-out back, while the page's polls find that the session has ended.
+func TestSlowSignOut(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: "route: {receiver: none}\nreceivers: [{name: none}]"})
+	var created struct{ Secret string }
+	if err := n.Admin.DoJSON(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "admin"}, &created); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Admin.DoJSON(t.Context(), "POST", "/api/tocsin/v1/config", map[string]string{"tocsin": "access: {anonymous: none}"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	refusals := make(chan struct{}) // unbuffered, so that only those during the sign-out count
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(n.Base, "http://")})
+	forward.ModifyResponse = func(r *http.Response) error {
+		if r.StatusCode == http.StatusUnauthorized {
+			select {
+			case refusals <- struct{}{}:
+			default:
+			}
+		}
+		for i := 0; r.Request.URL.Path == "/sign-out" && i < 2; i++ {
+			select {
+			case <-refusals:
+			case <-r.Request.Context().Done():
+			}
+		}
+		return nil
+	}
+	proxy := httptest.NewServer(forward)
+	t.Cleanup(proxy.Close)
+
+	p := openTab(t, proxy.URL)
+	p.write("[name=token]", created.Secret+"\r")
+	p.awaitText("footer", "signed in as ann")
 	p.click("footer button")
 	p.awaitText("h1", "Sign in")
 	if p.cookie() != "" {
