@@ -18,8 +18,12 @@ func TestOneMessageAMinuteForEachKey(t *testing.T) {
 			suppressed int
 			allowed    bool
 		}{
-			{0, "a", 0, true}, {0, "a", 0, false}, {0, "b", 0, true}, {59 * time.Second, "a", 0, false},
-			{time.Second, "a", 2, true}, {time.Minute, "a", 0, true},
+			{0, "a", 0, true},
+			{0, "a", 0, false},
+			{0, "b", 0, true},
+			{59 * time.Second, "a", 0, false},
+			{time.Second, "a", 2, true},
+			{time.Minute, "a", 0, true},
 		} {
 			time.Sleep(step.after)
 			if suppressed, allowed := throttle.AllowCounted(step.key); suppressed != step.suppressed || allowed != step.allowed {

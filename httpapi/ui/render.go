@@ -141,10 +141,10 @@ func computeETag(page []byte) string {
 		if text < 0 || end < text {
 			break
 		}
-		h.Write(page[:i+text])
+		_, _ = h.Write(page[:i+text])
 		page = page[i+end:]
 	}
-	h.Write(page)
+	_, _ = h.Write(page)
 	return fmt.Sprintf(`W/"%x"`, h.Sum64())
 }
 
