@@ -115,6 +115,11 @@ func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 		}
 	}
 	slices.SortStableFunc(steps, byTime)
+	// An alert that arrives long after its start is routed then, unless another step lies in between.
+	if len(steps) > 2 && steps[1].Kind == timeline.Routed && steps[2].Kind == timeline.Received {
+		steps[1].At = steps[2].At
+		steps[1], steps[2] = steps[2], steps[1]
+	}
 	explainLateArrival(steps, startsAt)
 	return steps
 }

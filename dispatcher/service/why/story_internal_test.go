@@ -27,3 +27,18 @@ func TestArrivalAfterARestartIsNotTheFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestLateArrivalPrecedesItsRoute(t *testing.T) {
+	start := time.Unix(1000, 0)
+	arrival := start.Add(time.Hour)
+	for name, routedAt := range map[string]time.Time{"no edit": {}, "an edit before the arrival": start.Add(time.Minute)} {
+		got := sortSteps([]timeline.Step{
+			{At: model.At(start), Kind: timeline.Received, Text: "Started firing"},
+			{At: model.At(arrival), Kind: timeline.Received, Text: receivedFrom + "prom"},
+			{At: model.At(routedAt), Kind: timeline.Routed},
+		}, start)
+		if last := got[2]; last.Kind != timeline.Routed || !last.At.Equal(arrival) {
+			t.Errorf("%s: steps %+v, want the route last, at the time of the arrival", name, got)
+		}
+	}
+}
