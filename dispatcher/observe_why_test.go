@@ -387,3 +387,42 @@ func TestWhyShowsDescriptionAndRunbook(t *testing.T) {
 		}
 	}, withHistory)
 }
+
+// A restore revives an expired silence with its old start. A node that did not see the gap must not
+// suggest that the silence was ignored.
+func TestWhyExplainsAPageBeforeARestoredSilence(t *testing.T) {
+	withCluster(t, 1, whyConf, func(tc *testCluster) {
+		const note = "The silence was not in effect on the sending node"
+		explain := func() string {
+			return strings.Join(strings.Fields(tc.nodes[0].explain(&acks{}, `alertname="a"`)), " ")
+		}
+		tc.fire("a")
+		tc.sleepUntil(minute)
+		tc.silences.put("s", "a", time.Now(), tc.t0.Add(time.Hour))
+		if got := explain(); strings.Contains(got, note) {
+			t.Errorf("a page before the silence has the note:\n%s", got)
+		}
+		tc.silences.put("s", "a", tc.t0, tc.t0.Add(time.Hour))
+		if got := explain(); !strings.Contains(got, note) {
+			t.Errorf("want %q in\n%s", note, got)
+		}
+	}, withHistory)
+}
+
+func TestWhyDoesNotSayThatARejectedSenderGetsThrough(t *testing.T) {
+	for _, c := range []struct {
+		sender    string
+		refusedAt time.Duration
+		want      bool
+	}{{"10.1.0.9", minute, false}, {"10.1.0.9", -minute, true}, {"10.1.0.7", minute, true}} {
+		withCluster(t, 1, whyConf, func(tc *testCluster) {
+			n := tc.nodes[0]
+			n.changes.AddPost(c.sender, &alert.PutResult{})
+			n.refusedAt = tc.t0.Add(c.refusedAt)
+			tc.sleepUntil(2 * minute)
+			if got := n.explain(&acks{}, `alertname="PgDown"`); strings.Contains(got, "Alerts do come in") != c.want {
+				t.Errorf("%+v:\n%s", c, got)
+			}
+		}, withHistory)
+	}
+}

@@ -181,6 +181,10 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 		}
 		s := deliveryStep(d, name, !q.isNamedIn(d), peers)
 		if s.Kind != timeline.Failed {
+			// A restore revives a silence with its old start, and this node may have had no tick in the gap.
+			if d.Firing > 0 && q.isNamedIn(d) && q.wasSilencedDuring(d) {
+				s.Note += ". The silence was not in effect on the sending node then"
+			}
 			delete(failures, id)
 			out = append(out, s)
 			continue
