@@ -47,7 +47,7 @@ func Silences(r io.Reader, k Key) ([]*model.Silence, error) {
 func Read(r io.Reader, k Key, consume func(m Manifest, state io.Reader) error) (Manifest, error) {
 	m, err := read(r, k, consume)
 	if err != nil {
-		return Manifest{}, fmt.Errorf("read a backup: %w", classify(err))
+		return Manifest{}, classify(err)
 	}
 	return m, nil
 }

@@ -39,7 +39,7 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 		all = append(all, withNextStep(doctor.DescribeUnloadable(rev), doctor.UnloadableFix))
 	}
 	for _, p := range s.AbsentPeers {
-		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))
+		all = append(all, fmt.Sprintf("--cluster.peer: %s; start that node, correct the address, or remove it if the machine is gone", p))
 	}
 	for _, n := range s.RefusedNodes {
 		all = append(all, fmt.Sprintf("a node at %s was refused admission to the cluster: %s", n.Address, withNextStep(n.Reason, doctor.RefusedNodeFix(n.Next))))

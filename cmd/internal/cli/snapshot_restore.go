@@ -280,7 +280,7 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, sr
 		return withBackupHint(src.name, err)
 	}
 	if len(unreachable) > 0 {
-		fmt.Fprintf(r.con.stderr, "Warning: no response from %s. Make sure that they are stopped before you start this node. "+
+		fmt.Fprintf(r.con.stderr, "Warning: no response from the backup's nodes (%s). Make sure that they are stopped before you start this node. "+
 			"Otherwise, two clusters will send notifications.\n", strings.Join(unreachable, ", "))
 	}
 	return r.printBootstrapped(dir, anonymousRole, m, &result)
@@ -292,7 +292,7 @@ func (r *remote) printBootstrapped(dir, anonymousRole string, m *backup.Manifest
 		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+
 		"role of anonymous requests, from the backup's configuration: %s\n"+
 		"next: start this node with its usual flags; then start the others with empty data directories and --cluster.peer. "+
-		"Unless this node lists them too, they need a token from `tocsin raft token create`\n",
+		"Unless this node lists them too, they need a token from `tocsin raft token create`. `tocsin help backup` has the commands\n",
 		dir, result.Cluster, result.Previous, m.Index, m.StateHash, result.Dropped, result.Doubted, anonymousRole)
 	return r.con.printIfJSON(struct {
 		Dir string `json:"dir"`

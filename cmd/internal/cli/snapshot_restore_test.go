@@ -67,7 +67,7 @@ func TestRestoreProbesClusterPort(t *testing.T) {
 	if err := errors.Join(l.Close(), api.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.err, "no response from node1, node2. Make sure that they are stopped") {
+	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.err, "no response from the backup's nodes (node1, node2). Make sure that they are stopped") {
 		t.Errorf("got %+v, want success with a warning about both members", got)
 	}
 }
