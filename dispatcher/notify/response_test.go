@@ -62,6 +62,8 @@ func TestRedirectToWebPageIsNoDelivery(t *testing.T) {
 		{303, "application/xhtml+xml", "<?xml version='1.0'?><html/>", false},
 		{302, "application/json", `{"ok": "<true>"}`, true},
 		{303, "text/html", "OK", true},
+		{301, "text/html", "<p>Thanks</p>", true},
+		{301, "text/html", `<form><input type="password"></form>`, false},
 		{307, "text/html", "<p>Thanks</p>", true},
 		{308, "text/html", "<html><a href='/login'>Sign in</a> Thanks</html>", true},
 		{307, "text/html", `<form><input type="password"></form>`, false},
@@ -110,6 +112,53 @@ func TestRedirectWithMessageToSignInPath(t *testing.T) {
 			}).Try(model.ReasonFirst, "critical")
 			if (r.Err == nil) != c.wantDelivery || r.Retryable {
 				t.Errorf("%+v: Send() = %+v", c, r)
+			}
+		})
+	}
+}
+
+func TestMovedMessageStaysOnItsHost(t *testing.T) {
+	for _, c := range []struct {
+		from, to     string
+		wantDelivery bool
+	}{
+		{"https://a.example", "", true},
+		{"https://a.example", "https://A.example:8443", true},
+		{"https://a.example", "http://a.example", false},
+		{"https://a.example", "https://b.a.example", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var requests, messages atomic.Int32
+			r := notifytest.NewGroupSender(t, "webhook_configs: [{url: '"+c.from+"/old'", func(w http.ResponseWriter, r *http.Request, body string) {
+				requests.Add(1)
+				if r.URL.Path == "/old" {
+					http.Redirect(w, r, c.to+"/new", http.StatusMovedPermanently)
+				} else if r.Method == http.MethodPost && strings.Contains(body, "critical") {
+					messages.Add(1)
+				}
+			}).Try(model.ReasonFirst, "critical")
+			isDelivered := r.Err == nil && messages.Load() == 1
+			isRefused := r.Err != nil && !r.Retryable && requests.Load() == 1
+			if isDelivered != c.wantDelivery || isRefused == c.wantDelivery {
+				t.Errorf("%+v: Send() = %+v after %d requests, of which %d brought the message", c, r, requests.Load(), messages.Load())
+			}
+		})
+	}
+}
+
+func TestRocketChatBehindSlackSettings(t *testing.T) {
+	for body, wantDelivery := range map[string]bool{
+		`{"success":true}`:            true,
+		`{"success":false}`:           false,
+		`{"success":true,"ok":false}`: false,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := notifytest.NewGroupSender(t, "slack_configs: [{api_url: 'https://chat.example/hooks/a'", func(w http.ResponseWriter, _ *http.Request, _ string) {
+				w.Header().Set("Content-Type", "application/json")
+				fmt.Fprint(w, body)
+			}).Try(model.ReasonFirst, "critical")
+			if (r.Err == nil) != wantDelivery {
+				t.Errorf("%s: Send() = %+v, want delivery = %t", body, r, wantDelivery)
 			}
 		})
 	}
