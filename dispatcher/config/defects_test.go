@@ -13,7 +13,8 @@ import (
 )
 
 var purposes = map[config.Purpose]string{
-	config.ForReview: "review", config.ForApply: "apply", config.ForReload: "reload", config.ForRestore: "restore", config.ForStart: "start",
+	config.ForReview: "review", config.ForApply: "apply", config.ForReload: "reload",
+	config.ForRestart: "restart", config.ForRestore: "restore", config.ForStart: "start",
 }
 
 // refusals names the purposes for which v is refused while active runs.
@@ -36,8 +37,8 @@ func withShop(settings, rest string) *model.ConfigVersion {
 func TestDefectsByPurpose(t *testing.T) {
 	const (
 		plain       = "review apply"
-		destination = "review apply reload"
-		unusable    = "review apply reload restore"
+		destination = "review apply reload restart"
+		unusable    = "review apply reload restart restore"
 		gone        = `'{{ template "gone" . }}'`
 		slack       = "slack_configs: [{api_url: 'http://a', "
 		mail        = "email_configs: [{from: a@b, smarthost: 'a:25', "
@@ -125,21 +126,51 @@ func TestOnlyNewDefectsAreRefused(t *testing.T) {
 		want         string
 	}{
 		"a working integration comes first":  {hooks(missing), hooks(working, missing), "review"},
-		"a second integration breaks alike":  {hooks(missing, working), hooks(missing, missing), "review apply reload restore"},
+		"a second integration breaks alike":  {hooks(missing, working), hooks(missing, missing), "review apply reload restart restore"},
 		"an unused receiver breaks":          {hooks(), withShop("", "- {name: b, webhook_configs: ["+missing+"]}"), ""},
 		"an unused global file is missing":   {hooks(), withShop("", "global: {slack_api_url_file: gone}"), ""},
-		"the partner's CA is missing":        {hooks(), partner, "review apply reload restore"},
+		"the partner's CA is missing":        {hooks(), partner, "review apply reload restart restore"},
 		"the pattern has always been empty":  {withShop("", pattern), withShop(text, pattern), "review apply"},
 		"an empty pattern is added later":    {withShop(text, ""), withShop(text, pattern), "review"},
-		"the new template files are missing": {hooks(), withShop(text, pattern), "review apply reload"},
-		"the template files have gone":       {intact, withShop(text, pattern), "review apply reload"},
-		"one of two files has gone":          {twoFiles, otherFile, "review apply reload"},
+		"the new template files are missing": {hooks(), withShop(text, pattern), "review apply reload restart"},
+		"the template files have gone":       {intact, withShop(text, pattern), "review apply reload restart"},
+		"one of two files has gone":          {twoFiles, otherFile, "review apply reload restart"},
 		"an unused file is deleted":          {twoFiles, intact, ""},
 		"a template is renamed":              {intact, withFile(`{{ define "other" }}a{{ end }}`), "review apply"},
-		"a template file stops parsing":      {intact, withFile(`{{ define "shop" }}`), "review apply reload"},
+		"a template file stops parsing":      {intact, withFile(`{{ define "shop" }}`), "review apply reload restart"},
 		"a template file has never parsed":   {withFile(`{{ define "shop" }}`), withFile("\n" + `{{ define "shop" }}`), "review"},
 	} {
 		if got := refusals(c.next, c.active); got != c.want {
+			t.Errorf("%s: refused for %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestRestartAcceptsWhatStopsNoNotification(t *testing.T) {
+	const (
+		accepted = "review apply reload restore"
+		refused  = "review apply reload restart restore"
+		working  = "{url: 'http://a'}"
+		missing  = "{url_file: gone}"
+	)
+	version := func(routes, shop, added string) *model.ConfigVersion {
+		text := "route: {receiver: shop, routes: [" + routes + "]}\nreceivers:\n- {name: shop, webhook_configs: [" + shop + "]}\n"
+		if added != "" {
+			text += "- {name: added, webhook_configs: [" + added + "]}"
+		}
+		return &model.ConfigVersion{YAML: []byte(text)}
+	}
+	active := version("{matchers: [a=b]}", working+","+missing, "")
+	for name, c := range map[string]struct {
+		next *model.ConfigVersion
+		want string
+	}{
+		"an unreadable file moves":      {version("", working+",{url_file: moved}", ""), accepted},
+		"a working integration breaks":  {version("", "{url_file: lost},{url_file: moved}", ""), refused},
+		"a new receiver on a new route": {version("{matchers: [c=d], receiver: added}", working, missing), accepted},
+		"a new receiver takes a route":  {version("{matchers: [a=b], receiver: added}", working, missing), refused},
+	} {
+		if got := refusals(c.next, active); got != c.want {
 			t.Errorf("%s: refused for %q, want %q", name, got, c.want)
 		}
 	}
@@ -170,7 +201,7 @@ func TestDefectOfRenamedReceiver(t *testing.T) {
 func TestDefectInTeamFile(t *testing.T) {
 	for integration, want := range map[string]string{
 		`slack_configs: [{api_url: 'http://x', title: '{{ template "gone" }}'}]`:   "review apply",
-		`webhook_configs: [{url: 'http://x', http_config: {tls_config: {ca: x}}}]`: "review apply reload restore",
+		`webhook_configs: [{url: 'http://x', http_config: {tls_config: {ca: x}}}]`: "review apply reload restart restore",
 	} {
 		v := withTeam(teamHead + "  " + integration)
 		if got, known := refusals(v, withTeam(teamFile)), refusals(v, v); got != want || known != "review" {
@@ -213,7 +244,7 @@ func TestMissingReceiver(t *testing.T) {
 		"pings: [{receiver: snitch, delivers: [gone, oncall]}]":             "pings: [{receiver: snitch, delivers: [oncall]}]",
 	} {
 		v, intact := withExtensions(broken+rest), withExtensions(left+rest)
-		if got, known := refusals(v, intact), refusals(v, v); got != "review apply reload restore" || known != "review" {
+		if got, known := refusals(v, intact), refusals(v, v); got != "review apply reload restart restore" || known != "review" {
 			t.Errorf("%s: refused for %q, and if active for %q", broken, got, known)
 		}
 		c := loadVersion(t, v)
@@ -262,7 +293,7 @@ func TestDottedNameAsField(t *testing.T) {
 
 func TestWrongFieldInTeamFile(t *testing.T) {
 	const file = teamHead + `  webhook_configs: [{url: 'http://x/{{ .Labels.team }}'}]`
-	if got := refusals(withTeam(file), withTeam(teamFile)); got != "review apply reload" {
+	if got := refusals(withTeam(file), withTeam(teamFile)); got != "review apply reload restart" {
 		t.Errorf("a new wrong field is refused for %q", got)
 	}
 	if got := refusals(withTeam(file+"\n# edited"), withTeam(file)); got != "review" {

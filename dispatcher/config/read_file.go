@@ -44,6 +44,12 @@ func readNamedFile(path string) ([]byte, error) {
 	return textfile.ReadBytes(path)
 }
 
+// IsReadable reports whether a file that a configuration names can be read.
+func IsReadable(path string) bool {
+	_, err := readNamedFile(path)
+	return err == nil
+}
+
 // HasContent reports whether a file that a configuration names is readable and not empty.
 func HasContent(path string) bool {
 	content, err := readNamedFile(path)

@@ -69,7 +69,7 @@ func TestDefectsAtEachEntryPoint(t *testing.T) {
 	}
 }
 
-// A restart refuses the files that a reload refuses, and shows viewers no text from them.
+// Like a reload, a restart refuses files that break a working receiver, and shows viewers no text from them.
 func TestRestartRefusesLikeReload(t *testing.T) {
 	const (
 		head       = "route: {receiver: a}\nreceivers: [{name: b, webhook_configs: [{url: 'http://b'}]}, {name: a, pagerduty_configs: [{"

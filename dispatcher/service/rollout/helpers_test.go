@@ -91,7 +91,9 @@ type member interface {
 // fakeMember is a member with a fixed main file.
 type fakeMember struct {
 	yaml string
-	down atomic.Bool
+	// startedWith is the main file at the member's start. It is empty for a release that doesn't report it.
+	startedWith string
+	down        atomic.Bool
 }
 
 func memberWith(yaml string) *fakeMember { return &fakeMember{yaml: yaml} }
@@ -103,7 +105,11 @@ func memberDown() *fakeMember {
 }
 
 func (m *fakeMember) reportFiles() (model.MemberFiles, bool) {
-	return model.MemberFiles{ConfigFileSums: bareSums(&model.ConfigVersion{YAML: []byte(m.yaml)})}, !m.down.Load()
+	report := model.MemberFiles{ConfigFileSums: bareSums(&model.ConfigVersion{YAML: []byte(m.yaml)})}
+	if m.startedWith != "" {
+		report.AtStart = bareSums(&model.ConfigVersion{YAML: []byte(m.startedWith)})
+	}
+	return report, !m.down.Load()
 }
 
 // newTestNode starts a member of a cluster, with yaml in its configuration file.

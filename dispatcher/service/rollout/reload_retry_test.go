@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"encoding/pem"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,6 +47,7 @@ func forEachRefusal(t *testing.T, test func(t *testing.T, n *testNode)) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := newTestNode(t, firstYAML)
+				n.setOthers(&fakeMember{yaml: secretYAML, startedWith: firstYAML})
 				n.write(secretYAML)
 				trigger(n)
 				n.expectFailure("the node cannot read the secret or certificate that " + n.file + ":2:")
@@ -69,6 +72,73 @@ func TestLateSecretIsAwaited(t *testing.T) {
 		n.expectActive(2, secretYAML)
 		n.expectReloadSuccessful(1)
 	})
+}
+
+// The node is the only member, so nobody is left with the secrets of the former files.
+func TestStartWithLateEmptyFiles(t *testing.T) {
+	const yaml = `route: {receiver: a}
+receivers: [{name: a, webhook_configs: [{url: 'http://a', http_config: {
+  tls_config: {ca_file: ca}, basic_auth: {username: key, password_file: password}}}]}]
+`
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		expectChecks := func(want int) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if log := n.logs.take(); strings.Count(log, `msg="Loading configuration file"`) != want {
+				t.Errorf("want %d reloads in the log:\n%s", want, log)
+			}
+		}
+		n.write(yaml)
+		n.restart()
+		expectChecks(1)
+		writeSecrets(t, filepath.Dir(n.file), "", "ca", "password")
+		expectChecks(1)
+		n.expectFailure("cannot read")
+		writeSecrets(t, filepath.Dir(n.file), string(ca), "ca")
+		expectChecks(1)
+		n.expectActive(2, yaml)
+	})
+}
+
+func TestBlemishedStartWaitsForTheMembers(t *testing.T) {
+	const blemished = `route: {receiver: a, routes: [{matchers: [team=b], receiver: b}]}
+receivers: [{name: a}, {name: b, webhook_configs: [{url_file: forgotten}]}]
+`
+	restarted := &fakeMember{yaml: blemished, startedWith: blemished}
+	for name, c := range map[string]struct {
+		others  []member
+		applies bool
+	}{
+		"all have restarted":         {[]member{restarted, restarted}, true},
+		"the last one has left":      {[]member{restarted, memberDown()}, true},
+		"one only has the file":      {[]member{restarted, &fakeMember{yaml: blemished, startedWith: firstYAML}}, false},
+		"one runs an older release":  {[]member{restarted, memberWith(blemished)}, false},
+		"most members don't respond": {[]member{memberDown(), memberDown()}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newTestNode(t, firstYAML)
+				n.setOthers(memberWith(firstYAML), memberWith(firstYAML))
+				n.write(blemished)
+				n.restart()
+				time.Sleep(time.Minute)
+				n.expectActive(1, firstYAML)
+
+				n.setOthers(c.others...)
+				time.Sleep(2 * retryInterval)
+				if !c.applies {
+					n.expectFailure("reload at startup failed")
+					return
+				}
+				n.expectActive(2, blemished)
+				n.expectReloadSuccessful(1)
+			})
+		})
+	}
 }
 
 // An edit after the refusal may be incomplete.

@@ -23,6 +23,14 @@ func (m *Manager) reloadAtStart(ctx context.Context, atStart *model.ConfigVersio
 	m.reloadUnattended(context.WithValue(ctx, atStartKey{}, true), atStart)
 }
 
+// haveMembersStartedWith reports whether most members respond, and all of those have started with the
+// files. A member that merely has them on its disk may still have the secrets of the former ones.
+func (m *Manager) haveMembersStartedWith(ctx context.Context, onDisk *model.ConfigVersion) bool {
+	own := bareSums(onDisk)
+	others, members := m.opts.Cluster.ConfigFilesOfMembers(ctx)
+	return 1+len(others) > members/2 && !slices.ContainsFunc(others, func(o model.MemberFiles) bool { return o.AtStart != own })
+}
+
 // reloadUnattended reloads the files, which were read earlier as onDisk, if they hold a change.
 //
 // Until ctx is canceled, it waits for a quorum, and for the other members to have the same files:
