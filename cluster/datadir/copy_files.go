@@ -1,8 +1,10 @@
 package datadir
 
 import (
+	"crypto/sha256"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 
 	"tocsin/store/atomicfile"
@@ -31,4 +33,22 @@ func replaceWithCopy(dstPath, srcPath string) error {
 	}
 	defer src.Close()
 	return atomicfile.Copy(dstPath, src)
+}
+
+// digestOf returns a hash of a file's content, or "" if the file is missing or empty.
+func digestOf(path string) (string, error) {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return "", nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	h := sha256.New()
+	if _, err := io.Copy(h, f); err != nil {
+		return "", err
+	}
+	return string(h.Sum(nil)), nil
 }

@@ -28,8 +28,8 @@ type TempCopy struct {
 	Dir, Original string
 
 	cause error
-	// copied maps the name of each original file to its metadata at the time of the copy.
-	copied map[string]fs.FileInfo
+	// localDigest is the digest of the original LocalFile at the time of the copy.
+	localDigest string
 }
 
 // NewTempCopy copies the files and the Raft directory of the data directory originalDir into a new
@@ -54,9 +54,12 @@ func NewTempCopy(originalDir string, cause error, parentDirs ...string) (*TempCo
 	RemoveTempCopies(originalDir, parentDirs...)
 	var errs []error
 	for _, parent := range parentDirs {
-		c := &TempCopy{Original: originalDir, cause: cause, copied: make(map[string]fs.FileInfo)}
+		c := &TempCopy{Original: originalDir, cause: cause}
 		if c.Dir, err = os.MkdirTemp(parent, tempPattern(originalDir)); err == nil {
 			if err = c.copyDir("."); err == nil {
+				c.localDigest, err = digestOf(filepath.Join(c.Dir, LocalFile))
+			}
+			if err == nil {
 				return c, nil
 			}
 			err = errors.Join(err, os.RemoveAll(c.Dir))
@@ -102,7 +105,6 @@ func (c *TempCopy) copyDir(dir string) error {
 		switch {
 		case err != nil:
 		case info.Mode().IsRegular():
-			c.copied[name] = info
 			err = CopyFile(filepath.Join(c.Dir, name), filepath.Join(c.Original, name))
 		case info.IsDir() && (name == RaftDir || dir != "."):
 			err = c.copyDir(name)
@@ -123,8 +125,11 @@ func (c *TempCopy) BeforeApply() error { return c.cause }
 // probeBytes is how much Probe writes: enough to create the files of a new node.
 const probeBytes = 4 << 20
 
+// ErrChanged means that the original directory has data that a TempCopy would overwrite.
+var ErrChanged = errors.New("another process has used the data directory since it was copied")
+
 // Probe returns nil if the original directory has free space and the named files can be written.
-// Files that do not exist are skipped.
+// Files that do not exist are skipped. It returns ErrChanged if Save would.
 func (c *TempCopy) Probe(names ...string) error {
 	if err := os.MkdirAll(c.Original, 0o700); err != nil {
 		return err
@@ -138,22 +143,37 @@ func (c *TempCopy) Probe(names ...string) error {
 			return err
 		}
 	}
-	return store.CheckSpace(c.Original, probeBytes)
+	if err := store.CheckSpace(c.Original, probeBytes); err != nil {
+		return err
+	}
+	return c.checkUnchanged()
 }
 
-// Close copies the named files back to the original directory, and removes the copy. If an original
-// file has changed since the copy was made, Close keeps it and returns an error. The caller must
-// close the files first.
+// checkUnchanged returns ErrChanged if the original LocalFile has new content. It ignores the time of
+// modification, which also changes if the directory is repaired by copying it to another disk.
+func (c *TempCopy) checkUnchanged() error {
+	digest, err := digestOf(filepath.Join(c.Original, LocalFile))
+	if digest != "" && digest != c.localDigest {
+		return ErrChanged
+	}
+	return err
+}
+
+// Save atomically replaces the original LocalFile, which has the silences and notifications that were
+// recorded without a quorum. The caller must close the file first.
+func (c *TempCopy) Save() error {
+	if err := c.checkUnchanged(); err != nil {
+		return err
+	}
+	return replaceWithCopy(filepath.Join(c.Original, LocalFile), filepath.Join(c.Dir, LocalFile))
+}
+
+// Close copies further files back to the original directory, and removes the copy even if that fails.
+// Call Save first, and name no file if it has failed.
 func (c *TempCopy) Close(names ...string) error {
 	var errs []error
 	for _, name := range names {
-		path := filepath.Join(c.Original, name)
-		atCopy := c.copied[name]
-		if current, err := os.Stat(path); err == nil && (atCopy == nil || !current.ModTime().Equal(atCopy.ModTime())) {
-			errs = append(errs, fmt.Errorf("%s was changed by another process", path))
-			continue
-		}
-		errs = append(errs, replaceWithCopy(path, filepath.Join(c.Dir, name)))
+		errs = append(errs, replaceWithCopy(filepath.Join(c.Original, name), filepath.Join(c.Dir, name)))
 	}
 	return errors.Join(append(errs, os.RemoveAll(c.Dir))...)
 }

@@ -16,7 +16,18 @@ func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
 // OpenOrCopy opens a node as Serve does.
 func OpenOrCopy(ctx context.Context, o Options) (*Node, error) {
 	o.setDefaults()
-	return openOrCopy(ctx, o, probeInterval)
+	return openOrCopy(ctx, o, nil)
+}
+
+// Reopen restarts n as Serve does. It calls whileClosed between the two runs.
+func (n *Node) Reopen(ctx context.Context, whileClosed func() Options) (*Node, error) {
+	n.willReopen = true
+	if err := n.Close(ctx); err != nil {
+		return nil, err
+	}
+	o := whileClosed()
+	o.setDefaults()
+	return openOrCopy(ctx, o, n.opts.temp)
 }
 
 // SetDefaults prepares o as Serve does, so that the nodes opened with it belong to one process.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
-	"time"
 
+	"tocsin/cluster/datadir"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -33,14 +33,10 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 	systemd.notify("STATUS=opening files")
 	o.web = new(sharedListeners)
 	defer o.web.close()
-	for wait := probeInterval; ; {
-		onCopy, err := serveOnce(ctx, o, wait, reload, systemd)
-		if !errors.Is(err, errRestart) {
+	var temp *datadir.TempCopy
+	for {
+		if temp, err = serveOnce(ctx, o, temp, reload, systemd); !errors.Is(err, errRestart) {
 			return err
-		}
-		wait = probeInterval
-		if onCopy {
-			wait = probeBackoff
 		}
 	}
 }
@@ -48,19 +44,20 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 // errRestart reports that the node must be opened again.
 var errRestart = errors.New("restart the node")
 
-// serveOnce opens a node, runs it and closes it. onCopy reports whether the node ran on a temporary
-// copy of its data directory.
-func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload <-chan os.Signal, systemd *systemdNotifier) (onCopy bool, err error) {
-	n, err := openOrCopy(ctx, o, firstProbe)
+// serveOnce opens a node, runs it and closes it. It returns the temporary copy on which the node ran,
+// or nil. After errRestart, the caller must pass that copy as previous.
+func serveOnce(ctx context.Context, o Options, previous *datadir.TempCopy, reload <-chan os.Signal, systemd *systemdNotifier) (*datadir.TempCopy, error) {
+	n, err := openOrCopy(ctx, o, previous)
 	if cause := ctx.Err(); cause != nil && errors.Is(err, cause) {
-		return false, nil // ctx was canceled during startup
+		return nil, nil // ctx was canceled during startup
 	}
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	systemd.ready(n)
 	err = n.wait(ctx, reload, systemd)
 	if errors.Is(err, errRestart) {
+		n.willReopen = true
 		systemd.restarting()
 		n.quiesceWeb(ctx)
 	} else {
@@ -69,7 +66,7 @@ func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload 
 	if cerr := n.Close(context.WithoutCancel(ctx)); cerr != nil {
 		o.Logger.Warn("Failed to stop cleanly", "err", cerr)
 	}
-	return n.opts.temp != nil, err
+	return n.opts.temp, err
 }
 
 // wait handles reloads until the node must stop. It returns errRestart, the error that made the

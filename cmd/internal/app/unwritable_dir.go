@@ -14,6 +14,7 @@ import (
 // If the data directory is unwritable at startup, the node runs on a temporary copy of it. It then
 // behaves like a node whose disk has failed at run time (I15): it stays out of Raft, notifies, and
 // reports the error. When the directory becomes writable, the node restarts and uses it again.
+// The copy may hold the only record of a silence, so the node leaves it only once that is saved.
 
 const (
 	// probeInterval is how often the node probes whether the data directory is writable again.
@@ -25,9 +26,18 @@ const (
 )
 
 // openOrCopy opens a node on its data directory, or on a temporary copy if the directory is
-// unwritable. A node on a copy keeps probing the directory; firstProbe is the delay before the
-// first attempt.
-func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node, error) {
+// unwritable. previous is the copy on which the node ran before a restart, or nil.
+func openOrCopy(ctx context.Context, o Options, previous *datadir.TempCopy) (*Node, error) {
+	firstProbe := probeInterval
+	if previous != nil {
+		firstProbe = probeBackoff
+		if err := previous.Save(); err != nil {
+			o.Logger.Error("Failed to save silences and notifications to the data directory; staying on the temporary copy",
+				"dir", previous.Original, "copy", previous.Dir, "retry_in", probeBackoff, "err", err)
+			return openOnCopy(ctx, o, previous, firstProbe)
+		}
+		o.closeSavedCopy(previous)
+	}
 	parents := []string{os.TempDir(), "/dev/shm"}
 	n, cause := Open(ctx, o.withOwnRegistry())
 	if cause == nil {
@@ -37,21 +47,37 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 		return n, cause
 	}
 	temp, err := datadir.NewTempCopy(o.Settings.DataDir, cause, parents...)
+	if err == nil {
+		o.Logger.Error("Failed to write the data directory; notifying from a temporary copy, without Raft",
+			"dir", temp.Original, "copy", temp.Dir, "err", cause)
+		n, err = openOnCopy(ctx, o, temp, firstProbe)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w\nthe node cannot run on a temporary copy of --storage.path either: %w", cause, err)
 	}
-	o.Logger.Error("Failed to write the data directory; notifying from a temporary copy, without Raft",
-		"dir", temp.Original, "copy", temp.Dir, "err", cause)
+	return n, nil
+}
+
+// openOnCopy opens a node on a temporary copy. The node keeps probing the data directory; firstProbe
+// is the delay before the first attempt.
+func openOnCopy(ctx context.Context, o Options, temp *datadir.TempCopy, firstProbe time.Duration) (*Node, error) {
 	o.Settings.DataDir, o.temp = temp.Dir, temp
-	if n, err = Open(ctx, o.withOwnRegistry()); err != nil {
-		return nil, fmt.Errorf("%w\nthe node cannot run on a temporary copy of --storage.path either: %w", cause, err)
+	n, err := Open(ctx, o.withOwnRegistry())
+	if err != nil {
+		return nil, err
 	}
 	n.startTask("data directory probe", closeTimeout, func(ctx context.Context) error {
-		for wait := firstProbe; clock.Sleep(ctx, wait); wait = probeInterval {
-			if temp.Probe(datadir.StateFile, datadir.LocalFile, alertsFile) == nil {
+		for wait := firstProbe; clock.Sleep(ctx, wait); {
+			switch err := temp.Probe(datadir.StateFile, datadir.LocalFile, alertsFile); {
+			case err == nil:
 				o.Logger.Info("Data directory is writable again; restarting on it", "dir", temp.Original)
 				n.requestRestart()
-				break
+				return nil
+			case errors.Is(err, datadir.ErrChanged):
+				o.Logger.Error("Another process has used the data directory; export this node's silences, and then restart it", "dir", temp.Original)
+				wait = probeBackoff
+			default:
+				wait = probeInterval
 			}
 		}
 		return nil
@@ -59,19 +85,31 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 	return n, nil
 }
 
-// deferTempCopyClose registers a closer that copies data from the temporary copy back to the data
-// directory, after the node has closed its files. It copies the alerts, and also any notifications
-// and silences recorded without a quorum.
+// deferTempCopyClose registers a closer that saves what it can of the temporary copy, after the node
+// has closed its files for good. A restart leaves that to openOrCopy, which can fall back to the copy.
 func (n *Node) deferTempCopyClose() error {
 	if temp := n.opts.temp; temp != nil {
 		n.closers.push("temporary copy of the data directory", closeTimeout, func(context.Context) error {
-			if err := temp.Close(datadir.LocalFile, alertsFile); err != nil {
-				n.opts.Logger.Warn("Failed to save recent alerts and notifications; some may be sent again", "err", err)
+			if n.willReopen {
+				return nil
 			}
+			if err := temp.Save(); err != nil {
+				n.opts.Logger.Warn("Failed to save the temporary copy; silences that only this node had are lost, and notifications may be sent again", "err", err)
+				return temp.Close()
+			}
+			n.opts.closeSavedCopy(temp)
 			return nil
 		})
 	}
 	return nil
+}
+
+// closeSavedCopy copies the alerts back, and removes the copy. It only logs a failure, because
+// Prometheus sends the alerts again.
+func (o *Options) closeSavedCopy(temp *datadir.TempCopy) {
+	if err := temp.Close(alertsFile); err != nil {
+		o.Logger.Warn("Failed to save recent alerts to the data directory", "err", err)
+	}
 }
 
 // storagePath returns --storage.path, even if the node runs on a temporary copy.

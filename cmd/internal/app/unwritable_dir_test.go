@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tocsin/cmd/internal/app"
 	"tocsin/fsm/model"
 )
 
@@ -80,6 +81,57 @@ func TestStartOnAFullDisk(t *testing.T) {
 		if got := len(tc.receiver.notificationsFor("A", "firing")); got != 1 || n.Cluster().ID() != id {
 			t.Errorf("%d notifications and node ID %s, want 1 and %s", got, n.Cluster().ID(), id)
 		}
+	})
+}
+
+// A node that cannot save its temporary copy continues on it, and returns later with its silences.
+func TestRestartKeepsSilencesOfTemporaryCopy(t *testing.T) {
+	if _, err := os.Stat("/dev/full"); err != nil {
+		t.Skip("there is no /dev/full")
+	}
+	t.Setenv("TMPDIR", t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		tc := newTestCluster(t, 1)
+		n := tc.nodes[0]
+		local := filepath.Join(n.opts.Settings.DataDir, "local.db")
+		check(n.Close(t.Context()))
+		check(os.Remove(local))
+		check(os.Symlink("/dev/full", local))
+		tc.start(n)
+		time.Sleep(30 * time.Second)
+		if w := n.do(http.MethodPost, "/api/v2/silences", silenceJSON()); w.Code != http.StatusOK {
+			t.Fatal(w.Body)
+		}
+		restart := func(when string, whileClosed func(), want model.NodeState) {
+			t.Helper()
+			check(os.Remove(local))
+			waitFor(t, 11*time.Minute, "the node asks for a restart", func() bool { return isClosed(n.Restart()) })
+			reopened, err := n.Reopen(t.Context(), func() app.Options {
+				whileClosed()
+				tc.bind(n)
+				return n.opts
+			})
+			check(err)
+			n.Node = reopened
+			time.Sleep(30 * time.Second)
+			state, silences := n.Cluster().Status().Node.State, n.do(http.MethodGet, "/api/v2/silences", "").Body.String()
+			if state != want || strings.Count(silences, `"active"`) != 1 {
+				t.Fatalf("%s: state %s and silences %s, want %s and one active silence", when, state, silences, want)
+			}
+		}
+		restart("the file cannot be replaced", func() { check(os.Mkdir(local, 0o700)) }, model.StateStorage)
+		restart("another process has written the file", func() { writeFile(t, local, "other") }, model.StateStorage)
+		time.Sleep(11 * time.Minute)
+		if isClosed(n.Restart()) {
+			t.Error("the node restarts although it cannot save its copy")
+		}
+		restart("the directory is repaired", func() {}, model.StateLeader)
 	})
 }
 
