@@ -3,8 +3,12 @@ package cluster_test
 import (
 	"context"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
+
+	"tocsin/cluster"
+	"tocsin/fsm/command"
 )
 
 // However long a node was down, it receives the missed entries within a second of its start,
@@ -30,6 +34,48 @@ func TestReplicationResumesAtOnce(t *testing.T) {
 			}
 			h.waitFor(10*time.Second, "the node is ready", restarted.isReady)
 		}
+		stopAll(nodes...)
+	})
+}
+
+// A follower gets a request that takes far longer than Raft's timeout. Until then, all nodes report it
+// as behind.
+func TestFollowerBehindASlowLinkCatchesUp(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		nodes := h.startThreeNodes()
+		leader := leaderOf(nodes...)
+		others := except(nodes, leader)
+		others[0].stop()
+		for i := range 6 {
+			large := silenceCommand(strconv.Itoa(i)).(command.PutSilence)
+			large.Silence.Comment = strings.Repeat("x", 800_000)
+			_, err := leader.Raft.Propose(h.Context(), large)
+			h.noError(err)
+		}
+		leader.putSilence("last")
+		time.Sleep(15 * time.Second)
+		h.net.Delay(ip(leader.num), ip(others[0].num), 300*time.Millisecond) // 64 KiB at a time, so 22 s in all
+		reg := newRegistry()
+		far := h.start(others[0].num, withPeers(1, 2, 3), func(o *cluster.Options) { o.Registerer = reg })
+		nodes = []*node{leader, others[1], far}
+		checkBehind := func(when string, want bool, wantVoters float64) {
+			t.Helper()
+			for _, n := range nodes {
+				for _, p := range n.Status().Peers {
+					if p.Behind != (want && p.ID == far.ID()) {
+						t.Errorf("%s: node %d reports Behind = %t for %s", when, n.num, p.Behind, p.Name)
+					}
+				}
+			}
+			if got := gather(t, reg)["tocsin_raft_voters_reachable"]; got != wantVoters {
+				t.Errorf("%s: tocsin_raft_voters_reachable = %v, want %v", when, got, wantVoters)
+			}
+		}
+		time.Sleep(21 * time.Second)
+		checkBehind("during the transfer", true, 2)
+		h.waitFor(20*time.Second, "the follower has caught up", func() bool { return far.hasSilence("last") })
+		time.Sleep(6 * time.Second)
+		checkBehind("after the transfer", false, 3)
 		stopAll(nodes...)
 	})
 }

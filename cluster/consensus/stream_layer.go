@@ -94,19 +94,6 @@ func (s *streamLayer) Close() error {
 // Addr returns the advertised address.
 func (s *streamLayer) Addr() net.Addr { return tcpAddr(s.address) }
 
-type streamConn struct {
-	net.Conn
-	layer *streamLayer
-}
-
-// Close implements net.Conn.
-func (c *streamConn) Close() error {
-	c.layer.mu.Lock()
-	delete(c.layer.conns, c)
-	c.layer.mu.Unlock()
-	return c.Conn.Close()
-}
-
 // tcpAddr is a host:port as a net.Addr.
 type tcpAddr string
 

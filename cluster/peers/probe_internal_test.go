@@ -11,7 +11,7 @@ func TestSteadyProbes(t *testing.T) {
 		p := newProbes()
 		respondFor := func(d time.Duration) {
 			for range d / probeInterval {
-				p.recordResponse("n1", probeResponse{})
+				p.recordResponse("n1", probeResponse{}, 0)
 				time.Sleep(probeInterval)
 			}
 		}

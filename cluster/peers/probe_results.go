@@ -25,6 +25,8 @@ type probe struct {
 	steadySince time.Time
 	// applied and muteIndex are the log indexes that the node reported, or 0.
 	applied, muteIndex uint64
+	// lag compares the node with this one, and ownLag compares this node with it.
+	lag, ownLag lag
 	// followers lists the voters that follow the node, if it is the leader.
 	followers []model.NodeID
 	goneSince time.Time // when the node began to refuse connections and ignore pings, or zero
@@ -44,7 +46,8 @@ func (ps *Peers) ConnectionLost() {
 }
 
 // recordResponse stores a response and reports whether the node's metadata or liveness changed.
-func (p *probes) recordResponse(id model.NodeID, resp probeResponse) (changed bool) {
+// ownApplied is this node's applied index.
+func (p *probes) recordResponse(id model.NodeID, resp probeResponse, ownApplied uint64) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old, now := p.byID[id], time.Now()
@@ -55,6 +58,7 @@ func (p *probes) recordResponse(id model.NodeID, resp probeResponse) (changed bo
 	p.byID[id] = probe{
 		meta: resp.meta, reaches: resp.Reaches, followers: resp.Followers, applied: resp.Applied, muteIndex: resp.MuteIndex,
 		respondedAt: now, steadySince: steadySince,
+		lag: old.lag.observe(resp.Applied, ownApplied, now), ownLag: old.ownLag.observe(ownApplied, resp.Applied, now),
 	}
 	return old.meta != resp.meta || !old.goneSince.IsZero() || now.Sub(old.respondedAt) > ProbeTTL
 }

@@ -44,7 +44,7 @@ func (ps *Peers) HandleShutdown(_ context.Context, body []byte) ([]byte, error) 
 	if err != nil {
 		return nil, transport.Refusef("malformed shutdown announcement")
 	}
-	if ps.isMember(resp.meta.ID) && ps.probes.recordResponse(resp.meta.ID, resp) {
+	if ps.isMember(resp.meta.ID) && ps.probes.recordResponse(resp.meta.ID, resp, ps.opts.Machine.View().Index()) {
 		ps.Refresh()
 	}
 	return nil, nil

@@ -27,6 +27,8 @@ type Peer struct {
 	// Unanswering is set for a voter that does not respond to the leader, and so does not count
 	// toward the quorum.
 	Unanswering bool `json:"unanswering,omitempty"`
+	// Behind is set for a running member that needs more than ten seconds to apply what others have applied.
+	Behind bool `json:"behind,omitempty"`
 	// Unproven is set for a member that was admitted for its address alone; see JoinPolicy.
 	Unproven bool `json:"without_proof,omitempty"`
 	// LacksFile is set if the node cannot read a secret or certificate that its configuration names.
@@ -57,6 +59,17 @@ func (p *Peer) DisplayName() string { return cmp.Or(p.Name, string(p.ID)) }
 
 // IsMember reports whether the node is in the Raft configuration.
 func (p *Peer) IsMember() bool { return p.Role != RoleOutside }
+
+// CountBehindVoters counts the voters that respond to the leader, but are behind. They add nothing to the
+// failures that the cluster survives, because no write could be committed until they have caught up.
+func CountBehindVoters(peers []Peer) (n int) {
+	for i := range peers {
+		if p := &peers[i]; p.Voter && p.Behind && !p.Unanswering {
+			n++
+		}
+	}
+	return n
+}
 
 // Role is a node's role in Raft.
 type Role string

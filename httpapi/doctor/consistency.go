@@ -44,7 +44,13 @@ func checkVersions(rep *report, nodes []*Facts) {
 // because the facts of different nodes are not collected at the same instant.
 const maxLag = 1000
 
-// checkLag reports nodes that are far behind the newest applied index.
+// BehindProblem follows the name of a node for which model.Peer.Behind is set. BehindFix is the next step.
+const (
+	BehindProblem = "is more than 10 s behind the other nodes, so it may lack new silences and configuration"
+	BehindFix     = "if it does not catch up within a minute, check its log, its disk and its link to the leader"
+)
+
+// checkLag reports nodes that are far behind the newest applied index, or have been behind for long.
 func checkLag(rep *report, nodes []*Facts) {
 	var newest uint64
 	for _, n := range nodes {
@@ -53,6 +59,8 @@ func checkLag(rep *report, nodes []*Facts) {
 	for _, n := range nodes {
 		if missing := newest - n.Node.Applied; missing > maxLag {
 			rep.warn(CheckLag, n.name(), fmt.Sprintf("the node is %d log entries behind", missing), "if it does not catch up within a minute, check its cluster port and disk")
+		} else if n.Self.Behind {
+			rep.warn(CheckLag, n.name(), "the node "+BehindProblem, BehindFix)
 		}
 	}
 	if len(nodes) > 1 {

@@ -202,6 +202,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"one duplicated alert": {func(a, _, _ *doctor.Facts) {
 			a.ReplicaLabels = []doctor.ReplicaLabel{{Label: "replica", Alerts: 1}}
 		}, doctor.CheckReplicas, "", doctor.Warn, "1 alert is duplicated", "labeldrop"},
+		"lasting lag":                        {func(a, _, _ *doctor.Facts) { a.Self.Behind = true }, doctor.CheckLag, "a", doctor.Warn, "more than 10 s behind", "its link to the leader"},
 		"replication lag":                    {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "8900 log entries behind", "cluster port and disk"},
 		"active configurations differ":       {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
 		"receiver unreachable from one node": {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "timed out" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},

@@ -56,6 +56,11 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 	all = append(all, r.opts.Configs.Teams().SkippedFiles()...)
 	all = append(all, config.DescribeDefects(r.opts.Configs.Defects())...)
 	all = append(all, describeLackingPeers(s.Peers)...)
+	for i := range s.Peers {
+		if p := &s.Peers[i]; p.Behind {
+			all = append(all, withNextStep(p.DisplayName()+" "+doctor.BehindProblem, doctor.BehindFix))
+		}
+	}
 	if failed := r.opts.Configs.FailedReload(); failed != nil {
 		all = append(all, withNextStep(failed.Problem, failed.Next))
 	}

@@ -53,6 +53,8 @@ func (u *UI) getCluster(c echo.Context) error {
 			n.State, n.Faulty = "Up, but its state differs", true
 		case slices.Contains(st.Node.CannotNotify, peer.ID):
 			n.State, n.Faulty = "Up, but cannot notify", true
+		case peer.Behind:
+			n.State, n.Faulty = "Up, but behind", true
 		case peer.Degraded || peer.Self && !st.Cluster.Quorum.Held:
 			n.State, n.Degraded = "Up, without a quorum", true
 		}
@@ -68,6 +70,8 @@ func (u *UI) getCluster(c echo.Context) error {
 	b.Title, b.Effect = describeTolerance(up, voters, len(st.Node.CannotNotify) > 0)
 	if voters > 1 && !st.Cluster.Quorum.Held {
 		b.Effect = noQuorum
+	} else if behind := model.CountBehindVoters(st.Peers); behind > 0 {
+		_, b.Effect = describeTolerance(max(up-behind, voters/2+1), voters, len(st.Node.CannotNotify) > 0)
 	}
 	if len(down) > 0 {
 		ifLost := "If a machine is permanently lost, replace it: tocsin help nodes"

@@ -68,6 +68,14 @@ func TestClusterWithBrokenNode(t *testing.T) {
 	}
 }
 
+func TestClusterWithANodeBehind(t *testing.T) {
+	n := newNode()
+	n.status.Peers[1].Behind = true
+	p := n.page(t, "/cluster")
+	p.expectText("head", "3 of 3 nodes are up", "If one more fails")
+	p.expectText("nodes", "b Up, but behind", "c Up Role")
+}
+
 func TestCluster(t *testing.T) {
 	n := newNode()
 	peers := n.status.Peers

@@ -119,6 +119,15 @@ func TestStatusIsHealthyIfOnlyADeadNodeReportedNoQuorum(t *testing.T) {
 	}
 }
 
+func TestStatusOfClusterWithANodeBehind(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: `{"node":{"id":"n1","state":"leader"},
+		"cluster":{"id":"c1","enabled":true,"quorum":{"held":true,"reachable":3,"voters":3}},
+		"peers":[{"id":"n3","name":"node3","role":"voter","voter":true,"alive":true,"behind":true}]}`}})
+	if got, want := n.run("status").out, "held, but node3 is behind: 3 of 3 nodes up, 0 may fail"; !strings.Contains(got, want) {
+		t.Errorf("want %q in\n%s", want, got)
+	}
+}
+
 // A node that is not a member must not report a lost quorum.
 func TestStatusOfNonMember(t *testing.T) {
 	for node, want := range map[string]string{
