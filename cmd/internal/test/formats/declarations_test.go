@@ -58,6 +58,8 @@ var otherNames = strings.Fields(`
 	model.AccessPolicyRecord model.ShadowNote model.ShadowRecord snapshot.scheduleRecord
 	model.FingerprintSecretRecord model.LinkSecretRecord model.SignOutsRecord
 
+	model.*Datum escalation.*Datum notify.*Datum jira.*Datum
+
 	datadir.CredentialsFile datadir.IdentityFile datadir.LocalFile datadir.RaftDir datadir.StateFile
 
 	command.MaxAlerts command.MaxBytes command.MaxCommands command.MaxConfigBytes command.MaxGCDeliveries
