@@ -11,6 +11,8 @@ import (
 //	choose the alerts   selectAlerts, or withRechecked, which replaces the result of any earlier filter
 //	holdBack            remove the alerts that are not for this recipient now
 //	guardEnds           ask whether any alert still fires, including those that were held back
+//
+// If a message has late alerts, splitLate repeats the first pass without them (rule_live_first.go).
 
 // situationToDecide is the first pass. base records what the receiver knows.
 func (r *recipient) situationToDecide(v *view, base *model.Entry, reach reach) due.Situation {

@@ -130,7 +130,8 @@ func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 type timers struct {
 	group *group
 	// view is the one that a tick would take now.
-	view *view
+	view  *view
+	reach reach
 	// tick is the group's next tick, on the wall clock.
 	tick      time.Time
 	hasTicked bool
@@ -141,6 +142,7 @@ func (d *Dispatcher) readTimers(v *GroupView) *timers {
 	m := g.run.newMuterAsOf(g.route, now, d.liveness.asOf(v.mode, now))
 	m.dryRun = true
 	t := &timers{group: g, view: g.newView(g.records(), time.Now(), m), tick: now}
+	t.reach = d.liveness.reach(v.mode, t.view.tick)
 	g.mu.Lock()
 	t.hasTicked = g.hasTicked
 	g.mu.Unlock()
@@ -196,7 +198,7 @@ func isForMessage(c *model.Claim, sendResolved bool) bool {
 }
 
 func (t *timers) outlook(d *delivery) Outlook {
-	base := d.afterEdits(t.view, d.group.withoutImported(d.knownEntry()))
+	base := d.knowledge(t.view, d.knownEntry(), t.reach)
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0, HasTicked: t.hasTicked,
 		Known: base.Must, Failures: int(base.Attempt), SendResolved: d.integration.SendResolved(),

@@ -175,16 +175,16 @@ func (r *recipient) isDiverted(v *view, live *due.Situation, out *sender.Outgoin
 	return ok && len(alerts) > 0 && i.Diverts(r.run.ctx, out.Message, r.newMessage(v, alerts, out))
 }
 
-// withoutRecurredLate returns base without the alerts that were notified late and have fired again since, if a
-// template chooses the recipients. The late message may have gone to somebody else.
-func (r *recipient) withoutRecurredLate(v *view, base model.Entry) model.Entry {
+// recurredAfterLate returns the alerts that were notified late and have fired again since, if a template chooses
+// the recipients. The late message may have gone to somebody else.
+func (r *recipient) recurredAfterLate(v *view, base *model.Entry) model.AlertSet {
 	recurred := slices.DeleteFunc(base.Late().Intersect(base.Must).Intersect(v.firing), func(h model.AlertHash) bool {
-		return !v.beganAfterMessage(h, &base)
+		return !v.beganAfterMessage(h, base)
 	})
 	if i, ok := r.integration.(diverter); ok && len(recurred) > 0 && i.MayDivert() {
-		base.Must, base.Maybe = base.Must.Minus(recurred), base.Maybe.Union(recurred)
+		return recurred
 	}
-	return base
+	return nil
 }
 
 // recordLate prepares the ledger's record of the late alerts that need another message after this one.

@@ -99,7 +99,7 @@ func (g *group) dropOldEnds() {
 	var awaited model.AlertSet
 	givenUp := make([]model.AlertSet, len(g.deliveries))
 	for i, d := range g.deliveries {
-		known := d.known(v)
+		known := d.knownWithoutResends(v)
 		open := old.Intersect(notifiedAlerts(&known)).Minus(d.finishedEnds())
 		o := d.outage(&known, v.now)
 		for _, h := range open {

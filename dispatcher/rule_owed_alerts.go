@@ -29,7 +29,7 @@ func (v *view) findOwed() {
 	}
 	v.owed = make(map[model.DeliveryKey]model.AlertSet)
 	for _, d := range g.deliveries {
-		known := d.known(v)
+		known := d.knownWithoutResends(v)
 		undelivered := d.unsentAlerts().Union(v.attempted(&known)).Union(v.leftOut(&known))
 		if owed := v.stillOwed(undelivered, &known); len(owed) > 0 {
 			v.owed[d.key] = owed

@@ -43,20 +43,6 @@ func NeedsNewIncident(formerEntry *model.Entry, closesIncidents bool) bool {
 	return closesIncidents && formerEntry.Address() != ""
 }
 
-// afterEdits returns what the receiver knows, given the group's own entry. It adds the alerts that were notified
-// under former keys, and puts in doubt the firing alerts that may have no incident at the current address.
-func (r *recipient) afterEdits(v *view, base model.Entry) model.Entry {
-	resend := r.readdressed(v, &base).Union(r.resolvedByTwin(v, &base)).Union(r.omittedBySibling(v, &base))
-	if r.group.continuesKey {
-		resend = resend.Union(r.revealed(v, &base))
-	}
-	base, moved := r.withInherited(v, base)
-	if resend = resend.Union(moved); len(resend) > 0 {
-		base.Must, base.Maybe = base.Must.Minus(resend), base.Maybe.Union(resend)
-	}
-	return base
-}
-
 // revealed returns the firing alerts that a webhook's limit has kept out of the last message under a former key, if an
 // edit has since parted them from other alerts. There may be room for them now.
 func (r *recipient) revealed(v *view, former *model.Entry) model.AlertSet {

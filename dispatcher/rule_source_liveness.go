@@ -69,26 +69,29 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 	return wall
 }
 
-// withoutRecurred returns base without the certainty that the receiver knows the alerts that began
-// after its last message. A node that ignores timeouts never records the end of an event that is posted
+// recurredWhileCutOff returns the notified alerts that began after the last message, if this node is cut off and
+// has no quorum. A node that ignores timeouts never records the end of an event that is posted
 // only once, so every later occurrence would count as notified. Imported alerts stay known, because
 // Alertmanager has recorded their ends, and an alert without startsAt only seems to be new.
-func (d *delivery) withoutRecurred(v *view, base model.Entry) model.Entry {
-	if _, imported := d.knownEntry().Must.CutImported(); len(imported) > 0 {
-		return base
+func (d *delivery) recurredWhileCutOff(v *view, base *model.Entry, reach reach) (recurred model.AlertSet) {
+	if !reach.isCutOff || reach.hasQuorum {
+		return nil
 	}
-	var recurred model.AlertSet
+	if _, imported := d.knownEntry().Must.CutImported(); len(imported) > 0 {
+		return nil
+	}
+	d.mu.Lock()
+	futureStarts := d.futureStarts
+	d.mu.Unlock()
 	for _, h := range v.firing.Intersect(base.Must) {
 		// A message that is sent after its tick has the newest occurrence of each of its alerts.
 		start := v.find(h).alert.StartsAt
-		isInMessage := model.MillisOf(alert.Time(start)) < max(base.Stamp, base.Tick()+1) || d.futureStarts[h] == start
-		if v.beganAfterMessage(h, &base) && !isInMessage {
+		isInMessage := model.MillisOf(alert.Time(start)) < max(base.Stamp, base.Tick()+1) || futureStarts[h] == start
+		if v.beganAfterMessage(h, base) && !isInMessage {
 			recurred = append(recurred, h)
 		}
 	}
-	base.Must = base.Must.Minus(recurred)
-	base.Maybe = base.Maybe.Union(recurred)
-	return base
+	return recurred
 }
 
 // futureStartsIn returns the starts of the alerts of m that lie after its tick, as with a wrong clock. Once
