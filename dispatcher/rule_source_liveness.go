@@ -38,6 +38,9 @@ const syncTimeout = 30 * time.Second
 // reach describes this node's connection to the others. The fields are those of due.Witness.
 type reach struct{ isCutOff, hasQuorum bool }
 
+// isAlone reports whether the node trusts no timeout, and cannot leave the ends to a quorum either.
+func (r reach) isAlone() bool { return r.isCutOff && !r.hasQuorum }
+
 func (l *sourceLiveness) reach(m turn.Mode, now time.Time) reach {
 	return reach{isCutOff: l.isCutOff(m, now), hasQuorum: !m.NoQuorum}
 }
@@ -69,12 +72,12 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 	return wall
 }
 
-// recurredWhileCutOff returns the notified alerts that began after the last message, if this node is cut off and
-// has no quorum. A node that ignores timeouts never records the end of an event that is posted
-// only once, so every later occurrence would count as notified. Imported alerts stay known, because
-// Alertmanager has recorded their ends, and an alert without startsAt only seems to be new.
+// recurredWhileCutOff returns the notified alerts that began after the last message, if this node is alone. It ignores
+// timeouts, and may not have sent the end of an event that is posted only once. Every later occurrence would then
+// count as notified. Imported alerts stay known, because Alertmanager has recorded their ends, and an alert without
+// startsAt only seems to be new.
 func (d *delivery) recurredWhileCutOff(v *view, base *model.Entry, reach reach) (recurred model.AlertSet) {
-	if !reach.isCutOff || reach.hasQuorum {
+	if !reach.isAlone() {
 		return nil
 	}
 	if _, imported := d.knownEntry().Must.CutImported(); len(imported) > 0 {
