@@ -9,9 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// endAcks ends the acknowledgements of the alerts that a decision has found ended (I22). If an alert has a route
-// that escalates, only such a route does so. Another may flush so often that it sees every brief disagreement
-// of two Prometheus servers.
+// endAcks ends the acknowledgements of the alerts that a decision has found ended (I22).
 func (g *group) endAcks(v *view, ended model.AlertSet) {
 	for _, h := range ended {
 		s := v.find(h)
@@ -19,15 +17,18 @@ func (g *group) endAcks(v *view, ended model.AlertSet) {
 			continue
 		}
 		end := model.MillisOf(endKnownAt(s.alert))
-		if g.opts.Acks.Outlasts(h, end) && (g.escalates || !g.run.escalates(s.alert)) {
+		if g.opts.Acks.Outlasts(h, end) && g.endsAcksOf(s.alert) {
 			g.opts.EndAcks(h, end)
 		}
 	}
 }
 
-// escalates reports whether one of the alert's routes escalates.
-func (run *configRun) escalates(a *alert.Alert) bool {
-	return slices.ContainsFunc(run.setup.Routes.Match(a.Labels), func(r *route.Route) bool {
-		return escalation.Escalates(run.stages[r.Receiver])
+// endsAcksOf reports whether the group's flushes count for the alert's acknowledgement. Those of the routes that
+// escalate do, or else those of the slowest. A route to a log may flush so often that it sees every brief
+// disagreement of two Prometheus servers.
+func (g *group) endsAcksOf(a *alert.Alert) bool {
+	return g.escalates || !slices.ContainsFunc(g.run.setup.Routes.Match(a.Labels), func(r *route.Route) bool {
+		isSlower := r.GroupInterval > g.route.GroupInterval && len(g.run.setup.Receivers[r.Receiver])+len(g.run.stages[r.Receiver]) > 0
+		return isSlower || escalation.Escalates(g.run.stages[r.Receiver])
 	})
 }

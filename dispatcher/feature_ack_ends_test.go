@@ -88,6 +88,40 @@ func TestOnlyEscalatingRouteEndsAck(t *testing.T) {
 	}, k.use)
 }
 
+// I22: without escalation, the slowest route that notifies somebody decides whether the alert has ended.
+func TestOnlySlowestRouteEndsAck(t *testing.T) {
+	const conf = `
+route:
+  receiver: hook
+  group_wait: 10s
+  group_interval: 1m
+  repeat_interval: 10m
+  routes:
+  - {receiver: log, group_interval: 2s, continue: true}
+  - {receiver: none, group_interval: 1h, continue: true}
+  - {receiver: hook}
+receivers:
+- {name: hook, webhook_configs: [{url: "http://localhost/"}]}
+- {name: log, webhook_configs: [{url: "http://localhost/"}]}
+- {name: none}`
+	for gap, want := range map[time.Duration][]string{
+		5 * sec:    {"10s hook firing a"},
+		4 * minute: {"10s hook firing a", "1m10s hook resolved a", "5m10s hook firing a", "16m10s hook firing a"},
+	} {
+		k := &acks{}
+		withCluster(t, 1, conf, func(tc *testCluster) {
+			tc.fire("a")
+			tc.sleepUntil(minute)
+			k.set(k.recordFor(tc, time.Hour, "a"))
+			tc.resolve("a")
+			tc.sleepUntil(minute + gap)
+			tc.fireAgain("a")
+			tc.sleepUntil(20 * minute)
+			tc.expectSentTo("hook", want...)
+		}, k.use)
+	}
+}
+
 // I22: the repeats resume if no route escalates.
 func TestAckEndsWithoutEscalation(t *testing.T) {
 	k := &acks{}
