@@ -110,7 +110,10 @@ func TestMaxAlertsListsTheNews(t *testing.T) {
 			{"a b c", "a b"}, {"-a b c d", "b c"},
 		}},
 		"templated URL": {"/{{ .CommonLabels.severity }}', max_alerts: 2", [][2]string{
-			{"c", "c"}, {"a b c z!", "a b | z!"}, {"a b -c z!", "a b | -c"},
+			{"c", "c"}, {"a b c z!", "a b | z!"}, {"a b -c z!", "a b | z! -c"},
+		}},
+		"a templated URL never says that a firing group has resolved": {"/{{ .Status }}', max_alerts: 2", [][2]string{
+			{"c", "c"}, {"a b c", "a b"}, {"a b -c", "a b | a -c"},
 		}},
 		"custom payload": {"', max_alerts: 2" + payload, [][2]string{
 			{"c d", "c d"}, {"a b c d", "a b"}, {"a b -c -d", "a b | a -c | a -d"},
