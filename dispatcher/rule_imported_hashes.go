@@ -1,24 +1,31 @@
 package dispatcher
 
-import "tocsin/fsm/model"
+import (
+	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
+)
 
-// withoutImported replaces the imported hashes in e (see model.AlertHash) with the hashes of the
-// group's alerts. That way, alerts already notified by Alertmanager are not notified again. If e
-// has an alert under both hashes, the alert's own hash is newer and takes precedence. The caller
-// must not hold g.mu.
+// withoutImported is WithoutImported for the group's alerts. The caller must not hold g.mu.
 func (g *group) withoutImported(e model.Entry) model.Entry {
+	return WithoutImported(e, func(model.AlertSet) []*alert.Record { return g.records() })
+}
+
+// WithoutImported replaces the imported hashes in e (see model.AlertHash) with the hashes of the
+// alerts that records returns. That way, alerts already notified by Alertmanager are not notified again. If e
+// has an alert under both hashes, the alert's own hash is newer and takes precedence.
+func WithoutImported(e model.Entry, records func(imported model.AlertSet) []*alert.Record) model.Entry {
 	sets := [...]*model.AlertSet{&e.Must, &e.Maybe, &e.Resolved}
-	found := false
+	var found model.AlertSet
 	for _, set := range sets {
 		_, imported := set.CutImported()
-		found = found || len(imported) > 0
+		found = found.Union(imported)
 	}
-	if !found {
+	if len(found) == 0 {
 		return e
 	}
 	var replaced model.AlertSet
 	var added [len(sets)]model.AlertSet
-	for _, r := range g.records() {
+	for _, r := range records(found) {
 		a := r.Load()
 		imported := a.Labels.ImportedHash()
 		replaced = append(replaced, imported)

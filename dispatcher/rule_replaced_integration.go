@@ -21,13 +21,17 @@ type successor struct {
 }
 
 // successorQuery is what the successor of a ledger entry depends on. Thousands of entries can share it.
-type successorQuery struct{ identity, address string }
+type successorQuery struct {
+	identity string
+	address  fingerprintPart
+}
 
 // successorOf returns an integration that wants resolved notifications, and has the address to which the last
 // message of key went. The caller must hold Dispatcher.applyMu.
 func (run *configRun) successorOf(key model.DeliveryKey) successor {
 	e := run.dispatcher.sending.Known(key)
-	query := successorQuery{key.Integration, e.Address()}
+	f, _ := fingerprintIn(&e, run.opts.FingerprintSecret())
+	query := successorQuery{key.Integration, f.settings}
 	s, ok := run.successors[query]
 	if !ok {
 		s = run.findSuccessor(&e)

@@ -18,11 +18,8 @@ func (ev *evaluation) isReaddressed(in *Input, g *group, e *model.Entry) bool {
 		return false
 	}
 	before, after := ev.previous.addressOf(e.Key), ev.addressOf(e.Key)
-	if before.Digest != after.Digest && before.Digest != "" && after.Digest != "" {
-		return !dispatcher.SameRecipient(e, in.Secret, e.Key.Integration, after)
-	}
-	// Only the route labels are left. With a file, a difference may also mean that another node has sent.
-	return dispatcher.SameRecipient(e, in.Secret, e.Key.Integration, after) && dispatcher.WentElsewhere(e, in.Secret, after, g.route)
+	to := dispatcher.Destination{Secret: in.Secret, Address: after, Route: g.route, GroupKey: route.GroupKeyOf(g.ledgerKey)}
+	return to.Replaces(e, before.Digest != after.Digest && before.Digest != "" && after.Digest != "")
 }
 
 // continuedKey returns the ledger key under which the group would continue an open incident, or "". That is its own

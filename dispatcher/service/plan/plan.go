@@ -97,7 +97,9 @@ type Input struct {
 // Compute returns the effects of replacing in.Old with in.New. It fails only if an inhibition rule
 // does not compile.
 func Compute(in Input) (Plan, error) {
-	records, open := slices.Collect(in.Alerts), findOpenEntries(&in)
+	records := slices.Collect(in.Alerts)
+	in.resolveImported(records)
+	open := findOpenEntries(&in)
 	before, err := evaluate(&in, in.Old, records, open)
 	if err != nil {
 		return Plan{}, err

@@ -31,10 +31,24 @@ receivers:
 }
 
 // The ledger stores fingerprints. If a release computed other ones, the upgrade would notify firing groups again.
+// The short one is what command version 2 stored at first.
 func TestAddressFingerprint(t *testing.T) {
 	c, a := addressSample(t)
-	const want = "b00f18e05aa6cda7b6ee1274bfdb1768"
-	if got := dispatcher.Fingerprint([]byte("secret"), "n1", a, c.Routes.Routes()[0]); got != want {
-		t.Errorf("Fingerprint() = %s, want %s", got, want)
+	to := dispatcher.Destination{Secret: []byte("secret"), Address: a, Route: c.Routes.Routes()[0], GroupKey: "{}:{}"}
+	const short, full = "b00f18e05aa6cda7b6ee1274bfdb1768", "b00f18e05aa6cda7b6ee1274df7e200536783881"
+	if got := to.Fingerprint(); got != full {
+		t.Errorf("Fingerprint() = %s, want %s", got, full)
+	}
+	renewed, moved := to, to
+	renewed.Address.Digest = "other"
+	moved.Address.Digest, moved.GroupKey = "other", `{}/{team="db"}:{}`
+	for _, stored := range []string{short, full} {
+		e := &model.Entry{Key: model.DeliveryKey{Group: to.GroupKey, Integration: "opsgenie/a"}, Data: model.Data{}.WithAddress(stored)}
+		if !dispatcher.SameRecipient(e, to.Secret, e.Key.Integration, a) {
+			t.Errorf("%s: the address is not recognized", stored)
+		}
+		if got, want := [...]bool{to.Replaces(e, false), renewed.Replaces(e, true), moved.Replaces(e, false)}, [...]bool{false, false, true}; got != want {
+			t.Errorf("%s: resends for no change, a renewed file, and new matchers with it = %v, want %v", stored, got, want)
+		}
 	}
 }
