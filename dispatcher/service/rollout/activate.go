@@ -89,7 +89,7 @@ func (m *Manager) loadLocked(v *model.ConfigVersion) (*config.Config, error) {
 	for _, effect := range m.accessEffects(m.running.Swap(loaded), loaded) {
 		m.log.Warn("Configuration changed access to the API", "rev", loaded.Rev, "effect", effect)
 	}
-	m.findDefectsLocked()
+	m.recordDefects(loaded.Defects())
 	return loaded, nil
 }
 

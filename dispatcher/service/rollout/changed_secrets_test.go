@@ -38,7 +38,6 @@ func TestChangedSecretEndsTheBackoff(t *testing.T) {
 	for name, notice := range map[string]func(*testNode){
 		"reload":         func(n *testNode) { n.reload() },
 		"refused reload": func(n *testNode) { n.write("{"); n.reload() },
-		"restart":        func(n *testNode) { n.stop(); n.start() },
 		"no action":      func(*testNode) { time.Sleep(defectInterval) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -65,4 +64,23 @@ func TestChangedSecretEndsTheBackoff(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node doesn't know whether its files have changed while it was down.
+func TestStartEndsTheBackoffOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newStoppedNode(t, fsmtest.NewLog(t))
+		n.write(twoTokensYAML)
+		n.replaceSecret("token", "old", time.Now())
+		n.replaceSecret("other", "old", time.Now())
+		n.start()
+		n.bootstrap()
+		n.stop()
+		n.retried = nil
+		n.start()
+		time.Sleep(3 * defectInterval)
+		if len(n.retried) != 2 {
+			t.Errorf("retried %v, want each of the two webhooks with a file once", n.retried)
+		}
+	})
 }

@@ -29,20 +29,9 @@ func (*Manager) Warnings(v *model.ConfigVersion) (all []string) {
 	return all
 }
 
-// findDefects updates the result of Defects and its metric, and logs the changes.
-func (m *Manager) findDefects() {
-	m.loadMu.Lock()
-	defer m.loadMu.Unlock()
-	m.findDefectsLocked()
-}
-
-// findDefectsLocked is like findDefects. The caller must hold m.loadMu.
-func (m *Manager) findDefectsLocked() {
-	running := m.Running()
-	if running == nil {
-		return
-	}
-	before, now := m.Defects(), running.Defects()
+// recordDefects updates the result of Defects and its metric, and logs the changes. The caller must hold m.loadMu.
+func (m *Manager) recordDefects(now []config.Defect) {
+	before := m.Defects()
 	if slices.Equal(before, now) {
 		return
 	}
