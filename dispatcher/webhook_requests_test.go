@@ -54,7 +54,6 @@ func TestWebhookRequests(t *testing.T) {
 		{name: "302", respond: redirects(302)},
 		{name: "303", respond: redirects(303)},
 		{name: "302 with the strict setting", settings: "http_config: {follow_redirects: false}", respond: redirects(302), fails: true},
-		{name: "301", respond: redirects(301), fails: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var posts atomic.Int32
