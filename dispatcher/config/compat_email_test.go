@@ -80,6 +80,33 @@ receivers:
 	compareLines(t, got, want)
 }
 
+func TestRewritingCombinesMergedValues(t *testing.T) {
+	got, want := parseRewritten(t, `
+global: {smtp_smarthost: 'm.example:25', smtp_from: f@example.com}
+route:
+  receiver: r
+  routes:
+    - &db {match: {team: db}, match_re: {a: b}, matchers: [c=d], labels: {e: f}, group_by: [g]}
+    - &page {<<: *db, match: {severity: critical}, match_re: {h: i}, matchers: [j=k], labels: {l: m}, group_by: [o]}
+    - {match: {p: q}, matchers: [r=s], group_by: [t], <<: *page}
+    - {<<: [*db, {match: {u: v}, matchers: [w=x]}], matchers: []}
+    - {<<: *db, match: null, matchers: null}
+inhibit_rules:
+  - &rule {source_matchers: [a=b], target_matchers: [c=d], equal: [e]}
+  - {<<: *rule, source_matchers: [f=g], target_matchers: [h=i], equal: [j]}
+receivers:
+  - name: r
+    webhook_configs:
+      - &hook {url: 'http://x.example', payload: {a: b}, http_config: &client {tls_config: {server_name: a}}}
+      - {<<: *hook, payload: {c: d}, http_config: {enable_http2: false}}
+      - {<<: *hook, http_config: {<<: *client, tls_config: {insecure_skip_verify: true}}}
+    pagerduty_configs:
+      - &pager {routing_key: k, details: {a: b}}
+      - {<<: *pager, details: {c: d}}
+`)
+	compareLines(t, got, want)
+}
+
 // Rewriting preserves any string, in any style.
 func TestAnyTextSurvivesRewriting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -34,12 +34,15 @@ type limits struct {
 	// routeRanges limits the time ranges that one route evaluates, and fileRanges those of all
 	// routes together. See checkIntervalCost.
 	routeRanges, fileRanges int
+	// combinesMerges is set for files in Alertmanager's format; see merge_values.go.
+	combinesMerges bool
 }
 
-// The limits for the main files and for a team's file.
+// The limits for the main file, for a team's file, and for the files in Tocsin's own formats.
 var (
-	mainLimits = limits{aliasedBytes: 16 << 20, routeRanges: 10_000, fileRanges: 1_000_000}
-	teamLimits = limits{aliasedBytes: 1 << 20, nodes: 20_000, work: match.MaxWork / 4, routeRanges: 1_000, fileRanges: 20_000}
+	mainLimits = limits{aliasedBytes: 16 << 20, routeRanges: 10_000, fileRanges: 1_000_000, combinesMerges: true}
+	teamLimits = limits{aliasedBytes: 1 << 20, nodes: 20_000, work: match.MaxWork / 4, routeRanges: 1_000, fileRanges: 20_000, combinesMerges: true}
+	ownLimits  = limits{aliasedBytes: mainLimits.aliasedBytes}
 )
 
 const (

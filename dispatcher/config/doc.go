@@ -24,9 +24,7 @@
 // Tocsin rewrites them to headers.Subject and text, and sets html to the empty string (compat.go).
 //
 // A file that needs rewriting reaches Alertmanager's parser with its aliases and merges expanded;
-// any other file reaches it unchanged. Expansion changes one thing: if << merges two mappings that
-// both have matchers, Alertmanager concatenates the lists, but the rewritten file has only the
-// later one.
+// any other file reaches it unchanged. Merges expand as they do in that parser (merge_values.go).
 //
 // # tocsin.yml
 //

@@ -22,7 +22,7 @@ func ParseAccess(ctx context.Context, text []byte, dir string) (*Access, error) 
 	if isBlank(text) {
 		return nil, nil
 	}
-	d, problems := newDocument(ExtensionsFile, text)
+	d, problems := newLimitedDocument(ExtensionsFile, text, ownLimits)
 	if d == nil {
 		if !bytes.Contains(text, []byte("access")) {
 			return nil, nil
@@ -192,7 +192,7 @@ func (r *extensionsReader) oidc(n *yaml.Node) *OIDC {
 
 // IssuerProblem returns a problem at the position of access.oidc.issuer in a tocsin.yml.
 func IssuerProblem(text []byte, message string) Problem {
-	if d, _ := newDocument(ExtensionsFile, text); d != nil {
+	if d, _ := newLimitedDocument(ExtensionsFile, text, ownLimits); d != nil {
 		return d.problem(cmp.Or(lookup(lookup(lookup(d.root, "access"), "oidc"), "issuer"), d.root), message)
 	}
 	return Problem{File: ExtensionsFile, Message: message}

@@ -56,7 +56,7 @@ func (c *checker) readExtensionsAs(name string, text []byte) {
 	if isBlank(text) {
 		return
 	}
-	d, problems := newDocument(name, text)
+	d, problems := newLimitedDocument(name, text, ownLimits)
 	c.parseProblems = append(c.parseProblems, problems...)
 	if d == nil {
 		return

@@ -45,7 +45,6 @@ func (c *checker) warnings(v *model.ConfigVersion) Problems {
 		w.problems = append(w.problems, w.doc.warnings...)
 	}
 	w.reportSecondDocument()
-	w.problems = append(w.problems, w.doc.hiddenByMerge...)
 	c.warnUnusedTemplates(v.Templates)
 	return c.resultWith(c.mainDefects)
 }
