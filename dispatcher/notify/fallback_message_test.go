@@ -76,6 +76,39 @@ func TestOptionalPartsDoNotStopNotification(t *testing.T) {
 	}
 }
 
+func TestFailingTemplateReplacesOnlyItsField(t *testing.T) {
+	const (
+		mention = "S0ONCALL {{ .Status }} "
+		failing = "{{ index .Alerts 7 }}"
+		slack   = "slack_configs: [{api_url: 'https://slack.com/x', "
+	)
+	for settings, want := range map[string]string{
+		slack + "text: 'KEPT', footer: 'FAILS'":                                                       `"text":"S0ONCALL firing "`,
+		slack + "pretext: 'KEPT', text: 'FAILS'":                                                      `"text":"[FIRING:1]`,
+		slack + "message_text: 'KEPT', channel: 'FAILS'":                                              `"color":"danger"`,
+		slack + "fields: [{title: 'FAILS', value: 'KEPT'}]":                                           `"color":"danger"`,
+		slack + "text: 'KEPTFAILS', channel: ops":                                                     `firing \n[FIRING:1]`,
+		slack + "message_text: 'KEPTFAILS', channel: ops":                                             `"channel":"ops"`,
+		"discord_configs: [{webhook_url: 'https://a.example', content: 'KEPT', title: 'FAILS'":        `"title":"[FIRING:1]`,
+		"mattermost_configs: [{webhook_url: 'https://a.example', text: 'KEPT', footer: 'FAILS'":       `"color":"danger"`,
+		"pagerduty_configs: [{routing_key: k, description: 'KEPT', links: [{href: h, text: 'FAILS'}]": `"h"`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var bodies []string
+			r := notifytest.NewGroupSender(t, strings.NewReplacer("KEPT", mention, "FAILS", failing).Replace(settings), func(w http.ResponseWriter, _ *http.Request, body string) {
+				bodies = append(bodies, body)
+				fmt.Fprint(w, `{"ok":true}`)
+			}).Try(model.ReasonFirst, "critical")
+			if r.Err != nil || !strings.Contains(r.Warning, "out of range") || len(bodies) != 1 {
+				t.Fatalf("%s: Send() = %+v after %d requests, want one, and the template's error as a warning", settings, r, len(bodies))
+			}
+			if !strings.Contains(bodies[0], "S0ONCALL firing") || !strings.Contains(bodies[0], want) {
+				t.Errorf("%s: the message lacks the mention or %s: %s", settings, want, bodies[0])
+			}
+		})
+	}
+}
+
 // A message whose markup Telegram rejects, or whose template fails, is delivered as plain text,
 // with the reason in the warning.
 func TestRejectedMarkupFallsBackToPlain(t *testing.T) {

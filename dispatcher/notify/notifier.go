@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -113,7 +112,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Optio
 		n.upstream = upstream.NewIntegration(values, conf.(upstream.ResolvedSender), name, 0, rc.Name)
 	}
 	if c, ok := conf.(*slack.SlackConfig); ok {
-		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, c, setsAny(reflect.ValueOf(c).Elem(), optionalFields[name]), o}, c, name, 0, rc.Name)
+		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, c, o}, c, name, 0, rc.Name)
 	}
 	n.webhook = newWebhookSender(conf, n.client, o)
 	return n, nil

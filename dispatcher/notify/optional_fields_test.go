@@ -171,7 +171,7 @@ func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
 // Alertmanager's Slack notifier leaves all fields empty that follow a failed one, such as the text and
 // the channel.
 func TestPlainSlackMessageKeepsItsChannel(t *testing.T) {
-	for _, field := range []string{"text", "color", "title_link"} {
+	for _, field := range []string{"text", "text: own, color", "text: own, title_link"} {
 		text := "route: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: 'http://a.example', channel: '#shop', " +
 			field + `: '{{ template "gone" . }}'}]}]`
 		m := notifytest.Message()

@@ -18,19 +18,13 @@ const slackThreadKey = "threadTs"
 // Alertmanager's notifier ignores the error, and sends a message in which the failed field and all
 // later fields are empty.
 type slackNotifier struct {
-	next upstream.Integration
-	conf *slack.SlackConfig
-	// hasOptional is set if there is a simpler form of the configuration, without optional fields.
-	hasOptional bool
-	options     Options
+	next    upstream.Integration
+	conf    *slack.SlackConfig
+	options Options
 }
 
-// Notify implements upstream.Notifier. It renders the fields itself, to detect errors. It leaves the
-// simplest form of a message to Alertmanager, because an incomplete fallback is better than none.
+// Notify implements upstream.Notifier. It renders the fields itself, to detect errors.
 func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
-	if labels, _ := upstream.RouteLabels(ctx); labels[render.LabelPlain] != "" && !n.hasOptional {
-		return n.next.Notify(ctx, alerts...)
-	}
 	var err error
 	data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
 	conf := render.Prerender(n.conf, upstream.TmplText(n.options.Template, data, &err))

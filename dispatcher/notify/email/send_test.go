@@ -266,8 +266,8 @@ func TestMailWithFailingHeaderTemplate(t *testing.T) {
 		t.Fatalf("Send() = %+v, want success with a warning that quotes only the template's error", r)
 	}
 	headers, parts := notifytest.ReadMail(t, s.TakeOnly(t).Text)
-	if !strings.HasPrefix(headers.Get("Subject"), "[FIRING:1]") || headers["X"] != nil || !strings.Contains(parts["text/html"], "CRITICAL Down: It burns") {
-		t.Errorf("want a plain message without the header X, got:\n%v\n%s", headers, parts)
+	if !strings.HasPrefix(headers.Get("Subject"), "[FIRING:1]") || headers["X"] != nil || !strings.Contains(parts["text/html"], "summary = It burns") {
+		t.Errorf("want the configured message without the header X, got:\n%v\n%s", headers, parts)
 	}
 }
 

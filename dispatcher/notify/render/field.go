@@ -21,7 +21,7 @@ type field struct {
 	// of a line; any other text is truncated.
 	list bool
 	// An optional field is left empty where a plain message does not use its template. A structured
-	// field always uses its template. See keepsTemplate.
+	// field always uses its template. See fit.
 	optional, structured bool
 	// substitute is what an optional field has instead of being left empty.
 	substitute string
@@ -29,6 +29,9 @@ type field struct {
 	value bool
 	// A destination is never shortened, not even in a short message.
 	destination bool
+	// keepsStart keeps what a failing template has rendered so far, which may mention somebody. It is for a
+	// service that accepts incomplete markup.
+	keepsStart bool
 	// sanitize, if set, converts any text to one that the service accepts.
 	sanitize func(string) string
 	// escape, if set, escapes plain text for the service's markup.
@@ -83,6 +86,17 @@ func priorityField(limit int) field { return routingField(limit, runes) }
 // its template fails.
 func destinationField() field {
 	return field{max: noLimit, count: byteLen, structured: true, destination: true, sanitize: strings.TrimSpace}
+}
+
+// extraField returns the field for a value without a limit that a message can do without, such as a footer.
+// A plain message leaves it empty if its template fails. Like a destination, it is never cut: it may be a URL.
+func extraField() field {
+	return field{max: noLimit, count: byteLen, structured: true, destination: true}
+}
+
+func (f field) keepingStart() field {
+	f.keepsStart = true
+	return f
 }
 
 func (f field) withOverflow(overflow int) field {

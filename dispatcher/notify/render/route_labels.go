@@ -3,7 +3,7 @@ package render
 // These route labels tell the templates about a message. Alertmanager's template data has no other
 // place for that.
 const (
-	// LabelPlain is "true" if a digest replaces the configured texts.
+	// LabelPlain is "true" if a digest replaces the texts that fail, or with LabelShort all texts.
 	LabelPlain = "tocsin_plain"
 	// LabelShort is "true" if each text is cut to maxShortLen, and values such as the URLs of images are omitted.
 	LabelShort = "tocsin_short"

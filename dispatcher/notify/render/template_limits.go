@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
 	amconfig "github.com/prometheus/alertmanager/config"
@@ -44,8 +45,9 @@ func notTemplated(f reflect.StructField) bool {
 }
 
 // WithLimits returns a copy of rc whose templates run in the sandbox, whose texts are shortened to
-// their services' limits, and whose identifiers are trimmed.
-func WithLimits(rc amconfig.Receiver) amconfig.Receiver {
+// their services' limits, and whose identifiers are trimmed. optional lists the fields of each service that
+// a message can do without.
+func WithLimits(rc amconfig.Receiver, optional map[string][]string) amconfig.Receiver {
 	v := reflect.ValueOf(&rc).Elem()
 	for i := range v.NumField() {
 		if v.Field(i).IsZero() {
@@ -59,7 +61,7 @@ func WithLimits(rc amconfig.Receiver) amconfig.Receiver {
 		limited := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
 		for j := range list.Len() {
 			c := list.Index(j)
-			limited.Index(j).Set(applyLimits(c, LimitsKey(service, c.Interface()), ""))
+			limited.Index(j).Set(applyLimits(c, LimitsKey(service, c.Interface()), "", optional[service]))
 		}
 		v.Field(i).Set(limited)
 	}
@@ -86,25 +88,30 @@ func LimitsKey(service string, conf any) string {
 	return service
 }
 
-// applyLimits returns v with FitTemplate applied to every text that has a limit, and with its
-// identifiers trimmed. path locates v in the service's configuration, as in the keys of the limits
+// applyLimits returns v with FitTemplate applied to every text that has a limit or is optional, and
+// with its identifiers trimmed. path locates v in the service's configuration, as in the keys of the limits
 // table. The parts that change are copied.
-func applyLimits(v reflect.Value, service, path string) reflect.Value {
+func applyLimits(v reflect.Value, service, path string, optional []string) reflect.Value {
 	if _, ok := limits[service][path]; ok {
 		return mapStrings(v, func(text string) string { return FitTemplate(service, path, text) })
 	}
 	switch v.Kind() {
+	case reflect.String:
+		if name, _, _ := strings.Cut(path, "."); slices.Contains(optional, name) && strings.Contains(v.String(), "{{") {
+			return mapStrings(v, func(text string) string { return FitTemplate(service, path, text) })
+		}
+		return v
 	case reflect.Pointer:
 		if v.IsNil() {
 			return v
 		}
 		c := reflect.New(v.Type().Elem())
-		c.Elem().Set(applyLimits(v.Elem(), service, path))
+		c.Elem().Set(applyLimits(v.Elem(), service, path, optional))
 		return c
 	case reflect.Slice:
 		c := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		for i := range v.Len() {
-			c.Index(i).Set(applyLimits(v.Index(i), service, path))
+			c.Index(i).Set(applyLimits(v.Index(i), service, path, optional))
 		}
 		return c
 	case reflect.Struct:
@@ -112,7 +119,7 @@ func applyLimits(v reflect.Value, service, path string) reflect.Value {
 		c.Set(v)
 		for f, field := range c.Fields() {
 			if f.IsExported() && !notTemplated(f) && !field.IsZero() {
-				field.Set(applyLimits(field, service, strings.TrimPrefix(path+"."+f.Name, ".")))
+				field.Set(applyLimits(field, service, strings.TrimPrefix(path+"."+f.Name, "."), optional))
 			}
 			if field.Kind() == reflect.String && identifierKey.MatchString(YAMLKey(f)) {
 				field.SetString(trimmed(field.String()))
