@@ -58,6 +58,9 @@ func (run *configRun) pingHoldReason(p *config.Ping) string {
 		if run.dispatcher.heartbeats.Lost(name) {
 			return "heartbeat " + name + " is lost"
 		}
+		if run.dispatcher.heartbeats.Overdue(name) {
+			return "heartbeat " + name + " is overdue"
+		}
 		if id := run.dispatcher.heartbeats.MutedBy(name); id != "" {
 			return "silence " + id + " mutes the alert of heartbeat " + name
 		}

@@ -31,6 +31,34 @@ func TestPings(t *testing.T) {
 	})
 }
 
+// Each start begins the wait for HeartbeatLost again, so only the outside service can report the loss.
+func TestRestartsDoNotKeepPingsGoing(t *testing.T) {
+	yaml := withTocsinYAML(prometheusBeat + "pings: [{receiver: snitch, heard: [prom]}]")
+	withCluster(t, 1, yaml, func(tc *testCluster) {
+		tc.postBeats(2*minute, "Watchdog job=eu")
+		for _, step := range []struct {
+			until time.Duration
+			held  string
+		}{{5 * minute, ""}, {9 * minute, "heartbeat prom is overdue"}} {
+			tc.restartAll(yaml)
+			tc.sleepUntil(step.until)
+			if held := tc.nodes[0].Pings()[0].Held; held != step.held {
+				t.Errorf("at %s: held %q, want %q", step.until, held, step.held)
+			}
+		}
+		tc.clearNotifications()
+		for range 5 {
+			tc.restartAll(yaml)
+			time.Sleep(3 * minute)
+		}
+		tc.expect()
+		tc.postBeats(27*minute, "Watchdog job=eu")
+		if n := len(tc.sentTo("snitch")); n < 3 {
+			t.Errorf("got %d pings in the three minutes after the heartbeat returned", n)
+		}
+	})
+}
+
 // A silence on a lost heartbeat releases the pings until the silence ends.
 func TestSilencedLossHoldsNoPings(t *testing.T) {
 	const tocsinYAML = `

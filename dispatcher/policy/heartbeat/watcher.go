@@ -213,3 +213,17 @@ func (w *Watcher) Lost(name string) bool {
 	}
 	return false
 }
+
+// Overdue reports whether a source of the heartbeat has been silent for too long, unless its loss is expected.
+// Unlike a loss, that has no grace period after a start, so frequent restarts can't hide it.
+func (w *Watcher) Overdue(name string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, s := range w.sources {
+		isLate := s.heartbeat.config.Name == name && s.isWatched() && time.Since(s.silentSince) >= s.timeout()
+		if isLate && !w.isExpected(new(alert.FromLabels(s.lostLabels))) {
+			return true
+		}
+	}
+	return false
+}
