@@ -5,10 +5,12 @@ import (
 	"bytes"
 	"compress/lzw"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
@@ -29,6 +31,32 @@ const maxPulledBytes = 24 << 20
 type pushPullHeader struct {
 	Nodes, UserStateLen int
 	Join                bool
+}
+
+// tlsStreamHeader opens a stream to an Alertmanager with --cluster.tls-config. It is a length in
+// little-endian order, and a clusterpb.MemberlistMessage of the kind STREAM with the version v0.1.0.
+const tlsStreamHeader = "\x08\x00\x00\x00" + "\x0a\x06v0.1.0"
+
+// ErrNoTLS means that a peer has ended a TLS handshake in a way that a TLS server would not.
+var ErrNoTLS = errors.New("the cluster port does not use TLS")
+
+// PullStateOverTLS is like PullState, for an Alertmanager with --cluster.tls-config. cfg must name the
+// server.
+func PullStateOverTLS(ctx context.Context, raw net.Conn, cfg *tls.Config, label string) ([]byte, error) {
+	defer raw.Close()
+	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
+	conn := tls.Client(raw, cfg)
+	switch err := conn.Handshake(); {
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.As(err, new(tls.RecordHeaderError)):
+		return nil, fmt.Errorf("%w: %w", ErrNoTLS, err)
+	case err != nil:
+		return nil, fmt.Errorf("TLS handshake on the cluster port: %w", err)
+	}
+	// The header needs its own TLS record, because Alertmanager discards the rest of that record.
+	if _, err := io.WriteString(conn, tlsStreamHeader); err != nil {
+		return nil, fmt.Errorf("request the gossip state: %w", err)
+	}
+	return PullState(ctx, conn, label)
 }
 
 // PullState returns the application state of the unencrypted memberlist node at the other end of

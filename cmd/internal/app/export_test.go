@@ -41,3 +41,8 @@ func (n *Node) Left() <-chan struct{} { return n.left }
 
 // StoredAlerts returns the number of alerts in the store, including the resolved ones.
 func (n *Node) StoredAlerts() int { return n.alerts.Len() }
+
+// PullState returns the gossip state of the Alertmanager at address.
+func (n *Node) PullState(ctx context.Context, address, label string) ([]byte, error) {
+	return n.pullState(ctx, address, label)
+}
