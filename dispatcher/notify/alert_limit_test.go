@@ -115,6 +115,9 @@ func TestMaxAlertsListsTheNews(t *testing.T) {
 		"a templated URL never says that a firing group has resolved": {"/{{ .Status }}', max_alerts: 2", [][2]string{
 			{"c", "c"}, {"a b c", "a b"}, {"a b -c", "a b | a -c"},
 		}},
+		"an end in the only place hides no new alert": {"/{{ .Receiver }}', max_alerts: 1", [][2]string{
+			{"a", "a"}, {"-a b", "-a | b"},
+		}},
 		"custom payload": {"', max_alerts: 2" + payload, [][2]string{
 			{"c d", "c d"}, {"a b c d", "a b"}, {"a b -c -d", "a b | a -c | a -d"},
 		}},
