@@ -9,13 +9,18 @@
 // and the records of a log entry reach the file atomically, so a replay after a crash starts
 // exactly where the data ends. A snapshot streams a read transaction record by record, so equal
 // states give equal snapshots. A restored or compacted file is built next to the live one, synced
-// and renamed into place.
+// and renamed into place once the live one is closed.
+//
+// # Hung disks
+//
+// bbolt reads through a memory mapping, and a page fault on a hung disk would stop the whole
+// process. Transactions therefore wait in a system call first; see pageGuard.
 //
 // # Corrupt files
 //
 // bbolt trusts its files. Given a corrupt one, it may panic, exhaust memory in its consistency
 // check, or fault on a mapping beyond the end of the file. This package therefore first verifies
-// each file's page structure, using ordinary reads while holding bbolt's lock. It then reads every
+// each file's page structure, using ordinary reads under a lock. It then reads every
 // key and value, and runs bbolt's check. Any failure is [ErrDamaged], and [SetAside] moves such a
 // file out of the way.
 //
@@ -23,5 +28,5 @@
 // freelist by scanning the file. On a corrupt file that scan panics in a separate goroutine, where
 // the panic cannot be recovered.
 //
-// The package supports I5, I11 and I14; see `tocsin help invariants`.
+// The package supports I5, I11, I14 and I15; see `tocsin help invariants`.
 package store

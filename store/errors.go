@@ -22,8 +22,14 @@ var (
 	// ErrDiskFull reports that nothing was written because the disk is full. Writes succeed again
 	// once space is available.
 	ErrDiskFull = errors.New("the disk is full")
+	// ErrDiskHung reports that a read has given up waiting for the disk.
+	ErrDiskHung = errors.New("the disk does not respond")
+	// ErrNoMmap reports a volume that cannot hold a database.
+	ErrNoMmap = errors.New("the file system cannot map files into memory (mmap): use another volume, or mount it without direct I/O")
 	// ErrClosed is returned after the file has been closed.
 	ErrClosed = errors.New("the store is closed")
+	// ErrReplaced reports a snapshot that a restore has ended.
+	ErrReplaced = errors.New("the node has replaced its state with a newer one; try again")
 	// ErrNotSnapshot reports input that is not a Tocsin snapshot.
 	ErrNotSnapshot = errors.New("not a tocsin snapshot")
 	// ErrOtherCluster reports a snapshot with another cluster ID.

@@ -2,7 +2,6 @@ package store_test
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -34,13 +33,15 @@ func TestStateFileShrinks(t *testing.T) {
 	noError(t, s.Update(func(tx *store.Tx) error { return tx.PutEntry(entry(11)) }))
 	before, large := dump(t, s), sizeOf(t, s.Path())
 	s.Shrink()
-	if small := sizeOf(t, s.Path()); large < 5<<20 || small > 1<<20 {
-		t.Errorf("file shrank from %d to %d bytes, want from over 5 MiB to under 1 MiB", large, small)
-	}
 	if n, err := snap.WriteTo(io.Discard); err != nil || n < 5<<20 {
 		t.Errorf("WriteTo of a snapshot taken before Shrink = %d, %v; want over 5 MiB", n, err)
 	}
-	noError(t, errors.Join(snap.Release(), s.Close()))
+	noError(t, snap.Release())
+	s.Shrink()
+	if small := sizeOf(t, s.Path()); large < 5<<20 || small > 1<<20 {
+		t.Errorf("file shrank from %d to %d bytes, want from over 5 MiB to under 1 MiB", large, small)
+	}
+	noError(t, s.Close())
 	checkNoLeftoverFiles(t, s.Path())
 	if !bytes.Equal(dump(t, openState(t, s.Path(), noSync)), before) {
 		t.Error("Shrink changed the state")

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"bufio"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -16,9 +16,10 @@ import (
 const snapshotFormat = 1
 
 const (
-	snapshotMagic   = "TOCSNAP\x00"
-	maxClusterBytes = 4 << 10
-	maxRecordBytes  = 128 << 20
+	snapshotMagic       = "TOCSNAP\x00"
+	maxClusterBytes     = 4 << 10
+	maxRecordBytes      = 128 << 20
+	snapshotBufferBytes = 64 << 10
 )
 
 // Header precedes the records of a snapshot.
@@ -32,22 +33,28 @@ type Header struct {
 	Length uint64
 }
 
-// Snapshot is a read transaction on the state that stays open until Release. It is not safe for
-// concurrent use.
+// Snapshot is a read transaction on the state that stays open until Release, or until the state is
+// restored or closed. It is not safe for concurrent use.
 type Snapshot struct {
-	tx   *Tx
-	end  func() error
+	db   *database
+	file *boltFile
+	tx   *Tx // nil once released
 	meta Meta
 }
 
 // Snapshot pins the current state.
 func (s *State) Snapshot() (*Snapshot, error) {
-	tx, end, err := s.begin()
+	snap := &Snapshot{db: s.db}
+	err := s.db.read(forReader, func(f *boltFile) (err error) {
+		if snap.tx, err = s.begin(f, forReader); err != nil {
+			return err
+		}
+		snap.file = f
+		f.pin(snap.tx.file)
+		snap.meta, err = snap.tx.Meta()
+		return err
+	})
 	if err != nil {
-		return nil, fmt.Errorf("take a snapshot: %w", err)
-	}
-	snap := &Snapshot{tx: tx, end: end}
-	if snap.meta, err = tx.Meta(); err != nil {
 		return nil, fmt.Errorf("take a snapshot: %w", errors.Join(err, snap.Release()))
 	}
 	return snap, nil
@@ -61,24 +68,18 @@ func (s *Snapshot) Release() error {
 	if s.tx == nil {
 		return nil
 	}
+	file := s.tx.file
 	s.tx = nil
-	return s.end()
+	return s.file.unpin(file)
 }
 
-// WriteTo writes the header, records and checksum to w. It may be called more than once.
+// WriteTo writes the header, records and checksum to w. It may be called more than once. It may
+// return ErrDiskHung, ErrReplaced or ErrClosed.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
-	if s.tx == nil {
-		return 0, fmt.Errorf("write a snapshot: %w", ErrClosed)
-	}
 	out := &sumWriter{w: w, sum: sha256.New()}
-	buf := bufio.NewWriterSize(out, 1<<16)
-	err := s.write(buf)
+	err := s.write(out)
 	if err == nil {
-		err = buf.Flush()
-	}
-	if err == nil {
-		_, err = w.Write(out.sum.Sum(nil))
-		out.n += sha256.Size
+		_, err = out.Write(out.sum.Sum(nil))
 	}
 	if err != nil {
 		return out.n, fmt.Errorf("write the snapshot at %d: %w", s.meta.Index, classify(err))
@@ -86,31 +87,57 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return out.n, nil
 }
 
-func (s *Snapshot) write(w *bufio.Writer) error {
-	var length uint64
+func (s *Snapshot) write(w io.Writer) error {
+	s.db.readMu.RLock()
+	defer s.db.readMu.RUnlock()
+	if err := s.checkOpen(); err != nil {
+		return err
+	}
+	if err := s.file.pages.load(forReader); err != nil {
+		return err
+	}
+	h := Header{Format: snapshotFormat, Schema: Schema, Cluster: s.meta.Cluster, Index: s.meta.Index, Term: s.meta.Term}
 	if err := s.records(func(_ byte, k, v []byte) error {
-		length += uint64(recordBytes(k, v))
+		h.Length += uint64(recordBytes(k, v))
 		return nil
 	}); err != nil {
 		return err
 	}
-	if err := writeHeader(w, Header{
-		Format: snapshotFormat, Schema: Schema, Cluster: s.meta.Cluster,
-		Index: s.meta.Index, Term: s.meta.Term, Length: length,
-	}); err != nil {
-		return err
-	}
-	var head []byte
-	return s.records(func(bucket byte, k, v []byte) error {
-		head = binary.AppendUvarint(append(head[:0], bucket), uint64(len(k)))
-		head = binary.AppendUvarint(head, uint64(len(v)))
-		for _, b := range [][]byte{head, k, v} {
-			if _, err := w.Write(b); err != nil {
-				return err
-			}
+	buf := encodeHeader(h)
+	if err := s.records(func(bucket byte, k, v []byte) error {
+		buf = binary.AppendUvarint(append(buf, bucket), uint64(len(k)))
+		buf = binary.AppendUvarint(buf, uint64(len(v)))
+		buf = append(append(buf, k...), v...)
+		if len(buf) < snapshotBufferBytes {
+			return nil
 		}
-		return nil
-	})
+		err := s.writeUnlocked(w, buf)
+		buf = buf[:0]
+		return cmp.Or(err, s.checkOpen())
+	}); err != nil {
+		return err
+	}
+	return s.writeUnlocked(w, buf)
+}
+
+// writeUnlocked gives up s.db.readMu while it writes, so that a slow recipient cannot delay a restore.
+// b must not point into the file, which may be closed meanwhile.
+func (s *Snapshot) writeUnlocked(w io.Writer, b []byte) error {
+	s.db.readMu.RUnlock()
+	defer s.db.readMu.RLock()
+	_, err := w.Write(b)
+	return err
+}
+
+// checkOpen returns an error if the transaction has ended. The caller must hold s.db.readMu.
+func (s *Snapshot) checkOpen() error {
+	switch live := s.db.live.Load(); {
+	case s.tx == nil || live == nil:
+		return ErrClosed
+	case live != s.file:
+		return ErrReplaced
+	}
+	return nil
 }
 
 // records visits all records in bucket and key order, so that equal states produce equal bytes
@@ -123,7 +150,7 @@ func (s *Snapshot) records(visit func(bucket byte, k, v []byte) error) error {
 			}
 		}
 	}
-	return nil
+	return s.tx.err
 }
 
 func recordBytes(k, v []byte) int {
@@ -131,7 +158,7 @@ func recordBytes(k, v []byte) int {
 		len(binary.AppendUvarint(nil, uint64(len(v)))) + len(k) + len(v)
 }
 
-func writeHeader(w io.Writer, h Header) error {
+func encodeHeader(h Header) []byte {
 	b := []byte(snapshotMagic)
 	b = binary.BigEndian.AppendUint16(b, h.Format)
 	b = binary.BigEndian.AppendUint16(b, h.Schema)
@@ -139,9 +166,7 @@ func writeHeader(w io.Writer, h Header) error {
 	b = append(b, h.Cluster...)
 	b = binary.BigEndian.AppendUint64(b, h.Index)
 	b = binary.BigEndian.AppendUint64(b, h.Term)
-	b = binary.BigEndian.AppendUint64(b, h.Length)
-	_, err := w.Write(b)
-	return err
+	return binary.BigEndian.AppendUint64(b, h.Length)
 }
 
 func readHeader(r io.Reader) (h Header, err error) {

@@ -49,10 +49,6 @@ func TestSnapshotIgnoresLaterWrites(t *testing.T) {
 		}
 		return tx.PutMeta(store.Meta{Cluster: "c1", Index: 43})
 	})
-	// The snapshot also survives a restore that replaces the file.
-	if err := s.Restore(bytes.NewReader(dump(t, s)), nil); err != nil {
-		t.Fatal(err)
-	}
 	for range 2 {
 		var got bytes.Buffer
 		if _, err := snap.WriteTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) {

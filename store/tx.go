@@ -2,8 +2,10 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/tidwall/btree"
 	"go.etcd.io/bbolt"
@@ -53,6 +55,35 @@ type Tx struct {
 	writable bool
 
 	checksumDelta uint64
+
+	// A long iteration consults pages again, unless it is nil. If that fails, the iteration ends
+	// early, and err fails the transaction.
+	pages     *pageGuard
+	policy    waitPolicy
+	checkedAt time.Time
+	err       error
+}
+
+// recheckInterval is how often an iteration consults the guard.
+const recheckInterval = 5 * time.Millisecond
+
+// run calls fn, and returns the first error of the transaction.
+func (t *Tx) run(fn func(*Tx) error) error {
+	err := fn(t)
+	return cmp.Or(t.err, err)
+}
+
+// guarded wraps a step of a cursor, so that a hang stops a long iteration in a system call.
+func (t *Tx) guarded(step func() (k, v []byte)) func() (k, v []byte) {
+	return func() (k, v []byte) {
+		if t.pages != nil && t.err == nil && time.Since(t.checkedAt) >= recheckInterval {
+			t.err, t.checkedAt = t.pages.await(t.policy), time.Now()
+		}
+		if t.err != nil {
+			return nil, nil
+		}
+		return step()
+	}
 }
 
 func (t *Tx) put(b bucket, key, value []byte) error {
@@ -92,8 +123,8 @@ func (t *Tx) get(b bucket, key []byte) []byte {
 func (t *Tx) ascend(b bucket) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		c := b.in(t.file).Cursor()
-		w := mergeCursor{order: 1, next: c.Next, changes: t.unsynced.Ascend}
-		w.key, w.value = c.First()
+		w := mergeCursor{order: 1, next: t.guarded(c.Next), changes: t.unsynced.Ascend}
+		w.key, w.value = t.guarded(c.First)()
 		w.run(&change{bucket: b}, yield)
 	}
 }
@@ -103,7 +134,7 @@ func (t *Tx) ascend(b bucket) iter.Seq2[[]byte, []byte] {
 func (t *Tx) descend(b bucket, beforeKey uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		from, c := encodeUint64(beforeKey-1), b.in(t.file).Cursor()
-		w := mergeCursor{order: -1, next: c.Prev, changes: t.unsynced.Descend}
+		w := mergeCursor{order: -1, next: t.guarded(c.Prev), changes: t.unsynced.Descend}
 		w.key, w.value = c.Seek(from)
 		if w.key == nil {
 			w.key, w.value = c.Last()
@@ -131,8 +162,8 @@ func (w *mergeCursor) run(from *change, yield func(k, v []byte) bool) {
 		more = w.fileUpTo(c.key, yield) && (c.deleted || yield(c.key, c.value))
 		return more
 	})
-	for ; more && w.key != nil; w.key, w.value = w.next() {
-		more = yield(w.key, w.value)
+	for more && w.key != nil && yield(w.key, w.value) {
+		w.key, w.value = w.next()
 	}
 }
 

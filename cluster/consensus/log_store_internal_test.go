@@ -27,7 +27,7 @@ func TestAlignWithSnapshot(t *testing.T) {
 			err = log.StoreLog(&raft.Log{Index: i, Term: 2})
 		}
 		if c.damaged && err == nil {
-			err = log.BoltStore.StoreLog(&raft.Log{Index: c.index, Term: 2}) // without a checksum
+			err = log.RaftDB.StoreLogs([]*raft.Log{{Index: c.index, Term: 2}}) // without a checksum
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -121,7 +121,7 @@ func writeRelease(t *testing.T, dir string) {
 	var lines []string
 	for _, e := range l.entries {
 		lines = append(lines, e.String())
-		check(t, raftDB.StoreLog(&raft.Log{Index: e.Index, Term: e.Term, Data: e.Data, AppendedAt: sampleTime}))
+		check(t, raftDB.StoreLogs([]*raft.Log{{Index: e.Index, Term: e.Term, Data: e.Data, AppendedAt: sampleTime}}))
 	}
 	check(t, raftDB.Close())
 	writeLines(t, dir, "log.txt", lines)
