@@ -80,6 +80,8 @@ func (u *UI) ackForm(ctx context.Context, q url.Values, isResent bool) frame {
 		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
 	case existing != nil && !isResent:
 		b.Lead, b.Hint = existing.By+" is on it already", existing.Comment
+	case vb.writer.Scope.IsRestricted() && !slices.ContainsFunc(chosen, vb.mayHandle):
+		b.Lead, b.Hint = b.Preview.Summary()+" firing", sentence(vb.writer.ForeignAlertsError().Error())
 	default:
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
 		b.Action = buildURL("ack", "group", q.Get("group"))
@@ -223,7 +225,8 @@ func (u *UI) showAlertsError(c echo.Context, err error) error {
 	if errors.Is(err, ack.ErrInvalid) {
 		status, text = http.StatusBadRequest, sentence(err.Error())
 	}
-	f := u.newBuilder(c.Request().Context()).alertsFrame(c.Request().Context(), &alertQuery{})
+	ctx := c.Request().Context()
+	f := u.newBuilder(ctx).alertsFrame(ctx, u.startAtOwnTeams(ctx, &alertQuery{}))
 	f.Status, f.Toast = status, &toast{Text: text}
 	return u.show(c, "alerts", f)
 }

@@ -14,6 +14,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/why"
 )
@@ -25,6 +26,8 @@ type alertQuery struct {
 	// Receiver is a name, as in links from notifications, or an anchored regular expression, as in
 	// Alertmanager's API.
 	Receiver string
+	// Team holds the names of teams, separated by commas, or allTeams.
+	Team string
 	// Severity is critical, warning, other or info. State is inhibited, silenced or muted.
 	Severity, State string
 	// By is the label that sections are grouped by. If it is empty, they are grouped by severity.
@@ -46,12 +49,13 @@ type alertQuery struct {
 
 	pattern  *regexp.Regexp
 	words    []string
+	typed    labels.Matchers
 	parsed   []*match.Matcher
 	matchers alert.Filter
 }
 
 func parseAlertQuery(q url.Values) *alertQuery {
-	a := &alertQuery{Receiver: q.Get("receiver"), Severity: q.Get("severity"), State: q.Get("state"), By: q.Get("by")}
+	a := &alertQuery{Receiver: q.Get("receiver"), Team: q.Get("team"), Severity: q.Get("severity"), State: q.Get("state"), By: q.Get("by")}
 	a.Page, _ = strconv.Atoi(q.Get("page"))
 	a.IsUnfolded = q.Get("unfold") != ""
 	a.Text = strings.TrimSpace(strings.Join(append([]string{q.Get("q")}, q["filter"]...), " "))
@@ -64,7 +68,7 @@ func parseAlertQuery(q url.Values) *alertQuery {
 		a.Problem = fmt.Sprintf("Invalid matcher: %v", err)
 	}
 	a.words, a.Hints = words, typingHints(ms, a.Text)
-	a.parsed = match.CompileAll(ms)
+	a.typed, a.parsed = ms, match.CompileAll(ms)
 	a.matchers = match.NewFilter(ms)
 	if len(words) == 0 && len(ms) > 0 {
 		a.Matchers = match.ListText(ms)
@@ -96,14 +100,14 @@ func splitSearch(query string) (words, matchers []string) {
 	return words, matchers
 }
 
-// IsFiltered reports whether the query restricts the list.
+// IsFiltered reports whether the query restricts the list, other than to teams.
 func (a *alertQuery) IsFiltered() bool {
 	return a.Text != "" || a.Receiver != "" || a.Severity != "" || a.State != ""
 }
 
 // params returns the query parameters, except the page number.
 func (a *alertQuery) params() map[string]string {
-	all := map[string]string{"q": a.Text, "receiver": a.Receiver, "severity": a.Severity, "state": a.State, "by": a.By}
+	all := map[string]string{"q": a.Text, "receiver": a.Receiver, "team": a.Team, "severity": a.Severity, "state": a.State, "by": a.By}
 	if a.IsUnfolded {
 		all["unfold"] = "1"
 	}
@@ -177,8 +181,10 @@ func (a *alertQuery) wallURL() string { return "wall" + strings.TrimPrefix(a.Wit
 
 // silenceURL returns the URL of the form that silences the selected alerts. If the search consists
 // only of matchers, the form starts with the same matchers.
-func (a *alertQuery) silenceURL() string {
-	if a.Matchers != "" && a.Receiver == "" && a.Severity == "" {
+func (a *alertQuery) silenceURL(writer config.Scope) string {
+	// A silence gets the matchers of its author's only team anyway.
+	keepsTeam := a.TeamNames() == "" || len(writer) == 1 && writer[0].Name == a.Team
+	if a.Matchers != "" && a.Receiver == "" && a.Severity == "" && keepsTeam {
 		return buildURL("silence-new", "filter", a.Matchers)
 	}
 	return "silence-new" + strings.TrimPrefix(a.With("page", ""), "./")
@@ -194,7 +200,7 @@ func (a *alertQuery) HiddenParams() map[string]string {
 	return kept
 }
 
-// search returns the groups, reduced to the alerts that match the text and the receiver. Groups
+// search returns the groups, reduced to the alerts that match the text, the teams and the receiver. Groups
 // without a match are left out, and so are heartbeats unless there is a search. Of groups with the
 // same alerts, it returns one. It stops early if ctx ends, because matchers can be expensive.
 func (vb *viewBuilder) search(ctx context.Context, a *alertQuery, views []dispatcher.GroupView) []dispatcher.GroupView {
@@ -205,10 +211,14 @@ func (vb *viewBuilder) search(ctx context.Context, a *alertQuery, views []dispat
 		wanted = func(v *dispatcher.GroupView) bool { return a.matchesReceiver(v.Receiver) || escalated(v) }
 	}
 	views = vb.listedGroups(views, wanted)
-	if a.Text == "" && a.Receiver == "" {
-		return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool { return !vb.ui.svc.IsHeartbeat(x.Alert) })
-	}
+	teams, hidesHeartbeats := vb.ui.teamsOf(a), a.Text == "" && a.Receiver == ""
 	return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool {
+		if _, owned := teams.Owner(x.Alert.Labels); !owned {
+			return false
+		}
+		if hidesHeartbeats {
+			return a.Problem == "" && !vb.ui.svc.IsHeartbeat(x.Alert)
+		}
 		return ctx.Err() == nil && a.matchesLabels(x.Alert.Labels) && a.containsWords(x)
 	})
 }

@@ -2,12 +2,15 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"time"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/policy/escalation"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
@@ -23,6 +26,51 @@ type failureNotice struct {
 
 // maxFailureNotices limits the banners for failing integrations. The notifications view lists all.
 const maxFailureNotices = 3
+
+// failuresFor returns the failing integrations that the alerts of a filter may need. These alerts don't
+// have to be firing, because people must learn of a broken pager before it matters.
+func (u *UI) failuresFor(ctx context.Context, a *alertQuery, failing []model.FailingIntegration) []model.FailingIntegration {
+	if len(failing) == 0 {
+		return nil
+	}
+	if a == nil {
+		a = u.startAtOwnTeams(ctx, &alertQuery{})
+	}
+	teams, vb := u.teamsOf(a), u.newBuilder(ctx)
+	if a.Problem != "" || a.Text == "" && a.Receiver == "" && !teams.IsRestricted() || vb.running().Routes == nil {
+		return failing
+	}
+	needed := make(map[string]bool)
+	for _, routed := range vb.receiversFor(ctx, a, teams) {
+		isWanted := a.Receiver == "" || a.matchesReceiver(routed)
+		needed[routed] = needed[routed] || isWanted
+		for _, s := range escalation.Stages(vb.running().Policies, routed) {
+			needed[s.Receiver] = needed[s.Receiver] || isWanted || a.matchesReceiver(s.Receiver)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(failing), func(f model.FailingIntegration) bool { return !needed[f.Receiver] })
+}
+
+// receiversFor returns the receivers of the routes that the alerts of a filter may take. Routes don't
+// match words, so for a search with words, it returns those of the current alerts.
+func (vb *viewBuilder) receiversFor(ctx context.Context, a *alertQuery, teams config.Scope) (receivers []string) {
+	switch routes := vb.running().Routes; {
+	case len(a.words) > 0:
+		for _, g := range vb.search(ctx, a, vb.groups) {
+			for i := range g.Alerts {
+				receivers = append(receivers, g.Alerts[i].Receivers...)
+			}
+		}
+	case !teams.IsRestricted():
+		receivers = routes.ReachableReceivers(a.typed)
+	default:
+		for _, t := range teams {
+			receivers = append(receivers, routes.ReachableReceivers(slices.Concat(a.typed, t.Matchers.List))...)
+		}
+	}
+	slices.Sort(receivers)
+	return slices.Compact(receivers)
+}
 
 // failureNotices returns the banners for the failing integrations, the red ones first. The last one counts
 // those that have no banner of their own.

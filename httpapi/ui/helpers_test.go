@@ -69,6 +69,9 @@ type node struct {
 	role     access.Role
 	writeErr error
 	undoURL  string
+	// teams are the configured teams. If gate is set, it identifies the caller instead of role.
+	teams config.Teams
+	gate  func(*access.Router) *access.Gate
 	// records stores the acknowledgements and notes.
 	records accesstest.Records
 	// silenceWrites and tests count the calls of WriteSilence and SendTest.
@@ -288,14 +291,18 @@ func (n *node) handler(tb testing.TB) http.Handler {
 			Writer:   &n.records, IsPending: func(string) bool { return !n.status.Cluster.Quorum.Held },
 			CatchUp: func(context.Context) error { return nil }, Now: clock,
 		}),
-		Tally:    n.tally().Read,
+		Tally: n.tally().Read, Config: func() *backend.Config { return &backend.Config{Teams: n.teams} },
 		Revision: n.revision.Load, Status: func() model.Status { return n.status }, IsShadow: n.status.Node.Shadow != nil,
 	}, n, "", slog.New(slog.DiscardHandler), clock)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	e := echo.New()
+	router := access.NewRouter(e)
 	e.Use(func(next echo.HandlerFunc) echo.HandlerFunc {
+		if n.gate != nil {
+			return n.gate(router).Middleware(next)
+		}
 		return func(c echo.Context) error {
 			ctx := access.WithActor(accesstest.WithRole(c.Request().Context(), n.role), model.Actor{Name: "token:ann"})
 			c.SetRequest(c.Request().WithContext(ctx))
@@ -303,7 +310,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 		}
 	})
 	e.Use(n.keepToast)
-	p.Register(access.NewRouter(e))
+	p.Register(router)
 	return e
 }
 

@@ -2,9 +2,12 @@ package ui
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/policy/rotation"
+	"tocsin/dispatcher/service/oncall"
 	"tocsin/httpapi/report"
 )
 
@@ -25,9 +28,10 @@ type onCallShift struct {
 	Until            time.Time
 }
 
-// onCallLine returns the line above the list, or nil if there are no rotations.
-func (vb *viewBuilder) onCallLine() *onCallLine {
-	all := vb.ui.svc.Rotations.List()
+// onCallLine returns the line above the list, or nil if there are no rotations. It leaves out those
+// of other teams.
+func (vb *viewBuilder) onCallLine(teams config.Scope) *onCallLine {
+	all := slices.DeleteFunc(vb.ui.svc.Rotations.List(), func(r oncall.Rotation) bool { return vb.ui.isOfOtherTeam(teams, r.Name) })
 	if len(all) == 0 {
 		return nil
 	}

@@ -21,7 +21,7 @@ type pageCache struct {
 	latest *snapshot
 
 	mu sync.Mutex // guards pages
-	// pages is keyed by query and role, and has at most maxCachedPages entries.
+	// pages is keyed by query, role and teams, and has at most maxCachedPages entries.
 	pages map[string]*cacheEntry
 }
 
@@ -51,7 +51,8 @@ type cachedPage struct {
 }
 
 const (
-	maxCachedPages = 16
+	// Each team has its own list and wall board.
+	maxCachedPages = 64
 	// A snapshot is reused for at least minAge, even after a change. It is replaced after maxAge
 	// even if nothing changed, because silences and alerts also expire with time.
 	minAge = 500 * time.Millisecond

@@ -51,6 +51,8 @@ type frame struct {
 	NeedsName       bool
 	Version, Assets string
 	Body            any
+	// filter limits the banners about receivers. If it is nil, the caller's teams do.
+	filter *alertQuery
 }
 
 // show renders a view and writes it as the response.
@@ -80,7 +82,7 @@ func (u *UI) render(ctx context.Context, name string, f frame) (*renderedPage, e
 		if (f.Wall || f.Pane) && hasStartedAlone(&status) {
 			f.Health.Notices = slices.Insert(f.Health.Notices, 0, notice{"crit", "This list may be out of date.", "This node has restarted, and may have missed what the others received."})
 		}
-		f.Health.Failures = u.failureNotices(status.Node.Failing)
+		f.Health.Failures = u.failureNotices(u.failuresFor(ctx, f.filter, status.Node.Failing))
 		for _, n := range nodes {
 			f.Nodes = append(f.Nodes, n+u.prefix+"/")
 		}

@@ -87,7 +87,7 @@ func TestConfiguration(t *testing.T) {
 // loadRoutes makes n run the routes and inhibition rules of a configuration.
 func (n *node) loadRoutes(tb testing.TB, text string) {
 	tb.Helper()
-	conf, err := amconfig.Load(text + "\nreceivers: [{name: team}]")
+	conf, err := amconfig.Load(text + "\nreceivers: [{name: team}, {name: audit}, {name: dba}, {name: shop}]")
 	if err != nil {
 		tb.Fatal(err)
 	}

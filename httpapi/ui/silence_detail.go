@@ -50,7 +50,7 @@ func (u *UI) getSilence(c echo.Context) error {
 	section := silenceSectionOf(s, model.MillisOf(vb.now))
 	format := func(t model.Millis) string { return t.Time().In(zone).Format(zonedLayout) }
 	b := silenceDetail{
-		Row: vb.silenceRow(ctx, listedSilence{s, section}, muteCount{}), MatcherSets: matcherSetTexts(s), IsActive: section <= sectionActive,
+		Row: vb.silenceRow(listedSilence{s, section}, muteCount{}), MatcherSets: matcherSetTexts(s), IsActive: section <= sectionActive,
 		State: [...]string{sectionExpiring: "Active", sectionActive: "Active", sectionPending: "Starts later", sectionExpired: "Expired"}[section],
 		Start: format(s.StartsAt), End: format(s.EndsAt), Updated: format(s.UpdatedAt), Zone: zone.String(),
 		Annotations: slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation),
@@ -58,7 +58,7 @@ func (u *UI) getSilence(c echo.Context) error {
 	if len(s.Comment) > maxHeading || strings.Contains(s.Comment, "://") {
 		b.Row.Comment, b.Comment = wording.Truncate(b.Row.Comment, maxHeading), s.Comment
 	}
-	if vb.canWrite && !b.Row.Expired && !u.svc.IsShadow {
+	if vb.mayCopy(s) && !b.Row.Expired && !u.svc.IsShadow {
 		b.Copy = buildURL("silence-new", "copy", s.ID)
 	}
 	alerts, err := vb.matchingAlerts(s)

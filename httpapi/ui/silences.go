@@ -112,7 +112,7 @@ func (u *UI) buildSilencesBody(ctx context.Context, q url.Values) silencesBody {
 	}
 	shown, b.Pager = paginate(shown, q.Get("page"), func(page string) string { return silencesURL(b.Query.Text, b.Show, page) })
 	for _, s := range shown {
-		sections[s.section].Rows = append(sections[s.section].Rows, vb.silenceRow(ctx, s, muted[s.ID]))
+		sections[s.section].Rows = append(sections[s.section].Rows, vb.silenceRow(s, muted[s.ID]))
 	}
 	b.Sections = slices.DeleteFunc(sections, func(s silenceSection) bool { return len(s.Rows) == 0 })
 	return b
@@ -217,7 +217,7 @@ func (vb *viewBuilder) muteCounts() map[string]muteCount {
 	return out
 }
 
-func (vb *viewBuilder) silenceRow(ctx context.Context, s listedSilence, h muteCount) silenceRow {
+func (vb *viewBuilder) silenceRow(s listedSilence, h muteCount) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
 		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Suffix: "left", Rule: clip(silence.RuleText(s.Silence)),
@@ -232,14 +232,14 @@ func (vb *viewBuilder) silenceRow(ctx context.Context, s listedSilence, h muteCo
 		}
 	case sectionExpired:
 		r.Suffix, r.Expired = "ago", true
-		if vb.canWrite {
+		if vb.mayCopy(s.Silence) {
 			r.Form = &action{Text: "Recreate", URL: buildURL("silence-new", "copy", s.ID)}
 		}
 		return r
 	default:
 		r.Alerts, r.Unused = count(h.alerts, "alert")+" now", h.alerts == 0
 	}
-	if caller, err := silenceWriter(ctx); vb.canWrite && err == nil && caller.AuthorizeSilence(s.Silence) == nil {
+	if vb.canWrite && vb.writer.AuthorizeSilence(s.Silence) == nil {
 		r.Actions, r.Form = silenceActions(s.Silence), &action{Text: "Edit", URL: buildURL("silence-new", "edit", s.ID)}
 		if vb.ui.svc.IsShadow { // getSilenceForm redirects
 			r.Actions, r.Form.Text = nil, "Edit in Alertmanager"

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/service/authz"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/fsm/model"
@@ -23,6 +24,8 @@ type viewBuilder struct {
 	commonLabels func() []string
 	// canWrite is set if the caller may silence and acknowledge alerts.
 	canWrite bool
+	// writer is the caller, with the teams that its changes are limited to.
+	writer authz.Caller
 	// foldLines is the number of groups that each fold shows.
 	foldLines int
 	// verdicts caches the verdicts of unsuppressed groups by ID. A group can have many rows.
@@ -35,9 +38,10 @@ type viewBuilder struct {
 }
 
 func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
+	writer, err := access.CallerAt(ctx, onCallPolicy)
 	vb := &viewBuilder{
 		ui: u, now: u.now(), recent: sync.OnceValue(u.svc.Why.Recent),
-		canWrite: access.May(ctx, access.Operator), verdicts: make(map[string]timeline.Verdict),
+		canWrite: err == nil && access.May(ctx, access.Operator), writer: writer, verdicts: make(map[string]timeline.Verdict),
 		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig), commonLabels: snap.commonLabels,
 	}
 	vb.setGroups(snap.groups)

@@ -1,0 +1,172 @@
+package ui_test
+
+import (
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/access/accesstest"
+)
+
+// teamNode is a node with an alert for each of the teams db and web, behind a real gate.
+type teamNode struct {
+	*node
+	t       *testing.T
+	handler http.Handler
+	secrets map[string]string
+}
+
+func newTeamNode(t *testing.T) *teamNode {
+	n := &teamNode{node: newNode(), t: t, secrets: make(map[string]string)}
+	n.teams = make(config.Teams)
+	for _, name := range []string{"db", "web", "idle"} {
+		n.teams[name] = &config.Team{Name: name, Matchers: config.NewMatchers(&labels.Matcher{Name: "team", Value: name})}
+	}
+	n.add("DiskFull severity=critical team=db", "Disk is full", time.Minute)
+	n.add("Slow severity=critical team=web", "Shop is slow", time.Minute)
+	records, clock := new(accesstest.Records), func() time.Time { return now }
+	store := access.NewStore(access.StoreOptions{Records: func() access.Records { return records }, Writer: records, Now: clock})
+	for _, spec := range []access.TokenSpec{
+		{Name: "db", Role: access.Operator, Team: "db"},
+		{Name: "web", Role: access.Operator, Team: "web"},
+		{Name: "idle", Role: access.Viewer, Team: "idle"},
+		{Name: "all", Role: access.Operator},
+	} {
+		_, secret, err := store.Create(t.Context(), spec)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.secrets[spec.Name] = secret
+	}
+	n.gate = func(r *access.Router) *access.Gate {
+		return access.NewGate(access.Options{Router: r, Store: store, Teams: func() config.Teams { return n.teams }, Now: clock, Logger: slog.New(slog.DiscardHandler)})
+	}
+	n.handler = n.node.handler(t)
+	return n
+}
+
+func (n *teamNode) as(token string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Set("Authorization", "Bearer "+n.secrets[token])
+		n.handler.ServeHTTP(w, r)
+	})
+}
+
+func (n *teamNode) view(token, target string) page { return parsePage(n.t, get(n.as(token), target)) }
+
+// expect checks which of the candidates occur in the elements of a selector.
+func (n *teamNode) expect(token, target, selector string, candidates []string, want string) {
+	n.t.Helper()
+	var all string
+	for _, e := range n.view(token, target).all(selector) {
+		all += " " + text(e) + " "
+	}
+	found := slices.DeleteFunc(slices.Clone(candidates), func(s string) bool { return !strings.Contains(all, " "+s+" ") })
+	if got := strings.Join(found, ", "); got != want {
+		n.t.Errorf("%s at %s: %s has %q, want %q", token, target, selector, got, want)
+	}
+}
+
+func TestStartsAtOwnTeam(t *testing.T) {
+	n := newTeamNode(t)
+	for _, c := range []struct{ token, target, want string }{
+		{"db", "/", "Disk"},
+		{"web", "/", "Shop"},
+		{"all", "/", "Disk, Shop"},
+		{"idle", "/", ""},
+		{"db", "/wall", "Disk"},
+		{"db", "/?team=*", "Disk, Shop"},
+		{"db", "/?q=slow", "Shop"},
+		{"db", "/?q=slow&team=db", ""},
+		{"all", "/wall?team=web", "Shop"},
+		{"all", "/?team=db,web", "Disk, Shop"},
+	} {
+		n.expect(c.token, c.target, "#groups", []string{"Disk", "Shop"}, c.want)
+	}
+	n.view("idle", "/").expectText("quiet", "Nothing is firing for idle", "2 other alerts firing")
+	n.view("all", "/wall?team=renamed").expectText("#content", `There is no team "renamed"`, "The search is not valid")
+	for from, want := range map[string]string{"/": "./?team=%2A", "/?team=*": "./?team=db"} {
+		if got := attr(n.view("db", from).all("#team")[0], "href"); got != want {
+			t.Errorf("%s: the team's chip leads to %q, want %q", from, got, want)
+		}
+	}
+}
+
+func TestOffersOnlyWhatTheTeamMayDo(t *testing.T) {
+	n := newTeamNode(t)
+	id := model.GroupID("team", n.groups[0].LedgerKey)
+	buttons := []string{"Ack", "Unack", "Acknowledge", "Unacknowledge", "Silence", "Add a note", "Remove", "Recreate", "Copy"}
+	for _, c := range [][3]string{
+		{"db", "/?team=db", "Ack, Silence"},
+		{"web", "/?team=db", ""},
+		{"web", "/?q=disk", ""},
+		{"db", "/group?id=" + id, "Acknowledge, Silence, Add a note"},
+		{"web", "/group?id=" + id, ""},
+	} {
+		n.expect(c[0], c[1], "#content", buttons, c[2])
+	}
+
+	n.expect("db", "/ack?group="+id, "btn", buttons, "Acknowledge")
+	n.expect("web", "/ack?group="+id, "btn", buttons, "")
+
+	// A team can't undo what somebody outside of it did.
+	post(n.as("all"), "/ack?group="+id, "")
+	post(n.as("all"), "/note?group="+id, "comment=hello")
+	n.expect("db", "/", "#content", buttons, "Silence")
+	n.expect("all", "/?team=db", "#content", buttons, "Unack, Silence")
+	n.expect("db", "/group?id="+id, "#content", buttons, "Silence, Add a note")
+	n.expect("all", "/group?id="+id, "#content", buttons, "Unacknowledge, Silence, Add a note, Remove")
+
+	sets := [][]model.Matcher{{{Name: "team", Value: "db"}}}
+	n.silences = []*model.Silence{
+		{ID: "over", StartsAt: millis(-2 * time.Hour), EndsAt: millis(-time.Hour), MatcherSets: sets},
+		{ID: "active", StartsAt: millis(-time.Hour), EndsAt: millis(time.Hour), MatcherSets: sets},
+	}
+	for target, want := range map[string]string{"/silence?id=over": "Recreate", "/silence?id=active": "Copy"} {
+		n.expect("db", target, "#content", buttons, want)
+		n.expect("web", target, "#content", buttons, "")
+	}
+}
+
+func TestFilterAppliesToBanners(t *testing.T) {
+	n := newTeamNode(t)
+	n.loadRoutes(t, `route:
+  receiver: team
+  routes:
+  - {receiver: audit, continue: true}
+  - {receiver: dba, matchers: [team=~"db|idle"]}
+  - {receiver: shop, matchers: [team="web"]}
+  - {receiver: team}`)
+	n.running.Policies = map[string]config.Policy{"shop": {Fallback: &config.Fallback{To: "sms"}}}
+	n.groups[0].Alerts[0].Receivers = []string{"dba"}
+	for _, failing := range [][]string{{"audit", "dba", "shop"}, {"sms", "team"}} {
+		n.status.Node.Failing = nil
+		for _, r := range failing {
+			n.status.Node.Failing = append(n.status.Node.Failing, model.FailingIntegration{Receiver: r, Integration: "slack/1", Since: model.At(now)})
+		}
+		for _, c := range [][3]string{
+			{"all", "/", "audit dba shop sms team"},
+			{"db", "/", "audit dba"},
+			{"db", "/silences", "audit dba"},
+			{"db", "/?team=*", "audit dba shop sms team"},
+			{"idle", "/wall", "audit dba"},
+			{"all", "/wall?q=team=web", "audit shop sms"},
+			{"all", "/?q=team=other", "audit team"},
+			{"all", "/?q=disk", "dba"},
+			{"all", "/?receiver=shop", "shop sms"},
+			{"all", "/?receiver=sms", "sms"},
+			{"all", "/wall?team=renamed", "audit dba shop sms team"},
+		} {
+			want := slices.DeleteFunc(strings.Fields(c[2]), func(r string) bool { return !slices.Contains(failing, r) })
+			n.expect(c[0], c[1], "#banner", failing, strings.Join(want, ", "))
+		}
+	}
+}
