@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,9 +22,12 @@ const (
 	smallFraction = 32
 	// maxSignInBytes limits the sign-in form. It is low because anyone may post this form.
 	maxSignInBytes = 16 << 10
+	// maxOrdinaryBytes limits what is read of a body, unless the route takes data in bulk. Short texts
+	// such as matchers take a hundred times their size once they are parsed.
+	maxOrdinaryBytes = 1 << 20
 )
 
-// bodyLimits limits the size of each request body, and the total size of the bodies in memory.
+// bodyLimits limits the size and the entries of each request body, and the total size of the bodies in memory.
 // Posted alerts have their own budget, so other requests cannot starve them.
 type bodyLimits struct {
 	maxBytes       int64
@@ -60,11 +64,20 @@ func (l *bodyLimits) wrap(next http.Handler) http.Handler {
 				http.StatusRequestEntityTooLarge)
 			return
 		}
+		if budget != l.alerts && !isBulkPath(path) {
+			// The Content-Length may be larger, because some routes ignore their body, such as a heartbeat.
+			limit = min(limit, maxOrdinaryBytes)
+		}
 		body := budget.newBody(w, r, limit)
 		defer body.Close()
 		r.Body = body
 		next.ServeHTTP(w, r)
 	})
+}
+
+// isBulkPath reports whether path takes a batch of silences or a configuration.
+func isBulkPath(path string) bool {
+	return path == admin.Path+"/silences" || strings.HasPrefix(path, admin.Path+"/config")
 }
 
 // bodyBudget limits the total number of bytes read from a set of request bodies. When the budget is
@@ -109,7 +122,8 @@ type limitedBody struct {
 
 func (bb *bodyBudget) newBody(w http.ResponseWriter, r *http.Request, limit int64) *limitedBody {
 	caller, _, _ := net.SplitHostPort(r.RemoteAddr) // empty on the admin socket
-	return &limitedBody{reader: http.MaxBytesReader(w, r.Body, limit), budget: bb, response: w, caller: caller, began: time.Now()}
+	reader := limitEntries(r, http.MaxBytesReader(w, r.Body, limit), limit)
+	return &limitedBody{reader: reader, budget: bb, response: w, caller: caller, began: time.Now()}
 }
 
 func (b *limitedBody) Read(p []byte) (int, error) {

@@ -159,6 +159,9 @@ func ShellArg(name, value string) string {
 // openQuotePattern matches a text that ends within double quotes.
 var openQuotePattern = regexp.MustCompile(`(?s)^(?:[^"\\]|\\.|` + quotedPattern + `)*"(?:[^"\\]|\\.)*\\?$`)
 
+// maxParsed limits the result of Parse, because a search may test each matcher against every alert.
+const maxParsed = 10_000
+
 // Parse parses matchers entered by a user. Each text may contain several matchers. The error wraps
 // ErrCostly if the regular expressions together exceed MaxWork.
 func Parse(texts []string) ([]*labels.Matcher, error) {
@@ -182,7 +185,9 @@ func Parse(texts []string) ([]*labels.Matcher, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, ms...)
+		if out = append(out, ms...); len(out) > maxParsed {
+			return nil, fmt.Errorf("there are more than %d matchers", maxParsed)
+		}
 	}
 	return out, nil
 }

@@ -50,6 +50,7 @@ func (a *API) changeSilences(c echo.Context) error {
 	}
 	ctx := c.Request().Context()
 	batch := silences.Batch{ExpireIDs: body.ExpireIDs, ExpireKeys: body.ExpireKeys, Prune: body.Prune, DryRun: body.DryRun}
+	batch.Put = make([]silences.Entry, 0, len(body.Put))
 	for i, e := range body.Put {
 		s := e.Silence.Model()
 		s.CreatedBy = cmp.Or(s.CreatedBy, access.SignedIn(access.Actor(ctx)))

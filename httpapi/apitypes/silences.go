@@ -79,6 +79,7 @@ func (s *Silence) Model() *model.Silence {
 	}
 	out.MatcherSets = make([][]model.Matcher, len(sets))
 	for i, set := range sets {
+		out.MatcherSets[i] = slices.Grow(out.MatcherSets[i], len(set))
 		for _, m := range set {
 			out.MatcherSets[i] = append(out.MatcherSets[i], m.Model())
 		}

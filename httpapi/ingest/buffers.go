@@ -35,7 +35,7 @@ func readBody(r *http.Request, body []byte) ([]byte, error) {
 	body = slices.Grow(body[:0], int(size)+1)
 	for {
 		if len(body) == cap(body) {
-			body = append(body, 0)[:len(body)]
+			body = slices.Grow(body, len(body)) // append would copy a large body five times
 		}
 		n, err := r.Body.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]

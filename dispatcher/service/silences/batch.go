@@ -89,12 +89,14 @@ type batchPlan struct {
 func (p *batchPlan) add(b Batch, newIDs []string) error {
 	var problems []error
 	for i, e := range b.Put {
-		if err := p.addEntry(e, newIDs[i], b.Prune != ""); err != nil {
+		err := p.addEntry(e, newIDs[i], b.Prune != "")
+		if err != nil && len(problems) == maxProblems {
+			problems = append(problems, errors.New("and more"))
+			break
+		}
+		if err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", e.Source, err))
 		}
-	}
-	if more := len(problems) - maxProblems; more > 0 {
-		problems = append(problems[:maxProblems], fmt.Errorf("and %d more", more))
 	}
 	if len(problems) > 0 {
 		return errors.Join(problems...)
@@ -108,15 +110,13 @@ func (p *batchPlan) add(b Batch, newIDs []string) error {
 			return err
 		}
 	}
-	for _, key := range b.ExpireKeys {
-		found, err := p.expireKeyed(key, func(a, b string) bool { return a == b })
-		if err != nil || !found && p.staleErr != nil {
-			return cmp.Or(err, p.staleErr)
+	if len(b.ExpireKeys) > 0 {
+		if err := p.expireKeys(b.ExpireKeys); err != nil {
+			return err
 		}
 	}
 	if b.Prune != "" {
-		_, err := p.expireKeyed(b.Prune, strings.HasPrefix)
-		return err
+		return p.prune(b.Prune)
 	}
 	return nil
 }
@@ -207,28 +207,56 @@ func (p *batchPlan) addEnded(key string, requested *model.Silence) error {
 	return nil
 }
 
-// expireKeyed expires the silences whose key matches the caller's text, unless the batch has decided
-// about them already. It reports whether this node knows any such silence, even an expired one.
-func (p *batchPlan) expireKeyed(text string, matches func(key, text string) bool) (found bool, err error) {
-	if text, err = qualifyKey(p.caller, text); err != nil {
-		return false, err
+// expireKeys expires the silences with the caller's keys. Without a quorum, each key must be known.
+func (p *batchPlan) expireKeys(keys []string) error {
+	byKey := make(map[string][]*model.Silence)
+	for s := range p.store.Silences() {
+		if key := s.Key(); key != "" {
+			byKey[key] = append(byKey[key], s)
+		}
+	}
+	for _, key := range keys {
+		key, err := qualifyKey(p.caller, key)
+		if err != nil {
+			return err
+		}
+		if len(byKey[key]) == 0 && p.staleErr != nil {
+			return p.staleErr
+		}
+		if err := p.expireUndecided(byKey[key]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prune expires the silences whose key has the caller's prefix.
+func (p *batchPlan) prune(prefix string) error {
+	prefix, err := qualifyKey(p.caller, prefix)
+	if err != nil {
+		return err
 	}
 	var selected []*model.Silence
 	for s := range p.store.Silences() {
-		if _, decided := p.sources[s.ID]; matches(s.Key(), text) {
-			found = true
-			if !decided && (!s.IsOver(p.at) || p.staleErr != nil) {
-				selected = append(selected, s)
-			}
+		if strings.HasPrefix(s.Key(), prefix) {
+			selected = append(selected, s)
 		}
 	}
 	slices.SortFunc(selected, func(a, b *model.Silence) int { return cmp.Compare(a.Key(), b.Key()) })
+	return p.expireUndecided(selected)
+}
+
+// expireUndecided expires those of the silences about which the batch has not decided yet.
+func (p *batchPlan) expireUndecided(selected []*model.Silence) error {
 	for _, s := range selected {
+		if _, decided := p.sources[s.ID]; decided || s.IsOver(p.at) && p.staleErr == nil {
+			continue
+		}
 		if err := p.expire(s); err != nil {
-			return found, err
+			return err
 		}
 	}
-	return found, nil
+	return nil
 }
 
 func (p *batchPlan) expire(s *model.Silence) error {
