@@ -29,7 +29,7 @@ var (
 	// ErrClosed is returned after the file has been closed.
 	ErrClosed = errors.New("the store is closed")
 	// ErrReplaced reports a snapshot that a restore has ended.
-	ErrReplaced = errors.New("the node has replaced its state with a newer one; try again")
+	ErrReplaced = errors.New("the node has replaced its state with a newer one")
 	// ErrNotSnapshot reports input that is not a Tocsin snapshot.
 	ErrNotSnapshot = errors.New("not a tocsin snapshot")
 	// ErrOtherCluster reports a snapshot with another cluster ID.

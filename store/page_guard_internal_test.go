@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
 	"tocsin/fsm/model"
@@ -78,6 +78,8 @@ func (c *fakeCache) firstMissing(from, to, maxBytes int) (start, end int) {
 	return start, end
 }
 
+func readNothing(*raftboltdb.BoltStore) error { return nil }
+
 func readMeta(s *State) error {
 	return s.View(func(tx *Tx) error {
 		_, err := tx.Meta()
@@ -124,8 +126,8 @@ func TestWritersWaitForAHungDisk(t *testing.T) {
 		log, err := OpenRaftDB(filepath.Join(t.TempDir(), "raft.db"), impatient)
 		must(t, err)
 		defer log.Close()
-		must(t, errors.Join(s.Update(putNode), log.SetUint64([]byte("a"), 1)))
-		must(t, log.StoreLogs([]*raft.Log{{Index: 1, Data: make([]byte, 1<<20)}}))
+		putLarge := func(db *raftboltdb.BoltStore) error { return db.Set([]byte("a"), make([]byte, 1<<20)) }
+		must(t, errors.Join(s.Update(putNode), log.Write(putLarge)))
 		if size := log.pages.size.Load(); size < 1<<20 || size > 1<<20+20*int64(os.Getpagesize()) {
 			t.Errorf("the guard covers %d bytes of the log, want just over 1 MiB", size)
 		}
@@ -138,18 +140,11 @@ func TestWritersWaitForAHungDisk(t *testing.T) {
 		var isBack atomic.Bool
 		var all sync.WaitGroup
 		for name, op := range map[string]func() error{
-			"Update":      func() error { return s.Update(putNode) },
-			"Sync":        s.Sync,
-			"Shrink":      func() error { free.Shrink(); return nil },
-			"StoreLogs":   func() error { return log.StoreLogs([]*raft.Log{{Index: 2}}) },
-			"DeleteRange": func() error { return log.DeleteRange(5, 6) },
-			"Set":         func() error { return log.Set([]byte("b"), []byte("b")) },
-			"SetUint64":   func() error { return log.SetUint64([]byte("c"), 1) },
-			"GetLog":      func() error { return log.GetLog(1, new(raft.Log)) },
-			"FirstIndex":  func() error { _, err := log.FirstIndex(); return err },
-			"LastIndex":   func() error { _, err := log.LastIndex(); return err },
-			"Get":         func() error { _, err := log.Get([]byte("a")); return err },
-			"GetUint64":   func() error { _, err := log.GetUint64([]byte("a")); return err },
+			"Update": func() error { return s.Update(putNode) },
+			"Sync":   s.Sync,
+			"Shrink": func() error { free.Shrink(); return nil },
+			"Write":  func() error { return log.Write(putLarge) },
+			"Read":   func() error { return log.Read(readNothing) },
 		} {
 			all.Go(func() {
 				if err := op(); err != nil || !isBack.Load() {
@@ -237,7 +232,7 @@ func TestReadErrorFailsTheTransaction(t *testing.T) {
 			c.drop()
 		}
 		_, snapErr := snap.WriteTo(io.Discard)
-		for name, err := range map[string]error{"View": readMeta(s), "WriteTo": snapErr, "GetLog": log.GetLog(1, new(raft.Log))} {
+		for name, err := range map[string]error{"View": readMeta(s), "WriteTo": snapErr, "Read": log.Read(readNothing)} {
 			if !errors.Is(err, syscall.ESTALE) || errors.Is(err, ErrDamaged) {
 				t.Errorf("%s = %v, want ESTALE and no damage", name, err)
 			}

@@ -135,7 +135,7 @@ func (s *Snapshot) checkOpen() error {
 	case s.tx == nil || live == nil:
 		return ErrClosed
 	case live != s.file:
-		return ErrReplaced
+		return &model.Error{Kind: model.ErrUnavailable, Message: ErrReplaced.Error(), Hint: "try again", Cause: ErrReplaced}
 	}
 	return nil
 }

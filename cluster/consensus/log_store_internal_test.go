@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"tocsin/store"
 )
@@ -27,7 +28,7 @@ func TestAlignWithSnapshot(t *testing.T) {
 			err = log.StoreLog(&raft.Log{Index: i, Term: 2})
 		}
 		if c.damaged && err == nil {
-			err = log.RaftDB.StoreLogs([]*raft.Log{{Index: c.index, Term: 2}}) // without a checksum
+			err = log.Write(func(db *raftboltdb.BoltStore) error { return db.StoreLog(&raft.Log{Index: c.index, Term: 2}) }) // without a checksum
 		}
 		if err != nil {
 			t.Fatal(err)

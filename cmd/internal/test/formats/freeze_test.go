@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/alert"
@@ -121,7 +122,8 @@ func writeRelease(t *testing.T, dir string) {
 	var lines []string
 	for _, e := range l.entries {
 		lines = append(lines, e.String())
-		check(t, raftDB.StoreLogs([]*raft.Log{{Index: e.Index, Term: e.Term, Data: e.Data, AppendedAt: sampleTime}}))
+		entry := &raft.Log{Index: e.Index, Term: e.Term, Data: e.Data, AppendedAt: sampleTime}
+		check(t, raftDB.Write(func(db *raftboltdb.BoltStore) error { return db.StoreLog(entry) }))
 	}
 	check(t, raftDB.Close())
 	writeLines(t, dir, "log.txt", lines)

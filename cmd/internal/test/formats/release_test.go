@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/recovery"
@@ -203,7 +204,7 @@ func checkRaftDB(t *testing.T, dir string) {
 	defer db.Close()
 	for _, e := range readLog(t, dir) {
 		var got raft.Log
-		check(t, db.GetLog(e.Index, &got))
+		check(t, db.Read(func(db *raftboltdb.BoltStore) error { return db.GetLog(e.Index, &got) }))
 		if got.Term != e.Term || !bytes.Equal(got.Data, e.Data) {
 			t.Errorf("entry %d differs from log.txt", e.Index)
 		}
