@@ -8,4 +8,4 @@ import (
 )
 
 // copyOwner does nothing, because files on Windows inherit the permissions of their directory.
-func copyOwner(*os.Root, string, fs.FileInfo) error { return nil }
+func copyOwner(_ *os.Root, _ string, _, _ fs.FileInfo) error { return nil }

@@ -284,9 +284,19 @@ func (w *writer) mkdirAll(name string) error {
 	return setAccess(w.root, name, w.main, 0o700|readers|readers>>2)
 }
 
+// setAccess gives a new file its owner and mode. Some volumes fix both, and refuse any attempt to set them.
 func setAccess(root *os.Root, name string, owner fs.FileInfo, mode fs.FileMode) error {
-	if err := copyOwner(root, name, owner); err != nil {
+	info, err := root.Lstat(name)
+	if err != nil {
+		return err
+	}
+	if err := copyOwner(root, name, info, owner); err != nil {
 		return fmt.Errorf("keep the owner of the files: %w", err)
 	}
-	return root.Chmod(name, mode)
+	// The file was created for its owner alone. If it is open to others, the volume dictates the mode.
+	isFixed := info.Mode().Perm()&0o077 != 0
+	if err := root.Chmod(name, mode); err != nil && !isFixed && info.Mode().Perm() != mode {
+		return err
+	}
+	return nil
 }
