@@ -63,6 +63,7 @@ func removeStaleSocket(path string) error {
 // TLS and no basic authentication. Requests may omit the route prefix, because local commands do
 // not know it.
 func (s *Server) ServeSocket(l net.Listener) error {
+	s.gate.AnnounceSocket()
 	srv := s.newHTTPServer()
 	srv.Handler = withPrefix(s.prefix, s.socketHandler)
 	srv.ConnState = newConnLimit(maxSocketConnections).track

@@ -79,6 +79,28 @@ func TestAdminSocket(t *testing.T) {
 	}
 }
 
+func TestDenialRecommendsSudoOnlyWithASocket(t *testing.T) {
+	const tokens = "/api/tocsin/v1/tokens"
+	n := newNode(t, func(*httpapi.Options) {})
+	if body := n.do(http.MethodGet, tokens, "").Body.String(); !strings.Contains(body, "no admin socket") || strings.Contains(body, "sudo tocsin") {
+		t.Errorf("denial without a socket = %s, want a hint that there is none", body)
+	}
+	path := filepath.Join(t.TempDir(), "admin.sock")
+	l, err := httpapi.ListenSocket(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	served := make(chan error, 1)
+	go func() { served <- n.server.ServeSocket(l) }()
+	fetch(t, socketClient(path), "http://localhost"+tokens, nil) // returns once the socket is served
+	if body := n.do(http.MethodGet, tokens, "").Body.String(); !strings.Contains(body, "sudo tocsin") {
+		t.Errorf("denial with a socket = %s, want a hint to use sudo", body)
+	}
+	if err := errors.Join(n.server.Shutdown(t.Context()), <-served); err != nil {
+		t.Error(err)
+	}
+}
+
 // A stale socket is removed, but a regular file is not.
 func TestStaleAdminSocket(t *testing.T) {
 	dir := t.TempDir()

@@ -51,9 +51,9 @@ func throttledError() *model.Error {
 }
 
 // anonymousError returns the error for an anonymous request to a route that requires a higher role.
-func anonymousError(identity caller, policy Policy, snap *snapshot) *model.Error {
+func anonymousError(identity caller, policy Policy, snap *snapshot, hasSocket bool) *model.Error {
 	c := snap.configured
-	err := noTokenError(policy, snap.hasTokens() || c.provider != nil)
+	err := noTokenError(policy, snap.hasTokens() || c.provider != nil, hasSocket)
 	switch {
 	case identity.hasUnknownSecret:
 		err.Message += ", and the request has an unknown token"
@@ -66,15 +66,23 @@ func anonymousError(identity caller, policy Policy, snap *snapshot) *model.Error
 // socketHint names the flag, because the CLI finds the socket only in the usual data directories.
 const socketHint = "on a node, `sudo tocsin` needs no token (with a custom --storage.path, add `--address unix:///DIR/admin.sock`)"
 
+// noSocketHint takes the place of socketHint on a node that has no admin socket.
+const noSocketHint = "this node has no admin socket, so `sudo` does not help until you set --web.admin-socket to a short path on a local disk, " +
+	"and add `--address unix:///PATH` on the node"
+
 // noTokenError asks the client for a token (401) if there is any that it could have. Otherwise it
 // denies access (403).
-func noTokenError(policy Policy, hasTokens bool) *model.Error {
+func noTokenError(policy Policy, hasTokens, hasSocket bool) *model.Error {
+	local := socketHint
+	if !hasSocket {
+		local = noSocketHint
+	}
 	err := &model.Error{
 		Kind: model.ErrUnauthenticated, Message: "this requires a token with the " + policy.RequiredRole().String() + " role", Cause: reason(reasonNoToken),
-		Hint: "pass the token with --token-file or as `Authorization: Bearer`, or sign in with it in a browser; " + socketHint,
+		Hint: "pass the token with --token-file or as `Authorization: Bearer`, or sign in with it in a browser; " + local,
 	}
 	if !hasTokens {
-		err.Kind, err.Hint = model.ErrPermissionDenied, socketHint+"; run the command there, or create a token with `tocsin token create`"
+		err.Kind, err.Hint = model.ErrPermissionDenied, local+"; run the command there, or create a token with `tocsin token create`"
 	}
 	return err
 }

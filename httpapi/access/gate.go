@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -52,6 +53,7 @@ type Gate struct {
 	cookieDomain string
 	externalURL  *url.URL
 	hasSidecar   bool
+	hasSocket    atomic.Bool
 	logger       *slog.Logger
 	failures     *throttle
 	logThrottle  *throttle
@@ -84,6 +86,9 @@ func NewGate(o Options) *Gate {
 	}
 	return g
 }
+
+// AnnounceSocket lets the hints of denials recommend the admin socket.
+func (g *Gate) AnnounceSocket() { g.hasSocket.Store(true) }
 
 // Middleware authorizes each request and stores the caller in its context. It must run after
 // routing. Requests without a route are passed on, for the router to reject.
@@ -132,7 +137,7 @@ func (g *Gate) admit(r *http.Request, policy Policy) (caller, *model.Error) {
 		// The tokens of tocsin.yml need no prefix, so this may be a guess.
 		return identity, throttledError()
 	case identity.anonymous:
-		return identity, anonymousError(identity, policy, snap)
+		return identity, anonymousError(identity, policy, snap, g.hasSocket.Load())
 	default:
 		return identity, wrongRoleError(identity, policy.RequiredRole())
 	}
