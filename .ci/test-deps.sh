@@ -21,6 +21,7 @@ haproxy haproxy
 strace strace
 e2fsprogs mkfs.ext4
 util-linux fsfreeze
+bindfs bindfs
 systemd-container systemd-nspawn
 mmdebstrap mmdebstrap
 rpm rpm

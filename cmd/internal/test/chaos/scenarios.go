@@ -25,7 +25,7 @@ func All() []Scenario {
 		ofKind("Lasting partitions", partitionScenarios(), changeScenarios()),
 		ofKind("Brief partitions and other network faults", briefPartitionScenarios(), poorNetworkScenarios()),
 		ofKind("Alert sources cut off, or a failing receiver", sourceScenarios(), receiverScenarios()),
-		ofKind("Full, failing or slow disks", diskScenarios(), slowDiskScenarios()),
+		ofKind("Full, failing or slow disks", diskScenarios(), []Scenario{hungVolumes()}, slowDiskScenarios()),
 		ofKind("Wrong clocks", clockScenarios()),
 		ofKind("A load balancer", []Scenario{{Name: "load balancer", Plan: longPlan, Balanced: true, Want: noAnomalies(baseDelay)}}),
 	)

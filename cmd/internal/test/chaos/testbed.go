@@ -45,6 +45,7 @@ type Testbed struct {
 	noise     noise // read only after the run
 	startTime time.Time
 	disk      *fault.Disk        // the first node's dedicated disk, or nil
+	volumes   []*fault.Volume    // the nodes' volumes, if they have any
 	syncs     []*fault.SyncFault // faults in effect
 	clocks    map[*Node]*fault.Clock
 	trapped   atomic.Bool
@@ -91,7 +92,8 @@ func (tb *Testbed) close() {
 	if tb.disk != nil {
 		_ = tb.disk.Thaw() // processes on a frozen disk cannot exit; Close reports errors
 	}
-	_ = tb.restoreSyncs() // the faults end with the processes anyway
+	_ = tb.eachVolume((*fault.Volume).Resume) // likewise
+	_ = tb.restoreSyncs()                     // the faults end with the processes anyway
 	for _, n := range tb.Nodes {
 		n.close()
 	}
@@ -99,6 +101,9 @@ func (tb *Testbed) close() {
 		if err := tb.disk.Close(); err != nil {
 			tb.Logf("close the disk: %v", err)
 		}
+	}
+	if err := tb.eachVolume((*fault.Volume).Close); err != nil {
+		tb.Logf("close the volumes: %v", err)
 	}
 	if tb.balancer != nil {
 		tb.balancer.close()

@@ -2,6 +2,7 @@
 // and root.
 //
 //   - Disk is a file system that can be filled, frozen or powered off.
+//   - Volume is a network volume that can hang, or lack features.
 //   - FailSync makes fsync and fdatasync fail or stall.
 //   - Clock steps the wall clock of one process.
 //   - Pause, Resume and Kill stop, continue and kill a process.
@@ -13,7 +14,7 @@
 //     as the function that stops it returns.
 //  2. If the machine or the user's privileges do not allow a fault, the error wraps
 //     ErrUnsupported and nothing is changed.
-//  3. Disk and sync faults do not outlive the process that injected them, however it exits.
+//  3. Disk, volume and sync faults do not outlive the process that injected them, however it exits.
 //     Pauses and clock steps do outlive it, so start their targets with a parent death signal.
 //
 // Processes are identified only by PID. The caller must ensure that the PID belongs to one of its
