@@ -70,7 +70,7 @@ func TestApplyConfig(t *testing.T) {
 			len(v.Templates) != 1 || v.SHA256 != v.Sum() {
 			t.Errorf("%s: got %d %s, applied %+v on base %d; want the posted version on base 2", method, w.Code, w.Body, v, n.fake.base)
 		}
-		if want := fmt.Sprintf(`{"rev":3,"hash":%q,"active":true,"author":"ben","comment":"so"}`, v.Hash()); strings.TrimSpace(w.Body.String()) != want {
+		if want := fmt.Sprintf(`{"rev":3,"hash":%q,"active":true,"author":"ben","comment":"so","changed":[`, v.Hash()); !strings.HasPrefix(w.Body.String(), want) {
 			t.Errorf("got %s, want %s", w.Body, want)
 		}
 	}

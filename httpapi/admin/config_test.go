@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"tocsin/dispatcher/service/plan"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 )
 
 const (
@@ -190,6 +192,39 @@ func TestOnlyAdminsSeeTemplates(t *testing.T) {
 			if strings.Contains(body, "Hunter2") != isAdmin || strings.Contains(body, sum) == isAdmin || !strings.Contains(body, "keys.tmpl") {
 				t.Errorf("%s as %v: want the name, and the text for an admin or else the checksum: %s", r.target, n.role, body)
 			}
+		}
+	}
+}
+
+func TestApplyNamesWhatItOverwrites(t *testing.T) {
+	const main = "route: {receiver: a}\nreceivers: [{name: a}]\n"
+	team := func(key string) []model.ConfigFile {
+		return []model.ConfigFile{{Name: "db", Text: []byte("route: {receiver: p}\nreceivers: [{name: p, pagerduty_configs: [{routing_key: " + key + "}]}, {name: q}]\n")}}
+	}
+	first, second := plainVersion(1, main), plainVersion(2, main)
+	first.Teams, second.Teams, second.Author = team("old-secret-key"), team("new-secret-key"), "token:db"
+	proposal, _ := json.Marshal(apitypes.ConfigProposal{
+		YAML: strings.Replace(main, "a}", "a, group_wait: 1s}", 1), Teams: []apitypes.File{{Name: "db", Text: string(first.Teams[0].Text)}},
+	})
+	for want, versions := range map[string][]*model.ConfigVersion{
+		"alertmanager.yml [route] 1 anna; teams/db.yml [receivers[p]] 2 token:db; ": {first, second},
+		"alertmanager.yml [route]; teams/db.yml [receivers[p]]; ":                   {second},
+	} {
+		n := newNode(t)
+		n.fake.versions = versions
+		w := n.do("POST", "/config", string(proposal))
+		var applied apitypes.ConfigVersion
+		json.Unmarshal(w.Body.Bytes(), &applied)
+		got := ""
+		for _, f := range applied.Changed {
+			got += fmt.Sprint(f.File, " ", f.Parts)
+			if v := f.Overwrites; v != nil {
+				got += fmt.Sprint(" ", v.Rev, " ", v.Author)
+			}
+			got += "; "
+		}
+		if got != want || strings.Contains(w.Body.String(), "secret-key") {
+			t.Errorf("got %q in %s, want %q and no secret", got, w.Body, want)
 		}
 	}
 }

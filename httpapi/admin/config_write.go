@@ -90,7 +90,7 @@ func (a *API) applyConfig(c echo.Context) error {
 		if err != nil {
 			a.logger.Warn("Failed to read the previous configuration version", "err", err)
 		}
-		out.ConfigEffects = a.changeEffects(ctx, previous, v)
+		out.ConfigEffects, out.Changed = a.changeEffects(ctx, previous, v), a.changedFiles(previous, v)
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil

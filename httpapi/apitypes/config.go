@@ -15,6 +15,8 @@ type ConfigVersion struct {
 	// FileWarnings lists settings that are valid but cannot work, such as an undeliverable email
 	// address. Only POST /config sets it.
 	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
+	// Changed lists the files that differ from the predecessor. Only POST /config sets it.
+	Changed []ChangedFile `json:"changed,omitempty"`
 	// ConfigEffects compares the version with its predecessor. Only POST /config sets it.
 	ConfigEffects
 	// DifferingFile is set if the responding node's configuration file has a change that has not
@@ -29,6 +31,15 @@ type ConfigVersion struct {
 	Tocsin string `json:"tocsin,omitempty"`
 	// Teams holds the team files. Each file's Name is the name of its team.
 	Teams []File `json:"teams,omitempty"`
+}
+
+// ChangedFile is a file that a version has added, edited or removed.
+type ChangedFile struct {
+	File string `json:"file"`
+	// Parts names the top-level keys and the receivers that differ.
+	Parts []string `json:"parts,omitempty"`
+	// Overwrites is the version that had last changed the file, if the history still has it.
+	Overwrites *ConfigVersion `json:"overwrites,omitempty"`
 }
 
 // ConfigEffects lists the effects of a change that are easy to overlook.

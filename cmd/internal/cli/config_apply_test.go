@@ -126,3 +126,12 @@ func TestConfigApplyPrintsEffects(t *testing.T) {
 		t.Errorf("got %+v, want %q", got, want)
 	}
 }
+
+func TestApplyPrintsWhatItOverwrites(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":4,"changed":[{"file":"a.tmpl"},
+		{"file":"teams/db.yml","parts":["receivers[p]","route"],"overwrites":{"rev":2,"author":"ann","comment":"new URL"}}]}`}})
+	got := n.run("config", "apply", filepath.Join(writeFiles(t, "a.yml", goodConfig), "a.yml"))
+	if want := "Changed:\n  a.tmpl\n  teams/db.yml: receivers[p], route; overwrites version 2 by ann, \"new URL\"\n"; got.err != want {
+		t.Errorf("got %+v, want %q", got, want)
+	}
+}
