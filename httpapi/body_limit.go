@@ -77,7 +77,7 @@ func (l *bodyLimits) wrap(next http.Handler) http.Handler {
 
 // isBulkPath reports whether path takes a batch of silences or a configuration.
 func isBulkPath(path string) bool {
-	return path == admin.Path+"/silences" || strings.HasPrefix(path, admin.Path+"/config")
+	return strings.HasPrefix(path, admin.Path+"/silences") || strings.HasPrefix(path, admin.Path+"/config")
 }
 
 // bodyBudget limits the total number of bytes read from a set of request bodies. When the budget is

@@ -167,6 +167,7 @@ func (f *fakes) Silence(string) (*model.Silence, bool)              { return nil
 
 func (f *fakes) Silences() iter.Seq[*model.Silence]                                 { return func(func(*model.Silence) bool) {} }
 func (f *fakes) WriteSilence(context.Context, model.Actor, ...silence.Change) error { return nil }
+func (f *fakes) CheckSilence(model.Actor, bool, ...silence.Change) error            { return nil }
 func (f *fakes) Active() *model.ConfigVersion                                       { return nil }
 func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)                 { return nil, false, nil }
 

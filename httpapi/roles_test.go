@@ -144,7 +144,8 @@ func (n *node) checkMatrix(t *testing.T, callers []matrixCaller) {
 			status := n.statusOf(route.Method, route.Path, c.prepare)
 			refused := status == 401 || status == 403 || status == 429
 			isAnonymous := strings.Contains(c.name, "anonymous") && !strings.Contains(c.name, "socket") || strings.Contains(c.name, "loopback") && !strings.Contains(c.name, "token on")
-			if want := !slices.Contains(roles, need) || isAnonymous && route.Path == admin.Path+"/config/plan"; refused != want {
+			needsToken := route.Path == admin.Path+"/config/plan" || route.Path == admin.Path+"/silences/plan" && !slices.Contains(c.roles, access.Operator)
+			if want := !slices.Contains(roles, need) || isAnonymous && needsToken; refused != want {
 				t.Errorf("%s: %s %s (requires %v) = %d, want refused: %v", c.name, route.Method, route.Path, need, status, want)
 			}
 			requests++
@@ -169,13 +170,13 @@ func TestViewersCannotWrite(t *testing.T) {
 		isIngest := strings.HasSuffix(strings.TrimSuffix(r.Path, "/"), "/alerts") || r.Path == admin.Path+"/heartbeats/:name"
 		isSignInOrOut := strings.HasPrefix(r.Path, "/sign-") // signing in or out changes nothing on the node
 		isSignedLink := r.Path == "/tap"                     // its token is the credential
-		isPlan := r.Path == admin.Path+"/config/plan"        // it changes nothing
+		isPlan := strings.HasSuffix(r.Path, "/plan")         // it changes nothing
 		if !isRead && !isPlan && !isIngest && !isSignInOrOut && !isSignedLink && need != roleOperator && need != roleAdmin {
 			t.Errorf("%s %s requires %v, want operator or admin", r.Method, r.Path, need)
 		}
 		// These routes check a configuration, handle acknowledgements, overrides, notes or heartbeats,
 		// or send a test notification.
-		harmless := strings.HasPrefix(r.Path, admin.Path+"/config/") || isOpenLikeSilences(r.Path) ||
+		harmless := isPlan || strings.HasPrefix(r.Path, admin.Path+"/config/") || isOpenLikeSilences(r.Path) ||
 			r.Path == admin.Path+"/receivers/:name/test" || strings.HasPrefix(r.Path, admin.Path+"/heartbeats/")
 		if !isRead && strings.HasPrefix(r.Path, admin.Path) && need != roleAdmin && !harmless {
 			t.Errorf("%s %s changes the cluster but requires %v, want admin", r.Method, r.Path, need)

@@ -46,6 +46,7 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 		for _, route := range n.server.Routes() {
 			method, path, need := route.Method, route.Path, n.server.RequiredRole(route)
 			isRead := need == roleViewer && path != "/api/tocsin/v1/config/plan" // an empty plan is not the team's
+			isRead = isRead && (team == "db" || path != "/api/tocsin/v1/silences/plan")
 			want := need == roleNone || isRead || team == "db" && teamRoutes.MatchString(path)
 			if code := n.statusOf(method, path, bearer(secret)); (code != http.StatusForbidden) != want {
 				t.Errorf("%s %s as team %s = %d, want allowed: %t", method, path, team, code, want)
@@ -174,3 +175,47 @@ func (f fixedSilences) Silence(id string) (*model.Silence, bool) { return f[id],
 func (f fixedSilences) Silences() iter.Seq[*model.Silence] { return maps.Values(f) }
 
 func (fixedSilences) WriteSilence(context.Context, model.Actor, ...silence.Change) error { return nil }
+func (fixedSilences) CheckSilence(model.Actor, bool, ...silence.Change) error            { return nil }
+
+func TestViewerPlansSilences(t *testing.T) {
+	t.Parallel()
+	db := &config.Team{Name: "db"}
+	db.Matchers = config.NewMatchers(&labels.Matcher{Name: "team", Value: "db"})
+	n := newNode(t, func(o *httpapi.Options) {
+		o.Services.Silences = silences.New(unwritableSilences{}, o.Services.CatchUp, 0, time.Now)
+		o.Services.Silences.Limits = func() silence.Limits { return silence.Limits{RequireLabels: []string{"team"}} }
+		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": db}} }
+	})
+	n.extensions = []byte("access: {anonymous: viewer}")
+	body := strings.Repeat(" ", 1<<20) + // a plan may be as large as an import
+		`{"prune":"git/","put":[{"silence":{"matchers":[{"name":"a","value":"b"}],"endsAt":"2200-01-01T00:00:00Z","annotations":{"tocsin_key":"git/a"}}}]}`
+	if w := n.do(http.MethodPost, "/api/tocsin/v1/silences/plan", body); w.Code != http.StatusForbidden {
+		t.Errorf("anonymous viewer: got %d %s, want 403", w.Code, w.Body)
+	}
+	for i, c := range []struct {
+		role       access.Role
+		team, want string
+	}{
+		{access.Viewer, "", "silences.require_labels"},
+		{access.Operator, "", "silences.require_labels"},
+		{access.Admin, "", `"tocsin_key":"git/a"`},
+		{access.Viewer, "db", `"tocsin_key":"db/git/a"`},
+		{access.Operator, "db", `"tocsin_key":"db/git/a"`},
+		{access.Viewer, "gone", "no such team"},
+	} {
+		_, secret, err := n.accessStore.Create(t.Context(), access.TokenSpec{Name: "t" + strconv.Itoa(i), Role: c.role, Team: c.team})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if w := n.do(http.MethodPost, "/api/tocsin/v1/silences/plan", body, "Authorization", "Bearer "+secret); !strings.Contains(w.Body.String(), c.want) {
+			t.Errorf("%v of team %q: got %d %s, want %s", c.role, c.team, w.Code, w.Body, c.want)
+		}
+	}
+}
+
+// unwritableSilences fails every write.
+type unwritableSilences struct{ fixedSilences }
+
+func (unwritableSilences) WriteSilence(context.Context, model.Actor, ...silence.Change) error {
+	return model.ErrUnavailable
+}

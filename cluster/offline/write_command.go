@@ -89,6 +89,7 @@ const revBase = 1 << 62
 func changesOf(writes map[string]write, prevChanges *model.OfflineChanges) *model.OfflineChanges {
 	next := &model.OfflineChanges{Silences: make(map[string]*model.Silence), Records: make(map[string]model.Record), Rev: prevChanges.Rev + 1}
 	for id, w := range writes {
+		next.Bytes += len(w.raw)
 		switch c := w.cmd.Command.(type) {
 		case command.PutSilence:
 			s := c.Silence

@@ -22,6 +22,8 @@ type Change struct {
 	// BaseRev is the revision that Put replaces. It is 0 for a new silence, which counts against
 	// the limit on the number of silences.
 	BaseRev uint64
+	// IsImported is set if the change comes from a file, which can wait for a quorum better than a person can.
+	IsImported bool
 }
 
 // ErrNotFound means that no silence has the ID. The text is part of the API.

@@ -150,9 +150,8 @@ var ErrNoWindow = errors.New("its rule has no window in the future")
 // takes them from the silence's times. It then moves the silence to its first window. It returns
 // that window and some of the following ones, or an error if the rule is invalid.
 func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
-	from, to := time.UnixMilli(int64(s.StartsAt)).UTC(), time.UnixMilli(int64(s.EndsAt))
-	annotate(s, model.SilenceSince, from.Format(time.RFC3339))
-	annotate(s, model.SilenceLength, prommodel.Duration(to.Sub(from).Round(time.Second)).String())
+	completeRule(s)
+	from := s.StartsAt.Time()
 	if from.Before(now) {
 		from = now
 	}
@@ -170,6 +169,13 @@ func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 	}
 	all[0].applyTo(s, from)
 	return all, nil
+}
+
+// completeRule takes the start and the window length that the rule of s lacks from the silence's times.
+func completeRule(s *model.Silence) {
+	from, to := s.StartsAt.Time(), s.EndsAt.Time()
+	annotate(s, model.SilenceSince, from.Format(time.RFC3339))
+	annotate(s, model.SilenceLength, prommodel.Duration(to.Sub(from).Round(time.Second)).String())
 }
 
 // annotate adds an annotation to s, unless s already has it. It copies the annotations, which may

@@ -9,4 +9,9 @@ type OfflineChanges struct {
 	Records map[string]Record
 	// Rev increases with each change.
 	Rev uint64
+	// Bytes is the encoded size of the writes.
+	Bytes int
 }
+
+// MaxOfflineWrites and MaxOfflineBytes limit the writes that wait for a quorum on a node.
+const MaxOfflineWrites, MaxOfflineBytes = 1000, 2 << 20

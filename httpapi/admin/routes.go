@@ -6,6 +6,9 @@ import (
 	"tocsin/httpapi/access"
 )
 
+// onCallWrite lets a caller that may create silences also acknowledge alerts and override shifts.
+var onCallWrite = access.Policy{Role: access.Operator, OpenToAnonymous: true, OpenToTeams: true, WithoutQuorum: true}
+
 // Register adds the routes to r, the router for Path. openapi.yaml must describe each of them.
 func (a *API) Register(r *access.Router) {
 	viewer := access.Policy{Role: access.Viewer}
@@ -22,9 +25,7 @@ func (a *API) Register(r *access.Router) {
 	r.Handle("GET /ledger", a.getLedger, viewer)
 	r.Handle("GET "+PartnerPath, a.getPartnerReport, access.Policy{Role: access.Partner})
 
-	// A caller that may create silences may also acknowledge alerts, override shifts and write notes.
 	// Only notes need a quorum. For the others, package oncall tries to catch up before it reads one.
-	onCallWrite := access.Policy{Role: access.Operator, OpenToAnonymous: true, OpenToTeams: true, WithoutQuorum: true}
 	noteWrite := access.Policy{Role: access.Operator, OpenToAnonymous: true, OpenToTeams: true}
 	r.Handle("GET /acks", a.getAcks, viewer)
 	r.Handle("POST /acks", a.addAck, onCallWrite)
@@ -36,6 +37,7 @@ func (a *API) Register(r *access.Router) {
 	r.Handle("POST /notes", a.addNote, noteWrite)
 	r.Handle("DELETE /notes/:id", a.removeNote, noteWrite)
 	r.Handle("POST /silences", a.changeSilences, onCallWrite)
+	r.Handle("POST /silences/plan", a.planSilences, access.Policy{Role: access.Viewer, WithoutQuorum: true})
 	r.Handle("GET /silences/:id/effect", a.getSilenceEffect, viewer)
 	r.Handle("GET /silences/matchers", a.getSilenceMatchers, access.Policy{Role: access.Operator, OpenToTeams: true})
 

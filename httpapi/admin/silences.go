@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,7 +13,9 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/alert/describe"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/service/authz"
 	"tocsin/dispatcher/service/silences"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
@@ -44,19 +47,56 @@ func (a *API) getSilenceMatchers(c echo.Context) error {
 
 // changeSilences applies a batch of changes.
 func (a *API) changeSilences(c echo.Context) error {
+	return a.applySilences(c, access.Caller(c.Request().Context()), false)
+}
+
+// planSilences responds like changeSilences, but changes nothing.
+func (a *API) planSilences(c echo.Context) error {
+	caller, err := a.plannedCaller(c.Request().Context())
+	if err != nil {
+		return err
+	}
+	return a.applySilences(c, caller, true)
+}
+
+// plannedCaller returns the caller that would make a planned change. A viewer stands for an operator of its teams.
+func (a *API) plannedCaller(ctx context.Context) (authz.Caller, error) {
+	if access.MayCall(ctx, onCallWrite) {
+		caller, err := access.CallerAt(ctx, onCallWrite)
+		caller.IsAdmin = access.May(ctx, access.Admin)
+		return caller, err
+	}
+	caller := authz.Caller{Actor: access.Actor(ctx)}
+	if caller.Actor.Name == access.Anonymous { // a large batch is too much work to offer to strangers
+		return caller, &apiError{http.StatusForbidden, errorBody{
+			Error: "permission denied: checking silences requires a token",
+			Hint:  "pass a token with the viewer role",
+		}}
+	}
+	named := access.ScopeOf(ctx) // these teams have only their names
+	for _, t := range named {
+		if team := a.svc.Teams()[t.Name]; team != nil {
+			caller.Scope = append(caller.Scope, team)
+		}
+	}
+	if named.IsRestricted() && !caller.Scope.IsRestricted() {
+		return caller, access.TeamError(named, config.ExtensionsFile+" has no such team")
+	}
+	return caller, nil
+}
+
+func (a *API) applySilences(c echo.Context, caller authz.Caller, dryRun bool) error {
 	var body apitypes.SilenceBatch
 	if err := readBody(c, &body); err != nil {
 		return err
 	}
 	ctx := c.Request().Context()
-	batch := silences.Batch{ExpireIDs: body.ExpireIDs, ExpireKeys: body.ExpireKeys, Prune: body.Prune, DryRun: body.DryRun}
+	batch := silences.Batch{ExpireIDs: body.ExpireIDs, ExpireKeys: body.ExpireKeys, Prune: body.Prune, DefaultAuthor: access.SignedIn(caller.Actor), DryRun: dryRun || body.DryRun}
 	batch.Put = make([]silences.Entry, 0, len(body.Put))
 	for i, e := range body.Put {
-		s := e.Silence.Model()
-		s.CreatedBy = cmp.Or(s.CreatedBy, access.SignedIn(access.Actor(ctx)))
-		batch.Put = append(batch.Put, silences.Entry{Source: cmp.Or(e.Source, fmt.Sprintf("put[%d]", i)), Silence: *s})
+		batch.Put = append(batch.Put, silences.Entry{Source: cmp.Or(e.Source, fmt.Sprintf("put[%d]", i)), Silence: *e.Silence.Model()})
 	}
-	outcomes, err := a.svc.Silences.Apply(ctx, access.Caller(ctx), batch)
+	outcomes, err := a.svc.Silences.Apply(ctx, caller, batch)
 	if errors.Is(err, silence.ErrInvalid) || errors.Is(err, silence.ErrNotFound) || errors.Is(err, silences.ErrTooLarge) {
 		return badRequest(err.Error(), "nothing was changed; correct this and try again")
 	}

@@ -60,8 +60,14 @@ func (c *Client) ExpireSilence(ctx context.Context, id string) error {
 	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootV2, "silence", url.PathEscape(id)}}, nil)
 }
 
-// ChangeSilences checks all changes of a batch, and then applies them.
+// ChangeSilences checks all changes of a batch, and then applies them. A dry run needs only the viewer role.
 func (c *Client) ChangeSilences(ctx context.Context, b apitypes.SilenceBatch) (apitypes.SilenceBatchResult, error) {
+	if b.DryRun { // during an upgrade, some nodes offer the dry run only to operators, at the other path
+		out, err := call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "silences", "plan"}, body: b})
+		if !IsUnsupported(err) {
+			return out, err
+		}
+	}
 	out, err := call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "silences"}, body: b})
 	if e, ok := errors.AsType[*Error](err); ok && e.Hint == "" && IsUnsupported(err) {
 		e.Hint = "upgrade this node, or select another with --address; for silences without a key, amtool works too"

@@ -213,6 +213,8 @@ func (n *node) WriteSilence(_ context.Context, _ model.Actor, changes ...silence
 	return nil
 }
 
+func (n *node) CheckSilence(model.Actor, bool, ...silence.Change) error { return nil }
+
 // newNode returns a member of a three-node cluster without alerts.
 func newNode() *node {
 	peer := func(name string) model.Peer {

@@ -261,6 +261,8 @@ func (f *fakeSilences) WriteSilence(_ context.Context, _ model.Actor, changes ..
 	return nil
 }
 
+func (f *fakeSilences) CheckSilence(model.Actor, bool, ...silence.Change) error { return nil }
+
 // insert stores a silence without validation.
 func (f *fakeSilences) insert(s model.Silence) {
 	f.rev++

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 // A selector causes the same requests as its matchers in separate arguments.
 func TestCommandsTakeSelectors(t *testing.T) {
+	times := regexp.MustCompile(`"(starts|ends)At":"[^"]*"`)
 	requestsOf := func(command string, args ...string) string {
 		var mu sync.Mutex
 		var requests []string
@@ -20,7 +22,7 @@ func TestCommandsTakeSelectors(t *testing.T) {
 			body, _ := io.ReadAll(r.Body)
 			mu.Lock()
 			defer mu.Unlock()
-			requests = append(requests, r.URL.RequestURI()+string(body))
+			requests = append(requests, r.URL.RequestURI()+times.ReplaceAllString(string(body), ""))
 			io.WriteString(w, "null")
 		}))
 		run("", append(strings.Fields(command+" --address "+server.URL), args...)...)

@@ -73,10 +73,10 @@ func TestHTTPConfigFileErrors(t *testing.T) {
 
 func TestDryRunAppliesTeamOfHTTPConfigFile(t *testing.T) {
 	n := newFakeNode(t, map[string]response{
-		"GET /api/tocsin/v1/silences/matchers": {body: `{"matchers":["alertname=Down","team=db"]}`},
-		"GET /api/v2/alerts":                   {body: "[]"},
-		"GET /api/v2/alerts/groups":            {body: "[]"},
-		"GET /api/tocsin/v1/status":            {body: "{}"},
+		planRoute:                   {body: `{"outcomes":[{"action":"created","silence":{"matchers":[{"name":"alertname","value":"Down"},{"name":"team","value":"db"}]}}]}`},
+		"GET /api/v2/alerts":        {body: "[]"},
+		"GET /api/v2/alerts/groups": {body: "[]"},
+		"GET /api/tocsin/v1/status": {body: "{}"},
 	})
 	file := writeFiles(t, "http.yml", "bearer_token: hush") + "/http.yml"
 	if got := n.run("silence", "add", "--dry-run", "Down", "--http.config.file", file); !strings.Contains(got.err, "Restricted to your team") {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -38,15 +37,28 @@ func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Sil
 // putKeyedSilence is like putSilence, for a silence with a key. It avoids API v2, where a node of an
 // earlier release would ignore the key.
 func (r *remote) putKeyedSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
-	result, err := c.ChangeSilences(ctx, apitypes.SilenceBatch{Put: []apitypes.SilenceEntry{{Source: "add silence", Silence: *s}}})
+	stored, err := changeOneSilence(ctx, c, s, false)
 	if err != nil {
 		return err
 	}
-	if len(result.Outcomes) != 1 || result.Outcomes[0].Action == model.SilenceSkipped || result.Outcomes[0].Action == model.SilenceEnded {
-		return errors.New("the silence's time is already over, so no silence has this key now\nHint: give an end in the future")
-	}
-	*s = result.Outcomes[0].Silence
+	*s = *stored
 	return r.con.printSilenceID(s.ID)
+}
+
+// changeOneSilence sends s as a batch, and returns the silence that the node makes of it.
+func changeOneSilence(ctx context.Context, c *client.Client, s *client.Silence, dryRun bool) (*client.Silence, error) {
+	result, err := c.ChangeSilences(ctx, apitypes.SilenceBatch{Put: []apitypes.SilenceEntry{{Source: "add silence", Silence: *s}}, DryRun: dryRun})
+	if err != nil {
+		return nil, err
+	}
+	if len(result.Outcomes) == 1 && result.Outcomes[0].Action != model.SilenceSkipped && result.Outcomes[0].Action != model.SilenceEnded {
+		return &result.Outcomes[0].Silence, nil
+	}
+	effect := ", so no silence has this key now"
+	if dryRun {
+		effect = ""
+	}
+	return nil, fmt.Errorf("the silence's time is already over%s\nHint: give an end in the future", effect)
 }
 
 func (con *console) printSilenceID(id string) error {

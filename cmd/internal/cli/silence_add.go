@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,7 +37,7 @@ func newSilenceAddCmd(r *remote) *cobra.Command {
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
 	flags.rule.register(fs)
-	fs.BoolVar(&flags.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
+	fs.BoolVar(&flags.dryRun, "dry-run", false, "Check the silence and list the matching alerts, without adding it.")
 	fs.StringVarP(&flags.author, "author", "a", "", "Author of the silence. Defaults to the token's name, or to your user name.")
 	fs.StringVarP(&flags.comment, "comment", "c", "", "Reason for the silence.")
 	fs.StringVar(&flags.key, "key", "", "Unique name, such as deploy-812. If a silence has it already, that one is updated.")
@@ -54,12 +53,7 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 	if err := flags.applyRule(cmd.Flags(), r.con.zone()); err != nil {
 		return err
 	}
-	if flags.dryRun {
-		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			return r.previewSilence(ctx, c, expandMatchers(args))
-		})
-	}
-	if flags.comment == "" {
+	if flags.comment == "" && !flags.dryRun {
 		return usageErrorf("a comment is required\nHint: give the reason with -c")
 	}
 	now := r.con.now().UTC()
@@ -82,6 +76,9 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 		put = r.putKeyedSilence
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		if flags.dryRun {
+			return r.previewSilence(ctx, c, &s)
+		}
 		if err := put(ctx, c, &s); err != nil {
 			return err
 		}
@@ -90,16 +87,22 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 	})
 }
 
-// previewSilence lists the alerts that a new silence with the requested matchers would mute.
-func (r *remote) previewSilence(ctx context.Context, c *client.Client, requested []string) error {
-	matchers, err := r.withTeamMatchers(ctx, c, requested)
-	if err != nil {
+// previewSilence has the node check s as if it were added, and lists the alerts that it would mute.
+func (r *remote) previewSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
+	requested := len(s.Matchers)
+	planned, err := changeOneSilence(ctx, c, s, true)
+	switch {
+	case client.IsUnsupported(err):
+		fmt.Fprintln(r.con.stderr, "Warning: the server needs an upgrade to check the silence.")
+	case err != nil:
 		return err
+	default:
+		s = planned
 	}
-	if len(matchers) > len(requested) {
-		fmt.Fprintf(r.con.stderr, "Restricted to your team: %s\n", strings.Join(matchers, " "))
+	if len(s.Matchers) > requested {
+		fmt.Fprintf(r.con.stderr, "Restricted to your team: %s\n", formatMatchers(s.Matchers))
 	}
-	return r.queryAlerts(ctx, c, queryAllStates(matchers))
+	return r.queryAlerts(ctx, c, queryAllStates(matcherStrings(s.Matchers)))
 }
 
 // withTeamMatchers returns the matchers that a silence gets if the caller creates it with the requested ones.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-openapi/strfmt"
+
 	"tocsin/dispatcher/text/textfile"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
@@ -98,6 +100,10 @@ func (f *silenceFile) readEntry(raw []byte) (apitypes.SilenceEntry, error) {
 	var s struct {
 		client.Silence
 		Key *string `json:"key"`
+		// These take the forms of a time that API v2 takes.
+		StartsAt  strfmt.DateTime `json:"startsAt"`
+		EndsAt    strfmt.DateTime `json:"endsAt"`
+		UpdatedAt strfmt.DateTime `json:"updatedAt"`
 	}
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.DisallowUnknownFields() // a misspelled key or isRegex would change the meaning
@@ -113,6 +119,7 @@ func (f *silenceFile) readEntry(raw []byte) (apitypes.SilenceEntry, error) {
 	if err != nil {
 		return apitypes.SilenceEntry{}, errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
+	s.Silence.StartsAt, s.Silence.EndsAt = time.Time(s.StartsAt), time.Time(s.EndsAt)
 	if s.Key != nil {
 		if err := setKey(&s.Silence, *s.Key); err != nil {
 			return apitypes.SilenceEntry{}, err

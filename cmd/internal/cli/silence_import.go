@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -21,7 +22,8 @@ func newSilenceImportCmd(r *remote) *cobra.Command {
 		Short: "Import silences from JSON",
 		Long: "Import JSON arrays of silences, as printed by `silence query -o json`, from a file or\n" +
 			"standard input. A silence with a known \"key\" or \"id\" is updated, and any other is created.\n" +
-			"One that has ended is skipped, or ends the silence with its key. If one is invalid, nothing is changed.",
+			"One that has ended is skipped, or ends the silence with its key. If one is invalid, nothing is changed.\n" +
+			"A time without a zone is in UTC. An unchanged entry keeps what `skip` and `extend` did.",
 		Example: "  tocsin silence import silences.json --prune git/ --dry-run",
 		Args:    argsBetween(0, 1, "at most one file"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -36,6 +38,9 @@ func newSilenceImportCmd(r *remote) *cobra.Command {
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				result, err := c.ChangeSilences(ctx, batch)
+				if _, responded := errors.AsType[*client.Error](err); err != nil && !responded && !batch.DryRun {
+					return fmt.Errorf("%w\nHint: if the node failed during a large import, only a part may be written; repeat the import", err)
+				}
 				if err != nil {
 					return err
 				}
@@ -45,8 +50,8 @@ func newSilenceImportCmd(r *remote) *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.BoolVarP(&force, "force", "f", false, "Ignore the IDs in the file.")
-	fs.BoolVar(&batch.DryRun, "dry-run", false, "List the changes without making them.")
-	fs.StringVar(&batch.Prune, "prune", "", "Expire the silences whose key has this prefix and is not in the file. Each entry needs a key.")
+	fs.BoolVar(&batch.DryRun, "dry-run", false, "Check and list the changes without making them. A viewer's token is enough.")
+	fs.StringVar(&batch.Prune, "prune", "", "Expire the silences whose key has this prefix and is not in the file. Each entry needs such a key.")
 	fs.IntP("worker", "w", 0, "Ignored; for compatibility with amtool.")
 	fs.Lookup("worker").Hidden = true
 	return cmd

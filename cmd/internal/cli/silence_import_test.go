@@ -5,13 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 )
 
-const batchRoute = "POST /api/tocsin/v1/silences"
+const batchRoute, planRoute = "POST /api/tocsin/v1/silences", "POST /api/tocsin/v1/silences/plan"
 
 // lastBatch returns the batch of silences that the node received last.
 func (n *fakeNode) lastBatch() (b apitypes.SilenceBatch) {
@@ -38,6 +39,7 @@ func TestSilenceImport(t *testing.T) {
 	if b := n.lastBatch(); len(b.Put) != 2 || b.Put[0].Silence.ID != activeID || b.Put[1].Source != file+":5" || b.Put[1].Silence.Model().Key() != "git/b" || b.Prune != "git/" || b.DryRun {
 		t.Errorf("sent %+v, want both silences with their IDs, lines and keys", b)
 	}
+	n.responses[planRoute] = response{code: 404, body: `{"error":"no such path"}`} // as during an upgrade
 	got = n.run("silence", "import", "--force", "--dry-run", file)
 	if b := n.lastBatch(); !b.DryRun || b.Put[0].Silence.ID != "" || !strings.Contains(got.out, "would import 2") || strings.Contains(got.out, "abc") {
 		t.Errorf("got %+v after %+v, want a dry run without IDs", got, b)
@@ -60,7 +62,7 @@ func TestImportNamesTheLine(t *testing.T) {
 		"[{},\n{\"keys\":\"a\"}]":           `:2: unknown field "keys"`,
 		"[{},\r\n{\"key\":\"\"}]":           ":2: the key is empty",
 		"[{\n\"comment\":7}]":               ":2: silence.comment cannot be of type number",
-		"[{\n\n\"endsAt\":\"2027-01-09\"}]": `:3: "2027-01-09" is not a time`,
+		"[{\n\n\"endsAt\":\"09.01.2027\"}]": `:3: "09.01.2027" is not a time`,
 	} {
 		if got := run(input, "silence", "import", "--prune", "git/", "--address", n.URL); got.code != 1 || !strings.Contains(got.err, "standard input"+want) {
 			t.Errorf("%q: got %+v, want %q", input, got, want)
@@ -131,5 +133,25 @@ func TestSilencesComeBackFromBackup(t *testing.T) {
 	}
 	if s := b.Put[0].Silence.Model(); s.ID != "aaa1" || s.EndsAt != future || s.MatcherText() != `a="b" or c!~"d"` {
 		t.Errorf("sent %+v, want the saved silence with both matcher sets", s)
+	}
+}
+
+func TestImportTakesTheTimesOfTheAPI(t *testing.T) {
+	n := newFakeNode(t, map[string]response{batchRoute: {body: "{}"}})
+	want := time.Date(2028, 1, 5, 22, 0, 0, 0, time.UTC)
+	for _, form := range []string{"2028-01-05T22:00", "2028-01-05T22:00:00", "2028-01-05T22:00Z", "2028-01-05 22:00:00", "2028-01-05T23:00:00.000+01:00"} {
+		got := run(strings.ReplaceAll(`[{"startsAt":"$","endsAt":"$","updatedAt":"$"}]`, "$", form), "silence", "import", "--address", n.URL)
+		if s := n.lastBatch().Put[0].Silence; got.code != 0 || !s.StartsAt.Equal(want) || !s.EndsAt.Equal(want) {
+			t.Errorf("%s: got %+v after %+v, want %v", form, got, s, want)
+		}
+	}
+}
+
+func TestDryRunsAskTheNode(t *testing.T) {
+	for _, args := range []string{"import", "add a=b -d 90d"} {
+		n := newFakeNode(t, map[string]response{planRoute: {code: 400, body: `{"error":"it lasts longer than 30d"}`}})
+		if got := run("[{}]", strings.Fields("silence "+args+" --dry-run --address "+n.URL)...); got.code != 1 || !strings.Contains(got.err, "longer than 30d") || n.hasReceived(batchRoute) {
+			t.Errorf("%s: got %+v after %+v, want the error of the plan", args, got, n.requests)
+		}
 	}
 }

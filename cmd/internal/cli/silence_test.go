@@ -105,8 +105,13 @@ func TestSilenceAdd(t *testing.T) {
 
 func TestSilenceDryRun(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": healthyStatus})
+	n.responses[planRoute] = response{body: `{"outcomes":[{"action":"created","silence":{"matchers":[{"name":"alertname","value":"DiskFull"}]}}]}`}
 	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") {
 		t.Errorf("got %+v, want the matching alerts", got)
+	}
+	n.responses[planRoute], n.responses[batchRoute] = response{code: 501}, response{code: 501}
+	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") || !strings.Contains(got.err, "to check the silence") {
+		t.Errorf("with Alertmanager: got %+v, want the matching alerts and a warning", got)
 	}
 }
 

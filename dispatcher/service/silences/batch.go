@@ -22,10 +22,15 @@ type Batch struct {
 	// ExpireIDs must all exist. A key in ExpireKeys need not.
 	ExpireIDs, ExpireKeys []string
 	// Prune, if set, expires the silences whose key has this prefix, except for those in Put. Each
-	// of these then needs a key.
-	Prune  string
-	DryRun bool
+	// of these then needs such a key.
+	Prune string
+	// DefaultAuthor is the author of an entry that names none, if it changes its silence.
+	DefaultAuthor string
+	DryRun        bool
 }
+
+// isImport reports whether b comes from a file, rather than from a command for one silence or an expiry.
+func (b *Batch) isImport() bool { return len(b.Put) > 1 || b.Prune != "" }
 
 // Entry is a silence to create or update. An unknown ID is ignored.
 type Entry struct {
@@ -58,16 +63,23 @@ func (s *Service) Apply(ctx context.Context, caller authz.Caller, b Batch) (outc
 		newIDs[i] = uuid.NewString()
 	}
 	err = retryOnConflict(maxBatchAttempts, func() error {
-		p := batchPlan{Service: s, caller: caller, staleErr: s.catchUp(ctx), sources: make(map[string]string)}
+		p := batchPlan{Service: s, caller: caller, defaultAuthor: b.DefaultAuthor, staleErr: s.catchUp(ctx), sources: make(map[string]string)}
 		p.at = model.MillisOf(s.now())
 		if err := p.add(b, newIDs); err != nil {
 			return err
 		}
 		outcomes = p.outcomes
-		if b.DryRun || len(p.changes) == 0 {
-			return nil
+		for i := range p.changes {
+			p.changes[i].IsImported = b.isImport()
 		}
-		return s.store.WriteSilence(ctx, caller.ActorFor(caller.TeamsOf(p.affected...)), p.changes...)
+		switch actor := caller.ActorFor(caller.TeamsOf(p.affected...)); {
+		case len(p.changes) == 0:
+			return nil
+		case b.DryRun:
+			return s.store.CheckSilence(actor, !model.IsNoQuorum(p.staleErr), p.changes...)
+		default:
+			return s.store.WriteSilence(ctx, actor, p.changes...)
+		}
 	})
 	return outcomes, err
 }
@@ -75,8 +87,9 @@ func (s *Service) Apply(ctx context.Context, caller authz.Caller, b Batch) (outc
 // batchPlan collects the changes of one attempt.
 type batchPlan struct {
 	*Service
-	caller authz.Caller
-	at     model.Millis
+	caller        authz.Caller
+	defaultAuthor string
+	at            model.Millis
 	// staleErr is set if this node may not know the latest changes.
 	staleErr error
 	// sources names the part of the batch that has decided about each silence, by ID.
@@ -87,9 +100,16 @@ type batchPlan struct {
 }
 
 func (p *batchPlan) add(b Batch, newIDs []string) error {
+	var prefix string
+	if b.Prune != "" {
+		var err error
+		if prefix, err = qualifyKey(p.caller, b.Prune); err != nil {
+			return err
+		}
+	}
 	var problems []error
 	for i, e := range b.Put {
-		err := p.addEntry(e, newIDs[i], b.Prune != "")
+		err := p.addEntry(e, newIDs[i], prefix)
 		if err != nil && len(problems) == maxProblems {
 			problems = append(problems, errors.New("and more"))
 			break
@@ -115,13 +135,14 @@ func (p *batchPlan) add(b Batch, newIDs []string) error {
 			return err
 		}
 	}
-	if b.Prune != "" {
-		return p.prune(b.Prune)
+	if prefix != "" {
+		return p.prune(prefix)
 	}
 	return nil
 }
 
-func (p *batchPlan) addEntry(e Entry, newID string, needsKey bool) error {
+// addEntry plans one entry. If prefix is set, the entry's key must begin with it.
+func (p *batchPlan) addEntry(e Entry, newID, prefix string) error {
 	if created, ok := p.store.Silence(newID); ok {
 		p.outcomes = append(p.outcomes, Outcome{model.SilenceCreated, created})
 		return nil
@@ -135,22 +156,27 @@ func (p *batchPlan) addEntry(e Entry, newID string, needsKey bool) error {
 	if err != nil {
 		return err
 	}
-	if needsKey && key == "" {
+	if prefix != "" && key == "" {
 		return fmt.Errorf("%w: it has no key, so each import would add a copy that pruning never ends; give it one", silence.ErrInvalid)
+	}
+	if !strings.HasPrefix(key, prefix) {
+		return fmt.Errorf("%w: its key %s doesn't begin with %s, so pruning would never end it; add the prefix", silence.ErrInvalid, key, prefix)
 	}
 	if err := p.claim(e.Source, requested.ID, key); err != nil {
 		return err
 	}
-	switch err := silence.ValidateTimes(&requested, p.at.Time()); {
-	case requested.EndsAt <= 0:
-		return fmt.Errorf("%w: endsAt is missing", silence.ErrInvalid)
-	case lacksFirstWindow(&requested):
-		return fmt.Errorf("%w: startsAt is missing; for a recurring silence, set startsAt and endsAt to its first window", silence.ErrInvalid)
-	case requested.EndsAt < requested.StartsAt, err != nil && requested.EndsAt > p.at:
-		return fmt.Errorf("%w: endsAt must be after startsAt", silence.ErrInvalid)
-	case err != nil:
+	if err := p.checkTimes(&requested); err != nil {
+		return err
+	}
+	if err := p.caller.RestrictSilence(&requested); err != nil {
+		return err
+	}
+	holder, _ := p.store.Silence(silence.KeyID(key))
+	requested = silence.KeepManualEdits(cmp.Or(holder, existing), requested, p.at)
+	if silence.ValidateTimes(&requested, p.at.Time()) != nil {
 		return p.addEnded(key, &requested)
 	}
+	requested.CreatedBy = cmp.Or(requested.CreatedBy, p.defaultAuthor)
 	change, old, err := p.plan(p.caller, existing, requested, func() string { return newID })
 	if errors.Is(err, silence.ErrNoWindow) {
 		return p.addEnded(key, &requested)
@@ -162,13 +188,34 @@ func (p *batchPlan) addEntry(e Entry, newID string, needsKey bool) error {
 	switch {
 	case old == nil || old.IsOver(p.at):
 		action = model.SilenceCreated
-	case change.Expire == "" && fsm.SameSilence(old, &change.Put):
-		action = model.SilenceUnchanged
+	case change.Expire == "" && isUnchanged(old, change.Put, e.Silence.CreatedBy):
+		action, change.Put.CreatedBy = model.SilenceUnchanged, old.CreatedBy
 	}
 	p.outcomes = append(p.outcomes, Outcome{action, &change.Put})
-	// Without a quorum, the write must also win over the changes that this node has missed.
-	if action != model.SilenceUnchanged || p.staleErr != nil {
+	// Without a quorum, the write must also win over the changes that this node has missed. A recurring
+	// silence can't be written then.
+	if action != model.SilenceUnchanged || p.staleErr != nil && !change.Put.Repeats() {
 		p.changes, p.affected = append(p.changes, change), append(p.affected, existing, old, &change.Put)
+	}
+	return nil
+}
+
+// isUnchanged reports whether planned equals old. The author counts only if the entry names one, because
+// a pull request and a merge use different tokens.
+func isUnchanged(old *model.Silence, planned model.Silence, namedAuthor string) bool {
+	planned.CreatedBy = cmp.Or(namedAuthor, old.CreatedBy)
+	return fsm.SameSilence(old, &planned)
+}
+
+// checkTimes returns an error if an entry's times are missing or out of order. They may be in the past.
+func (p *batchPlan) checkTimes(s *model.Silence) error {
+	switch {
+	case s.EndsAt <= 0:
+		return fmt.Errorf("%w: endsAt is missing", silence.ErrInvalid)
+	case lacksFirstWindow(s):
+		return fmt.Errorf("%w: startsAt is missing; for a recurring silence, set startsAt and endsAt to its first window", silence.ErrInvalid)
+	case s.EndsAt < s.StartsAt, s.EndsAt == s.StartsAt && s.EndsAt > p.at:
+		return fmt.Errorf("%w: endsAt must be after startsAt", silence.ErrInvalid)
 	}
 	return nil
 }
@@ -177,7 +224,7 @@ func (p *batchPlan) addEntry(e Entry, newID string, needsKey bool) error {
 // no default, because each import would then change the schedule.
 func lacksFirstWindow(s *model.Silence) bool {
 	hasWholeRule := s.Annotation(model.SilenceSince) != "" && s.Annotation(model.SilenceLength) != ""
-	return s.Annotation(model.SilenceRepeat) != "" && !hasWholeRule && s.StartsAt.Time().IsZero()
+	return s.Annotation(model.SilenceRepeat) != "" && !hasWholeRule && s.StartsAt <= 0
 }
 
 // claim records that an entry decides about the silences with this ID and key, either of which may be
@@ -230,12 +277,8 @@ func (p *batchPlan) expireKeys(keys []string) error {
 	return nil
 }
 
-// prune expires the silences whose key has the caller's prefix.
+// prune expires the silences whose key has the prefix.
 func (p *batchPlan) prune(prefix string) error {
-	prefix, err := qualifyKey(p.caller, prefix)
-	if err != nil {
-		return err
-	}
 	var selected []*model.Silence
 	for s := range p.store.Silences() {
 		if strings.HasPrefix(s.Key(), prefix) {

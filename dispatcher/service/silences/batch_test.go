@@ -117,6 +117,8 @@ func TestBadBatchAppliesNothing(t *testing.T) {
 	n.mustPut(t, ann, keyed("git/old", "old", time.Hour))
 	endless := keyed("git/b", "b", time.Hour)
 	endless.EndsAt = 0
+	huge := keyed("git/b", "b", time.Hour)
+	huge.Comment = strings.Repeat("x", 1<<20)
 	for want, bad := range map[string][]model.Silence{
 		"file:2: invalid silence: the key git/a also appears at file:1": {keyed("git/a", "b", time.Hour)},
 		"file:2: invalid silence: a key has":                            {keyed("git/b ", "b", time.Hour)},
@@ -124,12 +126,16 @@ func TestBadBatchAppliesNothing(t *testing.T) {
 		"file:2: invalid silence: endsAt must be after":                 {keyed("git/b", "b", -time.Hour)},
 		"file:3: invalid silence: matcher set 0":                        {keyed("git/b", "b", time.Hour), keyed("git/c", "", time.Hour)},
 		"file:2: invalid silence: it has no key":                        {newSilence("job", "b", time.Hour)},
+		"file:2: invalid silence: its key b doesn't begin with git/":    {keyed("b", "b", time.Hour)},
+		"file:2: silence exceeded maximum size":                         {huge},
 		"too many silences":                                             {keyed("git/b", "b", time.Hour), keyed("git/c", "c", time.Hour)},
 	} {
 		b := batchOf(append([]model.Silence{keyed("git/a", "a", time.Hour)}, bad...)...)
 		b.Prune = "git/"
-		if _, err := n.silences.Apply(t.Context(), ann, b); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("Apply() = %v, want %q", err, want)
+		for _, b.DryRun = range []bool{true, false} {
+			if _, err := n.silences.Apply(t.Context(), ann, b); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("dry run %t: Apply() = %v, want %q", b.DryRun, err, want)
+			}
 		}
 		n.wantLive(t, "git/old{job=old}")
 	}
@@ -143,6 +149,11 @@ func TestKeysOfTeams(t *testing.T) {
 	}
 	n.wantOutcomes(t, db, batchOf(keyed("web/deploy", "b", time.Hour)), "created db/web/deploy")
 	n.wantOutcomes(t, db, silences.Batch{ExpireKeys: []string{"web/deploy"}}, "expired db/web/deploy")
+	pruning := batchOf(keyed("deploy", "a", time.Hour), keyed("db/depot", "a", time.Hour))
+	pruning.Prune, pruning.DryRun = "dep", true
+	if _, err := n.silences.Apply(t.Context(), db, pruning); err != nil {
+		t.Errorf("keys with and without the team's name: Apply() = %v, want both to have the prefix", err)
+	}
 	n.wantOutcomes(t, db, silences.Batch{Prune: "dep"}, "expired db/deploy")
 
 	n.mustPut(t, ann, keyed("db/all", "a", time.Hour))
@@ -206,4 +217,115 @@ func TestRecurringEntryWithoutAStart(t *testing.T) {
 		n.wantOutcomes(t, ann, entry(length, repeat, since), "created k")
 		n.wantOutcomes(t, ann, entry(), "updated k")
 	})
+}
+
+func TestImportKeepsSkipAndExtensionOfWindow(t *testing.T) {
+	extend := func(s model.Silence, _ time.Time) (model.Silence, error) {
+		s.EndsAt += model.Millis(time.Hour.Milliseconds())
+		return s, nil
+	}
+	repeat := model.Pair{Name: model.SilenceRepeat, Value: "day 00:00"}
+	for name, edit := range map[string]func(model.Silence, time.Time) (model.Silence, error){"skip": silence.Skip, "extend": extend} {
+		for _, rule := range [][]model.Pair{
+			{repeat}, {{Name: model.SilenceLength, Value: "2h"}, repeat, {Name: model.SilenceSince, Value: "2000-01-01T00:00:00Z"}},
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNode(t)
+				entry := keyed("k", "db", 2*time.Hour)
+				entry.Annotations = append(entry.Annotations, rule...)
+				time.Sleep(time.Minute)
+				n.wantOutcomes(t, ann, batchOf(entry), "created k")
+				stored, _ := n.silences.Silence(silence.KeyID("k"))
+				edited, err := edit(*stored, time.Now())
+				if err != nil {
+					t.Fatal(err)
+				}
+				n.mustPut(t, ann, edited)
+				n.wantOutcomes(t, ann, batchOf(entry), "unchanged k")
+				entry.Comment = "reworded"
+				n.wantOutcomes(t, ann, batchOf(entry), "updated k")
+				if got, _ := n.silences.Silence(stored.ID); got.EndsAt != edited.EndsAt {
+					t.Errorf("%s, rule %v: the window ends at %v, want %v", name, rule, got.EndsAt.Time(), edited.EndsAt.Time())
+				}
+				entry.MatcherSets = newSilence("job", "web", 0).MatcherSets
+				n.wantOutcomes(t, ann, batchOf(entry), "updated k")
+				if got, _ := n.silences.Silence(stored.ID); got.EndsAt != entry.EndsAt {
+					t.Errorf("%s, rule %v: with other matchers, the window ends at %v, want %v", name, rule, got.EndsAt.Time(), entry.EndsAt.Time())
+				}
+			})
+		}
+	}
+}
+
+func TestImportKeepsExtensionUntilTheFileChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, db := newNode(t), servicetest.TeamCaller(t, "db")
+		entry := keyed("k", "db", time.Hour)
+		moveEnd := func(by time.Duration) {
+			stored, _ := n.silences.Silence(silence.KeyID("db/k"))
+			edited := *stored
+			edited.Annotations, edited.EndsAt = nil, model.MillisOf(stored.EndsAt.Time().Add(by))
+			n.mustPut(t, ann, edited)
+		}
+		n.wantOutcomes(t, db, batchOf(entry), "created db/k")
+		moveEnd(-time.Minute)
+		n.wantOutcomes(t, db, batchOf(entry), "updated db/k")
+		moveEnd(time.Hour)
+		moveEnd(time.Hour)
+		n.wantOutcomes(t, db, batchOf(entry), "unchanged db/k")
+		time.Sleep(2 * time.Hour)
+		n.wantOutcomes(t, db, batchOf(entry), "unchanged db/k")
+		entry.EndsAt++
+		n.wantOutcomes(t, db, batchOf(entry), "expired db/k")
+	})
+}
+
+// A pull request and a merge have different tokens, whose names are the default authors.
+func TestDefaultAuthorIsNoChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		b := batchOf(keyed("k", "db", time.Hour))
+		b.Put[0].Silence.CreatedBy, b.DefaultAuthor = "", "merge"
+		n.wantOutcomes(t, ann, b, "created k")
+		b.DefaultAuthor = "plan"
+		n.wantOutcomes(t, ann, b, "unchanged k")
+		if got, _ := n.silences.Silence(silence.KeyID("k")); got.CreatedBy != "merge" {
+			t.Errorf("CreatedBy = %q, want merge", got.CreatedBy)
+		}
+		b.Put[0].Silence.CreatedBy = "plan"
+		n.wantOutcomes(t, ann, b, "updated k")
+	})
+}
+
+// largeImport returns an import of count silences, each with a comment of the given size.
+func largeImport(count, commentBytes int) silences.Batch {
+	all := make([]model.Silence, count)
+	for i := range all {
+		all[i] = keyed(fmt.Sprint("git/", i), "db", time.Hour)
+		all[i].Comment = strings.Repeat("x", commentBytes)
+	}
+	b := batchOf(all...)
+	b.Prune = "git/"
+	return b
+}
+
+func TestIncompleteImportSaysToRepeatIt(t *testing.T) {
+	behind := model.Errorf(model.ErrUnknownOutcome, "the cluster applied the write")
+	for _, c := range []struct {
+		count int
+		err   error
+		want  string
+	}{
+		{2, behind, ""},
+		{2049, behind, "step 1 of 2 failed"},
+		{2049, model.Errorf(model.ErrUnavailable, "nothing was written"), ""},
+	} {
+		n := newNode(t)
+		n.Log.Fail(c.err)
+		_, err := n.silences.Apply(t.Context(), ann, largeImport(c.count, 1))
+		e, _ := model.AsError(err)
+		if !errors.Is(err, c.err) || !strings.Contains(e.Message, c.want) || strings.Contains(e.Hint, "repeat the import") != (c.want != "") {
+			t.Errorf("%d silences, %v: Apply() = %+v, want %q", c.count, c.err, e, c.want)
+		}
+	}
 }

@@ -14,7 +14,9 @@ import (
 
 	"tocsin/dispatcher/service/authz"
 	"tocsin/dispatcher/silence"
+	"tocsin/fsm/command"
 	"tocsin/fsm/model"
+	"tocsin/fsm/wire"
 )
 
 // Storage reads and writes silences. *Store implements it.
@@ -23,6 +25,8 @@ type Storage interface {
 	Silences() iter.Seq[*model.Silence]
 	// WriteSilence applies changes, and returns once they are visible on this node (I14).
 	WriteSilence(ctx context.Context, actor model.Actor, changes ...silence.Change) error
+	// CheckSilence returns the error with which WriteSilence would refuse changes, with or without a quorum.
+	CheckSilence(actor model.Actor, hasQuorum bool, changes ...silence.Change) error
 }
 
 // Service creates, changes and expires silences. It is safe for concurrent use.
@@ -37,7 +41,7 @@ type Service struct {
 }
 
 // New returns a Service that rejects silences larger than maxBytes. If maxBytes is 0 or
-// less, there is no limit. catchUp waits until this node's state includes every acknowledged write.
+// less, only the log's limit applies. catchUp waits until this node's state includes every acknowledged write.
 func New(store Storage, catchUp func(context.Context) error, maxBytes int, now func() time.Time) *Service {
 	return &Service{Limits: func() silence.Limits { return silence.Limits{} }, store: store, catchUp: catchUp, maxBytes: maxBytes, now: now}
 }
@@ -112,6 +116,7 @@ func (s *Service) put(ctx context.Context, caller authz.Caller, requested model.
 		if err != nil {
 			return err
 		}
+		silence.RememberEnd(existing, &change.Put)
 		id = change.ID
 		return s.store.WriteSilence(ctx, caller.ActorFor(caller.TeamsOf(existing, old, &change.Put)), change)
 	})
@@ -122,7 +127,6 @@ func (s *Service) put(ctx context.Context, caller authz.Caller, requested model.
 // edits passes through it. existing is the silence with the request's ID, or nil. plan returns the change,
 // and the silence that it overwrites or replaces, if any.
 func (s *Service) plan(caller authz.Caller, existing *model.Silence, requested model.Silence, newID func() string) (change silence.Change, old *model.Silence, err error) {
-	requested.CreatedBy = caller.Actor.Author(requested.CreatedBy)
 	if err := cmp.Or(caller.RestrictSilence(&requested), caller.AuthorizeSilence(existing)); err != nil {
 		return change, nil, err
 	}
@@ -146,7 +150,13 @@ func (s *Service) plan(caller authz.Caller, existing *model.Silence, requested m
 		}
 		change, err = silence.PlanKeyed(key, holder, existing, requested, now)
 	}
-	if err == nil && !caller.IsAdmin {
+	if err != nil {
+		return change, nil, err
+	}
+	if n := len(wire.Encode(&change.Put)); n > command.MaxSilenceBytes {
+		return change, nil, fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, command.MaxSilenceBytes)
+	}
+	if !caller.IsAdmin {
 		err = s.Limits().Check(old, &change.Put, now)
 	}
 	return change, old, err

@@ -81,8 +81,8 @@ func TestPersonInSeveralTeams(t *testing.T) {
 		s := newSilence("team", team, time.Hour)
 		s.CreatedBy = "the boss"
 		stored := n.mustPut(t, ann, s)
-		if stored.CreatedBy != "ann" || len(stored.MatcherSets[0]) != 1 {
-			t.Errorf("silence for %s = %+v, want one matcher and the author ann", team, stored)
+		if stored.CreatedBy != "the boss" || len(stored.MatcherSets[0]) != 1 {
+			t.Errorf("silence for %s = %+v, want one matcher and the given author", team, stored)
 		}
 		if err := n.silences.Expire(t.Context(), ann, stored.ID); err != nil {
 			t.Errorf("expire the silence for %s: %v", team, err)
@@ -95,5 +95,18 @@ func TestPersonInSeveralTeams(t *testing.T) {
 		if err := n.silences.Expire(t.Context(), ann, n.mustPut(t, authz.Caller{Actor: model.Actor{Name: "token:root"}}, s).ID); !errors.Is(err, model.ErrPermissionDenied) {
 			t.Errorf("expire %v: got %v, want ErrPermissionDenied", s.MatcherSets, err)
 		}
+	}
+}
+
+// A controller behind a proxy counts as a person, and finds its silences by their author.
+func TestAuthorIsKeptAndCallerIsAudited(t *testing.T) {
+	n := newNode(t)
+	s := newSilence("job", "db", time.Hour)
+	s.CreatedBy = "controller"
+	if got := n.mustPut(t, authz.Caller{Actor: model.Actor{Name: "user:robot", Person: true}}, s); got.CreatedBy != "controller" {
+		t.Errorf("CreatedBy = %q, want controller", got.CreatedBy)
+	}
+	if entries, err := n.Log.Machine.Audit(model.AuditQuery{Limit: 1}); err != nil || entries[0].Who.Name != "user:robot" {
+		t.Errorf("Audit() = %+v, %v; want an entry of user:robot", entries, err)
 	}
 }
