@@ -268,7 +268,7 @@ func IncompleteText(r *apitypes.Report, zone *time.Location) string {
 	if r.CompleteFrom.IsZero() {
 		return ""
 	}
-	return "This period is incomplete: the history only goes back to " + r.CompleteFrom.In(zone).Format("Mon 2 Jan 15:04") +
+	return "This period may be incomplete: the history only goes back to " + r.CompleteFrom.In(zone).Format("Mon 2 Jan 15:04") +
 		". Earlier notifications and incidents are not counted."
 }
 

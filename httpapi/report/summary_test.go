@@ -47,7 +47,7 @@ func TestMarkdown(t *testing.T) {
 func TestIncompletePeriod(t *testing.T) {
 	for missing, want := range map[time.Duration]bool{-time.Hour: false, time.Second: false, time.Hour: true} {
 		got := report.Markdown(&summarize(&history.History{CompleteFrom: lastDay.From.Add(missing)}).Report, now)
-		if strings.Contains(got, "This period is incomplete") != want {
+		if strings.Contains(got, "This period may be incomplete") != want {
 			t.Errorf("with %v missing, the report is:\n%s", missing, got)
 		}
 	}

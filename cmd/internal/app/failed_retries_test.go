@@ -41,6 +41,6 @@ func TestRetriesAreSummedUp(t *testing.T) {
 		expect("/api/tocsin/v1/why?filter=pod%3D1", `"note":"last error: unexpected status code 502`)
 		expect("/api/tocsin/v1/why?filter=pod%3D1", "times across the nodes, last on "+last+", at first for earlier alerts")
 		expect("/api/tocsin/v1/report", "failed for 3 min, last on "+last)
-		expect("/history?hours=240", "This period is incomplete")
+		expect("/history?hours=240", "This period may be incomplete")
 	})
 }

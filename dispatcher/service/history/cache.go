@@ -16,7 +16,7 @@ type deliveryCache struct {
 	// keys lets equal keys share their strings, whose length the senders of alerts decide.
 	keys  map[model.DeliveryKey]*sharedKey
 	bytes int
-	// droppedUntil is the stamp of the newest delivery that did not fit, or 0.
+	// droppedUntil is the time up to which deliveries did not fit or may have been deleted, or 0.
 	droppedUntil model.Millis
 }
 

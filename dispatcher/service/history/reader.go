@@ -32,6 +32,8 @@ type Options struct {
 	// Deliveries returns entries of the delivery history, newest first. The first page may begin with
 	// deliveries that are not replicated yet, whose Seq is 0.
 	Deliveries func(model.HistoryQuery) ([]model.Delivery, error)
+	// LastSeq returns the Seq of the newest delivery that was ever stored, even if it has been deleted.
+	LastSeq func() uint64
 	// Groups returns this node's groups.
 	Groups func(dispatcher.GroupFilter) []dispatcher.GroupView
 	// Acks returns all acknowledgements, including ended ones.
@@ -56,6 +58,8 @@ type Options struct {
 // in memory from its first use on, and afterwards reads only the new ones.
 type Reader struct {
 	opts Options
+	// started is the time from which the retention is known to be opts.Retention.
+	started model.Millis
 
 	mu sync.Mutex // guards the fields below
 	// deliveries is sorted by Seq.
@@ -68,7 +72,7 @@ type Reader struct {
 }
 
 // NewReader returns a Reader.
-func NewReader(o Options) *Reader { return &Reader{opts: o} }
+func NewReader(o Options) *Reader { return &Reader{opts: o, started: model.MillisOf(o.Now())} }
 
 // Read returns the part of the past that q selects. It fails only if the state cannot be read.
 func (r *Reader) Read(q Query) (*History, error) {
@@ -124,6 +128,7 @@ const (
 // readDeliveries adds the new stored deliveries to r.deliveries, and returns the unmerged ones. If
 // the stored history does not continue from r.newest, as after a restore, it replaces r.deliveries.
 func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
+	wasUsed := r.opts.LastSeq != nil && r.opts.LastSeq() > 0 // read first, so that a new entry is not taken for a deleted one
 	s := scan{known: &r.newest, retries: make(map[retriesID]bool)}
 	for q := (model.HistoryQuery{Limit: firstPage, Complete: true}); ; {
 		page, err := r.opts.Deliveries(q)
@@ -145,7 +150,7 @@ func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
 		q.Before, q.Limit = before, fullPage
 	}
 	if !s.joined {
-		r.deliveries, r.newest = deliveryCache{droppedUntil: s.truncatedAt()}, model.Delivery{}
+		r.deliveries, r.newest = deliveryCache{droppedUntil: s.deletedUntil(r.started, wasUsed)}, model.Delivery{}
 	}
 	if s.stored > 0 {
 		r.newest = s.newest

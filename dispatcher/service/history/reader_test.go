@@ -153,6 +153,47 @@ func TestReaderLimitsItsMemory(t *testing.T) {
 	}
 }
 
+func TestReaderKnowsWhereHistoryBegins(t *testing.T) {
+	const day, now = 24 * time.Hour, 40
+	onDay := func(n int) time.Time { return t0.Add(time.Duration(n) * day) }
+	for name, c := range map[string]struct {
+		// deleted counts the entries before those of the days in stored.
+		deleted            uint64
+		stored             []int
+		started, retention int
+		want               int
+	}{
+		"new cluster":               {0, nil, 39, 35, 5},
+		"nothing deleted":           {0, []int{38}, 39, 35, 5},
+		"retention raised":          {7, []int{35, 38}, 39, 35, 35},
+		"everything deleted":        {7, nil, 39, 35, 39},
+		"first entry since raising": {7, []int{40}, 39, 35, 39},
+		"raised long ago":           {7, []int{6, 38}, 1, 35, 5},
+		"quiet cluster":             {7, nil, 20, 5, 35},
+	} {
+		l := new(storedLog)
+		for i, n := range c.stored {
+			stamp := model.MillisOf(onDay(n))
+			l.all = append(l.all, model.Delivery{Seq: c.deleted + uint64(i) + 1, Key: model.DeliveryKey{Group: model.PingGroup}, At: stamp, Stamp: stamp})
+		}
+		clock := onDay(c.started)
+		r := history.NewReader(history.Options{
+			Deliveries: l.deliveries, LastSeq: func() uint64 { return c.deleted + uint64(len(l.all)) }, Retention: time.Duration(c.retention) * day,
+			Groups: func(dispatcher.GroupFilter) []dispatcher.GroupView { return nil }, Now: func() time.Time { return clock },
+		})
+		clock = onDay(now)
+		for _, read := range []string{"first", "second"} {
+			h, err := r.Read(history.Query{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !h.CompleteFrom.Equal(onDay(c.want)) {
+				t.Errorf("%s, %s read: CompleteFrom = %v, want %v", name, read, h.CompleteFrom, onDay(c.want))
+			}
+		}
+	}
+}
+
 // Five days with 10,000 notifications each add less than 20 MB to the state.
 func TestHistorySize(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.db")

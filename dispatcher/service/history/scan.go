@@ -16,6 +16,7 @@ type scan struct {
 	// These fields describe the new stored entries, including the routine ones.
 	stored      int
 	newest      model.Delivery
+	oldestSeq   uint64
 	oldestStamp model.Millis
 }
 
@@ -48,7 +49,7 @@ func (s *scan) addStored(d *model.Delivery) {
 		s.newest = *d
 	}
 	s.stored++
-	s.oldestStamp = d.Stamp
+	s.oldestSeq, s.oldestStamp = d.Seq, d.Stamp
 	if d.IsRetries() {
 		s.retries[retriesIDOf(d)] = true
 	}
@@ -57,11 +58,20 @@ func (s *scan) addStored(d *model.Delivery) {
 	}
 }
 
-// truncatedAt returns the stamp of the oldest entry if the scan has read a full history, from which the
-// state machine deletes entries before their time. Otherwise it returns 0.
-func (s *scan) truncatedAt() model.Millis {
-	if s.stored < model.MaxHistoryEntries {
+// deletedUntil returns the time up to which entries may have been deleted although the current retention
+// covers them, or 0. The scan must have read the whole history. wasUsed is set if it ever had an entry.
+//
+// Entries are numbered from 1 and deleted oldest first, so the oldest one shows whether any are gone. When they
+// were recorded is unknown, but a shorter retention can have deleted only those from before the node started.
+func (s *scan) deletedUntil(started model.Millis, wasUsed bool) model.Millis {
+	switch {
+	case s.stored >= model.MaxHistoryEntries: // a full history loses entries before their time
+		return s.oldestStamp
+	case s.oldestSeq > 1:
+		return min(s.oldestStamp, started)
+	case s.stored == 0 && wasUsed:
+		return started
+	default:
 		return 0
 	}
-	return s.oldestStamp
 }
