@@ -22,6 +22,15 @@ func TestWrongValues(t *testing.T) {
 		"extensions=./tocsin.yml":           "--set-file extensions=./tocsin.yml",
 		"serviceMonitor.tokenSecret.name=a": "key",
 		"joinTokenSecret.name=a":            "key",
+
+		"config=":                              "or set existingSecret",
+		"existingSecret=a,extensions=a: b":     "move them into that Secret",
+		"teams.db=a: b":                        "set teamsTokenSecret",
+		"image.digest=abc":                     "sha256",
+		"service.type=nodeport":                "NodePort",
+		`podLabels.app\.kubernetes\.io/name=a`: "choose another label",
+
+		"teams.db=db.yml,teamsTokenSecret.name=a,teamsTokenSecret.key=b": "--set-file teams.db=db.yml",
 	} {
 		if _, err := run(t.Context(), "", "helm", "template", chart, "--set", value); err == nil {
 			t.Errorf("%s was accepted", value)
@@ -35,9 +44,10 @@ func TestWrongValues(t *testing.T) {
 // That excludes the ServiceMonitor, whose definition comes with prometheus-operator.
 func TestOptionalValues(t *testing.T) {
 	needCluster(t)
-	const values = `
+	digest := "sha256:" + strings.Repeat("0", 64)
+	values := `
 replicas: 5
-image: {pullSecrets: [registry]}
+image: {pullSecrets: [registry], digest: "` + digest + `"}
 files: {slack.tmpl: text}
 secrets: [pagerduty]
 joinTokenSecret: {name: join, key: reusable}
@@ -49,6 +59,17 @@ priorityClassName: high
 nodeSelector: {pool: monitoring}
 tolerations: [{operator: Exists}]
 affinity: {podAntiAffinity: {}}
+teams: {db: "route: {receiver: dba}", web: ""}
+teamsTokenSecret: {name: tokens, key: helm}
+extraEnv: [{name: NO_PROXY, value: .svc}]
+extraVolumes: [{name: db, secret: {secretName: db-keys}}]
+extraVolumeMounts: [{name: db, mountPath: /etc/alertmanager/teams/db}]
+extraContainers: [{name: proxy, image: localhost/proxy}]
+podLabels: {tier: "1"}
+serviceAccount: {create: true, name: pager, annotations: {role: sns}}
+automountServiceAccountToken: true
+service: {type: LoadBalancer, annotations: {scheme: internal}, loadBalancerSourceRanges: [10.0.0.0/8], extraPorts: [{name: proxy, port: 4180}]}
+topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {tier: "1"}}}]
 networkPolicy: {enabled: true, webFrom: [{podSelector: {}}]}
 ingress: {enabled: true, className: nginx, tlsSecret: tls, annotations: {team: sre}}
 `
@@ -63,10 +84,48 @@ ingress: {enabled: true, className: nginx, tlsSecret: tls, annotations: {team: s
 		`"/alerts/-/ready"`, `host: "example.com"`, "tocsin-4.",
 		"--cluster.join-token-file=/etc/alertmanager/join/token", "mountPath: /etc/alertmanager/join,",
 		`{secretName: "join", items: [{key: "reusable", path: token}]}`,
+		`"localhost/tocsin@` + digest, `"NO_PROXY"`, `"localhost/proxy"`, `"tier": "1"`, `"maxSkew":1`,
+		`serviceAccountName: "pager"`, `{"role":"sns"}`, "automountServiceAccountToken: true",
+		`type: "LoadBalancer"`, `{"scheme":"internal"}`, `["10.0.0.0/8"]`, `{"name":"proxy","port":4180}`, "{port: 4180, protocol: TCP}",
+		`path: "teams/db.yml"`, `"web.yml": ""`, "--address=http://release-name-tocsin:9093/alerts\n",
 	} {
 		if !strings.Contains(objects, want) {
 			t.Errorf("the objects do not contain %s", want)
 		}
+	}
+}
+
+// TestExistingSecret also checks that the Job sees the same files as the nodes.
+func TestExistingSecret(t *testing.T) {
+	needCluster(t)
+	const values = `
+existingSecret: own
+teams: {db: "route: {receiver: dba}"}
+teamsTokenSecret: {name: tokens, key: helm}
+extraVolumes: [{name: templates, configMap: {name: templates}}]
+extraVolumeMounts: [{name: templates, mountPath: /templates}]
+`
+	objects, err := run(t.Context(), values, "helm", "template", chart, "--values=-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := run(t.Context(), objects, "kubectl", "create", "--dry-run=server", "--filename=-"); err != nil {
+		t.Error(err)
+	}
+	for text, want := range map[string]int{"alertmanager.yml:": 0, `{secretName: "own"}`: 1, `{name: "own"}`: 1, `"/templates"`: 2} {
+		if got := strings.Count(objects, text); got != want {
+			t.Errorf("the objects contain %s %d times, want %d", text, got, want)
+		}
+	}
+}
+
+// TestReusedValues renders the chart as `helm upgrade --reuse-values` does for a release of an earlier chart.
+func TestReusedValues(t *testing.T) {
+	needCluster(t)
+	const lacking = "service=null,serviceAccount=null,automountServiceAccountToken=null,existingSecret=null,teams=null,podLabels=null,image.digest=null"
+	objects, err := run(t.Context(), "", "helm", "template", chart, "--set", lacking)
+	if want := "automountServiceAccountToken: false"; err != nil || !strings.Contains(objects, want) {
+		t.Errorf("got error %v, want objects that contain %s:\n%s", err, want, objects)
 	}
 }
 

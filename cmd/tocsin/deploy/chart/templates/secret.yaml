@@ -1,9 +1,11 @@
-{{- range $key := list "config" "extensions" }}
-{{- $text := get $.Values $key | default "" }}
-{{- if regexMatch `^[\w./~-]*\w$` $text }}
-{{- fail (printf "%s must be the text of a file, not its name: use --set-file %s=%s" $key $key $text) }}
-{{- end }}
+{{- if .Values.existingSecret -}}
+{{- if or .Values.extensions .Values.files (and .Values.config (not (include "tocsin.hasDefaultConfig" .))) -}}
+{{- fail "existingSecret replaces config, extensions and files: move them into that Secret, and upgrade with --reset-then-reuse-values --set config=,extensions=,files=null" -}}
 {{- end -}}
+{{- else -}}
+{{- $config := required "config is empty: use --set-file config=alertmanager.yml, or set existingSecret" .Values.config -}}
+{{- include "tocsin.checkText" (list "config" $config) -}}
+{{- include "tocsin.checkText" (list "extensions" (.Values.extensions | default "")) -}}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -20,3 +22,4 @@ data:
   {{- end }}
   {{ $name | quote }}: {{ $text | b64enc | quote }}
   {{- end }}
+{{- end }}

@@ -5,10 +5,21 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "tocsin.labels" . | nindent 4 }}
     app.kubernetes.io/component: web
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- range $key := list "type" "loadBalancerSourceRanges" }}
+  {{- with get ($.Values.service | default dict) $key }}
+  {{ $key }}: {{ toJson . }}
+  {{- end }}
+  {{- end }}
   selector: {{- include "tocsin.selector" . | nindent 4 }}
   ports:
     - {name: web, port: 9093, targetPort: web}
+    {{- range (.Values.service).extraPorts }}
+    - {{ toJson . }}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -16,21 +16,19 @@ spec:
   template:
     metadata:
       labels: {{- include "tocsin.labels" . | nindent 8 }}
+        {{- range $label, $value := .Values.podLabels }}
+        {{- if hasKey (include "tocsin.labels" $ | fromYaml) $label }}
+        {{- fail (printf "podLabels may not contain %s, which the chart sets: choose another label" $label) }}
+        {{- end }}
+        {{ quote $label }}: {{ quote $value }}
+        {{- end }}
       annotations:
         # A new configuration restarts the pods, and a start counts as a reload.
         checksum/config: {{ list .Values.config .Values.extensions .Values.files | toJson | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext: {{ toJson .Values.podSecurityContext }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- range $key := list "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+      {{- include "tocsin.podSettings" . | nindent 6 }}
+      {{- range $key := list "affinity" "topologySpreadConstraints" }}
       {{- with get $.Values $key }}
       {{ $key }}: {{ toJson . }}
       {{- end }}
@@ -49,8 +47,7 @@ spec:
       {{- end }}
       containers:
         - name: tocsin
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "tocsin.containerSettings" . | nindent 10 }}
           args:
             - --config.file=/etc/alertmanager/config/alertmanager.yml
             - --storage.path=/alertmanager
@@ -78,6 +75,9 @@ spec:
             # Commands run with kubectl exec have the admin role, whatever the access policy is.
             - name: TOCSIN_ADDRESS
               value: unix:///alertmanager/admin.sock
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           ports:
             - {name: web, containerPort: 9093}
             - {name: cluster-tcp, containerPort: 9094, protocol: TCP}
@@ -97,31 +97,24 @@ spec:
             httpGet: {path: "{{ include "tocsin.prefix" . }}/-/healthy", port: web}
             timeoutSeconds: 3
             failureThreshold: 10
-          resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /alertmanager}
             - {name: config, mountPath: /etc/alertmanager/config, readOnly: true}
             {{- if .Values.joinTokenSecret }}
             - {name: join-token, mountPath: /etc/alertmanager/join, readOnly: true}
             {{- end }}
-            {{- range $i, $secret := .Values.secrets }}
-            - {name: secret-{{ $i }}, mountPath: "/etc/alertmanager/secrets/{{ $secret }}", readOnly: true}
-            {{- end }}
+            {{- with include "tocsin.userMounts" . }}{{ trim . | nindent 12 }}{{ end }}
+        {{- range .Values.extraContainers }}
+        - {{ toJson . }}
+        {{- end }}
       volumes:
         - name: config
-          secret: {secretName: {{ $name }}}
+          secret: {secretName: {{ include "tocsin.configSecret" . }}}
         {{- with .Values.joinTokenSecret }}
         - name: join-token
           secret: {secretName: {{ quote .name }}, items: [{key: {{ quote .key }}, path: token}]}
         {{- end }}
-        {{- range $i, $secret := .Values.secrets }}
-        - name: secret-{{ $i }}
-          secret: {secretName: {{ quote $secret }}}
-        {{- end }}
+        {{- with include "tocsin.userVolumes" . }}{{ trim . | nindent 8 }}{{ end }}
   {{- if not .Values.persistence.enabled }}
         - name: data
           emptyDir: {}
