@@ -28,13 +28,16 @@ type File struct {
 	PerNode bool
 	// Err is the error from reading the file when the version was loaded.
 	Err error
+
+	// team is set if a team's file names the file.
+	team *Team
 }
 
 // MAC returns an HMAC of the file's name and contents, ignoring leading and trailing white space.
 // Nodes compare their files by MAC. Unlike a plain hash, a MAC is useless for guessing the contents
 // offline without the key.
 func (f File) MAC(key []byte) (string, error) {
-	content, err := readNamedFile(f.Path)
+	content, err := fileRef{f.Path, f.team}.read()
 	if err != nil {
 		return "", fmt.Errorf("read file: %w", err)
 	}
@@ -45,14 +48,14 @@ func (f File) MAC(key []byte) (string, error) {
 }
 
 // localFiles returns the distinct files that c refers to, sorted by path. dir is the
-// configuration's directory.
-func localFiles(c any, dir string) []File {
+// configuration's directory. team is nil unless c is a team's file.
+func localFiles(c any, dir string, team *Team) []File {
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute // as in setDirectory
 	}
 	var out []File
 	for path, key := range namedFiles(c) {
-		f := File{Path: path, Name: relativeName(dir, path), PerNode: key == "cert_file" || key == "key_file"}
+		f := File{Path: path, Name: relativeName(dir, path), PerNode: key == "cert_file" || key == "key_file", team: team}
 		_, f.Err = f.MAC(nil)
 		out = append(out, f)
 	}
@@ -146,6 +149,9 @@ func (e *Extensions) setDirectory(dir string) {
 	}
 	e.Slack.AppTokenFile = commoncfg.JoinDir(dir, e.Slack.AppTokenFile)
 	e.Access.setDirectory(dir)
+	for _, t := range e.Teams {
+		t.SecretsDir = commoncfg.JoinDir(dir, t.SecretsDir)
+	}
 }
 
 func setHTTPDirectory(conf any, dir string) {

@@ -47,9 +47,13 @@ func maskVersion(v *model.ConfigVersion) (maskedVersion, error) {
 	for _, f := range v.Teams {
 		// Mask each team's file separately, so that a team cannot confirm guesses at other secrets.
 		name := TeamFile(f.Name)
-		if teamChecker := newTeamChecker(context.Background(), name, f.Text); teamChecker.upstream == nil {
+		teamChecker := newTeamChecker(context.Background(), name, f.Text)
+		if teamChecker.upstream == nil {
 			masked.files[name], masked.secrets[name] = "# not shown: it is not valid, so its secrets cannot be found\n", string(f.Text)
-		} else if err := masked.add(teamChecker, teamChecker.walker.doc, configType); err != nil {
+			continue
+		}
+		written, _ := newLimitedDocument(name, f.Text, teamLimits) // without the stand-ins of markGlobalMail
+		if err := masked.add(teamChecker, written, configType); err != nil {
 			return masked, err
 		}
 	}

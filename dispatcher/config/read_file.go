@@ -37,12 +37,13 @@ func storedText(raw []byte) []byte {
 // or a device, because opening or reading one can block forever. The null device is an empty file.
 func readNamedFile(path string) ([]byte, error) {
 	info, err := os.Stat(path) // ReadBytes reports any error
-	isSpecial := err == nil && !info.Mode().IsRegular() && !info.IsDir()
-	if isSpecial && path != os.DevNull {
+	if err == nil && isSpecial(info) && path != os.DevNull {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errSpecialFile}
 	}
 	return textfile.ReadBytes(path)
 }
+
+func isSpecial(info fs.FileInfo) bool { return !info.Mode().IsRegular() && !info.IsDir() }
 
 // IsReadable reports whether a file that a configuration names can be read.
 func IsReadable(path string) bool {

@@ -23,9 +23,18 @@ type Team struct {
 	LocalReceivers bool `yaml:"local_receivers"`
 	// MaxAlerts is the maximum number of firing alerts, or 0 if unlimited.
 	MaxAlerts int `yaml:"max_alerts"`
+	// SecretsDir is the only directory in which the team's receivers can read files. It may be empty.
+	SecretsDir string `yaml:"secrets_dir"`
+	// GlobalSMTP allows the team's receivers to send mail with the global SMTP settings.
+	GlobalSMTP bool `yaml:"global_smtp"`
 	// Problem explains why the team's file was skipped. It is empty if the file was loaded or does
 	// not exist.
 	Problem string
+
+	// writtenDir is SecretsDir as tocsin.yml has it, and so the same on all machines.
+	writtenDir string
+	// standIns are the paths that Options.ReplaceFile has chosen. They may be anywhere.
+	standIns map[string]bool
 }
 
 // Owns reports whether the named receiver of a loaded configuration comes from the team's file.
@@ -86,7 +95,10 @@ func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
 		t := &Team{
 			Name: r.name(name), Matchers: r.requiredMatchers(n, "matchers", `[team="db"]`),
 			LocalReceivers: valueOf[bool](r.optional(n, "local_receivers")),
+			SecretsDir:     valueOf[string](r.optional(n, "secrets_dir")),
+			GlobalSMTP:     valueOf[bool](r.optional(n, "global_smtp")),
 		}
+		t.writtenDir = t.SecretsDir
 		if limit := r.optional(n, "max_alerts"); limit != nil && !r.skipsAmbiguous(limit) {
 			t.MaxAlerts = valueOf[int](limit)
 			if t.MaxAlerts < 1 {

@@ -16,8 +16,8 @@ import (
 
 // The author of a team's file chooses where its receivers send notifications, and so could have any
 // value that the file can reach sent to their own server. The file must therefore have no access to
-// anything outside itself. It is parsed without the global settings of the main file, and may not
-// use a node's files, environment or cloud identity.
+// anything that isn't the team's. It is parsed without the global settings of the main file, and may not
+// use a node's environment or cloud identity. teams_secrets.go and teams_mail.go have what an admin can allow.
 
 // maxTeamBytes limits the size of a team's file.
 const maxTeamBytes = 128 << 10
@@ -25,25 +25,18 @@ const maxTeamBytes = 128 << 10
 // teamSections are the top-level keys allowed in a team's file.
 var teamSections = []string{"route", "receivers", "inhibit_rules", "time_intervals", "mute_time_intervals"}
 
-// CheckTeam is like Check, for a team's file. It skips the checks that need the team's matchers or
+// CheckTeam is like Check, for a team's file. It skips the checks that need the team's settings or
 // the cluster's templates.
 func CheckTeam(name string, text []byte) Problems {
 	c := newTeamChecker(context.Background(), name, text)
+	if c.upstream != nil {
+		c.walker.checkTeamPaths(nil, c.upstream)
+	}
 	if c.walker != nil {
 		c.checkTemplates(nil, false)
 		c.checkMaskedSecrets()
 	}
 	return c.resultWith(c.defects)
-}
-
-// TeamWarnings is like Warnings, for a team's file. It covers only mistakes in single values, such as
-// an unquoted password.
-func TeamWarnings(name string, text []byte) Problems {
-	c := newTeamChecker(context.Background(), name, text)
-	if c.upstream == nil {
-		return nil
-	}
-	return sortProblems(c.walker.doc.warnings, name)
 }
 
 // newTeamChecker is like newChecker, for a team's file.
@@ -62,9 +55,6 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 	w := c.walker
 	w.reportSecondDocument()
 	w.checkTeamLimits(c.upstream)
-	if len(namedFiles(c.upstream)) > 0 {
-		w.report(w.doc.root, "a team's file cannot refer to files on the nodes; write the values here")
-	}
 	for _, r := range c.upstream.Receivers {
 		for _, sns := range r.SNSConfigs {
 			if sns.Sigv4.AccessKey == "" || sns.Sigv4.Profile != "" || sns.APIUrl != "" {
@@ -84,8 +74,8 @@ func forbiddenForTeams(parent, p position) string {
 	switch {
 	case parent.typ == configType && !slices.Contains(teamSections, p.key):
 		return "only the main file can have " + p.key + "; put the settings that a receiver needs in the receiver"
-	case namesFile(p.key), strings.HasSuffix(p.key, "_ref"):
-		return p.key + ": a team's file cannot refer to files on the nodes; write the value here"
+	case strings.HasSuffix(p.key, "_ref"):
+		return p.key + ": a team's file cannot refer to a secret manager; use " + strings.TrimSuffix(p.key, "_ref") + "_file"
 	case p.key == "proxy_from_environment":
 		return "a team's file cannot use the nodes' environment; write proxy_url"
 	case p.key == "group_interval" || p.key == "repeat_interval":

@@ -18,7 +18,6 @@ func (l *loader) addTeams() (all Problems) {
 	c := l.config
 	merged, root := *c.Upstream, *c.Upstream.Route
 	merged.Route, c.Upstream = &root, &merged
-	var routes []*amconfig.Route
 	for _, f := range l.version.Teams {
 		t := c.Extensions.Teams[f.Name]
 		if t == nil {
@@ -30,19 +29,19 @@ func (l *loader) addTeams() (all Problems) {
 			t.Problem, all = problems[0].String(), append(all, problems...)
 			continue
 		}
-		routes = append(routes, teamConfig.Route)
+		l.teamRoutes = append(l.teamRoutes, teamConfig.Route)
 		merged.Receivers = slices.Concat(merged.Receivers, teamConfig.Receivers)
 		merged.InhibitRules = slices.Concat(merged.InhibitRules, teamConfig.InhibitRules)
 		merged.TimeIntervals = slices.Concat(merged.TimeIntervals, teamConfig.TimeIntervals)
 		merged.MuteTimeIntervals = slices.Concat(merged.MuteTimeIntervals, teamConfig.MuteTimeIntervals)
 	}
-	// Insert the teams' routes after the leading routes that have continue set. Those must still
-	// see every alert, even one that a team's route would consume.
+	// Insert the teams' routes after the leading routes that have continue set, and so before any route
+	// at which an alert can stop. See route.Route.Overrides for the later ones.
 	insertAt := 0
 	for insertAt < len(root.Routes) && root.Routes[insertAt].Continue {
 		insertAt++
 	}
-	root.Routes = slices.Concat(root.Routes[:insertAt], routes, root.Routes[insertAt:])
+	root.Routes = slices.Concat(root.Routes[:insertAt], l.teamRoutes, root.Routes[insertAt:])
 	c.Extensions.Receivers = maps.Clone(c.Extensions.Receivers)
 	maps.DeleteFunc(c.Extensions.Receivers, func(name string, _ Policy) bool {
 		return c.Extensions.Teams.byPrefix(name) != nil && c.Receivers[name] == nil
@@ -91,6 +90,8 @@ func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 	c.checkTeamReceivers(t, &l.config.Extensions)
 	c.checkForms(&l.config.Extensions, t.Name+"/")
 	c.walker.checkTeamScope(t, c.upstream)
+	c.walker.checkTeamPaths(t, c.upstream)
+	c.walker.checkGlobalMail(t, c.upstream, l.config.Upstream.Global)
 	c.checkTemplates(l.version.Templates, true)
 	c.checkMaskedSecrets()
 	if len(c.problems()) > 0 {
@@ -103,12 +104,17 @@ func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 	teamLoader := loader{options: l.options, checker: c, config: l.config}
 	routed := c.activeReceivers()
 	t.applyScope(c.upstream)
+	l.resolveTeamPaths(t, c.upstream)
 	for _, rc := range c.upstream.Receivers {
-		if name := strings.TrimPrefix(rc.Name, t.Name+"/"); routed[name] {
-			o := teamLoader.buildOptions(name)
-			o.Team, o.LocalAddresses = true, t.LocalReceivers
-			o.Form = c.forms[name]
+		name := strings.TrimPrefix(rc.Name, t.Name+"/")
+		o := teamLoader.buildOptions(name)
+		o.Team, o.LocalAddresses, o.ReadFile = true, t.LocalReceivers, t.readFile
+		o.GlobalMail = inheritGlobalSMTP(rc, l.config.Upstream.Global)
+		o.Form = c.forms[name]
+		if routed[name] {
 			l.config.Receivers[rc.Name] = teamLoader.buildReceiver(name, rc, o)
+		} else {
+			l.keepUnrouted(rc, o)
 		}
 	}
 	return c.upstream, nil

@@ -106,6 +106,8 @@ func TestOneOfThreeFilesIsBroken(t *testing.T) {
 		teamHead + "  sns_configs: [{topic_arn: x}]":                             "AWS identity",
 		client("bearer_token_file: /etc/passwd"):                                 "files on the nodes",
 		client("<<: {http_headers: {X: {files: [/etc/passwd]}}}"):                "files on the nodes",
+		client("authorization: {credentials_ref: key}"):                          "secret manager",
+		teamHead + "  email_configs: [{to: a@example.com}]":                      "teams.b.global_smtp",
 		client("!!binary YmVhcmVyX3Rva2VuX2ZpbGU=: /etc/passwd"):                 "unknown key",
 		client("proxy_from_environment: true"):                                   "environment",
 	} {
@@ -174,5 +176,135 @@ func TestDiffOfATeamMasksItsOwnSecrets(t *testing.T) {
 	d, err := config.Compare(withTeam("password: swordfish"), withTeam(teamFile+"- name: hunter22"))
 	if err != nil || strings.Contains(d.Text, "x/team") || strings.Contains(d.Text, "swordfish") || !strings.Contains(d.Text, "name: hunter22") {
 		t.Errorf("Compare() error = %v, want a diff that masks only the team's own secrets:\n%s", err, d.Text)
+	}
+}
+
+func TestATeamsFileReplacesOnlyTheFinalDestination(t *testing.T) {
+	v := withTeam(teamFile)
+	v.YAML = []byte(`route:
+  receiver: rest
+  routes:
+    - {matchers: [audit=yes], receiver: audit, continue: true}
+    - {matchers: [alertname=Watchdog], receiver: snitch}
+    - {matchers: [severity=critical], receiver: central, continue: true}
+    - {matchers: [env=test], receiver: rest, routes: [{receiver: audit, continue: true}]}
+    - {matchers: [page=yes], receiver: late, continue: true}
+receivers: [{name: rest}, {name: audit}, {name: snitch}, {name: central}, {name: late}]
+`)
+	c := loadVersion(t, v)
+	for text, want := range map[string]string{
+		"team=b": "b/r",
+		"team=b audit=yes severity=critical page=yes": "audit b/r central late",
+		"team=b alertname=Watchdog severity=critical": "b/r",
+		"team=b severity=critical env=test page=yes":  "b/r central",
+		"team=d severity=critical env=test page=yes":  "central audit",
+		"team=d": "rest",
+	} {
+		labels := make(map[string]string)
+		for pair := range strings.FieldsSeq(text) {
+			name, value, _ := strings.Cut(pair, "=")
+			labels[name] = value
+		}
+		var got []string
+		for _, r := range c.Routes.Match(alert.NewLabels(labels)) {
+			got = append(got, r.Receiver)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s goes to %q, want %s", text, got, want)
+		}
+	}
+	// The ledger of a running cluster has these keys, so other ones would notify again.
+	want := []string{`{}/{team="b"}:{alertname="A"}`, `{}/{severity="critical"}:{}`}
+	if _, keys := routeTeamAlert(c, "b"); !slices.Equal(keys, want) {
+		t.Errorf("ledger keys = %q, want %q", keys, want)
+	}
+}
+
+func TestATeamsFileGetsTheWarningsOfTheMainFile(t *testing.T) {
+	const text = `route:
+  receiver: r
+  group_by: [alertname]
+  routes: [{matchers: [a=b]}, {matchers: [a=b]}]
+receivers:
+- name: r
+  pagerduty_configs: [{routing_key: "${KEY}"}]
+  email_configs:
+  - {to: dba.example.com, from: a@example.com, smarthost: "mail.example.com:25"}
+  - {to: "{{ .GroupLabels.owner }}", from: a@example.com, smarthost: "mail.example.com:25"}
+  webhook_configs:
+  - url: http://x
+    payload: {text: "{{ .CommonLabels.job }}"}
+    http_config: {proxy_url: "http://proxy", oauth2: {client_id: a, token_url: "http://y"}}
+- {name: unused, slack_configs: [{api_url: "http://x", text: '{{ template "missing" . }}'}]}
+`
+	want := config.Warnings("teams/b.yml", &model.ConfigVersion{YAML: []byte(text)})
+	if len(want) != 8 {
+		t.Fatalf("warnings about the main file = %v, want 8", want)
+	}
+	if got := config.Warnings("a.yml", withTeam(text)); !slices.Equal(got, want) {
+		t.Errorf("Warnings() = %v\nwant %v", got, want)
+	}
+	if got := config.TeamWarnings("teams/b.yml", []byte(text)); !slices.Equal(got, want[:7]) {
+		t.Errorf("TeamWarnings() = %v\nwant all that need no template file: %v", got, want[:7])
+	}
+
+	v := withTeam(teamFile)
+	v.Tocsin = []byte(threeTeams + "receivers: {b/r: {buttons: [ack]}}")
+	wantProblems(t, config.Warnings("a.yml", v), `tocsin.yml:2:19: no message of "b/r" contains the Ack link`)
+
+	// A team's root route inherits group_by.
+	v = withTeam("route: {receiver: r}\nreceivers: [{name: r, email_configs: [{to: '{{ .GroupLabels.owner }}'}]}]")
+	wantProblems(t, config.TeamWarnings("teams/b.yml", v.Teams[1].Text))
+	wantProblems(t, config.Warnings("a.yml", v), "teams/b.yml:2:44: this is always empty")
+	v.YAML = []byte(strings.Replace(sharedFile, "route:\n", "route:\n  group_by: [owner]\n", 1))
+	wantProblems(t, config.Warnings("a.yml", v))
+}
+
+func TestSecretsDirHoldsOnlyTheTeamsSecrets(t *testing.T) {
+	for dir, want := range map[string][]string{
+		"secrets/b": nil, "secrets/ab": nil, "/run/b": nil, "public": nil,
+		"secrets/a":     {"tocsin.yml:2:40: secrets_dir: the team a could read the secrets of the team b", "tocsin.yml:3:40: secrets_dir: the team b could read the secrets of the team a"},
+		"secrets/a/b":   {"tocsin.yml:2:40: secrets_dir: the team a could read the secrets of the team b"},
+		"secrets":       {"tocsin.yml:3:40: secrets_dir: the team b could read the secrets of the team a"},
+		".":             {"tocsin.yml:3:40: secrets_dir: the team b could read alertmanager.yml"},
+		"/":             {"tocsin.yml:3:40: secrets_dir: the team b could read alertmanager.yml"},
+		"/conf/private": {"tocsin.yml:3:40: secrets_dir: the team b could read the credentials_file /conf/private/token"},
+	} {
+		v := &model.ConfigVersion{
+			YAML:   []byte(teamHead + "  webhook_configs: [{url: 'http://x', http_config: {bearer_token_file: private/token, tls_config: {ca_file: public/ca}}}]"),
+			Tocsin: []byte("teams:\n  a: {matchers: [team=a], secrets_dir: secrets/a}\n  b: {matchers: [team=b], secrets_dir: " + dir + "}"),
+		}
+		wantProblems(t, config.CheckVersion(config.MainFile, v, config.Options{BaseDir: "/conf"}), want...)
+	}
+}
+
+func TestGlobalSMTPOfATeam(t *testing.T) {
+	check := func(global, mail string) (*model.ConfigVersion, config.Problems) {
+		v := withTeam(teamHead + "  email_configs:\n  - {to: a@example.com" + mail + "}")
+		v.YAML = []byte(strings.Replace(sharedFile, "global:\n", "global:\n"+global, 1))
+		v.Tocsin = []byte(strings.Replace(threeTeams, "[team=b]", "[team=b], global_smtp: true", 1))
+		return v, config.CheckVersion("a.yml", v, config.Options{})
+	}
+	const server, sender = "  smtp_smarthost: mail.example.com:25\n  smtp_auth_password: hunter44\n", "  smtp_from: t@example.com\n"
+	for _, setting := range []string{"auth_username: u", "auth_password_file: p", "hello: h", "require_tls: false", "force_implicit_tls: false", "tls_config: {insecure_skip_verify: true}"} {
+		key, _, _ := strings.Cut(setting, ":")
+		_, got := check(server+sender, ", "+setting)
+		wantProblems(t, got, "teams/b.yml:5:25: "+key+": a team cannot change the global SMTP settings")
+	}
+	_, got := check(sender, "")
+	wantProblems(t, got, "teams/b.yml:5:5: smarthost is missing; set it, or ask an admin to set global.smtp_smarthost")
+	_, got = check(server, "")
+	wantProblems(t, got, "teams/b.yml:5:5: from is missing")
+
+	v, got := check(server+sender, ", from: b@example.com, smarthost: 'team.example.com:25'")
+	wantProblems(t, got)
+	if mail := loadVersion(t, v).Upstream.Receivers[3].EmailConfigs[0]; mail.Smarthost.Host != "team.example.com" || mail.AuthPassword != "" {
+		t.Errorf("the team's own server %s gets the password %q, want none", mail.Smarthost, string(mail.AuthPassword))
+	}
+	v, got = check(server+sender, "")
+	wantProblems(t, got)
+	files, err := config.MaskedFiles(v)
+	if text := files["teams/b.yml"]; err != nil || !strings.Contains(text, "a@example.com") || strings.Contains(text, "smarthost") {
+		t.Errorf("MaskedFiles() error = %v, want the team's file as it was written:\n%s", err, text)
 	}
 }

@@ -54,7 +54,7 @@ func (w *walker) checkAccessFiles(a *Access, o Options) {
 	if !o.NeedFiles {
 		return
 	}
-	w.requireFiles(localFiles(a, o.extensionsDir()))
+	w.requireFiles(localFiles(a, o.extensionsDir(), nil))
 	owners := make(map[string]string)
 	check := func(at *yaml.Node, path, owner, fix string) {
 		switch secret, err := ReadAccessSecret(path); {

@@ -76,7 +76,7 @@ func (r *extensionsReader) buttons(receiver string, policy *yaml.Node) (all []no
 }
 
 // warnMissingAckLinks warns about each Ack button that no message shows, either in a chat or as a link.
-func (c *checker) warnMissingAckLinks(files []model.ConfigFile) {
+func (c *checker) warnMissingAckLinks(receivers []amconfig.Receiver, files []model.ConfigFile) {
 	if c.extWalker == nil {
 		return
 	}
@@ -89,11 +89,11 @@ func (c *checker) warnMissingAckLinks(files []model.ConfigFile) {
 		return
 	}
 	mayShowButton := func(name string) bool {
-		i := slices.IndexFunc(c.upstream.Receivers, func(r amconfig.Receiver) bool { return r.Name == name })
+		i := slices.IndexFunc(receivers, func(r amconfig.Receiver) bool { return r.Name == name })
 		if i < 0 {
-			return true // a team's file is not known here
+			return true // a team's file is missing or invalid
 		}
-		r := &c.upstream.Receivers[i]
+		r := &receivers[i]
 		hasSlackApp := len(r.SlackConfigs) > 0 && c.extensions.Slack.AppTokenFile != ""
 		return hasSlackApp || len(r.TelegramConfigs) > 0 || set.usesAckLink(r)
 	}

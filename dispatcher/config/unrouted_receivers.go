@@ -3,6 +3,8 @@ package config
 import (
 	"sync"
 
+	amconfig "github.com/prometheus/alertmanager/config"
+
 	"tocsin/dispatcher/notify"
 )
 
@@ -12,19 +14,12 @@ type unroutedReceiver struct {
 	identity func(kind string, index int) string
 }
 
-// keepUnrouted prepares the inactive receivers to be built on demand. Like Alertmanager, Load does
-// not build them, so a broken one is no defect. They are still needed, because a receiver that
+// keepUnrouted prepares an inactive receiver to be built on demand. Like Alertmanager, Load does
+// not build it, so a broken one is no defect. It is still needed, because a receiver that
 // has lost its route may have open incidents to resolve.
-func (l *loader) keepUnrouted() {
-	c := l.config
-	c.unrouted = make(map[string]unroutedReceiver)
-	for _, rc := range c.Upstream.Receivers {
-		if c.Receivers[rc.Name] == nil {
-			o := l.buildOptions(rc.Name)
-			build := sync.OnceValue(func() *notify.Receiver { return notify.Build(rc, o) })
-			c.unrouted[rc.Name] = unroutedReceiver{build: build, identity: o.Identities}
-		}
-	}
+func (l *loader) keepUnrouted(rc amconfig.Receiver, o notify.Options) {
+	build := sync.OnceValue(func() *notify.Receiver { return notify.Build(rc, o) })
+	l.config.unrouted[rc.Name] = unroutedReceiver{build: build, identity: o.Identities}
 }
 
 // Integrations returns the integrations of a receiver, even an inactive one. It returns nil if the

@@ -15,7 +15,7 @@ import (
 // Warnings returns the parts of a valid version that cannot work or are probably mistakes. Examples
 // are unusable email addresses, unexpanded environment variables, additional YAML documents, errors
 // in templates, unreachable routes, and settings in tocsin.yml that have no effect or may
-// cause false alerts. name is the file name to use in the warnings.
+// cause false alerts. They include the teams' files. name is the name to use for the main file.
 func Warnings(name string, v *model.ConfigVersion) Problems {
 	c := newChecker(name, v.YAML)
 	if c.upstream == nil {
@@ -28,25 +28,46 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 // warnings returns the warnings about v, whose files c has checked.
 func (c *checker) warnings(v *model.ConfigVersion) Problems {
 	w := c.walker
-	w.warnEmailAddresses()
-	w.warnBypassedProxies()
-	c.warnPayloads()
+	c.warnReceivers()
 	if tree, err := c.mainRoutes(v); err == nil {
-		w.warnUnreachableRoutes(tree.Root(), lookup(w.doc.root, "route"))
-		w.warnEmptyRecipients(tree.Root(), lookup(w.doc.root, "route"))
+		w.warnRoutes(tree.Root())
 		c.warnExtensions(tree)
 	}
 	c.warnPolicies(v.Teams)
-	c.warnMissingAckLinks(v.Templates)
+	var ofTeams Problems
+	receivers := slices.Clone(c.upstream.Receivers)
+	for _, f := range v.Teams {
+		warnings, teamReceivers := c.teamWarnings(f, v)
+		ofTeams, receivers = append(ofTeams, warnings...), append(receivers, teamReceivers...)
+	}
+	c.warnMissingAckLinks(receivers, v.Templates)
 	for _, w := range c.walkers() {
-		for _, p := range w.placeholders {
-			w.report(p.node, "%s", withKey(p.key, placeholderMessage(p.node, p)))
-		}
-		w.problems = append(w.problems, w.doc.warnings...)
+		w.warnValues()
 	}
 	w.reportSecondDocument()
 	c.warnUnusedTemplates(v.Templates)
-	return c.resultWith(c.mainDefects)
+	return append(c.resultWith(c.mainDefects), ofTeams...)
+}
+
+// warnReceivers reports the warnings about the integrations of the main file or a team's file.
+func (c *checker) warnReceivers() {
+	c.walker.warnEmailAddresses()
+	c.walker.warnBypassedProxies()
+	c.warnPayloads()
+}
+
+// warnRoutes reports the warnings about the routes of the file, whose root route is given.
+func (w *walker) warnRoutes(root *route.Route) {
+	w.warnUnreachableRoutes(root, lookup(w.doc.root, "route"))
+	w.warnEmptyRecipients(root, lookup(w.doc.root, "route"))
+}
+
+// warnValues reports the warnings about single values that the walk has collected.
+func (w *walker) warnValues() {
+	for _, p := range w.placeholders {
+		w.report(p.node, "%s", withKey(p.key, placeholderMessage(p.node, p)))
+	}
+	w.problems = append(w.problems, w.doc.warnings...)
 }
 
 // mainRoutes returns the routing tree of the main file. Only tocsin.yml makes the compiled one differ.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"reflect"
 	"strings"
 
 	"github.com/prometheus/alertmanager/notify/slack"
@@ -12,7 +13,6 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/dispatcher/notify/transport"
-	"tocsin/dispatcher/text/textfile"
 )
 
 // The services that have buttons.
@@ -33,6 +33,8 @@ type Bot struct {
 	token, tokenFile string
 	dialer           *transport.Dialer
 	isTeam           bool
+	// readFile reads tokenFile and the files of HTTP. It may be nil.
+	readFile ReadFunc
 }
 
 // newBot returns the bot for an integration's configuration, or nil if it cannot have buttons.
@@ -41,7 +43,7 @@ func newBot(conf any, o Options) *Bot {
 	case *telegram.TelegramConfig:
 		return &Bot{
 			Service: Telegram, URL: c.APIUrl.String(), HTTP: *c.HTTPConfig,
-			token: string(c.BotToken), tokenFile: c.BotTokenFile, dialer: newDialer(o), isTeam: o.Team,
+			token: string(c.BotToken), tokenFile: c.BotTokenFile, dialer: newDialer(o), isTeam: o.Team, readFile: o.ReadFile,
 		}
 	case *slack.SlackConfig:
 		if o.SlackAppTokenFile == "" {
@@ -76,7 +78,7 @@ func (b *Bot) Token() (string, error) {
 	if b.tokenFile == "" {
 		return b.token, nil
 	}
-	content, err := textfile.ReadSecret(b.tokenFile)
+	content, err := b.readFile.secret(b.tokenFile)
 	if err != nil {
 		return "", fmt.Errorf("read token file: %w", err)
 	}
@@ -104,7 +106,14 @@ func (b *Bot) Client(ctx context.Context) (*http.Client, error) {
 	dial := func(_ context.Context, network, address string) (net.Conn, error) {
 		return b.Dial(ctx, network, address) // the transport's context outlives the request
 	}
-	client, err := commoncfg.NewClientFromConfig(b.HTTP, b.Service, commoncfg.WithDialContextFunc(dial), commoncfg.WithKeepAlivesDisabled())
+	settings := b.HTTP
+	if b.readFile != nil {
+		in := inliner{read: b.readFile}
+		if err := in.inline(reflect.ValueOf(&settings).Elem()); err != nil {
+			return nil, err
+		}
+	}
+	client, err := commoncfg.NewClientFromConfig(settings, b.Service, commoncfg.WithDialContextFunc(dial), commoncfg.WithKeepAlivesDisabled())
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"log/slog"
 	"net/http"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -50,6 +49,8 @@ type notifier struct {
 	// checksum at that time, so that a changed secret triggers a rebuild.
 	secretFiles []string
 	secretSum   [sha256.Size]byte
+	// readFile is Options.ReadFile.
+	readFile ReadFunc
 	// turn is a lock that serializes attempts, or nil if attempts may run concurrently. The field
 	// named current points to the attempt that acquired it last.
 	turn    chan struct{}
@@ -72,7 +73,7 @@ func (n *notifier) survivesFailure() bool {
 func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Options) (*notifier, error) {
 	conf := configOf(&rc, name, 0)
 	n := &notifier{conns: transport.Connections{Dialer: d}, secretFiles: filesReadOnce(conf)}
-	n.secretSum = checksum(n.secretFiles)
+	n.secretSum = n.readFile.checksum(n.secretFiles)
 	dial := commoncfg.WithDialContextFunc(n.conns.Dial)
 	built, err := receiver.BuildReceiverIntegrations(rc, o.Template, slog.New(withoutDebug{o.Logger.Handler()}), dial)
 	if err != nil {
@@ -164,15 +165,4 @@ func DecodedFiles(conf any) []string {
 		}
 	}
 	return nil
-}
-
-// checksum hashes the contents of files, skipping empty names.
-func checksum(files []string) (sum [sha256.Size]byte) {
-	for _, name := range files {
-		if name != "" {
-			content, _ := os.ReadFile(name) // building the notifier reports the error
-			sum = sha256.Sum256(append(sum[:], content...))
-		}
-	}
-	return sum
 }

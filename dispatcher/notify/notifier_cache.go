@@ -55,7 +55,7 @@ func (cache *notifierCache) acquire(ctx context.Context, att *transport.Attempt)
 		switch {
 		case err != nil:
 			return nil, err
-		case !built && n.secretSum != checksum(n.secretFiles):
+		case !built && n.secretSum != n.readFile.checksum(n.secretFiles):
 			cache.retire(n)
 			cache.leave(n)
 			continue

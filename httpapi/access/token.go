@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -75,6 +76,20 @@ func (t *Token) matches(secret string) bool {
 // Expired reports whether the token has expired at now.
 func (t *Token) Expired(now time.Time) bool {
 	return t.Expires != 0 && now.UnixMilli() >= int64(t.Expires)
+}
+
+// TeamTokens returns the sorted names of the stored tokens that have a team and have not expired, by team.
+func TeamTokens(records Records, now time.Time) map[string][]string {
+	byTeam := make(map[string][]string)
+	for r := range records.Records(model.RecordAPIToken) {
+		if t, err := decodeToken(r); err == nil && t.Team != "" && !t.Expired(now) {
+			byTeam[t.Team] = append(byTeam[t.Team], t.Name)
+		}
+	}
+	for _, names := range byTeam {
+		slices.Sort(names)
+	}
+	return byTeam
 }
 
 func (t *Token) encode() []byte {

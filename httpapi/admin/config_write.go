@@ -113,14 +113,12 @@ func (a *API) changeEffects(ctx context.Context, from, to *model.ConfigVersion) 
 // proposalWarnings returns the warnings for the main files of v, and for the teams' files in p. For a
 // team's proposal it returns only those for the proposed file, because a team cannot change the others.
 func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config.Problems {
-	if p.Team != "" {
-		return config.TeamWarnings(config.TeamFile(p.Team), []byte(p.YAML))
-	}
-	all := config.Warnings(config.MainFile, v)
-	for _, t := range p.Teams {
-		all = append(all, config.TeamWarnings(config.TeamFile(t.Name), []byte(t.Text))...)
-	}
-	return all
+	return slices.DeleteFunc(config.Warnings(config.MainFile, v), func(w config.Problem) bool {
+		if p.Team != "" {
+			return w.File != config.TeamFile(p.Team)
+		}
+		return p.Teams == nil && slices.ContainsFunc(v.Teams, func(f model.ConfigFile) bool { return w.File == config.TeamFile(f.Name) })
+	})
 }
 
 // maxConflictVersions limits the versions listed in a conflict response.

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 )
 
 // An older release accepted a team's file that this release rejects. The team's alerts are still
@@ -75,6 +76,53 @@ func TestTeamThatAppliesAllTheTime(t *testing.T) {
 		}
 		if got := tc.receiver.notifications(); len(got) != 2 {
 			t.Errorf("want a notification for each of the two alerts, got %v", got)
+		}
+	})
+}
+
+func TestTeamOfAStoredTokenStays(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, 1)
+		n := tc.nodes[0]
+		admin, viewer := tc.issueToken(n, "ci", "admin", 0), tc.issueToken(n, "pr", "viewer", 0)
+		n.mustDo(t, http.MethodPost, configPath, `{"tocsin":"`+twoTeams+`"}`)
+		n.tokenOfDB(t, "ingest")
+		if w := n.do(http.MethodPost, adminPath+"/tokens", `{"name":"brief","role":"ingest","team":"web","ttl_seconds":60}`); w.Code != http.StatusCreated {
+			t.Fatal(w.Body)
+		}
+		time.Sleep(2 * time.Minute)
+
+		renamed := directoryOf(testConfig)
+		renamed.Tocsin = new("\nteams: {database: {matchers: [team=db]}}")
+		expectRefusal := func(name, body string) {
+			t.Helper()
+			const want = "the team db is missing, so these tokens would stop working: db-ingest;"
+			if rev := n.Machine().View().Config().Rev; rev != 2 || !strings.Contains(body, want) || strings.Contains(body, "brief") {
+				t.Errorf("%s: version %d is active, and the response is %s; want version 2, and only %q", name, rev, body, want)
+			}
+		}
+		for name, r := range map[string]struct {
+			path, token string
+			proposal    apitypes.ConfigProposal
+		}{
+			"plan":          {configPath + "/plan", admin, renamed},
+			"viewer's plan": {configPath + "/plan", viewer, renamed},
+			"apply":         {configPath, admin, renamed},
+			"rollback":      {configPath, admin, apitypes.ConfigProposal{FromRev: 1}},
+		} {
+			_, body := n.propose(r.path, r.token, r.proposal)
+			expectRefusal(name, body)
+		}
+		n.writeBesideConfig(t, "tocsin.yml", *renamed.Tocsin)
+		body := n.do(http.MethodPost, "/-/reload", "").Body.String()
+		if expectRefusal("reload", body); !strings.Contains(body, "tocsin.yml:2:1") {
+			t.Errorf("reload: %s, want the position of teams", body)
+		}
+
+		n.do(http.MethodDelete, adminPath+"/tokens/db-ingest", "")
+		if status, body := n.propose(configPath, admin, renamed); status != http.StatusOK {
+			t.Errorf("apply after the token is revoked: %d %s", status, body)
 		}
 	})
 }

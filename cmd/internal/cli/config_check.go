@@ -76,7 +76,7 @@ func (r *remote) checkTeamFile(file string) error {
 		return err
 	}
 	r.con.printWarnings("warning: ", config.TeamWarnings(file, text))
-	return r.con.printPartialCheck(file, "its matchers and templates")
+	return r.con.printPartialCheck(file, "its matchers, templates, secret files and SMTP settings")
 }
 
 // checkConfigFile validates a configuration file and prints a summary. If the file is invalid, the
@@ -138,9 +138,6 @@ func (c *localConfig) check() (loaded *config.Config, missing, warnings config.P
 		return nil, nil, nil, err
 	}
 	warnings = e.Warnings()
-	for _, f := range c.version.Teams {
-		warnings = append(warnings, config.TeamWarnings(config.TeamFile(f.Name), f.Text)...)
-	}
 	return loaded, missing, slices.DeleteFunc(c.locate(warnings), func(p config.Problem) bool { return slices.Contains(missing, p) }), nil
 }
 

@@ -78,6 +78,9 @@ func (p *Planner) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVersion
 	if err != nil {
 		return plan.Plan{}, err
 	}
+	if problems := p.manager.checkTeamTokens(v); len(problems) > 0 {
+		return plan.Plan{}, problems
+	}
 	return p.compute(next)
 }
 

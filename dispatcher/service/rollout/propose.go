@@ -47,6 +47,9 @@ func (m *Manager) proposeFrom(ctx context.Context, actor model.Actor, source mod
 	if err := CheckAccess(ctx, active, &put.Version, source); err != nil {
 		return 0, err
 	}
+	if problems := m.checkTeamTokens(&put.Version); len(problems) > 0 {
+		return 0, &config.InvalidError{Problems: problems}
+	}
 	if err := m.checkLostTemplates(&put.Version); err != nil {
 		return 0, err
 	}

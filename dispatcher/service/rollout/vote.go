@@ -25,7 +25,10 @@ func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion, source mode
 	} else if problems := m.checkKeptTeams(ctx, v); len(problems) > 0 {
 		return problems
 	}
-	return m.opts.Candidate.check(ctx, v, m.checkOptions(purpose)).Problems
+	if problems := m.opts.Candidate.check(ctx, v, m.checkOptions(purpose)).Problems; len(problems) > 0 {
+		return problems
+	}
+	return m.checkTeamTokens(v)
 }
 
 // checkKeptTeams returns the new problems of the teams' files that a rollback keeps. They may never have
@@ -47,6 +50,9 @@ func (m *Manager) checkKeptTeams(ctx context.Context, v *model.ConfigVersion) co
 // a backup or from another cluster themselves, so it accepts broken templates.
 func (m *Manager) CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error {
 	if problems := m.opts.Candidate.check(ctx, v, m.checkOptions(config.ForRestore)).Problems; len(problems) > 0 {
+		return &config.InvalidError{Problems: problems}
+	}
+	if problems := m.checkTeamTokens(v); len(problems) > 0 {
 		return &config.InvalidError{Problems: problems}
 	}
 	if err := CheckAccess(ctx, m.active(), v, source); err != nil {
