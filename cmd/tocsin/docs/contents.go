@@ -11,7 +11,7 @@ var contents = []struct{ title, names string }{
 	{"Start", "tutorial install kubernetes migrating"},
 	{"Operate", "operate config git access sso teams nodes security-nodes backup upgrade capacity monitoring sites forwarding"},
 	{"Respond", "on-call web-ui silences rotations buttons phones heartbeats templates"},
-	{"Troubleshoot", "doctor why reload-failed recover failures"},
+	{"Troubleshoot", "doctor runbooks why reload-failed recover failures"},
 	{"Reference", "tocsin-yml compatibility flags limits metrics api measured glossary changelog"},
 	{"For developers", "architecture invariants style"},
 }

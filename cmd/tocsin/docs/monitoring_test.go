@@ -2,6 +2,7 @@ package docs_test
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,39 @@ func TestEveryRuleIsTested(t *testing.T) {
 		if r.Annotations["summary"] == "" || r.Annotations["description"] == "" || !slices.Contains([]string{"critical", "warning", "info"}, r.Labels["severity"]) {
 			t.Errorf("%s has the labels %v and the annotations %v, want a severity, a summary and a description", r.Alert, r.Labels, r.Annotations)
 		}
+	}
+}
+
+// runbookEntry matches an entry of the runbooks, and captures its alerts and its text.
+var runbookEntry = regexp.MustCompile("(?m)^- ((?:`\\w+`(?:, )?)+):(.*(?:\n  .*)*)")
+
+// Whoever gets one of these alerts must find its name in the manual, with something to do.
+func TestEveryRuleHasRunbook(t *testing.T) {
+	topic, err := docs.Find("runbooks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps := make(map[string]string)
+	for _, entry := range runbookEntry.FindAllStringSubmatch(topic.Text, -1) {
+		for name := range strings.SplitSeq(entry[1], ", ") {
+			steps[strings.Trim(name, "`")] = entry[2]
+		}
+	}
+	text, err := docs.Rules("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range parseRules(t, text) {
+		if step := steps[r.Alert]; !strings.Contains(step, "`") {
+			t.Errorf("%s has the runbook %q, want a step with a command or a flag", r.Alert, step)
+		}
+		if description := r.Annotations["description"]; !strings.Contains(description, "`tocsin help runbooks`") {
+			t.Errorf("%s has the description %q, want it to cite the runbooks", r.Alert, description)
+		}
+		delete(steps, r.Alert)
+	}
+	for name := range steps {
+		t.Errorf("the runbooks list %s, but no rule has that name", name)
 	}
 }
 

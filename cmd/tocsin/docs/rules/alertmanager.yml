@@ -10,7 +10,7 @@ groups:
       severity: critical
     annotations:
       summary: A node could not load its configuration.
-      description: "{{ $labels.instance }} failed to load a configuration and still runs the previous one. Check its log, or validate the file with `tocsin config check`."
+      description: "{{ $labels.instance }} failed to load a configuration and still runs the previous one. Check its log, or validate the file with `tocsin config check`. See `tocsin help runbooks`."
   - alert: AlertmanagerMembersInconsistent
     expr: |
       max_over_time(alertmanager_cluster_members{job=~"alertmanager|tocsin"}[5m])
@@ -21,7 +21,7 @@ groups:
       severity: critical
     annotations:
       summary: A node does not see all members of its cluster.
-      description: "{{ $labels.instance }} sees {{ $value }} nodes of {{ $labels.job }}, itself included. `tocsin doctor` finds blocked ports and wrong addresses."
+      description: "{{ $labels.instance }} sees {{ $value }} nodes of {{ $labels.job }}, itself included. `tocsin doctor` finds blocked ports and wrong addresses. See `tocsin help runbooks`."
   - alert: AlertmanagerFailedToSendAlerts
     expr: |
       rate(alertmanager_notifications_failed_total{job=~"alertmanager|tocsin"}[15m])
@@ -33,7 +33,7 @@ groups:
       severity: warning
     annotations:
       summary: A node fails to send notifications.
-      description: "{{ $labels.instance }} fails to send {{ $value | humanizePercentage }} of its {{ $labels.integration }} notifications ({{ $labels.reason }}). Run `tocsin doctor` and `tocsin deliveries --outcome failed` for details."
+      description: "{{ $labels.instance }} fails to send {{ $value | humanizePercentage }} of its {{ $labels.integration }} notifications ({{ $labels.reason }}). Run `tocsin doctor` and `tocsin deliveries --outcome failed` for details. See `tocsin help runbooks`."
   - alert: AlertmanagerClusterFailedToSendAlerts
     # A node with nothing to send has no failure ratio (0 / 0), so min ignores it. The ratio stays
     # high for 15 minutes after an outage, so a recent failure is required too. A rejected
@@ -51,7 +51,7 @@ groups:
       severity: critical
     annotations:
       summary: Some notifications fail on every node that sends them.
-      description: "In the last 15 minutes, at least {{ $value | humanizePercentage }} of the {{ $labels.integration }} notifications failed on each node of {{ $labels.job }} that sent any. Run `tocsin deliveries --outcome failed` for details."
+      description: "In the last 15 minutes, at least {{ $value | humanizePercentage }} of the {{ $labels.integration }} notifications failed on each node of {{ $labels.job }} that sent any. Run `tocsin deliveries --outcome failed` for details. See `tocsin help runbooks`."
   - alert: AlertmanagerConfigInconsistent
     expr: count by (job) (count_values by (job) ("config_hash", alertmanager_config_hash{job=~"alertmanager|tocsin"})) != 1
     for: 20m
@@ -59,7 +59,7 @@ groups:
       severity: critical
     annotations:
       summary: The nodes of a cluster run different configurations.
-      description: "The nodes of {{ $labels.job }} run {{ $value }} different configurations. `tocsin status` shows which node runs which version."
+      description: "The nodes of {{ $labels.job }} run {{ $value }} different configurations. `tocsin status` shows which node runs which version. See `tocsin help runbooks`."
   - alert: AlertmanagerClusterDown
     # On Kubernetes, the job also scrapes the sidecars that reload the configuration. They are not nodes.
     expr: |
@@ -72,7 +72,7 @@ groups:
       severity: critical
     annotations:
       summary: At least half of the nodes are down.
-      description: "{{ $value | humanizePercentage }} of the nodes of {{ $labels.job }} were up for less than half of the last five minutes."
+      description: "{{ $value | humanizePercentage }} of the nodes of {{ $labels.job }} were up for less than half of the last five minutes. See `tocsin help runbooks`."
   - alert: AlertmanagerClusterCrashlooping
     expr: |
       count by (job) (changes(process_start_time_seconds{job=~"alertmanager|tocsin",container!~".*reload.*"}[10m]) > 4)
@@ -84,7 +84,7 @@ groups:
       severity: critical
     annotations:
       summary: At least half of the nodes are crash looping.
-      description: "{{ $value | humanizePercentage }} of the nodes of {{ $labels.job }} were started five times or more within ten minutes."
+      description: "{{ $value | humanizePercentage }} of the nodes of {{ $labels.job }} were started five times or more within ten minutes. See `tocsin help runbooks`."
   - alert: AlertmanagerClusterFailedPeers
     expr: max_over_time(alertmanager_cluster_failed_peers{job=~"alertmanager|tocsin"}[5m]) > 0
     for: 15m
@@ -92,4 +92,4 @@ groups:
       severity: warning
     annotations:
       summary: A node cannot reach some of its peers.
-      description: "{{ $labels.instance }} cannot reach {{ $value }} of its peers. If a node is gone permanently, remove it with `tocsin raft remove-peer`."
+      description: "{{ $labels.instance }} cannot reach {{ $value }} of its peers. If a node is gone permanently, remove it with `tocsin raft remove-peer`. See `tocsin help runbooks`."

@@ -21,7 +21,7 @@ tests:
     - exp_labels: { severity: warning, job: tocsin, instance: b }
       exp_annotations:
         summary: A node cannot send notifications that other nodes can.
-        description: 'b cannot notify some receivers. Other nodes send its notifications, possibly late. Run `tocsin doctor` on any node to see the receivers and the errors. For the fix, see "One node can''t deliver" in `tocsin help failures`.'
+        description: 'b cannot notify some receivers. Other nodes send its notifications, possibly late. Run `tocsin doctor` on any node to see the receivers and the errors. See `tocsin help runbooks`.'
 
 - name: a node that is named for a few minutes
   interval: 1m

@@ -67,7 +67,7 @@ tests:
     - exp_labels: { severity: critical, job: alertmanager, instance: a }
       exp_annotations:
         summary: A node could not load its configuration.
-        description: "a failed to load a configuration and still runs the previous one. Check its log, or validate the file with `tocsin config check`."
+        description: "a failed to load a configuration and still runs the previous one. Check its log, or validate the file with `tocsin config check`. See `tocsin help runbooks`."
 
 - name: a node that does not see the others, and the others have lost it
   interval: 1m
