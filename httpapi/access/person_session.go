@@ -250,6 +250,7 @@ func (g *Gate) finishSignIn(w http.ResponseWriter, r *http.Request) (result Sign
 		}
 		return SignInResult{Next: result.Next}, denied
 	}
+	g.endSession(r)
 	cookie, now := g.newCookie(r), g.store.now()
 	content := personSession{Name: person.Name, Groups: person.Groups, Started: now.Unix(), Ends: now.Add(c.OIDC.Valid).Unix()}
 	cookie.Value, cookie.MaxAge = snap.seal(sessionCookie, content), int(c.OIDC.Valid.Seconds())

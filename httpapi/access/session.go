@@ -84,7 +84,8 @@ func (s *Store) sessionToken(snap *snapshot, r *http.Request, name string) (*Tok
 	return t, found
 }
 
-// SignIn checks a token's secret and returns a session cookie. Its error is a *model.Error.
+// SignIn checks a token's secret and returns a session cookie, which replaces the request's session.
+// Its error is a *model.Error.
 func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 	snap := g.store.current()
 	t, err := g.store.find(snap, strings.TrimSpace(secret))
@@ -99,6 +100,7 @@ func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 	if !t.Role.Allows(Viewer) {
 		return nil, wrongRoleError(tokenCaller(t), Viewer)
 	}
+	g.endSession(r)
 	c := g.newCookie(r)
 	expires := g.store.now().Add(sessionTTL)
 	c.Value, c.MaxAge = t.newSession(strings.TrimSpace(secret), snap.sessionEpoch, expires), int(sessionTTL.Seconds())

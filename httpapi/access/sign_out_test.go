@@ -1,10 +1,12 @@
 package access_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tocsin/fsm/model"
@@ -119,5 +121,60 @@ func TestPersonSessionDependsOnTheClusterSecret(t *testing.T) {
 		if got := other.send(postReceiverTest, "Cookie", cookie).Code; got != want {
 			t.Errorf("a node with the secret %q responds with %d, want %d", secret, got, want)
 		}
+	}
+}
+
+func TestSignInEndsTheSessionThatItReplaces(t *testing.T) {
+	fx, p := newProvider(t)
+	first := fx.session(fx.token("bob", access.Operator, 0))
+	back := p.visit(nil, "sre")
+	back.Header.Set("Cookie", back.Header.Get("Cookie")+"; "+first)
+	second, _, _ := fx.finish(back)
+	fx.expect(401, "", postReceiverTest, "Cookie", first)
+
+	r := httptest.NewRequest(http.MethodPost, "/sign-in", nil)
+	r.Header.Set("Cookie", second)
+	if _, err := fx.gate.SignIn(r, "mistyped"); err == nil {
+		t.Fatal("SignIn accepts an unknown token")
+	}
+	fx.expect(200, "user:ann@example.com", postReceiverTest, "Cookie", second)
+	third, err := fx.gate.SignIn(r, fx.token("eve", access.Operator, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	fx.expect(401, "", postReceiverTest, "Cookie", second)
+	fx.mustSignOut(third.Name + "=" + third.Value)
+	fx.otherNode().expect(401, "", postReceiverTest, "Cookie", first)
+}
+
+func TestLeftOverSignOutsAreStored(t *testing.T) {
+	for name, tc := range map[string]struct {
+		signOuts int
+		fail     error
+	}{"without a quorum": {1, model.NoQuorum("")}, "eleven in a row": {11, nil}} {
+		synctest.Test(t, func(t *testing.T) {
+			fx := newFixture(t, "")
+			secret := fx.token("ann", access.Operator, 0)
+			fx.records.Fail = tc.fail
+			var cookie string
+			for range tc.signOuts {
+				cookie = fx.session(secret)
+				_ = fx.signOut(cookie)
+			}
+			fx.otherNode().expect(200, "token:ann", postReceiverTest, "Cookie", cookie)
+			before := len(fx.records.Audit())
+			runForAMinute := func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				fx.store.RunSignOuts(ctx)
+			}
+			runForAMinute()
+			fx.records.Fail = nil
+			runForAMinute()
+			fx.otherNode().expect(401, "", postReceiverTest, "Cookie", cookie)
+			if n := len(fx.records.Audit()) - before; n != 1 {
+				t.Errorf("%s: %d more audit entries, want 1", name, n)
+			}
+		})
 	}
 }

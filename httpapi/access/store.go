@@ -54,9 +54,11 @@ type Store struct {
 
 	signOutLimit *throttle
 
-	signOutMu sync.Mutex // guards ownSignOuts
+	signOutMu sync.Mutex // guards ownSignOuts and unstoredBy
 	// ownSignOuts holds the sign-outs on this node, which apply here even without a quorum.
 	ownSignOuts signOuts
+	// unstoredBy is who signed out last, or nil if the cluster has stored all of ownSignOuts.
+	unstoredBy *model.Actor
 }
 
 // snapshot holds the decoded tokens at one revision of the records, and the access block.
