@@ -35,7 +35,7 @@ func differingKeys[V any](a, b map[string]V, equal func(V, V) bool) []string {
 // ChangedParts names, for each YAML file, the top-level keys and the receivers that differ between two
 // versions, such as "route" and "receivers[oncall]". Like Compare, it never reveals secrets, and it returns the same errors.
 func ChangedParts(from, to *model.ConfigVersion) (map[string][]string, error) {
-	from, to = withoutSharedTeams(from, to), withoutSharedTeams(to, from)
+	from, to = withoutSharedFiles(from, to), withoutSharedFiles(to, from)
 	before, err := maskVersion(from)
 	if err != nil {
 		return nil, err

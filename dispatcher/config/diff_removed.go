@@ -20,7 +20,7 @@ func Removed(from, to *model.ConfigVersion) ([]string, error) {
 	if from == nil || to == nil {
 		return nil, nil
 	}
-	from, to = withoutSharedTeams(from, to), withoutSharedTeams(to, from)
+	from, to = withoutSharedFiles(from, to), withoutSharedFiles(to, from)
 	before, err := MaskedFiles(from)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/md5"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
+	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
@@ -65,7 +67,11 @@ func TestExport(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if loaded.Masked() != c.String() {
+		var theirs, ours any
+		if err := errors.Join(yaml.Unmarshal([]byte(c.String()), &theirs), yaml.Unmarshal([]byte(loaded.Masked()), &ours)); err != nil {
+			t.Fatal(err)
+		}
+		if !isEqualOrMasked(ours, theirs) {
 			t.Errorf("%s: Alertmanager prints\n%s\nbut Masked() =\n%s", name, c, loaded.Masked())
 		}
 	}
@@ -74,6 +80,21 @@ func TestExport(t *testing.T) {
 	if !errors.As(err, &problems) {
 		t.Errorf("Export(invalid file) = %v, want Problems", err)
 	}
+}
+
+// isEqualOrMasked reports whether two YAML values differ at most in strings that ours masks.
+func isEqualOrMasked(ours, theirs any) bool {
+	switch ours := ours.(type) {
+	case map[string]any:
+		other, _ := theirs.(map[string]any)
+		return maps.EqualFunc(ours, other, isEqualOrMasked)
+	case []any:
+		other, _ := theirs.([]any)
+		return slices.EqualFunc(ours, other, isEqualOrMasked)
+	case string:
+		return ours == theirs || ours == "<secret>" || strings.Contains(ours, "xxxxx")
+	}
+	return ours == theirs
 }
 
 // All eighteen integration types are built from one configuration, each with an identity, and no

@@ -14,9 +14,9 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// The function mask is the only place that decides what is secret in a configuration file. The
-// status API, config show, diffs, error messages and the rules for joining all use its result. The
-// only exception is showSlackURL.
+// The function mask finds the values that are certainly secret. Error messages omit them, and a node
+// proves with them that it may join, so all releases must agree on them. The status API, config show
+// and diffs use maskForView, which also hides whatever may be secret.
 
 const (
 	// secretMark is what Alertmanager shows in place of a secret.
@@ -32,6 +32,8 @@ type secret struct {
 	// so that inserting a receiver does not make all later ones look changed.
 	path string
 	text string
+	// shown is what maskForView has left of text.
+	shown string
 	// hasSecretType is set if the value has one of Alertmanager's secret types, and isURL is set if
 	// that type is a URL.
 	hasSecretType, isURL bool
@@ -49,7 +51,17 @@ func mask(root *yaml.Node, typ reflect.Type) (*yaml.Node, []secret) {
 	return m.node(root, typ, maskPosition{}), m.found
 }
 
-type masker struct{ found []secret }
+// maskForView is like mask, but keeps only the values that are known to be harmless. It lists each value
+// that it has hidden wholly or partly.
+func maskForView(root *yaml.Node, typ reflect.Type) (*yaml.Node, []secret) {
+	m := masker{isForView: true}
+	return m.node(root, typ, maskPosition{}), m.found
+}
+
+type masker struct {
+	isForView bool
+	found     []secret
+}
 
 // maskPosition describes a node's position in the tree.
 type maskPosition struct {
@@ -58,6 +70,7 @@ type maskPosition struct {
 	// service. hasSecretName is set under a user-chosen key whose name suggests a secret, such as a
 	// header called X-Api-Key.
 	sentToService, hasSecretName bool
+	exposure                     exposure
 }
 
 // maxPathBytes limits the length of a path in bytes, so that long names and deep nesting stay
@@ -90,7 +103,7 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 	}
 	for i, e := range elements(n) {
 		inner, name := pos, strconv.Itoa(i)
-		if named := lookup(e, "name"); named != nil {
+		if named := lookup(e, "name"); named != nil && m.mayName(named, elem, pos) {
 			name = cmp.Or(named.Value, name)
 		}
 		inner.path = pos.extend("[", name, "]")
@@ -110,6 +123,9 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 		}
 		_, integration := integrationKey(key)
 		inner := maskPosition{path: pos.extend(".", key), key: key, sentToService: pos.sentToService || integration || key == "http_config"}
+		if m.isForView {
+			inner.exposure = exposureOf(t, pos, key)
+		}
 		if s.keys[key] == nil {
 			inner.hasSecretName = pos.hasSecretName || pos.sentToService && secretName.MatchString(key)
 		} else {
@@ -118,6 +134,12 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 		c.Content = append(c.Content, n.Content[i], m.node(n.Content[i+1], cmp.Or(s.typeOf(key), anyType), inner))
 	}
 	return &c
+}
+
+// mayName reports whether a path may have the name of a list's element. Views show paths, so they must not
+// hide that name.
+func (m *masker) mayName(name *yaml.Node, elem reflect.Type, pos maskPosition) bool {
+	return !m.isForView || harmlessPart(name, anyType, exposureOf(deref(elem), pos, "name")) == name.Value
 }
 
 // scalar returns the masked form of a value.
@@ -131,6 +153,12 @@ func (m *masker) scalar(n *yaml.Node, typ reflect.Type, pos maskPosition) string
 	case isSecret(typ):
 		m.found = append(m.found, secret{path: pos.path, text: n.Value, hasSecretType: true, isURL: isSecretURL(typ)})
 		return secretMark
+	case m.isForView:
+		shown := maskURLs(harmlessPart(n, typ, pos.exposure), func(string) {})
+		if shown != n.Value {
+			m.found = append(m.found, secret{path: pos.path, text: n.Value, shown: shown})
+		}
+		return shown
 	case pos.hasSecretName && !strings.Contains(n.Value, "{{"):
 		record(n.Value)
 		return secretMark
@@ -154,6 +182,8 @@ var (
 	// credentialsInURL matches the scheme and credentials of a value that is a single URL. The
 	// credentials may contain unescaped characters, and the scheme may be missing.
 	credentialsInURL = regexp.MustCompile(`(?s)^(\w+://|)(.+)@`)
+	// maskedURL matches a URL of which a view has hidden a part.
+	maskedURL = regexp.MustCompile(`^(\w+://(\S*[./?])?)?` + urlMark + `\b`)
 	// passwordAsPort matches a URL whose password has a delimiter, so that it parses as a port and a path,
 	// query or fragment. An example is http://ann:12/34@proxy.
 	passwordAsPort = regexp.MustCompile(`^\w+://[^/?#]*:\d*[/?#].*@`)
@@ -238,6 +268,8 @@ func (w *walker) checkMaskedValue(p position) {
 		w.masked = append(w.masked, p)
 	case isURL(p.typ) && strings.Contains(p.node.Value, ":"+urlMark+"@"):
 		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, p.key+": replace the placeholder "+urlMark+" with the real password"))
+	case p.node.Value == secretMark || maskedURL.MatchString(p.node.Value):
+		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, p.key+": this looks like a masked value; replace the placeholder with the real one"))
 	}
 }
 
@@ -258,8 +290,8 @@ func (c *checker) checkMaskedSecrets() {
 	}
 }
 
-// maskedText returns a valid main file as Alertmanager displays it, but also masks the secrets that
-// Alertmanager misses.
+// maskedText returns a valid main file as Alertmanager displays it, but also masks the values that
+// Alertmanager shows although they may be secret.
 //
 // The result must be parsable, and Alertmanager's own output sometimes is not. For example, the
 // defaults that it fills in for a Slack token are a combination that its parser rejects. In that
@@ -274,7 +306,7 @@ func maskedText(file []byte) string {
 	w := c.walker
 	text, root := c.upstream.String(), w.doc.root
 	if _, err := parseUpstream([]byte(text)); err == nil {
-		if !slices.ContainsFunc(w.secrets, func(s secret) bool { return !s.hasSecretType }) {
+		if _, hidden := maskForView(root, configType); !slices.ContainsFunc(hidden, func(s secret) bool { return !s.hasSecretType }) {
 			return text
 		}
 		var filledIn yaml.Node
@@ -282,7 +314,7 @@ func maskedText(file []byte) string {
 			root = filledIn.Content[0]
 		}
 	}
-	masked, _ := mask(root, configType)
+	masked, _ := maskForView(root, configType)
 	showSlackURL(masked, root)
 	written, err := encode(masked)
 	if err != nil {

@@ -17,7 +17,7 @@ func allViews(t *testing.T, v *model.ConfigVersion) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := d.Text
+	all := d.Text + strings.Join(d.Secrets, "\n")
 	for _, p := range append(config.CheckVersion("f", v, config.Options{}), config.Warnings("f", v)...) {
 		all += p.String()
 	}
@@ -43,6 +43,10 @@ func TestSecretsInsideOtherValues(t *testing.T) {
 		"webhook_configs: [{url: 'http://h/', payload: {auth: {api_key: Hunter2}}}]",
 		"email_configs: [{to: a@b.example, from: a@b.example, smarthost: 'm:25', headers: {X-Api-Key: Hunter2}}]",
 		"email_configs: [{to: a@b.example, from: a@b.example, smarthost: 'm:25', auth_password: !Hunter2 }]",
+		"webhook_configs: [{url: 'http://h/', payload: {key: Hunter2, pass: Hunter2, pwd: [{name: Hunter2}], t: '{{ \"Hunter2\" }}'}}]",
+		"slack_configs: [{api_url: 'https://s.example/', title_link: 'https://g/?token=Hunter2', actions: [{type: button, text: t, url: '{{ .ExternalURL }}/Hunter2'}]}]",
+		"slack_configs: [{api_url: 'https://s.example/', text: '<https://g/{{ .Status }}/Hunter2|a> {{ .ExternalURL }}/?t=Hunter2'}]",
+		"pagerduty_configs: [{routing_key: k, url: 'https://Hunter2.pd.example/Hunter2/enqueue#Hunter2'}]",
 		"webhook_configs: [{url: 'https://me:Hunter2#@h/'}]",
 		"webhook_configs: [{url: 'https://me:Hunter2?@h/'}]",
 		"webhook_configs: [{url: 'https://me:a Hunter2@h/#top'}]",
@@ -59,6 +63,8 @@ func TestSecretsInsideOtherValues(t *testing.T) {
 		"proxy_url: 'http://me:#Hunter2@proxy'",
 		"proxy_url: 'http://me:12/a/Hunter2@proxy'",
 		"oauth2: {client_id: a, client_secret: b, token_url: 'https://me:?Hunter2@idp/'}",
+		"basic_auth: {username: Hunter2}",
+		"http_headers: {X-Org: {values: [Hunter2]}}",
 		"basic_auth: {username: me, password: !Hunter2 }",
 		"basic_auth: {username: me, password: !!Hunter2 }",
 		"basic_auth: {username: me, password: !Hunter2 again}",
@@ -204,9 +210,9 @@ func TestOrdinaryValuesAreShown(t *testing.T) {
 route: {receiver: r, match: {}, routes: [{match: {token: visible1}}]}
 receivers:
 - name: r
-  pagerduty_configs: [{routing_key: k, url: 'https://pd.example/a@visible2?region=visible3', details: {token: '{{ .Status }}'}}]
+  pagerduty_configs: [{routing_key: k, url: 'https://visible2.example/v2/enqueue', description: 'visible3, a=b?', details: {token: '{{ .Status }}'}}]
 `))
-	for _, want := range []string{"visible1", "a@visible2", "visible3", "{{ .Status }}"} {
+	for _, want := range []string{"visible1", "https://visible2.example/v2/enqueue", "visible3, a=b?", "{{ .Status }}"} {
 		if strings.Count(got, want) < 2 {
 			t.Errorf("%s is masked in\n%s", want, got)
 		}
@@ -224,5 +230,38 @@ func TestRouteLabelsOfTocsinAreReserved(t *testing.T) {
 				t.Errorf("%s: problems = %v, want one about a reserved label", route, got)
 			}
 		}
+	}
+}
+
+func TestPasswordThatIsAlsoANameIsNotSpelled(t *testing.T) {
+	withPassword := func(password string) *model.ConfigVersion {
+		return versionOf(1, "global: {smtp_auth_password: "+password+"}\nroute: {receiver: audit}\nreceivers: [{name: audit}]\n",
+			model.ConfigFile{Name: "t", Text: []byte("an audit\n")})
+	}
+	from, to := withPassword("Hunter2"), withPassword("audit")
+	if d, err := config.Compare(from, to); err != nil || d.Text != "" || strings.Join(d.Secrets, " ") != "global.smtp_auth_password" {
+		t.Errorf("Compare() = %+v, %v; want only a changed secret", d, err)
+	}
+	if removed, err := config.Removed(from, to); err != nil || len(removed) > 0 {
+		t.Errorf("Removed() = %q, %v; want nothing", removed, err)
+	}
+}
+
+// A hidden value still counts as a change, and a copy of its placeholder gets a warning. But it proves
+// nothing for a join, because it may be easy to guess.
+func TestHiddenValues(t *testing.T) {
+	with := func(link, value string) *model.ConfigVersion {
+		return versionOf(1, "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key_file: /k, client_url: '"+link+"', details: {env: '"+value+"'}}]}]\n")
+	}
+	v := with("https://g/a", "test")
+	const want = "receivers[r].pagerduty_configs[0].client_url receivers[r].pagerduty_configs[0].details.env"
+	if d, err := config.Compare(v, with("https://g/b", "prod")); err != nil || d.Text != "" || strings.Join(d.Secrets, " ") != want {
+		t.Errorf("Compare() = %+v, %v; want only the secrets %s", d, err, want)
+	}
+	if got := config.Warnings("f", with("https://g/xxxxx", "<secret>")); len(got) != 2 {
+		t.Errorf("Warnings(masked values) = %v, want two", got)
+	}
+	if config.HasSecrets(config.MainFile, v.YAML) {
+		t.Error("HasSecrets() = true, want false")
 	}
 }

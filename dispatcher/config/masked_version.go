@@ -45,7 +45,6 @@ func maskVersion(v *model.ConfigVersion) (maskedVersion, error) {
 		masked.files[t.Name] = c.redact(string(t.Text))
 	}
 	for _, f := range v.Teams {
-		// Mask each team's file separately, so that a team cannot confirm guesses at other secrets.
 		name := TeamFile(f.Name)
 		teamChecker := newTeamChecker(context.Background(), name, f.Text)
 		if teamChecker.upstream == nil {
@@ -53,26 +52,27 @@ func maskVersion(v *model.ConfigVersion) (maskedVersion, error) {
 			continue
 		}
 		written, _ := newLimitedDocument(name, f.Text, teamLimits) // without the stand-ins of markGlobalMail
-		if err := masked.add(teamChecker, written, configType); err != nil {
+		if err := masked.add(written, configType); err != nil {
 			return masked, err
 		}
 	}
 	if c.extWalker != nil {
-		if err := masked.add(c, c.extWalker.doc, extensionsType); err != nil {
+		if err := masked.add(c.extWalker.doc, extensionsType); err != nil {
 			return masked, err
 		}
 	}
-	return masked, masked.add(c, c.walker.doc, configType)
+	return masked, masked.add(c.walker.doc, configType)
 }
 
-// add adds a document, with the secrets known to c masked.
-func (masked maskedVersion) add(c *checker, d *document, typ reflect.Type) error {
-	root, secrets := mask(d.root, typ)
+// add adds a document. It masks by position only: replacing a secret's text wherever it occurs would
+// spell out a password that is also a name in the file.
+func (masked maskedVersion) add(d *document, typ reflect.Type) error {
+	root, secrets := maskForView(d.root, typ)
 	text, err := encode(root)
 	if err != nil {
 		return err
 	}
-	masked.files[d.name] = c.redact(string(text))
+	masked.files[d.name] = string(text)
 	for _, s := range secrets {
 		if d.name != MainFile {
 			s.path = d.name + ": " + s.path

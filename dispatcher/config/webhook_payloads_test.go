@@ -116,17 +116,17 @@ func TestRedirectedFormIsMasked(t *testing.T) {
 			http.Redirect(w, r, "/moved", http.StatusTemporaryRedirect)
 			return
 		}
-		http.Error(w, r.PostFormValue("To")+" "+r.PostFormValue("api_secret"), http.StatusUnauthorized)
+		http.Error(w, r.PostFormValue("Lang")+" "+r.PostFormValue("To")+" "+r.PostFormValue("api_secret"), http.StatusUnauthorized)
 	}))
 	defer server.Close()
-	v := webhookVersion(`payload: {To: "+15550100", api_secret: "s3cret+0123/456789="}`, formOn)
+	v := webhookVersion(`payload: {Lang: de, To: "+15550100", api_secret: "s3cret+0123/456789="}`, formOn)
 	v.YAML = []byte(strings.Replace(string(v.YAML), "http://x", server.URL, 1))
 	c, err := config.Load(v, config.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	m := &notify.Message{Receiver: "r", GroupKey: "g", Alerts: []notify.MessageAlert{{Alert: &alert.Alert{Labels: alert.NewLabels(map[string]string{"a": "b"})}}}}
-	if err := c.Integrations("r")[0].Send(t.Context(), m).Err; err == nil || !strings.Contains(err.Error(), "+15550100") || strings.Contains(err.Error(), "s3cret") {
-		t.Errorf("got %v, want the number and no secret", err)
+	if err := c.Integrations("r")[0].Send(t.Context(), m).Err; err == nil || !strings.Contains(err.Error(), ": de <secret> <secret>") {
+		t.Errorf("got %v, want only the short value", err)
 	}
 }

@@ -21,7 +21,9 @@ import (
 
 // Secrets is a set of strings that must not appear in errors. They are collected from the requests
 // that were sent. Collection is deferred until there is a text to mask.
-type Secrets map[string]struct{}
+//
+// A key may end in text that only has to follow the secret, and stays visible. The value is its length.
+type Secrets map[string]int
 
 // Mask returns the text with the attempt's secrets masked. A request that got no response is known
 // only from its error, so Mask also collects secrets from err, which may be nil.
@@ -106,7 +108,7 @@ var publicWords = func() map[string]bool {
 func (s Secrets) Add(text string) {
 	for _, t := range []string{text, string(newMappedText(text).unescape().text)} {
 		if len(t) >= minSecretLen && !publicWords[t] {
-			s[foldText(t)] = struct{}{}
+			s[foldText(t)] = 0
 		}
 	}
 }
@@ -176,6 +178,8 @@ func isSecretName(name []byte) bool {
 	switch string(name) {
 	case "dedup_key", "groupkey", "incident_key":
 		return false
+	case "auth", "pass", "pwd":
+		return true
 	}
 	return bytes.HasSuffix(name, []byte("key")) || slices.ContainsFunc([]string{"assertion", "credential", "passw", "secret", "token"},
 		func(part string) bool { return bytes.Contains(name, []byte(part)) })
@@ -211,13 +215,29 @@ func (s Secrets) addURL(u *url.URL) {
 // generated token mixes letters and digits, or is longer than a word.
 var readableName = regexp.MustCompile(`^(?:(?:[A-Za-z]{0,14}\d{0,4}|[a-z]\d{1,2}[a-z])(?:[^A-Za-z\d]|$))*$`)
 
-// addHost adds the parts of a host's subdomain that may be tokens.
+// plainWord matches what may also be a word of an error message.
+var plainWord = regexp.MustCompile(`^[A-Za-z]{0,14}$`)
+
+// addHost adds the parts of a host's subdomain that MaskURL hides. A plain word is masked only within the
+// host's name, or status.example.org would garble "unexpected status code".
 func (s Secrets) addHost(host string) {
-	parts := strings.Split(strings.TrimSuffix(host, "."), ".")
-	s.addTokens(parts[:max(0, len(parts)-2)])
+	host = strings.TrimSuffix((&url.URL{Host: host}).Hostname(), ".")
+	if net.ParseIP(host) != nil {
+		return
+	}
+	for strings.Count(host, ".") > 1 {
+		part, rest, _ := strings.Cut(host, ".")
+		if !isPublicPart(part) {
+			s[foldText(host)] = len(host) - len(part)
+		}
+		if !plainWord.MatchString(part) {
+			s.Add(part)
+		}
+		host = rest
+	}
 }
 
-// addTokens adds the parts that are not readable names. An error thus still shows a mistyped name.
+// addTokens adds the parts that are not readable names.
 func (s Secrets) addTokens(parts []string) {
 	for _, part := range parts {
 		if !readableName.MatchString(part) {

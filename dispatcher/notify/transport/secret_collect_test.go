@@ -171,7 +171,7 @@ func TestEchoedProxyCredentialsAreMasked(t *testing.T) {
 	}
 }
 
-// Whichever host a DNS error names, it shows a mistyped name but no token.
+// Whichever host a DNS error names, it shows only the well-known parts of the subdomain.
 func TestTokenInHostIsMasked(t *testing.T) {
 	o := config.Options{Dial: func(_ context.Context, _, address string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(address)
@@ -179,7 +179,7 @@ func TestTokenInHostIsMasked(t *testing.T) {
 	}}
 	for name, want := range map[string]string{
 		"hush7x0k2m9q": "<secret>", "hushqzvbnmkwrtplx": "<secret>", "hush-550e8400-e29b": "<secret>",
-		"brigde": "brigde", "notifications-eu1": "notifications-eu1", "k8s-ingress-0": "k8s-ingress-0",
+		"hush7": "<secret>", "hush-violin-harbor-quartz": "<secret>", "such": "<secret>", "a.b": "<secret>.<secret>", "api": "api",
 	} {
 		text := strings.ReplaceAll(`route: {receiver: r}
 receivers:

@@ -51,7 +51,7 @@ func (s Secrets) Mask(text string) string {
 
 // publicPart matches the well-known parts of a URL that publicWords omits, mostly because they are
 // too short to be masked in a text.
-var publicPart = regexp.MustCompile(`^(api|jql|www|v?\d)?$`)
+var publicPart = regexp.MustCompile(`^(api|eu|jql|www|v?\d)?$`)
 
 // MaskURL returns the scheme and domain of u, and the well-known parts of its subdomain and path.
 // Some services put the token in the subdomain.
@@ -71,9 +71,11 @@ func MaskURL(u *url.URL) string {
 	return text
 }
 
+func isPublicPart(s string) bool { return publicWords[s] || publicPart.MatchString(s) }
+
 func maskParts(parts []string) {
 	for n, s := range parts {
-		if !publicWords[s] && !publicPart.MatchString(s) {
+		if !isPublicPart(s) {
 			parts[n] = "<secret>"
 		}
 	}
@@ -99,7 +101,7 @@ func (s Secrets) find(text string, hide func(from, to int)) {
 // findVerbatim returns the start and end of each secret in the text.
 func (s Secrets) findVerbatim(text string) (found [][]int) {
 	folded := foldText(text)
-	for secret := range s {
+	for secret, visible := range s {
 		for end := 0; ; {
 			i := strings.Index(folded[end:], secret)
 			if i < 0 {
@@ -108,7 +110,7 @@ func (s Secrets) findVerbatim(text string) (found [][]int) {
 			start := end + i
 			end = start + len(secret)
 			if len(secret) >= minEmbeddedLen || isWord(text, start, end) {
-				found = append(found, []int{start, end})
+				found = append(found, []int{start, end - visible})
 			}
 		}
 	}
