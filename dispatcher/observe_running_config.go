@@ -4,6 +4,7 @@ import (
 	amcommon "github.com/prometheus/alertmanager/config/common"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/policy/escalation"
 	"tocsin/dispatcher/policy/rotation"
 	"tocsin/dispatcher/route"
@@ -33,6 +34,20 @@ func (r RunningConfig) MemberFor(routeReceiver, name string) string {
 	return escalation.ShiftFor(r.Policies, routeReceiver, name, func(name string) rotation.Shift {
 		return rotation.Shift{Member: r.OnCall[name]}
 	}).Member
+}
+
+// PublicName returns the notify.PublicName of a receiver's integration.
+func (r RunningConfig) PublicName(receiver, identity string) string {
+	return notify.PublicName(r.Integrations[receiver], identity)
+}
+
+// PublicNames returns the public names of a receiver's integrations. The result is never nil.
+func (r RunningConfig) PublicNames(receiver string) []string {
+	names := make([]string, len(r.Integrations[receiver]))
+	for i, identity := range r.Integrations[receiver] {
+		names[i] = r.PublicName(receiver, identity)
+	}
+	return names
 }
 
 // RunningConfig returns the running configuration, or the zero value before the first Apply.

@@ -66,7 +66,7 @@ type typeIdentities struct {
 }
 
 // These are the numbers of hex digits that an identity takes from the destination hash and from the
-// selector hash. So few digits cannot reveal a secret.
+// selector hash. They suffice to test a guess at a secret, so views show notify.PublicName instead.
 const (
 	identityDigits = 10
 	selectorDigits = 4

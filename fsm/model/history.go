@@ -9,6 +9,8 @@ type HistoryQuery struct {
 	Group, Receiver, Integration string
 	Node                         NodeID
 	Outcome                      Outcome
+	// PublicName, if set, translates each entry's integration before it is compared with Integration.
+	PublicName func(receiver, identity string) string
 	// NoPings omits successful pings, which would crowd out everything else. It has no effect if
 	// Group or Receiver is set.
 	NoPings bool
@@ -40,9 +42,13 @@ func (q *HistoryQuery) Matches(d *Delivery) bool {
 	if q.Group != "" && q.Group != group {
 		receiver, group = d.Key.Routed()
 	}
+	integration := d.Key.Integration
+	if q.Integration != "" && q.PublicName != nil {
+		integration = q.PublicName(d.Key.Receiver, integration)
+	}
 	return (q.Group == "" || q.Group == group) &&
 		(q.Receiver == "" || q.Receiver == receiver) &&
-		(q.Integration == "" || q.Integration == d.Key.Integration) &&
+		(q.Integration == "" || q.Integration == integration) &&
 		(q.Node == "" || q.Node == d.Node) &&
 		(q.Outcome == 0 || q.Outcome == d.Outcome)
 }

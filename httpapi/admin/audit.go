@@ -7,6 +7,8 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
@@ -21,7 +23,7 @@ func (a *API) getAudit(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	names := nodeNames(a.svc.Status().Peers)
+	names, running := nodeNames(a.svc.Status().Peers), a.svc.Receivers.RunningConfig()
 	out := struct {
 		Audit []apitypes.AuditEntry `json:"audit"`
 	}{make([]apitypes.AuditEntry, 0, len(entries))}
@@ -29,11 +31,23 @@ func (a *API) getAudit(c echo.Context) error {
 		r := &entries[i]
 		out.Audit = append(out.Audit, apitypes.AuditEntry{
 			Seq: r.Seq, At: model.AtMillis(r.Stamp), Who: r.Who.Name, From: r.Who.Address, Node: string(r.Node), NodeName: names[r.Node],
-			Action: r.Action, Target: r.Target, Outcome: r.Outcome, Detail: r.Detail, Index: r.Index,
+			Action: r.Action, Target: r.Target, Outcome: r.Outcome, Detail: publicDetail(r, running), Index: r.Index,
 		})
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
+}
+
+// publicDetail returns an entry's detail, with public names for the identities that a test has stored.
+func publicDetail(e *model.AuditEntry, running dispatcher.RunningConfig) string {
+	tests := tally.ReceiverTestsOf(e)
+	if len(tests) == 0 {
+		return e.Detail
+	}
+	for i, t := range tests {
+		tests[i].Integration = running.PublicName(t.Receiver, t.Integration)
+	}
+	return model.ReceiverTestNote(e.Target, tests).Detail
 }
 
 func parseAuditQuery(c echo.Context) (model.AuditQuery, error) {

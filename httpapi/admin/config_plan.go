@@ -79,11 +79,11 @@ func fillPlan(out *apitypes.ConfigPlan, p *plan.Plan) {
 	}
 	for i := range truncate(p.Notifications, &out.Truncated) {
 		t := &p.Notifications[i]
-		out.Notifications = append(out.Notifications, apitypes.PlannedNotification{DeliveryKey: newDeliveryKey(t.Key), Reason: t.Reason.String(), Firing: t.Firing, Example: t.Example.Map()})
+		out.Notifications = append(out.Notifications, apitypes.PlannedNotification{DeliveryKey: newDeliveryKey(t.Key, t.PublicName), Reason: t.Reason.String(), Firing: t.Firing, Example: t.Example.Map()})
 	}
 	for i := range truncate(p.MissedResolved, &out.Truncated) {
 		o := &p.MissedResolved[i]
-		out.MissedResolved = append(out.MissedResolved, apitypes.MissedResolved{DeliveryKey: newDeliveryKey(o.Key), Alerts: o.Alerts, Example: o.Example.Map()})
+		out.MissedResolved = append(out.MissedResolved, apitypes.MissedResolved{DeliveryKey: newDeliveryKey(o.Key, o.PublicName), Alerts: o.Alerts, Example: o.Example.Map()})
 	}
 }
 

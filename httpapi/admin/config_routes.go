@@ -106,7 +106,7 @@ func (a *API) testRoutes(c echo.Context) error {
 	}
 	out.Rev = v.Rev
 	for i := range out.Routes {
-		out.Routes[i].Integrations = running.Integrations[out.Routes[i].Receiver]
+		out.Routes[i].Integrations = running.PublicNames(out.Routes[i].Receiver)
 		out.Routes[i].OnCall = running.OnCall[out.Routes[i].Receiver]
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)

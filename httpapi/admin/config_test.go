@@ -120,14 +120,14 @@ func TestPlan(t *testing.T) {
 	n := newNode(t)
 	n.fake.versions = []*model.ConfigVersion{plainVersion(1, treeTwo)}
 	n.role = access.Operator
-	key := model.DeliveryKey{Receiver: "r", Integration: "i", Group: "g"}
+	key := model.DeliveryKey{Receiver: "r", Integration: "i/hash", Group: "g"}
 	labels := alert.NewLabels(map[string]string{"a": "b"})
 	n.fake.plan = plan.Plan{
 		Alerts: 7, Added: []string{"new"},
 		Past:           &plan.Past{Alerts: 5, Moves: []plan.Move{{Alerts: 1, Example: labels}}},
 		Moves:          []plan.Move{{Alerts: 2, Example: labels, To: []plan.Place{{Receiver: "r", Group: "g", Muted: "inhibition"}}}},
-		Notifications:  []plan.Notification{{Key: key, Reason: model.ReasonFirst, Firing: 3, Example: labels}},
-		MissedResolved: []plan.MissedResolved{{Key: key, Alerts: 4, Example: labels}},
+		Notifications:  []plan.Notification{{Key: key, PublicName: "i", Reason: model.ReasonFirst, Firing: 3, Example: labels}},
+		MissedResolved: []plan.MissedResolved{{Key: key, PublicName: "i", Alerts: 4, Example: labels}},
 	}
 	w := n.do("POST", "/config/plan", `{"from_rev":1}`)
 	for _, want := range []string{
@@ -164,7 +164,7 @@ func TestEveryFileOfAVersionIsMasked(t *testing.T) {
 	n.fake.versions, n.role = []*model.ConfigVersion{v}, access.Admin
 	for _, target := range []string{"/config", "/config/diff"} {
 		body := n.do("GET", target, "").Body.String()
-		if strings.Contains(body, "Hunter2") || strings.Count(body, "me:xxxxx@") != 3 {
+		if strings.Contains(body, "Hunter2") || strings.Count(body, ":xxxxx@") != 3 {
 			t.Errorf("%s does not show three masked passwords: %s", target, body)
 		}
 	}

@@ -6,7 +6,9 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
@@ -34,8 +36,9 @@ type (
 	}
 )
 
-func newDeliveryKey(k model.DeliveryKey) apitypes.DeliveryKey {
-	return apitypes.DeliveryKey{Receiver: k.Receiver, Integration: k.Integration, Group: k.Group}
+// newDeliveryKey returns k as the API shows it. name is the public name of its integration.
+func newDeliveryKey(k model.DeliveryKey, name string) apitypes.DeliveryKey {
+	return apitypes.DeliveryKey{Receiver: k.Receiver, Integration: name, Group: k.Group}
 }
 
 func (a *API) getDeliveries(c echo.Context) error {
@@ -43,6 +46,7 @@ func (a *API) getDeliveries(c echo.Context) error {
 	if err != nil {
 		return err
 	}
+	q.PublicName = a.svc.Receivers.RunningConfig().PublicName
 	deliveries, err := a.svc.Ledger.Deliveries(q)
 	if err != nil {
 		return err
@@ -51,9 +55,15 @@ func (a *API) getDeliveries(c echo.Context) error {
 		Deliveries []apitypes.Delivery `json:"deliveries"`
 	}{[]apitypes.Delivery{}}
 	names := nodeNames(a.svc.Status().Peers)
+	// A delivery ID is a hash of the integration's identity and of values that every viewer can read.
+	showsIDs := access.MayCall(c.Request().Context(), access.Policy{Role: access.Operator})
 	for _, d := range deliveries {
+		if !showsIDs {
+			d.ID = ""
+		}
+		key := newDeliveryKey(d.Key, q.PublicName(d.Key.Receiver, d.Key.Integration))
 		out.Deliveries = append(out.Deliveries, apitypes.Delivery{
-			Seq: d.Seq, ID: d.ID, DeliveryKey: newDeliveryKey(d.Key), Node: d.Node, NodeName: names[d.Node], Outcome: d.Outcome.String(),
+			Seq: d.Seq, ID: d.ID, DeliveryKey: key, Node: d.Node, NodeName: names[d.Node], Outcome: d.Outcome.String(),
 			Reason: d.Reason.String(), Firing: d.Firing, Resolved: d.Resolved, Tries: d.Tries, RetriedSince: model.AtMillis(d.RetriedSince),
 			At: model.AtMillis(d.At), TookMillis: d.Took, Error: d.Error, Note: d.Note, Degraded: d.Degraded, Unmerged: d.Seq == 0,
 		})
@@ -108,7 +118,8 @@ func (a *API) getLedger(c echo.Context) error {
 		Entries []entryJSON `json:"entries"`
 		More    bool        `json:"more"`
 	}{Entries: []entryJSON{}}
-	wanted := ledgerFilter(c)
+	running := a.svc.Receivers.RunningConfig()
+	wanted := ledgerFilter(c, running)
 	for e := range a.svc.Ledger.Entries() {
 		if !wanted(e) {
 			continue
@@ -117,25 +128,26 @@ func (a *API) getLedger(c echo.Context) error {
 			out.More = true
 			break
 		}
-		out.Entries = append(out.Entries, newEntryJSON(e))
+		out.Entries = append(out.Entries, newEntryJSON(e, running))
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
-func ledgerFilter(c echo.Context) func(*model.Entry) bool {
+func ledgerFilter(c echo.Context, running dispatcher.RunningConfig) func(*model.Entry) bool {
 	receiver, group := c.QueryParam("receiver"), c.QueryParam("group")
 	integration, claimed := c.QueryParam("integration"), c.QueryParam("claimed") == "true"
 	matches := func(want, have string) bool { return want == "" || want == have }
 	return func(e *model.Entry) bool {
 		return matches(receiver, e.Key.Receiver) && matches(group, e.Key.Group) &&
-			matches(integration, e.Key.Integration) && (!claimed || e.Claim != nil)
+			(integration == "" || integration == running.PublicName(e.Key.Receiver, e.Key.Integration)) && (!claimed || e.Claim != nil)
 	}
 }
 
-func newEntryJSON(e *model.Entry) entryJSON {
+func newEntryJSON(e *model.Entry, running dispatcher.RunningConfig) entryJSON {
 	out := entryJSON{
-		DeliveryKey: newDeliveryKey(e.Key), Rev: e.Rev, Gen: e.Gen, LastNotified: model.AtMillis(e.Stamp),
+		DeliveryKey: newDeliveryKey(e.Key, running.PublicName(e.Key.Receiver, e.Key.Integration)),
+		Rev:         e.Rev, Gen: e.Gen, LastNotified: model.AtMillis(e.Stamp),
 		Firing: len(e.Must), Doubtful: len(e.Maybe), Resolved: len(e.Resolved),
 		Failures: e.Attempt, NotBefore: model.AtMillis(e.NotBefore),
 	}

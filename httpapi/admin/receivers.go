@@ -11,6 +11,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/notify"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
@@ -29,7 +30,7 @@ func listReceivers(running dispatcher.RunningConfig) []apitypes.Receiver {
 		if !known {
 			i = len(out)
 			index[r.Receiver] = i
-			out = append(out, apitypes.Receiver{Name: r.Receiver, Integrations: append([]string{}, running.Integrations[r.Receiver]...)})
+			out = append(out, apitypes.Receiver{Name: r.Receiver, Integrations: running.PublicNames(r.Receiver)})
 		}
 		out[i].Routes = append(out[i].Routes, r.Key)
 	}
@@ -37,7 +38,7 @@ func listReceivers(running dispatcher.RunningConfig) []apitypes.Receiver {
 	slices.Sort(named)
 	for _, name := range slices.Compact(named) {
 		if _, routed := index[name]; !routed {
-			out = append(out, apitypes.Receiver{Name: name, Integrations: append([]string{}, running.Integrations[name]...), Routes: []string{}})
+			out = append(out, apitypes.Receiver{Name: name, Integrations: running.PublicNames(name), Routes: []string{}})
 		}
 	}
 	for i := range out {
@@ -83,16 +84,19 @@ func (a *API) testReceiver(c echo.Context) error {
 	out := struct {
 		Results []apitypes.TestResult `json:"results"`
 	}{[]apitypes.TestResult{}}
+	tested := make(map[string][]string) // by member; the running configuration lacks an unused receiver
 	for i := range results {
-		out.Results = append(out.Results, newTestResult(&results[i]))
+		t := &results[i]
+		tested[t.Member] = append(tested[t.Member], t.Integration)
+		out.Results = append(out.Results, newTestResult(t, notify.PublicName(tested[t.Member], t.Integration)))
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
-func newTestResult(t *dispatcher.TestResult) apitypes.TestResult {
+func newTestResult(t *dispatcher.TestResult, name string) apitypes.TestResult {
 	out := apitypes.TestResult{
-		Integration: t.Integration, OK: t.Result.Err == nil, Skipped: t.Result.Skipped, Status: t.Result.Status,
+		Integration: name, OK: t.Result.Err == nil, Skipped: t.Result.Skipped, Status: t.Result.Status,
 		TookMillis: t.Result.Took.Milliseconds(), Warning: strings.Trim(t.Result.Warning+"; "+t.Result.Note, "; "), Member: t.Member, Requests: t.Result.Requests,
 	}
 	if t.Result.Err != nil {

@@ -33,7 +33,7 @@ func TestReceivers(t *testing.T) {
 	}
 	n.fake.running = dispatcher.RunningConfig{Routes: tree, Integrations: map[string][]string{"shop": {"slack/1"}}}
 	n.expect(t, "GET", "/receivers", "", 200, `{"receivers":[`+
-		`{"name":"shop","integrations":["slack/1"],"routes":["{}","{}/{team=\"db\"}"]},`+
+		`{"name":"shop","integrations":["slack[0]"],"routes":["{}","{}/{team=\"db\"}"]},`+
 		`{"name":"quiet","integrations":[],"routes":["{}/{severity=\"info\"}"]}]}`)
 }
 
@@ -44,7 +44,7 @@ func TestReceiverTest(t *testing.T) {
 		{Integration: "email/2", Result: notify.Result{Err: errors.New("no such mailbox")}},
 	}
 	n.expect(t, "POST", "/receivers/shop/test", "", 200,
-		`{"results":[{"integration":"slack/1","ok":true,"status":200,"took_ms":64},{"integration":"email/2","ok":false,"took_ms":0,"error":"no such mailbox"}]}`)
+		`{"results":[{"integration":"slack[0]","ok":true,"status":200,"took_ms":64},{"integration":"email[0]","ok":false,"took_ms":0,"error":"no such mailbox"}]}`)
 	if n.fake.testRequest.Receiver != "shop" || n.fake.testRequest.Resolved {
 		t.Errorf("test request = %+v, want a firing test of receiver shop", n.fake.testRequest)
 	}

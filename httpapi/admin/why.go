@@ -19,7 +19,13 @@ func (a *API) getWhy(c echo.Context) error {
 	if len(ms) == 0 {
 		return badRequest("no alert is selected", `pass filter=alertname="NAME"`)
 	}
-	respond.JSON(c.Response(), http.StatusOK, a.why.Ask(ms))
+	answer, running := a.why.Ask(ms), a.svc.Receivers.RunningConfig()
+	for _, story := range answer.Stories {
+		for i, s := range story.Steps {
+			story.Steps[i].Integration = running.PublicName(s.Receiver, s.Integration)
+		}
+	}
+	respond.JSON(c.Response(), http.StatusOK, answer)
 	return nil
 }
 

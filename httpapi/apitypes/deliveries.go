@@ -13,7 +13,8 @@ type DeliveryKey struct {
 type Delivery struct {
 	// Seq is the position in the history, or 0 if Unmerged is set.
 	Seq uint64 `json:"seq"`
-	ID  string `json:"id"`
+	// ID is set only for an operator with credentials.
+	ID string `json:"id,omitempty"`
 	DeliveryKey
 	Node     model.NodeID `json:"node"`
 	NodeName string       `json:"node_name,omitempty"`

@@ -267,6 +267,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	}
 	c.addMetricFacts(f)
 	wg.Wait()
+	usePublicNames(f, r.opts.Configs.Running())
 	return f
 }
 

@@ -73,10 +73,13 @@ func (r *Reporter) waitingIntegrations(among map[tally.Key]bool) (keys []tally.K
 func (r *Reporter) failureWarnings(failing []doctor.FailingIntegration) []model.FailingIntegration {
 	const advice = "; firing alerts are retried; see `tocsin deliveries --outcome failed`"
 	all := make(map[tally.Key]model.FailingIntegration)
+	running := r.opts.Configs.Running()
 	for _, f := range failing {
-		warning := "notifications have been failing for " + f.Describe() + advice
+		shown := f
+		shown.Integration = running.PublicName(f.Receiver, f.Integration)
+		warning := "notifications have been failing for " + shown.Describe() + advice
 		if f.Partly {
-			warning = f.DescribePartly() + "; see `tocsin deliveries`"
+			warning = shown.DescribePartly() + "; see `tocsin deliveries`"
 		}
 		all[tally.Key{Receiver: f.Receiver, Integration: f.Integration}] = model.FailingIntegration{
 			Receiver: f.Receiver, Integration: f.Integration, Partly: f.Partly, TemplateFailed: f.IsTemplateFailure(),
@@ -92,7 +95,7 @@ func (r *Reporter) failureWarnings(failing []doctor.FailingIntegration) []model.
 		if e, k := due.entry, tally.KeyOf(due.entry.Key); isHidden(e) {
 			all[k] = model.FailingIntegration{
 				Receiver: k.Receiver, Integration: k.Integration, Since: model.AtMillis(e.Failing),
-				Warning: "notifications of some groups have been failing for " + k.Receiver + "/" + k.Integration + " since " +
+				Warning: "notifications of some groups have been failing for " + k.Receiver + "/" + running.PublicName(k.Receiver, k.Integration) + " since " +
 					e.Failing.Time().UTC().Format(time.DateTime+" UTC") + advice,
 			}
 		}

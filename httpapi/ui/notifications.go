@@ -216,7 +216,7 @@ func (vb *viewBuilder) integrationRows(ctx context.Context, day tally.Day) (rows
 			results := day.Integrations[tally.Key{Receiver: receiver, Integration: id}]
 			r := integrationRow{
 				Name: vb.integrationName(receiver, id), Receiver: clip(receiver), Sent: results.Sent, Failed: results.Failed,
-				Last: model.AtMillis(results.LastSent).Time, Test: testURL(receiver, id), MayTest: mayTest,
+				Last: model.AtMillis(results.LastSent).Time, Test: testURL(receiver, vb.running().PublicName(receiver, id)), MayTest: mayTest,
 			}
 			for i, n := range results.Hours {
 				r.Hours = append(r.Hours, hourBar{X: 6 * i, Class: hourClass(n)})

@@ -90,7 +90,7 @@ func TestEveryFailingIntegrationIsNamedOrCounted(t *testing.T) {
 	p := n.page(t, "/notifications")
 	p.expectText("#banner", "Webhook of team", "Webhook 2 of team", "Webhook 3 of team", "And 2 more integrations have failures.")
 	p.expectText("stack", "Webhook 4 team", "Webhook 5 team")
-	n.page(t, "/receiver-test?receiver=team&integration=webhook/b").expectText("form", "Send a test to Webhook 2 of team?")
+	n.page(t, "/receiver-test?receiver=team&integration=webhook[1]").expectText("form", "Send a test to Webhook 2 of team?")
 
 	var current []string
 	for _, chip := range n.page(t, "/notifications?receiver=team").all("chip") {

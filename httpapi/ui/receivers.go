@@ -11,6 +11,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/service/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -24,9 +25,10 @@ func (u *UI) getReceiverTest(c echo.Context) error {
 		return u.show(c, "comment", frame{Status: http.StatusForbidden, Title: "Test", Tab: "Notifications", Body: b})
 	}
 	ids := u.svc.Receivers.RunningConfig().Integrations[receiver]
-	name := clip(why.IntegrationNameAmong(ids, integration) + " of " + receiver)
+	identity := identityOf(ids, integration)
+	name := clip(why.IntegrationNameAmong(ids, identity) + " of " + receiver)
 	b := commentBody{Back: "notifications", Lead: name + " is not configured."}
-	if slices.Contains(ids, integration) {
+	if slices.Contains(ids, identity) {
 		b.Lead = "Send a test to " + name + "?"
 		b.Hint = "The test is a critical alert named TocsinTest. It may wake someone, and may open an incident. To close it, run:"
 		b.Command = "tocsin receiver test " + model.ShellQuote(receiver) + " --resolved"
@@ -38,6 +40,19 @@ func (u *UI) getReceiverTest(c echo.Context) error {
 	return u.show(c, "comment", frame{Title: "Test", Tab: "Notifications", Body: b})
 }
 
+// identityOf returns the one of ids that has the given public name. For any other name, it returns a value that
+// matches no integration, so that no one can test a guess at an identity. An empty name stays empty.
+func identityOf(ids []string, name string) string {
+	if i := slices.IndexFunc(ids, func(id string) bool { return notify.PublicName(ids, id) == name }); i >= 0 {
+		return ids[i]
+	}
+	if end := strings.IndexAny(name, "[/"); end > 0 {
+		return name[:end]
+	}
+	return name
+}
+
+// testURL returns the address of a test. integration is a notify.PublicName.
 func testURL(receiver, integration string) string {
 	return buildURL("receiver-test", "receiver", receiver, "integration", integration)
 }
@@ -48,8 +63,9 @@ func (u *UI) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
 		return u.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
 	}
+	identity := identityOf(u.svc.Receivers.RunningConfig().Integrations[c.QueryParam("receiver")], c.QueryParam("integration"))
 	results, err := u.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{
-		Receiver: c.QueryParam("receiver"), Integration: c.QueryParam("integration"), By: access.DisplayName(access.Actor(ctx)),
+		Receiver: c.QueryParam("receiver"), Integration: identity, By: access.DisplayName(access.Actor(ctx)),
 	})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrNoIntegration), errors.Is(err, dispatcher.ErrTestInProgress):

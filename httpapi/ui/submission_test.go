@@ -185,7 +185,7 @@ func TestConcurrentPressesActOnce(t *testing.T) {
 	t.Parallel()
 	n := newBusyNode(t)
 	h := n.handler(t)
-	r := parsePage(t, get(h, "/receiver-test?receiver=team&integration=slack%2F1a2b")).request("/receiver-test")
+	r := parsePage(t, get(h, "/receiver-test?receiver=team&integration=slack[0]")).request("/receiver-test")
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() { r.send(h) })

@@ -129,17 +129,17 @@ func (report *routeTestReport) render(ctx context.Context, c *config.Config, g *
 				continue
 			}
 			if i.Name() == "sns" || i.BuildError() != nil {
-				p.Message = fmt.Sprintf("the message to %s (%s) is not rendered: %v", receiver, i.Identity(), cmp.Or(i.BuildError(), errNoDryRun))
+				p.Message = fmt.Sprintf("the message to %s (%s) is not rendered: %v", receiver, i.PublicName(), cmp.Or(i.BuildError(), errNoDryRun))
 				report.Warnings = append(report.Warnings, p)
 				continue
 			}
 			for _, status := range []string{"firing", "resolved"} {
 				requests, err := g.dryRun(ctx, c, receiver, i, status == "resolved")
 				if report.showsMessages && len(requests) > 0 {
-					report.Messages = append(report.Messages, testMessage{test, receiver, i.Identity(), status, requests})
+					report.Messages = append(report.Messages, testMessage{test, receiver, i.PublicName(), status, requests})
 				}
 				if err != nil {
-					p.Message = fmt.Sprintf("%s: %s\n  the %s message to %s (%s) fails: %v", test, formatLabelSet(g.tested.Labels), status, receiver, i.Identity(), err)
+					p.Message = fmt.Sprintf("%s: %s\n  the %s message to %s (%s) fails: %v", test, formatLabelSet(g.tested.Labels), status, receiver, i.PublicName(), err)
 					report.Failures = append(report.Failures, p)
 					break
 				}

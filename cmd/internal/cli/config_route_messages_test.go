@@ -19,7 +19,7 @@ func TestConfigTestRendersMessages(t *testing.T) {
 		{"group", slack(`{{ range .Alerts }}{{ .Labels.host }}:{{ .Annotations.summary }};{{ end }}`), 0, `"text": "x:disk full;z:;"`},
 		{"other branch", slack(`{{ if eq .CommonLabels.team "db" }}{{ .Labels.oops }}{{ end }}`), 0, "1 test passed"},
 		{"this branch", slack(`{{ if eq .CommonLabels.team "web" }}{{ .Labels.oops }}{{ end }}`), 1, "can't evaluate field Labels"},
-		{"resolved", slack(`{{ if and .CommonLabels.team (eq .Status "resolved") }}{{ .Oops }}{{ end }}`), 1, "the resolved message to all (slack/"},
+		{"resolved", slack(`{{ if and .CommonLabels.team (eq .Status "resolved") }}{{ .Oops }}{{ end }}`), 1, "the resolved message to all (slack[0]"},
 		{"no recipient", `email_configs: [{to: "{{ .CommonLabels.owner }}", from: a@example.com, smarthost: "mail.example.com:25"}]`, 1, "t.yml:1:22: a: "},
 		{"secret", `pagerduty_configs: [{routing_key: made-up-key-0123456789}]`, 0, `"routing_key": "<secret>"`},
 		{"SNS", `sns_configs: [{topic_arn: a, sigv4: {region: eu-west-1}}]`, 0, "SNS has no dry run"},
@@ -42,7 +42,7 @@ func TestConfigTestRendersMessages(t *testing.T) {
   wechat_configs: [{api_secret_file: /missing, corp_id: a}],
   webhook_configs: [{url_file: /missing, http_config: {
     http_headers: {A: {files: [/missing]}}, tls_config: {ca_file: /missing, cert_file: /missing, key_file: /missing},
-    oauth2: {client_id: a, client_secret_file: /missing, token_url: "https://id.example.com/"}}}]`, 0, "# a: all (wechat/"},
+    oauth2: {client_id: a, client_secret_file: /missing, token_url: "https://id.example.com/"}}}]`, 0, "# a: all (wechat[0])"},
 	} {
 		dir := writeFiles(t, "alertmanager.yml", "route: {receiver: all}\nreceivers: [{name: all, "+c.receiver+"}]", "t.yml", tests)
 		got := run("", "config", "test", dir, filepath.Join(dir, "t.yml"), "--show-messages")

@@ -54,8 +54,10 @@ type Move struct {
 
 // Notification is a notification that the change would cause.
 type Notification struct {
-	Key    model.DeliveryKey
-	Reason model.Reason
+	Key model.DeliveryKey
+	// PublicName names the integration in the proposed configuration.
+	PublicName string
+	Reason     model.Reason
 	// Firing counts the notification's alerts, and Example is the labels of one of them.
 	Firing  int
 	Example alert.Labels
@@ -64,8 +66,10 @@ type Notification struct {
 // MissedResolved identifies an integration that was notified of firing alerts, but would never be
 // notified that they have resolved.
 type MissedResolved struct {
-	Key    model.DeliveryKey
-	Alerts int
+	Key model.DeliveryKey
+	// PublicName names the integration in the running configuration.
+	PublicName string
+	Alerts     int
 	// Example is the labels of one of these alerts.
 	Example alert.Labels
 }

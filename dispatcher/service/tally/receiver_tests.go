@@ -7,8 +7,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// receiverTestsOf returns the results in an entry that was made from a model.ReceiverTestNote, and otherwise nil.
-func receiverTestsOf(a *model.AuditEntry) (results []model.ReceiverTest) {
+// ReceiverTestsOf returns the results in an entry that was made from a model.ReceiverTestNote, and otherwise nil.
+func ReceiverTestsOf(a *model.AuditEntry) (results []model.ReceiverTest) {
 	if a.Action != model.ReceiverTestAction {
 		return nil
 	}

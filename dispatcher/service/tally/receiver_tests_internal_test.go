@@ -19,7 +19,7 @@ func TestReceiverTestsInTheAuditLog(t *testing.T) {
 		t.Errorf("ReceiverTestNote() = %q, want %q", note.Detail, text)
 	}
 	entry := model.AuditEntry{Action: note.Action, Target: "ops", Detail: text}
-	if got := receiverTestsOf(&entry); !slices.Equal(got, results) {
-		t.Errorf("receiverTestsOf() = %+v, want %+v", got, results)
+	if got := ReceiverTestsOf(&entry); !slices.Equal(got, results) {
+		t.Errorf("ReceiverTestsOf() = %+v, want %+v", got, results)
 	}
 }
