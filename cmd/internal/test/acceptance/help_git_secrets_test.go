@@ -31,7 +31,7 @@ func applyTeamsWithSecrets(r *reader) {
 func checkTeamsSecrets(r *reader) {
 	for team, other := range map[string]string{"web": "shop", "shop": "web"} {
 		sh("! grep -rF " + r.sinks["secret"+team].URL + " alerting")(r)
-		fire("Own" + team + " team=" + team)(r)
+		sh("tocsin alert add Own" + team + " team=" + team)(r)
 		notified("secret"+team, "Own"+team)(r)
 
 		sh(fmt.Sprintf("cd secrets/%s && ln -s ../%s/url other && ln -s ../../main.url main", team, other))(r)
