@@ -11,3 +11,6 @@ func Export(v *model.ConfigVersion) ([]byte, error) {
 	}
 	return c.walker.doc.text, nil
 }
+
+// EntryProblems saves a test the cost of building a large version.
+var EntryProblems = entryProblems
