@@ -40,45 +40,84 @@ func commandsMeasurement(size load.Company) measurement {
 }
 
 func (tb *testbed) timeCommands(alerts, silences, expired int) []float64 {
-	imported := tb.remoteCommand("silence", "import", tb.file("silences.json", load.SilenceFile(silences)))
-	tb.post(load.Pods(0, alerts, time.Now()), companyLifetime)
-	tb.pause(settleDelay)
-
-	median := func(minLines int, args ...string) float64 {
-		return medianMillis(commandSamples, func(int) time.Duration {
-			c := tb.remoteCommand(args...)
-			if lines := strings.Count(c.output, "\n"); lines < minLines {
-				tb.fail(fmt.Errorf("%s printed %d lines, want at least %d", args, lines, minLines))
-			}
-			return c.took
-		})
-	}
-	query := median(alerts-silences, "alert", "query")
-	silenced := median(silences, "alert", "query", "--silenced")
+	imported := tb.fill(alerts, silences)
+	query := tb.timeRemote(alerts-silences, "alert", "query")
+	silenced := tb.timeRemote(silences, "alert", "query", "--silenced")
 
 	ids := strings.Fields(tb.remoteCommand("silence", "query", "-q").output)
 	if len(ids) != silences {
 		tb.fail(fmt.Errorf("%d of %d silences were imported", len(ids), silences))
 		return nil
 	}
-	add := median(1, "silence", "add", "alertname=KubePodCrashLooping07", "-a", "bench", "-c", "load")
+	add := tb.timeSilenceAdd()
 	expire := tb.remoteCommand(slices.Concat([]string{"silence", "expire"}, ids[:expired])...)
 	return []float64{query, silenced, add, imported.millis(), expire.millis()}
 }
 
 // checkMeasurement times the validation of a configuration, which involves no server.
 func checkMeasurement(routes int) measurement {
-	measure := func(tb *testbed) []float64 {
-		file := tb.file("routes.yml", load.RoutesConfig(routes, tb.sink.URL, "30s"))
-		args := []string{"config", "check", file}
-		if tb.isBaseline {
-			args = []string{"check-config", file}
-		}
-		return []float64{medianMillis(commandSamples, func(int) time.Duration { return tb.command(0, args...).took })}
-	}
+	measure := func(tb *testbed) []float64 { return []float64{tb.timeCheck(routes)} }
 	return measurement{name: "check", againstAmtool: true, measure: measure, rows: []row{
 		{title: fmt.Sprintf("%d routes: config check, ms", routes)},
 	}}
+}
+
+// smallMeasurement times the commands in a small installation, where the start of the process costs most.
+func smallMeasurement() measurement {
+	const alerts, silences, routes = 300, 20, 30
+	measure := func(tb *testbed) []float64 {
+		tb.fill(alerts, silences)
+		return []float64{
+			tb.timeLocal("--version"),
+			tb.timeRemote(alerts-silences, "alert", "query"),
+			tb.timeRemote(silences, "silence", "query"),
+			tb.timeSilenceAdd(),
+			tb.timeCheck(routes),
+		}
+	}
+	return measurement{name: "small", againstAmtool: true, measure: measure, rows: []row{
+		{title: "--version, ms"},
+		{title: fmt.Sprintf("%d alerts: alert query, ms", alerts)},
+		{title: fmt.Sprintf("%d silences: silence query, ms", silences)},
+		{title: fmt.Sprintf("%d alerts: silence add, ms", alerts)},
+		{title: fmt.Sprintf("%d routes: config check, ms", routes)},
+	}}
+}
+
+// fill imports silences and posts alerts. It returns the result of the import.
+func (tb *testbed) fill(alerts, silences int) commandResult {
+	imported := tb.remoteCommand("silence", "import", tb.file("silences.json", load.SilenceFile(silences)))
+	tb.post(load.Pods(0, alerts, time.Now()), companyLifetime)
+	tb.pause(settleDelay)
+	return imported
+}
+
+func (tb *testbed) timeSilenceAdd() float64 {
+	return tb.timeRemote(1, "silence", "add", "alertname=KubePodCrashLooping07", "-a", "bench", "-c", "load")
+}
+
+func (tb *testbed) timeCheck(routes int) float64 {
+	file := tb.file("routes.yml", load.RoutesConfig(routes, tb.sink.URL, "30s"))
+	if tb.isBaseline {
+		return tb.timeLocal("check-config", file)
+	}
+	return tb.timeLocal("config", "check", file)
+}
+
+// timeLocal returns the median time, in milliseconds, of a command that needs no server.
+func (tb *testbed) timeLocal(args ...string) float64 {
+	return medianMillis(commandSamples, func(int) time.Duration { return tb.command(0, args...).took })
+}
+
+// timeRemote is like timeLocal, for a command that asks a server and must print at least minLines.
+func (tb *testbed) timeRemote(minLines int, args ...string) float64 {
+	return medianMillis(commandSamples, func(int) time.Duration {
+		c := tb.remoteCommand(args...)
+		if lines := strings.Count(c.output, "\n"); lines < minLines {
+			tb.fail(fmt.Errorf("%s printed %d lines, want at least %d", args, lines, minLines))
+		}
+		return c.took
+	})
 }
 
 // file writes a file for a command, and returns its path.
