@@ -110,5 +110,7 @@ var (
 	tokenRoles     = []string{"ingest", "viewer", "operator", "admin", "partner"}
 )
 
-// TokenName matches the valid names of API tokens.
-var TokenName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
+var tokenName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]*$`)
+
+// IsTokenName reports whether an API token can have the given name.
+func IsTokenName(name string) bool { return len(name) <= 64 && tokenName.MatchString(name) }

@@ -114,7 +114,7 @@ func (r *extensionsReader) accessToken(n *yaml.Node) AccessToken {
 	}
 	if at := r.required(n, "name", "prometheus"); at != nil {
 		t.Name = at.Value
-		if !TokenName.MatchString(t.Name) {
+		if !IsTokenName(t.Name) {
 			r.w.report(at, "write a name of at most 64 letters, digits, dots, @, - and _ that begins with a letter or a digit")
 		}
 	}

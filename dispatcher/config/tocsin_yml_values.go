@@ -148,14 +148,14 @@ func (r *extensionsReader) duration(n *yaml.Node, defaultValue time.Duration) ti
 }
 
 // plainName matches names that are safe in a URL path, a file name and a command line.
-var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 // name returns the name of a heartbeat, partner or team. n may be nil.
 func (r *extensionsReader) name(n *yaml.Node) string {
 	if n == nil {
 		return ""
 	}
-	if !plainName.MatchString(n.Value) {
+	if len(n.Value) > 63 || !plainName.MatchString(n.Value) {
 		r.w.report(n, "write a name of at most 63 letters, digits, dots, - and _ that begins with a letter or a digit")
 	}
 	return n.Value

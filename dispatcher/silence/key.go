@@ -3,9 +3,11 @@ package silence
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/google/uuid"
 
@@ -19,12 +21,13 @@ var keySpace = uuid.MustParse("6f1c0d52-3b7e-4a89-9c44-0e5d7a1b82f3")
 // write the same silence, and the later change wins.
 func KeyID(key string) string { return uuid.NewSHA1(keySpace, []byte(key)).String() }
 
-var keyPattern = regexp.MustCompile(`^[^\pC\pZ]{1,200}$`)
+const maxKeyLength = 200
 
 // ValidateKey returns an error that wraps ErrInvalid unless key is a valid key.
 func ValidateKey(key string) error {
-	if !keyPattern.MatchString(key) {
-		return fmt.Errorf("%w: a key has 1 to 200 characters and no spaces, unlike %.50q", ErrInvalid, key)
+	isInvisible := func(r rune) bool { return unicode.In(r, unicode.C, unicode.Z) }
+	if key == "" || utf8.RuneCountInString(key) > maxKeyLength || strings.ContainsFunc(key, isInvisible) {
+		return fmt.Errorf("%w: a key has 1 to %d characters and no spaces, unlike %.50q", ErrInvalid, maxKeyLength, key)
 	}
 	return nil
 }

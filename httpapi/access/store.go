@@ -214,7 +214,7 @@ var ErrTokenSpec = errors.New("cannot create token")
 // taken.
 func (s *Store) Create(ctx context.Context, spec TokenSpec) (Token, string, error) {
 	switch {
-	case !config.TokenName.MatchString(spec.Name):
+	case !config.IsTokenName(spec.Name):
 		return Token{}, "", fmt.Errorf("%w: %w", ErrTokenSpec, errTokenName)
 	case s.current().configured.definesToken(spec.Name):
 		return Token{}, "", fmt.Errorf("%w: %s already defines a token with this name", ErrTokenSpec, config.ExtensionsFile)

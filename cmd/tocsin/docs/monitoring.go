@@ -4,9 +4,9 @@ import (
 	"embed"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 //go:embed rules/*.yml
@@ -19,9 +19,6 @@ var dashboard string
 // Alertmanager deployment already has and the natural name for a new one.
 const defaultJobMatcher = `job=~"alertmanager|tocsin"`
 
-// validJobName matches the job names that can be put in a selector without escaping.
-var validJobName = regexp.MustCompile(`^[^"\\\n{}]{1,200}$`)
-
 // Rules returns a Prometheus rule file that monitors the given scrape job. An empty job matches
 // both alertmanager and tocsin.
 func Rules(job string) (string, error) { return joinRules(job, "alertmanager.yml", "tocsin.yml") }
@@ -30,7 +27,8 @@ func Rules(job string) (string, error) { return joinRules(job, "alertmanager.yml
 func RulesWithoutMixin(job string) (string, error) { return joinRules(job, "tocsin.yml") }
 
 func joinRules(job string, names ...string) (string, error) {
-	if job != "" && !validJobName.MatchString(job) {
+	// The name goes into a selector without escaping.
+	if utf8.RuneCountInString(job) > 200 || strings.ContainsAny(job, "\"\\\n{}") {
 		return "", fmt.Errorf("invalid job name %q: it must have at most 200 characters and no quotes, backslashes, braces or newlines", job)
 	}
 	out := "groups:\n"
