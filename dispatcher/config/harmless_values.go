@@ -103,7 +103,7 @@ func harmlessPart(n *yaml.Node, typ reflect.Type, e exposure) string {
 		return text
 	case e == showText:
 		return urlInText.ReplaceAllStringFunc(text, harmlessURL)
-	case onlyActions.MatchString(text):
+	case strings.Contains(text, "{{") && onlyActions.MatchString(text):
 		return text
 	case e == showURL:
 		return harmlessURL(text)

@@ -29,12 +29,14 @@ func maskVersion(v *model.ConfigVersion) (maskedVersion, error) {
 	if v.Rev != 0 {
 		masked.label = "version " + strconv.FormatUint(v.Rev, 10)
 	}
-	// Masking needs only the secrets of the main file, not a check.
+	// Masking needs no check, and only templates need the secrets of the main file.
 	d, problems := newDocument(MainFile, v.YAML)
 	c := &checker{ctx: context.Background(), name: MainFile, parseProblems: problems}
 	if d != nil {
 		c.walker = newWalker(c.ctx, d)
-		c.walker.findSecrets(configType)
+		if len(v.Templates) > 0 {
+			c.walker.findSecrets(configType)
+		}
 	}
 	c.readExtensions(v.Tocsin)
 	if c.walker == nil || c.extWalker == nil && !isBlank(v.Tocsin) {

@@ -37,7 +37,7 @@ type plantedField struct {
 }
 
 // stringFields returns the string fields below t. It omits routing and labels, which the API has to show, and
-// the names of files.
+// the names of files and directories.
 func stringFields(t reflect.Type, f plantedField) (all []plantedField) {
 	below := func(key string, isFreeForm bool) plantedField {
 		return plantedField{append(slices.Clone(f.path), key), f.isFreeForm || isFreeForm}
@@ -68,7 +68,7 @@ func stringFields(t reflect.Type, f plantedField) (all []plantedField) {
 	return all
 }
 
-var publicKey = regexp.MustCompile(`^(route|inhibit_rules|(mute_)?time_intervals|templates|matchers|always|home|labels|files|.*_file|.*_ref)$`)
+var publicKey = regexp.MustCompile(`^(route|inhibit_rules|(mute_)?time_intervals|templates|matchers|always|home|labels|files|.*_file|.*_dir|.*_ref)$`)
 
 // plant returns tree with a secret in the field. The secret's name tells the field.
 func (f plantedField) plant(tree any, depth int) any {
@@ -155,7 +155,7 @@ var leak = regexp.MustCompile(`(?i)PLANTED_\w*|\b(webhook|slack|discord|pagerdut
 func wantNoLeak(t *testing.T, source, text string) {
 	t.Helper()
 	if at := leak.FindStringIndex(text); at != nil {
-		t.Errorf("%s shows %s", source, text[max(0, at[0]-100):at[1]])
+		t.Errorf("%s shows %q", source, text[max(0, at[0]-100):at[1]])
 	}
 }
 
