@@ -25,6 +25,7 @@ func hungVolumes() Scenario {
 			{faultStart, "hang the volumes", do((*fault.Volume).Hang)},
 			{faultStart + 1, "drop the cached pages", dropPages},
 			{faultStart + 1, "read the history", readHistory},
+			{faultEnd - 5, "probe the nodes", probeNodes},
 			{faultEnd, "resume the volumes", do((*fault.Volume).Resume)},
 		},
 	}
@@ -58,14 +59,26 @@ func dropPages(_ context.Context, tb *Testbed) (err error) {
 
 // readHistory fails if a node can still respond with its history, because the fault is then not in effect.
 func readHistory(ctx context.Context, tb *Testbed) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	return forEachNode(tb.Nodes, func(n *Node) error {
-		c := testkit.NewClientWithDialer(n.URL(), n.Host.Dial) // the admin socket is on the volume
-		defer c.Close()
-		if c.DoJSON(ctx, http.MethodGet, "/api/tocsin/v1/deliveries", nil, nil) == nil {
+		if n.getWithoutSocket(ctx, "/api/tocsin/v1/deliveries") == nil {
 			return errors.New(n.Host.Name + " still has its pages")
 		}
 		return nil
 	})
+}
+
+// probeNodes fails if a process has stopped. The limit on delays may excuse that as machine load.
+func probeNodes(ctx context.Context, tb *Testbed) error {
+	return forEachNode(tb.Nodes, func(n *Node) error {
+		return errors.Join(n.getWithoutSocket(ctx, "/-/healthy"), n.getWithoutSocket(ctx, "/metrics"))
+	})
+}
+
+// getWithoutSocket requests a path over TCP, because the admin socket is on the volume.
+func (n *Node) getWithoutSocket(ctx context.Context, path string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	c := testkit.NewClientWithDialer(n.URL(), n.Host.Dial)
+	defer c.Close()
+	return c.DoJSON(ctx, http.MethodGet, path, nil, nil)
 }
