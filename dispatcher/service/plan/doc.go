@@ -4,7 +4,8 @@
 //
 // [Compute] is a pure function of two configurations and the current alerts, silences and ledger.
 // The result is only a prediction. What is actually sent also depends on time intervals, on alerts
-// that arrive later, and on the groups' timers, which restart with a new configuration.
+// that arrive later, and on the groups' timers, which restart with a new configuration. It
+// lists no notification that is due only for an alert that has already ended.
 //
 // [RouteTestAlerts] applies the same evaluation to the made-up alerts of a routing test.
 package plan

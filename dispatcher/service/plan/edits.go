@@ -22,6 +22,15 @@ func (ev *evaluation) isReaddressed(in *Input, g *group, e *model.Entry) bool {
 	return to.Replaces(e, before.Digest != after.Digest && before.Digest != "" && after.Digest != "")
 }
 
+// revealed returns the firing alerts that a webhook's limit has kept out of the last message under a former key, if
+// the change parts them from other alerts. There may be room for them now.
+func (ev *evaluation) revealed(g *group, former *model.Entry) model.AlertSet {
+	if ev.previous == nil || former.Must.SubsetOf(g.firing) {
+		return nil
+	}
+	return notify.Unlisted(former.Data, former.Must).Intersect(g.firing)
+}
+
 // continuedKey returns the ledger key under which the group would continue an open incident, or "". That is its own
 // key, or else the first former key that no other group has a claim to.
 func (ev *evaluation) continuedKey(g *group) string {
@@ -50,7 +59,7 @@ func (ev *evaluation) hasAbandonedIncident(g *group) bool {
 			return i.SendResolved() && ev.extensions().ClosesIncidents(key) &&
 				dispatcher.MayShareService(key.Integration, e.Key.Integration, ev.addressOf(key).Service, ev.addressOf(e.Key).Service)
 		}
-		return slices.ContainsFunc(e.Must.Minus(g.members()), isRerouted) && slices.ContainsFunc(ev.integrations(g.route.Receiver), sharesService)
+		return slices.ContainsFunc(e.Must.Union(e.Maybe).Minus(g.members()), isRerouted) && slices.ContainsFunc(ev.integrations(g.route.Receiver), sharesService)
 	})
 }
 

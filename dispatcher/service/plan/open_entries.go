@@ -8,8 +8,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// openEntries indexes the ledger entries whose Must set is not empty, meaning that the integration
-// was certainly notified of firing alerts.
+// openEntries indexes the ledger entries whose integration may know an alert as firing.
 type openEntries struct {
 	// byAlert covers the sets Must and Maybe, and notified has their union by ledger key.
 	byAlert    map[audienceAlert][]*model.Entry
@@ -20,10 +19,11 @@ type openEntries struct {
 func findOpenEntries(in *Input) openEntries {
 	open := openEntries{make(map[audienceAlert][]*model.Entry), make(map[audienceKey]model.AlertSet), make(map[string][]*model.Entry)}
 	for e := range in.Entries {
-		if len(e.Must) == 0 {
+		alerts := e.Must.Union(e.Maybe)
+		if len(alerts) == 0 {
 			continue
 		}
-		to, alerts := dispatcher.AudienceOf(e.Key), e.Must.Union(e.Maybe)
+		to := dispatcher.AudienceOf(e.Key)
 		for _, h := range alerts {
 			open.byAlert[audienceAlert{to, h}] = append(open.byAlert[audienceAlert{to, h}], e)
 		}
