@@ -22,6 +22,9 @@ const (
 	// exemptOwner: Tocsin has told the alert's owner instead of the default recipient. Or both programs have told
 	// the default recipient, and Alertmanager only repeats the alert to its owner.
 	exemptOwner = "owner or default"
+	// exemptFormer: Tocsin has told the recipient from before a file or a template changed, and the route's matchers
+	// are the same since. Alertmanager tells the new one only because it sends the group again, or a moment later.
+	exemptFormer = "former recipient"
 	// exemptStrayEnd: Tocsin delivers the alert, but in an incident that a stray end has closed with Alertmanager.
 	// See page.followsStrayEnd.
 	exemptStrayEnd = "stray end"
@@ -29,7 +32,7 @@ const (
 	exemptContinued = "continued incident"
 )
 
-var pageExemptions = []string{exemptBrief, exemptRival, exemptSecondFiring, exemptUnlisted, exemptOwner, exemptStrayEnd, exemptContinued}
+var pageExemptions = []string{exemptBrief, exemptRival, exemptSecondFiring, exemptUnlisted, exemptOwner, exemptFormer, exemptStrayEnd, exemptContinued}
 
 // exemption returns why Tocsin may lack Alertmanager's delivery of f at the given time, or "".
 func (s pagedService) exemption(f plannedFiring, at time.Duration) string {
@@ -44,6 +47,8 @@ func (s pagedService) exemption(f plannedFiring, at time.Duration) string {
 	switch {
 	case s.reachesOwnerOrDefault(f, at):
 		return exemptOwner
+	case s.reachedFormerRecipient(f, at):
+		return exemptFormer
 	case !lasts(s.canArrive):
 		return exemptBrief
 	case !lasts(s.arrivesUnrivaled):
@@ -113,6 +118,16 @@ func (s pagedService) reachesOwnerOrDefault(f plannedFiring, at time.Duration) b
 	})
 }
 
+// reachedFormerRecipient reports whether Tocsin has delivered f before a file or a template led its integration to
+// this service, and the group's matchers have not changed since.
+func (s pagedService) reachedFormerRecipient(f plannedFiring, at time.Duration) bool {
+	now := s.versionAt(at)
+	return slices.ContainsFunc(s.tocsin.received, func(m pagedMessage) bool {
+		isRedirected := m.fires(f.name()) && m.service != s.name && now.serviceOf(m) == s.name && s.inlineAddress(s.versionAt(m.at), m) == s.inlineAddress(now, m)
+		return isRedirected && m.at <= at && !s.hasMoved(f, m.receiver, m.at, at) && s.service(m.service).learns(f, at)
+	})
+}
+
 // followsBriefPause reports whether the pause before f fits between two flushes, so that f can count as a repeat.
 func (s *pageScenario) followsBriefPause(f plannedFiring) bool {
 	return slices.ContainsFunc(s.firings, func(o plannedFiring) bool {
@@ -128,7 +143,7 @@ func (s pagedService) isSecondFiring(f plannedFiring) bool {
 		return false
 	}
 	var delivered time.Duration
-	for name, messages := range s.fromTocsin {
+	for name, messages := range s.tocsin.accepted {
 		for _, m := range messages {
 			if (s.byOwner || strings.HasPrefix(name, s.name+" ")) && paged([]streamMessage{m}, f, 0, f.first) {
 				delivered = max(delivered, m.at)
@@ -159,7 +174,7 @@ func (s pagedService) wasUnlisted(f plannedFiring, at time.Duration) bool {
 // continuesIncident reports whether Tocsin has f in an incident under another key than want's, after an edit. It must
 // have opened that incident after want's key was last closed, unless both happened before the edit.
 func (s pagedService) continuesIncident(want *page, f plannedFiring) bool {
-	edit := s.versionAt(want.opened).since
+	edit := s.lastEdit(want.opened)
 	return edit > 0 && slices.ContainsFunc(s.got, func(p *page) bool {
 		return p.key != want.key && (want.quietSince < edit || want.quietSince <= p.opened) && s.learnsIn(p, f, want.opened)
 	})

@@ -6,90 +6,31 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
-	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/dispatch"
 	"github.com/prometheus/alertmanager/pkg/labels"
 	prommodel "github.com/prometheus/common/model"
 )
 
-// pagedRoutes holds the routes between which a scenario switches. The time intervals t0, t1 and t2 take
-// turns every five minutes. At first, receivers p, p2 and pair lead to one service, and pair also to a second one.
-var pagedRoutes = map[string]string{
-	"plain":     "{DB, receiver: p}",
-	"widened":   "{matchers: [team=~db|web], receiver: p}",
-	"narrowed":  "{matchers: [team=db, alertname!=a0], receiver: p}",
-	"dropped":   "{matchers: [alertname=a0]}, {DB, receiver: p}",
-	"given":     "{matchers: [alertname=a0], receiver: q}, {DB, receiver: p}",
-	"child":     "{DB, receiver: p, routes: [{matchers: [alertname=a0]}]}",
-	"split":     "{matchers: [alertname=a0], receiver: p}, {matchers: [alertname!=a0], receiver: p}",
-	"regrouped": "{DB, receiver: p, group_by: [alertname]}",
-	"renamed":   "{DB, receiver: p2}",
-	"handed":    "{DB, receiver: q}",
-	"deleted":   "",
-	"pair":      "{DB, receiver: pair}",
-	"siblings":  "{DB, receiver: p, continue: true}, {DB, receiver: p2}",
-	"shifts":    "{DB, receiver: p, active_time_intervals: [t0], continue: true}, {DB, receiver: p2, mute_time_intervals: [t0]}",
-	"gap":       "{DB, receiver: p, active_time_intervals: [t0], continue: true}, {DB, receiver: p2, active_time_intervals: [t1]}",
-	"two teams": "{DB, receiver: p, active_time_intervals: [t0], continue: true}, {DB, receiver: q, mute_time_intervals: [t0]}",
-	"three shifts": "{DB, receiver: p, active_time_intervals: [t0], continue: true}, " +
-		"{DB, receiver: p2, active_time_intervals: [t1], continue: true}, {DB, receiver: p, active_time_intervals: [t2]}",
-}
-
-// pagedIntegration is the form of all integrations of a scenario. A host and a key select a service. The token doesn't.
-type pagedIntegration struct {
-	list, settings string
-	// filesIncidents is set if the service pages only for a message that opens an incident.
-	filesIncidents bool
-}
-
-var pagedIntegrations = []pagedIntegration{
-	{"pagerduty_configs", "routing_key: 'KEY', " + listsAlerts, true}, // with the global URL
-	{"pagerduty_configs", "routing_key_file: KEY, url: 'http://HOST/?token=TOKEN', " + listsAlerts, true},
-	{"webhook_configs", "url: 'http://HOST/KEY?token=TOKEN'", true},
-	{"webhook_configs", "url_file: HOST-KEY", true},
-	{"webhook_configs", "url: 'http://HOST/KEY?token=TOKEN'", false},
-	{"webhook_configs", "url: 'http://HOST/KEY?token=TOKEN', send_resolved: false", false},
-}
-
-const listsAlerts = "class: '{{ .Receiver }}', description: '{{ range .Alerts }}{{ .Labels.alertname }}={{ .Status }} {{ end }}'"
-
-var pagedHosts, pagedKeys = []string{"us.example", "eu.example"}, []string{"p", "q", "second", "other"}
-
-// enterKeyDirectory changes to a directory with the files of pagedIntegrations. Their paths must be the same in
-// each run, because Tocsin derives the times of its retries from them.
-func enterKeyDirectory(t *testing.T) {
-	t.Chdir(t.TempDir())
-	write := func(name, text string) {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, key := range pagedKeys {
-		write(key, key)
-		for _, host := range pagedHosts {
-			write(host+"-"+key, "http://"+host+"/"+key)
-		}
-	}
-}
-
 type pageScenario struct {
 	incidentScenario
-	nodes       int
-	interval    time.Duration
-	integration pagedIntegration
-	// byOwner is set if the common label "owner" replaces the key.
-	byOwner   bool
-	maxAlerts int
+	nodes int
+	// interval is the group_interval, and repeat the repeat_interval.
+	interval, repeat time.Duration
+	integration      pagedIntegration
+	// byOwner is set if the common label "owner" replaces the key, and byTemplate if a template's definition supplies it.
+	byOwner, byTemplate bool
+	maxAlerts           int
 	// rejection is the response to each message that mentions a0, or 0.
 	rejection int
-	outages   []plannedOutage
-	versions  []pagedVersion
+	// delay is how long a service takes to respond to a message that it has accepted.
+	delay    time.Duration
+	outages  []plannedOutage
+	acks     []*plannedAck
+	versions []pagedVersion
 }
 
 // plannedOutage affects all services. They respond with the status, or refuse connections if it is 0.
@@ -98,19 +39,10 @@ type plannedOutage struct {
 	status   int
 }
 
-// pagedVersion is a configuration, which applies from the time since.
-type pagedVersion struct {
-	since       time.Duration
-	shape, host string
-	// key is that of receiver p. suffix ends the name of each receiver.
-	key, suffix string
-	token       int
-	routes      *dispatch.Route
-}
-
-// keys returns the key of each integration, by the receiver's name without the suffix.
-func (v pagedVersion) keys() map[string][]string {
-	return map[string][]string{"p": {v.key}, "p2": {"p"}, "q": {"q"}, "pair": {"p", "second"}}
+// plannedAck acknowledges the firings, which fire at from. Alertmanager knows nothing of it.
+type plannedAck struct {
+	firings  []plannedFiring
+	from, to time.Duration
 }
 
 func newPageScenario(seed uint64) *pageScenario {
@@ -119,12 +51,15 @@ func newPageScenario(seed uint64) *pageScenario {
 		incidentScenario: incidentScenario{scenario: base, inhibits: base.chance(0.15)},
 		nodes:            anyOf(base, 1, 1, 1, 1, 1, 3), interval: anyOf(base, 20*sec, minute), integration: anyOf(base, pagedIntegrations...),
 	}
-	s.byOwner = !strings.Contains(s.integration.settings, "_file") && s.chance(0.3)
+	s.repeat = anyOf(base, 4*time.Hour, 4*time.Hour, 4*time.Hour, 11*minute)
+	s.byOwner = !s.integration.readsFile() && s.chance(0.3)
+	s.byTemplate = !s.integration.readsFile() && !s.byOwner && s.chance(0.4)
 	if !s.integration.filesIncidents && !s.byOwner {
 		s.maxAlerts = anyOf(base, 0, 0, 1, 2)
 	}
 	s.addAlerts()
 	s.addSilences()
+	s.addAcks()
 	s.addFailures()
 	s.addVersions()
 	s.events = append(s.events, scenarioEvent{at: scenarioLength})
@@ -172,7 +107,23 @@ func (s *pageScenario) addSilences() {
 	}
 }
 
+func (s *pageScenario) addAcks() {
+	for range anyOf(s.scenario, 0, 0, 1, 3) {
+		a := &plannedAck{from: s.after(0, scenarioActivity)}
+		a.to = s.after(a.from, anyOf(s.scenario, 10*minute, scenarioLength))
+		for _, f := range s.firings {
+			if f.covers(a.from) && s.chance(0.8) {
+				a.firings = append(a.firings, f)
+			}
+		}
+		if len(a.firings) > 0 {
+			s.acks, s.events = append(s.acks, a), append(s.events, scenarioEvent{at: a.from, ack: a})
+		}
+	}
+}
+
 func (s *pageScenario) addFailures() {
+	s.delay = anyOf(s.scenario, 0, 0, 0, 0, 3*sec, 14*sec, 14*sec)
 	if s.chance(0.25) {
 		s.rejection = anyOf(s.scenario, http.StatusBadRequest, http.StatusInternalServerError)
 	}
@@ -187,78 +138,54 @@ func (s *pageScenario) addFailures() {
 
 func (s *pageScenario) addVersions() {
 	anyShape := func() string { return anyOf(s.scenario, slices.Sorted(maps.Keys(pagedRoutes))...) }
+	other := func(now, a, b string) string { return map[string]string{a: b, b: a}[now] }
 	v := pagedVersion{shape: anyOf(s.scenario, "plain", "shifts", anyShape(), anyShape()), host: pagedHosts[0], key: "p"}
 	s.config, s.extensions = s.addVersion(v), s.extensionsOf(v)
 	editsReceivers := s.chance(0.5)
-	for range anyOf(s.scenario, 0, 1, 1, 1, 2, 3) {
-		v.since = s.after(v.since, 12*minute)
+	for range anyOf(s.scenario, 0, 1, 1, 2, 2, 3) {
+		v.since, v.isRenewal = s.after(v.since, 12*minute), false
+		if (s.byTemplate || s.integration.readsFile()) && s.chance(0.6) {
+			if v.revision++; s.chance(0.5) {
+				v.redirection = other(v.redirection, "", "-new")
+			}
+			if s.chance(0.65) { // nothing else changes
+				v.isRenewal = s.integration.readsFile() && s.chance(0.7)
+				s.addEdit(v)
+				continue
+			}
+		}
 		if !editsReceivers || s.chance(0.7) {
 			v.shape = anyOf(s.scenario, "widened", anyShape(), anyShape(), anyShape())
 		}
 		if editsReceivers {
-			other := func(now, a, b string) string { return map[string]string{a: b, b: a}[now] }
 			anyOf(s.scenario,
 				func() { v.key = other(v.key, "p", "other") },
 				func() { v.host = other(v.host, pagedHosts[0], pagedHosts[1]) },
-				func() { v.suffix = other(v.suffix, "", "-renamed") },
+				func() { v.suffix = other(v.suffix, "", renamedSuffix) },
 				func() { v.token++ },
 			)()
 		}
-		s.events = append(s.events, scenarioEvent{at: v.since, edit: s.addVersion(v)})
+		s.addEdit(v)
 	}
 }
 
-// addVersion records a version, and returns its alertmanager.yml.
-func (s *pageScenario) addVersion(v pagedVersion) string {
-	routes := strings.NewReplacer("DB", "matchers: [team=db]", "receiver: pair", "receiver: pair"+v.suffix, "receiver: p2", "receiver: p2"+v.suffix,
-		"receiver: p", "receiver: p"+v.suffix, "receiver: q", "receiver: q"+v.suffix).Replace(pagedRoutes[v.shape])
-	text := fmt.Sprintf(`global: {pagerduty_url: 'http://%s/?token=%d'}
-route: {receiver: none, group_wait: 7s, group_interval: %v, repeat_interval: 4h, routes: [%s]}
-receivers:
-- {name: none}
-`, v.host, v.token, s.interval, routes)
-	for _, name := range slices.Sorted(maps.Keys(v.keys())) {
-		text += fmt.Sprintf("- name: %s\n  %s:\n", name+v.suffix, s.integration.list)
-		for _, key := range v.keys()[name] {
-			text += "  - {" + s.settingsOf(v, key) + "}\n"
+// addEdit records a later version, and the event that applies it.
+func (s *pageScenario) addEdit(v pagedVersion) {
+	e := scenarioEvent{at: v.since, version: &v}
+	if text := s.addVersion(v); !v.isRenewal {
+		e.edit = text
+	}
+	s.events = append(s.events, e)
+}
+
+// lastEdit returns the time of the last reload up to the given time, or 0.
+func (s *pageScenario) lastEdit(at time.Duration) (since time.Duration) {
+	for _, v := range s.versions {
+		if v.since <= at && !v.isRenewal {
+			since = v.since
 		}
 	}
-	text += "time_intervals:\n"
-	for i := range 3 {
-		text += fmt.Sprintf("- name: t%d\n  time_intervals:\n", i)
-		for m := 5 * i; m < 55; m += 15 {
-			text += fmt.Sprintf("  - times: [{start_time: '00:%02d', end_time: '00:%02d'}]\n", m, m+5)
-		}
-	}
-	if s.inhibits {
-		text += "inhibit_rules: [{source_matchers: [alertname=a0], target_matchers: [alertname=a1]}]\n"
-	}
-	v.routes = dispatch.NewRoute(orPanic(amconfig.Load(text)).Route, nil)
-	s.versions = append(s.versions, v)
-	return text
-}
-
-func (s *pageScenario) settingsOf(v pagedVersion, key string) string {
-	if s.byOwner {
-		key = fmt.Sprintf(`{{ or .CommonLabels.owner %q }}`, key)
-	}
-	settings := strings.NewReplacer("HOST", v.host, "KEY", key, "TOKEN", fmt.Sprint(v.token)).Replace(s.integration.settings)
-	if s.maxAlerts > 0 {
-		settings += fmt.Sprint(", max_alerts: ", s.maxAlerts)
-	}
-	return settings
-}
-
-// extensionsOf returns the tocsin.yml of a version. It declares a webhook to be an incident service.
-func (s *pageScenario) extensionsOf(v pagedVersion) string {
-	if !s.integration.filesIncidents || s.integration.list != "webhook_configs" {
-		return ""
-	}
-	text := "receivers:\n"
-	for _, name := range slices.Sorted(maps.Keys(v.keys())) {
-		text += "  " + name + v.suffix + ": {resolve_muted: true}\n"
-	}
-	return text
+	return since
 }
 
 func (s *pageScenario) versionAt(at time.Duration) (current pagedVersion) {
@@ -274,8 +201,10 @@ func (s *pageScenario) sendsResolved() bool {
 	return !strings.Contains(s.integration.settings, "send_resolved: false")
 }
 
-// lag is one group_interval, and a moment for a node's turn.
-func (s *pageScenario) lag() time.Duration { return s.interval + 2*sec }
+func (s *pageScenario) hasTemplatedKey() bool { return s.byOwner || s.byTemplate }
+
+// lag is one group_interval, a moment for a node's turn, and the wait for the response to an earlier message.
+func (s *pageScenario) lag() time.Duration { return s.interval + 2*sec + s.delay }
 
 // isUnmuted reports whether f fires, and is neither silenced nor inhibited.
 func (s *pageScenario) isUnmuted(f plannedFiring, at time.Duration) bool {
@@ -290,30 +219,65 @@ func (s *pageScenario) outageAt(at time.Duration) *plannedOutage {
 	return nil
 }
 
+// activeRoutes returns the routes of an alert that no time interval mutes.
+func (s *pageScenario) activeRoutes(ls prommodel.LabelSet, at time.Duration) []*dispatch.Route {
+	now := fmt.Sprint("t", int(at/(5*minute))%3)
+	return slices.DeleteFunc(s.versionAt(at).routes.Match(ls), func(r *dispatch.Route) bool {
+		o := r.RouteOpts
+		return slices.Contains(o.MuteTimeIntervals, now) || len(o.ActiveTimeIntervals) > 0 && o.ActiveTimeIntervals[0] != now
+	})
+}
+
+// hasMoved reports whether an edit between two times has changed the matchers under which f reaches a receiver.
+func (s *pageScenario) hasMoved(f plannedFiring, receiver string, from, to time.Duration) bool {
+	return slices.ContainsFunc(s.versions, func(v pagedVersion) bool {
+		return from < v.since && v.since <= to && !slices.Equal(v.routeKeys(f, receiver), s.versionAt(from).routeKeys(f, receiver))
+	})
+}
+
 // servicesOf returns the services to which the active routes would send a message with these common labels.
 func (s *pageScenario) servicesOf(ls prommodel.LabelSet, at time.Duration) (services []string) {
-	v, now := s.versionAt(at), fmt.Sprint("t", int(at/(5*minute))%3)
-	for _, r := range v.routes.Match(ls) {
-		o := r.RouteOpts
-		if slices.Contains(o.MuteTimeIntervals, now) || len(o.ActiveTimeIntervals) > 0 && o.ActiveTimeIntervals[0] != now {
-			continue
-		}
-		for _, key := range v.keys()[strings.TrimSuffix(o.Receiver, v.suffix)] {
-			services = append(services, v.host+"/"+cmp.Or(string(ls["owner"]), key))
+	v := s.versionAt(at)
+	for _, r := range s.activeRoutes(ls, at) {
+		for _, key := range v.keysOf(r.RouteOpts.Receiver) {
+			services = append(services, v.host+"/"+cmp.Or(string(ls["owner"]), key+v.redirection))
 		}
 	}
 	return services
 }
 
+// firingAt returns the last firing of an alert that has begun by the given time.
+func (s *pageScenario) firingAt(name string, at time.Duration) (last plannedFiring) {
+	for _, f := range s.firings {
+		if f.name() == name && f.first <= at {
+			last = f
+		}
+	}
+	return last
+}
+
+func (s *pageScenario) isAcked(f plannedFiring, at time.Duration) bool {
+	return slices.ContainsFunc(s.acks, func(a *plannedAck) bool {
+		return a.from <= at && at < a.to && slices.ContainsFunc(a.firings, func(o plannedFiring) bool { return o.name() == f.name() && o.first == f.first })
+	})
+}
+
 // String returns the scenario without resends and the text of its configurations.
 func (s *pageScenario) String() string {
-	text := fmt.Sprintf("%d nodes, group_interval %v, {%s}, incidents %v, inhibition %v, rejection %d, outages",
-		s.nodes, s.interval, strings.TrimSuffix(s.settingsOf(s.versions[0], "p"), ", "+listsAlerts), s.integration.filesIncidents, s.inhibits, s.rejection)
+	text := fmt.Sprintf("%d nodes, intervals %v and %v, {%s}, incidents %v, inhibition %v, delay %v, rejection %d, outages",
+		s.nodes, s.interval, s.repeat, strings.TrimSuffix(s.settingsOf(s.versions[0], "p"), ", "+listsAlerts), s.integration.filesIncidents, s.inhibits, s.delay, s.rejection)
 	for _, o := range s.outages {
 		text += fmt.Sprintf(" %v to %v (%d)", o.from, o.to, o.status)
 	}
 	for _, v := range s.versions {
-		text += fmt.Sprintf("\n%v: routes %q, receiver p%s at %s/%s, token %d", v.since, v.shape, v.suffix, v.host, v.key, v.token)
+		text += fmt.Sprintf("\n%v: routes %q, receiver p%s at %s/%s, token %d, redirection %q, revision %d, reload %v",
+			v.since, v.shape, v.suffix, v.host, v.key, v.token, v.redirection, v.revision, !v.isRenewal)
+	}
+	for _, a := range s.acks {
+		text += fmt.Sprintf("\nacknowledged %v-%v:", a.from.Truncate(sec), a.to.Truncate(sec))
+		for _, f := range a.firings {
+			text += " " + f.name()
+		}
 	}
 	for _, ls := range s.alerts {
 		name := string(ls["alertname"])
