@@ -155,16 +155,16 @@ func TestEndsOfAnImportedStorm(t *testing.T) {
 
 // An end that is always rejected must not repeat the first request at every tick.
 func TestRejectedEndIsNotDeferredForever(t *testing.T) {
-	w := newLimitedWebhook(t, "/{{ .Status }}', max_alerts: 1", func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/resolved" {
+	w := newLimitedWebhook(t, "/{{ len .Alerts.Resolved }}', max_alerts: 2", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/0" {
 			w.WriteHeader(http.StatusBadRequest)
 		}
 	})
-	w.send("b")
-	if _, r := w.send("a -b"); len(r.Deferred) != 1 || r.Warning == "" {
+	w.send("c")
+	if _, r := w.send("a b -c"); len(r.Deferred) != 1 || r.Warning == "" {
 		t.Errorf("result = %+v, want a deferred end and a warning", r)
 	}
-	if _, r := w.send("a -b"); len(r.Deferred) != 0 || r.Warning == "" {
+	if _, r := w.send("a b -c"); len(r.Deferred) != 0 || r.Warning == "" {
 		t.Errorf("result = %+v, want only a warning", r)
 	}
 }
