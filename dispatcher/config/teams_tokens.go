@@ -35,7 +35,7 @@ func OrphanedTokens(before, after []byte, tokens map[string][]string) (all Probl
 
 // teamsSection returns the nodes of the key teams in a tocsin.yml, or nil.
 func teamsSection(text []byte) (key, value *yaml.Node) {
-	d, _ := newDocument(ExtensionsFile, text)
+	d, _ := newLimitedDocument(ExtensionsFile, text, ownLimits)
 	if d == nil {
 		return nil, nil
 	}
