@@ -38,20 +38,18 @@ func (d *Destination) Fingerprint() string {
 func (d *Destination) Replaces(e *model.Entry, hasChanged bool) bool {
 	a := &d.Address
 	f, ok := fingerprintIn(e, d.Secret)
-	if ok {
-		if a.Digest != "" && f.labels != d.part(d.labelsRead()) {
-			return true
-		}
-		hasChanged = a.Digest != "" && f.settings != d.part(a.Digest)
-	}
-	if !hasChanged {
+	switch {
+	case ok && a.Digest == "", !ok && !hasChanged:
 		return false
+	case ok && f.settings == d.part(a.Digest):
+		return f.labels != d.part(d.labelsRead())
+	case f.isFull:
+		// With a file, a difference can be a key that has moved there, and was renewed since.
+		return f.group != d.part(d.GroupKey) || !a.HasFile && f.inline != d.part(a.Inline)
+	default:
+		_, ledgerKey := e.Key.Routed()
+		return route.GroupKeyOf(ledgerKey) != d.GroupKey || a.Inline == a.Digest
 	}
-	if f.isFull {
-		return f.inline != d.part(a.Inline) || f.group != d.part(d.GroupKey)
-	}
-	_, ledgerKey := e.Key.Routed()
-	return a.Inline == a.Digest || route.GroupKeyOf(ledgerKey) != d.GroupKey
 }
 
 func (d *Destination) part(text string) fingerprintPart { return newFingerprintPart(d.Secret, text) }
