@@ -175,7 +175,8 @@ func (f fixedSilences) Silence(id string) (*model.Silence, bool) { return f[id],
 func (f fixedSilences) Silences() iter.Seq[*model.Silence] { return maps.Values(f) }
 
 func (fixedSilences) WriteSilence(context.Context, model.Actor, ...silence.Change) error { return nil }
-func (fixedSilences) CheckSilence(model.Actor, bool, ...silence.Change) error            { return nil }
+
+func (fixedSilences) CheckSilence(model.Actor, bool, ...silence.Change) error { return nil }
 
 func TestViewerPlansSilences(t *testing.T) {
 	t.Parallel()

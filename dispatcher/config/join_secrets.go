@@ -79,7 +79,7 @@ func writtenSecrets(name string, d *document) []secret {
 	if name == ExtensionsFile {
 		typ = extensionsType
 	}
-	_, all := mask(d.root, typ)
+	all := secretsOf(d.root, typ)
 	return slices.DeleteFunc(all, func(s secret) bool { return s.text == secretMark || s.isURL && isPublicURL(name, s.path, s.text) })
 }
 

@@ -39,20 +39,20 @@ type secret struct {
 	hasSecretType, isURL bool
 }
 
-// mask returns a copy of a tree with its secrets masked, and a list of those secrets. The following
-// count as secrets:
+// secretsOf lists the secrets of a tree. These are:
 //
 //   - values of Alertmanager's secret types;
 //   - credentials in any URL, such as that of a proxy;
 //   - in the URL of a service, query parameters with names like token or api_key;
 //   - in a receiver or in HTTP settings, headers and parameters with such names.
-func mask(root *yaml.Node, typ reflect.Type) (*yaml.Node, []secret) {
+func secretsOf(root *yaml.Node, typ reflect.Type) []secret {
 	var m masker
-	return m.node(root, typ, maskPosition{}), m.found
+	m.node(root, typ, maskPosition{})
+	return m.found
 }
 
-// maskForView is like mask, but keeps only the values that are known to be harmless. It lists each value
-// that it has hidden wholly or partly.
+// maskForView returns a copy of a tree that keeps only the values that are known to be harmless. It lists each
+// value that it has hidden wholly or partly.
 func maskForView(root *yaml.Node, typ reflect.Type) (*yaml.Node, []secret) {
 	m := masker{isForView: true}
 	return m.node(root, typ, maskPosition{}), m.found
@@ -256,7 +256,7 @@ func newRedactor(secrets []secret) func(string) string {
 
 // findSecrets records the secrets of the document, which has the given type.
 func (w *walker) findSecrets(typ reflect.Type) {
-	_, w.secrets = mask(w.doc.root, typ)
+	w.secrets = secretsOf(w.doc.root, typ)
 	w.redact = newRedactor(w.secrets)
 }
 

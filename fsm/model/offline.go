@@ -14,4 +14,7 @@ type OfflineChanges struct {
 }
 
 // MaxOfflineWrites and MaxOfflineBytes limit the writes that wait for a quorum on a node.
-const MaxOfflineWrites, MaxOfflineBytes = 1000, 2 << 20
+const (
+	MaxOfflineWrites = 1000
+	MaxOfflineBytes  = 2 << 20
+)
