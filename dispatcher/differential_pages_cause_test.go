@@ -112,7 +112,10 @@ func (x sentMessage) isFromTwin() bool {
 // retriesUnfinished reports whether the service has last accepted the same alerts, in a send that has failed.
 func (x sentMessage) retriesUnfinished() bool {
 	own := slices.DeleteFunc(acceptedOf(x.before), func(o pagedMessage) bool { return !x.isOwn(o) })
-	here := slices.DeleteFunc(slices.Clone(own), func(o pagedMessage) bool { return o.service != x.m.service })
+	here := slices.DeleteFunc(slices.Clone(own), func(o pagedMessage) bool {
+		isLivePart := o.isPartOf(x.m.streamMessage) && len(o.alerts) < len(x.m.alerts) // it precedes the retry of the whole
+		return o.service != x.m.service || isLivePart
+	})
 	routes := 1
 	if x.hasTwinsSince(0) {
 		routes = 2

@@ -74,9 +74,17 @@ func (s pagedService) arrivesUnrivaled(f plannedFiring, at time.Duration) bool {
 	owner := f.labels["owner"]
 	isRival := func(other plannedFiring) bool {
 		spoils := s.rejection != 0 && other.name() == "a0" || owner != "" && other.labels["owner"] != owner
-		return spoils && other.first <= at && at < s.droppedBy(other)
+		return spoils && other.first <= at && (at < s.droppedBy(other) || s.retriesMutedEnd(other, at))
 	}
 	return s.canArrive(f, at) && !slices.ContainsFunc(s.firings, isRival)
+}
+
+// retriesMutedEnd reports whether f has ended while muted, a request of Tocsin with that end was rejected, and
+// Prometheus still resends it. Any flush of Alertmanager after the mute can have it too.
+func (s pagedService) retriesMutedEnd(f plannedFiring, at time.Duration) bool {
+	return at < f.ends+15*minute && !s.isUnmuted(f, f.ends-1) && slices.ContainsFunc(s.tocsin.received, func(m pagedMessage) bool {
+		return f.ends < m.at && m.at < at && m.status == s.rejection && m.ends(f.name())
+	})
 }
 
 // droppedBy returns the latest time at which Alertmanager's group has f. If f fired alone and only in an outage,

@@ -24,7 +24,8 @@ func (x sentMessage) reportsFiring(f plannedFiring) bool {
 		return false
 	}
 	isHindered := func(at time.Duration) bool { return !x.isDue(f, at) }
-	return x.isDue(f, x.m.at) || !throughout(x.m.at-x.lag(), x.m.at, isHindered) || x.isOwed(f)
+	isOwed := func(o plannedFiring) bool { return o.name() == f.name() && x.isOwed(o) }
+	return x.isDue(f, x.m.at) || !throughout(x.m.at-x.lag(), x.m.at, isHindered) || f.ends < x.m.at && slices.ContainsFunc(x.firings, isOwed)
 }
 
 // isOwed reports whether f has ended in the last 15 minutes, after a failure that has kept its alert from the

@@ -85,6 +85,12 @@ func (x sentMessage) hasOldNews() bool {
 	if x.m.isCut {
 		return slices.ContainsFunc(x.firings, func(f plannedFiring) bool { return x.previous.at < f.ends && f.ends < x.m.at })
 	}
+	if !x.sendsResolved() { // the message lists no end, but may record that of an alert which was notified late
+		last := x.last(func(o pagedMessage) bool { return o.isAccepted() && o.hasSenderOf(x.m) })
+		if slices.ContainsFunc(x.firings, func(f plannedFiring) bool { return f.ends < last.at && last.at < f.next && last.fires(f.name()) }) {
+			return true
+		}
+	}
 	return x.hasAlert(func(f plannedFiring) bool { return f.ends < x.m.at && (x.reportsEnd(f) || x.reportsFiring(f)) })
 }
 
