@@ -15,13 +15,18 @@ const originalEndName = "tocsin_original_end"
 // RememberEnd records in edited the end that it had before any edits. existing is the silence that the edit
 // names by its ID, or nil.
 func RememberEnd(existing, edited *model.Silence) {
-	edited.Annotations = slices.DeleteFunc(slices.Clone(edited.Annotations), func(p model.Pair) bool { return p.Name == originalEndName })
+	forgetEnd(edited)
 	if existing == nil || existing.ID != edited.ID || existing.IsOver(edited.UpdatedAt) || edited.Key() == "" || edited.Repeats() {
 		return
 	}
 	if end := cmp.Or(originalEnd(existing), existing.EndsAt); edited.EndsAt != end {
 		annotate(edited, originalEndName, end.Time().Format(time.RFC3339Nano))
 	}
+}
+
+// forgetEnd removes what RememberEnd has recorded in s.
+func forgetEnd(s *model.Silence) {
+	s.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), func(p model.Pair) bool { return p.Name == originalEndName })
 }
 
 // originalEnd returns what RememberEnd has recorded in s, or 0.
@@ -34,8 +39,9 @@ func originalEnd(s *model.Silence) model.Millis {
 }
 
 // KeepManualEdits returns entry with the skips and extensions of stored, which may be nil. If the entry has
-// other matchers, another rule or another end than before those, it is returned as it is.
+// other matchers, another rule or another end than before those, it keeps its own times.
 func KeepManualEdits(stored *model.Silence, entry model.Silence, now model.Millis) model.Silence {
+	forgetEnd(&entry) // an export may have one, but later edits start from the entry's own end
 	if stored == nil || stored.IsOver(now) || !sameMatchers(stored, &entry) {
 		return entry
 	}

@@ -23,7 +23,7 @@ func newSilenceImportCmd(r *remote) *cobra.Command {
 		Long: "Import JSON arrays of silences, as printed by `silence query -o json`, from a file or\n" +
 			"standard input. A silence with a known \"key\" or \"id\" is updated, and any other is created.\n" +
 			"One that has ended is skipped, or ends the silence with its key. If one is invalid, nothing is changed.\n" +
-			"A time without a zone is in UTC. An unchanged entry keeps what `skip` and `extend` did.",
+			"A time without a zone is in UTC. An unchanged entry with a key keeps what `skip` and `extend` did.",
 		Example: "  tocsin silence import silences.json --prune git/ --dry-run",
 		Args:    argsBetween(0, 1, "at most one file"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {

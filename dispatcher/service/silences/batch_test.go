@@ -280,6 +280,27 @@ func TestImportKeepsExtensionUntilTheFileChanges(t *testing.T) {
 	})
 }
 
+func TestImportKeepsExtensionOfAnExportedExtension(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		extend := func() model.Silence {
+			stored, _ := n.silences.Silence(silence.KeyID("k"))
+			edited := *stored
+			edited.EndsAt += model.Millis(time.Hour.Milliseconds())
+			n.mustPut(t, ann, edited)
+			stored, _ = n.silences.Silence(stored.ID)
+			return *stored
+		}
+		n.wantOutcomes(t, ann, batchOf(keyed("k", "db", time.Hour)), "created k")
+		exported := extend()
+		n.wantOutcomes(t, ann, batchOf(exported), "updated k")
+		extend()
+		n.wantOutcomes(t, ann, batchOf(exported), "unchanged k")
+		exported.EndsAt--
+		n.wantOutcomes(t, ann, batchOf(exported), "updated k")
+	})
+}
+
 // A pull request and a merge have different tokens, whose names are the default authors.
 func TestDefaultAuthorIsNoChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
