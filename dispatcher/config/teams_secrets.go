@@ -143,7 +143,14 @@ func (c *checker) checkSecretsDirs(loaded *Config, o Options) {
 		return
 	}
 	type foreignPath struct{ path, what, team string }
-	foreign := []foreignPath{{path: filepath.Join(o.BaseDir, MainFile), what: MainFile}, {path: filepath.Join(o.extensionsDir(), ExtensionsFile), what: ExtensionsFile}}
+	foreign := []foreignPath{
+		{path: filepath.Join(o.BaseDir, MainFile), what: MainFile},
+		{path: filepath.Join(o.extensionsDir(), ExtensionsFile), what: ExtensionsFile},
+		{path: filepath.Join(o.BaseDir, TeamsDir), what: "the files of all teams"},
+	}
+	if o.DataDir != "" {
+		foreign = append(foreign, foreignPath{path: o.DataDir, what: "the node's data directory"})
+	}
 	keys := namedFiles([]any{c.upstream, loaded.Extensions.clients(), loaded.Extensions.Access, &loaded.Extensions.Slack})
 	for _, path := range slices.Sorted(maps.Keys(keys)) {
 		if keys[path] != "ca_file" { // it is public
@@ -153,15 +160,36 @@ func (c *checker) checkSecretsDirs(loaded *Config, o Options) {
 	for _, name := range names {
 		foreign = append(foreign, foreignPath{teams[name].SecretsDir, "the secrets of the team " + name, name})
 	}
+	for i := range foreign {
+		foreign[i].path, _ = filepath.Abs(foreign[i].path) // without a working directory, it is empty and below nothing
+	}
+	resolved := make(map[string]string)
+	if o.NeedFiles { // otherwise the result must not depend on this machine's files
+		for _, f := range foreign {
+			resolved[f.path] = resolveLinks(f.path)
+		}
+	}
 	for _, name := range names {
+		dir := teams[name].SecretsDir
 		i := slices.IndexFunc(foreign, func(f foreignPath) bool {
-			path, _ := filepath.Abs(f.path) // without a working directory, it is empty and below nothing
-			_, ok := below(teams[name].SecretsDir, path)
-			return ok && f.team != name
+			_, asWritten := below(dir, f.path)
+			_, throughLinks := below(resolved[filepath.Clean(dir)], resolved[f.path])
+			return (asWritten || throughLinks) && f.team != name
 		})
 		if i >= 0 {
 			at := lookup(lookup(lookup(c.extWalker.doc.root, "teams"), name), "secrets_dir")
 			c.extWalker.report(at, "secrets_dir: the team %s could read %s; give it a directory of its own", name, foreign[i].what)
 		}
 	}
+}
+
+// resolveLinks follows the links in as much of path as exists.
+func resolveLinks(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolveLinks(parent), filepath.Base(path))
+	}
+	return path
 }

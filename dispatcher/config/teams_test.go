@@ -2,6 +2,8 @@ package config_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -275,6 +277,34 @@ func TestSecretsDirHoldsOnlyTheTeamsSecrets(t *testing.T) {
 			Tocsin: []byte("teams:\n  a: {matchers: [team=a], secrets_dir: secrets/a}\n  b: {matchers: [team=b], secrets_dir: " + dir + "}"),
 		}
 		wantProblems(t, config.CheckVersion(config.MainFile, v, config.Options{BaseDir: "/conf"}), want...)
+	}
+}
+
+func TestSecretsDirIsComparedThroughLinks(t *testing.T) {
+	base := t.TempDir()
+	for _, name := range []string{"a", "b", "data"} {
+		if err := os.Mkdir(filepath.Join(base, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Symlink(name, filepath.Join(base, "to-"+name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const aReads, bReads = "tocsin.yml:2:40: secrets_dir: the team a could read the ", "tocsin.yml:3:40: secrets_dir: the team b could read the "
+	for dir, want := range map[string][]string{
+		"to-b": nil, "missing": nil,
+		"to-a":         {aReads + "secrets of the team b", bReads + "secrets of the team a"},
+		"to-a/missing": {aReads + "secrets of the team b"},
+		"teams":        {bReads + "files of all teams"},
+		"data":         {bReads + "node's data directory"},
+		"to-data":      {bReads + "node's data directory"},
+	} {
+		v := &model.ConfigVersion{
+			YAML:   []byte(teamFile),
+			Tocsin: []byte("teams:\n  a: {matchers: [team=a], secrets_dir: a}\n  b: {matchers: [team=b], secrets_dir: " + dir + "}"),
+		}
+		o := config.Options{BaseDir: base, DataDir: filepath.Join(base, "data"), NeedFiles: true}
+		wantProblems(t, config.CheckVersion(config.MainFile, v, o), want...)
 	}
 }
 
