@@ -126,3 +126,37 @@ func TestTeamOfAStoredTokenStays(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreMayRemoveATeamWithTokens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestCluster(t, 1).nodes[0]
+		backup := n.mustDo(t, http.MethodGet, adminPath+"/snapshot", "")
+		n.mustDo(t, http.MethodPost, configPath, `{"tocsin":"`+twoTeams+`"}`)
+		token := n.tokenOfDB(t, "operator")
+		expectWrites := func(want int) {
+			t.Helper()
+			silence := `{"matchers":[{"name":"team","value":"db","isRegex":false}],"startsAt":"2000-01-01T00:00:00Z","endsAt":"2000-01-02T00:00:00Z","createdBy":"me","comment":"why"}`
+			for path, body := range map[string]string{"/api/v2/alerts": `[{"labels":{"alertname":"A","team":"db"}}]`, "/api/v2/silences": silence} {
+				if w := n.doRemote(http.MethodPost, path, body, "Authorization", "Bearer "+token); w.Code != want {
+					t.Errorf("POST %s: %d %s, want %d", path, w.Code, w.Body, want)
+				}
+			}
+		}
+		expectWrites(http.StatusOK)
+
+		for _, query := range []string{"?dry_run=true", ""} {
+			if got := n.mustDo(t, http.MethodPost, adminPath+"/snapshot/restore"+query, backup); !strings.Contains(got, "would stop working: db-operator") {
+				t.Errorf("restore%s = %s, want a warning about the token", query, got)
+			}
+		}
+		expectWrites(http.StatusForbidden)
+		if status, body := n.propose(configPath, token, directoryOf(testConfig)); status != http.StatusForbidden {
+			t.Errorf("apply with the team's token: %d %s, want 403", status, body)
+		}
+
+		n.mustDo(t, http.MethodPost, configPath, `{"tocsin":"teams: {web: {matchers: [team=web]}}"}`)
+		expectWrites(http.StatusForbidden)
+		n.mustDo(t, http.MethodPost, configPath, `{"tocsin":"`+twoTeams+`"}`)
+		expectWrites(http.StatusOK)
+	})
+}

@@ -21,9 +21,10 @@ func (m *Manager) Defects() []config.Defect {
 	return nil
 }
 
-// Warnings describes the parts of v that cannot work on any node, such as broken templates.
-func (*Manager) Warnings(v *model.ConfigVersion) (all []string) {
-	for _, p := range config.Warnings(proposedFile, v) {
+// Warnings describes the parts of v that cannot work on any node, such as broken templates, and the tokens
+// that would lose their team.
+func (m *Manager) Warnings(v *model.ConfigVersion) (all []string) {
+	for _, p := range append(config.Warnings(proposedFile, v), m.checkTeamTokens(v)...) {
 		all = append(all, p.String())
 	}
 	return all

@@ -47,12 +47,10 @@ func (m *Manager) checkKeptTeams(ctx context.Context, v *model.ConfigVersion) co
 
 // CheckOnAllVoters returns a *config.InvalidError if this node or another reachable voter cannot
 // load v. It also returns the errors of [CheckAccess]. It is for callers that propose a version from
-// a backup or from another cluster themselves, so it accepts broken templates.
+// a backup or from another cluster themselves, so it accepts broken templates. A restore is urgent, so v
+// may also lack a team that has tokens.
 func (m *Manager) CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error {
 	if problems := m.opts.Candidate.check(ctx, v, m.checkOptions(config.ForRestore)).Problems; len(problems) > 0 {
-		return &config.InvalidError{Problems: problems}
-	}
-	if problems := m.checkTeamTokens(v); len(problems) > 0 {
 		return &config.InvalidError{Problems: problems}
 	}
 	if err := CheckAccess(ctx, m.active(), v, source); err != nil {
