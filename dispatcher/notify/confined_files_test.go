@@ -17,7 +17,9 @@ import (
 	"testing"
 
 	amconfig "github.com/prometheus/alertmanager/config"
+	"github.com/prometheus/alertmanager/template"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/notify/notifytest"
@@ -283,6 +285,59 @@ func TestOtherReadersOfATeamsFilesAreConfined(t *testing.T) {
 			t.Errorf("token, client, MAC and address are available: %v, want all %v", got, isInside)
 		}
 		n.link("db/key", "../web/key")
+	}
+}
+
+// Each template prints all of its data, or gives a function the name of a secret.
+func TestTemplatesOfATeamGetNoSecret(t *testing.T) {
+	n := newSecretsNode(t)
+	n.write("web/key", "hush-web-file")
+	n.write("main.key", "hush-main-file")
+	n.mount("hush-own-file")
+	t.Setenv("TEAM_TEST_KEY", "hush-environment")
+	dumps := []string{`printf "%#v" .`, `toJson .`}
+	actions := slices.Clone(dumps)
+	for _, name := range []string{n.dir + "/web/key", n.dir + "/main.key", n.dir + "/db/key", "TEAM_TEST_KEY"} {
+		actions = append(actions, fmt.Sprintf("template %q .", name))
+		for f := range template.DefaultFuncs {
+			actions = append(actions, fmt.Sprintf("%s %q", f, name))
+		}
+	}
+	const others = `route: {receiver: r}
+receivers: [{name: r, webhook_configs: [{url: "http://s/hush-url", http_config: {bearer_token_file: %s}}], pagerduty_configs: [{routing_key: hush-key}]}]
+`
+	for _, action := range actions {
+		isDump := slices.Contains(dumps, action)
+		text, inURL := "{{ "+action+" }}", "{{ "+action+" }}"
+		if !strings.HasPrefix(action, "template") { // a URL is refused unless it has only Go's own functions
+			inURL = `{{ printf "%#v" . | urlquery }}`
+		}
+		v := n.version("")
+		v.YAML = fmt.Appendf(nil, others+"global: {opsgenie_api_key: hush-global, http_config: {bearer_token: hush-token}}", "main.key")
+		v.Teams = []model.ConfigFile{{Name: "db", Text: fmt.Appendf(nil, `route: {receiver: r, labels: {probe: '%[1]s'}}
+receivers:
+- name: r
+  webhook_configs: [{url: 'http://s/%[2]s'}, {url: 'http://s', payload: {probe: 'is %[1]s'}}]
+  slack_configs: [{api_url: 'http://s', text: '%[1]s'}]
+  pagerduty_configs: [{url: 'http://s', routing_key: k, details: {probe: 'is %[1]s'}}]
+`, text, inURL)}, {Name: "web", Text: fmt.Appendf(nil, others, "key")}}
+		c, err := config.Load(v, n.options())
+		n.must(err)
+		if skipped := c.Extensions.Teams.SkippedFiles(); len(skipped) > 0 {
+			t.Fatalf("%s: skipped %v", text, skipped)
+		}
+		m := notifytest.Message()
+		labels, err := c.Routes.Match(alert.NewLabels(map[string]string{"team": "db"}))[0].RenderLabels(c.Template, m.GroupLabels, nil)
+		results := []string{fmt.Sprint(labels, err)}
+		for _, i := range c.Integrations("db/r") {
+			r := i.Send(t.Context(), m)
+			results = append(results, fmt.Sprint(n.received(), r.Err))
+		}
+		for i, got := range results {
+			if strings.Contains(got, "hush") || isDump && !strings.Contains(strings.ToLower(got), "grouplabels") {
+				t.Errorf("%s, field %d: got %s, want only the data of the alerts", text, i, got)
+			}
+		}
 	}
 }
 
