@@ -62,13 +62,11 @@ func (c *Client) ExpireSilence(ctx context.Context, id string) error {
 
 // ChangeSilences checks all changes of a batch, and then applies them. A dry run needs only the viewer role.
 func (c *Client) ChangeSilences(ctx context.Context, b apitypes.SilenceBatch) (apitypes.SilenceBatchResult, error) {
-	if b.DryRun { // during an upgrade, some nodes offer the dry run only to operators, at the other path
-		out, err := call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "silences", "plan"}, body: b})
-		if !IsUnsupported(err) {
-			return out, err
-		}
+	path := []string{rootAdmin, "silences"}
+	if b.DryRun {
+		path = append(path, "plan")
 	}
-	out, err := call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "silences"}, body: b})
+	out, err := call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: path, body: b})
 	if e, ok := errors.AsType[*Error](err); ok && e.Hint == "" && IsUnsupported(err) {
 		e.Hint = "upgrade this node, or select another with --address; for silences without a key, amtool works too"
 	}

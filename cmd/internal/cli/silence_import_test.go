@@ -18,7 +18,7 @@ const batchRoute, planRoute = "POST /api/tocsin/v1/silences", "POST /api/tocsin/
 func (n *fakeNode) lastBatch() (b apitypes.SilenceBatch) {
 	n.t.Helper()
 	for _, r := range n.requests {
-		if r.line == batchRoute {
+		if r.line == batchRoute || r.line == planRoute {
 			b = apitypes.SilenceBatch{}
 			if err := json.Unmarshal([]byte(r.body), &b); err != nil {
 				n.t.Fatal(err)
@@ -39,15 +39,18 @@ func TestSilenceImport(t *testing.T) {
 	if b := n.lastBatch(); len(b.Put) != 2 || b.Put[0].Silence.ID != activeID || b.Put[1].Source != file+":5" || b.Put[1].Silence.Model().Key() != "git/b" || b.Prune != "git/" || b.DryRun {
 		t.Errorf("sent %+v, want both silences with their IDs, lines and keys", b)
 	}
-	n.responses[planRoute] = response{code: 404, body: `{"error":"no such path"}`} // as during an upgrade
+	n.responses[planRoute] = n.responses[batchRoute]
 	got = n.run("silence", "import", "--force", "--dry-run", file)
 	if b := n.lastBatch(); !b.DryRun || b.Put[0].Silence.ID != "" || !strings.Contains(got.out, "would import 2") || strings.Contains(got.out, "abc") {
 		t.Errorf("got %+v after %+v, want a dry run without IDs", got, b)
 	}
 	for server, code := range map[string]int{"an old node": 404, "Alertmanager": 501} {
 		n.responses[batchRoute] = response{code: code, body: `{"error":"no such path"}`}
-		if got := n.run("silence", "import", file); got.code != 1 || !strings.Contains(got.err, "upgrade this node") || !strings.Contains(got.err, "amtool") {
-			t.Errorf("with %s: got %+v, want a hint to upgrade or use amtool", server, got)
+		n.responses[planRoute] = n.responses[batchRoute]
+		for _, flag := range []string{"--dry-run=false", "--dry-run"} {
+			if got := n.run("silence", "import", file, flag); got.code != 1 || !strings.Contains(got.err, "upgrade this node") || !strings.Contains(got.err, "amtool") {
+				t.Errorf("with %s and %s: got %+v, want a hint to upgrade or use amtool", server, flag, got)
+			}
 		}
 	}
 }

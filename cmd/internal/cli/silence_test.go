@@ -109,7 +109,7 @@ func TestSilenceDryRun(t *testing.T) {
 	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") {
 		t.Errorf("got %+v, want the matching alerts", got)
 	}
-	n.responses[planRoute], n.responses[batchRoute] = response{code: 501}, response{code: 501}
+	n.responses[planRoute] = response{code: 501}
 	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") || !strings.Contains(got.err, "to check the silence") {
 		t.Errorf("with Alertmanager: got %+v, want the matching alerts and a warning", got)
 	}
