@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"slices"
+	"time"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/policy/escalation"
@@ -17,18 +18,22 @@ func (g *group) endAcks(v *view, ended model.AlertSet) {
 			continue
 		}
 		end := model.MillisOf(endKnownAt(s.alert))
-		if g.opts.Acks.Outlasts(h, end) && g.endsAcksOf(s.alert) {
+		if g.opts.Acks.Outlasts(h, end) && g.endsAcksOf(s.alert, v.timedOut.Has(h)) {
 			g.opts.EndAcks(h, end)
 		}
 	}
 }
 
-// endsAcksOf reports whether the group's flushes count for the alert's acknowledgement. Those of the routes that
-// escalate do, or else those of the slowest. A route to a log may flush so often that it sees every brief
-// disagreement of two Prometheus servers.
-func (g *group) endsAcksOf(a *alert.Alert) bool {
+// resendInterval is how often Prometheus resends a firing alert by default.
+const resendInterval = time.Minute
+
+// endsAcksOf reports whether the group's flushes count for the acknowledgement of an ended alert. If one of its
+// routes escalates, only those count. Otherwise all do, except that a route to a log may flush so often that it sees
+// every brief disagreement of two Prometheus servers. It leaves a posted end to a slower route.
+func (g *group) endsAcksOf(a *alert.Alert, isTimeout bool) bool {
+	isHasty := !isTimeout && g.route.GroupInterval < resendInterval
 	return g.escalates || !slices.ContainsFunc(g.run.setup.Routes.Match(a.Labels), func(r *route.Route) bool {
-		isSlower := r.GroupInterval > g.route.GroupInterval && len(g.run.setup.Receivers[r.Receiver])+len(g.run.stages[r.Receiver]) > 0
-		return isSlower || escalation.Escalates(g.run.stages[r.Receiver])
+		notifies := len(g.run.setup.Receivers[r.Receiver])+len(g.run.stages[r.Receiver]) > 0
+		return isHasty && notifies && r.GroupInterval > g.route.GroupInterval || escalation.Escalates(g.run.stages[r.Receiver])
 	})
 }

@@ -1,6 +1,7 @@
 package dispatcher_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -88,36 +89,41 @@ func TestOnlyEscalatingRouteEndsAck(t *testing.T) {
 	}, k.use)
 }
 
-// I22: without escalation, the slowest route that notifies somebody decides whether the alert has ended.
-func TestOnlySlowestRouteEndsAck(t *testing.T) {
+// I22: without escalation, a route that flushes within seconds leaves a posted end to a slower one.
+func TestFastRouteEndsNoAck(t *testing.T) {
 	const conf = `
 route:
   receiver: hook
   group_wait: 10s
-  group_interval: 1m
   repeat_interval: 10m
-  routes:
-  - {receiver: log, group_interval: 2s, continue: true}
-  - {receiver: none, group_interval: 1h, continue: true}
-  - {receiver: hook}
+  routes: [{receiver: hook, group_interval: %s, continue: true}, {receiver: %s, group_interval: 1h}]
 receivers:
 - {name: hook, webhook_configs: [{url: "http://localhost/"}]}
-- {name: log, webhook_configs: [{url: "http://localhost/"}]}
+- {name: slow, webhook_configs: [{url: "http://localhost/"}]}
 - {name: none}`
-	for gap, want := range map[time.Duration][]string{
-		5 * sec:    {"10s hook firing a"},
-		4 * minute: {"10s hook firing a", "1m10s hook resolved a", "5m10s hook firing a", "16m10s hook firing a"},
+	for name, c := range map[string]struct {
+		interval, other string
+		timesOut, ends  bool
+	}{
+		"a log":                         {"2s", "slow", false, false},
+		"a pager":                       {"1m", "slow", false, true},
+		"a timeout":                     {"2s", "slow", true, true},
+		"the other route notifies none": {"2s", "none", false, true},
 	} {
 		k := &acks{}
-		withCluster(t, 1, conf, func(tc *testCluster) {
-			tc.fire("a")
+		withCluster(t, 1, fmt.Sprintf(conf, c.interval, c.other), func(tc *testCluster) {
+			tc.nodes[0].post(2*minute, "a")
 			tc.sleepUntil(minute)
 			k.set(k.recordFor(tc, time.Hour, "a"))
-			tc.resolve("a")
-			tc.sleepUntil(minute + gap)
+			if !c.timesOut {
+				tc.resolve("a")
+			}
+			tc.sleepUntil(5 * minute)
 			tc.fireAgain("a")
 			tc.sleepUntil(20 * minute)
-			tc.expectSentTo("hook", want...)
+			if got := tc.sentTo("hook"); len(got) < 3 || (len(got) > 3) != c.ends {
+				t.Errorf("%s: notified %v, want a repeat: %v", name, got, c.ends)
+			}
 		}, k.use)
 	}
 }
