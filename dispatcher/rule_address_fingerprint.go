@@ -34,7 +34,7 @@ func (d *Destination) Fingerprint() string {
 }
 
 // Replaces reports whether the alerts that the last message of e had as firing must be notified to d, given an edit
-// since that message. hasChanged says whether the address is another now, and counts only if e has no fingerprint.
+// since that message. hasChanged says whether the address was seen to change. It counts only if e has no full fingerprint.
 func (d *Destination) Replaces(e *model.Entry, hasChanged bool) bool {
 	a := &d.Address
 	f, ok := fingerprintIn(e, d.Secret)
@@ -47,8 +47,10 @@ func (d *Destination) Replaces(e *model.Entry, hasChanged bool) bool {
 		// With a file, a difference can be a key that has moved there, and was renewed since.
 		return f.group != d.part(d.GroupKey) || !a.HasFile && f.inline != d.part(a.Inline)
 	default:
+		// The key may have moved long ago, and the difference may be another node's file.
 		_, ledgerKey := e.Key.Routed()
-		return route.GroupKeyOf(ledgerKey) != d.GroupKey || a.Inline == a.Digest
+		hasMoved := route.GroupKeyOf(ledgerKey) != d.GroupKey && (hasChanged || !a.HasFile)
+		return hasMoved || a.Inline == a.Digest
 	}
 }
 

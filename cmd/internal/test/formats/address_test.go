@@ -47,8 +47,11 @@ func TestAddressFingerprint(t *testing.T) {
 		if !dispatcher.SameRecipient(e, to.Secret, e.Key.Integration, a) {
 			t.Errorf("%s: the address is not recognized", stored)
 		}
-		if got, want := [...]bool{to.Replaces(e, false), renewed.Replaces(e, true), moved.Replaces(e, false)}, [...]bool{false, false, true}; got != want {
+		if got, want := [...]bool{to.Replaces(e, false), renewed.Replaces(e, true), moved.Replaces(e, true)}, [...]bool{false, false, true}; got != want {
 			t.Errorf("%s: resends for no change, a renewed file, and new matchers with it = %v, want %v", stored, got, want)
 		}
+	}
+	if moved.Replaces(&model.Entry{Key: model.DeliveryKey{Group: to.GroupKey}, Data: model.Data{}.WithAddress(short)}, false) {
+		t.Error("after an earlier edit of matchers, the upgrade resends on a node that has another file")
 	}
 }
