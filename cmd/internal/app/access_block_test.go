@@ -90,7 +90,7 @@ func TestAccessBlockChanges(t *testing.T) {
 		tc.partition(followers[0], tc.nodes)
 		time.Sleep(time.Minute)
 		for _, headers := range [][]string{{"X-User", "ann", "X-Groups", "sre"}, {"X-User", "bob", "X-Groups", "temps"}, {"Authorization", "Bearer " + blockSecret}} {
-			body := fmt.Sprintf(strings.Replace(silenceFormat, "2100-01-01T00:00", "2000-01-01T00:50", 1), "the boss")
+			body := fmt.Sprintf(strings.Replace(silenceFormat, "2100-01-01T00:00", "2000-01-01T00:50", 1), strings.Fields(headers[1])[0])
 			if w := followers[0].doRemote("POST", "/api/v2/silences", body, headers...); w.Code != http.StatusOK {
 				t.Fatalf("silence with %s without a quorum = %d %s, want 200", headers[1], w.Code, w.Body)
 			}
