@@ -3,6 +3,7 @@ package dispatcher_test
 import (
 	"flag"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -48,6 +49,9 @@ func TestFiringsUnderFaults(t *testing.T) {
 			logTallies(t, faults, a, b)
 			if a.falseEnds > 0 || a.open > 0 {
 				t.Error("Tocsin has resolved a firing alert, or left an ended one open")
+			}
+			if isolates := strings.Contains(faults, "kill2") || faults == "split"; a.endsFirst > 0 && !isolates {
+				t.Error("a node that is not isolated has reported an end after the alert's next firing began")
 			}
 			// Each of these requests competes with the first attempt for a new alert.
 			if a.throttled > b.throttled {
@@ -109,6 +113,9 @@ type tally struct {
 	stale, duplicates int
 	// falseEnds counts the alerts that were resolved while they fired, and open those never resolved.
 	falseEnds, open int
+	// endsFirst counts the true ends that came only after the alert's next firing began, and right before its
+	// message. An isolated node sends those, so that the firing pages (I33).
+	endsFirst int
 	// throttled counts the requests that exceeded the receiver's rate limit.
 	throttled int
 }
@@ -125,6 +132,7 @@ func (c *tally) add(other tally) {
 	c.duplicates += other.duplicates
 	c.falseEnds += other.falseEnds
 	c.open += other.open
+	c.endsFirst += other.endsFirst
 	c.throttled += other.throttled
 }
 
@@ -176,6 +184,8 @@ func (c *tally) countMessages(b *inbox) {
 			last, isKnown := shown[name]
 			isOlder := n < last.firing || n == last.firing && last.resolved
 			switch {
+			case next.resolved && b.isFiring(name, m.at) && b.precedesNextFiring(n, m.at):
+				c.endsFirst++
 			case next.resolved && b.isFiring(name, m.at):
 				c.falseEnds++
 			case !next.resolved && isOlder:
@@ -193,6 +203,15 @@ func (c *tally) countMessages(b *inbox) {
 			c.open++
 		}
 	}
+}
+
+// precedesNextFiring reports whether firing n had ended at the given time, and a later firing of its alert was
+// notified within two seconds.
+func (b *inbox) precedesNextFiring(n int, at time.Duration) bool {
+	isNext := func(other int) bool { return other > n && b.firings[other].name == b.firings[n].name }
+	return b.firings[n].to <= at && slices.ContainsFunc(b.messages, func(m inboxMessage) bool {
+		return at < m.at && m.at <= at+2*sec && slices.ContainsFunc(m.firing, isNext)
+	})
 }
 
 // firstNotified returns when each firing was first notified as firing.
