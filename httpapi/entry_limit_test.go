@@ -84,6 +84,9 @@ func forCostlyBodies(post func(contentType, body string)) {
 
 // The test is not parallel, because it measures the whole process.
 func TestNoBodyExhaustsTheNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time, and the race detector multiplies the allocations")
+	}
 	const maxAllocated = 256 << 20
 	n, parameter := newNode(t, nil), regexp.MustCompile(`:\w+`)
 	var mostBytes uint64

@@ -38,6 +38,9 @@ func withTeams(text string, count int) *model.ConfigVersion {
 }
 
 func TestEmptyEntriesCostLittleMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time, and the race detector multiplies the allocations")
+	}
 	const maxAllocated = 256 << 20
 	repeat := strings.Repeat
 	routes := func(entries string) string {
