@@ -11,7 +11,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// RunningConfig describes the running configuration, for display.
+// RunningConfig describes the running configuration, for display. It is shared and must not be modified.
 type RunningConfig struct {
 	Routes       *route.Tree
 	InhibitRules []amcommon.InhibitRule
@@ -22,7 +22,7 @@ type RunningConfig struct {
 	NoResolved map[string]bool
 	// ResolvesMuted marks the integrations that get resolved notifications even for muted alerts.
 	ResolvesMuted map[string]bool
-	// Policies holds the settings of tocsin.yml by receiver. It is shared and must not be modified.
+	// Policies holds the settings of tocsin.yml by receiver.
 	Policies map[string]config.Policy
 	// OnCall holds the member who is on call now, by rotation.
 	OnCall map[string]string
@@ -56,19 +56,29 @@ func (d *Dispatcher) RunningConfig() RunningConfig {
 	if run == nil {
 		return RunningConfig{}
 	}
-	r := RunningConfig{Routes: run.setup.Routes, InhibitRules: run.setup.InhibitRules, Integrations: make(map[string][]string), NoResolved: make(map[string]bool)}
-	r.ResolvesMuted, r.Policies = make(map[string]bool), run.setup.Extensions.Receivers
+	r := run.description()
 	r.OnCall = make(map[string]string)
 	for name, p := range r.Policies {
 		if p.Rotation != nil {
 			r.OnCall[name] = rotation.At(p.Rotation, d.opts.Overrides.Of(name), d.opts.Now()).Member
 		}
 	}
-	for name, all := range run.setup.Receivers {
+	return r
+}
+
+// describe returns the parts of a RunningConfig that time doesn't change.
+func (run *configRun) describe() RunningConfig {
+	s := &run.setup
+	r := RunningConfig{
+		Routes: s.Routes, InhibitRules: s.InhibitRules, Policies: s.Extensions.Receivers,
+		Integrations: make(map[string][]string), NoResolved: make(map[string]bool), ResolvesMuted: make(map[string]bool),
+	}
+	for name, all := range s.Receivers {
 		for _, i := range all {
+			key := name + "/" + i.Identity()
 			r.Integrations[name] = append(r.Integrations[name], i.Identity())
-			r.NoResolved[name+"/"+i.Identity()] = !i.SendResolved()
-			r.ResolvesMuted[name+"/"+i.Identity()] = i.SendResolved() && run.setup.Extensions.ResolvesMuted(model.DeliveryKey{Receiver: name, Integration: i.Identity()})
+			r.NoResolved[key] = !i.SendResolved()
+			r.ResolvesMuted[key] = i.SendResolved() && s.Extensions.ResolvesMuted(model.DeliveryKey{Receiver: name, Integration: i.Identity()})
 		}
 	}
 	return r
