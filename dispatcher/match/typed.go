@@ -1,6 +1,8 @@
 package match
 
 import (
+	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,7 +27,8 @@ var typedPattern = regexp.MustCompile(`(?:` + namePattern + `)\s*(={2,3}|=~|!~|!
 	`(?:` + quotedPattern + `?|(` + otherQuotedPattern + `)|[^\s,;]*)(;\s*)?|` + quotedPattern + `?`)
 
 // Respell corrects the habits of other languages: single or typographic quotes around a value, "==", and a
-// semicolon between matchers. Alertmanager would take each as part of the value. Text in double quotes stays.
+// semicolon or "and" between matchers. Alertmanager would take each as part of the value. Text in double
+// quotes stays.
 func Respell(text string) string {
 	var out strings.Builder
 	done := 0
@@ -44,11 +47,48 @@ func Respell(text string) string {
 			_, closing := utf8.DecodeLastRuneInString(text[:value[1]])
 			replace(value[0], value[1], `"`+text[value[0]+opening:value[1]-closing]+`"`)
 		}
-		if semicolon[0] >= 0 && i+1 < len(all) && all[i+1][0] == semicolon[1] && all[i+1][2] >= 0 {
-			replace(semicolon[0], semicolon[1], ", ")
+		if operator[0] < 0 || i+1 == len(all) || all[i+1][2] < 0 {
+			continue
+		}
+		switch next := all[i+1][0]; {
+		case semicolon[1] == next:
+			replace(semicolon[0], next, ", ")
+		case semicolon[0] < 0 && IsAnd(strings.Trim(text[found[1]:next], " \t\r\n,")):
+			replace(found[1], next, ", ")
 		}
 	}
 	return out.String() + text[done:]
+}
+
+// IsAnd reports whether people use word to demand both of two conditions.
+func IsAnd(word string) bool { return strings.EqualFold(word, "and") || word == "&&" }
+
+// IsOr reports whether people use word to allow either of two conditions.
+func IsOr(word string) bool { return strings.EqualFold(word, "or") || word == "||" }
+
+// ErrOr is the error for a word that [IsOr] beside matchers.
+var ErrOr = errors.New(`all matchers must match, so "or" has no meaning; for two values of a label, write name=~"a|b"`)
+
+var anyQuotedPattern = regexp.MustCompile(quotedPattern + `?`)
+
+// ParseTyped parses the texts as [SplitTyped] divides them. It refuses an "and" or "or" that would become part
+// of a value, unless that value is in quotes.
+func ParseTyped(texts []string) ([]*labels.Matcher, error) {
+	var parts []string
+	for _, text := range texts {
+		parts = append(parts, SplitTyped(text)...)
+	}
+	for _, part := range parts {
+		bare := anyQuotedPattern.ReplaceAllString(part, `""`)
+		words := strings.Fields(strings.TrimLeft(bare[max(0, strings.IndexAny(bare, "=!")):], "=!~"))
+		switch later := words[min(1, len(words)):]; {
+		case slices.ContainsFunc(later, IsOr):
+			return nil, ErrOr
+		case slices.ContainsFunc(later, IsAnd):
+			return nil, errors.New(`a matcher such as name=value must follow "and"; if the word belongs to the value, put that in double quotes`)
+		}
+	}
+	return Parse(parts)
 }
 
 // listEndPattern matches a matcher and the brace that ends its list, but not the brace of x=~a{2}.
@@ -73,5 +113,20 @@ func TypingHints(ms []*labels.Matcher, typed ...string) []string {
 	if len(ms) > 0 && slices.ContainsFunc(typed, func(text string) bool { return Respell(text) != text }) {
 		hints = append(hints, "read as "+ListText(ms)+"; a value in straight double quotes is taken as it is")
 	}
+	for _, m := range ms {
+		if meant := asPattern(m); meant != nil {
+			hints = append(hints, fmt.Sprintf("the matcher %s compares the exact text; for a pattern, write %s", Text(m), Text(meant)))
+		}
+	}
 	return hints
+}
+
+// asPattern returns the regular expression that the value of an = or != matcher seems to mean, or nil.
+func asPattern(m *labels.Matcher) *labels.Matcher {
+	t, isExact := map[labels.MatchType]labels.MatchType{labels.MatchEqual: labels.MatchRegexp, labels.MatchNotEqual: labels.MatchNotRegexp}[m.Type]
+	// A value with spaces is more likely a sentence or a query.
+	if !isExact || !strings.ContainsAny(m.Value, "|*") || strings.Contains(m.Value, " ") || len(m.Value) > maxValueLen {
+		return nil
+	}
+	return &labels.Matcher{Type: t, Name: m.Name, Value: strings.NewReplacer(".*", ".*", "*", ".*").Replace(m.Value)}
 }

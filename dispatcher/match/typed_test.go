@@ -19,16 +19,66 @@ func TestTypedMatchers(t *testing.T) {
 		{`a=~'b\.c'`, `a=~"b\\.c"`, true},
 		{`a=“b`, `a="“b"`, true},
 		{`a="b='c';d==e"`, `a="b='c';d==e"`, false},
+		{`cluster=eu and team=db AND a="b" && c='d', and e=f`, `cluster="eu",team="db",a="b",c="d",e="f"`, true},
+		{`a="b and c=d"`, `a="b and c=d"`, false},
+		{`a=and b=or`, `a="and",b="or"`, false},
 		{`a=b;c`, `a="b;c"`, false},
 		{`a=up==0`, `a="up==0"`, false},
 		{`a=it's b=it's`, `a="it's",b="it's"`, false},
 		{`a='b'c`, `a="'b'c"`, false},
 		{`Down{a="b"} c=d e`, `alertname="Down",a="b",c="d e"`, false},
 	} {
-		ms, err := match.Parse(match.SplitTyped(c.typed))
+		ms, err := match.ParseTyped([]string{c.typed})
 		hints := match.TypingHints(ms, c.typed)
 		if got := match.ListText(ms); err != nil || got != c.want || (len(hints) > 0) != c.hasHint {
 			t.Errorf("%s: got %s, %v with the hints %q; want %s, and a hint: %t", c.typed, got, err, hints, c.want, c.hasHint)
+		}
+	}
+}
+
+func TestWordsThatJoinMatchersAreNoValues(t *testing.T) {
+	for typed, want := range map[string]string{
+		`a=b or c=d`: `"or" has no meaning`, `a!~"b" OR c=d`: `"or" has no meaning`, `a=b || a=c`: `"or" has no meaning`, `a=b or c`: `"or" has no meaning`,
+		`a=b and`: `must follow "and"`, `a=b and Down`: `must follow "and"`, `a=b c and d=e`: `must follow "and"`,
+	} {
+		if ms, err := match.ParseTyped([]string{typed}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, %v; want an error with %q", typed, ms, err, want)
+		}
+	}
+}
+
+func TestHintAtPattern(t *testing.T) {
+	for typed, want := range map[string]string{
+		`a=b|c`: `a=~"b|c"`, `a="host-*"`: `a=~"host-.*"`, `a!=db.*`: `a!~"db.*"`, `a=~b|c`: "", `a="up * 2"`: "", `a=b.c`: "",
+	} {
+		ms, err := match.ParseTyped([]string{typed})
+		if _, got, _ := strings.Cut(strings.Join(match.TypingHints(ms, typed), ""), "write "); err != nil || got != want {
+			t.Errorf("%s: the hint suggests %q (%v), want %q", typed, got, err, want)
+		}
+	}
+}
+
+func TestConflict(t *testing.T) {
+	for typed, want := range map[string]string{
+		`a=b c=d a=c`:         `write a=~"b|c"`,
+		`a=~"b|c" a=d.e`:      `write a=~"b|c|d\\.e"`,
+		`a=~db.* a=~web.*`:    `write a=~"db.*|web.*"`,
+		`a=b a!=b`:            "remove or change one",
+		`a=~"b|c" a!=b a!=c`:  "remove or change one",
+		`a="" a=~.+`:          `write a=~"|.+"`,
+		`a=b a=b`:             "",
+		`a=b c=d`:             "",
+		`a=~"b|c" a!=b`:       "",
+		`a=~db.* a=~db1.*`:    "",
+		`a!=b a!=c`:           "",
+		`a=db1 a=~"db[0-9]+"`: "",
+	} {
+		ms, err := match.ParseTyped([]string{typed})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := match.Conflict(ms); (err == nil) != (want == "") || err != nil && !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", typed, err, want)
 		}
 	}
 }

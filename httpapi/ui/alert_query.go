@@ -64,6 +64,12 @@ func parseAlertQuery(q url.Values) *alertQuery {
 	}
 	words, texts := splitSearch(a.Text)
 	ms, err := match.Parse(texts)
+	if len(ms) > 0 {
+		words = slices.DeleteFunc(words, match.IsAnd)
+		if slices.ContainsFunc(words, match.IsOr) {
+			ms, err = nil, match.ErrOr
+		}
+	}
 	if err != nil {
 		a.Problem = fmt.Sprintf("Invalid matcher: %v", err)
 	}

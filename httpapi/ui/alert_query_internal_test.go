@@ -29,6 +29,7 @@ func TestSearchAndFormTakeSelectors(t *testing.T) {
 		`{job="node", instance="db1"}`:      `job="node",instance="db1"`,
 		`Down{job="node"}`:                  `alertname="Down",job="node"`,
 		`{job!='node'}`:                     `job!="node"`,
+		`cluster=eu AND team=db`:            `cluster="eu",team="db"`,
 		`Down{}`:                            `alertname="Down"`,
 		` Down{ job =~ "a{2}", }, env=prod`: `alertname="Down",job=~"a{2}",env="prod"`,
 		`query="up{job=\"node\"}"`:          `query="up{job=\"node\"}"`,
@@ -39,5 +40,18 @@ func TestSearchAndFormTakeSelectors(t *testing.T) {
 		if ms, err := parseFormMatchers([]string{text}); match.ListText(ms) != want {
 			t.Errorf("parseFormMatchers(%s) = %v, %v; want %s", text, ms, err, want)
 		}
+	}
+}
+
+func TestSearchWithAndOr(t *testing.T) {
+	search := func(text string) *alertQuery { return parseAlertQuery(url.Values{"q": {text}}) }
+	if a := search("disk and team=db"); len(a.words) != 1 || len(a.typed) != 1 || a.Problem != "" {
+		t.Errorf("got the words %q, the matchers %v and the problem %q; want one word and one matcher", a.words, a.typed, a.Problem)
+	}
+	if a := search("team=db OR team=ops"); a.Problem == "" {
+		t.Errorf(`"or" between matchers is read as %q and %v, want an error`, a.words, a.typed)
+	}
+	if a := search("down or slow"); len(a.words) != 3 || a.Problem != "" {
+		t.Errorf("a pasted summary has the words %q and the problem %q, want three words", a.words, a.Problem)
 	}
 }

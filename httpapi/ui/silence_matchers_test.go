@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -142,5 +143,31 @@ func TestTypedMatchers(t *testing.T) {
 		if got := strings.Join(p.proposed(), " "); got != want {
 			t.Errorf("%s: the form has the matchers %s, want %s", typed, got, want)
 		}
+	}
+}
+
+func TestEditThatCannotMatchKeepsTheSilence(t *testing.T) {
+	for typed, want := range map[string]string{
+		"instance=b":            `write instance=~"a|b"`,
+		"cluster=eu or team=db": `"or" has no meaning`,
+	} {
+		n := newNode()
+		n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(time.Hour), UpdatedAt: 1, Comment: "x", MatcherSets: matcher("instance", "a")}}
+		form := n.openForm(t, "edit=s1")
+		form.Add("matcher", typed)
+		w := post(n.handler(t), "/silences", form.Encode())
+		if w.Code != http.StatusBadRequest || !strings.Contains(html.UnescapeString(w.Body.String()), want) {
+			t.Errorf("%s: POST = %d, want 400 and %s", typed, w.Code, want)
+		}
+		if len(n.silences) != 1 || n.silences[0].IsOver(millis(0)) {
+			t.Errorf("%s: the silences are %+v, want the old one unchanged", typed, n.silences)
+		}
+	}
+}
+
+func TestFormAndSearchHintAtPattern(t *testing.T) {
+	typed := url.QueryEscape("instance=host-*")
+	for _, target := range []string{"/silence-new?filter=" + typed, "/?q=" + typed} {
+		newNode().page(t, target).expectText("<body>", `write instance=~"host-.*"`)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/client"
@@ -49,6 +50,9 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 	ms, err := r.con.parseMatchers(args)
 	if err != nil {
 		return err
+	}
+	if err := match.Conflict(ms); err != nil {
+		return usageError{err}
 	}
 	if err := flags.applyRule(cmd.Flags(), r.con.zone()); err != nil {
 		return err
