@@ -12,6 +12,7 @@ import (
 
 	"tocsin/dispatcher/policy/rotation"
 	"tocsin/dispatcher/service/oncall"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -144,7 +145,8 @@ func (u *UI) overrideResult(o *model.Override) result {
 	case o.IsOver(model.MillisOf(now)):
 		t.Text = fmt.Sprintf("Override ended. %s is on call for %s now.", clip(rotation.At(r.Config, r.Overrides, now).Member), clip(r.Name))
 	default:
-		t.Text = fmt.Sprintf("%s is on call for %s from %s until %s.", clip(o.Member), clip(r.Name), shiftTime(o.From.Time().In(zone)), shiftTime(o.Until.Time().In(zone)))
+		t.Text = fmt.Sprintf("%s is on call for %s from %s until %s (%s).", clip(o.Member), clip(r.Name),
+			shiftTime(o.From.Time().In(zone)), shiftTime(o.Until.Time().In(zone)), walltime.FormatLength(o.Until.Time().Sub(o.From.Time())))
 		t.Undo = buildURL("override-end", "id", o.ID)
 	}
 	if u.svc.Rotations.IsPending(o.ID) {

@@ -71,7 +71,7 @@ func TestSwapShift(t *testing.T) {
 	input.Set("member", "cem")
 	input.Set("comment", "<i>skiing")
 	list = n.submit(t, "/override", input.Encode())
-	list.expectText("#toast", "cem is on call for ops from Mon Nov 23 09:00 CET until Mon Nov 30 09:00 CET. Undo")
+	list.expectText("#toast", "cem is on call for ops from Mon Nov 23 09:00 CET until Mon Nov 30 09:00 CET (7 d). Undo")
 	list.expectText("rota", "cem for <b>bob Mon Nov 23 09:00 CET to Mon Nov 30 09:00 CET")
 	list.expectText("overrides", "by ann: <i>skiing", "Cancel")
 	expectSafeHTML(t, list.body)

@@ -10,7 +10,6 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/silence"
-	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -61,7 +60,7 @@ func (u *UI) restoreSilence(c echo.Context) error {
 		}
 		return u.savedSilence(id, u.svc.Silences.Create(ctx, access.Caller(ctx), id, want))
 	}, func(s *model.Silence) result {
-		return result{buildURL("silence", "id", id), toast{Text: "This silence is active " + u.describePeriod(s) + "."}}
+		return result{buildURL("silence", "id", id), toast{Text: "This silence is active " + describePeriod(s, formZone(c.Request())) + "."}}
 	})
 	if err != nil {
 		return u.showSilenceError(c, err)
@@ -90,7 +89,7 @@ func (u *UI) extendSilence(c echo.Context) error {
 		s.EndsAt += model.Millis(extension.Milliseconds())
 		return s, err
 	}, func(was, s *model.Silence) toast {
-		return toast{"This silence expires in " + wording.Roughly(s.EndsAt.Time().Sub(u.now())) + ".", undoURL(was, s)}
+		return toast{"This silence is active " + describePeriod(s, formZone(c.Request())) + ".", undoURL(was, s)}
 	})
 }
 
@@ -99,14 +98,14 @@ func (u *UI) skipWindow(c echo.Context) error {
 	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) {
 		return silence.Skip(s, u.now())
 	}, func(was, s *model.Silence) toast {
-		return toast{"Skipped. It is active again " + u.describePeriod(s) + ".", undoURL(was, s)}
+		return toast{"Skipped. It is active again " + describePeriod(s, formZone(c.Request())) + ".", undoURL(was, s)}
 	})
 }
 
 // renewSilence undoes an extension or a skip, by setting the times in the query.
 func (u *UI) renewSilence(c echo.Context) error {
 	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) { return s, nil }, func(_, s *model.Silence) toast {
-		return toast{Text: "This silence is active " + u.describePeriod(s) + "."}
+		return toast{Text: "This silence is active " + describePeriod(s, formZone(c.Request())) + "."}
 	})
 }
 
@@ -196,19 +195,19 @@ func (u *UI) submitSilence(c echo.Context, b *silenceBody, q url.Values) (result
 		return isSavedDraft(s, &draft, b.now)
 	}
 	return saveFormOnce(c, func() *model.Silence {
-		if s := u.findSilence(q.Get("edit")); s != nil && s.UpdatedAt != seen && isSame(s) {
+		if s := u.findSilence(originID(q)); s != nil && s.UpdatedAt != seen && isSame(s) {
 			return s
 		}
 		return u.findSilence(newID)
 	}, isSame, func() (*model.Silence, error) {
 		return u.savedSilence(u.saveSilence(c.Request().Context(), b, seen, newID))
 	}, func(s *model.Silence) result {
-		when := u.describePeriod(s)
+		when := describePeriod(s, cmp.Or(b.Schedule.zone, formZone(c.Request())))
 		if q.Has("edit") {
 			return result{buildURL("silence", "id", s.ID), toast{Text: "Saved. This silence is active " + when + "."}}
 		}
 		if silence.IsUntilResolved(s) {
-			when = "until resolved, " + when + " at most"
+			when = "until resolved, at most " + when
 		}
 		return result{"silences", toast{"Silenced " + when + ".", buildURL("silence-expire", "id", s.ID)}}
 	})
@@ -223,14 +222,6 @@ func isSavedDraft(s, draft *model.Silence, now time.Time) bool {
 	haveStarted := max(s.StartsAt, draft.StartsAt) <= model.MillisOf(now) // a start in the past is saved as the present
 	return !s.IsOver(model.MillisOf(now)) && s.Comment == draft.Comment && s.CreatedBy == draft.CreatedBy && s.MatcherText() == draft.MatcherText() &&
 		silence.RuleText(s) == silence.RuleText(draft) && (haveStarted || same(s.StartsAt, draft.StartsAt)) && same(s.EndsAt, draft.EndsAt)
-}
-
-// describePeriod says when s is active, as in "for 4 h" or "in 2 d, for 4 h".
-func (u *UI) describePeriod(s *model.Silence) string {
-	if start := s.StartsAt.Time(); start.After(u.now()) {
-		return "in " + wording.Roughly(start.Sub(u.now())) + ", for " + wording.Roughly(s.EndsAt.Time().Sub(start))
-	}
-	return "for " + wording.Roughly(s.EndsAt.Time().Sub(u.now()))
 }
 
 func formatMillis(m model.Millis) string { return strconv.FormatInt(int64(m), 10) }

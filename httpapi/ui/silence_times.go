@@ -25,6 +25,9 @@ type silenceSchedule struct {
 	// Windows holds the resulting period, or the first few if the silence repeats. It is empty if a
 	// field is invalid.
 	Windows []silence.Window
+
+	// zone is nil if its field is invalid or not shown.
+	zone *time.Location
 }
 
 // formZone returns the browser's time zone, or else UTC. The node's zone has no name that a form
@@ -50,7 +53,7 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 		b.Problems.Zone = "Enter a time zone such as Europe/Berlin or UTC."
 		return
 	}
-	now = now.In(zone)
+	f.zone, now = zone, now.In(zone)
 	start, problem := b.readStart(now)
 	if problem != "" {
 		b.Problems.Start = problem
@@ -131,6 +134,16 @@ func (b *silenceBody) parseEnd(text string, start time.Time) (time.Time, error) 
 		return end, nil
 	}
 	return parseMoment(text, start, walltime.End)
+}
+
+// describePeriod says when s is active as of its last change, as in "for 4 h, until Sat Jan 9 2027 02:00 (UTC+01:00)".
+func describePeriod(s *model.Silence, zone *time.Location) string {
+	start, end := max(s.StartsAt, s.UpdatedAt).Time().In(zone), s.EndsAt.Time().In(zone)
+	text := "for " + walltime.FormatLength(end.Sub(start)) + ", "
+	if s.StartsAt > s.UpdatedAt {
+		text += "from " + start.Format(zonedLayout) + " "
+	}
+	return text + "until " + end.Format(zonedLayout)
 }
 
 // problemText turns an error into a sentence to show beside a field.

@@ -105,20 +105,20 @@ func TestSilenceByForms(t *testing.T) {
 		}
 		return n.silences[len(n.silences)-1]
 	}
-	s := follow("/silences", "matcher=instance%3D%22db1%22&matcher=&for=4h&comment=new+disk", "Silenced for 4 h. Undo")
+	s := follow("/silences", "matcher=instance%3D%22db1%22&matcher=&for=4h&comment=new+disk", "Silenced for 4 h, until Sat Nov 21 2026 06:03 (UTC+00:00). Undo")
 	if s.CreatedBy != "ann" || s.Comment != "new disk" || s.EndsAt != millis(4*time.Hour) || s.MatcherSets[0][0].String() != `instance="db1"` {
 		t.Errorf("created %+v, want ann's silence of db1 for 4 h", s)
 	}
-	if s = follow("/silence-extend?by=1h&id="+s.ID, "", "expires in 5 h. Undo"); s.EndsAt != millis(5*time.Hour) {
+	if s = follow("/silence-extend?by=1h&id="+s.ID, "", "active for 5 h, until Sat Nov 21 2026 07:03 (UTC+00:00). Undo"); s.EndsAt != millis(5*time.Hour) {
 		t.Errorf("after extending: EndsAt = %v, want 5 h from now", s.EndsAt)
 	}
-	if s = follow("/"+n.undoURL, "", "active for 4 h."); s.EndsAt != millis(4*time.Hour) {
+	if s = follow("/"+n.undoURL, "", "active for 4 h, until Sat Nov 21"); s.EndsAt != millis(4*time.Hour) {
 		t.Errorf("after undoing the extension: EndsAt = %v, want 4 h from now", s.EndsAt)
 	}
 	if s = follow("/silence-expire?id="+s.ID, "", "Silence expired. Undo"); s.EndsAt > millis(0) {
 		t.Errorf("after expiring: EndsAt = %v, want it in the past", s.EndsAt)
 	}
-	if s = follow("/"+n.undoURL, "", "active for 4 h."); s.EndsAt != millis(4*time.Hour) || len(n.silences) != 2 {
+	if s = follow("/"+n.undoURL, "", "active for 4 h, until Sat Nov 21"); s.EndsAt != millis(4*time.Hour) || len(n.silences) != 2 {
 		t.Errorf("after undoing the expiry: EndsAt = %v, want a new silence that ends 4 h from now", s.EndsAt)
 	}
 }

@@ -256,7 +256,7 @@ func TestToastIsShownOnce(t *testing.T) {
 	t.Parallel()
 	h := newNode().handler(t)
 	target := "/" + post(h, "/silences", "matcher=job%3Ddb&for=4h&comment=x").Header().Get("Location")
-	for i, c := range []struct{ background, want string }{{"1", ""}, {"", "Silenced for 4 h. Undo"}, {"", ""}} {
+	for i, c := range []struct{ background, want string }{{"1", ""}, {"", "Silenced for 4 h, until Sat Nov 21 2026 06:03 (UTC+00:00). Undo"}, {"", ""}} {
 		if got := text(parsePage(t, get(h, target, "Tocsin-Background", c.background)).all("#toast")[0]); got != c.want {
 			t.Errorf("toast of request %d = %q, want %q", i, got, c.want)
 		}

@@ -60,7 +60,7 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.Crea
 	if err := r.con.print(a, func(t *table) { t.row(a.ID) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.con.stderr, "%s acknowledged %s until %s at the latest. New alerts are still notified.\n", oneLine(a.By), wording.Count(a.Firing, "alert"), r.con.formatLocal(a.Until))
+	fmt.Fprintf(r.con.stderr, "%s acknowledged %s %s at the latest. New alerts are still notified.\n", oneLine(a.By), wording.Count(a.Firing, "alert"), r.con.formatUntil(r.con.now(), a.Until))
 	if a.Title != "" {
 		fmt.Fprintln(r.con.stderr, "  "+wording.StripControls(strings.TrimSpace(a.Title+" "+a.Where)))
 	}

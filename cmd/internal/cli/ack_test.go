@@ -17,7 +17,7 @@ func TestAck(t *testing.T) {
 		"GET /api/tocsin/v1/status": {body: `{"node":{}}`},
 	})
 	got := n.run("ack", "DiskFull", "instance=~db.*", "-a", "ann", "-c", "deleting old logs", "-d", "2h")
-	if got.code != 0 || got.out != "5a1b2c3d4e\n" || !strings.Contains(got.err, "ann acknowledged 2 alerts until 2026-11-20 10:00:00 UTC") {
+	if got.code != 0 || got.out != "5a1b2c3d4e\n" || !strings.Contains(got.err, "ann acknowledged 2 alerts until Fri 2026-11-20 10:00:00 UTC") {
 		t.Fatalf("got %+v, want the ID on stdout and a summary on stderr", got)
 	}
 	assertJSON(t, n.requests[0].body, `{"matchers":["alertname=\"DiskFull\"","instance=~db.*"],"by":"ann","comment":"deleting old logs","ttl_seconds":7200}`)

@@ -34,6 +34,16 @@ func (con *console) formatLocal(t instant) string {
 	return t.UTC().In(con.zone()).Format(timeLayout)
 }
 
+// formatWithWeekday is like formatLocal, for a confirmation: a wrong day is easier to see than a wrong date.
+func (con *console) formatWithWeekday(t instant) string {
+	return t.UTC().In(con.zone()).Format("Mon " + timeLayout)
+}
+
+// formatUntil confirms the end and the length of a period.
+func (con *console) formatUntil(start, end instant) string {
+	return "until " + con.formatWithWeekday(end) + " (" + walltime.FormatLength(end.UTC().Sub(start.UTC())) + ")"
+}
+
 // formatTime formats t relative to now, or as an absolute time if --utc is set.
 func (con *console) formatTime(t instant) string {
 	if con.utc || t.IsZero() {

@@ -205,7 +205,8 @@ func newOverrideEndCmd(r *remote) *cobra.Command {
 func (r *remote) printOverrideEffect(ctx context.Context, c *client.Client, verb string, o *apitypes.Override) {
 	text := fmt.Sprintf("%s an override of %s: %s", verb, o.Rotation, o.Member)
 	if o.Until.After(o.From.Time) { // a canceled override has no period
-		text += ", from " + r.con.formatShiftTime(o.From) + " until " + r.con.formatShiftTime(o.Until)
+		text += ", from " + r.con.formatShiftTime(o.From) + " until " + r.con.formatShiftTime(o.Until) +
+			" (" + walltime.FormatLength(o.Until.Sub(o.From.Time)) + ")"
 	}
 	fmt.Fprintln(r.con.stderr, wording.StripControls(text+"."))
 	if all, err := c.Rotations(ctx, o.Rotation); err == nil && len(all) == 1 {

@@ -83,9 +83,9 @@ func (r *remote) rescheduleSilence(ctx context.Context, c *client.Client, s *cli
 
 // formatActivePeriod describes when s is active.
 func (con *console) formatActivePeriod(s *client.Silence) string {
-	text := "Active until " + con.formatLocal(s.EndsAt) + " (" + con.formatRelative(s.EndsAt) + ")"
+	text := "Active " + con.formatUntil(con.now(), s.EndsAt)
 	if s.StartsAt.After(con.now()) {
-		text = "Active from " + con.formatLocal(s.StartsAt) + " until " + con.formatLocal(s.EndsAt)
+		text = "Active from " + con.formatWithWeekday(s.StartsAt) + " " + con.formatUntil(s.StartsAt, s.EndsAt)
 	}
 	switch rule := s.Model(); {
 	case silence.IsUntilResolved(rule):

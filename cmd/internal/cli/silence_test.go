@@ -71,7 +71,7 @@ func TestSilenceAdd(t *testing.T) {
 	n.responses["GET /api/v2/silence/abc"] = response{code: 500} // the command must still succeed
 	got := n.run("silence", "add", "DiskFull", "instance!~db.*", "-a", "ada", "-c", "new disk", "-d", "2d", "--annotation", "ticket=7",
 		"--start", "2126-11-20T08:00:00Z")
-	if got.code != 0 || got.out != "abc\n" || got.err != "Active from 2126-11-20 08:00:00 UTC until 2126-11-22 08:00:00 UTC. Matches 2 firing alerts.\n  Slow (+1 rule)\n" {
+	if got.code != 0 || got.out != "abc\n" || got.err != "Active from Wed 2126-11-20 08:00:00 UTC until Fri 2126-11-22 08:00:00 UTC (2 d). Matches 2 firing alerts.\n  Slow (+1 rule)\n" {
 		t.Fatalf("got %+v, want the ID, the active period and 2 matches", got)
 	}
 	assertJSON(t, n.requests[0].body, `{"matchers":[{"name":"alertname","value":"DiskFull","isRegex":false,"isEqual":true},
@@ -184,7 +184,7 @@ func TestMovedSilenceKeepsItsLength(t *testing.T) {
 
 func TestSilenceExtend(t *testing.T) {
 	n := newSilenceNode(t)
-	if got := n.run("silence", "extend", "1111", "+2h"); got.code != 0 || n.lastPutSilence().EndsAt.Format(time.RFC3339) != "2126-11-20T11:00:00Z" || !strings.Contains(got.err, "Active until 2126-11-20 11:00:00 UTC") {
+	if got := n.run("silence", "extend", "1111", "+2h"); got.code != 0 || n.lastPutSilence().EndsAt.Format(time.RFC3339) != "2126-11-20T11:00:00Z" || !strings.Contains(got.err, "Active until Wed 2126-11-20 11:00:00 UTC") {
 		t.Errorf("got %+v, sent %+v; want an end 2h later", got, n.lastPutSilence())
 	}
 	for _, args := range [][]string{{"+2h"}, {"1111"}, {"1111", "-c"}, {"1111", "soon"}} {
@@ -246,7 +246,7 @@ func TestSilenceAddReports(t *testing.T) {
 		effectRoute:               {body: `{"matched":12,"critical":11,"total":12}`},
 	})
 	got := n.run("silence", "add", "job=~.+", "-c", "x")
-	for _, want := range []string{"Active until 2126-11-20 09:00:00", "matches 11 critical alerts", "nearly all alerts (12 of 12)", "there is no quorum"} {
+	for _, want := range []string{"Active until Wed 2126-11-20 09:00:00", "matches 11 critical alerts", "nearly all alerts (12 of 12)", "there is no quorum"} {
 		if !strings.Contains(got.err, want) {
 			t.Errorf("got %q, want %q", got.err, want)
 		}
@@ -272,7 +272,7 @@ func TestSilenceMatchersSelectSeveral(t *testing.T) {
 		{"extend cluster=db +1h --yes", "", 0, 2, ""},
 		{"extend window win +1h", "", 0, 1, ""},
 		{"expire window other", "", 0, 1, "To undo: tocsin silence update window --start 2126-11-19T22:00:00Z --end 2126-11-19T23:00:00Z"},
-		{"skip cluster=db", "", 0, 1, "Active from 2126-11-20 22:00:00"},
+		{"skip cluster=db", "", 0, 1, "Active from Wed 2126-11-20 22:00:00"},
 		{"skip window other", "", 1, 0, "nothing was changed: silence other"},
 		{"update other window --end 2100-01-01T00:00:00Z", "", 2, 0, "nothing was changed: silence window"},
 	} {

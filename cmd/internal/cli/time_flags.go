@@ -95,7 +95,7 @@ func (con *console) parseTime(flag, text string, parse timeParser, from time.Tim
 func (con *console) confirmTime(flag, text string, parse timeParser, from time.Time) (time.Time, error) {
 	t, err := con.parseTime(flag, text, parse, from)
 	if err == nil && walltime.NeedsZone(text) {
-		fmt.Fprintf(con.stderr, "%s is %s (%s)\n", flag, con.formatLocal(t), con.zone())
+		fmt.Fprintf(con.stderr, "%s is %s (%s)\n", flag, con.formatWithWeekday(t), con.zone())
 	}
 	return t, err
 }

@@ -65,7 +65,7 @@ func TestManageSilences(t *testing.T) {
 			p.replace("dialog [name=start]", "2099-01-09 22:00")
 			p.awaitText("#windows", "Fri Jan 9 2099 22:00 (UTC+09:00)")
 			p.write("dialog [name=comment]", "\r")
-			p.awaitText("#toast", "Silenced in")
+			p.awaitText("#toast", "Silenced for 4 h, from Fri Jan 9 2099 22:00 (UTC+09:00)")
 
 			p.write("[type=search]", "ann disk")
 			p.await("only that silence is listed", `document.querySelectorAll(".sil").length == 1`)

@@ -48,7 +48,7 @@ func TestDoubleClickActsOnce(t *testing.T) {
 	n.MustSilence(t, testkit.NewSilence("job", "theirs", 100*time.Hour))
 	p := openTab(t, siteURL(t, n)+"/silences")
 	p.doubleClick(`.sil [formaction$="by=1d"]`, "25 h left")
-	p.awaitText("#toast", "expires in 25 h")
+	p.awaitText("#toast", "This silence is active for")
 	p.do(chromedp.Reload())
 	p.doubleClick(`.sil [formaction^="silence-expire"]`, "Recreate")
 	p.awaitText("#toast", "Silence expired")
