@@ -156,7 +156,8 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 				q.Active = true
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				return r.queryAlerts(ctx, c, q)
+				_, err := r.queryAlerts(ctx, c, q)
+				return err
 			})
 		},
 	}
@@ -200,7 +201,7 @@ func (d alertDetails) prefetch(isTable bool) {
 	}
 }
 
-func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.AlertQuery) error {
+func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.AlertQuery) (listed int, err error) {
 	var prefetching sync.WaitGroup
 	defer prefetching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -209,17 +210,17 @@ func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.Ale
 	prefetching.Go(func() { details.prefetch(isTable) })
 	alerts, err := c.Alerts(ctx, q)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	groups, err := details.mutedGroups()
 	if err != nil {
-		return fmt.Errorf("list alert groups: %w", err)
+		return 0, fmt.Errorf("list alert groups: %w", err)
 	}
 	markMuted(alerts, groups)
 	if !isTable {
-		return printJSON(r.con.stdout, alerts)
+		return len(alerts), printJSON(r.con.stdout, alerts)
 	}
-	return r.printAlertTable(ctx, c, alerts, details)
+	return len(alerts), r.printAlertTable(ctx, c, alerts, details)
 }
 
 // printAlertTable prints the alerts, followed by notes. These go to stderr so that scripts can count lines.

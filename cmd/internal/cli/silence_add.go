@@ -91,6 +91,8 @@ func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []s
 	})
 }
 
+const noMatchWarning = "Warning: no firing alert matches. Check the labels with `tocsin alert query --all`."
+
 // previewSilence has the node check s as if it were added, and lists the alerts that it would mute.
 func (r *remote) previewSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
 	requested := len(s.Matchers)
@@ -106,7 +108,11 @@ func (r *remote) previewSilence(ctx context.Context, c *client.Client, s *client
 	if len(s.Matchers) > requested {
 		fmt.Fprintf(r.con.stderr, "Restricted to your team: %s\n", formatMatchers(s.Matchers))
 	}
-	return r.queryAlerts(ctx, c, queryAllStates(matcherStrings(s.Matchers)))
+	listed, err := r.queryAlerts(ctx, c, queryAllStates(matcherStrings(s.Matchers)))
+	if err == nil && listed == 0 {
+		fmt.Fprintln(r.con.stderr, noMatchWarning)
+	}
+	return err
 }
 
 // withTeamMatchers returns the matchers that a silence gets if the caller creates it with the requested ones.
@@ -138,7 +144,7 @@ func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *cl
 	case s.Status != nil && s.Status.State == "pending":
 		fmt.Fprintf(r.con.stderr, "%s.\n", active)
 	default:
-		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
+		fmt.Fprintf(r.con.stderr, "%s. %s\n", active, noMatchWarning)
 	}
 	if effect.Summary != "" {
 		fmt.Fprintln(r.con.stderr, "  "+wording.StripControls(effect.Summary))

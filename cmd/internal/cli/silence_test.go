@@ -113,6 +113,10 @@ func TestSilenceDryRun(t *testing.T) {
 	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") || !strings.Contains(got.err, "to check the silence") {
 		t.Errorf("with Alertmanager: got %+v, want the matching alerts and a warning", got)
 	}
+	n.responses["GET /api/v2/alerts"] = response{body: "[]"}
+	if got := n.run("silence", "add", "DiskFul", "--dry-run"); got.code != 0 || !strings.Contains(got.err, "no firing alert matches") {
+		t.Errorf("with a typo: got %+v, want a warning", got)
+	}
 }
 
 // newSilenceNode returns a node that serves twoSilences and accepts changes to the active one.

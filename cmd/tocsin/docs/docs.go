@@ -31,8 +31,8 @@ type Topic struct {
 // Topics returns all topics, sorted by name.
 func Topics() ([]Topic, error) { return readTopics(topicFiles) }
 
-// Find returns the topic with the given name or alias, ignoring case and a ".md" suffix. The error
-// wraps ErrNoTopic if there is none.
+// Find returns the topic with the given name or alias, or with the runbook of that alerting rule. It
+// ignores case and a ".md" suffix. The error wraps ErrNoTopic if there is none.
 func Find(name string) (Topic, error) {
 	topics, err := Topics()
 	if err != nil {
@@ -44,6 +44,12 @@ func Find(name string) (Topic, error) {
 			if t.Name == candidate {
 				return t, nil
 			}
+		}
+	}
+	// Somebody who is paged by one of Tocsin's rules has only its name.
+	for _, t := range topics {
+		if t.Name == "runbooks" && strings.Contains(strings.ToLower(t.Text), "`"+wanted+"`") {
+			return t, nil
 		}
 	}
 	return Topic{}, fmt.Errorf("%q: %w", name, ErrNoTopic)

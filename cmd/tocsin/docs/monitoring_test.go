@@ -89,6 +89,9 @@ func TestEveryRuleHasRunbook(t *testing.T) {
 		if description := r.Annotations["description"]; !strings.Contains(description, "`tocsin help runbooks`") {
 			t.Errorf("%s has the description %q, want it to cite the runbooks", r.Alert, description)
 		}
+		if found, err := docs.Find(r.Alert); found.Name != topic.Name {
+			t.Errorf("Find(%s) = %q, %v; want the runbooks", r.Alert, found.Name, err)
+		}
 		delete(steps, r.Alert)
 	}
 	for name := range steps {
