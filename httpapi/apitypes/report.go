@@ -82,8 +82,8 @@ type ReportIncident struct {
 	Receivers  []string   `json:"receivers"`
 	StartedAt  model.Time `json:"started_at"`
 	NotifiedAt model.Time `json:"notified_at,omitzero"`
-	// AckedAt and AckedBy describe the first acknowledgement. Unanswered is set if alerts that nobody
-	// acknowledged were repeated or escalated after the last one.
+	// AckedAt and AckedBy describe the acknowledgement that stopped the notifications. Unanswered is set
+	// instead if each acknowledgement was ended by a user, or followed by a repeat or an escalation.
 	AckedAt    model.Time `json:"acked_at,omitzero"`
 	AckedBy    string     `json:"acked_by,omitempty"`
 	Unanswered bool       `json:"unanswered,omitempty"`
@@ -120,7 +120,7 @@ type ReportEntry struct {
 	EndUnknown bool       `json:"end_unknown,omitempty"`
 	// Notifications counts the notifications in the period.
 	Notifications int `json:"notifications"`
-	// AcknowledgedBy lists the author of each run's first acknowledgement, without duplicates.
+	// AcknowledgedBy lists who stopped each run's notifications with an acknowledgement, without duplicates.
 	AcknowledgedBy []string `json:"acknowledged_by,omitempty"`
 	// EscalatedTo lists the receivers that the runs were escalated to.
 	EscalatedTo []string `json:"escalated_to,omitempty"`

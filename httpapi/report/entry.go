@@ -36,8 +36,8 @@ func (s *Summary) Describe(runs []*Run) apitypes.ReportEntry {
 			e.End = model.At(r.End)
 		}
 		e.EndUnknown = e.EndUnknown || r.EndUnknown
-		if ack := r.First(history.Acknowledged); ack != nil {
-			e.AcknowledgedBy = wording.AppendNew(e.AcknowledgedBy, ack.Ack.By)
+		if r.Answer != nil {
+			e.AcknowledgedBy = wording.AppendNew(e.AcknowledgedBy, r.Answer.By)
 		}
 	}
 	if len(runs) == 1 {
@@ -95,21 +95,18 @@ func newRules(alerts []alert.Labels, named map[string]bool) []string {
 func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	runs := []*Run{r}
 	details := s.troubles(runs)
-	ack, silenced := r.First(history.Acknowledged), r.First(history.Silenced)
+	ack, silenced := r.lastAck(), r.First(history.Silenced)
 	switch wait, _ := r.timeToAck(); {
-	case ack != nil && (r.Unanswered || r.Open && r.State() == Unacknowledged):
+	case ack != nil && (r.Answer == nil || r.Open && r.State() == Unacknowledged):
 		e.Outcome = "No longer acknowledged"
 		if r.PartlyAcked {
 			e.Outcome = "Only partly acknowledged"
 		}
 		details = slices.Insert(details, 0, "acknowledged by "+ack.Ack.By+" at "+s.Clock(ack.At))
 	case ack != nil:
-		e.Outcome, e.Comment = ack.Ack.By+" acknowledged after "+Length(wait), ack.Ack.Comment
+		e.Outcome, e.Comment = r.Answer.By+" acknowledged after "+Length(wait), r.Answer.Comment
 		if r.PartlyAcked {
 			details = slices.Insert(details, 0, "not all of its alerts")
-		}
-		if silenced != nil {
-			details = append(details, "silenced at "+s.Clock(silenced.At))
 		}
 	case r.IsHeld():
 		mute := r.Muted[len(r.Muted)-1]
@@ -130,6 +127,9 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 		if n := len(r.Muted); n > 0 && !r.Open && r.firstAttempt.IsZero() {
 			details = append(details, MuteText(&r.Muted[n-1]))
 		}
+	}
+	if ack != nil && silenced != nil {
+		details = append(details, "silenced at "+s.Clock(silenced.At))
 	}
 	if r.Open && r.State() == Muted && !r.IsHeld() && silenced == nil {
 		details = append(details, MuteText(&r.Muted[len(r.Muted)-1]))
@@ -160,8 +160,9 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 		}
 	}
 	first, details := runs[0], s.troubles(runs)
+	wasAcked := slices.ContainsFunc(runs, func(r *Run) bool { return r.lastAck() != nil })
 	switch {
-	case len(e.AcknowledgedBy) > 0 && first.Open && first.State() == Unacknowledged:
+	case wasAcked && first.Open && first.State() == Unacknowledged:
 		e.Outcome = "Has unacknowledged alerts"
 	case len(waits) > 0 && !e.NeedsAttention:
 		share := "all"
@@ -170,7 +171,7 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 		}
 		e.Outcome = list(e.AcknowledgedBy) + " acknowledged " + share
 		details = slices.Insert(details, 0, "after "+Length(median(waits))+" (median)")
-	case len(e.AcknowledgedBy) > 0 && !e.NeedsAttention:
+	case slices.ContainsFunc(runs, func(r *Run) bool { return r.PartlyAcked }) && !e.NeedsAttention:
 		e.Outcome = "Only partly acknowledged"
 	case first.IsHeld():
 		e.Outcome, details = s.noOneWas("notified"), nil

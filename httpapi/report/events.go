@@ -164,7 +164,7 @@ func (s *Summary) eventText(e *history.Event) string {
 	case history.Acknowledged:
 		return e.Ack.By + " acknowledged"
 	case history.AckEnded:
-		return "The acknowledgement by " + e.Ack.By + " ended"
+		return why.AckEndText(e.Ack, e.Partly)
 	case history.Silenced:
 		return e.Silence.CreatedBy + " silenced it"
 	case history.Rerouted:

@@ -16,7 +16,7 @@ func (s *Summary) Incidents() []apitypes.ReportIncident {
 		}
 		row := apitypes.ReportIncident{
 			Group: r.ID, Labels: r.Labels.Map(), StartedAt: model.At(r.Start), EndedAt: model.At(r.End), EndUnknown: r.EndUnknown,
-			Urgent: r.wasIncident(), Escalated: r.First(history.Escalated) != nil, Receivers: []string{},
+			Urgent: r.wasIncident(), Escalated: r.First(history.Escalated) != nil, Unanswered: r.IsUnanswered(), Receivers: []string{},
 		}
 		for i := range r.Events {
 			if e := &r.Events[i]; isSent(e) {
@@ -26,8 +26,8 @@ func (s *Summary) Incidents() []apitypes.ReportIncident {
 				row.Receivers = wording.AppendNew(row.Receivers, e.Delivery.Key.Receiver)
 			}
 		}
-		if ack := r.First(history.Acknowledged); ack != nil {
-			row.AckedAt, row.AckedBy, row.Unanswered = model.At(ack.At), ack.Ack.By, r.Unanswered
+		if r.Answer != nil {
+			row.AckedAt, row.AckedBy = model.AtMillis(r.Answer.At), r.Answer.By
 		}
 		all = append(all, row)
 	}

@@ -11,9 +11,9 @@ import (
 // maxNotes limits the notes in a report.
 const maxNotes = 100
 
-// notes returns the newest notes of the runs, oldest first, and the number of older ones.
-func (s *Summary) notes() (listed []apitypes.Note, more int) {
-	var all []*model.Note
+// notes returns the newest notes among others and those of the runs, oldest first, and the number of older ones.
+func (s *Summary) notes(others []*model.Note) (listed []apitypes.Note, more int) {
+	all := slices.Clone(others)
 	for _, r := range s.Runs {
 		all = append(all, r.Notes...)
 	}

@@ -100,18 +100,26 @@ func (r *Run) hasFailure() bool {
 	return slices.ContainsFunc(r.Events, func(e history.Event) bool { return IsFailure(&e) })
 }
 
-// timeToAck returns the time from the first attempt to notify until the first acknowledgement. A run
-// whose later alerts went unanswered does not count as acknowledged.
+// timeToAck returns the time from the first attempt to notify until the run's answer, if it has one.
 func (r *Run) timeToAck() (_ time.Duration, acked bool) {
-	ack := r.First(history.Acknowledged)
-	if ack == nil || r.Unanswered {
+	if r.Answer == nil {
 		return 0, false
 	}
-	from := r.firstAttempt
-	if from.IsZero() || from.After(ack.At) {
+	from, at := r.firstAttempt, r.Answer.At.Time()
+	if from.IsZero() || from.After(at) {
 		from = r.Start
 	}
-	return max(0, ack.At.Sub(from)), true
+	return max(0, at.Sub(from)), true
+}
+
+// lastAck returns the run's last acknowledgement, or nil.
+func (r *Run) lastAck() *history.Event {
+	for i := range slices.Backward(r.Events) {
+		if e := &r.Events[i]; e.Kind == history.Acknowledged {
+			return e
+		}
+	}
+	return nil
 }
 
 // State is the state of a run at some time.
@@ -140,10 +148,10 @@ func (r *Run) Phases() []Phase {
 	}
 	var changes []change
 	for i := range r.Events {
-		switch e := &r.Events[i]; e.Kind {
-		case history.Acknowledged:
+		switch e := &r.Events[i]; {
+		case e.Kind == history.Acknowledged:
 			changes = append(changes, change{at: e.At, acks: 1})
-		case history.AckEnded:
+		case e.Kind == history.AckEnded && !e.Partly:
 			changes = append(changes, change{at: e.At, acks: -1})
 		}
 	}

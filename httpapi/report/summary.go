@@ -106,7 +106,7 @@ func Summarize(h *history.History, o Options) *Summary {
 	r.Incidents, r.Noisiest = s.countIncidents(), noisiestRules(s.Runs)
 	r.Events, r.MoreEvents = s.clusterEvents(h)
 	r.Rotations, r.Undecided = s.rotations(), h.Undecided
-	r.Notes, r.MoreNotes = s.notes()
+	r.Notes, r.MoreNotes = s.notes(h.OtherNotes)
 	return s
 }
 

@@ -133,6 +133,9 @@ type historyBody struct {
 	OnCall                         []shiftLane
 	// Stories holds the events of each run, if the view shows one group.
 	Stories []runStory
+	// Notes is empty if Stories is not, because those have the notes. MoreNotes counts the older ones.
+	Notes     []noteLine
+	MoreNotes int
 }
 
 type periodLink struct {
@@ -144,6 +147,9 @@ type periodLink struct {
 type figure struct{ Value, Unit, Label, Note string }
 
 type logLine struct{ When, Text string }
+
+// noteLine is a note. URL leads to its first group.
+type noteLine struct{ When, By, About, Text, URL string }
 
 // noisyRule is a bar of the ranking. Percent is relative to the noisiest rule.
 type noisyRule struct {
@@ -206,6 +212,16 @@ func newHistoryBody(s *report.Summary, q *historyQuery) *historyBody {
 	}
 	if q.Group != "" {
 		b.Stories = runStories(s)
+	}
+	if len(b.Stories) == 0 {
+		b.MoreNotes = r.MoreNotes
+		for _, n := range r.Notes {
+			line := noteLine{When: report.DayClock(n.At.Time, s.Now), By: clip(n.By), About: clip(n.About), Text: n.Text}
+			if len(n.Groups) > 0 {
+				line.URL = buildURL("group", "id", n.Groups[0])
+			}
+			b.Notes = append(b.Notes, line)
+		}
 	}
 	return b
 }

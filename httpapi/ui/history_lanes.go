@@ -38,6 +38,7 @@ type lane struct {
 	Places      []string
 	Drawing     template.HTML
 	First, Then string
+	Notes       int
 	// Runs holds some runs of a fold. MoreRuns counts the others, and RuleURL leads to them.
 	Runs     []lane
 	MoreRuns int
@@ -87,6 +88,9 @@ func newLane(s *report.Summary, p *plot, e *apitypes.ReportEntry, runs []*report
 	}
 	l.Kind, l.Label = severityClass(r.Severity), severityLabel(r.Severity)
 	l.Sign = l.Kind
+	for _, run := range runs {
+		l.Notes += len(run.Notes)
+	}
 	if r.IsHeld() {
 		l.Sign = "held"
 	}
@@ -161,7 +165,7 @@ func runStories(s *report.Summary) (stories []runStory) {
 
 // runLines returns the start, the events, the mutes and the notes of a run, oldest first.
 func runLines(s *report.Summary, r *report.Run) []runLine {
-	lines := []runLine{{at: r.Start, Text: "Began to fire", Detail: clip(r.Where.String())}}
+	lines := []runLine{{at: r.Start, Text: "Began to fire", Detail: clip(r.FirstWhere().String())}}
 	for i := range r.Events {
 		e := &r.Events[i]
 		line := runLine{at: e.At, Text: clip(s.EventText(e)), Detail: clip(report.EventDetail(e))}

@@ -20,7 +20,7 @@ func (u *UI) getNote(c echo.Context) error {
 func (u *UI) noteForm(c echo.Context) frame {
 	id := c.QueryParam("group")
 	g, ok := u.newBuilder(c.Request().Context()).group(c.Request().Context(), id, nil)
-	if !ok {
+	if !ok || len(g.stories) == 0 {
 		return frame{Status: http.StatusNotFound, Title: "New note", Body: commentBody{Lead: "This group no longer exists.", Back: "./"}}
 	}
 	return frame{Title: "New note", Body: commentBody{
@@ -34,7 +34,7 @@ func (u *UI) noteForm(c echo.Context) frame {
 func (u *UI) postNote(c echo.Context) error {
 	ctx, id := c.Request().Context(), c.QueryParam("group")
 	g, ok := u.newBuilder(ctx).group(ctx, id, nil)
-	if !ok {
+	if !ok || len(g.stories) == 0 {
 		return u.showNoteError(c, errNoGroup)
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))

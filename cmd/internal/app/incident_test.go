@@ -136,10 +136,10 @@ func (in *incident) restart() {
 }
 
 // why returns the output of `tocsin why`.
-func (in *incident) why(rule string) string {
+func (in *incident) why(rule string, matchers ...string) string {
 	in.t.Helper()
 	var answer timeline.Answer
-	in.get("why?filter="+url.QueryEscape("alertname="+rule), &answer)
+	in.get("why?"+url.Values{"filter": append(matchers, "alertname="+rule)}.Encode(), &answer)
 	var text strings.Builder
 	if err := answer.Write(&text, time.UTC); err != nil {
 		in.t.Fatal(err)

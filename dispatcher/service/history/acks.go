@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -26,24 +27,50 @@ func (b *builder) addAcks(r *Run, s *span) (added []*model.Ack) {
 		if isLater || !slices.ContainsFunc(a.Groups, s.hasID) && !a.Alerts.Intersects(r.Hashes) {
 			continue
 		}
-		added, r.Events = append(added, a), append(r.Events, Event{Kind: Acknowledged, At: a.At.Time(), Ack: a})
+		added = append(added, a)
 		if r.EndUnknown && a.At.Time().After(r.End) {
 			r.End = a.At.Time()
 		}
-		if !a.IsActive(b.now) && (s.open || a.Until < s.end) {
-			r.Events = append(r.Events, Event{Kind: AckEnded, At: a.Until.Time(), Ack: a})
+	}
+	// The records of one action become neighbors, and the one that lasts longest comes first.
+	slices.SortStableFunc(added, func(x, y *model.Ack) int {
+		return cmp.Or(cmp.Compare(y.At, x.At), cmp.Compare(x.By, y.By), cmp.Compare(y.Until, x.Until))
+	})
+	for i, a := range added {
+		isPart := i > 0 && actionOf(a) == actionOf(added[i-1])
+		if !isPart {
+			r.Events = append(r.Events, Event{Kind: Acknowledged, At: a.At.Time(), Ack: a})
+		} else if a.Until == added[i-1].Until {
+			continue
+		}
+		// Users end only the acknowledgements of firing alerts.
+		showsFiring := r.EndUnknown && a.EndedBy != "" && a.Until <= latest
+		if showsFiring && a.Until.Time().After(r.End) {
+			r.End = a.Until.Time()
+		}
+		if !a.IsActive(b.now) && (s.open || a.Until < s.end || showsFiring) {
+			r.Events = append(r.Events, Event{Kind: AckEnded, At: a.Until.Time(), Ack: a, Partly: isPart})
 		}
 	}
 	return added
 }
 
-// findUnacked sets Unacked, PartlyAcked and Unanswered. An acknowledgement covers only the alerts that it
+// ackAction identifies what a user did. Ending an acknowledgement for some of its alerts divides it into
+// several records, which keep the author and the time.
+type ackAction struct {
+	by string
+	at model.Millis
+}
+
+func actionOf(a *model.Ack) ackAction { return ackAction{a.By, a.At} }
+
+// findUnacked sets Unacked and PartlyAcked. An acknowledgement covers only the alerts that it
 // names, so the events alone do not tell whether the whole run is acknowledged. The events must be sorted,
 // and acks newest first.
 func (b *builder) findUnacked(r *Run, s *span, acks []*model.Ack) {
 	firings, isComplete := b.firings(r, s)
 	muted := s.mutedIntervals()
-	var unacked, neverAcked []interval
+	var unacked []interval
 	var anyAcked, anyUnacked, anyLostAck bool // of the alerts that fire now
 	for _, f := range firings {
 		if f.isMuted {
@@ -55,9 +82,6 @@ func (b *builder) findUnacked(r *Run, s *span, acks []*model.Ack) {
 		// An acknowledgement that is still active ends in the future.
 		rest = slices.DeleteFunc(rest, func(i interval) bool { return i.from > b.now })
 		unacked = append(unacked, rest...)
-		if !c.isAnswered {
-			neverAcked = append(neverAcked, rest...)
-		}
 		if f.until == forever {
 			isUnacked := len(rest) > 0 && rest[len(rest)-1].until == forever
 			anyAcked, anyUnacked, anyLostAck = anyAcked || !isUnacked, anyUnacked || isUnacked, anyLostAck || isUnacked && c.isNamed
@@ -69,27 +93,21 @@ func (b *builder) findUnacked(r *Run, s *span, acks []*model.Ack) {
 		if n := len(shown) - 1; n >= 0 && isSettled {
 			shown[n].until = min(shown[n].until, s.lastDelivery(), b.now)
 		}
-		unacked, neverAcked = append(unacked, shown...), append(neverAcked, shown...)
+		unacked = append(unacked, shown...)
 	}
 	r.Unacked = periodsOf(union(unacked))
-	if isSettled {
-		return
-	}
-	r.PartlyAcked = anyUnacked && (anyAcked || !anyLostAck)
-	for _, i := range union(neverAcked) {
-		for e := range r.notificationsDuring(interval{max(i.from, acks[0].At+1), i.until}) {
-			r.PartlyAcked = r.PartlyAcked || !s.open
-			r.Unanswered = r.Unanswered || e.Kind == Escalated || e.Delivery.Reason == model.ReasonRepeat
-		}
+	if anyUnacked {
+		r.PartlyAcked = anyAcked || !anyLostAck
+	} else {
+		r.PartlyAcked = b.wasPartlyAcked(r, acks)
 	}
 }
 
 // coverage describes the acknowledgements of one firing.
 type coverage struct {
 	times []interval
-	// isAnswered is set if one of them is about the firing, and did not end with an earlier end of the alert.
 	// isNamed is set if one is about any firing of the alert.
-	isAnswered, isNamed bool
+	isNamed bool
 }
 
 func (b *builder) coverageOf(f firing, acks []*model.Ack) (c coverage) {
@@ -104,7 +122,7 @@ func (b *builder) coverageOf(f firing, acks []*model.Ack) (c coverage) {
 		if ended := ack.AfterEnd(a, f.alert); f.from > ended.Until || f.until-ended.Until > minute {
 			a = ended
 		}
-		c.times, c.isAnswered = append(c.times, b.cover(a)), c.isAnswered || a.EndedBy != ack.EndedByAlert
+		c.times = append(c.times, b.cover(a))
 	}
 	return c
 }
@@ -136,8 +154,8 @@ func (s *span) mutedIntervals() map[model.AlertHash][]interval {
 	return all
 }
 
-// unackedByRecords finds the notifications that show an unacknowledged alert, except during known. A record
-// does not tell which alerts have ended, so each interval lasts until the next acknowledgement.
+// unackedByRecords finds the events that show an unacknowledged alert, except notifications during known. A
+// record does not tell which alerts have ended, so each interval lasts until the next acknowledgement.
 func (b *builder) unackedByRecords(r *Run, acks []*model.Ack, known []interval) (shown []interval) {
 	lastAck := forever
 	for _, e := range r.Events {
@@ -147,6 +165,8 @@ func (b *builder) unackedByRecords(r *Run, acks []*model.Ack, known []interval) 
 			if lastAck = e.Ack.At; isOpen {
 				shown[len(shown)-1].until = lastAck
 			}
+		case e.Partly && !isOpen:
+			shown = append(shown, interval{e.Ack.Until, forever})
 		case isOpen || !e.Kind.IsNotification() || d.Firing == 0 || began(d) <= lastAck:
 		case slices.ContainsFunc(known, func(i interval) bool { return i.contains(began(d)) }):
 		case b.showsUnacked(&e, acks):
@@ -158,17 +178,23 @@ func (b *builder) unackedByRecords(r *Run, acks []*model.Ack, known []interval) 
 
 // showsUnacked reports whether acknowledgements were in effect at a notification, but not for all its alerts.
 func (b *builder) showsUnacked(e *Event, acks []*model.Ack) bool {
-	d := e.Delivery
+	isInEffect := func(a *model.Ack) bool { return b.cover(a).contains(began(e.Delivery)) }
+	return slices.ContainsFunc(acks, isInEffect) && (e.Kind == Escalated && !b.missedAck(e.Delivery, acks) || b.exceedsAcks(e.Delivery, acks))
+}
+
+// exceedsAcks reports whether the record of a notification shows an alert that was not acknowledged then.
+func (b *builder) exceedsAcks(d *model.Delivery, acks []*model.Ack) bool {
 	var covered model.AlertSet
 	for _, a := range acks {
+		hasEnded := func(h model.AlertHash) bool {
+			at, ok := a.ResolvedAt(h)
+			return ok && began(d)-at > minute
+		}
 		if b.cover(a).contains(began(d)) {
-			covered = covered.Union(a.Alerts)
+			covered = covered.Union(slices.DeleteFunc(slices.Clone(a.Alerts), hasEnded))
 		}
 	}
-	if len(covered) == 0 {
-		return false
-	}
-	if e.Kind == Escalated || int(d.Firing) > len(covered) {
+	if int(d.Firing) > len(covered) || d.Escalation != nil && d.Escalation.PartlyAcked && d.Escalation.Since != 0 {
 		return true
 	}
 	return d.Subject != nil && slices.ContainsFunc(d.Subject.Alerts, func(a model.SubjectAlert) bool {

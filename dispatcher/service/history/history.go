@@ -41,6 +41,9 @@ type History struct {
 	// Acks holds all acknowledgements, newest first, whatever the Query selects. Some belong to no
 	// run, because their alerts were never notified. The slice must not be reordered.
 	Acks []*model.Ack
+	// OtherNotes holds the selected notes of the period that belong to no run, oldest first. A note outlives
+	// the deliveries of its group, and a group that never notified has none.
+	OtherNotes []*model.Note
 	// Undecided counts the runs that are left out although they may match Query.Matchers.
 	Undecided int
 	// CompleteFrom is the time before which deliveries may be missing, because of the retention or a
@@ -121,12 +124,12 @@ type Run struct {
 	// acknowledged nor muted. They may overlap. It is empty if the run was never acknowledged.
 	Unacked []Period
 	// PartlyAcked is set if an open run has such alerts now, and either an acknowledged alert still fires
-	// or none of them was ever acknowledged. An ended run has it if, after the last acknowledgement, a
-	// notification had an alert that nobody acknowledged.
+	// or none of them was ever acknowledged. Any other run has it if the records show such an alert
+	// beside an acknowledged one, after the last acknowledgement.
 	PartlyAcked bool
-	// Unanswered is set if such a notification was a repeat or an escalation. It is false while all alerts
-	// of an open run are acknowledged or muted.
-	Unanswered bool
+	// Answer is the acknowledgement that stopped the run's notifications, or nil: the first that nobody
+	// ended while the run fired, and that no repeat or escalation followed.
+	Answer *model.Ack
 	// Gaps holds the periods in which this node saw no alert of the run fire, oldest first. The run
 	// continued, because an alert fired before the receiver was told of the end.
 	Gaps []Period
@@ -140,6 +143,8 @@ type Run struct {
 	Muted []Mute
 
 	versions []Version
+	// unnotifiedFirst holds the alerts that began the run, if they were muted or have not been notified.
+	unnotifiedFirst []*alert.Alert
 }
 
 // Matches reports whether match accepts the run's labels, or the labels of one of its known alerts.
@@ -216,6 +221,8 @@ type Event struct {
 	Replaces []string
 	// Ack is set for Acknowledged and AckEnded. It has the author, the comment and the end.
 	Ack *model.Ack
+	// Partly is set for AckEnded if the acknowledgement went on for other alerts of the run.
+	Partly bool
 	// Silence is set for Silenced.
 	Silence *model.Silence
 	// Reroute is set for Rerouted.

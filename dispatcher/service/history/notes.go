@@ -6,10 +6,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// addNotes gives each note to the run of its group that had begun last, even if that had ended.
-func (b *builder) addNotes() {
+// addNotes gives each note to the run of its group that had begun last, even if that had ended. It returns
+// the notes that have no such run.
+func (b *builder) addNotes() (others []*model.Note) {
 	if len(b.src.Notes) == 0 {
-		return
+		return nil
 	}
 	byGroup := make(map[string][]*model.Note)
 	for _, n := range b.src.Notes {
@@ -17,6 +18,7 @@ func (b *builder) addNotes() {
 			byGroup[id] = append(byGroup[id], n)
 		}
 	}
+	hasRun := make(map[*model.Note]bool)
 	for _, g := range b.groups {
 		for _, n := range byGroup[g.groupID()] {
 			var last *span
@@ -26,10 +28,20 @@ func (b *builder) addNotes() {
 				}
 			}
 			if last != nil {
-				last.notes = append(last.notes, n)
+				last.notes, hasRun[n] = append(last.notes, n), true
 			}
 		}
 	}
+	return slices.DeleteFunc(slices.Clone(b.src.Notes), func(n *model.Note) bool { return hasRun[n] })
+}
+
+// selectsNote reports whether q selects a note without a run, apart from its time. The receiver and the
+// labels of its groups are unknown.
+func (q *Query) selectsNote(n *model.Note) bool {
+	if q.Receiver != "" || len(q.Matchers) > 0 || q.Group != "" && !slices.Contains(n.Groups, q.Group) {
+		return false
+	}
+	return q.Match == nil || q.Match(&Run{TwinIDs: n.Groups, Title: n.About, Notes: []*model.Note{n}})
 }
 
 // addNotes adds those of the notes that the run lacks, because one note can belong to several groups.

@@ -129,10 +129,10 @@ func mergeRuns(twins []*Run) *Run {
 		}
 		m.EndUnknown = m.EndUnknown && r.EndUnknown
 		m.Unacked = append(m.Unacked, r.Unacked...)
-		m.PartlyAcked, m.Unanswered = m.PartlyAcked || r.PartlyAcked, m.Unanswered || r.Unanswered
+		m.PartlyAcked = m.PartlyAcked || r.PartlyAcked
 		m.addNotes(r.Notes)
 	}
-	m.Events = mergeEvents(&m, twins)
+	m.Answer, m.Events = jointAnswer(twins), mergeEvents(&m, twins)
 	m.Muted = stretchMutes(twins[0], &m)
 	for _, r := range twins[1:] {
 		m.Muted = commonMutes(m.Muted, stretchMutes(r, &m))

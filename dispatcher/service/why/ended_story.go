@@ -32,6 +32,15 @@ func (ex *Explainer) EndedStory(id string) (s timeline.Story, ok bool) {
 	return s, false
 }
 
+// NotesStory returns a story with only the notes of a group, and the group's title. Notes outlive all other
+// records of a group. ok is false if it has none.
+func (ex *Explainer) NotesStory(id string) (s timeline.Story, title string, ok bool) {
+	for _, n := range ex.opts.Notes(id) {
+		s.Steps, title = append(s.Steps, noteStep(n)), n.About
+	}
+	return s, title, len(s.Steps) > 0
+}
+
 // explainEnded tells the story of a group whose selected alerts have ended.
 func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	c := e.last

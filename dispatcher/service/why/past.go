@@ -9,7 +9,6 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/notify"
-	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/dispatcher/text/wording"
@@ -52,24 +51,7 @@ func (ex *Explainer) pastSteps(q *sentQuery, p *past) []timeline.Step {
 	if p.err != nil {
 		return []timeline.Step{{At: model.At(ex.opts.Now()), Kind: timeline.Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
 	}
-	var before, after []timeline.Step // relative to a notification at the same time
-	now := model.MillisOf(ex.opts.Now())
-	for _, a := range slices.Backward(p.Acks) {
-		if !q.isCoveredBy(a) {
-			continue
-		}
-		a = ack.AfterEnd(a, q.alert)
-		s := timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Acked, Text: "Acknowledged by " + a.By, Note: a.Comment}
-		if q.firing && a.IsActive(now) {
-			s.Text = a.By + " is on it"
-			s.Until = model.AtMillis(a.Until)
-		}
-		after = append(after, s)
-		// An end together with this firing needs no step of its own.
-		if !a.IsActive(now) && (q.until.IsZero() || q.until.Sub(a.Until.Time()) > time.Second) {
-			before = append(before, timeline.Step{At: model.AtMillis(a.Until), Kind: timeline.Unmuted, Text: ackEndText(a)})
-		}
-	}
+	after, before := ex.ackSteps(q, p.Acks) // relative to a notification at the same time
 	for _, e := range q.deliveries() {
 		if e.Kind != history.Escalated && e.Kind != history.FellBack {
 			continue
@@ -91,35 +73,6 @@ func (q *sentQuery) escalationNote(at time.Time, e *model.Escalation) string {
 		return fmt.Sprintf("The count of %s at %s began with an earlier firing in its group.", prommodel.Duration(after), e.From)
 	}
 	return notify.EscalationText(e)
-}
-
-// isCoveredBy reports whether an acknowledgement is of this firing of the alert. In the story of a
-// whole run, it reports whether the acknowledgement is among the run's events.
-func (q *sentQuery) isCoveredBy(a *model.Ack) bool {
-	if a.At < model.MillisOf(q.since) {
-		return false
-	}
-	if q.alert == 0 {
-		return slices.ContainsFunc(q.runs, func(r *history.Run) bool {
-			return slices.ContainsFunc(r.Events, func(e history.Event) bool { return e.Ack == a })
-		})
-	}
-	// The source reports an end some time after it, so an acknowledgement can be later than the end.
-	return a.Alerts.Has(q.alert) && (q.until.IsZero() || min(a.At, a.Newest) <= model.MillisOf(q.until))
-}
-
-func ackEndText(a *model.Ack) string {
-	text := "The acknowledgement by " + a.By
-	switch kind, name, _ := strings.Cut(a.EndedBy, ":"); kind {
-	case "":
-		return text + " expired"
-	case ack.EndedByAlert:
-		return text + " ended when the alert resolved"
-	case "user", "token":
-		return text + " was ended by " + name
-	default:
-		return text + " was ended"
-	}
 }
 
 func routedStep(receiver string) timeline.Step {

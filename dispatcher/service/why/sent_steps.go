@@ -138,7 +138,17 @@ func (q *sentQuery) isLeftOutOf(d *model.Delivery) bool {
 		return false
 	}
 	namesAll := d.Subject != nil && d.Firing > 0 && len(d.Subject.Alerts) >= int(d.Firing)
-	return namesAll || q.wasSilencedDuring(d)
+	return namesAll || q.wasSilencedDuring(d) || q.isMutedSince(d)
+}
+
+// isMutedSince reports whether the alert has been muted from before a notification until now. This node
+// notices a mute late, but then it has not missed its end.
+func (q *sentQuery) isMutedSince(d *model.Delivery) bool {
+	if !q.firing || d.Degraded || !endsMuted(q.muteSteps) {
+		return false
+	}
+	sent := d.At.Time().Add(-time.Duration(d.Took) * time.Millisecond)
+	return q.muteSteps[len(q.muteSteps)-1].At.Add(silenceDelay).Before(sent)
 }
 
 // wasSilencedDuring reports whether one silence muted the alert from before a notification was sent

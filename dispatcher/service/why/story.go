@@ -296,9 +296,13 @@ func (ex *Explainer) Ack(g *Group) *model.Ack {
 // addNotes adds the group's notes to the steps of s. Notes from an earlier firing come first.
 func (ex *Explainer) addNotes(s *timeline.Story) {
 	for _, n := range ex.opts.Notes(model.GroupID(s.Receiver, s.Group)) {
-		s.Steps = append(s.Steps, timeline.Step{At: model.AtMillis(n.At), Kind: timeline.Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
+		s.Steps = append(s.Steps, noteStep(n))
 	}
 	slices.SortStableFunc(s.Steps, func(a, b timeline.Step) int { return a.At.Compare(b.At.Time) })
+}
+
+func noteStep(n *model.Note) timeline.Step {
+	return timeline.Step{At: model.AtMillis(n.At), Kind: timeline.Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID}
 }
 
 // arrivalIn returns the time of the alert's first own step in a result of sortSteps.

@@ -77,7 +77,11 @@ func (r Run) Deliver(minutes int, kind history.Kind, to string) Run {
 
 // Ack adds an acknowledgement.
 func (r Run) Ack(minutes int, by, comment string) Run {
-	return r.Add(minutes, history.Event{Kind: history.Acknowledged, Ack: &model.Ack{By: by, Comment: comment}})
+	a := &model.Ack{By: by, Comment: comment, At: model.MillisOf(r.after(minutes))}
+	if r.Answer == nil {
+		r.Answer = a
+	}
+	return r.Add(minutes, history.Event{Kind: history.Acknowledged, Ack: a})
 }
 
 // Silence adds a silence that lasts until the run's end.
