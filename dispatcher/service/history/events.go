@@ -25,7 +25,7 @@ func (b *builder) addEvents(r *Run, s *span) {
 		r.Events = append(r.Events, Event{Kind: Ended, At: r.End})
 	}
 	slices.SortStableFunc(r.Events, func(a, b Event) int { return a.At.Compare(b.At) })
-	r.Gaps, r.unnotifiedFirst = b.gaps(r, s), s.unnotifiedFirst()
+	r.Gaps = b.gaps(r, s)
 	if len(acks) > 0 {
 		r.Answer = b.findAnswer(r, acks)
 		b.findUnacked(r, s, acks)

@@ -11,8 +11,10 @@ import (
 // FirstWhere returns where the run began to fire, or nil if that is unknown. Where is about its peak instead,
 // or about the present. The records do not tell the alerts of the first notification apart.
 func (r *Run) FirstWhere() describe.Location {
-	if len(r.unnotifiedFirst) > 0 {
-		return describe.Place(r.unnotifiedFirst)
+	if r.span != nil {
+		if first := r.span.unnotifiedFirst(); len(first) > 0 {
+			return describe.Place(first)
+		}
 	}
 	if r.Count == 1 && len(r.Alerts) <= 1 {
 		return r.Where

@@ -143,8 +143,8 @@ type Run struct {
 	Muted []Mute
 
 	versions []Version
-	// unnotifiedFirst holds the alerts that began the run, if they were muted or have not been notified.
-	unnotifiedFirst []*alert.Alert
+	// span is the evidence, for details that few callers need.
+	span *span
 }
 
 // Matches reports whether match accepts the run's labels, or the labels of one of its known alerts.
