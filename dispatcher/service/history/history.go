@@ -41,8 +41,8 @@ type History struct {
 	// Acks holds all acknowledgements, newest first, whatever the Query selects. Some belong to no
 	// run, because their alerts were never notified. The slice must not be reordered.
 	Acks []*model.Ack
-	// OtherNotes holds the selected notes of the period that belong to no run, oldest first. A note outlives
-	// the deliveries of its group, and a group that never notified has none.
+	// OtherNotes holds the selected notes of the period that belong to none of its runs, oldest first. A note
+	// outlives the deliveries of its group, and a group that never notified has none.
 	OtherNotes []*model.Note
 	// Undecided counts the runs that are left out although they may match Query.Matchers.
 	Undecided int

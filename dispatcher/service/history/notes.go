@@ -6,11 +6,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// addNotes gives each note to the run of its group that had begun last, even if that had ended. It returns
-// the notes that have no such run.
-func (b *builder) addNotes() (others []*model.Note) {
+// addNotes gives each note to the run of its group that had begun last, even if that had ended.
+func (b *builder) addNotes() {
 	if len(b.src.Notes) == 0 {
-		return nil
+		return
 	}
 	byGroup := make(map[string][]*model.Note)
 	for _, n := range b.src.Notes {
@@ -18,7 +17,6 @@ func (b *builder) addNotes() (others []*model.Note) {
 			byGroup[id] = append(byGroup[id], n)
 		}
 	}
-	hasRun := make(map[*model.Note]bool)
 	for _, g := range b.groups {
 		for _, n := range byGroup[g.groupID()] {
 			var last *span
@@ -28,11 +26,20 @@ func (b *builder) addNotes() (others []*model.Note) {
 				}
 			}
 			if last != nil {
-				last.notes, hasRun[n] = append(last.notes, n), true
+				last.notes = append(last.notes, n)
 			}
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(b.src.Notes), func(n *model.Note) bool { return hasRun[n] })
+}
+
+// otherNotes returns the result for History.OtherNotes.
+func (q *Query) otherNotes(all []*model.Note, placed map[*model.Note]bool, period interval) (others []*model.Note) {
+	for _, n := range all {
+		if !placed[n] && period.contains(n.At) && q.selectsNote(n) {
+			others = append(others, n)
+		}
+	}
+	return others
 }
 
 // selectsNote reports whether q selects a note without a run, apart from its time. The receiver and the
