@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"slices"
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/service/authz"
@@ -50,9 +49,8 @@ func ScopeOf(ctx context.Context) config.Scope { return callerOf(ctx).scope }
 // CheckReceiverTest returns an error if the caller is restricted to teams that do not own the
 // receiver.
 func CheckReceiverTest(ctx context.Context, receiver string) error {
-	scope := ScopeOf(ctx)
-	if scope.IsRestricted() && !slices.ContainsFunc(scope, func(t *config.Team) bool { return t.Owns(receiver) }) {
-		return TeamError(scope, "the names of its receivers begin with "+scope.Names()+"/")
+	if c := Caller(ctx); !c.MayTest(receiver) {
+		return TeamError(c.Scope, "the names of its receivers begin with "+c.Scope.Names()+"/")
 	}
 	return nil
 }

@@ -27,7 +27,10 @@ import (
 // maxAckedAlerts limits the alerts listed for one acknowledgement.
 const maxAckedAlerts = 20
 
-func (a *API) getAcks(c echo.Context) error {
+func (a *API) getAcks(c echo.Context) error { return a.listAcks(c, nil) }
+
+// listAcks responds with the acknowledgements, and lists again those that cover one of the alerts in ended.
+func (a *API) listAcks(c echo.Context, ended model.AlertSet) error {
 	limit, err := limitParam(c)
 	if err != nil {
 		return err
@@ -40,13 +43,16 @@ func (a *API) getAcks(c echo.Context) error {
 	active := slices.DeleteFunc(a.svc.Acks.List(a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}), a.now()), func(x oncall.ActiveAck) bool {
 		return !slices.ContainsFunc(x.Alerts, func(acked *alert.Alert) bool { return filter.Match(acked.Labels) })
 	})
-	acks := []apitypes.Ack{}
-	for _, x := range active[:min(len(active), limit)] {
-		acks = append(acks, newAck(x.Ack, x.Alerts))
+	out := apitypes.AckList{Acks: []apitypes.Ack{}}
+	for _, x := range active {
+		if len(out.Acks) < limit {
+			out.Acks = append(out.Acks, newAck(x.Ack, x.Alerts))
+		}
+		if len(out.Remaining) < limit && slices.ContainsFunc(x.Alerts, func(acked *alert.Alert) bool { return ended.Has(acked.Hash) }) {
+			out.Remaining = append(out.Remaining, newAck(x.Ack, x.Alerts))
+		}
 	}
-	respond.JSON(c.Response(), http.StatusOK, struct {
-		Acks []apitypes.Ack `json:"acks"`
-	}{acks})
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -105,7 +111,7 @@ func (a *API) endAck(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	return a.getAcks(c)
+	return a.listAcks(c, a.svc.Acks.AlertsOf(c.Param("id")))
 }
 
 // newAck converts an acknowledgement and its firing alerts to their API form.

@@ -127,3 +127,15 @@ func TestAcksFilter(t *testing.T) {
 		t.Errorf("invalid filter: got status %d, want 400", w.Code)
 	}
 }
+
+func TestEndAckListsTheRemainingOnes(t *testing.T) {
+	n := newNode(t)
+	n.addAlert("DiskFull", "db1", dispatcher.StateActive)
+	n.addAlert("Slow", "db1", dispatcher.StateActive)
+	n.ack(t, `{"by":"ann","group":"{}:{DiskFull}"}`)
+	n.ack(t, `{"by":"cem","group":"{}:{Slow}"}`)
+	w := n.do("DELETE", "/acks/"+n.ack(t, `{"by":"bob","group":"{}:{DiskFull}"}`).ID, "")
+	if _, remaining, _ := strings.Cut(w.Body.String(), `"remaining"`); !strings.Contains(remaining, `"ann"`) || strings.Contains(remaining, `"cem"`) {
+		t.Errorf("DELETE = %s, want only ann's acknowledgement to remain", w.Body)
+	}
+}

@@ -97,6 +97,9 @@ func (a *API) applySilences(c echo.Context, caller authz.Caller, dryRun bool) er
 		batch.Put = append(batch.Put, silences.Entry{Source: cmp.Or(e.Source, fmt.Sprintf("put[%d]", i)), Silence: *e.Silence.Model()})
 	}
 	outcomes, err := a.svc.Silences.Apply(ctx, caller, batch)
+	if errors.As(err, new(*silence.ReplacedError)) {
+		return badRequest(err.Error(), "nothing was changed; give the new ID")
+	}
 	if errors.Is(err, silence.ErrInvalid) || errors.Is(err, silence.ErrNotFound) || errors.Is(err, silences.ErrTooLarge) {
 		return badRequest(err.Error(), "nothing was changed; correct this and try again")
 	}

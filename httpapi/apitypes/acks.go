@@ -38,3 +38,10 @@ type CreateAckRequest struct {
 	// TTL is the lifetime in seconds. 0 selects the maximum.
 	TTL int64 `json:"ttl_seconds,omitempty"`
 }
+
+// AckList is the response of GET /acks and DELETE /acks/{id}.
+type AckList struct {
+	Acks []Ack `json:"acks"`
+	// Remaining holds the acknowledgements that still cover an alert of the one that was ended.
+	Remaining []Ack `json:"remaining,omitempty"`
+}

@@ -9,17 +9,13 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-type ackList struct {
-	Acks []apitypes.Ack `json:"acks"`
-}
-
 // Acks returns up to [apitypes.MaxLimit] acknowledgements, newest first.
 func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) { return c.MatchingAcks(ctx, nil) }
 
 // MatchingAcks returns the acknowledgements that cover an alert that matches all matchers, newest
 // first.
 func (c *Client) MatchingAcks(ctx context.Context, matchers []string) ([]apitypes.Ack, error) {
-	var out ackList
+	var out apitypes.AckList
 	query := url.Values{"filter": matchers, "limit": {strconv.Itoa(apitypes.MaxLimit)}}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}, query: query}, &out)
 	return out.Acks, err
@@ -30,7 +26,8 @@ func (c *Client) AddAck(ctx context.Context, req apitypes.CreateAckRequest) (api
 	return call[apitypes.Ack](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: req})
 }
 
-// EndAck ends the acknowledgement with the given ID.
-func (c *Client) EndAck(ctx context.Context, id string) error {
-	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "acks", url.PathEscape(id)}}, nil)
+// EndAck ends the acknowledgement with the given ID, and returns those that still cover one of its alerts.
+func (c *Client) EndAck(ctx context.Context, id string) ([]apitypes.Ack, error) {
+	out, err := call[apitypes.AckList](ctx, c, request{method: http.MethodDelete, path: []string{rootAdmin, "acks", url.PathEscape(id)}})
+	return out.Remaining, err
 }

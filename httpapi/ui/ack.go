@@ -14,7 +14,6 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/service/why/timeline"
@@ -114,7 +113,8 @@ func (u *UI) postAck(c echo.Context) error {
 	}
 	id := submissionOf(c).recordID()
 	isSame := func(a *model.Ack) bool { return a.Comment == q.Get("comment") }
-	r, err := saveFormOnce(c, func() *model.Ack { return u.svc.Acks.Find(id) }, isSame, func() (*model.Ack, error) {
+	var equal *model.Ack // what another press of the same button has saved, which has another token
+	r, err := saveFormOnce(c, func() *model.Ack { return cmp.Or(u.svc.Acks.Find(id), equal) }, isSame, func() (*model.Ack, error) {
 		var s selection
 		if vb := u.newBuilder(ctx); q.Has("alerts") {
 			s.alerts = vb.decodeAlerts(q.Get("alerts"))
@@ -122,8 +122,12 @@ func (u *UI) postAck(c echo.Context) error {
 			return nil, errAlertsChanged
 		}
 		by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
-		return u.svc.Acks.AddWithID(ctx, access.Caller(ctx), id, by, q.Get("comment"), plainAlerts(s.alerts), 0)
-	}, func(a *model.Ack) result { return result{afterAckURL(q), u.ackToast(ctx, a, q)} })
+		caller, comment, alerts := access.Caller(ctx), q.Get("comment"), plainAlerts(s.alerts)
+		if equal = u.svc.Acks.FindEqual(ctx, caller, by, comment, alerts); equal != nil {
+			return nil, model.ErrConflict
+		}
+		return u.svc.Acks.AddWithID(ctx, caller, id, by, comment, alerts, 0)
+	}, func(a *model.Ack) result { return u.ackResult(a.ID, soleGroup(q)) })
 	switch {
 	case errors.Is(err, errAlertsChanged):
 		f := u.ackForm(ctx, q, false)
@@ -151,19 +155,30 @@ const changedText = "Not saved: the alerts have changed since they were shown. C
 func (u *UI) endAck(c echo.Context) error {
 	ctx, q := c.Request().Context(), c.QueryParams()
 	var err error
+	var alerts model.AlertSet
 	if vb := u.newBuilder(ctx); q.Has("ack") {
 		err = u.svc.Acks.End(ctx, access.Caller(ctx), q.Get("ack"))
+		alerts = u.svc.Acks.AlertsOf(q.Get("ack"))
 	} else if s := vb.selectAlerts(ctx, q); s.changed || q.Has("acked") && vb.newestAck(s.alerts) > parseMillis(q.Get("acked")) {
 		f := vb.alertsFrame(ctx, s.query)
 		f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
 		return u.show(c, "alerts", f)
 	} else {
 		err = u.svc.Acks.EndFor(ctx, access.Caller(ctx), plainAlerts(s.alerts), vb.groups)
+		alerts = hashesOf(s.alerts)
 	}
 	if err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showAlertsError(c, err)
 	}
-	return u.finish(c, result{afterAckURL(q), toast{Text: "Acknowledgement ended. Notifications resume."}})
+	return u.finish(c, u.ackEndResult(alerts, soleGroup(q)))
+}
+
+func hashesOf(alerts []*dispatcher.GroupedAlert) model.AlertSet {
+	hashes := make([]model.AlertHash, len(alerts))
+	for i, a := range alerts {
+		hashes[i] = a.Alert.Hash
+	}
+	return model.NewAlertSet(hashes...)
 }
 
 // newestAck returns the time of the latest acknowledgement of the alerts, or 0.
@@ -176,48 +191,12 @@ func (vb *viewBuilder) newestAck(alerts []*dispatcher.GroupedAlert) (at model.Mi
 	return at
 }
 
-// afterAckURL returns the URL to redirect to after a change. That is the group's view if exactly
-// one group was selected, and otherwise the list of alerts.
-func afterAckURL(q url.Values) string {
-	if len(q["group"]) != 1 || q.Get("group") == "" {
-		return "./"
+// soleGroup returns the ID of the selected group, or "" unless there is exactly one.
+func soleGroup(q url.Values) string {
+	if len(q["group"]) != 1 {
+		return ""
 	}
-	return buildURL("group", "id", q.Get("group"))
-}
-
-// ackToast confirms an acknowledgement of the selection q.
-func (u *UI) ackToast(ctx context.Context, a *model.Ack, q url.Values) toast {
-	if !a.IsActive(model.MillisOf(u.now())) {
-		return toast{Text: "The acknowledgement has ended since."}
-	}
-	effect := "Repeats stop for up to " + wording.Roughly(a.Until.Time().Sub(u.now())) + "."
-	if u.svc.IsShadow {
-		effect = "This is a shadow, so Alertmanager still notifies."
-	}
-	undo := buildURL("ack-end", "ack", a.ID)
-	if len(q["group"]) == 1 {
-		undo = buildURL("ack-end", "ack", a.ID, "group", q.Get("group"))
-	}
-	return toast{"You are on " + u.newBuilder(ctx).describeAcked(a) + ". " + effect, undo}
-}
-
-// describeAcked counts and names the alerts of an acknowledgement, so that a wrong one is noticed.
-func (vb *viewBuilder) describeAcked(acked *model.Ack) string {
-	var alerts []*alert.Alert
-	vb.eachAlert(func(a *dispatcher.GroupedAlert) {
-		if acked.Alerts.Has(a.Alert.Hash) {
-			alerts = append(alerts, a.Alert)
-		}
-	})
-	text := count(len(acked.Alerts), "alert")
-	if len(alerts) == 0 { // they have resolved since
-		return text
-	}
-	text += ": " + strings.TrimSuffix(clip(describe.Title(alerts)), ".")
-	if where := describe.Where(alerts).String(); where != "" {
-		text += " · " + clip(where)
-	}
-	return text
+	return q.Get("group")
 }
 
 func (u *UI) showAlertsError(c echo.Context, err error) error {

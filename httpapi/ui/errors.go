@@ -16,13 +16,16 @@ import (
 
 // showSilenceError responds to a failed change with the silences view and the reason.
 func (u *UI) showSilenceError(c echo.Context, err error) error {
+	if replaced, ok := errors.AsType[*silence.ReplacedError](err); ok {
+		return u.showSilencesWith(c, http.StatusConflict, u.successorToast("Not saved: this silence has been replaced.", replaced.Successor, formZone(c.Request())))
+	}
 	status, text := u.describeError(err)
-	return u.showSilencesWith(c, status, text)
+	return u.showSilencesWith(c, status, toast{Text: text})
 }
 
-func (u *UI) showSilencesWith(c echo.Context, status int, text string) error {
+func (u *UI) showSilencesWith(c echo.Context, status int, t toast) error {
 	return u.show(c, "silences", frame{
-		Status: status, Title: "Silences", Tab: "Silences", Toast: &toast{Text: text}, Body: u.buildSilencesBody(c.Request().Context(), nil),
+		Status: status, Title: "Silences", Tab: "Silences", Toast: &t, Body: u.buildSilencesBody(c.Request().Context(), nil),
 	})
 }
 

@@ -42,11 +42,21 @@ func (u *UI) postNote(c echo.Context) error {
 	isSame := func(n *model.Note) bool { return n.Text == strings.TrimSpace(c.FormValue("comment")) }
 	r, err := saveFormOnce(c, func() *model.Note { return u.svc.Notes.Find(noteID) }, isSame, func() (*model.Note, error) {
 		return u.svc.Notes.AddWithID(ctx, access.Caller(ctx), noteID, by, c.FormValue("comment"), g.stories...)
-	}, func(*model.Note) result { return result{buildURL("group", "id", id), toast{Text: "Note added."}} })
+	}, func(*model.Note) result { return u.noteResult(noteID, buildURL("group", "id", id)) })
 	if err != nil {
 		return u.showNoteError(c, err)
 	}
 	return u.finish(c, r)
+}
+
+// noteResult confirms that a note was added.
+func (u *UI) noteResult(id, to string) result {
+	return result{describe: func() (string, toast) {
+		if u.svc.Notes.Find(id) == nil {
+			return to, toast{Text: "The note has been removed since."}
+		}
+		return to, toast{Text: "Note added."}
+	}}
 }
 
 var errNoGroup = fmt.Errorf("%w: the group no longer exists", errForm)
@@ -66,7 +76,7 @@ func (u *UI) removeNote(c echo.Context) error {
 	if err := u.svc.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showNoteError(c, err)
 	}
-	return u.finish(c, result{buildURL("group", "id", c.QueryParam("group")), toast{Text: "Note removed."}})
+	return u.finish(c, fixedResult(buildURL("group", "id", c.QueryParam("group")), "Note removed."))
 }
 
 func (u *UI) showNoteError(c echo.Context, err error) error {

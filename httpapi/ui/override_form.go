@@ -132,27 +132,43 @@ func (u *UI) endOverride(c echo.Context) error {
 	return u.finish(c, r)
 }
 
-// overrideResult confirms that o was added or ended.
-func (u *UI) overrideResult(o *model.Override) result {
-	r, err := u.svc.Rotations.Get(o.Rotation)
-	if err != nil { // the rotation has left the configuration
-		return result{"on-call", toast{Text: "Override ended."}}
+// overrideResult confirms that an override was added or ended, as saved shows.
+func (u *UI) overrideResult(saved *model.Override) result {
+	return result{describe: func() (string, toast) {
+		o := cmp.Or(u.svc.Rotations.FindOverride(saved.ID), saved)
+		r, err := u.svc.Rotations.Get(o.Rotation)
+		if err != nil { // the rotation has left the configuration
+			return "on-call", toast{Text: "Override ended."}
+		}
+		t := describeOverride(r, o, u.now())
+		if u.svc.Rotations.IsPending(o.ID) {
+			t.Text += " Until the quorum returns, unreachable nodes may notify the previous member."
+		}
+		return "on-call", t
+	}}
+}
+
+// describeOverride says who is on call at the start of o, or now if that has passed.
+func describeOverride(r oncall.Rotation, o *model.Override, now time.Time) toast {
+	format := func(t model.Millis) string { return shiftTime(t.Time().In(r.Config.Location)) }
+	at, when := now, "now"
+	if o.From.Time().After(now) {
+		at, when = o.From.Time(), "on "+format(o.From)
 	}
-	var t toast
-	switch now, zone := u.now(), r.Config.Location; {
-	case o.EndedBy != "" && o.From.Time().After(now):
-		t.Text = fmt.Sprintf("Override canceled. %s is on call for %s on %s.", clip(rotation.At(r.Config, r.Overrides, o.From.Time()).Member), clip(r.Name), shiftTime(o.From.Time().In(zone)))
+	shift := rotation.At(r.Config, r.Overrides, at)
+	onCall := fmt.Sprintf("%s is on call for %s", clip(shift.Member), clip(r.Name))
+	undo := buildURL("override-end", "id", o.ID)
+	switch {
+	case o.EndedBy != "" && o.Until < o.From:
+		return toast{Text: "Override canceled. " + onCall + " " + when + "."}
 	case o.IsOver(model.MillisOf(now)):
-		t.Text = fmt.Sprintf("Override ended. %s is on call for %s now.", clip(rotation.At(r.Config, r.Overrides, now).Member), clip(r.Name))
+		return toast{Text: "Override ended. " + onCall + " " + when + "."}
+	case shift.Override == nil || shift.Override.ID != o.ID || shift.Until.Before(o.Until.Time()):
+		return toast{Text: "A later change takes precedence over this override. " + onCall + " " + when + ", until " + shiftTime(shift.Until) + ".", Undo: undo}
 	default:
-		t.Text = fmt.Sprintf("%s is on call for %s from %s until %s (%s).", clip(o.Member), clip(r.Name),
-			shiftTime(o.From.Time().In(zone)), shiftTime(o.Until.Time().In(zone)), walltime.FormatLength(o.Until.Time().Sub(o.From.Time())))
-		t.Undo = buildURL("override-end", "id", o.ID)
+		length := walltime.FormatLength(o.Until.Time().Sub(o.From.Time()))
+		return toast{Text: fmt.Sprintf("%s from %s until %s (%s).", onCall, format(o.From), format(o.Until), length), Undo: undo}
 	}
-	if u.svc.Rotations.IsPending(o.ID) {
-		t.Text += " Until the quorum returns, unreachable nodes may notify the previous member."
-	}
-	return result{"on-call", t}
 }
 
 // showOnCallError responds with the On call view and the reason for a failure.

@@ -5,12 +5,11 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/fsm/model"
 )
 
-// The predicates in this file decide which buttons a view offers. The services enforce the same rules.
+// The predicates in this file decide which buttons a view offers. They ask the checks that the services use.
 
 // mayHandle reports whether the caller may acknowledge and silence the alert.
 func (vb *viewBuilder) mayHandle(a *dispatcher.GroupedAlert) bool {
@@ -51,6 +50,5 @@ func (vb *viewBuilder) mayRemoveNote(id string) bool {
 
 // mayTest reports whether the caller's teams allow a test of the receiver.
 func (vb *viewBuilder) mayTest(receiver string) bool {
-	scope := vb.writer.Scope
-	return vb.canWrite && (!scope.IsRestricted() || slices.ContainsFunc(scope, func(t *config.Team) bool { return t.Owns(receiver) }))
+	return vb.canWrite && vb.writer.MayTest(receiver)
 }

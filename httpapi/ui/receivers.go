@@ -74,7 +74,7 @@ func (u *UI) testReceiver(c echo.Context) error {
 		u.logger.Error("Failed to test receiver", "err", err)
 		return u.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: see the node's log."})
 	}
-	return u.finish(c, result{"notifications", toast{Text: u.describeTestResults(c.QueryParam("receiver"), results)}})
+	return u.finish(c, fixedResult("notifications", u.describeTestResults(c.QueryParam("receiver"), results)))
 }
 
 func (u *UI) describeTestResults(receiver string, results []dispatcher.TestResult) string {

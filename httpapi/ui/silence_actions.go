@@ -9,6 +9,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/service/silences"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -19,29 +20,26 @@ var errExpired = errors.New("this silence has expired")
 
 // expireSilence expires a silence, and redirects to the list, which offers to undo the change.
 func (u *UI) expireSilence(c echo.Context) error {
-	ctx := c.Request().Context()
-	s, err := u.svc.Silences.Current(ctx, c.QueryParam("id"))
-	if err == nil {
-		err = u.svc.Silences.Expire(ctx, access.Caller(ctx), s.ID)
-	}
-	switch {
-	case err != nil:
+	ctx, id := c.Request().Context(), c.QueryParam("id")
+	caller, zone := access.Caller(ctx), formZone(c.Request())
+	expired, err := u.svc.Silences.Apply(ctx, caller, silences.Batch{ExpireIDs: []string{id}})
+	if err != nil {
 		return u.showSilenceError(c, err)
-	case s.IsOver(model.MillisOf(u.now())):
-		return u.finish(c, result{"silences", toast{Text: "Silence expired."}}.repeated())
-	default:
-		return u.finish(c, result{"silences", toast{"Silence expired.", timesURL("silence-restore", s)}})
 	}
+	if len(expired) == 0 {
+		return u.finish(c, u.expiryResult(caller, id, nil, zone).repeated())
+	}
+	return u.finish(c, u.expiryResult(caller, id, expired[0].Silence, zone))
 }
 
-// restoreSilence undoes an expiry with a new silence, which has the times in the query.
+// restoreSilence undoes an expiry with a successor, which has the times in the query.
 func (u *UI) restoreSilence(c echo.Context) error {
-	ctx, id := c.Request().Context(), submissionOf(c).silenceID()
+	ctx := c.Request().Context()
 	s, err := u.svc.Silences.Current(ctx, c.QueryParam("id"))
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	want := withQueryTimes(c, s)
+	want, id, zone := withQueryTimes(c, s), silence.SuccessorID(s.ID), formZone(c.Request())
 	find := func() *model.Silence { return u.findSilence(id) }
 	if s.Key() == "" {
 		want.ID = ""
@@ -60,7 +58,7 @@ func (u *UI) restoreSilence(c echo.Context) error {
 		}
 		return u.savedSilence(id, u.svc.Silences.Create(ctx, access.Caller(ctx), id, want))
 	}, func(s *model.Silence) result {
-		return result{buildURL("silence", "id", id), toast{Text: "This silence is active " + describePeriod(s, formZone(c.Request())) + "."}}
+		return u.silenceResult(s, zone, buildURL("silence", "id", id), toast{Text: "This silence is active " + describePeriod(s, zone) + "."})
 	})
 	if err != nil {
 		return u.showSilenceError(c, err)
@@ -88,49 +86,45 @@ func (u *UI) extendSilence(c echo.Context) error {
 		extension, err := parseDuration(c.QueryParam("by"))
 		s.EndsAt += model.Millis(extension.Milliseconds())
 		return s, err
-	}, func(was, s *model.Silence) toast {
-		return toast{"This silence is active " + describePeriod(s, formZone(c.Request())) + ".", undoURL(was, s)}
-	})
+	}, "This silence is active ", true)
 }
 
 // skipWindow skips the current or next window of a repeating silence.
 func (u *UI) skipWindow(c echo.Context) error {
 	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) {
 		return silence.Skip(s, u.now())
-	}, func(was, s *model.Silence) toast {
-		return toast{"Skipped. It is active again " + describePeriod(s, formZone(c.Request())) + ".", undoURL(was, s)}
-	})
+	}, "Skipped. It is active again ", true)
 }
 
 // renewSilence undoes an extension or a skip, by setting the times in the query.
 func (u *UI) renewSilence(c echo.Context) error {
-	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) { return s, nil }, func(_, s *model.Silence) toast {
-		return toast{Text: "This silence is active " + describePeriod(s, formZone(c.Request())) + "."}
-	})
+	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) { return s, nil }, "This silence is active ", false)
 }
 
 // moveSilence changes the times of a silence. move starts from the times in the query, and not from the
 // current ones, so a repetition arrives at the same times. The query also names the version that was shown.
-func (u *UI) moveSilence(c echo.Context, move func(model.Silence) (model.Silence, error), describe func(was, s *model.Silence) toast) error {
+// The toast has lead, followed by the new times.
+func (u *UI) moveSilence(c echo.Context, move func(model.Silence) (model.Silence, error), lead string, offersUndo bool) error {
 	ctx := c.Request().Context()
 	current, err := u.svc.Silences.Current(ctx, c.QueryParam("id"))
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	was, newID := withQueryTimes(c, current), submissionOf(c).silenceID()
+	was, newID, zone := withQueryTimes(c, current), submissionOf(c).silenceID(), formZone(c.Request())
 	want, err := move(was)
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
 	r, err := saveOnce(func() *model.Silence {
 		// An active silence is replaced if its start changes.
-		if s := cmp.Or(u.findSilence(newID), u.findSilence(want.ID)); s != nil && (s.ID == newID || s.EndsAt == want.EndsAt) {
+		s := cmp.Or(u.findSilence(silence.SuccessorID(want.ID)), u.findSilence(want.ID))
+		if s != nil && s.EndsAt == want.EndsAt && s.MatcherText() == want.MatcherText() {
 			return s
 		}
 		return nil
 	}, func() (*model.Silence, error) {
-		if current.IsOver(model.MillisOf(u.now())) {
-			return nil, errExpired
+		if now := model.MillisOf(u.now()); current.IsOver(now) {
+			return nil, cmp.Or(silence.CheckReplaced(current, u.svc.Silences.Silence, now), errExpired)
 		}
 		if err := silence.ValidateTimes(&want, u.now()); err != nil {
 			return nil, err
@@ -138,10 +132,15 @@ func (u *UI) moveSilence(c echo.Context, move func(model.Silence) (model.Silence
 		seen := cmp.Or(parseMillis(c.QueryParam("version")), current.UpdatedAt)
 		return u.savedSilence(u.svc.Silences.Update(ctx, access.Caller(ctx), want, seen, newID))
 	}, func(s *model.Silence) result {
-		if s.ID == newID {
-			return result{buildURL("silence", "id", newID), describe(&was, s)}
+		to := "silences"
+		if s.ID != was.ID {
+			to = buildURL("silence", "id", s.ID)
 		}
-		return result{"silences", describe(&was, s)}
+		t := toast{Text: lead + describePeriod(s, zone) + "."}
+		if offersUndo {
+			t.Undo = undoURL(&was, s)
+		}
+		return u.silenceResult(s, zone, to, t)
 	})
 	if err != nil {
 		return u.showSilenceError(c, err)
@@ -195,21 +194,14 @@ func (u *UI) submitSilence(c echo.Context, b *silenceBody, q url.Values) (result
 		return isSavedDraft(s, &draft, b.now)
 	}
 	return saveFormOnce(c, func() *model.Silence {
-		if s := u.findSilence(originID(q)); s != nil && s.UpdatedAt != seen && isSame(s) {
+		if s := cmp.Or(u.findSilence(silence.SuccessorID(q.Get("edit"))), u.findSilence(originID(q))); s != nil && s.UpdatedAt != seen && isSame(s) {
 			return s
 		}
 		return u.findSilence(newID)
 	}, isSame, func() (*model.Silence, error) {
 		return u.savedSilence(u.saveSilence(c.Request().Context(), b, seen, newID))
 	}, func(s *model.Silence) result {
-		when := describePeriod(s, cmp.Or(b.Schedule.zone, formZone(c.Request())))
-		if q.Has("edit") {
-			return result{buildURL("silence", "id", s.ID), toast{Text: "Saved. This silence is active " + when + "."}}
-		}
-		if silence.IsUntilResolved(s) {
-			when = "until resolved, at most " + when
-		}
-		return result{"silences", toast{"Silenced " + when + ".", buildURL("silence-expire", "id", s.ID)}}
+		return u.formResult(s, cmp.Or(b.Schedule.zone, formZone(c.Request())), q.Has("edit"))
 	})
 }
 

@@ -29,10 +29,15 @@ type silenceDetail struct {
 	Start, End, Updated, Zone string
 	Annotations               []model.Pair
 	// Copy is the URL of the form for a similar silence, or empty.
-	Copy   string
-	Alerts []matchedAlert
-	Pager  pager
+	Copy string
+	// Successor is the silence that has replaced this one, or nil.
+	Successor *successorLink
+	Alerts    []matchedAlert
+	Pager     pager
 }
+
+// successorLink leads from a silence to the last one that has replaced it. State is from describeState.
+type successorLink struct{ URL, Matchers, State string }
 
 // matchedAlert is a firing alert that a silence matches. URL is empty if it would be too long.
 type matchedAlert struct{ Kind, Severity, Title, Labels, URL string }
@@ -60,6 +65,9 @@ func (u *UI) getSilence(c echo.Context) error {
 	}
 	if vb.mayCopy(s) && !b.Row.Expired && !u.svc.IsShadow {
 		b.Copy = buildURL("silence-new", "copy", s.ID)
+	}
+	if latest := silence.Latest(s, u.svc.Silences.Silence); latest.ID != s.ID && b.Row.Expired {
+		b.State, b.Successor = "Replaced", &successorLink{buildURL("silence", "id", latest.ID), clip(latest.MatcherText()), u.describeState(latest, zone)}
 	}
 	alerts, err := vb.matchingAlerts(s)
 	if err != nil {
@@ -90,5 +98,5 @@ func newMatchedAlert(a *dispatcher.GroupedAlert) matchedAlert {
 
 // showMissingSilence responds to a link to an unknown silence with the list.
 func (u *UI) showMissingSilence(c echo.Context) error {
-	return u.showSilencesWith(c, http.StatusNotFound, "There is no such silence. It may have expired long ago, and been deleted.")
+	return u.showSilencesWith(c, http.StatusNotFound, toast{Text: "There is no such silence. It may have expired long ago, and been deleted."})
 }

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"regexp"
 	"sync"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/golang-lru/v2/simplelru"
@@ -22,7 +21,7 @@ import (
 )
 
 // A form acts once, however often it is sent. Each page has a random token, which its forms send back.
-// A node answers a repetition with the result that it remembers. Other nodes recognize it by its effect:
+// A node answers a repetition from memory. Other nodes recognize it by its effect:
 // whatever a form creates has an ID that is derived from the token, and a button that changes something
 // names the version that it was shown for.
 
@@ -33,8 +32,6 @@ const (
 	emptyToken = `<input type="hidden" name="` + tokenField + `" value="">`
 	// maxSubmissions limits the results that a node remembers.
 	maxSubmissions = 1024
-	// submitTimeout limits a submission, which goes on if the browser stops waiting.
-	submitTimeout = 2 * time.Minute
 
 	submissionKey = "ui.submission"
 	resultKey     = "ui.result"
@@ -77,15 +74,22 @@ func (s submission) recordID() string { return ack.IDFrom(s) }
 // silenceID returns the ID for a silence that the submission creates.
 func (s submission) silenceID() string { return uuid.NewSHA1(uuid.Nil, s[:]).String() }
 
-// result is the outcome of a submission that has succeeded. To is the view that shows it.
+// result is the outcome of a submission that has succeeded.
 type result struct {
-	To    string
-	Toast toast
+	// describe returns the view that shows the outcome, and a toast about the present state of what was changed.
+	// Each repetition calls it again, so it must not refer to the request.
+	describe   func() (to string, t toast)
+	isRepeated bool
+}
+
+// fixedResult returns the result of an action whose outcome nothing can change.
+func fixedResult(to, text string) result {
+	return result{describe: func() (string, toast) { return to, toast{Text: text} }}
 }
 
 // repeated returns the result for a repetition of the submission.
 func (r result) repeated() result {
-	r.Toast.Text = "Already done. " + r.Toast.Text
+	r.isRepeated = true
 	return r
 }
 
@@ -139,9 +143,8 @@ func (u *UI) once(next echo.HandlerFunc) echo.HandlerFunc {
 			return u.finish(c, a.result.repeated())
 		}
 		// The second click of a double click aborts the first request, and must find its result.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), submitTimeout)
-		defer cancel()
-		c.SetRequest(r.WithContext(ctx))
+		// A deadline would replace those that the cluster sets for each wait, as it does for the API.
+		c.SetRequest(r.WithContext(context.WithoutCancel(r.Context())))
 		c.Set(submissionKey, s)
 		err := next(c)
 		a.result, _ = c.Get(resultKey).(*result)
@@ -153,8 +156,12 @@ func (u *UI) once(next echo.HandlerFunc) echo.HandlerFunc {
 func (u *UI) finish(c echo.Context, r result) error {
 	c.Set(resultKey, &r)
 	u.cache.invalidate()
-	leaveToast(c, r.Toast)
-	return c.Redirect(http.StatusSeeOther, r.To)
+	to, t := r.describe()
+	if r.isRepeated {
+		t.Text = "Already done. " + t.Text
+	}
+	leaveToast(c, t)
+	return c.Redirect(http.StatusSeeOther, to)
 }
 
 // saveOnce calls save, unless another node has handled the submission. find returns what that node has

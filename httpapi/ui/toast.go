@@ -9,8 +9,14 @@ import (
 	"tocsin/dispatcher/text/wording"
 )
 
-// toast reports the result of an action. Undo is the URL that reverts it, or empty.
-type toast struct{ Text, Undo string }
+// toast reports the result of an action.
+type toast struct {
+	Text string
+	// Undo is the URL that reverts the action, or empty.
+	Undo string
+	// Successor is the ID of a silence to link to, or empty.
+	Successor string
+}
 
 const (
 	// toastCookie carries a toast across a redirect, which may lead to another node. Unlike a query
@@ -26,7 +32,7 @@ const (
 
 // leaveToast makes the next view show t.
 func leaveToast(c echo.Context, t toast) {
-	setToastCookie(c, url.Values{"text": {wording.Truncate(t.Text, maxToast)}, "undo": {t.Undo}}.Encode(), toastTTL)
+	setToastCookie(c, url.Values{"text": {wording.Truncate(t.Text, maxToast)}, "undo": {t.Undo}, "successor": {t.Successor}}.Encode(), toastTTL)
 }
 
 // setToastCookie sets no path. The default is the directory of the web UI, even behind a proxy.
@@ -45,7 +51,7 @@ func takeToast(c echo.Context) *toast {
 	if err != nil {
 		return nil
 	}
-	t := &toast{Text: q.Get("text")}
+	t := &toast{Text: q.Get("text"), Successor: q.Get("successor")}
 	if q.Get("undo") != "" {
 		t.Undo = safeRedirect(q.Get("undo"))[len("./"):] // another host of the domain can set cookies too
 	}

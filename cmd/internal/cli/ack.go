@@ -161,12 +161,22 @@ func (r *remote) selectAcks(cmd *cobra.Command, args []string, confirmed bool) (
 // have ended by itself.
 func (r *remote) endAcks(ctx context.Context, c *client.Client, acks []apitypes.Ack) error {
 	var errs []error
+	var remaining []apitypes.Ack
 	for _, a := range acks {
-		if err := c.EndAck(ctx, a.ID); err != nil {
+		others, err := c.EndAck(ctx, a.ID)
+		if err != nil {
 			errs = append(errs, err)
-		} else if a.Firing > 0 {
+			continue
+		}
+		remaining = append(slices.DeleteFunc(remaining, func(x apitypes.Ack) bool {
+			return x.ID == a.ID || slices.ContainsFunc(others, func(y apitypes.Ack) bool { return y.ID == x.ID })
+		}), others...)
+		if a.Firing > 0 {
 			fmt.Fprintf(r.con.stderr, "Ended the acknowledgement by %s of %s: %s\n", oneLine(a.By), wording.Count(a.Firing, "alert"), oneLine(formatAckedAlerts(&a)))
 		}
+	}
+	for _, a := range remaining {
+		fmt.Fprintf(r.con.stderr, "Still acknowledged by %s (%s): %s\n", oneLine(a.By), a.ID, oneLine(formatAckedAlerts(&a)))
 	}
 	return errors.Join(errs...)
 }

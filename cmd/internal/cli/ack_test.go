@@ -77,10 +77,22 @@ func TestAckEndByMatchers(t *testing.T) {
 		{ackJSON + "," + ackJSON, "", 1, 0, "select 2 acknowledgements"},
 		{ackJSON + "," + ackJSON, "--yes", 0, 2, "Ended"},
 	} {
-		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/acks": {body: `{"acks":[` + c.acks + `]}`}, "DELETE /api/tocsin/v1/acks/5a1b2c3d4e": {}})
+		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/acks": {body: `{"acks":[` + c.acks + `]}`}, "DELETE /api/tocsin/v1/acks/5a1b2c3d4e": {body: "{}"}})
 		got := n.run(strings.Fields("ack end DiskFull " + c.flags)...)
 		if got.code != c.code || n.writes() != c.writes || !strings.Contains(got.err, c.stderr) || !strings.HasSuffix(n.requests[0].line, "?filter=alertname%3D%22DiskFull%22&limit=1000") {
 			t.Errorf("got %+v after %v, want exit code %d, %d writes and %q", got, n.requests, c.code, c.writes, c.stderr)
+		}
+	}
+}
+
+func TestAckEndNamesWhoIsStillOnIt(t *testing.T) {
+	for ids, want := range map[string]bool{"0000000000": true, "0000000000 5a1b2c3d4e": false} {
+		n := newFakeNode(t, map[string]response{
+			"DELETE /api/tocsin/v1/acks/0000000000": {body: `{"remaining":[` + ackJSON + `]}`},
+			"DELETE /api/tocsin/v1/acks/5a1b2c3d4e": {body: "{}"},
+		})
+		if got := n.run(strings.Fields("ack end " + ids)...); got.code != 0 || strings.Contains(got.err, "Still acknowledged by ann (5a1b2c3d4e)") != want {
+			t.Errorf("ack end %s: got %+v, want ann named = %t", ids, got, want)
 		}
 	}
 }

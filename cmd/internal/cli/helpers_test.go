@@ -111,10 +111,10 @@ func (n *fakeNode) run(args ...string) result {
 	return run("", append(args, "--address", n.URL)...)
 }
 
-// writes returns the number of requests other than GET that the node has received.
+// writes returns the number of requests other than GET and plans that the node has received.
 func (n *fakeNode) writes() (count int) {
 	for _, r := range n.requests {
-		if !strings.HasPrefix(r.line, "GET ") {
+		if !strings.HasPrefix(r.line, "GET ") && r.line != planRoute {
 			count++
 		}
 	}

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -51,7 +53,7 @@ func (r *remote) expireSilence(ctx context.Context, c *client.Client, s *client.
 	if err := c.ExpireSilence(ctx, s.ID); err != nil {
 		return err
 	}
-	r.con.printExpired(s)
+	r.reportExpired(ctx, c, s)
 	return nil
 }
 
@@ -67,17 +69,33 @@ func (r *remote) expireBatch(ctx context.Context, c *client.Client, b apitypes.S
 	if len(result.Outcomes) == 0 {
 		fmt.Fprintln(r.con.stderr, "Nothing to expire.")
 	}
-	for i := range result.Outcomes {
-		r.con.printExpired(&result.Outcomes[i].Silence)
+	expired := make([]*client.Silence, len(result.Outcomes))
+	for i := range expired {
+		expired[i] = &result.Outcomes[i].Silence
 	}
+	r.reportExpired(ctx, c, expired...)
 	r.con.warnWithoutQuorum(result.Quorum)
 	return nil
 }
 
-// printExpired describes an expired silence, given its last version before the expiry.
-func (con *console) printExpired(s *client.Silence) {
-	fmt.Fprintf(con.stderr, "Expired: %s (%s)\n", wording.StripControls(formatMatchers(s.Matchers)), wording.StripControls(commentWithRule(s)))
-	if !isExpired(s) {
-		fmt.Fprintf(con.stderr, "To undo: %s\n", silence.UndoCommand(s.Model()))
+// reportExpired describes expired silences, given their last versions before the expiry. It warns if the
+// caller may not undo that, for example because an admin's silence exceeds the limits.
+func (r *remote) reportExpired(ctx context.Context, c *client.Client, expired ...*client.Silence) {
+	undo := apitypes.SilenceBatch{DryRun: true}
+	for _, s := range expired {
+		what := wording.StripControls(formatMatchers(s.Matchers) + " (" + commentWithRule(s) + ")")
+		if isExpired(s) {
+			fmt.Fprintln(r.con.stderr, "Already expired:", what)
+			continue
+		}
+		fmt.Fprintf(r.con.stderr, "Expired: %s\nTo undo: %s\n", what, silence.UndoCommand(s.Model()))
+		undo.Put = append(undo.Put, apitypes.SilenceEntry{Source: s.ID, Silence: *s})
+	}
+	if len(undo.Put) == 0 {
+		return
+	}
+	_, err := c.ChangeSilences(ctx, undo) // any other error says nothing about the undo
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusBadRequest {
+		fmt.Fprintln(r.con.stderr, "Warning: you can't undo this yourself:", oneLine(e.Message))
 	}
 }

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
@@ -74,6 +76,9 @@ func (r *remote) changeSilences(cmd *cobra.Command, selectors []string, change s
 		}
 		// Read the silences again, because they may have changed during the prompt.
 		selected, err := lookUpSilences(ctx, c, func(all []client.Silence) ([]client.Silence, error) {
+			if err := checkReplaced(all, ids, r.con.now()); err != nil {
+				return nil, err
+			}
 			return findSilences(all, ids, "`tocsin silence query`")
 		})
 		if err != nil {
@@ -170,6 +175,31 @@ func lookUpSilences(ctx context.Context, c *client.Client, find func([]client.Si
 		return nil, fmt.Errorf("nothing was changed: %s, but this node may not know all silences: %w", withoutHint(err), staleErr)
 	}
 	return found, err
+}
+
+// checkReplaced returns an error if one of the IDs or prefixes selects no silence that is in effect, but one whose
+// successor is. The command would otherwise miss the successor, or bring back the old matchers beside it.
+func checkReplaced(all []client.Silence, ids []string, now time.Time) error {
+	byID := make(map[string]*model.Silence, len(all))
+	for i := range all {
+		byID[all[i].ID] = all[i].Model()
+	}
+	find := func(id string) (*model.Silence, bool) { return byID[id], byID[id] != nil }
+	for _, id := range ids {
+		if slices.ContainsFunc(all, func(s client.Silence) bool { return strings.HasPrefix(s.ID, id) && !isExpired(&s) }) {
+			continue
+		}
+		for i := range all {
+			if !strings.HasPrefix(all[i].ID, id) {
+				continue
+			}
+			e, ok := errors.AsType[*silence.ReplacedError](silence.CheckReplaced(byID[all[i].ID], find, model.MillisOf(now)))
+			if ok && !slices.Contains(ids, e.Successor.ID) {
+				return fmt.Errorf("nothing was changed: %w\nHint: if you mean the silence for %s, give the new ID", e, oneLine(e.Successor.MatcherText()))
+			}
+		}
+	}
+	return nil
 }
 
 // findSilences returns the silences with the given IDs or ID prefixes, without duplicates. listing is

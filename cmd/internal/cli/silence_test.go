@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -124,7 +125,7 @@ func newSilenceNode(t *testing.T) *fakeNode {
 	return newFakeNode(t, map[string]response{
 		"GET /api/v2/silences":  {body: twoSilences},
 		"POST /api/v2/silences": {body: `{"silenceID":"` + activeID + `"}`}, "DELETE /api/v2/silence/" + activeID: {},
-		"GET /api/v2/silence/" + activeID: {code: 500},
+		"GET /api/v2/silence/" + activeID: {code: 500}, planRoute: {body: "{}"},
 	})
 }
 
@@ -216,12 +217,11 @@ func TestSilenceExpire(t *testing.T) {
 			n.responses["GET /api/v2/silences"] = response{body: strings.Replace(twoSilences, `"expired"`, `"pending"`, 1)}
 		}
 		got := n.run("silence", "expire", c.name)
-		last := n.requests[len(n.requests)-1].line
-		if c.stderr == "" && (got.code != 0 || last != "DELETE /api/v2/silence/"+activeID) {
-			t.Errorf("expire %s: got %+v, then %s; want the silence deleted", c.name, got, last)
+		if c.stderr == "" && (got.code != 0 || !n.hasReceived("DELETE /api/v2/silence/"+activeID)) {
+			t.Errorf("expire %s: got %+v after %v; want the silence deleted", c.name, got, n.requests)
 		}
-		if c.stderr != "" && (got.code != 1 || !strings.Contains(got.err, c.stderr) || strings.HasPrefix(last, "DELETE")) {
-			t.Errorf("expire %s: got %+v, then %s; want an error and no deletion", c.name, got, last)
+		if c.stderr != "" && (got.code != 1 || !strings.Contains(got.err, c.stderr) || n.writes() > 0) {
+			t.Errorf("expire %s: got %+v after %v; want an error and no deletion", c.name, got, n.requests)
 		}
 	}
 	n := newSilenceNode(t)
@@ -282,11 +282,11 @@ func TestSilenceMatchersSelectSeveral(t *testing.T) {
 	} {
 		n := newFakeNode(t, map[string]response{
 			"GET /api/v2/silences": {body: both}, "POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/silence/abc": {code: 500},
-			batchRoute: {body: `{"outcomes":[{"silence":{"id":"window","startsAt":"2126-11-19T22:00:00Z","endsAt":"2126-11-19T23:00:00Z"}}]}`},
+			planRoute: {body: "{}"}, batchRoute: {body: `{"outcomes":[{"silence":{"id":"window","startsAt":"2126-11-19T22:00:00Z","endsAt":"2126-11-19T23:00:00Z"}}]}`},
 		})
 		got := run(c.typed, strings.Fields("silence "+c.args+" --address "+n.URL)...)
-		if ids := strings.Join(n.lastBatch().ExpireIDs, " "); strings.HasPrefix(c.args, "expire") && c.writes > 0 && ids != "window other" {
-			t.Errorf("%s: expired %q, want both silences", c.args, ids)
+		if strings.HasPrefix(c.args, "expire") && c.writes > 0 && !strings.Contains(fmt.Sprint(n.requests), `"expire_ids":["window","other"]`) {
+			t.Errorf("%s: sent %v, want both silences expired", c.args, n.requests)
 		}
 		if got.code != c.code || n.writes() != c.writes || !strings.Contains(got.err, c.stderr) {
 			t.Errorf("%s: got %+v and %d writes, want exit code %d, %d writes and %q", c.args, got, n.writes(), c.code, c.writes, c.stderr)

@@ -74,7 +74,7 @@ func TestCommentsAddNoLines(t *testing.T) {
 		"GET /api/tocsin/v1/config": {body: `{"rev":1,"comment":"one\ntwo","yaml":"route: {}\n"}`},
 		"GET /api/v2/silences":      {body: "[" + silence + "]"},
 
-		"DELETE /api/v2/silence/4cd846ae-efdb-4a8f-a599-f263eb5fd9a0": {},
+		"DELETE /api/v2/silence/4cd846ae-efdb-4a8f-a599-f263eb5fd9a0": {}, planRoute: {body: "{}"},
 	})
 	for _, args := range [][]string{{"config", "show"}, {"silence", "expire", "4cd8"}} {
 		if got := n.run(args...); got.code != 0 || !strings.Contains(got.out+got.err, "one two") {

@@ -2,6 +2,7 @@ package ack
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -52,14 +53,18 @@ func New(author, comment string, alerts []*alert.Alert, duration time.Duration, 
 	return a, nil
 }
 
-// Narrow returns a copy of a with a new ID that covers only the given alerts, which a must cover.
+// RestID returns the ID of the acknowledgement that takes over the remaining alerts, if the one with the given
+// ID is ended for some of them.
+func RestID(id string) string { return IDFrom(sha256.Sum256([]byte("rest of " + id))) }
+
+// Narrow returns a copy of a with its RestID that covers only the given alerts, which a must cover.
 func Narrow(a *model.Ack, alerts []*alert.Alert) *model.Ack {
 	hashes := make([]model.AlertHash, len(alerts))
 	for i, x := range alerts {
 		hashes[i] = x.Hash
 	}
 	narrowed := *a
-	narrowed.ID, narrowed.Alerts = NewID(), model.NewAlertSet(hashes...)
+	narrowed.ID, narrowed.Alerts = RestID(a.ID), model.NewAlertSet(hashes...)
 	return &narrowed
 }
 

@@ -81,6 +81,11 @@ func (c Caller) MayOverride(name string) bool {
 	return err == nil
 }
 
+// MayTest reports whether the caller's teams allow a test of the named receiver.
+func (c Caller) MayTest(receiver string) bool {
+	return !c.Scope.IsRestricted() || slices.ContainsFunc(c.Scope, func(t *config.Team) bool { return t.Owns(receiver) })
+}
+
 // QualifyKey returns the full form of a silence's key, or of a prefix of keys. The keys of a team begin
 // with its name and a slash, so that teams can choose the same key, and can't reach each other's.
 func (c Caller) QualifyKey(key string) (string, error) {

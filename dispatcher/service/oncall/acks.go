@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"tocsin/dispatcher"
@@ -43,14 +44,6 @@ func NewAcks(index *ack.Index, w RecordWriter, catchUp CatchUpFunc, now func() t
 
 // Of returns the acknowledgements that cover the alert at the given time, newest first.
 func (s *Acks) Of(a *alert.Alert, now time.Time) []*model.Ack { return s.index.Of(a, now) }
-
-// Get returns the active acknowledgement with the given ID, or nil.
-func (s *Acks) Get(id string) *model.Ack {
-	if a := s.index.Get(id); a != nil && a.IsActive(model.MillisOf(s.now())) {
-		return a
-	}
-	return nil
-}
 
 // ActiveAck is an acknowledgement together with those of its alerts that are still firing.
 type ActiveAck struct {
@@ -99,6 +92,41 @@ func (s *Acks) Exists(id string) bool { return s.index.Get(id) != nil }
 // Find returns the acknowledgement with the ID, even one that has ended, or nil.
 func (s *Acks) Find(id string) *model.Ack { return s.index.Get(id) }
 
+// Latest is like Find, but returns the rest of an acknowledgement that was ended for only some of its alerts.
+func (s *Acks) Latest(id string) *model.Ack {
+	a := s.Find(id)
+	for a != nil && a.EndedBy != "" && s.Exists(ack.RestID(a.ID)) {
+		a = s.Find(ack.RestID(a.ID))
+	}
+	return a
+}
+
+// AlertsOf returns the alerts of the result of Latest, or nil.
+func (s *Acks) AlertsOf(id string) model.AlertSet {
+	if a := s.Latest(id); a != nil {
+		return a.Alerts
+	}
+	return nil
+}
+
+// FindEqual returns an active acknowledgement that makes a new one with these values needless, or nil. It
+// catches up first, because a node that was frozen handles a press after the user has repeated it elsewhere.
+func (s *Acks) FindEqual(ctx context.Context, caller authz.Caller, by, comment string, alerts []*alert.Alert) *model.Ack {
+	alerts, _, err := caller.FilterAlerts(alerts)
+	if err != nil || len(alerts) == 0 {
+		return nil
+	}
+	_ = s.catchUp(ctx) // without a quorum, this node's state must do
+	by, now := strings.TrimSpace(caller.Actor.Author(by)), s.now()
+	for _, x := range s.Of(alerts[0], now) {
+		isMissing := func(a *alert.Alert) bool { return !ack.Covers(x, a, model.MillisOf(now)) }
+		if x.By == by && (comment == "" || comment == x.Comment) && !slices.ContainsFunc(alerts, isMissing) {
+			return x
+		}
+	}
+	return nil
+}
+
 // AddWithID is like Add, but uses the given ID unless it is empty. With a quorum, it returns
 // model.ErrConflict if the ID is taken.
 func (s *Acks) AddWithID(ctx context.Context, caller authz.Caller, id, by, comment string, alerts []*alert.Alert, ttl time.Duration) (*model.Ack, error) {
@@ -136,13 +164,13 @@ func (s *Acks) groupIDs(alerts model.AlertSet) (ids []string) {
 	return ids
 }
 
-// End ends an acknowledgement now, so that notifications for its alerts repeat again. It returns
+// End ends an acknowledgement or its rest now, so that notifications for its alerts repeat again. It returns
 // model.ErrNotFound if no such acknowledgement is active. Without a quorum it can end only
 // acknowledgements that have reached this node.
 func (s *Acks) End(ctx context.Context, caller authz.Caller, id string) error {
 	staleErr := s.catchUp(ctx)
-	a := s.Get(id)
-	if a == nil {
+	a := s.Latest(id)
+	if a == nil || !a.IsActive(model.MillisOf(s.now())) {
 		return cmp.Or[error](staleErr, model.ErrNotFound)
 	}
 	if err := caller.AuthorizeRecord(a.Teams); err != nil {
@@ -188,6 +216,9 @@ func (s *Acks) endExcept(ctx context.Context, caller authz.Caller, a *model.Ack,
 		return s.End(ctx, caller, a.ID)
 	}
 	rest, ended := ack.Narrow(a, kept), *a
+	if s.Exists(rest.ID) { // an earlier attempt has stopped halfway
+		rest.ID = ack.NewID()
+	}
 	rest.Groups, ended.Alerts = s.groupIDs(rest.Alerts), a.Alerts.Minus(rest.Alerts)
 	affected := s.groupIDs(ended.Alerts)
 	ended.Groups = slices.DeleteFunc(slices.Clone(a.Groups), func(id string) bool {

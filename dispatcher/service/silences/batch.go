@@ -19,7 +19,7 @@ import (
 // Batch is a request to change several silences.
 type Batch struct {
 	Put []Entry
-	// ExpireIDs must all exist. A key in ExpireKeys need not.
+	// ExpireIDs must all exist, and must include the successor of a replaced silence. A key in ExpireKeys need not exist.
 	ExpireIDs, ExpireKeys []string
 	// Prune, if set, expires the silences whose key has this prefix, except for those in Put. Each
 	// of these then needs such a key.
@@ -57,15 +57,12 @@ const (
 // Apply carries out a batch. It writes nothing unless the caller may make all of the changes. The
 // outcomes start with one for each entry of b.Put.
 func (s *Service) Apply(ctx context.Context, caller authz.Caller, b Batch) (outcomes []Outcome, err error) {
-	// With the same IDs, a later attempt recognizes the silences that an earlier one has created.
-	newIDs := make([]string, len(b.Put))
-	for i := range newIDs {
-		newIDs[i] = uuid.NewString()
-	}
+	// A later attempt must recognize the silences that an earlier one has created.
+	planned := make([]*model.Silence, len(b.Put))
 	err = retryOnConflict(maxBatchAttempts, func() error {
-		p := batchPlan{Service: s, caller: caller, defaultAuthor: b.DefaultAuthor, staleErr: s.catchUp(ctx), sources: make(map[string]string)}
+		p := batchPlan{Service: s, caller: caller, defaultAuthor: b.DefaultAuthor, staleErr: s.catchUp(ctx), sources: make(map[string]string), planned: planned}
 		p.at = model.MillisOf(s.now())
-		if err := p.add(b, newIDs); err != nil {
+		if err := p.add(b); err != nil {
 			return err
 		}
 		outcomes = p.outcomes
@@ -97,9 +94,11 @@ type batchPlan struct {
 	changes  []silence.Change
 	affected []*model.Silence
 	outcomes []Outcome
+	// planned holds, for each entry, the silence without a key that an attempt was going to create, or nil.
+	planned []*model.Silence
 }
 
-func (p *batchPlan) add(b Batch, newIDs []string) error {
+func (p *batchPlan) add(b Batch) error {
 	var prefix string
 	if b.Prune != "" {
 		var err error
@@ -109,7 +108,7 @@ func (p *batchPlan) add(b Batch, newIDs []string) error {
 	}
 	var problems []error
 	for i, e := range b.Put {
-		err := p.addEntry(e, newIDs[i], prefix)
+		err := p.addEntry(i, e, prefix)
 		if err != nil && len(problems) == maxProblems {
 			problems = append(problems, errors.New("and more"))
 			break
@@ -129,6 +128,10 @@ func (p *batchPlan) add(b Batch, newIDs []string) error {
 		if err := p.expire(known); err != nil {
 			return err
 		}
+		replaced, ok := errors.AsType[*silence.ReplacedError](silence.CheckReplaced(known, p.store.Silence, p.at))
+		if ok && !slices.Contains(b.ExpireIDs, replaced.Successor.ID) {
+			return replaced
+		}
 	}
 	if len(b.ExpireKeys) > 0 {
 		if err := p.expireKeys(b.ExpireKeys); err != nil {
@@ -141,11 +144,13 @@ func (p *batchPlan) add(b Batch, newIDs []string) error {
 	return nil
 }
 
-// addEntry plans one entry. If prefix is set, the entry's key must begin with it.
-func (p *batchPlan) addEntry(e Entry, newID, prefix string) error {
-	if created, ok := p.store.Silence(newID); ok {
-		p.outcomes = append(p.outcomes, Outcome{model.SilenceCreated, created})
-		return nil
+// addEntry plans the entry at index i. If prefix is set, the entry's key must begin with it.
+func (p *batchPlan) addEntry(i int, e Entry, prefix string) error {
+	if earlier := p.planned[i]; earlier != nil {
+		if created, ok := p.store.Silence(earlier.ID); ok && fsm.SameSilence(created, earlier) {
+			p.outcomes = append(p.outcomes, Outcome{model.SilenceCreated, created})
+			return nil
+		}
 	}
 	requested := e.Silence
 	existing, _ := p.store.Silence(requested.ID)
@@ -177,12 +182,15 @@ func (p *batchPlan) addEntry(e Entry, newID, prefix string) error {
 		return p.addEnded(key, &requested)
 	}
 	requested.CreatedBy = cmp.Or(requested.CreatedBy, p.defaultAuthor)
-	change, old, err := p.plan(p.caller, existing, requested, func() string { return newID })
+	change, old, err := p.plan(p.caller, existing, requested, uuid.NewString)
 	if errors.Is(err, silence.ErrNoWindow) {
 		return p.addEnded(key, &requested)
 	}
 	if err != nil {
 		return err
+	}
+	if key == "" && change.ID != requested.ID {
+		p.planned[i] = &change.Put
 	}
 	action := model.SilenceUpdated
 	switch {

@@ -82,7 +82,7 @@ var ErrChanged = errors.New("the silence has changed since it was read")
 
 // Update is like Put for the existing silence requested.ID. seen is the UpdatedAt of the version
 // that the caller edited. If the silence has changed since, Update returns ErrChanged. If the
-// change replaces the silence, the new one gets newID.
+// change replaces a silence that has a successor already, the new one gets newID.
 func (s *Service) Update(ctx context.Context, caller authz.Caller, requested model.Silence, seen model.Millis, newID string) (id string, err error) {
 	return s.put(ctx, caller, requested, false, &seen, func() string { return newID })
 }
@@ -139,7 +139,7 @@ func (s *Service) plan(caller authz.Caller, existing *model.Silence, requested m
 	}
 	old, now := existing, s.now()
 	if key == "" {
-		change, err = silence.PlanChange(existing, requested, now, newID)
+		change, err = silence.PlanChange(existing, requested, now, func() string { return s.replacementID(existing, newID) })
 	} else {
 		holder, _ := s.store.Silence(silence.KeyID(key))
 		if holder != nil && !holder.IsOver(model.MillisOf(now)) {
@@ -160,6 +160,29 @@ func (s *Service) plan(caller authz.Caller, existing *model.Silence, requested m
 		err = s.Limits().Check(old, &change.Put, now)
 	}
 	return change, old, err
+}
+
+// replacementID returns the ID for a new silence that takes the place of existing, which may be nil. A silence has
+// only one successor, although each request with the ID of an expired silence creates one more.
+func (s *Service) replacementID(existing *model.Silence, newID func() string) string {
+	if existing == nil {
+		return newID()
+	}
+	id := silence.SuccessorID(existing.ID)
+	if _, isTaken := s.store.Silence(id); isTaken {
+		return newID()
+	}
+	return id
+}
+
+// CheckCreate returns the error with which Create would refuse a silence, as far as this node knows.
+func (s *Service) CheckCreate(caller authz.Caller, requested model.Silence, hasQuorum bool) error {
+	requested.ID = ""
+	change, _, err := s.plan(caller, nil, requested, uuid.NewString)
+	if err != nil {
+		return err
+	}
+	return s.store.CheckSilence(caller.Actor, hasQuorum, change)
 }
 
 // keyOf returns the key that a request gives its silence, or "". An edit keeps the key of the existing
