@@ -16,11 +16,11 @@ const (
 )
 
 // parseMoment parses a field with walltime.Start or walltime.End. Errors wrap errForm.
-func parseMoment(text string, from time.Time, parse func(string, time.Time) (time.Time, error)) (time.Time, error) {
-	t, err := parse(text, from)
+func parseMoment(text string, from, now time.Time, parse walltime.Parser) (time.Time, error) {
+	t, err := parse(text, from, now)
 	switch {
 	case errors.Is(err, walltime.ErrSyntax):
-		return t, fmt.Errorf("%w: enter a duration such as 2h or 3d, or a time such as 18:00, Fri 18:00 or %s 18:00", errForm, from.Format(time.DateOnly))
+		return t, fmt.Errorf("%w: enter a duration such as 2h or 3d, or a time such as 18:00, Fri 6pm, tomorrow 9:00 or %s 18:00", errForm, from.Format(time.DateOnly))
 	case err != nil:
 		return t, fmt.Errorf("%w: %w", errForm, err)
 	}

@@ -14,7 +14,7 @@ func TestParseUntil(t *testing.T) {
 		"mon 09:00": "Mon 09:00", "Thursday 9:00": "Thu 09:00", "Fri 18:00": "Fri 18:00",
 		"": "", "0s": "", "-1h": "", "soon": "", "25:00": "", "xx 09:00": "", "Fri 09:00": "",
 	} {
-		got, err := parseMoment(text, now, walltime.End)
+		got, err := parseMoment(text, now, now, walltime.End)
 		if want == "" {
 			if err == nil {
 				t.Errorf("parseMoment(%q) = %v, want an error", text, got)

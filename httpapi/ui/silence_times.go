@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -45,12 +46,16 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 	length := cmp.Or(q.Get("for"), "4h")
 	b.Schedule = silenceSchedule{
 		Start: strings.TrimSpace(q.Get("start")), Zone: cmp.Or(strings.TrimSpace(q.Get("tz")), "UTC"),
-		Until: strings.TrimSpace(q.Get("until")), Every: strings.TrimSpace(q.Get("every")), For: durationChoices(length),
+		Until: strings.TrimSpace(q.Get("until")), Every: walltime.With24HourClock(strings.TrimSpace(q.Get("every"))), For: durationChoices(length),
 	}
 	f, s := &b.Schedule, &b.draft
 	zone, err := walltime.LoadZone(f.Zone)
-	if err != nil || zone == time.Local {
-		b.Problems.Zone = "Enter a time zone such as Europe/Berlin or UTC."
+	switch {
+	case errors.Is(err, walltime.ErrUnknownZone) || zone == time.Local:
+		b.Problems.Zone = "Enter a time zone such as Europe/Berlin, Tokyo or UTC+2."
+		return
+	case err != nil:
+		b.Problems.Zone = problemText(err)
 		return
 	}
 	f.zone, now = zone, now.In(zone)
@@ -112,7 +117,7 @@ func (b *silenceBody) readStart(now time.Time) (start time.Time, problem string)
 	case b.IsEdit && walltime.IsTextOf(f.Start, stored):
 		return model.MaxTime(stored, now), ""
 	}
-	start, err := parseMoment(f.Start, now, walltime.Start)
+	start, err := parseMoment(f.Start, now, now, walltime.Start)
 	if err != nil {
 		return now, problemText(err)
 	}
@@ -133,7 +138,7 @@ func (b *silenceBody) parseEnd(text string, start time.Time) (time.Time, error) 
 	if b.IsEdit && (walltime.IsTextOf(text, end) || text == lengthText(s) && model.MillisOf(start) == s.StartsAt) {
 		return end, nil
 	}
-	return parseMoment(text, start, walltime.End)
+	return parseMoment(text, start, b.now, walltime.End)
 }
 
 // describePeriod says when s is active as of its last change, as in "for 4 h, until Sat Jan 9 2027 02:00 (UTC+01:00)".

@@ -148,7 +148,7 @@ func TestInvalidSilence(t *testing.T) {
 		{"start", "2026-11-20 22:00", "#start-problem", "This time has passed"},
 		{"start", "2027-03-28 02:30", "#start-problem", "The clocks skip"},
 		{"start", "2027-10-31 02:30", "#start-problem", "occurs twice in Europe/Berlin"},
-		{"tz", "Berlin", "#tz-problem", "Enter a time zone"},
+		{"tz", "Mars", "#tz-problem", "Enter a time zone"},
 		{"tz", "Local", "#tz-problem", "Enter a time zone"},
 		{"every", "sometimes", "#every-problem", "."},
 	} {

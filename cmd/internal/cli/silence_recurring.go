@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
@@ -34,7 +35,7 @@ func (f *ruleFlags) register(fs *pflag.FlagSet) {
 // stores a rule as annotations.
 func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet, zone *time.Location) error {
 	f := &flags.rule
-	repeat := cmp.Or(f.every, f.rrule)
+	repeat := cmp.Or(walltime.With24HourClock(f.every), f.rrule)
 	switch {
 	case f.every != "" && f.rrule != "", repeat != "" && f.untilResolved:
 		return usageErrorf("specify only one of --every, --rrule and --until-resolved")

@@ -13,7 +13,7 @@ import (
 )
 
 // timeForms lists the forms that every time flag accepts, for help texts and errors.
-const timeForms = `22:00, "Fri 22:00", "2027-01-09 22:00" or 2027-01-09T22:00:00Z`
+const timeForms = `22:00, "Fri 10pm", "tomorrow 9:00", "2027-01-09 22:00" or 2027-01-09T22:00:00Z`
 
 // registerZone adds the flag --zone, which sets the time zone in which the command reads and prints
 // times. defaultZone names the zone that applies otherwise.
@@ -68,19 +68,16 @@ func localZone() *time.Location {
 	return zone
 }
 
-// timeParser is a parser of package walltime, such as Next.
-type timeParser func(text string, from time.Time) (time.Time, error)
-
 // parseTime parses a flag's value in the console's time zone. It returns the zero time if text is
 // empty.
-func (con *console) parseTime(flag, text string, parse timeParser, from time.Time) (time.Time, error) {
+func (con *console) parseTime(flag, text string, parse walltime.Parser, from time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
 	if strings.EqualFold(text, "now") {
 		return con.now().In(con.zone()), nil
 	}
-	t, err := parse(text, from.In(con.zone()))
+	t, err := parse(text, from.In(con.zone()), con.now())
 	switch {
 	case errors.Is(err, walltime.ErrSyntax):
 		return time.Time{}, usageErrorf("%s %q is not a time such as %s", flag, text, timeForms)
@@ -92,7 +89,7 @@ func (con *console) parseTime(flag, text string, parse timeParser, from time.Tim
 
 // confirmTime is like parseTime, but prints the meaning of a time that has no offset. It is for
 // commands whose output does not show that time.
-func (con *console) confirmTime(flag, text string, parse timeParser, from time.Time) (time.Time, error) {
+func (con *console) confirmTime(flag, text string, parse walltime.Parser, from time.Time) (time.Time, error) {
 	t, err := con.parseTime(flag, text, parse, from)
 	if err == nil && walltime.NeedsZone(text) {
 		fmt.Fprintf(con.stderr, "%s is %s (%s)\n", flag, con.formatWithWeekday(t), con.zone())
@@ -114,7 +111,7 @@ func (con *console) parseRange(sinceText, untilText string) (since, until time.T
 	return since, until, err
 }
 
-func (con *console) parseTimeOrAge(flag, text string, parse timeParser, from time.Time) (time.Time, error) {
+func (con *console) parseTimeOrAge(flag, text string, parse walltime.Parser, from time.Time) (time.Time, error) {
 	if age, err := walltime.ParseDuration(text); err == nil && age >= 0 {
 		return con.now().Add(-age), nil
 	}

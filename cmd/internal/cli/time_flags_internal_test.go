@@ -17,7 +17,7 @@ func TestTimesOfDay(t *testing.T) {
 		}
 	}
 	for now, want := range map[time.Time]time.Time{at(9, 8): at(9, 9), at(9, 9).Add(2 * time.Minute): at(9, 9), at(9, 11): at(10, 9)} {
-		if got, err := walltime.Start("09:00", now); err != nil || !got.Equal(want) {
+		if got, err := walltime.Start("09:00", now, now); err != nil || !got.Equal(want) {
 			t.Errorf("at %v, 09:00 is %v (%v), want %v", now, got, err, want)
 		}
 	}

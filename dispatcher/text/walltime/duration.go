@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,21 +24,50 @@ var unitWords = map[string]string{
 	"sec": "s", "second": "s", "min": "m", "minute": "m", "hr": "h", "hour": "h", "day": "d", "week": "w", "year": "y",
 }
 
-// ParseDuration parses a duration in Go's syntax ("1.5h"), in that of Prometheus ("2d"), or in words
-// ("1 hour 30 min"). The result can be zero or negative.
+// errMonthsOrMinutes is returned for the unit "M", unless it follows hours.
+const errMonthsOrMinutes ambiguityError = "the unit M can mean minutes or months; write m for minutes, or days such as 30d"
+
+type ambiguityError string
+
+func (e ambiguityError) Error() string { return string(e) }
+
+// ParseDuration parses a duration in Go's syntax ("1.5h"), in that of Prometheus ("2d"), as a fraction of a
+// long unit ("1.5d"), or in words ("1 hour 30 min"), in any case. The result can be zero or negative.
 func ParseDuration(text string) (time.Duration, error) {
+	var previous string
+	var isAmbiguous bool
 	text = unitPattern.ReplaceAllStringFunc(strings.TrimSpace(text), func(unit string) string {
 		unit = strings.TrimSpace(unit)
-		return cmp.Or(unitWords[strings.TrimSuffix(strings.ToLower(unit), "s")], unit)
+		isAmbiguous = isAmbiguous || unit == "M" && previous != "h"
+		unit = strings.ToLower(unit)
+		previous = cmp.Or(unitWords[strings.TrimSuffix(unit, "s")], unit)
+		return previous
 	})
-	if d, err := time.ParseDuration(text); err == nil {
-		return d, nil
-	}
-	d, err := model.ParseDuration(text)
-	if err != nil {
+	d, ok := parseSymbols(text)
+	switch {
+	case !ok:
 		return 0, ErrDuration
+	case isAmbiguous:
+		return 0, errMonthsOrMinutes
 	}
-	return time.Duration(d), nil
+	return d, nil
+}
+
+// parseSymbols parses a duration whose units are symbols.
+func parseSymbols(text string) (time.Duration, bool) {
+	if d, err := time.ParseDuration(text); err == nil {
+		return d, true
+	}
+	if d, err := model.ParseDuration(text); err == nil {
+		return time.Duration(d), true
+	}
+	number := strings.TrimRight(text, "dwy")
+	unit, unitErr := model.ParseDuration("1" + text[len(number):])
+	n, err := strconv.ParseFloat(number, 64)
+	if unitErr != nil || err != nil || strings.Trim(number, "0123456789") != "." || n*float64(unit) >= math.MaxInt64 {
+		return 0, false
+	}
+	return time.Duration(n * float64(unit)).Round(time.Millisecond), true
 }
 
 // DurationFlag is the value of every command-line flag that takes a duration.

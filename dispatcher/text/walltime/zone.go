@@ -24,15 +24,33 @@ func CheckZoneName(name string) error {
 	return nil
 }
 
-// LoadZone returns the time zone that a person has typed, in any case.
+// LoadZone returns the time zone that a person has typed, in any case: a name, a city ("New York"), an offset
+// ("UTC+2") or an abbreviation ("JST"). If there are several meanings, the error names them.
 func LoadZone(name string) (*time.Location, error) {
+	name = strings.TrimSpace(name)
+	joined := strings.Join(strings.Fields(name), "_")
 	// The respelled name comes first, because some file systems ignore case, and a node's may not.
-	for _, spelling := range []string{respellZone(name), name} {
-		if zone, err := time.LoadLocation(spelling); err == nil && name != "" {
-			return zone, CheckZoneName(spelling)
-		}
+	if zone := loadFirst(respellZone(joined), name); zone != nil {
+		return zone, CheckZoneName(zone.String())
+	}
+	meanings := zonesAbbreviated(name)
+	if last := len(meanings) - 1; last > 0 {
+		return nil, fmt.Errorf("%s can mean %s or %s; write one of those", strings.ToUpper(name), strings.Join(meanings[:last], ", "), meanings[last])
+	}
+	if zone := loadFirst(slices.Concat(meanings, []string{zoneAtOffset(name)}, zonesOfCity(joined))...); zone != nil {
+		return zone, nil
 	}
 	return nil, ErrUnknownZone
+}
+
+// loadFirst returns the first of the zones that the database has, or nil.
+func loadFirst(names ...string) *time.Location {
+	for _, name := range names {
+		if zone, err := time.LoadLocation(name); err == nil && name != "" {
+			return zone
+		}
+	}
+	return nil
 }
 
 var letters = regexp.MustCompile(`[a-z]+`)
