@@ -22,3 +22,23 @@ func TestDuration(t *testing.T) {
 		}
 	}
 }
+
+func TestDurationToTheYear9999(t *testing.T) {
+	d := time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC).Sub(time.Unix(0, 0))
+	for _, got := range []string{wording.Duration(d), wording.Roughly(d), wording.Roughly(-d), wording.Roughly(d - time.Second)} {
+		if want := "over 292 years"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestPeriod(t *testing.T) {
+	for d, want := range map[time.Duration]string{
+		1500 * time.Millisecond: "1.5 s", 20 * time.Second: "20 s", 150 * time.Second: "2 min 30 s", 65 * time.Minute: "65 min",
+		245 * time.Minute: "4 h 5 min", 36 * time.Hour: "36 h", 168*time.Hour + 5*time.Minute: "7 d 5 min",
+	} {
+		if got := wording.Period(d); got != want {
+			t.Errorf("Period(%v) = %q, want %q", d, got, want)
+		}
+	}
+}
