@@ -48,17 +48,23 @@ func (run *configRun) nextUnmuted(rt *route.Route, at time.Time, horizon time.Du
 // wasMuted reports whether a time interval muted rt at some time from one time until another. It
 // looks back for at most a day.
 func (run *configRun) wasMuted(rt *route.Route, from, until time.Time) bool {
+	_, ok := run.nextMuted(rt, model.MaxTime(from, until.Add(-24*time.Hour)), until)
+	return ok
+}
+
+// nextMuted returns the first minute from one time until another in which a time interval mutes rt, if any.
+func (run *configRun) nextMuted(rt *route.Route, from, until time.Time) (time.Time, bool) {
 	if len(rt.MuteTimeIntervals)+len(rt.ActiveTimeIntervals) == 0 || !from.Before(until) {
-		return false
+		return time.Time{}, false
 	}
-	from = model.MaxTime(from, until.Add(-24*time.Hour))
 	for hour := from.Truncate(time.Hour); hour.Before(until); hour = hour.Add(time.Hour) {
 		first, last := max(0, from.Sub(hour)/time.Minute), min(59, until.Sub(hour)/time.Minute)
-		if span := uint64(1)<<(last+1) - uint64(1)<<first; span&^run.unmutedMinutes(rt, hour) != 0 {
-			return true
+		span := uint64(1)<<(last+1) - uint64(1)<<first
+		if muted := span &^ run.unmutedMinutes(rt, hour); muted != 0 {
+			return hour.Add(time.Duration(bits.TrailingZeros64(muted)) * time.Minute), true
 		}
 	}
-	return false
+	return time.Time{}, false
 }
 
 // unmutedMinutes returns a bit for each minute of the hour in which no time interval mutes rt.

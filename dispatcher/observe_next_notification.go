@@ -60,6 +60,10 @@ type Outlook struct {
 	Handover time.Time
 	// Limit is set while a message waits for the receiver's rate limit. Next is then unknown.
 	Limit *config.Limit
+	// AwaitsPermit is set while a message waits because this node has too many requests in flight.
+	AwaitsPermit bool
+	// ComingMute is set instead of Next if a time interval or silences will prevent the next message.
+	ComingMute *ComingMute
 }
 
 // Outlook returns the outlook for each integration of the group's receiver, in the order of the
@@ -184,6 +188,7 @@ func (t *timers) stageOutlooks(s *escalation.Stage) (all []Outlook) {
 		if !o.Next.IsZero() {
 			o.Next = model.MaxTime(o.Next, pausedUntil)
 		}
+		t.withoutMutedNext(&o, d)
 		all = append(all, o)
 	}
 	return all
@@ -221,6 +226,7 @@ func (t *timers) outlook(d *delivery) Outlook {
 		o.Limit = d.rateLimiter.limit
 	} else {
 		t.addNext(&o, d, &base)
+		o.AwaitsPermit = o.Due && d.awaitsPermit.Load()
 	}
 	return o
 }
@@ -270,8 +276,7 @@ func (t *timers) tickAfter(at time.Time) time.Time {
 	if at.Before(t.tick) {
 		return t.tick
 	}
-	every := t.group.route.GroupInterval
-	return t.tick.Add(at.Sub(t.tick).Truncate(every) + every)
+	return t.tick.Add(due.TickAfter(t.group.route, at.Sub(t.tick)))
 }
 
 const week = 7 * 24 * time.Hour

@@ -1,6 +1,8 @@
 package dispatcher
 
 import (
+	"time"
+
 	amcommon "github.com/prometheus/alertmanager/config/common"
 
 	"tocsin/dispatcher/config"
@@ -34,6 +36,37 @@ func (r RunningConfig) MemberFor(routeReceiver, name string) string {
 	return escalation.ShiftFor(r.Policies, routeReceiver, name, func(name string) rotation.Shift {
 		return rotation.Shift{Member: r.OnCall[name]}
 	}).Member
+}
+
+// Level is an escalation level of a route, as a new alert reaches it.
+type Level struct {
+	// Receiver is notified, and is on call for Rotation if that is set.
+	Receiver, Rotation string
+	// After counts from the alert's arrival.
+	After time.Duration
+}
+
+// FirstLevels returns the escalation levels of rt that are notified first, with today's members on call.
+func (r RunningConfig) FirstLevels(rt *route.Route) (first []Level) {
+	for _, s := range escalation.Stages(r.Policies, rt.Receiver) {
+		for _, t := range s.Triggers {
+			isOnCall := t.Rotation == "" || t.Member == r.MemberFor(rt.Receiver, t.Rotation)
+			if t.Fallback || t.IsFirstLine() || !isOnCall || len(r.Integrations[s.Receiver]) == 0 {
+				continue
+			}
+			l := Level{Receiver: s.Receiver, After: rt.GroupWait + t.After} // the timer starts at the first tick
+			if t.Member == s.Receiver {
+				l.Rotation = t.Rotation
+			}
+			switch {
+			case len(first) == 0 || l.After < first[0].After:
+				first = []Level{l}
+			case l.After == first[0].After && first[len(first)-1].Receiver != l.Receiver:
+				first = append(first, l)
+			}
+		}
+	}
+	return first
 }
 
 // PublicName returns the notify.PublicName of a receiver's integration.

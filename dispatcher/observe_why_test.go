@@ -21,6 +21,7 @@ import (
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/service/why"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/telemetry/statelog"
 	"tocsin/fsm/model"
 )
@@ -46,11 +47,12 @@ func (n *node) explain(acknowledged *acks, matchers ...string) string {
 func (n *node) explainer(acknowledged *acks) *why.Explainer {
 	index := ack.NewIndex(func() ack.RecordView { return acknowledged }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
-		Acks:        index.Of,
-		Losses:      func() []model.Loss { return n.losses },
-		LastRefused: func() (time.Time, string) { return n.refusedAt, "10.1.0.9" },
-		Notes:       func(string) []*model.Note { return nil },
-		Dispatcher:  n.Dispatcher, Changes: n.changes, Status: n.status, Now: n.now, Logger: slog.New(slog.DiscardHandler),
+		Acks:            index.Of,
+		PendingSilences: silence.NewSilencer(n.cluster.silences.view).Pending,
+		Losses:          func() []model.Loss { return n.losses },
+		LastRefused:     func() (time.Time, string) { return n.refusedAt, "10.1.0.9" },
+		Notes:           func(string) []*model.Note { return nil },
+		Dispatcher:      n.Dispatcher, Changes: n.changes, Status: n.status, Now: n.now, Logger: slog.New(slog.DiscardHandler),
 		Silence: func(id string) (*model.Silence, bool) {
 			for s := range n.cluster.silences.view().Silences() {
 				if s.ID == id {
@@ -414,7 +416,7 @@ func TestWhyDoesNotSayThatARejectedSenderGetsThrough(t *testing.T) {
 		sender    string
 		refusedAt time.Duration
 		want      bool
-	}{{"10.1.0.9", minute, false}, {"10.1.0.9", -minute, true}, {"10.1.0.7", minute, true}} {
+	}{{"10.1.0.9", minute, false}, {"10.1.0.9", -minute, true}, {"10.1.0.7", minute, false}, {"10.1.0.7", -minute, true}} {
 		withCluster(t, 1, whyConf, func(tc *testCluster) {
 			n := tc.nodes[0]
 			n.changes.AddPost(c.sender, &alert.PutResult{})

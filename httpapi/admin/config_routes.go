@@ -7,10 +7,13 @@ import (
 	"time"
 
 	"github.com/labstack/echo/v4"
+	amlabels "github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/due"
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/plan"
 	"tocsin/dispatcher/service/why"
@@ -67,8 +70,8 @@ func MatchRoutes(v *model.ConfigVersion, tree *route.Tree, policies map[string]c
 		}
 		out.Routes = append(out.Routes, apitypes.MatchedRoute{
 			ID: r.ID, Receiver: r.Receiver, GroupKey: r.GroupKey(r.GroupLabels(labels)),
-			GroupWait: r.GroupWait.String(), RepeatInterval: r.RepeatInterval.String(), MutedIn: r.MuteTimeIntervals,
-			Policy: why.DescribePolicy(policies, r.Receiver), Muted: muted,
+			GroupWait: r.GroupWait.String(), RepeatInterval: r.RepeatInterval.String(), RepeatPeriod: due.RepeatPeriod(r).String(),
+			MutedIn: r.MuteTimeIntervals, ActiveIn: r.ActiveTimeIntervals, Policy: why.DescribePolicy(policies, r.Receiver), Muted: muted,
 		})
 		if muted == "" {
 			out.Receivers = append(out.Receivers, r.Receiver)
@@ -117,15 +120,17 @@ func labelParams(texts []string) (alert.Labels, error) {
 	if len(texts) > maxLabels {
 		return alert.Labels{}, badRequest(fmt.Sprintf("at most %d labels are allowed", maxLabels), "")
 	}
-	set := make(map[string]string)
+	var ms []*amlabels.Matcher
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
 			return alert.Labels{}, badRequest(fmt.Sprintf("label %q is not name=value", text), "pass label=NAME=VALUE once for each label")
 		}
-		if value != "" {
-			set[name] = value
-		}
+		ms = append(ms, &amlabels.Matcher{Name: name, Value: value})
+	}
+	set, err := match.LabelSet(ms)
+	if err != nil {
+		return alert.Labels{}, badRequest(err.Error(), "")
 	}
 	return alert.NewLabels(set), nil
 }

@@ -92,9 +92,9 @@ func TestRoutes(t *testing.T) {
 		`{"id":"{}/{severity=\"page\"}/1","receiver":"pager","matchers":["severity=\"page\""],`+times+`}]}}`)
 	n.expect(t, "GET", "/config/routes/test?label=team%3Ddb&label=severity%3Dpage&label=alertname%3DX", "", 200,
 		`{"rev":2,"receivers":["db","pager"],"routes":[`+
-			`{"id":"{}/{team=\"db\"}/0","receiver":"db","group_key":"{}/{team=\"db\"}:{alertname=\"X\"}","group_wait":"30s","repeat_interval":"4h0m0s"},`+
-			`{"id":"{}/{severity=\"page\"}/1","receiver":"pager","group_key":"{}/{severity=\"page\"}:{}","group_wait":"30s","repeat_interval":"4h0m0s"}]}`)
-	for _, bad := range []string{"label=x", "label=%3Dx", "rev=x", "at=noon", strings.Repeat("label=a%3Db&", 200)} {
+			`{"id":"{}/{team=\"db\"}/0","receiver":"db","group_key":"{}/{team=\"db\"}:{alertname=\"X\"}","group_wait":"30s","repeat_interval":"4h0m0s","repeat_period":"4h5m0s"},`+
+			`{"id":"{}/{severity=\"page\"}/1","receiver":"pager","group_key":"{}/{severity=\"page\"}:{}","group_wait":"30s","repeat_interval":"4h0m0s","repeat_period":"4h5m0s"}]}`)
+	for _, bad := range []string{"label=x", "label=a%3Db&label=a%3Dc", "label=%3Dx", "rev=x", "at=noon", strings.Repeat("label=a%3Db&", 200)} {
 		if w := n.do("GET", "/config/routes/test?"+bad, ""); w.Code != 400 {
 			t.Errorf("query %.40s: got %d %s, want 400", bad, w.Code, w.Body)
 		}

@@ -28,8 +28,11 @@ type MatchedRoute struct {
 	GroupKey       string `json:"group_key"`
 	GroupWait      string `json:"group_wait"`
 	RepeatInterval string `json:"repeat_interval"`
-	// MutedIn describes when time intervals mute the route.
-	MutedIn []string `json:"muted_in,omitempty"`
+	// RepeatPeriod is the real time between two repeats, which also depends on the group interval.
+	RepeatPeriod string `json:"repeat_period"`
+	// MutedIn and ActiveIn name the route's mute and active time intervals.
+	MutedIn  []string `json:"muted_in,omitempty"`
+	ActiveIn []string `json:"active_in,omitempty"`
 	// Muted is "mute_time_interval" or "active_time_interval" if the route is muted at the requested
 	// time. RouteTestResult.Receivers then omits the route.
 	Muted string `json:"muted,omitempty"`

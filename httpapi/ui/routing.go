@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/labstack/echo/v4"
-	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
@@ -43,10 +43,13 @@ type mute struct{ Text, URL string }
 type routeMatch struct {
 	Receiver string
 	To       string
-	Wait     time.Duration
-	Repeat   time.Duration
-	MutedBy  string
-	Until    time.Time
+	// Escalated names who is notified first, if the receiver has no integrations but escalates.
+	Escalated string
+	// Wait is the time until the first notification, and Repeat the time between the later ones.
+	Wait, Repeat string
+	// Muted says which time intervals mute the route now, and Until for how long.
+	Muted string
+	Until time.Time
 	// Policy describes the escalations, fallbacks and limit of the receiver.
 	Policy string
 }
@@ -97,7 +100,7 @@ func (u *UI) getRouting(c echo.Context) error {
 		b.Omitted = t.omitted
 	}
 	b.Rules = vb.ruleRows(&running)
-	return u.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Body: b})
+	return u.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Live: true, Body: b})
 }
 
 // parseLabels parses labels as users paste them, such as a="b" c=d. Commas and braces are optional.
@@ -110,16 +113,8 @@ func parseLabels(text string) (alert.Labels, error) {
 	if err != nil {
 		return alert.Labels{}, err
 	}
-	set := make(map[string]string)
-	for _, m := range ms {
-		if m.Type != labels.MatchEqual {
-			return alert.Labels{}, fmt.Errorf("%s is not a label: an alert has one value of each, such as %s=\"x\"", clip(m.String()), clip(m.Name))
-		}
-		if m.Value != "" {
-			set[m.Name] = m.Value
-		}
-	}
-	return alert.NewLabels(set), nil
+	set, err := match.LabelSet(ms)
+	return alert.NewLabels(set), err
 }
 
 func receiverText(receiver string, running *dispatcher.RunningConfig) string {
@@ -149,16 +144,19 @@ func routeMatchers(r *route.Route) []string {
 }
 
 func (vb *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningConfig) routeMatch {
-	a := routeMatch{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: repeatInterval(r)}
-	a.Policy = policyText(r.Receiver, running)
-	by, until := vb.ui.svc.Dispatcher.MutingIntervals(r)
-	a.MutedBy, a.Until = clip(strings.Join(by, ", ")), until
+	a := routeMatch{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Policy: policyText(r.Receiver, running)}
+	a.Wait, a.Repeat = wording.Period(r.GroupWait), wording.Period(due.RepeatPeriod(r))
+	if levels := running.FirstLevels(r); a.To == "" && len(levels) > 0 {
+		names := make([]string, len(levels))
+		for i, l := range levels {
+			names[i] = receiverText(l.Receiver, running) + " of " + why.OnCallName(l.Receiver, l.Rotation)
+		}
+		a.Escalated, a.Wait = clip(strings.Join(names, ", ")), wording.Period(levels[0].After)
+	}
+	if by, until := vb.ui.svc.Dispatcher.MutingIntervals(r); len(by) > 0 {
+		a.Muted, a.Until = clip(why.MutedText(r, strings.Join(by, ", "))), until
+	}
 	return a
-}
-
-// repeatInterval returns the time between two repeats. A group sends only at its ticks.
-func repeatInterval(r *route.Route) time.Duration {
-	return (r.RepeatInterval + r.GroupInterval - 1).Truncate(r.GroupInterval)
 }
 
 // mutes asks the dispatcher what would mute an alert with the labels now.
@@ -205,7 +203,7 @@ func (t *routeTree) node(r *route.Route) *routeNode {
 func (t *routeTree) describe(n *routeNode, r *route.Route) {
 	n.Matchers, n.Receiver, n.To = routeMatchers(r), clip(r.Receiver), receiverText(r.Receiver, t.running)
 	n.Policy = policyText(r.Receiver, t.running)
-	n.Notes = append(n.Notes, "repeats every "+wording.Duration(repeatInterval(r)))
+	n.Notes = append(n.Notes, "repeats every "+wording.Period(due.RepeatPeriod(r)))
 	if names := strings.Join(r.MuteTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "muted by "+clip(names))
 	}
@@ -217,11 +215,16 @@ func (t *routeTree) describe(n *routeNode, r *route.Route) {
 	}
 	if r.Continue {
 		n.Notes = append(n.Notes, "continues")
+	} else if r.Overrides {
+		n.Notes = append(n.Notes, "a team's route: later routes that continue also apply")
 	}
 }
 
 // ruleRows returns the inhibition rules, each with the number of alerts that it inhibits now.
 func (vb *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
+	if len(running.InhibitRules) == 0 {
+		return nil // saves a pass over all alerts at each refresh
+	}
 	out := make([]ruleRow, len(running.InhibitRules))
 	for i, r := range running.InhibitRules {
 		source, target := inhibit.Describe(r)

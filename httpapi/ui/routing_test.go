@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	amcommon "github.com/prometheus/alertmanager/config/common"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -47,9 +49,10 @@ func TestRouting(t *testing.T) {
 		InhibitRules: []amcommon.InhibitRule{{Equal: []string{"cluster"}}},
 	}
 	for labels, want := range map[string]string{
-		`team="shop" severity="critical"`: "PagerDuty, Slack of shop-page is notified, 10 s after the first alert and then every 60 min.",
+		`team="shop" severity="critical"`: "PagerDuty, Slack of shop-page is notified, 10 s after the first alert and then every 65 min.",
 		`{team=shop,severity=info}`:       "No one is notified: receiver quiet has no integrations.",
 		`team=~"s.*"`:                     "an alert has one value of each",
+		`team=db team=ops`:                `team is both "db" and "ops"`,
 		`shop`:                            "is not a label",
 	} {
 		p := n.page(t, "/routing?labels="+url.QueryEscape(labels))
@@ -57,7 +60,7 @@ func TestRouting(t *testing.T) {
 		expectSafeHTML(t, p.body)
 	}
 	p := n.page(t, "/routing?labels="+url.QueryEscape(`team="shop" severity="critical"`))
-	p.expectText("hit", `severity="critical" shop-page PagerDuty, Slack repeats every 60 min`)
+	p.expectText("hit", `severity="critical" shop-page PagerDuty, Slack repeats every 65 min`)
 	if on := len(p.all("on")); on != 3 {
 		t.Errorf("%d routes are marked as matching, want 3", on)
 	}
@@ -100,8 +103,9 @@ func (n *node) loadRoutes(tb testing.TB, text string) {
 
 func TestRoutingStatesRepeatsExactly(t *testing.T) {
 	for timers, want := range map[string]string{
-		"repeat_interval: 90m": "90 min", "repeat_interval: 36h": "36 h", "repeat_interval: 150m": "150 min",
-		"repeat_interval: 1m, group_interval: 10m": "10 min",
+		"repeat_interval: 90m": "95 min", "repeat_interval: 36h": "36 h 5 min", "repeat_interval: 152m": "2 h 35 min",
+		"repeat_interval: 10s, group_interval: 10s": "20 s",
+		"repeat_interval: 1m, group_interval: 10m":  "10 min",
 	} {
 		n := newNode()
 		n.loadRoutes(t, "route: {receiver: team, "+timers+"}")
@@ -118,6 +122,51 @@ inhibit_rules: [{source_match_re: {alertname: Down|Dead}, target_match: {team: d
 	p := n.page(t, "/routing?labels=a%3Db")
 	p.expectText("#answer", "Muted now by the inhibiting alert Down, silence 01234567. Otherwise, Slack of team would be notified")
 	p.expectText("stack", `alertname=~"Down|Dead" team="db",severity=~"warn.*"`)
+}
+
+func TestRoutingSaysHowAnIntervalMutes(t *testing.T) {
+	for key, want := range map[string]string{"active": "Muted outside of office, for another 5 h.", "mute": "Muted by office, for another 5 h."} {
+		n := newNode()
+		n.loadRoutes(t, "route: {receiver: team, routes: [{"+key+"_time_intervals: [office]}]}\ntime_intervals: [{name: office}]")
+		n.mutedBy = []string{"office"}
+		n.page(t, "/routing?labels=a%3Db").expectText("#answer", want+" Otherwise, Slack of team would be notified")
+	}
+}
+
+func TestRoutingNamesWhoAnEmptyReceiverEscalatesTo(t *testing.T) {
+	n := newNode()
+	n.loadRoutes(t, "route: {receiver: audit}")
+	n.running.Policies = map[string]config.Policy{"audit": {Escalate: []config.Step{{After: 5 * time.Minute, To: "team"}}}}
+	n.page(t, "/routing?labels=a%3Db").expectText("#answer", "Slack of team is notified, 5 min 30 s after the first alert, unless somebody acknowledges.")
+}
+
+func TestRoutingRefreshesItself(t *testing.T) {
+	if !strings.Contains(newNode().page(t, "/routing").body, " data-live") {
+		t.Error("the view is not live, so an open answer would outlast a silence or an edit")
+	}
+}
+
+func TestRoutingMarksTheSharedRoutesOfATeamsAlert(t *testing.T) {
+	conf, err := amconfig.Load(`
+route:
+  receiver: all
+  routes:
+  - {matchers: [team=db], receiver: db}
+  - {matchers: [severity=critical], receiver: pager, continue: true}
+  - {matchers: [env=prod], receiver: prod}
+  - {receiver: audit, continue: true}
+receivers: [{name: all}, {name: db}, {name: pager}, {name: prod}, {name: audit}]`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := newNode()
+	if n.running.Routes, err = route.New(conf.Route, conf.Route.Routes[0]); err != nil {
+		t.Fatal(err)
+	}
+	hits := n.page(t, "/routing?labels="+url.QueryEscape("team=db severity=critical env=prod")).all("hit")
+	if len(hits) != 2 || !strings.Contains(text(hits[0]), "later routes that continue also apply") || !strings.Contains(text(hits[1]), "pager") {
+		t.Errorf("%d routes are marked, want the team's, with its note, and the pager's", len(hits))
+	}
 }
 
 func manyRoutes() string {

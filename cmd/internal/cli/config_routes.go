@@ -5,15 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	amlabels "github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
@@ -62,20 +63,9 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 			"terminal or with --tree. With --verify.receivers, the exit code is 1 if the\n" +
 			"receivers differ. With --at, routes that a time interval mutes then are left out.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			labels := make(map[string]string)
-			for _, a := range args {
-				switch name, value, ok := strings.Cut(a, "="); {
-				case strings.Contains(name, "{"):
-					selector, err := parseLabels([]string{a})
-					if err != nil {
-						return err
-					}
-					maps.Copy(labels, selector)
-				case ok && name != "":
-					labels[name] = value
-				default:
-					return usageErrorf("%q is not LABEL=VALUE", a)
-				}
+			labels, err := parseRouteTestLabels(args)
+			if err != nil {
+				return err
 			}
 			at, err := r.con.confirmTime("--at", atText, walltime.Next, r.con.now())
 			if err != nil {
@@ -101,6 +91,39 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 	return cmd
 }
 
+// parseRouteTestLabels parses selectors, and LABEL=VALUE with a verbatim value.
+func parseRouteTestLabels(args []string) (map[string]string, error) {
+	var ms []*amlabels.Matcher
+	for _, a := range args {
+		switch name, value, ok := strings.Cut(a, "="); {
+		case strings.Contains(name, "{"):
+			selector, err := parseMatchers([]string{a})
+			if err != nil {
+				return nil, err
+			}
+			ms = append(ms, selector...)
+		case ok && name != "":
+			ms = append(ms, &amlabels.Matcher{Name: name, Value: value})
+		default:
+			return nil, usageErrorf("%q is not LABEL=VALUE", a)
+		}
+	}
+	set, err := match.LabelSet(ms)
+	if err != nil {
+		return nil, usageErrorf("%s", err)
+	}
+	return set, nil
+}
+
+// mutedInText says when time intervals mute a route.
+func mutedInText(r *apitypes.MatchedRoute) string {
+	when := r.MutedIn
+	if len(r.ActiveIn) > 0 {
+		when = append(slices.Clip(when), "outside of "+strings.Join(r.ActiveIn, ", "))
+	}
+	return orDash(strings.Join(when, ", "))
+}
+
 func (con *console) printMatchedRoutes(matched *apitypes.RouteTestResult, tree bool, source *routeSource) error {
 	for _, r := range matched.Routes {
 		if r.Muted != "" && con.output != formatJSON {
@@ -116,9 +139,9 @@ func (con *console) printMatchedRoutes(matched *apitypes.RouteTestResult, tree b
 			matchedRoute := &matched.Routes[i]
 			notifies := integrationsText(matchedRoute.Integrations, matchedRoute.OnCall)
 			if notifies == "" && source.file == "" && source.rev == 0 {
-				notifies = "no one: it has no integrations"
+				notifies = "no integrations"
 			}
-			t.row(matchedRoute.Receiver, orDash(notifies), matchedRoute.GroupWait, "every "+matchedRoute.RepeatInterval, orDash(strings.Join(matchedRoute.MutedIn, ", ")), matchedRoute.ID, matchedRoute.GroupKey)
+			t.row(matchedRoute.Receiver, orDash(notifies), matchedRoute.GroupWait, "every "+matchedRoute.RepeatPeriod, mutedInText(matchedRoute), matchedRoute.ID, matchedRoute.GroupKey)
 		}
 	})
 	if err != nil || con.output == formatJSON {
@@ -186,7 +209,6 @@ func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels map[
 		if err != nil {
 			return apitypes.RouteTestResult{}, err
 		}
-		maps.DeleteFunc(labels, func(_, value string) bool { return value == "" })
 		return admin.MatchRoutes(v, tree, policies, alert.NewLabels(labels), at)
 	}
 	var out apitypes.RouteTestResult

@@ -61,6 +61,10 @@ func TestConfigRoutesTest(t *testing.T) {
 		{[]string{"x=y", "--verify.receivers=all"}, 0, "all\n"},
 		{[]string{"x=y", "--verify.receivers=db,all"}, 1, "the alert is not routed to the expected receivers: expected db,all, got all"},
 		{[]string{"team=db", "severity=page", "--tree"}, 0, `{}/{team="db"}/0/{env!="dev",severity="page"}/0  {}/{team="db"}/{env!="dev",severity="page"}:{}`},
+		{[]string{"--tree"}, 0, "every 4h5m0s"},
+		{[]string{"team=db", "team=ops"}, 2, `team is both "db" and "ops"`},
+		{[]string{"{team=db,team=ops}"}, 2, `team is both "db" and "ops"`},
+		{[]string{"team=db", "team=db"}, 0, "db\n"},
 		{[]string{"nonsense"}, 2, `"nonsense" is not LABEL=VALUE`},
 	} {
 		got := run("", append([]string{"config", "routes", "test", "--config.file", file}, c.args...)...)
@@ -71,6 +75,17 @@ func TestConfigRoutesTest(t *testing.T) {
 	bad := filepath.Join(filepath.Dir(file), "bad.yml")
 	if got := run("", "config", "routes", "--config.file", bad); got.code != 1 || !strings.Contains(got.err, bad+":1:") {
 		t.Errorf("got %+v, want an error at line 1", got)
+	}
+}
+
+func TestConfigRoutesTestShowsActiveIntervals(t *testing.T) {
+	dir := writeFiles(t, "a.yml", `route: {receiver: all, routes: [{active_time_intervals: [office], mute_time_intervals: [lunch]}]}
+time_intervals: [{name: office}, {name: lunch}]
+receivers: [{name: all}]
+`)
+	got := run("", "config", "routes", "test", "--tree", "--config.file", filepath.Join(dir, "a.yml"))
+	if want := "lunch, outside of office"; !strings.Contains(got.out, want) {
+		t.Errorf("got %+v, want %q", got, want)
 	}
 }
 

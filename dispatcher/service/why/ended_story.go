@@ -110,8 +110,10 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	}
 	if e.view != nil {
 		outlooks := ex.opts.Dispatcher.Outlook(e.view)
-		s.Steps = append(s.Steps, ex.postponedEndSteps(e, outlooks)...)
-		s.Steps = append(s.Steps, ex.heldSteps(c.Hash, outlooks)...)
+		if waits := slices.Concat(ex.postponedEndSteps(e, outlooks), ex.heldSteps(c.Hash, outlooks)); len(waits) > 0 {
+			s.Steps = append(s.Steps, waits...)
+			verdict.Summary = "Over, but its resolved notification waits"
+		}
 		upcoming := ex.upcomingSteps(&Group{View: e.view}, outlooks)
 		isForOthers := func(s timeline.Step) bool { return s.Condition == ifStillFiring }
 		s.Steps = append(s.Steps, slices.DeleteFunc(upcoming, isForOthers)...)

@@ -89,9 +89,6 @@ func (ex *Explainer) escalationSteps(g *Group, stages []stageStatus) (steps []ti
 // the last stage that was notified. If the group's own receiver has failed, the verdict still
 // begins with that failure.
 func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdict {
-	if !v.Failed && v.TimeSuffix == "" {
-		return v // the first notification is still to come
-	}
 	var next, last stageStatus
 	for _, stage := range ex.stageStatuses(g) {
 		if !stage.firstDue.IsZero() && (next.escalation == nil || stage.firstDue.Before(next.firstDue)) {
@@ -118,7 +115,7 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 		v.Detail = "escalates to " + next.receiver() + " in"
 		v.At = model.At(next.firstDue)
 		v.TimeSuffix = ""
-	case last.escalation != nil && v.Failed && !last.escalation.Stage.IsFallback():
+	case last.escalation != nil && (v.Failed || v.Detail == "") && !last.escalation.Stage.IsFallback():
 		v.Detail = "escalated to " + last.escalation.Stage.Receiver
 		v.At = model.At(last.lastSent)
 		v.TimeSuffix = "ago"

@@ -72,7 +72,7 @@ func (ex *Explainer) muteSteps(all []*statelog.Change, rt *route.Route) []timeli
 			s = inhibitedStep(c.Source, c.By)
 			s.At = model.At(c.At)
 		case statelog.Muted:
-			s = timeline.Step{At: model.At(c.At), Kind: timeline.Held, Text: mutedText(rt, c.By)}
+			s = timeline.Step{At: model.At(c.At), Kind: timeline.Held, Text: MutedText(rt, c.By)}
 		case statelog.Unmuted:
 			out = ex.withUnmuted(out, c.At)
 			continue
@@ -167,7 +167,7 @@ func (ex *Explainer) currentMuteStep(g *Group) timeline.Step {
 		return s
 	case Muted:
 		_, until := ex.opts.Dispatcher.MutingIntervals(g.View.Route)
-		return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: mutedText(g.View.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
+		return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: MutedText(g.View.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
 	default:
 		last := ex.lastSilence(a.Status.SilencedBy)
 		if last == nil {
@@ -233,8 +233,8 @@ func inhibitedStep(by alert.Labels, rule string) timeline.Step {
 	return timeline.Step{Kind: timeline.Held, Text: "Inhibited by " + describeAlert(by), Note: rule, By: by.Map()}
 }
 
-// mutedText names the time intervals that mute a route.
-func mutedText(rt *route.Route, by string) string {
+// MutedText says how the named time intervals mute a route, which may be nil.
+func MutedText(rt *route.Route, by string) string {
 	if rt != nil && len(rt.ActiveTimeIntervals) > 0 && by == strings.Join(rt.ActiveTimeIntervals, ", ") {
 		return "Muted outside of " + by
 	}
@@ -269,4 +269,6 @@ func (ex *Explainer) lastSilence(ids []string) (last *model.Silence) {
 	return last
 }
 
-func silencedText(s *model.Silence) string { return "Silenced by " + cmp.Or(s.CreatedBy, "somebody") }
+func silencedText(s *model.Silence) string { return "Silenced by " + authorOf(s) }
+
+func authorOf(s *model.Silence) string { return cmp.Or(s.CreatedBy, "somebody") }

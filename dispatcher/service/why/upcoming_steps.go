@@ -23,17 +23,18 @@ const (
 // outlooks are those of the route's receiver.
 func (ex *Explainer) upcomingSteps(g *Group, outlooks []dispatcher.Outlook) []timeline.Step {
 	stages := ex.stageStatuses(g)
-	steps := slices.Concat(ex.failingSteps(outlooks, stages), ex.receiverSteps(g, outlooks), ex.escalationSteps(g, stages))
+	all := outlooks
+	for _, stage := range stages {
+		all = slices.Concat(all, stage.escalation.Outlooks)
+	}
+	steps := slices.Concat(ex.failingSteps(all), ex.receiverSteps(g, outlooks), ex.escalationSteps(g, stages), comingIntervalSteps(g, all), ex.pendingSilenceSteps(g))
 	slices.SortStableFunc(steps, byTime)
 	return steps
 }
 
 // failingSteps names the receivers that are being retried. Each node times their failures by itself,
 // so another node may act before or after the timers of this one.
-func (ex *Explainer) failingSteps(outlooks []dispatcher.Outlook, stages []stageStatus) []timeline.Step {
-	for _, stage := range stages {
-		outlooks = slices.Concat(outlooks, stage.escalation.Outlooks)
-	}
+func (ex *Explainer) failingSteps(outlooks []dispatcher.Outlook) []timeline.Step {
 	var receivers []string
 	at := ex.opts.Now()
 	for i := range outlooks {
@@ -80,7 +81,7 @@ func withoutOthersMessages(g *Group, outlooks []dispatcher.Outlook) []dispatcher
 		o := &outlooks[i]
 		isInMessage := func(a dispatcher.GroupedAlert) bool { return o.NextFiring.Has(a.Alert.Hash) }
 		if g.Held && len(o.NextFiring) > 0 && !slices.ContainsFunc(g.View.Alerts, isInMessage) {
-			o.Next, o.Opens = time.Time{}, false
+			o.Next, o.Opens, o.AwaitsPermit, o.ComingMute = time.Time{}, false, false, nil
 		}
 	}
 	return outlooks
@@ -94,6 +95,8 @@ func (ex *Explainer) outlookSteps(g *Group, name string, o *dispatcher.Outlook) 
 		s = rateLimitStep(name, o, ex.opts.Now())
 	case o.Sending:
 		s = sendingStep(name, nodeName(new(ex.opts.Status()), o.Node), o.SendingSince, ex.opts.Now())
+	case o.AwaitsPermit:
+		s = timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: name + " waits for a request slot", Note: "Too many earlier requests have no response yet."}
 	case o.Next.IsZero():
 		return nil
 	case o.ForwardTTL > 0 && o.Failures == 0:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/policy/escalation"
 	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
@@ -23,7 +24,13 @@ func (ex *Explainer) Verdict(g *Group) timeline.Verdict {
 
 // completeVerdict turns the verdict for a group's own receiver into that for the group.
 func (ex *Explainer) completeVerdict(g *Group, own timeline.Verdict) timeline.Verdict {
-	v := ex.withEscalation(g, own)
+	v := own
+	switch {
+	case own.Summary == noOneNotified && escalation.Escalates(g.View.Stages):
+		v = ex.withEscalation(g, timeline.Verdict{Summary: "Receiver " + g.View.Receiver + " has no integrations"})
+	case own.Failed || own.TimeSuffix != "": // otherwise the first notification is still to come
+		v = ex.withEscalation(g, own)
+	}
 	v.Detail = ex.reword(v.Detail)
 	return v
 }
@@ -61,12 +68,15 @@ func briefVerdict(receiver string, all []dispatcher.Outlook, now time.Time) time
 // onCallSuffix marks the integrations of a rotation's member beside those of the rotation itself.
 const onCallSuffix = " (on call)"
 
-const noOneReached = "No one reached: "
+const (
+	noOneReached  = "No one reached: "
+	noOneNotified = "No one is notified"
+)
 
 // outlookVerdict summarizes the outlooks of a receiver. Failures take precedence over successes.
 func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) timeline.Verdict {
 	if len(all) == 0 {
-		return timeline.Verdict{Summary: "No one is notified", Detail: "receiver " + receiver + " has no integrations"}
+		return timeline.Verdict{Summary: noOneNotified, Detail: "receiver " + receiver + " has no integrations"}
 	}
 	names, of := IntegrationNames(all), " of "+receiver
 	switch own, member := countOwn(all), all[len(all)-1].Key.Receiver; own {
@@ -85,16 +95,11 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 	}
 	var notified, failed []string
 	var last, next time.Time
-	var hangsSince, retryHangsSince time.Time // start of a send that has no response yet
-	sending := false
+	var retryHangsSince time.Time // start of a retry that has no response yet
 	for i := range all {
 		o := &all[i]
-		sending = sending || o.Sending
-		if o.Sending && isSlow(o.SendingSince, now) {
-			hangsSince = o.SendingSince
-			if o.Failures > 0 {
-				retryHangsSince = o.SendingSince
-			}
+		if o.Sending && o.Failures > 0 && isSlow(o.SendingSince, now) {
+			retryHangsSince = o.SendingSince
 		}
 		switch {
 		case o.Failures > 0:
@@ -125,14 +130,28 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 		return timeline.Verdict{Summary: receiver, Detail: "forwarded", At: model.At(all[0].Last), TimeSuffix: "ago"}
 	case len(notified) > 0:
 		return timeline.Verdict{Summary: receiver + ": " + strings.Join(notified, ", "), Detail: "notified", At: model.At(last), TimeSuffix: "ago"}
+	default:
+		return waitingVerdict(receiver, to, all, next, now)
+	}
+}
+
+// waitingVerdict says what the first message to a receiver waits for. to names its integrations, and next is
+// when the first of them is due.
+func waitingVerdict(receiver, to string, all []dispatcher.Outlook, next, now time.Time) timeline.Verdict {
+	hung := slices.IndexFunc(all, func(o dispatcher.Outlook) bool { return o.Sending && isSlow(o.SendingSince, now) })
+	switch {
 	case all[0].Limit != nil:
 		return timeline.Verdict{Summary: "Waits", Detail: "receiver " + cmp.Or(all[0].Key.Receiver, receiver) + " is at " + limitText(all[0].Limit)}
 	case all[0].Partner.Due:
 		return timeline.Verdict{Summary: to, Detail: "left to partner " + all[0].Partner.Name}
-	case !hangsSince.IsZero():
-		return timeline.Verdict{Summary: to, Detail: "is being notified, no response for", At: model.At(hangsSince)}
-	case sending:
+	case hung >= 0:
+		return timeline.Verdict{Summary: to, Detail: "is being notified, no response for", At: model.At(all[hung].SendingSince)}
+	case slices.ContainsFunc(all, func(o dispatcher.Outlook) bool { return o.Sending }):
 		return timeline.Verdict{Summary: to, Detail: "is being notified"}
+	case all[0].AwaitsPermit:
+		return timeline.Verdict{Summary: to, Detail: "waits for a request slot"}
+	case next.IsZero() && all[0].ComingMute != nil:
+		return timeline.Verdict{Summary: to, Detail: "not notified before a mute begins in", At: model.At(all[0].ComingMute.From)}
 	case next.IsZero():
 		return timeline.Verdict{Summary: to, Detail: "not notified"}
 	default:
@@ -159,7 +178,7 @@ func (ex *Explainer) mutedVerdict(g *Group) timeline.Verdict {
 		}
 		return timeline.Verdict{Summary: "Inhibited by another alert"}
 	case Muted:
-		v := timeline.Verdict{Summary: mutedText(g.View.Route, strings.Join(s.MutedBy, ", "))}
+		v := timeline.Verdict{Summary: MutedText(g.View.Route, strings.Join(s.MutedBy, ", "))}
 		if _, until := ex.opts.Dispatcher.MutingIntervals(g.View.Route); !until.IsZero() {
 			v.Detail, v.At = "for another", model.At(until)
 		}

@@ -1,0 +1,66 @@
+package dispatcher
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// ComingMute is a mute that has not begun.
+type ComingMute struct {
+	From time.Time
+	// Intervals holds the names of the time intervals that mute the route then. It is empty if silences
+	// mute the alerts.
+	Intervals []string
+}
+
+// withoutMutedNext replaces the next message in o by the mute that will prevent it, if there is one.
+func (t *timers) withoutMutedNext(o *Outlook, d *delivery) {
+	v := t.view
+	if !o.Next.After(v.now) || len(v.firing) == 0 || o.Failures > 0 || o.Reason == model.ReasonAllResolved || d.forwards() {
+		return
+	}
+	from := o.Next
+	if o.Reason == model.ReasonEscalatedAgain && !o.Due {
+		from = v.now // a mute that is over by then may still restart the escalation timer
+	}
+	mute := t.comingInterval(from, o.Next)
+	if mute == nil {
+		mute = t.comingSilences(from, o.Next)
+	}
+	if mute != nil {
+		o.ComingMute = mute
+		o.Next, o.Reason, o.Due, o.Opens = time.Time{}, model.ReasonNone, false, false
+	}
+}
+
+// comingInterval returns the route's next mute, if time intervals mute it at some time from one time
+// up to and including another. It searches only the last week before that.
+func (t *timers) comingInterval(from, last time.Time) *ComingMute {
+	run, rt := t.group.run, t.group.route
+	horizon, until := model.MaxTime(t.view.now, last.Add(-week)), last.Add(time.Nanosecond)
+	if _, ok := run.nextMuted(rt, model.MaxTime(from, horizon), until); !ok {
+		return nil
+	}
+	at, _ := run.nextMuted(rt, horizon, until)
+	_, by := run.mutingIntervals(rt, at)
+	return &ComingMute{From: at, Intervals: by}
+}
+
+// comingSilences returns when the last of the firing alerts is silenced, if each of them is silenced at
+// some time from one time up to and including another.
+func (t *timers) comingSilences(from, last time.Time) *ComingMute {
+	v := t.view
+	overlaps := func(s *model.Silence) bool { return !s.StartsAt.Time().After(last) && s.EndsAt.Time().After(from) }
+	var start time.Time
+	for _, h := range v.firing {
+		pending := t.group.opts.Silences.Pending(v.find(h).alert, v.now)
+		i := slices.IndexFunc(pending, overlaps)
+		if i < 0 {
+			return nil
+		}
+		start = model.MaxTime(start, pending[i].StartsAt.Time())
+	}
+	return &ComingMute{From: start}
+}
