@@ -28,6 +28,8 @@ type provider struct {
 	requests atomic.Int32
 	// intercept, if set, is called before each request is handled.
 	intercept atomic.Pointer[func(*http.Request)]
+	// crashes makes the token endpoint fail once, and refuse the code as used afterwards.
+	crashes, crashed atomic.Bool
 }
 
 const oidcConfig = `access:
@@ -51,7 +53,16 @@ func newProvider(t *testing.T) (*fixture, *provider) {
 			if f := p.intercept.Load(); f != nil {
 				(*f)(r)
 			}
-			next.ServeHTTP(w, r)
+			switch {
+			case !p.crashes.Load() || r.URL.Path != mockoidc.TokenEndpoint:
+				next.ServeHTTP(w, r)
+			case p.crashed.Swap(true):
+				w.Header().Set("Content-Type", "application/json")
+				w.WriteHeader(http.StatusBadRequest)
+				fmt.Fprint(w, `{"error":"invalid_grant"}`)
+			default:
+				w.WriteHeader(http.StatusInternalServerError)
+			}
 		})
 	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -181,6 +192,14 @@ func TestFailedSignIns(t *testing.T) {
 	wantFailure(p.visit(nil, "sre"), "check access.oidc.client_id and client_secret_file")
 	if strings.Contains(fx.log.String(), fileSecret) {
 		t.Errorf("the client secret is in the log:\n%s", fx.log.String())
+	}
+}
+
+func TestTokenEndpointFails(t *testing.T) {
+	fx, p := newProvider(t)
+	p.crashes.Store(true)
+	if _, _, err := fx.finish(p.visit(nil, "sre")); err == nil || !strings.Contains(err.Error(), "try again later") || !strings.Contains(fx.log.String(), "status 500") {
+		t.Errorf("FinishSignIn = %v, want an outage, with its status in the log:\n%s", err, fx.log.String())
 	}
 }
 

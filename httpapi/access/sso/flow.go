@@ -151,10 +151,10 @@ func (p *Provider) exchange(ctx context.Context, f Flow, code, clientSecret stri
 	defer cancel()
 	c := p.oauth2Config(m, f)
 	c.ClientSecret = clientSecret
-	token, err := c.Exchange(ctx, code, oauth2.VerifierOption(f.Verifier))
+	token, err := redeem(ctx, c, code, f.Verifier)
 	// The body of an error response may quote the client secret, so only the code is passed on.
 	switch refusal, isRefusal := errors.AsType[*oauth2.RetrieveError](err); {
-	case isRefusal && refusal.Response.StatusCode >= http.StatusInternalServerError:
+	case isRefusal && isOutage(err):
 		return nil, fmt.Errorf("%w: its token endpoint responded with status %d", ErrUnavailable, refusal.Response.StatusCode)
 	case isRefusal && refusal.ErrorCode == "invalid_grant":
 		return nil, errors.New("the provider's code has expired or was used already; try again")
@@ -165,4 +165,27 @@ func (p *Provider) exchange(ctx context.Context, f Flow, code, clientSecret stri
 		return nil, fmt.Errorf("%w: %s", ErrUnavailable, maskedSummary(err, p.config, clientSecret))
 	}
 	return token, nil
+}
+
+// redeem sends the client secret in a header and, if that fails, in the body, because providers differ.
+// Package oauth2 would do the same, but report only the second error. That one misleads after an outage,
+// because the first request may have used up the code.
+func redeem(ctx context.Context, c *oauth2.Config, code, verifier string) (*oauth2.Token, error) {
+	c.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
+	token, firstErr := c.Exchange(ctx, code, oauth2.VerifierOption(verifier))
+	if firstErr == nil {
+		return token, nil
+	}
+	c.Endpoint.AuthStyle = oauth2.AuthStyleInParams
+	token, err := c.Exchange(ctx, code, oauth2.VerifierOption(verifier))
+	if err != nil && isOutage(firstErr) {
+		return nil, firstErr
+	}
+	return token, err
+}
+
+// isOutage reports whether an error of the token endpoint is no verdict on the request.
+func isOutage(err error) bool {
+	refusal, ok := errors.AsType[*oauth2.RetrieveError](err)
+	return !ok || refusal.Response.StatusCode >= http.StatusInternalServerError || refusal.Response.StatusCode == http.StatusTooManyRequests
 }
