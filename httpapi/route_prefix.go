@@ -80,6 +80,11 @@ func (s *Server) redirectTrailingSlash(next echo.HandlerFunc) echo.HandlerFunc {
 		}
 		clean := r.URL.EscapedPath()
 		to := strings.Repeat("../", slashes) + clean[strings.LastIndexByte(clean, '/')+1:]
-		return c.Redirect(http.StatusFound, strings.TrimSuffix(to+"?"+r.URL.RawQuery, "?"))
+		return redirectWithQuery(c, http.StatusFound, to)
 	}
+}
+
+// redirectWithQuery redirects to a path, and keeps the query of the request.
+func redirectWithQuery(c echo.Context, status int, path string) error {
+	return c.Redirect(status, strings.TrimSuffix(path+"?"+c.Request().URL.RawQuery, "?"))
 }

@@ -126,7 +126,7 @@ func (s *Server) routeAPIs(root *access.Router) error {
 // served outside the prefix.
 func (s *Server) routeOutsidePrefix() {
 	redirect := func(status int, to string) echo.HandlerFunc {
-		return func(c echo.Context) error { return c.Redirect(status, to) }
+		return func(c echo.Context) error { return redirectWithQuery(c, status, to) }
 	}
 	// The redirects are public, and their target checks access. A sign-in form here would post to a
 	// path outside the prefix, and a browser doesn't send the session cookie to "/".
