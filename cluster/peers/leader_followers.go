@@ -60,7 +60,7 @@ func (ps *Peers) countFollowers(aliveCount int, peers []model.Peer) int {
 		p := &peers[i]
 		switch {
 		case !p.Voter:
-		case slices.Contains(followerIDs, p.ID):
+		case slices.Contains(followerIDs, p.ID) && !isKnownDown(p):
 			n++
 		default:
 			p.Unanswering = true

@@ -33,6 +33,8 @@ type Peer struct {
 	Unproven bool `json:"without_proof,omitempty"`
 	// LacksFile is set if the node cannot read a secret or certificate that its configuration names.
 	LacksFile bool `json:"-"`
+	// AlertsUnconfirmed is the node's NodeStatus.AlertsUnconfirmed.
+	AlertsUnconfirmed bool `json:"-"`
 	// Silent is set if the node has not started sending notifications yet.
 	Silent   bool `json:"silent,omitempty"`
 	Draining bool `json:"draining,omitempty"`

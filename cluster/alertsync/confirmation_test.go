@@ -1,0 +1,53 @@
+package alertsync
+
+import (
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/alert"
+)
+
+func TestIsConfirmed(t *testing.T) {
+	started := time.Date(2026, 11, 21, 2, 0, 0, 0, time.UTC)
+	posted := func(name string, at, ends time.Duration) alert.Alert {
+		a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
+		a.StartsAt, a.UpdatedAt, a.EndsAt = started.Add(-time.Hour).UnixNano(), started.Add(at).UnixNano(), started.Add(ends).UnixNano()
+		return alert.Restore(a, started, false)
+	}
+	var (
+		saved, overdue = posted("Saved", -time.Minute, time.Hour), posted("Overdue", -5*time.Minute, -time.Minute)
+		resent, ended  = posted("Resent", time.Second, time.Hour), posted("Ended", -time.Minute, -time.Minute)
+
+		down, restarted, survivor = Witness{}, Witness{IsInSync: true}, Witness{IsInSync: true, IsConfirmed: true}
+	)
+	type (
+		alerts = []alert.Alert
+		peers  = []Witness
+	)
+	for name, c := range map[string]struct {
+		alerts alerts
+		peers  peers
+		want   bool
+	}{
+		"a peer has stayed up":              {alerts{saved}, peers{survivor, down}, true},
+		"that peer is not compared yet":     {alerts{saved}, peers{{IsConfirmed: true}, restarted}, false},
+		"the only peer has restarted too":   {alerts{saved}, peers{restarted, down}, false},
+		"no alerts, and a peer is missing":  {alerts{ended}, peers{restarted, down}, false},
+		"some alerts are resent":            {alerts{saved, resent}, peers{restarted, down}, false},
+		"all alerts are resent":             {alerts{ended, resent}, peers{down, down}, true},
+		"all nodes have restarted":          {alerts{saved}, peers{restarted, restarted}, true},
+		"all nodes were down past an end":   {alerts{overdue}, peers{restarted, restarted}, false},
+		"a single node with a saved alert":  {alerts{saved}, nil, false},
+		"a single node without such alerts": {alerts{ended}, nil, true},
+	} {
+		now, store := started.Add(2*time.Second), alert.NewStore(alert.Options{})
+		store.Merge(now, c.alerts)
+		s := NewStore(store, alert.AppendWire, nil, func() time.Time { return now })
+		if got := s.IsConfirmed(started, c.peers); got != c.want {
+			t.Errorf("%s: IsConfirmed() = %t, want %t", name, got, c.want)
+		}
+		if now = started.Add(5 * time.Minute); !s.IsConfirmed(started, c.peers) {
+			t.Errorf("%s: still unconfirmed after five minutes", name)
+		}
+	}
+}
