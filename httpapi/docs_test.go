@@ -10,6 +10,26 @@ import (
 	"tocsin/httpapi"
 )
 
+func TestRoutePrefixKeepsTheQuery(t *testing.T) {
+	n := newNode(t, func(o *httpapi.Options) { o.Web.RoutePrefix = "/am" })
+	for from, want := range map[string]string{"/?q=a%3Db": "/am?q=a%3Db", "/am?q=a%3Db": "/am/?q=a%3Db", "/am": "/am/"} {
+		if got := n.do("GET", from, "").Header().Get("Location"); got != want {
+			t.Errorf("%s redirects to %q, want %q", from, got, want)
+		}
+	}
+}
+
+func TestDocsOfferToSignIn(t *testing.T) {
+	for role, want := range map[string]bool{"none": true, "viewer": true, "operator": false} {
+		n := newNode(t, func(o *httpapi.Options) { o.Docs = docs.HTML })
+		n.extensions = []byte("access: {anonymous: " + role + "}")
+		header, _, _ := strings.Cut(n.do("GET", "/docs/operate", "").Body.String(), "</header>")
+		if got := strings.Contains(header, `href="../sign-in"`); got != want {
+			t.Errorf("anonymous role %s: the header offers to sign in: %t, want %t", role, got, want)
+		}
+	}
+}
+
 func TestDocs(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Docs, o.Web.RoutePrefix = docs.HTML, "/am" })
 	if w := n.do("GET", "/am/docs", ""); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `href="docs/operate"`) {

@@ -1,6 +1,8 @@
 package ui_test
 
 import (
+	"cmp"
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -36,6 +38,22 @@ func TestAddressKeepsItsAlert(t *testing.T) {
 	}
 }
 
+func TestLargeGroupHasASearch(t *testing.T) {
+	t.Parallel()
+	n := newNode()
+	for i := range 120 {
+		n.join(fmt.Sprintf("NodeDown instance=host%03d", i), "Node is unreachable.", time.Hour)
+	}
+	id := model.GroupID("team", n.groups[0].LedgerKey)
+	p := n.page(t, "/group?id="+id)
+	p.expectText("find", "and 70 more")
+	form := url.Values{}
+	for _, input := range p.all("<input>") {
+		form.Set(attr(input, "name"), cmp.Or(attr(input, "value"), "host119"))
+	}
+	n.page(t, "/"+attr(p.all("find")[0], "action")+"?"+form.Encode()).expectText("<article>", "host119", "This is 1 of the group's 120 alerts.")
+}
+
 func TestSignInReturnsToTheView(t *testing.T) {
 	t.Parallel()
 	h := newNode().handler(t)
@@ -51,16 +69,15 @@ func TestSignInReturnsToTheView(t *testing.T) {
 	}
 }
 
-func TestNodeThatReturnsAloneDoubtsItsList(t *testing.T) {
+func TestUnconfirmedAlertsAreMarked(t *testing.T) {
 	t.Parallel()
-	for started, want := range map[time.Duration]bool{10 * time.Minute: true, time.Hour: false} {
-		n := newNode()
-		n.status.Node.Started = model.At(now.Add(-started))
-		n.status.Cluster.Quorum = model.Quorum{LostAt: model.At(now.Add(-10 * time.Minute)), Reachable: 1, Voters: 3}
-		n.status.Peers[1].Alive, n.status.Peers[2].Alive = false, false
-		for _, view := range []string{"/", "/wall"} {
-			if got := text(n.page(t, view).all("#banner")[0]); strings.Contains(got, "This list may be out of date") != want {
-				t.Errorf("started %v ago: banner of %s = %q, want a doubt: %t", started, view, got, want)
+	n := nodesDown()
+	h := n.handler(t) // one handler, so that its cache must notice the change
+	for _, want := range []bool{true, false} {
+		n.status.Node.AlertsUnconfirmed = want
+		for _, view := range []string{"/", "/wall", "/group?id=" + model.GroupID("team", n.groups[0].LedgerKey)} {
+			if got := text(parsePage(t, get(h, view)).all("#banner")[0]); strings.Contains(got, "This list may be out of date") != want {
+				t.Errorf("banner of %s = %q, want a doubt: %t", view, got, want)
 			}
 		}
 	}

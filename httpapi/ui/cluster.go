@@ -46,9 +46,12 @@ func (u *UI) getCluster(c echo.Context) error {
 	var down []string
 	for i := range st.Peers {
 		peer := &st.Peers[i]
+		if st.Node.State == model.StateRemoved && !peer.Self {
+			continue // the members tell a removed node nothing, so its list of them is old
+		}
 		n := newNodeRow(peer)
 		switch {
-		case n.Down:
+		case n.Down, !peer.IsMember():
 		case st.Cluster.Divergence.Includes(peer.ID):
 			n.State, n.Faulty = "Up, but its state differs", true
 		case slices.Contains(st.Node.CannotNotify, peer.ID):
@@ -68,9 +71,14 @@ func (u *UI) getCluster(c echo.Context) error {
 		}
 	}
 	b.Title, b.Effect = describeTolerance(up, voters, len(st.Node.CannotNotify) > 0)
-	if voters > 1 && !st.Cluster.Quorum.Held {
+	switch behind := model.CountBehindVoters(st.Peers); {
+	case st.Node.State == model.StateRemoved:
+		b.Title, b.Effect = "This node was removed", "Open the Cluster view of a member to see the state of the cluster."
+	case st.Node.State == model.StateWaiting:
+		b.Title, b.Effect = "This node is not a member yet", ""
+	case voters > 1 && !st.Cluster.Quorum.Held:
 		b.Effect = noQuorum
-	} else if behind := model.CountBehindVoters(st.Peers); behind > 0 {
+	case behind > 0:
 		_, b.Effect = describeTolerance(max(up-behind, voters/2+1), voters, len(st.Node.CannotNotify) > 0)
 	}
 	if len(down) > 0 {
@@ -81,6 +89,9 @@ func (u *UI) getCluster(c echo.Context) error {
 		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", ifLost}
 	}
 	b.Facts = [][2]string{{"Cluster", string(st.Cluster.ID)}, {"Leader", cmp.Or(st.Cluster.LeaderName(), "none")}}
+	if st.Node.State == model.StateRemoved {
+		b.Facts = [][2]string{{"Former cluster", string(st.Cluster.ID)}}
+	}
 	if s := st.Node.Shadow; s != nil {
 		b.Title, b.Effect = "Shadow", "This node runs alone. If it fails, Alertmanager still notifies."
 		b.Facts = [][2]string{{"Counted since", s.Since.UTC().Format("2006-01-02 15:04 UTC")}, {"Alertmanager", strings.Join(s.URLs(), ", ")}}
@@ -118,16 +129,18 @@ func describeTolerance(up, voters int, hasBrokenNode bool) (title, effect string
 }
 
 func newNodeRow(peer *model.Peer) nodeRow {
-	n := nodeRow{Name: clip(peer.DisplayName()), Self: peer.Self, Down: !peer.Alive || peer.Unanswering, State: "Up"}
+	n := nodeRow{Name: clip(peer.DisplayName()), Self: peer.Self, Down: !isUp(peer), State: "Up"}
 	switch {
 	case !peer.Alive:
 		n.State, n.Since = "Down", peer.LastSeen.Time
+	case peer.Outdated:
+		n.State = "Needs an upgrade"
+	case peer.StorageFailed:
+		n.State = "Disk failed"
 	case peer.Unanswering:
 		n.State = "Not responding to the leader"
-	case peer.Outdated:
-		n.State, n.Down = "Needs an upgrade", true
-	case peer.StorageFailed:
-		n.State, n.Down = "Disk failed", true
+	case !peer.LastSeen.IsZero():
+		n.State, n.Since = "Not responding", peer.LastSeen.Time
 	case peer.Draining:
 		n.State = "Stopping"
 	}

@@ -31,6 +31,12 @@ func TestHealth(t *testing.T) {
 			s.Node.DegradedSince = model.At(now.Add(-time.Second))
 		}},
 		{"3 of 3 nodes up", "Notifications may be delayed.", func(s *model.Status) { s.Cluster.Quorum.Held = false }},
+		{"2 of 3 nodes up", "The nodes are electing a leader. Down: c.", func(s *model.Status) {
+			down("c")(s)
+			s.Cluster.Quorum.Held = false
+		}},
+		{"2 of 3 nodes up", "Down: c.", func(s *model.Status) { s.Peers[2].StorageFailed = true }},
+		{"2 of 3 nodes up", "Down: c.", func(s *model.Status) { s.Peers[2].LastSeen = model.At(now.Add(-7 * time.Second)) }},
 		{"3 of 3 nodes up", "The disk of this node failed. full", func(s *model.Status) { s.Node.Storage = "full" }},
 		{"3 of 3 nodes up", "This node may notify separately from the others. It is waiting for its move", func(s *model.Status) { s.Node.Blocked = "its move" }},
 		{"1 of 3 nodes up", "It is waiting for its move", func(s *model.Status) {
@@ -65,6 +71,44 @@ func TestClusterWithBrokenNode(t *testing.T) {
 	n.status.Peers[2].Alive = false
 	if got := text(n.page(t, "/cluster").all("#banner")[0]); !strings.Contains(got, "Down: c.") || strings.Contains(got, "as usual") {
 		t.Errorf("with one node down and one broken, the banner says %q", got)
+	}
+}
+
+func TestAsUsualNeedsASoundCluster(t *testing.T) {
+	for name, change := range map[string]func(*model.Status){
+		"the leader is about to step down": func(s *model.Status) { s.Peers[1].Unanswering = true },
+		"a receiver fails":                 func(s *model.Status) { s.Node.Failing = []model.FailingIntegration{{Receiver: "team"}} },
+		"a warning":                        func(s *model.Status) { s.Node.Warnings = []string{"alerts are rejected"} },
+		"alerts only from the disk":        func(s *model.Status) { s.Node.AlertsUnconfirmed = true },
+		"states differ": func(s *model.Status) {
+			s.Cluster.Divergence = &model.Divergence{Problem: "b differs", Repair: "stop b"}
+		},
+	} {
+		n := newNode()
+		n.status.Peers[2].Alive = false
+		change(&n.status)
+		if got := text(n.page(t, "/cluster").all("#banner")[0]); !strings.Contains(got, "Down: ") || strings.Contains(got, "as usual") {
+			t.Errorf("%s: banner = %q, want the missing node and no promise", name, got)
+		}
+	}
+}
+
+func TestClusterViewOfANonMember(t *testing.T) {
+	for state, want := range map[model.NodeState]string{model.StateRemoved: "This node was removed", model.StateWaiting: "not a member yet"} {
+		n := newNode()
+		n.status.Node.State, n.status.Node.Waiting, n.status.Cluster.Quorum.Held = state, "a reason", false
+		n.status.Peers[0].Role, n.status.Peers[0].Voter = model.RoleOutside, false
+		if state == model.StateWaiting {
+			n.status.Peers = n.status.Peers[:1]
+		}
+		p := n.page(t, "/cluster")
+		p.expectText("head", want)
+		p.expectText("nodes", "Role not a member")
+		for _, wrong := range []string{"nodes are up", "nodes up", "quorum", "follower", "Single node"} {
+			if got := text(p.all("<body>")[0]); strings.Contains(got, wrong) {
+				t.Errorf("%s: the view has %q: %s", state, wrong, got)
+			}
+		}
 	}
 }
 

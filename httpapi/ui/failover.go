@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	"tocsin/fsm/model"
 )
@@ -36,11 +35,4 @@ func otherNodes(s *model.Status) []string {
 func contentSecurityPolicy(nodes []string) string {
 	return "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; connect-src " +
 		strings.Join(append([]string{"'self'"}, nodes...), " ") + "; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
-}
-
-// hasStartedAlone reports whether the node has had no quorum since about its start. Pages fail over to such
-// a node although it knows less than the one that they leave.
-func hasStartedAlone(s *model.Status) bool {
-	q := &s.Cluster.Quorum
-	return !q.Held && q.Voters > 1 && !q.LostAt.IsZero() && q.LostAt.Sub(s.Node.Started.Time) < time.Minute
 }

@@ -45,6 +45,8 @@ type frame struct {
 	// the caller may change silences.
 	User                 string
 	CanSignOut, CanWrite bool
+	// OffersSignIn puts a button in the header, for a caller who needs to sign in to act.
+	OffersSignIn bool
 	// LinksToAPI is unset if the API would refuse the browser, because it accepts no session cookie.
 	LinksToAPI bool
 	// NeedsName makes app.js ask for the user's name. It is set if the caller is not signed in.
@@ -75,12 +77,13 @@ func (u *UI) render(ctx context.Context, name string, f frame) (*renderedPage, e
 	f.LinksToAPI = !f.CanSignOut || access.AnonymousMay(ctx, access.Viewer)
 	f.NeedsName = access.SignedIn(actor) == ""
 	f.CanWrite = access.May(ctx, access.Operator)
+	f.OffersSignIn = f.NeedsName && !f.CanWrite && name != "sign-in"
 	if access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
 		f.Tabs = tabs
 		f.Health = clusterHealth(&status)
 		f.Version = status.Build.Version
-		if (f.Wall || f.Pane) && hasStartedAlone(&status) {
-			f.Health.Notices = slices.Insert(f.Health.Notices, 0, notice{"crit", "This list may be out of date.", "This node has restarted, and may have missed what the others received."})
+		if f.Health.IsUnconfirmed && (f.Wall || f.Pane || name == "group") {
+			f.Health.Notices = slices.Insert(f.Health.Notices, 0, unconfirmedNotice)
 		}
 		f.Health.Failures = u.failureNotices(u.failuresFor(ctx, f.filter, status.Node.Failing))
 		for _, n := range nodes {

@@ -32,6 +32,12 @@ func TestSignInRedirectsLocally(t *testing.T) {
 	}
 }
 
+func TestSignedInViewerIsNotAskedToSignIn(t *testing.T) {
+	if got := text(newTeamNode(t).view("idle", "/").all("top")[0]); strings.Contains(got, "Sign in") {
+		t.Errorf("header = %q, want no button to sign in", got)
+	}
+}
+
 // A caller without the viewer role learns nothing about the cluster.
 func TestAnonymousSeesOnlySignIn(t *testing.T) {
 	n := newNode()
