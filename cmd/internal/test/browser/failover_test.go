@@ -47,4 +47,8 @@ func TestNodeDies(t *testing.T) {
 	if text := p.innerText("#live"); !strings.Contains(text, "has been unreachable since") || !strings.Contains(p.innerText("#groups"), "The disk of db1") {
 		t.Errorf("status = %q, alerts = %q; want an unreachable notice and the last known alerts", text, p.innerText("#groups"))
 	}
+	if text := p.innerText("main"); strings.Contains(text, "Only 1 of 3") {
+		t.Errorf("the page of a dead node still describes the cluster:\n%s", text)
+	}
+	p.checkState("unreachable")
 }

@@ -112,3 +112,46 @@ inhibit_rules: [{source_matchers: [alertname=DiskFull], target_matchers: [alertn
 		picture("tabs")
 	}
 }
+
+// TestNarrowViewsKeepTheirMeaning checks the labels and the indentation that the style sheets could lose.
+func TestNarrowViewsKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
+	const routes = `route: {receiver: team, group_by: [alertname], group_wait: 100ms}
+inhibit_rules: [{source_matchers: [alertname=DiskFull], target_matchers: [alertname=DiskSlow], equal: [instance]}]
+receivers:
+  - name: team
+`
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: routes})
+	if err := n.Admin.DoJSON(t.Context(), "POST", "/api/tocsin/v1/config", map[string]string{"yaml": routes + "  - name: other\n"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 60 {
+		n.PostAlerts(hostAlert(i).API(time.Now()))
+	}
+	p := openTab(t, siteURL(t, n)+"/")
+	p.awaitText(".row", "60")
+	group := p.eval(`document.querySelector(".row .what").getAttribute("href")`)
+	open := func(view, name string) {
+		p.do(chromedp.Navigate(siteURL(t, n) + "/" + view))
+		p.checkState(name)
+		p.resize(390, 800)
+	}
+
+	open("config", "diff")
+	p.await("all lines of a diff start in one column", `document.querySelector(".diff .add") && new Set([...document.querySelectorAll(".diff tr:not(.gap) td")].map(td => {
+		const range = new Range();
+		range.setStart(td.firstChild, 0);
+		range.setEnd(td.firstChild, 1);
+		return Math.round(range.getClientRects()[0].left);
+	})).size == 1`)
+
+	open("routing", "inhibition")
+	p.await("each part of a rule has a heading", `[...document.querySelectorAll(".rules td")].filter(td => getComputedStyle(td, "::before").content != "none").length == 4`)
+
+	open("history", "cluster-lane")
+	p.awaitText("#timeline", "Cluster")
+
+	open(group, "large-group")
+	p.write("article [type=search]", "db59\r")
+	p.awaitText("article", "This is 1 of the group's 60 alerts")
+}

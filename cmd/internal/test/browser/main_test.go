@@ -47,7 +47,7 @@ func startBrowser(program string) (context.Context, error) {
 		return browserCtx, nil
 	}
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(program), chromedp.DisableGPU,
-		chromedp.Flag("host-resolver-rules", "MAP *."+domain+" 127.0.0.1"), chromedp.Flag("no-proxy-server", true),
+		chromedp.Flag("host-resolver-rules", resolverRules()), chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true)) // avoid traffic to anything but the nodes
 	// The sandbox refuses root, and needs user namespaces, which many systems deny to other users.
 	// The browser opens only the pages of the tests.

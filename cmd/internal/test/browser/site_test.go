@@ -21,6 +21,21 @@ import (
 // another domain to get the behavior of plain HTTP.
 const domain = "tocsin.test"
 
+// directHosts maps the names below direct.tocsin.test to loopback addresses. The browser reaches a node
+// that listens there without a proxy.
+var directHosts = map[string]string{"n1": testkit.Loopback(), "n2": testkit.Loopback(), "n3": testkit.Loopback()}
+
+const directDomain = "direct." + domain
+
+// resolverRules returns Chromium's rules for the domain. The first rule that matches counts.
+func resolverRules() string {
+	var rules []string
+	for name, host := range directHosts {
+		rules = append(rules, "MAP "+name+"."+directDomain+" "+host)
+	}
+	return strings.Join(append(rules, "MAP *."+domain+" 127.0.0.1"), ",")
+}
+
 // siteURLs caches the result of siteURL for each *testkit.Node.
 var siteURLs sync.Map
 
