@@ -49,7 +49,7 @@ func (u *UI) getCluster(c echo.Context) error {
 		if st.Node.State == model.StateRemoved && !peer.Self {
 			continue // the members tell a removed node nothing, so its list of them is old
 		}
-		n := newNodeRow(peer)
+		n := newNodeRow(peer, st.Cluster.Quorum.Held)
 		switch {
 		case n.Down, !peer.IsMember():
 		case st.Cluster.Divergence.Includes(peer.ID):
@@ -128,7 +128,7 @@ func describeTolerance(up, voters int, hasBrokenNode bool) (title, effect string
 	}
 }
 
-func newNodeRow(peer *model.Peer) nodeRow {
+func newNodeRow(peer *model.Peer, hasLeader bool) nodeRow {
 	n := nodeRow{Name: clip(peer.DisplayName()), Self: peer.Self, Down: !isUp(peer), State: "Up"}
 	switch {
 	case !peer.Alive:
@@ -144,7 +144,7 @@ func newNodeRow(peer *model.Peer) nodeRow {
 	case peer.Draining:
 		n.State = "Stopping"
 	}
-	n.Facts = [][2]string{{"Role", describeRole(peer)}}
+	n.Facts = [][2]string{{"Role", describeRole(peer, hasLeader && !n.Down)}}
 	if peer.ConfigRev > 0 {
 		n.Facts = append(n.Facts, [2]string{"Configuration", fmt.Sprintf("version %d", peer.ConfigRev)})
 	}
@@ -155,12 +155,14 @@ func newNodeRow(peer *model.Peer) nodeRow {
 	return n
 }
 
-func describeRole(peer *model.Peer) string {
+func describeRole(peer *model.Peer, followsLeader bool) string {
 	switch {
 	case !peer.IsMember():
 		return "not a member"
 	case peer.Role == model.RoleLeader:
 		return "leader"
+	case !followsLeader:
+		return "member"
 	case peer.Voter:
 		return "follower"
 	default:

@@ -127,7 +127,7 @@ func TestCluster(t *testing.T) {
 	peers[2].Alive, peers[2].LastSeen = false, model.At(now.Add(-3*time.Minute))
 	p := n.page(t, "/cluster")
 	p.expectText("head", "2 of 3 nodes are up", "If one more fails")
-	p.expectText("nodes", "a this node Up Role follower", "b Up Role leader", "c Down for 3 min")
+	p.expectText("nodes", "a this node Up Role follower", "b Up Role leader", "c Down for 3 min Role member")
 	p.expectText("pair", "What to do Start c: sudo systemctl start tocsin", "none waiting")
 	n.status.Peers = peers[:1]
 	n.page(t, "/cluster").expectText("head", "Single node If it fails, no one is notified. Add two nodes.")
@@ -138,7 +138,7 @@ func TestLostQuorumHasOneStatement(t *testing.T) {
 	n.status.Peers[1].Alive, n.status.Peers[2].Alive, n.status.Cluster.Quorum.Held = false, false, false
 	n.status.Node.DegradedSince, n.status.Node.Paused = model.At(now), "This node sends no notifications until 02:04."
 	p := n.page(t, "/cluster")
-	p.expectText("<main>", "This node sends no notifications", "The cluster has no quorum.", "Up, without a quorum")
+	p.expectText("<main>", "This node sends no notifications", "The cluster has no quorum.", "Up, without a quorum Role member")
 	if strings.Contains(p.body, "still sent") || strings.Contains(p.body, `data-state="live"`) {
 		t.Errorf("the view looks healthy: %s", text(p.all("<main>")[0]))
 	}

@@ -198,7 +198,7 @@ func newHistoryBody(s *report.Summary, q *historyQuery) *historyBody {
 	r, p := &s.Report, newPlot(s)
 	b := &historyBody{
 		Query: q, Zone: s.Now.Location().String(), Empty: len(s.Runs) == 0, Figures: historyFigures(r), MoreEvents: r.MoreEvents,
-		Grid: p.grid(), Axis: p.axis(), Cluster: p.clusterEvents(r.Events), Quorum: quorumText(r.Events), Sections: laneSections(s, p, q),
+		Grid: p.grid(), Axis: p.axis(), Cluster: p.clusterEvents(r.Events), Quorum: quorumText(s), Sections: laneSections(s, p, q),
 		Partner: clip(report.PartnerText(r)), Incomplete: report.IncompleteText(r, s.Now.Location()), OnCall: shiftLanes(s, p),
 	}
 	b.Histogram, b.Busiest = p.histogram(s)
@@ -284,12 +284,12 @@ func historyFigures(r *apitypes.Report) []figure {
 	return []figure{incidents, night, wait, escalated, noisiest}
 }
 
-// quorumText sums up the quorum losses.
-func quorumText(events []apitypes.ReportEvent) string {
-	var total time.Duration
+// quorumText sums up the time without a quorum in the period. A loss may reach beyond both of its ends.
+func quorumText(s *report.Summary) string {
+	events, total := s.Report.Events, time.Duration(0)
 	for _, e := range events {
 		if e.Kind == apitypes.EventQuorumLoss {
-			total += e.Until.Sub(e.At.Time)
+			total += min(e.Until.Sub(s.Since), s.Until.Sub(s.Since)) - max(e.At.Sub(s.Since), 0)
 		}
 	}
 	switch recovered := slices.ContainsFunc(events, func(e apitypes.ReportEvent) bool { return e.Kind == apitypes.EventRecovery }); {
@@ -297,8 +297,12 @@ func quorumText(events []apitypes.ReportEvent) string {
 		return "the cluster was recovered"
 	case recovered:
 		return "recovered; no quorum for at least " + report.Length(total)
+	case total == 0 && s.Report.MoreEvents > 0:
+		return "no quorum loss among the latest events"
 	case total == 0:
 		return "no quorum loss on record"
+	case s.Report.MoreEvents > 0:
+		return "no quorum for at least " + report.Length(total)
 	default:
 		return "no quorum for " + report.Length(total)
 	}

@@ -138,6 +138,13 @@ func TestHistoryEscapes(t *testing.T) {
 	}
 }
 
+func TestQuorumLossIsCutToThePeriod(t *testing.T) {
+	n := newNode()
+	n.add("Down severity=critical", "No database answers", time.Hour)
+	n.status.Cluster.Quorum = model.Quorum{LostAt: model.At(now.Add(-35 * time.Hour)), Reachable: 1, Voters: 3}
+	n.page(t, "/history?hours=12").expectText("#timeline", "no quorum for 12 h")
+}
+
 func TestHistoryShowsARecovery(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical", "No database answers", time.Hour)

@@ -151,7 +151,9 @@ receivers:
 	open("history", "cluster-lane")
 	p.awaitText("#timeline", "Cluster")
 
-	open(group, "large-group")
+	p.do(chromedp.Navigate(siteURL(t, n) + "/" + group))
+	p.focus("article [type=search]")
+	p.checkState("large-group")
 	p.write("article [type=search]", "db59\r")
 	p.awaitText("article", "This is 1 of the group's 60 alerts")
 }
