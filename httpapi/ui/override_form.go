@@ -17,9 +17,6 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// formTimeLayout is the format of a datetime-local field.
-const formTimeLayout = "2006-01-02T15:04"
-
 // overrideForm holds the data for override.html.
 type overrideForm struct {
 	Rotation oncall.Rotation
@@ -41,22 +38,31 @@ func (u *UI) readOverrideForm(c echo.Context) (*overrideForm, error) {
 	now := u.now().In(r.Config.Location)
 	return &overrideForm{
 		Rotation: r, Now: now, Problems: make(map[string]string),
-		Member: c.FormValue("member"), From: cmp.Or(c.FormValue("from"), now.Format(formTimeLayout)), Until: c.FormValue("until"),
+		Member: c.FormValue("member"), From: cmp.Or(c.FormValue("from"), now.Format(wallLayout)), Until: c.FormValue("until"),
 		Comment: strings.TrimSpace(c.FormValue("comment")), Name: strings.TrimSpace(c.FormValue("name")),
 	}, nil
 }
 
-// parseTime parses the text of a field, and records a problem if it is invalid. A time that the
+// period returns the start and the end that the fields mean at the given time.
+func (f *overrideForm) period(now time.Time) (from, until model.Millis) {
+	from = f.parseTime("from", f.From, now, now, walltime.Start)
+	return from, f.parseTime("until", f.Until, model.MaxTime(from.Time(), now), now, walltime.End)
+}
+
+// parseTime parses the text of a field, and records a problem if it is invalid. A date with a time that the
 // clocks show twice means the first one, as it does for a handover.
-func (f *overrideForm) parseTime(field, text string) model.Millis {
-	wall, err := time.Parse(formTimeLayout, text)
+func (f *overrideForm) parseTime(field, text string, from, now time.Time, parse walltime.Parser) model.Millis {
+	wall, err := time.Parse(wallLayout, strings.Replace(text, "T", " ", 1))
 	if err != nil {
-		f.Problems[field] = "Enter a date and a time."
-		return 0
+		t, err := parseMoment(text, from.In(f.Now.Location()), now, parse)
+		if err != nil {
+			f.Problems[field] = problemText(err)
+		}
+		return model.MillisOf(t)
 	}
 	zone := f.Rotation.Config.Location
 	t := rotation.FirstInstant(wall, zone).In(zone)
-	if t.Format(formTimeLayout) != wall.Format(formTimeLayout) {
+	if t.Format(wallLayout) != wall.Format(wallLayout) {
 		f.Problems[field] = "The clocks in " + zone.String() + " skip this time. The next valid time is " + shiftTime(t) + "."
 	}
 	return model.MillisOf(t)
@@ -81,8 +87,9 @@ func (u *UI) postOverride(c echo.Context) error {
 		return u.showOnCallError(c, err)
 	}
 	ctx := c.Request().Context()
+	from, until := f.period(f.Now)
 	o := model.Override{
-		Rotation: f.Rotation.Name, Member: f.Member, From: f.parseTime("from", f.From), Until: f.parseTime("until", f.Until),
+		Rotation: f.Rotation.Name, Member: f.Member, From: from, Until: until,
 		By: cmp.Or(access.SignedIn(access.Actor(ctx)), f.Name), Comment: f.Comment,
 	}
 	if f.Member == "" {
@@ -94,9 +101,12 @@ func (u *UI) postOverride(c echo.Context) error {
 	var invalid *oncall.OverrideFieldError
 	o.ID = submissionOf(c).recordID()
 	isSame := func(saved *model.Override) bool {
-		// A start in the past is saved as the present, and an early end replaces Until.
-		return saved.Member == o.Member && saved.Comment == o.Comment && (saved.Until == o.Until || saved.EndedBy != "") &&
-			(saved.From == o.From || max(saved.From, o.From) <= model.MillisOf(f.Now))
+		// A time such as "12h" depends on when the form is read. A start in the past is saved as the present, and
+		// an early end replaces Until.
+		from, until := f.period(saved.At.Time())
+		isClose := func(a, b model.Millis) bool { return a.Time().Sub(b.Time()).Abs() < time.Minute }
+		return saved.Member == o.Member && saved.Comment == o.Comment && (isClose(saved.Until, until) || saved.EndedBy != "") &&
+			(isClose(saved.From, from) || max(saved.From, from) <= model.MillisOf(f.Now))
 	}
 	r, err := saveFormOnce(c, func() *model.Override { return u.svc.Rotations.FindOverride(o.ID) }, isSame, func() (*model.Override, error) {
 		return u.svc.Rotations.AddOverride(ctx, access.Caller(ctx), o)

@@ -97,9 +97,9 @@ func (u *UI) newSchedule(r oncall.Rotation, canWrite bool) rotationSchedule {
 // coverURL returns the URL of the override form for what remains of a shift.
 func coverURL(name string, s shiftRow) string {
 	// The form has no seconds. Round up, so that the override leaves no gap at the end.
-	params := []string{"rotation", name, "until", s.Until.Add(time.Minute - 1).Format(formTimeLayout)}
+	params := []string{"rotation", name, "until", s.Until.Add(time.Minute - 1).Format(wallLayout)}
 	if !s.Current {
-		params = append(params, "from", s.From.Format(formTimeLayout))
+		params = append(params, "from", s.From.Format(wallLayout))
 	}
 	return buildURL("override", params...)
 }

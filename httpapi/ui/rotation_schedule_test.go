@@ -97,9 +97,9 @@ func TestOverrideFormKeepsBadInput(t *testing.T) {
 	for _, tc := range []struct{ field, value, want string }{
 		{"member", "", "Choose a member."},
 		{"member", "dan", `"dan" is not a member of ops`},
-		{"from", "tomorrow", "Enter a date and a time."},
+		{"from", "tomorrow", "Enter a duration such as 2h"},
 		{"from", "2027-03-28T02:30", "skip this time. The next valid time is Sun Mar 28 03:00 CEST."},
-		{"until", "", "Enter a date and a time."},
+		{"until", "", "Enter a duration such as 2h"},
 		{"until", "2026-12-01T08:00", "would end at Tue 2026-12-01 08:00 CET, but it begins at Tue 2026-12-01 09:00 CET"},
 		{"until", "2062-12-02T09:00", "must end within a year"},
 		{"comment", strings.Repeat("€", 1000), "longer than 1000 characters"},
@@ -122,6 +122,11 @@ func TestOverrideFormKeepsBadInput(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOverrideFormTakesWhatPeopleType(t *testing.T) {
+	list := newScheduleNode("").submit(t, "/override", "rotation=ops&member=cem&from=tomorrow+9am&until=1.5d")
+	list.expectText("#toast", "from Sun Nov 22 09:00 CET until Mon Nov 23 21:00 CET (36 h)")
 }
 
 func TestOverrideInRepeatedHour(t *testing.T) {

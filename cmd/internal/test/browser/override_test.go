@@ -65,13 +65,13 @@ func TestOverride(t *testing.T) {
 				p.screenshot(fmt.Sprintf("%s-%d-%s", name, s.width, s.scheme))
 			}
 			setUntil := func(until time.Time) {
-				p.eval(fmt.Sprintf(`document.querySelector("[name=until]").value = %q`, until.Format("2006-01-02T15:04")))
+				p.eval(fmt.Sprintf(`document.querySelector("[name=until]").value = %q`, until.Format("2006-01-02 15:04")))
 			}
 
 			p.click(`#duty [href="on-call"]`)
 			p.click(".rota a")
 			p.awaitText("#zone", "Asia/Tokyo")
-			p.await("the form ends at the handover", fmt.Sprintf(`document.querySelector("[name=until]").value == %q`, handover.Format("2006-01-02T15:04")))
+			p.await("the form ends at the handover", fmt.Sprintf(`document.querySelector("[name=until]").value == %q`, handover.Format("2006-01-02 15:04")))
 			p.click("[name=member][value=bob]")
 			p.write("[name=name]", "ann")
 			setUntil(start)
