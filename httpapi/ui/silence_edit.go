@@ -10,6 +10,7 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/service/authz"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/walltime"
 	"tocsin/dispatcher/text/wording"
@@ -21,7 +22,10 @@ type silenceOrigin struct {
 	Original *model.Silence
 	// IsEdit is set if saving changes Original. An expired silence can only be copied.
 	IsEdit bool
-	// HasChanged is set if Original has changed or ended since the user began to edit it.
+	// Key is set if saving brings the expired Original back under its key. A copy of a silence that has not
+	// expired gets no key, because it would overwrite that silence.
+	Key string
+	// HasChanged is set if Original has changed or ended since the user began to edit it, or to bring it back.
 	HasChanged bool
 	// KeptMatchers holds the matcher sets as text, if the form cannot represent them. KeptRule
 	// describes the rule of an edited silence, whose times the leader manages. The form shows both
@@ -35,12 +39,16 @@ func originID(q url.Values) string { return cmp.Or(q.Get("edit"), q.Get("copy"))
 
 // newOrigin returns the origin of a form. s is the silence with the form's originID, or nil. The
 // parameter "version" is the UpdatedAt that the user saw. It is missing until the form is displayed.
-func newOrigin(s *model.Silence, q url.Values, now time.Time) silenceOrigin {
+func newOrigin(s *model.Silence, q url.Values, caller authz.Caller, now time.Time) silenceOrigin {
 	if s == nil {
 		return silenceOrigin{}
 	}
 	o := silenceOrigin{Original: s, IsEdit: q.Has("edit") && !s.IsOver(model.MillisOf(now))}
 	o.HasChanged = q.Has("edit") && q.Has("version") && (!o.IsEdit || parseMillis(q.Get("version")) != s.UpdatedAt)
+	if s.Key() != "" && s.ID == silence.KeyID(s.Key()) && s.IsOver(model.MillisOf(now)) && caller.AuthorizeSilence(s) == nil {
+		o.Key = s.Key()
+	}
+	o.HasChanged = o.HasChanged || q.Has("key") && parseMillis(q.Get("version")) != s.UpdatedAt
 	if editableMatchers(s) == nil {
 		o.KeptMatchers = matcherSetTexts(s)
 	}
@@ -63,10 +71,10 @@ func (o silenceOrigin) newDraft() model.Silence {
 	}
 	s := *o.Original
 	if !o.IsEdit {
-		s.ID = ""
-		s.StartsAt = 0
-		s.EndsAt = 0
-		s.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsKeyAnnotation) // or the copy would overwrite the original
+		s.StartsAt, s.EndsAt = 0, 0
+	}
+	if !o.IsEdit && o.Key == "" {
+		s.ID, s.Annotations = "", slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsKeyAnnotation)
 	}
 	if o.KeptRule == "" {
 		s.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation)

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -20,7 +21,7 @@ type preview struct {
 	Problem string
 	// Hints say how unusual matchers were read.
 	Hints []string
-	// Denied says why the caller's teams rule out the silence. Team holds the matchers that they add.
+	// Denied says why the caller's teams or the limits rule out the silence. Team holds the matchers that the teams add.
 	Denied, Team string
 	N, Critical  int
 	// Extra counts the unsuppressed alerts that would be silenced although the user did not select them.
@@ -96,8 +97,9 @@ func countUnselected(found, selected []*dispatcher.GroupedAlert) (n int) {
 	return n
 }
 
-// narrowingChoices returns labels that would narrow the silence, most common first.
-func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
+// narrowingChoices returns labels that would narrow the silence, most common first. If the form has
+// offered some already, it returns only those, so that app.js can update their counts.
+func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert, offered []string) []choice {
 	alertCounts := make(map[string]int)
 	for _, a := range found {
 		for n, v := range a.Alert.Labels.All() {
@@ -106,9 +108,16 @@ func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []
 			}
 		}
 	}
-	out := make([]choice, 0, len(alertCounts))
-	for text, n := range alertCounts {
-		out = append(out, choice{Value: text, Text: clip(text), N: n})
+	texts := slices.Clone(offered[:min(len(offered), maxNarrow)])
+	texts = slices.DeleteFunc(texts, func(text string) bool {
+		return slices.ContainsFunc(ms, func(m *labels.Matcher) bool { return match.Text(m) == text })
+	})
+	if len(offered) == 0 {
+		texts = slices.Collect(maps.Keys(alertCounts))
+	}
+	out := make([]choice, len(texts))
+	for i, text := range texts {
+		out[i] = choice{Value: text, Text: clip(text), N: alertCounts[text]}
 	}
 	slices.SortFunc(out, func(a, b choice) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.Value, b.Value)) })
 	return out[:min(len(out), maxNarrow)]

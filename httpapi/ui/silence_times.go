@@ -26,9 +26,16 @@ type silenceSchedule struct {
 	// Windows holds the resulting period, or the first few if the silence repeats. It is empty if a
 	// field is invalid.
 	Windows []silence.Window
+	// Limit says how silences.max_duration has ended a silence for which the user chose no end.
+	Limit string
 
 	// zone is nil if its field is invalid or not shown.
 	zone *time.Location
+}
+
+// Length returns how long the first window lasts.
+func (f silenceSchedule) Length() string {
+	return walltime.FormatLength(f.Windows[0].End.Sub(f.Windows[0].Start))
 }
 
 // formZone returns the browser's time zone, or else UTC. The node's zone has no name that a form
@@ -82,6 +89,7 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 			return
 		}
 	}
+	start = model.MaxTime(start, now)
 	if !end.After(start) {
 		b.Problems.Until = "Enter an end after " + start.Format(wallLayout) + "."
 		return
@@ -95,8 +103,9 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 		s.Annotations = append(s.Annotations, model.Pair{Name: model.SilenceRepeat, Value: f.Every}, model.Pair{Name: model.SilenceZone, Value: zone.String()})
 	}
 	slices.SortFunc(s.Annotations, func(x, y model.Pair) int { return cmp.Compare(x.Name, y.Name) })
+	b.limitOpenEnd(start)
 	if f.Every == "" {
-		f.Windows = []silence.Window{{Start: s.StartsAt.Time().In(zone), End: end}}
+		f.Windows = []silence.Window{{Start: start, End: s.EndsAt.Time().In(zone)}}
 		return
 	}
 	windows, err := silence.FirstWindows(new(*s), now)
@@ -106,7 +115,8 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 	f.Windows = windows[:min(len(windows), maxWindows)]
 }
 
-// readStart returns the start, which is never before now, or else what is wrong with its field.
+// readStart returns the start, or else what is wrong with its field. The start is before now only if it is the
+// stored one: a planned silence may begin while its form is open, and that must not move its end.
 func (b *silenceBody) readStart(now time.Time) (start time.Time, problem string) {
 	f, stored := &b.Schedule, b.draft.StartsAt.Time().In(now.Location())
 	switch {
@@ -115,11 +125,14 @@ func (b *silenceBody) readStart(now time.Time) (start time.Time, problem string)
 	case f.Start == "":
 		return now, ""
 	case b.IsEdit && walltime.IsTextOf(f.Start, stored):
-		return model.MaxTime(stored, now), ""
+		return stored, ""
 	}
 	start, err := parseMoment(f.Start, now, now, walltime.Start)
 	if err != nil {
 		return now, problemText(err)
+	}
+	if b.IsEdit && start.Equal(stored.Truncate(time.Minute)) {
+		return stored, ""
 	}
 	if now.Sub(start) >= walltime.LateStart {
 		return now, "This time has passed. Leave the field empty to start now."

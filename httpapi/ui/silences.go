@@ -173,12 +173,12 @@ func (vb *viewBuilder) searchSilences(ctx context.Context, query *alertQuery) []
 	return found
 }
 
-// findsSilence reports whether each word of the search occurs in the ID, author, comment or matchers
-// of s, and whether one of its sets has each matcher of the search. A search for a=~"b.*" finds both
+// findsSilence reports whether each word of the search occurs in the ID, key, author, comment or
+// matchers of s, and whether one of its sets has each matcher of the search. A search for a=~"b.*" finds both
 // that matcher and a="bc".
 func (a *alertQuery) findsSilence(s *model.Silence) bool {
 	if len(a.words) > 0 {
-		text := strings.ToLower(s.ID + " " + s.CreatedBy + " " + s.Comment + " " + s.MatcherText())
+		text := strings.ToLower(s.ID + " " + s.Key() + " " + s.CreatedBy + " " + s.Comment + " " + s.MatcherText())
 		if slices.ContainsFunc(a.words, func(word string) bool { return !strings.Contains(text, word) }) {
 			return false
 		}

@@ -174,6 +174,7 @@ func TestBackClosesTheSheet(t *testing.T) {
 	p.await("only the sheet has closed", `!document.querySelector("dialog[open]") && location.pathname == "/"`)
 	p.click(".row [data-key=s]")
 	p.await("the draft is intact", `document.querySelector("dialog[open] [name=comment]").value == "half"`)
+	p.await("the sheet has stopped sliding", `!document.querySelector("dialog[open]").getAnimations().length`)
 	p.click("dialog [data-shut]")
 	p.eval("history.back(); ''")
 	p.await("Back leaves the page", `location.pathname == "/cluster"`)
