@@ -90,6 +90,13 @@ func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, index
 	return nil, 0, false
 }
 
+// Reset drops all sources.
+func (ih *Inhibitor) Reset() {
+	for _, r := range ih.rules {
+		r.sources.clear()
+	}
+}
+
 // Sweep drops the sources that resolved more than five minutes ago. Call it periodically, because
 // queries drop only the sources that they happen to visit.
 func (ih *Inhibitor) Sweep(now time.Time) {

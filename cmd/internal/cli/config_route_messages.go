@@ -67,7 +67,7 @@ type testGroup struct {
 	tested *config.TestAlert
 }
 
-// testGroups returns the groups in which a tested alert is notified. places is the result of [plan.RouteTestAlerts].
+// testGroups returns the groups in which a tested alert is notified. places is the result of [plan.TestRouter.Route].
 func testGroups(c *config.Config, t config.RouteTest, places [][]plan.Place) (groups []*testGroup) {
 	now := cmp.Or(t.At, time.Now())
 	for i := range t.Alerts {

@@ -48,10 +48,14 @@ func newConfigTestCmd(r *remote) *cobra.Command {
 			if err != nil {
 				return errors.Join(err, r.con.printProblemsJSON(args[0], err))
 			}
+			router, err := plan.NewTestRouter(c)
+			if err != nil {
+				return err
+			}
 			report := routeTestReport{Failures: config.Problems{}, showsMessages: showMessages}
 			hasTeam := func(name string) bool { return name == team || team == "" && isDirectory(args[0]) }
 			for _, file := range args[1:] {
-				if err := report.run(cmd.Context(), c, file, hasTeam); err != nil {
+				if err := report.run(cmd.Context(), c, router, file, hasTeam); err != nil {
 					return errors.Join(err, r.con.printProblemsJSON(file, err))
 				}
 			}
@@ -109,7 +113,7 @@ type routeTestReport struct {
 }
 
 // run adds the results of the tests in file. hasTeam reports whether c has a team's file, if there is one.
-func (report *routeTestReport) run(ctx context.Context, c *config.Config, file string, hasTeam func(string) bool) error {
+func (report *routeTestReport) run(ctx context.Context, c *config.Config, router *plan.TestRouter, file string, hasTeam func(string) bool) error {
 	text, err := config.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("read tests: %w", err)
@@ -119,10 +123,7 @@ func (report *routeTestReport) run(ctx context.Context, c *config.Config, file s
 		return err
 	}
 	for _, t := range tests {
-		places, err := plan.RouteTestAlerts(c, t)
-		if err != nil {
-			return err
-		}
+		places := router.Route(t)
 		failures := len(report.Failures)
 		for i, a := range t.Alerts {
 			if a.Notifies == nil {

@@ -7,5 +7,5 @@
 // that arrive later, and on the groups' timers, which restart with a new configuration. It
 // lists no notification that is due only for an alert that has already ended.
 //
-// [RouteTestAlerts] applies the same evaluation to the made-up alerts of a routing test.
+// [TestRouter] applies the same evaluation to the made-up alerts of a routing test.
 package plan

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -83,9 +82,9 @@ type group struct {
 // members returns the group's alerts, muted or not.
 func (g *group) members() model.AlertSet { return g.firing.Union(g.muted) }
 
-// evaluate routes the records with c. A nil c has no routes.
-func evaluate(in *Input, c *config.Config, records []*alert.Record, open openEntries) (*evaluation, error) {
-	ev := &evaluation{
+// newEvaluation returns an evaluation without alerts, addresses or a ledger.
+func newEvaluation(c *config.Config) *evaluation {
+	return &evaluation{
 		config: c,
 		alerts: make(map[model.AlertHash]*alert.Alert),
 		places: make(map[model.AlertHash][]Place),
@@ -94,19 +93,21 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record, open openEnt
 		audiences:  make(map[dispatcher.Audience][]*group),
 		byAlert:    make(map[audienceAlert][]*group),
 		byGroupKey: make(map[audienceKey][]*group),
-		open:       open,
 		stages:     make(map[string][]escalation.Stage),
 	}
+}
+
+// evaluate routes the records with c. A nil c has no routes.
+func evaluate(in *Input, c *config.Config, records []*alert.Record, open openEntries) (*evaluation, error) {
+	ev := newEvaluation(c)
+	ev.open = open
 	if c == nil {
 		return ev, nil
 	}
 	ev.addresses, _ = c.Addresses()
 	inhibitor, err := inhibit.New(c.InhibitRules)
 	if err != nil {
-		return nil, fmt.Errorf("compile the inhibition rules: %w", err)
-	}
-	for _, r := range records {
-		inhibitor.Observe(r)
+		return nil, err
 	}
 	ev.routeAlerts(in, inhibitor, records)
 	return ev, nil
@@ -114,6 +115,9 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record, open openEnt
 
 // routeAlerts assigns the firing records to their places and groups.
 func (ev *evaluation) routeAlerts(in *Input, inhibitor *inhibit.Inhibitor, records []*alert.Record) {
+	for _, r := range records {
+		inhibitor.Observe(r)
+	}
 	intervalReasons := make(map[*route.Route]string)
 	sets := make(map[*group]*groupHashes)
 	for _, r := range records {
