@@ -1,7 +1,6 @@
 package dispatcher
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -75,7 +74,7 @@ func (run *configRun) scanLedger() {
 	for _, g := range run.listGroups() {
 		live[g.baseKey()] = g
 	}
-	formerKeys := make(map[Audience][]string)
+	former := make(map[model.DeliveryKey]Audience)
 	closing := make(map[model.DeliveryKey][]*alert.Record)
 	for entry := range run.opts.Entries() {
 		alerts := notifiedAlerts(entry)
@@ -94,10 +93,7 @@ func (run *configRun) scanLedger() {
 		if ownsEntry && len(g.filterMembers(alerts)) == len(alerts) {
 			continue
 		}
-		audience := AudienceOf(entry.Key)
-		if !slices.Contains(formerKeys[audience], name.Group) {
-			formerKeys[audience] = append(formerKeys[audience], name.Group)
-		}
+		former[name] = AudienceOf(entry.Key)
 		records := run.dispatcher.storedRecords(alerts)
 		needsCloser := slices.ContainsFunc(records, func(r *alert.Record) bool {
 			return dropped || HasLeft(run.setup.Routes, r.Load().Labels, entry.Key)
@@ -106,10 +102,7 @@ func (run *configRun) scanLedger() {
 			closing[entry.Key] = records
 		}
 	}
-	for keys := range maps.Values(formerKeys) {
-		slices.Sort(keys)
-	}
-	run.formerKeys.Store(&formerKeys)
+	run.formerKeys.Store(newFormerKeys(former))
 	run.syncClosers(closing)
 }
 
@@ -122,19 +115,6 @@ func (d *Dispatcher) scanLedger() {
 }
 
 func (g *group) audience() Audience { return Audience{g.route.Receiver, g.id.labels} }
-
-// formerKeys returns the ledger keys under which the group's alerts may have been notified. The
-// caller must not modify the slice.
-func (g *group) formerKeys() []string {
-	var keys []string
-	if all := g.run.formerKeys.Load(); all != nil && !g.isHidden() {
-		keys = (*all)[g.audience()]
-	}
-	if g.previousKey != "" && !slices.Contains(keys, g.previousKey) {
-		keys = append(slices.Clip(keys), g.previousKey)
-	}
-	return keys
-}
 
 // keyUnder returns the key that the delivery would have if its group had this ledger key.
 func (r *recipient) keyUnder(group string) model.DeliveryKey {
@@ -158,7 +138,7 @@ func (g *group) notifiedUnder(key string) model.AlertSet {
 // [model.GroupID].
 func (v *GroupView) WasNotifiedAs(id string) bool {
 	g := v.group
-	return g != nil && slices.ContainsFunc(g.formerKeys(), func(key string) bool {
+	return g != nil && slices.ContainsFunc(g.formerKeys(g.allMembers), func(key string) bool {
 		return model.GroupID(v.Receiver, key) == id && len(g.filterMembers(g.notifiedUnder(key))) > 0
 	})
 }

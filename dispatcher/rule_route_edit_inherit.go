@@ -56,7 +56,7 @@ func (r *recipient) revealed(v *view, former *model.Entry) model.AlertSet {
 // in resend are inherited only for their escalation timer, and must be notified under the group's own key.
 func (r *recipient) withInherited(v *view, base model.Entry) (_ model.Entry, resend model.AlertSet) {
 	g := r.group
-	for _, key := range g.formerKeys() {
+	for _, key := range g.formerKeys(v.allAlerts) {
 		if key == g.ledgerKey || r.forwards() {
 			continue
 		}

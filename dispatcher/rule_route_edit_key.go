@@ -2,7 +2,6 @@ package dispatcher
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"tocsin/dispatcher/alert"
@@ -28,7 +27,7 @@ func (g *group) wouldReopen(key string) bool {
 // from its route. It is a former key if the group's alerts were notified only under that key, and
 // the group can continue it.
 func (g *group) currentKey() string {
-	formerKeys := g.formerKeys()
+	formerKeys := g.formerKeys(g.allMembers)
 	if len(formerKeys) == 0 && !g.continuesKey {
 		return g.ledgerKey
 	}
@@ -40,7 +39,7 @@ func (g *group) currentKey() string {
 		return g.ledgerKey
 	}
 	for _, key := range formerKeys {
-		if key != ownKey && g.canContinue(key) && !g.hasMissedEnd(key) {
+		if key != ownKey && g.canContinue(key) && !g.hasMissedEnd(key, formerKeys) {
 			return key
 		}
 	}
@@ -55,13 +54,14 @@ func (g *group) canContinue(key string) bool {
 	if len(g.filterMembers(alerts)) == 0 || g.needsOwnIncident(key, alerts) {
 		return false
 	}
-	for _, r := range run.dispatcher.storedRecords(alerts) {
-		if slices.ContainsFunc(g.audience().routes(run.setup.Routes, r.Load()), func(rt *route.Route) bool { return rt != g.route }) {
+	for _, h := range alerts {
+		r, isStored := g.opts.Store.Get(h)
+		if isStored && slices.ContainsFunc(g.audience().routes(run.setup.Routes, r.Load()), func(rt *route.Route) bool { return rt != g.route }) {
 			return false
 		}
 	}
-	for rt := range run.setup.Routes.All() {
-		ownsKey := rt.Receiver == g.route.Receiver && strings.HasPrefix(key, rt.Key) && g.isIncidentOf(rt, key)
+	for _, rt := range run.setup.Routes.WithGroupKey(route.GroupKeyOf(key), g.labels) {
+		ownsKey := rt.Receiver == g.route.Receiver && g.isIncidentOf(rt, key)
 		if ownsKey && (run.findGroup(rt, g.id.labels) != nil || g.wouldReopen(key)) {
 			return false
 		}
@@ -71,10 +71,10 @@ func (g *group) canContinue(key string) bool {
 
 // hasMissedEnd reports whether a former key lists one of the group's alerts as firing, although another has since
 // reported its end. Under the first, its next firing would count as notified.
-func (g *group) hasMissedEnd(key string) bool {
+func (g *group) hasMissedEnd(key string, formerKeys []string) bool {
 	return slices.ContainsFunc(g.deliveries, func(d *delivery) bool {
 		e := g.dispatcher.sending.Known(d.keyUnder(key))
-		return slices.ContainsFunc(g.formerKeys(), func(other string) bool {
+		return slices.ContainsFunc(formerKeys, func(other string) bool {
 			later := g.dispatcher.sending.Known(d.keyUnder(other))
 			return e.Stamp < later.Stamp && len(g.filterMembers(e.Must.Intersect(later.Resolved))) > 0
 		})
@@ -161,12 +161,25 @@ func (g *group) rekey(key string) {
 		g.members = nil
 		g.dead = true
 		run.groups[g.id] = next
+		run.forgetContinuing(g)
+		if next.continuesKey {
+			run.continuing[next.key] = append(run.continuing[next.key], next)
+		}
 		run.dispatcher.schedule.push(&next.tickSlot, time.Now())
 	}
 	run.mu.Unlock()
 	g.mu.Unlock()
 	if replaced {
 		g.retire()
+	}
+}
+
+// forgetContinuing removes g from run.continuing. The caller must hold run.mu.
+func (run *configRun) forgetContinuing(g *group) {
+	if rest := slices.DeleteFunc(run.continuing[g.key], func(other *group) bool { return other == g }); len(rest) > 0 {
+		run.continuing[g.key] = rest
+	} else {
+		delete(run.continuing, g.key)
 	}
 }
 

@@ -210,9 +210,14 @@ func (r *recipient) omittedBySibling(v *view, base *model.Entry) (alerts model.A
 }
 
 // liveGroupsWithKey returns the groups of the running routes that have the group key of g.
-func (g *group) liveGroupsWithKey() (all []*group) {
-	for _, rt := range g.run.setup.Routes.Routes() {
-		if live := g.run.findGroup(rt, g.id.labels); live != nil && live.key == g.key {
+func (g *group) liveGroupsWithKey() []*group {
+	run := g.run
+	routes := run.setup.Routes.WithGroupKey(g.key, g.labels)
+	run.mu.RLock()
+	defer run.mu.RUnlock()
+	all := slices.Clone(run.continuing[g.key])
+	for _, rt := range routes {
+		if live := run.groups[groupID{rt.Idx, g.id.labels}]; live != nil && !live.continuesKey {
 			all = append(all, live)
 		}
 	}
