@@ -4,6 +4,7 @@ import (
 	"os"
 
 	"tocsin/cmd/internal/cli"
+	_ "tocsin/cmd/internal/firstgc" // speeds up short commands
 )
 
 func main() {

@@ -82,7 +82,7 @@ type row struct {
 // integration or else in that of HTTP.
 func Classify(service string, r Response) Verdict {
 	v := Verdict{Status: r.Status}
-	for _, table := range [][]row{tables[service], httpTable} {
+	for _, table := range [][]row{tables()[service], httpTable} {
 		if n := slices.IndexFunc(table, func(w row) bool { return w.matches(r) }); n >= 0 && v.Class == 0 {
 			v = table[n].apply(v, r.Body)
 			r.Status = v.Status
