@@ -22,33 +22,38 @@ func Bundle(path string) (*model.ConfigVersion, error) { return Paths{Main: path
 // they are outside it, or if their last pattern is absolute; see also [OutsideDir]. As in Alertmanager,
 // a pattern that matches nothing is not an error. A file that cannot be parsed is bundled without
 // templates; use Check to find out why.
-func (p Paths) Bundle() (*model.ConfigVersion, error) { return p.bundle(ReadFile, nil) }
+func (p Paths) Bundle() (*model.ConfigVersion, error) { return p.bundle(ReadFile, cachedGlobs, nil) }
 
 // BundleStorable is like [Paths.Bundle], but refuses a main file that alone is too large for a version.
 // Parsing such a file can take many seconds.
 func (p Paths) BundleStorable() (*model.ConfigVersion, error) {
-	return p.bundle(func(path string) ([]byte, error) {
-		text, err := ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
-		return text, problemsOf(sizeDefects(path, &model.ConfigVersion{YAML: text})).Err()
-	}, nil)
+	return p.bundle(readStorable, cachedGlobs, nil)
 }
+
+func readStorable(path string) ([]byte, error) {
+	text, err := ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return text, problemsOf(sizeDefects(path, &model.ConfigVersion{YAML: text})).Err()
+}
+
+// cachedGlobs returns the template patterns of a main file.
+func cachedGlobs(text []byte) []string { return outlineOf(MainFile, text).globs }
 
 // BundleReadable is like [Paths.Bundle], but logs and skips the template files that cannot be read.
 func (p Paths) BundleReadable(log *slog.Logger) (*model.ConfigVersion, error) {
-	return p.bundle(ReadFile, func(err error) { log.Warn("Skipped a template file", "err", err) })
+	return p.bundle(ReadFile, cachedGlobs, func(err error) { log.Warn("Skipped a template file", "err", err) })
 }
 
 // bundle implements Bundle. skip is as for readTemplates.
-func (p Paths) bundle(readMain func(path string) ([]byte, error), skip func(error)) (*model.ConfigVersion, error) {
+func (p Paths) bundle(readMain func(path string) ([]byte, error), globsIn func(text []byte) []string, skip func(error)) (*model.ConfigVersion, error) {
 	text, err := readMain(p.Main)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
 	v := &model.ConfigVersion{YAML: text}
-	v.Templates, err = readTemplates(filepath.Dir(p.Main), outlineOf(MainFile, text).globs, skip)
+	v.Templates, err = readTemplates(filepath.Dir(p.Main), globsIn(text), skip)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +131,7 @@ func relativeName(dir, path string) string {
 // TemplateGlobs returns the number of template patterns in v, and the patterns that match no file.
 // path is the location of the main file.
 func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []string) {
-	globs := outlineOf(MainFile, v.YAML).globs
+	globs := cachedGlobs(v.YAML)
 	for _, g := range globs {
 		if found, err := readTemplates(filepath.Dir(path), []string{g}, nil); err != nil || len(found) == 0 {
 			empty = append(empty, g)
@@ -147,7 +152,7 @@ func LostTemplates(name, dir string, v, previous *model.ConfigVersion) Problems 
 		hasLostFiles := countMatches(dir, pattern, v.Templates) == 0 && countMatches(dir, pattern, previous.Templates) > 0
 		return hasLostFiles && !templatesDeleted(dir, pattern)
 	}
-	if previous == nil || !slices.ContainsFunc(outlineOf(MainFile, v.YAML).globs, isLost) {
+	if previous == nil || !slices.ContainsFunc(cachedGlobs(v.YAML), isLost) {
 		return nil
 	}
 	d, _ := newDocument(name, v.YAML) // it has patterns, so it can be parsed

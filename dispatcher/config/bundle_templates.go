@@ -62,7 +62,7 @@ func lastModified(files []templateFile) (last time.Time) {
 // TemplatePaths returns the paths of all files that match a template pattern in text, including
 // exported copies. mainFile is the location of text.
 func TemplatePaths(mainFile string, text []byte) (paths []string, err error) {
-	for _, pattern := range outlineOf(MainFile, text).globs {
+	for _, pattern := range cachedGlobs(text) {
 		originals, copies, err := findTemplates(filepath.Dir(mainFile), pattern)
 		if err != nil {
 			return nil, err

@@ -36,7 +36,7 @@ func (d *document) nameOutputs() (changed bool) {
 			for taken[strconv.Itoa(number)] {
 				number++
 			}
-			setValue(output, d.syntheticKey(output, "name"), textNode(output, strconv.Itoa(number)))
+			setValue(output, syntheticKey(output, "name"), textNode(output, strconv.Itoa(number)))
 			number++
 			changed = true
 		}
@@ -145,10 +145,10 @@ func (d *document) rewriteEmail(mail *yaml.Node) (bool, Problems) {
 		if text := lookup(mail, "text"); text != nil {
 			problems = append(problems, d.problem(key, "body and text are the same thing; keep one of the two"))
 		} else {
-			setValue(mail, d.syntheticKey(key, "text"), value)
+			setValue(mail, syntheticKey(key, "text"), value)
 		}
 		if lookup(mail, "html") == nil {
-			setValue(mail, d.syntheticKey(key, "html"), textNode(key, ""))
+			setValue(mail, syntheticKey(key, "html"), textNode(key, ""))
 		}
 	}
 	return rewritten, problems
@@ -158,7 +158,7 @@ func (d *document) rewriteSubject(mail, key, value *yaml.Node) *Problem {
 	headers := lookup(mail, "headers")
 	if headers == nil || isNull(headers) {
 		headers = mappingNode(key)
-		setValue(mail, d.syntheticKey(key, "headers"), headers)
+		setValue(mail, syntheticKey(key, "headers"), headers)
 	}
 	if headers.Kind != yaml.MappingNode {
 		// The type check reports this.
@@ -170,15 +170,13 @@ func (d *document) rewriteSubject(mail, key, value *yaml.Node) *Problem {
 			return &p
 		}
 	}
-	setValue(headers, d.syntheticKey(key, "Subject"), value)
+	setValue(headers, syntheticKey(key, "Subject"), value)
 	return nil
 }
 
-// syntheticKey returns a new key node with the position of origin. The key counts as explicit, as
-// if the author had written it there.
-func (d *document) syntheticKey(origin *yaml.Node, key string) *yaml.Node {
+// syntheticKey returns a new key node with the position of origin.
+func syntheticKey(origin *yaml.Node, key string) *yaml.Node {
 	k := textNode(origin, key)
 	k.Style = 0
-	d.explicit[k] = true
 	return k
 }

@@ -2,9 +2,7 @@ package config
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"gopkg.in/yaml.v3"
@@ -31,43 +29,37 @@ const (
 
 // entryProblems returns a problem if v is a new version with too many entries. name is the name of its main
 // file. A version that has run before is exempt. So are the unchanged files of an active version that is
-// beyond the limits, or they would block every other change.
-func entryProblems(name string, v *model.ConfigVersion, o Options) Problems {
+// beyond the limits, or they would block every other change. parseMain parses v.YAML.
+func entryProblems(name string, v *model.ConfigVersion, o Options, parseMain func() *syntaxTrees) Problems {
 	if o.Purpose >= ForRestore {
 		return nil
 	}
-	problems := countEntries(name, v, new(model.ConfigVersion))
+	problems := countEntries(name, v, new(model.ConfigVersion), parseMain)
 	if len(problems) == 0 || o.Active == nil {
 		return problems
 	}
-	if active := o.Active(); active != nil && len(countEntries(name, active, new(model.ConfigVersion))) > 0 {
-		return countEntries(name, v, active)
+	if active := o.Active(); active != nil && len(countEntries(name, active, new(model.ConfigVersion), parseOnce(active.YAML))) > 0 {
+		return countEntries(name, v, active, parseMain)
 	}
 	return problems
 }
 
 // countEntries returns the first limit that the files of v exceed, without those that exempt has too.
-func countEntries(name string, v, exempt *model.ConfigVersion) Problems {
+func countEntries(name string, v, exempt *model.ConfigVersion, parseMain func() *syntaxTrees) Problems {
 	if n := len(v.Templates) + len(v.Teams); n > max(maxFiles, len(exempt.Templates)+len(exempt.Teams)) {
 		return Problems{{File: name, Message: fmt.Sprintf("the configuration has %d templates and teams' files, but the limit is %d; remove unused files", n, maxFiles)}}
 	}
 	// A file beyond its own size limit is refused without being parsed.
-	var files []model.ConfigFile
+	c := entryCounter{open: make(map[*yaml.Node]bool)}
 	if !bytes.Equal(v.YAML, exempt.YAML) {
-		files = append(files, model.ConfigFile{Name: name, Text: v.YAML})
+		c.addFile(name, v.YAML, parseMain)
 	}
 	if len(v.Tocsin) <= maxExtensionsBytes && !bytes.Equal(v.Tocsin, exempt.Tocsin) {
-		files = append(files, model.ConfigFile{Name: Paths{Main: name}.ExtensionsPath(), Text: v.Tocsin})
+		c.addFile(Paths{Main: name}.ExtensionsPath(), v.Tocsin, parseOnce(v.Tocsin))
 	}
 	for _, f := range v.Teams {
 		if len(f.Text) <= maxTeamBytes && !slices.ContainsFunc(exempt.Teams, f.Equal) {
-			files = append(files, model.ConfigFile{Name: TeamFile(f.Name), Text: f.Text})
-		}
-	}
-	c := entryCounter{open: make(map[*yaml.Node]bool)}
-	for _, f := range files {
-		if c.addFile(f); c.problems != nil {
-			break
+			c.addFile(TeamFile(f.Name), f.Text, parseOnce(f.Text))
 		}
 	}
 	return c.problems
@@ -110,24 +102,24 @@ type entryCounter struct {
 	open         map[*yaml.Node]bool
 }
 
-func (c *entryCounter) addFile(f model.ConfigFile) {
-	c.file, c.aliasedNodes = f.Name, 0
-	estimate := estimateNodes(f.Text)
+// addFile counts a file. It calls parse only if the text is safe to parse.
+func (c *entryCounter) addFile(name string, text []byte, parse func() *syntaxTrees) {
+	c.file, c.aliasedNodes = name, 0
+	estimate := estimateNodes(text)
 	c.estimatedNodes += estimate
 	c.limit(new(yaml.Node), c.estimatedNodes, maxEstimatedNodes, "the configuration has punctuation for more than %d keys and values; remove empty and unused entries")
-	documents := yaml.NewDecoder(bytes.NewReader(f.Text))
-	for i := 0; i < 2 && c.problems == nil; i++ { // as many as parseDocument reads
-		var tree yaml.Node
-		if err := documents.Decode(&tree); errors.Is(err, io.EOF) {
-			return
-		} else if err != nil {
-			// All entries may be empty. If there are few, the full check gives the better report.
-			if c.emptyValues += estimate; c.emptyValues > maxEmptyValues {
-				c.problems = append(findOddSpace(f.Name, f.Text), syntaxProblem(f.Name, f.Text, err))
-			}
-			return
+	if c.problems != nil {
+		return
+	}
+	parsed := parse()
+	for _, tree := range parsed.trees {
+		c.add(tree)
+	}
+	if parsed.err != nil && c.problems == nil {
+		// All entries may be empty. If there are few, the full check gives the better report.
+		if c.emptyValues += estimate; c.emptyValues > maxEmptyValues {
+			c.problems = parsed.syntaxProblems(name)
 		}
-		c.add(&tree)
 	}
 }
 

@@ -13,4 +13,6 @@ func Export(v *model.ConfigVersion) ([]byte, error) {
 }
 
 // EntryProblems saves a test the cost of building a large version.
-var EntryProblems = entryProblems
+func EntryProblems(name string, v *model.ConfigVersion, o Options) Problems {
+	return entryProblems(name, v, o, parseOnce(v.YAML))
+}

@@ -3,7 +3,6 @@ package config
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -170,7 +169,8 @@ func writeCanonical(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
 			value = strconv.FormatBool(parseBool(n))
 		}
 		if isSecretURL(typ) {
-			value = fmt.Sprintf("%x", sha256.Sum256([]byte(value)))
+			sum := sha256.Sum256([]byte(value))
+			value = hex.EncodeToString(sum[:])
 		}
 		b.WriteString(strconv.Quote(value))
 	}

@@ -98,12 +98,9 @@ func eachString(v reflect.Value, key string, visit func(key string, text reflect
 			eachString(v.Elem(), key, visit)
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).IsZero() {
-				continue
-			}
-			if f := v.Type().Field(i); f.IsExported() {
-				eachString(v.Field(i), render.YAMLKey(f), visit)
+		for f, field := range render.SetFields(v) {
+			if f.IsExported() {
+				eachString(field, render.YAMLKey(f), visit)
 			}
 		}
 	case reflect.Slice, reflect.Array:

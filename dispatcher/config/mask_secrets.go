@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"cmp"
 	"net/url"
 	"reflect"
@@ -54,18 +55,22 @@ func secretsOf(root *yaml.Node, typ reflect.Type) []secret {
 // maskForView returns a copy of a tree that keeps only the values that are known to be harmless. It lists each
 // value that it has hidden wholly or partly.
 func maskForView(root *yaml.Node, typ reflect.Type) (*yaml.Node, []secret) {
-	m := masker{isForView: true}
+	m := masker{isForView: true, copies: true}
 	return m.node(root, typ, maskPosition{}), m.found
 }
 
 type masker struct {
 	isForView bool
-	found     []secret
+	// copies is set if the caller needs the masked tree, and not only found.
+	copies bool
+	found  []secret
 }
 
 // maskPosition describes a node's position in the tree.
 type maskPosition struct {
-	path, key string
+	// path shares its array with the paths of later nodes, because few are needed as strings.
+	path []byte
+	key  string
 	// sentToService is set inside an integration or http_config, whose values are sent to a
 	// service. hasSecretName is set under a user-chosen key whose name suggests a secret, such as a
 	// header called X-Api-Key.
@@ -78,25 +83,36 @@ type maskPosition struct {
 const maxPathBytes = 256
 
 // extend returns the path with parts appended, truncated to maxPathBytes.
-func (p maskPosition) extend(parts ...string) string {
+func (p maskPosition) extend(parts ...string) []byte {
 	path := p.path
-	for _, part := range parts {
-		path += part[:min(len(part), maxPathBytes-len(path))]
+	if path == nil {
+		path = make([]byte, 0, maxPathBytes)
 	}
-	return strings.TrimPrefix(path, ".")
+	for _, part := range parts {
+		path = append(path, part[:min(len(part), maxPathBytes-len(path))]...)
+	}
+	return bytes.TrimPrefix(path, []byte("."))
 }
 
 var anyType = reflect.TypeFor[any]()
 
 func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.Node {
 	if n.Kind == yaml.ScalarNode {
-		if shown := m.scalar(n, typ, pos); shown != n.Value {
+		if shown := m.scalar(n, typ, pos); m.copies && shown != n.Value {
 			return textNode(n, shown)
 		}
 		return n
 	}
-	c, t := *n, deref(typ)
-	c.Content = slices.Clone(n.Content)
+	c, t := n, deref(typ)
+	if m.copies {
+		c = new(*n)
+		c.Content = slices.Clone(n.Content)
+	}
+	set := func(i int, masked *yaml.Node) {
+		if m.copies {
+			c.Content[i] = masked
+		}
+	}
 	elem := anyType
 	if t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		elem = t.Elem()
@@ -107,18 +123,17 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 			name = cmp.Or(named.Value, name)
 		}
 		inner.path = pos.extend("[", name, "]")
-		c.Content[i] = m.node(e, elem, inner)
+		set(i, m.node(e, elem, inner))
 	}
 	if n.Kind != yaml.MappingNode {
-		return &c
+		return c
 	}
 	s := cmp.Or(schemaOf(t), &schema{otherKeys: elem})
-	c.Content = make([]*yaml.Node, 0, len(n.Content))
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i].Value
 		if isRemovedKey(t, key) {
 			// Its value has no type that would identify the secrets.
-			c.Content = append(c.Content, n.Content[i], textNode(n.Content[i+1], secretMark))
+			set(i+1, textNode(n.Content[i+1], secretMark))
 			continue
 		}
 		_, integration := integrationKey(key)
@@ -131,9 +146,9 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, pos maskPosition) *yaml.No
 		} else {
 			inner.hasSecretName = pos.hasSecretName && key == "values" // a header's values are secret, but its file paths are not
 		}
-		c.Content = append(c.Content, n.Content[i], m.node(n.Content[i+1], cmp.Or(s.typeOf(key), anyType), inner))
+		set(i+1, m.node(n.Content[i+1], cmp.Or(s.typeOf(key), anyType), inner))
 	}
-	return &c
+	return c
 }
 
 // mayName reports whether a path may have the name of a list's element. Views show paths, so they must not
@@ -144,19 +159,19 @@ func (m *masker) mayName(name *yaml.Node, elem reflect.Type, pos maskPosition) b
 
 // scalar returns the masked form of a value.
 func (m *masker) scalar(n *yaml.Node, typ reflect.Type, pos maskPosition) string {
-	record := func(text string) { m.found = append(m.found, secret{path: pos.path, text: text}) }
+	record := func(text string) { m.found = append(m.found, secret{path: string(pos.path), text: text}) }
 	switch {
 	case n.Value == "" && hasUnknownTag(n):
 		return secretMark // the tag may be an unquoted password
 	case n.Value == "" || isNull(n):
 		return n.Value
 	case isSecret(typ):
-		m.found = append(m.found, secret{path: pos.path, text: n.Value, hasSecretType: true, isURL: isSecretURL(typ)})
+		m.found = append(m.found, secret{path: string(pos.path), text: n.Value, hasSecretType: true, isURL: isSecretURL(typ)})
 		return secretMark
 	case m.isForView:
 		shown := maskURLs(harmlessPart(n, typ, pos.exposure), func(string) {})
 		if shown != n.Value {
-			m.found = append(m.found, secret{path: pos.path, text: n.Value, shown: shown})
+			m.found = append(m.found, secret{path: string(pos.path), text: n.Value, shown: shown})
 		}
 		return shown
 	case pos.hasSecretName && !strings.Contains(n.Value, "{{"):

@@ -27,7 +27,7 @@ func (r *resolver) put(dst, key, value *yaml.Node) {
 		added := value.Content
 		value.Content = old.Content
 		for _, n := range old.Content {
-			delete(r.explicit, n)
+			r.merged[n] = true
 		}
 		for i := 0; i+1 < len(added); i += 2 {
 			r.add(value, added[i], added[i+1])
@@ -38,7 +38,7 @@ func (r *resolver) put(dst, key, value *yaml.Node) {
 
 // add is like put, but keeps both pairs if a key is written twice, so that the duplicate can be reported.
 func (r *resolver) add(dst, key, value *yaml.Node) {
-	if old, _ := pair(dst, key.Value); r.explicit[old] {
+	if old, _ := pair(dst, key.Value); old != nil && !r.merged[old] {
 		dst.Content = append(dst.Content, key, value)
 	} else {
 		r.put(dst, key, value)

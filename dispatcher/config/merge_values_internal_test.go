@@ -72,7 +72,7 @@ func TestMergedValues(t *testing.T) {
 		"team":       {teamLimits, "a: b d: e d: f matchers: - c - g"},
 		"tocsin.yml": {ownLimits, "d: e d: f matchers: - g"},
 	} {
-		d, _ := parseDocument(name, []byte(text), c.limits)
+		d, _ := parseTrees([]byte(text)).resolve(name, c.limits)
 		encoded, err := encode(d.root)
 		if got := strings.Join(strings.Fields(string(encoded)), " "); err != nil || got != "match: "+c.want {
 			t.Errorf("%s: the tree is %q, %v; want match: %s", name, got, err, c.want)

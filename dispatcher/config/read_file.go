@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
-	"maps"
 	"os"
-	"slices"
 
 	"tocsin/dispatcher/text/textfile"
 )
@@ -57,12 +55,12 @@ func HasContent(path string) bool {
 	return err == nil && len(content) > 0
 }
 
-// rejectEndlessFiles returns an error if c names a file that is too large, or that may never end.
+// rejectEndlessFiles returns an error if one of the files is too large, or may never end.
 // It must run before any client or receiver is built, because the libraries of Prometheus read
 // their files without a limit. Other errors, such as a missing file, are left to the caller.
-func rejectEndlessFiles(c any) error {
-	for _, path := range slices.Sorted(maps.Keys(namedFiles(c))) {
-		if _, err := readNamedFile(path); errors.Is(err, textfile.ErrTooLarge) || errors.Is(err, errSpecialFile) {
+func rejectEndlessFiles(files []File) error {
+	for _, f := range files {
+		if _, err := readNamedFile(f.Path); errors.Is(err, textfile.ErrTooLarge) || errors.Is(err, errSpecialFile) {
 			return err
 		}
 	}

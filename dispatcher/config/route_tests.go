@@ -42,7 +42,7 @@ func (c *Config) ReadRouteTests(name string, text []byte) ([]RouteTest, error) {
 	} else if isBlank(text) {
 		return nil, noTests
 	}
-	d, problems := parseDocument(name, text, ownLimits)
+	d, problems := parseTrees(text).resolve(name, ownLimits)
 	if d == nil {
 		return nil, problems
 	} else if d.root.Kind != yaml.SequenceNode || len(d.root.Content) == 0 {

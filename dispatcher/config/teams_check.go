@@ -46,7 +46,7 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 		c.parseProblems = Problems{tooLarge(name, len(text), maxTeamBytes)}
 		return c
 	}
-	c.read(text, forbiddenForTeams)
+	c.read(parseTrees(text), forbiddenForTeams)
 	if c.upstream == nil {
 		return c
 	}

@@ -33,9 +33,9 @@ func (w *walker) markGlobalMail() {
 				w.report(pair[0], "%s: a team cannot change the global SMTP settings; remove this, or set a smarthost of your own", key)
 			}
 		}
-		setValue(mail, w.doc.syntheticKey(mail, "smarthost"), textNode(mail, globalSmarthost))
+		setValue(mail, syntheticKey(mail, "smarthost"), textNode(mail, globalSmarthost))
 		if isUnset(mail, "from") {
-			setValue(mail, w.doc.syntheticKey(mail, "from"), textNode(mail, globalSender))
+			setValue(mail, syntheticKey(mail, "from"), textNode(mail, globalSender))
 		}
 	})
 }

@@ -244,7 +244,7 @@ func (w *walker) checkDuplicateKeys(n *yaml.Node) {
 	first := make(map[string]*yaml.Node)
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i]
-		if !w.doc.explicit[key] {
+		if w.doc.merged[key] {
 			continue
 		}
 		if before := first[key.Value]; before != nil {

@@ -82,12 +82,20 @@ func (r *remote) checkTeamFile(file string) error {
 // checkConfigFile validates a configuration file and prints a summary. If the file is invalid, the
 // returned error lists all problems.
 func (r *remote) checkConfigFile(files config.Paths, allowMissing bool) error {
-	file := files.Main
-	if text, ok, err := readExtensionsFile(file); err != nil {
-		return err
-	} else if ok {
-		return r.checkExtensionsFile(file, text, allowMissing)
+	err := r.checkMainFile(files, allowMissing)
+	if err == nil {
+		return nil
 	}
+	// A tocsin.yml has no route, so it always gets here. Asking first would parse each main file twice.
+	if text, ok, _ := readExtensionsFile(files.Main); ok {
+		return r.checkExtensionsFile(files.Main, text, allowMissing)
+	}
+	return err
+}
+
+// checkMainFile is like checkConfigFile, for a main file or a directory.
+func (r *remote) checkMainFile(files config.Paths, allowMissing bool) error {
+	file := files.Main
 	local, err := readLocalConfig(files)
 	if err != nil {
 		return err
@@ -105,7 +113,7 @@ func (r *remote) checkConfigFile(files config.Paths, allowMissing bool) error {
 	if !isDirectory(file) {
 		warnings = append(warnings, unreadTeams(file, "checked", func([]model.ConfigFile) bool { return false })...)
 	}
-	file, v := local.files.Main, local.version
+	file, v := local.files.Main, local.Version
 	r.con.printWarnings("warning: on this machine: ", missing)
 	r.con.printWarnings("warning: ", warnings)
 	return r.con.print(checkSummary(file, v, loaded, missing, warnings), func(t *table) {
@@ -126,10 +134,10 @@ func (r *remote) checkConfigFile(files config.Paths, allowMissing bool) error {
 func (c *localConfig) check() (loaded *config.Config, missing, warnings config.Problems, err error) {
 	// Most configurations pass the strictest check, and are parsed only once.
 	o := c.files.Options(config.Options{NeedFiles: true})
-	e := config.Examine(context.Background(), config.MainFile, c.version, o)
+	e := c.Examine(context.Background(), o)
 	if missing = c.locate(e.Problems); len(missing) > 0 {
 		o.NeedFiles, o.Elsewhere = false, true
-		e = config.Examine(context.Background(), config.MainFile, c.version, o)
+		e = c.Examine(context.Background(), o)
 	}
 	if len(e.Problems) > 0 {
 		return nil, nil, nil, c.locate(e.Problems)
@@ -159,7 +167,7 @@ func misnamedExtensions(files config.Paths) config.Problems {
 func (r *remote) checkExtensionsFile(file, text string, allowMissing bool) error {
 	mainPath := filepath.Join(filepath.Dir(file), config.MainFile)
 	if _, err := os.Stat(mainPath); err == nil {
-		return r.checkConfigFile(config.Paths{Main: mainPath, Extensions: file}, allowMissing)
+		return r.checkMainFile(config.Paths{Main: mainPath, Extensions: file}, allowMissing)
 	}
 	if err := config.CheckExtensions(file, []byte(text)).Err(); err != nil {
 		return err

@@ -120,6 +120,7 @@ func TestConfigCheckWithExtensionsFile(t *testing.T) {
 		{[]string{main, "--config.extensions-file", bad}, 1, bad + ":1:"},
 		{[]string{main, "--config.extensions-file", filepath.Join(dir, "none.yml")}, 1, "correct --config.extensions-file"},
 		{[]string{good}, 0, good + ": valid on its own"},
+		{[]string{filepath.Join(writeFiles(t, "alertmanager.yml", "heartbeats: {}\n"), "alertmanager.yml")}, 1, "it belongs in tocsin.yml"},
 	} {
 		got := run("", append([]string{"config", "check"}, c.args...)...)
 		if got.code != c.code || !strings.Contains(got.out+got.err, c.output) {

@@ -53,9 +53,9 @@ func readDirectoryProposal(p *apitypes.ConfigProposal, dir string) (sourcePaths,
 
 // localConfig is a configuration on this machine, for the offline commands.
 type localConfig struct {
-	files   config.Paths
-	version *model.ConfigVersion
-	teams   sourcePaths
+	*config.Draft
+	files config.Paths
+	teams sourcePaths
 }
 
 // readLocalConfig reads a main file with its templates and tocsin.yml. If files.Main is an exported
@@ -69,9 +69,13 @@ func readLocalConfig(files config.Paths) (*localConfig, error) {
 		}
 		c.files.Main = c.teams[config.MainFile]
 	}
-	v, err := c.files.BundleStorable()
-	c.version = teams.Over(v)
-	return c, err
+	draft, err := c.files.BundleDraft()
+	if err != nil {
+		return nil, err
+	}
+	draft.Version = teams.Over(draft.Version)
+	c.Draft = draft
+	return c, nil
 }
 
 // locate replaces the file names in ps with the paths on this machine.

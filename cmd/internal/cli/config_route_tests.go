@@ -91,12 +91,12 @@ func loadForTests(files config.Paths, team, path string, secrets standInSecrets)
 		if err != nil {
 			return nil, fmt.Errorf("read team file: %w", err)
 		}
-		local.version.Teams, local.teams = []model.ConfigFile{{Name: team, Text: text}}, sourcePaths{config.TeamFile(team): file}
+		local.Version.Teams, local.teams = []model.ConfigFile{{Name: team, Text: text}}, sourcePaths{config.TeamFile(team): file}
 	}
 	o := local.files.Options(config.Options{
 		Elsewhere: true, Purpose: config.ForStart, ReplaceFile: secrets.replace, ExternalURL: &url.URL{Scheme: "https", Host: "tocsin.example.com"},
 	})
-	e := config.Examine(context.Background(), config.MainFile, local.version, o)
+	e := local.Examine(context.Background(), o)
 	e.Problems = local.locate(e.Problems)
 	return e.Load(o)
 }

@@ -111,7 +111,7 @@ func eachTemplate(v reflect.Value, path string, use sandbox.Use, visit func(path
 			eachTemplate(item, path, use, visit)
 		}
 	case reflect.Struct:
-		for f, value := range v.Fields() {
+		for f, value := range SetFields(v) {
 			if use := templateUse(f); f.IsExported() && use != sandbox.Literal && f.Type != reflect.TypeFor[*url.URL]() {
 				eachTemplate(value, strings.TrimPrefix(path+"."+f.Name, "."), use, visit)
 			}

@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"iter"
 	"net/url"
 	"reflect"
 	"regexp"
@@ -49,21 +50,18 @@ func notTemplated(f reflect.StructField) bool {
 // a message can do without.
 func WithLimits(rc amconfig.Receiver, optional map[string][]string) amconfig.Receiver {
 	v := reflect.ValueOf(&rc).Elem()
-	for i := range v.NumField() {
-		if v.Field(i).IsZero() {
-			continue
-		}
-		service, ok := strings.CutSuffix(YAMLKey(v.Type().Field(i)), "_configs")
+	for f, field := range SetFields(v) {
+		service, ok := strings.CutSuffix(YAMLKey(f), "_configs")
 		if !ok {
 			continue
 		}
-		list := reflect.ValueOf(sandbox.WrapAll(v.Field(i).Interface(), templateUse))
+		list := reflect.ValueOf(sandbox.WrapAll(field.Interface(), templateUse))
 		limited := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
 		for j := range list.Len() {
 			c := list.Index(j)
 			limited.Index(j).Set(applyLimits(c, LimitsKey(service, c.Interface()), "", optional[service]))
 		}
-		v.Field(i).Set(limited)
+		field.Set(limited)
 	}
 	return rc
 }
@@ -117,8 +115,8 @@ func applyLimits(v reflect.Value, service, path string, optional []string) refle
 	case reflect.Struct:
 		c := reflect.New(v.Type()).Elem()
 		c.Set(v)
-		for f, field := range c.Fields() {
-			if f.IsExported() && !notTemplated(f) && !field.IsZero() {
+		for f, field := range SetFields(c) {
+			if f.IsExported() && !notTemplated(f) {
 				field.Set(applyLimits(field, service, strings.TrimPrefix(path+"."+f.Name, "."), optional))
 			}
 			if field.Kind() == reflect.String && identifierKey.MatchString(YAMLKey(f)) {
@@ -198,6 +196,17 @@ func prerender(v reflect.Value, execute func(string) string) {
 		for f, field := range v.Fields() {
 			if f.IsExported() && !notTemplated(f) && f.Type != reflect.TypeFor[*url.URL]() {
 				prerender(field, execute)
+			}
+		}
+	}
+}
+
+// SetFields is like v.Fields, but skips those with a zero value. Most are, and describing a field is costly.
+func SetFields(v reflect.Value) iter.Seq2[reflect.StructField, reflect.Value] {
+	return func(yield func(reflect.StructField, reflect.Value) bool) {
+		for i := range v.NumField() {
+			if field := v.Field(i); !field.IsZero() && !yield(v.Type().Field(i), field) {
+				return
 			}
 		}
 	}
