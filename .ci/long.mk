@@ -49,8 +49,8 @@ soak: test-deps build ## Inject random faults into simulated and then real clust
 bench: build ## Measure three nodes under load, and compare with Alertmanager if installed (45 minutes; BENCH_ARGS=-h)
 	go run ./cmd/bench -bin ./bin/tocsin $(BENCH_ARGS)
 
-microbench: ## Benchmark alerts, inhibition, overlays and the history; compare two outputs with benchstat
-	go test -p 1 -run '^$$' -bench . -count 6 ./cluster/offline ./dispatcher/alert ./dispatcher/inhibit ./dispatcher/service/history ./httpapi/v2 ./cmd/internal/app
+microbench: ## Benchmark alerts, config check, inhibition, overlays and the history; compare two outputs with benchstat
+	go test -p 1 -run '^$$' -bench . -count 6 ./cluster/offline ./dispatcher/alert ./dispatcher/config ./dispatcher/inhibit ./dispatcher/service/history ./httpapi/v2 ./cmd/internal/app
 
 vulncheck: $(GOVULNCHECK) ## Check the dependencies for known vulnerabilities (needs network access)
 	$(GOVULNCHECK) ./cmd/tocsin

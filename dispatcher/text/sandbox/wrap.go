@@ -107,6 +107,9 @@ func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
+			if !w.freeForm && v.Field(i).IsZero() { // most fields are, and have no template
+				continue
+			}
 			f := v.Type().Field(i)
 			w.use = w.useOf(f)
 			if f.IsExported() && w.use != Literal {
