@@ -50,6 +50,12 @@ func (d *Dispatcher) announceShifts() {
 	}
 }
 
+// isAnnouncement reports whether g announces a shift. Its alert never recurs, although each node and each
+// reload gives it another start.
+func (g *group) isAnnouncement() bool {
+	return g.ping != nil && g.labels.Get("alertname") == notify.AnnouncementName
+}
+
 func (run *configRun) startAnnouncement(name string, s *rotation.Shift, labels alert.Labels) *group {
 	rt := route.NewDirect(model.PingName, s.Member)
 	rt.GroupInterval, rt.RepeatInterval = announceRetry, 24*announceWithin

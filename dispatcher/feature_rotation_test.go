@@ -319,6 +319,21 @@ func TestShiftsAreAnnouncedOnce(t *testing.T) {
 	}, o.use)
 }
 
+// Each node makes up the announcement's alert, so its start can follow the message of another node or process.
+func TestAnnouncementIsNotRepeatedWithoutAQuorum(t *testing.T) {
+	yaml := strings.Replace(rotationConfig("", ""), "[ann, bob], start: 2000-01-01 00:20, shift: 1h", "[ann, bob], announce: true, start: 1999-12-31 01:20, shift: 1d", 1)
+	withCluster(t, 3, yaml, func(tc *testCluster) {
+		tc.sleepUntil(30 * minute)
+		tc.restartAll(yaml)
+		tc.sleepUntil(35 * minute)
+		tc.nodes[0].stop()
+		tc.nodes[1].stop()
+		partition(3, tc.nodes[2])
+		tc.sleepUntil(50 * minute)
+		tc.expect("20m0s bob firing TocsinOnCall")
+	})
+}
+
 func TestEditThatPutsSomebodyOnCallIsAnnounced(t *testing.T) {
 	yaml := strings.Replace(rotationConfig("", ""), "[ann, bob], start: 2000-01-01 00:20, shift: 1h", "[ann, bob], announce: true, start: 1999-12-17 00:00, shift: 1w", 1)
 	withCluster(t, 3, strings.Replace(yaml, "  ops: {rotation", "  # ops: {rotation", 1), func(tc *testCluster) {

@@ -77,7 +77,7 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 // count as notified. Imported alerts stay known, because Alertmanager has recorded their ends, and an alert without
 // startsAt only seems to be new.
 func (d *delivery) recurredWhileCutOff(v *view, base *model.Entry, reach reach) (recurred model.AlertSet) {
-	if !reach.isAlone() {
+	if !reach.isAlone() || d.group.isAnnouncement() {
 		return nil
 	}
 	if _, imported := d.knownEntry().Must.CutImported(); len(imported) > 0 {
