@@ -33,9 +33,11 @@ type Outlook struct {
 	// ForwardTTL is how long forwarded alerts fire at the target, or 0 if the integration does not
 	// forward.
 	ForwardTTL time.Duration
-	// Failures counts the failed attempts since the last delivered message. Sending is set while a
-	// send is in flight; Node is then the sender, and SendingSince is the start of the send.
+	// Failures counts the failed attempts since the last delivered message, and FailingSince is the time of
+	// the first. Of those without a quorum, only this node's are known.
 	Failures     int
+	FailingSince time.Time
+	// Sending is set while a send is in flight; Node is then the sender, and SendingSince is its start.
 	Sending      bool
 	Node         model.NodeID
 	SendingSince time.Time
@@ -206,7 +208,7 @@ func (t *timers) outlook(d *delivery) Outlook {
 	base := d.knowledge(t.view, d.knownEntry(), t.reach)
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0, HasTicked: t.hasTicked,
-		Known: base.Must, Failures: int(base.Attempt), SendResolved: d.integration.SendResolved(),
+		Known: base.Must, SendResolved: d.integration.SendResolved(),
 		ForwardTTL: d.forwardTTL(), Partner: d.partnerOutlook(&base), Handover: t.view.shifts.NextHandover(),
 	}
 	o.OnCallOnly = d.stage.IsMember() && !escalation.WasEscalated(&base)
@@ -219,6 +221,9 @@ func (t *timers) outlook(d *delivery) Outlook {
 		o.Node = d.opts.Node
 		o.SendingSince = t.wall(began)
 	}
+	failures := d.dispatcher.sending.Failures(d.key)
+	o.Failures, o.FailingSince = failures.Count, model.AtMillis(failures.Since).Time
+	base.NotBefore = failures.RetryAt
 	if base.Stamp > 0 {
 		o.Last = time.UnixMilli(int64(base.Stamp)).UTC()
 	}

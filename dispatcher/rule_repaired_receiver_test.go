@@ -133,7 +133,7 @@ func (testPeers) RecordOrLog(context.Context, model.Actor, command.Signed) {}
 func TestReceiverTestSendsWaitingMessages(t *testing.T) {
 	for holder := range 2 {
 		withCluster(t, 2, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
-			receivers := oncall.NewReceivers(tc.nodes[0].Dispatcher, testPeers(tc.nodes[1:]), testPeers{})
+			receivers := oncall.NewReceivers(tc.nodes[0].Dispatcher, testPeers(tc.nodes[1:]), testPeers{}, func(model.DeliveryKey) {})
 			test := func(dryRun bool) {
 				if _, err := receivers.SendTest(tc.t.Context(), model.Actor{}, dispatcher.TestRequest{Receiver: "hook", DryRun: dryRun}); err != nil {
 					tc.t.Fatal(err)

@@ -1,43 +1,46 @@
 package fsm
 
 import (
-	"cmp"
-
+	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
 
-// maxRetryGap is the longest pause within one entry of retries: 30 minutes. After a longer one, such as
-// a silence, it is unknown whether the receiver failed meanwhile. All releases must use the same value.
-const maxRetryGap = model.Millis(30 * 60 * 1000)
-
 // addFailure adds a failed attempt to the history, and returns its Seq. previousSeq is
 // [model.Entry].LastFailure.
-//
-// A dead receiver is retried thousands of times a day for each group. So only the first attempt gets an
-// entry of its own, and all retries share a second one, which moves to the end of the history.
 func (s *stage) addFailure(d model.Delivery, previousSeq uint64) uint64 {
 	previous, err := s.tx.Delivery(previousSeq)
 	s.recordErr(err)
-	switch {
-	case previous == nil || !isRetryOf(previous, &d):
-		d.RetriedSince = 0
-	case !previous.IsRetries():
-		d.RetriedSince = d.At
-	default:
-		d.RetriedSince = previous.RetriedSince
-		d.At = max(d.At, previous.RetriedSince) // the senders' clocks may differ
-		d.Tries = max(1, d.Tries) + max(1, previous.Tries)
-		d.Subject = cmp.Or(d.Subject, previous.Subject)
+	if d.Follow(previous) {
 		s.deleteDelivery(previous.Seq)
 	}
 	s.addDelivery(d)
 	return s.v.historySeq
 }
 
-// isRetryOf reports whether d continues the failures in previous. The node, the error and some of the
-// alerts may differ. The start and the end of an incident are never retries, because reports count them.
-func isRetryOf(previous, d *model.Delivery) bool {
-	allAlertsAreNew := d.Subject != nil && previous.FirstAt() < d.Subject.Start && d.Subject.Start <= d.At
-	sameState := (d.Firing > 0) == (previous.Firing > 0) && (d.Ended > 0) == (previous.Ended > 0)
-	return !allAlertsAreNew && sameState && d.Rotation == previous.Rotation && d.At-previous.At <= maxRetryGap
+// addDegradedFailures adds the attempts that failed without a quorum, unless the command is a repeat.
+func (s *stage) addDegradedFailures(c command.AddFailures) command.Result {
+	if !s.hasFailure(&c.Deliveries[0], c.After) {
+		for _, d := range c.Deliveries {
+			d.Outcome, d.Degraded = model.OutcomeFailed, true
+			s.addDelivery(d)
+		}
+	}
+	return command.Result{Code: command.CodeOK}
+}
+
+// maxRepeatSearch limits the entries that hasFailure reads. All releases must use the same value.
+const maxRepeatSearch = 10_000
+
+// hasFailure reports whether f is among the entries whose Seq is higher than after.
+func (s *stage) hasFailure(f *model.Delivery, after uint64) bool {
+	for d, err := range s.tx.Deliveries(0) {
+		s.recordErr(err)
+		if err != nil || d.Seq <= after || d.Seq+maxRepeatSearch <= s.v.historySeq {
+			break
+		}
+		if d.Outcome == model.OutcomeFailed && d.At == f.At && d.Node == f.Node && d.Key == f.Key {
+			return true
+		}
+	}
+	return false
 }

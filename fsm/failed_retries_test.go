@@ -104,3 +104,19 @@ func TestDaysOfFailuresDisplaceNothing(t *testing.T) {
 		t.Errorf("got %d retries, want %d", got, rounds-1)
 	}
 }
+
+func TestFailuresWithoutAQuorumAreAddedOnce(t *testing.T) {
+	r := newReplica(t)
+	first := command.AddFailures{Deliveries: []model.Delivery{{Key: testKey, Node: "n1", At: 1}, {Key: testKey, Node: "n1", At: 2}}}
+	other := command.AddFailures{Deliveries: []model.Delivery{{Key: testKey, Node: "n2", At: 1}}}
+	for _, c := range []command.AddFailures{first, other, first, other} {
+		r.mustApply(0, c)
+	}
+	got, err := r.History(model.HistoryQuery{Outcome: model.OutcomeFailed})
+	if err != nil || len(got) != 3 || !got[0].Degraded {
+		t.Errorf("History() = %+v, %v; want three degraded failures", got, err)
+	}
+	if e, ok := r.View().Entry(testKey); ok {
+		t.Errorf("the ledger has %+v, want no entry", e)
+	}
+}

@@ -161,6 +161,9 @@ func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
 func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook          { return nil }
 func (f *fakes) MutingIntervals(*route.Route) (by []string, until time.Time) { return nil, until }
 
+func (f *fakes) FailedKeys() map[model.DeliveryKey]model.Millis                    { return nil }
+func (f *fakes) Undelivered(func(model.DeliveryKey) bool) []dispatcher.Undelivered { return nil }
+
 func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool) { return nil, 0, false }
 func (f *fakes) RunningConfig() (r dispatcher.RunningConfig)        { return r }
 func (f *fakes) Silence(string) (*model.Silence, bool)              { return nil, false }

@@ -1,6 +1,7 @@
 package ledgerview
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -11,24 +12,26 @@ import (
 // History reads the ledger and the delivery history. It is safe for concurrent use.
 type History struct {
 	machine  *fsm.Machine
-	unmerged func() []model.Overlay
+	overlays func() []model.Overlay
+	failures func() []model.Delivery
 }
 
-// NewHistory returns a History. The unmerged function must return the overlays that are not in the
-// ledger yet.
-func NewHistory(m *fsm.Machine, unmerged func() []model.Overlay) *History {
-	return &History{machine: m, unmerged: unmerged}
+// NewHistory returns a History. The functions must return the overlays that are not in the ledger yet, and
+// this node's failed attempts that are not in the history yet, oldest first.
+func NewHistory(m *fsm.Machine, overlays func() []model.Overlay, failures func() []model.Delivery) *History {
+	return &History{machine: m, overlays: overlays, failures: failures}
 }
 
 // Entries returns all entries of the ledger.
 func (h *History) Entries() iter.Seq[*model.Entry] { return h.machine.View().Entries() }
 
 // Deliveries returns the deliveries that match q, newest first. The first page of results starts
-// with the deliveries that were made without a quorum and are not in the history yet.
+// with those of Unmerged.
 func (h *History) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	var out []model.Delivery
 	if q.Before == 0 {
-		out = h.unmergedDeliveries(q)
+		out = h.Unmerged(q)
+		out = out[:min(len(out), q.Limit)]
 	}
 	if len(out) == q.Limit {
 		return out, nil
@@ -38,28 +41,31 @@ func (h *History) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	return append(out, stored...), err
 }
 
-func (h *History) unmergedDeliveries(q model.HistoryQuery) []model.Delivery {
-	var out []model.Delivery
-	for _, o := range h.unmerged() {
-		all := []model.Delivery{o.Delivery}
-		if q.Complete {
-			if end, ok := o.Delivery.EndOfGroup(o.Key); ok {
-				all[0] = end
-			}
-			for _, e := range slices.Backward(o.Earlier) {
-				e.Delivery.Key, e.Delivery.Node = o.Key, o.Origin
-				all = append(all, e.Delivery)
-			}
+// Unmerged returns what was sent or has failed without a quorum, and is not in the history yet, newest first.
+// It ignores q.Before and q.Limit.
+func (h *History) Unmerged(q model.HistoryQuery) []model.Delivery {
+	var all []model.Delivery
+	for _, o := range h.overlays() {
+		last := o.Delivery
+		if end, ok := last.EndOfGroup(o.Key); ok {
+			last = end
 		}
-		for _, d := range all {
-			if len(out) == q.Limit {
-				return out
-			}
-			d.Seq, d.Degraded = 0, true
-			if d.Outcome != 0 && q.Matches(&d) {
-				out = append(out, d)
-			}
+		all = append(all, last)
+		for _, e := range slices.Backward(o.Earlier) {
+			e.Delivery.Key, e.Delivery.Node = o.Key, o.Origin
+			all = append(all, e.Delivery)
 		}
 	}
+	for _, d := range slices.Backward(h.failures()) {
+		all = append(all, d)
+	}
+	out := all[:0]
+	for _, d := range all {
+		d.Seq, d.Degraded = 0, true
+		if d.Outcome != 0 && q.Matches(&d) {
+			out = append(out, d)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b model.Delivery) int { return cmp.Compare(b.At, a.At) })
 	return out
 }

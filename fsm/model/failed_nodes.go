@@ -23,8 +23,8 @@ type FailedNodes struct {
 	Several bool
 }
 
-// NodesOf returns the nodes of the attempts that d stands for.
-func NodesOf(d *Delivery) FailedNodes { return FailedNodes{d.Node, d.At, d.IsMerged()} }
+// NodesOf returns the nodes of the attempts that d stands for. Without a quorum, each node records its own.
+func NodesOf(d *Delivery) FailedNodes { return FailedNodes{d.Node, d.At, d.IsMerged() && !d.Degraded} }
 
 // Add adds other attempts to f.
 func (f *FailedNodes) Add(other FailedNodes) {

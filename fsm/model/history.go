@@ -16,8 +16,7 @@ type HistoryQuery struct {
 	NoPings bool
 	// NoRetries omits the entries of failed retries, which may be replaced later.
 	NoRetries bool
-	// Complete includes the entries with OutcomeEnded, and all unmerged notifications instead of each
-	// sender's last.
+	// Complete includes the entries with OutcomeEnded.
 	Complete bool
 	// Before selects entries with a lower Seq. Pass the last Seq of one page to get the next.
 	Before uint64

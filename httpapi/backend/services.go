@@ -127,6 +127,10 @@ type Dispatcher interface {
 	why.Dispatcher
 	// Describer returns a function that computes the status of an alert at now.
 	Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert
+	// FailedKeys returns the keys whose last attempt has failed.
+	FailedKeys() map[model.DeliveryKey]model.Millis
+	// Undelivered returns the selected notifications that are due, but have failed or get no response.
+	Undelivered(selects func(model.DeliveryKey) bool) []dispatcher.Undelivered
 }
 
 // Links serves the signed Ack links of notifications. *button.Service implements it.
@@ -161,8 +165,8 @@ type Heartbeats interface {
 type Ledger interface {
 	Entries() iter.Seq[*model.Entry]
 	// Deliveries returns history entries, newest first. The first page begins with unmerged
-	// notifications, which were sent without a quorum and are not in the replicated history yet.
-	// Their Seq is 0.
+	// notifications, which were sent or have failed without a quorum and are not in the replicated
+	// history yet. Their Seq is 0.
 	Deliveries(model.HistoryQuery) ([]model.Delivery, error)
 }
 

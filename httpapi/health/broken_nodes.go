@@ -83,7 +83,8 @@ func readAttempts(history func(model.HistoryQuery) ([]model.Delivery, error), be
 			return nil, err
 		}
 		for i := range page {
-			if d := &page[i]; d.Outcome == model.OutcomeSent || d.Outcome == model.OutcomeFailed {
+			// A failure without a quorum is recorded late, so another node's delivery may only seem to follow it.
+			if d := &page[i]; d.Outcome == model.OutcomeSent || d.Outcome == model.OutcomeFailed && !d.Degraded {
 				key := integrationKey{d.Key.Receiver, d.Key.Integration}
 				all[key] = append(all[key], attempt{
 					node: d.Node, group: d.Key.Group, began: d.Stamp - model.Millis(d.Took), ended: d.Stamp,

@@ -102,3 +102,12 @@ func TestBrokenNodeHasItsLastFailure(t *testing.T) {
 		t.Errorf("broken nodes = %q, want %q", got, want)
 	}
 }
+
+func TestFailuresWithoutAQuorumNameNoBrokenNode(t *testing.T) {
+	history := func(model.HistoryQuery) ([]model.Delivery, error) {
+		return []model.Delivery{{Seq: 1, Node: "a", Outcome: model.OutcomeFailed, Degraded: true}}, nil
+	}
+	if got, err := readAttempts(history, 0, searchEntries); err != nil || len(got) > 0 {
+		t.Errorf("readAttempts() = %v, %v; want no attempts", got, err)
+	}
+}

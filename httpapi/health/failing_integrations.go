@@ -62,8 +62,8 @@ func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
 }
 
 func (r *Reporter) waitingIntegrations(among map[tally.Key]bool) (keys []tally.Key) {
-	for _, due := range r.dueRetries(func(e *model.Entry) bool { return among[tally.KeyOf(e.Key)] }) {
-		keys = append(keys, tally.KeyOf(due.entry.Key))
+	for _, due := range r.dueRetries(func(key model.DeliveryKey) bool { return among[tally.KeyOf(key)] }) {
+		keys = append(keys, tally.KeyOf(due.Key))
 	}
 	return keys
 }
@@ -86,17 +86,18 @@ func (r *Reporter) failureWarnings(failing []doctor.FailingIntegration) []model.
 			Since: model.At(f.Since), Node: f.Node, Warning: warning,
 		}
 	}
-	// isHidden reports whether another group's delivery has followed the first failure of e.
-	isHidden := func(e *model.Entry) bool {
-		f, ok := all[tally.KeyOf(e.Key)]
-		return !ok || f.Partly || e.Failing.Time().Before(f.Since.Time)
+	failed := r.opts.Dispatcher.FailedKeys()
+	// isHidden reports whether another group's delivery has followed the first failure for key.
+	isHidden := func(key model.DeliveryKey) bool {
+		f, ok := all[tally.KeyOf(key)]
+		return !ok || f.Partly || failed[key].Time().Before(f.Since.Time)
 	}
 	for _, due := range r.dueRetries(isHidden) {
-		if e, k := due.entry, tally.KeyOf(due.entry.Key); isHidden(e) {
+		if k := tally.KeyOf(due.Key); isHidden(due.Key) {
 			all[k] = model.FailingIntegration{
-				Receiver: k.Receiver, Integration: k.Integration, Since: model.AtMillis(e.Failing),
+				Receiver: k.Receiver, Integration: k.Integration, Since: model.At(due.FailingSince),
 				Warning: "notifications of some groups have been failing for " + k.Receiver + "/" + running.PublicName(k.Receiver, k.Integration) + " since " +
-					e.Failing.Time().UTC().Format(time.DateTime+" UTC") + advice,
+					due.FailingSince.UTC().Format(time.DateTime+" UTC") + advice,
 			}
 		}
 	}

@@ -1,15 +1,14 @@
 package health
 
 import (
-	"iter"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
@@ -34,6 +33,9 @@ func (n *fakeNode) StartDelayEnd() time.Time       { return time.Time{} }
 func (n *fakeNode) Unloadable() uint64             { return 0 }
 func (n *fakeNode) Running() *config.Config        { return n.running }
 
+func (*fakeNode) FailedKeys() map[model.DeliveryKey]model.Millis                    { return nil }
+func (*fakeNode) Undelivered(func(model.DeliveryKey) bool) []dispatcher.Undelivered { return nil }
+
 func (n *fakeNode) DegradedSince() time.Time {
 	if n.degraded {
 		return time.Now()
@@ -45,7 +47,6 @@ func (n *fakeNode) options() ReporterOptions {
 	noResults := func() (tally.Day, error) { return tally.Day{}, nil }
 	return ReporterOptions{
 		Cluster: n, Dispatcher: n, Configs: n, Tally: noResults, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
-		Entries: func() iter.Seq[*model.Entry] { return slices.Values([]*model.Entry{}) },
 	}
 }
 

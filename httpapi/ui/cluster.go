@@ -103,7 +103,7 @@ func (u *UI) getCluster(c echo.Context) error {
 		b.Facts = append(b.Facts, [2]string{"Partner", st.Partner.String()})
 	}
 	if n := st.Node.PendingOverlays; n > 0 {
-		b.Facts = append(b.Facts, [2]string{"Sent without a quorum", count(n, "notification") + ", not in the history yet"})
+		b.Facts = append(b.Facts, [2]string{"Sent or tried without a quorum", count(n, "notification") + ", not in the history yet"})
 	}
 	return u.show(c, "cluster", frame{Title: b.Title, Tab: "Cluster", Live: true, Body: b})
 }

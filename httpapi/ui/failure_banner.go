@@ -86,7 +86,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 			critical[g.ID()], atStake[g.View.Receiver] = true, true
 		}
 	}
-	running := u.svc.Dispatcher.RunningConfig()
+	running, failed := u.svc.Dispatcher.RunningConfig(), u.svc.Dispatcher.FailedKeys()
 	for _, f := range failing {
 		name := why.IntegrationNameAmong(running.Integrations[f.Receiver], f.Integration) + " of " + clip(f.Receiver)
 		n := failureNotice{Kind: "warn", Since: f.Since.Time, Link: buildURL("notifications", "receiver", f.Receiver)}
@@ -102,7 +102,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 		if f.Node != "" {
 			n.Text = "The last attempt was on " + clip(f.Node) + ". "
 		}
-		retrying := u.retryingGroups(f)
+		retrying := retryingGroups(failed, f)
 		if atStake[f.Receiver] || slices.ContainsFunc(retrying, func(id string) bool { return critical[id] }) {
 			n.Kind = "crit"
 		}
@@ -120,10 +120,10 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 }
 
 // retryingGroups returns the sorted IDs of the groups whose last attempt at the integration failed.
-func (u *UI) retryingGroups(f model.FailingIntegration) (ids []string) {
-	for e := range u.svc.Ledger.Entries() {
-		if e.Attempt > 0 && e.Key.Receiver == f.Receiver && e.Key.Integration == f.Integration {
-			ids = append(ids, model.GroupID(e.Key.Routed()))
+func retryingGroups(failed map[model.DeliveryKey]model.Millis, f model.FailingIntegration) (ids []string) {
+	for key := range failed {
+		if key.Receiver == f.Receiver && key.Integration == f.Integration {
+			ids = append(ids, model.GroupID(key.Routed()))
 		}
 	}
 	slices.Sort(ids)

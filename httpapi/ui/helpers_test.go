@@ -452,7 +452,8 @@ func (n *node) tally() *tally.Tally {
 			}
 			return page, nil
 		},
-		Audit: n.Audit, Now: func() time.Time { return now },
+		Unmerged: func(model.HistoryQuery) []model.Delivery { return nil },
+		Audit:    n.Audit, Now: func() time.Time { return now },
 	})
 }
 

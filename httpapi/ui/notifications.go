@@ -5,14 +5,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher"
 	"tocsin/dispatcher/service/tally"
 	"tocsin/dispatcher/service/why"
 	"tocsin/fsm/model"
@@ -21,6 +20,8 @@ import (
 
 // notificationsBody holds the data for notifications.html.
 type notificationsBody struct {
+	// Summary says in a sentence or two whether the notifications are delivered.
+	Summary      string
 	Failing      []failure
 	Integrations []integrationRow
 	Rows         []historyRow
@@ -28,27 +29,11 @@ type notificationsBody struct {
 	Outcome, Receiver string
 	// HasNodes is set if the cluster has several nodes.
 	HasNodes bool
-	// Uncounted is set while notifications that were sent without a quorum are missing from the counts.
-	Uncounted bool
 	// Older is the URL of the next page of the history, or empty.
 	Older string
+	// IsCut is set if the page is full of entries that are not replicated yet. Older pages have no such entries.
+	IsCut bool
 }
-
-// failure describes an integration whose notifications are failing.
-type failure struct {
-	Name string
-	// Node and Error describe the last failed attempt. Node is empty if the cluster has only one.
-	Node, Error string
-	Groups      []failedGroup
-	// More counts the groups that are not listed, and MoreURL leads to them.
-	More    int
-	MoreURL string
-	Next    time.Time
-}
-
-// failedGroup is a group whose notification is waiting for a retry. Reached lists the group's other
-// integrations that did receive it.
-type failedGroup struct{ ID, Title, Reached string }
 
 type integrationRow struct {
 	Name, Receiver string
@@ -78,11 +63,8 @@ type historyRow struct {
 	Retries int
 }
 
-// Limits of the notifications view.
-const (
-	historyRows = 50
-	maxGroups   = 5
-)
+// historyRows is the length of a page of the history.
+const historyRows = 50
 
 func (u *UI) getNotifications(c echo.Context) error { return u.showNotifications(c, 0, nil) }
 
@@ -90,7 +72,7 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	vb := u.newBuilder(c.Request().Context())
 	cluster := u.svc.Status()
 	peers := cluster.Peers
-	b := notificationsBody{Outcome: c.QueryParam("outcome"), Receiver: c.QueryParam("receiver"), HasNodes: len(peers) > 1, Uncounted: cluster.Node.PendingOverlays > 0}
+	b := notificationsBody{Outcome: c.QueryParam("outcome"), Receiver: c.QueryParam("receiver"), HasNodes: len(peers) > 1}
 	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: b.Receiver}
 	q.Before, _ = strconv.ParseUint(c.QueryParam("before"), 10, 64)
 	if b.Outcome == "failed" {
@@ -105,19 +87,22 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 		return err
 	}
 	b.Failing, b.Integrations = vb.failing(day, peers), vb.integrationRows(c.Request().Context(), day)
+	b.Summary = deliverySummary(&cluster, b.Failing, u.svc.IsShadow)
 	for i := range rows {
 		b.Rows = append(b.Rows, vb.historyRow(&rows[i], peers))
 	}
+	// What happened without a quorum is recorded late.
+	slices.SortStableFunc(b.Rows, func(x, y historyRow) int { return y.At.Compare(x.At) })
 	// A test belongs on the page whose deliveries span its time.
 	var from, until model.Millis
 	if n, err := strconv.ParseInt(c.QueryParam("until"), 10, 64); err == nil {
 		until = model.Millis(n)
 	}
-	if len(rows) == historyRows && rows[len(rows)-1].Seq > 1 {
+	if len(rows) == historyRows && rows[len(rows)-1].Seq != 1 {
 		last := &rows[len(rows)-1]
-		from = last.At
+		from, b.IsCut = last.At, last.Seq == 0
 		b.Older = buildURL("notifications", "outcome", b.Outcome, "receiver", q.Receiver,
-			"before", strconv.FormatUint(last.Seq, 10), "until", strconv.FormatInt(int64(from), 10)) + "#h"
+			"before", strconv.FormatUint(cmp.Or(last.Seq, math.MaxUint64), 10), "until", strconv.FormatInt(int64(from), 10)) + "#h"
 	}
 	for _, test := range day.Tests {
 		isSelected := (q.Receiver == "" || q.Receiver == test.Receiver) && (q.Outcome == 0 || !test.Passed)
@@ -136,73 +121,6 @@ func (b *notificationsBody) insertRow(r historyRow) {
 	}
 	b.Rows = slices.Insert(b.Rows, i, r)
 }
-
-// failing returns the integrations that have notifications waiting for a retry.
-func (vb *viewBuilder) failing(day tally.Day, peers []model.Peer) []failure {
-	hasRetry := make(map[string]bool)
-	for e := range vb.ui.svc.Ledger.Entries() {
-		if e.Attempt > 0 {
-			hasRetry[model.GroupID(e.Key.Routed())] = true
-		}
-	}
-	failures := make(map[tally.Key]*failure)
-	for i := range vb.groups {
-		v := &vb.groups[i]
-		if !hasRetry[model.GroupID(v.Receiver, v.LedgerKey)] {
-			continue
-		}
-		all := vb.ui.svc.Dispatcher.Outlook(v)
-		names := why.IntegrationNames(all)
-		for j := range all {
-			if all[j].Failures > 0 && !all[j].Next.IsZero() {
-				vb.addFailure(failures, v, all, names, j)
-			}
-		}
-	}
-	out := make([]failure, 0, len(failures))
-	byName := func(a, b tally.Key) int {
-		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(vb.integrationName(a.Receiver, a.Integration), vb.integrationName(b.Receiver, b.Integration)))
-	}
-	for _, key := range slices.SortedFunc(maps.Keys(failures), byName) {
-		f, last := failures[key], day.Integrations[key].Failure
-		f.Node, f.Error = clip(model.SenderName(peers, last.Node)), clip(last.Error)
-		out = append(out, *f)
-	}
-	return out
-}
-
-// addFailure records that the i-th integration of a group is failing.
-func (vb *viewBuilder) addFailure(failures map[tally.Key]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
-	o := &all[i]
-	receiver, name := v.Receiver, names[i]+" of "+v.Receiver
-	if o.Rotation != "" {
-		receiver, name = o.Key.Receiver, names[i]
-	}
-	key := tally.Key{Receiver: receiver, Integration: o.Integration}
-	f := failures[key]
-	if f == nil {
-		f = &failure{Name: clip(name), Next: o.Next, MoreURL: buildURL("./", "receiver", receiver)}
-		failures[key] = f
-	}
-	if o.Next.Before(f.Next) {
-		f.Next = o.Next
-	}
-	if len(f.Groups) == maxGroups {
-		f.More++
-		return
-	}
-	var notified []string
-	for j := range all {
-		if all[j].Notified {
-			notified = append(notified, names[j])
-		}
-	}
-	g := why.NewGroup(v)
-	f.Groups = append(f.Groups, failedGroup{g.ID(), describeAlerts(plainAlerts(shownAlerts([]*why.Group{&g}))), strings.Join(notified, ", ")})
-}
-
-// Waiting returns the number of notifications that are waiting for a retry.
-func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 
 // integrationRows returns the table of integrations, the ones with the most failures first.
 func (vb *viewBuilder) integrationRows(ctx context.Context, day tally.Day) (rows []integrationRow) {

@@ -19,7 +19,6 @@ func TestNotifications(t *testing.T) {
 		{Integration: "slack/1a2b", Failures: 3, Next: now.Add(20 * time.Second)}, {Integration: "pagerduty/3c", Notified: true, Last: now},
 	}
 	n.running.Integrations = map[string][]string{"team": {"slack/1a2b", "pagerduty/3c"}, "quiet": nil}
-	n.entries = []*model.Entry{{Key: historyEntry(0, 0, "").Key, Attempt: 3}}
 	n.history = []model.Delivery{historyEntry(model.OutcomeFailed, time.Minute, "503 <b>down</b>"), historyEntry(model.OutcomeSent, 5*time.Hour, ""), historyEntry(model.OutcomeSent, 30*time.Hour, "")}
 	n.history[0].Tries, n.history[0].Node = 3, "b"
 	p := n.page(t, "/notifications")
@@ -44,7 +43,7 @@ func TestNotifications(t *testing.T) {
 	n.running.Integrations["snitch"] = []string{"webhook/1"}
 	n.history = []model.Delivery{{Key: model.DeliveryKey{Receiver: "snitch", Integration: "webhook/1", Group: model.PingGroup}, Outcome: model.OutcomeSent, At: millis(-time.Minute), Stamp: millis(-time.Minute)}}
 	n.page(t, "/notifications").expectText("stack", "Webhook snitch 1 0 60 s ago")
-	n.entries, n.history = nil, nil
+	n.outlook, n.history = nil, nil
 	n.page(t, "/notifications").expectText("head", "All are delivered.")
 
 	// No group fires while an end is retried, or after it was given up.

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 
+	"tocsin/cluster/ledgerview"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/tally"
-	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/doctor"
 	"tocsin/httpapi/health"
@@ -28,9 +27,15 @@ func (n *Node) trackSenders() {
 	n.closers.push("sources", closeTimeout, func(context.Context) error { cancel(); return nil })
 }
 
+// deliveryHistory returns the history that all reports read. It includes what happened without a quorum.
+func (n *Node) deliveryHistory() *ledgerview.History {
+	return ledgerview.NewHistory(n.machine, n.cluster.Offline.All, n.cluster.Offline.Failures.All)
+}
+
 // startReporter starts reporting the node's readiness and status.
 func (n *Node) startReporter() error {
-	n.tally = tally.New(tally.Options{Deliveries: n.machine.History, Audit: n.machine.Audit, Now: n.cluster.Now})
+	deliveries := n.deliveryHistory()
+	n.tally = tally.New(tally.Options{Deliveries: n.machine.History, Unmerged: deliveries.Unmerged, Audit: n.machine.Audit, Now: n.cluster.Now})
 	n.reporter = health.NewReporter(health.ReporterOptions{
 		Cluster:         n.cluster,
 		Admission:       n.cluster.Enrollment,
@@ -38,8 +43,8 @@ func (n *Node) startReporter() error {
 		Configs:         n.rollout,
 		Partner:         n.partner,
 		History:         n.machine.History,
+		WithUnmerged:    deliveries.Deliveries,
 		Tally:           n.tally.Read,
-		Entries:         func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
 		RejectedSenders: n.posters.Refused,
 		RefusedImports:  n.joinState.RefusedImports,
 		Buttons:         n.buttonStatus,

@@ -94,6 +94,9 @@ func attemptsByStart(deliveries []*model.Delivery) []attempt {
 	for i, d := range deliveries {
 		key := integrationKey{d.Key.Receiver, d.Key.Integration}
 		all[i] = attempt{d, min(d.At, max(d.FirstAt(), lastSent[key]))}
+		if d.Degraded && d.At < lastSent[key] { // recorded after the success that followed it
+			all[i].start = d.FirstAt()
+		}
 		if d.Outcome == model.OutcomeSent {
 			lastSent[key] = max(lastSent[key], d.At)
 		}

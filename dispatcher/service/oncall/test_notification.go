@@ -27,11 +27,12 @@ type Receivers struct {
 	dispatcher *dispatcher.Dispatcher
 	peers      Peers
 	audit      AuditLog
+	onPass     func(model.DeliveryKey)
 }
 
-// NewReceivers returns a Receivers.
-func NewReceivers(d *dispatcher.Dispatcher, peers Peers, audit AuditLog) *Receivers {
-	return &Receivers{dispatcher: d, peers: peers, audit: audit}
+// NewReceivers returns a Receivers. It calls onPass for each integration that passes a test.
+func NewReceivers(d *dispatcher.Dispatcher, peers Peers, audit AuditLog, onPass func(model.DeliveryKey)) *Receivers {
+	return &Receivers{dispatcher: d, peers: peers, audit: audit, onPass: onPass}
 }
 
 // RunningConfig returns the configuration that the dispatcher runs.
@@ -58,6 +59,9 @@ func (r *Receivers) SendTest(ctx context.Context, actor model.Actor, t dispatche
 	if len(working) > 0 {
 		r.dispatcher.RetryNow(working)
 		r.peers.RetryOnPeers(ctx, working) // they may hold an ended alert that this node no longer has
+	}
+	for _, key := range working {
+		r.onPass(key)
 	}
 	note := model.ReceiverTestNote(t.Receiver, tests)
 	r.audit.RecordOrLog(ctx, actor, command.Note(note.Action, t.Receiver, note.Detail))

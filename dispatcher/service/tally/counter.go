@@ -48,7 +48,7 @@ type counter struct {
 	slots    map[model.Millis]Counts
 	retries  map[retriesID]progress
 	lastSent model.Millis
-	// last is the stamp of the last delivery.
+	// last is the time of the last delivery.
 	last model.Millis
 	// failure is the last series of failures. isOver is set once a success has followed it.
 	failure Failure
@@ -59,17 +59,38 @@ func newCounter() *counter {
 	return &counter{slots: make(map[model.Millis]Counts), retries: make(map[retriesID]progress)}
 }
 
+// clone returns a copy of c, or an empty counter if c is nil.
+func (c *counter) clone() *counter {
+	if c == nil {
+		return newCounter()
+	}
+	out := *c
+	out.slots, out.retries = maps.Clone(c.slots), maps.Clone(c.retries)
+	return &out
+}
+
+// timeOf returns when d happened, on the leader's clock if it was recorded at once.
+func timeOf(d *model.Delivery) model.Millis {
+	if d.Degraded {
+		return d.At
+	}
+	return d.Stamp
+}
+
 // add counts d, except for the retries before since.
 func (c *counter) add(d *model.Delivery, since model.Millis) {
+	// Deliveries without a quorum are recorded late. They must not hide what has happened since.
+	isOutdated := d.Degraded && d.At < c.last
 	if d.Outcome == model.OutcomeSent {
 		c.count(d.At, Counts{Sent: 1})
 		c.lastSent = max(c.lastSent, d.At)
-		if d.Error == "" {
-			c.isOver = true
-		} else {
+		switch {
+		case isOutdated:
+		case d.Error == "":
+			c.isOver, c.last = true, timeOf(d)
+		default:
 			c.addFailure(d, 1)
 		}
-		c.last = d.Stamp
 		return
 	}
 	added := c.uncounted(d)
@@ -81,9 +102,13 @@ func (c *counter) add(d *model.Delivery, since model.Millis) {
 		c.count(from, Counts{Failed: failed})
 		from = next
 	}
-	if d.Outcome == model.OutcomeFailed { // the result of an expired claim is unknown
+	switch f := &c.failure; {
+	case d.Outcome != model.OutcomeFailed: // the result of an expired claim is unknown
+	case !isOutdated:
 		c.addFailure(d, int(added.Tries))
-		c.last = d.Stamp
+	case !c.isOver && !f.Partly && d.At > c.lastSent: // the current series began earlier than it seemed
+		f.Times += int(added.Tries)
+		f.Since = min(f.Since, max(c.lastSent, d.FirstAt()))
 	}
 }
 
@@ -109,10 +134,11 @@ func (c *counter) addFailure(d *model.Delivery, times int) {
 	f, partly := &c.failure, d.Outcome == model.OutcomeSent
 	if c.isOver || f.Times == 0 || f.Partly != partly {
 		// One group's retries can span the successes of others.
-		*f, c.isOver = Failure{Partly: partly, Since: max(c.last, cmp.Or(d.RetriedSince, d.Stamp))}, false
+		*f, c.isOver = Failure{Partly: partly, Since: max(c.last, cmp.Or(d.RetriedSince, timeOf(d)))}, false
 	}
 	f.Times += times
-	f.Last, f.Node, f.Error = d.Stamp, d.Node, d.Error
+	f.Last, f.Node, f.Error = timeOf(d), d.Node, d.Error
+	c.last = f.Last
 }
 
 // trim forgets what happened before since, and reports whether anything is left.

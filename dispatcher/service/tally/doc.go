@@ -2,5 +2,6 @@
 // its tests.
 //
 // It follows the delivery history and the audit log, and reads only their new entries. So its results
-// cover the whole day however busy the cluster is, and are cheap enough for every view.
+// cover the whole day however busy the cluster is, and are cheap enough for every view. They include what
+// was sent or has failed without a quorum.
 package tally

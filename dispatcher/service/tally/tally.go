@@ -42,14 +42,22 @@ type Day struct {
 
 // Options configures a Tally. All fields are required.
 type Options struct {
+	// Deliveries reads the stored history. Unmerged returns the deliveries that it still lacks, newest first.
 	Deliveries func(model.HistoryQuery) ([]model.Delivery, error)
+	Unmerged   func(model.HistoryQuery) []model.Delivery
 	Audit      func(model.AuditQuery) ([]model.AuditEntry, error)
 	Now        func() time.Time
 }
 
 // Tally keeps the results current. It is safe for concurrent use.
 type Tally struct {
-	now func() time.Time
+	now      func() time.Time
+	unmerged func(model.HistoryQuery) []model.Delivery
+
+	// passedMu is separate from mu, which is held while the disk is read.
+	passedMu sync.Mutex
+	// passedHere holds the time at which each integration last passed a test on this node.
+	passedHere map[Key]model.Millis
 
 	mu         sync.Mutex // guards the fields below
 	deliveries follower[model.Delivery]
@@ -61,7 +69,7 @@ type Tally struct {
 // New returns a Tally.
 func New(o Options) *Tally {
 	return &Tally{
-		now: o.Now, counters: make(map[Key]*counter),
+		now: o.Now, unmerged: o.Unmerged, counters: make(map[Key]*counter), passedHere: make(map[Key]model.Millis),
 		deliveries: follower[model.Delivery]{
 			read: func(before uint64, limit int) ([]model.Delivery, error) {
 				return o.Deliveries(model.HistoryQuery{Before: before, Limit: limit, Complete: true})
@@ -77,22 +85,39 @@ func New(o Options) *Tally {
 	}
 }
 
+// RecordPassedTest records that the integration of key has just passed a test on this node. Without a quorum, the
+// audit log does not learn of that.
+func (t *Tally) RecordPassedTest(key model.DeliveryKey) {
+	t.passedMu.Lock()
+	defer t.passedMu.Unlock()
+	t.passedHere[KeyOf(key)] = model.MillisOf(t.now())
+}
+
+// passedSince forgets this node's tests before since, and returns the others.
+func (t *Tally) passedSince(since model.Millis) map[Key]model.Millis {
+	t.passedMu.Lock()
+	defer t.passedMu.Unlock()
+	maps.DeleteFunc(t.passedHere, func(_ Key, at model.Millis) bool { return at < since })
+	return maps.Clone(t.passedHere)
+}
+
 // Read returns the current results.
 func (t *Tally) Read() (Day, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.now()
-	if err := t.update(model.MillisOf(now.Add(-hours * time.Hour))); err != nil {
+	since := model.MillisOf(now.Add(-hours * time.Hour))
+	if err := t.update(since); err != nil {
 		return Day{}, fmt.Errorf("count the last day's notifications: %w", err)
 	}
 	day := Day{Integrations: make(map[Key]Integration, len(t.counters)), Tests: slices.Clone(t.tests)}
-	passed := make(map[Key]model.Millis)
+	passed := t.passedSince(since)
 	for _, test := range t.tests {
-		if test.Passed {
-			passed[Key{test.Receiver, test.Integration}] = test.At
+		if key := (Key{test.Receiver, test.Integration}); test.Passed {
+			passed[key] = max(passed[key], test.At)
 		}
 	}
-	for key, c := range t.counters {
+	for key, c := range t.withUnmerged(since) {
 		i := Integration{LastSent: c.lastSent, Failure: c.failure}
 		i.IsFailing = c.failure.Times > 0 && !c.isOver
 		i.PassedTest = passed[key] > c.failure.Last
@@ -103,6 +128,27 @@ func (t *Tally) Read() (Day, error) {
 		day.Integrations[key] = i
 	}
 	return day, nil
+}
+
+// withUnmerged returns the counters with the deliveries that are not in the history yet. It changes only copies,
+// because those deliveries are counted once they are stored.
+func (t *Tally) withUnmerged(since model.Millis) map[Key]*counter {
+	unmerged := t.unmerged(model.HistoryQuery{})
+	if len(unmerged) == 0 {
+		return t.counters
+	}
+	all := maps.Clone(t.counters)
+	for _, d := range slices.Backward(unmerged) {
+		if d.At < since {
+			continue
+		}
+		key := KeyOf(d.Key)
+		if all[key] == t.counters[key] {
+			all[key] = t.counters[key].clone()
+		}
+		all[key].add(&d, since)
+	}
+	return all
 }
 
 // update adds the new entries of both logs, and forgets those before since.

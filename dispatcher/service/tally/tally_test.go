@@ -20,6 +20,8 @@ type state struct {
 	seq     uint64
 	history []model.Delivery
 	audit   []model.AuditEntry
+	// unmerged is sorted newest first.
+	unmerged []model.Delivery
 	// read counts the deliveries that were returned.
 	read int
 }
@@ -36,8 +38,9 @@ func newState() *state {
 			s.read += len(page)
 			return page, nil
 		},
-		Audit: func(model.AuditQuery) ([]model.AuditEntry, error) { return s.audit, nil },
-		Now:   func() time.Time { return s.now },
+		Unmerged: func(model.HistoryQuery) []model.Delivery { return s.unmerged },
+		Audit:    func(model.AuditQuery) ([]model.AuditEntry, error) { return s.audit, nil },
+		Now:      func() time.Time { return s.now },
 	})
 	return s
 }
@@ -148,5 +151,47 @@ func TestPassedTestFollowsAFailure(t *testing.T) {
 	s.add(member, model.OutcomeFailed, 0, "401")
 	if s.of(t, member).PassedTest {
 		t.Error("a test outweighs a later failure")
+	}
+}
+
+// The results are the same before and after the merge, in whichever order the deliveries are recorded.
+func TestDeliveriesWithoutAQuorumCountByTheirTime(t *testing.T) {
+	degraded := func(o model.Outcome, when time.Duration) model.Delivery {
+		return model.Delivery{Key: model.DeliveryKey{Receiver: "team", Integration: "webhook/1"}, Outcome: o, At: at(when), Tries: 1, Degraded: true}
+	}
+	for name, c := range map[string]struct {
+		older, newer model.Outcome
+		wantFailing  bool
+		want         tally.Counts
+	}{
+		"repaired": {model.OutcomeFailed, model.OutcomeSent, false, tally.Counts{Sent: 2, Failed: 1}},
+		"broken":   {model.OutcomeSent, model.OutcomeFailed, true, tally.Counts{Sent: 2, Failed: 1}},
+		"dead":     {model.OutcomeFailed, model.OutcomeFailed, true, tally.Counts{Sent: 1, Failed: 2}},
+	} {
+		s := newState()
+		s.add("team", model.OutcomeSent, -time.Hour, "")
+		s.unmerged = []model.Delivery{degraded(c.newer, -time.Minute), degraded(c.older, -2*time.Minute)}
+		before := s.of(t, "team")
+		if before.IsFailing != c.wantFailing || before.Counts != c.want {
+			t.Errorf("%s: got %+v, want %+v and IsFailing = %t", name, before, c.want, c.wantFailing)
+		}
+		for _, d := range s.unmerged {
+			s.seq++
+			d.Seq, d.Stamp = s.seq, at(0)
+			s.history = append(s.history, d)
+		}
+		s.unmerged = nil
+		after := s.of(t, "team")
+		if after.IsFailing != c.wantFailing || after.Counts != c.want || c.wantFailing && after.Failure != before.Failure {
+			t.Errorf("%s: after the merge: got %+v, want %+v", name, after, before)
+		}
+	}
+}
+
+func TestPassedTestCountsWithoutTheAuditLog(t *testing.T) {
+	s := newState()
+	s.RecordPassedTest(s.add("team", model.OutcomeFailed, -time.Minute, "401").Key)
+	if !s.of(t, "team").PassedTest {
+		t.Error("PassedTest = false, want true")
 	}
 }

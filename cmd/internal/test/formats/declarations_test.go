@@ -63,7 +63,7 @@ var otherNames = strings.Fields(`
 	datadir.CredentialsFile datadir.IdentityFile datadir.LocalFile datadir.RaftDir datadir.StateFile
 
 	command.MaxAlerts command.MaxBytes command.MaxCommands command.MaxConfigBytes command.MaxGCDeliveries
-	command.MaxKeyBytes command.MaxNameBytes command.MaxSilenceBytes fsm.MaxConfigVersions fsm.maxEndedBytes fsm.maxRetryGap
+	command.MaxKeyBytes command.MaxNameBytes command.MaxSilenceBytes fsm.MaxConfigVersions fsm.maxEndedBytes fsm.maxRepeatSearch model.maxRetryGap
 	model.MaxExpiredClaims model.MaxRecordBytes model.MaxRecords model.MaxSpent
 `)
 

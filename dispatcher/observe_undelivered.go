@@ -1,0 +1,83 @@
+package dispatcher
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// Undelivered is a notification that is due, but has failed or gets no response.
+type Undelivered struct {
+	Outlook
+	// IsUnanswered is set if the send in flight has had no response for some seconds.
+	IsUnanswered bool
+	// Group includes its resolved alerts.
+	Group *GroupView
+	// Reached holds the group's other integrations that know of a firing alert.
+	Reached []Outlook
+}
+
+// noResponseDelay is how long a send lasts before it counts as getting no response.
+const noResponseDelay = 2 * time.Second
+
+// FailedKeys returns the keys whose last attempt has failed as far as this node knows, each with the time of its
+// first failure. It is cheaper than Undelivered, but includes notifications that are no longer due.
+func (d *Dispatcher) FailedKeys() map[model.DeliveryKey]model.Millis {
+	keys := d.sending.FailedWithoutClaim()
+	for e := range d.opts.Entries() {
+		if e.Attempt > 0 {
+			keys = append(keys, e.Key)
+		}
+	}
+	since := make(map[model.DeliveryKey]model.Millis, len(keys))
+	for _, key := range keys {
+		if f := d.sending.Failures(key); f.Count > 0 {
+			since[key] = f.Since
+		}
+	}
+	return since
+}
+
+// Undelivered returns the undelivered notifications of the selected keys, in the order of Groups. It covers
+// escalations, fallbacks and ended alerts, and what this node has tried without a quorum.
+func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Undelivered) {
+	keys := slices.AppendSeq(d.sending.LongSends(), maps.Keys(d.FailedKeys()))
+	unansweredBefore := d.opts.Now().Add(-noResponseDelay)
+	for e := range d.opts.Claims() {
+		if e.Claim.GrantedStamp.Time().Before(unansweredBefore) {
+			keys = append(keys, e.Key)
+		}
+	}
+	groupsOf := make(map[string]map[string]bool) // ledger keys, by the route's receiver
+	for _, key := range slices.DeleteFunc(keys, func(key model.DeliveryKey) bool { return !selects(key) }) {
+		receiver, group := key.Routed()
+		if groupsOf[receiver] == nil {
+			groupsOf[receiver] = make(map[string]bool)
+		}
+		groupsOf[receiver][group] = true
+	}
+	if len(groupsOf) == 0 {
+		return nil
+	}
+	groups := d.Groups(GroupFilter{Receiver: func(name string) bool { return groupsOf[name] != nil }, Resolved: true})
+	for i := range groups {
+		g := &groups[i]
+		if !groupsOf[g.Receiver][g.LedgerKey] {
+			continue
+		}
+		outlooks := d.Outlook(g)
+		for _, e := range d.Escalations(g) {
+			outlooks = append(outlooks, e.Outlooks...)
+		}
+		for _, o := range outlooks {
+			isDue, isUnanswered := o.Due || o.Limit != nil, o.Sending && o.SendingSince.Before(unansweredBefore)
+			if isDue && (o.Failures > 0 || isUnanswered) && selects(o.Key) {
+				reached := slices.DeleteFunc(slices.Clone(outlooks), func(other Outlook) bool { return !other.Notified || other.Key == o.Key })
+				all = append(all, Undelivered{Outlook: o, IsUnanswered: isUnanswered, Group: g, Reached: reached})
+			}
+		}
+	}
+	return all
+}

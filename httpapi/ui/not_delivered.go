@@ -1,0 +1,123 @@
+package ui
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/service/tally"
+	"tocsin/dispatcher/service/why"
+	"tocsin/fsm/model"
+)
+
+// failure describes an integration whose notifications are failing, or get no response.
+type failure struct {
+	Name string
+	// HasFailed is set once an attempt has failed. Node and Error then describe the last one. Node is empty if
+	// the cluster has only one.
+	HasFailed   bool
+	Node, Error string
+	Groups      []failedGroup
+	// More counts the groups that are not listed, and MoreURL leads to them.
+	More    int
+	MoreURL string
+	// Next is the time of the next attempt, and SendingSince is the start of the oldest unanswered one. Both may be zero.
+	Next, SendingSince time.Time
+}
+
+// failedGroup is a group whose notification is waiting. Reached says who knows of its alerts.
+type failedGroup struct{ ID, Title, Reached string }
+
+// maxGroups limits the groups that a failure lists.
+const maxGroups = 5
+
+// Waiting returns the number of notifications that are waiting.
+func (f *failure) Waiting() int { return len(f.Groups) + f.More }
+
+// deliverySummary says that all notifications are delivered only if this node knows that.
+func deliverySummary(s *model.Status, failing []failure, isShadow bool) string {
+	switch {
+	case len(s.Node.Failing) > 0 || slices.ContainsFunc(failing, func(f failure) bool { return f.HasFailed }):
+		return "Some are not delivered."
+	case isShadow:
+		return "None is sent, because this is a shadow."
+	case len(failing) > 0 || s.Node.PendingDeliveries+s.Node.RateLimited > 0:
+		return "Some are waiting."
+	case !s.Cluster.Quorum.Held:
+		return "None is waiting on this node. Without a quorum, it can't tell for the others."
+	default:
+		return "All are delivered."
+	}
+}
+
+// failing returns the integrations that have undelivered notifications.
+func (vb *viewBuilder) failing(day tally.Day, peers []model.Peer) (out []failure) {
+	position := make(map[tally.Key]int)
+	for _, u := range vb.ui.svc.Dispatcher.Undelivered(func(model.DeliveryKey) bool { return true }) {
+		key := tally.KeyOf(u.Key)
+		i, ok := position[key]
+		if !ok {
+			i, position[key] = len(out), len(out)
+			last := day.Integrations[key].Failure
+			out = append(out, failure{
+				Name: clip(vb.fullIntegrationName(u.Key)), MoreURL: buildURL("./", "receiver", key.Receiver),
+				Node: clip(model.SenderName(peers, last.Node)), Error: clip(last.Error),
+			})
+		}
+		vb.addUndelivered(&out[i], &u)
+	}
+	slices.SortFunc(out, func(a, b failure) int {
+		return cmp.Or(btoi(b.HasFailed)-btoi(a.HasFailed), cmp.Compare(a.MoreURL, b.MoreURL), cmp.Compare(a.Name, b.Name))
+	})
+	return out
+}
+
+func (vb *viewBuilder) addUndelivered(f *failure, u *dispatcher.Undelivered) {
+	f.HasFailed = f.HasFailed || u.Failures > 0
+	if u.IsUnanswered {
+		f.SendingSince = earlier(f.SendingSince, u.SendingSince)
+	} else {
+		f.Next = earlier(f.Next, u.Next)
+	}
+	if len(f.Groups) == maxGroups {
+		f.More++
+		return
+	}
+	g := why.NewGroup(u.Group)
+	f.Groups = append(f.Groups, failedGroup{g.ID(), describeAlerts(plainAlerts(shownAlerts([]*why.Group{&g}))), vb.describeReached(u)})
+}
+
+// earlier returns the earlier of two times, ignoring a zero one.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func (vb *viewBuilder) describeReached(u *dispatcher.Undelivered) string {
+	var names []string
+	for i := range u.Reached {
+		if key := u.Reached[i].Key; key.Receiver == u.Key.Receiver {
+			names = append(names, vb.integrationName(key.Receiver, key.Integration))
+		} else {
+			names = append(names, clip(vb.fullIntegrationName(key)))
+		}
+	}
+	switch {
+	case names != nil:
+		return "reached " + strings.Join(names, ", ")
+	case u.Notified:
+		return "an earlier notification was delivered"
+	case len(u.NextFiring) == 0 && u.Due:
+		return "has ended"
+	default:
+		return "reached no one"
+	}
+}
+
+func (vb *viewBuilder) fullIntegrationName(key model.DeliveryKey) string {
+	return vb.integrationName(key.Receiver, key.Integration) + " of " + key.Receiver
+}
