@@ -77,6 +77,9 @@ type node struct {
 	// silenceWrites and tests count the calls of WriteSilence and SendTest.
 	silenceWrites int
 	tests         atomic.Int64
+	// catchUp and limits are those of the handlers that are created afterwards.
+	catchUp func(context.Context) error
+	limits  silence.Limits
 	// toast is the browser's cookie.
 	toast atomic.Pointer[http.Cookie]
 }
@@ -221,8 +224,9 @@ func newNode() *node {
 		return model.Peer{ID: model.NodeID("id-" + name), Name: name, Role: model.RoleVoter, Self: name == "a", Alive: true, Voter: true}
 	}
 	return &node{
-		role:   access.Operator,
-		config: &model.ConfigVersion{Rev: 4},
+		role:    access.Operator,
+		catchUp: func(context.Context) error { return nil },
+		config:  &model.ConfigVersion{Rev: 4},
 		outlook: map[string][]dispatcher.Outlook{"team": {{
 			Integration: "slack/1a2b", Last: now.Add(-3 * time.Minute), Notified: true, Next: now.Add(time.Hour),
 		}}},
@@ -283,10 +287,12 @@ func (n *node) handler(tb testing.TB) http.Handler {
 		Acks:  acks.Of, Dispatcher: n, Silence: n.Silence, History: past, Changes: n.changes, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
+	silenceService := silences.New(n, n.catchUp, 0, clock)
+	silenceService.Limits = func() silence.Limits { return n.limits }
 	p, err := ui.New(&backend.Services{
 		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: fakeHeartbeats{node: n},
-		Silences: silences.New(n, func(context.Context) error { return nil }, 0, clock),
-		Acks:     oncall.NewAcks(acks, &n.records, func(context.Context) error { return nil }, clock),
+		Silences: silenceService,
+		Acks:     oncall.NewAcks(acks, &n.records, n.catchUp, clock),
 		Rotations: oncall.NewRotations(oncall.RotationsOptions{
 			Policies: func() map[string]config.Policy { return n.running.Policies },
 			Index:    oncall.NewOverrideIndex(func() ack.RecordView { return &n.records }, clock, slog.New(slog.DiscardHandler)),

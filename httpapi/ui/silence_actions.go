@@ -110,7 +110,7 @@ func (u *UI) moveSilence(c echo.Context, move func(model.Silence) (model.Silence
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	was, newID, zone := withQueryTimes(c, current), submissionOf(c).silenceID(), formZone(c.Request())
+	was, zone := withQueryTimes(c, current), formZone(c.Request())
 	want, err := move(was)
 	if err != nil {
 		return u.showSilenceError(c, err)
@@ -130,7 +130,7 @@ func (u *UI) moveSilence(c echo.Context, move func(model.Silence) (model.Silence
 			return nil, err
 		}
 		seen := cmp.Or(parseMillis(c.QueryParam("version")), current.UpdatedAt)
-		return u.savedSilence(u.svc.Silences.Update(ctx, access.Caller(ctx), want, seen, newID))
+		return u.savedSilence(u.svc.Silences.Update(ctx, access.Caller(ctx), want, seen))
 	}, func(s *model.Silence) result {
 		to := "silences"
 		if s.ID != was.ID {

@@ -81,10 +81,9 @@ func (s *Service) Put(ctx context.Context, caller authz.Caller, requested model.
 var ErrChanged = errors.New("the silence has changed since it was read")
 
 // Update is like Put for the existing silence requested.ID. seen is the UpdatedAt of the version
-// that the caller edited. If the silence has changed since, Update returns ErrChanged. If the
-// change replaces a silence that has a successor already, the new one gets newID.
-func (s *Service) Update(ctx context.Context, caller authz.Caller, requested model.Silence, seen model.Millis, newID string) (id string, err error) {
-	return s.put(ctx, caller, requested, false, &seen, func() string { return newID })
+// that the caller edited. If the silence has changed since, Update returns ErrChanged.
+func (s *Service) Update(ctx context.Context, caller authz.Caller, requested model.Silence, seen model.Millis) (id string, err error) {
+	return s.put(ctx, caller, requested, false, &seen, uuid.NewString)
 }
 
 // Create is like Put, but gives a new silence without a key the ID id. With a quorum, it returns

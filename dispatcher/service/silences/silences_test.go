@@ -33,11 +33,11 @@ func TestUpdateKeepsConcurrentChange(t *testing.T) {
 	theirs.Comment, theirs.Rev, theirs.UpdatedAt = "theirs", 0, s.UpdatedAt+1
 	n.Log.BeforeNext(func() { n.Log.MustApply(command.PutSilence{Silence: theirs, BaseRev: s.Rev}) })
 	s.Comment = "mine"
-	_, err := n.silences.Update(t.Context(), ann, s, s.UpdatedAt, "new")
+	_, err := n.silences.Update(t.Context(), ann, s, s.UpdatedAt)
 	if got, _ := n.silences.Silence(s.ID); !errors.Is(err, silences.ErrChanged) || got.Comment != "theirs" {
 		t.Errorf("got %v and the comment %q, want ErrChanged and theirs", err, got.Comment)
 	}
-	if _, err := n.silences.Update(t.Context(), ann, s, theirs.UpdatedAt, "new"); err != nil {
+	if _, err := n.silences.Update(t.Context(), ann, s, theirs.UpdatedAt); err != nil {
 		t.Errorf("updating the latest version: %v", err)
 	}
 }
