@@ -42,6 +42,9 @@ func TestRemoveMember(t *testing.T) {
 		leader.checkRemove(a.ID(), "removed", "")
 		leader.checkRemove(leader.ID(), "", "is the only voter")
 		leader.putSilence("alone")
+		if got := leader.Status().FormerPeers; len(got) != 2 || got[0].Name != a.Name() || got[1].ID != b.ID() {
+			h.Errorf("the former peers are %+v, want the two removed nodes, the last one first", got)
+		}
 		stopAll(a, leader)
 	})
 }

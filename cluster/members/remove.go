@@ -9,7 +9,7 @@ import (
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/transport"
-	"tocsin/fsm/command"
+	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
 )
 
@@ -90,7 +90,7 @@ func (m *Manager) recordRemoval(ctx context.Context, t *consensus.Term, id model
 	if err := m.enrollment.MarkRemoved(ctx, t, id); err != nil {
 		return err
 	}
-	_, err := t.Propose(ctx, command.RemoveNode{ID: id})
+	_, err := t.Propose(ctx, backup.RemoveNodes(m.opts.Machine.View(), id)...)
 	return err
 }
 

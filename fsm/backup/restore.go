@@ -238,8 +238,9 @@ func ForNewCluster(backup *fsm.View) (cmds []command.Command, doubted int) {
 		cmds = append(cmds, command.MergeOverlay{Overlay: o})
 		doubted++
 	}
+	var members []model.NodeID
 	for n := range backup.Nodes() {
-		cmds = append(cmds, command.RemoveNode{ID: n.ID})
+		members = append(members, n.ID)
 	}
-	return cmds, doubted
+	return append(cmds, RemoveNodes(backup, members...)...), doubted
 }

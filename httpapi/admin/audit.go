@@ -23,7 +23,7 @@ func (a *API) getAudit(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	names, running := nodeNames(a.svc.Status().Peers), a.svc.Receivers.RunningConfig()
+	names, running := nodeNames(new(a.svc.Status()).Senders()), a.svc.Receivers.RunningConfig()
 	out := struct {
 		Audit []apitypes.AuditEntry `json:"audit"`
 	}{make([]apitypes.AuditEntry, 0, len(entries))}

@@ -54,7 +54,7 @@ func (a *API) getDeliveries(c echo.Context) error {
 	out := struct {
 		Deliveries []apitypes.Delivery `json:"deliveries"`
 	}{[]apitypes.Delivery{}}
-	names := nodeNames(a.svc.Status().Peers)
+	names := nodeNames(new(a.svc.Status()).Senders())
 	// A delivery ID is a hash of the integration's identity and of values that every viewer can read.
 	showsIDs := access.MayCall(c.Request().Context(), access.Policy{Role: access.Operator})
 	for _, d := range deliveries {

@@ -38,7 +38,7 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 	status := svc.Status()
 	o := Options{
 		Since: q.From, Until: q.Until, Now: now, NoQuorumSince: status.Cluster.Quorum.LostAt.Time,
-		Unfolded: q.Group != "", Next: nextStep(svc, now), Recovery: status.Cluster.Origin, IsShadow: svc.IsShadow, Peers: status.Peers,
+		Unfolded: q.Group != "", Next: nextStep(svc, now), Recovery: status.Cluster.Origin, IsShadow: svc.IsShadow, Peers: status.Senders(),
 	}
 	if status.Partner != nil {
 		o.Partner = status.Partner.Name

@@ -175,7 +175,7 @@ const silenceDelay = 5 * time.Second
 func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	var out []timeline.Step
 	failures := make(map[string]*failureStreak) // by integration
-	peers := sync.OnceValue(func() []model.Peer { return ex.opts.Status().Peers })
+	peers := sync.OnceValue(func() []model.Peer { return new(ex.opts.Status()).Senders() })
 	noResolved := ex.opts.Dispatcher.RunningConfig().NoResolved
 	for _, e := range q.deliveries() {
 		d := new(*e.Delivery)
