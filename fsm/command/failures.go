@@ -21,7 +21,7 @@ type AddFailures struct {
 func (AddFailures) Kind() Kind { return KindAddFailures }
 
 // Since returns the first command version that has the command.
-func (AddFailures) Since() uint32 { return 2 }
+func (AddFailures) Since() uint32 { return 3 }
 
 func (c AddFailures) check() error {
 	if len(c.Deliveries) == 0 {
