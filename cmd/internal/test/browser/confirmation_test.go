@@ -75,7 +75,8 @@ func TestExpireOfAReplacedSilenceLeadsToItsSuccessor(t *testing.T) {
 	p.click(`[formaction^="silence-expire"]`)
 	p.awaitText("#toast", "Not saved: this silence has been replaced")
 	p.awaitText("#successor", `severity="critical"`)
+	p.await("the toast links to it too", `document.querySelector("#toast a").href == document.querySelector("#successor a").href`)
 	p.checkState("replaced")
-	p.click("#toast a")
+	p.click("#successor a")
 	p.awaitText("article", "Mutes 1 alert")
 }
