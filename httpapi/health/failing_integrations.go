@@ -55,7 +55,7 @@ func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
 		return nil
 	}
 	running := r.opts.Configs.Running()
-	return slices.DeleteFunc(findFailing(day, r.waitingIntegrations, r.opts.Cluster.Status().Peers, r.opts.Now()), func(f doctor.FailingIntegration) bool {
+	return slices.DeleteFunc(findFailing(day, r.waitingIntegrations, new(r.opts.Cluster.Status()).Senders(), r.opts.Now()), func(f doctor.FailingIntegration) bool {
 		last := day.Integrations[tally.Key{Receiver: f.Receiver, Integration: f.Integration}].Failure.Last
 		return running == nil || !running.HasIntegration(f.Receiver, f.Integration) || f.IsTemplateFailure() && last < running.EditedAt
 	})

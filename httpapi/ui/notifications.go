@@ -27,7 +27,7 @@ type notificationsBody struct {
 	Rows         []historyRow
 	// Outcome and Receiver filter the history.
 	Outcome, Receiver string
-	// HasNodes is set if the cluster has several nodes.
+	// HasNodes is set if the cluster has, or had, several nodes.
 	HasNodes bool
 	// Older is the URL of the next page of the history, or empty.
 	Older string
@@ -71,7 +71,7 @@ func (u *UI) getNotifications(c echo.Context) error { return u.showNotifications
 func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	vb := u.newBuilder(c.Request().Context())
 	cluster := u.svc.Status()
-	peers := cluster.Peers
+	peers := cluster.Senders()
 	b := notificationsBody{Outcome: c.QueryParam("outcome"), Receiver: c.QueryParam("receiver"), HasNodes: len(peers) > 1}
 	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: b.Receiver}
 	q.Before, _ = strconv.ParseUint(c.QueryParam("before"), 10, 64)

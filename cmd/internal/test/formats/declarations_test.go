@@ -47,14 +47,14 @@ var notFormats = []string{"recovery.Member", "recovery.NodeState", "recovery.Res
 // otherNames holds the types and constants that are part of a format, but have no such tag. A
 // name may be a pattern.
 var otherNames = strings.Fields(`
-	access.Token access.session amimport.receipt amimport.trial backup.Fork backup.Manifest
+	access.Token access.session amimport.receipt amimport.trial backup.Fork backup.FormerNode backup.Manifest
 	model.BackupSchedule model.JoinPolicy store.bucket transport.Code transport.Route
 
 	alert.wireVersion backup.formatVersion command.Version exchange.wireVersion
 	store.Schema store.localSchema store.snapshotFormat
 	transport.ProtocolEnroll transport.ProtocolExchange transport.ProtocolRPC transport.ProtocolRaft
 
-	backup.forkRecord enroll.recordJoin enroll.recordKeys enroll.recordRemoved
+	backup.forkRecord backup.formerNodesRecord enroll.recordJoin enroll.recordKeys enroll.recordRemoved
 	model.AccessPolicyRecord model.ShadowNote model.ShadowRecord snapshot.scheduleRecord
 	model.FingerprintSecretRecord model.LinkSecretRecord model.SignOutsRecord
 
