@@ -127,7 +127,7 @@ func TestSpellings(t *testing.T) {
 		"Dec 31 22:00": "2026-12-31T22:00", "Jan 8, 2028 22:00": "2028-01-08T22:00",
 		"in 2h": "2027-01-08T12:00", "In 1.5 days": "2027-01-09T22:00", "2H": "2027-01-08T12:00", "1H30M": "2027-01-08T11:30",
 		"22:00 New York": "2027-01-08T22:00:00-05:00", "tomorrow 9:00 JST": "2027-01-10T09:00:00+09:00", "22:00 UTC+2": "2027-01-08T22:00:00+02:00",
-		"22:00 CST": "2027-01-08T22:00:00-06:00",
+		"22:00 Australia/NSW": "2027-01-09T22:00:00+11:00", "22:00 CST": "2027-01-08T22:00:00-06:00",
 		// These are as confirmations print them.
 		"Sat Jan 9 2027 22:00 (UTC+05:30)": "2027-01-09T22:00:00+05:30", "Sun 2027-11-07 01:30:00 CST": "2027-11-07T01:30:00-06:00",
 
@@ -135,6 +135,7 @@ func TestSpellings(t *testing.T) {
 		"22:00 IST": "IST can mean Europe/Dublin, Asia/Jerusalem or Asia/Kolkata", "3M": "minutes or months",
 		"Fri Jan 9 22:00": "is a Saturday, not a Friday", "Fri 2027-01-09 22:00:00 UTC": "is a Saturday", "Feb 30 22:00": "not a day",
 		"tomorrow": "not a time", "Fri 10": "not a time", "13pm": "not a time", "in": "not a time", "22:00 Local": "not a time",
+		"2027-01-09T 22:00": "2027-01-09T22:00", "22:00 2027-01-09T": "2027-01-09T22:00",
 	} {
 		if got := describe(walltime.Start(text, now, now)); !strings.Contains(got, want) {
 			t.Errorf("Start(%q) = %s, want %s", text, got, want)

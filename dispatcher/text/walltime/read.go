@@ -101,7 +101,7 @@ func splitWords(text string) (words []string) {
 		case word == "at" || word == "on":
 		case (word == "am" || word == "pm") && len(words) > 0:
 			words[len(words)-1] += word
-		case hasT && len(date) == len(time.DateOnly) && isDigit(date[0]):
+		case hasT && len(date) == len(time.DateOnly) && isDigit(date[0]) && clock != "":
 			words = append(words, date, clock)
 		default:
 			words = append(words, word)

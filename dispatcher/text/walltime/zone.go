@@ -58,6 +58,7 @@ var letters = regexp.MustCompile(`[a-z]+`)
 // irregularWords holds the words of zone names that are not simply capitalized.
 var irregularWords = []string{
 	"of", "es", "au", "US", "GMT", "UTC", "McMurdo", "DumontDUrville", "ComodRivadavia", "DeNoronha", "EasterIsland", "BajaNorte", "BajaSur",
+	"ACT", "CHAT", "IN", "LHI", "NSW", "UCT",
 }
 
 // respellZone returns name in the case that the time zone database uses. The database has no index
