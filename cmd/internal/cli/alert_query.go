@@ -301,8 +301,13 @@ func formatOtherLabels(a *client.Alert) string {
 func fetchTableNotes(ctx context.Context, c *client.Client, q client.AlertQuery) (notes string, err error) {
 	// Warn if notifications are paused, because the user would otherwise assume that the active
 	// alerts were notified. Ignore errors, because the user may lack permission to read the status.
-	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
-		notes = st.Node.Paused + "\n"
+	if st, err := c.Status(ctx); err == nil {
+		if st.Node.Paused != "" {
+			notes = st.Node.Paused + "\n"
+		}
+		if st.Node.AlertsUnconfirmed {
+			notes += "The alerts " + unconfirmedText + ".\n"
+		}
 	}
 	if q.Active && q.Silenced && q.Inhibited {
 		return notes, nil

@@ -129,6 +129,16 @@ func TestAlertQueryWarnsWhenPaused(t *testing.T) {
 	}
 }
 
+func TestAlertQueryWarnsOfUnconfirmedAlerts(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"},
+		"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":true,"reachable":3,"voters":3}`, `,"alerts_unconfirmed":true`)},
+	})
+	if got := n.run("alert", "query", "-asi"); got.code != 0 || !strings.HasPrefix(got.err, "The alerts may be out of date") {
+		t.Errorf("got %+v, want a warning on stderr", got)
+	}
+}
+
 // Time intervals come from the groups, and inhibiting alerts are shown by name.
 func TestAlertQueryShowsSuppressors(t *testing.T) {
 	alert := func(id, labels, state, inhibited, muted string) string {
