@@ -127,7 +127,7 @@ func (u *UI) postAck(c echo.Context) error {
 			return nil, model.ErrConflict
 		}
 		return u.svc.Acks.AddWithID(ctx, caller, id, by, comment, alerts, 0)
-	}, func(a *model.Ack) result { return u.ackResult(a.ID, soleGroup(q)) })
+	}, func(a *model.Ack) result { return u.ackResult(a.ID, soleGroup(q), formZone(c.Request())) })
 	switch {
 	case errors.Is(err, errAlertsChanged):
 		f := u.ackForm(ctx, q, false)

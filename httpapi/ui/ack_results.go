@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/service/why"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
@@ -22,7 +24,7 @@ func afterAckURL(group string) string {
 }
 
 // ackResult confirms the acknowledgement with the given ID. It names the alerts, so that a wrong one is noticed.
-func (u *UI) ackResult(id, group string) result {
+func (u *UI) ackResult(id, group string, zone *time.Location) result {
 	return result{describe: func() (string, toast) {
 		a := u.svc.Acks.Latest(id)
 		if a == nil || !a.IsActive(model.MillisOf(u.now())) {
@@ -32,7 +34,8 @@ func (u *UI) ackResult(id, group string) result {
 		if len(alerts) == 0 {
 			return afterAckURL(group), toast{Text: "The acknowledged alerts no longer fire."}
 		}
-		effect := "Repeats stop for up to " + wording.Roughly(a.Until.Time().Sub(u.now())) + "."
+		until := a.Until.Time().In(zone)
+		effect := "Repeats stop for up to " + walltime.FormatLength(until.Sub(u.now())) + ", until " + until.Format(zonedLayout) + "."
 		if u.svc.IsShadow {
 			effect = "This is a shadow, so Alertmanager still notifies."
 		}

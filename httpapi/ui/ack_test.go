@@ -45,7 +45,7 @@ func TestAcknowledge(t *testing.T) {
 	}
 	groupPage := list.press(h, "Ack")
 	groupPage.expectText("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "ann is on it until 10:03 UTC")
-	groupPage.expectText("#toast", "You are on 1 alert: Nobody can pay. Repeats stop for up to 8 h.")
+	groupPage.expectText("#toast", "You are on 1 alert: Nobody can pay. Repeats stop for up to 8 h, until Sat Nov 21 2026 10:03 (UTC+00:00).")
 	list = parsePage(t, get(h, "/"))
 	list.expectText("row", "Critical: Nobody can pay", "ann is on it")
 	if len(list.all("hot")) != 0 || len(list.all("calm")) != 1 {
