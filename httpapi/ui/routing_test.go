@@ -49,7 +49,7 @@ func TestRouting(t *testing.T) {
 		InhibitRules: []amcommon.InhibitRule{{Equal: []string{"cluster"}}},
 	}
 	for labels, want := range map[string]string{
-		`team="shop" severity="critical"`: "PagerDuty, Slack of shop-page is notified, 10 s after the first alert and then every 65 min.",
+		`team="shop" severity="critical"`: "PagerDuty, Slack of shop-page is notified, 10 s after the first alert and then every 1 h 5 min.",
 		`{team=shop,severity=info}`:       "No one is notified: receiver quiet has no integrations.",
 		`team=~"s.*"`:                     "an alert has one value of each",
 		`team=db team=ops`:                `team is both "db" and "ops"`,
@@ -60,7 +60,7 @@ func TestRouting(t *testing.T) {
 		expectSafeHTML(t, p.body)
 	}
 	p := n.page(t, "/routing?labels="+url.QueryEscape(`team="shop" severity="critical"`))
-	p.expectText("hit", `severity="critical" shop-page PagerDuty, Slack repeats every 65 min`)
+	p.expectText("hit", `severity="critical" shop-page PagerDuty, Slack repeats every 1 h 5 min`)
 	if on := len(p.all("on")); on != 3 {
 		t.Errorf("%d routes are marked as matching, want 3", on)
 	}
@@ -103,7 +103,7 @@ func (n *node) loadRoutes(tb testing.TB, text string) {
 
 func TestRoutingStatesRepeatsExactly(t *testing.T) {
 	for timers, want := range map[string]string{
-		"repeat_interval: 90m": "95 min", "repeat_interval: 36h": "36 h 5 min", "repeat_interval: 152m": "2 h 35 min",
+		"repeat_interval: 90m": "1 h 35 min", "repeat_interval: 36h": "36 h 5 min", "repeat_interval: 152m": "2 h 35 min",
 		"repeat_interval: 10s, group_interval: 10s": "20 s",
 		"repeat_interval: 1m, group_interval: 10m":  "10 min",
 	} {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/silence"
-	"tocsin/dispatcher/text/walltime"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -25,7 +25,7 @@ func (b *silenceBody) limitOpenEnd(start time.Time) {
 	if longest == 0 {
 		return
 	}
-	note := "Silences last at most " + walltime.FormatLength(longest) + " here"
+	note := "Silences last at most " + wording.Period(longest) + " here"
 	if b.IsUntilResolved() && longest < silence.MaxUntilResolved {
 		b.draft.EndsAt, b.Schedule.Limit = model.MillisOf(start.Add(longest)), note+"."
 	} else if b.Repeats() {
@@ -48,7 +48,7 @@ func (b *silenceBody) checkLimits() {
 		_, _ = silence.FirstWindows(&planned, b.now) // readSchedule has checked the rule
 	}
 	if b.KeptRule == "" && (silence.Limits{MaxDuration: b.limits.MaxDuration}).Check(old, &planned, b.now) != nil {
-		b.Problems.Until = "Choose at most " + walltime.FormatLength(b.limits.MaxDuration) + ", the silences.max_duration in tocsin.yml, or ask an admin."
+		b.Problems.Until = "Choose at most " + wording.Period(b.limits.MaxDuration) + ", the silences.max_duration in tocsin.yml, or ask an admin."
 	} else if err := b.limits.Check(old, &planned, b.now); err != nil {
 		b.Preview.Denied = sentence(strings.TrimPrefix(err.Error(), silence.ErrInvalid.Error()+": "))
 	}

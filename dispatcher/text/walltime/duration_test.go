@@ -38,6 +38,7 @@ func TestFormatLength(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		-time.Hour: "0 s", 45 * time.Second: "45 s", time.Hour - time.Second: "1 h", 150 * time.Minute: "2 h 30 min",
 		25 * time.Hour: "25 h", 54 * time.Hour: "2 d 6 h", 168*time.Hour + time.Minute: "7 d 1 min",
+		1<<63 - 1: "over 292 years",
 	} {
 		if got := walltime.FormatLength(d); got != want {
 			t.Errorf("FormatLength(%v) = %q, want %q", d, got, want)

@@ -3,6 +3,7 @@ package wording
 import (
 	"math"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -33,15 +34,26 @@ func Duration(d time.Duration) string {
 	return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + " s"
 }
 
-// Period is Duration for a computed time, which it splits into two units if that is easier to read, such as
-// "4 h 5 min" for 245 minutes.
+// Period is like Duration, but uses as many units as d needs, as in "4 h 5 min" or "2 d 6 h 30 min".
 func Period(d time.Duration) string {
-	for _, u := range units {
-		if rest := d % u.size; d >= u.minimum && rest != 0 && u.size > time.Second {
-			return strconv.FormatInt(int64(d/u.size), 10) + " " + u.name + " " + Duration(rest)
+	if d = d.Abs(); d < time.Minute || d == math.MaxInt64 {
+		return Duration(d)
+	}
+	var parts []string
+	take := func(size time.Duration, unit string) {
+		if d >= size {
+			parts, d = append(parts, strconv.FormatInt(int64(d/size), 10)+" "+unit), d%size
 		}
 	}
-	return Duration(d)
+	if days := units[0]; d >= days.minimum {
+		take(days.size, days.name)
+	}
+	take(time.Hour, "h")
+	take(time.Minute, "min")
+	if d > 0 {
+		parts = append(parts, Duration(d))
+	}
+	return strings.Join(parts, " ")
 }
 
 // Roughly is Duration for a measured time, such as an age, which it rounds to a whole unit.

@@ -34,8 +34,9 @@ func TestDurationToTheYear9999(t *testing.T) {
 
 func TestPeriod(t *testing.T) {
 	for d, want := range map[time.Duration]string{
-		1500 * time.Millisecond: "1.5 s", 20 * time.Second: "20 s", 150 * time.Second: "2 min 30 s", 65 * time.Minute: "65 min",
+		1500 * time.Millisecond: "1.5 s", 20 * time.Second: "20 s", 150 * time.Second: "2 min 30 s", 65 * time.Minute: "1 h 5 min",
 		245 * time.Minute: "4 h 5 min", 36 * time.Hour: "36 h", 168*time.Hour + 5*time.Minute: "7 d 5 min",
+		54*time.Hour + 5*time.Minute: "2 d 6 h 5 min",
 	} {
 		if got := wording.Period(d); got != want {
 			t.Errorf("Period(%v) = %q, want %q", d, got, want)
