@@ -24,6 +24,9 @@ func anticipateQuorumLoss(s *model.Status, now time.Time) {
 		q.Held, q.LostAt = false, model.At(now)
 	}
 	if q.Held {
+		if s.Node.State == model.StateCandidate { // the quorum was checked after the state was read
+			s.Node.State = model.StateFollower
+		}
 		return
 	}
 	if s.Node.State == model.StateLeader || s.Node.State == model.StateFollower {
