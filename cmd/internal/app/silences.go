@@ -54,7 +54,7 @@ func (n *Node) startSilenceRules() error {
 	if n.shadow != nil {
 		return nil // only Alertmanager changes its silences
 	}
-	isLeader := func() bool { return n.cluster.Status().Node.State == model.StateLeader }
+	isLeader := func() bool { return n.cluster.State() == model.StateLeader }
 	n.startTask("silence rules", closeTimeout, func(ctx context.Context) error {
 		return n.silences.RunSilenceRules(ctx, n.alerts, isLeader)
 	})
