@@ -23,7 +23,7 @@ func TestNotifications(t *testing.T) {
 	n.history[0].Tries, n.history[0].Node = 3, "b"
 	p := n.page(t, "/notifications")
 	p.expectText("crit", "Notifications to Slack of team failed, last on b: 503 <b>down</b> 1 notification waiting, next attempt in 20 s. Nobody can pay reached PagerDuty")
-	p.expectText("stack", "Slack team 1 3 5 h ago", "PagerDuty team 0 0 none", "none: no one is notified quiet")
+	p.expectText("stack", "Slack team 1 3 5 h ago", "PagerDuty team 0 0 none", "none quiet")
 	p.expectText("#history", "Slack team", "b 503 <b>down</b>", "delivered 64 ms")
 	expectSafeHTML(t, p.body)
 	if got := text(n.page(t, "/notifications?outcome=failed").all("#history")[0]); strings.Contains(got, "delivered") {

@@ -79,7 +79,7 @@ func (u *UI) testReceiver(c echo.Context) error {
 
 func (u *UI) describeTestResults(receiver string, results []dispatcher.TestResult) string {
 	if len(results) == 0 {
-		return "This receiver has no integrations: no one is notified."
+		return "This receiver has no integrations to test."
 	}
 	parts, running := make([]string, len(results)), u.svc.Receivers.RunningConfig().Integrations
 	for i := range results {

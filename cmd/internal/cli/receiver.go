@@ -36,7 +36,7 @@ func newReceiverListCmd(r *remote) *cobra.Command {
 				return r.con.printTruncated(all, func(t *table) {
 					t.row("RECEIVER", "INTEGRATIONS", "ROUTES")
 					for _, item := range all {
-						t.row(item.Name, cmp.Or(integrationsText(item.Integrations, item.OnCall), "none: no one is notified"), cmp.Or(strings.Join(item.Routes, ", "), "none (used in tocsin.yml)"))
+						t.row(item.Name, cmp.Or(integrationsText(item.Integrations, item.OnCall), "none"), cmp.Or(strings.Join(item.Routes, ", "), "none (used in tocsin.yml)"))
 					}
 				})
 			})
@@ -163,7 +163,7 @@ func checkTestResults(receiver string, results []apitypes.TestResult) error {
 	}
 	switch {
 	case len(results) == 0:
-		return fmt.Errorf("receiver %s has no integrations: no one is notified", receiver)
+		return fmt.Errorf("receiver %s has no integrations to test", receiver)
 	case failed > 0:
 		return fmt.Errorf("%d of %d integrations of receiver %s failed", failed, len(results), receiver)
 	}

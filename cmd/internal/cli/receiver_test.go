@@ -21,7 +21,7 @@ func TestReceiver(t *testing.T) {
 	}
 	n.run("receiver", "test", "shop", "--resolved")
 	assertJSON(t, n.requests[len(n.requests)-1].body, `{"resolved":true}`)
-	if got := n.run("receiver", "test", "quiet"); got.code != 1 || !strings.Contains(got.err, "has no integrations: no one is notified") {
+	if got := n.run("receiver", "test", "quiet"); got.code != 1 || !strings.Contains(got.err, "has no integrations to test") {
 		t.Errorf("got %+v, want an error that there are no integrations", got)
 	}
 	if got := n.run("receiver", "test", "nope"); got.code != 1 || !strings.Contains(got.err, "no route leads to a receiver of that name") {
