@@ -104,7 +104,8 @@ func (k *audienceKeys) readEntries(g *group) {
 
 // listing returns, in order, at least the keys whose entries list one of the alerts of g.
 func (k *audienceKeys) listing(g *group, alerts iter.Seq[*alert.Alert]) []string {
-	if len(k.all) <= maxUnindexedKeys {
+	// Without a quorum, overlays add alerts to the keys, and the index does not learn of them.
+	if len(k.all) <= maxUnindexedKeys || !g.opts.Peers.Quorum().Held {
 		return k.all
 	}
 	k.mu.Lock()

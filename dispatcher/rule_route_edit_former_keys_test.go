@@ -104,3 +104,32 @@ func TestFormerKeyGainsAlertBetweenScans(t *testing.T) {
 		})
 	}
 }
+
+// The same without a quorum: the other node's message arrives as an overlay, which changes no entry.
+func TestFormerKeyGainsAlertInOverlay(t *testing.T) {
+	const x = "x team=db service=s0 kind=new"
+	before, alerts := siblingRoutes("chat", "db", 12)
+	after, _ := siblingRoutes("chat", "db|web", 12)
+	withCluster(t, 1, incidentConfig(before), func(tc *testCluster) {
+		tc.fire(alerts...)
+		tc.sleepUntil(minute + 5*sec)
+		tc.editRoutes(routeTo("chat", "db", "match: {kind: new}") + after)
+		tc.sleepUntil(minute + 10*sec)
+		partition(3, tc.nodes...)
+		tc.sleepUntil(2*minute + 7*sec)
+		tc.clearNotifications()
+		tc.fire(x)
+		o := model.Overlay{Origin: "other", Epoch: 1, Seq: 1, Stamp: model.MillisOf(time.Now())}
+		tc.ledger.mu.Lock()
+		for _, e := range tc.ledger.entries {
+			if strings.Contains(e.Key.Group, `"s0"`) {
+				o.Key, o.BaseRev, o.BaseGen = e.Key, e.Rev, e.Gen
+				o.Must = e.Must.Union(model.AlertSet{alert.NewLabels(labelsOf(x)).Hash()})
+			}
+		}
+		tc.ledger.mu.Unlock()
+		tc.nodes[0].overlays.Announce(o)
+		tc.sleepUntil(10 * minute)
+		tc.expect()
+	})
+}
