@@ -133,3 +133,13 @@ func TestMergedRetriesNameTheirLastAttempt(t *testing.T) {
 		t.Errorf("got %+v, want %q", got, want)
 	}
 }
+
+// What was sent without a quorum is recorded in another order.
+func TestDeliveriesAreListedByTime(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/deliveries": {body: `{"deliveries":[
+		{"seq":2,"at":"2020-01-01T10:00:00Z","receiver":"earlier"},{"seq":1,"at":"2020-01-01T10:05:00Z","receiver":"later"}]}`}})
+	got := n.run("deliveries")
+	if _, below, _ := strings.Cut(got.out, "later"); !strings.Contains(below, "earlier") {
+		t.Errorf("got %+v, want the later delivery first", got)
+	}
+}
