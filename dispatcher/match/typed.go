@@ -85,7 +85,7 @@ func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 		case slices.ContainsFunc(later, IsOr):
 			return nil, ErrOr
 		case slices.ContainsFunc(later, IsAnd):
-			return nil, errors.New(`a matcher such as name=value must follow "and"; if the word belongs to the value, put that in double quotes`)
+			return nil, errors.New(`"and" needs a matcher such as name=value on each side; if the word belongs to the value, put that in double quotes`)
 		}
 	}
 	return Parse(parts)

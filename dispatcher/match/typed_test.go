@@ -39,7 +39,7 @@ func TestTypedMatchers(t *testing.T) {
 func TestWordsThatJoinMatchersAreNoValues(t *testing.T) {
 	for typed, want := range map[string]string{
 		`a=b or c=d`: `"or" has no meaning`, `a!~"b" OR c=d`: `"or" has no meaning`, `a=b || a=c`: `"or" has no meaning`, `a=b or c`: `"or" has no meaning`,
-		`a=b and`: `must follow "and"`, `a=b and Down`: `must follow "and"`, `a=b c and d=e`: `must follow "and"`,
+		`a=b and`: `on each side`, `Down and a=b`: `on each side`, `a=b and Down`: `on each side`, `a=b c and d=e`: `on each side`,
 	} {
 		if ms, err := match.ParseTyped([]string{typed}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, %v; want an error with %q", typed, ms, err, want)

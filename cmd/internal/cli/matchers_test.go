@@ -38,6 +38,9 @@ func TestCommandsTakeSelectors(t *testing.T) {
 		if got := requestsOf(command, `Down{job="node", instance="db1"}`); got != want || !strings.Contains(got, "db1") {
 			t.Errorf("%s: requested %s, want %s", command, got, want)
 		}
+		if got := requestsOf(command, `alertname="Down"`, "and", `job="node"`, "AND", `instance="db1"`); got != want {
+			t.Errorf(`%s with "and": requested %s, want %s`, command, got, want)
+		}
 	}
 }
 

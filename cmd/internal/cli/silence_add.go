@@ -108,6 +108,7 @@ func (r *remote) previewSilence(ctx context.Context, c *client.Client, s *client
 	if len(s.Matchers) > requested {
 		fmt.Fprintf(r.con.stderr, "Restricted to your team: %s\n", formatMatchers(s.Matchers))
 	}
+	fmt.Fprintf(r.con.stderr, "Dry run: %s.\n", r.con.formatActivePeriod(s))
 	listed, err := r.queryAlerts(ctx, c, queryAllStates(matcherStrings(s.Matchers)))
 	if err == nil && listed == 0 {
 		fmt.Fprintln(r.con.stderr, noMatchWarning)

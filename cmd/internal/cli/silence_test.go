@@ -114,6 +114,12 @@ func TestSilenceDryRun(t *testing.T) {
 	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") || !strings.Contains(got.err, "to check the silence") {
 		t.Errorf("with Alertmanager: got %+v, want the matching alerts and a warning", got)
 	}
+	if got := n.run("silence", "add", "DiskFull", "--start", "2099-01-09 22:00", "-d", "2h", "--utc", "--dry-run"); !strings.Contains(got.err, "from Fri 2099-01-09 22:00:00 UTC until") {
+		t.Errorf("with a start: got %+v, want the period", got)
+	}
+	if got := n.run("silence", "add", "a=b", "or", "a=c", "--dry-run"); got.code != 2 || !strings.Contains(got.err, `"or" has no meaning`) {
+		t.Errorf(`with "or": got %+v, want its explanation`, got)
+	}
 	n.responses["GET /api/v2/alerts"] = response{body: "[]"}
 	if got := n.run("silence", "add", "DiskFul", "--dry-run"); got.code != 0 || !strings.Contains(got.err, "no firing alert matches") {
 		t.Errorf("with a typo: got %+v, want a warning", got)
