@@ -57,6 +57,7 @@ func (g *group) muteChange(s *viewedAlert, m *muter) statelog.Change {
 		c.Kind, c.By = statelog.Silenced, s.by.silence
 	case due.OutsideActiveInterval, due.InMuteInterval:
 		c.Kind, c.By = statelog.Muted, strings.Join(m.intervals, ", ")
+		c.Outside = s.muted == due.OutsideActiveInterval
 	case due.Inhibited:
 		c.Kind = statelog.Inhibited
 		if by, rule, ok := g.run.inhibitor.Find(s.alert, m.asOf); ok {

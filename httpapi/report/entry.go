@@ -288,6 +288,8 @@ func MuteText(m *history.Mute) string {
 		return strings.TrimSuffix("silenced by "+m.By, " by ")
 	case history.ByInhibition:
 		return "inhibited by " + cmp.Or(m.By, "another alert")
+	case history.OutsideTimeInterval:
+		return "muted outside of " + m.By
 	default:
 		return "muted by " + cmp.Or(m.By, "a time interval")
 	}

@@ -464,3 +464,20 @@ func TestMutedAlertThatStartsInTheFuture(t *testing.T) {
 		t.Errorf("got %q, want one run", summarize(h))
 	}
 }
+
+func TestMuteTellsActiveFromMuteIntervals(t *testing.T) {
+	for outside, want := range map[bool]history.MuteKind{false: history.ByTimeInterval, true: history.OutsideTimeInterval} {
+		p, a := &past{Sources: history.Sources{Now: at(100)}}, down("db1", 0)
+		p.change(statelog.Muted, 1, a)
+		p.changes[0].Outside = outside
+		p.change(statelog.Resolved, 9, a)
+		log := statelog.New(func() time.Time { return p.Now }, nil)
+		for _, c := range p.changes {
+			log.Add(c)
+		}
+		p.Changes = log.All()
+		if got := history.Build(&p.Sources, history.Query{}).Runs[0].Muted; len(got) != 1 || got[0].Kind != want {
+			t.Errorf("outside %t: got %+v, want the kind %d", outside, got, want)
+		}
+	}
+}

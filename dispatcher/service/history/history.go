@@ -247,6 +247,7 @@ const (
 	BySilence MuteKind = iota + 1
 	ByInhibition
 	ByTimeInterval
+	OutsideTimeInterval
 )
 
 // Mute is a period in which a group was muted.

@@ -235,7 +235,7 @@ func inhibitedStep(by alert.Labels, rule string) timeline.Step {
 
 // MutedText says how the named time intervals mute a route, which may be nil.
 func MutedText(rt *route.Route, by string) string {
-	if rt != nil && len(rt.ActiveTimeIntervals) > 0 && by == strings.Join(rt.ActiveTimeIntervals, ", ") {
+	if rt.MutesOutside(by) {
 		return "Muted outside of " + by
 	}
 	return "Muted by " + by

@@ -53,6 +53,8 @@ func CutForwarder(by string) (cluster, address string, ok bool) {
 // Change is one state change of an alert.
 type Change struct {
 	Kind Kind
+	// Outside is set for Muted if By names the route's active time intervals.
+	Outside bool
 	// At is the time of the change. StartsAt is when the alert started to fire.
 	At, StartsAt time.Time
 	Hash         model.AlertHash
@@ -112,6 +114,7 @@ type entry struct {
 // cause holds the fields that the changes of one post or one group share.
 type cause struct {
 	kind                Kind
+	outside             bool
 	by, receiver, group string
 	source              alert.Labels
 }
@@ -122,13 +125,13 @@ func (p *chunk) add(c *Change) {
 		shared = p.changes[n-1].cause
 	}
 	if shared == nil || !shared.isCauseOf(c) {
-		shared = &cause{c.Kind, c.By, c.Receiver, c.Group, c.Source}
+		shared = &cause{c.Kind, c.Outside, c.By, c.Receiver, c.Group, c.Source}
 	}
 	p.changes = append(p.changes, entry{alert.Nanos(c.At), alert.Nanos(c.StartsAt), c.Hash, c.Labels, shared})
 }
 
 func (s *cause) isCauseOf(c *Change) bool {
-	sameAction := s.kind == c.Kind && s.by == c.By
+	sameAction := s.kind == c.Kind && s.outside == c.Outside && s.by == c.By
 	sameGroup := s.receiver == c.Receiver && s.group == c.Group
 	return sameAction && sameGroup && s.source.Equal(c.Source)
 }
@@ -136,7 +139,7 @@ func (s *cause) isCauseOf(c *Change) bool {
 func (e *entry) change() Change {
 	return Change{
 		Kind: e.cause.kind, At: alert.Time(e.at), StartsAt: alert.Time(e.startsAt), Hash: e.hash, Labels: e.labels,
-		By: e.cause.by, Source: e.cause.source, Receiver: e.cause.receiver, Group: e.cause.group,
+		By: e.cause.by, Outside: e.cause.outside, Source: e.cause.source, Receiver: e.cause.receiver, Group: e.cause.group,
 	}
 }
 
