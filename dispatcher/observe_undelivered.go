@@ -25,14 +25,19 @@ const noResponseDelay = 2 * time.Second
 // FailedKeys returns the keys whose last attempt has failed as far as this node knows, each with the time of its
 // first failure. It is cheaper than Undelivered, but includes notifications that are no longer due.
 func (d *Dispatcher) FailedKeys() map[model.DeliveryKey]model.Millis {
-	keys := d.sending.FailedWithoutClaim()
+	var failed []*model.Entry
 	for e := range d.opts.Entries() {
 		if e.Attempt > 0 {
-			keys = append(keys, e.Key)
+			failed = append(failed, e)
 		}
 	}
-	since := make(map[model.DeliveryKey]model.Millis, len(keys))
-	for _, key := range keys {
+	since := make(map[model.DeliveryKey]model.Millis, len(failed))
+	for _, e := range failed {
+		if f := d.sending.FailuresOf(e); f.Count > 0 {
+			since[e.Key] = f.Since
+		}
+	}
+	for _, key := range d.sending.FailedWithoutClaim() {
 		if f := d.sending.Failures(key); f.Count > 0 {
 			since[key] = f.Since
 		}
@@ -51,7 +56,8 @@ func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Un
 		}
 	}
 	groupsOf := make(map[string]map[string]bool) // ledger keys, by the route's receiver
-	for _, key := range slices.DeleteFunc(keys, func(key model.DeliveryKey) bool { return !selects(key) }) {
+	keys = slices.DeleteFunc(keys, func(key model.DeliveryKey) bool { return !selects(key) })
+	for _, key := range keys {
 		receiver, group := key.Routed()
 		if groupsOf[receiver] == nil {
 			groupsOf[receiver] = make(map[string]bool)
@@ -62,6 +68,7 @@ func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Un
 		return nil
 	}
 	groups := d.Groups(GroupFilter{Receiver: func(name string) bool { return groupsOf[name] != nil }, Resolved: true})
+	all = slices.Grow(all, len(keys))
 	for i := range groups {
 		g := &groups[i]
 		if !groupsOf[g.Receiver][g.LedgerKey] {
@@ -74,10 +81,19 @@ func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Un
 		for _, o := range outlooks {
 			isDue, isUnanswered := o.Due || o.Limit != nil, o.Sending && o.SendingSince.Before(unansweredBefore)
 			if isDue && (o.Failures > 0 || isUnanswered) && selects(o.Key) {
-				reached := slices.DeleteFunc(slices.Clone(outlooks), func(other Outlook) bool { return !other.Notified || other.Key == o.Key })
-				all = append(all, Undelivered{Outlook: o, IsUnanswered: isUnanswered, Group: g, Reached: reached})
+				all = append(all, Undelivered{Outlook: o, IsUnanswered: isUnanswered, Group: g, Reached: reachedBeside(o.Key, outlooks)})
 			}
 		}
 	}
 	return all
+}
+
+// reachedBeside returns the outlooks of the other integrations that know of a firing alert.
+func reachedBeside(key model.DeliveryKey, outlooks []Outlook) (reached []Outlook) {
+	for i := range outlooks {
+		if o := &outlooks[i]; o.Notified && o.Key != key {
+			reached = append(reached, *o)
+		}
+	}
+	return reached
 }

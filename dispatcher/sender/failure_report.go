@@ -20,16 +20,21 @@ type Failures struct {
 }
 
 // Failures returns the failures for a key, on any node under a claim, and on this node without one.
-func (n *Node) Failures(key model.DeliveryKey) (f Failures) {
+func (n *Node) Failures(key model.DeliveryKey) Failures {
 	e, ok := n.opts.Ledger.Entry(key)
 	if !ok {
-		e = &model.Entry{}
+		e = &model.Entry{Key: key}
 	}
-	own := n.degradedFailures.get(key)
+	return n.FailuresOf(e)
+}
+
+// FailuresOf is Failures for a caller that has the key's ledger entry.
+func (n *Node) FailuresOf(e *model.Entry) (f Failures) {
+	own := n.degradedFailures.get(e.Key)
 	if e.Attempt == 0 && own.Count == 0 {
 		return f
 	}
-	delivered := lastStamp(e, n.opts.Overlay.Overlays(key))
+	delivered := lastStamp(e, n.opts.Overlay.Overlays(e.Key))
 	if e.Attempt > 0 && delivered <= max(e.Failing, e.Stamp) {
 		f = Failures{Count: int(e.Attempt), Since: e.Failing, RetryAt: e.NotBefore}
 	}

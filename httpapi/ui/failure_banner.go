@@ -78,12 +78,12 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 	if len(failing) == 0 {
 		return nil
 	}
-	// critical holds the IDs of the groups with a firing critical alert, and atStake their receivers.
-	critical, atStake := make(map[string]bool), make(map[string]bool)
+	// critical holds the groups with a firing critical alert, and atStake their receivers.
+	critical, atStake := make(map[routedGroup]bool), make(map[string]bool)
 	views := u.currentSnapshot().groups
 	for i := range views {
 		if g := why.NewGroup(&views[i]); !g.Held && g.Severity == alert.Critical {
-			critical[g.ID()], atStake[g.View.Receiver] = true, true
+			critical[routedGroup{g.View.Receiver, g.View.LedgerKey}], atStake[g.View.Receiver] = true, true
 		}
 	}
 	running, failed := u.svc.Dispatcher.RunningConfig(), u.svc.Dispatcher.FailedKeys()
@@ -103,7 +103,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 			n.Text = "The last attempt was on " + clip(f.Node) + ". "
 		}
 		retrying := retryingGroups(failed, f)
-		if atStake[f.Receiver] || slices.ContainsFunc(retrying, func(id string) bool { return critical[id] }) {
+		if atStake[f.Receiver] || slices.ContainsFunc(retrying, func(g routedGroup) bool { return critical[g] }) {
 			n.Kind = "crit"
 		}
 		if len(retrying) > 0 {
@@ -119,37 +119,47 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 	return out
 }
 
-// retryingGroups returns the sorted IDs of the groups whose last attempt at the integration failed.
-func retryingGroups(failed map[model.DeliveryKey]model.Millis, f model.FailingIntegration) (ids []string) {
+// routedGroup identifies a group like its ID does. Every page has the banners, so they avoid the cost of that hash.
+type routedGroup struct{ receiver, ledgerKey string }
+
+func routedGroupOf(key model.DeliveryKey) (g routedGroup) {
+	g.receiver, g.ledgerKey = key.Routed()
+	return g
+}
+
+// retryingGroups returns the groups whose last attempt at the integration failed.
+func retryingGroups(failed map[model.DeliveryKey]model.Millis, f model.FailingIntegration) (groups []routedGroup) {
 	for key := range failed {
 		if key.Receiver == f.Receiver && key.Integration == f.Integration {
-			ids = append(ids, model.GroupID(key.Routed()))
+			groups = append(groups, routedGroupOf(key))
 		}
 	}
-	slices.Sort(ids)
-	return ids
+	return groups
 }
 
 // describeFallback returns a sentence that counts how many of the groups reached a fallback, or "" if
-// none did. That is the receiver's own fallback, or that of a rotation for which it is on call. ids
-// must be sorted.
-func (u *UI) describeFallback(running *dispatcher.RunningConfig, receiver string, ids []string) string {
+// none did. That is the receiver's own fallback, or that of a rotation for which it is on call.
+func (u *UI) describeFallback(running *dispatcher.RunningConfig, receiver string, groups []routedGroup) string {
 	for _, from := range slices.Concat([]string{receiver}, slices.Sorted(maps.Keys(running.OnCall))) {
 		fallback := running.Policies[from].Fallback
 		if fallback == nil || from != receiver && running.OnCall[from] != receiver {
 			continue
 		}
-		to, reached := cmp.Or(running.OnCall[fallback.To], fallback.To), make(map[string]bool)
+		to, reached := cmp.Or(running.OnCall[fallback.To], fallback.To), make(map[routedGroup]bool)
 		for e := range u.svc.Ledger.Entries() {
 			if e.Key.Receiver == to && len(e.Must) > 0 {
-				id := model.GroupID(e.Key.Routed())
-				if _, retrying := slices.BinarySearch(ids, id); retrying {
-					reached[id] = true
-				}
+				reached[routedGroupOf(e.Key)] = true
 			}
 		}
-		if len(reached) > 0 && to != receiver {
-			return count(len(reached), "group") + " went to " + clip(to) + " instead. "
+		n := 0
+		for _, g := range groups {
+			if reached[g] {
+				n++
+				delete(reached, g) // a group can have failed under several keys
+			}
+		}
+		if n > 0 && to != receiver {
+			return count(n, "group") + " went to " + clip(to) + " instead. "
 		}
 	}
 	return ""
