@@ -176,11 +176,16 @@ func (n *shift) checkReport(m *machine) {
 		for _, by := range ackedBy {
 			check(slices.ContainsFunc(n.acks, func(ack shiftAck) bool { return ack.by == by && ack.rule == rule }), "%s did not acknowledge it", by)
 		}
-		// The report names only the first acknowledgement of each run, and omits runs without a record.
-		acked := slices.ContainsFunc(n.acks, func(ack shiftAck) bool {
-			return slices.ContainsFunc(sent, func(r *loggedRequest) bool { return slices.Contains(r.firing, ack.alerts[0]) })
-		})
-		check(!acked || len(ackedBy) > 0, "an acknowledgement is missing")
+		// An entry for one run also names an acknowledgement that was no answer. One for several runs does not.
+		isMentioned := slices.ContainsFunc(entries, func(e apitypes.ReportEntry) bool { return e.Runs > 1 || strings.Contains(e.Detail, "acknowledged by ") })
+		for _, ack := range n.acks {
+			if !slices.ContainsFunc(sent, func(r *loggedRequest) bool { return slices.Contains(r.firing, ack.alerts[0]) }) {
+				continue // the report omits runs without a record
+			}
+			later := n.log(func(r *loggedRequest) bool { return r.rule == rule && len(r.firing) > 0 && r.at.After(ack.at) })
+			isAnswer := !ack.isUndone && len(later) == 0
+			check(len(ackedBy) > 0 || !isAnswer && isMentioned, "the acknowledgement by %s is missing", ack.by)
+		}
 	}
 }
 

@@ -158,6 +158,7 @@ type shiftAck struct {
 	id, by, comment, rule string
 	at, until             time.Time
 	alerts                []firing
+	isUndone              bool
 }
 
 type shiftSilence struct {
@@ -495,7 +496,7 @@ func (n *shift) endAck() {
 		if time.Until(ack.until) > time.Second && slices.ContainsFunc(n.alerts, func(a *hostAlert) bool { return a.fires() && slices.Contains(ack.alerts, a.firing()) }) {
 			n.logf("end the acknowledgement by %s", ack.by)
 			n.anyNode().call("DELETE", "/api/tocsin/v1/acks/"+url.PathEscape(ack.id), nil, nil)
-			ack.until = time.Now()
+			ack.until, ack.isUndone = time.Now(), true
 			return
 		}
 	}
