@@ -259,7 +259,7 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 func historyFigures(r *apitypes.Report) []figure {
 	n := &r.Incidents
 	incidents := figure{Value: wording.Thousands(n.Total), Label: "incidents", Note: "critical and notified"}
-	wait := figure{Value: "–", Label: "to acknowledge", Note: "no acknowledgements"}
+	wait := figure{Value: "–", Label: "to acknowledge", Note: "none was answered"}
 	escalated := figure{Value: wording.Thousands(n.Escalated), Label: "escalated", Note: "none had a failed notification"}
 	noisiest := figure{Value: "0", Label: "from the noisiest rule", Note: "no notifications"}
 	if n.Total == 1 {
