@@ -4,7 +4,6 @@ import (
 	"os"
 
 	"tocsin/cmd/internal/cli"
-	_ "tocsin/cmd/internal/firstgc" // speeds up short commands
 )
 
 func main() {
