@@ -35,9 +35,9 @@ func TestUndelivered(t *testing.T) {
 		"failing":   {func(tc *testCluster) { fail(tc, "hook"); tc.sleepUntil(minute) }, "hook failed"},
 		"fallback":  {func(tc *testCluster) { fail(tc, "hook"); tc.sleepUntil(7 * minute) }, "hook failed (reached sms)"},
 		"failing fallback": {func(tc *testCluster) {
-			for _, n := range tc.nodes {
-				n.respond = failsWith("503")
-			}
+			tc.mu.Lock()
+			tc.respond = failsWith("503")
+			tc.mu.Unlock()
 			tc.sleepUntil(7 * minute)
 		}, "hook failed, sms failed"},
 		"ended": {func(tc *testCluster) {
