@@ -47,26 +47,13 @@ func (ps *Peers) followers() (followerIDs []model.NodeID, ok bool) {
 	return followerIDs, len(followerIDs) > 0
 }
 
-// countFollowers returns the number of voters that follow the leader. It sets Unanswering on the
-// other voters in the given slice. If the leader's list is unknown, it returns the number of voters
-// that responded recently, but at most aliveCount.
-func (ps *Peers) countFollowers(aliveCount int, peers []model.Peer) int {
+// markUnanswering sets Unanswering on the voters that do not follow the leader, if those are known.
+func (ps *Peers) markUnanswering(peers []model.Peer) {
 	followerIDs, ok := ps.followers()
-	if !ok {
-		return min(aliveCount, countResponsiveVoters(peers))
-	}
-	n := 0
 	for i := range peers {
 		p := &peers[i]
-		switch {
-		case !p.Voter:
-		case slices.Contains(followerIDs, p.ID) && !isKnownDown(p):
-			n++
-		default:
-			p.Unanswering = true
-		}
+		p.Unanswering = ok && p.Voter && (!slices.Contains(followerIDs, p.ID) || isKnownDown(p))
 	}
-	return n
 }
 
 // BetterLeader returns a voter that is better connected than this node, or "" if there is none.

@@ -14,6 +14,8 @@ type Quorum struct {
 	// is the total.
 	Reachable int `json:"reachable"`
 	Voters    int `json:"voters"`
+	// Behind is the number of Reachable voters that are behind. Only a Status has it.
+	Behind int `json:"behind,omitempty"`
 	// NonVoter is set if this node is not one of the Voters.
 	NonVoter bool `json:"-"`
 	// InTouch is set if the network is evidently sound: every other voter has responded to all

@@ -175,6 +175,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "tocsin raft keys show"},
 		"unusable TLS configuration":          {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "restore the files"},
 		"no quorum":                           {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Held, a.Cluster.Quorum.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
+		"a voter that is behind is no spare":  {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Behind = 1 }, doctor.CheckQuorum, "a", doctor.Warn, "2 of 3 voters keep up", "restart no node"},
 		"quorum tolerates no further failure": {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more failure", "start the nodes"},
 		"member that cannot move": {func(a, _, _ *doctor.Facts) {
 			a.Node.Blocked, a.Next = "its move to cluster c2", "run `tocsin raft join`"

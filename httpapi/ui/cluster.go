@@ -36,54 +36,38 @@ type nodeRow struct {
 	Facts    [][2]string
 }
 
-// noQuorum leaves it to the banner to say what happens to notifications.
-const noQuorum = "The cluster has no quorum."
+var conditionTexts = map[model.Condition]string{
+	model.ConditionGone: "Down", model.ConditionOutdated: "Needs an upgrade", model.ConditionStorage: "Disk failed",
+	model.ConditionUnresponsive: "Not responding", model.ConditionBehind: "Up, but behind",
+	model.ConditionNoQuorum: "Up, without a quorum", model.ConditionStopping: "Stopping", model.ConditionAlive: "Up",
+}
 
 func (u *UI) getCluster(c echo.Context) error {
 	st := u.svc.Status()
 	b := clusterBody{Pending: st.Node.PendingDeliveries + st.Node.RateLimited, Heartbeats: u.svc.Heartbeats.List()}
-	voters, up := 0, 0
+	q := st.Cluster.Quorum
 	var down []string
 	for i := range st.Peers {
 		peer := &st.Peers[i]
 		if st.Node.State == model.StateRemoved && !peer.Self {
 			continue // the members tell a removed node nothing, so its list of them is old
 		}
-		n := newNodeRow(peer, st.Cluster.Quorum.Held)
+		n := newNodeRow(peer, q.Held)
 		switch {
-		case n.Down, !peer.IsMember():
+		case !peer.IsMember():
+		case n.Down:
+			down = append(down, n.Name)
 		case st.Cluster.Divergence.Includes(peer.ID):
 			n.State, n.Faulty = "Up, but its state differs", true
 		case slices.Contains(st.Node.CannotNotify, peer.ID):
 			n.State, n.Faulty = "Up, but cannot notify", true
-		case peer.Behind:
-			n.State, n.Faulty = "Up, but behind", true
-		case peer.Degraded || peer.Self && !st.Cluster.Quorum.Held:
-			n.State, n.Degraded = "Up, without a quorum", true
 		}
 		b.Nodes = append(b.Nodes, n)
-		switch {
-		case !peer.Voter:
-		case n.Down:
-			voters, down = voters+1, append(down, n.Name)
-		default:
-			voters, up = voters+1, up+1
-		}
 	}
-	b.Title, b.Effect = describeTolerance(up, voters, len(st.Node.CannotNotify) > 0)
-	switch behind := model.CountBehindVoters(st.Peers); {
-	case st.Node.State == model.StateRemoved:
-		b.Title, b.Effect = "This node was removed", "Open the Cluster view of a member to see the state of the cluster."
-	case st.Node.State == model.StateWaiting:
-		b.Title, b.Effect = "This node is not a member yet", ""
-	case voters > 1 && !st.Cluster.Quorum.Held:
-		b.Effect = noQuorum
-	case behind > 0:
-		_, b.Effect = describeTolerance(max(up-behind, voters/2+1), voters, len(st.Node.CannotNotify) > 0)
-	}
+	b.Title, b.Effect = describeTolerance(&st)
 	if len(down) > 0 {
 		ifLost := "If a machine is permanently lost, replace it: tocsin help nodes"
-		if up <= voters/2 {
+		if !q.ReachesMajority() {
 			ifLost = "If a machine is permanently lost: tocsin help recover"
 		}
 		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", ifLost}
@@ -110,39 +94,33 @@ func (u *UI) getCluster(c echo.Context) error {
 
 // describeTolerance returns a title that says how many nodes are up, and a sentence about the
 // effect of further failures.
-func describeTolerance(up, voters int, hasBrokenNode bool) (title, effect string) {
-	title = fmt.Sprintf("%d of %d nodes are up", up, voters)
-	switch spare := up - voters/2 - 1; {
-	case voters <= 1:
+func describeTolerance(s *model.Status) (title, effect string) {
+	title = countUp(s) + " are up"
+	switch q := s.Cluster.Quorum; {
+	case s.Node.State == model.StateRemoved:
+		return "This node was removed", "Open the Cluster view of a member to see the state of the cluster."
+	case s.Node.State == model.StateWaiting:
+		return "This node is not a member yet", ""
+	case isSingle(s):
 		return "Single node", "If it fails, no one is notified. Add two nodes."
-	case spare < 0:
-		return title, noQuorum
-	case hasBrokenNode:
+	case !q.Held || !q.ReachesMajority():
+		return title, "The cluster has no quorum." // the banner says what happens to notifications
+	case len(s.Node.CannotNotify) > 0:
 		return title, "Not every node can notify. If another node fails, notifications may be delayed or lost."
-	case spare == 0:
+	case q.Spare() == 0:
 		return title, "If one more fails, notifications may be delayed or duplicated."
-	case spare == 1:
+	case q.Spare() == 1:
 		return title, "Any one may fail without effect."
 	default:
-		return title, fmt.Sprintf("Any %d may fail without effect.", spare)
+		return title, fmt.Sprintf("Any %d may fail without effect.", q.Spare())
 	}
 }
 
 func newNodeRow(peer *model.Peer, hasLeader bool) nodeRow {
-	n := nodeRow{Name: clip(peer.DisplayName()), Self: peer.Self, Down: !isUp(peer), State: "Up"}
-	switch {
-	case !peer.Alive:
-		n.State, n.Since = "Down", peer.LastSeen.Time
-	case peer.Outdated:
-		n.State = "Needs an upgrade"
-	case peer.StorageFailed:
-		n.State = "Disk failed"
-	case peer.Unanswering:
-		n.State = "Not responding to the leader"
-	case !peer.LastSeen.IsZero():
-		n.State, n.Since = "Not responding", peer.LastSeen.Time
-	case peer.Draining:
-		n.State = "Stopping"
+	c := peer.Condition()
+	n := nodeRow{
+		Name: clip(peer.DisplayName()), State: conditionTexts[c], Self: peer.Self, Since: peer.LastSeen.Time,
+		Down: !peer.IsUp(), Faulty: c == model.ConditionBehind, Degraded: c == model.ConditionNoQuorum,
 	}
 	n.Facts = [][2]string{{"Role", describeRole(peer, hasLeader && !n.Down)}}
 	if peer.ConfigRev > 0 {

@@ -120,6 +120,17 @@ func TestClusterWithANodeBehind(t *testing.T) {
 	p.expectText("nodes", "b Up, but behind", "c Up Role")
 }
 
+func TestBannerAndClusterViewCountAlike(t *testing.T) {
+	n := newNode()
+	n.status.Peers = append(n.status.Peers, model.Peer{ID: "id-d", Name: "d", Role: model.RoleLearner})
+	n.status.Peers[1].Unanswering = true
+	p := n.page(t, "/cluster")
+	p.expectText("#live", "2 of 3 voters up")
+	p.expectText("#banner", "2 of 3 voters are up. Down: b and d.")
+	p.expectText("head", "2 of 3 voters are up", "If one more fails")
+	p.expectText("nodes", "b Not responding", "d Down")
+}
+
 func TestCluster(t *testing.T) {
 	n := newNode()
 	peers := n.status.Peers
@@ -136,6 +147,7 @@ func TestCluster(t *testing.T) {
 func TestLostQuorumHasOneStatement(t *testing.T) {
 	n := newNode()
 	n.status.Peers[1].Alive, n.status.Peers[2].Alive, n.status.Cluster.Quorum.Held = false, false, false
+	n.status.Peers[0].Degraded = true
 	n.status.Node.DegradedSince, n.status.Node.Paused = model.At(now), "This node sends no notifications until 02:04."
 	p := n.page(t, "/cluster")
 	p.expectText("<main>", "This node sends no notifications", "The cluster has no quorum.", "Up, without a quorum Role member")

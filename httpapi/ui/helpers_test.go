@@ -239,6 +239,13 @@ func newNode() *node {
 	}
 }
 
+// countedStatus returns n.status with the counts that a real node derives from its peers.
+func (n *node) countedStatus() model.Status {
+	s := n.status
+	s.Cluster.Quorum.CountVoters(s.Peers)
+	return s
+}
+
 func millis(d time.Duration) model.Millis { return model.Millis(now.Add(d).UnixMilli()) }
 
 // add puts an alert into a group of its own for the receiver "team". Labels are given as
@@ -284,7 +291,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	})
 	explainer := why.New(why.Options{
 		Notes: notes.Of,
-		Acks:  acks.Of, Dispatcher: n, Silence: n.Silence, History: past, Changes: n.changes, Status: func() model.Status { return n.status },
+		Acks:  acks.Of, Dispatcher: n, Silence: n.Silence, History: past, Changes: n.changes, Status: n.countedStatus,
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	silenceService := silences.New(n, n.catchUp, 0, clock)
@@ -300,7 +307,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 			CatchUp: func(context.Context) error { return nil }, Now: clock,
 		}),
 		Tally: n.tally().Read, Config: func() *backend.Config { return &backend.Config{Teams: n.teams} },
-		Revision: n.revision.Load, Status: func() model.Status { return n.status }, IsShadow: n.status.Node.Shadow != nil,
+		Revision: n.revision.Load, Status: n.countedStatus, IsShadow: n.status.Node.Shadow != nil,
 	}, n, "", slog.New(slog.DiscardHandler), clock)
 	if err != nil {
 		tb.Fatal(err)

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,22 +57,7 @@ func writeMemberRows(t *table, peers []model.Peer, now time.Time) {
 		if p.Lag != nil {
 			lag = fmt.Sprint(*p.Lag)
 		}
-		t.row(string(p.ID), orDash(p.Name), orDash(p.Raft), peerState(p), string(p.Role), yesNo(p.Voter), orDash(p.Version), numberOrDash(p.Applied), lag, formatLastContact(p, now), peerMode(p), orDash(formatMemberNotes(p)))
-	}
-}
-
-func peerState(p *model.Peer) string {
-	switch {
-	case p.Outdated:
-		return "outdated"
-	case p.StorageFailed:
-		return "storage-failed"
-	case !p.Alive:
-		return "gone"
-	case p.Draining:
-		return "stopping"
-	default:
-		return "alive"
+		t.row(string(p.ID), orDash(p.Name), orDash(p.Raft), string(p.Condition()), string(p.Role), yesNo(p.Voter), orDash(p.Version), numberOrDash(p.Applied), lag, formatLastContact(p, now), peerMode(p), orDash(formatPeerNotes(p)))
 	}
 }
 
@@ -99,21 +83,4 @@ func formatLastContact(p *model.Peer, now time.Time) string {
 		return "never"
 	}
 	return max(0, now.Sub(p.Contact.Time)).Round(100*time.Millisecond).String() + " ago"
-}
-
-func formatMemberNotes(p *model.Peer) string {
-	var out []string
-	if p.Self {
-		out = append(out, "(this node)")
-	}
-	if p.Unproven {
-		out = append(out, "joined without a proof")
-	}
-	if text := formatClockSkew(p); text != "" {
-		out = append(out, text)
-	}
-	if !p.Alive && !p.LastSeen.IsZero() {
-		out = append(out, "last seen "+formatTime(p.LastSeen))
-	}
-	return strings.Join(out, ", ")
 }
