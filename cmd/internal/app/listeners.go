@@ -113,6 +113,6 @@ func (n *Node) openAdminSocket() net.Listener {
 		n.opts.Logger.Info("Opened admin socket", "socket", path)
 		return l
 	}
-	n.opts.Logger.Warn("Failed to open admin socket; administration needs a token", "err", err, "next", "set --web.admin-socket to a short, writable path on a local disk")
+	n.opts.Logger.Warn("Failed to open admin socket; administration needs a token", "err", err, "next", "set --web.admin-socket to a short, writable path on a local disk, such as /run/tocsin/admin.sock")
 	return nil
 }

@@ -131,15 +131,15 @@ func isDenied(err *client.Error) bool {
 	return err.Status == http.StatusUnauthorized || err.Status == http.StatusForbidden
 }
 
-// findAdminSocket returns the address of the first reachable admin socket in one of the usual data
-// directories, or "" if there is none.
+// findAdminSocket returns the address of the first reachable admin socket in one of the usual
+// directories, or "" if there is none. The service's own come first.
 func findAdminSocket(isReachable func(path string) bool) string {
 	const (
 		ansibleDir = "/var/lib/alertmanager"
 		debianDir  = "/var/lib/prometheus/alertmanager"
 		imageDir   = "/alertmanager"
 	)
-	for _, dir := range []string{install.DataDir, app.DefaultSettings().DataDir, ansibleDir, debianDir, imageDir} {
+	for _, dir := range []string{install.DataDir, install.RuntimeDir, app.DefaultSettings().DataDir, ansibleDir, debianDir, imageDir} {
 		path, err := filepath.Abs(filepath.Join(dir, app.DefaultAdminSocket))
 		if err == nil && isReachable(path) {
 			return socketScheme + path

@@ -5,6 +5,7 @@ import "testing"
 func TestAdminSocketOfEachDeployment(t *testing.T) {
 	for deployment, socket := range map[string]string{
 		"tocsin install":      "/var/lib/tocsin/admin.sock",
+		"a volume on SMB":     "/run/tocsin/admin.sock",
 		"the Ansible role":    "/var/lib/alertmanager/admin.sock",
 		"Debian's package":    "/var/lib/prometheus/alertmanager/admin.sock",
 		"prometheus-operator": "/alertmanager/admin.sock",

@@ -16,6 +16,7 @@ const (
 	unitName    = "tocsin.service"
 	ConfigDir   = "/etc/tocsin"
 	DataDir     = "/var/lib/tocsin"
+	RuntimeDir  = "/run/tocsin"
 	ConfigFile  = ConfigDir + "/alertmanager.yml"
 	EnvFile     = ConfigDir + "/tocsin.env"
 	TokenFile   = ConfigDir + "/join-token"

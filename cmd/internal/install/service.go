@@ -69,6 +69,12 @@ func ServiceStatus(ctx context.Context, m *Machine) string {
 	return text
 }
 
+// IsServiceRunning reports whether the service has started, and has not stopped since.
+func IsServiceRunning(ctx context.Context, m *Machine) bool {
+	_, ok := serviceStartTime(ctx, m)
+	return ok
+}
+
 // serviceStartTime returns when the service's process started, or false if it is not running.
 func serviceStartTime(ctx context.Context, m *Machine) (time.Time, bool) {
 	out, err := m.run(ctx, "systemctl", "show", "-p", "ActiveState,ExecMainStartTimestampMonotonic", unitName)
