@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,6 +93,11 @@ func TestOwnCertificatesAdmitANode(t *testing.T) {
 		}
 		if _, err := a.Enrollment.Require(h.Context(), operator, model.RequireToken); !errors.Is(err, enroll.ErrExternalCertificates) {
 			h.Errorf("Require() = %v, want ErrExternalCertificates", err)
+		} else if e, _ := errors.AsType[*model.Error](err); !strings.Contains(e.Hint, "replace the CA") {
+			h.Errorf("the hint of Require() is %q, want the advice to replace the CA", e.Hint)
+		}
+		if message, err := a.Members.Remove(h.Context(), c.ID(), false); err != nil || !strings.Contains(message, "replace the CA") {
+			h.Errorf("Remove() = %q, %v, want the advice to replace the CA", message, err)
 		}
 	})
 }

@@ -18,7 +18,11 @@ const maxJoinTokens = 256
 var (
 	// ErrExternalCertificates means that the operator supplies the certificates, which replace
 	// join tokens and the join policy.
-	ErrExternalCertificates = model.Errorf(model.ErrInvalid, "nodes join this cluster with your own certificates (--cluster.tls-config), so it has no join tokens")
+	ErrExternalCertificates = error(&model.Error{
+		Kind:    model.ErrInvalid,
+		Message: "nodes join this cluster with your own certificates (--cluster.tls-config), so it has no join tokens",
+		Hint:    "to add a node, give it a certificate and no token; to lock one out, replace the CA on the other nodes, as in `tocsin help security-nodes`",
+	})
 	// errTooManyTokens means that the cluster already has maxJoinTokens tokens.
 	errTooManyTokens = model.Errorf(model.ErrLimit, "too many join tokens; revoke some")
 )

@@ -65,9 +65,13 @@ func (m *Manager) handleRemove(ctx context.Context, t *consensus.Term, body []by
 		return nil, err
 	}
 	m.log.Warn("Operator removed a member", "node", s.ID, "address", s.Address)
+	lockOut := "run `tocsin raft token require on`, revoke its join tokens"
+	if m.enrollment.UsesExternalCertificates() {
+		lockOut = "replace the CA of --cluster.tls-config, because its certificate lets it join again"
+	}
 	return fmt.Appendf(nil, "removed %s. If it is still running, stop it; until then it sends notifications only while it cannot reach a node with a quorum. "+
 		"To add it again, run `tocsin raft join ADDRESS` on it. It still has the cluster key and the configuration's secrets. "+
-		"If it may be compromised, run `tocsin raft token require on`, revoke its join tokens, and run `tocsin raft keys rotate`", name), nil
+		"If it may be compromised, %s, and follow \"Lock out a compromised node\" in `tocsin help security-nodes`", name, lockOut), nil
 }
 
 // remove removes a member from the Raft configuration and records the removal. The caller must hold
