@@ -203,3 +203,16 @@ func TestLogger(t *testing.T) {
 		}
 	}
 }
+
+// Many unit files advertise 0.0.0.0, often with the port of the API.
+func TestWarningAboutAWildcardAddress(t *testing.T) {
+	for _, address := range []string{"0.0.0.0:9093", "[::]:9094", "[0.0.0.0]:9094"} {
+		s, err := parse(t, "--cluster.advertise-address="+address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "--cluster.advertise-address has no effect") {
+			t.Errorf("%s: Warnings = %q, want one, about --cluster.advertise-address", address, got)
+		}
+	}
+}
