@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"os"
 	"unsafe"
@@ -9,7 +10,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pageCache implements cachedFile. If the kernel does not answer, no page counts as missing.
+// CheckPageGuard returns an error if the kernel doesn't tell this process which pages are in memory. A hung
+// volume can then stop the whole process (I15).
+func CheckPageGuard() error {
+	untouched, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		return os.NewSyscallError("mmap", err)
+	}
+	var inMemory [1]byte
+	if err = mincore(untouched, inMemory[:]); err == nil && inMemory[0] != 0 {
+		err = errors.New("mincore: the kernel reports all pages as cached, as gVisor does")
+	}
+	return errors.Join(err, unix.Munmap(untouched))
+}
+
+// mincore sets a byte of inMemory for each page of mapping.
+func mincore(mapping, inMemory []byte) error {
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapping[0])), uintptr(len(mapping)), uintptr(unsafe.Pointer(&inMemory[0])))
+	if errno != 0 {
+		return os.NewSyscallError("mincore", errno)
+	}
+	return nil
+}
+
+// pageCache implements cachedFile. If the kernel does not answer, no page counts as missing; see CheckPageGuard.
 type pageCache struct {
 	*os.File
 	// mapping is never read. bbolt's mapping would not do, because it moves when the file grows.
@@ -31,8 +55,7 @@ func (c *pageCache) firstMissing(from, to, maxBytes int) (start, end int) {
 	page := os.Getpagesize()
 	for to = min(to, len(c.mapping)); from < to; from += len(buf) * page {
 		part := c.mapping[from:min(to, from+len(buf)*page)]
-		_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&part[0])), uintptr(len(part)), uintptr(unsafe.Pointer(&buf)))
-		if errno != 0 {
+		if mincore(part, buf[:]) != nil {
 			break
 		}
 		inMemory := buf[:(len(part)+page-1)/page]

@@ -2,7 +2,13 @@
 
 package store
 
-import "os"
+import (
+	"errors"
+	"os"
+)
+
+// CheckPageGuard returns an error, because the pageGuard needs Linux.
+func CheckPageGuard() error { return errors.ErrUnsupported }
 
 // pageCache reports no missing pages on this platform, which turns the pageGuard off.
 type pageCache struct{ *os.File }

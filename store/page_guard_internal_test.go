@@ -259,3 +259,9 @@ func TestPageCacheFindsMissingPages(t *testing.T) {
 		t.Errorf("firstMissing = %d to %d, want %d bytes of the hole at %d", from, to, maxReadBytes, written)
 	}
 }
+
+func TestKernelSupportsThePageGuard(t *testing.T) {
+	if err := CheckPageGuard(); err != nil {
+		t.Errorf("CheckPageGuard() = %v, want nil", err)
+	}
+}

@@ -181,6 +181,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 			a.Node.Blocked, a.Next = "its move to cluster c2", "run `tocsin raft join`"
 		}, doctor.CheckMember, "a", doctor.Fail, "waiting for its move to cluster c2", "run `tocsin raft join`"},
 		"blocked member without advice": {func(a, _, _ *doctor.Facts) { a.Node.Blocked = "its move" }, doctor.CheckMember, "a", doctor.Fail, "waiting for its move", "log"},
+		"mincore is denied":             {func(a, _, _ *doctor.Facts) { a.PageGuardError = "mincore: operation not permitted" }, doctor.CheckPageGuard, "a", doctor.Warn, "not permitted", "SystemCallFilter"},
 		"storage error":                 {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
 		"TCP port blocked":              {func(a, _, _ *doctor.Facts) { a.Peers[0].TCP = "timed out" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
 		"UDP port blocked":              {func(_, _, c *doctor.Facts) { c.Peers[1].UDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},

@@ -62,6 +62,8 @@ type Facts struct {
 	ReplicaLabels []ReplicaLabel `json:"replica_labels,omitempty"`
 	Machine       Machine        `json:"machine"`
 	Config        ConfigFile     `json:"config_file"`
+	// PageGuardError says why the node can't protect itself against a hung volume.
+	PageGuardError string `json:"page_guard_error,omitempty"`
 	// Failing lists the integrations whose recent notifications have failed.
 	Failing []FailingIntegration `json:"failing,omitempty"`
 	// FailingGroups lists some groups whose due notification has failed, and MoreFailingGroups counts the rest.

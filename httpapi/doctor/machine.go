@@ -102,6 +102,14 @@ func checkDiskSpeed(rep *report, name string, m *Machine) {
 	}
 }
 
+// checkPageGuard reports a node whose guard against hung volumes is off.
+func checkPageGuard(rep *report, n *Facts) {
+	if n.PageGuardError != "" {
+		rep.warn(CheckPageGuard, n.name(), "a hung volume can stop the node's notifications, because it cannot check for cached pages: "+n.PageGuardError,
+			"allow the system call mincore, as with SystemCallFilter=mincore in the unit; until then, don't let nodes share storage")
+	}
+}
+
 // checkApplyLatency reports slow writes that the node has measured in normal operation.
 func checkApplyLatency(rep *report, n *Facts) {
 	if took := time.Duration(n.ApplyP99 * float64(time.Second)); took > syncFailLatency {

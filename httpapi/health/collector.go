@@ -46,6 +46,8 @@ type CollectorOptions struct {
 	Alerts   *alert.Store
 	Sources  *Sources
 	Silencer *silence.Silencer
+	// PageGuardError is set if the node can't protect itself against a hung volume.
+	PageGuardError error
 	// Losses returns the posted alerts that were recently dropped or repaired.
 	Losses func() []model.Loss
 	// IsUnprovable reports whether a new node has no way to prove that it belongs to the cluster.
@@ -216,6 +218,9 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	r, f, peers := c.reporter, c.statusFacts(), c.cluster.Status().Peers
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Machine = doctor.InspectMachine(ctx, c.opts.DataDir) })
+	if err := c.opts.PageGuardError; err != nil {
+		f.PageGuardError = err.Error()
+	}
 	wg.Go(func() {
 		for _, p := range c.opts.Peers.ProbePeers(ctx) {
 			f.Peers = append(f.Peers, toPeerProbe(&p))

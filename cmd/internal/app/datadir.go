@@ -26,6 +26,9 @@ func (n *Node) openData() error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create --storage.path: %w", err)
 	}
+	if err := store.CheckPageGuard(); err != nil {
+		n.opts.Logger.Warn("Failed to check for cached pages; a hung volume can stop this node's notifications", "err", err)
+	}
 	if err := n.openState(filepath.Join(dir, datadir.StateFile)); err != nil {
 		return err
 	}
