@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -33,7 +34,10 @@ func (f fileRef) read() ([]byte, error) {
 	return readNamedFile(f.path)
 }
 
-var errOutsideSecretsDir = errors.New("the path is outside the team's secrets_dir")
+var (
+	errOutsideSecretsDir = errors.New("the path is outside the team's secrets_dir")
+	errUnlistableDir     = errors.New("cannot list the team's secrets_dir")
+)
 
 // readFile is like readNamedFile, but reads only below the team's directory. It follows relative links that
 // stay there, such as those of a Kubernetes Secret.
@@ -47,6 +51,9 @@ func (t *Team) readFile(path string) ([]byte, error) {
 	}
 	raw, err := readBelow(t.SecretsDir, name)
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok { // it has only a part of the path
+		if pathErr.Path == t.SecretsDir && errors.Is(err, fs.ErrPermission) {
+			return nil, fmt.Errorf("%w %s: %w", errUnlistableDir, t.SecretsDir, pathErr.Err)
+		}
 		return nil, &fs.PathError{Op: "open", Path: path, Err: pathErr.Err}
 	}
 	return raw, err
@@ -142,14 +149,19 @@ func (c *checker) checkSecretsDirs(loaded *Config, o Options) {
 	if len(names) == 0 {
 		return
 	}
-	type foreignPath struct{ path, what, team string }
+	type foreignPath struct {
+		path, what, team string
+		// isWhollyPrivate is set for a directory whose subdirectories are private too.
+		isWhollyPrivate bool
+	}
 	foreign := []foreignPath{
 		{path: filepath.Join(o.BaseDir, MainFile), what: MainFile},
 		{path: filepath.Join(o.extensionsDir(), ExtensionsFile), what: ExtensionsFile},
 		{path: filepath.Join(o.BaseDir, TeamsDir), what: "the files of all teams"},
 	}
 	if o.DataDir != "" {
-		foreign = append(foreign, foreignPath{path: o.DataDir, what: "the node's data directory"})
+		// Its subdirectories hold backups and the Raft log. A version that has run can still be restored.
+		foreign = append(foreign, foreignPath{path: o.DataDir, what: "the node's data directory", isWhollyPrivate: o.Purpose != ForRestore})
 	}
 	keys := namedFiles([]any{c.upstream, loaded.Extensions.clients(), loaded.Extensions.Access, &loaded.Extensions.Slack})
 	for _, path := range slices.Sorted(maps.Keys(keys)) {
@@ -158,7 +170,7 @@ func (c *checker) checkSecretsDirs(loaded *Config, o Options) {
 		}
 	}
 	for _, name := range names {
-		foreign = append(foreign, foreignPath{teams[name].SecretsDir, "the secrets of the team " + name, name})
+		foreign = append(foreign, foreignPath{path: teams[name].SecretsDir, what: "the secrets of the team " + name, team: name})
 	}
 	for i := range foreign {
 		foreign[i].path, _ = filepath.Abs(foreign[i].path) // without a working directory, it is empty and below nothing
@@ -169,12 +181,15 @@ func (c *checker) checkSecretsDirs(loaded *Config, o Options) {
 			resolved[f.path] = resolveLinks(f.path)
 		}
 	}
+	contains := func(dir, path string) bool {
+		_, asWritten := below(dir, path)
+		_, throughLinks := below(resolved[dir], resolved[path])
+		return asWritten || throughLinks
+	}
 	for _, name := range names {
-		dir := teams[name].SecretsDir
+		dir := filepath.Clean(teams[name].SecretsDir)
 		i := slices.IndexFunc(foreign, func(f foreignPath) bool {
-			_, asWritten := below(dir, f.path)
-			_, throughLinks := below(resolved[filepath.Clean(dir)], resolved[f.path])
-			return (asWritten || throughLinks) && f.team != name
+			return f.team != name && (contains(dir, f.path) || f.isWhollyPrivate && contains(f.path, dir))
 		})
 		if i >= 0 {
 			at := lookup(lookup(lookup(c.extWalker.doc.root, "teams"), name), "secrets_dir")

@@ -298,6 +298,9 @@ func TestSecretsDirIsComparedThroughLinks(t *testing.T) {
 		"teams":        {bReads + "files of all teams"},
 		"data":         {bReads + "node's data directory"},
 		"to-data":      {bReads + "node's data directory"},
+		"data/backups": {bReads + "node's data directory"},
+		"to-data/raft": {bReads + "node's data directory"},
+		"database":     nil,
 	} {
 		v := &model.ConfigVersion{
 			YAML:   []byte(teamFile),
@@ -306,6 +309,11 @@ func TestSecretsDirIsComparedThroughLinks(t *testing.T) {
 		o := config.Options{BaseDir: base, DataDir: filepath.Join(base, "data"), NeedFiles: true}
 		wantProblems(t, config.CheckVersion(config.MainFile, v, o), want...)
 	}
+}
+
+func TestBackupWithSecretsDirInDataDirIsRestored(t *testing.T) {
+	v := &model.ConfigVersion{YAML: []byte(teamFile), Tocsin: []byte("teams: {a: {matchers: [team=a], secrets_dir: /data/a}}")}
+	wantProblems(t, config.CheckVersion(config.MainFile, v, config.Options{DataDir: "/data", Purpose: config.ForRestore}))
 }
 
 func TestGlobalSMTPOfATeam(t *testing.T) {
