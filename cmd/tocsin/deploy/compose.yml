@@ -15,6 +15,7 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 30s
   read_only: true
+  tmpfs: ["/tmp:mode=1777"] # for a copy of a full or read-only volume; /dev/shm is too small
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
   healthcheck:

@@ -25,12 +25,10 @@ func TestWrongValues(t *testing.T) {
 
 		"config=":                              "or set existingSecret",
 		"existingSecret=a,extensions=a: b":     "move them into that Secret",
-		"teams.db=a: b":                        "set teamsTokenSecret",
+		"teams.db=a: b":                        "--set teams=null",
 		"image.digest=abc":                     "sha256",
 		"service.type=nodeport":                "NodePort",
 		`podLabels.app\.kubernetes\.io/name=a`: "choose another label",
-
-		"teams.db=db.yml,teamsTokenSecret.name=a,teamsTokenSecret.key=b": "--set-file teams.db=db.yml",
 	} {
 		if _, err := run(t.Context(), "", "helm", "template", chart, "--set", value); err == nil {
 			t.Errorf("%s was accepted", value)
@@ -59,8 +57,6 @@ priorityClassName: high
 nodeSelector: {pool: monitoring}
 tolerations: [{operator: Exists}]
 affinity: {podAntiAffinity: {}}
-teams: {db: "route: {receiver: dba}", web: ""}
-teamsTokenSecret: {name: tokens, key: helm}
 extraEnv: [{name: NO_PROXY, value: .svc}]
 extraVolumes: [{name: db, secret: {secretName: db-keys}}]
 extraVolumeMounts: [{name: db, mountPath: /etc/alertmanager/teams/db}]
@@ -87,7 +83,7 @@ ingress: {enabled: true, className: nginx, tlsSecret: tls, annotations: {team: s
 		`"localhost/tocsin@` + digest, `"NO_PROXY"`, `"localhost/proxy"`, `"tier": "1"`, `"maxSkew":1`,
 		`serviceAccountName: "pager"`, `{"role":"sns"}`, "automountServiceAccountToken: true",
 		`type: "LoadBalancer"`, `{"scheme":"internal"}`, `["10.0.0.0/8"]`, `{"name":"proxy","port":4180}`, "{port: 4180, protocol: TCP}",
-		`path: "teams/db.yml"`, `"web.yml": ""`, "--address=http://release-name-tocsin:9093/alerts\n",
+		"mountPath: /tmp}",
 	} {
 		if !strings.Contains(objects, want) {
 			t.Errorf("the objects do not contain %s", want)
@@ -95,15 +91,13 @@ ingress: {enabled: true, className: nginx, tlsSecret: tls, annotations: {team: s
 	}
 }
 
-// TestExistingSecret also checks that the Job sees the same files as the nodes.
+// TestExistingSecret also checks that a user's own /tmp replaces the chart's.
 func TestExistingSecret(t *testing.T) {
 	needCluster(t)
 	const values = `
 existingSecret: own
-teams: {db: "route: {receiver: dba}"}
-teamsTokenSecret: {name: tokens, key: helm}
-extraVolumes: [{name: templates, configMap: {name: templates}}]
-extraVolumeMounts: [{name: templates, mountPath: /templates}]
+extraVolumes: [{name: tmp, emptyDir: {medium: Memory}}]
+extraVolumeMounts: [{name: tmp, mountPath: /tmp}]
 `
 	objects, err := run(t.Context(), values, "helm", "template", chart, "--values=-")
 	if err != nil {
@@ -112,7 +106,7 @@ extraVolumeMounts: [{name: templates, mountPath: /templates}]
 	if _, err := run(t.Context(), objects, "kubectl", "create", "--dry-run=server", "--filename=-"); err != nil {
 		t.Error(err)
 	}
-	for text, want := range map[string]int{"alertmanager.yml:": 0, `{secretName: "own"}`: 1, `{name: "own"}`: 1, `"/templates"`: 2} {
+	for text, want := range map[string]int{"alertmanager.yml:": 0, `{secretName: "own"}`: 1, `"/tmp"`: 1, "mountPath: /tmp": 0} {
 		if got := strings.Count(objects, text); got != want {
 			t.Errorf("the objects contain %s %d times, want %d", text, got, want)
 		}

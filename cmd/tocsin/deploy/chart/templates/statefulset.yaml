@@ -1,5 +1,7 @@
 {{- $name := include "tocsin.name" . -}}
 {{- $replicas := int .Values.replicas -}}
+{{- $hasOwnTmp := false -}}
+{{- range .Values.extraVolumeMounts }}{{ $hasOwnTmp = or $hasOwnTmp (eq (clean .mountPath) "/tmp") }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -27,8 +29,19 @@ spec:
         checksum/config: {{ list .Values.config .Values.extensions .Values.files | toJson | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      {{- include "tocsin.podSettings" . | nindent 6 }}
-      {{- range $key := list "affinity" "topologySpreadConstraints" }}
+      automountServiceAccountToken: {{ .Values.automountServiceAccountToken | default false }}
+      {{- with include "tocsin.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      enableServiceLinks: false
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- range $key := list "priorityClassName" "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" }}
       {{- with get $.Values $key }}
       {{ $key }}: {{ toJson . }}
       {{- end }}
@@ -47,7 +60,15 @@ spec:
       {{- end }}
       containers:
         - name: tocsin
-          {{- include "tocsin.containerSettings" . | nindent 10 }}
+          {{- with .Values.image }}
+          image: "{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}"
+          imagePullPolicy: {{ .pullPolicy }}
+          {{- end }}
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           args:
             - --config.file=/etc/alertmanager/config/alertmanager.yml
             - --storage.path=/alertmanager
@@ -103,7 +124,16 @@ spec:
             {{- if .Values.joinTokenSecret }}
             - {name: join-token, mountPath: /etc/alertmanager/join, readOnly: true}
             {{- end }}
-            {{- with include "tocsin.userMounts" . }}{{ trim . | nindent 12 }}{{ end }}
+            {{- if not $hasOwnTmp }}
+            # If the data volume is full or read-only, the node runs on a copy here. /dev/shm is too small.
+            - {name: temporary-copy, mountPath: /tmp}
+            {{- end }}
+            {{- range $i, $secret := .Values.secrets }}
+            - {name: secret-{{ $i }}, mountPath: "/etc/alertmanager/secrets/{{ $secret }}", readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
         {{- range .Values.extraContainers }}
         - {{ toJson . }}
         {{- end }}
@@ -114,7 +144,15 @@ spec:
         - name: join-token
           secret: {secretName: {{ quote .name }}, items: [{key: {{ quote .key }}, path: token}]}
         {{- end }}
-        {{- with include "tocsin.userVolumes" . }}{{ trim . | nindent 8 }}{{ end }}
+        - name: temporary-copy
+          emptyDir: {}
+        {{- range $i, $secret := .Values.secrets }}
+        - name: secret-{{ $i }}
+          secret: {secretName: {{ quote $secret }}}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   {{- if not .Values.persistence.enabled }}
         - name: data
           emptyDir: {}
