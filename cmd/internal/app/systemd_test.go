@@ -100,7 +100,7 @@ func TestSystemdNotifications(t *testing.T) {
 	sd.await("WATCHDOG=1")
 	sd.await("WATCHDOG=1")
 	reload <- os.Interrupt
-	sd.await("RELOADING=1")
+	sd.await("RELOADING=1\nMONOTONIC_USEC=", "\nSTATUS=reloading")
 	sd.await("READY=1")
 	stop()
 	for _, m := range sd.await("STOPPING=1") {
@@ -108,6 +108,27 @@ func TestSystemdNotifications(t *testing.T) {
 			t.Errorf("got %q while stopping, want no further READY", m)
 		}
 	}
+}
+
+// unreachableListener reports an address that refuses connections.
+type unreachableListener struct{ net.Listener }
+
+func (unreachableListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
+
+// A firewall may admit only Prometheus to the node's port.
+func TestWatchdogNeedsNoConnection(t *testing.T) {
+	sd := newFakeSystemd(t)
+	t.Setenv("WATCHDOG_PID", strconv.Itoa(os.Getpid()))
+	t.Setenv("WATCHDOG_USEC", "300000")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := singleNodeOptions(t, hookConfig("http://127.0.0.1:1"))
+	o.Overrides.Listeners = []net.Listener{unreachableListener{l}}
+	_, stop := serve(t, o)
+	defer stop()
+	sd.await("WATCHDOG=1")
 }
 
 func TestSystemdStatusWhileWaiting(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"tocsin/cluster/clock"
@@ -38,7 +39,7 @@ func openOrCopy(ctx context.Context, o Options, previous *datadir.TempCopy) (*No
 		}
 		o.closeSavedCopy(previous)
 	}
-	parents := []string{os.TempDir(), "/dev/shm"}
+	parents := slices.Compact([]string{os.TempDir(), "/dev/shm"})
 	n, cause := Open(ctx, o.withOwnRegistry())
 	if cause == nil {
 		datadir.RemoveTempCopies(o.Settings.DataDir, parents...)

@@ -32,11 +32,17 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
+	return newFixtureIn(t, t.TempDir(), t.TempDir(), t.TempDir())
+}
+
+// newFixtureIn is like newFixture, with a machine in each of the directories.
+func newFixtureIn(t *testing.T, dirs ...string) *fixture {
+	t.Helper()
 	lan := testkit.NewLAN(t, "m", "10.77.0")
 	s := &fixture{t: t, firing: map[string]time.Time{}, ended: map[string]time.Time{}}
 	s.sink = testkit.NewSinkAt(t, "team", lan.Addr(1)+":0")
-	for i := 1; i <= 3; i++ {
-		s.machines = append(s.machines, newMachine(t, lan, i))
+	for i, dir := range dirs {
+		s.machines = append(s.machines, newMachine(t, lan, i+1, dir))
 	}
 	stopping, stopped := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -60,12 +60,7 @@ func TestThreeMachines(t *testing.T) {
 }
 
 func (s *fixture) boot() {
-	for _, m := range s.machines {
-		m.powerOn()
-	}
-	for _, m := range s.machines {
-		m.awaitBoot()
-	}
+	s.powerOn()
 	s.machines[0].mustRun("ufw --force enable")
 	s.machines[1].mustRun("systemctl enable -q --now firewalld && firewall-cmd --state")
 	for _, m := range s.machines {
@@ -362,12 +357,7 @@ func (s *fixture) powerCut() {
 	for _, m := range s.machines {
 		m.cutPower()
 	}
-	for _, m := range s.machines {
-		m.powerOn()
-	}
-	for _, m := range s.machines {
-		m.awaitBoot()
-	}
+	s.powerOn()
 	s.awaitQuorum(s.machines...)
 	s.fire("AfterThePowerCut")
 	s.awaitNotified("firing", "AfterThePowerCut")

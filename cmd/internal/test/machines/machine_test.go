@@ -32,13 +32,16 @@ type machine struct {
 	name string
 	ip   string
 	dir  string
-	boot *exec.Cmd // systemd-nspawn; nil while it is off
+	// console is the file with the output of the boot.
+	console string
+	boot    *exec.Cmd // systemd-nspawn; nil while it is off
 }
 
 // newMachine creates a machine's file system and network, but does not boot it.
-func newMachine(t *testing.T, lan *testkit.LAN, number int) *machine {
+// All that the machine writes is stored in dir, including its /tmp.
+func newMachine(t *testing.T, lan *testkit.LAN, number int, dir string) *machine {
 	t.Helper()
-	m := &machine{t: t, lan: lan, name: fmt.Sprint("node", number), ip: lan.Addr(10 + number), dir: t.TempDir()}
+	m := &machine{t: t, lan: lan, name: fmt.Sprint("node", number), ip: lan.Addr(10 + number), dir: dir, console: filepath.Join(t.TempDir(), "console")}
 	for _, sub := range []string{"upper", "work", "root"} {
 		m.must(os.Mkdir(filepath.Join(m.dir, sub), 0o755))
 	}
@@ -90,12 +93,12 @@ func (m *machine) powerOn() {
 	m.t.Helper()
 	groups := m.controlGroups()
 	script := `for g in $GROUPS_OF_MACHINE; do echo $$ >$g/cgroup.procs; done; exec "$@"`
-	console, err := os.OpenFile(filepath.Join(m.dir, "console"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	console, err := os.OpenFile(m.console, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	m.must(err)
 	defer console.Close()
 	m.boot = exec.Command("sh", "-ec", script, "boot", "systemd-nspawn", "-q", "--register=no", "--keep-unit", "-M", m.name,
 		"--network-namespace-path=/run/netns/"+m.lan.Namespace(m.name), "--capability=CAP_NET_ADMIN", "-b", "-D", m.path("/"), "--console=read-only")
-	m.boot.Env = append(os.Environ(), "GROUPS_OF_MACHINE="+strings.Join(groups, " "))
+	m.boot.Env = append(os.Environ(), "GROUPS_OF_MACHINE="+strings.Join(groups, " "), "SYSTEMD_NSPAWN_TMPFS_TMP=0", "SYSTEMD_NSPAWN_LOCK=0")
 	m.boot.Stdout, m.boot.Stderr = console, console
 	m.boot.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	m.must(m.boot.Start())
@@ -142,7 +145,7 @@ func (m *machine) awaitBoot() {
 		state = strings.TrimSpace(out)
 		return err == nil || state == "degraded" // some units of the image fail in a container
 	}) {
-		console, _ := os.ReadFile(filepath.Join(m.dir, "console"))
+		console, _ := os.ReadFile(m.console)
 		m.t.Fatalf("%s has not booted: %q\n%s", m.name, state, console)
 	}
 }
