@@ -44,7 +44,7 @@ func ChangedParts(from, to *model.ConfigVersion) (map[string][]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	secrets := differingKeys(before.secrets, after.secrets, func(a, b string) bool { return a == b })
+	secrets := differingKeys(before.secrets, after.secrets, func(a, b secret) bool { return a.text == b.text })
 	changed := make(map[string][]string)
 	for _, file := range ChangedFiles(from, to) {
 		if isTemplate := func(t model.ConfigFile) bool { return t.Name == file }; slices.ContainsFunc(slices.Concat(from.Templates, to.Templates), isTemplate) {

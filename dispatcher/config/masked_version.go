@@ -16,12 +16,12 @@ type maskedVersion struct {
 	label string
 	// files maps file names to their masked text.
 	files map[string]string
-	// secrets maps the path of each masked value to its hash.
-	secrets map[string]string
+	// secrets maps the path of each masked value to that value, with a hash in place of its text.
+	secrets map[string]secret
 }
 
 func maskVersion(v *model.ConfigVersion) (maskedVersion, error) {
-	masked := maskedVersion{label: "nothing", files: make(map[string]string), secrets: make(map[string]string)}
+	masked := maskedVersion{label: "nothing", files: make(map[string]string), secrets: make(map[string]secret)}
 	if v == nil {
 		return masked, nil
 	}
@@ -50,7 +50,7 @@ func maskVersion(v *model.ConfigVersion) (maskedVersion, error) {
 		name := TeamFile(f.Name)
 		teamChecker := newTeamChecker(context.Background(), name, f.Text)
 		if teamChecker.upstream == nil {
-			masked.files[name], masked.secrets[name] = "# not shown: it is not valid, so its secrets cannot be found\n", string(f.Text)
+			masked.files[name], masked.secrets[name] = "# not shown: it is not valid, so its secrets cannot be found\n", secret{text: string(f.Text)}
 			continue
 		}
 		written, _ := newLimitedDocument(name, f.Text, teamLimits) // without the stand-ins of markGlobalMail
@@ -79,8 +79,9 @@ func (masked maskedVersion) add(d *document, typ reflect.Type) error {
 		if d.name != MainFile {
 			s.path = d.name + ": " + s.path
 		}
-		sum := sha256.Sum256([]byte(masked.secrets[s.path] + s.text)) // a path can have several secrets
-		masked.secrets[s.path] = string(sum[:])
+		sum := sha256.Sum256([]byte(masked.secrets[s.path].text + s.text)) // a path can have several secrets
+		s.text = string(sum[:])
+		masked.secrets[s.path] = s
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"gopkg.in/yaml.v3"
@@ -66,7 +67,7 @@ func (r *extensionsReader) routeTest(c *Config, n *yaml.Node) RouteTest {
 	t := RouteTest{Name: valueOf[string](r.required(n, "name", "critical alerts page"))}
 	if at := r.optional(n, "at"); at != nil {
 		var err error
-		if t.At, err = time.Parse(time.RFC3339, at.Value); err != nil {
+		if t.At, err = time.Parse(time.RFC3339, strings.Replace(at.Value, " ", "T", 1)); err != nil {
 			r.w.report(at, "write a time with its zone, such as %s", exampleTime)
 		}
 	}

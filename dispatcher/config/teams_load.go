@@ -43,9 +43,16 @@ func (l *loader) addTeams() (all Problems) {
 	}
 	root.Routes = slices.Concat(root.Routes[:insertAt], l.teamRoutes, root.Routes[insertAt:])
 	c.Extensions.Receivers = maps.Clone(c.Extensions.Receivers)
-	maps.DeleteFunc(c.Extensions.Receivers, func(name string, _ Policy) bool {
-		return c.Extensions.Teams.byPrefix(name) != nil && c.Receivers[name] == nil
-	})
+	for name, p := range c.Extensions.Receivers {
+		switch _, isUnrouted := c.unrouted[name]; {
+		case c.Extensions.Teams.byPrefix(name) == nil || c.Receivers[name] != nil:
+		case isUnrouted && p.Rotation != nil: // it has a schedule, but notifies no one
+			p = Policy{Rotation: new(*p.Rotation)}
+			p.Rotation.Announce, c.Extensions.Receivers[name] = false, p
+		default:
+			delete(c.Extensions.Receivers, name)
+		}
+	}
 	return all
 }
 

@@ -346,3 +346,11 @@ func TestGlobalSMTPOfATeam(t *testing.T) {
 		t.Errorf("MaskedFiles() error = %v, want the team's file as it was written:\n%s", err, text)
 	}
 }
+
+func TestRotationOfATeamNeedsNoRoute(t *testing.T) {
+	v := withTeam(teamFile + "- {name: duty}")
+	v.Tocsin = []byte(threeTeams + "receivers: {b/duty: {rotation: {members: [b/r], start: 2027-01-04 09:00, zone: UTC, announce: true}}}")
+	if r := loadVersion(t, v).Extensions.Receivers["b/duty"].Rotation; r == nil || r.Announce {
+		t.Errorf("rotation = %+v, want one that announces nothing", r)
+	}
+}

@@ -97,8 +97,11 @@ func isCommentedOut(key, value *yaml.Node) bool {
 	return isNull(value) && value.Value == "" && len(comment) > 1 && comment[1] != ' '
 }
 
-// oddSpace matches an invisible character in a line's indentation, around its key, or at its end.
-var oddSpace = regexp.MustCompile(`(?m)^[ -]*(?:\w+:? *)?([^\P{Zs} ]|\p{Cf})|([^\P{Zs} ]|\p{Cf})\r?$`)
+var (
+	oddCharacter = regexp.MustCompile(`([^\P{Zs} ]|\p{Cf})`)
+	// oddSpace matches an invisible character in a line's indentation, around its key, or at its end.
+	oddSpace = regexp.MustCompile(`(?m)^[ -]*(?:[\w./-]+:? *)?` + oddCharacter.String() + `|` + oddCharacter.String() + `\r?$`)
+)
 
 // findOddSpace returns a problem for the first character that looks like a space or like nothing, but
 // that YAML takes for a letter. Such a character may be intended, so it only explains other problems.

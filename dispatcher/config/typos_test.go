@@ -74,8 +74,8 @@ func TestErrorsNameInvisibleCharacters(t *testing.T) {
 		"  receiver: r\u200b": "a.yml:2:14: there is an invisible character (U+200B)",
 	} {
 		text := "route:\n" + line + "\n  group_wait: 1s\nreceivers: [{name: r}]\n"
-		if got := config.Check("a.yml", []byte(text)).Err(); !strings.Contains(fmt.Sprint(got), want) {
-			t.Errorf("%q: Check() = %v, want %q", line, got, want)
+		if got := config.Check("a.yml", []byte(text)).Err(); !strings.Contains(fmt.Sprint(got), want) || strings.Contains(fmt.Sprint(got), "quotes") {
+			t.Errorf("%q: Check() = %v, want %q, and no advice about quotes", line, got, want)
 		}
 	}
 }

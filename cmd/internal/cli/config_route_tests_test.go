@@ -41,6 +41,7 @@ func TestConfigTest(t *testing.T) {
 		{"unknown key", "- {name: a, alerts: [{labels: {a: b}, notifys: []}]}", nil, 1, "t.yml:1:39: unknown key notifys"},
 		{"unknown receiver", "- {name: a, alerts: [{labels: {a: b}, notifies: [db-pagr]}]}", nil, 1, `t.yml:1:50: there is no receiver "db-pagr"`},
 		{"no time", "- {name: a, alerts: [{labels: {team: db}, notifies: []}]}", nil, 1, "t.yml:1:22: the route to db-chat has time intervals"},
+		{"space", "- {name: a, at: 2027-01-09 06:30:00+01:00, alerts: [{labels: {team: db}, notifies: []}]}", nil, 0, "passed"},
 		{"no zone", "- {name: a, at: 2027-01-09, alerts: [{labels: {a: b}, notifies: []}]}", nil, 1, "t.yml:1:17: write a time with its zone"},
 		{"no tests", "# nothing", nil, 1, "t.yml:1:1: the file has no tests"},
 		{"mapping", "name: a", nil, 1, "t.yml:1:1: the file has no tests"},
