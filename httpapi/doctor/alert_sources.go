@@ -95,8 +95,9 @@ func checkReplicaLabels(rep *report, nodes []*Facts) {
 	}
 	for _, label := range slices.Sorted(maps.Keys(worst)) {
 		t := worst[label]
-		rep.warn(CheckReplicas, "", fmt.Sprintf("%s duplicated because the label %s differs (%s), such as %s: people are notified twice", count(t.Alerts, "alert is", "alerts are"), label, strings.Join(t.Values, ", "), t.Example),
-			fmt.Sprintf("drop it in every Prometheus: alerting: { alert_relabel_configs: [{ action: labeldrop, regex: %s }] }", label))
+		rep.warn(CheckReplicas, "", fmt.Sprintf("%s from another only in the label %s (%s), such as %s: people may be notified twice", count(t.Alerts, "alert differs", "alerts differ"), label, strings.Join(t.Values, ", "), t.Example),
+			fmt.Sprintf("if the label names the sender, and not what is monitored, drop it: in Thanos Ruler with --alert.label-drop=%[1]s, "+
+				"in every Prometheus with alerting: { alert_relabel_configs: [{ action: labeldrop, regex: %[1]s }] }", label))
 	}
 	if len(nodes) > 0 {
 		rep.okIfUnreported(CheckReplicas, "", "no alert is duplicated by a replica label")

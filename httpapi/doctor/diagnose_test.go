@@ -203,7 +203,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"versions differ": {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
 		"one duplicated alert": {func(a, _, _ *doctor.Facts) {
 			a.ReplicaLabels = []doctor.ReplicaLabel{{Label: "replica", Alerts: 1}}
-		}, doctor.CheckReplicas, "", doctor.Warn, "1 alert is duplicated", "labeldrop"},
+		}, doctor.CheckReplicas, "", doctor.Warn, "1 alert differs", "if the label names the sender, and not what is monitored, drop it: in Thanos Ruler with --alert.label-drop=replica"},
 		"lasting lag":                        {func(a, _, _ *doctor.Facts) { a.Self.Behind = true }, doctor.CheckLag, "a", doctor.Warn, "more than 10 s behind", "its link to the leader"},
 		"replication lag":                    {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "8900 log entries behind", "cluster port and disk"},
 		"active configurations differ":       {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},

@@ -98,10 +98,10 @@ func appendValue(list []string, s string) []string {
 }
 
 // isReplicaLabel reports whether label is commonly used to distinguish Prometheus replicas. Labels
-// such as instance or cluster do not count, because alerts that differ in them are about different
-// things.
+// such as instance, cluster or replicaset do not count, because alerts that differ in them are
+// about different things.
 func isReplicaLabel(label string) bool {
 	label = strings.ToLower(label)
-	return strings.Contains(label, "replica") ||
+	return strings.HasSuffix(strings.TrimRight(label, "_"), "replica") ||
 		slices.Contains([]string{"prometheus", "prometheus_server", "prometheus_instance", "prom", "ruler", "scraper"}, label)
 }

@@ -19,6 +19,8 @@ func TestFindReplicaLabels(t *testing.T) {
 		newAlert(t, "http://p2/graph", "alertname", "Full", "instance", "b"),
 		newAlert(t, "http://p1/graph", "alertname", "Watchdog", "cluster", "eu"),
 		newAlert(t, "http://p2/graph", "alertname", "Watchdog", "cluster", "us"),
+		newAlert(t, "http://p1/graph", "alertname", "NotReady", "replicaset", "cart"),
+		newAlert(t, "http://p1/graph", "alertname", "NotReady", "replicaset", "search"),
 	}
 	got := findReplicaLabels(slices.Values(list))
 	if len(got) != 1 || got[0].Label != "replica" || !slices.Equal(got[0].Values, []string{"p1", "p2"}) || got[0].Alerts != 2 || got[0].Example != "Down" {
@@ -26,5 +28,13 @@ func TestFindReplicaLabels(t *testing.T) {
 	}
 	if got := findReplicaLabels(slices.Values(list[5:])); len(got) != 0 {
 		t.Errorf("without replica labels: got %+v, want none", got)
+	}
+}
+
+func TestIsReplicaLabel(t *testing.T) {
+	for label, want := range map[string]bool{"__replica__": true, "thanos_ruler_replica": true, "prometheusReplica": true, "replica_set": false, "replication_slot": false} {
+		if got := isReplicaLabel(label); got != want {
+			t.Errorf("isReplicaLabel(%q) = %t, want %t", label, got, want)
+		}
 	}
 }
