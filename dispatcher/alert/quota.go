@@ -137,6 +137,18 @@ func (s *Store) SetTeamLimits(now time.Time, limits []TeamLimit) {
 	}
 }
 
+// FullTeams returns the names of the teams that have as many firing alerts as their limit allows.
+func (s *Store) FullTeams(now time.Time) (names []string) {
+	s.quotas.mu.Lock()
+	defer s.quotas.mu.Unlock()
+	for _, t := range s.quotas.teams {
+		if !t.alerts.hasCapacity(nil, t.limit.Max, 1, now.UnixNano()) {
+			names = append(names, t.limit.Name)
+		}
+	}
+	return names
+}
+
 func (q *quotas) enabled() bool { return q.perName > 0 || q.hasTeams.Load() }
 
 // teamOf returns the quota of the alert's team, or nil if the alert belongs to no team with a

@@ -117,3 +117,18 @@ func TestPartialDeliveryWarning(t *testing.T) {
 		t.Errorf("warnings = %v, want one about truncation that promises no retry", got)
 	}
 }
+
+func TestPassedTestShowsBeforeTheNextRefresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewReporter(new(fakeNode).options())
+		r.failing.Store(&[]model.FailingIntegration{{Receiver: "ops", Integration: "slack/1"}, {Receiver: "ops", Integration: "slack/2"}})
+		r.RecordPassedTest(model.DeliveryKey{Receiver: "ops", Integration: "slack/1"})
+		if got := r.failingStatus(); !got[0].PassedTest || got[1].PassedTest {
+			t.Errorf("after the test: failingStatus() = %+v, want only the first to have passed", got)
+		}
+		time.Sleep(2 * refreshInterval)
+		if got := r.failingStatus(); got[0].PassedTest {
+			t.Errorf("after two refreshes: failingStatus() = %+v, want a plain failure", got)
+		}
+	})
+}

@@ -46,7 +46,7 @@ func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 		}
 		first, authors = cmp.Or(first, a), wording.AppendNew(authors, a.By)
 	}
-	r.Acked, r.ackedAt = true, vb.newestAck(shownAlerts(groups))
+	r.Acked = true
 	r.Verdict = why.AckVerdict(first)
 	if len(authors) > 1 {
 		r.Verdict = timeline.Verdict{Summary: strings.Join(authors, ", ") + " are on it"}

@@ -31,7 +31,7 @@ func TestAddressKeepsItsAlert(t *testing.T) {
 	n.groups[0].Alerts = n.groups[0].Alerts[1:]
 	for address, want := range addresses {
 		p := n.page(t, address)
-		p.expectText("<article>", want, "Show the other alerts")
+		p.expectText("<article>", want, "2 alerts. Show")
 		if got := text(p.all("<article>")[0]); strings.Contains(got, "Acknowledge") || strings.Contains(got, "Silence") {
 			t.Errorf("%s offers to act on other alerts: %s", address, got)
 		}

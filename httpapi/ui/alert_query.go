@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -28,7 +29,7 @@ type alertQuery struct {
 	Receiver string
 	// Team holds the names of teams, separated by commas, or allTeams.
 	Team string
-	// Severity is critical, warning, other or info. State is inhibited, silenced or muted.
+	// Severity is critical, warning, other or info. State is inhibited, silenced, muted or anyState.
 	Severity, State string
 	// By is the label that sections are grouped by. If it is empty, they are grouped by severity.
 	By   string
@@ -53,6 +54,9 @@ type alertQuery struct {
 	parsed   []*match.Matcher
 	matchers alert.Filter
 }
+
+// anyState also selects the alerts that the list leaves out: heartbeats, and the muted ones of a severity.
+const anyState = "any"
 
 func parseAlertQuery(q url.Values) *alertQuery {
 	a := &alertQuery{Receiver: q.Get("receiver"), Team: q.Get("team"), Severity: q.Get("severity"), State: q.Get("state"), By: q.Get("by")}
@@ -217,7 +221,7 @@ func (vb *viewBuilder) search(ctx context.Context, a *alertQuery, views []dispat
 		wanted = func(v *dispatcher.GroupView) bool { return a.matchesReceiver(v.Receiver) || escalated(v) }
 	}
 	views = vb.listedGroups(views, wanted)
-	teams, hidesHeartbeats := vb.ui.teamsOf(a), a.Text == "" && a.Receiver == ""
+	teams, hidesHeartbeats := vb.ui.teamsOf(a), a.Text == "" && a.Receiver == "" && a.State != anyState
 	return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool {
 		if _, owned := teams.Owner(x.Alert.Labels); !owned {
 			return false
@@ -246,11 +250,8 @@ func (a *alertQuery) filterByState(views []dispatcher.GroupView) []dispatcher.Gr
 		return views
 	}
 	return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool {
-		state := why.StateOf(x)
-		if a.State != "" {
-			return state == a.State && (a.Severity == "" || why.SeverityOf(x).String() == a.Severity)
-		}
-		return state == why.Firing && why.SeverityOf(x).String() == a.Severity
+		hasState := a.State == anyState || why.StateOf(x) == cmp.Or(a.State, why.Firing)
+		return hasState && (a.Severity == "" || why.SeverityOf(x).String() == a.Severity)
 	})
 }
 

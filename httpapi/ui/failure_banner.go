@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"tocsin/dispatcher"
@@ -27,14 +28,22 @@ type failureNotice struct {
 // maxFailureNotices limits the banners for failing integrations. The notifications view lists all.
 const maxFailureNotices = 3
 
+// limitNotices returns a banner for those teams of a filter that are at their max_alerts.
+func (u *UI) limitNotices(a *alertQuery) []notice {
+	teams := u.teamsOf(a)
+	full := slices.DeleteFunc(u.svc.Alerts.FullTeams(u.now()), func(name string) bool { return !teams.Includes(name) })
+	if len(full) == 0 {
+		return nil
+	}
+	lead := "New alerts of " + wording.Noun(len(full), "team") + " " + strings.Join(full, ", ") + " are dropped, and notify no one."
+	return []notice{{"crit", lead, "As many fire as `max_alerts` allows. Fix the alerting rules, or ask an admin to raise the limit."}}
+}
+
 // failuresFor returns the failing integrations that the alerts of a filter may need. These alerts don't
 // have to be firing, because people must learn of a broken pager before it matters.
 func (u *UI) failuresFor(ctx context.Context, a *alertQuery, failing []model.FailingIntegration) []model.FailingIntegration {
 	if len(failing) == 0 {
 		return nil
-	}
-	if a == nil {
-		a = u.startAtOwnTeams(ctx, &alertQuery{})
 	}
 	teams, vb := u.teamsOf(a), u.newBuilder(ctx)
 	if a.Problem != "" || a.Text == "" && a.Receiver == "" && !teams.IsRestricted() || vb.running().Routes == nil {
@@ -98,11 +107,17 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 			out = append(out, n)
 			continue
 		}
+		retrying := retryingGroups(failed, f)
+		if f.PassedTest {
+			if len(retrying) > 0 {
+				out = append(out, failureNotice{Kind: "warn", Lead: name + " has passed a test", Text: "Waiting notifications are being retried.", Link: n.Link})
+			}
+			continue
+		}
 		n.Lead = "Notifications to " + name + " have been failing"
 		if f.Node != "" {
 			n.Text = "The last attempt was on " + clip(f.Node) + ". "
 		}
-		retrying := retryingGroups(failed, f)
 		if atStake[f.Receiver] || slices.ContainsFunc(retrying, func(g routedGroup) bool { return critical[g] }) {
 			n.Kind = "crit"
 		}

@@ -72,6 +72,8 @@ type node struct {
 	// teams are the configured teams. If gate is set, it identifies the caller instead of role.
 	teams config.Teams
 	gate  func(*access.Router) *access.Gate
+	// store knows only the limits of the teams, and the alerts that count toward them.
+	store *alert.Store
 	// records stores the acknowledgements and notes.
 	records accesstest.Records
 	// silenceWrites and tests count the calls of WriteSilence and SendTest.
@@ -225,6 +227,7 @@ func newNode() *node {
 	}
 	return &node{
 		role:    access.Operator,
+		store:   alert.NewStore(alert.Options{}),
 		catchUp: func(context.Context) error { return nil },
 		config:  &model.ConfigVersion{Rev: 4},
 		outlook: map[string][]dispatcher.Outlook{"team": {{
@@ -272,7 +275,9 @@ func (n *node) add(labels, summary string, ago time.Duration) *dispatcher.Groupe
 	return &g.Alerts[0]
 }
 
-func (n *node) Audit(model.AuditQuery) ([]model.AuditEntry, error) { return n.auditEntries, nil }
+func (n *node) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
+	return slices.DeleteFunc(slices.Clone(n.auditEntries), func(e model.AuditEntry) bool { return !q.Matches(&e) }), nil
+}
 
 // suppress marks an alert as suppressed.
 func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {
@@ -298,8 +303,8 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	silenceService.Limits = func() silence.Limits { return n.limits }
 	p, err := ui.New(&backend.Services{
 		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: fakeHeartbeats{node: n},
-		Silences: silenceService,
-		Acks:     oncall.NewAcks(acks, &n.records, n.catchUp, clock),
+		Silences: silenceService, Alerts: n.store,
+		Acks: oncall.NewAcks(acks, &n.records, n.catchUp, clock),
 		Rotations: oncall.NewRotations(oncall.RotationsOptions{
 			Policies: func() map[string]config.Policy { return n.running.Policies },
 			Index:    oncall.NewOverrideIndex(func() ack.RecordView { return &n.records }, clock, slog.New(slog.DiscardHandler)),

@@ -62,7 +62,7 @@ func BenchmarkHistory(b *testing.B) {
 	})
 	status := func() model.Status { return n.status }
 	u, err := ui.New(&backend.Services{
-		History: past, Dispatcher: n, Versions: n, Status: status, Heartbeats: fakeHeartbeats{node: n}, Silences: silences.New(n, nil, 0, clock),
+		Alerts: n.store, History: past, Dispatcher: n, Versions: n, Status: status, Heartbeats: fakeHeartbeats{node: n}, Silences: silences.New(n, nil, 0, clock),
 		Why: why.New(why.Options{Dispatcher: n, Acks: func(*alert.Alert, time.Time) []*model.Ack { return nil }, Status: status, Logger: logger, Now: clock}),
 	}, n, "", logger, clock)
 	if err != nil {

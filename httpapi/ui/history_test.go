@@ -28,7 +28,7 @@ import (
 func historyHandler(t *testing.T, read func(history.Query) *history.History) http.Handler {
 	t.Helper()
 	n := newNode()
-	svc := &backend.Services{Status: func() model.Status { return n.status }, Versions: n, Heartbeats: fakeHeartbeats{node: newNode()}}
+	svc := &backend.Services{Alerts: n.store, Status: func() model.Status { return n.status }, Versions: n, Heartbeats: fakeHeartbeats{node: newNode()}}
 	u, err := ui.New(svc, n, "", slog.New(slog.DiscardHandler), func() time.Time { return reporttest.Now })
 	if err != nil {
 		t.Fatal(err)

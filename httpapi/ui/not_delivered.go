@@ -36,6 +36,8 @@ const maxGroups = 5
 // Waiting returns the number of notifications that are waiting.
 func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 
+const allDelivered = "All are delivered."
+
 // deliverySummary says that all notifications are delivered only if this node knows that.
 func deliverySummary(s *model.Status, failing []failure, isShadow bool) string {
 	switch {
@@ -48,7 +50,7 @@ func deliverySummary(s *model.Status, failing []failure, isShadow bool) string {
 	case !s.Cluster.Quorum.Held:
 		return "None is waiting on this node. Without a quorum, it can't tell for the others."
 	default:
-		return "All are delivered."
+		return allDelivered
 	}
 }
 

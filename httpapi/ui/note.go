@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/labstack/echo/v4"
@@ -17,14 +18,22 @@ func (u *UI) getNote(c echo.Context) error {
 	return u.show(c, "comment", u.noteForm(c))
 }
 
+// groupForNote returns the request's group, with the alerts of the caller's teams, because a note is checked against
+// one of them. "alert" names an ended alert to check instead.
+func (u *UI) groupForNote(c echo.Context) groupBody {
+	ctx := c.Request().Context()
+	g, _ := u.newBuilder(ctx).group(ctx, c.QueryParam("group"), url.Values{"team": {u.ownTeams(ctx)}, "alert": {c.QueryParam("alert")}})
+	return g
+}
+
 func (u *UI) noteForm(c echo.Context) frame {
 	id := c.QueryParam("group")
-	g, ok := u.newBuilder(c.Request().Context()).group(c.Request().Context(), id, nil)
-	if !ok || len(g.stories) == 0 {
+	g := u.groupForNote(c)
+	if len(g.stories) == 0 {
 		return frame{Status: http.StatusNotFound, Title: "New note", Body: commentBody{Lead: "This group no longer exists.", Back: "./"}}
 	}
 	return frame{Title: "New note", Body: commentBody{
-		Action: buildURL("note", "group", id), Back: buildURL("group", "id", id),
+		Action: "note?" + c.QueryParams().Encode(), Back: buildURL("group", "id", id),
 		Lead: g.Row.Title, Hint: "The note stays with this group for 30 days, even if it resolves and fires again. Notifications may include it.",
 		Label: "Note", Required: true, Button: "Add note", Comment: c.FormValue("comment"), Name: c.FormValue("name"),
 	}}
@@ -33,8 +42,8 @@ func (u *UI) noteForm(c echo.Context) frame {
 // postNote adds a note. On failure, the form keeps its input.
 func (u *UI) postNote(c echo.Context) error {
 	ctx, id := c.Request().Context(), c.QueryParam("group")
-	g, ok := u.newBuilder(ctx).group(ctx, id, nil)
-	if !ok || len(g.stories) == 0 {
+	g := u.groupForNote(c)
+	if len(g.stories) == 0 {
 		return u.showNoteError(c, errNoGroup)
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -21,8 +22,10 @@ import (
 // notificationsBody holds the data for notifications.html.
 type notificationsBody struct {
 	// Summary says in a sentence or two whether the notifications are delivered.
-	Summary      string
-	Failing      []failure
+	Summary string
+	Failing []failure
+	// FailedTests holds the tests that are the last word on their integration.
+	FailedTests  []historyRow
 	Integrations []integrationRow
 	Rows         []historyRow
 	// Outcome and Receiver filter the history.
@@ -41,7 +44,7 @@ type integrationRow struct {
 	Sent, Failed   int
 	Last           time.Time
 	Hours          []hourBar
-	// Test is the URL of the form that tests the integration. MayTest is set if the caller may use it.
+	// Test is the URL of the form that tests the integration. Without MayTest, it is empty or asks to sign in.
 	Test    string
 	MayTest bool
 }
@@ -88,6 +91,9 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	}
 	b.Failing, b.Integrations = vb.failing(day, peers), vb.integrationRows(c.Request().Context(), day)
 	b.Summary = deliverySummary(&cluster, b.Failing, u.svc.IsShadow)
+	if b.FailedTests = vb.failedTests(day, peers); len(b.FailedTests) > 0 {
+		b.Summary = strings.TrimPrefix(b.Summary, allDelivered) + " A test has failed."
+	}
 	for i := range rows {
 		b.Rows = append(b.Rows, vb.historyRow(&rows[i], peers))
 	}
@@ -129,12 +135,15 @@ func (vb *viewBuilder) integrationRows(ctx context.Context, day tally.Day) (rows
 		if len(running[receiver]) == 0 {
 			rows = append(rows, integrationRow{None: true, Receiver: clip(receiver)})
 		}
-		mayTest := access.MayCall(ctx, receiverTestPolicy) && vb.mayTest(receiver)
+		mayTest := access.MayCall(ctx, receiverTestPolicy) && vb.canWrite && vb.writer.MayTest(receiver)
 		for _, id := range running[receiver] {
 			results := day.Integrations[tally.Key{Receiver: receiver, Integration: id}]
 			r := integrationRow{
 				Name: vb.integrationName(receiver, id), Receiver: clip(receiver), Sent: results.Sent, Failed: results.Failed,
 				Last: model.AtMillis(results.LastSent).Time, Test: testURL(receiver, vb.running().PublicName(receiver, id)), MayTest: mayTest,
+			}
+			if !mayTest && access.SignedIn(access.Actor(ctx)) != "" {
+				r.Test = ""
 			}
 			for i, n := range results.Hours {
 				r.Hours = append(r.Hours, hourBar{X: 6 * i, Class: hourClass(n)})
@@ -168,7 +177,7 @@ func (vb *viewBuilder) testRow(test model.ReceiverTest, peers []model.Peer) hist
 	}
 	switch {
 	case !test.Passed:
-		r.Result = "failed"
+		r.Result = strings.TrimSuffix("failed: "+clip(test.Error), ": ")
 	case vb.ui.svc.IsShadow:
 		r.Result = "would have notified"
 	}

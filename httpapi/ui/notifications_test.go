@@ -8,7 +8,6 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
 )
 
 func TestNotifications(t *testing.T) {
@@ -100,9 +99,6 @@ func TestEveryFailingIntegrationIsNamedOrCounted(t *testing.T) {
 	if got := strings.Join(current, ", "); got != "To team" {
 		t.Errorf("highlighted filters = %q, want only that of the receiver", got)
 	}
-
-	n.role = access.Viewer
-	n.page(t, "/notifications").expectText("stack", "Sign in to test")
 }
 
 func TestReceiverTestLeavesARow(t *testing.T) {
@@ -115,5 +111,47 @@ func TestReceiverTestLeavesARow(t *testing.T) {
 		if strings.Contains(n.page(t, "/notifications?"+query).body, "Test notification") {
 			t.Errorf("%s lists the test", query)
 		}
+	}
+}
+
+func TestFailedTestStaysReadable(t *testing.T) {
+	n := newNode()
+	n.running.Integrations = map[string][]string{"team": {"slack/1a2b"}}
+	record := func(test model.ReceiverTest) {
+		test.Receiver, test.Integration = "team", "slack/1a2b"
+		note, seq := model.ReceiverTestNote("team", []model.ReceiverTest{test}), uint64(len(n.auditEntries)+1)
+		n.auditEntries = append([]model.AuditEntry{{Seq: seq, Stamp: millis(-time.Minute), Action: note.Action, Target: "team", Detail: note.Detail}}, n.auditEntries...)
+	}
+	record(model.ReceiverTest{Error: "403 invalid_token"})
+	p := n.page(t, "/notifications")
+	p.expectText("head", "Notifications A test has failed.")
+	p.expectText("notice", "The test of Slack of team at 02:02 UTC failed: 403 invalid_token")
+	p.expectText("#history", "failed: 403 invalid_token")
+
+	n.history = []model.Delivery{historyEntry(model.OutcomeSent, time.Second, "")}
+	n.page(t, "/notifications").expectText("head", "All are delivered.")
+	n.history = nil
+	record(model.ReceiverTest{Passed: true})
+	n.page(t, "/notifications").expectText("head", "All are delivered.")
+}
+
+func TestSignInToTestOnlyIfThatHelps(t *testing.T) {
+	n := newTeamNode(t)
+	n.running.Integrations = map[string][]string{"db/pager": {"slack/1"}, "web/pager": {"slack/1"}}
+	buttons := []string{"Test", "Sign in to test"}
+	n.expect("db", "/notifications", "bare", buttons, "Test")
+	n.expect("idle", "/notifications", "bare", buttons, "")
+	parsePage(t, get(n.handler, "/notifications")).expectText("stack", "Sign in to test")
+}
+
+func TestBannerAfterAPassedTest(t *testing.T) {
+	n := newNode()
+	n.add("Down severity=critical", "Nobody can pay", time.Hour)
+	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "slack/1a2b", Since: model.At(now), PassedTest: true}}
+	n.entries = []*model.Entry{{Key: model.DeliveryKey{Receiver: "team", Integration: "slack/1a2b", Group: n.groups[0].LedgerKey}, Attempt: 3}}
+	n.page(t, "/notifications").expectText("warn", "Slack of team has passed a test. Waiting notifications are being retried.")
+	n.entries = nil
+	if got := text(n.page(t, "/notifications").all("#banner")[0]); got != "" {
+		t.Errorf("after the retry: banner = %q, want none", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher/policy/rotation"
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/dispatcher/text/walltime"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -24,6 +25,8 @@ type overrideForm struct {
 	Now time.Time
 	// These hold the input. From and Until are in the rotation's time zone.
 	Member, From, Until, Comment, Name string
+	// Shift is the start of the later shift that the form was opened for, or empty.
+	Shift string
 	// Problems says what is wrong with the input, by field name.
 	Problems map[string]string
 }
@@ -39,14 +42,32 @@ func (u *UI) readOverrideForm(c echo.Context) (*overrideForm, error) {
 	return &overrideForm{
 		Rotation: r, Now: now, Problems: make(map[string]string),
 		Member: c.FormValue("member"), From: cmp.Or(c.FormValue("from"), now.Format(wallLayout)), Until: c.FormValue("until"),
-		Comment: strings.TrimSpace(c.FormValue("comment")), Name: strings.TrimSpace(c.FormValue("name")),
+		Shift: c.FormValue("shift"), Comment: strings.TrimSpace(c.FormValue("comment")), Name: strings.TrimSpace(c.FormValue("name")),
 	}, nil
 }
 
-// period returns the start and the end that the fields mean at the given time.
+// period returns the start and the end that the fields mean at the given time. A start without a date is within
+// the chosen shift.
 func (f *overrideForm) period(now time.Time) (from, until model.Millis) {
-	from = f.parseTime("from", f.From, now, now, walltime.Start)
+	from = f.parseTime("from", f.From, model.MaxTime(parseMillis(f.Shift).Time(), now), now, walltime.Start)
 	return from, f.parseTime("until", f.Until, model.MaxTime(from.Time(), now), now, walltime.End)
+}
+
+// Preview returns lines that say what saving the form would do, or nil if its times are invalid.
+func (f overrideForm) Preview() []string {
+	f.Problems = make(map[string]string) // the form shows them only once it is sent
+	start, end := f.period(f.Now)
+	from, until := model.MaxTime(start.Time(), f.Now).In(f.Now.Location()), end.Time().In(f.Now.Location())
+	if len(f.Problems) > 0 || !until.After(from) {
+		return nil
+	}
+	var members []string
+	for i, at := 0, from; i < maxShifts && at.Before(until); i++ {
+		shift := rotation.At(f.Rotation.Config, f.Rotation.Overrides, at)
+		members, at = wording.AppendNew(members, shift.Member), shift.Until
+	}
+	length := walltime.FormatLength(until.Sub(from))
+	return []string{"For " + length + ", instead of " + clip(strings.Join(members, ", ")), "From " + shiftTime(from), "until " + shiftTime(until)}
 }
 
 // parseTime parses the text of a field, and records a problem if it is invalid. A date with a time that the

@@ -1,32 +1,68 @@
 package ui
 
 import (
+	"net/url"
 	"slices"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/fsm/model"
 )
 
-// The predicates in this file decide which buttons a view offers. They ask the checks that the services use.
+// This file decides which buttons a view offers. It asks the checks that the services use.
 
-// mayHandle reports whether the caller may acknowledge and silence the alert.
+// buttons are those of a row, and of its group's view. They act on the shown alerts that the caller may change.
+type buttons struct {
+	// Own counts those alerts.
+	Own int
+	// Selection is the query that selects them; see selection. It is empty if they cannot be acknowledged.
+	Selection string
+	// AckURL, UnackURL and SilenceURL are empty if there is no such button.
+	AckURL, UnackURL, SilenceURL string
+}
+
+// buttonsFor returns the buttons for the shown alerts, which are either all muted or all firing. query must
+// select them, and is modified.
+func (vb *viewBuilder) buttonsFor(shown []*dispatcher.GroupedAlert, areHeld bool, query url.Values) buttons {
+	if !slices.ContainsFunc(shown, vb.maySilence) {
+		return buttons{}
+	}
+	query.Set("seen", alert.NewSeen(plainAlerts(shown)).String())
+	if areHeld {
+		return buttons{SilenceURL: "silence-new?held=1&" + query.Encode()}
+	}
+	own := vb.ownAlerts(shown)
+	b := buttons{Own: len(own), Selection: query.Encode()}
+	b.SilenceURL = "silence-new?" + b.Selection
+	hasForeignAck := func(a *dispatcher.GroupedAlert) bool {
+		return slices.ContainsFunc(vb.acksOf(a), func(x *model.Ack) bool { return vb.writer.AuthorizeRecord(x.Teams) != nil })
+	}
+	if vb.ackOfAll(own) == nil {
+		b.AckURL = "ack?" + b.Selection
+	} else if !slices.ContainsFunc(own, hasForeignAck) {
+		b.UnackURL = "ack-end?" + b.Selection + "&acked=" + formatMillis(vb.newestAck(own))
+	}
+	return b
+}
+
+// ownAlerts returns the alerts that the caller may change. If there are none, it returns all, so that a form
+// can say whose they are.
+func (vb *viewBuilder) ownAlerts(alerts []*dispatcher.GroupedAlert) []*dispatcher.GroupedAlert {
+	if !vb.writer.Scope.IsRestricted() || !slices.ContainsFunc(alerts, vb.mayHandle) {
+		return alerts
+	}
+	return slices.DeleteFunc(slices.Clone(alerts), func(a *dispatcher.GroupedAlert) bool { return !vb.mayHandle(a) })
+}
+
+// mayHandle reports whether the caller may acknowledge and silence the alert, and add a note to its group.
 func (vb *viewBuilder) mayHandle(a *dispatcher.GroupedAlert) bool {
 	_, owned := vb.writer.Scope.Owner(a.Alert.Labels)
 	return vb.canWrite && owned
 }
 
+// maySilence also holds for an inhibited or muted alert, which notifies once that ends.
 func (vb *viewBuilder) maySilence(a *dispatcher.GroupedAlert) bool {
-	return isUnsilenced(a) && vb.mayHandle(a)
-}
-
-// mayUnack reports whether the caller may end all acknowledgements of the alerts.
-func (vb *viewBuilder) mayUnack(alerts []*dispatcher.GroupedAlert) bool {
-	isForeign := func(a *model.Ack) bool { return vb.writer.AuthorizeRecord(a.Teams) != nil }
-	return !vb.writer.Scope.IsRestricted() || !slices.ContainsFunc(alerts, func(a *dispatcher.GroupedAlert) bool {
-		return slices.ContainsFunc(vb.acksOf(a), isForeign)
-	})
+	return len(a.Status.SilencedBy) == 0 && vb.mayHandle(a)
 }
 
 // mayCopy reports whether the caller may create a silence with the matchers of s.
@@ -34,21 +70,8 @@ func (vb *viewBuilder) mayCopy(s *model.Silence) bool {
 	return vb.canWrite && vb.writer.RestrictSilence(&model.Silence{MatcherSets: s.MatcherSets}) == nil
 }
 
-// mayAddNote reports whether the caller may attach a note to the groups of the stories.
-func (vb *viewBuilder) mayAddNote(stories []*timeline.Story) bool {
-	return vb.canWrite && !slices.ContainsFunc(stories, func(s *timeline.Story) bool {
-		_, owned := vb.writer.Scope.Owner(alert.NewLabels(s.Labels))
-		return !owned
-	})
-}
-
 // mayRemoveNote reports whether the caller may remove the note with the given ID.
 func (vb *viewBuilder) mayRemoveNote(id string) bool {
 	n := vb.ui.svc.Notes.Find(id)
 	return vb.canWrite && n != nil && vb.writer.AuthorizeRecord(n.Teams) == nil
-}
-
-// mayTest reports whether the caller's teams allow a test of the receiver.
-func (vb *viewBuilder) mayTest(receiver string) bool {
-	return vb.canWrite && vb.writer.MayTest(receiver)
 }

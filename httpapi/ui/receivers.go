@@ -12,6 +12,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/dispatcher/service/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -75,6 +76,19 @@ func (u *UI) testReceiver(c echo.Context) error {
 		return u.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: see the node's log."})
 	}
 	return u.finish(c, fixedResult("notifications", u.describeTestResults(c.QueryParam("receiver"), results)))
+}
+
+// failedTests returns the failed tests of running integrations that no test or delivery has followed.
+func (vb *viewBuilder) failedTests(day tally.Day, peers []model.Peer) (rows []historyRow) {
+	hasLater := make(map[tally.Key]bool)
+	for _, t := range slices.Backward(day.Tests) {
+		key := tally.Key{Receiver: t.Receiver, Integration: t.Integration}
+		if !t.Passed && !hasLater[key] && day.Integrations[key].LastSent < t.At && slices.Contains(vb.running().Integrations[t.Receiver], t.Integration) {
+			rows = append(rows, vb.testRow(t, peers))
+		}
+		hasLater[key] = true
+	}
+	return rows
 }
 
 func (u *UI) describeTestResults(receiver string, results []dispatcher.TestResult) string {

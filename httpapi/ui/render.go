@@ -85,7 +85,9 @@ func (u *UI) render(ctx context.Context, name string, f frame) (*renderedPage, e
 		if f.Health.IsUnconfirmed && (f.Wall || f.Pane || name == "group") {
 			f.Health.Notices = slices.Insert(f.Health.Notices, 0, unconfirmedNotice)
 		}
-		f.Health.Failures = u.failureNotices(u.failuresFor(ctx, f.filter, status.Node.Failing))
+		filter := cmp.Or(f.filter, u.startAtOwnTeams(ctx, &alertQuery{}))
+		f.Health.Notices = append(u.limitNotices(filter), f.Health.Notices...)
+		f.Health.Failures = u.failureNotices(u.failuresFor(ctx, filter, status.Node.Failing))
 		for _, n := range nodes {
 			f.Nodes = append(f.Nodes, n+u.prefix+"/")
 		}

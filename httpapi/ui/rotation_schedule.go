@@ -99,7 +99,7 @@ func coverURL(name string, s shiftRow) string {
 	// The form has no seconds. Round up, so that the override leaves no gap at the end.
 	params := []string{"rotation", name, "until", s.Until.Add(time.Minute - 1).Format(wallLayout)}
 	if !s.Current {
-		params = append(params, "from", s.From.Format(wallLayout))
+		params = append(params, "from", s.From.Format(wallLayout), "shift", formatMillis(model.MillisOf(s.From)))
 	}
 	return buildURL("override", params...)
 }

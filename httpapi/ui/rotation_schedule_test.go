@@ -164,3 +164,15 @@ func TestScheduleLimits(t *testing.T) {
 		t.Error("a viewer is offered changes")
 	}
 }
+
+func TestOverrideStaysInItsShift(t *testing.T) {
+	for from, want := range map[string]string{"22:00": "Mon Nov 30 22:00 CET", "Sat 10:00": "Sat Dec 5 10:00 CET"} {
+		n := newScheduleNode("")
+		input := n.page(t, n.page(t, "/on-call").shiftLinks()[2]).overrideInput()
+		input.Set("member", "ann")
+		input.Set("from", from)
+		n.page(t, "/override?"+input.Encode()).expectText("#windows", "instead of cem From "+want+" until Mon Dec 7 09:00 CET")
+		n.submit(t, "/override", input.Encode()).expectText("#toast", "from "+want+" until Mon Dec 7 09:00 CET")
+	}
+	newScheduleNode("").page(t, "/override?rotation=ops&until=10d").expectText("#windows", "For 10 d, instead of ann, <b>bob, cem")
+}

@@ -22,7 +22,8 @@ import (
 //	seen                          the alerts that were shown; see alert.Seen
 //	held                          suppressed alerts instead of firing ones
 //
-// Alternatively, each value of "row" holds such a query, and the selection is their union.
+// Alternatively, each value of "row" holds such a query, and the selection is their union. The alerts
+// of other teams are left out; see ownAlerts.
 type selection struct {
 	alerts []*dispatcher.GroupedAlert
 	// earlier leaves out the alerts that started after the newest one that was shown. It equals
@@ -92,6 +93,7 @@ func (vb *viewBuilder) selectRow(ctx context.Context, q url.Values) selection {
 	if token := q.Get("seen"); token != "" {
 		s.narrowTo(alert.ParseSeen(token))
 	}
+	s.alerts, s.earlier = vb.ownAlerts(s.alerts), vb.ownAlerts(s.earlier)
 	return s
 }
 

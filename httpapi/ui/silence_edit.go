@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"net/url"
+	"regexp"
 	"slices"
 	"time"
 
@@ -82,8 +83,28 @@ func (o silenceOrigin) newDraft() model.Silence {
 	return s
 }
 
+// plannedTimes finds the times in silence.UndoCommand.
+var plannedTimes = regexp.MustCompile(`--start (\S+) --end ([\w:+-]+)`)
+
+// asPlanned returns s with the times that it had before somebody expired it, if the audit log still has them.
+func (u *UI) asPlanned(s model.Silence) *model.Silence {
+	if s.UpdatedAt < s.EndsAt {
+		return &s
+	}
+	// If the log cannot be read, the form asks for the times.
+	found, _ := u.svc.Audit.Audit(model.AuditQuery{Action: "silence.expire", Target: s.ID, Limit: 1})
+	for _, e := range found {
+		if m := plannedTimes.FindStringSubmatch(e.Detail); m != nil {
+			start, _ := time.Parse(time.RFC3339, m[1])
+			end, _ := time.Parse(time.RFC3339, m[2])
+			s.StartsAt, s.EndsAt, s.UpdatedAt = model.MillisOf(start), model.MillisOf(end), 0
+		}
+	}
+	return &s
+}
+
 // prefill adds to q the original's values for the fields that the user has not seen yet.
-func (o silenceOrigin) prefill(q url.Values, zone *time.Location, now time.Time) {
+func (u *UI) prefill(o silenceOrigin, q url.Values, zone *time.Location, now time.Time) {
 	if !q.Has("tz") && !q.Has("for") {
 		q.Set("tz", zone.String())
 	}
@@ -98,7 +119,14 @@ func (o silenceOrigin) prefill(q url.Values, zone *time.Location, now time.Time)
 	if q.Has("for") {
 		return
 	}
-	length := s.EndsAt.Time().Sub(s.StartsAt.Time()).Round(time.Minute)
+	if planned, err := walltime.LoadZone(s.Annotation(model.SilenceZone)); err == nil {
+		zone = planned
+	}
+	q.Set("tz", zone.String())
+	s = u.asPlanned(*s)
+	if start := s.StartsAt.Time(); start.After(now) && !s.Repeats() {
+		q.Set("start", walltime.FormatInZone(start.In(zone))) // it names its zone, so it stays when the user chooses another
+	}
 	switch {
 	case silence.IsUntilResolved(s):
 		q.Set("for", model.UntilResolved)
@@ -109,17 +137,10 @@ func (o silenceOrigin) prefill(q url.Values, zone *time.Location, now time.Time)
 		if !o.IsEdit && silence.IsRRule(q.Get("every")) {
 			q.Set("start", nextStart(s, now))
 		}
-	case o.IsEdit:
-		// The times name their zone, so that they stay when the user chooses another.
-		q.Set("tz", zone.String())
-		if start := s.StartsAt.Time(); start.After(now) {
-			q.Set("start", walltime.FormatInZone(start.In(zone)))
-			setLength(q, lengthText(s)) // so that a new start moves the end too
-		} else {
-			setLength(q, walltime.FormatInZone(s.EndsAt.Time().In(zone)))
-		}
-	case length > 0 && s.UpdatedAt < s.EndsAt: // if it was expired early, its planned length is unknown
-		setLength(q, prommodel.Duration(length).String())
+	case !q.Has("start") && (o.IsEdit || s.EndsAt > max(o.Original.EndsAt, model.MillisOf(now))):
+		setLength(q, walltime.FormatInZone(s.EndsAt.Time().In(zone)))
+	case s.UpdatedAt < s.EndsAt: // otherwise it was expired early, and its planned length is unknown
+		setLength(q, lengthText(s)) // so that a new start moves the end too
 	}
 }
 

@@ -49,7 +49,11 @@ func (n *node) openForm(t *testing.T, query string) url.Values {
 // saveForm posts a silence form, and returns the silence that was written.
 func (n *node) saveForm(t *testing.T, form url.Values) model.Silence {
 	t.Helper()
-	if w := post(n.handler(t), "/silences", form.Encode()); w.Code != http.StatusSeeOther {
+	inBerlin := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Set("Cookie", "tocsin_zone=Europe/Berlin")
+		n.handler(t).ServeHTTP(w, r)
+	})
+	if w := post(inBerlin, "/silences", form.Encode()); w.Code != http.StatusSeeOther {
 		t.Fatalf("POST %v = %d, want 303: %s", form, w.Code, text(parsePage(t, w).all("<body>")[0]))
 	}
 	return *n.silences[len(n.silences)-1]
@@ -237,5 +241,80 @@ func TestCopyHasNoKey(t *testing.T) {
 	n.silences = []*model.Silence{{ID: id, StartsAt: 1, EndsAt: millis(time.Hour), Comment: "deploy", MatcherSets: matcher("a", "b"), Annotations: []model.Pair{{Name: model.SilenceKey, Value: "k"}}}}
 	if s := n.saveForm(t, n.openForm(t, "copy="+id)); s.ID == id || s.Key() != "" {
 		t.Errorf("the copy is %+v, want a new ID and no key", s)
+	}
+}
+
+// planInNewYork saves a silence from Friday 22:00 to Saturday 02:00 there, for a user in Berlin.
+func (n *node) planInNewYork(t *testing.T) model.Silence {
+	t.Helper()
+	form := n.openForm(t, "filter=a%3Db&comment=move")
+	form["tz"], form["start"], form["for"], form["until"] = []string{"New York"}, []string{"Fri 22:00"}, []string{"other"}, []string{"Sat 02:00"}
+	return n.saveForm(t, form)
+}
+
+func TestEditKeepsTheZone(t *testing.T) {
+	n := newNode()
+	planned := n.planInNewYork(t)
+	for until, want := range map[string]time.Duration{"Sat 06:00": 8 * time.Hour, "Sat 07:00": 9 * time.Hour} {
+		form := n.openForm(t, "edit="+planned.ID)
+		form["for"], form["until"] = []string{"other"}, []string{until}
+		if s := n.saveForm(t, form); s.StartsAt != planned.StartsAt || s.EndsAt.Time().Sub(s.StartsAt.Time()) != want {
+			t.Errorf("until %s: saved %v to %v, want %v from %v", until, s.StartsAt.Time(), s.EndsAt.Time(), want, planned.StartsAt.Time())
+		}
+	}
+}
+
+// expire ends a silence as the cluster does, which keeps its times only in the audit log.
+func (n *node) expire(s model.Silence) {
+	n.auditEntries = []model.AuditEntry{{Action: "silence.expire", Target: s.ID, Detail: "to undo: `" + silence.UndoCommand(&s) + "`; was --start x --end y"}}
+	s.StartsAt, s.EndsAt, s.UpdatedAt = min(s.StartsAt, millis(-time.Second)), millis(-time.Second), millis(-time.Second)
+	n.silences = []*model.Silence{&s}
+}
+
+func TestCopyKeepsTimesThatAreAhead(t *testing.T) {
+	for _, c := range []struct {
+		name               string
+		isExpired, isBegun bool
+	}{{"planned", false, false}, {"canceled", true, false}, {"ended early", true, true}} {
+		n := newNode()
+		s := n.planInNewYork(t)
+		wantStart := s.StartsAt
+		if c.isBegun {
+			s.StartsAt, wantStart = millis(-time.Hour), millis(0)
+		}
+		if c.isExpired {
+			n.expire(s)
+		}
+		form := n.openForm(t, "copy="+s.ID)
+		if got := n.saveForm(t, form); got.ID == s.ID || got.StartsAt != wantStart || got.EndsAt != s.EndsAt || form.Get("tz") != "America/New_York" {
+			t.Errorf("%s: the copy runs from %v to %v in %s, want %v to %v in New York", c.name, got.StartsAt.Time(), got.EndsAt.Time(), form.Get("tz"), wantStart.Time(), s.EndsAt.Time())
+		}
+	}
+}
+
+func TestListShowsWhenASilenceIsPlanned(t *testing.T) {
+	n := newNode()
+	n.silences = []*model.Silence{{ID: "s1", StartsAt: millis(8 * 24 * time.Hour), EndsAt: millis(8*24*time.Hour + 4*time.Hour), MatcherSets: matcher("a", "b")}}
+	n.page(t, "/silences").expectText("sil", "Nov 29 02:03 UTC, for 4 h", "8 d to go")
+}
+
+func TestInvalidFieldKeepsTheButton(t *testing.T) {
+	for query, want := range map[string]string{
+		"start=Fri+22:00&tz=Mars&for=4h": "Schedule silence", "start=Fri+22:00&for=other&until=soon": "Schedule silence",
+		"every=tue+22:00&tz=Mars&for=4h": "Silence in each window", "start=now&tz=Mars&for=4h": "Silence 3 critical alerts",
+	} {
+		nodesDown().page(t, "/silence-new?matcher=alertname%3DNodeDown&"+query).expectText("#go", want)
+	}
+}
+
+func TestSearchFindsARegularExpressionByAValue(t *testing.T) {
+	n := newNode()
+	n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(time.Hour), MatcherSets: [][]model.Matcher{{
+		{Name: "alertname", Type: model.MatchRegexp, Value: "NodeDown|Disk.*"},
+	}}}}
+	for search, want := range map[string]int{"alertname=NodeDown": 1, "alertname=DiskFull": 1, "alertname=Node": 0, "job=NodeDown": 0} {
+		if got := len(n.page(t, "/silences?q="+url.QueryEscape(search)).all("sil")); got != want {
+			t.Errorf("%s finds %d silences, want %d", search, got, want)
+		}
 	}
 }

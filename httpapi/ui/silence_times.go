@@ -48,8 +48,8 @@ func formZone(r *http.Request) *time.Location {
 }
 
 // readSchedule sets the times and the rule of b.draft from the form, or reports in b.Problems which
-// field is invalid.
-func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
+// field is invalid. home is the browser's time zone.
+func (b *silenceBody) readSchedule(q url.Values, home *time.Location, now time.Time) {
 	length := cmp.Or(q.Get("for"), "4h")
 	b.Schedule = silenceSchedule{
 		Start: strings.TrimSpace(q.Get("start")), Zone: cmp.Or(strings.TrimSpace(q.Get("tz")), "UTC"),
@@ -100,7 +100,11 @@ func (b *silenceBody) readSchedule(q url.Values, now time.Time) {
 	}
 	s.EndsAt = model.MillisOf(end)
 	if f.Every != "" {
-		s.Annotations = append(s.Annotations, model.Pair{Name: model.SilenceRepeat, Value: f.Every}, model.Pair{Name: model.SilenceZone, Value: zone.String()})
+		s.Annotations = append(s.Annotations, model.Pair{Name: model.SilenceRepeat, Value: f.Every})
+	}
+	// A zone that somebody has chosen is kept for the next edit.
+	if f.Every != "" || zone.String() != home.String() || b.Original != nil && b.Original.Annotation(model.SilenceZone) != "" {
+		s.Annotations = append(s.Annotations, model.Pair{Name: model.SilenceZone, Value: zone.String()})
 	}
 	slices.SortFunc(s.Annotations, func(x, y model.Pair) int { return cmp.Compare(x.Name, y.Name) })
 	b.limitOpenEnd(start)
@@ -121,7 +125,7 @@ func (b *silenceBody) readStart(now time.Time) (start time.Time, problem string)
 	f, stored := &b.Schedule, b.draft.StartsAt.Time().In(now.Location())
 	switch {
 	case f.Start == "" && f.Every == "" && b.wasCanceled():
-		return now, "This silence was expired before it began, and its times were not kept. Enter a start, or “now”."
+		return now, "This silence was expired before it began. Enter a start, or “now”."
 	case f.Start == "":
 		return now, ""
 	case b.IsEdit && walltime.IsTextOf(f.Start, stored):

@@ -9,13 +9,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/labstack/echo/v4"
+	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -48,8 +52,10 @@ type silenceRow struct {
 	Unused bool
 	// At is when the silence starts, expires or expired. The view shows the time until or since
 	// then, followed by Suffix, as in "9 min left".
-	At      time.Time
-	Suffix  string
+	At     time.Time
+	Suffix string
+	// Length is set if the silence starts later.
+	Length  string
 	Expired bool
 	Actions []action
 	// Form opens the form that edits or recreates the silence. It is nil if the caller may not.
@@ -174,8 +180,7 @@ func (vb *viewBuilder) searchSilences(ctx context.Context, query *alertQuery) []
 }
 
 // findsSilence reports whether each word of the search occurs in the ID, key, author, comment or
-// matchers of s, and whether one of its sets has each matcher of the search. A search for a=~"b.*" finds both
-// that matcher and a="bc".
+// matchers of s, and whether one of its sets has each matcher of the search.
 func (a *alertQuery) findsSilence(s *model.Silence) bool {
 	if len(a.words) > 0 {
 		text := strings.ToLower(s.ID + " " + s.Key() + " " + s.CreatedBy + " " + s.Comment + " " + s.MatcherText())
@@ -185,14 +190,30 @@ func (a *alertQuery) findsSilence(s *model.Silence) bool {
 	}
 	return slices.ContainsFunc(s.MatcherSets, func(set []model.Matcher) bool {
 		for _, wanted := range a.parsed {
-			if !slices.ContainsFunc(set, func(m model.Matcher) bool {
-				return m == match.ToModel(wanted.Matcher) || m.Name == wanted.Name && m.Type == model.MatchEqual && wanted.Matches(m.Value)
-			}) {
+			if !slices.ContainsFunc(set, func(m model.Matcher) bool { return m.Name == wanted.Name && findsMatcher(wanted, m) }) {
 				return false
 			}
 		}
 		return true
 	})
+}
+
+// regexpResults spares a search that is polled from compiling each silence again. Its key hashes an expression and a value.
+var regexpResults, _ = lru.New[[2]uint64, bool](1 << 14) // it fails only for a size below 1
+
+// findsMatcher compares two matchers of one label. Each of a=~"b.*" and a="bc" finds both.
+func findsMatcher(wanted *match.Matcher, m model.Matcher) bool {
+	if m.Type != model.MatchRegexp || wanted.Type != labels.MatchEqual {
+		return m == match.ToModel(wanted.Matcher) || m.Type == model.MatchEqual && wanted.Matches(m.Value)
+	}
+	key := [2]uint64{xxhash.Sum64String(m.Value), xxhash.Sum64String(wanted.Value)}
+	matches, known := regexpResults.Get(key)
+	if !known {
+		re, err := match.CompileRegexp(m.Value)
+		matches = err == nil && re.MatchString(wanted.Value)
+		regexpResults.Add(key, matches)
+	}
+	return matches
 }
 
 // muteCount describes the alerts that one silence mutes now.
@@ -224,11 +245,9 @@ func (vb *viewBuilder) silenceRow(s listedSilence, h muteCount) silenceRow {
 	}
 	switch s.section {
 	case sectionPending:
-		r.At, r.Suffix = s.StartsAt.Time(), "to go"
+		r.At, r.Suffix, r.Length = s.StartsAt.Time(), "to go", walltime.FormatLength(s.EndsAt.Time().Sub(s.StartsAt.Time()))
 		if !r.At.After(vb.now) {
-			r.Alerts = "next window not set yet"
-			r.At = s.EndsAt.Time()
-			r.Suffix = "ago"
+			r.At, r.Suffix, r.Length, r.Alerts = s.EndsAt.Time(), "ago", "", "next window not set yet"
 		}
 	case sectionExpired:
 		r.Suffix, r.Expired = "ago", true

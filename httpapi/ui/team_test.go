@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/alertmanager/pkg/labels"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -168,5 +169,23 @@ func TestFilterAppliesToBanners(t *testing.T) {
 			want := slices.DeleteFunc(strings.Fields(c[2]), func(r string) bool { return !slices.Contains(failing, r) })
 			n.expect(c[0], c[1], "#banner", failing, strings.Join(want, ", "))
 		}
+	}
+}
+
+func TestBannerOfATeamAtItsLimit(t *testing.T) {
+	n := newTeamNode(t)
+	n.teams["db"].MaxAlerts, n.teams["web"].MaxAlerts = 1, 2
+	n.store.SetTeamLimits(now, n.teams.Limits())
+	for _, g := range n.groups {
+		a := *g.Alerts[0].Alert
+		a.EndsAt = now.Add(time.Minute).UnixNano()
+		n.store.Put(now, []alert.Alert{a})
+	}
+	for _, c := range [][3]string{{"db", "/", "db"}, {"db", "/silences", "db"}, {"all", "/", "db"}, {"web", "/", ""}, {"all", "/wall?team=web", ""}} {
+		n.expect(c[0], c[1], "#banner", []string{"db", "web"}, c[2])
+	}
+	n.view("db", "/").expectText("#banner", "New alerts of team db are dropped", "max_alerts")
+	if got := n.store.FullTeams(now.Add(2 * time.Minute)); got != nil {
+		t.Errorf("after the alerts have timed out: FullTeams() = %q, want none", got)
 	}
 }

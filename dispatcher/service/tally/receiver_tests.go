@@ -3,6 +3,7 @@ package tally
 import (
 	"cmp"
 	"regexp"
+	"strings"
 
 	"tocsin/fsm/model"
 )
@@ -12,8 +13,13 @@ func ReceiverTestsOf(a *model.AuditEntry) (results []model.ReceiverTest) {
 	if a.Action != model.ReceiverTestAction {
 		return nil
 	}
-	for _, m := range testResultPattern.FindAllStringSubmatch(a.Detail, -1) {
-		results = append(results, model.ReceiverTest{Receiver: cmp.Or(m[1], a.Target), Integration: m[2], Passed: m[3] == "ok", At: a.Stamp, Node: a.Node})
+	detail, errs, _ := strings.Cut(a.Detail, ", errors: ")
+	for _, m := range testResultPattern.FindAllStringSubmatch(detail, -1) {
+		test := model.ReceiverTest{Receiver: cmp.Or(m[1], a.Target), Integration: m[2], Passed: m[3] == "ok", At: a.Stamp, Node: a.Node}
+		if !test.Passed {
+			test.Error, errs, _ = strings.Cut(errs, " | ")
+		}
+		results = append(results, test)
 	}
 	return results
 }

@@ -22,4 +22,11 @@ func TestReceiverTestsInTheAuditLog(t *testing.T) {
 	if got := ReceiverTestsOf(&entry); !slices.Equal(got, results) {
 		t.Errorf("ReceiverTestsOf() = %+v, want %+v", got, results)
 	}
+
+	results[0].Error = "403, a/b ok, errors: none"
+	results = append(results, model.ReceiverTest{Receiver: "ops", Integration: "email/2", Error: "550"})
+	entry.Detail = model.ReceiverTestNote("ops", results).Detail
+	if got := ReceiverTestsOf(&entry); !slices.Equal(got, results) {
+		t.Errorf("with errors: ReceiverTestsOf(%q) = %+v, want %+v", entry.Detail, got, results)
+	}
 }

@@ -20,10 +20,10 @@ import (
 // stateOver is the state of an alert that no longer fires.
 const stateOver = "over"
 
-// EndedStory returns the story of the last run of a group that no longer fires. ok is false if
-// nothing is known about a group with this ID.
-func (ex *Explainer) EndedStory(id string) (s timeline.Story, ok bool) {
-	all, p := ex.findEnded(func(alert.Labels) bool { return true }, id)
+// EndedStory returns the story of the last run of a group that no longer fires. If only is not 0, the story is
+// that of this ended alert, whose group may still fire. ok is false if nothing is known about them.
+func (ex *Explainer) EndedStory(id string, only model.AlertHash) (s timeline.Story, ok bool) {
+	all, p := ex.findEnded(func(ls alert.Labels) bool { return only == 0 || ls.Hash() == only }, id)
 	for _, e := range all {
 		if model.GroupID(e.receiver, e.group) == id || e.run != nil && slices.Contains(e.run.FormerIDs, id) {
 			return ex.explainEnded(e, p).Story, true
