@@ -18,6 +18,8 @@ type Summary struct {
 	// ConfigRev is the newest configuration version, or 0. Claims is the number of live claims.
 	ConfigRev uint64
 	Claims    uint64
+	// Config is the version ConfigRev, or nil.
+	Config *model.ConfigVersion
 	// Silences holds all silences, including expired ones.
 	Silences []*model.Silence
 	// Counts holds the number of records in each bucket.
@@ -82,7 +84,9 @@ func (s *Summary) count(bucket string, value []byte) (err error) {
 	case "configs":
 		var c model.ConfigVersion
 		err = wire.Decode(value, &c)
-		s.ConfigRev = max(s.ConfigRev, c.Rev)
+		if c.Rev >= s.ConfigRev {
+			s.ConfigRev, s.Config = c.Rev, &c
+		}
 	case "silences":
 		silence := new(model.Silence)
 		err = wire.Decode(value, silence)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/singleflight"
 
 	"tocsin/fsm"
 	"tocsin/fsm/command"
@@ -76,6 +77,10 @@ type Service struct {
 
 	mu   sync.Mutex
 	last model.LastBackup // guarded by mu
+	// failedDir is the schedule's directory at the time of last.Error. It is guarded by mu.
+	failedDir string
+	// dirChecks keeps a hung disk from collecting goroutines.
+	dirChecks singleflight.Group
 }
 
 // New returns a Service, and removes any upload that a crash has left in the data directory.

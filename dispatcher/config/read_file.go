@@ -43,10 +43,10 @@ func readNamedFile(path string) ([]byte, error) {
 
 func isSpecial(info fs.FileInfo) bool { return !info.Mode().IsRegular() && !info.IsDir() }
 
-// IsReadable reports whether a file that a configuration names can be read.
-func IsReadable(path string) bool {
+// CheckReadable returns an error if a file that a configuration names cannot be read.
+func CheckReadable(path string) error {
 	_, err := readNamedFile(path)
-	return err == nil
+	return err
 }
 
 // HasContent reports whether a file that a configuration names is readable and not empty.

@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -21,6 +23,33 @@ func (a *Access) setDirectory(dir string) {
 		o.ClientSecretFile = commoncfg.JoinDir(dir, o.ClientSecretFile)
 		o.HTTPConfig.SetDirectory(dir)
 	}
+}
+
+// secretFiles returns the secret file of each token and of the sign-in, by their descriptions. a may be nil.
+func (a *Access) secretFiles() map[string]string {
+	if a == nil {
+		return nil
+	}
+	all := make(map[string]string)
+	for _, t := range a.Tokens {
+		all[fmt.Sprintf("token %q", t.Name)] = t.SecretFile
+	}
+	if a.OIDC != nil {
+		all["sign-in"] = a.OIDC.ClientSecretFile
+	}
+	return all
+}
+
+// probe returns a defect for each secret that has become unusable since checkAccessFiles. a may be nil.
+func (a *Access) probe() (all []Defect) {
+	files := a.secretFiles()
+	for _, user := range slices.Sorted(maps.Keys(files)) {
+		if _, err := ReadAccessSecret(files[user]); err != nil {
+			message := fmt.Sprintf("this node rejects the %s: %v", user, err)
+			all = append(all, Defect{Problem: Problem{File: ExtensionsFile, Message: message, UnreadableFile: files[user]}, kind: unreadableFile})
+		}
+	}
+	return all
 }
 
 // ReadAccessSecret returns the secret in a file that the access block names, without the white

@@ -10,35 +10,29 @@ import (
 	"fmt"
 	"io"
 
-	"tocsin/fsm/model"
 	"tocsin/store"
 )
 
 // Check reads a whole backup and verifies it. It returns one of this package's errors, or the error
 // from reading r.
 func Check(r io.Reader, k Key) (Manifest, error) {
-	var sum store.Summary
-	m, err := Read(r, k, func(_ Manifest, state io.Reader) (err error) {
+	m, _, err := Summarize(r, k)
+	return m, err
+}
+
+// Summarize is like Check, and also returns a summary of the state.
+func Summarize(r io.Reader, k Key) (m Manifest, sum store.Summary, err error) {
+	m, err = Read(r, k, func(_ Manifest, state io.Reader) (err error) {
 		sum, err = store.Summarize(state)
 		return err
 	})
 	if err != nil {
-		return Manifest{}, err
+		return Manifest{}, sum, err
 	}
 	if field := m.firstMismatch(&sum); field != "" {
-		return Manifest{}, fmt.Errorf("%w: the %s in its manifest does not match its records", ErrDamaged, field)
+		return Manifest{}, sum, fmt.Errorf("%w: the %s in its manifest does not match its records", ErrDamaged, field)
 	}
-	return m, nil
-}
-
-// Silences returns the silences in a backup, including expired ones.
-func Silences(r io.Reader, k Key) ([]*model.Silence, error) {
-	var sum store.Summary
-	_, err := Read(r, k, func(_ Manifest, state io.Reader) (err error) {
-		sum, err = store.Summarize(state)
-		return err
-	})
-	return sum.Silences, err
+	return m, sum, nil
 }
 
 // Read reads a backup, and passes its manifest and state to the consume callback. The checksums are

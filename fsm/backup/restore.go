@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -118,15 +119,12 @@ func (p *Plan) putSilence(s *model.Silence, base uint64) {
 
 func (p *Plan) planRecords(live, backup *fsm.View, tokens bool) {
 	for saved := range backup.Records(model.RecordBackup) {
-		if current, exists := live.Record(saved.Kind, saved.Name); !exists || !bytes.Equal(current.Body, saved.Body) {
-			p.Commands = append(p.Commands, command.PutRecord{Record: saved.Kind, Name: saved.Name, BaseRev: model.AnyRev, Body: saved.Body})
-			p.Settings = append(p.Settings, "backup schedule as in the backup")
-		}
+		current, _ := live.Record(saved.Kind, saved.Name)
+		p.planSchedule(current, saved)
 	}
 	for current := range live.Records(model.RecordBackup) {
 		if _, exists := backup.Record(current.Kind, current.Name); !exists {
-			p.Commands = append(p.Commands, command.DropRecord{Record: current.Kind, Name: current.Name, BaseRev: model.AnyRev})
-			p.Settings = append(p.Settings, "backup schedule removed: the backup has none")
+			p.planSchedule(current, model.Record{Kind: current.Kind, Name: current.Name})
 		}
 	}
 	if !tokens {
@@ -137,6 +135,32 @@ func (p *Plan) planRecords(live, backup *fsm.View, tokens bool) {
 			p.Commands = append(p.Commands, command.PutRecord{Record: saved.Kind, Name: saved.Name, Body: saved.Body})
 			p.Tokens = append(p.Tokens, saved.Name)
 		}
+	}
+}
+
+// planSchedule restores the backup schedule. An encrypted schedule stays on and keeps its recipients, because
+// the backup may have none, or keys that were replaced since. A missing record has no body.
+func (p *Plan) planSchedule(current, saved model.Record) {
+	if bytes.Equal(current.Body, saved.Body) {
+		return
+	}
+	now, then := model.BackupScheduleOf(current), model.BackupScheduleOf(saved)
+	result, body := "the backup's applies", saved.Body
+	switch {
+	case now.EverySeconds <= 0 || len(now.Recipients) == 0:
+	case then.EverySeconds <= 0:
+		result, body = "the current one stays, because it is encrypted", current.Body
+	default:
+		merged := then
+		merged.Recipients = now.Recipients
+		result += ", but with the current encryption"
+		body, _ = json.Marshal(merged) // never fails
+	}
+	p.Settings = append(p.Settings, fmt.Sprintf("backup schedule: %s (current: %s; in the backup: %s)", result, now.Describe(), then.Describe()))
+	if body == nil {
+		p.Commands = append(p.Commands, command.DropRecord{Record: saved.Kind, Name: saved.Name, BaseRev: model.AnyRev})
+	} else if !bytes.Equal(body, current.Body) {
+		p.Commands = append(p.Commands, command.PutRecord{Record: saved.Kind, Name: saved.Name, BaseRev: model.AnyRev, Body: body})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -338,6 +339,42 @@ func TestRestoreOfOverrides(t *testing.T) {
 		o, err := model.OverrideOf(r)
 		if got := exists && err == nil && !o.IsOver(2000); got != want {
 			t.Errorf("override %q is in effect: %v, want %v", id, got, want)
+		}
+	}
+}
+
+func TestRestoreKeepsEncryption(t *testing.T) {
+	const (
+		plain     = `{"every_seconds":60,"keep":1,"dir":"old"}`
+		oldKey    = `{"every_seconds":60,"keep":1,"dir":"old","recipients":["age1old"]}`
+		encrypted = `{"every_seconds":3600,"keep":24,"dir":"new","recipients":["age1new"]}`
+		merged    = `{"every_seconds":60,"keep":1,"dir":"old","recipients":["age1new"]}`
+	)
+	for name, c := range map[string]struct{ live, saved, want string }{
+		"from before the encryption": {encrypted, plain, merged},
+		"with a replaced key":        {encrypted, oldKey, merged},
+		"from before the schedule":   {encrypted, "", encrypted},
+		"with the schedule off":      {encrypted, `{"every_seconds":0}`, encrypted},
+		"repeated":                   {merged, plain, merged},
+		"turns encryption on":        {plain, encrypted, encrypted},
+		"removes a plain schedule":   {plain, "", ""},
+	} {
+		live, saved := populatedMachine(t), populatedMachine(t)
+		apply(t, live, command.PutRecord{Record: model.RecordBackup, Name: "schedule", Body: []byte(c.live)})
+		if c.saved != "" {
+			apply(t, saved, command.PutRecord{Record: model.RecordBackup, Name: "schedule", Body: []byte(c.saved)})
+		}
+		plan := backup.PlanRestore(live.View(), saved.View(), backup.RestoreOptions{IsAncestor: true})
+		for _, cmd := range plan.Commands {
+			apply(t, live, cmd)
+		}
+		if got, _ := live.View().Record(model.RecordBackup, "schedule"); string(got.Body) != c.want || plan.Empty() != (c.live == c.want) {
+			t.Errorf("%s: the schedule is %s after %d commands, want %s", name, got.Body, len(plan.Commands), c.want)
+		}
+		for _, body := range []string{c.live, c.saved} {
+			if want := model.BackupScheduleOf(model.Record{Body: []byte(body)}).Describe(); len(plan.Settings) != 1 || !strings.Contains(plan.Settings[0], want) {
+				t.Errorf("%s: the preview is %q, want %q in it", name, plan.Settings, want)
+			}
 		}
 	}
 }

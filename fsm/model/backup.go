@@ -1,6 +1,11 @@
 package model
 
-import "time"
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+)
 
 // BackupSchedule determines when and where each node backs up its state. Its JSON encoding is both
 // the API's format and the replicated one, so field names must not change.
@@ -15,6 +20,24 @@ type BackupSchedule struct {
 	// Recipients holds up to 32 age public keys to encrypt the files for. If it is empty, the files
 	// are not encrypted.
 	Recipients []string `json:"recipients,omitempty"`
+}
+
+// BackupScheduleOf decodes the record of a schedule. An empty or unreadable one disables backups.
+func BackupScheduleOf(r Record) (s BackupSchedule) {
+	_ = json.Unmarshal(r.Body, &s)
+	return s
+}
+
+// Describe returns the schedule in words.
+func (s BackupSchedule) Describe() string {
+	if s.EverySeconds <= 0 {
+		return "off"
+	}
+	encryption := "not encrypted"
+	if len(s.Recipients) > 0 {
+		encryption = "encrypted for " + strings.Join(s.Recipients, " and ")
+	}
+	return fmt.Sprintf("every %v, keep %d, in %s, %s", time.Duration(s.EverySeconds)*time.Second, s.Keep, s.Dir, encryption)
 }
 
 // LastBackup describes a node's last successful scheduled backup. At is in RFC 3339 format.

@@ -64,8 +64,8 @@ func groupBySource(nodes []*Facts) map[string]*sourceActivity {
 	out := map[string]*sourceActivity{}
 	for _, n := range nodes {
 		for _, s := range n.Sources {
-			if n.Time.Sub(s.Last) > sourceTimeout*2 {
-				continue // The source has stopped posting to this node.
+			if s.Name == "" || n.Time.Sub(s.Last) > sourceTimeout*2 {
+				continue // The source is unknown, or has stopped posting to this node.
 			}
 			h := out[s.Name]
 			if h == nil {

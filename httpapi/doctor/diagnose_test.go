@@ -234,6 +234,9 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"open-file limit nearly reached": {func(a, _, _ *doctor.Facts) { a.Machine.OpenFiles = 60000 }, doctor.CheckOpenFiles, "a", doctor.Fail, "60000 of 65536", "LimitNOFILE"},
 		"certificate expires soon":       {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "--cluster.tls-config"},
 		"certificate expired":            {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help security-nodes"},
+		"backup failed":                  {func(a, _, _ *doctor.Facts) { a.BackupError = "disk full" }, doctor.CheckBackup, "a", doctor.Warn, "disk full", "free space"},
+		"backup directory is read-only":  {func(a, _, _ *doctor.Facts) { a.LastBackup, a.BackupDirError = at(-time.Hour), "read-only" }, doctor.CheckBackup, "a", doctor.Warn, "read-only", "owner"},
+		"archived file lost":             {func(a, _, _ *doctor.Facts) { a.LostFiles = []string{"/etc/a.tmpl"} }, doctor.CheckArchive, "a", doctor.Warn, "/etc/a.tmpl", "restore the file"},
 		"backup old":                     {func(a, _, _ *doctor.Facts) { a.LastBackup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -11,8 +12,16 @@ const (
 	minCertificateValidity = 7 * 24 * time.Hour
 )
 
+// BackupFix is the remedy for the problem that [DescribeBackupError] describes.
+const BackupFix = "create the directory outside /home, with free space and the service's user as its owner; the node retries every minute"
+
+// DescribeBackupError says that a node's scheduled backups fail with the given error.
+func DescribeBackupError(err string) string {
+	return "this node cannot write its scheduled backups: " + err
+}
+
 // checkCertificatesAndBackup reports certificates that are unusable or expire soon, and backups
-// that are too old.
+// that fail or are too old.
 func checkCertificatesAndBackup(rep *report, n *Facts) {
 	name := n.name()
 	if n.TLSProblem != "" {
@@ -29,7 +38,9 @@ func checkCertificatesAndBackup(rep *report, n *Facts) {
 			rep.ok(CheckCertificate, name, text)
 		}
 	}
-	if n.LastBackup != nil {
+	if problem := cmp.Or(n.BackupDirError, n.BackupError); problem != "" {
+		rep.warn(CheckBackup, name, DescribeBackupError(problem), BackupFix)
+	} else if n.LastBackup != nil {
 		age := n.Time.Sub(*n.LastBackup).Round(time.Minute)
 		if age > maxBackupAge {
 			rep.warn(CheckBackup, name, fmt.Sprintf("the last successful backup is %v old", age), "see the node's log for backup errors; `tocsin snapshot save FILE` creates a backup now")

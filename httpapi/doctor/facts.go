@@ -86,6 +86,11 @@ type Facts struct {
 	// time of its last successful backup. Each is nil if there is none.
 	CertificateExpiry *time.Time `json:"certificate_expiry,omitempty"`
 	LastBackup        *time.Time `json:"last_backup,omitempty"`
+	// BackupError is set if the last scheduled backup failed, and BackupDirError if the node cannot write one now.
+	BackupError    string `json:"backup_error,omitempty"`
+	BackupDirError string `json:"backup_dir_error,omitempty"`
+	// LostFiles lists the files that the node had when it was archived, and lacks now.
+	LostFiles []string `json:"lost_files,omitempty"`
 }
 
 // name returns the node's name, or its ID if it has no name.
@@ -120,7 +125,7 @@ type Target struct {
 
 // Source is a Prometheus, or another client, that posts alerts to the node.
 type Source struct {
-	// Name is the host of the alerts' generator URLs.
+	// Name is the host of the alerts' generator URLs. It is empty for all clients that send none.
 	Name  string    `json:"name"`
 	Posts uint64    `json:"posts"`
 	First time.Time `json:"first"`
@@ -223,4 +228,6 @@ type Response struct {
 	TimedOut bool `json:"timed_out,omitempty"`
 	// Removed is set if the node is still running but is no longer a member.
 	Removed bool `json:"removed,omitempty"`
+	// Needs lists the files of the node for an archive. Only the first response has it.
+	Needs []string `json:"needed_files,omitempty"`
 }

@@ -26,13 +26,7 @@ func NewSources() *Sources { return &Sources{seen: make(map[string]*doctor.Sourc
 // Record counts one request. Any alert of the request can be passed as a, because they all come
 // from the same source.
 func (s *Sources) Record(a *alert.Alert, now time.Time) {
-	if a.GeneratorURL == "" {
-		return // The generator URL is optional.
-	}
 	name := hostOf(a.GeneratorURL)
-	if name == "" {
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	source := s.seen[name]

@@ -30,6 +30,7 @@ func TestSources(t *testing.T) {
 	s.Record(&alert.Alert{}, start)
 	s.Record(newAlert(t, "nonsense", "alertname", "x"), start)
 	want := []doctor.Source{
+		{Name: "", Posts: 3, First: start, Last: start},
 		{Name: "prom1:9090", Posts: 5, First: start, Last: start.Add(4 * time.Minute)},
 		{Name: "prom2.test", Posts: 1, First: start, Last: start},
 	}

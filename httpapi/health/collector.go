@@ -57,6 +57,10 @@ type CollectorOptions struct {
 	// CertificateExpiry returns the expiry of the operator's certificate, and LastBackup the
 	// time of its last scheduled backup. Each returns the zero time if there is none.
 	CertificateExpiry, LastBackup func() time.Time
+	// CheckBackupDir returns an error if the node cannot write a scheduled backup.
+	CheckBackupDir func(context.Context) error
+	// NeededFiles and LostFiles provide doctor.Response.Needs and doctor.Facts.LostFiles.
+	NeededFiles, LostFiles func() []string
 	// DialReceiver replaces the network in tests. If it is nil, the real network is used.
 	DialReceiver func(ctx context.Context, network, address string) (net.Conn, error)
 	// ProbeIssuer returns an error if a sign-in provider does not respond.
@@ -111,6 +115,7 @@ func (c *Collector) Collect(ctx context.Context) []doctor.Response {
 	var wg sync.WaitGroup
 	wg.Go(func() { peerResults = c.opts.Peers.Examine(ctx, key) })
 	out := []doctor.Response{c.ownResponse(ctx, key)}
+	out[0].Needs = c.opts.NeededFiles()
 	wg.Wait()
 	for _, x := range peerResults {
 		resp := doctor.Response{ID: string(x.ID), Name: x.Name, Removed: x.Removed}
@@ -151,9 +156,15 @@ func (c *Collector) ownFacts(ctx context.Context, key []byte) (*doctor.Facts, er
 	if err != nil {
 		return nil, err
 	}
-	withFiles := *facts
-	withFiles.Round, withFiles.Files = c.digestFiles(key)
-	return &withFiles, nil
+	// These are never cached, because commands ask for them right after a change.
+	f := *facts
+	f.Round, f.Files = c.digestFiles(key)
+	f.Sources, f.Rejected = c.opts.Sources.List(), c.reporter.rejectedSenders()
+	f.LostFiles, f.BackupError = c.opts.LostFiles(), c.reporter.opts.BackupError()
+	if err := c.opts.CheckBackupDir(ctx); err != nil {
+		f.BackupDirError = err.Error()
+	}
+	return &f, nil
 }
 
 // cachedFacts returns the cached facts, and collects them again if they are older than factsTTL.
@@ -235,8 +246,6 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	wg.Go(func() { f.ReplicaLabels = findReplicaLabels(c.firingAlerts()) })
 	wg.Go(func() { f.BrokenNodes, _, _ = r.brokenNodes(peers) })
 	f.Partner = r.partnerFacts()
-	f.Sources = c.opts.Sources.List()
-	f.Rejected = r.rejectedSenders()
 	f.Losses = c.opts.Losses()
 	f.RefusedImports = r.opts.RefusedImports()
 	f.OwnAddresses = doctor.OwnAddresses()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
 )
 
 const adminPath = "/api/tocsin/v1"
@@ -261,6 +262,77 @@ func TestStartRemovesInterruptedRestores(t *testing.T) {
 		tc.start(tc.nodes[0])
 		if _, err := os.Stat(remaining); !os.IsNotExist(err) {
 			t.Error("the file of the interrupted restore still exists")
+		}
+	})
+}
+
+// findings returns the findings of the checks with the given name that did not pass.
+func findings(checks []doctor.Check, name string) (all []string) {
+	for _, c := range checks {
+		if c.Name == name && c.Result != doctor.OK {
+			all = append(all, c.Finding)
+		}
+	}
+	return all
+}
+
+func TestFailingBackupsAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, 3)
+		n, blocker := tc.nodes[0], filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(blocker, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		schedule := func(dir string) []string {
+			n.mustDo(t, "PUT", adminPath+"/snapshot/schedule", fmt.Sprintf(`{"every_seconds":3600,"dir":%q}`, dir))
+			return findings(doctor.Diagnose(n.Examine(t.Context())), doctor.CheckBackup)
+		}
+		const warning = "cannot write its scheduled backups"
+		if got := schedule(blocker + "/backups"); len(got) != 3 || !strings.Contains(got[0], blocker) {
+			t.Errorf("doctor reports %q, want the directory on each node at once", got)
+		}
+		waitFor(t, time.Minute, "the status warns", func() bool { return strings.Contains(n.statusText(), warning) })
+		if got := schedule("backups"); len(got) > 0 || strings.Contains(n.statusText(), warning) {
+			t.Errorf("with another directory, doctor reports %q, and the status is %s; want no warning", got, n.statusText())
+		}
+	})
+}
+
+// A restored node may lack a file that the cluster's version was checked with.
+func TestStatusNamesTokenWithoutFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, file := newTestCluster(t, 1).nodes[0], filepath.Join(t.TempDir(), "prometheus.token")
+		write := func(secret string) {
+			if err := os.WriteFile(file, []byte(secret), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		isNamed := func() bool { return strings.Contains(n.statusText(), `rejects the token \"prometheus\"`) }
+		secret := strings.Repeat("0123456789", 4)
+		write(secret)
+		n.mustDo(t, "POST", adminPath+"/config", fmt.Sprintf(`{"yaml":%q,"change_access":true,"tocsin":%q}`, testConfig,
+			"access: {anonymous: operator, tokens: [{name: prometheus, role: ingest, secret_file: "+file+"}]}"))
+		os.Remove(file)
+		waitFor(t, time.Minute, "the status names the token without a file", isNamed)
+		write(secret)
+		waitFor(t, time.Minute, "the warning ends", func() bool { return !isNamed() })
+		write("")
+		waitFor(t, time.Minute, "the status names the token with an empty file", isNamed)
+	})
+}
+
+// A resent alert counts as a post, even without a generator URL.
+func TestWaitSeesResentAlerts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc, ends := newTestCluster(t, 3), time.Now().Add(time.Hour)
+		var w doctor.Wait
+		for round, want := range []int{3, 0} {
+			time.Sleep(time.Second)
+			tc.post(`{"alertname":"Watchdog"}`, ends)
+			checks, isSettled := w.Diagnose(tc.nodes[0].Examine(t.Context()))
+			if got := findings(checks, doctor.CheckPosts); len(got) != want || isSettled != (want == 0) {
+				t.Errorf("round %d: got %q and settled = %t, want %d findings", round, got, isSettled, want)
+			}
 		}
 	})
 }

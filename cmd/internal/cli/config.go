@@ -20,7 +20,7 @@ func newConfigCmd(s Streams) *cobra.Command {
 	cmd.AddCommand(
 		newConfigCheckCmd(r), newConfigTestCmd(r), newConfigPlanCmd(r), newConfigApplyCmd(r), newConfigReloadCmd(r), newConfigRollbackCmd(r),
 		newConfigShowCmd(r), newConfigHistoryCmd(r), newConfigDiffCmd(r), newConfigRoutesCmd(r), newConfigExportCmd(r),
-		newConfigSchemaCmd(r.con),
+		newConfigFilesCmd(r), newConfigSchemaCmd(r.con),
 	)
 	return cmd
 }

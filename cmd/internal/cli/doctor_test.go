@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -58,5 +59,33 @@ func TestPasswordOfAddressIsNotPrinted(t *testing.T) {
 				t.Errorf("%s with %s: got %s, want %s and no password", command, address, got, want)
 			}
 		}
+	}
+}
+
+func TestDoctorWait(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"facts":{"node":{"id":"n1"},"lost_files":["/etc/a.tmpl"]}}]}`}})
+	got := n.run("doctor", "--wait", "1ms")
+	for _, want := range []string{`FAIL +posts +n1`, `FAIL +archived files +n1 +/etc/a.tmpl`, "load balancer", "no alert fires"} {
+		if got.code != 2 || !regexp.MustCompile(want).MatchString(got.out) {
+			t.Errorf("got %+v, want exit code 2 and %q", got, want)
+		}
+	}
+	if got := n.run("doctor"); !regexp.MustCompile(`WARN +archived files`).MatchString(got.out) || strings.Contains(got.out, "load balancer") {
+		t.Errorf("without --wait: got %+v, want only a warning about the file", got)
+	}
+	denied := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {code: 403, body: `{"error":"no"}`}})
+	if got := denied.run("doctor", "--wait", "1h"); got.code != 2 || len(denied.requests) != 1 {
+		t.Errorf("denied: got %+v after %d requests, want a failure after one", got, len(denied.requests))
+	}
+}
+
+// A file name must not become a second line, which tar would take for another file or an option.
+func TestConfigFilesQuotesForTar(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {
+		body: `{"nodes":[{"facts":{"files":[{"error":"open /lost"}]},"needed_files":["/a b","/db/x\n/etc/shadow","/db/y\\n"]}]}`,
+	}})
+	const want = "/a b\n" + `/db/x\n/etc/shadow` + "\n" + `/db/y\\n` + "\n"
+	if got := n.run("config", "files"); got.code != 0 || got.out != want || !strings.Contains(got.err, "incomplete: open /lost") {
+		t.Errorf("got %+v, want %q and a warning", got, want)
 	}
 }

@@ -23,7 +23,7 @@ import (
 func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	var key keyFlags
 	o := model.RestoreOptions{Author: username()}
-	var dir string
+	var dir, mainFile string
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
@@ -50,6 +50,7 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	fs.BoolVar(&o.Tokens, "api-tokens", false, "Also restore API tokens that were revoked after the backup.")
 	fs.BoolVar(&o.ChangeAccess, "change-access", false, "Accept a backup whose access block differs from the active one. With --storage.path, accept a backup that opens the API.")
 	fs.StringVar(&dir, "storage.path", "", "Empty data directory in which to bootstrap a cluster from the backup.")
+	fs.StringVar(&mainFile, "config.file", "", backupConfigUsage)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		needsConfirmation := dir == "" && !yes && !o.DryRun
 		if needsConfirmation && args[0] == standardStream {
@@ -60,6 +61,7 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 			return err
 		}
 		if dir != "" {
+			r.con.warnOfLackingFiles(src, mainFile, dir) // the restore goes ahead, because the other receivers work
 			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir, o.Force, o.DryRun, o.ChangeAccess}, src)
 		}
 		if needsConfirmation {
@@ -195,9 +197,13 @@ func formatRestoreResult(d *apitypes.Restored) string {
 	if d.DryRun {
 		verb = "would be restored"
 	}
+	settings := ""
+	for _, s := range d.Settings {
+		settings += "setting: " + s + "\n"
+	}
 	if d.Changes == 0 {
 		fmt.Fprintf(&b, "nothing to do: the cluster already matches the backup of %s\n", formatTime(d.Created))
-		return b.String()
+		return b.String() + settings
 	}
 	fmt.Fprintf(&b, "%s: the backup of %s, index %d, of cluster %s\n", verb, formatTime(d.Created), d.Index, d.Cluster)
 	switch {
@@ -218,9 +224,7 @@ func formatRestoreResult(d *apitypes.Restored) string {
 	if d.Overrides > 0 {
 		fmt.Fprintf(&b, "overrides: %d created\n", d.Overrides)
 	}
-	for _, s := range d.Settings {
-		fmt.Fprintf(&b, "setting: %s\n", s)
-	}
+	b.WriteString(settings)
 	if len(d.Tokens) > 0 {
 		fmt.Fprintf(&b, "API tokens that are valid again: %s\n", strings.Join(d.Tokens, ", "))
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
+	"tocsin/httpapi/doctor"
 )
 
 func newSnapshotScheduleCmd(r *remote) *cobra.Command {
@@ -49,10 +51,32 @@ func newSnapshotScheduleCmd(r *remote) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return r.con.print(out, func(t *table) { writeScheduleRows(t, &out) })
+			if err := r.con.print(out, func(t *table) { writeScheduleRows(t, &out) }); err != nil || out.EverySeconds == 0 {
+				return err
+			}
+			return r.con.checkBackupDirs(ctx, c)
 		})
 	}
 	return cmd
+}
+
+// checkBackupDirs returns an error that names each node that cannot write to the backup directory.
+func (con *console) checkBackupDirs(ctx context.Context, c *client.Client) (failed error) {
+	nodes, err := c.Doctor(ctx)
+	if err != nil { // a viewer may show the schedule, but not ask the nodes
+		fmt.Fprintf(con.stderr, "Warning: cannot check that the nodes can write there: %s\n", withoutHint(err))
+	}
+	for _, n := range nodes {
+		if n.Facts == nil {
+			fmt.Fprintf(con.stderr, "Warning: cannot check that %s can write there: %s\n", n.Name, n.Error)
+		} else if n.Facts.BackupDirError != "" {
+			failed = errors.Join(failed, fmt.Errorf("%s: %s", n.Facts.Node.Name, n.Facts.BackupDirError))
+		}
+	}
+	if failed != nil {
+		return fmt.Errorf("the schedule is set, but these nodes cannot write to its directory:\n%w\nHint: %s", failed, doctor.BackupFix)
+	}
+	return nil
 }
 
 func writeScheduleRows(t *table, s *apitypes.ScheduleStatus) {

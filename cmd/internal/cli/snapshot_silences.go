@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -10,22 +9,14 @@ import (
 // printBackupSilences lists the silences of a backup whose time is not over, in the format of `silence
 // query`. If there are IDs or ID prefixes, it lists only those silences.
 func (con *console) printBackupSilences(src *backupSource, ids []string) error {
-	f, err := src.open()
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	saved, err := backup.Silences(f, src.key)
-	if err != nil {
-		return withBackupHint(src.name, err)
-	}
 	list, now := []client.Silence{}, model.MillisOf(con.now())
-	for _, s := range saved {
+	for _, s := range src.contents.Silences {
 		if !s.IsOver(now) {
 			list = append(list, apitypes.NewSilence(s, now))
 		}
 	}
 	if len(ids) > 0 {
+		var err error
 		if list, err = findSilences(list, ids, "`tocsin snapshot inspect FILE --silences`"); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"tocsin/fsm/backup"
+	"tocsin/store"
 )
 
 // standardStream is the file name that stands for standard input or standard output.
@@ -24,6 +25,7 @@ type backupSource struct {
 	open     func() (io.ReadCloser, error)
 	key      backup.Key
 	manifest backup.Manifest
+	contents store.Summary
 }
 
 // verifyBackup reads and verifies the whole backup at path, or on standard input if path is "-".
@@ -50,7 +52,7 @@ func (r *remote) verifyBackup(path string, flags *keyFlags) (*backupSource, erro
 		return nil, err
 	}
 	defer f.Close()
-	if src.manifest, err = backup.Check(f, k); err != nil {
+	if src.manifest, src.contents, err = backup.Summarize(f, k); err != nil {
 		return nil, withBackupHint(src.name, err)
 	}
 	return src, nil

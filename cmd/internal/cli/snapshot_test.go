@@ -100,8 +100,9 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 	n := newFakeNode(t, map[string]response{
 		"GET /api/tocsin/v1/snapshot": {body: string(backup)},
 		"POST /api/tocsin/v1/snapshot/restore": {body: `{"cluster_id":"c1","index":7,"created":"2027-01-15T08:00:00Z","config_from":2,"config_rev":5,
-			"silences_created":1,"silences_changed":0,"silences_expired":2,"doubted":0,"settings":["backup schedule removed: the backup has none"],"tokens":["ci"],"changes":5}`},
+			"silences_created":1,"silences_changed":0,"silences_expired":2,"doubted":0,"settings":["backup schedule: the backup's applies"],"tokens":["ci"],"changes":5}`},
 		"PUT /api/tocsin/v1/snapshot/schedule": {body: `{"every_seconds":3600,"keep":24,"dir":"backups","last":{}}`},
+		"GET /api/tocsin/v1/doctor":            {body: `{"nodes":[{"facts":{}}]}`},
 	})
 	if got := n.run("snapshot", "save", dir+"/b"); got.code != 0 || !strings.Contains(got.out, "verified") {
 		t.Errorf("got %+v, want a verified backup", got)
@@ -116,7 +117,7 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 	if got := n.run("snapshot", "schedule", "--every", "1h"); got.code != 0 || !strings.Contains(got.out, "none yet") {
 		t.Errorf("got %+v, want a schedule without backups yet", got)
 	}
-	assertJSON(t, n.requests[len(n.requests)-1].body, `{"every_seconds":3600,"keep":24,"dir":"backups"}`)
+	assertJSON(t, n.requests[len(n.requests)-2].body, `{"every_seconds":3600,"keep":24,"dir":"backups"}`)
 	broken := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/snapshot": {body: string(backup[:len(backup)-9])}})
 	if got := broken.run("snapshot", "save", dir+"/b"); got.code != 1 || !strings.Contains(got.err, "it is truncated") {
 		t.Errorf("got %+v, want an error about the truncated download", got)
@@ -134,5 +135,44 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 	}
 	if b, _ := os.ReadFile(dir + "/b"); !bytes.Equal(b, backup) {
 		t.Error("a truncated backup replaced a good one")
+	}
+}
+
+func TestScheduleNamesNodesThatCannotWrite(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"PUT /api/tocsin/v1/snapshot/schedule": {body: `{"every_seconds":3600,"keep":24,"dir":"/mnt/b","last":{}}`},
+		"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"facts":{"node":{"name":"node1"}}},
+			{"facts":{"node":{"name":"node2"},"backup_dir_error":"read-only"}},{"name":"node3","error":"down"}]}`},
+	})
+	got := n.run("snapshot", "schedule", "--every", "1h", "--dir", "/mnt/b")
+	if got.code != 1 || !strings.Contains(got.err, "node2: read-only") || !strings.Contains(got.err, "cannot check that node3") || strings.Contains(got.err, "node1") {
+		t.Errorf("got %+v, want an error for node2 and a warning for node3", got)
+	}
+}
+
+func TestOfflineCommandsNameLackingFiles(t *testing.T) {
+	dir := t.TempDir()
+	v := (&model.ConfigVersion{
+		YAML: []byte(`{route: {receiver: a, routes: [{receiver: b}, {receiver: c}]}, receivers: [
+  {name: a, webhook_configs: [{url: "http://a.test", http_config: {bearer_token_file: lost.key}}]},
+  {name: b, webhook_configs: [{url: "http://b.test", http_config: {bearer_token_file: lost.key}}]},
+  {name: c, webhook_configs: [{url: "http://c.test", http_config: {bearer_token_file: kept.key}}]}]}`),
+		Tocsin: []byte("access: {tokens: [{name: prometheus, role: ingest, secret_file: lost.token}]}"),
+	}).Texts()
+	for name, content := range map[string][]byte{"backup": newBackup(t, command.PutConfig{Seed: true, Token: model.Token{1}, Version: *v}), "kept.key": []byte("key")} {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, args := range [][]string{{"inspect"}, {"restore", "--storage.path", dir + "/data"}} {
+		got := run("", append([]string{"snapshot", args[0], dir + "/backup", "--config.file", dir + "/alertmanager.yml"}, args[1:]...)...)
+		for _, want := range []string{
+			dir + `/lost.key: no such file or directory; this breaks receiver "a", receiver "b"` + "\n",
+			dir + `/lost.token: no such file or directory; this breaks token "prometheus"` + "\n",
+		} {
+			if got.code != 0 || !strings.Contains(got.err, want) || strings.Contains(got.err, "kept.key") {
+				t.Errorf("%s: got %+v, want success, and the warning %q", args[0], got, want)
+			}
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -65,6 +66,9 @@ func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Fa
 		if e.Name() != "silences" && e.Name() != "nflog" {
 			f.HasData = true
 		}
+	}
+	if f.Env == envText && !f.HasData && len(o.Peers) > 0 && slices.Contains(m.archivedFiles(ConfigDir), EnvFile) {
+		f.Env = lostEnvNotice + f.Env
 	}
 	if m.Root != "" {
 		return f, nil // the remaining facts would describe the host, not the image

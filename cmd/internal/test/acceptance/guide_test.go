@@ -4,14 +4,17 @@ package acceptance_test
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -47,6 +50,12 @@ type step struct {
 	varies string
 	// want must be in the output of the command or, if it is set, in that of then.
 	then, want string
+}
+
+// after returns s with further preparations, which come first.
+func (s step) after(actions ...action) step {
+	s.before = slices.Concat(actions, s.before)
+	return s
 }
 
 type action func(*reader)
@@ -299,6 +308,26 @@ func post(build func(string, ...string) testkit.APIAlert, alert string) action {
 		if response := r.nodes["node1"].PostAlerts(build(words[0], words[1:]...)); response.Code != http.StatusOK {
 			r.t.Fatalf("post %s: %v", alert, response)
 		}
+	}
+}
+
+// keepFiring posts an alert to the machines every second until the test ends, as Prometheus would.
+func keepFiring(r *reader) {
+	var wg sync.WaitGroup
+	r.t.Cleanup(wg.Wait)
+	for machine := range r.nodes {
+		socket := r.path(machine, "admin.sock") // the API may be closed
+		client := &http.Client{Timeout: time.Second, Transport: &http.Transport{
+			DisableKeepAlives: true,
+			DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) },
+		}}
+		wg.Go(func() {
+			for ctx := r.t.Context(); ctx.Err() == nil; time.Sleep(time.Second) {
+				if resp, err := client.Post("http://localhost/api/v2/alerts", "application/json", strings.NewReader(`[{"labels": {"alertname": "Watchdog"}}]`)); err == nil {
+					resp.Body.Close()
+				}
+			}
+		})
 	}
 }
 

@@ -21,3 +21,19 @@ tests:
     - { labels: '{alertname="TocsinConfigFileDiffers",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinBackupTooOld",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinCertificateEnding",job="tocsin"}', value: 1 }
+- name: a schedule that has never succeeded, one that was turned off, and one that works on another node
+  interval: 5m
+  input_series:
+  - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="a"}', values: '0x900' }
+  - { series: 'tocsin_backup_failures_total{job="tocsin",instance="a"}', values: '0+5x620 3100x280' }
+  - { series: 'tocsin_backup_last_success_timestamp_seconds{job="alertmanager",instance="a"}', values: '0x900' }
+  - { series: 'tocsin_backup_failures_total{job="alertmanager",instance="a"}', values: '0+5x900' }
+  - { series: 'tocsin_backup_last_success_timestamp_seconds{job="alertmanager",instance="b"}', values: '1+300x900' }
+  promql_expr_test:
+  - eval_time: 2h
+    expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+    exp_samples:
+    - { labels: '{alertname="TocsinBackupTooOld",job="tocsin"}', value: 1 }
+  - eval_time: 72h
+    expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+    exp_samples: []

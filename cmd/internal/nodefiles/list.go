@@ -1,0 +1,103 @@
+package nodefiles
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	commoncfg "github.com/prometheus/common/config"
+	"go.yaml.in/yaml/v2"
+
+	"tocsin/cmd/internal/install"
+	"tocsin/dispatcher/config"
+)
+
+// List returns the absolute paths of a node's files for `tar --no-recursion`, with each directory before its
+// contents. running may be nil, and others holds the files that do not follow from the configuration.
+func List(files config.Paths, running *config.Config, others ...string) []string {
+	text, _ := config.ReadFile(files.Main) // the cluster has a copy, so the node works without it
+	templates, _ := config.TemplatePaths(files.Main, text)
+	l := list{}
+	for _, path := range slices.Concat(templates, others, []string{files.Main, files.ExtensionsPath(), filepath.Join(filepath.Dir(files.Main), install.ArchiveList)}) {
+		l.add(path)
+	}
+	if running != nil {
+		for _, f := range running.Files {
+			if _, err := f.MAC(nil); err == nil { // root must not archive what the node, or the team, may not read
+				l.add(f.Path)
+			}
+		}
+		for _, team := range running.Extensions.Teams { // no link inside is followed, because the team may create those
+			_ = filepath.WalkDir(l.add(team.SecretsDir), func(path string, _ fs.DirEntry, _ error) error {
+				l[path] = true
+				return nil
+			})
+		}
+	}
+	delete(l, "")
+	return slices.Sorted(maps.Keys(l))
+}
+
+// list is a set of absolute paths.
+type list map[string]bool
+
+// add adds a file if it exists, with the links that lead to it. It also adds the private directories above it,
+// which tar would otherwise create for all to enter. It returns the path without links.
+func (l list) add(path string) string {
+	abs, _ := filepath.Abs(path)
+	if _, err := os.Stat(path); path == os.DevNull || err != nil && !errors.Is(err, fs.ErrPermission) { // also a loop of links
+		return ""
+	}
+	names, at := strings.Split(abs, "/"), "/"
+	for i, name := range names {
+		at = filepath.Join(at, name)
+		if target, err := os.Readlink(at); err == nil {
+			l[at] = true
+			return l.add(filepath.Join(commoncfg.JoinDir(filepath.Dir(at), target), filepath.Join(names[i+1:]...)))
+		}
+		if info, err := os.Stat(at); at == abs || err == nil && info.Mode()&0o005 != 0o005 {
+			l[at] = true
+		}
+	}
+	return abs
+}
+
+// NamedIn returns the files that a --web.config.file or a --cluster.tls-config names.
+func NamedIn(file string) (paths []string) {
+	var sections map[string]map[string]any
+	text, _ := os.ReadFile(file) // the node reports an unusable file where it needs it
+	_ = yaml.Unmarshal(text, &sections)
+	for _, section := range []string{"tls_server_config", "tls_client_config"} {
+		for _, key := range []string{"cert_file", "key_file", "ca_file", "client_ca_file"} {
+			if path, _ := sections[section][key].(string); path != "" {
+				paths = append(paths, commoncfg.JoinDir(filepath.Dir(file), path))
+			}
+		}
+	}
+	return paths
+}
+
+var unitInput = regexp.MustCompile(`(?m)^(?:EnvironmentFile=-?|LoadCredential=[^:\n]*:)(/.*\S)`)
+
+// UnitFiles returns the systemd unit of a program in dir, its drop-ins, and the files that they read. The
+// package and the Ansible role both name the unit after the program.
+func UnitFiles(dir, program string) []string {
+	unit := filepath.Join(dir, program+".service")
+	paths, _ := filepath.Glob(unit + ".d/*.conf")
+	if program == "tocsin" {
+		unit = install.EnvFile // the installation brings its own unit
+	}
+	paths = append(paths, unit)
+	for _, path := range paths {
+		text, _ := os.ReadFile(path) // it may be root's alone
+		for _, m := range unitInput.FindAllSubmatch(text, -1) {
+			paths = append(paths, string(m[1]))
+		}
+	}
+	return paths
+}
