@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,11 +110,31 @@ func (n *Node) openAdminSocket() net.Listener {
 	if path == "" || n.opts.Overrides.Listeners != nil {
 		return nil
 	}
-	l, err := httpapi.ListenSocket(path)
+	l, err := listenAdminSocket(path, os.Getenv("RUNTIME_DIRECTORY"))
 	if err == nil {
-		n.opts.Logger.Info("Opened admin socket", "socket", path)
+		n.opts.Logger.Info("Opened admin socket", "socket", l.Addr())
 		return l
 	}
-	n.opts.Logger.Warn("Failed to open admin socket; administration needs a token", "err", err, "next", "set --web.admin-socket to a short, writable path on a local disk, such as /run/tocsin/admin.sock")
+	n.opts.Logger.Warn("Failed to open admin socket; administration needs a token", "err", err, "next", "set --web.admin-socket to a short, writable path on a local disk")
 	return nil
+}
+
+// listenAdminSocket listens at path. Under systemd, commands also look in the service's runtime directory, so
+// that gets a link, or the socket itself if path fails. `systemctl reload` then works with any data directory.
+func listenAdminSocket(path, runtimeDir string) (net.Listener, error) {
+	if runtimeDir == "" {
+		return httpapi.ListenSocket(path)
+	}
+	usual := filepath.Join(runtimeDir, DefaultAdminSocket)
+	if _, err := os.Readlink(usual); err == nil {
+		_ = os.Remove(usual) // left by a restart within this process
+	}
+	l, err := httpapi.ListenSocket(path)
+	if err != nil {
+		return httpapi.ListenSocket(usual)
+	}
+	if target, err := filepath.Abs(path); err == nil {
+		_ = os.Symlink(target, usual) // fails if the socket is there itself
+	}
+	return l, nil
 }

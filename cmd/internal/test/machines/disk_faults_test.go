@@ -71,6 +71,7 @@ func TestDiskFaults(t *testing.T) {
 		m.mustRun("! touch /tmp/probe && systemctl start tocsin")
 	}
 	page("ReadOnly")
+	s.machines[0].mustRun("tocsin token list") // needs the admin socket
 
 	// Without the leftovers that a boot would delete, the disks stay full.
 	for _, m := range s.machines {

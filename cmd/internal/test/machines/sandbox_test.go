@@ -30,8 +30,7 @@ func TestChosenPaths(t *testing.T) {
 	m.installPackage(strings.Replace(s.config(), fmt.Sprintf("url: %q", s.sink.URL), "url_file: /home/ops/url", 1) +
 		"event_recorder: {file_outputs: [{name: events, path: /usr/local/tocsin/events.jsonl}]}\n")
 	m.mustRun("install -d -o tocsin -g tocsin -m 700 /data /home/ops /usr/local/tocsin /var/tmp/backups && echo " + s.sink.URL + " >/home/ops/url")
-	m.mustRun(`sed -i 's|^TOCSIN_OPTIONS=.*|TOCSIN_OPTIONS="--storage.path=/data --web.admin-socket=/run/tocsin/admin.sock ` +
-		`--enable-feature=event-recorder --auto-gomemlimit"|' /etc/tocsin/tocsin.env && tocsin install`)
+	m.mustRun(`sed -i 's|^TOCSIN_OPTIONS=.*|TOCSIN_OPTIONS="--storage.path=/data --enable-feature=event-recorder --auto-gomemlimit"|' /etc/tocsin/tocsin.env && tocsin install`)
 
 	// With a name from DHCP, systemd reads the unit before the machine has its name.
 	m.mustRun("hostname unnamed && systemctl daemon-reload && hostname " + m.name)
