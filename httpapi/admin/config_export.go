@@ -34,7 +34,7 @@ func (a *API) exportConfig(c echo.Context) error {
 		return err
 	}
 	respond.JSON(c.Response(), http.StatusOK, apitypes.ConfigFiles{
-		Rev: v.Rev, MainFile: filepath.Base(mainFile), Dir: filepath.Dir(mainFile),
+		Rev: v.Rev, MainFile: filepath.Base(mainFile), Dir: filepath.Dir(mainFile), API: a.svc.API,
 		Main: v.YAML, Templates: originalFiles(v.Templates), Tocsin: v.Tocsin, Teams: originalFiles(v.Teams),
 	})
 	return nil

@@ -69,6 +69,8 @@ type ConfigFiles struct {
 	Tocsin    []byte         `json:"tocsin,omitempty"`
 	// Teams holds the team files. Each file's Name is the name of its team.
 	Teams []OriginalFile `json:"teams,omitempty"`
+	// API says how clients reach the responding node, such as "HTTPS on :9093".
+	API string `json:"api,omitempty"`
 }
 
 // OriginalFile is like File, but its content need not be valid UTF-8.

@@ -216,7 +216,7 @@ func (r *Recorder) Silenced(ids []string, a *alert.Alert) {
 		r.record(func() eventrecorder.EventData {
 			s := &silencepb.Silence{Id: id}
 			if known, ok := r.opts.Silence(id); ok {
-				s = toProto(known)
+				s = SilenceProto(known)
 			}
 			u := a.ToUpstream()
 			return eventrecorder.NewSilenceMutedAlertEvent(s, u.Fingerprint(), u.Labels)
@@ -243,9 +243,9 @@ func (r *Recorder) SilenceSet(s *model.Silence, created bool) {
 	}
 	r.record(func() eventrecorder.EventData {
 		if created {
-			return eventrecorder.NewSilenceCreatedEvent(toProto(s))
+			return eventrecorder.NewSilenceCreatedEvent(SilenceProto(s))
 		}
-		return eventrecorder.NewSilenceUpdatedEvent(toProto(s))
+		return eventrecorder.NewSilenceUpdatedEvent(SilenceProto(s))
 	})
 }
 
@@ -266,7 +266,8 @@ var matcherTypes = map[labels.MatchType]silencepb.Matcher_Type{
 	labels.MatchNotRegexp: silencepb.Matcher_NOT_REGEXP,
 }
 
-func toProto(s *model.Silence) *silencepb.Silence {
+// SilenceProto converts s to Alertmanager's type, without its annotations.
+func SilenceProto(s *model.Silence) *silencepb.Silence {
 	out := &silencepb.Silence{
 		Id: s.ID, StartsAt: toTimestamp(s.StartsAt), EndsAt: toTimestamp(s.EndsAt), UpdatedAt: toTimestamp(s.UpdatedAt), CreatedBy: s.CreatedBy, Comment: s.Comment,
 	}
