@@ -15,9 +15,10 @@ type Witness struct {
 }
 
 // IsConfirmed reports whether a node that started at the given time may present its alerts as current.
-// Until then, it may have missed changes while it was down. Only views depend on the result.
-func (s *Store) IsConfirmed(started time.Time, peers []Witness) bool {
-	now, hasAllPeers := s.now(), len(peers) > 0
+// Until then, it may have missed changes while it was down. Peers that were down too have missed
+// them as well. isNew is set if the node has never run before. Only views depend on the result.
+func (s *Store) IsConfirmed(started time.Time, isNew bool, peers []Witness) bool {
+	now, hasAllPeers := s.now(), true
 	for _, p := range peers {
 		if p.IsInSync && p.IsConfirmed {
 			return true
@@ -32,11 +33,10 @@ func (s *Store) IsConfirmed(started time.Time, peers []Witness) bool {
 		switch a := r.Load(); {
 		case a.UpdatedAt >= started.UnixNano():
 			hasPost = true
-		case a.Resolved(now):
-		case !hasAllPeers || a.Kept(now): // no peer has a later end, so only its source can confirm a kept alert
+		case !a.Resolved(now):
 			return false
 		}
 	}
-	// Without a post, a missing peer may have alerts that this node lacks.
-	return hasPost || hasAllPeers || len(peers) == 0
+	// Without a post, an alert may have begun to fire while the nodes were down.
+	return hasPost || isNew && hasAllPeers
 }

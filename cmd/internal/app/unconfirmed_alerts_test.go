@@ -11,9 +11,8 @@ import (
 // Two nodes return while the node that has the latest alerts is down.
 func TestAlertsFromDiskAreMarked(t *testing.T) {
 	for name, confirm := range map[string]func(*scenario, time.Time){
-		"the third node returns": func(s *scenario, _ time.Time) { s.start(s.nodes[2]) },
-		"the source resends":     func(s *scenario, began time.Time) { s.postTo(s.nodes[0], "Ended", began, time.Now()) },
-		"nothing happens":        func(*scenario, time.Time) { time.Sleep(5 * time.Minute) },
+		"the source resends": func(s *scenario, began time.Time) { s.postTo(s.nodes[0], "Ended", began, time.Now()) },
+		"nothing happens":    func(*scenario, time.Time) { time.Sleep(5 * time.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -44,6 +43,37 @@ func TestAlertsFromDiskAreMarked(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				expectMark("after the restart of one node", false)
 			})
+		})
+	}
+}
+
+// Alerts may have ended or begun while all nodes were down, so the nodes cannot confirm each other.
+func TestAlertsAreMarkedAfterAllNodesRestart(t *testing.T) {
+	for _, saved := range []string{"", "Saved"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScenario(newTestCluster(t, 3))
+			expectMark := func(when string, want bool) {
+				t.Helper()
+				time.Sleep(20 * time.Second)
+				for _, n := range s.nodes {
+					if strings.Contains(n.do(http.MethodGet, "/wall", "").Body.String(), "This list may be out of date") != want {
+						t.Errorf("%q, %s: the wall of %s is marked: %t, want %t", saved, when, n.ip, !want, want)
+					}
+				}
+			}
+			expectMark("in a new cluster", false)
+			if saved != "" {
+				s.fire(saved)
+			}
+			s.closeTogether(s.nodes)
+			time.Sleep(time.Minute)
+			for _, n := range s.nodes {
+				s.start(n)
+			}
+			expectMark("after the restart", true)
+			s.resolve("Saved")
+			s.fire("New")
+			expectMark("after a post", false)
 		})
 	}
 }
