@@ -117,6 +117,10 @@ func AsError(err error) (*Error, bool) {
 	return &e, true
 }
 
+// ErrQuorumLost accompanies ErrUnknownOutcome if the node has no quorum any more. The write may be in a log that
+// is committed only when the quorum returns.
+var ErrQuorumLost = errors.New("the quorum was lost during the write")
+
 // IsNoQuorum reports whether err says that nothing was written for lack of a quorum. Such an error has
 // a method NoQuorum that returns true.
 func IsNoQuorum(err error) bool {

@@ -39,7 +39,7 @@ func (u *UI) describeError(err error) (int, string) {
 	switch {
 	case public && r.Kind == model.ErrUnknownOutcome:
 		u.logger.Warn("Failed to confirm change from web UI", "err", err, "cause", r.Cause)
-		return http.StatusServiceUnavailable, "Unknown whether it was saved: the cluster did not confirm it in time. Try again if it does not show up."
+		return http.StatusServiceUnavailable, "Unknown whether it was saved: the cluster did not confirm it in time, and may still apply it when the quorum is back. Try again if it does not show up."
 	case errors.Is(err, errOtherValues):
 		return http.StatusConflict, "Not saved: this form was already saved with other values. Send it again to save these too."
 	case errors.Is(err, errExpired):
