@@ -19,6 +19,12 @@ type Undelivered struct {
 	Reached []Outlook
 }
 
+// HasEndedAlert reports whether the notification has an alert as firing that has ended. Another destination would
+// not get that alert.
+func (u *Undelivered) HasEndedAlert(now time.Time) bool {
+	return slices.ContainsFunc(u.Group.Alerts, func(a GroupedAlert) bool { return a.Alert.Resolved(now) && u.NextFiring.Has(a.Alert.Hash) })
+}
+
 // noResponseDelay is how long a send lasts before it counts as getting no response.
 const noResponseDelay = 2 * time.Second
 

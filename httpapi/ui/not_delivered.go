@@ -19,7 +19,9 @@ type failure struct {
 	// the cluster has only one.
 	HasFailed   bool
 	Node, Error string
-	Groups      []failedGroup
+	// HasEnded is set if a waiting notification has an alert that has ended.
+	HasEnded bool
+	Groups   []failedGroup
 	// More counts the groups that are not listed, and MoreURL leads to them.
 	More    int
 	MoreURL string
@@ -39,16 +41,25 @@ func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 const allDelivered = "All are delivered."
 
 // deliverySummary says that all notifications are delivered only if this node knows that.
-func deliverySummary(s *model.Status, failing []failure, isShadow bool) string {
+func (vb *viewBuilder) deliverySummary(s *model.Status, failing []failure, day tally.Day) string {
+	var replaced []string
+	for key, i := range day.Integrations {
+		if i.IsFailing && !i.Failure.Partly && !slices.Contains(vb.running().Integrations[key.Receiver], key.Integration) {
+			replaced = append(replaced, key.Receiver)
+		}
+	}
 	switch {
 	case len(s.Node.Failing) > 0 || slices.ContainsFunc(failing, func(f failure) bool { return f.HasFailed }):
 		return "Some are not delivered."
-	case isShadow:
+	case vb.ui.svc.IsShadow:
 		return "None is sent, because this is a shadow."
 	case len(failing) > 0 || s.Node.PendingDeliveries+s.Node.RateLimited > 0:
 		return "Some are waiting."
 	case !s.Cluster.Quorum.Held:
 		return "None is waiting on this node. Without a quorum, it can't tell for the others."
+	case len(replaced) > 0:
+		return "None is waiting. But a destination of " + clip(slices.Min(replaced)) + " was changed while it was failing, " +
+			"and alerts that had ended by then were not sent again."
 	default:
 		return allDelivered
 	}
@@ -78,6 +89,7 @@ func (vb *viewBuilder) failing(day tally.Day, peers []model.Peer) (out []failure
 
 func (vb *viewBuilder) addUndelivered(f *failure, u *dispatcher.Undelivered) {
 	f.HasFailed = f.HasFailed || u.Failures > 0
+	f.HasEnded = f.HasEnded || u.HasEndedAlert(vb.now)
 	if u.IsUnanswered {
 		f.SendingSince = earlier(f.SendingSince, u.SendingSince)
 	} else {

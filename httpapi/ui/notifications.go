@@ -90,7 +90,7 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 		return err
 	}
 	b.Failing, b.Integrations = vb.failing(day, peers), vb.integrationRows(c.Request().Context(), day)
-	b.Summary = deliverySummary(&cluster, b.Failing, u.svc.IsShadow)
+	b.Summary = vb.deliverySummary(&cluster, b.Failing, day)
 	if b.FailedTests = vb.failedTests(day, peers); len(b.FailedTests) > 0 {
 		b.Summary = strings.TrimPrefix(b.Summary, allDelivered) + " A test has failed."
 	}
@@ -193,6 +193,8 @@ func (vb *viewBuilder) historyRow(d *model.Delivery, peers []model.Peer) history
 	}
 	if d.Note == model.ShadowNote {
 		r.Result = "would have notified"
+	} else if d.Degraded && d.Note != "" {
+		r.Result += ". " + clip(d.Note)
 	}
 	switch d.Outcome {
 	case model.OutcomeFailed:

@@ -15,9 +15,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// findWarnings describes the effects of changes to tocsin.yml and to incident keys.
+// findWarnings describes the effects of changes to tocsin.yml, to incident keys and to failing integrations.
 func findWarnings(in *Input, before, after *evaluation) []string {
-	return slices.Concat(rotationWarnings(in, before, after), escalationWarnings(in, before, after), heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(in, before, after))
+	return slices.Concat(rotationWarnings(in, before, after), escalationWarnings(in, before, after), heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(in, before, after),
+		undeliveredWarnings(in, before, after))
 }
 
 // keyWarnings warns of open incidents whose integration gets a different routing key or API key. If

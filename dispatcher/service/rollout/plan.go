@@ -17,9 +17,10 @@ import (
 // planHistoryLimit is how many of a receiver's recent deliveries a plan considers to predict rate limits.
 const planHistoryLimit = 1000
 
-// AlertState reports how the running configuration treats an alert.
+// AlertState reports how the running configuration treats an alert, and what it has failed to deliver.
 type AlertState interface {
 	Status(a *alert.Alert, now time.Time) dispatcher.AlertStatus
+	Undelivered(selects func(model.DeliveryKey) bool) []dispatcher.Undelivered
 }
 
 // Acks reports when the acknowledgement of an alert ends. The zero time means that the alert is not
@@ -100,8 +101,9 @@ func (p *Planner) compute(next *config.Config) (plan.Plan, error) {
 		History:  p.history,
 		Now:      now,
 
-		Overrides: p.overrides.Of,
-		Secret:    view.FingerprintSecret(),
+		Undelivered: p.state.Undelivered(func(model.DeliveryKey) bool { return true }),
+		Overrides:   p.overrides.Of,
+		Secret:      view.FingerprintSecret(),
 	})
 	if err != nil {
 		return plan.Plan{}, err
