@@ -50,8 +50,8 @@ func (s *Summary) Describe(runs []*Run) apitypes.ReportEntry {
 	return e
 }
 
-// maxOtherRules limits each list of rules in an entry.
-const maxOtherRules = 5
+// maxOthers limits each list of other rules or places in an entry.
+const maxOthers = 5
 
 // otherRules names the known rules of runs that their title does not. Each part begins with "; ".
 func otherRules(runs []*Run) string {
@@ -63,10 +63,10 @@ func otherRules(runs []*Run) string {
 	named := map[string]bool{"": true, runs[0].Name: true}
 	var text string
 	if names := newRules(firing, named); len(names) > 0 {
-		text += "; also firing: " + listUpTo(names, maxOtherRules)
+		text += "; also firing: " + listUpTo(names, maxOthers)
 	}
 	if names := newRules(all, named); len(names) > 0 {
-		text += "; also fired: " + listUpTo(names, maxOtherRules)
+		text += "; also fired: " + listUpTo(names, maxOthers)
 	}
 	return text
 }
@@ -96,7 +96,8 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	runs := []*Run{r}
 	details := s.troubles(runs)
 	ack, silenced := r.lastAck(), r.First(history.Silenced)
-	switch wait, _ := r.timeToAck(); {
+	wait, _ := r.timeToAck()
+	switch {
 	case ack != nil && (r.Answer == nil || r.Open && r.State() == Unacknowledged):
 		e.Outcome = "No longer acknowledged"
 		if r.PartlyAcked {
@@ -110,7 +111,7 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 		}
 	case r.IsHeld():
 		mute := r.Muted[len(r.Muted)-1]
-		e.Outcome, details = s.noOneWas("notified"), []string{MuteText(&mute)}
+		e.Outcome, details = s.noOneWas("notified", runs), []string{MuteText(&mute)}
 		if mute.Silence != nil {
 			e.Comment = mute.Silence.Comment
 		}
@@ -127,6 +128,10 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 		if n := len(r.Muted); n > 0 && !r.Open && r.firstAttempt.IsZero() {
 			details = append(details, MuteText(&r.Muted[n-1]))
 		}
+	}
+	if a := r.Holder(s.Now); a != nil && r.State() != Unacknowledged && r.Answer != nil && a.At > r.Answer.At {
+		details = slices.Insert(details, 0, "first acknowledged by "+r.Answer.By+" after "+Length(wait))
+		e.Outcome, e.Comment = a.By+" is on it since "+s.Clock(a.At.Time()), a.Comment
 	}
 	if ack != nil && silenced != nil {
 		details = append(details, "silenced at "+s.Clock(silenced.At))
@@ -151,7 +156,11 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 // describeFold sets the outcome and detail of an entry with several runs.
 func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 	var waits, lengths []time.Duration
+	var holders []string
 	for _, r := range runs {
+		if a := r.Holder(s.Now); a != nil && (r.Answer == nil || a.By != r.Answer.By) {
+			holders = wording.AppendNew(holders, a.By)
+		}
 		if wait, acked := r.timeToAck(); acked {
 			waits = append(waits, wait)
 		}
@@ -171,10 +180,13 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 		}
 		e.Outcome = list(e.AcknowledgedBy) + " acknowledged " + share
 		details = slices.Insert(details, 0, "after "+Length(median(waits))+" (median)")
+		if len(holders) > 0 {
+			e.Outcome += "; now with " + list(holders)
+		}
 	case slices.ContainsFunc(runs, func(r *Run) bool { return r.PartlyAcked }) && !e.NeedsAttention:
 		e.Outcome = "Only partly acknowledged"
 	case first.IsHeld():
-		e.Outcome, details = s.noOneWas("notified"), nil
+		e.Outcome, details = s.noOneWas("notified", runs), nil
 		for _, r := range runs {
 			details = wording.AppendNew(details, MuteText(&r.Muted[len(r.Muted)-1]))
 		}
@@ -193,7 +205,7 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 func (s *Summary) troubles(runs []*Run) (texts []string) {
 	var failed []string
 	var nodes model.FailedNodes
-	recovered := true
+	recovered, anyDegraded := true, false
 	for _, r := range runs {
 		failing := make(map[model.DeliveryKey]bool)
 		for i := range r.Events {
@@ -203,6 +215,7 @@ func (s *Summary) troubles(runs []*Run) (texts []string) {
 				failing[e.Delivery.Key] = true
 				nodes.Add(model.NodesOf(e.Delivery))
 			case isSent(e):
+				anyDegraded = anyDegraded || e.Delivery.Degraded
 				key := e.Delivery.Key
 				delete(failing, key)
 				for _, key.Integration = range e.Replaces {
@@ -213,6 +226,8 @@ func (s *Summary) troubles(runs []*Run) (texts []string) {
 		recovered = recovered && len(failing) == 0
 	}
 	switch onNodes := nodes.Describe(s.Peers); {
+	case len(failed) == 0 && anyDegraded:
+		texts = append(texts, "sent without a quorum, so failed attempts may be missing")
 	case len(failed) == 0:
 	case !recovered:
 		texts = append(texts, list(failed)+" failed"+onNodes)
@@ -248,16 +263,23 @@ func (s *Summary) notifiedText(runs []*Run) string {
 	case len(forwarded) > 0:
 		return "Forwarded to " + list(forwarded)
 	case slices.ContainsFunc(runs, (*Run).hasFailure):
-		return s.noOneWas("reached")
+		return s.noOneWas("reached", runs)
 	default:
 		// Another cluster may have notified, or the record may be older than the retention.
-		return "No notification on record"
+		return noRecord
 	}
 }
 
-// noOneWas says that no one was notified or reached. A partner may have done so, and the history
-// would not show it.
-func (s *Summary) noOneWas(verb string) string {
+const noRecord = "No notification on record"
+
+// noOneWas says that no one was notified of runs, or reached, as far as the history shows. It lacks what a
+// partner did, and what happened before its beginning or a recovery.
+func (s *Summary) noOneWas(verb string, runs []*Run) string {
+	if slices.ContainsFunc(runs, func(r *Run) bool {
+		return r.MayBeInherited() || r.Start.Before(s.completeFrom) || s.Recovery != nil && r.Start.Before(s.Recovery.At.Time)
+	}) {
+		return noRecord
+	}
 	if s.Partner != "" {
 		return "This cluster " + verb + " no one"
 	}
@@ -311,7 +333,7 @@ func receivers(runs []*Run, kind history.Kind) (names []string) {
 // known, and otherwise names just their places. Of an open run, it counts the alerts that fire now.
 func where(runs []*Run) describe.Location {
 	if !slices.ContainsFunc(runs, func(r *Run) bool { return !slices.Equal(r.Where, runs[0].Where) }) {
-		return runs[0].Where
+		return withOtherPlaces(runs)
 	}
 	var alerts, places []*alert.Alert
 	complete := true
@@ -342,6 +364,32 @@ func where(runs []*Run) describe.Location {
 		places = append(places, &alert.Alert{Labels: r.Labels.Select(isKept)})
 	}
 	return describe.Place(places)
+}
+
+// withOtherPlaces returns the location that runs share, and the names of the other places where they fired.
+func withOtherPlaces(runs []*Run) describe.Location {
+	where, prefix := runs[0].Where, "also "
+	if runs[0].Open {
+		prefix = "earlier "
+	}
+	names := strings.Split(strings.ReplaceAll(strings.Join(where, ", "), " (", ", "), ", ")
+	named := len(names)
+	for _, r := range runs {
+		for _, place := range r.OtherPlaces() {
+			for i, part := range place { // the same host may have another mount point, or be in another cluster
+				if i >= len(where) || part != where[i] {
+					for name := range strings.SplitSeq(part, ", ") {
+						names = wording.AppendNew(names, name)
+					}
+					break
+				}
+			}
+		}
+	}
+	if len(names) == named {
+		return where
+	}
+	return append(slices.Clip(where), prefix+listUpTo(slices.Sorted(slices.Values(names[named:])), maxOthers))
 }
 
 func isPlaceLabel(name string) bool {

@@ -16,6 +16,9 @@ import (
 // maxEvents limits the cluster events in a report.
 const maxEvents = 40
 
+// lostFailures follows a quorum loss, during which a node keeps only its last failures, and only in memory.
+const lostFailures = "Failed attempts of that time may be missing."
+
 // clusterEvents returns the newest cluster events of the period, oldest first, and the number of
 // older ones.
 func (s *Summary) clusterEvents(h *history.History) (events []apitypes.ReportEvent, more int) {
@@ -27,15 +30,14 @@ func (s *Summary) clusterEvents(h *history.History) (events []apitypes.ReportEve
 	}
 	for _, l := range h.QuorumLosses {
 		if from, until := l.From.Time(), l.Until.Time(); until.After(s.Since) && !from.After(s.Until) {
-			events = append(events, apitypes.ReportEvent{
-				Kind: apitypes.EventQuorumLoss, At: model.At(from), Until: model.At(until), Text: "No quorum for " + Length(until.Sub(from)) + ".",
-			})
+			// The record does not tell whether its author was running when the loss began.
+			text := "No quorum for at least " + Length(until.Sub(from)) + ", perhaps from a minute earlier. " + lostFailures
+			events = append(events, apitypes.ReportEvent{Kind: apitypes.EventQuorumLoss, At: model.At(from), Until: model.At(until), Text: text})
 		}
 	}
 	if from := s.NoQuorumSince; !from.IsZero() && !from.After(s.Until) {
-		events = append(events, apitypes.ReportEvent{
-			Kind: apitypes.EventQuorumLoss, At: model.At(from), Until: model.At(s.Now), Text: "This node has had no quorum for " + Length(s.Now.Sub(from)) + " so far.",
-		})
+		text := "This node has had no quorum for " + Length(s.Now.Sub(from)) + " so far. It lacks what the others have sent. " + lostFailures
+		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventQuorumLoss, At: model.At(from), Until: model.At(s.Now), Text: text})
 	}
 	if r := s.Recovery; r != nil && s.contains(r.At.Time) {
 		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventRecovery, At: r.At, Text: recoveryText(r)})
@@ -174,8 +176,8 @@ func (s *Summary) eventText(e *history.Event) string {
 	}
 }
 
-// EventDetail returns the reason, error or comment of an event, or "".
-func EventDetail(e *history.Event) string {
+// EventDetail returns the reason, error or comment of one of the run's events, or "".
+func (r *Run) EventDetail(e *history.Event) string {
 	switch d := e.Delivery; {
 	case e.Kind == history.Acknowledged:
 		return e.Ack.Comment
@@ -188,7 +190,14 @@ func EventDetail(e *history.Event) string {
 	case !isSent(e):
 		return ""
 	case e.Kind == history.Notified || d.Escalation == nil:
-		return wording.Count(int(d.Firing), "alert") + ": " + d.Reason.String()
+		text := wording.Count(int(d.Firing), "alert") + ": " + d.Reason.String()
+		if where := r.WhereOf(d); len(where) > 0 && len(r.Alerts) > 1 {
+			text += " (" + where.String() + ")"
+		}
+		if d.Degraded && d.Note != "" {
+			text += ". " + d.Note
+		}
+		return text
 	case d.Escalation.Fallback:
 		return "Notifications to " + d.Escalation.From + " had failed for " + Length(d.Escalation.After.Duration())
 	default:

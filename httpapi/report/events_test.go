@@ -49,7 +49,7 @@ func TestFailuresOfARunShowTheirNode(t *testing.T) {
 		t.Errorf("detail = %q, want %q", got, want)
 	}
 	failure.Delivery.RetriedSince = failure.Delivery.At - 1000
-	if got, want := s.EventText(failure)+"; "+report.EventDetail(failure), "Failed to notify PagerDuty of oncall, last on b; last error: 403"; got != want {
+	if got, want := s.EventText(failure)+"; "+s.Runs[0].EventDetail(failure), "Failed to notify PagerDuty of oncall, last on b; last error: 403"; got != want {
 		t.Errorf("merged retries = %q, want %q", got, want)
 	}
 }

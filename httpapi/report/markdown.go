@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,7 +103,16 @@ func (m *markdown) figures(r *apitypes.Report) {
 			Length(time.Duration(n.MedianAckMillis)*time.Millisecond), Length(time.Duration(n.SlowestAckMillis)*time.Millisecond))
 	}
 	m.line("**%s, %d at night; %s.** %s", wording.Count(n.Total, "incident"), n.AtNight, firing, acks)
-	m.line("%d escalated, %d had a failed notification.", n.Escalated, n.Failed)
+	failed := fmt.Sprint(n.Failed)
+	if MayLackFailures(r) {
+		failed = "at least " + failed
+	}
+	m.line("%d escalated, %s had a failed notification.", n.Escalated, failed)
+}
+
+// MayLackFailures reports whether the period of a report had a quorum loss.
+func MayLackFailures(r *apitypes.Report) bool {
+	return slices.ContainsFunc(r.Events, func(e apitypes.ReportEvent) bool { return e.Kind == apitypes.EventQuorumLoss })
 }
 
 func (m *markdown) section(title string, s *apitypes.ReportSection) {

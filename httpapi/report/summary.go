@@ -64,6 +64,10 @@ type Summary struct {
 	Runs []*Run
 	// Firing, Past and Other hold the runs of each entry of the report's section with the same name.
 	Firing, Past, Other [][]*Run
+
+	// all holds the entries of those sections on all pages, most important first.
+	all          struct{ firing, past, other [][]*Run }
+	completeFrom time.Time
 }
 
 // Summarize summarizes h, whose runs must overlap the period. It leaves out the report's URL and
@@ -83,25 +87,20 @@ func Summarize(h *history.History, o Options) *Summary {
 			other = append(other, r)
 		}
 	}
-	s.Firing = s.fold(firing, foldUrgent)
-	s.Past = s.fold(past, foldUrgent)
-	s.Other = s.fold(other, foldOther)
-	slices.SortStableFunc(s.Firing, func(a, b []*Run) int {
+	s.all.firing, s.all.past, s.all.other = s.fold(firing, foldUrgent), s.fold(past, foldUrgent), s.fold(other, foldOther)
+	slices.SortStableFunc(s.all.firing, func(a, b []*Run) int {
 		return cmp.Or(cmp.Compare(urgency(a[0]), urgency(b[0])), b[0].Start.Compare(a[0].Start))
 	})
-	slices.SortStableFunc(s.Other, func(a, b []*Run) int { return countNotifications(b) - countNotifications(a) })
-	s.Firing = s.Firing[:min(len(s.Firing), maxEntries)]
-	s.Past = s.Past[max(0, len(s.Past)-maxEntries):]
-	s.Other = s.Other[:min(len(s.Other), maxEntries)]
+	slices.Reverse(s.all.past)
+	slices.SortStableFunc(s.all.other, func(a, b []*Run) int { return countNotifications(b) - countNotifications(a) })
+	s.completeFrom = h.CompleteFrom
+	s.SelectPage(0)
 
 	r := &s.Report
 	// A period as long as the retention begins a moment before the history, which is read later.
 	if h.CompleteFrom.After(o.Since.Add(time.Minute)) {
 		r.CompleteFrom = model.At(h.CompleteFrom)
 	}
-	r.Firing = s.section(s.Firing, len(firing))
-	r.Past = s.section(s.Past, len(past))
-	r.Other = s.section(s.Other, len(other))
 	r.Groups, r.Notifications = countGroups(s.Runs), countNotifications(s.Runs)
 	r.Incidents, r.Noisiest = s.countIncidents(), noisiestRules(s.Runs)
 	r.Events, r.MoreEvents = s.clusterEvents(h)
@@ -155,12 +154,27 @@ func (s *Summary) fold(runs []*Run, threshold int) (entries [][]*Run) {
 	return entries
 }
 
-func (s *Summary) section(entries [][]*Run, runs int) apitypes.ReportSection {
-	out := apitypes.ReportSection{Runs: runs, Unlisted: runs, Entries: []apitypes.ReportEntry{}}
-	for _, e := range entries {
-		out.Entries, out.Unlisted = append(out.Entries, s.Describe(e)), out.Unlisted-len(e)
+// SelectPage fills the sections with the entries of a page. Page 0 has the most important and the latest ones.
+func (s *Summary) SelectPage(page int) {
+	s.Firing, s.Report.Firing = s.section(s.all.firing, page)
+	s.Past, s.Report.Past = s.section(s.all.past, page)
+	s.Other, s.Report.Other = s.section(s.all.other, page)
+	slices.Reverse(s.Past)
+	slices.Reverse(s.Report.Past.Entries)
+}
+
+// section returns the entries of a page. Unlisted counts the runs on the later pages.
+func (s *Summary) section(all [][]*Run, page int) (listed [][]*Run, out apitypes.ReportSection) {
+	out.Entries = []apitypes.ReportEntry{}
+	for i, runs := range all {
+		out.Runs += len(runs)
+		if i/maxEntries == page {
+			listed, out.Entries = append(listed, runs), append(out.Entries, s.Describe(runs))
+		} else if i/maxEntries > page {
+			out.Unlisted += len(runs)
+		}
 	}
-	return out
+	return listed, out
 }
 
 func (s *Summary) countIncidents() (n apitypes.ReportIncidents) {

@@ -43,12 +43,15 @@ type historyQuery struct {
 	Hours int
 	// Until is the end of the period in RFC 3339 format, or empty for the current time.
 	Until string
+	// Page selects the entries of each section, and counts from 0. No link keeps it.
+	Page int
 }
 
 // parseHistoryQuery ignores invalid parameters.
 func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int, now time.Time) (*historyQuery, history.Query) {
 	q := &historyQuery{alertQuery: parseAlertQuery(url.Values{"q": {params.Get("q")}}), Group: params.Get("group")}
 	q.Receiver = params.Get("receiver")
+	q.Page, _ = strconv.Atoi(params.Get("page"))
 	selected := history.Query{Until: now, Group: q.Group, Receiver: q.Receiver}
 	if until, err := time.Parse(time.RFC3339, params.Get("until")); err == nil && until.Before(now) && until.Unix() > 0 {
 		q.Until, selected.Until = until.UTC().Format(time.RFC3339), until
@@ -68,11 +71,14 @@ func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int,
 }
 
 // matchesRun reports whether one of the run's known alerts has the matchers' labels and all words.
-// A word may also be in a note.
+// A word may also be in a note, or in the reason for an acknowledgement.
 func (q *historyQuery) matchesRun(r *history.Run) bool {
 	described := strings.ToLower(r.Name + " " + r.Title + " " + r.Where.String())
 	for _, n := range r.Notes {
 		described += " " + strings.ToLower(n.By+" "+n.Text)
+	}
+	for _, a := range r.Acks() {
+		described += " " + strings.ToLower(a.By+" "+a.Comment)
 	}
 	return r.Matches(func(ls alert.Labels) bool {
 		return q.matchesLabels(ls) && !slices.ContainsFunc(q.words, func(word string) bool {
@@ -115,8 +121,10 @@ type historyBody struct {
 	// Zone is the name of the time zone. app.js reloads the view if the browser has another one.
 	Zone    string
 	Periods []periodLink
-	// Longer is the URL of a longer period, or empty.
-	Longer  string
+	// Longer, Earlier and Later are the URLs of other periods, and NextPage and PreviousPage those of other
+	// entries. All but Earlier and NextPage may be empty.
+	Longer, Earlier, Later, NextPage, PreviousPage string
+
 	Empty   bool
 	Figures []figure
 	// Partner says that the notifications of a partner cluster are missing. It may be empty.
@@ -171,6 +179,9 @@ func (u *UI) getHistory(c echo.Context) error {
 			return c.String(http.StatusBadRequest, clip(q.Problem)+"\n")
 		}
 		return c.String(http.StatusOK, report.Markdown(&s.Report, now))
+	}
+	if q.Page > 0 {
+		s.SelectPage(q.Page)
 	}
 	return u.show(c, "history", frame{Title: "History", Tab: "History", Body: newHistoryBody(s, q)})
 }
@@ -244,6 +255,13 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 		b.Scope += " of receiver " + clip(q.Receiver)
 	}
 	b.Scope += " since " + report.DayClock(s.Since, s.Now) + ", " + zoneText(s.Now)
+	b.Earlier, b.NextPage = q.URL("until", s.Since.UTC().Format(time.RFC3339)), q.URL("page", strconv.Itoa(max(0, q.Page)+1))
+	if q.Until != "" { // an end in the future means now
+		b.Later = q.URL("until", s.Until.Add(s.Until.Sub(s.Since)).UTC().Format(time.RFC3339))
+	}
+	if q.Page > 0 {
+		b.PreviousPage = q.URL("page", strconv.Itoa(q.Page-1))
+	}
 	for _, period := range []struct {
 		text  string
 		hours int
@@ -260,7 +278,8 @@ func historyFigures(r *apitypes.Report) []figure {
 	n := &r.Incidents
 	incidents := figure{Value: wording.Thousands(n.Total), Label: "incidents", Note: "critical and notified"}
 	wait := figure{Value: "–", Label: "to acknowledge", Note: "none was answered"}
-	escalated := figure{Value: wording.Thousands(n.Escalated), Label: "escalated", Note: "none had a failed notification"}
+	escalated := figure{Value: wording.Thousands(n.Escalated), Label: "escalated", Note: "for lack of an answer"}
+	failed := figure{Value: wording.Thousands(n.Failed), Label: "with failures", Note: "a notification failed"}
 	noisiest := figure{Value: "0", Label: "from the noisiest rule", Note: "no notifications"}
 	if n.Total == 1 {
 		incidents.Label = "incident"
@@ -274,14 +293,14 @@ func historyFigures(r *apitypes.Report) []figure {
 		wait.Value, wait.Unit, _ = strings.Cut(wording.Roughly(time.Duration(n.MedianAckMillis)*time.Millisecond), " ")
 		wait.Note = "median; slowest " + report.Length(time.Duration(n.SlowestAckMillis)*time.Millisecond)
 	}
-	if n.Failed > 0 {
-		escalated.Note = wording.Thousands(n.Failed) + " had a failed notification"
+	if report.MayLackFailures(r) {
+		failed.Note = "or more, without a quorum"
 	}
 	if len(r.Noisiest) > 0 {
 		noisiest.Value, noisiest.Note = wording.Thousands(r.Noisiest[0].Notifications), clip(r.Noisiest[0].Rule)
 	}
 	night := figure{Value: wording.Thousands(n.AtNight), Label: "at night", Note: fmt.Sprintf("%02d:00 to %02d:00", report.NightStart, report.NightEnd)}
-	return []figure{incidents, night, wait, escalated, noisiest}
+	return []figure{incidents, night, wait, escalated, failed, noisiest}
 }
 
 // quorumText sums up the time without a quorum in the period. A loss may reach beyond both of its ends.
@@ -301,9 +320,7 @@ func quorumText(s *report.Summary) string {
 		return "no quorum loss among the latest events"
 	case total == 0:
 		return "no quorum loss on record"
-	case s.Report.MoreEvents > 0:
-		return "no quorum for at least " + report.Length(total)
 	default:
-		return "no quorum for " + report.Length(total)
+		return "no quorum for at least " + report.Length(total)
 	}
 }

@@ -168,7 +168,7 @@ func runLines(s *report.Summary, r *report.Run) []runLine {
 	lines := []runLine{{at: r.Start, Text: "Began to fire", Detail: clip(r.FirstWhere().String())}}
 	for i := range r.Events {
 		e := &r.Events[i]
-		line := runLine{at: e.At, Text: clip(s.EventText(e)), Detail: clip(report.EventDetail(e))}
+		line := runLine{at: e.At, Text: clip(s.EventText(e)), Detail: clip(r.EventDetail(e))}
 		if e.Kind == history.Failed {
 			line.Class, line.Times = "failed", int(e.Delivery.Tries)
 		} else if e.Kind.IsNotification() {

@@ -109,26 +109,26 @@ func (p *plot) grid() template.HTML {
 	return d.html()
 }
 
-// axis labels the grid lines. Narrow screens hide the labels of class "minor".
+// axis labels the grid lines that it has room for. Narrow screens hide the labels of class "minor".
 func (p *plot) axis() template.HTML {
-	const narrowGap = 16 // percent
+	const wideGap, narrowGap = 11, 16 // percent
 	var d drawing
-	ticks, taken := p.ticks(), []float64{96}
+	ticks, wide, narrow := p.ticks(), []float64{96}, []float64{96}
 	isMidnight := func(t time.Time) bool { return t.Hour() == 0 && t.Minute() == 0 }
 	for _, days := range []bool{true, false} { // days have first pick of the room
 		for _, t := range ticks {
 			x := p.x(t)
-			if isMidnight(t) != days || x < 3 || x > 93 || days && x > 90 { // a day's label is wider
+			if isMidnight(t) != days || x < 3 || isNear(x, wide, wideGap) {
 				continue
 			}
 			class, layout := "", "15:04"
 			if days {
 				class, layout = "strong", "Mon 2"
 			}
-			if slices.ContainsFunc(taken, func(other float64) bool { return math.Abs(x-other) < narrowGap }) {
+			if wide = append(wide, x); isNear(x, narrow, narrowGap) {
 				class += " minor"
 			} else {
-				taken = append(taken, x)
+				narrow = append(narrow, x)
 			}
 			d.add(`<text class="%s" x="%.2f%%" y="18" text-anchor="middle">%s</text>`, class, x, t.Format(layout))
 		}
@@ -139,6 +139,10 @@ func (p *plot) axis() template.HTML {
 	}
 	d.add(`<text class="strong" x="100%%" y="18" text-anchor="end">%s</text>`, end)
 	return d.html()
+}
+
+func isNear(x float64, taken []float64, gap float64) bool {
+	return slices.ContainsFunc(taken, func(other float64) bool { return math.Abs(x-other) < gap })
 }
 
 // bucket returns the width of the histogram's bars, and its name. In a short period, a bar for a whole
@@ -291,7 +295,7 @@ func (p *plot) drawMarks(d *drawing, runs []*report.Run, height float64) {
 			if i := slices.IndexFunc(important, func(other float64) bool { return math.Abs(x-other) < failureGap }); i >= 0 && m.symbol == "failed" {
 				x = important[i] - failureShift
 			}
-			if !slices.ContainsFunc(taken[m.below], func(other float64) bool { return math.Abs(x-other) < markGap }) {
+			if !isNear(x, taken[m.below], markGap) {
 				taken[m.below] = append(taken[m.below], x)
 				d.mark(m.symbol, x, y)
 			}

@@ -1,12 +1,17 @@
 package ui_test
 
 import (
+	"fmt"
+	"html"
 	"log/slog"
+	"math"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -66,11 +71,11 @@ func historyPage(t *testing.T, h http.Handler, query string) page {
 func TestHistory(t *testing.T) {
 	p := historyPage(t, nightHandler(t, 16), "")
 	p.expectText("head", "Last 24 hours 28 groups since Thu 08:40, Berlin time")
-	p.expectText("#figures", "incidents 7 5 acknowledged, 2 not", "at night 4", "to acknowledge 4min median; slowest 17 min", "escalated 1 2 had a failed notification")
+	p.expectText("#figures", "incidents 7 5 acknowledged, 2 not", "at night 4", "to acknowledge 4min median; slowest 17 min", "escalated 1 for lack of an answer", "with failures 2 or more")
 	p.expectText("#firing", "08:29 11 min Critical: The service is burning too much error budget. search-api · search · prod-eu1 Not acknowledged escalates to leads in 4 min")
 	p.expectText("#past", "12 hosts · rack r0 · prod-eu1 cem acknowledged after 17 min PagerDuty failed, escalated to leads")
 	p.expectText("#other", "13 times", "20 pods · 10 namespaces", "10 at once", "No one was notified inhibited by NodeDown", "≥ 2 h 45 min")
-	p.expectText("#events", "Fri 02:41 No quorum for 12 min.", "Fri 07:50 ann applied version 42")
+	p.expectText("#events", "Fri 02:41 No quorum for at least 12 min", "Fri 07:50 ann applied version 42")
 	p.expectText("#noisiest", "CPUThrottlingHigh 13 notifications")
 	// Each count includes the legend. The two failures of NodeDown share a mark.
 	for class, want := range map[string]int{"m-failed": 3, "m-escalated": 2, "m-acked": 6, "m-silenced": 3, "dark-hours": 1} {
@@ -127,6 +132,54 @@ func TestHistoryFoldsManyGroups(t *testing.T) {
 	}
 }
 
+func TestOlderIncidentsCanBeReached(t *testing.T) {
+	var runs []reporttest.Run
+	for i := range 100 {
+		runs = append(runs, reporttest.NewRun(alert.Critical, fmt.Sprint("Rule", i), "", reporttest.At(3, -20*i), 5, "job=x").Deliver(0, history.Notified, "oncall/email"))
+	}
+	h := historyHandler(t, func(q history.Query) *history.History { return reporttest.HistoryOf(q, runs...) })
+	for query, link := range map[string]string{"hours=120": `>Next page`, "hours=12": ` aria-label="Earlier period"`} {
+		titles := make(map[string]bool)
+		for next := query; ; {
+			p := historyPage(t, h, next)
+			for _, lane := range p.all("what") {
+				titles[text(lane)] = true
+			}
+			m := regexp.MustCompile(`href="history\?([^"#]*)[^"]*"` + link).FindStringSubmatch(p.body)
+			if m == nil || len(p.all("#past")) == 0 {
+				break
+			}
+			next = html.UnescapeString(m[1])
+		}
+		if len(titles) != len(runs) {
+			t.Errorf("%s: the links lead to %d incidents, want %d", query, len(titles), len(runs))
+		}
+	}
+	historyPage(t, h, "hours=120&page=1").expectText("#timeline", "Next page: 20 older", "Back to the previous page")
+	historyPage(t, h, "hours=120&page=99").expectText("#timeline", "Back to the previous page")
+}
+
+// At 1280 px, the axis has about 500 px, and a label up to 45 px. The last one ends at its position.
+func TestAxisLabelsDoNotOverlap(t *testing.T) {
+	h := nightHandler(t, 0)
+	for _, hours := range []int{1, 2, 6, 12, 24, 72, 120, 288} {
+		for minutes := 0; minutes < 180; minutes += 37 {
+			query := fmt.Sprintf("hours=%d&until=%s", hours, reporttest.At(8, -minutes).UTC().Format(time.RFC3339))
+			centers := []float64{96}
+			for _, m := range regexp.MustCompile(`x="([\d.]+)%" y="18" text-anchor="middle"`).FindAllStringSubmatch(historyPage(t, h, query).body, -1) {
+				x, _ := strconv.ParseFloat(m[1], 64)
+				if slices.ContainsFunc(centers, func(other float64) bool { return math.Abs(x-other) < 10 }) {
+					t.Errorf("%s: the label at %v is too close to one of %v", query, x, centers)
+				}
+				centers = append(centers, x)
+			}
+			if len(centers) < 3 {
+				t.Errorf("%s: got labels at %v, want at least three", query, centers)
+			}
+		}
+	}
+}
+
 func TestHistoryEscapes(t *testing.T) {
 	const hostile = `"><script>alert(1)</script>`
 	r := reporttest.NewRun(alert.Critical, hostile, hostile, reporttest.At(3, 0), 10, "job="+hostile).Deliver(0, history.Notified, hostile).Ack(1, hostile, hostile)
@@ -142,7 +195,7 @@ func TestQuorumLossIsCutToThePeriod(t *testing.T) {
 	n := newNode()
 	n.add("Down severity=critical", "No database answers", time.Hour)
 	n.status.Cluster.Quorum = model.Quorum{LostAt: model.At(now.Add(-35 * time.Hour)), Reachable: 1, Voters: 3}
-	n.page(t, "/history?hours=12").expectText("#timeline", "no quorum for 12 h")
+	n.page(t, "/history?hours=12").expectText("#timeline", "no quorum for at least 12 h")
 }
 
 func TestHistoryShowsARecovery(t *testing.T) {

@@ -112,7 +112,7 @@ func (l rankedLabel) scoreFor(rule string) (score int) {
 func (l rankedLabel) String() string {
 	named, more := l.values, ""
 	if len(named) > maxListed {
-		named, more = named[:maxNamed], " and "+strconv.Itoa(len(named)-maxNamed)+" more"
+		named, more = named[:MaxNamed], " and "+strconv.Itoa(len(named)-MaxNamed)+" more"
 	}
 	return l.name + "=" + strings.Join(shortValues(named), ", ") + more
 }

@@ -32,8 +32,8 @@ func (l Location) Subject() (subject, examples string) {
 
 const (
 	examplesEnd = ", …)"
-	// maxNamed is the number of values that a part of a Place names. More values are counted.
-	maxNamed = 2
+	// MaxNamed is the number of values that a part of a Place names. More values are counted.
+	MaxNamed = 2
 	// maxListed is the number of alerts up to which Where identifies each.
 	maxListed = 3
 	// maxPairs limits the name=value parts of a Place.
@@ -92,7 +92,7 @@ func Place(alerts []*alert.Alert) Location {
 		return nil
 	}
 	alerts = ByRule(alerts)[0]
-	if l := knownPlace(alerts, maxNamed); len(l) > 0 {
+	if l := knownPlace(alerts, MaxNamed); len(l) > 0 {
 		return l
 	}
 	var l Location
@@ -120,7 +120,7 @@ func knownPlace(alerts []*alert.Alert, maxThings int) Location {
 		if len(values) == 0 || addsNothing {
 			continue
 		}
-		if len(values) == 1 || len(things) == 1 && len(values) <= maxNamed {
+		if len(values) == 1 || len(things) == 1 && len(values) <= MaxNamed {
 			l = append(l, part.prefix+strings.Join(values, ", "))
 		}
 		break
@@ -140,7 +140,7 @@ func findThing(alerts []*alert.Alert) (thingLabel, []string) {
 	}
 	for _, thing := range candidates {
 		values := subjectValues(alerts, thing.name)
-		hidesService := areProcesses && thing.noun == "pod" && len(values) > maxNamed // as in "5 pods"
+		hidesService := areProcesses && thing.noun == "pod" && len(values) > MaxNamed // as in "5 pods"
 		if len(values) > 0 && !hidesService {
 			return thing, values
 		}
@@ -158,7 +158,7 @@ func describeThings(thing thingLabel, values []string, maxThings int) string {
 	if thing.name == "pod" { // generated names make poor examples
 		return countOf(len(values), thing.noun)
 	}
-	return countOf(len(values), thing.noun) + " (" + strings.Join(values[:maxNamed], ", ") + examplesEnd
+	return countOf(len(values), thing.noun) + " (" + strings.Join(values[:MaxNamed], ", ") + examplesEnd
 }
 
 // shortHosts removes the port and domain from each host, unless two hosts would then be equal.
@@ -223,7 +223,7 @@ func appendEnvironment(l Location, alerts []*alert.Alert) Location {
 	for _, name := range []string{"env", "environment"} {
 		values := labelValues(alerts, name)
 		text := strings.Join(values, ", ")
-		if len(values) <= maxNamed && !strings.Contains(l[len(l)-1], text) {
+		if len(values) <= MaxNamed && !strings.Contains(l[len(l)-1], text) {
 			return append(l, text)
 		}
 	}

@@ -10,27 +10,36 @@ import (
 	"tocsin/fsm/model"
 )
 
-// addAcks adds the acknowledgements that were made during the run, and that name its group or one of
-// its known alerts. It returns them, newest first.
-func (b *builder) addAcks(r *Run, s *span) (added []*model.Ack) {
-	// The source reports an end some time after it. An unknown end may be much later.
-	latest := s.end + minute
-	if r.EndUnknown {
-		latest = s.end + maxGap
-	}
-	acks := b.src.Acks
-	for _, a := range acks[sort.Search(len(acks), func(i int) bool { return acks[i].At <= latest }):] {
+// Acks returns the acknowledgements that were made during the run, and that name its group or one of its known
+// alerts, newest first. Unlike the events, they are available to Query.Match.
+func (r *Run) Acks() (own []*model.Ack) {
+	s, acks := r.span, r.allAcks
+	for _, a := range acks[sort.Search(len(acks), func(i int) bool { return acks[i].At <= r.lastAckTime() }):] {
 		if a.At < s.start {
 			break
 		}
 		isLater := a.At > s.end && a.Newest > s.end
-		if isLater || !slices.ContainsFunc(a.Groups, s.hasID) && !a.Alerts.Intersects(r.Hashes) {
-			continue
+		if !isLater && (slices.ContainsFunc(a.Groups, s.hasID) || a.Alerts.Intersects(r.Hashes)) {
+			own = append(own, a)
 		}
-		added = append(added, a)
-		if r.EndUnknown && a.At.Time().After(r.End) {
-			r.End = a.At.Time()
-		}
+	}
+	return own
+}
+
+// lastAckTime returns the last time at which a user may have seen the run fire. The source reports an end some
+// time after it, and an unknown end may be much later.
+func (r *Run) lastAckTime() model.Millis {
+	if r.EndUnknown {
+		return r.span.end + maxGap
+	}
+	return r.span.end + minute
+}
+
+// addAcks adds the events of the run's acknowledgements. It returns those, newest first.
+func (b *builder) addAcks(r *Run, s *span) []*model.Ack {
+	added := r.Acks()
+	if r.EndUnknown && len(added) > 0 {
+		r.End = latest(r.End, added[0].At.Time())
 	}
 	// The records of one action become neighbors, and the one that lasts longest comes first.
 	slices.SortStableFunc(added, func(x, y *model.Ack) int {
@@ -44,7 +53,7 @@ func (b *builder) addAcks(r *Run, s *span) (added []*model.Ack) {
 			continue
 		}
 		// Users end only the acknowledgements of firing alerts.
-		showsFiring := r.EndUnknown && a.EndedBy != "" && a.Until <= latest
+		showsFiring := r.EndUnknown && a.EndedBy != "" && a.Until <= r.lastAckTime()
 		if showsFiring && a.Until.Time().After(r.End) {
 			r.End = a.Until.Time()
 		}

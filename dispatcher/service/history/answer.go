@@ -2,6 +2,7 @@ package history
 
 import (
 	"slices"
+	"time"
 
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
@@ -86,4 +87,14 @@ func jointAnswer(twins []*Run) (answer *model.Ack) {
 		}
 	}
 	return answer
+}
+
+// Holder returns the newest acknowledgement that is in effect for a firing alert, or nil.
+func (r *Run) Holder(now time.Time) *model.Ack {
+	for _, e := range slices.Backward(r.Events) {
+		if e.Kind == Acknowledged && e.Ack.IsActive(model.MillisOf(now)) && e.Ack.Alerts.Intersects(r.firingHashes) {
+			return e.Ack
+		}
+	}
+	return nil
 }

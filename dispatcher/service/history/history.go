@@ -143,6 +143,7 @@ type Run struct {
 	Muted []Mute
 
 	versions []Version
+	allAcks  []*model.Ack
 	// span is the evidence, for details that few callers need.
 	span *span
 }
@@ -176,6 +177,17 @@ func (r *Run) First(kinds ...Kind) *Event {
 
 // Reached reports whether any receiver accepted a notification of firing alerts.
 func (r *Run) Reached() bool { return r.First(Notified, Escalated, FellBack) != nil }
+
+// MayBeInherited reports whether an Alertmanager or another cluster may have notified the run: it began before this
+// cluster, or a receiver was told only of its end.
+func (r *Run) MayBeInherited() bool {
+	return Predates(r.Start, r.versions) || r.First(NotifiedResolved) != nil && !r.Reached() && r.First(Failed) == nil
+}
+
+// Predates reports whether t is before the cluster's first configuration. versions is sorted oldest first.
+func Predates(t time.Time, versions []Version) bool {
+	return len(versions) > 0 && versions[0].Rev == 1 && t.Before(versions[0].At)
+}
 
 // Kind is the kind of an Event.
 type Kind uint8

@@ -91,7 +91,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p))
 	outcome := q.outcome()
 	if len(outcome.groupReached) == 0 {
-		outcome.gap = ex.recordGap(p, c.StartsAt)
+		outcome.gap = ex.recordGap(p, e)
 	}
 	outcome.stillKnown = rt != nil && ex.sendsNoResolved(e.receiver, ids) && q.isNamedInPrevious(e.run)
 	s.Notified = len(outcome.reached) > 0
@@ -171,13 +171,19 @@ func (e *ended) joinedFiringGroup() bool {
 	return e.run != nil && e.run.Start.Before(e.last.StartsAt.Truncate(time.Millisecond))
 }
 
-// recordGap returns why the history may lack notifications that were sent since a time, or "".
-func (ex *Explainer) recordGap(p *past, since time.Time) string {
+// recordGap returns why the history may lack notifications that were sent about e, or "".
+func (ex *Explainer) recordGap(p *past, e *ended) string {
+	since := e.last.StartsAt
+	overlaps := func(l model.QuorumLoss) bool { return l.Until.Time().After(since) && l.From.Time().Before(e.last.At) }
 	switch status := ex.opts.Status(); {
 	case p.err != nil:
 		return "No notification is on record."
-	case since.Before(p.CompleteFrom):
+	case since.Before(p.CompleteFrom), history.Predates(since, p.Versions), e.run != nil && !e.joinedFiringGroup() && e.run.MayBeInherited():
 		return "No notification is on record, but the history does not go back to the start of the alert."
+	case status.Cluster.Origin != nil && since.Before(status.Cluster.Origin.At.Time):
+		return "No notification is on record, but records may be missing, because the cluster " + status.Cluster.Origin.Describe() + "."
+	case slices.ContainsFunc(p.QuorumLosses, overlaps):
+		return "No notification is on record, but records may be missing, because the cluster had no quorum."
 	case status.Partner != nil:
 		return "No notification is on record here. Partner " + status.Partner.Name + " has its own history."
 	case status.Cluster.Enabled && !status.Cluster.Quorum.Held:
