@@ -36,7 +36,7 @@ func (u *UI) limitNotices(a *alertQuery) []notice {
 		return nil
 	}
 	lead := "New alerts of " + wording.Noun(len(full), "team") + " " + strings.Join(full, ", ") + " are dropped, and notify no one."
-	return []notice{{"crit", lead, "As many fire as `max_alerts` allows. Fix the alerting rules, or ask an admin to raise the limit."}}
+	return []notice{{"crit", lead, "The limit `max_alerts` is reached. Fix the alerting rules, or ask an admin to raise it."}}
 }
 
 // failuresFor returns the failing integrations that the alerts of a filter may need. These alerts don't

@@ -49,7 +49,8 @@ func (vb *viewBuilder) deliverySummary(s *model.Status, failing []failure, day t
 		}
 	}
 	switch {
-	case len(s.Node.Failing) > 0 || slices.ContainsFunc(failing, func(f failure) bool { return f.HasFailed }):
+	case slices.ContainsFunc(s.Node.Failing, func(f model.FailingIntegration) bool { return !f.PassedTest }) ||
+		slices.ContainsFunc(failing, func(f failure) bool { return f.HasFailed }):
 		return "Some are not delivered."
 	case vb.ui.svc.IsShadow:
 		return "None is sent, because this is a shadow."

@@ -154,4 +154,5 @@ func TestBannerAfterAPassedTest(t *testing.T) {
 	if got := text(n.page(t, "/notifications").all("#banner")[0]); got != "" {
 		t.Errorf("after the retry: banner = %q, want none", got)
 	}
+	n.page(t, "/notifications").expectText("head", "All are delivered.")
 }

@@ -176,7 +176,9 @@ func TestAddressHoldsTheOpenAlert(t *testing.T) {
 			n.PostAlerts(resolved)
 		}
 	}
-	p.awaitText("#pane", "This alert has resolved")
+	p.awaitText("#pane", "Its group still has 3 alerts")
+	p.awaitText("#pane h1", "Down db")
+	p.awaitText("#pane .story", "Resolved")
 	p.checkState("resolved-alert")
 }
 

@@ -156,4 +156,7 @@ receivers:
 	p.checkState("large-group")
 	p.write("article [type=search]", "db59\r")
 	p.awaitText("article", "This is 1 of the group's 60 alerts")
+	p.replace("article [type=search]", `instance="db`+"\r")
+	p.awaitText("article", "No alert of this group matches")
+	p.checkState("no-match")
 }

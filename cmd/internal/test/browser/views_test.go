@@ -50,10 +50,15 @@ func checkPassedTest(t *testing.T, isSilenced bool, want ...string) {
 	p.do(chromedp.Navigate(siteURL(t, n) + "/notifications"))
 	p.awaitText("#banner", "have been failing")
 
+	p.click(`[href^="receiver-test"]`)
+	p.click("dialog .end button")
+	p.awaitText("#content > .notice", "401")
+	p.checkState("failed-test")
+
 	sink.RespondWith(http.StatusOK)
 	p.click(`[href^="receiver-test"]`)
 	p.click("dialog .end button")
-	p.awaitText("#history", "Test notification")
+	p.awaitText("#toast", "accepted the test")
 	p.awaitText(".head", "All are delivered.")
 	var names []string
 	for _, a := range sink.Accepted() {
@@ -87,6 +92,9 @@ func TestViewsOfAFailingNode(t *testing.T) {
 		const shown = rows.filter(r => r.getBoundingClientRect().bottom <= rest.getBoundingClientRect().top + 1).length;
 		return shown > 0 && rest.innerText === "and " + (9 - shown) + " more";
 	})()`)
+	p.resize(1280, 800)
+	p.screenshot("wall-with-banners")
+	p.await("five banners leave room for four rows", `[...document.querySelectorAll(".what")][3].getBoundingClientRect().bottom <= document.querySelector("#rest").getBoundingClientRect().top`)
 	p.resize(1920, 3000)
 	p.await("all rows fit", `document.querySelector("#rest").hidden`)
 
