@@ -42,24 +42,31 @@ type machine struct {
 func newMachine(t *testing.T, lan *testkit.LAN, number int, dir string) *machine {
 	t.Helper()
 	m := &machine{t: t, lan: lan, name: fmt.Sprint("node", number), ip: lan.Addr(10 + number), dir: dir, console: filepath.Join(t.TempDir(), "console")}
+	m.format()
+	t.Cleanup(func() { m.must(syscall.Unmount(m.path("/"), syscall.MNT_DETACH)) })
+	lan.AddHost(m.name, 10+number)
+	t.Cleanup(m.shutdown)
+	return m
+}
+
+// format gives the machine a fresh copy of the image. It must be off, and its file system unmounted.
+func (m *machine) format() {
+	m.t.Helper()
 	for _, sub := range []string{"upper", "work", "root"} {
+		m.must(os.RemoveAll(filepath.Join(m.dir, sub)))
 		m.must(os.Mkdir(filepath.Join(m.dir, sub), 0o755))
 	}
 	layers := fmt.Sprintf("lowerdir=%s,upperdir=%s/upper,workdir=%s/work", image(), m.dir, m.dir)
 	m.must(syscall.Mount("overlay", m.path("/"), "overlay", 0, layers))
-	t.Cleanup(func() { m.must(syscall.Unmount(m.path("/"), syscall.MNT_DETACH)) })
 	m.write("/etc/hostname", m.name+"\n")
 	m.must(os.Remove(m.path("/etc/machine-id")))
 	m.write("/etc/machine-id", "")
 	hosts := "127.0.0.1 localhost\n"
 	for i := 1; i <= 3; i++ {
-		hosts += fmt.Sprintf("%s node%d\n", lan.Addr(10+i), i)
+		hosts += fmt.Sprintf("%s node%d\n", m.lan.Addr(10+i), i)
 	}
 	m.write("/etc/hosts", hosts)
 	m.must(os.MkdirAll(m.path("/var/log/journal"), 0o755))
-	lan.AddHost(m.name, 10+number)
-	t.Cleanup(m.shutdown)
-	return m
 }
 
 func (m *machine) must(err error) {

@@ -1,0 +1,371 @@
+//go:build system
+
+package machines_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+const (
+	pagerKeyFile = "/etc/prometheus/pager.key"
+	pagerKey     = "renewed-key"
+)
+
+// rescue is an installation that goes through the recipes of the manual.
+type rescue struct {
+	*fixture
+	prometheus *prometheus
+	scheme     string
+	backupKey  *age.X25519Identity
+	// offsite holds the files that were copied off the machines, by name.
+	offsite map[string]string
+}
+
+// TestRescues runs the commands of the manual's recipes, each on the result of the previous ones. After
+// each, an alert from Prometheus must be notified once, and a silenced one never.
+func TestRescues(t *testing.T) {
+	needMachines(t)
+	lan := testkit.NewLAN(t, "r", "10.79.0")
+	s := &rescue{fixture: &fixture{t: t, sink: testkit.NewSinkAt(t, "pager", lan.Addr(1)+":0")}, scheme: "http", offsite: map[string]string{}}
+	for i := 1; i <= 3; i++ {
+		s.machines = append(s.machines, newMachine(t, lan, i, t.TempDir()))
+	}
+	s.prometheus = startPrometheus(t, lan.Addr(1)+":9090", s.machines)
+	s.runAlertmanagers()
+
+	steps := []struct {
+		name string
+		do   func()
+	}{
+		{"migrate", s.migrate},
+		{"close the API", s.closeAPI},
+		{"turn on TLS", s.turnOnTLS},
+		{"back up", s.backUp},
+		{"replace a node", s.replaceNode},
+		{"lose all nodes and restore", s.restore},
+		{"switch back", s.switchBack},
+	}
+	for i, step := range steps {
+		began := time.Now()
+		step.do()
+		s.page(step.name)
+		// The later steps repeat the notifications of firing alerts, as the manual says. The last alert
+		// stays, because Alertmanagers notify again of an alert that resolves while they wait for their turn.
+		if i < len(steps)-1 {
+			s.prometheus.gauges.Store(step.name, 0)
+			s.awaitPage(step.name, "resolved")
+		}
+		for _, done := range steps[:i+1] {
+			if n := s.pages(done.name, "firing"); n != 1 {
+				t.Errorf("after %q, the alert of %q was notified %d times, want once", step.name, done.name, n)
+			}
+		}
+		if n := s.notificationCount("Silenced", "firing"); n > 0 {
+			t.Errorf("after %q, silenced alerts were notified %d times", step.name, n)
+		}
+		t.Logf("%-28s %5.1f s", step.name, time.Since(began).Seconds())
+		if t.Failed() {
+			return
+		}
+	}
+}
+
+// page fires the alerts of a step. It waits until one is notified, and all machines mute the other.
+func (s *rescue) page(step string) {
+	s.t.Helper()
+	s.prometheus.gauges.Store(step, 1)
+	s.awaitPage(step, "firing")
+	for _, m := range s.machines {
+		s.awaitOutput(m, s.curl("alerts?active=false"), fmt.Sprintf("%q", step))
+	}
+}
+
+func (s *rescue) curl(path string) string {
+	return "curl -sk '" + s.scheme + "://localhost:9093/api/v2/" + path + "'"
+}
+
+// pages counts the notifications of a step's alert that have the key from the secret file.
+func (s *rescue) pages(step, status string) (n int) {
+	for _, a := range s.sink.Accepted() {
+		labels := a.Message.CommonLabels
+		if labels["alertname"] == "Page" && labels["step"] == step && a.Message.Status == status && a.Header.Get("Authorization") == "Bearer "+pagerKey {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *rescue) awaitPage(step, status string) {
+	s.t.Helper()
+	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return s.pages(step, status) > 0 }) {
+		s.t.Fatalf("no notification that the alert of %q is %s", step, status)
+	}
+}
+
+func (m *machine) read(p string) string {
+	m.t.Helper()
+	text, err := os.ReadFile(m.path(p))
+	m.must(err)
+	return string(text)
+}
+
+// bootWithPackage boots machines, and gives them Tocsin's package.
+func bootWithPackage(machines ...*machine) {
+	for _, m := range machines {
+		m.powerOn()
+	}
+	for _, m := range machines {
+		m.awaitBoot()
+		m.copyIn(debOf(newVersion))
+	}
+}
+
+// replace destroys machines, and boots new ones at their addresses. Each gets its own archive.
+func (s *rescue) replace(machines ...*machine) {
+	for _, m := range machines {
+		m.cutPower()
+		m.must(syscall.Unmount(m.path("/"), syscall.MNT_DETACH))
+		m.format()
+	}
+	bootWithPackage(machines...)
+	for _, m := range machines {
+		name := "files-" + m.name + ".tar.gz"
+		m.write("/root/"+name, s.offsite[name])
+	}
+}
+
+// installAlertmanager copies Debian's package from the host, without starting it. flags are added to
+// those of a cluster.
+func (m *machine) installAlertmanager(flags string) {
+	m.t.Helper()
+	const files = "usr/bin/prometheus-alertmanager usr/bin/amtool usr/lib/systemd/system/prometheus-alertmanager.service usr/share/prometheus/alertmanager"
+	out, err := exec.Command("sh", "-ec", `cd /; cp -rL --parents `+files+` "$0"`, m.path("/")).CombinedOutput()
+	if err != nil {
+		m.t.Fatalf("copy Alertmanager; run make test-deps: %v\n%s", err, out)
+	}
+	follow(`groupadd -f prometheus; useradd --system -g prometheus prometheus; systemctl daemon-reload
+		install -d -o prometheus -g prometheus /var/lib/prometheus/alertmanager; mkdir -p /etc/prometheus`, m)
+	m.write("/etc/prometheus/alertmanager.yml", "route: {receiver: none}\nreceivers: [{name: none}]\n")
+	m.setAlertmanagerFlags(flags)
+}
+
+func (m *machine) setAlertmanagerFlags(flags string) {
+	m.write("/etc/default/prometheus-alertmanager", fmt.Sprintf("ARGS=\"--cluster.peer=node1:9094 --cluster.peer=node2:9094 --cluster.peer=node3:9094 %s %s\"\n", m.advertiseFlag(), flags))
+}
+
+// advertiseFlag is a flag that differs between the machines.
+func (m *machine) advertiseFlag() string { return "--cluster.advertise-address=" + m.ip + ":9094" }
+
+// runAlertmanagers starts a cluster of Alertmanagers with a secret file, a template and a silence.
+func (s *rescue) runAlertmanagers() {
+	bootWithPackage(s.machines...)
+	for _, m := range s.machines {
+		m.installAlertmanager("")
+		m.write("/etc/prometheus/alertmanager.yml", fmt.Sprintf(`templates: ["*.tmpl"]
+route: {receiver: pager, group_by: [alertname, step], group_wait: 0s, group_interval: 1s}
+receivers:
+- name: pager
+  webhook_configs: [{url: %q, http_config: {authorization: {credentials_file: %s}}}]
+`, s.sink.URL, pagerKeyFile))
+		m.write("/etc/prometheus/title.tmpl", `{{ define "title" }}{{ .Status }}{{ end }}`)
+		follow("echo first-key > key; install -m 640 -g prometheus key "+pagerKeyFile+"; systemctl enable -q --now prometheus-alertmanager", m)
+	}
+	s.awaitAlertmanagers()
+	follow("amtool --alertmanager.url=http://localhost:9093 silence add Silenced -d 2h -c planned", s.machines[0])
+	for _, m := range s.machines {
+		s.awaitOutput(m, s.curl("silences"), "planned")
+	}
+	s.prometheus.gauges.Store("start", 0) // from now on, Prometheus posts a silenced alert
+}
+
+// awaitAlertmanagers waits until each Alertmanager has found the others.
+func (s *rescue) awaitAlertmanagers() {
+	for _, m := range s.machines {
+		s.awaitOutput(m, s.curl("status")+` | grep -o '"address":' | wc -l`, "3")
+	}
+}
+
+// migrate also renews the secret file, which Alertmanager must still read in the end.
+func (s *rescue) migrate() {
+	prepare := readRecipe(s.t, "migrating", "Prepare the machines", 3)
+	for _, m := range s.machines {
+		follow("apt install ./"+debOf(newVersion), m)
+		follow(prepare.blocks[0]+prepare.span("usermod")+"\n"+prepare.blocks[1], m)
+		follow("install -m 640 -g tocsin -t /etc/tocsin /etc/prometheus/alertmanager.yml /etc/prometheus/title.tmpl", m)
+		m.addOption(m.advertiseFlag())
+	}
+	follow(prepare.blocks[2], s.machines...)
+	follow(readRecipe(s.t, "migrating", "Migrate all at once", 0).span("tocsin install"), s.machines...)
+	s.awaitQuorum(s.machines...)
+	follow(readRecipe(s.t, "migrating", "Check the result", 1).blocks[0], s.machines[0])
+
+	renew := readRecipe(s.t, "config", "Replace a secret", 2).blocks[0]
+	follow("echo "+pagerKey+" > slack.url\n"+strings.ReplaceAll(renew, "/etc/tocsin/slack.url", pagerKeyFile), s.machines...)
+}
+
+func (m *machine) addOption(flag string) {
+	follow(`sed -i 's|^TOCSIN_OPTIONS="|&`+flag+` |' /etc/tocsin/tocsin.env; grep -qe `+flag+` /etc/tocsin/tocsin.env`, m)
+}
+
+func (s *rescue) closeAPI() {
+	r, first := readRecipe(s.t, "access", "Close the API", 6), s.machines[0]
+	create, install, _ := strings.Cut(r.blocks[0], "\n")
+	follow(create, first)
+	for _, m := range s.machines[1:] {
+		first.copySecret("/root/prometheus.token", m)
+	}
+	follow(install, s.machines...)
+	s.prometheus.write("prometheus.token", first.read("/etc/prometheus/prometheus.token"))
+	s.prometheus.configure(strings.ReplaceAll(r.blocks[1], "/etc/prometheus/", ""))
+	first.write("/etc/tocsin/tocsin.yml", r.blocks[2])
+	reload, export, _ := strings.Cut(r.blocks[3], "\n")
+	follow(reload, first)
+	follow(export, s.machines[1:]...)
+	follow(r.blocks[4]+r.blocks[5], first)
+	s.checkClosed()
+}
+
+func (s *rescue) checkClosed() {
+	for _, m := range s.machines {
+		s.awaitOutput(m, s.curl("alerts")+" -H 'Content-Type: application/json' -d '[]' -X POST -o /dev/null -w '%{http_code}'", "401")
+	}
+}
+
+// turnOnTLS gives each node a certificate that Prometheus accepts only at that node's address.
+func (s *rescue) turnOnTLS() {
+	flag := readRecipe(s.t, "access", "Turn on TLS", 1).span("--web.config")
+	var trusted string
+	for _, m := range s.machines {
+		follow(`openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -keyout node.key -out node.pem -subj /CN=`+m.name+` -addext subjectAltName=IP:`+m.ip+`
+			echo 'tls_server_config: {cert_file: node.pem, key_file: node.key}' > web.yml
+			install -m 640 -g tocsin -t /etc/tocsin node.pem node.key web.yml`, m)
+		m.addOption(flag + "=/etc/tocsin/web.yml")
+		trusted += m.read("/root/node.pem")
+		follow("systemctl restart tocsin", m)
+		s.awaitQuorum(s.machines...)
+	}
+	s.scheme = "https"
+	s.prometheus.write("ca.pem", trusted)
+	s.prometheus.configure("scheme: https", "tls_config: {ca_file: ca.pem}")
+}
+
+// backUp keeps an encrypted, scheduled backup, and the archive of each node.
+func (s *rescue) backUp() {
+	r, first := readRecipe(s.t, "backup", "Back up", 3), s.machines[0]
+	var err error
+	s.backupKey, err = age.GenerateX25519Identity()
+	first.must(err)
+	follow(strings.TrimSpace(r.blocks[0])+" "+r.span("--recipient")+" "+s.backupKey.Recipient().String(), first)
+	follow(r.blocks[1], first)
+	follow(r.blocks[2], s.machines...)
+	for _, m := range s.machines {
+		name := "files-" + m.name + ".tar.gz"
+		s.offsite[name] = m.read("/root/" + name)
+	}
+	const list = "ls /var/lib/tocsin/backups/*.snapshot 2>/dev/null"
+	s.awaitOutput(first, list, ".snapshot")
+	s.offsite["backup"] = first.read(first.mustRun(list + " | tail -n 1"))
+	if !strings.HasPrefix(s.offsite["backup"], "age-encryption.org") {
+		s.t.Error("the scheduled backup is not encrypted")
+	}
+}
+
+// withGroup adds to the commands that set up a machine what the restore prescribes after a migration.
+func (s *rescue) withGroup(commands string) string {
+	r := readRecipe(s.t, "backup", "Restore after losing all nodes", 5)
+	installPackage, rest, _ := strings.Cut(commands, "\n")
+	return installPackage + "\n" + r.span("usermod") + "\n" + rest
+}
+
+func (s *rescue) replaceNode() {
+	r, first, last := readRecipe(s.t, "nodes", "Replace a node", 3), s.machines[0], s.machines[2]
+	s.replace(last)
+	s.awaitQuorum(s.machines[:2]...) // it may have been the leader
+	follow(r.blocks[0], first)
+	first.copySecret("/root/join-token", last)
+	follow(s.withGroup(r.blocks[1]), last)
+	follow(r.blocks[2], last)
+	s.awaitQuorum(s.machines...)
+	s.checkClosed()
+}
+
+func (s *rescue) restore() {
+	r, first := readRecipe(s.t, "backup", "Restore after losing all nodes", 5), s.machines[0]
+	s.replace(s.machines...) // so the first block has no machine to run on
+	first.write("/root/backup.tar.gz", s.offsite["backup"])
+	first.write("/root/backup.key", s.backupKey.String())
+	setUp, check := s.withGroup(r.blocks[1]), r.blocks[4]
+	restore := strings.Replace(r.blocks[2], "backup.tar.gz", "backup.tar.gz --identity-file backup.key", 1)
+	s.restoreWithoutEachFile(setUp, restore, check)
+
+	follow(setUp, s.machines...)
+	follow(restore, first)
+	for _, m := range s.machines[1:] {
+		first.copySecret("/root/restore-token", m)
+	}
+	follow(r.blocks[3], s.machines[1:]...)
+	follow(check, first)
+	s.awaitQuorum(s.machines...)
+	s.checkClosed()
+}
+
+// restoreWithoutEachFile restores node1 once for each file of its archive, without that file. Like a
+// reader in a hurry, it ignores errors until the last step, which must fail and name the file.
+func (s *rescue) restoreWithoutEachFile(setUp, restore, check string) {
+	m := s.machines[0]
+	installPackage, setUp, _ := strings.Cut(setUp, "\n")
+	follow(installPackage+"\ncp -a /etc/tocsin new-etc", m)
+	files := strings.Fields(m.mustRun("tar -tzf /root/files-node1.tar.gz | grep -v -e '/$' -e files.list | sed 's|^|/|'"))
+	for _, want := range []string{"alertmanager.yml", "tocsin.yml", "title.tmpl", "pager.key", "prometheus.token", "tocsin.env", "web.yml", "node.pem", "node.key"} {
+		if !slices.ContainsFunc(files, func(file string) bool { return path.Base(file) == want }) {
+			s.t.Errorf("the archive lacks %s: %q", want, files)
+		}
+	}
+	for _, file := range files {
+		before, _ := m.try("set +e\nexport TAR_OPTIONS=--exclude=" + file[1:] + "\n" + setUp + restore)
+		out, code := m.try("set +e\n" + strings.ReplaceAll(check, "--wait 3m", "--wait 1s"))
+		if code != 2 || len(linesContaining(strings.Join(linesContaining(out, "FAIL"), "\n"), file)) == 0 {
+			s.t.Errorf("without %s, the last step exits with %d, want 2 and a failure that names the file:\n%s\nThe steps before it printed:\n%s", file, code, out, before)
+		}
+		follow("systemctl disable -q --now tocsin; rm -rf /etc/tocsin /etc/prometheus /var/lib/tocsin/* restore-token; cp -a new-etc /etc/tocsin", m)
+	}
+}
+
+// switchBack installs Alertmanager anew, so it knows no silence and no TLS.
+func (s *rescue) switchBack() {
+	r := readRecipe(s.t, "migrating", "Switch back", 2)
+	for _, m := range s.machines {
+		m.installAlertmanager("")
+		s.checkBlockers(m, r.blocks[0], "Prometheus uses HTTPS", "no tokens")
+		m.setAlertmanagerFlags("--web.config.file=/etc/tocsin/web.yml")
+		s.checkBlockers(m, r.blocks[0], "web.yml: permission denied", "node.pem: permission denied", "node.key: permission denied", "no tokens")
+		follow("cd /etc/tocsin; install -m 640 -g prometheus -t /etc/prometheus web.yml node.pem node.key", m)
+		m.setAlertmanagerFlags("--web.config.file=/etc/prometheus/web.yml")
+		follow(strings.TrimSpace(r.blocks[0])+" --accept access", m)
+	}
+	follow(r.blocks[1], s.machines...)
+	s.awaitAlertmanagers()
+}
+
+// checkBlockers runs a check that must fail with exactly the wanted blockers.
+func (s *rescue) checkBlockers(m *machine, check string, want ...string) {
+	s.t.Helper()
+	out, code := m.try(check)
+	blockers := linesContaining(out, "BLOCKER")
+	isMissing := func(text string) bool { return !strings.Contains(strings.Join(blockers, "\n"), text) }
+	if code != 1 || len(blockers) != len(want) || slices.ContainsFunc(want, isMissing) {
+		s.t.Fatalf("%s# %s: exit code %d, want 1 and the blockers %q:\n%s", m.name, check, code, want, out)
+	}
+}
