@@ -1,26 +1,23 @@
 package doctor
 
 import (
+	"cmp"
 	"slices"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
-// Wait follows the nodes over several rounds of queries, to prove that alerts reach each of them now. The
-// zero value is ready for use.
-type Wait struct {
-	// first holds each node's first facts, by ID. Later ones are compared with them, so no clocks must agree.
-	first map[string]*Facts
-}
+// Wait follows the nodes over several rounds of queries, to prove that alerts reach each of them now. It holds
+// each node's first facts. Later ones are compared with them, so no clocks must agree.
+type Wait map[model.NodeID]*Facts
 
 const noPostFix = "if no alert fires, Prometheus posts nothing: add an always-firing rule. A load balancer may skip a node: list each node under alerting.alertmanagers. " +
-	"Otherwise see Prometheus's log for \"Error sending alerts\", and check port 9093, the node's certificate, and --web.config.file in its flags (tocsin.env)"
+	"Otherwise check port 9093, the node's certificate and its --web.config.file: look for \"Error sending alerts\" in Prometheus's log, and for \"TLS handshake error\" in the node's"
 
 // Diagnose is like the function [Diagnose], and also checks that each node has accepted a post since its first
 // response. isSettled is false if a later round may have a better result.
-func (w *Wait) Diagnose(responses []Response) (checks []Check, isSettled bool) {
-	if w.first == nil {
-		w.first = make(map[string]*Facts)
-	}
+func (w Wait) Diagnose(responses []Response) (checks []Check, isSettled bool) {
 	var rep report
 	isSettled = true
 	for _, resp := range responses {
@@ -28,10 +25,8 @@ func (w *Wait) Diagnose(responses []Response) (checks []Check, isSettled bool) {
 		if n == nil {
 			continue
 		}
-		first := w.first[string(n.Node.ID)]
-		if first == nil {
-			first, w.first[string(n.Node.ID)] = n, n
-		}
+		first := cmp.Or(w[n.Node.ID], n)
+		w[n.Node.ID] = first
 		switch {
 		case n.lastPost().After(first.lastPost()):
 			rep.ok(CheckPosts, n.name(), "the node has accepted alerts")
@@ -41,8 +36,7 @@ func (w *Wait) Diagnose(responses []Response) (checks []Check, isSettled bool) {
 				return slices.ContainsFunc(first.Rejected, func(old RejectedSender) bool { return old.Last.Equal(now.Last) })
 			})
 		case len(n.Rejected) > 0:
-			finding, fix := describeRejected(n.Rejected)
-			rep.fail(CheckPosts, n.name(), "the node has accepted no alerts; "+finding, fix)
+			rep.fail(CheckPosts, n.name(), "the node has accepted no alerts during the wait, and has rejected a sender", "") // checkRejected names it
 		default:
 			rep.fail(CheckPosts, n.name(), "no alerts have reached the node during the wait", noPostFix)
 		}

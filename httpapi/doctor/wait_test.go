@@ -27,7 +27,7 @@ func TestWait(t *testing.T) {
 		"a second sender refused":  {accepts: true, before: earlier, after: rejected(now), wantFailure: "10.0.0.9 (an unknown token)"},
 		"repaired before the wait": {accepts: true, before: earlier, after: rejected(earlier[0].Last)},
 	} {
-		var w doctor.Wait
+		w := doctor.Wait{}
 		first, second := healthyNodes(), healthyNodes()
 		first[2].Rejected, second[2].Rejected = c.before, c.after
 		for i, n := range second {
@@ -53,7 +53,7 @@ func TestWait(t *testing.T) {
 
 // A restored node is alone at first, and must not pass for the whole cluster.
 func TestWaitForAbsentPeers(t *testing.T) {
-	var w doctor.Wait
+	w := doctor.Wait{}
 	w.Diagnose(responses(healthyNodes()))
 	nodes := healthyNodes()
 	for _, n := range nodes {

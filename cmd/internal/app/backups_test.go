@@ -325,7 +325,7 @@ func TestStatusNamesTokenWithoutFile(t *testing.T) {
 func TestWaitSeesResentAlerts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc, ends := newTestCluster(t, 3), time.Now().Add(time.Hour)
-		var w doctor.Wait
+		w := doctor.Wait{}
 		for round, want := range []int{3, 0} {
 			time.Sleep(time.Second)
 			tc.post(`{"alertname":"Watchdog"}`, ends)

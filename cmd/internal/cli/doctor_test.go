@@ -63,9 +63,9 @@ func TestPasswordOfAddressIsNotPrinted(t *testing.T) {
 }
 
 func TestDoctorWait(t *testing.T) {
-	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"facts":{"node":{"id":"n1"},"lost_files":["/etc/a.tmpl"]}}]}`}})
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"facts":{"node":{"id":"n1"},"lost_files":["/etc/a.tmpl"],"absent_peers":["node2"]}}]}`}})
 	got := n.run("doctor", "--wait", "1ms")
-	for _, want := range []string{`FAIL +posts +n1`, `FAIL +archived files +n1 +/etc/a.tmpl`, "load balancer", "no alert fires"} {
+	for _, want := range []string{`FAIL +posts +n1`, `FAIL +configured peers`, `FAIL +archived files +n1 +/etc/a.tmpl`, "load balancer", "no alert fires"} {
 		if got.code != 2 || !regexp.MustCompile(want).MatchString(got.out) {
 			t.Errorf("got %+v, want exit code 2 and %q", got, want)
 		}
@@ -74,8 +74,8 @@ func TestDoctorWait(t *testing.T) {
 		t.Errorf("without --wait: got %+v, want only a warning about the file", got)
 	}
 	denied := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {code: 403, body: `{"error":"no"}`}})
-	if got := denied.run("doctor", "--wait", "1h"); got.code != 2 || len(denied.requests) != 1 {
-		t.Errorf("denied: got %+v after %d requests, want a failure after one", got, len(denied.requests))
+	if got := denied.run("doctor", "--wait", "1h"); got.code != 2 || len(denied.requests) != 2 {
+		t.Errorf("denied: got %+v after %d requests, want a failure after two", got, len(denied.requests))
 	}
 }
 
