@@ -13,7 +13,7 @@ const (
 )
 
 // BackupFix is the remedy for the problem that [DescribeBackupError] describes.
-const BackupFix = "create the directory outside /home, with free space and the service's user as its owner; the node retries every minute"
+const BackupFix = "create the directory, with free space and the service's user as its owner; the node retries every minute"
 
 // DescribeBackupError says that a node's scheduled backups fail with the given error.
 func DescribeBackupError(err string) string {

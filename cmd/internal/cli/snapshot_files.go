@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"tocsin/cmd/internal/install"
@@ -36,11 +35,7 @@ func (con *console) warnOfLackingFiles(src *backupSource, mainFile, dataDir stri
 		name = "the user " + owner.Username
 	}
 	for _, f := range loaded.Files {
-		err := nodefiles.ReadAs(owner, f.Path)
-		if err == nil && filepath.Clean(dataDir) == install.DataDir && (strings.HasPrefix(f.Path, "/home/") || strings.HasPrefix(f.Path, "/root/")) {
-			err = fmt.Errorf("open %s: systemd hides home directories from the service", f.Path)
-		}
-		if err != nil {
+		if err := nodefiles.ReadAs(owner, f.Path); err != nil {
 			users := cmp.Or(strings.Join(loaded.FileUsers(f.Path), ", "), "no receiver in use")
 			fmt.Fprintf(con.stderr, "Warning: %s cannot read a file that the backup needs: %v; this breaks %s\n", name, err, users)
 			hint = "Hint: on every node, create these files, or add the service's user to their group with `usermod -aG`\n"
