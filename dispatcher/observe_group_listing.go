@@ -16,10 +16,19 @@ import (
 type GroupFilter struct {
 	// Receiver selects groups by the name of their receiver.
 	Receiver func(name string) bool
+	// Group selects groups by their receiver and ledger key. AnyOf, unless it is empty, selects those that have
+	// one of these alerts.
+	Group func(receiver, ledgerKey string) bool
+	AnyOf model.AlertSet
 	// Alert selects alerts. The status does not include time intervals.
 	Alert func(a *alert.Alert, status AlertStatus) bool
 	// Resolved includes alerts that are resolved but not dropped yet.
 	Resolved bool
+}
+
+func (f *GroupFilter) selects(g *group) bool {
+	return (f.Receiver == nil || f.Receiver(g.route.Receiver)) && (f.Group == nil || f.Group(g.route.Receiver, g.ledgerKey)) &&
+		(len(f.AnyOf) == 0 || len(g.filterMembers(f.AnyOf)) > 0)
 }
 
 // GroupView is a snapshot of one group.
@@ -68,7 +77,7 @@ func (d *Dispatcher) Groups(f GroupFilter) []GroupView {
 	l, mode := run.newListing(d.opts.Now()), d.sending.Mode()
 	var out []GroupView
 	for _, g := range run.listGroups() {
-		if f.Receiver != nil && !f.Receiver(g.route.Receiver) {
+		if !f.selects(g) {
 			continue
 		}
 		if v, ok := g.describe(f, l); ok {

@@ -62,7 +62,7 @@ func (n *node) explainer(acknowledged *acks) *why.Explainer {
 			return nil, false
 		},
 		History: history.NewReader(history.Options{
-			Deliveries: n.deliveries, Groups: n.Groups, Acks: index.All, Silences: n.cluster.silences.view().Silences,
+			Deliveries: n.deliveries, Groups: n.Groups, Acks: index.All, Silences: silence.NewSilencer(n.cluster.silences.view),
 			Versions: &n.versions, Changes: n.changes, Now: n.now,
 		}),
 	})
@@ -70,9 +70,6 @@ func (n *node) explainer(acknowledged *acks) *why.Explainer {
 
 // deliveries returns the whole delivery history, including what this node sent without a quorum.
 func (n *node) deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
-	if q.Before != 0 {
-		return nil, nil
-	}
 	stats := n.cluster.ledger.stats()
 	entries := append(stats.history, stats.ends...)
 	for _, g := range n.Groups(dispatcher.GroupFilter{Resolved: true}) {
@@ -89,7 +86,8 @@ func (n *node) deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	for i := range entries {
 		entries[i].Seq = uint64(len(entries) - i)
 	}
-	return entries, nil
+	entries = slices.DeleteFunc(entries, func(d model.Delivery) bool { return d.Seq <= q.After || q.Before != 0 && d.Seq >= q.Before })
+	return entries[:min(len(entries), q.Limit)], nil
 }
 
 // versionList holds the configuration versions that a node has applied, newest first.

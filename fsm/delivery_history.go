@@ -21,19 +21,16 @@ func effectiveLimit(limit int) int {
 	return min(limit, MaxHistoryLimit)
 }
 
-// History returns the matching entries of the delivery history, newest first. It scans the state
-// file, so it is not for hot paths.
+// History returns the matching entries of the delivery history, newest first. A query with few
+// matches scans the whole history in the state file, so it is not for hot paths.
 func (m *Machine) History(q model.HistoryQuery) ([]model.Delivery, error) {
 	var found []model.Delivery
 	err := m.state.View(func(tx *store.Tx) error {
-		for d, err := range tx.Deliveries(q.Before) {
+		for d, err := range tx.FindDeliveries(&q) {
 			if err != nil {
 				return err
 			}
-			if q.Matches(d) {
-				found = append(found, *d)
-			}
-			if len(found) == effectiveLimit(q.Limit) {
+			if found = append(found, *d); len(found) == effectiveLimit(q.Limit) {
 				return nil
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -15,8 +16,10 @@ import (
 	"time"
 
 	"tocsin/cluster/clustertest"
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/httpapi"
+	"tocsin/httpapi/backend"
 )
 
 // memoryServer is a server on an in-memory network, for tests in virtual time.
@@ -159,6 +162,60 @@ func TestSlowSendersAreEvicted(t *testing.T) {
 			if status := post(); status != http.StatusOK {
 				t.Fatalf("got %d with %d slow senders, want 200", status, i+1)
 			}
+		}
+	})
+}
+
+// slowDispatcher makes views that read the configuration wait until release is closed.
+type slowDispatcher struct {
+	backend.Dispatcher
+	release chan struct{}
+}
+
+func (d slowDispatcher) RunningConfig() dispatcher.RunningConfig {
+	select {
+	case <-d.release:
+	case <-time.After(time.Minute):
+	}
+	return d.Dispatcher.RunningConfig()
+}
+
+func TestViewsDoNotCrowdOutForms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		n := newNode(t, func(o *httpapi.Options) {
+			o.Web.GetConcurrency, o.Services.Dispatcher = 1, slowDispatcher{o.Services.Dispatcher, release}
+		})
+		get := func(path, cookie string) <-chan int {
+			status, r := make(chan int, 1), httptest.NewRequest("GET", path, nil)
+			r.Header.Set("Cookie", cookie)
+			go func() {
+				w := httptest.NewRecorder()
+				n.server.Handler().ServeHTTP(w, r)
+				status <- w.Code
+			}()
+			synctest.Wait()
+			return status
+		}
+		slow := get("/routing", "")
+		for _, c := range []struct {
+			path, cookie string
+			isRefused    bool
+		}{
+			{"/frame", "", true},
+			{"/ack?group=1", "", false},
+			{"/tap", "", false},
+			{"/sign-in", "", false},
+			{"/frame", "tocsin_toast=text=Saved", false},
+		} {
+			if status := <-get(c.path, c.cookie); (status == http.StatusServiceUnavailable) != c.isRefused {
+				t.Errorf("%s with the cookie %q: got %d while a view has the only slot", c.path, c.cookie, status)
+			}
+		}
+		waiting := get("/frame", "")
+		close(release)
+		if a, b := <-slow, <-waiting; a != http.StatusOK || b != http.StatusOK {
+			t.Errorf("two views at once: got %d and %d, want the second to wait for its turn", a, b)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"sync"
 
 	"tocsin/fsm"
 	"tocsin/fsm/model"
@@ -14,12 +15,15 @@ type History struct {
 	machine  *fsm.Machine
 	overlays func() []model.Overlay
 	failures func() []model.Delivery
+
+	mu    sync.Mutex // guards pages
+	pages map[pageFilter]polledPage
 }
 
 // NewHistory returns a History. The functions must return the overlays that are not in the ledger yet, and
 // this node's failed attempts that are not in the history yet, oldest first.
 func NewHistory(m *fsm.Machine, overlays func() []model.Overlay, failures func() []model.Delivery) *History {
-	return &History{machine: m, overlays: overlays, failures: failures}
+	return &History{machine: m, overlays: overlays, failures: failures, pages: make(map[pageFilter]polledPage)}
 }
 
 // Entries returns all entries of the ledger.
@@ -35,6 +39,10 @@ func (h *History) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	}
 	if len(out) == q.Limit {
 		return out, nil
+	}
+	if q.IsPolled && q.Before == 0 {
+		stored, err := h.poll(q)
+		return append(out, stored[:min(len(stored), q.Limit-len(out))]...), err
 	}
 	q.Limit -= len(out)
 	stored, err := h.machine.History(q)

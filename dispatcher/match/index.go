@@ -29,6 +29,8 @@ type nameIndex[T any] struct {
 }
 
 type expressionItems[T any] struct {
+	// pairs is required.pairs().
+	pairs    uint64
 	required literals
 	items    []T
 }
@@ -87,7 +89,7 @@ func NewIndex[T any](entries []Entry[T]) *Index[T] {
 				n.byValue[value] = append(n.byValue[value], items[m.key()]...)
 			}
 		} else {
-			n.expressions = append(n.expressions, expressionItems[T]{*m.required, items[m.key()]})
+			n.expressions = append(n.expressions, expressionItems[T]{m.required.pairs(), *m.required, items[m.key()]})
 		}
 	}
 	return x
@@ -133,11 +135,13 @@ func (x *Index[T]) AppendCandidates(dst []T, ls alert.Labels) []T {
 
 func (n *nameIndex[T]) appendCandidates(dst []T, value string) []T {
 	dst = append(dst, n.byValue[value]...)
-	if len(n.expressions) > 0 {
-		value = fold(value)
+	if len(n.expressions) == 0 {
+		return dst
 	}
+	value = fold(value)
+	pairs := pairsOf(value)
 	for i := range n.expressions {
-		if e := &n.expressions[i]; e.required.foundIn(value) {
+		if e := &n.expressions[i]; e.pairs&^pairs == 0 && e.required.foundIn(value) {
 			dst = append(dst, e.items...)
 		}
 	}

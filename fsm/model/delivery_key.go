@@ -3,7 +3,7 @@ package model
 import (
 	"cmp"
 	"crypto/sha256"
-	"fmt"
+	"encoding/hex"
 	"strconv"
 	"strings"
 )
@@ -56,7 +56,8 @@ func (k DeliveryKey) Routed() (receiver, group string) {
 // acknowledgement links use it: a sender of alerts must not be able to craft a group that has
 // another group's ID.
 func GroupID(receiver, ledgerKey string) string {
-	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(receiver+"\xff"+ledgerKey)))
+	sum := sha256.Sum256(append(append(append(make([]byte, 0, 256), receiver...), 0xff), ledgerKey...))
+	return hex.EncodeToString(sum[:8])
 }
 
 // Compare orders keys by group, receiver, integration.

@@ -18,13 +18,27 @@ type HistoryQuery struct {
 	NoRetries bool
 	// Complete includes the entries with OutcomeEnded.
 	Complete bool
-	// Before selects entries with a lower Seq. Pass the last Seq of one page to get the next.
-	Before uint64
+	// Since selects entries whose At is not earlier.
+	Since Millis
+	// Keep, if set, is called once for each entry that passes the other filters. It sees only the key.
+	Keep func(DeliveryKey) bool
+	// IsPolled lets ledgerview reuse the last result. Such queries may differ only in Receiver and Outcome.
+	IsPolled bool
+	// Before selects entries with a lower Seq. Pass the last Seq of one page to get the next. After
+	// selects stored entries with a higher one.
+	Before, After uint64
 	// Limit is the maximum number of entries.
 	Limit int
 }
 
-// Matches reports whether d matches q, ignoring Before and Limit.
+// IsPast reports whether neither d nor any entry before it can match. It allows for a sender whose clock is ahead.
+func (q *HistoryQuery) IsPast(d *Delivery) bool {
+	const hour = 3_600_000
+	return d.Seq <= q.After || d.Stamp+hour < q.Since
+}
+
+// Matches reports whether d matches q, ignoring Before, After and Limit. It must read only the fields that
+// store.Tx.FindDeliveries decodes.
 func (q *HistoryQuery) Matches(d *Delivery) bool {
 	isSentPing := d.Key.Group == PingGroup && d.Outcome == OutcomeSent
 	hidesPings := q.Group == "" && q.Receiver == "" && q.NoPings
@@ -49,5 +63,6 @@ func (q *HistoryQuery) Matches(d *Delivery) bool {
 		(q.Receiver == "" || q.Receiver == receiver) &&
 		(q.Integration == "" || q.Integration == integration) &&
 		(q.Node == "" || q.Node == d.Node) &&
-		(q.Outcome == 0 || q.Outcome == d.Outcome)
+		(q.Outcome == 0 || q.Outcome == d.Outcome) &&
+		d.At >= q.Since && (q.Keep == nil || q.Keep(d.Key))
 }

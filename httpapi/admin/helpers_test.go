@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -270,7 +271,7 @@ func (f *fakeServices) Entries() iter.Seq[*model.Entry] {
 
 func (f *fakeServices) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	f.query = q
-	return f.deliveries, f.err
+	return slices.DeleteFunc(slices.Clone(f.deliveries), func(d model.Delivery) bool { return q.Keep != nil && !q.Keep(d.Key) }), f.err
 }
 
 func version(rev uint64, yaml string) *model.ConfigVersion {

@@ -9,6 +9,20 @@ type DeliveryKey struct {
 	Group       string `json:"group"`
 }
 
+// Deliveries is a page of the delivery history.
+type Deliveries struct {
+	Deliveries []Delivery          `json:"deliveries"`
+	Undecided  UndecidedDeliveries `json:"undecided,omitzero"`
+}
+
+// UndecidedDeliveries describes the entries that a filter left out, because their groups lack its labels.
+type UndecidedDeliveries struct {
+	Count  int      `json:"count"`
+	Labels []string `json:"labels"`
+	// Groups holds the keys of the two groups that were notified last.
+	Groups []string `json:"groups"`
+}
+
 // Delivery is an entry of the delivery history: a notification or a failed attempt.
 type Delivery struct {
 	// Seq is the position in the history, or 0 if Unmerged is set.

@@ -41,7 +41,7 @@ func pagesOf(history []model.Delivery) func(model.HistoryQuery) ([]model.Deliver
 	return func(q model.HistoryQuery) ([]model.Delivery, error) {
 		from := 0
 		if q.Before != 0 {
-			from = len(history) - int(q.Before) + 1
+			from = len(history) - int(min(q.Before-1, uint64(len(history))))
 		}
 		return history[from:min(len(history), from+q.Limit)], nil
 	}
@@ -77,7 +77,7 @@ func TestFindBrokenNodes(t *testing.T) {
 		{"in the last page", times(3, "a- b+") + times(searchEntries-6, "c+"), "403", "a"},
 		{"beyond the last page", times(3, "a- b+") + times(searchEntries-5, "c+"), "403", ""},
 	} {
-		attempts, err := readAttempts(pagesOf(historyOf(c.entries, c.err)), 0, searchEntries)
+		attempts, err := readAttempts(pagesOf(historyOf(c.entries, c.err)))
 		var got []string
 		for _, b := range findBrokenNodes(integrationKey{}, attempts[integrationKey{}], peers) {
 			got = append(got, b.Node)
@@ -92,7 +92,7 @@ func TestFindBrokenNodes(t *testing.T) {
 func TestBrokenNodeHasItsLastFailure(t *testing.T) {
 	history := historyOf("a- b+ a- b+ a- b+ a- c+ a-bad b=bad", "another error")
 	history[3].Error = "wrong password"
-	attempts, _ := readAttempts(pagesOf(history), 0, searchEntries)
+	attempts, _ := readAttempts(pagesOf(history))
 	peers := []model.Peer{{ID: "a", Name: "node1"}, {ID: "b", Name: "node2"}, {ID: "c", Name: "node3"}}
 	var got []string
 	for _, b := range findBrokenNodes(integrationKey{"ops", "email/1"}, attempts[integrationKey{}], peers) {
@@ -107,7 +107,7 @@ func TestFailuresWithoutAQuorumNameNoBrokenNode(t *testing.T) {
 	history := func(model.HistoryQuery) ([]model.Delivery, error) {
 		return []model.Delivery{{Seq: 1, Node: "a", Outcome: model.OutcomeFailed, Degraded: true}}, nil
 	}
-	if got, err := readAttempts(history, 0, searchEntries); err != nil || len(got) > 0 {
+	if got, err := readAttempts(history); err != nil || len(got) > 0 {
 		t.Errorf("readAttempts() = %v, %v; want no attempts", got, err)
 	}
 }

@@ -61,7 +61,7 @@ func (n *watchedNode) read(q model.HistoryQuery) ([]model.Delivery, error) {
 	n.mu.Lock()
 	if q.Before == 0 && q.Limit == searchPageSize {
 		n.searches++
-	} else if q.Before != 0 {
+	} else if q.Before != 0 && q.Limit > 1 { // single entries only show where the pages end
 		n.paged += q.Limit
 	}
 	history, err, hangs := n.history, n.err, n.hangs

@@ -8,7 +8,6 @@ import (
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/history"
-	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
@@ -36,19 +35,15 @@ func (s *Summary) narrow(q history.Query) {
 
 // relatedSilences returns the silences that match a known alert of the runs, or whose own labels q
 // selects. Maintenance is often planned for alerts that have not fired. routes may be nil.
-func relatedSilences(all []*model.Silence, runs []*Run, q history.Query, routes *route.Tree) []*model.Silence {
-	filter, related := match.NewSet(q.Matchers), make(map[*model.Silence]bool)
-	find, matchers := silence.Finder(all), make(map[*model.Silence]func(alert.Labels) bool)
+func relatedSilences(matching func(alert.Labels) []*model.Silence, all []*model.Silence, runs []*Run, q history.Query, routes *route.Tree) []*model.Silence {
+	filter, related := match.NewSet(q.Matchers), make(map[string]bool)
 	for _, r := range runs {
 		for _, ls := range r.Alerts {
 			if !filter.Match(ls) {
 				continue // a group can have the alerts of several teams
 			}
-			for _, s := range find(ls) {
-				if matchers[s] == nil {
-					matchers[s], _ = silence.Matcher(s) // an invalid silence mutes nothing
-				}
-				related[s] = related[s] || matchers[s](ls)
+			for _, s := range matching(ls) {
+				related[s.ID] = true
 			}
 		}
 	}
@@ -58,7 +53,7 @@ func relatedSilences(all []*model.Silence, runs []*Run, q history.Query, routes 
 		return filter.Match(ls) && (q.Receiver == "" || routes != nil && slices.ContainsFunc(routes.Match(ls), isReceiver))
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(s *model.Silence) bool {
-		return !related[s] && !slices.ContainsFunc(s.MatcherSets, isSelected)
+		return !related[s.ID] && !slices.ContainsFunc(s.MatcherSets, isSelected)
 	})
 }
 

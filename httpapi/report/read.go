@@ -51,7 +51,7 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 	silences := svc.Silences.Silences()
 	if q.Receiver != "" || len(q.Matchers) > 0 {
 		s.narrow(q)
-		silences = slices.Values(relatedSilences(slices.Collect(silences), s.Runs, q, svc.Dispatcher.RunningConfig().Routes))
+		silences = slices.Values(relatedSilences(svc.History.Silences().Matching, slices.Collect(silences), s.Runs, q, svc.Dispatcher.RunningConfig().Routes))
 	}
 	s.Report.Silences, s.Report.MoreSilences = activeSilences(silences, q.Until)
 	s.Report.Maintenance, s.Report.MoreMaintenance = upcomingSilences(silences, now)

@@ -87,14 +87,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 	if len(failing) == 0 {
 		return nil
 	}
-	// critical holds the groups with a firing critical alert, and atStake their receivers.
-	critical, atStake := make(map[routedGroup]bool), make(map[string]bool)
-	views := u.currentSnapshot().groups
-	for i := range views {
-		if g := why.NewGroup(&views[i]); !g.Held && g.Severity == alert.Critical {
-			critical[routedGroup{g.View.Receiver, g.View.LedgerKey}], atStake[g.View.Receiver] = true, true
-		}
-	}
+	critical := u.currentSnapshot().critical()
 	running, failed := u.svc.Dispatcher.RunningConfig(), u.svc.Dispatcher.FailedKeys()
 	for _, f := range failing {
 		name := why.IntegrationNameAmong(running.Integrations[f.Receiver], f.Integration) + " of " + clip(f.Receiver)
@@ -118,7 +111,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 		if f.Node != "" {
 			n.Text = "The last attempt was on " + clip(f.Node) + ". "
 		}
-		if atStake[f.Receiver] || slices.ContainsFunc(retrying, func(g routedGroup) bool { return critical[g] }) {
+		if critical[routedGroup{receiver: f.Receiver}] || slices.ContainsFunc(retrying, func(g routedGroup) bool { return critical[g] }) {
 			n.Kind = "crit"
 		}
 		if len(retrying) > 0 {
@@ -132,6 +125,17 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 		return append(out[:maxFailureNotices], rest)
 	}
 	return out
+}
+
+// criticalGroups returns the groups with a firing critical alert. It also has their receivers, with an empty key.
+func criticalGroups(views []dispatcher.GroupView) map[routedGroup]bool {
+	critical := make(map[routedGroup]bool)
+	for i := range views {
+		if g := why.NewGroup(&views[i]); !g.Held && g.Severity == alert.Critical {
+			critical[routedGroup{g.View.Receiver, g.View.LedgerKey}], critical[routedGroup{receiver: g.View.Receiver}] = true, true
+		}
+	}
+	return critical
 }
 
 // routedGroup identifies a group like its ID does. Every page has the banners, so they avoid the cost of that hash.

@@ -178,6 +178,38 @@ func (n *node) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	return out[:min(len(out), q.Limit)], nil
 }
 
+// numberedDeliveries pages through n.history, and gives each entry with a Seq a distinct one.
+func (n *node) numberedDeliveries(q model.HistoryQuery) (page []model.Delivery, _ error) {
+	for i, d := range n.history {
+		if d.Seq != 0 {
+			d.Seq = uint64(len(n.history) - i)
+		}
+		if len(page) < q.Limit && (d.Seq == 0 && q.Before == 0 || q.After < d.Seq && d.Seq < q.Before) {
+			page = append(page, d)
+		}
+	}
+	return page, nil
+}
+
+// silenceList implements history.Silences.
+type silenceList struct{ *node }
+
+func (l silenceList) Matching(ls alert.Labels) []*model.Silence {
+	return slices.DeleteFunc(slices.Clone(l.silences), func(s *model.Silence) bool {
+		matches, _ := silence.Matcher(s)
+		return !matches(ls)
+	})
+}
+
+func (l silenceList) Silence(id string) *model.Silence {
+	for _, s := range l.silences {
+		if s.ID == id {
+			return s
+		}
+	}
+	return nil
+}
+
 func (n *node) Silences() iter.Seq[*model.Silence] {
 	return func(yield func(*model.Silence) bool) {
 		for _, s := range n.silences {
@@ -292,7 +324,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	acks := ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
 	notes := oncall.NewNotes(func() ack.RecordView { return &n.records }, &n.records, clock)
 	past := history.NewReader(history.Options{
-		Deliveries: n.Deliveries, Groups: n.Groups, Acks: acks.All, Notes: notes.All, Silences: n.Silences, Records: n.records.Records, Versions: n, Changes: n.changes, Now: clock,
+		Deliveries: n.numberedDeliveries, Groups: n.Groups, Acks: acks.All, Notes: notes.All, Silences: silenceList{n}, Records: n.records.Records, Versions: n, Changes: n.changes, Now: clock,
 	})
 	explainer := why.New(why.Options{
 		Notes: notes.Of,

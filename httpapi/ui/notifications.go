@@ -43,16 +43,11 @@ type integrationRow struct {
 	None           bool
 	Sent, Failed   int
 	Last           time.Time
-	Hours          []hourBar
+	// Bars holds the SVG paths for the chart of the last day: hours without attempts, with deliveries, and with failures.
+	Bars struct{ Idle, OK, Failed string }
 	// Test is the URL of the form that tests the integration. Without MayTest, it is empty or asks to sign in.
 	Test    string
 	MayTest bool
-}
-
-// hourBar is one bar in the chart of the last day. Class is "ok", "no" or empty.
-type hourBar struct {
-	X     int
-	Class string
 }
 
 type historyRow struct {
@@ -76,7 +71,7 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	cluster := u.svc.Status()
 	peers := cluster.Senders()
 	b := notificationsBody{Outcome: c.QueryParam("outcome"), Receiver: c.QueryParam("receiver"), HasNodes: len(peers) > 1}
-	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: b.Receiver}
+	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: b.Receiver, IsPolled: true}
 	q.Before, _ = strconv.ParseUint(c.QueryParam("before"), 10, 64)
 	if b.Outcome == "failed" {
 		q.Outcome = model.OutcomeFailed
@@ -116,7 +111,7 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 			b.insertRow(vb.testRow(test, peers))
 		}
 	}
-	return u.show(c, "notifications", frame{Status: status, Title: "Notifications", Tab: "Notifications", Live: true, Toast: t, Body: b})
+	return u.show(c, "notifications", frame{Status: status, Title: "Notifications", Tab: "Notifications", Live: q.Before == 0, Toast: t, Body: b})
 }
 
 // insertRow adds r to the history, before the first older row.
@@ -146,24 +141,20 @@ func (vb *viewBuilder) integrationRows(ctx context.Context, day tally.Day) (rows
 				r.Test = ""
 			}
 			for i, n := range results.Hours {
-				r.Hours = append(r.Hours, hourBar{X: 6 * i, Class: hourClass(n)})
+				switch x := "M" + strconv.Itoa(6*i); {
+				case n.Failed > 0:
+					r.Bars.Failed += x + " 0h4.5v16h-4.5z"
+				case n.Sent > 0:
+					r.Bars.OK += x + " 5h4.5v11h-4.5z"
+				default:
+					r.Bars.Idle += x + " 5h4.5v11h-4.5z"
+				}
 			}
 			rows = append(rows, r)
 		}
 	}
 	slices.SortStableFunc(rows, func(x, y integrationRow) int { return cmp.Compare(y.Failed, x.Failed) })
 	return rows
-}
-
-func hourClass(n tally.Counts) string {
-	switch {
-	case n.Failed > 0:
-		return "no"
-	case n.Sent > 0:
-		return "ok"
-	default:
-		return ""
-	}
 }
 
 func (vb *viewBuilder) integrationName(receiver, id string) string {

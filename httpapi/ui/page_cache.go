@@ -28,8 +28,9 @@ type pageCache struct {
 // snapshot holds the groups at one moment. It is immutable.
 type snapshot struct {
 	groups []dispatcher.GroupView
-	// commonLabels reads all alerts, so it is computed once.
+	// commonLabels and critical read all alerts, so they are computed once.
 	commonLabels func() []string
+	critical     func() map[routedGroup]bool
 	// rev is the value of Services.Revision just before the groups were read.
 	rev  uint64
 	at   time.Time
@@ -74,6 +75,7 @@ func (u *UI) currentSnapshot() *snapshot {
 	groups := u.svc.Dispatcher.Groups(dispatcher.GroupFilter{})
 	s.latest = &snapshot{groups: groups, rev: rev, at: began, took: time.Since(began)}
 	s.latest.commonLabels = sync.OnceValue(func() []string { return commonLabels(groups) })
+	s.latest.critical = sync.OnceValue(func() map[routedGroup]bool { return criticalGroups(groups) })
 	return s.latest
 }
 

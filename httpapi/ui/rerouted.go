@@ -19,7 +19,7 @@ func (u *UI) followReroute(path string) echo.MiddlewareFunc {
 			if len(q["group"]) != 1 || id == "" || len(u.newBuilder(c.Request().Context()).groupsWithID(id)) > 0 {
 				return next(c)
 			}
-			h, err := u.svc.History.Read(history.Query{Group: id, Match: func(r *history.Run) bool { return r.Open }})
+			h, err := u.svc.History.Read(history.Query{Group: id, NoOutages: true, Match: func(r *history.Run) bool { return r.Open }})
 			if err != nil {
 				u.logger.Error("Failed to read notification history", "err", err)
 				return next(c)

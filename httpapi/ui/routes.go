@@ -1,6 +1,8 @@
 package ui
 
 import (
+	"net/http"
+
 	"tocsin/dispatcher/notify"
 	"tocsin/httpapi/access"
 )
@@ -13,6 +15,17 @@ var (
 	notePolicy         = access.Policy{Role: access.Operator, WebUI: true, OpenToAnonymous: true, OpenToTeams: true}
 	receiverTestPolicy = access.Policy{Role: access.Operator, WebUI: true, OpenToTeams: true, WithoutQuorum: true}
 )
+
+// IsAction reports whether a GET request is for a form, or for the view that shows the result of one. path lacks
+// the route prefix.
+func IsAction(path string, r *http.Request) bool {
+	switch path {
+	case "/ack", notify.LinkPath, "/note", "/note-remove", "/silence-new", "/override", "/receiver-test", "/sign-in", access.StartPath, access.CallbackPath:
+		return true
+	}
+	_, err := r.Cookie(toastCookie)
+	return err == nil
+}
 
 // Register adds the routes to r, the router for the route prefix.
 func (u *UI) Register(r *access.Router) {

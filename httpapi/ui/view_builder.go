@@ -32,15 +32,12 @@ type viewBuilder struct {
 	verdicts map[string]timeline.Verdict
 	// running returns the running configuration, which it reads once.
 	running func() dispatcher.RunningConfig
-	// recent returns the recent history of the alerts. It is computed once, when the first row
-	// needs it.
-	recent func() *why.Recent
 }
 
 func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 	writer, err := access.CallerAt(ctx, onCallPolicy)
 	vb := &viewBuilder{
-		ui: u, now: u.now(), recent: sync.OnceValue(u.svc.Why.Recent),
+		ui: u, now: u.now(),
 		canWrite: err == nil && access.May(ctx, access.Operator), writer: writer, verdicts: make(map[string]timeline.Verdict),
 		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig), commonLabels: snap.commonLabels,
 	}

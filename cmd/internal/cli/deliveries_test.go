@@ -4,78 +4,32 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"testing"
 )
 
-// Deliveries are filtered by their groups' labels across pages, and undecidable ones are counted.
 func TestDeliveriesByMatcher(t *testing.T) {
-	var groups []string
 	n := newFakeNode(t, nil)
 	n.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/api/v2/receivers" {
+		switch q := r.URL.Query(); {
+		case r.URL.Path == "/api/v2/receivers":
 			fmt.Fprint(w, `[{"name":"day"},{"name":"night"}]`)
-			return
+		case q.Get("filter") == `alertname="A"` && q.Get("since") == "2026-01-02T00:00:00Z":
+			fmt.Fprint(w, `{"deliveries":[{"seq":1}],"undecided":{"count":3,"labels":["alertname"],"groups":["{}:{team=\"web\", zone=\"a b\"}","{}:{}"]}}`)
+		case q.Get("receiver") == "gone" && len(q) == 2: // a receiver that was removed from the configuration
+			fmt.Fprint(w, `{"deliveries":[{"seq":1}]}`)
+		default:
+			fmt.Fprint(w, `{"deliveries":[]}`)
 		}
-		if r.URL.Path == "/api/v2/alerts/groups" {
-			if filter := r.URL.Query()["filter"]; len(filter) == 1 && filter[0] == `alertname="Now"` {
-				fmt.Fprint(w, `[{"labels":{"team":"web","zone":"a b"},"receiver":{"name":"day"}},{"labels":{},"receiver":{"name":"night"}}]`)
-				return
-			}
-			fmt.Fprint(w, `[]`)
-			return
-		}
-		before := len(groups)
-		if text := r.URL.Query().Get("before"); text != "" {
-			before, _ = strconv.Atoi(text)
-			before--
-		}
-		type row struct {
-			Seq      int    `json:"seq"`
-			Receiver string `json:"receiver"`
-			Group    string `json:"group"`
-		}
-		limit, _ := strconv.Atoi(r.URL.Query().Get("limit"))
-		rows := []row{}
-		for i := before; i > 0 && len(rows) < limit; i-- {
-			if receiver := r.URL.Query().Get("receiver"); receiver == "" || receiver == "day" {
-				rows = append(rows, row{i, "day", groups[i-1]})
-			} else if receiver == "gone" && i == 1 && r.URL.Query().Get("outcome") == "" { // a receiver that was removed from the configuration
-				rows = append(rows, row{i, "gone", groups[0]})
-			}
-		}
-		_ = json.NewEncoder(w).Encode(map[string]any{"deliveries": rows})
 	})
-	groups = []string{
-		`{}/{team="x:{alertname=\"A\"}"}:{alertname="A", path="C:\\x"}`,
-		`{}/{team="x:{alertname=\"A\"}"}:{alertname="B", "a name"="x:{alertname=\"A\"}"}#2`,
-		`{}:{}`,
-		`{}/{team="web"}:{team="web", zone="a b"}`,
-		`{}/{team="web"}:{team="web"}`,
-	}
-	for len(groups) < 1500 {
-		groups = append(groups, `{}:{alertname="C"}`)
-	}
-	const undecidedNotice = "Not shown: 3 notifications for groups that lack the label alertname and may have contained this alert.\n" +
-		"Hint: query by group with `tocsin deliveries team=web`, `tocsin deliveries team=web 'zone=\"a b\"'`\n"
 	for _, c := range []struct {
 		args   []string
 		rows   int
 		stderr string
 	}{
-		{[]string{"A"}, 1, undecidedNotice},
-		{[]string{"A", "-n", "1"}, 1, undecidedNotice},
-		{[]string{"Now"}, 1, "2 notifications for groups that lack the label alertname and may have contained this alert.\n" +
-			"Hint: query by group with `tocsin deliveries team=web`, `tocsin deliveries --group '{}:{}'`\n"},
-		{[]string{"team=web", `zone="a b"`}, 1, "lack the label team, zone and"},
-		{[]string{"alertname=A", `path=~".*x"`}, 1, "lack the label alertname, path and"},
-		{[]string{`"a name"=~"x.*"`}, 1, "lack the label a name and"},
-		{[]string{"alertname=~A|B"}, 2, undecidedNotice},
-		{[]string{"C", "-n", "1200"}, -1, "--limit"},
-		{[]string{"C", "-n", "7"}, 7, "cut after the newest 7.\nHint: to list a whole period, pass --since without --limit; to continue, pass --before 1494\n"},
-		{[]string{"D"}, 0, undecidedNotice},
-		{[]string{"D", "instance=db1"}, 0, "3 notifications for groups that lack the label alertname, instance and"},
+		{[]string{"A", "--since", "2026-01-02T00:00:00Z"}, 1, "Not shown: 3 notifications for groups that lack the label alertname and may have contained this alert.\n" +
+			"Hint: query by group with `tocsin deliveries team=web 'zone=\"a b\"'`, `tocsin deliveries --group '{}:{}'`\n"},
+		{[]string{"A", "-n", "1200"}, -1, "--limit"},
 		{[]string{"-r", "night"}, 0, ""},
 		{[]string{"-r", "nobody"}, -1, `receiver "nobody" not found in the configuration or the history` + "\nHint: the receivers are day, night"},
 		{[]string{"-r", "gone"}, 1, ""},

@@ -16,10 +16,6 @@ type logListing[T any] struct {
 	fetch func(before uint64, limit int) ([]T, error)
 	// seq returns 0 for an entry that is not replicated yet. Only the first page has those.
 	seq func(*T) uint64
-	// keep selects the entries to list, and isPast reports whether nothing of interest follows a page.
-	// Both are nil if the node selects the entries.
-	keep   func(*T) bool
-	isPast func([]T) bool
 }
 
 // listLimit returns the number of entries to list. A period is listed whole, unless --limit is given.
@@ -33,24 +29,15 @@ func listLimit(cmd *cobra.Command, limit int) (int, error) {
 // read returns at most limit entries. The notice says what is missing, and is empty if nothing is.
 func (l logListing[T]) read(before uint64, limit int) (rows []T, notice string, _ error) {
 	for rows = []T{}; ; {
-		size := apitypes.MaxLimit
-		if l.keep == nil {
-			size = min(size, limit+1-len(rows)) // one more shows whether the listing is cut
-		}
+		size := min(apitypes.MaxLimit, limit+1-len(rows)) // one more shows whether the listing is cut
 		page, err := l.fetch(before, size)
 		if err != nil {
 			return nil, "", err
 		}
-		for i := range page {
-			if l.keep != nil && !l.keep(&page[i]) {
-				continue
-			}
-			if len(rows) == limit {
-				return rows, cutNotice(limit, l.seq(&rows[limit-1])), nil
-			}
-			rows = append(rows, page[i])
+		if rows = append(rows, page...); len(rows) > limit {
+			return rows[:limit], cutNotice(limit, l.seq(&rows[limit-1])), nil
 		}
-		if len(page) < size || l.isPast != nil && l.isPast(page) {
+		if len(page) < size {
 			return rows, notice, nil
 		}
 		last := l.seq(&page[len(page)-1])

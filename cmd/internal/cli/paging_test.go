@@ -17,15 +17,10 @@ type logEntry struct {
 	Degraded bool      `json:"degraded"`
 }
 
-// newLogNode serves the entries, newest first, as every kind of list. It counts the requests.
-func newLogNode(t *testing.T, entries []logEntry) (_ *fakeNode, requests *int) {
-	n, requests := newFakeNode(t, nil), new(int)
+// newLogNode serves the entries, newest first, as every kind of list.
+func newLogNode(t *testing.T, entries []logEntry) *fakeNode {
+	n := newFakeNode(t, nil)
 	n.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/api/v2/alerts/groups" {
-			w.Write([]byte("[]"))
-			return
-		}
-		*requests++
 		before, _ := strconv.ParseUint(r.FormValue("before"), 10, 64)
 		limit, _ := strconv.Atoi(r.FormValue("limit"))
 		page := []logEntry{}
@@ -36,7 +31,7 @@ func newLogNode(t *testing.T, entries []logEntry) (_ *fakeNode, requests *int) {
 		}
 		json.NewEncoder(w).Encode(map[string]any{path.Base(r.URL.Path): page, "versions": page})
 	})
-	return n, requests
+	return n
 }
 
 // logOf returns stored entries of the given day in January 2026, with numbers down to first.
@@ -62,7 +57,7 @@ func wantListing(t *testing.T, n *fakeNode, command string, rows int, notice str
 const sinceDay2 = " --since 2026-01-02T00:00:00Z"
 
 func TestListingsAreWholeOrSaySo(t *testing.T) {
-	n, _ := newLogNode(t, logOf(1, 2503, 2, false))
+	n := newLogNode(t, logOf(1, 2503, 2, false))
 	for _, command := range []string{"deliveries", "deliveries team=db", "audit list"} {
 		wantListing(t, n, command+sinceDay2, 2503, "")
 		wantListing(t, n, command+" -n 1000"+sinceDay2, 1000, "--before 1504")
@@ -75,22 +70,12 @@ func TestListingsAreWholeOrSaySo(t *testing.T) {
 	wantListing(t, n, "note list", 1000, "only the newest 1000")
 }
 
-func TestDeliveriesStopAtTheStartOfThePeriod(t *testing.T) {
-	n, requests := newLogNode(t, append(logOf(9001, 5, 2, false), logOf(1, 9000, 1, false)...))
-	if wantListing(t, n, "deliveries"+sinceDay2, 5, ""); *requests > 2 {
-		t.Errorf("%d requests, want at most 2", *requests)
-	}
-}
-
 func TestDeliveriesAroundALostQuorum(t *testing.T) {
-	n, _ := newLogNode(t, append(logOf(6, 2000, 1, true), logOf(1, 5, 2, false)...))
-	wantListing(t, n, "deliveries"+sinceDay2, 5, "")
-
 	entries := logOf(1, 1205, 2, true)
 	for i := range 1200 {
 		entries[i].Seq = 0
 	}
-	n, _ = newLogNode(t, entries)
+	n := newLogNode(t, entries)
 	wantListing(t, n, "deliveries"+sinceDay2, 1005, "only 1000 were read")
 	wantListing(t, n, "deliveries", 20, "without --limit\n")
 }

@@ -113,18 +113,12 @@ func (t *tally) add(c counters) {
 // countOwn counts the new entries of the delivery history. Unlike a counter in memory, the history
 // survives a crash.
 func (t *trial) countOwn(m *fsm.Machine) error {
-	end := min(m.View().HistorySeq(), t.Seq+fsm.MaxHistoryLimit)
-	if end <= t.Seq {
-		return nil
-	}
-	entries, err := m.History(model.HistoryQuery{Before: end + 1, Limit: int(end - t.Seq), Complete: true})
-	if err != nil {
-		return err
-	}
 	if t.Own == nil {
 		t.Own = make(map[string]uint64)
 	}
-	for _, d := range slices.Backward(entries) {
+	history := model.FollowHistory(m.History)
+	history.Last.Seq = t.Seq
+	return history.Advance(0, func() {}, func(d *model.Delivery) {
 		if d.Seq > t.Seq && d.Outcome == model.OutcomeSent {
 			integration, _, _ := strings.Cut(d.Key.Integration, "/")
 			if d.Key.Group == model.PingGroup {
@@ -132,9 +126,8 @@ func (t *trial) countOwn(m *fsm.Machine) error {
 			}
 			t.Own[integration]++
 		}
-	}
-	t.Seq = end // the sequence numbers have gaps
-	return nil
+		t.Seq = max(t.Seq, d.Seq)
+	})
 }
 
 // counts returns the counts of both systems, with Alertmanager's summed over its instances.

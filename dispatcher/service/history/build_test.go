@@ -10,6 +10,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/history"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/telemetry/statelog"
 	"tocsin/fsm/model"
 )
@@ -66,6 +67,25 @@ func (p *past) change(kind statelog.Kind, minute int, a *alert.Alert) {
 		c.Receiver, c.Group, c.Source = "oncall", groupKey, alert.NewLabels(map[string]string{"alertname": "RackDown"})
 	}
 	p.changes = append(p.changes, c)
+}
+
+// silenceList implements history.Silences.
+type silenceList []*model.Silence
+
+func (l silenceList) Matching(ls alert.Labels) []*model.Silence {
+	return slices.DeleteFunc(slices.Clone(l), func(s *model.Silence) bool {
+		matches, _ := silence.Matcher(s)
+		return !matches(ls)
+	})
+}
+
+func (l silenceList) Silence(id string) *model.Silence {
+	for _, s := range l {
+		if s.ID == id {
+			return s
+		}
+	}
+	return nil
 }
 
 var kindNames = [...]string{"", "notified", "escalated", "fell-back", "resolved", "forwarded", "failed", "acked", "ack-ended", "silenced", "rerouted", "ended"}
@@ -222,17 +242,19 @@ func TestBuild(t *testing.T) {
 		{"silences", func(p *past) {
 			p.first("oncall", 1, a, down("db2", 0))
 			p.resolved("oncall", 10, 9)
+			var all silenceList
 			for name, value := range map[string]string{"alertname": "Down", "instance": "db1"} {
-				p.Silences = append(p.Silences, &model.Silence{
+				all = append(all, &model.Silence{
 					CreatedBy: name, StartsAt: ms(len(name) - 4), EndsAt: ms(60), MatcherSets: [][]model.Matcher{{{Name: name, Value: value}}},
 				})
 			}
+			p.Silences = all
 		}, "oncall 0-9: notified@1 silenced@5 ended@9 resolved@10 [alertname 5-9]"},
 		{"a silence outlasts an inhibition", func(p *past) {
 			p.first("oncall", 1, a)
 			p.resolved("oncall", 10, 9)
 			p.change(statelog.Inhibited, 2, a)
-			p.Silences = []*model.Silence{{
+			p.Silences = silenceList{{
 				ID: "s1", CreatedBy: "ann", StartsAt: ms(4), EndsAt: ms(60), MatcherSets: [][]model.Matcher{{{Name: "alertname", Value: "Down"}}},
 			}}
 			p.change(statelog.Silenced, 4, a)
@@ -320,6 +342,7 @@ func TestBuild(t *testing.T) {
 			if got := summarize(history.Build(&p.Sources, history.Query{})); got != c.want {
 				t.Errorf("got  %s\nwant %s", got, c.want)
 			}
+			compareWithBuild(t, p.Sources)
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"iter"
 	"slices"
 
 	"tocsin/fsm/model"
@@ -14,15 +15,37 @@ type deliveryCache struct {
 	// all is in the order of add. Its elements are never overwritten, so a copy of the slice stays valid.
 	all []*model.Delivery
 	// keys lets equal keys share their strings, whose length the senders of alerts decide.
-	keys  map[model.DeliveryKey]*sharedKey
-	bytes int
+	keys map[model.DeliveryKey]*sharedKey
+	// byGroup is keyed by group ID, and byAlert by the alerts in the subjects. Their lists are in the order of
+	// all, but change in place.
+	byGroup deliveryIndex[string]
+	byAlert deliveryIndex[model.AlertHash]
+	bytes   int
 	// droppedUntil is the time up to which deliveries did not fit or may have been deleted, or 0.
 	droppedUntil model.Millis
 }
 
 type sharedKey struct {
-	key  model.DeliveryKey
-	uses int
+	key     model.DeliveryKey
+	groupID string
+	uses    int
+}
+
+type deliveryIndex[K comparable] map[K][]*model.Delivery
+
+func (x deliveryIndex[K]) remove(key K, d *model.Delivery) {
+	i := slices.Index(x[key], d)
+	if x[key] = slices.Delete(x[key], i, i+1); len(x[key]) == 0 {
+		delete(x, key)
+	}
+}
+
+// namedAlerts yields the alerts in the subject of d.
+func namedAlerts(d *model.Delivery) iter.Seq[model.AlertHash] {
+	return func(yield func(model.AlertHash) bool) {
+		for i := 0; d.Subject != nil && i < len(d.Subject.Alerts) && yield(d.Subject.Alerts[i].Hash); i++ {
+		}
+	}
 }
 
 // add appends d, which the cache then owns.
@@ -30,14 +53,21 @@ func (c *deliveryCache) add(d *model.Delivery) {
 	k := c.keys[d.Key]
 	if k == nil {
 		if c.keys == nil {
-			c.keys = make(map[model.DeliveryKey]*sharedKey)
+			c.keys, c.byGroup, c.byAlert = make(map[model.DeliveryKey]*sharedKey), make(deliveryIndex[string]), make(deliveryIndex[model.AlertHash])
 		}
-		k = &sharedKey{key: d.Key}
+		k = &sharedKey{key: d.Key, groupID: model.GroupID(d.Key.Routed())}
 		c.keys[d.Key], c.bytes = k, c.bytes+keyBytes(d.Key)
 	}
 	k.uses++
 	d.Key = k.key
 	c.all, c.bytes = append(c.all, d), c.bytes+deliveryBytes(d)
+	c.byGroup[k.groupID] = append(c.byGroup[k.groupID], d)
+	for h := range namedAlerts(d) {
+		c.byAlert[h] = append(c.byAlert[h], d)
+	}
+	if c.bytes > maxCacheBytes+maxCacheBytes/8 { // the margin saves a copy for each delivery
+		c.trim(0)
+	}
 }
 
 func (c *deliveryCache) isFull() bool { return c.bytes > maxCacheBytes }
@@ -66,14 +96,14 @@ type retriesID struct {
 
 func retriesIDOf(d *model.Delivery) retriesID { return retriesID{d.Key, d.RetriedSince} }
 
-// dropRetries drops the given entries of failed retries.
-func (c *deliveryCache) dropRetries(ids map[retriesID]bool) {
-	if len(ids) == 0 {
+// dropRetries drops the entries of failed retries that those with the given Seq have replaced.
+func (c *deliveryCache) dropRetries(latest map[retriesID]uint64) {
+	if len(latest) == 0 {
 		return
 	}
 	kept := make([]*model.Delivery, 0, len(c.all))
 	for _, d := range c.all {
-		if d.IsRetries() && ids[retriesIDOf(d)] {
+		if d.IsRetries() && d.Seq < latest[retriesIDOf(d)] {
 			c.release(d)
 		} else {
 			kept = append(kept, d)
@@ -82,10 +112,15 @@ func (c *deliveryCache) dropRetries(ids map[retriesID]bool) {
 	c.all = kept
 }
 
-// release subtracts a dropped delivery from the size.
+// release removes a dropped delivery from the size and the indexes.
 func (c *deliveryCache) release(d *model.Delivery) {
 	c.bytes -= deliveryBytes(d)
-	if k := c.keys[d.Key]; k.uses > 1 {
+	k := c.keys[d.Key]
+	c.byGroup.remove(k.groupID, d)
+	for h := range namedAlerts(d) {
+		c.byAlert.remove(h, d)
+	}
+	if k.uses > 1 {
 		k.uses--
 	} else {
 		delete(c.keys, d.Key)

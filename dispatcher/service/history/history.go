@@ -26,6 +26,8 @@ type Query struct {
 	Matchers []*labels.Matcher
 	// Match selects runs. It sees a run before Events and Muted are filled in, and may be nil.
 	Match func(*Run) bool
+	// NoOutages leaves out History.Outages and Event.Replaces, which take the deliveries of all groups to find.
+	NoOutages bool
 }
 
 // History is the result of a Query. Its slices may be reordered, but the values that its runs point

@@ -38,7 +38,7 @@ type Options struct {
 	Groups func(dispatcher.GroupFilter) []dispatcher.GroupView
 	// Acks returns all acknowledgements, including ended ones.
 	Acks     func() []*model.Ack
-	Silences func() iter.Seq[*model.Silence]
+	Silences Silences
 	// Notes returns all notes, oldest first.
 	Notes func() []*model.Note
 	// Records returns the replicated records of a kind.
@@ -64,20 +64,37 @@ type Reader struct {
 	mu sync.Mutex // guards the fields below
 	// deliveries is sorted by Seq.
 	deliveries deliveryCache
-	// newest is the last entry that was read, even if it is not in deliveries.
-	newest model.Delivery
+	follower   *model.Follower[model.Delivery]
 	// versions was read while active was the active version.
 	versions []Version
 	active   *model.ConfigVersion
 }
 
 // NewReader returns a Reader.
-func NewReader(o Options) *Reader { return &Reader{opts: o, started: model.MillisOf(o.Now())} }
+func NewReader(o Options) *Reader {
+	return &Reader{opts: o, started: model.MillisOf(o.Now()), follower: model.FollowHistory(o.Deliveries)}
+}
 
 // Read returns the part of the past that q selects. It fails only if the state cannot be read.
 func (r *Reader) Read(q Query) (*History, error) {
-	src := Sources{Now: r.opts.Now(), Groups: r.opts.Groups(dispatcher.GroupFilter{Resolved: true}), Changes: r.opts.Changes.All()}
-	if err := r.readStored(&src); err != nil {
+	src, err := r.sources()
+	if err != nil {
+		return nil, err
+	}
+	if q.Group != "" {
+		return r.assembleGroups(src, r.findGroup(src, q.Group)).history(q), nil
+	}
+	src.Groups, src.Changes = r.opts.Groups(dispatcher.GroupFilter{Resolved: true}), r.opts.Changes.All()
+	return Build(src, q), nil
+}
+
+// Silences returns the silences that the history reads.
+func (r *Reader) Silences() Silences { return cmp.Or[Silences](r.opts.Silences, noSilences{}) }
+
+// sources returns the sources, except for the node's groups and changes.
+func (r *Reader) sources() (*Sources, error) {
+	src := &Sources{Now: r.opts.Now(), Silences: r.opts.Silences}
+	if err := r.readStored(src); err != nil {
 		return nil, fmt.Errorf("read the history: %w", err)
 	}
 	if r.opts.Acks != nil {
@@ -86,9 +103,6 @@ func (r *Reader) Read(q Query) (*History, error) {
 	if r.opts.Notes != nil {
 		src.Notes = r.opts.Notes()
 	}
-	if r.opts.Silences != nil {
-		src.Silences = slices.Collect(r.opts.Silences())
-	}
 	if r.opts.Records != nil {
 		for record := range r.opts.Records(model.RecordQuorumLoss) {
 			if loss, err := model.QuorumLossOf(record); err == nil {
@@ -96,15 +110,16 @@ func (r *Reader) Read(q Query) (*History, error) {
 			}
 		}
 	}
-	return Build(&src, q), nil
+	return src, nil
 }
 
 // readStored fills in the sources that come from the state file.
 func (r *Reader) readStored(src *Sources) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	unmerged, err := r.readDeliveries()
-	if err != nil {
+	// These are read first, so that none is missed while it is being merged.
+	unmerged, err := r.opts.Deliveries(model.HistoryQuery{After: math.MaxUint64, Limit: maxUnmerged, Complete: true})
+	if err := cmp.Or(err, r.readDeliveries()); err != nil {
 		return err
 	}
 	var cutoff model.Millis
@@ -112,55 +127,63 @@ func (r *Reader) readStored(src *Sources) error {
 		cutoff = model.MillisOf(src.Now.Add(-r.opts.Retention))
 	}
 	r.deliveries.trim(cutoff)
-	src.Deliveries = append(slices.Clip(r.deliveries.all), unmerged...)
+	src.Deliveries = slices.Clip(r.deliveries.all)
+	for i := range slices.Backward(unmerged) {
+		if d := &unmerged[i]; d.Seq == 0 && !isRoutine(d) {
+			src.Deliveries = append(src.Deliveries, d)
+		}
+	}
 	src.CompleteFrom = model.AtMillis(max(cutoff, r.deliveries.droppedUntil)).Time
 	err = r.readVersions()
 	src.Versions = r.versions
 	return err
 }
 
-// The first page is short, because few deliveries are new at most reads.
-const (
-	firstPage = 64
-	fullPage  = 5000
-)
+// maxUnmerged limits the deliveries without a quorum that a read includes.
+const maxUnmerged = 5000
 
-// readDeliveries adds the new stored deliveries to r.deliveries, and returns the unmerged ones. If
-// the stored history does not continue from r.newest, as after a restore, it replaces r.deliveries.
-func (r *Reader) readDeliveries() (unmerged []*model.Delivery, _ error) {
+// readDeliveries adds the new stored deliveries to r.deliveries.
+func (r *Reader) readDeliveries() error {
 	wasUsed := r.opts.LastSeq != nil && r.opts.LastSeq() > 0 // read first, so that a new entry is not taken for a deleted one
-	s := scan{known: &r.newest, retries: make(map[retriesID]bool)}
-	for q := (model.HistoryQuery{Limit: firstPage, Complete: true}); ; {
-		page, err := r.opts.Deliveries(q)
-		if err != nil {
-			return nil, err
+	readsAll, count, retries := r.follower.Last.Seq == 0, 0, make(map[retriesID]uint64)
+	var oldest model.Position
+	c := &r.deliveries
+	err := r.follower.Advance(0, func() { *c, readsAll = deliveryCache{}, true }, func(d *model.Delivery) {
+		oldest, count = cmp.Or(oldest, d.Position()), count+1
+		if d.IsRetries() {
+			retries[retriesIDOf(d)] = d.Seq
 		}
-		if len(page) == firstPage && q.Limit == firstPage && page[firstPage-1].Seq == 0 {
-			q.Limit = fullPage // only the first page has unmerged deliveries
-			continue
+		if !isRoutine(d) {
+			c.add(new(*d))
 		}
-		s.addPage(page)
-		if s.joined || len(page) < q.Limit || s.added.isFull() {
-			break
-		}
-		before := cmp.Or(page[len(page)-1].Seq, math.MaxUint64)
-		if before == q.Before {
-			break
-		}
-		q.Before, q.Limit = before, fullPage
+	})
+	c.dropRetries(retries)
+	// Entries are numbered from 1 and deleted oldest first, so the oldest one shows whether any are gone. When they
+	// were recorded is unknown, but a shorter retention can have deleted only those from before the node started.
+	switch {
+	case count >= model.MaxHistoryEntries: // a full history loses entries before their time
+		c.droppedUntil = max(c.droppedUntil, oldest.Stamp)
+	case !readsAll:
+	case oldest.Seq > 1:
+		c.droppedUntil = max(c.droppedUntil, min(oldest.Stamp, r.started))
+	case count == 0 && wasUsed && err == nil:
+		c.droppedUntil = r.started
 	}
-	if !s.joined {
-		r.deliveries, r.newest = deliveryCache{droppedUntil: s.deletedUntil(r.started, wasUsed)}, model.Delivery{}
-	}
-	if s.stored > 0 {
-		r.newest = s.newest
-	}
-	r.deliveries.dropRetries(s.retries)
-	for _, d := range slices.Backward(s.added.all) {
-		r.deliveries.add(d)
-	}
-	slices.Reverse(s.unmerged)
-	return s.unmerged, nil
+	return err
+}
+
+// storedOf returns the stored deliveries of the group with an ID, oldest first.
+func (r *Reader) storedOf(id string) []*model.Delivery {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.deliveries.byGroup[id])
+}
+
+// storedNaming returns the stored deliveries that name an alert.
+func (r *Reader) storedNaming(h model.AlertHash) []*model.Delivery {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.deliveries.byAlert[h])
 }
 
 // isRoutine reports whether the model has no use for d, because it is a ping, or a refresh of

@@ -27,7 +27,7 @@ func (l *storedLog) deliveries(q model.HistoryQuery) (page []model.Delivery, _ e
 		if len(page) == q.Limit {
 			break
 		}
-		if q.Before == 0 || d.Seq != 0 && d.Seq < q.Before {
+		if d.Seq == 0 && q.Before == 0 || d.Seq > q.After && (q.Before == 0 || d.Seq < q.Before) {
 			page = append(page, d)
 		}
 	}

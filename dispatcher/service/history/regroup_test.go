@@ -2,6 +2,7 @@ package history_test
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/history"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/telemetry/statelog"
 	"tocsin/fsm/model"
 )
@@ -147,6 +149,7 @@ func TestRunsAreJoinedAfterAnEditOfGroupBy(t *testing.T) {
 		{"muted group that has ended, with the same group_by", flood{before: byName, after: byName, muted: true, ended: true}, 1, 0},
 	} {
 		h := history.Build(c.flood.sources(t, services*alertsPerService), history.Query{})
+		compareWithBuild(t, *c.flood.sources(t, 3*alertsPerService))
 		joined, listed := 0, 0
 		for _, r := range h.Runs {
 			joined, listed = joined+len(r.FormerIDs), listed+len(r.Alerts)
@@ -209,12 +212,20 @@ receivers: [{name: oncall}, {name: db}]`)
 	}
 }
 
-// The first runs read all silences, and the others use an index. Both must find the same silences.
+// silenceView implements silence.View.
+type silenceView []*model.Silence
+
+func (v silenceView) Silences() iter.Seq[*model.Silence] { return slices.Values(v) }
+func (silenceView) SilenceRev() uint64                   { return 1 }
+func (silenceView) SilenceLog() *model.SilenceLog        { return nil }
+
 func TestManyRunsFindTheirSilences(t *testing.T) {
 	const services = 300
 	src := flood{before: byService, after: byService}.sources(t, services*alertsPerService)
+	var all silenceView
+	src.Silences = silence.NewSilencer(func() silence.View { return all })
 	add := func(by string, from, until int, sets ...[]model.Matcher) {
-		src.Silences = append(src.Silences, &model.Silence{CreatedBy: by, StartsAt: ms(from), EndsAt: ms(until), MatcherSets: sets})
+		all = append(all, &model.Silence{ID: fmt.Sprintf("%04d", len(all)), Rev: 1, CreatedBy: by, StartsAt: ms(from), EndsAt: ms(until), MatcherSets: sets})
 	}
 	// Of silences with the same period, the history shows the first.
 	add("regexp", 2, 3, []model.Matcher{{Name: "svc", Type: model.MatchRegexp, Value: "s.+"}})

@@ -60,8 +60,8 @@ type Tally struct {
 	passedHere map[Key]model.Millis
 
 	mu         sync.Mutex // guards the fields below
-	deliveries follower[model.Delivery]
-	audit      follower[model.AuditEntry]
+	deliveries *model.Follower[model.Delivery]
+	audit      *model.Follower[model.AuditEntry]
 	counters   map[Key]*counter
 	tests      []model.ReceiverTest
 }
@@ -70,18 +70,7 @@ type Tally struct {
 func New(o Options) *Tally {
 	return &Tally{
 		now: o.Now, unmerged: o.Unmerged, counters: make(map[Key]*counter), passedHere: make(map[Key]model.Millis),
-		deliveries: follower[model.Delivery]{
-			read: func(before uint64, limit int) ([]model.Delivery, error) {
-				return o.Deliveries(model.HistoryQuery{Before: before, Limit: limit, Complete: true})
-			},
-			positionOf: func(d *model.Delivery) position { return position{d.Seq, d.Stamp} },
-		},
-		audit: follower[model.AuditEntry]{
-			read: func(before uint64, limit int) ([]model.AuditEntry, error) {
-				return o.Audit(model.AuditQuery{Before: before, Limit: limit})
-			},
-			positionOf: func(a *model.AuditEntry) position { return position{a.Seq, a.Stamp} },
-		},
+		deliveries: model.FollowHistory(o.Deliveries), audit: model.FollowAudit(o.Audit),
 	}
 }
 
@@ -153,7 +142,7 @@ func (t *Tally) withUnmerged(since model.Millis) map[Key]*counter {
 
 // update adds the new entries of both logs, and forgets those before since.
 func (t *Tally) update(since model.Millis) error {
-	err := t.deliveries.advance(since, func() { clear(t.counters) }, func(d *model.Delivery) {
+	err := t.deliveries.Advance(since, func() { clear(t.counters) }, func(d *model.Delivery) {
 		if d.Outcome == model.OutcomeEnded {
 			return
 		}
@@ -166,7 +155,7 @@ func (t *Tally) update(since model.Millis) error {
 	if err != nil {
 		return err
 	}
-	err = t.audit.advance(since, func() { t.tests = nil }, func(a *model.AuditEntry) {
+	err = t.audit.Advance(since, func() { t.tests = nil }, func(a *model.AuditEntry) {
 		t.tests = append(t.tests, ReceiverTestsOf(a)...)
 	})
 	maps.DeleteFunc(t.counters, func(_ Key, c *counter) bool { return !c.trim(since) })

@@ -69,7 +69,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	if !e.seen && e.hasSeveralAlerts() {
 		s.Steps[0].Text = "The first alert of its group started firing"
 	}
-	s.Steps[0].Note = ex.Recent().Again(c.Hash, c.StartsAt)
+	s.Steps[0].Note = ex.Recent(c.Hash).Again(c.Hash, c.StartsAt)
 	switch {
 	case rt != nil:
 		s.Steps = append(s.Steps, ex.routeStep(rt, c.Labels, e.receiver, displayNames(ids)))

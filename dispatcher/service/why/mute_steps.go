@@ -27,8 +27,8 @@ func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group str
 		return run != nil && slices.Contains(run.FormerIDs, model.GroupID(c.Receiver, c.Group))
 	}
 	var changes []*statelog.Change
-	for c := range ex.opts.Changes.All() {
-		if c.Hash != hash || !isOwn(&c) {
+	for c := range ex.opts.Changes.Of(model.AlertSet{hash}) {
+		if !isOwn(&c) {
 			continue
 		}
 		if n := len(changes); n > 0 && isEnd(changes[n-1]) {

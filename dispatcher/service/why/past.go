@@ -22,6 +22,7 @@ type past struct {
 }
 
 func (ex *Explainer) readPast(q history.Query) *past {
+	q.NoOutages = true
 	h, err := ex.opts.History.Read(q)
 	if err != nil {
 		ex.opts.Logger.Error("Failed to read notification history", "err", err)

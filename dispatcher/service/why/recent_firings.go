@@ -20,12 +20,12 @@ type Recent struct {
 	partial bool
 }
 
-// Recent returns a summary of the recent history. It scans the whole history, so call it once per
+// Recent returns a summary of the recent history of some alerts. It scans the whole history, so call it once per
 // list instead of once per alert.
-func (ex *Explainer) Recent() *Recent {
+func (ex *Explainer) Recent(alerts ...model.AlertHash) *Recent {
 	r := &Recent{starts: make(map[model.AlertHash][]time.Time), expired: make(map[model.AlertHash]time.Time)}
 	r.partial = ex.opts.Changes.Since().Add(statelog.Retention).After(ex.opts.Now())
-	for c := range ex.opts.Changes.All() {
+	for c := range ex.opts.Changes.Of(model.NewAlertSet(alerts...)) {
 		switch c.Kind {
 		case statelog.Resolved, statelog.TimedOut:
 			// Several groups may observe the same end.

@@ -56,7 +56,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 		routed.At = model.At(edit) // it is unknown where earlier versions routed the alert
 	}
 	s.Steps = append(receivedSteps(startsAt, changes), q.rerouteSteps(run, startsAt, routed)...)
-	s.Steps[0].Note = ex.Recent().Again(a.Hash, startsAt)
+	s.Steps[0].Note = ex.Recent(a.Hash).Again(a.Hash, startsAt)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
 		s.Description = "" // the note has it

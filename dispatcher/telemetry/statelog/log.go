@@ -193,7 +193,28 @@ func (l *Log) trim() {
 }
 
 // All yields the changes of the last 24 hours, in the order in which they were added.
-func (l *Log) All() iter.Seq[Change] {
+func (l *Log) All() iter.Seq[Change] { return l.filter(func(*entry) bool { return true }) }
+
+// Of is like All, but yields only the changes of the given alerts.
+func (l *Log) Of(alerts model.AlertSet) iter.Seq[Change] {
+	var mayHave [4096]bool // rules out most entries faster than a search
+	for _, h := range alerts {
+		mayHave[h%4096] = true
+	}
+	return l.filter(func(e *entry) bool { return mayHave[e.hash%4096] && alerts.Has(e.hash) })
+}
+
+// With is like All, but yields only the changes of the alerts that have all of the labels.
+func (l *Log) With(ls alert.Labels) iter.Seq[Change] {
+	return l.filter(func(e *entry) bool { return e.labels.HasAll(ls) })
+}
+
+// InGroups is like All, but yields only the changes that the selected groups have observed.
+func (l *Log) InGroups(selects func(receiver, group string) bool) iter.Seq[Change] {
+	return l.filter(func(e *entry) bool { return e.cause.group != "" && selects(e.cause.receiver, e.cause.group) })
+}
+
+func (l *Log) filter(keep func(*entry) bool) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		if l == nil {
 			return
@@ -201,10 +222,10 @@ func (l *Log) All() iter.Seq[Change] {
 		l.mu.Lock()
 		chunks := append([]chunk(nil), l.chunks...)
 		l.mu.Unlock()
-		cutoff := l.now().Add(-Retention)
+		cutoff := alert.Nanos(l.now().Add(-Retention))
 		for _, p := range chunks {
 			for i := range p.changes {
-				if c := p.changes[i].change(); c.At.After(cutoff) && !yield(c) {
+				if e := &p.changes[i]; e.at > cutoff && keep(e) && !yield(e.change()) {
 					return
 				}
 			}
