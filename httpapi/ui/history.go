@@ -316,11 +316,11 @@ func quorumText(s *report.Summary) string {
 		return "the cluster was recovered"
 	case recovered:
 		return "recovered; no quorum for at least " + report.Length(total)
-	case total == 0 && s.Report.MoreEvents > 0:
-		return "no quorum loss among the latest events"
-	case total == 0:
-		return "no quorum loss on record"
-	default:
+	case total > 0:
 		return "no quorum for at least " + report.Length(total)
+	case s.Report.MoreEvents > 0:
+		return "no quorum loss among the latest events"
+	default:
+		return "no quorum loss on record"
 	}
 }
