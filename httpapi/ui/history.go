@@ -279,7 +279,7 @@ func historyFigures(r *apitypes.Report) []figure {
 	incidents := figure{Value: wording.Thousands(n.Total), Label: "incidents", Note: "critical and notified"}
 	wait := figure{Value: "–", Label: "to acknowledge", Note: "none was answered"}
 	escalated := figure{Value: wording.Thousands(n.Escalated), Label: "escalated", Note: "for lack of an answer"}
-	failed := figure{Value: wording.Thousands(n.Failed), Label: "with failures", Note: "a notification failed"}
+	failed := figure{Value: wording.Thousands(n.Failed), Label: "with failures", Note: "while notifying"}
 	noisiest := figure{Value: "0", Label: "from the noisiest rule", Note: "no notifications"}
 	if n.Total == 1 {
 		incidents.Label = "incident"
