@@ -159,7 +159,8 @@ func (r *reader) check(machines []string, line string, wantExit int, shown, want
 		var exit int
 		out, exit = r.runOn(machines, line)
 		// The findings of doctor, and so its exit code, depend on the machine and its load.
-		if exit != wantExit && !(strings.Contains(line, "tocsin doctor") && strings.Contains(out, " passed")) {
+		isDiagnosis := strings.Contains(out, " passed") || exit == 1 && strings.Contains(out, "FINDING") // --all prints no count
+		if exit != wantExit && !(strings.Contains(line, "tocsin doctor") && isDiagnosis) {
 			problem = fmt.Sprintf("exit code %d, want %d", exit, wantExit)
 			return false
 		}
