@@ -64,7 +64,7 @@ func anonymousError(identity caller, policy Policy, snap *snapshot, hasSocket bo
 }
 
 // socketHint names the flag, because the CLI finds the socket only in the usual data directories.
-const socketHint = "on a node, `sudo tocsin` needs no token (with a custom --storage.path, add `--address unix:///DIR/admin.sock`)"
+const socketHint = "on a node, `sudo tocsin` needs no token (with your own unit and --storage.path, add `--address unix:///DIR/admin.sock`)"
 
 // noSocketHint takes the place of socketHint on a node that has no admin socket.
 const noSocketHint = "this node has no admin socket, so `sudo` does not help until you set --web.admin-socket to a short path on a local disk, " +

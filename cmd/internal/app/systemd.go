@@ -16,7 +16,7 @@ const (
 	// statusInterval is how often a changed status is sent to systemd.
 	statusInterval = time.Second
 	// pingsPerTimeout is the number of pings per watchdog timeout. It is high enough that a single
-	// failed liveness check does not cause a restart.
+	// slow liveness check does not cause a restart.
 	pingsPerTimeout = 3
 )
 
@@ -97,15 +97,12 @@ func (s *systemdNotifier) updateStatus(ctx context.Context, n *Node, reported st
 	}
 }
 
-// pingWatchdog pings systemd after each successful liveness check. If the check keeps failing or
-// hangs, the pings stop and systemd restarts the node.
+// pingWatchdog pings systemd after each liveness check. If the check hangs,
+// the pings stop and systemd restarts the node.
 func (s *systemdNotifier) pingWatchdog(ctx context.Context, n *Node, interval time.Duration) {
 	for tick := time.NewTicker(interval); ; {
-		if err := n.checkLiveness(ctx); err == nil {
-			s.notify(daemon.SdNotifyWatchdog)
-		} else if ctx.Err() == nil {
-			s.logger.Error("Liveness check failed; systemd will restart the node if this persists", "err", err)
-		}
+		n.checkLiveness(ctx)
+		s.notify(daemon.SdNotifyWatchdog)
 		select {
 		case <-ctx.Done():
 			tick.Stop()

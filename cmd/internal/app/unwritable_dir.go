@@ -39,7 +39,8 @@ func openOrCopy(ctx context.Context, o Options, previous *datadir.TempCopy) (*No
 		}
 		o.closeSavedCopy(previous)
 	}
-	parents := slices.Compact([]string{os.TempDir(), "/dev/shm"})
+	parents := slices.DeleteFunc([]string{"/dev/shm", "/tmp"}, func(dir string) bool { return dir == os.TempDir() })
+	parents = slices.Insert(parents, 0, os.TempDir())
 	n, cause := Open(ctx, o.withOwnRegistry())
 	if cause == nil {
 		datadir.RemoveTempCopies(o.Settings.DataDir, parents...)

@@ -203,7 +203,11 @@ func (s removeStep) Done(_ context.Context, m *Machine) (bool, error) {
 func (s removeStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
 	path := m.hostPath(s.path)
 	if s.recursive {
-		return nil, os.RemoveAll(path)
+		err := os.RemoveAll(path)
+		if left, readErr := os.ReadDir(path); readErr == nil && len(left) == 0 {
+			return nil, nil // a mount point can only be emptied
+		}
+		return nil, err
 	}
 	saved, err := saveFile(path)
 	if err != nil {

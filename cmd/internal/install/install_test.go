@@ -297,3 +297,21 @@ func TestInspectRejectsEmptyRoot(t *testing.T) {
 		t.Errorf("empty directory: %v, want an error about /etc/passwd", err)
 	}
 }
+
+// Whoever gets the ID of a deleted account can read the secrets in a directory that was left behind.
+func TestPurgeKeepsTheAccountOfAnotherDataDirectory(t *testing.T) {
+	for env, wantKept := range map[string]bool{
+		`TOCSIN_OPTIONS="--storage.path=/data --log.level=debug"`:              true,
+		`TOCSIN_OPTIONS='--storage.path /data/'`:                               true,
+		`TOCSIN_OPTIONS="--storage.path=/data --storage.path=/var/lib/tocsin"`: false,
+		`# TOCSIN_OPTIONS="--storage.path=/data"`:                              false,
+	} {
+		f := threeNodeFacts()
+		f.Env = env
+		p := install.PlanUninstall(install.UninstallOptions{Purge: true}, f, docs)
+		removesAccount := strings.Contains(p.Steps[len(p.Steps)-1].String(), "user")
+		if isNamed := strings.Contains(strings.Join(p.Notes, "\n"), "/data is kept"); removesAccount == wantKept || isNamed != wantKept {
+			t.Errorf("%s: the plan ends with %q, and has the notes %q", env, p.Steps[len(p.Steps)-1], p.Notes)
+		}
+	}
+}

@@ -23,15 +23,20 @@ func PlanUninstall(opts UninstallOptions, f Facts, docs []Doc) Plan {
 	if f.HasSystemd && !f.Layout.Packaged {
 		p.Steps = append(p.Steps, unloadStep{})
 	}
+	dataDir := DataDirOf(f.Env)
 	switch {
 	case opts.Purge:
 		p.Steps = append(p.Steps,
 			removeStep{description: "configuration directory", path: ConfigDir, recursive: true},
 			removeStep{description: "data directory", path: DataDir, recursive: true},
-			removeStep{description: "log directory", path: "/var/log/tocsin", recursive: true},
-			removeAccountStep{})
+			removeStep{description: "log directory", path: "/var/log/tocsin", recursive: true})
+		if dataDir == DataDir {
+			p.Steps = append(p.Steps, removeAccountStep{})
+		} else { // it may hold other files, and the next new account would inherit the ID that can read it
+			p.Notes = append(p.Notes, fmt.Sprintf("%s is kept, and holds your secrets: delete Tocsin's files there, and then run `userdel %s`", dataDir, accountName))
+		}
 	default:
-		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, DataDir, accountName))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, dataDir, accountName))
 	}
 	if f.Layout.Packaged {
 		p.Notes = append(p.Notes, "the binary belongs to a package: remove it with `apt-get remove tocsin` or `dnf remove tocsin`")

@@ -65,6 +65,8 @@ func TestChosenPaths(t *testing.T) {
 	s.hangVolume(m, volume)
 	s.denyMincore(m)
 	checkUnlistableSecretsDir(m)
+	m.mustRun("mount -t tmpfs volume /var/lib/tocsin && touch /var/lib/tocsin/state.db && tocsin uninstall --purge --confirm node1")
+	m.mustRun("test ! -e /var/lib/tocsin/state.db && test -s /data/state.db && getent passwd tocsin")
 }
 
 // failedCall matches a line of strace about a call that the server was not allowed to make.
