@@ -126,10 +126,10 @@ func (tb *testbed) file(name, text string) string {
 	return filepath.Join(tb.node().Dir, name)
 }
 
-// commandResult is the standard output and the wall time of a command.
+// commandResult is the standard output, the wall time and the CPU time of a command.
 type commandResult struct {
-	output string
-	took   time.Duration
+	output    string
+	took, cpu time.Duration
 }
 
 func (c commandResult) millis() float64 { return c.took.Seconds() * 1000 }
@@ -157,5 +157,5 @@ func (tb *testbed) command(wantExit int, args ...string) commandResult {
 	if exit := cmd.ProcessState.ExitCode(); exit != wantExit {
 		tb.fail(errors.Join(fmt.Errorf("%.200s: exit code %d, want %d: %s", cmd, exit, wantExit, &stderr), err))
 	}
-	return commandResult{stdout.String(), took}
+	return commandResult{stdout.String(), took, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
 }

@@ -7,7 +7,7 @@
 // [load.Company]. A burst runs with a CPU limit, and is skipped if no cgroup may be created. Latency
 // and idle cost are measured with a small configuration. A second table shows only Tocsin, for
 // capacity planning. Network traffic is read from the loopback interface, so nothing else should use it.
-// Two more tables compare commands with amtool, and the cost of a plan at two sizes.
+// Further tables compare commands with amtool, and the cost of a plan and of the web UI's polls at two sizes.
 //
 // Standard output is the Markdown for results.md, which cmd/tocsin/docs/measured.md summarizes. It
 // has the range of a row's runs, and the ratio that favors Tocsin least. Progress and verdicts go to

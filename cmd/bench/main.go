@@ -27,6 +27,7 @@ type plan struct {
 	selected     []string
 	teams        int
 	routes       int
+	deliveries   int
 	repeats      int
 	soakDuration time.Duration
 }
@@ -78,15 +79,17 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	others, othersErr := p.compare(ctx, false, log)
 	commands, commandsErr := p.compare(ctx, true, log)
 	growth, growthErr := p.compareSizes(ctx, log)
+	views, viewsErr := p.compareViews(ctx, log)
 	results = slices.Concat(results, limited, others)
 	printErr := errors.Join(
 		printResults(out, headings{"Three nodes, per node", "Tocsin", baseline}, results),
 		printCapacity(out, companies),
 		printResults(out, headings{"Command", "Tocsin, three nodes", baseline + ", one node"}, commands),
 		printResults(out, headings{"Tocsin, three nodes", "All routes", "A tenth of them"}, growth),
+		printResults(out, headings{"Tocsin, one node", "All deliveries", "The first 10,000"}, views),
 	)
-	checkErr := rec.check(baseline, slices.Concat(results, commands, growth), log)
-	return errors.Join(companiesErr, limitedErr, othersErr, commandsErr, growthErr, printErr, checkErr)
+	checkErr := rec.check(baseline, slices.Concat(results, commands, growth, views), log)
+	return errors.Join(companiesErr, limitedErr, othersErr, commandsErr, growthErr, viewsErr, printErr, checkErr)
 }
 
 // compareCompanies runs the company's workload at the selected sizes. It continues after an error,
@@ -191,7 +194,7 @@ func (p plan) alternate(ctx context.Context, m measurement, log io.Writer) ([]re
 
 func parse(args []string, log io.Writer) (plan, error) {
 	var p plan
-	names := []string{ordinaryName, largeName, limitedName, planName}
+	names := []string{ordinaryName, largeName, limitedName, planName, viewsName}
 	for _, m := range p.measurements() {
 		names = append(names, m.name)
 	}
@@ -201,8 +204,9 @@ func parse(args []string, log io.Writer) (plan, error) {
 	bin := fs.String("bin", "bin/tocsin", "the Tocsin binary")
 	am := fs.String("alertmanager", installed, "the Alertmanager binary, with amtool in the same directory; empty for none")
 	selectedNames := fs.String("rows", strings.Join(names, ","), "what to measure")
-	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure all but ordinary, limited and idle")
+	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure all but ordinary, limited, idle and views")
 	fs.IntVar(&p.teams, "teams", 500, "the size of the large company and of commands; each team has 40 alerts and 6 silences")
+	fs.IntVar(&p.deliveries, "deliveries", 100_000, "the size of the history for views, in steps of 10000")
 	fs.IntVar(&p.routes, "routes", 10000, "the number of routes for check and plan")
 	fs.DurationVar(&p.soakDuration, "long", 0, "instead, run one node at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
@@ -216,8 +220,8 @@ func parse(args []string, log io.Writer) (plan, error) {
 			return p, fmt.Errorf("-rows: %q is not one of %s", name, strings.Join(names, ", "))
 		}
 	}
-	if p.repeats < 1 || p.teams < 1 || p.routes < growthFactor || fs.NArg() > 0 {
-		return p, errors.New("-repeats and -teams must be positive, -routes at least 10, and positional arguments are not accepted")
+	if p.repeats < 1 || p.teams < 1 || p.routes < growthFactor || p.deliveries < roundDeliveries || fs.NArg() > 0 {
+		return p, errors.New("-repeats and -teams must be positive, -routes at least 10, -deliveries at least 10000, and positional arguments are not accepted")
 	}
 	return p, nil
 }

@@ -73,7 +73,7 @@ func TestEachCheckedRowHasARatio(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := planRows(defaults.routes)
+	rows := append(planRows(defaults.routes), viewRows(defaults.deliveries)...)
 	for _, company := range []load.Company{load.Ordinary(), {Teams: 500}} {
 		for _, r := range (companyResult{Company: company}).rows() {
 			rows = append(rows, r.row)

@@ -47,7 +47,8 @@ type node struct {
 	status   model.Status
 
 	// groupsCalls counts the calls of Groups.
-	groupsCalls atomic.Int64
+	groupsCalls   atomic.Int64
+	silencesCalls atomic.Int64
 	// groupsGate, if not nil, blocks Groups until it is closed.
 	groupsGate chan struct{}
 	// revision is the revision of the state.
@@ -211,6 +212,7 @@ func (l silenceList) Silence(id string) *model.Silence {
 }
 
 func (n *node) Silences() iter.Seq[*model.Silence] {
+	n.silencesCalls.Add(1)
 	return func(yield func(*model.Silence) bool) {
 		for _, s := range n.silences {
 			if !yield(s) {

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
 
@@ -63,5 +64,27 @@ func TestBrowsersDoNotQueue(t *testing.T) {
 		go get(h, "/")
 		synctest.Wait()
 		parsePage(t, get(h, "/")).expectText("row", "Nobody can pay")
+	})
+}
+
+// Many people follow one link, and the list beside the group is the costly part.
+func TestLinksToAGroupShareTheList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode()
+		n.add("Down severity=critical", "Nobody can pay", time.Minute)
+		h, link := n.handler(t), "/?group="+model.GroupID(n.groups[0].Receiver, n.groups[0].LedgerKey)
+		get(h, link)
+		before := n.silencesCalls.Load() // the list counts the silences
+		if body := get(h, link).Body.String(); !strings.Contains(body, "with-pane") || before == 0 || n.silencesCalls.Load() != before {
+			t.Error("want the group beside the list of the first request")
+		}
+		parsePage(t, get(h, link)).expectText("<footer>", "a, signed in as ann")
+		if strings.Contains(get(h, "/").Body.String(), "with-pane") {
+			t.Error("the shared list has the group of a link")
+		}
+		time.Sleep(5 * time.Second)
+		if get(h, link); n.silencesCalls.Load() == before {
+			t.Error("the list is not renewed")
+		}
 	})
 }

@@ -124,6 +124,8 @@ type renderedPage struct {
 	// the tokens.
 	head, tail   []byte
 	etag, policy string
+	// frame is what a cached page was rendered from.
+	frame frame
 }
 
 func newRenderedPage(body []byte, policy string) *renderedPage {

@@ -45,6 +45,9 @@ func (r *Reader) LastNotified(since time.Time, matches func(*Run) bool) (last *R
 	}
 	from := model.MillisOf(since)
 	for _, d := range slices.Backward(src.Deliveries) {
+		if d.Stamp != 0 && d.Stamp < max(from, lastEnd) {
+			break // a delivery is recorded after the times that it reports
+		}
 		if d.At >= from && cmp.Or(d.Ended, d.At) > lastEnd {
 			consider(routedGroup(d))
 		}

@@ -23,7 +23,7 @@ func readerOf(src *history.Sources, unmerged int) *history.Reader {
 	stored := new(storedLog)
 	for i, d := range src.Deliveries {
 		if d.Seq = 0; i < len(src.Deliveries)-unmerged {
-			d.Seq = uint64(i + 1)
+			d.Seq, d.Stamp = uint64(i+1), d.At
 		}
 		stored.all = append(stored.all, *d)
 	}

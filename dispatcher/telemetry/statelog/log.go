@@ -2,6 +2,8 @@ package statelog
 
 import (
 	"iter"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -206,7 +208,11 @@ func (l *Log) Of(alerts model.AlertSet) iter.Seq[Change] {
 
 // With is like All, but yields only the changes of the alerts that have all of the labels.
 func (l *Log) With(ls alert.Labels) iter.Seq[Change] {
-	return l.filter(func(e *entry) bool { return e.labels.HasAll(ls) })
+	values := slices.Collect(maps.Values(ls.Map()))
+	return l.filter(func(e *entry) bool {
+		// A search of the text rules out most entries sooner.
+		return !slices.ContainsFunc(values, func(v string) bool { return !e.labels.Mentions(v) }) && e.labels.HasAll(ls)
+	})
 }
 
 // InGroups is like All, but yields only the changes that the selected groups have observed.
