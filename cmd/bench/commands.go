@@ -156,6 +156,7 @@ func (tb *testbed) command(wantExit int, args ...string) commandResult {
 	took := time.Since(began)
 	if exit := cmd.ProcessState.ExitCode(); exit != wantExit {
 		tb.fail(errors.Join(fmt.Errorf("%.200s: exit code %d, want %d: %s", cmd, exit, wantExit, &stderr), err))
+		return commandResult{}
 	}
 	return commandResult{stdout.String(), took, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
 }
