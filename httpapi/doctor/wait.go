@@ -30,8 +30,9 @@ func (w Wait) Diagnose(responses []Response) (checks []Check, isSettled bool) {
 		switch {
 		case n.lastPost().After(first.lastPost()):
 			rep.ok(CheckPosts, n.name(), "the node has accepted alerts")
-			// An earlier rejection may be repaired. Only the whole wait can show that, if there are two senders.
-			isSettled = isSettled && len(n.Rejected) == 0
+			// Only the whole wait shows that a second sender has its token, or that its rejections have ended.
+			needsToken := n.Node.AnonymousRole == "none" || n.Node.AnonymousRole == "viewer"
+			isSettled = isSettled && len(n.Rejected) == 0 && !needsToken
 			n.Rejected = slices.DeleteFunc(n.Rejected, func(now RejectedSender) bool {
 				return slices.ContainsFunc(first.Rejected, func(old RejectedSender) bool { return old.Last.Equal(now.Last) })
 			})

@@ -16,20 +16,23 @@ func TestWait(t *testing.T) {
 	for name, c := range map[string]struct {
 		// The fields describe the node c. The other nodes accept alerts.
 		accepts       bool
+		anonymousRole string
 		before, after []doctor.RejectedSender
 		wantFailure   string
 		wantSettled   bool
 	}{
-		"all accept":               {accepts: true, wantSettled: true},
-		"only earlier posts":       {wantFailure: "load balancer"},
-		"refused":                  {after: rejected(now), wantFailure: "10.0.0.9 (an unknown token)"},
-		"refused before the wait":  {before: earlier, after: earlier, wantFailure: "10.0.0.9 (an unknown token)"},
-		"a second sender refused":  {accepts: true, before: earlier, after: rejected(now), wantFailure: "10.0.0.9 (an unknown token)"},
-		"repaired before the wait": {accepts: true, before: earlier, after: rejected(earlier[0].Last)},
+		"all accept":                  {accepts: true, wantSettled: true},
+		"a sender may lack its token": {accepts: true, anonymousRole: "viewer"},
+		"only earlier posts":          {wantFailure: "load balancer"},
+		"refused":                     {after: rejected(now), wantFailure: "10.0.0.9 (an unknown token)"},
+		"refused before the wait":     {before: earlier, after: earlier, wantFailure: "10.0.0.9 (an unknown token)"},
+		"a second sender refused":     {accepts: true, before: earlier, after: rejected(now), wantFailure: "10.0.0.9 (an unknown token)"},
+		"repaired before the wait":    {accepts: true, before: earlier, after: rejected(earlier[0].Last)},
 	} {
 		w := doctor.Wait{}
 		first, second := healthyNodes(), healthyNodes()
 		first[2].Rejected, second[2].Rejected = c.before, c.after
+		second[2].Node.AnonymousRole = c.anonymousRole
 		for i, n := range second {
 			if i < 2 || c.accepts {
 				n.Sources[0].Last = now

@@ -295,6 +295,9 @@ func (c *Collector) statusFacts() *doctor.Facts {
 	}
 	f.Node.Buttons, f.Node.Shadow = r.opts.Buttons(s.Peers), r.opts.Shadow()
 	f.Node.Started = model.At(r.opts.Started)
+	if running := r.opts.Configs.Running(); running != nil {
+		f.Node.AnonymousRole = running.Extensions.Access.AnonymousRole()
+	}
 	f.Node.Paused, f.Node.PausedUntil = r.describePause(), model.At(r.pausedUntil())
 	if r.usesJoinPolicy(&s) {
 		policy := r.opts.Admission.JoinPolicy()

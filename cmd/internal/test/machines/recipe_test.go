@@ -49,7 +49,7 @@ func (r recipe) span(text string) string {
 }
 
 // asTyped fills in the manual's placeholders. It also ends a wait before commandTimeout does.
-var asTyped = strings.NewReplacer("sudo ", "", "VERSION_amd64", newVersion+"_"+runtime.GOARCH, "--wait 3m", "--wait 90s")
+var asTyped = strings.NewReplacer("sudo ", "", "VERSION_amd64", newVersion+"_"+runtime.GOARCH, "--wait 3m", "--wait 45s")
 
 // try runs commands of the manual in /root until one fails, and returns their output and the exit code.
 func (m *machine) try(commands string) (string, int) {
