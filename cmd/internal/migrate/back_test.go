@@ -58,6 +58,7 @@ func TestCheckBack(t *testing.T) {
 		"an old Alertmanager": {files: map[string]string{"amtool": "#!/bin/sh\nexit 1"}, want: "version of Alertmanager rejects"},
 		"a missing secret":    {ours: withKey, want: "ops.key: no such file"},
 		"a present secret":    {ours: withKey, files: map[string]string{"ops.key": "key"}},
+		"a stale secret":      {ours: withKey, files: map[string]string{"ops.key": "old"}, want: "ops.key differs from the node's"},
 		"a missing template":  {ours: plain + "templates: ['*.tmpl']", template: `{{ define "a" }}{{ end }}`, want: "lacks 1 of the cluster's template"},
 		"Tocsin's template":   {ours: plain + `- {name: b, webhook_configs: [{url: 'http://b.test', payload: {a: '{{ template "tocsin.text" . }}'}}]}`, want: "uses tocsin.text"},
 		"a ping":              {extensions: "pings: [{receiver: ann}]", want: `pings to "ann" would stop`},
@@ -95,9 +96,10 @@ func TestCheckBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			b := &Back{
-				Version: v, API: cmp.Or(c.api, "HTTP on :9093"), User: me, Accepted: []string{c.accepted},
+				NodeDir: t.TempDir(), Version: v, API: cmp.Or(c.api, "HTTP on :9093"), User: me, Accepted: []string{c.accepted},
 				Flags: strings.ReplaceAll("--config.file=DIR/am.yml "+c.flags, "DIR", dir),
 			}
+			writeFile(t, b.NodeDir, "ops.key", "key\n", 0o600)
 			if c.silence != nil {
 				b.Silences = []*model.Silence{c.silence}
 			}
