@@ -43,6 +43,9 @@ func List(files config.Paths, running *config.Config, others ...string) []string
 	return slices.Sorted(maps.Keys(l))
 }
 
+// systemFile matches the files that each machine makes for itself, and that an archive must not overwrite.
+var systemFile = regexp.MustCompile(`^/(dev/null$|run/credentials/|etc/ssl/certs/ca-certificates\.crt$|etc/pki/ca-trust/extracted/)`)
+
 // list is a set of absolute paths.
 type list map[string]bool
 
@@ -50,7 +53,7 @@ type list map[string]bool
 // which tar would otherwise create for all to enter. It returns the path without links.
 func (l list) add(path string) string {
 	abs, _ := filepath.Abs(path)
-	if _, err := os.Stat(path); path == os.DevNull || err != nil && !errors.Is(err, fs.ErrPermission) { // also a loop of links
+	if _, err := os.Stat(path); systemFile.MatchString(abs) || err != nil && !errors.Is(err, fs.ErrPermission) { // also a loop of links
 		return ""
 	}
 	names, at := strings.Split(abs, "/"), "/"
@@ -82,22 +85,33 @@ func NamedIn(file string) (paths []string) {
 	return paths
 }
 
-var unitInput = regexp.MustCompile(`(?m)^(?:EnvironmentFile=-?|LoadCredential=[^:\n]*:)(/.*\S)`)
-
-// UnitFiles returns the systemd unit of a program in dir, its drop-ins, and the files that they read. The
-// package and the Ansible role both name the unit after the program.
+// UnitFiles returns the systemd unit of a program in dir, and its drop-ins. The package and the Ansible role both
+// name the unit after the program.
 func UnitFiles(dir, program string) []string {
 	unit := filepath.Join(dir, program+".service")
 	paths, _ := filepath.Glob(unit + ".d/*.conf")
 	if program == "tocsin" {
 		unit = install.EnvFile // the installation brings its own unit
 	}
-	paths = append(paths, unit)
+	return append(paths, unit)
+}
+
+var (
+	unitPath  = regexp.MustCompile(`\.service(\.d/[^/]*\.conf)?$`)
+	unitInput = regexp.MustCompile(`(?m)^(?:EnvironmentFile=-?|LoadCredential=[^:\n]*:)(/.*\S)`)
+)
+
+// WithUnitInputs adds the files that systemd reads for the units in a result of List. The node can't, because a
+// drop-in may be root's alone.
+func WithUnitInputs(paths []string) []string {
+	l := list{}
 	for _, path := range paths {
-		text, _ := os.ReadFile(path) // it may be root's alone
-		for _, m := range unitInput.FindAllSubmatch(text, -1) {
-			paths = append(paths, string(m[1]))
+		if l[path] = true; unitPath.MatchString(path) && strings.Contains(path, "/systemd/system/") {
+			text, _ := os.ReadFile(path) // the command may run on another machine
+			for _, m := range unitInput.FindAllSubmatch(text, -1) {
+				l.add(string(m[1]))
+			}
 		}
 	}
-	return paths
+	return slices.Sorted(maps.Keys(l))
 }

@@ -49,11 +49,11 @@ func TestList(t *testing.T) {
 		"live": "-> certs/live", "certs/live/node.pem": "-> ../archive/node1.pem", "certs/archive/node1.pem": "",
 		"prometheus/b.tmpl": "", "prometheus/pager.key": "", "prometheus/unused.url": "",
 		"db/not yet used.key": "", "db/sub/key": "", "db/escape": "-> ROOT/shadow",
-		"units/alertmanager.service":              "[Service]\nEnvironmentFile=-ROOT/env\nEnvironmentFile=-ROOT/none\n",
-		"units/alertmanager.service.d/proxy.conf": "LoadCredential=key:ROOT/credential\r\n",
+		"systemd/system/alertmanager.service":              "[Service]\nEnvironmentFile=-ROOT/env\nEnvironmentFile=-ROOT/none\n",
+		"systemd/system/alertmanager.service.d/proxy.conf": "LoadCredential=key:ROOT/credential\r\n",
 		"env": "", "credential": "",
 	}
-	all := map[string]string{"shadow": "", "loop": "-> loop", "prometheus/prometheus.yml": "", "certs/archive/node2.pem": "", "units/other.service": ""}
+	all := map[string]string{"shadow": "", "loop": "-> loop", "prometheus/prometheus.yml": "", "certs/archive/node2.pem": "", "systemd/system/other.service": ""}
 	want := []string{"db", "db/sub", "prometheus"} // the last is private
 	for name, text := range needed {
 		all[name], want = text, append(want, name)
@@ -70,9 +70,9 @@ func TestList(t *testing.T) {
 		t.Fatal(err)
 	}
 	web, cluster := root+"/tocsin/web.yml", root+"/tocsin/cluster.yml"
-	others := slices.Concat([]string{web, cluster, ""}, nodefiles.NamedIn(web), nodefiles.NamedIn(cluster), nodefiles.UnitFiles(root+"/units", "alertmanager"))
+	others := slices.Concat([]string{web, cluster, ""}, nodefiles.NamedIn(web), nodefiles.NamedIn(cluster), nodefiles.UnitFiles(root+"/systemd/system", "alertmanager"))
 	var got []string
-	for _, path := range nodefiles.List(files, running, others...) {
+	for _, path := range nodefiles.WithUnitInputs(nodefiles.List(files, running, append(others, "/etc/ssl/certs/ca-certificates.crt")...)) {
 		if path == "" || !strings.HasPrefix(root, path) { // the test's directory may be private
 			got = append(got, strings.TrimPrefix(path, root+"/"))
 		}
