@@ -70,7 +70,7 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 			h.Errorf("a node with a wrong token waits for %q, want it to report the wrong token", s.Node.Waiting)
 		}
 		// Removing a node warns that it still has the key.
-		nodes[0].checkRemove(d.ID(), "`tocsin raft keys rotate`", "")
+		nodes[0].checkRemove(d.ID(), "Lock out a compromised node", "")
 		stopAll(append(nodes, d, noToken, wrongToken)...)
 	})
 }

@@ -60,7 +60,7 @@ func (vb *viewBuilder) deliverySummary(s *model.Status, failing []failure, day t
 		return "None is waiting on this node. Without a quorum, it can't tell for the others."
 	case len(replaced) > 0:
 		return "None is waiting. But a destination of " + clip(slices.Min(replaced)) + " was changed while it was failing, " +
-			"and alerts that had ended by then were not sent again."
+			"and any alerts that had ended by then were not sent again."
 	default:
 		return allDelivered
 	}
