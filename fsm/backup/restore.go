@@ -144,7 +144,7 @@ func (p *Plan) planSchedule(current, saved model.Record) {
 	if bytes.Equal(current.Body, saved.Body) {
 		return
 	}
-	now, then := model.BackupScheduleOf(current), model.BackupScheduleOf(saved)
+	now, then := ScheduleOf(current), ScheduleOf(saved)
 	result, body := "the backup's applies", saved.Body
 	switch {
 	case now.EverySeconds <= 0 || len(now.Recipients) == 0:
@@ -267,4 +267,10 @@ func ForNewCluster(backup *fsm.View) (cmds []command.Command, doubted int) {
 		members = append(members, n.ID)
 	}
 	return append(cmds, RemoveNodes(backup, members...)...), doubted
+}
+
+// ScheduleOf decodes the record of a schedule. An empty or unreadable one disables backups.
+func ScheduleOf(r model.Record) (s model.BackupSchedule) {
+	_ = json.Unmarshal(r.Body, &s)
+	return s
 }

@@ -372,7 +372,7 @@ func TestRestoreKeepsEncryption(t *testing.T) {
 			t.Errorf("%s: the schedule is %s after %d commands, want %s", name, got.Body, len(plan.Commands), c.want)
 		}
 		for _, body := range []string{c.live, c.saved} {
-			if want := model.BackupScheduleOf(model.Record{Body: []byte(body)}).Describe(); len(plan.Settings) != 1 || !strings.Contains(plan.Settings[0], want) {
+			if want := backup.ScheduleOf(model.Record{Body: []byte(body)}).Describe(); len(plan.Settings) != 1 || !strings.Contains(plan.Settings[0], want) {
 				t.Errorf("%s: the preview is %q, want %q in it", name, plan.Settings, want)
 			}
 		}

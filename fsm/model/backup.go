@@ -1,7 +1,6 @@
 package model
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -20,12 +19,6 @@ type BackupSchedule struct {
 	// Recipients holds up to 32 age public keys to encrypt the files for. If it is empty, the files
 	// are not encrypted.
 	Recipients []string `json:"recipients,omitempty"`
-}
-
-// BackupScheduleOf decodes the record of a schedule. An empty or unreadable one disables backups.
-func BackupScheduleOf(r Record) (s BackupSchedule) {
-	_ = json.Unmarshal(r.Body, &s)
-	return s
 }
 
 // Describe returns the schedule in words.
