@@ -103,6 +103,18 @@ func (s *stage) mergeOverlay(o model.Overlay) command.Result {
 	return resultOf(after.Rev, verdict, command.CodeConflict)
 }
 
+func (s *stage) resend(c command.Resend) command.Result {
+	after, verdict := ledger.Resend(s.entry(c.Key), model.Resend{ID: c.ID, By: c.By, At: s.stamp}, c.BaseGen, s.v.revFloor)
+	switch verdict {
+	case ledger.Unknown:
+		return command.Result{Code: command.CodeConflict, Rev: after.Rev, Detail: "it was notified just now; try again if that does not arrive"}
+	case ledger.Accepted:
+		s.storeEntry(after)
+		s.change.Resends = append(s.change.Resends, c.Key)
+	}
+	return command.Result{Code: command.CodeOK, Rev: after.Rev}
+}
+
 // addEarlierDeliveries adds o.Earlier to the history. These deliveries come from older overlays,
 // which o replaced before they could be merged.
 func (s *stage) addEarlierDeliveries(before *model.Entry, o *model.Overlay) {

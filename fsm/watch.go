@@ -18,6 +18,8 @@ type Change struct {
 	Config, Nodes, Records bool
 	// Keys lists the ledger entries that have changed, in ascending order.
 	Keys []model.DeliveryKey
+	// Resends lists the entries for which a resend was requested.
+	Resends []model.DeliveryKey
 	// Restored is set if a snapshot has replaced the state. All other flags are then set, and Keys
 	// covers both the old and the new ledger.
 	Restored bool

@@ -73,6 +73,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	catchUp := func(ctx context.Context) error { return n.opts.Services.CatchUp(ctx) }
 	svc := &backend.Services{
 		CatchUp: func(context.Context) error { return nil },
+		Resend:  new(oncall.Resends).Send,
 		Alerts:  store, Dispatcher: f,
 		Notes: oncall.NewNotes(func() ack.RecordView { return n.records }, n.records, time.Now),
 		Acks:  oncall.NewAcks(ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), n.records, catchUp, time.Now),

@@ -158,7 +158,7 @@ func (n *node) checkMatrix(t *testing.T, callers []matrixCaller) {
 
 // isOpenLikeSilences reports whether a route of Tocsin's API has the same access rules as silences.
 func isOpenLikeSilences(path string) bool {
-	return path == admin.Path+"/silences" || strings.HasPrefix(path, admin.Path+"/acks") || strings.HasPrefix(path, admin.Path+"/notes") || strings.HasPrefix(path, admin.Path+"/overrides")
+	return path == admin.Path+"/silences" || path == admin.Path+"/resends" || strings.HasPrefix(path, admin.Path+"/acks") || strings.HasPrefix(path, admin.Path+"/notes") || strings.HasPrefix(path, admin.Path+"/overrides")
 }
 
 // No route that changes anything is open to viewers.

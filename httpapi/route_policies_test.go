@@ -85,8 +85,8 @@ func TestFormsHaveThePolicyOfTheirAPIRoute(t *testing.T) {
 		"/ack": admin + "/acks", "/ack-end": admin + "/acks/:id",
 		"/note": admin + "/notes", "/note-remove": admin + "/notes/:id",
 		"/override": admin + "/overrides", "/override-end": admin + "/overrides/:id",
-		"/receiver-test": admin + "/receivers/:name/test",
-		"/silences":      "/api/v2/silences", "/silence-extend": "/api/v2/silences", "/silence-renew": "/api/v2/silences",
+		"/receiver-test": admin + "/receivers/:name/test", "/resend": admin + "/resends",
+		"/silences": "/api/v2/silences", "/silence-extend": "/api/v2/silences", "/silence-renew": "/api/v2/silences",
 		"/silence-skip": "/api/v2/silences", "/silence-restore": "/api/v2/silences", "/silence-expire": "/api/v2/silence/:silenceID",
 	}
 	golden, err := os.ReadFile("testdata/route_policies.txt")

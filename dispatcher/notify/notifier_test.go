@@ -61,7 +61,11 @@ receivers:
 	if reminder, r := send(m); reminder.Path != "/api/chat.postMessage" || fmt.Sprint(r.Data) != fmt.Sprint(want) {
 		t.Errorf("a reminder goes to %s and leaves the data %v, want a new post to edit from now on", reminder.Path, r.Data)
 	}
-	m.Reason, m.Reminds = model.ReasonFirst, false
+	m.Reminds, m.Requested = false, true
+	if resend, _ := send(m); resend.Path != "/api/chat.postMessage" {
+		t.Errorf("a resend goes to %s, want a new post", resend.Path)
+	}
+	m.Reason, m.Requested = model.ReasonFirst, false
 	if third, _ := send(m); third.Path != "/api/chat.postMessage" || strings.Contains(third.Body, `"ts"`) {
 		t.Errorf("the first message of the next incident goes to %s as %s, want a new post", third.Path, third.Body)
 	}

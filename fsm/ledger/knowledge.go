@@ -174,7 +174,7 @@ func WithSettlement(e model.Entry, s model.Settlement) model.Entry {
 // withKnowledge returns e with the receiver's knowledge taken from f, as a single branch.
 func withKnowledge(e model.Entry, f *model.Entry) model.Entry {
 	knowledgeOf(f).storeIn(&e)
-	e.Doubt, e.Branches = f.Doubt, nil
+	e.Doubt, e.Resend, e.Branches = f.Doubt, f.Resend, nil
 	return e
 }
 

@@ -25,6 +25,8 @@ const (
 	ReasonRetry
 	// ReasonHandover is the start of a shift for a member of a rotation who already knows the alerts.
 	ReasonHandover
+	// ReasonRequested is a repeat that a [Resend] has brought forward.
+	ReasonRequested
 )
 
 // String returns the text that templates and the webhook's notification_reason field show.
@@ -52,6 +54,8 @@ func (r Reason) String() string {
 		return "retry"
 	case ReasonHandover:
 		return "shift began"
+	case ReasonRequested:
+		return "sent again on request"
 	default:
 		return "none"
 	}

@@ -152,6 +152,9 @@ func (s *Summary) eventText(e *history.Event) string {
 	}
 	switch e.Kind {
 	case history.Notified:
+		if r := e.Delivery.Resend; r != nil {
+			to += " again at the request of " + r.By
+		}
 		return "Notified " + to
 	case history.Escalated:
 		return "Escalated to " + to

@@ -226,6 +226,7 @@ type commentBody struct {
 	// Label is the caption of the comment field. If it is empty, the form only asks to confirm.
 	Label    string
 	Required bool
+	AsksName bool // even without a Label
 	Button   string
 	// Comment and Name hold the previous input.
 	Comment, Name string

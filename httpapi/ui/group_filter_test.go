@@ -208,6 +208,7 @@ func TestEveryFilterRoleAndState(t *testing.T) {
 		t.Run(string(state), func(t *testing.T) {
 			t.Parallel()
 			n, id := newSharedGroup(t)
+			n.markNotified()
 			alerts := slices.Clone(n.groups[0].Alerts)
 			state.apply(n, id)
 			for _, f := range filters {
@@ -264,7 +265,7 @@ func (c buttonCase) check(p page, f groupFilter) {
 		want = append(want, "Add a note")
 	}
 	if len(ownOf(firing, "f")) > 0 {
-		want = append(want, "Acknowledge with a reason")
+		want = append(want, "Acknowledge with a reason", "Send again")
 	}
 	for _, e := range p.all("btn") {
 		if caption := text(e); !slices.Contains([]string{"Close", "Search"}, caption) {
@@ -301,6 +302,8 @@ func (c buttonCase) press(p page, caption string, ackable, silenceable []int) {
 	case "Add a note":
 		result, want = send(p.follow(c.h, caption), "/note"), "Note added."
 		send(result.follow(c.h, "Remove"), "/note-remove")
+	case "Send again":
+		result, want = send(p.follow(c.h, caption), "/resend"), "Webhook of team: sent."
 	case "Unacknowledge":
 		result, want = p.press(c.h, caption), "Acknowledgement ended. Notifications resume."
 		for _, i := range ackable {

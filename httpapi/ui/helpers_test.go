@@ -63,6 +63,8 @@ type node struct {
 	heartbeats   model.Heartbeats
 	escalations  []dispatcher.Escalation
 	auditEntries []model.AuditEntry
+	// resends holds the distinct requests for a resend.
+	resends []model.ResendRequest
 	// escalatingReceiver, if set, is the only receiver that has the escalations.
 	escalatingReceiver string
 	// role is the caller's role. writeErr, if set, is returned by every write. undoURL is the URL
@@ -337,6 +339,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	silenceService.Limits = func() silence.Limits { return n.limits }
 	p, err := ui.New(&backend.Services{
 		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: fakeHeartbeats{node: n},
+		Resend:   n.resend,
 		Silences: silenceService, Alerts: n.store,
 		Acks: oncall.NewAcks(acks, &n.records, n.catchUp, clock),
 		Rotations: oncall.NewRotations(oncall.RotationsOptions{

@@ -17,8 +17,8 @@ type buttons struct {
 	Own int
 	// Selection is the query that selects them; see selection. It is empty if they cannot be acknowledged.
 	Selection string
-	// AckURL, UnackURL and SilenceURL are empty if there is no such button.
-	AckURL, UnackURL, SilenceURL string
+	// These are empty if there is no such button. A resend is about the whole group.
+	AckURL, UnackURL, SilenceURL, ResendURL string
 }
 
 // buttonsFor returns the buttons for the shown alerts, which are either all muted or all firing. query must
@@ -38,7 +38,7 @@ func (vb *viewBuilder) buttonsFor(shown []*dispatcher.GroupedAlert, areHeld bool
 		return slices.ContainsFunc(vb.acksOf(a), func(x *model.Ack) bool { return vb.writer.AuthorizeRecord(x.Teams) != nil })
 	}
 	if vb.ackOfAll(own) == nil {
-		b.AckURL = "ack?" + b.Selection
+		b.AckURL, b.ResendURL = "ack?"+b.Selection, "resend?group="+query.Get("group")
 	} else if !slices.ContainsFunc(own, hasForeignAck) {
 		b.UnackURL = "ack-end?" + b.Selection + "&acked=" + formatMillis(vb.newestAck(own))
 	}

@@ -12,7 +12,7 @@ var (
 	publicPolicy       = access.Policy{Public: true, WebUI: true, WithoutQuorum: true}
 	viewPolicy         = access.Policy{Role: access.Viewer, WebUI: true}
 	onCallPolicy       = access.Policy{Role: access.Operator, WebUI: true, OpenToAnonymous: true, OpenToTeams: true, WithoutQuorum: true}
-	notePolicy         = access.Policy{Role: access.Operator, WebUI: true, OpenToAnonymous: true, OpenToTeams: true}
+	quorumPolicy       = access.Policy{Role: access.Operator, WebUI: true, OpenToAnonymous: true, OpenToTeams: true}
 	receiverTestPolicy = access.Policy{Role: access.Operator, WebUI: true, OpenToTeams: true, WithoutQuorum: true}
 )
 
@@ -49,10 +49,12 @@ func (u *UI) Register(r *access.Router) {
 	r.Handle("GET "+notify.LinkPath, u.serveAckLink, publicPolicy)
 	r.Handle("POST "+notify.LinkPath, u.serveAckLink, publicPolicy)
 
-	r.Handle("GET /note", u.getNote, notePolicy)
-	r.Handle("POST /note", u.postNote, notePolicy)
-	r.Handle("GET /note-remove", u.getNoteRemoval, notePolicy)
-	r.Handle("POST /note-remove", u.removeNote, notePolicy)
+	r.Handle("GET /resend", u.getResend, quorumPolicy)
+	r.Handle("POST /resend", u.postResend, quorumPolicy)
+	r.Handle("GET /note", u.getNote, quorumPolicy)
+	r.Handle("POST /note", u.postNote, quorumPolicy)
+	r.Handle("GET /note-remove", u.getNoteRemoval, quorumPolicy)
+	r.Handle("POST /note-remove", u.removeNote, quorumPolicy)
 
 	r.Handle("GET /silences", u.getSilences, viewPolicy)
 	r.Handle("GET /silence", u.getSilence, viewPolicy)

@@ -104,7 +104,7 @@ func (n *node) state() string {
 	for _, s := range n.silences {
 		text += fmt.Sprintln(s.ID, s.StartsAt, s.EndsAt, s.Comment)
 	}
-	return text + fmt.Sprintln(n.silenceWrites, "writes of silences")
+	return text + fmt.Sprintln(n.silenceWrites, "writes of silences", n.resends)
 }
 
 // crawl returns the requests of all buttons that links lead to, starting from each view in the table of routes.

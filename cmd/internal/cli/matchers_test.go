@@ -31,7 +31,7 @@ func TestCommandsTakeSelectors(t *testing.T) {
 		return strings.Join(requests, "\n")
 	}
 	for _, command := range []string{
-		"ack", "ack end", "alert add", "alert query", "deliveries", "note add -c x", "why",
+		"ack", "ack end", "alert add", "alert query", "deliveries", "note add -c x", "resend", "why",
 		"silence add --dry-run", "silence expire", "silence next", "silence query", "silence update -c x",
 	} {
 		want := requestsOf(command, `alertname="Down"`, `job="node"`, `instance="db1"`)

@@ -290,6 +290,9 @@ func deliveryStep(d *model.Delivery, name string, aboutGroup bool, peers func() 
 			s.Text, s.Note = wording.InShadow(true, s.Text), strings.TrimSuffix(s.Note+". "+d.Error, ". ")
 			break
 		}
+		if d.Resend != nil {
+			s.Text += " again at the request of " + d.Resend.By
+		}
 		s.Note += fmt.Sprintf(", accepted in %d ms", d.Took)
 		if d.Tries > 1 { // the record does not keep the error of that attempt
 			s.Note += ", after a failed attempt" + model.NodesOf(d).Describe(peers())

@@ -64,6 +64,7 @@ var otherNames = strings.Fields(`
 
 	command.MaxAlerts command.MaxBytes command.MaxCommands command.MaxConfigBytes command.MaxGCDeliveries
 	command.MaxKeyBytes command.MaxNameBytes command.MaxSilenceBytes fsm.MaxConfigVersions fsm.maxEndedBytes fsm.maxRepeatSearch model.maxRetryGap
+	ledger.sameResendWindow
 	model.MaxExpiredClaims model.MaxRecordBytes model.MaxRecords model.MaxSpent
 `)
 

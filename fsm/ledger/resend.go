@@ -1,0 +1,43 @@
+package ledger
+
+import "tocsin/fsm/model"
+
+// sameResendWindow is the time after a request in which a further one counts as the same, such as a second click
+// or a colleague's. All releases must use the same value.
+const sameResendWindow = model.Millis(10 * 1000)
+
+// Resend records the request r, which was checked against generation baseGen. The verdict is Unknown if the
+// generation has changed since, because the group may have been notified as resolved. A request that still
+// waits stands for the new one too. floor is [Terms].Floor.
+//
+// The revision stays the same, so that a request disturbs neither a claim nor the merging of overlays.
+func Resend(e model.Entry, r model.Resend, baseGen, floor uint64) (model.Entry, Verdict) {
+	switch last := e.Resend; {
+	case last.IsWaiting():
+		return e, Accepted
+	case last != nil && (last.ID == r.ID || last.Outcome == model.OutcomeSent && last.At <= r.At && r.At < last.At+sameResendWindow):
+		return e, Repeated
+	case e.Gen != baseGen:
+		return e, Unknown
+	case e.Rev == 0: // after a route edit, the receiver knows the alerts from another entry
+		advance(&e, floor)
+		e.IdleRevs, e.NeverNotified, e.Changed = 1, true, r.At
+	}
+	e.Resend = &r
+	return e, Accepted
+}
+
+// endResend gives a waiting request its outcome, if d is the message that answers it, or if the receiver has no
+// firing alert left. The request must not carry over to the group's next incident.
+func endResend(e *model.Entry, d *model.Delivery) {
+	if !e.Resend.IsWaiting() {
+		return
+	}
+	r := *e.Resend
+	if d.Outcome == model.OutcomeSent && d.Resend != nil && d.Resend.ID == r.ID {
+		r.Outcome = model.OutcomeSent
+	} else if len(e.Must) == 0 {
+		r.Outcome = model.OutcomeEnded
+	}
+	e.Resend = &r
+}
