@@ -104,19 +104,19 @@ func (s *Server) addRoutes() error {
 
 func (s *Server) routeAPIs(root *access.Router) error {
 	logger, now := s.opts.Logger, s.opts.Now
-
+	var err error
+	if s.ui, err = ui.New(s.svc, s.gate, s.prefix, logger, now); err != nil {
+		return err
+	}
 	v2API := v2.New(s.svc, logger, now)
 	v2API.Register(root.Group("/api/v2"))
 	v1API := &apiV1{svc: s.svc, logger: logger}
 	v1API.register(root.Group("/api/v1"))
 	adminAPI := admin.New(s.svc, logger, now)
+	adminAPI.ListGroups = s.ui.ListGroups
 	adminAPI.Register(root.Group(admin.Path))
 	s.errorHandlers = []errorHandler{{"/api/v2", v2API.HandleError}, {admin.Path, adminAPI.HandleError}}
 
-	var err error
-	if s.ui, err = ui.New(s.svc, s.gate, s.prefix, logger, now); err != nil {
-		return err
-	}
 	s.ui.Docs = s.opts.Docs
 	s.ui.Register(root)
 	return nil

@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/labstack/echo/v4"
+
 	"tocsin/httpapi/backend"
 )
 
@@ -12,6 +14,8 @@ const Path = "/api/tocsin/v1"
 
 // API serves Tocsin's own API. It is safe for concurrent use.
 type API struct {
+	ListGroups echo.HandlerFunc // of the web UI; it must be set before Register
+
 	svc    *backend.Services
 	why    explainer
 	logger *slog.Logger

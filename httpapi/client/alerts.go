@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"tocsin/httpapi/apitypes"
 )
 
 // Alert is an alert as returned by the v2 API.
@@ -114,6 +116,14 @@ type AlertGroup struct {
 // alert can be muted in one group and active in another.
 func (c *Client) Groups(ctx context.Context, receiver string, filter []string) ([]AlertGroup, error) {
 	return c.groups(ctx, receiver, url.Values{"filter": filter})
+}
+
+// GroupRows returns the rows of the web UI's list, for the alerts that match q. With unfold, each has one group.
+func (c *Client) GroupRows(ctx context.Context, q AlertQuery, unfold bool) ([]apitypes.GroupRow, error) {
+	r := q.request()
+	r.path, r.query["unfold"] = []string{rootAdmin, "groups"}, []string{strconv.FormatBool(unfold)}
+	list, err := call[struct{ Groups []apitypes.GroupRow }](ctx, c, r)
+	return list.Groups, err
 }
 
 // MutedGroups is like [Client.Groups], but may omit the alerts that no time interval mutes in any group.

@@ -368,6 +368,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	})
 	e.Use(n.keepToast)
 	p.Register(router)
+	router.Handle("GET /api/groups", p.ListGroups, access.Policy{Role: access.Viewer})
 	return e
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/charmbracelet/x/ansi"
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/alert"
@@ -130,7 +131,7 @@ const alertnameLabel = "alertname"
 
 func newAlertQueryCmd(r *remote) *cobra.Command {
 	var q client.AlertQuery
-	var all bool
+	var all, groups, unfold bool
 	cmd := &cobra.Command{
 		Use:     "query [MATCHER...]",
 		Aliases: []string{"list"},
@@ -140,6 +141,7 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 			"The BY column shows the silence, inhibiting alert, time interval or acknowledgement\n" +
 			"that suppresses notifications. An alert that is muted for only some receivers is\n" +
 			"shown as active.\n\n" +
+			"--groups lists the rows of the web UI instead, with who was notified and who is on it.\n\n" +
 			"Lines are truncated to the terminal's width. Use -o wide to see them in full.\n\n" + matcherHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := r.con.parseMatchers(args); err != nil {
@@ -156,6 +158,9 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 				q.Active = true
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				if groups || unfold {
+					return r.queryGroups(ctx, c, q, unfold)
+				}
 				_, err := r.queryAlerts(ctx, c, q)
 				return err
 			})
@@ -168,6 +173,8 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 	fs.BoolVarP(&q.Silenced, "silenced", "s", false, "Show silenced alerts.")
 	fs.BoolVarP(&q.Inhibited, "inhibited", "i", false, "Show inhibited alerts.")
 	fs.BoolVarP(&q.Unprocessed, "unprocessed", "u", false, "Show alerts that were received but not yet grouped.")
+	fs.BoolVarP(&groups, "groups", "g", false, "Show groups instead of alerts. Three or more groups of one rule share a row.")
+	fs.BoolVar(&unfold, "unfold", false, "Like --groups, but with a row for every group.")
 	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Filter by receiver (regular expression), including alerts that were escalated to it.")
 	return cmd
 }
@@ -359,4 +366,38 @@ func formatHiddenCounts(found []client.AlertStatus, q client.AlertQuery) string 
 		return ""
 	}
 	return strings.Join(counts, ", ") + " not shown (use -A to show them)"
+}
+
+// queryGroups prints the rows of the web UI's list, followed by the notes of the list of alerts.
+func (r *remote) queryGroups(ctx context.Context, c *client.Client, q client.AlertQuery, unfold bool) error {
+	rows, err := c.GroupRows(ctx, q, unfold)
+	if err != nil {
+		return err
+	}
+	// A long cell must not push the next ones out of a narrow terminal.
+	fit := func(text string, percent int) string {
+		if r.con.width == 0 || r.con.output != formatTable {
+			return text
+		}
+		return ansi.Truncate(oneLine(text), r.con.width*percent/100, "…")
+	}
+	err = r.con.printTruncated(rows, func(t *table) {
+		t.row("SEVERITY", "STARTED", "ALERTS", "WHAT", "ON IT", "NOTIFIED", "SUMMARY")
+		for _, g := range rows {
+			onIt, summary := orDash(strings.Join(g.AckedBy, ", ")), g.Title
+			if g.Acked > 0 && g.Acked < g.Alerts {
+				onIt = fmt.Sprintf("%d/%d %s", g.Acked, g.Alerts, onIt)
+			}
+			if g.Groups > 1 {
+				summary = fmt.Sprintf("%d groups: %s", g.Groups, summary)
+			}
+			t.row(g.Severity, r.con.formatTime(g.Since), fmt.Sprint(g.Alerts), fit(g.Name+" "+g.Where, 27), fit(onIt, 13), fit(g.Notified.Text(r.con.now()), 35), summary)
+		}
+	})
+	if err != nil || r.con.output == formatJSON {
+		return err
+	}
+	notes, err := fetchTableNotes(ctx, c, q)
+	fmt.Fprint(r.con.stderr, notes)
+	return err
 }

@@ -178,3 +178,30 @@ func TestAlertAddWithEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestAlertQueryGroups(t *testing.T) {
+	const rows = `[
+ {"id":"1","groups":3,"alerts":5,"severity":"critical","state":"firing","since":"2026-11-20T08:00:00Z","title":"Node\nis down","alertname":"KubeNodeUnreachable",
+  "where":"5 hosts (db1, db2, …)","labels":{},"notified":{"summary":"pager","detail":"notified"},"acked":2,"acked_by":["ann"]},
+ {"id":"2","groups":1,"alerts":1,"severity":"warning","state":"firing","since":"2026-11-20T08:00:00Z","title":"Slow responses","alertname":"Slow",
+  "where":"web1","labels":{},"notified":{"summary":"chat","detail":"not notified"},"acked":0}]`
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/groups": {body: `{"groups":` + rows + `}`}, "GET /api/v2/alerts": {body: twoAlerts}, "GET /api/tocsin/v1/status": healthyStatus,
+	})
+	got := n.run("alert", "query", "--groups", "Down", "-r", "pa.*", "--utc")
+	golden(t, "alert_query_groups.txt", got.out)
+	want := "GET /api/tocsin/v1/groups?active=true&filter=alertname%3D%22Down%22&inhibited=false&receiver=pa.%2A&silenced=false&unfold=false&unprocessed=false"
+	if !n.hasReceived(want) || !strings.HasPrefix(got.err, "1 silenced not shown") {
+		t.Errorf("got %+v after %v, want %s and the count of silenced alerts", got, n.requests, want)
+	}
+	if got := n.run("alert", "query", "--unfold", "-o", "json"); !strings.Contains(got.out, `"acked_by"`) || !strings.Contains(n.requests[len(n.requests)-1].line, "unfold=true") {
+		t.Errorf("got %+v after %v, want the unfolded rows as JSON", got, n.requests)
+	}
+	var narrow strings.Builder
+	cli.Main([]string{"alert", "query", "-g", "--address", n.URL}, cli.Streams{Out: &narrow, Err: new(bytes.Buffer), Width: 80})
+	for _, want := range []string{"KubeNodeUnreachable", "2/5 ann", "pager. Notified"} {
+		if !strings.Contains(narrow.String(), want) {
+			t.Errorf("80 columns lack %q:\n%s", want, &narrow)
+		}
+	}
+}
