@@ -34,7 +34,7 @@ func parseRules(t testing.TB, text string) []rule {
 }
 
 // scenarios lists the promtool test files for the rules.
-var scenarios = []string{"testdata/rules_test.yml", "testdata/days_test.yml", "testdata/broken_node_test.yml"}
+var scenarios = []string{"testdata/rules_test.yml", "testdata/days_test.yml", "testdata/broken_node_test.yml", "testdata/silences_test.yml"}
 
 func TestEveryRuleIsTested(t *testing.T) {
 	var tests string

@@ -134,6 +134,7 @@ var absentMetrics = map[string]string{
 	"up":                     "made by the scraping Prometheus",
 	"tocsin_receiver_broken": "only with a broken receiver",
 	"tocsin_team_config_ok":  "only with teams",
+	"tocsin_silence_reminder_timestamp_seconds":   "only with a long silence",
 	"tocsin_certificate_expiry_timestamp_seconds": "only with --cluster.tls-config",
 }
 
