@@ -13,6 +13,17 @@ var successorSpace = uuid.MustParse("b3a7e6c4-51d8-4f02-8e9b-7c2d40f6a915")
 // old ID thus leads to the new one without a stored link, which Alertmanager's clients would have to keep.
 func SuccessorID(id string) string { return uuid.NewSHA1(successorSpace, []byte(id)).String() }
 
+// ReminderLabel is the label in which an alert about a silence has that silence's ID from before any edit.
+const ReminderLabel = "silence_first_id"
+
+// leadsTo reports whether id is first, or one of its first hundred successors.
+func leadsTo(first, id string) bool {
+	for edits := 0; first != "" && first != id && edits < 100; edits++ {
+		first = SuccessorID(first)
+	}
+	return first != "" && first == id
+}
+
 // Latest returns the last of the successors of s, or s if it has none. find looks up a silence by its ID.
 func Latest(s *model.Silence, find func(id string) (*model.Silence, bool)) *model.Silence {
 	for {

@@ -46,7 +46,7 @@ const (
 
 var (
 	reminderDesc = prometheus.NewDesc("tocsin_silence_reminder_timestamp_seconds", "End of an ending silence, or start of a forgotten one.",
-		[]string{"kind", "silence_first_id", "silence_id", "silence_author", "silence_comment", "silence_team", "silence_url"}, nil)
+		[]string{"kind", silence.ReminderLabel, "silence_id", "silence_author", "silence_comment", "silence_team", "silence_url"}, nil)
 	omittedDesc = prometheus.NewDesc("tocsin_silence_reminders_omitted", "Reminders of silences that exceed the limit.", nil, nil)
 )
 
