@@ -71,6 +71,8 @@
 // (operator_test.go). The operator removes one node at a time, and never leaves fewer than two
 // voters. Upgrades and manual recovery from a lost quorum are not simulated.
 //
+// In a third of the runs, people also ask for resends, some just as the alert ends (resend_test.go).
+//
 // # Checks
 //
 // The checks are in invariants_test.go, ledger_test.go and duplicates_test.go, and each cites its

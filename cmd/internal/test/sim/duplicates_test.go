@@ -16,7 +16,7 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 		delete(c.lostResolutions, s.alert)
 	}
 	sameID := slices.ContainsFunc(r.receipts, func(prev receipt) bool { return prev.id == rec.id })
-	if healthy := c.healthyForLocked(); (sameID || !rec.novel) && healthy > recoveryTime {
+	if healthy := c.healthyForLocked(); (sameID || !rec.novel) && healthy > recoveryTime && !c.retriesResend(rec) {
 		c.sim.violate("I2", "%s got a duplicate after no fault for %v: %s", r.name, healthy, rec)
 	}
 	if sameID || !rec.novel {

@@ -82,3 +82,38 @@ func TestEscalationsStartOver(t *testing.T) {
 		}
 	})
 }
+
+// TestResendsMoveNoEscalation checks I22 and I35 while people ask for resends before, during and after a fault.
+func TestResendsMoveNoEscalation(t *testing.T) {
+	runInParallel(t)
+	forEachSeed(t, func(sim *multiSite) {
+		s := newHomeSite(sim, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
+		s.startAll()
+		sim.rules = []*alertRule{{name: "resent", region: "x"}}
+		sim.toggle(sim.rules[0])
+		due := time.Now().Add(gateTime)
+		request := `{"by":"ann","matchers":["alertname=resent"],"receiver":"team"}`
+		// A timer that restarted with this resend would miss the deadline below.
+		sim.advance(gateTime - 2*time.Second - sim.randomDuration(2*time.Second))
+		if w := callAPI(oneOf(sim, s.machines).node, "POST", adminPath+"/resends", request); len(sim.received("team", "resent", "firing")) != 2 {
+			sim.violate("I35: the resend did not arrive once: %d %s", w.Code, w.Body)
+		}
+		quorum := s.injectFault()
+		if sim.advance(time.Until(due)); len(sim.received("other", "resent", "firing")) > 0 {
+			sim.violate("I22: the alert was escalated before the escalation was due")
+		}
+		if len(s.running()) == 0 {
+			s.startAll()
+		}
+		sim.awaitNotification("I22", gateTime-groupInterval, "other", "resent", "firing")
+		callAPI(oneOf(sim, s.running()).node, "POST", adminPath+"/resends", request)
+		s.heal()
+		callAPI(oneOf(sim, s.machines).node, "POST", adminPath+"/resends", request)
+		sim.advance(2 * gateTime)
+		if n := len(sim.received("other", "resent", "firing")); quorum && n > 1 {
+			sim.violate("I22: the alert was escalated %d times; want once with a quorum", n)
+		}
+		sim.toggle(sim.rules[0])
+		sim.awaitNotification("I22", forwardTime, "other", "resent", "resolved")
+	})
+}

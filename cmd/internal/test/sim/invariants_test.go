@@ -610,7 +610,7 @@ func (sim *simulation) receiversUpToDate() bool {
 		fires := s.state().fires()
 		b, _ := sim.receiverOf(s).beliefOf(s.name)
 		wantsState := fires || !sim.schedule.FiringOnly
-		outdated := owed || wantsState && fires != b.firing
+		outdated := owed || sim.owesResend(s) || wantsState && fires != b.firing
 		if outdated && !sim.checker.isMuted(s.name) {
 			return false
 		}
@@ -622,6 +622,7 @@ func (sim *simulation) receiversUpToDate() bool {
 func (sim *simulation) checkEnd() {
 	sim.checkI1End()
 	sim.checkFiringsEnd()
+	sim.checkResendsEnd()
 	if !sim.await(10*time.Second, func() bool { return sim.convergenceProblem() == "" }) {
 		sim.violate("I18", "long after all faults are over: %s", sim.convergenceProblem())
 	}

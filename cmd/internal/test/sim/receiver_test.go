@@ -72,7 +72,7 @@ type receipt struct {
 	noCluster bool
 	reason    string
 	states    []alertState
-	// novel is set if the notification had new information for the receiver.
+	// novel is set if the notification had new information for the receiver, or was requested.
 	novel bool
 	// late is set if the response is dropped, or comes too late for other senders to wait for it.
 	late bool
@@ -260,6 +260,7 @@ func (r *receiver) accept(rec receipt) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec.at = time.Now()
+	rec.novel = r.sim.checker.checkResend(r, rec)
 	for _, s := range rec.states {
 		b, known := r.beliefs[s.alert]
 		silenced, seqChanged := r.sim.checker.wasSilenced(s.alert), b.seq != s.seq
