@@ -69,8 +69,9 @@ type GroupedAlert struct {
 
 // Groups returns the selected groups, sorted by group labels and then by receiver. It omits groups
 // without a selected alert.
-func (d *Dispatcher) Groups(f GroupFilter) []GroupView {
-	run := d.readyRun()
+func (d *Dispatcher) Groups(f GroupFilter) []GroupView { return d.groupsOf(d.readyRun(), f) }
+
+func (d *Dispatcher) groupsOf(run *configRun, f GroupFilter) []GroupView {
 	if run == nil {
 		return nil
 	}

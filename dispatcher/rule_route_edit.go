@@ -69,7 +69,10 @@ func notifiedAlerts(e *model.Entry) model.AlertSet {
 
 // scanLedger finds the open entries whose alerts have, or may have, left their group, and updates
 // formerKeys and closers. The caller must hold Dispatcher.applyMu.
-func (run *configRun) scanLedger() {
+func (run *configRun) scanLedger() { run.syncClosers(run.findFormerKeys()) }
+
+// findFormerKeys updates formerKeys, and returns the alerts of each entry that needs a closer.
+func (run *configRun) findFormerKeys() map[model.DeliveryKey][]*alert.Record {
 	live := make(map[model.DeliveryKey]*group)
 	for _, g := range run.listGroups() {
 		live[g.baseKey()] = g
@@ -103,7 +106,7 @@ func (run *configRun) scanLedger() {
 		}
 	}
 	run.formerKeys.Store(newFormerKeys(former))
-	run.syncClosers(closing)
+	return closing
 }
 
 // scanLedger makes the current run scan the ledger, unless the run is being replaced.

@@ -142,16 +142,21 @@ func (run *configRun) filesIncidents(receiver string) bool {
 	return hasService(receiver) || slices.ContainsFunc(run.stages[receiver], func(s escalation.Stage) bool { return hasService(s.Receiver) })
 }
 
-// rekey replaces the group with a new group that uses the given ledger key. The new group ticks at
-// once.
-func (g *group) rekey(key string) {
-	run := g.run
-	next := newGroupWithKey(run, g.route, g.labels, key)
+// withKey returns a successor of the group that uses the given ledger key, and has no members yet.
+func (g *group) withKey(key string) *group {
+	next := newGroupWithKey(g.run, g.route, g.labels, key)
 	next.previousKey = g.ledgerKey
 	next.rebuilt = true
 	next.scheduled = true
 	next.continuesKey = key != g.route.LedgerKey(g.labels)
 	next.timer.Store(g.timer.Load())
+	return next
+}
+
+// rekey replaces the group with a new group that uses the given ledger key. The new group ticks at
+// once.
+func (g *group) rekey(key string) {
+	run, next := g.run, g.withKey(key)
 	g.mu.Lock()
 	run.mu.Lock()
 	replaced := !g.dead && !run.closed

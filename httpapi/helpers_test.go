@@ -83,6 +83,9 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		}),
 		Silences: silences.New(f, catchUp, 0, time.Now),
 		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Join: fakeJoining{}.Join, Ledger: f, Tally: func() (tally.Day, error) { return tally.Day{}, nil }, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.accessStore,
+		Preview: func(context.Context, dispatcher.PreviewRequest) *model.MessagePreview {
+			return new(model.MessagePreview)
+		},
 		Config:   func() *backend.Config { return nil },
 		Status:   func() model.Status { return n.status },
 		Revision: func() uint64 { return 0 },
@@ -206,6 +209,8 @@ func (f *fakes) ReloadFailed() bool { return false }
 func (f *fakes) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVersion) (plan.Plan, error) {
 	return f.Plan(ctx, v)
 }
+
+func (f *fakes) Load(*model.ConfigVersion) (*config.Config, error) { return nil, nil }
 
 func (f *fakes) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
 	return nil

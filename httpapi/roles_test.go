@@ -138,7 +138,7 @@ func (n *node) checkMatrix(t *testing.T, callers []matrixCaller) {
 		need := n.server.RequiredRole(route)
 		for _, c := range callers {
 			roles := c.roles
-			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !isOpenLikeSilences(route.Path) || route.Path == "/receiver-test" {
+			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !isOpenLikeSilences(route.Path) || route.Path == "/receiver-test" || route.Path == "/messages" {
 				roles = c.adminAPIRoles
 			}
 			status := n.statusOf(route.Method, route.Path, c.prepare)

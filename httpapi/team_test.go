@@ -37,7 +37,7 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 		o.Web.Pprof = true
 		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": {Name: "db"}}} }
 	})
-	teamRoutes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-restore|-skip)|/ack(-end)?|/override(-end)?|/note(-remove)?|/resend|/api/tocsin/v1/(acks|overrides|notes|resends|audit|silences|silences/matchers)(/:id)?)$`)
+	teamRoutes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-restore|-skip)|/ack(-end)?|/override(-end)?|/note(-remove)?|/resend|/messages|/api/tocsin/v1/(messages|acks|overrides|notes|resends|audit|silences|silences/matchers)(/:id)?)$`)
 	for _, team := range []string{"db", "gone"} {
 		_, secret, err := n.accessStore.Create(t.Context(), access.TokenSpec{Name: team, Role: access.Admin, Team: team})
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -22,18 +23,22 @@ import (
 	"tocsin/fsm/model"
 )
 
+// maxShownBytes limits the body of a request in a dry run, because masking is costly.
+const maxShownBytes = 64 << 10
+
 // dryRun is like Send, but opens no connection and returns the requests in Result.Requests. It
 // assumes that the service accepts each request and knows nothing of the group. It changes no
 // metric, and no state of i.
-func (i *Integration) dryRun(ctx context.Context, m Message) Result {
+func (i *Integration) dryRun(ctx context.Context, m Message, shownBytes int) Result {
 	if i.Name() == "sns" {
 		return Result{Err: errors.New("SNS has no dry run, because signing a request may fetch credentials from AWS")}
 	}
-	rec := &requestRecorder{service: i.Name(), secrets: make(transport.Secrets)}
+	rec := &requestRecorder{service: i.Name(), shownBytes: shownBytes, secrets: make(transport.Secrets)}
 	if i.configuredSecrets != nil {
 		i.configuredSecrets(rec.secrets.Add)
 	}
 	rec.secrets.Add(m.linkToken())
+	m.onSigned = rec.secrets.Add
 	m.DryRun = false // the copy really sends, but to rec
 	r := i.recordingTo(rec).Send(ctx, &m)
 	if strings.HasPrefix(r.Warning, "sent ") {
@@ -53,7 +58,7 @@ func (i *Integration) sendInShadow(ctx context.Context, m *Message) (r Result) {
 	if i.Name() == "sns" {
 		r.Skipped = len(m.alertsToSend(i.SendResolved())) == 0
 	} else {
-		r = i.dryRun(ctx, *m)
+		r = i.dryRun(ctx, *m, 0)
 	}
 	r.Note = model.ShadowNote
 	r.Data = m.Data
@@ -75,7 +80,7 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 	return &Integration{
 		identity: i.identity, receiver: i.receiver, upstream: i.upstream, logger: slog.New(slog.DiscardHandler),
 		observed: i.observed, proxySecrets: i.proxySecrets, usesWebhookSender: i.usesWebhookSender,
-		conf: i.conf, limit: i.limit, key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms,
+		conf: i.conf, limit: i.limit, key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms, bot: i.bot,
 		without: func(t tier) *Integration { return i.without(t).recordingTo(rec) },
 		notifiers: notifierCache{build: func() (*notifier, error) {
 			n, err := i.notifiers.build()
@@ -97,7 +102,8 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 
 // requestRecorder stands in for a service during a dry run. It is safe for concurrent use.
 type requestRecorder struct {
-	service string
+	service    string
+	shownBytes int
 
 	mu       sync.Mutex // guards the fields below
 	secrets  transport.Secrets
@@ -156,6 +162,22 @@ func (rec *requestRecorder) add(target string, header http.Header, body []byte, 
 		}
 		lines = append(lines, name+": "+value)
 	}
-	lines = append(lines, "", strings.TrimSpace(strings.ReplaceAll(rec.secrets.Mask(string(body)), "\r\n", "\n")))
+	lines = append(lines, "", strings.TrimSpace(strings.ReplaceAll(rec.secrets.MaskFirst(string(body), rec.shownBytes), "\r\n", "\n")))
+	if len(body) > rec.shownBytes {
+		lines = slices.Insert(lines, 1, fmt.Sprintf("(Only the start of the body is shown here. All of its %d KiB would be sent.)", len(body)>>10))
+	}
 	rec.requests = append(rec.requests, strings.Join(lines, "\n"))
 }
+
+// IndentRequest returns one of Result.Requests with its body indented, if that is JSON.
+func IndentRequest(request string) string {
+	head, body, _ := strings.Cut(request, "\n\n")
+	if indented := new(bytes.Buffer); json.Indent(indented, []byte(body), "", "  ") == nil {
+		body = markupUnescaper.Replace(indented.String())
+	}
+	return head + "\n\n" + body
+}
+
+// markupUnescaper makes the HTML in a JSON text readable, without changing its value. The first pair
+// skips escaped backslashes.
+var markupUnescaper = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")

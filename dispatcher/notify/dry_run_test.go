@@ -104,6 +104,36 @@ func TestDryRunMasksWhatTheConfigurationMasks(t *testing.T) {
 	}
 }
 
+func TestDryRunOfPushoverEqualsItsRequest(t *testing.T) {
+	i, service := notifytest.NewServiceIntegration(t, "pushover")
+	_, shown, _ := strings.Cut(i.Send(t.Context(), dryRunMessage()).Requests[0], "\n\n")
+	i.Send(t.Context(), notifytest.Message())
+	if want := regexp.MustCompile(`hush-\w+`).ReplaceAllString(service.Last(t).Raw, "<secret>"); shown != want || want == "" {
+		t.Errorf("the dry run shows %q, want %q", shown, want)
+	}
+}
+
+func TestDryRunMasksSignedButtons(t *testing.T) {
+	m := dryRunMessage()
+	m.Buttons = &notify.Buttons{List: []notify.Button{notify.AckButton}, Group: "0123456789abcdef"}
+	r := notifytest.LoadIntegrations(t, "route: {receiver: r}\nreceivers: [{name: r, telegram_configs: [{bot_token: '1:hush', chat_id: 1}]}]", config.Options{})[0].Send(t.Context(), m)
+	if want := `"callback_data":"<secret>"`; !strings.Contains(fmt.Sprint(r.Requests), want) {
+		t.Errorf("got %v, %v; want %s", r.Requests, r.Err, want)
+	}
+}
+
+func TestDryRunSaysWhenItCutsABody(t *testing.T) {
+	i := notifytest.LoadIntegrations(t, notifytest.WebhookYAML("{url: 'http://service.example'}"), config.Options{})[0]
+	for alerts, wantCut := range map[int]bool{30: false, 1000: true} {
+		m := notifytest.KubernetesMessage(alerts)
+		m.DryRun = true
+		shown := i.Send(t.Context(), m).Requests[0]
+		if strings.Contains(shown, "Only the start") != wantCut || strings.HasSuffix(shown, "}") == wantCut || len(shown) > 65<<10 {
+			t.Errorf("%d alerts: got %d bytes, %.200q; want cut: %v", alerts, len(shown), shown, wantCut)
+		}
+	}
+}
+
 func dryRunMessage() *notify.Message {
 	m := notifytest.Message()
 	m.DryRun = true

@@ -22,6 +22,10 @@ func (a *API) planConfig(c echo.Context) error {
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
+	preview, err := planPreviewRequest(c, p.Team)
+	if err != nil {
+		return err
+	}
 	ctx, active := c.Request().Context(), a.svc.Versions.Active()
 	v, err := a.buildProposal(&p, active)
 	if err != nil {
@@ -41,6 +45,12 @@ func (a *API) planConfig(c echo.Context) error {
 	}
 	if err := a.predictChange(ctx, &out, active, v); err != nil {
 		return err
+	}
+	if preview != nil {
+		if preview.Proposed, err = a.svc.Planner.Load(v); err != nil {
+			return err
+		}
+		out.Messages = a.svc.Preview(ctx, *preview)
 	}
 	out.Hash, out.FileWarnings = v.Hash(), proposalWarnings(&p, v)
 	// A rollback has a flag for changing the access block, so only an edit can have this problem.

@@ -188,6 +188,8 @@ func (f *fakeServices) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVe
 	return f.Plan(ctx, v)
 }
 
+func (f *fakeServices) Load(*model.ConfigVersion) (*config.Config, error) { return nil, f.err }
+
 func (f *fakeServices) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
 	return f.objections
 }

@@ -11,10 +11,12 @@ import (
 	"tocsin/httpapi/respond"
 )
 
+const filterHint = `pass filter=NAME="VALUE" once for each matcher`
+
 func (a *API) getWhy(c echo.Context) error {
 	ms, err := match.Parse(c.QueryParams()["filter"])
 	if err != nil {
-		return badRequest(err.Error(), `pass filter=NAME="VALUE" once for each matcher`)
+		return badRequest(err.Error(), filterHint)
 	}
 	if len(ms) == 0 {
 		return badRequest("no alert is selected", `pass filter=alertname="NAME"`)

@@ -32,6 +32,8 @@ type ConfigPlan struct {
 	// FileWarnings lists settings that are valid but cannot work, such as an undeliverable email
 	// address.
 	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
+	// Messages is set if the request asks for it, and the proposal is valid.
+	Messages *model.MessagePreview `json:"messages,omitempty"`
 	// Truncated is set if a list was shortened to MaxLimit entries.
 	Truncated bool `json:"more,omitempty"`
 }

@@ -44,6 +44,8 @@ type Planner interface {
 	// PlanWithKnownFiles checks and plans the version, and reads only files that the running one names.
 	// If the version is invalid, the error has type config.Problems.
 	PlanWithKnownFiles(context.Context, *model.ConfigVersion) (plan.Plan, error)
+	// Load compiles a version that has passed Versions.Check, without running it.
+	Load(*model.ConfigVersion) (*config.Config, error)
 	// Objections returns an error for each voter that cannot load the version.
 	Objections(context.Context, *model.ConfigVersion) []config.InvalidError
 }

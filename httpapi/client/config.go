@@ -107,7 +107,8 @@ func revQuery(rev uint64) url.Values {
 	return query
 }
 
-// PlanConfig returns the effect that applying p would have. It changes nothing.
-func (c *Client) PlanConfig(ctx context.Context, p apitypes.ConfigProposal) (apitypes.ConfigPlan, error) {
-	return call[apitypes.ConfigPlan](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "config", "plan"}, body: p})
+// PlanConfig returns the effect that applying p would have. It changes nothing. filter selects the groups for messages.
+func (c *Client) PlanConfig(ctx context.Context, p apitypes.ConfigProposal, messages bool, filter []string) (apitypes.ConfigPlan, error) {
+	query := url.Values{"messages": {strconv.FormatBool(messages)}, "filter": filter}
+	return call[apitypes.ConfigPlan](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "config", "plan"}, query: query, body: p})
 }

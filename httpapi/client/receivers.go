@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 )
 
@@ -35,4 +36,9 @@ func (c *Client) TestReceiver(ctx context.Context, name string, test apitypes.Te
 	}
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "receivers", url.PathEscape(name), "test"}, body: test}, &out)
 	return out.Results, err
+}
+
+// Messages returns what the firing groups that have a matching alert would send now.
+func (c *Client) Messages(ctx context.Context, filter []string) (model.MessagePreview, error) {
+	return call[model.MessagePreview](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "messages"}, query: url.Values{"filter": filter}})
 }

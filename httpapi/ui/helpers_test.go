@@ -338,6 +338,9 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	silenceService := silences.New(n, n.catchUp, 0, clock)
 	silenceService.Limits = func() silence.Limits { return n.limits }
 	p, err := ui.New(&backend.Services{
+		Preview: func(context.Context, dispatcher.PreviewRequest) *model.MessagePreview {
+			return new(model.MessagePreview)
+		},
 		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: fakeHeartbeats{node: n},
 		Resend:   n.resend,
 		Silences: silenceService, Alerts: n.store,

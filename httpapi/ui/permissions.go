@@ -45,6 +45,18 @@ func (vb *viewBuilder) buttonsFor(shown []*dispatcher.GroupedAlert, areHeld bool
 	return b
 }
 
+// messagesURL returns the address of the messages of a group and its twins, or "" if the caller may see none.
+func (vb *viewBuilder) messagesURL(id string, twins []*dispatcher.GroupView) string {
+	q := url.Values{"id": {id}}
+	for _, v := range twins[1:] {
+		q.Add("twin", model.GroupID(v.Receiver, v.LedgerKey))
+	}
+	if !vb.offersTests || !slices.ContainsFunc(twins, func(v *dispatcher.GroupView) bool { return vb.writer.MayTest(v.Receiver) }) {
+		return ""
+	}
+	return "messages?" + q.Encode()
+}
+
 // ownAlerts returns the alerts that the caller may change. If there are none, it returns all, so that a form
 // can say whose they are.
 func (vb *viewBuilder) ownAlerts(alerts []*dispatcher.GroupedAlert) []*dispatcher.GroupedAlert {

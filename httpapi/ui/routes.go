@@ -33,6 +33,7 @@ func (u *UI) Register(r *access.Router) {
 
 	r.Handle("GET /", u.getAlerts, viewPolicy, u.followReroute("./"))
 	r.Handle("GET /group", u.getGroup, viewPolicy)
+	r.Handle("GET /messages", u.getMessages, receiverTestPolicy)
 	r.Handle("GET /wall", u.getWall, viewPolicy)
 	r.Handle("GET /history", u.getHistory, viewPolicy)
 	r.Handle("GET /routing", u.getRouting, viewPolicy)

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/backend"
@@ -71,7 +72,7 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		templates: make(map[string]func() *template.Template),
 		summarize: func(q history.Query, now time.Time) (*report.Summary, error) { return report.Read(svc, q, now) },
 	}
-	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "silence-detail", "on-call", "override", "notifications", "history", "routing", "config", "cluster", "docs", "sign-in", "wall", "blank"} {
+	for _, name := range []string{"alerts", "group", "messages", "comment", "silences", "silence", "silence-detail", "on-call", "override", "notifications", "history", "routing", "config", "cluster", "docs", "sign-in", "wall", "blank"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // the wall board uses its row templates
@@ -108,7 +109,7 @@ func (u *UI) funcs() template.FuncMap {
 		"zoned":    func(t time.Time) string { return t.Format(zonedLayout) },
 
 		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": wording.Thousands, "span": wording.Duration, "markCode": markCode, "markTimes": u.markTimes, "linkify": linkify,
-		"linkTopics": linkTopics, "shiftTime": shiftTime,
+		"linkTopics": linkTopics, "shiftTime": shiftTime, "indentRequest": notify.IndentRequest,
 	}
 }
 

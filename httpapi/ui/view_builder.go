@@ -24,6 +24,8 @@ type viewBuilder struct {
 	commonLabels func() []string
 	// canWrite is set if the caller may silence and acknowledge alerts.
 	canWrite bool
+	// offersTests is set if the caller may test receivers, or has yet to sign in.
+	offersTests bool
 	// writer is the caller, with the teams that its changes are limited to.
 	writer authz.Caller
 	// foldLines is the number of groups that each fold shows.
@@ -40,6 +42,7 @@ func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 		ui: u, now: u.now(),
 		canWrite: err == nil && access.May(ctx, access.Operator), writer: writer, verdicts: make(map[string]timeline.Verdict),
 		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig), commonLabels: snap.commonLabels,
+		offersTests: access.MayCall(ctx, receiverTestPolicy) || access.SignedIn(access.Actor(ctx)) == "",
 	}
 	vb.setGroups(snap.groups)
 	return vb

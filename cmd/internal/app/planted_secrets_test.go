@@ -180,6 +180,33 @@ func TestNoFieldOfAFileShowsItsSecret(t *testing.T) {
 	}
 }
 
+// credential matches a planted secret from a field that reaches or unlocks a service, as opposed to a message's text.
+var credential = regexp.MustCompile(`key|token|secret|password|auth_|http_config|oauth2|authorization|proxy|values|(api|app|webhook)_url|(webhook|pagerduty|incidentio)_configs_0_url|forward`)
+
+// wantNoCredentialInMessages reads the messages of all groups, which are twins. They show an operator their texts,
+// but nothing that the dry run of a test would mask.
+func wantNoCredentialInMessages(t *testing.T, n *testNode, groups int) {
+	t.Helper()
+	page := n.mustDo(t, http.MethodGet, "/"+regexp.MustCompile(`group\?id=\w+`).FindString(n.mustDo(t, http.MethodGet, "/", "")), "")
+	ids := regexp.MustCompile(`(?:messages\?id|twin)=(\w+)`).FindAllStringSubmatch(page, -1)
+	if len(ids) != groups {
+		t.Errorf("the group links to the messages of %d groups, want %d", len(ids), groups)
+	}
+	for _, id := range ids {
+		text := n.mustDo(t, http.MethodGet, "/messages?id="+id[1], "")
+		receiver := regexp.MustCompile(`<h3>\w+\[0] of (\w+)`).FindStringSubmatch(text)
+		if receiver == nil {
+			t.Fatalf("group %s has no message: %s", id[1], text)
+		}
+		tested := n.mustDo(t, http.MethodPost, adminPath+"/receivers/"+receiver[1]+"/test", `{"dry_run":true}`)
+		for _, shown := range leak.FindAllString(text, -1) {
+			if credential.MatchString(shown) || !strings.Contains(tested, shown) {
+				t.Errorf("the message to %s shows %s", receiver[1], shown)
+			}
+		}
+	}
+}
+
 // Every integration fails, at a server that repeats the request.
 func TestAnonymousViewerReadsNoSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -251,6 +278,7 @@ func TestAnonymousViewerReadsNoSecret(t *testing.T) {
 		for _, path := range []string{api + "audit", "/notifications"} {
 			pages["root's "+path] = n.do(http.MethodGet, path, "").Body.String()
 		}
+		wantNoCredentialInMessages(t, n, len(receivers))
 		for path, text := range pages {
 			wantNoLeak(t, path, text)
 		}

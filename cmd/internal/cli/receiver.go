@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -12,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -125,33 +124,25 @@ func (con *console) printDryRun(results []apitypes.TestResult) {
 	for i := range results {
 		item := &results[i]
 		con.printf("# %s\n", testedName(item))
-		switch {
-		case item.Skipped:
+		if item.Skipped {
 			con.printf("skipped (send_resolved is false)\n\n")
-		case !item.OK:
-			con.printf("FAILED: %s\n\n", item.Error)
-		case item.Warning != "":
-			con.printf("warning: %s\n\n", item.Warning)
 		}
-		con.printRequests(item.Requests)
+		con.printOutcome(item.Error, item.Warning, item.Requests)
 	}
 	con.printf("Nothing was sent.\n")
 }
 
-// printRequests prints the requests and emails of a dry run.
-func (con *console) printRequests(requests []string) {
+// printOutcome prints the error or warning of a dry run, if any, and its requests and emails.
+func (con *console) printOutcome(failure, warning string, requests []string) {
+	if failure != "" {
+		con.printf("FAILED: %s\n\n", failure)
+	} else if warning != "" {
+		con.printf("warning: %s\n\n", warning)
+	}
 	for _, r := range requests {
-		head, body, _ := strings.Cut(r, "\n\n")
-		if indented := new(bytes.Buffer); json.Indent(indented, []byte(body), "", "  ") == nil {
-			body = markupUnescaper.Replace(indented.String())
-		}
-		con.printf("%s\n\n%s\n\n", head, body)
+		con.printf("%s\n\n", notify.IndentRequest(r))
 	}
 }
-
-// markupUnescaper makes the HTML in a JSON text readable, without changing its value. The first pair
-// skips escaped backslashes.
-var markupUnescaper = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
 
 // checkTestResults returns an error if the receiver has no integrations or any of them failed.
 func checkTestResults(receiver string, results []apitypes.TestResult) error {

@@ -15,17 +15,28 @@ func newWhyCmd(s Streams) *cobra.Command {
 		Long: "Show the timeline of an alert: when and from where it arrived, which route it took,\n" +
 			"what muted it, who was notified, and what happens next. Times are in this\n" +
 			"machine's time zone, unless you pass --utc.\n\n" +
-			"If no matching alert is firing, it shows those that resolved in the last 24 hours.\n\n" + matcherHelp,
+			"If no matching alert is firing, it shows those that resolved in the last 24 hours.\n\n" +
+			"--show-messages prints the message that is due, or else the next repeat, with secrets masked.\n" +
+			"Its incident key is PagerDuty's dedup_key and Opsgenie's alias. Nothing is sent.\n\n" + matcherHelp,
 		Example: `  tocsin why DiskFull
   tocsin why DiskFull instance=db1`,
 		Args: argsBetween(1, -1, "an alertname or a matcher"),
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
+	showMessages := cmd.Flags().Bool("show-messages", false, "Print what each integration would get now, instead of the timeline. Requires the operator role.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if _, err := r.con.parseMatchers(args); err != nil {
 			return err
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+			if *showMessages {
+				preview, err := c.Messages(ctx, expandMatchers(args))
+				if err != nil {
+					return err
+				}
+				r.con.printPreview(&preview)
+				return r.con.printIfJSON(preview)
+			}
 			result, err := c.Why(ctx, expandMatchers(args))
 			if err != nil {
 				return err

@@ -25,16 +25,19 @@ const (
 )
 
 // Mask returns text with the secrets replaced. It truncates text to maxMaskedBytes.
-func (s Secrets) Mask(text string) string {
+func (s Secrets) Mask(text string) string { return s.MaskFirst(text, maxMaskedBytes) }
+
+// MaskFirst is like Mask, but truncates text to the given length.
+func (s Secrets) MaskFirst(text string, limit int) string {
 	hidden := make([]bool, len(text))
 	hide := func(from, to int) {
 		for i := from; i < to; i++ {
 			hidden[i] = true
 		}
 	}
-	if len(text) > maxMaskedBytes {
-		text = text[:maxMaskedBytes]
-		hide(maxMaskedBytes-maxMaskedBytes/4, maxMaskedBytes) // the truncation may have split a secret
+	if len(text) > limit {
+		text = text[:limit]
+		hide(max(0, limit-maxMaskedBytes/4), limit) // the truncation may have split a secret
 	}
 	s.find(text, hide)
 	var out strings.Builder

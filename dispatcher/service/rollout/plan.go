@@ -48,12 +48,16 @@ func NewPlanner(m *Manager, alerts *alert.Store, history *statelog.Log, state Al
 // Plan returns what would change for this node's current alerts if v became active. v must have
 // passed [Manager.Check].
 func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, error) {
-	opts := &p.manager.opts
-	next, err := opts.Candidate.load(v, opts.Load)
+	next, err := p.Load(v)
 	if err != nil {
 		return plan.Plan{}, err
 	}
 	return p.compute(next)
+}
+
+// Load compiles v, which must have passed [Manager.Check], without running it.
+func (p *Planner) Load(v *model.ConfigVersion) (*config.Config, error) {
+	return p.manager.opts.Candidate.load(v, p.manager.opts.Load)
 }
 
 // PlanWithKnownFiles checks v, and is otherwise like Plan. It takes a file that the running version does
