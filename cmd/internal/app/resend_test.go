@@ -132,7 +132,7 @@ func TestResendRefusals(t *testing.T) {
 		n.wantResendRefused(t, `{"by":"ann","matchers":["{"]}`, 400, "a matcher looks like")
 		n.wantResendRefused(t, `{"by":" ","matchers":["alertname=Disk"]}`, 422, "author")
 		n.wantResendRefused(t, `{"by":"ann","matchers":["alertname=Dsik"]}`, 404, "No node has received")
-		n.wantResendRefused(t, `{"by":"ann","matchers":["alertname=Disk"],"receiver":"leads"}`, 409, "no integration of that receiver")
+		n.wantResendRefused(t, `{"by":"ann","matchers":["alertname=Disk"],"receiver":"leads"}`, 409, "none of the named receiver")
 
 		// The group has been notified, but not of the alert that the user asks about.
 		tc.post(`{"alertname":"Disk","instance":"new"}`, time.Now().Add(time.Second))

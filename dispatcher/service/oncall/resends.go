@@ -72,7 +72,7 @@ func (s *Resends) Send(ctx context.Context, caller authz.Caller, req model.Resen
 	case caller.Scope.IsRestricted() && teams == "":
 		return nil, caller.ForeignAlertsError()
 	case len(targets) == 0:
-		return nil, &model.Error{Kind: model.ErrConflict, Message: "no integration of that receiver notifies these alerts", Hint: "`tocsin why` shows their receivers"}
+		return nil, &model.Error{Kind: model.ErrConflict, Message: "nothing was sent: these alerts reach no integration, or none of the named receiver", Hint: "`tocsin why` shows their receivers"}
 	case len(cmds) > maxResends:
 		return nil, model.Errorf(model.ErrInvalid, "nothing was sent: that would be %d notifications, and the limit is %d; add a matcher", len(cmds), maxResends)
 	case len(acceptedGroups) > maxUnconfirmedGroups && !req.Confirmed:

@@ -313,6 +313,9 @@ func deliveryStep(d *model.Delivery, name string, aboutGroup bool, peers func() 
 	default:
 		s.Kind = timeline.Failed
 		s.Text = name + " failed"
+		if d.Resend != nil {
+			s.Text += " at a resend that " + d.Resend.By + " requested"
+		}
 		s.Note = d.Error
 	}
 	return s
