@@ -84,7 +84,11 @@ func TestOverride(t *testing.T) {
 			p.await("nothing covers the problem", `(e => document.elementFromPoint(30 + e.offsetLeft, e.getBoundingClientRect().bottom - 2) == e)(document.querySelector("#until-problem"))`)
 			check("override")
 
-			setUntil(handover)
+			const buttonTop = `document.querySelector("#override .main").offsetTop`
+			p.eval("window.aimedAt = " + buttonTop + "; ''")
+			p.replace("[name=until]", handover.Format("2006-01-02 15:04"))
+			p.awaitText("#windows", "until "+handover.Format("Mon Jan 2 15:04 MST"))
+			p.await("the preview has not moved the button", "window.aimedAt == "+buttonTop)
 			p.click("#override .main")
 			p.awaitText("#toast", "until "+handover.Format("Mon Jan 2 15:04 MST"))
 			p.awaitText(".rota", "bob for ann")
