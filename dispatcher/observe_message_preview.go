@@ -132,7 +132,7 @@ func (d *delivery) previewMessage(v *view, reach reach) (m *notify.Message, why 
 	case reason == model.ReasonNone:
 		reason, why = model.ReasonRepeat, "the next repeat"
 	}
-	out := scratch.sender.Rehearse(facts)
+	out := scratch.sender.Preview(facts)
 	out.SetAlerts(reason, n.firing, n.resolved, v.now)
 	scratch.addMessage(v, &s, &facts.Base, n.alerts, out)
 	return out.Message, why

@@ -51,7 +51,7 @@ type Outlook struct {
 	// Postponed holds the resolved alerts that wait because their incident is still in use (I32).
 	Postponed model.AlertSet
 	// Held holds the alerts whose states this node does not trust yet (I17).
-	Held []due.Held
+	Held []due.Distrusted
 	// HasTicked is set once the group's group_wait has passed.
 	HasTicked bool
 	// Opens is set if the next message is an escalation or a fallback, and not a sequel to one.
@@ -243,7 +243,7 @@ func (t *timers) addNext(o *Outlook, d *delivery, base *model.Entry) {
 	if len(s.Firing) > 0 || s.SendResolved { // otherwise only the ledger is updated
 		o.Reason = due.NeedsUpdate(base, s)
 	}
-	o.NextFiring, o.Postponed, o.Held = s.Firing, s.Postponed, s.Held
+	o.NextFiring, o.Postponed, o.Held = s.Firing, s.Postponed, s.Distrusted
 	outlastsShift := func(at time.Time) bool { return !o.Handover.IsZero() && !at.Before(o.Handover) }
 	opening := t.opening(d.stage)
 	opensLater := opening.At.After(v.tick)

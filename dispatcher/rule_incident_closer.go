@@ -153,7 +153,7 @@ func (r *recipient) gateCloser(v *view, s due.Situation, base *model.Entry) due.
 	if _, isRemoved := r.integration.(removedIntegration); isRemoved {
 		// As after a muted end, the ledger must not count the next firing as notified. It may have begun.
 		recurred := slices.DeleteFunc(slices.Clone(s.Firing), func(h model.AlertHash) bool { return !v.beganAfterMessage(h, base) })
-		s.EndedMuted = s.EndedMuted.Union(s.Resolved).Union(recurred)
+		s.ResolvedMuted = s.ResolvedMuted.Union(s.Resolved).Union(recurred)
 	}
 	s.Muted = s.Muted.Union(s.Firing)
 	s.Firing = nil

@@ -15,7 +15,7 @@ import (
 //
 // The rule: a message that is also due without its late alerts, its live part, is sent without them if they
 // are in its way. They are in its way if they change the recipients, which this file finds out before the send,
-// or if the whole message fails, which package sender does (live_part.go there). Otherwise the message stays
+// or if the whole message fails, which package sender does (reduced_message.go there). Otherwise the message stays
 // whole, so an outage splits none.
 //
 // The ledger records the alerts that were left out (model.Entry.Late). They stay owed, and the whole message is
@@ -128,20 +128,20 @@ func (d *delivery) composeLiveFirst(v *view, dec *decision, out *sender.Outgoing
 	if isDue := d.compose(v, dec, out); !isDue || out.Silent {
 		return isDue
 	}
-	out.IsInTheWay = func() bool { return d.hasNewAlert(v) }
+	out.BlocksNewAlert = func() bool { return d.hasNewAlert(v) }
 	if dec.live == nil {
 		return true
 	}
 	part := *dec
 	part.Firing, part.Resolved, part.exempt, part.leavesOut = dec.live.Firing, dec.live.Resolved, dec.live.Exempt, true
-	out.Live = &sender.LivePart{Firing: part.Firing, Compose: func() *sender.Outgoing {
+	out.Reduced = &sender.ReducedMessage{Firing: part.Firing, Compose: func() *sender.Outgoing {
 		if next := new(blank); d.compose(v, &part, next) && !next.Silent {
 			return next
 		}
 		return nil
 	}}
 	if d.isDiverted(v, dec.live, out) {
-		if next := out.Live.Compose(); next != nil {
+		if next := out.Reduced.Compose(); next != nil {
 			*out = *next
 		}
 	}
@@ -197,6 +197,6 @@ func (r *recipient) recordLate(v *view, dec *decision, out *sender.Outgoing) {
 	if dec.leavesOut {
 		// The receiver still knows an alert whose end is left out. Outside Must, it would be owed again.
 		out.Firing = out.Firing.Union(dec.late.Intersect(dec.Base.Must))
-		out.IsPart = true
+		out.IsReduced = true
 	}
 }

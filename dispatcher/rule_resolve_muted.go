@@ -24,10 +24,10 @@ func (r *recipient) closesIncidents() bool {
 
 // withMutedEnds is the filter that notifies alerts as resolved although they are muted.
 func (r *recipient) withMutedEnds(s due.Situation, base *model.Entry) due.Situation {
-	if len(s.EndedMuted) == 0 || !r.resolvesMuted() || wasOnlyRejected(base) {
+	if len(s.ResolvedMuted) == 0 || !r.resolvesMuted() || wasOnlyRejected(base) {
 		return s
 	}
-	return s.WithMutedEnds(base)
+	return s.WithMutedResolutions(base)
 }
 
 // wasOnlyRejected reports whether the receiver has rejected every attempt since the entry was opened. It then

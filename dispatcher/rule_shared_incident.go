@@ -52,7 +52,7 @@ func (r *recipient) withoutSharedEnd(v *view, s due.Situation, base *model.Entry
 	}
 	for _, other := range r.othersWithIncident(v) {
 		if other.incidentUse(v) >= minUse {
-			return s.WithPostponedEnds()
+			return s.WithPostponedResolutions()
 		}
 	}
 	return s

@@ -21,8 +21,8 @@ func (r *recipient) unrecordedEnds(v *view, s due.Situation, base *model.Entry) 
 		return nil
 	}
 	gone := slices.DeleteFunc(slices.Clone(base.Must), func(h model.AlertHash) bool { return v.find(h) != nil })
-	isLastTick := len(s.Muted) == 0 && len(s.EndedMuted) > 0
-	isResent := isLastTick && slices.ContainsFunc(s.EndedMuted, func(h model.AlertHash) bool { return v.hasResentEnd(v.find(h).alert) })
+	isLastTick := len(s.Muted) == 0 && len(s.ResolvedMuted) > 0
+	isResent := isLastTick && slices.ContainsFunc(s.ResolvedMuted, func(h model.AlertHash) bool { return v.hasResentEnd(v.find(h).alert) })
 	for _, rec := range r.dispatcher.storedRecords(gone) {
 		a := rec.Load()
 		if !a.Resolved(v.now) { // it was rerouted, or has just fired again

@@ -15,7 +15,7 @@ func (s *stage) claim(q model.ClaimRequest) command.Result {
 	}
 	_, member := s.v.Node(q.Node)
 	before := s.entry(q.Key)
-	after, grant := ledger.Grant(before, q, ledger.Terms{
+	after, grant := ledger.Grant(before, q, ledger.ClusterState{
 		Index: s.index, Stamp: s.stamp, ConfigRev: configRev, Member: member, Floor: s.v.revFloor,
 	})
 	if grant.Denied != model.Granted {

@@ -16,7 +16,7 @@ func Example() {
 	}
 	send := func(e model.Entry, node model.NodeID, token model.Token, alerts ...model.AlertHash) model.Entry {
 		firing := model.NewAlertSet(alerts...)
-		e, _ = ledger.Grant(e, model.ClaimRequest{Node: node, Token: token, BaseRev: e.Rev, Firing: firing}, ledger.Terms{Member: true})
+		e, _ = ledger.Grant(e, model.ClaimRequest{Node: node, Token: token, BaseRev: e.Rev, Firing: firing}, ledger.ClusterState{Member: true})
 		e, _ = ledger.Settle(e, model.Settlement{Token: token, Firing: firing, Delivery: model.Delivery{Outcome: model.OutcomeSent}}, 1000)
 		return e
 	}
@@ -43,7 +43,7 @@ func Example() {
 
 // Two nodes want to send the same notification, and only the first gets the claim.
 func ExampleGrant() {
-	entry, terms := model.Entry{Key: exampleKey}, ledger.Terms{Member: true}
+	entry, terms := model.Entry{Key: exampleKey}, ledger.ClusterState{Member: true}
 	firing := model.NewAlertSet(1, 2)
 
 	entry, a := ledger.Grant(entry, model.ClaimRequest{Node: "a", Token: model.Token{1}, Firing: firing}, terms)
@@ -63,7 +63,7 @@ func ExampleGrant() {
 // The holder of a claim crashes. Its notification may have arrived, so its alerts are in doubt.
 func ExampleExpire() {
 	request := model.ClaimRequest{Node: "a", Token: model.Token{1}, Firing: model.NewAlertSet(1, 2)}
-	entry, _ := ledger.Grant(model.Entry{Key: exampleKey}, request, ledger.Terms{Member: true})
+	entry, _ := ledger.Grant(model.Entry{Key: exampleKey}, request, ledger.ClusterState{Member: true})
 
 	entry, _ = ledger.Expire(entry, model.Expiry{Token: request.Token})
 	fmt.Println("must:", entry.Must, "maybe:", entry.Maybe)

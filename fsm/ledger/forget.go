@@ -26,7 +26,7 @@ func Forget(e model.Entry, gone model.AlertSet, isUnused bool) (after model.Entr
 	e.Maybe = e.Maybe.Minus(gone)
 	e.Doubt = e.Doubt.Without(gone)
 	if !e.IsOpen() {
-		endResend(&e, &model.Delivery{})
+		finishResend(&e, &model.Delivery{})
 		e.Attempt = 0
 		e.NotBefore = 0
 		e.TimerStart = 0

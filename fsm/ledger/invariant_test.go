@@ -133,7 +133,7 @@ func (w *simCluster) Claim(t *rapid.T) {
 	q := model.ClaimRequest{
 		Key: testKey, Token: token(fmt.Sprint("t", w.count)), Node: n.id, BaseRev: n.seen.Rev, Firing: firing, Resolved: resolved,
 	}
-	after, grant := ledger.Grant(w.entry, q, ledger.Terms{Index: uint64(w.count), Member: true, Floor: w.floor})
+	after, grant := ledger.Grant(w.entry, q, ledger.ClusterState{Index: uint64(w.count), Member: true, Floor: w.floor})
 	if grant.Denied == model.Granted {
 		w.entry, n.seen = after, after
 		n.claim = &simClaim{token: q.Token, firing: firing, resolved: resolved}

@@ -115,7 +115,7 @@ func TestOverlayOnOlderRevisionIsNotInDoubt(t *testing.T) {
 func TestLiveClaimDoesNotAffectPrediction(t *testing.T) {
 	e, _ := ledger.Grant(model.Entry{Rev: 4, Must: alerts("a")}, model.ClaimRequest{
 		Token: token("t"), Node: "n1", BaseRev: 4, Firing: alerts("ab"),
-	}, ledger.Terms{Member: true})
+	}, ledger.ClusterState{Member: true})
 	concurrent := model.Entry{Must: alerts("ac")}
 	merged, _ := ledger.Merge(e, overlayOf("n2", 4, &concurrent), 0)
 	for _, e := range []model.Entry{e, merged} {
@@ -135,7 +135,7 @@ func TestLiveClaimDoesNotAffectPrediction(t *testing.T) {
 func TestPendingSettlementCounts(t *testing.T) {
 	e, _ := ledger.Grant(model.Entry{Rev: 4}, model.ClaimRequest{
 		Token: token("t"), Node: "n1", BaseRev: 4, Firing: alerts("ab"),
-	}, ledger.Terms{Member: true})
+	}, ledger.ClusterState{Member: true})
 	concurrent := model.Entry{Must: alerts("c")}
 	e, _ = ledger.Merge(e, overlayOf("n2", 4, &concurrent), 0)
 	e = ledger.WithSettlement(e, model.Settlement{

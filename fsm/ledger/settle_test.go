@@ -16,7 +16,7 @@ func TestResolvedIsBounded(t *testing.T) {
 		many[i] = model.AlertHash(i + 1000)
 	}
 	claimAndSettle := func(firing, resolved model.AlertSet) {
-		e, _ = ledger.Grant(e, model.ClaimRequest{Token: token(fmt.Sprint(e.Rev)), BaseRev: e.Rev}, ledger.Terms{Member: true})
+		e, _ = ledger.Grant(e, model.ClaimRequest{Token: token(fmt.Sprint(e.Rev)), BaseRev: e.Rev}, ledger.ClusterState{Member: true})
 		e, _ = ledger.Settle(e, model.Settlement{
 			Token: e.Claim.Token, Firing: firing, Resolved: resolved, Delivery: model.Delivery{Outcome: model.OutcomeSent},
 		}, 1)

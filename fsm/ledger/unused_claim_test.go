@@ -32,7 +32,7 @@ func TestUnusedClaimPutsNoOverlayInDoubt(t *testing.T) {
 				var g model.Grant
 				e, g = ledger.Grant(e, model.ClaimRequest{
 					Key: testKey, Token: token(tok), Node: "n1", BaseRev: e.Rev, Firing: alerts(firing),
-				}, ledger.Terms{Member: true, Floor: tt.floor})
+				}, ledger.ClusterState{Member: true, Floor: tt.floor})
 				if g.Denied != model.Granted {
 					t.Fatalf("claim is denied: %v", g.Denied)
 				}
@@ -73,7 +73,7 @@ func TestUnusedClaimPutsNoOverlayInDoubt(t *testing.T) {
 // An overlay supersedes the ledger's branch that it was built on, even if an unused claim had
 // pinned that branch.
 func TestUnusedClaimUnpinsLedgerBranch(t *testing.T) {
-	terms := ledger.Terms{Member: true}
+	terms := ledger.ClusterState{Member: true}
 	claim := func(e model.Entry, tok string) model.Entry {
 		e, _ = ledger.Grant(e, model.ClaimRequest{Key: testKey, Token: token(tok), Node: "n1", BaseRev: e.Rev, Firing: alerts("a")}, terms)
 		return e
@@ -103,7 +103,7 @@ func TestUnusedClaimOvertakesNothing(t *testing.T) {
 		for _, overlayFirst := range []bool{true, false} {
 			e := model.Entry{Key: testKey}
 			claim := func(tok string) {
-				e, _ = ledger.Grant(e, model.ClaimRequest{Key: testKey, Token: token(tok), Node: "n1", BaseRev: e.Rev, Firing: alerts("a")}, ledger.Terms{Member: true})
+				e, _ = ledger.Grant(e, model.ClaimRequest{Key: testKey, Token: token(tok), Node: "n1", BaseRev: e.Rev, Firing: alerts("a")}, ledger.ClusterState{Member: true})
 			}
 			claim("t1")
 			base := e.Rev

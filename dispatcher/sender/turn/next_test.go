@@ -38,7 +38,7 @@ func (sc scenario) play() (claim, send time.Duration) {
 	for now := t0; now.Before(t0.Add(3 * time.Minute)); {
 		m := tracker.Observe(sc.quorum(now.Sub(t0)), now, now)
 		s.Observe(t0, sc.failures, m, now)
-		action, until := s.Next(turn.Input{Now: now, Mode: m, Rank: sc.rank, Nodes: 3, FallbackRank: sc.rank, News: sc.news, Unmerged: sc.unmerged})
+		action, until := s.Next(turn.Input{Now: now, Mode: m, Rank: sc.rank, Nodes: 3, FallbackRank: sc.rank, Urgent: sc.news, Unmerged: sc.unmerged})
 		switch {
 		case action == turn.SendWithoutClaim:
 			return claim, now.Sub(t0)

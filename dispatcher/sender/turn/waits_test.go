@@ -49,7 +49,7 @@ func (w wait) play() (claim, send time.Duration) {
 		if w.rank != nil {
 			rank = w.rank(now.Sub(t0))
 		}
-		switch action, until := s.Next(turn.Input{Now: now, Mode: m, Rank: rank, Nodes: 3, FallbackRank: rank, News: true, Unmerged: w.unmerged}); action {
+		switch action, until := s.Next(turn.Input{Now: now, Mode: m, Rank: rank, Nodes: 3, FallbackRank: rank, Urgent: true, Unmerged: w.unmerged}); action {
 		case turn.SendWithoutClaim:
 			return claim, now.Sub(t0)
 		case turn.Wait:

@@ -14,61 +14,61 @@ import (
 // can be the reason why it fails. A failure does not show that, so this file finds out: right after the whole
 // message has failed, it sends the rest once. In an outage that fails too, and the message stays whole.
 
-// LivePart is what remains of a message without its late alerts.
-type LivePart struct {
+// ReducedMessage is what remains of a message without its late alerts.
+type ReducedMessage struct {
 	Firing model.AlertSet
 	// Compose returns it as a message of its own, or nil if that is no longer due.
 	Compose func() *Outgoing
 }
 
-// errInTheWay aborts a send that hangs while a message without its late alerts could be sent.
-var errInTheWay = errors.New("the receiver did not respond to a message with ended alerts, and a live alert is waiting")
+// errBlocksFiring aborts a send that hangs while a message without its late alerts could be sent.
+var errBlocksFiring = errors.New("the receiver did not respond to a message with ended alerts, and a live alert is waiting")
 
 // failure describes a failed send that one of its alerts may have caused.
-type failure struct {
+type alertFailure struct {
 	tick time.Time
 	// notBefore is the end of the back-off that it has caused in the ledger, or 0.
 	notBefore model.Millis
 }
 
 // trial describes a live part that has failed as well.
-type trial struct {
+type reducedFailure struct {
 	firing model.AlertSet
 	tick   time.Time
 	status int
 	hung   bool
 }
 
-// mayBeDueToAlert reports whether one of its alerts can have made a send fail. They can even make the
+// mayBeCausedByAlert reports whether one of its alerts can have made a send fail. They can even make the
 // receiver hang or crash, but they don't make it unreachable, or ask for fewer requests.
-func mayBeDueToAlert(res notify.Result) bool {
+func mayBeCausedByAlert(res notify.Result) bool {
 	isThrottled := res.RetryAfter > 0 || res.IsThrottled()
 	isUnreachable := res.Retryable && (res.Unsent || res.Unreached)
 	return res.Err != nil && !isThrottled && !isUnreachable
 }
 
-// sendLiveFirst sends the message, and then its live part if that may fare better. If the part is delivered, it
+// sendOrReduce sends the message, and then its live part if that may fare better. If the part is delivered, it
 // replaces out.
-func (s *Sender) sendLiveFirst(l *lease, f *fence, out *Outgoing, renew func(context.Context) error) notify.Result {
+func (s *Sender) sendOrReduce(l *lease, f *fence, out *Outgoing, renew func(context.Context) error) notify.Result {
 	res := s.sendWithLease(l, f, out, renew)
-	if out.Live == nil || !mayBeDueToAlert(res) || f.closed.Load() || s.state.backoff.trial.explains(out, res) {
+	if out.Reduced == nil || !mayBeCausedByAlert(res) || f.closed.Load() || s.state.backoff.reducedFailure.explains(out, res) {
 		return res
 	}
 	// Nothing delays this attempt, and it is not repeated. A receiver that recovered meanwhile would get two messages.
-	part := out.Live.Compose()
-	if part == nil {
+	reduced := out.Reduced.Compose()
+	if reduced == nil {
 		return res
 	}
-	part.isTrial = true
-	second := s.sendWithLease(l, f, part, renew)
+	reduced.singleAttempt = true
+	second := s.sendWithLease(l, f, reduced, renew)
 	if second.Err == nil {
-		part.markDuplicate(out.failureCause)
-		*out = *part
+		reduced.markDuplicate(out.failureCause)
+		*out = *reduced
 		return second
 	}
-	s.state.backoff.trial = &trial{firing: out.Live.Firing, tick: out.tick, status: second.Status, hung: part.isSlow()}
+	s.state.backoff.reducedFailure = &reducedFailure{firing: out.Reduced.Firing, tick: out.tick, status: second.Status, hung: reduced.isSlow()}
 	if !second.Unsent && out.failureCause != model.CauseFailed {
-		out.failureCause = part.failureCause
+		out.failureCause = reduced.failureCause
 	}
 	res.Unsent = res.Unsent && second.Unsent
 	res.Retryable = res.Retryable || second.Retryable
@@ -79,30 +79,30 @@ func (s *Sender) sendLiveFirst(l *lease, f *fence, out *Outgoing, renew func(con
 // explains reports whether t, which may be nil, has shown that out fails like this without its late alerts too.
 // A quick trial is repeated at each tick, because the outage may have hidden a second cause. A slow one is not: the
 // receiver would too often recover while the whole message hangs.
-func (t *trial) explains(out *Outgoing, res notify.Result) bool {
+func (f *reducedFailure) explains(out *Outgoing, res notify.Result) bool {
 	if out.isSlow() {
-		return t.hasHung(out.Live)
+		return f.hasHung(out.Reduced)
 	}
-	return t != nil && t.tick.Equal(out.tick) && t.status == res.Status
+	return f != nil && f.tick.Equal(out.tick) && f.status == res.Status
 }
 
 // hasHung reports whether t, which may be nil, was a slow trial of part.
-func (t *trial) hasHung(part *LivePart) bool {
-	return t != nil && t.hung && slices.Equal(t.firing, part.Firing)
+func (f *reducedFailure) hasHung(reduced *ReducedMessage) bool {
+	return f != nil && f.hung && slices.Equal(f.firing, reduced.Firing)
 }
 
-// hangTime is how long a send may keep a live alert waiting. A receiver often acts on an aborted request, so it must
+// hangTimeout is how long a send may keep a live alert waiting. A receiver often acts on an aborted request, so it must
 // exceed the time that a slow one takes. An alert can wait for two such sends.
-const hangTime = 25 * time.Second
+const hangTimeout = 25 * time.Second
 
-// yielder returns a function that reports whether a send of out should be aborted, given how long it has lasted.
+// abortCheck returns a function that reports whether a send of out should be aborted, given how long it has lasted.
 // The function is safe for concurrent use.
-func (s *Sender) yielder(out *Outgoing) func(took time.Duration) bool {
-	hasUntriedPart := out.Live != nil && !s.state.backoff.trial.hasHung(out.Live)
-	isInTheWay := out.IsInTheWay
+func (s *Sender) abortCheck(out *Outgoing) func(took time.Duration) bool {
+	mayTryReduced := out.Reduced != nil && !s.state.backoff.reducedFailure.hasHung(out.Reduced)
+	blocksNewAlert := out.BlocksNewAlert
 	return func(took time.Duration) bool {
-		isOverdue := took >= max(hangTime, s.node.timeouts.get(s.integrationKey()))
-		return isOverdue && (hasUntriedPart || isInTheWay != nil && isInTheWay())
+		isOverdue := took >= max(hangTimeout, s.node.timeouts.get(s.integrationKey()))
+		return isOverdue && (mayTryReduced || blocksNewAlert != nil && blocksNewAlert())
 	}
 }
 
@@ -117,6 +117,6 @@ func (s *Sender) skipsBackoff(p *Plan) bool {
 	if b.lastSend.IsZero() {
 		return s.hasHadTurn(p)
 	}
-	f := b.failure
+	f := b.alertFailure
 	return f != nil && !f.tick.Equal(p.tick) && (p.Entry.NotBefore == f.notBefore || p.Entry.NotBefore == 0)
 }
