@@ -17,7 +17,7 @@ func (g *group) endAcks(v *view, ended model.AlertSet) {
 		if s == nil || !s.resolved { // it has only left the route
 			continue
 		}
-		end := model.MillisOf(endKnownAt(s.alert))
+		end := model.MillisOf(resolutionKnownAt(s.alert))
 		if g.opts.Acks.Outlasts(h, end) && g.endsAcksOf(s.alert, v.timedOut.Has(h)) {
 			g.opts.EndAcks(h, end)
 		}

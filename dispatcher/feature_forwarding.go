@@ -55,7 +55,7 @@ func (r *recipient) withForwarded(v *view, s due.Situation, base *model.Entry) d
 	// Restored alerts are kept alive at the target, but are not revived once they have expired there.
 	s.OnlyRestored = s.OnlyRestored && v.now.Sub(base.Stamp.Time()) > r.forwardTTL()
 	var resolved model.AlertSet
-	ended := v.endedMuted.Intersect(atTarget)
+	ended := v.resolvedMuted.Intersect(atTarget)
 	for i := range v.alerts {
 		// An alert that merely timed out may still fire (I17). It will time out at the target too.
 		if a := v.alerts[i].record.Load(); ended.Has(a.Hash) && a.EndsAt <= a.UpdatedAt {

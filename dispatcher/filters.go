@@ -9,21 +9,21 @@ import (
 // decides that it is due, and right before it is sent. Both passes have the same three steps:
 //
 //	choose the alerts   selectAlerts, or withRechecked, which replaces the result of any earlier filter
-//	holdBack            remove the alerts that are not for this recipient now
-//	guardEnds           ask whether any alert still fires, including those that were held back
+//	applyGates            remove the alerts that are not for this recipient now
+//	keepIncidentOpen           ask whether any alert still fires, including those that were held back
 //
-// If a message has late alerts, splitLate repeats the first pass without them (rule_live_first.go).
+// If a message has late alerts, splitLate repeats the first pass without them (rule_late_alerts.go).
 
 // situationToDecide is the first pass. base records what the receiver knows.
 func (r *recipient) situationToDecide(v *view, base *model.Entry, reach reach) due.Situation {
-	return r.screen(v, r.selectAlerts(v, base, reach), base)
+	return r.filterSelected(v, r.selectAlerts(v, base, reach), base)
 }
 
-// screen is the rest of the first pass, after selectAlerts.
-func (r *recipient) screen(v *view, s due.Situation, base *model.Entry) due.Situation {
-	s = r.holdBack(v, s, base)
-	s = r.withMutedEnds(s, base) // rule_resolve_muted.go
-	return r.guardEnds(v, s, base)
+// filterSelected is the rest of the first pass, after selectAlerts.
+func (r *recipient) filterSelected(v *view, s due.Situation, base *model.Entry) due.Situation {
+	s = r.applyGates(v, s, base)
+	s = r.withMutedResolutions(s, base) // rule_resolve_muted.go
+	return r.keepIncidentOpen(v, s, base)
 }
 
 // situationToSend is the second pass. n holds the alerts of the first that are still to be sent.
@@ -32,38 +32,38 @@ func (r *recipient) situationToSend(v *view, base *model.Entry, reach reach, n *
 	s = r.withoutDistrusted(v, s, base, reach) // rule_stale_state.go
 	s = r.withForwarded(v, s, base)            // feature_forwarding.go
 	s = r.withRechecked(v, s, n)               // recheck_before_send.go
-	s = r.holdBack(v, s, base)
-	return r.guardEnds(v, s, base)
+	s = r.applyGates(v, s, base)
+	return r.keepIncidentOpen(v, s, base)
 }
 
 func (r *recipient) selectAlerts(v *view, base *model.Entry, reach reach) due.Situation {
 	s := v.baseSituation(r.integration.SendResolved(), base)
-	s = r.withOwed(v, s, base)                 // rule_owed_alerts.go
-	s = r.withoutDistrusted(v, s, base, reach) // rule_stale_state.go
-	s = r.withoutRegroupedEnds(v, s, base)     // rule_old_ends.go
-	s = r.withEarlierMuting(v, s, base)        // mute.go
-	s = r.withoutReportedEnds(v, s, base)      // rule_old_ends.go
-	return r.withForwarded(v, s, base)         // feature_forwarding.go
+	s = r.withOwed(v, s, base)                    // rule_owed_alerts.go
+	s = r.withoutDistrusted(v, s, base, reach)    // rule_stale_state.go
+	s = r.withoutRegroupedResolutions(v, s, base) // rule_old_resolved_alerts.go
+	s = r.withEarlierMuting(v, s, base)           // mute.go
+	s = r.withoutReportedResolutions(v, s, base)  // rule_old_resolved_alerts.go
+	return r.withForwarded(v, s, base)            // feature_forwarding.go
 }
 
-func (r *recipient) holdBack(v *view, s due.Situation, base *model.Entry) due.Situation {
+func (r *recipient) applyGates(v *view, s due.Situation, base *model.Entry) due.Situation {
 	s = r.gateStage(v, s, base)     // feature_escalation.go
 	s = r.gatePing(s, base)         // feature_outgoing_ping.go
 	return r.gateCloser(v, s, base) // rule_incident_closer.go
 }
 
-func (r *recipient) guardEnds(v *view, s due.Situation, base *model.Entry) due.Situation {
-	s = r.withoutSharedEnd(v, s, base) // rule_shared_incident.go
-	return r.withoutFalseEnd(v, s)
+func (r *recipient) keepIncidentOpen(v *view, s due.Situation, base *model.Entry) due.Situation {
+	s = r.withoutSharedResolution(v, s, base) // rule_shared_incident.go
+	return r.withoutFalseResolution(v, s)
 }
 
-// withoutFalseEnd is the filter that keeps the first line from being told that the group has resolved
+// withoutFalseResolution is the filter that keeps the first line from being told that the group has resolved
 // while it has an unmuted firing alert (I17). Such an alert has begun since the tick, as during a
 // retry, or is held back by another filter. A later tick reports the resolved alerts together with it.
-func (r *recipient) withoutFalseEnd(v *view, s due.Situation) due.Situation {
+func (r *recipient) withoutFalseResolution(v *view, s due.Situation) due.Situation {
 	g := r.group
-	reportsEnd := s.SendResolved && len(s.Firing) == 0 && len(s.Resolved) > 0
-	if !reportsEnd || len(v.released) > 0 {
+	resolvesGroup := s.SendResolved && len(s.Firing) == 0 && len(s.Resolved) > 0
+	if !resolvesGroup || len(v.trustedTimeouts) > 0 {
 		return s
 	}
 	if g.closer != nil || r.forwards() || !r.isFirstLine(v) {

@@ -78,7 +78,7 @@ func (g gatedGroup) toSend(decided due.Situation) due.Situation {
 	return g.situationToSend(g.view, g.base, reach{}, &n)
 }
 
-// holdBack follows withRechecked.
+// applyGates follows withRechecked.
 func TestGateThatClosesBeforeTheSendHoldsBack(t *testing.T) {
 	g := newGatedGroup(t)
 	decided := g.situationToDecide(g.view, g.base, reach{})
@@ -91,7 +91,7 @@ func TestGateThatClosesBeforeTheSendHoldsBack(t *testing.T) {
 	}
 }
 
-// guardEnds follows holdBack, in both passes.
+// keepIncidentOpen follows applyGates, in both passes.
 func TestHeldBackAlertKeepsTheGroupFiring(t *testing.T) {
 	g := newGatedGroup(t)
 	decided := g.situationToDecide(g.view, g.base, reach{})

@@ -15,10 +15,10 @@ import (
 type mutedAlert struct {
 	hash   model.AlertHash
 	reason due.MuteReason
-	by     blocker
+	by     muteCause
 }
 
-// recordMuting adds a history entry for each alert whose mute reason or blocker has changed since
+// recordMuting adds a history entry for each alert whose mute reason or muteCause has changed since
 // the last inspection. m must be the muter that v was built with. The caller must hold g.inspectMu.
 func (g *group) recordMuting(v *view, m *muter) {
 	if len(g.wasMuted) == 0 && len(v.muted) == 0 {

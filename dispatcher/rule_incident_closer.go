@@ -173,12 +173,12 @@ func (r *recipient) gateCloser(v *view, s due.Situation, base *model.Entry) due.
 func (r *recipient) alertInUse(v *view, rec *alert.Record) bool {
 	g := r.group
 	a := rec.Load()
-	if _, isRemoved := r.integration.(removedIntegration); isRemoved && !endedBefore(a, v.now.Add(-endRetryTTL)) {
+	if _, isRemoved := r.integration.(removedIntegration); isRemoved && !resolvedBefore(a, v.now.Add(-resolvedRetryTTL)) {
 		return true
 	}
 	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.run.setup.Routes, a), func(rt *route.Route) bool {
 		heir := g.run.findGroup(rt, g.id.labels)
-		return heir != nil && (heir.owesResolved(r.key, a.Hash) || r.mayEndAlertsOf(heir))
+		return heir != nil && (heir.hasYetToResolve(r.key, a.Hash) || r.mayEndAlertsOf(heir))
 	})
 }
 
@@ -209,7 +209,7 @@ func (noopIntegration) Send(context.Context, *notify.Message) notify.Result {
 }
 
 // removedIntegration stands in for an integration that is no longer configured, and has no twins. Its
-// closer keeps the ends for endRetryTTL, so that they are notified if the edit is taken back.
+// closer keeps the ends for resolvedRetryTTL, so that they are notified if the edit is taken back.
 type removedIntegration struct{ noopIntegration }
 
 // twins stands in for an integration that is no longer configured. It consists of the receiver's

@@ -14,7 +14,7 @@ import (
 // the delivery reports its end.
 //
 // There are two records of an undelivered message. The ledger has the attempts, which outlast a restart
-// and reach all nodes, and the alerts that the last message left out (rule_live_first.go). A delivery's own view also
+// and reach all nodes, and the alerts that the last message left out (rule_late_alerts.go). A delivery's own view also
 // covers a message that has had no attempt yet, because it waits for a back-off, a permit or the quorum.
 
 // owedTTL is how long after its end an alert can be owed. After a longer outage, the receiver would get
@@ -83,7 +83,7 @@ func (v *view) stillOwed(alerts model.AlertSet, known *model.Entry) (owed model.
 		if lastSeen := model.MaxTime(alert.Time(a.EndsAt), known.Changed.Time()); lastSeen.Before(end) {
 			end = lastSeen // a restart has extended the alert, perhaps by a weekend
 		}
-		if v.group.opts.Now().Sub(end) < owedTTL && !isHandled && (leftOut.Has(h) || !v.isClosed(h, known)) {
+		if v.group.opts.Now().Sub(end) < owedTTL && !isHandled && (leftOut.Has(h) || !v.mayKnowResolution(h, known)) {
 			owed = append(owed, h)
 		}
 	}
@@ -121,10 +121,10 @@ func (r *recipient) withOwed(v *view, s due.Situation, base *model.Entry) due.Si
 	return s.WithFiring(owed.Union(delivered))
 }
 
-// notifiedAfterEnd returns the alerts that a receiver without send_resolved got only because they were
+// notifiedWhileOwed returns the alerts that a receiver without send_resolved got only because they were
 // owed, once they are owed to no integration. The ledger must record them as resolved. Otherwise their next
 // firing would count as notified, or a node with an older view would send them again.
-func (v *view) notifiedAfterEnd(s due.Situation, base *model.Entry) (alerts model.AlertSet) {
+func (v *view) notifiedWhileOwed(s due.Situation, base *model.Entry) (alerts model.AlertSet) {
 	if s.SendResolved {
 		return nil
 	}

@@ -97,7 +97,7 @@ func (r *recipient) withEndsOfReplaced(v *view, base model.Entry) model.Entry {
 // deliveredEnds returns the ended alerts that the receiver of e has certainly got as firing. An alert that it has
 // rejected could block the messages of its successor too.
 func deliveredEnds(v *view, e *model.Entry) model.AlertSet {
-	ended := notifiedAlerts(e).Intersect(v.resolved.Union(v.endedMuted))
+	ended := notifiedAlerts(e).Intersect(v.resolved.Union(v.resolvedMuted))
 	undelivered := e.Doubt.Alerts.Union(e.Late())
 	return slices.DeleteFunc(slices.Clone(ended), func(h model.AlertHash) bool {
 		return !e.Must.Has(h) && !e.Doubt.Delivered.Has(h) && (undelivered.Has(h) || e.Attempt > 0 && !wasOmitted(v.find(h).alert, e))

@@ -22,8 +22,8 @@ func (r *recipient) closesIncidents() bool {
 	return r.integration.SendResolved() && r.run.setup.Extensions.ClosesIncidents(r.key)
 }
 
-// withMutedEnds is the filter that notifies alerts as resolved although they are muted.
-func (r *recipient) withMutedEnds(s due.Situation, base *model.Entry) due.Situation {
+// withMutedResolutions is the filter that notifies alerts as resolved although they are muted.
+func (r *recipient) withMutedResolutions(s due.Situation, base *model.Entry) due.Situation {
 	if len(s.ResolvedMuted) == 0 || !r.resolvesMuted() || wasOnlyRejected(base) {
 		return s
 	}
@@ -39,11 +39,11 @@ func wasOnlyRejected(e *model.Entry) bool {
 	return e.Doubt.Cause == model.CauseRejected && e.Claim == nil && !wasDelivered
 }
 
-// owesResolved reports whether the group still has to notify an integration that alert h has
+// hasYetToResolve reports whether the group still has to notify an integration that alert h has
 // resolved. key selects the receiver and the integration. The notification is owed until their
 // delivery has concluded a view in which the alert is resolved. Other deliveries are ignored, so
 // that a failing integration cannot keep the incident of another open.
-func (g *group) owesResolved(key model.DeliveryKey, h model.AlertHash) bool {
+func (g *group) hasYetToResolve(key model.DeliveryKey, h model.AlertHash) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.members[h] != nil && slices.ContainsFunc(g.deliveries, func(d *delivery) bool {

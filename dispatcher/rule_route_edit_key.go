@@ -192,7 +192,7 @@ func (run *configRun) forgetContinuing(g *group) {
 func (g *group) retire() {
 	g.retired.Store(true)
 	g.close()
-	for _, s := range []*slot{&g.tickSlot, &g.unblockSlot, &g.stageSlot} {
+	for _, s := range []*slot{&g.tickSlot, &g.unmuteSlot, &g.stageSlot} {
 		g.dispatcher.schedule.remove(s)
 	}
 	for _, d := range g.deliveries {

@@ -34,20 +34,20 @@ type incidentUse int
 
 const (
 	notUsed incidentUse = iota
-	// usedByQuietAlerts means that all those alerts are muted or rerouted.
-	usedByQuietAlerts
+	// usedByMutedOrRerouted means that all those alerts are muted or rerouted.
+	usedByMutedOrRerouted
 	// usedByActiveAlerts means that at least one is neither.
 	usedByActiveAlerts
 )
 
-// withoutSharedEnd is the filter that postpones an extra end while another delivery uses the incident.
-func (r *recipient) withoutSharedEnd(v *view, s due.Situation, base *model.Entry) due.Situation {
+// withoutSharedResolution is the filter that postpones an extra end while another delivery uses the incident.
+func (r *recipient) withoutSharedResolution(v *view, s due.Situation, base *model.Entry) due.Situation {
 	resolves := len(s.Firing) == 0 && due.NeedsUpdate(base, s) == model.ReasonAllResolved
-	if !resolves || !r.isExtraEnd(v, s, base) {
+	if !resolves || !r.isExtraResolution(v, s, base) {
 		return s
 	}
-	minUse := usedByQuietAlerts
-	if r.isResentEnd(v, s) {
+	minUse := usedByMutedOrRerouted
+	if r.hasResentResolution(v, s) {
 		minUse = usedByActiveAlerts
 	}
 	for _, other := range r.othersWithIncident(v) {
@@ -58,9 +58,9 @@ func (r *recipient) withoutSharedEnd(v *view, s due.Situation, base *model.Entry
 	return s
 }
 
-// isExtraEnd reports whether the resolved notification of s may close an incident, and is one that
+// isExtraResolution reports whether the resolved notification of s may close an incident, and is one that
 // Alertmanager would not send without a resend.
-func (r *recipient) isExtraEnd(v *view, s due.Situation, base *model.Entry) bool {
+func (r *recipient) isExtraResolution(v *view, s due.Situation, base *model.Entry) bool {
 	if r.group.closer != nil {
 		return r.integration.SendResolved()
 	}
@@ -70,15 +70,15 @@ func (r *recipient) isExtraEnd(v *view, s due.Situation, base *model.Entry) bool
 	}
 	// An alert that ended while it was muted has left Must, so its end stays extra when its muting ends.
 	lastFiring := base.Must.Union(base.Doubt.Delivered)
-	return r.resolvesMuted() && !s.Resolved.Minus(v.endedMuted).Intersects(lastFiring)
+	return r.resolvesMuted() && !s.Resolved.Minus(v.resolvedMuted).Intersects(lastFiring)
 }
 
-// isResentEnd reports whether s has an end that is no longer muted, and that Prometheus still resends.
-func (r *recipient) isResentEnd(v *view, s due.Situation) bool {
+// hasResentResolution reports whether s has an end that is no longer muted, and that Prometheus still resends.
+func (r *recipient) hasResentResolution(v *view, s due.Situation) bool {
 	if r.group.closer != nil || !r.isFirstLine(v) {
 		return false // Alertmanager has no such delivery
 	}
-	posted := s.Resolved.Minus(v.endedMuted).Minus(v.timedOut) // a timeout is never resent
+	posted := s.Resolved.Minus(v.resolvedMuted).Minus(v.timedOut) // a timeout is never resent
 	return slices.ContainsFunc(posted, func(h model.AlertHash) bool {
 		return !v.find(h).alert.Resolved(v.now.Add(-resendTTL))
 	})
@@ -87,7 +87,7 @@ func (r *recipient) isResentEnd(v *view, s due.Situation) bool {
 // othersWithIncident returns the other deliveries that have the group key of r, and may have its service.
 // For a stage it omits the closers, because their rerouted alerts would swallow every later escalation.
 func (r *recipient) othersWithIncident(v *view) (others []*delivery) {
-	groups := r.group.liveGroupsWithKey()
+	groups := r.group.routedGroupsWithKey()
 	if r.group.closer != nil || r.isFirstLine(v) {
 		groups = append(groups, r.group.closersWithKey()...)
 	}
@@ -131,16 +131,16 @@ func (d *delivery) incidentUse(closing *view) incidentUse {
 		reason, _ := m.check(a)
 		isMuted := reason != due.NotMuted
 		isDue := !isMuted && (isFirstLine || wasOmitted(a, &known))
-		mayFire := !a.Resolved(m.now) || isCutOff && !isEndedBySource(a, m.now)
+		mayFire := !a.Resolved(m.now) || isCutOff && !isResolvedBySource(a, m.now)
 		firesInIncident := mayFire && (isDue || mayBeNotified(a, &known))
-		owesEnd := a.Resolved(m.now) && d.hasUnrecordedEnd(a, &known, closing)
-		if !firesInIncident && !owesEnd {
+		isUnrecorded := a.Resolved(m.now) && d.hasUnrecordedResolution(a, &known, closing)
+		if !firesInIncident && !isUnrecorded {
 			continue
 		}
 		if !isMuted && g.closer == nil {
 			return usedByActiveAlerts
 		}
-		use = usedByQuietAlerts
+		use = usedByMutedOrRerouted
 	}
 	return use
 }
@@ -162,9 +162,9 @@ func isKnownAsFiring(a *alert.Alert, known *model.Entry) bool {
 	return known.Must.Has(a.Hash) || known.Claim != nil && known.Claim.Firing.Has(a.Hash)
 }
 
-// hasUnrecordedEnd reports whether the delivery still knows the resolved alert a as firing. If a fired again
+// hasUnrecordedResolution reports whether the delivery still knows the resolved alert a as firing. If a fired again
 // before the delivery's next tick, no notification would open the incident again.
-func (d *delivery) hasUnrecordedEnd(a *alert.Alert, known *model.Entry, closing *view) bool {
+func (d *delivery) hasUnrecordedResolution(a *alert.Alert, known *model.Entry, closing *view) bool {
 	g := d.group
 	if g.closer != nil || !isKnownAsFiring(a, known) {
 		return false
@@ -174,7 +174,7 @@ func (d *delivery) hasUnrecordedEnd(a *alert.Alert, known *model.Entry, closing 
 	}
 	// An integration that cannot connect never records the end, and must not keep the incident open (I30).
 	o := d.outage(known, g.opts.Now())
-	return o.until.Sub(model.MaxTime(o.from, endKnownAt(a))) < g.route.GroupInterval
+	return o.until.Sub(model.MaxTime(o.from, resolutionKnownAt(a))) < g.route.GroupInterval
 }
 
 // resolvedByTwin returns the notified firing alerts whose incident was resolved before the tick, by another route
@@ -209,16 +209,16 @@ func (r *recipient) omittedBySibling(v *view, base *model.Entry) (alerts model.A
 	return alerts
 }
 
-// liveGroupsWithKey returns the groups of the running routes that have the group key of g.
-func (g *group) liveGroupsWithKey() []*group {
+// routedGroupsWithKey returns the groups of the running routes that have the group key of g.
+func (g *group) routedGroupsWithKey() []*group {
 	run := g.run
 	routes := run.setup.Routes.WithGroupKey(g.key, g.labels)
 	run.mu.RLock()
 	defer run.mu.RUnlock()
 	all := slices.Clone(run.continuing[g.key])
 	for _, rt := range routes {
-		if live := run.groups[groupID{rt.Idx, g.id.labels}]; live != nil && !live.continuesKey {
-			all = append(all, live)
+		if routed := run.groups[groupID{rt.Idx, g.id.labels}]; routed != nil && !routed.continuesKey {
+			all = append(all, routed)
 		}
 	}
 	return all

@@ -24,41 +24,41 @@ func (g *group) inspect(tick time.Time) *view {
 	m := g.run.newMuter(g.route, g.opts.Now())
 	v := g.newView(g.records(), tick, m)
 	g.recordMuting(v, m)
-	blocked := v.blockedByIntervals()
+	intervalMuted := v.mutedByIntervals()
 	// Search before taking g.mu, which a change of configuration and new alerts wait for.
 	var intervalsEnd time.Time
-	if len(blocked) > 0 {
+	if len(intervalMuted) > 0 {
 		intervalsEnd = v.intervalsEnd()
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	v.unmuted = v.firing.Intersect(g.blocked)
-	g.muted, g.blocked = v.muted, blocked
+	v.newlyUnmuted = v.firing.Intersect(g.intervalMuted)
+	g.muted, g.intervalMuted = v.muted, intervalMuted
 	g.idle = v.isIdle()
 	if g.dead {
 		return v
 	}
-	if len(blocked) > 0 && intervalsEnd.Before(v.now.Add(g.route.GroupInterval)) {
+	if len(intervalMuted) > 0 && intervalsEnd.Before(v.now.Add(g.route.GroupInterval)) {
 		wait := intervalsEnd.Sub(g.opts.Now())
 		if wait <= 0 {
 			// The muting has just ended, or a clock was set back. Avoid a busy loop.
 			wait = turn.CheckInterval
 		}
-		g.dispatcher.schedule.push(&g.unblockSlot, time.Now().Add(wait))
+		g.dispatcher.schedule.push(&g.unmuteSlot, time.Now().Add(wait))
 	} else {
-		g.dispatcher.schedule.remove(&g.unblockSlot)
+		g.dispatcher.schedule.remove(&g.unmuteSlot)
 	}
 	return v
 }
 
-// onUnblock is called when the muting by time intervals has, or may have, ended. If an alert is now
+// onUnmute is called when the muting by time intervals has, or may have, ended. If an alert is now
 // unmuted and some receiver was never notified of it, the group ticks after the group wait.
-func (g *group) onUnblock() {
+func (g *group) onUnmute() {
 	if g.run.ctx.Err() != nil {
 		return
 	}
 	v := g.inspect(time.Now())
-	if len(v.unmuted) == 0 {
+	if len(v.newlyUnmuted) == 0 {
 		return
 	}
 	if slices.ContainsFunc(g.deliveries, func(d *delivery) bool { return d.neverNotified(v) }) {
@@ -66,8 +66,8 @@ func (g *group) onUnblock() {
 	}
 }
 
-// blockedByIntervals returns the firing alerts that a time interval mutes.
-func (v *view) blockedByIntervals() (alerts model.AlertSet) {
+// mutedByIntervals returns the firing alerts that a time interval mutes.
+func (v *view) mutedByIntervals() (alerts model.AlertSet) {
 	for i := range v.alerts {
 		s := &v.alerts[i]
 		byInterval := s.muted == due.InMuteInterval || s.muted == due.OutsideActiveInterval
@@ -96,7 +96,7 @@ func (r *recipient) neverNotified(v *view) bool {
 	base := r.knownWithoutResends(v)
 	reach := r.dispatcher.liveness.reach(r.dispatcher.sending.Mode(), v.tick)
 	firing := r.situationToDecide(v, &base, reach).Firing
-	unknown := firing.Intersect(v.unmuted).Minus(base.Must)
+	unknown := firing.Intersect(v.newlyUnmuted).Minus(base.Must)
 	last := time.UnixMilli(int64(base.Stamp))
 	return slices.ContainsFunc(v.alerts, func(s viewedAlert) bool {
 		h := s.alert.Hash

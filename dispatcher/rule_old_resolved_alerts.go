@@ -12,9 +12,9 @@ import (
 // A group keeps a resolved alert until all its integrations are up to date, and a broken integration
 // never is. This file limits how long that lasts (I29), and hides it from the working integrations (I30).
 
-// endRetryTTL is how long the end of a delivered alert is retried. Until that end arrives, the receiver
+// resolvedRetryTTL is how long the end of a delivered alert is retried. Until that end arrives, the receiver
 // may show an open incident.
-const endRetryTTL = 24 * time.Hour
+const resolvedRetryTTL = 24 * time.Hour
 
 // outage is the period in which all attempts to notify an integration have failed, on the wall clock. It is
 // zero if there is none.
@@ -53,7 +53,7 @@ func (o outage) givesUp(e *model.Entry, a *alert.Alert) bool {
 	if !wasDelivered {
 		return true
 	}
-	return o.until.Sub(model.MaxTime(o.from, endKnownAt(a))) >= endRetryTTL
+	return o.until.Sub(model.MaxTime(o.from, resolutionKnownAt(a))) >= resolvedRetryTTL
 }
 
 // beganBeforeMessage reports whether a began before the last message of e. A message that omits a muted alert
@@ -62,45 +62,45 @@ func beganBeforeMessage(a *alert.Alert, e *model.Entry) bool {
 	return model.MillisOf(alert.Time(a.StartsAt)) <= e.Stamp
 }
 
-// endKnownAt returns when a resolved alert timed out, or when its end was posted.
-func endKnownAt(a *alert.Alert) time.Time {
+// resolutionKnownAt returns when a resolved alert timed out, or when its end was posted.
+func resolutionKnownAt(a *alert.Alert) time.Time {
 	end, _ := a.ExpiresAt()
 	return model.MaxTime(end, alert.Time(a.UpdatedAt))
 }
 
-// endedBefore reports whether the alert was known to be resolved before the given time.
-func endedBefore(a *alert.Alert, at time.Time) bool {
-	return a.Resolved(at) && endKnownAt(a).Before(at)
+// resolvedBefore reports whether the alert was known to be resolved before the given time.
+func resolvedBefore(a *alert.Alert, at time.Time) bool {
+	return a.Resolved(at) && resolutionKnownAt(a).Before(at)
 }
 
-// oldEnds returns a view of the members that have not been owed for two ticks, or nil if there are none.
-func (g *group) oldEnds() *view {
+// oldResolved returns a view of the members that have not been owed for two ticks, or nil if there are none.
+func (g *group) oldResolved() *view {
 	m := g.run.newMuter(g.route, g.opts.Now())
 	m.dryRun = true
 	cutoff := m.asOf.Add(-owedTTL - g.route.GroupWait - 2*g.route.GroupInterval)
-	old := slices.DeleteFunc(g.records(), func(r *alert.Record) bool { return !endedBefore(r.Load(), cutoff) })
+	old := slices.DeleteFunc(g.records(), func(r *alert.Record) bool { return !resolvedBefore(r.Load(), cutoff) })
 	if len(old) == 0 {
 		return nil
 	}
 	return g.newView(old, time.Now(), m)
 }
 
-// dropOldEnds drops the old ends that no integration waits for. That also keeps a node that was off from
+// dropOldResolved drops the old ends that no integration waits for. That also keeps a node that was off from
 // bringing back old alerts.
-func (g *group) dropOldEnds() {
+func (g *group) dropOldResolved() {
 	if g.isHidden() { // see givesUpClosing
 		return
 	}
-	v := g.oldEnds()
+	v := g.oldResolved()
 	if v == nil {
 		return
 	}
-	old := v.resolved.Union(v.endedMuted)
+	old := v.resolved.Union(v.resolvedMuted)
 	var awaited model.AlertSet
 	givenUp := make([]model.AlertSet, len(g.deliveries))
 	for i, d := range g.deliveries {
 		known := d.knownWithoutResends(v)
-		open := old.Intersect(notifiedAlerts(&known)).Minus(d.finishedEnds())
+		open := old.Intersect(notifiedAlerts(&known)).Minus(d.finishedResolved())
 		o := d.outage(&known, v.now)
 		for _, h := range open {
 			if o.givesUp(&known, v.find(h).alert) {
@@ -122,9 +122,9 @@ func (g *group) dropOldEnds() {
 	}
 }
 
-// finishedEnds returns the resolved alerts that the group would have dropped after its last tick, had this
+// finishedResolved returns the resolved alerts that the group would have dropped after its last tick, had this
 // been its only delivery. The ledger may still list them, for example after a muted end.
-func (d *delivery) finishedEnds() model.AlertSet {
+func (d *delivery) finishedResolved() model.AlertSet {
 	g := d.group
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -132,15 +132,15 @@ func (d *delivery) finishedEnds() model.AlertSet {
 	if v == nil || d.concluded.Load() < v.seq || d.retained.Load() == v.seq {
 		return nil
 	}
-	return v.resolved.Union(v.endedMuted)
+	return v.resolved.Union(v.resolvedMuted)
 }
 
-// givesUpClosing is the counterpart of dropOldEnds for a closer, whose members scanLedger selects. It
+// givesUpClosing is the counterpart of dropOldResolved for a closer, whose members scanLedger selects. It
 // reports whether all alerts of the entry are given up. The caller must hold Dispatcher.applyMu.
 func (run *configRun) givesUpClosing(e *model.Entry, records []*alert.Record) bool {
 	cutoff := run.opts.Now().Add(-owedTTL)
 	for _, r := range records {
-		if a := r.Load(); !endedBefore(a, cutoff) || !recordedOutage(e).givesUp(e, a) {
+		if a := r.Load(); !resolvedBefore(a, cutoff) || !recordedOutage(e).givesUp(e, a) {
 			return false
 		}
 	}
@@ -160,15 +160,15 @@ func (r *recipient) reportGivenUp(alerts int) {
 		"receiver", r.key.Receiver, "integration", r.key.Integration, "group_key", r.group.key, "alerts", alerts)
 }
 
-// withoutReportedEnds is the filter for resolved alerts that the group keeps only for another integration,
+// withoutReportedResolutions is the filter for resolved alerts that the group keeps only for another integration,
 // or for late alerts. It omits those that had already ended at the receiver's last message, and need no correction.
-func (r *recipient) withoutReportedEnds(v *view, s due.Situation, base *model.Entry) due.Situation {
+func (r *recipient) withoutReportedResolutions(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if !s.SendResolved || len(r.group.deliveries) == 1 && len(v.leftOut(base)) == 0 {
 		return s
 	}
 	var reported model.AlertSet
 	for _, h := range s.Resolved.Minus(base.Must).Minus(base.Maybe) {
-		if endedBefore(v.find(h).alert, base.Tick().Time()) {
+		if resolvedBefore(v.find(h).alert, base.Tick().Time()) {
 			reported = append(reported, h)
 		}
 	}
@@ -176,19 +176,19 @@ func (r *recipient) withoutReportedEnds(v *view, s due.Situation, base *model.En
 	return s
 }
 
-// withoutRegroupedEnds omits the ends that only a reload or a restart has put into the group, unless the
+// withoutRegroupedResolutions omits the ends that only a reload or a restart has put into the group, unless the
 // receiver may know their alerts. The store keeps resolved alerts for a while, and longer if a peer is
 // missing. An alert that ended before the last edit may never have had this receiver. One that ended a whole
 // interval before this run has had its tick, and may have been muted then.
-func (r *recipient) withoutRegroupedEnds(v *view, s due.Situation, base *model.Entry) due.Situation {
-	var ended model.AlertSet
+func (r *recipient) withoutRegroupedResolutions(v *view, s due.Situation, base *model.Entry) due.Situation {
+	var omitted model.AlertSet
 	hadTick := r.run.began.Add(-r.group.route.GroupWait - r.group.route.GroupInterval)
 	for _, h := range s.Resolved.Minus(base.Must).Minus(base.Maybe).Minus(base.Resolved) {
 		a := v.find(h).alert
-		if at, ok := a.ExpiresAt(); ok && model.MillisOf(at) < r.run.setup.EditedAt || endedBefore(a, hadTick) {
-			ended = append(ended, h)
+		if at, ok := a.ExpiresAt(); ok && model.MillisOf(at) < r.run.setup.EditedAt || resolvedBefore(a, hadTick) {
+			omitted = append(omitted, h)
 		}
 	}
-	s.Resolved = s.Resolved.Minus(ended)
+	s.Resolved = s.Resolved.Minus(omitted)
 	return s
 }

@@ -28,11 +28,11 @@ import (
 type split struct {
 	late model.AlertSet
 	// held holds the ends that count as late only because their alerts were muted. They are not recorded.
-	held model.AlertSet
+	onceMuted model.AlertSet
 	// live is the situation without them, or nil if no message is due in that.
-	live *due.Situation
-	// leavesOut is set if the decision is about the live part.
-	leavesOut bool
+	reduced *due.Situation
+	// isReduced is set if the decision is about the live part.
+	isReduced bool
 }
 
 // splitLate returns the split of s, which must be the situation of dec.
@@ -43,34 +43,34 @@ func (r *recipient) splitLate(v *view, dec *decision, s *due.Situation) split {
 		return split{}
 	}
 	late := v.lateAlerts(s, base)
-	held := heldEnds(s, base, late)
-	if late = late.Union(held); len(late) == 0 {
+	onceMuted := mutedResolutions(s, base, late)
+	if late = late.Union(onceMuted); len(late) == 0 {
 		return split{}
 	}
 	rest := *base
-	rest.Maybe = base.Maybe.Minus(late) // the ends of muted alerts must not wait for them
-	live := r.screen(v, r.selectAlerts(v, base, dec.reach).WithoutLate(base, late), &rest)
-	switch reason := due.NeedsUpdate(base, live); {
+	rest.Maybe = base.Maybe.Minus(late) // the never of muted alerts must not wait for them
+	reduced := r.filterSelected(v, r.selectAlerts(v, base, dec.reach).WithoutLate(base, late), &rest)
+	switch reason := due.NeedsUpdate(base, reduced); {
 	case reason == model.ReasonNone, reason == model.ReasonDoubt:
-		return split{late: late, held: held}
-	case !r.isSilent(live.Firing):
-		return split{late: late, held: held, live: new(live)}
+		return split{late: late, onceMuted: onceMuted}
+	case !r.isSilent(reduced.Firing):
+		return split{late: late, onceMuted: onceMuted, reduced: new(reduced)}
 	case len(v.leftOut(base)) > 0:
 		// The live part only records ends, or their next firing would count as notified. That also clears the
 		// ledger's failed attempts, so it is done only once the late alerts have a record of their own.
-		return split{late: late, held: held, live: new(live), leavesOut: true}
+		return split{late: late, onceMuted: onceMuted, reduced: new(reduced), isReduced: true}
 	default:
-		return split{late: late, held: held}
+		return split{late: late, onceMuted: onceMuted}
 	}
 }
 
-// heldEnds returns the other ends in s whose alerts were muted, unless s has nothing else to send.
-func heldEnds(s *due.Situation, base *model.Entry, late model.AlertSet) model.AlertSet {
-	held := s.Resolved.Intersect(base.Maybe).Minus(base.Doubt.Alerts).Union(s.Exempt).Minus(late)
-	if !s.SendResolved || len(held) == 0 || s.Firing.Union(s.Resolved).SubsetOf(late.Union(held)) {
+// mutedResolutions returns the other ends in s whose alerts were muted, unless s has nothing else to send.
+func mutedResolutions(s *due.Situation, base *model.Entry, late model.AlertSet) model.AlertSet {
+	onceMuted := s.Resolved.Intersect(base.Maybe).Minus(base.Doubt.Alerts).Union(s.Exempt).Minus(late)
+	if !s.SendResolved || len(onceMuted) == 0 || s.Firing.Union(s.Resolved).SubsetOf(late.Union(onceMuted)) {
 		return nil
 	}
-	return held
+	return onceMuted
 }
 
 // lateAlerts returns the late alerts of s.
@@ -79,23 +79,23 @@ func (v *view) lateAlerts(s *due.Situation, base *model.Entry) model.AlertSet {
 	if !s.SendResolved {
 		return owed
 	}
-	return owed.Union(v.undeliveredEnds(s.Resolved, base))
+	return owed.Union(v.neverDelivered(s.Resolved, base))
 }
 
-// undeliveredEnds returns those of the resolved alerts that the receiver has never accepted as firing.
-func (v *view) undeliveredEnds(resolved model.AlertSet, known *model.Entry) model.AlertSet {
+// neverDelivered returns those of the resolved alerts that the receiver has never accepted as firing.
+func (v *view) neverDelivered(resolved model.AlertSet, known *model.Entry) model.AlertSet {
 	attempted := known.Doubt.Alerts.Intersect(resolved).Minus(known.Doubt.Delivered).Minus(known.Must)
-	ends := v.recordedLate(known).Intersect(resolved).Union(attempted.Minus(known.Doubt.Resolved))
+	never := v.recordedLate(known).Intersect(resolved).Union(attempted.Minus(known.Doubt.Resolved))
 	if known.Attempt > 0 {
-		ends = ends.Union(slices.DeleteFunc(known.Maybe.Intersect(resolved).Minus(known.Doubt.Delivered), func(h model.AlertHash) bool {
+		never = never.Union(slices.DeleteFunc(known.Maybe.Intersect(resolved).Minus(known.Doubt.Delivered), func(h model.AlertHash) bool {
 			return !v.beganAfterMessage(h, known)
 		}))
 	}
-	if len(ends) == 0 {
+	if len(never) == 0 {
 		// Once a message has omitted a muted alert and its end has failed, the ledger cannot tell whether it was delivered.
 		return attempted
 	}
-	return ends
+	return never
 }
 
 // recordedLate returns the resolved alerts that were late at the last message, and have not fired since.
@@ -112,16 +112,16 @@ func (v *view) leftOut(known *model.Entry) model.AlertSet {
 
 // outlivesFailure reports whether the message of s is due without some ended alert of the failed attempts.
 func (sp *split) outlivesFailure(v *view, s *due.Situation, base *model.Entry) bool {
-	if sp.live != nil {
+	if sp.reduced != nil {
 		return true
 	}
-	ended := base.Maybe.Minus(v.firing).Minus(v.muted)
-	return len(sp.late) == 0 && len(ended) > 0 && (!s.SendResolved || !ended.SubsetOf(s.Resolved))
+	gone := base.Maybe.Minus(v.firing).Minus(v.muted)
+	return len(sp.late) == 0 && len(gone) > 0 && (!s.SendResolved || !gone.SubsetOf(s.Resolved))
 }
 
-// composeLiveFirst is compose with the rule of this file.
-func (d *delivery) composeLiveFirst(v *view, dec *decision, out *sender.Outgoing) bool {
-	if len(dec.late) == 0 || dec.leavesOut {
+// composeOrReduce is compose with the rule of this file.
+func (d *delivery) composeOrReduce(v *view, dec *decision, out *sender.Outgoing) bool {
+	if len(dec.late) == 0 || dec.isReduced {
 		return d.compose(v, dec, out)
 	}
 	blank := *out
@@ -129,18 +129,18 @@ func (d *delivery) composeLiveFirst(v *view, dec *decision, out *sender.Outgoing
 		return isDue
 	}
 	out.BlocksNewAlert = func() bool { return d.hasNewAlert(v) }
-	if dec.live == nil {
+	if dec.reduced == nil {
 		return true
 	}
 	part := *dec
-	part.Firing, part.Resolved, part.exempt, part.leavesOut = dec.live.Firing, dec.live.Resolved, dec.live.Exempt, true
+	part.Firing, part.Resolved, part.exempt, part.isReduced = dec.reduced.Firing, dec.reduced.Resolved, dec.reduced.Exempt, true
 	out.Reduced = &sender.ReducedMessage{Firing: part.Firing, Compose: func() *sender.Outgoing {
 		if next := new(blank); d.compose(v, &part, next) && !next.Silent {
 			return next
 		}
 		return nil
 	}}
-	if d.isDiverted(v, dec.live, out) {
+	if d.isDiverted(v, dec.reduced, out) {
 		if next := out.Reduced.Compose(); next != nil {
 			*out = *next
 		}
@@ -167,10 +167,10 @@ type diverter interface {
 var _ diverter = meteredIntegration{}
 
 // isDiverted reports whether the composed message would miss a recipient of its live part.
-func (r *recipient) isDiverted(v *view, live *due.Situation, out *sender.Outgoing) bool {
+func (r *recipient) isDiverted(v *view, reduced *due.Situation, out *sender.Outgoing) bool {
 	i, ok := r.integration.(diverter)
 	alerts := slices.DeleteFunc(slices.Clone(out.Message.Alerts), func(a notify.MessageAlert) bool {
-		return !live.Firing.Has(a.Alert.Hash) && !live.Resolved.Has(a.Alert.Hash)
+		return !reduced.Firing.Has(a.Alert.Hash) && !reduced.Resolved.Has(a.Alert.Hash)
 	})
 	return ok && len(alerts) > 0 && i.Diverts(r.run.ctx, out.Message, r.newMessage(v, alerts, out))
 }
@@ -191,10 +191,10 @@ func (r *recipient) recurredAfterLate(v *view, base *model.Entry) model.AlertSet
 func (r *recipient) recordLate(v *view, dec *decision, out *sender.Outgoing) {
 	// This node may have given up an alert that other nodes still have.
 	out.Late = slices.DeleteFunc(dec.Base.Late().Intersect(dec.Base.Maybe), func(h model.AlertHash) bool { return v.find(h) != nil })
-	if dec.leavesOut || r.integration.SendResolved() {
-		out.Late = out.Late.Union(dec.late.Minus(dec.held).Minus(out.Resolved))
+	if dec.isReduced || r.integration.SendResolved() {
+		out.Late = out.Late.Union(dec.late.Minus(dec.onceMuted).Minus(out.Resolved))
 	}
-	if dec.leavesOut {
+	if dec.isReduced {
 		// The receiver still knows an alert whose end is left out. Outside Must, it would be owed again.
 		out.Firing = out.Firing.Union(dec.late.Intersect(dec.Base.Must))
 		out.IsReduced = true
