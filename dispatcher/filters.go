@@ -5,16 +5,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Filters turn a view into the input for due.NeedsUpdate. Each message passes them twice: when the delivery
-// decides that it is due, and right before it is sent. Both passes have the same three steps:
+// Filters turn a view, the snapshot of a group at a tick, into the input for due.NeedsUpdate. In all of them, base is
+// the ledger entry, which records what the receiver knows. Each message passes them twice: when the delivery decides
+// that it is due, and right before it is sent. Both passes have the same three steps:
 //
 //	choose the alerts   selectAlerts, or withRechecked, which replaces the result of any earlier filter
-//	applyGates            remove the alerts that are not for this recipient now
-//	keepIncidentOpen           ask whether any alert still fires, including those that were held back
+//	applyGates          remove the alerts that this integration must not get now, as before an escalation is due
+//	keepIncidentOpen    don't resolve the group while an alert still fires, even one that a gate has removed
 //
-// If a message has late alerts, splitLate repeats the first pass without them (rule_late_alerts.go).
+// If some alerts resolved before their first delivery, splitLate repeats the first pass without them.
 
-// situationToDecide is the first pass. base records what the receiver knows.
+// situationToDecide is the first pass.
 func (r *recipient) situationToDecide(v *view, base *model.Entry, reach reach) due.Situation {
 	return r.filterSelected(v, r.selectAlerts(v, base, reach), base)
 }
@@ -57,9 +58,9 @@ func (r *recipient) keepIncidentOpen(v *view, s due.Situation, base *model.Entry
 	return r.withoutFalseResolution(v, s)
 }
 
-// withoutFalseResolution is the filter that keeps the first line from being told that the group has resolved
-// while it has an unmuted firing alert (I17). Such an alert has begun since the tick, as during a
-// retry, or is held back by another filter. A later tick reports the resolved alerts together with it.
+// withoutFalseResolution keeps the first line (the route's receiver, or its on-call member) from being notified that
+// the group has resolved while it has an unmuted firing alert (I17). Such an alert has begun since the tick, as during
+// a retry, or another filter has removed it. A later tick reports the resolved alerts together with it.
 func (r *recipient) withoutFalseResolution(v *view, s due.Situation) due.Situation {
 	g := r.group
 	resolvesGroup := s.SendResolved && len(s.Firing) == 0 && len(s.Resolved) > 0

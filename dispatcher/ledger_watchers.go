@@ -7,8 +7,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// watchers indexes the deliveries that have an unconcluded view, so that a change in the ledger can
-// wake them.
+// watchers indexes the deliveries that may still have something to send, so that a change in the ledger can wake them.
 type watchers struct {
 	mu sync.Mutex // acquired after delivery.mu
 	// byKey normally has one delivery per key, and two while a group is being replaced.

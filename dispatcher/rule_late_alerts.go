@@ -10,35 +10,33 @@ import (
 	"tocsin/fsm/model"
 )
 
-// An alert that ends before its first delivery is late: first as firing, while it is owed (rule_owed_alerts.go),
-// and then as resolved. Alertmanager would have dropped it, so it must cost no other alert anything (I1).
+// DiskFull fires at 10:00, and the webhook rejects every message that contains it. It resolves at 10:03, and is now
+// late: it has resolved before its first delivery. Tocsin still tries to send it as firing (it is owed; see
+// rule_owed_alerts.go), and then as resolved. At 10:07, HighLatency fires in the same group.
 //
-// The rule: a message that is also due without its late alerts, its live part, is sent without them if they
-// are in its way. They are in its way if they change the recipients, which this file finds out before the send,
-// or if the whole message fails, which package sender does (reduced_message.go there). Otherwise the message stays
-// whole, so an outage splits none.
+// Without this rule, HighLatency would be rejected together with DiskFull, which Alertmanager would have dropped (I1).
 //
-// The ledger records the alerts that were left out (model.Entry.Late). They stay owed, and the whole message is
-// due again at once. It is never reduced to the late alerts, because receivers take a message as the state of
-// the whole group.
-//
-// The end of an alert that was muted yields in the same way, because Alertmanager may have dropped that too.
+// So if a message is also due without its late alerts, it has a reduced message that omits them. That is sent if the
+// full message fails (sender/reduced_message.go), or at once if the late alerts change whom the message reaches. In an
+// outage both fail, so the group stays in one message. After a reduced message, the ledger lists the omitted alerts
+// (model.Entry.Late), and the full message is due again. The late alerts are never sent alone, because receivers take a
+// message as the state of the whole group.
 
-// split describes the late alerts of a decision. It is zero if there are none.
+// split describes a decision's late alerts, and the message without them. It is zero if there are none.
 type split struct {
 	late model.AlertSet
-	// held holds the ends that count as late only because their alerts were muted. They are not recorded.
+	// onceMuted lists the alerts that count as late only because they were muted. The ledger doesn't list them.
 	onceMuted model.AlertSet
-	// live is the situation without them, or nil if no message is due in that.
+	// reduced is the situation without the late alerts, or nil if no message is due without them.
 	reduced *due.Situation
-	// isReduced is set if the decision is about the live part.
+	// isReduced is set if the decision is about the reduced message instead of the full one.
 	isReduced bool
 }
 
-// splitLate returns the split of s, which must be the situation of dec.
+// splitLate finds the late alerts of s, which must be the situation of dec, and what is due without them.
 func (r *recipient) splitLate(v *view, dec *decision, s *due.Situation) split {
 	base := &dec.Base
-	// Forwarded alerts don't affect each other, so none of them counts.
+	// Alerts that are forwarded to another cluster don't affect each other, so none of them counts as late.
 	if len(v.resolved)+len(s.Exempt) == 0 || r.group.isHidden() || r.forwards() {
 		return split{}
 	}
@@ -48,7 +46,7 @@ func (r *recipient) splitLate(v *view, dec *decision, s *due.Situation) split {
 		return split{}
 	}
 	rest := *base
-	rest.Maybe = base.Maybe.Minus(late) // the never of muted alerts must not wait for them
+	rest.Maybe = base.Maybe.Minus(late) // withMutedResolutions must not wait for the late alerts
 	reduced := r.filterSelected(v, r.selectAlerts(v, base, dec.reach).WithoutLate(base, late), &rest)
 	switch reason := due.NeedsUpdate(base, reduced); {
 	case reason == model.ReasonNone, reason == model.ReasonDoubt:
@@ -56,15 +54,17 @@ func (r *recipient) splitLate(v *view, dec *decision, s *due.Situation) split {
 	case !r.isSilent(reduced.Firing):
 		return split{late: late, onceMuted: onceMuted, reduced: new(reduced)}
 	case len(v.leftOut(base)) > 0:
-		// The live part only records ends, or their next firing would count as notified. That also clears the
-		// ledger's failed attempts, so it is done only once the late alerts have a record of their own.
+		// Without send_resolved, nothing is sent, but the ledger must record the other resolved alerts, or their next
+		// firing would count as notified. That clears the failed attempts, which show that the late alerts are owed. So
+		// it is done only once the ledger lists the late alerts.
 		return split{late: late, onceMuted: onceMuted, reduced: new(reduced), isReduced: true}
 	default:
 		return split{late: late, onceMuted: onceMuted}
 	}
 }
 
-// mutedResolutions returns the other ends in s whose alerts were muted, unless s has nothing else to send.
+// mutedResolutions returns the resolved alerts of s that are or were muted, apart from the late ones. Alertmanager may
+// have dropped them too, so they are treated as late. It returns nil if s has nothing else to send.
 func mutedResolutions(s *due.Situation, base *model.Entry, late model.AlertSet) model.AlertSet {
 	onceMuted := s.Resolved.Intersect(base.Maybe).Minus(base.Doubt.Alerts).Union(s.Exempt).Minus(late)
 	if !s.SendResolved || len(onceMuted) == 0 || s.Firing.Union(s.Resolved).SubsetOf(late.Union(onceMuted)) {
@@ -73,7 +73,8 @@ func mutedResolutions(s *due.Situation, base *model.Entry, late model.AlertSet) 
 	return onceMuted
 }
 
-// lateAlerts returns the late alerts of s.
+// lateAlerts returns the late alerts of s: those that it sends as firing although they have resolved, and those that it
+// sends as resolved although their firing was not delivered in time.
 func (v *view) lateAlerts(s *due.Situation, base *model.Entry) model.AlertSet {
 	owed := s.Firing.Intersect(v.resolved)
 	if !s.SendResolved {
@@ -82,7 +83,7 @@ func (v *view) lateAlerts(s *due.Situation, base *model.Entry) model.AlertSet {
 	return owed.Union(v.neverDelivered(s.Resolved, base))
 }
 
-// neverDelivered returns those of the resolved alerts that the receiver has never accepted as firing.
+// neverDelivered returns those of the resolved alerts that the receiver did not accept while they fired.
 func (v *view) neverDelivered(resolved model.AlertSet, known *model.Entry) model.AlertSet {
 	attempted := known.Doubt.Alerts.Intersect(resolved).Minus(known.Doubt.Delivered).Minus(known.Must)
 	never := v.recordedLate(known).Intersect(resolved).Union(attempted.Minus(known.Doubt.Resolved))
@@ -92,7 +93,8 @@ func (v *view) neverDelivered(resolved model.AlertSet, known *model.Entry) model
 		}))
 	}
 	if len(never) == 0 {
-		// Once a message has omitted a muted alert and its end has failed, the ledger cannot tell whether it was delivered.
+		// If a message has omitted a muted alert, and the alert's resolved notification has then failed, the ledger
+		// cannot tell whether its firing was delivered. Such alerts count only if there are no others.
 		return attempted
 	}
 	return never
@@ -105,12 +107,14 @@ func (v *view) recordedLate(known *model.Entry) model.AlertSet {
 	})
 }
 
-// leftOut returns the recorded late alerts that are neither delivered as firing nor attempted as resolved.
+// leftOut returns the late alerts that a reduced message has omitted, and that have since been neither delivered as
+// firing nor attempted as resolved.
 func (v *view) leftOut(known *model.Entry) model.AlertSet {
 	return v.recordedLate(known).Minus(known.Must).Minus(known.Doubt.Resolved)
 }
 
-// outlivesFailure reports whether the message of s is due without some ended alert of the failed attempts.
+// outlivesFailure reports whether an alert of the failed attempts has since resolved, and the message of s is needed
+// without it. That alert may have caused the failures, so the sender may skip the back-off.
 func (sp *split) outlivesFailure(v *view, s *due.Situation, base *model.Entry) bool {
 	if sp.reduced != nil {
 		return true
@@ -119,7 +123,8 @@ func (sp *split) outlivesFailure(v *view, s *due.Situation, base *model.Entry) b
 	return len(sp.late) == 0 && len(gone) > 0 && (!s.SendResolved || !gone.SubsetOf(s.Resolved))
 }
 
-// composeOrReduce is compose with the rule of this file.
+// composeOrReduce is like compose, but also gives the sender a way to compose the reduced message. If the late alerts
+// change whom the message reaches, it puts the reduced message into out instead.
 func (d *delivery) composeOrReduce(v *view, dec *decision, out *sender.Outgoing) bool {
 	if len(dec.late) == 0 || dec.isReduced {
 		return d.compose(v, dec, out)
@@ -148,15 +153,14 @@ func (d *delivery) composeOrReduce(v *view, dec *decision, out *sender.Outgoing)
 	return true
 }
 
-// hasNewAlert reports whether the delivery has been offered a firing alert that v lacks. It is safe for
-// concurrent use.
+// hasNewAlert reports whether a later tick has found a firing alert that v lacks. It is safe for concurrent use.
 func (d *delivery) hasNewAlert(v *view) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.view != nil && !d.view.firing.SubsetOf(v.firing)
 }
 
-// diverter is an integration whose recipients can depend on the alerts of a message.
+// diverter is an integration in which a message's alerts can decide whom it reaches, as with a templated email address.
 type diverter interface {
 	// Diverts reports whether whole would miss a recipient of part, which has only some of its alerts.
 	Diverts(ctx context.Context, whole, part *notify.Message) bool
@@ -166,7 +170,7 @@ type diverter interface {
 
 var _ diverter = meteredIntegration{}
 
-// isDiverted reports whether the composed message would miss a recipient of its live part.
+// isDiverted reports whether the full message in out would miss somebody whom the reduced message reaches.
 func (r *recipient) isDiverted(v *view, reduced *due.Situation, out *sender.Outgoing) bool {
 	i, ok := r.integration.(diverter)
 	alerts := slices.DeleteFunc(slices.Clone(out.Message.Alerts), func(a notify.MessageAlert) bool {
@@ -175,8 +179,8 @@ func (r *recipient) isDiverted(v *view, reduced *due.Situation, out *sender.Outg
 	return ok && len(alerts) > 0 && i.Diverts(r.run.ctx, out.Message, r.newMessage(v, alerts, out))
 }
 
-// recurredAfterLate returns the alerts that were notified late and have fired again since, if a template chooses
-// the recipients. The late message may have gone to somebody else.
+// recurredAfterLate returns the alerts that were notified late and have fired again since, if a template chooses whom a
+// message reaches. They need a new notification, because the late one may have gone to somebody else.
 func (r *recipient) recurredAfterLate(v *view, base *model.Entry) model.AlertSet {
 	recurred := slices.DeleteFunc(base.Late().Intersect(base.Must).Intersect(v.firing), func(h model.AlertHash) bool {
 		return !v.beganAfterMessage(h, base)
@@ -187,7 +191,7 @@ func (r *recipient) recurredAfterLate(v *view, base *model.Entry) model.AlertSet
 	return nil
 }
 
-// recordLate prepares the ledger's record of the late alerts that need another message after this one.
+// recordLate sets out.Late to the late alerts that need another message after this one, for the ledger to store.
 func (r *recipient) recordLate(v *view, dec *decision, out *sender.Outgoing) {
 	// This node may have given up an alert that other nodes still have.
 	out.Late = slices.DeleteFunc(dec.Base.Late().Intersect(dec.Base.Maybe), func(h model.AlertHash) bool { return v.find(h) != nil })
@@ -195,7 +199,8 @@ func (r *recipient) recordLate(v *view, dec *decision, out *sender.Outgoing) {
 		out.Late = out.Late.Union(dec.late.Minus(dec.onceMuted).Minus(out.Resolved))
 	}
 	if dec.isReduced {
-		// The receiver still knows an alert whose end is left out. Outside Must, it would be owed again.
+		// If an alert's resolution is omitted, the receiver still knows the alert as firing. The ledger must keep it as
+		// such (in Must), or it would be owed again.
 		out.Firing = out.Firing.Union(dec.late.Intersect(dec.Base.Must))
 		out.IsReduced = true
 	}

@@ -9,19 +9,24 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A group keeps a resolved alert until all its integrations are up to date, and a broken integration
-// never is. This file limits how long that lasts (I29), and hides it from the working integrations (I30).
+// A receiver has Slack and a webhook, and the webhook has been broken for months. DiskFull fires at 10:00, and resolves
+// at 10:10. Slack is notified of both.
+//
+// A group keeps a resolved alert until all its integrations are up to date. Without this rule, the group would keep and
+// retry DiskFull forever (I29), and every later message to Slack would list it as resolved again (I30).
+//
+// So the group drops DiskFull 15 minutes (owedTTL) and two ticks after it has resolved. Had the webhook got it as
+// firing, the resolved notification would be retried for a day. Meanwhile, the messages to Slack omit the alert.
 
-// resolvedRetryTTL is how long the end of a delivered alert is retried. Until that end arrives, the receiver
-// may show an open incident.
+// resolvedRetryTTL is how long the resolved notification of a delivered alert is retried. Until it arrives, the
+// receiver may show an open incident.
 const resolvedRetryTTL = 24 * time.Hour
 
-// outage is the period in which all attempts to notify an integration have failed, on the wall clock. It is
-// zero if there is none.
+// outage is the period, on the wall clock, in which all attempts to notify an integration have failed. It may be zero.
 type outage struct{ from, until time.Time }
 
-// recordedOutage returns the outage according to a ledger entry. It ends with the last attempt, so the
-// time for which the cluster was off counts only after another failure.
+// recordedOutage returns the outage according to a ledger entry. It lasts until the last attempt, so the time for which
+// the cluster was off counts only after another failure.
 func recordedOutage(e *model.Entry) outage {
 	if e.Attempt == 0 {
 		return outage{}
@@ -29,8 +34,8 @@ func recordedOutage(e *model.Entry) outage {
 	return outage{from: e.Failing.Time(), until: e.Changed.Time()}
 }
 
-// outage adds to the recorded outage what only this node knows: attempts without a quorum, and the wait
-// for a permit of a hung integration.
+// outage adds to the recorded outage what only this node knows: attempts without a quorum, and the time for which the
+// message has queued behind other sends to a hung integration.
 func (d *delivery) outage(known *model.Entry, now time.Time) outage {
 	o := recordedOutage(known)
 	since := d.failingSince()
@@ -44,7 +49,8 @@ func (d *delivery) outage(known *model.Entry, now time.Time) outage {
 	return o
 }
 
-// givesUp reports whether the receiver of e need no longer be told of the end of a, which must be an old end.
+// givesUp reports whether the outage justifies dropping a without a resolved notification to the receiver of e. The
+// alert must have resolved more than owedTTL ago.
 func (o outage) givesUp(e *model.Entry, a *alert.Alert) bool {
 	if o.from.IsZero() {
 		return false
@@ -56,13 +62,13 @@ func (o outage) givesUp(e *model.Entry, a *alert.Alert) bool {
 	return o.until.Sub(model.MaxTime(o.from, resolutionKnownAt(a))) >= resolvedRetryTTL
 }
 
-// beganBeforeMessage reports whether a began before the last message of e. A message that omits a muted alert
-// moves it out of Must, so only its start shows that it was delivered.
+// beganBeforeMessage reports whether a began before the last message of e. A message that omits a muted alert removes
+// it from e.Must, the alerts known as firing. Only its start then shows that it was delivered.
 func beganBeforeMessage(a *alert.Alert, e *model.Entry) bool {
 	return model.MillisOf(alert.Time(a.StartsAt)) <= e.Stamp
 }
 
-// resolutionKnownAt returns when a resolved alert timed out, or when its end was posted.
+// resolutionKnownAt returns when a resolved alert timed out, or when it was posted as resolved.
 func resolutionKnownAt(a *alert.Alert) time.Time {
 	end, _ := a.ExpiresAt()
 	return model.MaxTime(end, alert.Time(a.UpdatedAt))
@@ -73,7 +79,7 @@ func resolvedBefore(a *alert.Alert, at time.Time) bool {
 	return a.Resolved(at) && resolutionKnownAt(a).Before(at)
 }
 
-// oldResolved returns a view of the members that have not been owed for two ticks, or nil if there are none.
+// oldResolved returns a view of the group's alerts that resolved more than owedTTL and two ticks ago, or nil.
 func (g *group) oldResolved() *view {
 	m := g.run.newMuter(g.route, g.opts.Now())
 	m.dryRun = true
@@ -85,8 +91,8 @@ func (g *group) oldResolved() *view {
 	return g.newView(old, time.Now(), m)
 }
 
-// dropOldResolved drops the old ends that no integration waits for. That also keeps a node that was off from
-// bringing back old alerts.
+// dropOldResolved drops those alerts of oldResolved for which every integration is up to date or has given up. That
+// also keeps a node that was off from bringing back old alerts.
 func (g *group) dropOldResolved() {
 	if g.isHidden() { // see givesUpClosing
 		return
@@ -122,8 +128,8 @@ func (g *group) dropOldResolved() {
 	}
 }
 
-// finishedResolved returns the resolved alerts that the group would have dropped after its last tick, had this
-// been its only delivery. The ledger may still list them, for example after a muted end.
+// finishedResolved returns the resolved alerts that the group would have dropped after its last tick, had this been its
+// only delivery. The ledger may still list them, for example if they resolved while muted.
 func (d *delivery) finishedResolved() model.AlertSet {
 	g := d.group
 	g.mu.Lock()
@@ -135,8 +141,8 @@ func (d *delivery) finishedResolved() model.AlertSet {
 	return v.resolved.Union(v.resolvedMuted)
 }
 
-// givesUpClosing is the counterpart of dropOldResolved for a closer, whose members scanLedger selects. It
-// reports whether all alerts of the entry are given up. The caller must hold Dispatcher.applyMu.
+// givesUpClosing is like dropOldResolved, but for a closer, which only resolves the incident that a route edit has left
+// behind. It reports whether all alerts of the entry are given up. The caller must hold Dispatcher.applyMu.
 func (run *configRun) givesUpClosing(e *model.Entry, records []*alert.Record) bool {
 	cutoff := run.opts.Now().Add(-owedTTL)
 	for _, r := range records {
@@ -150,7 +156,7 @@ func (run *configRun) givesUpClosing(e *model.Entry, records []*alert.Record) bo
 	return true
 }
 
-// reportGivenUp counts and logs alerts whose end the integration wants, but will not get.
+// reportGivenUp counts and logs the alerts whose resolved notification the integration wants, but will not get.
 func (r *recipient) reportGivenUp(alerts int) {
 	if alerts == 0 || !r.integration.SendResolved() {
 		return
@@ -160,8 +166,9 @@ func (r *recipient) reportGivenUp(alerts int) {
 		"receiver", r.key.Receiver, "integration", r.key.Integration, "group_key", r.group.key, "alerts", alerts)
 }
 
-// withoutReportedResolutions is the filter for resolved alerts that the group keeps only for another integration,
-// or for late alerts. It omits those that had already ended at the receiver's last message, and need no correction.
+// withoutReportedResolutions omits the alerts that had already resolved at the receiver's last message, unless the
+// receiver may still know them as firing. The group keeps such alerts only because another integration fails, or
+// because a message about other alerts does (rule_late_alerts.go).
 func (r *recipient) withoutReportedResolutions(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if !s.SendResolved || len(r.group.deliveries) == 1 && len(v.leftOut(base)) == 0 {
 		return s
@@ -176,10 +183,10 @@ func (r *recipient) withoutReportedResolutions(v *view, s due.Situation, base *m
 	return s
 }
 
-// withoutRegroupedResolutions omits the ends that only a reload or a restart has put into the group, unless the
-// receiver may know their alerts. The store keeps resolved alerts for a while, and longer if a peer is
-// missing. An alert that ended before the last edit may never have had this receiver. One that ended a whole
-// interval before this run has had its tick, and may have been muted then.
+// withoutRegroupedResolutions omits the resolved alerts that only a reload or a restart has put into the group, unless
+// the receiver may know them. The store keeps resolved alerts for a while, and longer if a peer is missing. An alert
+// that resolved before the last edit may never have had this receiver. An alert that resolved a whole group interval
+// before the reload or restart was handled by an earlier tick, and may have been muted then.
 func (r *recipient) withoutRegroupedResolutions(v *view, s due.Situation, base *model.Entry) due.Situation {
 	var omitted model.AlertSet
 	hadTick := r.run.began.Add(-r.group.route.GroupWait - r.group.route.GroupInterval)

@@ -9,19 +9,22 @@ import (
 	"tocsin/fsm/model"
 )
 
-// An alert that fires unmuted at a tick is notified as firing (I1). If it ends before that message is
-// delivered, it is owed: later ticks still have it as firing for that integration, and the tick after
-// the delivery reports its end.
+// DiskFull fires at 10:00, while PagerDuty is down, and resolves at 10:03. PagerDuty is back at 10:08.
 //
-// There are two records of an undelivered message. The ledger has the attempts, which outlast a restart
-// and reach all nodes, and the alerts that the last message left out (rule_late_alerts.go). A delivery's own view also
-// covers a message that has had no attempt yet, because it waits for a back-off, a permit or the quorum.
+// Without this rule, the tick at 10:05 would find only a resolved alert, and nobody would be paged for it (I1).
+//
+// So an alert that resolves before its firing notification is delivered is owed to that integration. Later ticks still
+// send it as firing, and the tick after the delivery sends it as resolved.
 
-// owedTTL is how long after its end an alert can be owed. After a longer outage, the receiver would get
-// a flood of old news.
+// owedTTL is how long an alert can be owed after it has resolved. Without a limit, a long outage would end in a flood
+// of pages for problems that are over.
 const owedTTL = 15 * time.Minute
 
 // findOwed sets v.owed. It must be called before v is offered to the deliveries.
+//
+// The ledger has the attempts of all nodes, even from before a restart, and the alerts that the last message left out
+// (rule_late_alerts.go). Only the delivery knows of a message that has had no attempt yet, because it waits for a
+// back-off, a permit to send or the quorum.
 func (v *view) findOwed() {
 	g := v.group
 	if len(v.resolved) == 0 || g.isHidden() {
@@ -37,9 +40,9 @@ func (v *view) findOwed() {
 	}
 }
 
-// unsentAlerts returns the firing alerts of the view that the delivery has not concluded, even if a
-// reload has discarded that view. It returns nil while a rate limit sheds messages, or while this node
-// leaves them to others and cannot see the result.
+// unsentAlerts returns the firing alerts of the view that the delivery is still working on, even if a reload has
+// discarded that view. It returns nil while a rate limit holds the message, or while this node leaves the sending to
+// other nodes and cannot see the result.
 func (d *delivery) unsentAlerts() model.AlertSet {
 	d.mu.Lock()
 	v := d.view
@@ -54,12 +57,11 @@ func (d *delivery) unsentAlerts() model.AlertSet {
 	}
 }
 
-// attempted returns the resolved alerts that some node has tried to notify as firing, without success so
-// far.
+// attempted returns the resolved alerts that some node has tried to notify as firing, so far without success.
 func (v *view) attempted(known *model.Entry) (alerts model.AlertSet) {
-	tried := known.Doubt.Alerts.Intersect(known.Maybe) // the doubt outlasts an end that got no message
+	tried := known.Doubt.Alerts.Intersect(known.Maybe) // Doubt alone may list an alert whose resolution needed no message
 	if known.Attempt > 0 {
-		tried = known.Maybe // an attempt that could not connect causes no doubt
+		tried = known.Maybe // Doubt omits the attempts that could not connect
 	}
 	for _, h := range v.resolved.Intersect(tried).Minus(known.Doubt.Resolved) {
 		if v.beganAfterMessage(h, known) {
@@ -72,8 +74,8 @@ func (v *view) attempted(known *model.Entry) (alerts model.AlertSet) {
 	return alerts
 }
 
-// stillOwed returns those of the alerts that have ended recently, are neither muted nor acknowledged,
-// and are unknown to the receiver. A silence that has outlasted an alert counts even after its own end.
+// stillOwed returns those of the alerts that have resolved within owedTTL, are neither muted nor acknowledged, and are
+// unknown to the receiver. An alert that resolved under a silence is not owed, even after the silence has expired.
 func (v *view) stillOwed(alerts model.AlertSet, known *model.Entry) (owed model.AlertSet) {
 	leftOut := v.leftOut(known)
 	for _, h := range alerts.Intersect(v.resolved).Minus(known.Must) {
@@ -98,8 +100,8 @@ func (v *view) owedToAny() (all model.AlertSet) {
 	return all
 }
 
-// withOwed is the filter that notifies owed alerts as firing. A fallback and the member on call stand in
-// for other receivers, so they also get the alerts that are owed to those.
+// withOwed is the filter that notifies owed alerts as firing. A fallback receiver and a rotation's on-call member take
+// the place of other receivers, so they also get the alerts that are owed to those.
 func (r *recipient) withOwed(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if v.owed == nil {
 		return s
@@ -121,9 +123,9 @@ func (r *recipient) withOwed(v *view, s due.Situation, base *model.Entry) due.Si
 	return s.WithFiring(owed.Union(delivered))
 }
 
-// notifiedWhileOwed returns the alerts that a receiver without send_resolved got only because they were
-// owed, once they are owed to no integration. The ledger must record them as resolved. Otherwise their next
-// firing would count as notified, or a node with an older view would send them again.
+// notifiedWhileOwed returns the alerts that a receiver without send_resolved got only because they were owed, once they
+// are owed to no integration. The ledger must record them as resolved. Otherwise their next firing would count as
+// notified, or a node with an older view would send them again.
 func (v *view) notifiedWhileOwed(s due.Situation, base *model.Entry) (alerts model.AlertSet) {
 	if s.SendResolved {
 		return nil
@@ -137,8 +139,8 @@ func (v *view) notifiedWhileOwed(s due.Situation, base *model.Entry) (alerts mod
 	return alerts
 }
 
-// isOvertaken reports whether the receiver's last message is newer than the view. It is from a later tick,
-// or it was delayed until a resolved alert of the view had fired again.
+// isOvertaken reports whether the receiver's last message is newer than the view: either the message is from a later
+// tick, or it was delayed until an alert that the view has as resolved had fired again.
 func (v *view) isOvertaken(base *model.Entry) bool {
 	tick := model.MillisOf(v.now)
 	hadNextFiring := func(h model.AlertHash) bool {

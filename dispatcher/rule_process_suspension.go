@@ -10,18 +10,23 @@ import (
 	"tocsin/dispatcher/sender/turn"
 )
 
-// minStall is the smallest gap between two readings of the clock that counts as a suspension of the
-// process. A running dispatcher reads the clock every turn.CheckInterval.
+// A node's virtual machine is paused at 10:00 for ten minutes. Prometheus posted DiskFull just before, with an endsAt
+// of 10:04, and cannot refresh it during the pause.
+//
+// Without this rule, the first tick at 10:10 would find DiskFull timed out, and notify it as resolved while it fires.
+//
+// So the dispatcher's clock detects such a stall. Before it returns the new time, it makes the store keep the alerts
+// that timed out meanwhile as firing, until Prometheus has had time to resend them.
+
+// minStall is the smallest gap between two readings of the clock that counts as a suspension of the process. A running
+// dispatcher reads the clock every turn.CheckInterval.
 const minStall = 3 * turn.CheckInterval
 
-// stallClock is the dispatcher's wall clock. It also detects stalls, in which the process or its
-// machine was suspended. No source can refresh an alert during a stall, so a timeout in that period
-// means nothing. Before the clock returns the new time, it therefore makes the store keep the
-// alerts that timed out meanwhile. A separate watcher could not do this: all timers fire at once
-// after a stall, so it would race with the ticks that resolve the alerts.
+// stallClock is the dispatcher's wall clock, which detects stalls. A separate watcher could not do that: all timers
+// fire at once after a stall, so it would race with the ticks that resolve the alerts.
 //
-// Setting the wall clock forward is indistinguishable from a stall, and is treated as one. If the
-// clock is set back, the store is told too.
+// A clock that is set forward looks like a stall, and is treated as one. If it is set back, the store corrects its
+// times.
 type stallClock struct {
 	wall   func() time.Time
 	store  *alert.Store

@@ -7,17 +7,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Some receivers keep an incident open until they get a resolved notification. They get it as soon
-// as all the alerts that they know in a group have resolved. That holds even if the alerts are
-// muted by then, or a route edit has moved them elsewhere. See wasOnlyRejected and rule_shared_incident.go
-// for the exceptions.
+// DiskFull opens a PagerDuty incident at 10:00. The engineer silences the alert and frees some space, and it resolves
+// at 10:20.
+//
+// Without this rule, the silence would also mute the resolved notification, and the incident would stay open.
+//
+// So a receiver with resolve_muted gets that notification once all the group's alerts that it was notified of have
+// resolved, even if they are muted by then, or a route edit has moved them elsewhere. See wasOnlyRejected and
+// rule_shared_incident.go for the exceptions.
 
 // resolvesMuted reports whether the receiver gets resolved notifications even for muted alerts.
 func (r *recipient) resolvesMuted() bool {
 	return r.integration.SendResolved() && r.run.setup.Extensions.ResolvesMuted(r.key)
 }
 
-// closesIncidents reports whether the receiver gets them even for alerts that were routed elsewhere.
+// closesIncidents reports whether the receiver gets resolved notifications even for alerts that were routed elsewhere.
 func (r *recipient) closesIncidents() bool {
 	return r.integration.SendResolved() && r.run.setup.Extensions.ClosesIncidents(r.key)
 }
@@ -30,19 +34,18 @@ func (r *recipient) withMutedResolutions(s due.Situation, base *model.Entry) due
 	return s.WithMutedResolutions(base)
 }
 
-// wasOnlyRejected reports whether the receiver has rejected every attempt since the entry was opened. It then
-// normally has no incident to close (I29). After a silenced flood, resolved notifications for such entries would
-// use up its rate limit, and delay new alerts.
+// wasOnlyRejected reports whether the receiver has rejected every attempt since the group began to fire. It then
+// normally has no incident to close (I29). After a flood of alerts that was then silenced, resolved notifications for
+// such groups would use up the receiver's rate limit, and delay new alerts.
 func wasOnlyRejected(e *model.Entry) bool {
-	// A merge or an import can hide a delivery.
+	// A message that was sent without a quorum, or by Alertmanager before an import, may show in only one of these.
 	wasDelivered := len(e.Must)+len(e.Doubt.Delivered)+len(e.Merged) > 0 || e.Stamp >= e.Opened
 	return e.Doubt.Cause == model.CauseRejected && e.Claim == nil && !wasDelivered
 }
 
-// hasYetToResolve reports whether the group still has to notify an integration that alert h has
-// resolved. key selects the receiver and the integration. The notification is owed until their
-// delivery has concluded a view in which the alert is resolved. Other deliveries are ignored, so
-// that a failing integration cannot keep the incident of another open.
+// hasYetToResolve reports whether the group still has to notify the integration of key that alert h has resolved. That
+// is so until the integration's delivery has finished with a tick that found the alert resolved. Other deliveries are
+// ignored, so that a failing integration cannot keep the incident of another open.
 func (g *group) hasYetToResolve(key model.DeliveryKey, h model.AlertHash) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -10,37 +10,33 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A service identifies an incident by the group key. Ledger keys are more specific: they also contain the
-// receiver, the integration, and a number that tells identical routes apart. So several deliveries can
-// share one incident, although each knows only some of its alerts. If one of them resolves the incident
-// early, the others do not open it again until their next repeat. That can happen with routes that have equal
-// matchers, such as a day route and a night route, with the stages of a group, and with closers.
+// A day route and a night route have equal matchers and the same PagerDuty key. PagerDuty identifies an incident by the
+// group key, so they share one. DiskFull fires by day, and HighLatency joins its group at night. Then DiskFull
+// resolves. The day route is muted by now, and has notified only DiskFull.
 //
-// Resolving it late is worse, because only a message that opens an incident pages somebody, and a muted or
-// rerouted alert may fire for months. So the wait depends on what Alertmanager would do (I32):
+// Without this rule, the day route would resolve the incident (rule_resolve_muted.go) while HighLatency fires, and the
+// night route might not open it again until its next repeat. Escalations, fallbacks and closers (which resolve the
+// incidents that a route edit has left behind) can share an incident in the same way.
 //
-//   - An ordinary end, which Alertmanager sends too, never waits.
-//   - An extra end, which only Tocsin sends, waits while another delivery uses the incident.
-//   - A resent end is an extra end that Alertmanager may send after all. It does not wait for muted or
-//     rerouted alerts.
-//
-// While an end waits, the group retains the resolved alerts and tries again at each tick.
+// So the day route's resolved notification waits while another delivery uses the incident, and the group tries again at
+// each tick. Waiting has a price: only a message that opens an incident pages somebody, and a muted or rerouted alert
+// may fire for months. So only an extra resolved notification waits, one that Alertmanager would not send (I32).
 
 // resendTTL is how long Prometheus resends a resolved alert.
 const resendTTL = 15 * time.Minute
 
-// incidentUse says which alerts need an incident. A greater value holds back more ends.
+// incidentUse says which of a delivery's alerts need its incident to stay open. The values are in rising order of need.
 type incidentUse int
 
 const (
 	notUsed incidentUse = iota
-	// usedByMutedOrRerouted means that all those alerts are muted or rerouted.
 	usedByMutedOrRerouted
-	// usedByActiveAlerts means that at least one is neither.
+	// usedByActiveAlerts means that at least one of the alerts is neither muted nor rerouted.
 	usedByActiveAlerts
 )
 
-// withoutSharedResolution is the filter that postpones an extra end while another delivery uses the incident.
+// withoutSharedResolution postpones an extra resolved notification while another delivery uses the incident. If
+// Alertmanager might send it after all (hasResentResolution), it does not wait for muted or rerouted alerts.
 func (r *recipient) withoutSharedResolution(v *view, s due.Situation, base *model.Entry) due.Situation {
 	resolves := len(s.Firing) == 0 && due.NeedsUpdate(base, s) == model.ReasonAllResolved
 	if !resolves || !r.isExtraResolution(v, s, base) {
@@ -58,22 +54,24 @@ func (r *recipient) withoutSharedResolution(v *view, s due.Situation, base *mode
 	return s
 }
 
-// isExtraResolution reports whether the resolved notification of s may close an incident, and is one that
-// Alertmanager would not send without a resend.
+// isExtraResolution reports whether the resolved notification of s may close an incident, and Alertmanager would not
+// send it unless Prometheus resends the alert. Alertmanager notifies only the first line: the route's receiver, or its
+// on-call member.
 func (r *recipient) isExtraResolution(v *view, s due.Situation, base *model.Entry) bool {
 	if r.group.closer != nil {
 		return r.integration.SendResolved()
 	}
 	if !r.isFirstLine(v) {
-		// By default this excludes a webhook, because one URL may reach another person for each stage.
+		// By default this excludes a webhook, because one URL may reach another person at each escalation.
 		return r.closesIncidents()
 	}
-	// An alert that ended while it was muted has left Must, so its end stays extra when its muting ends.
+	// An alert that resolved while muted is no longer in Must, so its notification is still extra after the muting.
 	lastFiring := base.Must.Union(base.Doubt.Delivered)
 	return r.resolvesMuted() && !s.Resolved.Minus(v.resolvedMuted).Intersects(lastFiring)
 }
 
-// hasResentResolution reports whether s has an end that is no longer muted, and that Prometheus still resends.
+// hasResentResolution reports whether s has a resolved alert that is no longer muted, and that Prometheus still
+// resends. Such a resend would make Alertmanager notify it.
 func (r *recipient) hasResentResolution(v *view, s due.Situation) bool {
 	if r.group.closer != nil || !r.isFirstLine(v) {
 		return false // Alertmanager has no such delivery
@@ -84,8 +82,9 @@ func (r *recipient) hasResentResolution(v *view, s due.Situation) bool {
 	})
 }
 
-// othersWithIncident returns the other deliveries that have the group key of r, and may have its service.
-// For a stage it omits the closers, because their rerouted alerts would swallow every later escalation.
+// othersWithIncident returns the other deliveries that have the group key of r, and may lead to the same service. An
+// escalation or a fallback ignores the closers: their rerouted alerts would keep the incident open, so that later
+// escalations would page nobody.
 func (r *recipient) othersWithIncident(v *view) (others []*delivery) {
 	groups := r.group.routedGroupsWithKey()
 	if r.group.closer != nil || r.isFirstLine(v) {
@@ -114,9 +113,9 @@ func MayShareService(ownIdentity, theirIdentity string, own, theirs config.Servi
 	return own.MayEqual(theirs)
 }
 
-// incidentUse returns how the delivery uses its incident. The incident is needed for a firing alert that the
-// delivery has notified or is about to notify, and for an end that it has yet to record. closing is the view
-// of the delivery that would resolve the incident.
+// incidentUse returns how the delivery uses its incident. It needs the incident for a firing alert that it has notified
+// or is about to notify, and for a resolved alert that its ledger entry still lists as firing. closing is the view of
+// the delivery that would resolve the incident.
 func (d *delivery) incidentUse(closing *view) incidentUse {
 	g := d.group
 	known := g.withoutImported(d.knownEntry())
@@ -172,13 +171,14 @@ func (d *delivery) hasUnrecordedResolution(a *alert.Alert, known *model.Entry, c
 	if seen := closing.find(a.Hash); g == closing.group && seen != nil && seen.resolved {
 		return false // the same tick records it
 	}
-	// An integration that cannot connect never records the end, and must not keep the incident open (I30).
+	// An integration that cannot connect never records the resolution, and must not keep the incident open (I30).
 	o := d.outage(known, g.opts.Now())
 	return o.until.Sub(model.MaxTime(o.from, resolutionKnownAt(a))) < g.route.GroupInterval
 }
 
-// resolvedByTwin returns the notified firing alerts whose incident was resolved before the tick, by another route
-// with the same key and receiver. An ordinary end never waits, so they must open it again, as in Alertmanager.
+// resolvedByTwin returns the notified firing alerts whose incident a twin (another route with the same key and
+// receiver) has resolved before the tick. As in Alertmanager, the twin doesn't wait for them, so they must be notified
+// again to reopen the incident.
 func (r *recipient) resolvedByTwin(v *view, base *model.Entry) model.AlertSet {
 	g := r.group
 	if g.continuesKey || !r.closesIncidents() || !r.isFirstLine(v) {
@@ -194,7 +194,7 @@ func (r *recipient) resolvedByTwin(v *view, base *model.Entry) model.AlertSet {
 }
 
 // omittedBySibling returns the notified firing alerts that were muted when another route resolved the shared incident.
-// That route would notify them again after the muting, but it may be off duty by then.
+// That route would notify them again after the muting, but its time intervals may mute it by then.
 func (r *recipient) omittedBySibling(v *view, base *model.Entry) (alerts model.AlertSet) {
 	if !r.group.route.SharesKey() || len(v.firing) == 0 || !r.closesIncidents() || !r.isFirstLine(v) {
 		return nil
@@ -209,7 +209,7 @@ func (r *recipient) omittedBySibling(v *view, base *model.Entry) (alerts model.A
 	return alerts
 }
 
-// routedGroupsWithKey returns the groups of the running routes that have the group key of g.
+// routedGroupsWithKey returns the groups of the configured routes that have the group key of g.
 func (g *group) routedGroupsWithKey() []*group {
 	run := g.run
 	routes := run.setup.Routes.WithGroupKey(g.key, g.labels)

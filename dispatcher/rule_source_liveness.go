@@ -10,8 +10,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// sourceLiveness tracks whether posts can reach this node. An alert times out when its Prometheus stops
-// posting it. A partitioned node receives no posts either, so a timeout there means nothing (I17).
+// At 10:00, a partition cuts a node off from its peers and from Prometheus. DiskFull still fires, but the node gets no
+// more posts, so its copy times out at 10:04.
+//
+// Without this rule, the node would notify DiskFull as resolved (I17), and page for the alerts that DiskFull inhibits.
+//
+// So a node that reaches no peer evaluates timeouts and inhibition as of the last post that it got. Such a node, or one
+// whose alerts are out of sync with its peers', is cut off, and notifies no timeout (rule_stale_state.go).
+
+// sourceLiveness tracks whether the posts of the alerts' sources can reach this node.
 type sourceLiveness struct {
 	inSync func() bool
 	// lastPost is the Unix time in nanoseconds of the last post, or of the start of the process.
@@ -38,14 +45,14 @@ const syncTimeout = 30 * time.Second
 // reach describes this node's connection to the others. The fields are those of due.Witness.
 type reach struct{ isCutOff, hasQuorum bool }
 
-// isAlone reports whether the node trusts no timeout, and cannot leave the ends to a quorum either.
+// isAlone reports whether the node trusts no timeout, and cannot count on a quorum to notify timeouts either.
 func (r reach) isAlone() bool { return r.isCutOff && !r.hasQuorum }
 
 func (l *sourceLiveness) reach(m turn.Mode, now time.Time) reach {
 	return reach{isCutOff: l.isCutOff(m, now), hasQuorum: !m.NoQuorum}
 }
 
-// isCutOff reports whether this node is isolated, or its alerts are out of sync.
+// isCutOff reports whether this node reaches no other voter, or its alerts are out of sync with its peers'.
 func (l *sourceLiveness) isCutOff(m turn.Mode, now time.Time) bool {
 	if m.Isolated {
 		return true
@@ -72,10 +79,10 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 	return wall
 }
 
-// recurredWhileCutOff returns the notified alerts that began after the last message, if this node is alone. It ignores
-// timeouts, and may not have sent the end of an event that is posted only once. Every later occurrence would then
-// count as notified. Imported alerts stay known, because Alertmanager has recorded their ends, and an alert without
-// startsAt only seems to be new.
+// recurredWhileCutOff returns the notified alerts that have fired anew since the last message, if this node is alone.
+// An alert that is posted only once per event resolves by timing out, which such a node may not have notified. Every
+// later occurrence would then count as notified. Entries that were imported from Alertmanager are exempt: it has
+// recorded their resolutions, and an alert without startsAt only seems to be new.
 func (d *delivery) recurredWhileCutOff(v *view, base *model.Entry, reach reach) (recurred model.AlertSet) {
 	if !reach.isAlone() || d.group.isAnnouncement() {
 		return nil

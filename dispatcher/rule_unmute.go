@@ -10,14 +10,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// When a route's time intervals stop muting it, its alerts do not wait for the next regular tick,
-// which might be muted again. The tick happens early only for an alert that the receiver was never
-// notified of.
+// A route is muted until 09:00, and its group_interval is an hour. DiskFull fires at 07:50, so its group ticks at 08:50
+// and 09:50.
 //
-// A silenced or inhibited alert waits for the next tick. It usually resolves soon after the
-// maintenance or its source, so an early tick would notify about something that is already recovering.
+// Without this rule, the notification would wait until 09:50, when the route might be muted again.
+//
+// So the group ticks one group_wait after 09:00, if it has an alert that a receiver was never notified of. A silenced
+// or inhibited alert does wait for the regular tick. It usually resolves soon after the maintenance or the inhibiting
+// alert, so an early tick would notify about something that is already recovering.
 
-// inspect takes a view of the group. If time intervals mute it, it is inspected again when they end.
+// inspect takes a view of the group, and records which alerts are muted. If time intervals mute the group, it schedules
+// onUnmute for their end.
 func (g *group) inspect(tick time.Time) *view {
 	g.inspectMu.Lock()
 	defer g.inspectMu.Unlock()

@@ -8,14 +8,19 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Without send_resolved, the ledger records no end while another alert of the group fires, so the ended
-// alert's next firing counts as notified. Alertmanager does the same. But once the other alerts are muted,
-// a resent end makes it flush the group as resolved, and it notifies of the next firing. Tocsin's groups
-// ignore resends, so this file has that effect instead.
+// Slack, without send_resolved, is notified of DiskFull and HighLatency in one group. DiskFull resolves at 10:02. That
+// causes no message, so the ledger still lists it as firing, as Alertmanager's notification log would. HighLatency is
+// silenced at 10:10, and DiskFull fires again at 10:30.
+//
+// Without this rule, that firing would count as already notified. Alertmanager does notify it: Prometheus resends a
+// resolved alert for 15 minutes, and a resend after 10:10 makes it flush the group as resolved, which clears the log.
+//
+// Tocsin's groups ignore such resends, so this rule removes DiskFull from the ledger entry in the same situation.
 
-// unrecordedResolutions returns the alerts that have left the group and that the ledger must forget, because no
-// unmuted alert fires and Prometheus still resends one of their ends. That end must be unmuted, unless the group's
-// last alerts have ended while muted: the group then has no later tick, and the resends may outlast the muting.
+// unrecordedResolutions returns the resolved alerts that the group has dropped, but that base still lists as firing. It
+// does so only if no unmuted alert fires, and Prometheus still resends one of the resolved alerts. That alert must be
+// unmuted, unless the group's last alerts have resolved while muted: the group then has no later tick, and the resends
+// may outlast the muting.
 func (r *recipient) unrecordedResolutions(v *view, s due.Situation, base *model.Entry) model.AlertSet {
 	if s.SendResolved || len(s.Firing)+len(v.firing) > 0 || s.StaleView || r.group.closer != nil {
 		return nil
@@ -27,7 +32,7 @@ func (r *recipient) unrecordedResolutions(v *view, s due.Situation, base *model.
 		a := rec.Load()
 		if !a.Resolved(v.now) { // it was rerouted, or has just fired again
 			gone = gone.Minus(model.AlertSet{a.Hash})
-		} else if !a.Resolved(base.Tick().Time()) { // an older end is that of a node that missed a firing
+		} else if !a.Resolved(base.Tick().Time()) { // if it resolved before the message, this node has missed a firing
 			isResent = isResent || v.isStillResent(a) && (isLastTick || v.isUnmuted(a))
 		}
 	}
@@ -37,7 +42,7 @@ func (r *recipient) unrecordedResolutions(v *view, s due.Situation, base *model.
 	return gone
 }
 
-// isStillResent reports whether Prometheus still resends the end of a.
+// isStillResent reports whether Prometheus has resolved a, and still resends it.
 func (v *view) isStillResent(a *alert.Alert) bool {
 	return isResolvedBySource(a, v.now) && !a.Resolved(v.now.Add(-resendTTL))
 }

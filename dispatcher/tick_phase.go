@@ -8,9 +8,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Only the ticks space a group's messages, so nodes that tick at different times send more of them.
-// Nodes normally tick together, because they get a group's first alert and each reload at the same time.
-// A node that starts later takes the phase of the others from the ledger.
+// Only a group's ticks keep its messages a group interval apart, so nodes that tick at different times send more
+// messages. Nodes normally tick together, because they get a group's first alert and each reload at the same time. A
+// node that starts later aligns its ticks with the last one that the ledger has recorded.
 
 // scheduleNext schedules the next tick. resumes is set at the first tick of a group that was already
 // running, on other nodes or before a restart. ok is false if the group is dead.
@@ -49,8 +49,8 @@ func (g *group) sinceNotifiedTick() (age time.Duration, ok bool) {
 	return now.Time().Sub(last.Time()), true
 }
 
-// continues reports whether a member has been in the group since the last message of e. The caller must
-// hold g.mu.
+// continues reports whether an alert of the last message of e has been in the group ever since. The caller must hold
+// g.mu.
 func (g *group) continues(e *model.Entry) bool {
 	return slices.ContainsFunc(e.Must, func(h model.AlertHash) bool {
 		r := g.members[h]
@@ -58,8 +58,8 @@ func (g *group) continues(e *model.Entry) bool {
 	})
 }
 
-// isBetweenTicks reports whether v was taken only because the group has resumed, and the receiver of e
-// has not missed a regular tick.
+// isBetweenTicks reports whether v was taken only because this node has just created a group that was already running,
+// and the receiver of e has not missed a regular tick. A message can then wait for the next regular tick.
 func (v *view) isBetweenTicks(e *model.Entry) bool {
 	age := v.now.Sub(e.Tick().Time())
 	withinInterval := 0 <= age && age < v.group.route.GroupInterval

@@ -63,8 +63,7 @@ func (q *schedule) pushEarlier(s *slot, at time.Time) {
 	q.advance(s, at)
 }
 
-// advance reschedules s for the given time if that is earlier than its current time. It ignores an
-// unscheduled slot.
+// advance moves s to the given time if that is earlier than its current time. It ignores an unscheduled slot.
 func (q *schedule) advance(s *slot, at time.Time) {
 	q.mu.Lock()
 	early := s.index > 0 && at.Before(s.at)
@@ -114,8 +113,7 @@ func (q *schedule) drop(run *configRun) {
 	heap.Init(&q.slots)
 }
 
-// pop removes and returns a slot that is due at the given time. If none is due, it returns how long
-// to wait.
+// pop removes and returns a slot that is due at the given time. If none is due, it returns how long to wait.
 func (q *schedule) pop(now time.Time) (s *slot, wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -135,8 +133,7 @@ func (q *schedule) pop(now time.Time) (s *slot, wait time.Duration) {
 // forever is the timeout of a wait that some event is expected to end much sooner.
 const forever = time.Hour
 
-// run passes due slots to the workers, in order, until ctx is canceled. It blocks while all workers
-// are busy.
+// run passes due slots to the workers, in order, until ctx is canceled. It blocks while all workers are busy.
 func (q *schedule) run(ctx context.Context, workers chan<- *slot) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
