@@ -6,9 +6,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// earlyRetries holds the keys whose next send on this node skips the back-off. A key stays in the set
-// while other nodes fail, because they may lack the repair. No timestamp is compared, so a wrong clock
-// neither prevents nor repeats the retry. The zero value is ready to use, and safe for concurrent use.
+// earlyRetries lists the keys whose next send on this node skips the back-off, for example because a secret file has
+// changed here. A key stays listed while other nodes fail, because they may still have the old file. No timestamp is
+// compared, so a wrong clock neither prevents nor repeats the retry. The zero value is ready to use, and safe for
+// concurrent use.
 type earlyRetries struct {
 	mu   sync.Mutex
 	keys map[model.DeliveryKey]bool
@@ -26,9 +27,9 @@ func (r *earlyRetries) remove(key model.DeliveryKey) {
 	delete(r.keys, key)
 }
 
-// RetryEarly lets the next send of each of the keys skip the back-off, because its receiver may have
-// been repaired. The caller must wake the owners. Keys of earlier calls are forgotten unless isWaiting
-// holds for them, which limits the set if a key has no Sender on this node.
+// RetryEarly lets the next send of each of the keys skip the back-off, because its receiver may have been repaired.
+// The caller must wake the owners. Keys of earlier calls are kept only if isWaiting returns true for them. Otherwise
+// a key that has no Sender on this node would stay forever.
 func (n *Node) RetryEarly(keys []model.DeliveryKey, isWaiting func(model.DeliveryKey) bool) {
 	r := &n.earlyRetries
 	r.mu.Lock()

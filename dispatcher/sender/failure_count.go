@@ -13,8 +13,8 @@ import (
 // minFailureDelay is the least time for which Alertmanager retries.
 const minFailureDelay = 10 * time.Second
 
-// countOutcome updates Alertmanager's notification counters for a send that began at the given time.
-// It does not count a failure that may be temporary.
+// countOutcome updates Alertmanager's notification counters for a send that began at the given time. It counts a
+// failure only if a retry cannot help, or if the message has been failing for a group interval.
 func (s *Sender) countOutcome(res notify.Result, began time.Time) {
 	b := &s.state.backoff
 	if res.Err == nil {

@@ -9,13 +9,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The ledger counts only the attempts that failed under a claim, and learns nothing without a quorum. This file
-// adds what only this node knows. It serves reports: no decision reads it.
+// The ledger counts only the attempts that failed under a claim, and learns nothing without a quorum. This file adds
+// the failures that only this node knows. They are only displayed, and never affect what is sent.
 
 // Failures describes the failed attempts for a key since its last delivered message.
 type Failures struct {
 	Count int
-	// Since is the time of the first, and RetryAt is the end of the back-off after the last.
+	// Since is the time of the first failure, and RetryAt is the end of the back-off after the last.
 	Since, RetryAt model.Millis
 }
 
@@ -28,7 +28,8 @@ func (n *Node) Failures(key model.DeliveryKey) Failures {
 	return n.FailuresOf(e)
 }
 
-// FailuresOf is Failures for a caller that has the key's ledger entry.
+// FailuresOf is like Failures, for a caller that has the key's ledger entry. It ignores failures from before the last
+// delivered message, which only an overlay (the record of a send without a claim) may show.
 func (n *Node) FailuresOf(e *model.Entry) (f Failures) {
 	own := n.degradedFailures.get(e.Key)
 	if e.Attempt == 0 && own.Count == 0 {
@@ -77,12 +78,11 @@ func (s *Sender) recordDegradedFailure(p *Plan, out *Outgoing, wait time.Duratio
 	s.opts.RecordFailure(d, isRetry)
 }
 
-// failureTTL is how long the failures of a key outlast a retry that did not happen, for example because a
-// reload has removed the integration.
+// failureTTL is how long a key's failures are kept after their retry was due. The retry may never happen, for example
+// if a reload has removed the integration.
 const failureTTL = model.Millis(time.Hour / time.Millisecond)
 
-// degradedFailures holds this node's failed sends without a claim. The zero value is ready to use, and safe for
-// concurrent use.
+// degradedFailures counts this node's failed sends without a claim. Its zero value is ready for concurrent use.
 type degradedFailures struct {
 	mu    sync.Mutex
 	byKey map[model.DeliveryKey]ownFailures
@@ -90,7 +90,7 @@ type degradedFailures struct {
 
 type ownFailures struct {
 	Failures
-	// deliveredAt is the stamp of the last message before them. A later message ends them.
+	// deliveredAt is the time of the last delivered message before the failures. A later one makes them obsolete.
 	deliveredAt model.Millis
 }
 

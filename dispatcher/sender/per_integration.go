@@ -11,8 +11,7 @@ func (s *Sender) integrationKey() model.DeliveryKey {
 	return model.DeliveryKey{Receiver: s.Key.Receiver, Integration: s.Key.Integration}
 }
 
-// perIntegration holds a value for each integration, which is zero until it is set. The zero value is ready to
-// use, and safe for concurrent use.
+// perIntegration maps each integration to a value, by default zero. It is ready for concurrent use without setup.
 type perIntegration[T comparable] struct{ byKey sync.Map }
 
 func (m *perIntegration[T]) get(key model.DeliveryKey) T {

@@ -2,8 +2,9 @@ package ledger
 
 import "tocsin/fsm/model"
 
-// Forgettable returns the alerts that [Forget] removes from e if they are gone. Must counts only if the
-// entry is unused or failing. Otherwise it describes a recent notification, perhaps of the partner cluster.
+// Forgettable returns the alerts that [Forget] may remove from e. The certainly notified alerts (Must) are included
+// only if the entry has long been unused, or its sends are failing. Otherwise they describe a recent notification,
+// perhaps one that the partner cluster sent about alerts that this cluster lacks.
 func Forgettable(e *model.Entry, isUnused bool) model.AlertSet {
 	alerts := e.Maybe.Union(e.Doubt.Alerts)
 	if isUnused || e.Attempt > 0 {
@@ -12,8 +13,8 @@ func Forgettable(e *model.Entry, isUnused bool) model.AlertSet {
 	return alerts.Minus(e.Must)
 }
 
-// Forget returns e without the alerts that are gone, so that the entry of a group that is never quiet does
-// not grow forever (I29). If no alert is left, the next incident starts without the old failures.
+// Forget returns e without the alerts in gone, which the leader no longer has. The entry of a group that always fires
+// would otherwise grow forever (I29). If no alert is left, the next incident starts without the old failures.
 //
 // The revision and the time of the last change stay the same, so that Forget neither disturbs a claim nor
 // postpones the entry's expiry.

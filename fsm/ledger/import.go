@@ -10,14 +10,13 @@ import (
 // importPrefix is the prefix of the Origin of every overlay that Import returns.
 const importPrefix = "import:"
 
-// Import returns an overlay that adds another cluster's ledger entry to this cluster's entry e. If
-// this cluster has no entry for the key, pass the zero Entry as e. Import returns false if the
-// foreign entry has been imported already.
+// Import returns an overlay (an update for [Merge]) that adds another cluster's ledger entry to this cluster's entry
+// e. If this cluster has no entry for the key, pass the zero Entry as e. Import returns false if the foreign entry
+// has been imported already.
 //
-// The two clusters notified the same receiver independently, usually about alerts from different
-// sources. So, unlike Merge, Import trusts a cluster about any alert that only that cluster
-// mentions. An alert is in doubt if the clusters contradict each other, or if the most recent
-// notification resolved the whole group.
+// The two clusters notified the same receiver independently, usually about alerts from different sources. So, unlike
+// Merge, Import trusts a cluster about any alert that only that cluster mentions. An alert is in doubt, and so is
+// sent again, if the clusters contradict each other, or if the most recent notification resolved the whole group.
 //
 // If two imports are based on the same revision, Merge puts their differences in doubt. Calling
 // Import again on the result returns an overlay that removes this doubt.
@@ -46,7 +45,7 @@ func Import(e, foreign model.Entry, source model.ClusterID) (model.Overlay, bool
 	return o, true
 }
 
-// concurrentImports returns the branches of e if all of them are imports, and nil otherwise.
+// concurrentImports returns the inputs from which e was merged if all of them are imports, and nil otherwise.
 func concurrentImports(e *model.Entry) []knowledge {
 	var parts []knowledge
 	for _, b := range e.Branches {
@@ -61,7 +60,8 @@ func concurrentImports(e *model.Entry) []knowledge {
 	return parts
 }
 
-// unite returns what a receiver believes after independent senders have notified it.
+// unite returns what a receiver believes after independent senders have notified it: all that any of them has sent,
+// except that an alert is uncertain if one sent it as firing and another as resolved.
 func unite(parts []knowledge) knowledge {
 	var all, last knowledge
 	for _, p := range parts {

@@ -6,10 +6,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// knowledge describes what a receiver believes after one branch of notifications. The set of alerts
-// that the receiver believes to be firing lies between two bounds: must ⊆ firing ⊆ must ∪ maybe
-// (I8). The third set, k.resolved, holds the alerts that the receiver certainly believes to be
-// resolved.
+// knowledge describes what a receiver believes after one branch: a sequence of notifications whose senders knew of
+// the earlier ones. It certainly believes the alerts in must to be firing, and possibly those in maybe, but no others
+// (I8). It certainly believes the alerts in resolved to be resolved.
 type knowledge struct {
 	must, maybe, resolved model.AlertSet
 
@@ -30,9 +29,9 @@ func (k knowledge) storeIn(e *model.Entry) {
 
 // delivered returns k, updated for a notification that has arrived.
 //
-// If the notification omits an alert that was firing before, that alert moves to k.maybe. The
-// sender may simply never have received the alert, and the receiver may still believe that it is
-// firing. Imported hashes are dropped, because no notification could ever resolve them.
+// If the notification omits an alert that was firing before, that alert moves to k.maybe. The sender may simply never
+// have received the alert, and the receiver may still believe that it is firing. Hashes that were imported from
+// Alertmanager's notification log are dropped, because no notification could ever resolve them.
 func (k knowledge) delivered(firing, resolved model.AlertSet) knowledge {
 	resolved = resolved.Minus(firing)
 	maybe, _ := k.must.Union(k.maybe).Minus(firing).Minus(resolved).CutImported()
@@ -63,7 +62,6 @@ func (k knowledge) maybeDelivered(firing, resolved model.AlertSet) knowledge {
 	}
 }
 
-// notSent returns k, updated for a notification that was certainly not sent.
 func (k knowledge) notSent(firing model.AlertSet) knowledge {
 	k.maybe = k.maybe.Union(firing.Minus(k.must))
 	k.resolved = k.resolved.Minus(firing)
@@ -113,7 +111,7 @@ func join(branches []knowledge) knowledge {
 	return j
 }
 
-// uncertain returns the alerts on which the branches disagree.
+// uncertain returns the alerts on which the branches disagree. joined is the result of join.
 func uncertain(branches []knowledge, joined knowledge) model.AlertSet {
 	var all model.AlertSet
 	maybeInAll := joined.maybe
@@ -141,12 +139,12 @@ func compareData(a, b model.Data) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// WithOverlays returns e with the alert sets that it will have once overlays are merged. Its
-// revisions and claim are unchanged.
+// WithOverlays returns e with the alert sets that it will have once the overlays, the records of messages sent
+// without a claim, are merged. Its revisions and claim are unchanged.
 //
-// A live claim is ignored. Merge would treat the claim's notification as concurrent with every
-// overlay. Since the claim cannot end without a quorum, every degraded send would then stay in
-// doubt. Instead, the caller must put the claim's alerts in doubt once, with [MaybeDelivered].
+// A live claim is ignored. Merge would treat the claim's notification as concurrent with every overlay. Since the
+// claim cannot end without a quorum, no message sent meanwhile would ever count as certainly delivered. Instead, the
+// caller must account for the claim's alerts once, with [MaybeDelivered].
 func WithOverlays(e model.Entry, overlays []model.Overlay) model.Entry {
 	if len(overlays) == 0 {
 		return e
@@ -178,8 +176,7 @@ func withKnowledge(e model.Entry, f *model.Entry) model.Entry {
 	return e
 }
 
-// Stamped returns e with its Changed, Opened and Failing timestamps updated for a change at the
-// given time.
+// Stamped returns e with its Changed, Opened and Failing timestamps updated for a change at the given time.
 func Stamped(e model.Entry, stamp model.Millis) model.Entry {
 	since := func(previous model.Millis, holds bool) model.Millis {
 		if !holds {

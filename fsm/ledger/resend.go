@@ -6,9 +6,9 @@ import "tocsin/fsm/model"
 // or a colleague's. All releases must use the same value.
 const sameResendWindow = model.Millis(10 * 1000)
 
-// Resend records the request r, which was checked against generation baseGen. The verdict is Unknown if the
-// generation has changed since, because the group may have been notified as resolved. A request that still
-// waits stands for the new one too. floor is [ClusterState].Floor.
+// Resend records a user's request r to notify the group again. The request was checked against the entry at
+// generation baseGen. The verdict is Unknown if the generation has changed since, because the group may have been
+// notified as resolved. If an earlier request still waits, one message serves both. floor is [ClusterState].Floor.
 //
 // The revision stays the same, so that a request disturbs neither a claim nor the merging of overlays.
 func Resend(e model.Entry, r model.Resend, baseGen, floor uint64) (model.Entry, Verdict) {
@@ -27,7 +27,7 @@ func Resend(e model.Entry, r model.Resend, baseGen, floor uint64) (model.Entry, 
 	return e, Accepted
 }
 
-// finishResend gives a waiting request its outcome, if d is the message that answers it, or if the receiver has no
+// finishResend gives a waiting request its outcome, if d is the message that it asked for, or if the receiver has no
 // firing alert left. The request must not carry over to the group's next incident.
 func finishResend(e *model.Entry, d *model.Delivery) {
 	if !e.Resend.IsWaiting() {

@@ -1,6 +1,7 @@
 package model
 
-// Claim is the exclusive right to send the next notification for a key (I4).
+// Claim is the exclusive right to send the next notification for a key (I4). BaseRev and BaseGen are the entry's
+// revision and generation before the grant. Firing and Resolved are the alerts that the holder may send.
 type Claim struct {
 	Token     Token  `cbor:"1,keyasint,omitzero"`
 	Node      NodeID `cbor:"2,keyasint,omitempty"`
@@ -13,12 +14,10 @@ type Claim struct {
 	Firing   AlertSet `cbor:"7,keyasint,omitempty"`
 	Resolved AlertSet `cbor:"8,keyasint,omitempty"`
 	Reason   Reason   `cbor:"9,keyasint,omitempty"`
-	// GrantedIndex is the log index of the grant. GrantedStamp is the leader's timestamp for that
-	// log entry.
+	// GrantedIndex is the log index of the grant. GrantedStamp is the leader's timestamp for that log entry.
 	GrantedIndex uint64 `cbor:"10,keyasint,omitempty"`
 	GrantedStamp Millis `cbor:"11,keyasint,omitempty"`
-	// Overtaken is set on an expired claim if a notification may have been sent under a later
-	// claim.
+	// Overtaken is set on an expired claim if a notification may have been sent under a later claim.
 	Overtaken bool `cbor:"12,keyasint,omitempty"`
 }
 
@@ -33,9 +32,9 @@ type ClaimRequest struct {
 	Firing    AlertSet    `cbor:"6,keyasint,omitempty"`
 	Resolved  AlertSet    `cbor:"7,keyasint,omitempty"`
 	Reason    Reason      `cbor:"8,keyasint,omitempty"`
-	// MinGap is the time, in milliseconds, that must have passed since the entry's last
-	// notification. For a repeat, it is slightly less than the repeat interval. Other notifications
-	// have no gap. It applies only while the entry is open.
+	// MinGap is the time, in milliseconds, that must have passed since the entry's last notification. For a repeat,
+	// it is slightly less than the repeat interval. Other notifications have no gap. It applies only while
+	// Entry.IsOpen.
 	MinGap int64 `cbor:"9,keyasint,omitempty"`
 }
 
@@ -88,9 +87,9 @@ type Grant struct {
 // Settlement reports what the holder of a claim has sent. Firing and Resolved are the alerts that
 // the notification contained. They are subsets of the claim's Firing and Resolved.
 //
-// A settlement whose Delivery has no Outcome is called silent: nothing was sent, but the entry's
-// alert sets are updated. The entry's Stamp and Data are unchanged, and the history gets only
-// the end of the group, if Delivery.Ended is set.
+// A settlement whose Delivery has no Outcome is called silent: nothing was sent, but the entry's alert sets are
+// updated, for example because an alert resolved while it was muted. The entry's Stamp and Data are unchanged, and
+// the history records only that the group has resolved, if Delivery.Ended is set.
 type Settlement struct {
 	Key      DeliveryKey `cbor:"1,keyasint"`
 	Token    Token       `cbor:"2,keyasint,omitzero"`
@@ -106,10 +105,9 @@ type Release struct {
 	Key   DeliveryKey `cbor:"1,keyasint"`
 	Token Token       `cbor:"2,keyasint,omitzero"`
 	Node  NodeID      `cbor:"3,keyasint,omitempty"`
-	// Failed is set if an attempt was made but the receiver did not confirm it. In that case the
-	// entry's Attempt is incremented, NotBefore is stored, and Delivery is added to the history.
-	// The claim's alerts are put in doubt, as after an expiry, because the request may have
-	// arrived. If Failed is not set, nothing was sent.
+	// Failed is set if an attempt was made but the receiver did not confirm it. In that case the entry's Attempt is
+	// incremented, NotBefore is stored, and Delivery is added to the history. The claim's alerts count as possibly
+	// notified, as after an expiry, because the request may have arrived. If Failed is not set, nothing was sent.
 	Failed bool `cbor:"4,keyasint,omitempty"`
 	// Unsent is set if the attempt failed before anything was transmitted, for example because the
 	// connection was refused. Such a failure causes no doubt.
@@ -123,7 +121,7 @@ type Release struct {
 	TimerStart Millis `cbor:"9,keyasint,omitempty"`
 }
 
-// Expiry is the leader's decision that a claim's lease has expired.
+// Expiry is the leader's decision to end a claim that its holder has stopped renewing.
 type Expiry struct {
 	Key   DeliveryKey `cbor:"1,keyasint"`
 	Token Token       `cbor:"2,keyasint,omitzero"`

@@ -9,11 +9,11 @@ type Doubt struct {
 	// Cause applies to the most recently added alerts. It is CauseNone if Alerts is empty.
 	Cause  Cause    `cbor:"1,keyasint,omitempty"`
 	Alerts AlertSet `cbor:"2,keyasint,omitempty"`
-	// Resolved is the subset of Alerts that may last have been notified as resolved. The others were
-	// only attempted as firing, so a retry may still notify them as firing after they end (I17).
+	// Resolved is the subset of Alerts that may last have been notified as resolved. The others were only attempted
+	// as firing, so a retry may still notify them as firing after they resolve (I17).
 	Resolved AlertSet `cbor:"3,keyasint,omitempty"`
-	// Delivered is the subset of Alerts that the receiver certainly knew as firing, until an attempt to
-	// notify their end failed. They stay here if they fire again.
+	// Delivered is the subset of Alerts that the receiver certainly knew as firing, until their resolved notification
+	// failed. They stay here if they fire again.
 	Delivered AlertSet `cbor:"4,keyasint,omitempty"`
 }
 
@@ -37,8 +37,7 @@ func (d Doubt) WithAttempt(c Cause, firing, resolved AlertSet) Doubt {
 	return next
 }
 
-// Without returns a copy of d without the given alerts. Call it once a notification about them has
-// been delivered.
+// Without returns a copy of d without the given alerts. Call it once a notification about them has been delivered.
 func (d Doubt) Without(notified ...AlertSet) Doubt {
 	for _, s := range notified {
 		if len(d.Alerts) > 0 {
@@ -53,8 +52,7 @@ func (d Doubt) Without(notified ...AlertSet) Doubt {
 	return d
 }
 
-// About returns the reason why a notification about the given alerts may be a duplicate, or
-// CauseNone.
+// About returns the reason why a notification about the given alerts may be a duplicate, or CauseNone.
 func (d Doubt) About(alerts AlertSet) Cause {
 	if !alerts.Intersects(d.Alerts) {
 		return CauseNone

@@ -3,7 +3,7 @@ package model
 // addressDatum is the key under which Data holds the result of Entry.Address.
 const addressDatum = "tocsin.address"
 
-// Address returns the sender's fingerprint of where the last notification went, or "" if it recorded none.
+// Address returns a fingerprint of the settings that chose the last notification's recipient, or "" if there is none.
 func (e *Entry) Address() string {
 	if i, found := e.Data.search(addressDatum); found {
 		return e.Data[i].Str

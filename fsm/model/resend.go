@@ -6,7 +6,7 @@ type Resend struct {
 	By string `cbor:"2,keyasint,omitempty"`
 	// At is the leader's time of the request.
 	At Millis `cbor:"3,keyasint,omitempty"`
-	// Outcome is 0 while the request waits. It then becomes OutcomeSent, or OutcomeEnded if the alerts ended first.
+	// Outcome is 0 while the request waits, and then OutcomeSent, or OutcomeEnded if the alerts resolved first.
 	Outcome Outcome `cbor:"4,keyasint,omitempty"`
 }
 

@@ -5,16 +5,20 @@
 // A [Tracker] turns a node's view of the quorum into a [Mode]. A [State] follows one message from
 // the tick at which it became due. [State.Next] holds the rules.
 //
-// A rank is a node's position in the order for a delivery key. The rank for claims counts only nodes
-// that have a quorum and the current configuration. The fallback rank also counts the other nodes
-// that respond. An overlay is the record of a message that was sent without a claim.
+// A rank is a node's position in the sending order for one integration of one group. The rank for claims counts only
+// nodes that have a quorum and the current configuration. The fallback rank, for sending without a claim, also counts
+// the other nodes that respond. It has nothing to do with a fallback receiver.
+//
+// For example, with a quorum the three nodes may claim 0, 0.5 and 1 s after the tick. If the quorum is lost at the
+// tick, they may send without a claim after 17.5, 32.5 and 47.5 s. Either way, the later nodes normally find that the
+// first has sent.
 //
 // # With a quorum
 //
-// Nodes claim in the order of their ranks, [Interval] apart (I12). After each failed send, the turns
-// start again when the back-off ends, and the next rank goes first. A node waits while another claim
-// is live, but claims every 15 s to check that the ledger still responds. It also waits for up to five
-// seconds while notifications that were sent without a claim are merged into the ledger.
+// Nodes claim in the order of their ranks, [Interval] apart (I12). After each failed send, the turns start again when
+// the back-off ends, and the next rank goes first. A node waits while the key has a claim, but claims every 15 s to
+// check that the ledger still responds. It also waits for up to five seconds while overlays, the records of messages
+// that were sent without a claim, are merged into the ledger.
 //
 // # Without a claim
 //
@@ -33,8 +37,8 @@
 //
 //   - The only voter of a cluster waits only for [ClaimTimeout].
 //   - If the cluster refuses this node's claims, waiting does not help, so the turns start at once.
-//   - If all nodes respond ([Mode.InTouch]), there is no partition, and the cause must be a slow
-//     disk. The first node then waits only for [ClaimTimeout] with news of a firing alert. Because
-//     that node holds no claim, nodes that have found Raft slow ([Mode.Slow]) take their turns to
-//     claim a peer timeout apart. Both rules end once the ledger has recorded a failed send.
+//   - If all nodes respond ([Mode.InTouch]), there is no partition, and the cause must be a slow disk. The first node
+//     then waits only for [ClaimTimeout] with an urgent message, such as a new alert. Because that node holds no
+//     claim, nodes that have found Raft slow ([Mode.Slow]) take their turns to claim a peer timeout apart. Both rules
+//     end once the ledger has recorded a failed send.
 package turn

@@ -6,16 +6,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// fallbackTurn computes when a node may send without a claim. Nodes send in the order of their
-// ranks, one peer timeout apart.
+// fallbackTurn computes when a node may send without a claim. Nodes send in the order of their ranks, which are their
+// positions from 0, one peer timeout apart.
 //
 // Ranks can change during the wait. When gossip declares the nodes ahead dead, all remaining nodes
 // move up at the same moment. Their new turns may already be in the past, so they would all send at
 // once. To prevent that, a node that moves up waits another peer timeout for each node still ahead
 // of it. It never waits longer than it would have at its old rank.
 type fallbackTurn struct {
-	// rank is the last rank seen, maxRank is the largest, and movedUp is when the rank last
-	// decreased.
+	// rank is the last rank seen, maxRank is the largest, and movedUp is when the rank last decreased.
 	rank, maxRank int
 	movedUp       time.Time
 }

@@ -35,7 +35,7 @@ type Mode struct {
 	// PeersSend is set if this node has no quorum, but other nodes have both a quorum and this
 	// node's alerts, or if MemberSendsUntil is set. They notify, and this node does not.
 	PeersSend bool
-	// MemberSendsUntil is set while this node is not admitted yet, and leaves notifications to a member
+	// MemberSendsUntil is set while this node has not joined the cluster yet, and leaves notifications to a member
 	// that may lack its alerts. It is the latest time at which that ends.
 	MemberSendsUntil time.Time
 	// Isolated is set if this node cannot reach any other voter, or could not until recently.
@@ -45,8 +45,8 @@ type Mode struct {
 	// Slow is set if, within the last grace period, a claim got no response despite a quorum, or the
 	// quorum was missing for longer than an election although all nodes responded.
 	Slow bool
-	// GracePeriod is how long a message waits for the ledger. PeerTimeout is the length of a turn
-	// without a claim.
+	// GracePeriod is how long a message waits for the ledger before it is sent without a claim. PeerTimeout is then
+	// the time between two nodes' turns.
 	GracePeriod, PeerTimeout time.Duration
 }
 
@@ -98,9 +98,8 @@ func (t *Tracker) Observe(q model.Quorum, now, wall time.Time) Mode {
 	return m
 }
 
-// observeLoss records that there is no quorum. Each loss gets its own grace period, because peers
-// may have sent while the quorum was back. That holds even if the quorum came and went between two
-// calls.
+// observeLoss records that there is no quorum. Each loss gets its own grace period, because peers may have sent while
+// the quorum was back. That is so even if the quorum came and went between two calls.
 func (t *Tracker) observeLoss(q model.Quorum, now, wall time.Time) {
 	t.heldSince = time.Time{}
 	if at := now.Add(-age(q.LostAt.Time, wall)); t.lostAt.IsZero() || at.Sub(t.lostAt) > sameLossTolerance {
@@ -111,7 +110,7 @@ func (t *Tracker) observeLoss(q model.Quorum, now, wall time.Time) {
 		t.lostAt = model.MaxTime(t.lostAt, now.Add(-age(q.ElsewhereAt, wall)))
 	}
 	if !q.MemberSeenAt.IsZero() {
-		// Likewise for a member, which may only be restarting. But the period ends with AdmissionTimeout.
+		// A new node likewise waits for a member, which may only be restarting, but not beyond AdmissionTimeout.
 		latestStart := t.StartedAt.Add(AdmissionTimeout - t.gracePeriod(q))
 		t.lostAt = model.MaxTime(t.lostAt, model.MinTime(now.Add(-age(q.MemberSeenAt, wall)), latestStart))
 	}
@@ -152,8 +151,7 @@ func (t *Tracker) gracePeriod(q model.Quorum) time.Duration {
 	return ClaimTimeout
 }
 
-// age returns the time between two wall-clock times, clamped to between zero and one hour. The age
-// of the zero time is zero.
+// age returns the time from at to wall, clamped to between zero and one hour. The age of the zero time is zero.
 func age(at, wall time.Time) time.Duration {
 	if at.IsZero() {
 		return 0
