@@ -52,7 +52,7 @@ func (k *acks) use(o *dispatcher.Options) {
 	index := ack.NewIndex(func() ack.RecordView { return k }, slog.New(slog.DiscardHandler))
 	o.Acks = index
 	o.EndAcks = func(h model.AlertHash, at model.Millis) {
-		ends := index.Ends(map[model.AlertHash]model.Millis{h: at})
+		ends := index.ResolutionRecords(map[model.AlertHash]model.Millis{h: at})
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		for _, end := range ends {

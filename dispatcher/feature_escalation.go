@@ -12,8 +12,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// policy describes the view to package escalation, which has all rules about stages and the timer.
-func (v *view) policy() *escalation.Group {
+// escalationGroup describes the view to package escalation, which has all rules about stages and the timer.
+func (v *view) escalationGroup() *escalation.Group {
 	g := v.group
 	return &escalation.Group{
 		Receiver: g.route.Receiver, GroupWait: g.route.GroupWait, GroupInterval: g.route.GroupInterval,
@@ -91,7 +91,7 @@ func (r *recipient) isFirstLine(v *view) bool { return v.shifts.IsFirstLine(r.st
 
 // takesOver reports whether the delivery goes to a member who takes the group over from another.
 func (r *recipient) takesOver(v *view, base *model.Entry) bool {
-	return r.stage != nil && v.policy().TakesOver(r.stage, base)
+	return r.stage != nil && v.escalationGroup().TakesOver(r.stage, base)
 }
 
 // lastTimer returns the timer of the group's last tick, which may be from before it resolved.
@@ -99,13 +99,13 @@ func (g *group) lastTimer() escalation.Timer {
 	if t := g.timer.Load(); t != nil {
 		return *t
 	}
-	return g.dispatcher.endedTimers.get(g.baseKey())
+	return g.dispatcher.resolvedGroupTimers.get(g.baseKey())
 }
 
 // nextTimer returns the timer for a new tick.
 func (g *group) nextTimer(v *view) escalation.Timer {
 	prev := g.lastTimer()
-	return v.policy().NextTimer(prev.WithMuted(v.muted, v.firing, model.MillisOf(v.now), v.lastKnownMute))
+	return v.escalationGroup().NextTimer(prev.WithMuted(v.muted, v.firing, model.MillisOf(v.now), v.lastKnownMute))
 }
 
 // lastKnownMute returns the last time at which a muted alert was certainly muted, or 0 if the timer need
@@ -125,9 +125,9 @@ func (v *view) lastKnownMute(h model.AlertHash) model.Millis {
 	return model.MillisOf(v.now)
 }
 
-// postponeTimer moves an unrecorded start along while a message waits after a quorum loss (I10).
+// postponeEscalationTimer moves an unrecorded start along while a message waits after a quorum loss (I10).
 // It stops at the first attempt, so the group escalates even if the receiver is never reached.
-func (d *delivery) postponeTimer(dec *decision) {
+func (d *delivery) postponeEscalationTimer(dec *decision) {
 	s := &d.state
 	s.tried = s.tried || dec.Entry.Claim != nil || dec.Entry.Attempt > 0
 	waitsForOthers := dec.Step == sender.Hold || dec.Mode.PeersSend
@@ -162,7 +162,7 @@ func (g *group) nextOpening() time.Time {
 	if v == nil {
 		return time.Time{}
 	}
-	p := v.policy()
+	p := v.escalationGroup()
 	p.Timer = p.NextTimer(p.Timer) // the ledger may have recorded a start since the tick
 	return p.NextOpening()
 }
@@ -175,7 +175,7 @@ func (r *recipient) gateStage(v *view, s due.Situation, base *model.Entry) due.S
 	} else if !r.group.escalates || r.forwards() {
 		return s
 	}
-	p := v.policy()
+	p := v.escalationGroup()
 	if !r.isFirstLine(v) && v.hasPausedSinceTick() {
 		p.Timer = escalation.Timer{} // the next tick starts it again
 	}
@@ -187,7 +187,7 @@ func (r *recipient) gateStage(v *view, s due.Situation, base *model.Entry) due.S
 func (v *view) hasPausedSinceTick() bool {
 	current := *v
 	current.now = v.group.opts.Now()
-	return current.policy().HasPausedSince(v.now)
+	return current.escalationGroup().HasPausedSince(v.now)
 }
 
 // These annotations tell a receiver why it is notified.
@@ -201,7 +201,7 @@ func (d *delivery) recordStage(v *view, s *due.Situation, base *model.Entry, out
 	if len(d.group.stages) == 0 {
 		return
 	}
-	r := v.policy().Record(new(d.target(*base)), out.Firing, out.Message.Reminds)
+	r := v.escalationGroup().Record(new(d.target(*base)), out.Firing, out.Message.Reminds)
 	d.timerData = r.Data
 	out.TimerStart = r.TimerStart
 	out.Record.Rotation = r.Rotation

@@ -8,8 +8,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// undelivered describes a message that nodes have tried to send without success.
-type undelivered struct {
+// fallbackTimer describes a message that nodes have tried to send without success.
+type fallbackTimer struct {
 	since time.Time // monotonic
 	// prevStamp is the ledger entry's stamp when the timer started. Once the stamp changes, a
 	// message has been delivered and the timer is obsolete.
@@ -37,7 +37,7 @@ func (d *delivery) startFallbackTimer(v *view, dec *decision) {
 	if justRebuilt && dec.Base.Failing > 0 && !notify.HasPendingRecipients(dec.Base.Data) {
 		since = v.tick.Add(min(0, model.AtMillis(dec.Base.Failing).Sub(v.now)))
 	}
-	d.undelivered.Store(&undelivered{since, dec.LastStamp})
+	d.undelivered.Store(&fallbackTimer{since, dec.LastStamp})
 	d.group.scheduleStages()
 }
 

@@ -29,10 +29,10 @@ func (r *recipient) forwardTTL() time.Duration {
 	return 0
 }
 
-// atTarget returns the alerts that may be firing at the target, or nil if the delivery does not
+// firingAtTarget returns the alerts that may be firing at the target, or nil if the delivery does not
 // forward. They are exempt from muting, because without refreshes the target would notify them as
 // resolved while they still fire.
-func (r *recipient) atTarget(base *model.Entry) model.AlertSet {
+func (r *recipient) firingAtTarget(base *model.Entry) model.AlertSet {
 	if !r.forwards() {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (r *recipient) withForwarded(v *view, s due.Situation, base *model.Entry) d
 	if !r.forwards() {
 		return s
 	}
-	atTarget := r.atTarget(base)
+	atTarget := r.firingAtTarget(base)
 	firing := v.muted.Intersect(atTarget)
 	s.Firing = s.Firing.Union(firing)
 	s.Muted = s.Muted.Minus(firing)
@@ -75,9 +75,9 @@ func (d *Dispatcher) pathName() string {
 	return cmp.Or(string(d.opts.ClusterID()), string(d.opts.Node))
 }
 
-// markPaths appends this cluster to the path of forwarded alerts, and removes the path from all
+// updateForwardingPaths appends this cluster to the path of forwarded alerts, and removes the path from all
 // other alerts.
-func (r *recipient) markPaths(alerts []notify.MessageAlert) {
+func (r *recipient) updateForwardingPaths(alerts []notify.MessageAlert) {
 	for i := range alerts {
 		path := alerts[i].Alert.Annotations.Get(alert.PathAnnotation)
 		if path == "" && !r.forwards() {

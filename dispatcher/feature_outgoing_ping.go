@@ -20,13 +20,13 @@ func (r *recipient) gatePing(s due.Situation, base *model.Entry) due.Situation {
 	return s
 }
 
-// pingTicks is how often a ping's group ticks per interval. A ping is the repeat of an alert that
+// ticksPerPing is how often a ping's group ticks per interval. A ping is the repeat of an alert that
 // always fires, so it exercises the whole path of a notification: tick, claim, send and settlement.
-const pingTicks = 4
+const ticksPerPing = 4
 
-// pingFailures is how many ping intervals a receiver in Ping.Delivers may be unreachable for before
+// maxFailingIntervals is how many ping intervals a receiver in Ping.Delivers may be unreachable for before
 // the ping is suppressed.
-const pingFailures = 5
+const maxFailingIntervals = 5
 
 // startPings creates a hidden group for each ping. The ping alert is not in the store, so it is not
 // listed and cannot be resolved.
@@ -34,7 +34,7 @@ func (run *configRun) startPings() {
 	labels := alert.NewLabels(map[string]string{"alertname": model.PingName})
 	for _, p := range run.setup.Extensions.Pings {
 		rt := route.NewDirect(model.PingName, p.Receiver)
-		rt.GroupInterval = p.Every / pingTicks
+		rt.GroupInterval = p.Every / ticksPerPing
 		rt.RepeatInterval = p.Every - rt.GroupInterval
 		run.pings = append(run.pings, run.startHiddenGroup(rt, &p, labels, "Tocsin works. Page somebody when these messages stop."))
 	}
@@ -72,7 +72,7 @@ func (run *configRun) pingHoldReason(p *config.Ping) string {
 	for _, receiver := range p.Delivers {
 		if slices.ContainsFunc(groups, func(g *group) bool {
 			since := g.allFailingSince(receiver)
-			return !since.IsZero() && time.Since(since) >= pingFailures*p.Every
+			return !since.IsZero() && time.Since(since) >= maxFailingIntervals*p.Every
 		}) {
 			return fmt.Sprintf("a notification does not get through to %s", receiver)
 		}

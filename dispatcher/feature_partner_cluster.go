@@ -28,27 +28,27 @@ type Partner interface {
 // wait up to this long for the first exchange, because the partner may already have sent them.
 const partnerTimeout = 5 * time.Second
 
-// IsShared reports whether partner clusters send for key on each other's behalf. Pings and
+// IsSharedWithPartner reports whether partner clusters send for key on each other's behalf. Pings and
 // forwarding are not shared: each cluster sends its own pings, and forwarding an alert twice is
 // harmless.
-func IsShared(key model.DeliveryKey) bool {
+func IsSharedWithPartner(key model.DeliveryKey) bool {
 	return !model.IsHiddenGroup(key.Group) && !notify.IsForward(key.Integration)
 }
 
-// isShared reports whether a partner may send on behalf of this delivery.
-func (r *recipient) isShared() bool {
-	return r.run.setup.Extensions.Partner != nil && IsShared(r.key)
+// isSharedWithPartner reports whether a partner may send on behalf of this delivery.
+func (r *recipient) isSharedWithPartner() bool {
+	return r.run.setup.Extensions.Partner != nil && IsSharedWithPartner(r.key)
 }
 
 // partnerSendsFirst reports whether the group's home is the partner cluster.
 func (r *recipient) partnerSendsFirst() bool {
-	return r.isShared() && !r.run.setup.Extensions.Partner.Home.Match(r.group.labels)
+	return r.isSharedWithPartner() && !r.run.setup.Extensions.Partner.Home.Match(r.group.labels)
 }
 
 // HeldUntil implements sender.Owner. It returns the time until which the delivery leaves its message
 // to the partner, or the zero time. That time moves with each contact.
 func (d *delivery) HeldUntil(now time.Time, isOpen bool) time.Time {
-	if !d.isShared() {
+	if !d.isSharedWithPartner() {
 		return time.Time{}
 	}
 	lastContact, contacted := d.opts.Partner.LastContact()
@@ -67,11 +67,11 @@ func (d *delivery) HeldUntil(now time.Time, isOpen bool) time.Time {
 	return until
 }
 
-// withUnreported adds to base what an unreachable partner may have sent since its last report.
+// withPossiblePartnerSends adds to base what an unreachable partner may have sent since its last report.
 // There are two cases. If an alert in Must started after the last known message, it must have
 // resolved in between, and the partner may have notified that resolution. If an alert has both
 // started and resolved since that message, the partner may have notified it as firing.
-func (r *recipient) withUnreported(v *view, base model.Entry) model.Entry {
+func (r *recipient) withPossiblePartnerSends(v *view, base model.Entry) model.Entry {
 	if !r.partnerSendsFirst() {
 		return base
 	}
@@ -109,7 +109,7 @@ type PartnerOutlook struct {
 }
 
 func (d *delivery) partnerOutlook(base *model.Entry) PartnerOutlook {
-	if !d.isShared() {
+	if !d.isSharedWithPartner() {
 		return PartnerOutlook{}
 	}
 	p := d.run.setup.Extensions.Partner
@@ -139,7 +139,7 @@ func (d *Dispatcher) SharedGroups() (localGroups, partnerGroups []alert.Labels) 
 	}
 	for _, g := range run.listGroups() {
 		switch {
-		case len(g.deliveries) == 0 || !g.deliveries[0].isShared():
+		case len(g.deliveries) == 0 || !g.deliveries[0].isSharedWithPartner():
 		case g.deliveries[0].partnerSendsFirst():
 			partnerGroups = append(partnerGroups, g.labels)
 		default:

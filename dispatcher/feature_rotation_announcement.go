@@ -16,10 +16,10 @@ import (
 // group key of its own, so the ledger sees to it that one node announces the shift, once.
 
 const (
-	// announceWithin is how long after a member has come on call the announcement is still tried. The
+	// announceTimeout is how long after a member has come on call the announcement is still tried. The
 	// ledger's entry need not outlast it, and turning announcements on notifies nobody in mid-shift.
-	announceWithin = time.Hour
-	announceRetry  = time.Minute
+	announceTimeout       = time.Hour
+	announceRetryInterval = time.Minute
 )
 
 // announceShifts starts the announcements of shifts that have begun, and ends outdated ones.
@@ -36,7 +36,7 @@ func (d *Dispatcher) announceShifts() {
 		if s.Override != nil {
 			began = model.MaxTime(began, s.Override.At.Time())
 		}
-		due := now.Sub(began) < announceWithin
+		due := now.Sub(began) < announceTimeout
 		outdated := g != nil && (g.route.Receiver != s.Member || !g.labels.Equal(labels))
 		expired := g != nil && !due
 		if outdated || expired {
@@ -58,7 +58,7 @@ func (g *group) isAnnouncement() bool {
 
 func (run *configRun) startAnnouncement(name string, s *rotation.Shift, labels alert.Labels) *group {
 	rt := route.NewDirect(model.PingName, s.Member)
-	rt.GroupInterval, rt.RepeatInterval = announceRetry, 24*announceWithin
+	rt.GroupInterval, rt.RepeatInterval = announceRetryInterval, 24*announceTimeout
 	summary := fmt.Sprintf("You are on call for %s until %s.", name, s.Until.Format("Mon 2 Jan 15:04 MST"))
 	return run.startHiddenGroup(rt, &config.Ping{Receiver: s.Member}, labels, summary)
 }

@@ -69,7 +69,7 @@ func newGatedGroup(t *testing.T) gatedGroup {
 	}
 	v := g.newView(g.records(), now, run.newMuter(g.route, now))
 	return gatedGroup{&g.deliveries[0].recipient, v, &model.Entry{Must: v.resolved}, func() {
-		g.deliveries[0].undelivered.Store(&undelivered{since: now.Add(-time.Hour)})
+		g.deliveries[0].undelivered.Store(&fallbackTimer{since: now.Add(-time.Hour)})
 	}}
 }
 

@@ -21,7 +21,7 @@ func (d *delivery) knowledge(v *view, e model.Entry, reach reach) model.Entry {
 	putInDoubt(&e, lost.Union(moved))
 
 	putInDoubt(&e, d.recurredAfterLate(v, &e))          // rule_late_alerts.go
-	e = d.withUnreported(v, e)                          // feature_partner_cluster.go
+	e = d.withPossiblePartnerSends(v, e)                // feature_partner_cluster.go
 	putInDoubt(&e, d.recurredWhileCutOff(v, &e, reach)) // rule_source_liveness.go
 	putInDoubt(&e, d.recurredAfterTimeout(v, &e))       // rule_stale_state.go
 	return e

@@ -15,8 +15,8 @@ type ComingMute struct {
 	Intervals []string
 }
 
-// withoutMutedNext replaces the next message in o by the mute that will prevent it, if there is one.
-func (t *timers) withoutMutedNext(o *Outlook, d *delivery) {
+// applyComingMute replaces the next message in o by the mute that will prevent it, if there is one.
+func (t *timers) applyComingMute(o *Outlook, d *delivery) {
 	v := t.view
 	if !o.Next.After(v.now) || len(v.firing) == 0 || o.Failures > 0 || o.Reason == model.ReasonAllResolved || d.forwards() {
 		return

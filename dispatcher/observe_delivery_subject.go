@@ -49,8 +49,8 @@ func (r *recipient) recordSubject(v *view, dec *decision, alerts []notify.Messag
 	out.Record.Subject = s
 }
 
-// endedAt returns when the view's last alert ended, or 0 if the group may still be firing.
-func (v *view) endedAt(isCutOff bool) (last model.Millis) {
+// resolvedAt returns when the view's last alert ended, or 0 if the group may still be firing.
+func (v *view) resolvedAt(isCutOff bool) (last model.Millis) {
 	if len(v.firing)+len(v.muted) > 0 || isCutOff && len(v.timedOut) > 0 {
 		return 0
 	}
@@ -76,14 +76,14 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 	for _, a := range alerts {
 		s.Start = min(s.Start, model.MillisOf(alert.Time(a.StartsAt)))
 	}
-	news := slices.DeleteFunc(slices.Clone(alerts), func(a *alert.Alert) bool { return known.Has(a.Hash) })
+	added := slices.DeleteFunc(slices.Clone(alerts), func(a *alert.Alert) bool { return known.Has(a.Hash) })
 	old := slices.DeleteFunc(slices.Clone(alerts), func(a *alert.Alert) bool { return !known.Has(a.Hash) })
-	if len(news) == 0 {
-		news, old = old, nil
+	if len(added) == 0 {
+		added, old = old, nil
 	}
-	samples := slices.Concat(append(describe.ByRule(news), describe.ByRule(old)...)...)
+	samples := slices.Concat(append(describe.ByRule(added), describe.ByRule(old)...)...)
 	// The known alerts of the leading rule show how far it has spread.
-	titled := slices.Concat(news, slices.DeleteFunc(old, func(a *alert.Alert) bool { return describe.RuleOf(a) != describe.RuleOf(samples[0]) }))
+	titled := slices.Concat(added, slices.DeleteFunc(old, func(a *alert.Alert) bool { return describe.RuleOf(a) != describe.RuleOf(samples[0]) }))
 	if title := describe.Title(titled); title != samples[0].Name() {
 		s.Title = wording.Truncate(title, maxSubjectTitle)
 	}
@@ -101,7 +101,7 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 	s.Alerts = []model.SubjectAlert{{Hash: samples[0].Hash}}
 	room = model.MaxSubjectBytes - s.Size()
 	omitted := make(map[string]bool)
-	for _, l := range labelsByValue(samples[0].Labels, groupLabels, where.String()) {
+	for _, l := range labelsByUsefulness(samples[0].Labels, groupLabels, where.String()) {
 		size := len(l.Name) + len(l.Value) + 2
 		switch {
 		case size > room || len(l.Value) > maxSubjectValue && l.Name != "alertname":
@@ -135,9 +135,9 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 	return s
 }
 
-// labelsByValue returns the labels that are not group labels, the most useful first: the name and
+// labelsByUsefulness returns the labels that are not group labels, the most useful first: the name and
 // the severity, then those that say where the alert is, and then the shortest.
-func labelsByValue(ls, groupLabels alert.Labels, where string) (out []model.Pair) {
+func labelsByUsefulness(ls, groupLabels alert.Labels, where string) (out []model.Pair) {
 	inKey := groupLabels.Map()
 	for name, value := range ls.All() {
 		if _, ok := inKey[name]; !ok {

@@ -89,7 +89,7 @@ func (d *Dispatcher) groupsOf(run *configRun, f GroupFilter) []GroupView {
 	slices.SortFunc(out, func(a, b GroupView) int {
 		return cmp.Or(alert.CompareLabels(a.Labels, b.Labels), cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.RouteID, b.RouteID))
 	})
-	shareReceivers(out)
+	restrictReceivers(out)
 	return out
 }
 
@@ -144,9 +144,9 @@ func (g *group) routeLabels(alerts []GroupedAlert, l *listing) map[string]string
 	return labels
 }
 
-// shareReceivers corrects the Receivers of alerts that match several routes. Afterwards, such an
+// restrictReceivers corrects the Receivers of alerts that match several routes. Afterwards, such an
 // alert lists only the receivers of the groups in gs that contain it.
-func shareReceivers(gs []GroupView) {
+func restrictReceivers(gs []GroupView) {
 	receiversByAlert := make(map[model.AlertHash][]string)
 	for _, g := range gs {
 		for i := range g.Alerts {

@@ -16,8 +16,8 @@ type Listed struct {
 	Alerts model.AlertSet
 }
 
-// Allows reports whether the message may have had the alert.
-func (l Listed) Allows(h model.AlertHash) bool { return !l.Known || l.Alerts.Has(h) }
+// MayInclude reports whether the message may have had the alert.
+func (l Listed) MayInclude(h model.AlertHash) bool { return !l.Known || l.Alerts.Has(h) }
 
 // Listed returns the alerts that the group's message to a receiver may have listed. sent is the time of that
 // message, rounded down to a second.

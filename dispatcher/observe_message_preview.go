@@ -122,7 +122,7 @@ func (d *delivery) previewMessage(v *view, reach reach) (m *notify.Message, why 
 	scratch := newDeliveryWithKey(d.group, d.integration, d.stage, d.key) // only its owner may change d
 	facts := scratch.sender.Read(v.tick, v.tick, func(e model.Entry, _ turn.Mode) model.Entry { return d.knowledge(v, e, reach) })
 	s := d.situationToDecide(v, &facts.Base, reach)
-	n := v.recheck(s.Firing, s.Resolved, d.atTarget(&facts.Base).Union(s.Exempt), v.now)
+	n := v.recheck(s.Firing, s.Resolved, d.firingAtTarget(&facts.Base).Union(s.Exempt), v.now)
 	reason := due.NeedsUpdate(&facts.Base, s)
 	switch why = reason.String(); {
 	case len(n.firing) == 0 && (reason == model.ReasonNone || d.isSilent(n.firing)):

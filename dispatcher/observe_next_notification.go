@@ -50,8 +50,8 @@ type Outlook struct {
 	Due bool
 	// Postponed holds the resolved alerts that wait because their incident is still in use (I32).
 	Postponed model.AlertSet
-	// Held holds the alerts whose states this node does not trust yet (I17).
-	Held []due.Distrusted
+	// Distrusted holds the alerts whose states this node does not trust yet (I17).
+	Distrusted []due.Distrusted
 	// HasTicked is set once the group's group_wait has passed.
 	HasTicked bool
 	// Opens is set if the next message is an escalation or a fallback, and not a sequel to one.
@@ -170,7 +170,7 @@ func (t *timers) opening(s *escalation.Stage) escalation.Opening {
 	if s == nil {
 		return escalation.Opening{}
 	}
-	return t.view.policy().Countdown(s)
+	return t.view.escalationGroup().Countdown(s)
 }
 
 // wall converts a monotonic time to the wall clock.
@@ -190,7 +190,7 @@ func (t *timers) stageOutlooks(s *escalation.Stage) (all []Outlook) {
 		if !o.Next.IsZero() {
 			o.Next = model.MaxTime(o.Next, pausedUntil)
 		}
-		t.withoutMutedNext(&o, d)
+		t.applyComingMute(&o, d)
 		all = append(all, o)
 	}
 	return all
@@ -243,7 +243,7 @@ func (t *timers) addNext(o *Outlook, d *delivery, base *model.Entry) {
 	if len(s.Firing) > 0 || s.SendResolved { // otherwise only the ledger is updated
 		o.Reason = due.NeedsUpdate(base, s)
 	}
-	o.NextFiring, o.Postponed, o.Held = s.Firing, s.Postponed, s.Distrusted
+	o.NextFiring, o.Postponed, o.Distrusted = s.Firing, s.Postponed, s.Distrusted
 	outlastsShift := func(at time.Time) bool { return !o.Handover.IsZero() && !at.Before(o.Handover) }
 	opening := t.opening(d.stage)
 	opensLater := opening.At.After(v.tick)
@@ -255,7 +255,7 @@ func (t *timers) addNext(o *Outlook, d *delivery, base *model.Entry) {
 		}
 		o.Next = model.MaxTime(o.Next, base.NotBefore.Time())
 		o.Opens = !d.isFirstLine(v) && s.Reminder != model.ReasonNone
-	case opensLater && (!v.firing.SubsetOf(base.Must) || v.policy().IsNews(&opening, base)):
+	case opensLater && (!v.firing.SubsetOf(base.Must) || v.escalationGroup().NeedsNotification(&opening, base)):
 		if opening.Trigger.OwnAfter > 0 && outlastsShift(t.wall(opening.At)) {
 			return // a member's own steps end with the shift
 		}

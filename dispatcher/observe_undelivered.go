@@ -11,17 +11,17 @@ import (
 // Undelivered is a notification that is due, but has failed or gets no response.
 type Undelivered struct {
 	Outlook
-	// IsUnanswered is set if the send in flight has had no response for some seconds.
-	IsUnanswered bool
+	// HasNoResponse is set if the send in flight has had no response for some seconds.
+	HasNoResponse bool
 	// Group includes its resolved alerts.
 	Group *GroupView
 	// Reached holds the group's other integrations that know of a firing alert.
 	Reached []Outlook
 }
 
-// HasEndedAlert reports whether the notification has an alert as firing that has ended. Another destination would
+// HasResolvedAlert reports whether the notification has an alert as firing that has ended. Another destination would
 // not get that alert.
-func (u *Undelivered) HasEndedAlert(now time.Time) bool {
+func (u *Undelivered) HasResolvedAlert(now time.Time) bool {
 	return slices.ContainsFunc(u.Group.Alerts, func(a GroupedAlert) bool { return a.Alert.Resolved(now) && u.NextFiring.Has(a.Alert.Hash) })
 }
 
@@ -55,9 +55,9 @@ func (d *Dispatcher) FailedKeys() map[model.DeliveryKey]model.Millis {
 // escalations, fallbacks and ended alerts, and what this node has tried without a quorum.
 func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Undelivered) {
 	keys := slices.AppendSeq(d.sending.LongSends(), maps.Keys(d.FailedKeys()))
-	unansweredBefore := d.opts.Now().Add(-noResponseDelay)
+	slowIfBefore := d.opts.Now().Add(-noResponseDelay)
 	for e := range d.opts.Claims() {
-		if e.Claim.GrantedStamp.Time().Before(unansweredBefore) {
+		if e.Claim.GrantedStamp.Time().Before(slowIfBefore) {
 			keys = append(keys, e.Key)
 		}
 	}
@@ -85,17 +85,17 @@ func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Un
 			outlooks = append(outlooks, e.Outlooks...)
 		}
 		for _, o := range outlooks {
-			isDue, isUnanswered := o.Due || o.Limit != nil, o.Sending && o.SendingSince.Before(unansweredBefore)
-			if isDue && (o.Failures > 0 || isUnanswered) && selects(o.Key) {
-				all = append(all, Undelivered{Outlook: o, IsUnanswered: isUnanswered, Group: g, Reached: reachedBeside(o.Key, outlooks)})
+			isDue, hasNoResponse := o.Due || o.Limit != nil, o.Sending && o.SendingSince.Before(slowIfBefore)
+			if isDue && (o.Failures > 0 || hasNoResponse) && selects(o.Key) {
+				all = append(all, Undelivered{Outlook: o, HasNoResponse: hasNoResponse, Group: g, Reached: othersNotified(o.Key, outlooks)})
 			}
 		}
 	}
 	return all
 }
 
-// reachedBeside returns the outlooks of the other integrations that know of a firing alert.
-func reachedBeside(key model.DeliveryKey, outlooks []Outlook) (reached []Outlook) {
+// othersNotified returns the outlooks of the other integrations that know of a firing alert.
+func othersNotified(key model.DeliveryKey, outlooks []Outlook) (reached []Outlook) {
 	for i := range outlooks {
 		if o := &outlooks[i]; o.Notified && o.Key != key {
 			reached = append(reached, *o)

@@ -9,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// undelivered describes the result of Undelivered in one line.
+// fallbackTimer describes the result of Undelivered in one line.
 func (n *node) undelivered() string {
 	var all []string
 	for _, u := range n.Undelivered(func(model.DeliveryKey) bool { return true }) {

@@ -111,7 +111,7 @@ func (r *recipient) withOwed(v *view, s due.Situation, base *model.Entry) due.Si
 		alerts = v.owedToAny()
 	}
 	owed := v.stillOwed(alerts.Union(v.leftOut(base)), base)
-	if r.stage != nil && v.policy().Gate(r.stage, base, s.Firing.Union(owed)).Closed {
+	if r.stage != nil && v.escalationGroup().Gate(r.stage, base, s.Firing.Union(owed)).Closed {
 		owed = nil
 	}
 	// Once a node has delivered these alerts, their resolved notification waits for the next tick.

@@ -59,14 +59,14 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 }
 
 // readMerged reads the history, and merges the runs of groups with the same alerts. If q selects a
-// group, the result includes what its twins did.
+// group, the result includes what its parallel groups did.
 func readMerged(read func(history.Query) (*history.History, error), q history.Query) (*history.History, error) {
 	h, err := read(q)
 	if err != nil {
 		return nil, err
 	}
 	if q.Group == "" || len(h.Runs) == 0 {
-		h.Runs = history.MergeTwins(h.Runs)
+		h.Runs = history.MergeParallelRuns(h.Runs)
 		return h, nil
 	}
 	var hashes []model.AlertHash
@@ -81,7 +81,7 @@ func readMerged(read func(history.Query) (*history.History, error), q history.Qu
 	if h, err = read(related); err != nil {
 		return nil, err
 	}
-	h.Runs = slices.DeleteFunc(history.MergeTwins(h.Runs), func(r *history.Run) bool { return !r.HasID(q.Group) })
+	h.Runs = slices.DeleteFunc(history.MergeParallelRuns(h.Runs), func(r *history.Run) bool { return !r.HasID(q.Group) })
 	return h, nil
 }
 
@@ -98,24 +98,24 @@ func fittingStart(runs []*history.Run, until time.Time) (since time.Time) {
 	return since
 }
 
-// nextStep returns a function that says what is due next for a firing group and its twins.
+// nextStep returns a function that says what is due next for a firing group and its parallel groups.
 func nextStep(svc *backend.Services, now time.Time) func(groupID string) string {
-	groups := sync.OnceValues(func() (map[string]*dispatcher.GroupView, why.Twins) {
+	groups := sync.OnceValues(func() (map[string]*dispatcher.GroupView, why.ParallelGroups) {
 		views := svc.Dispatcher.Groups(dispatcher.GroupFilter{})
 		byID := make(map[string]*dispatcher.GroupView, len(views))
 		for i := range views {
 			byID[model.GroupID(views[i].Receiver, views[i].LedgerKey)] = &views[i]
 		}
-		return byID, why.FindTwins(views)
+		return byID, why.FindParallelGroups(views)
 	})
 	return func(id string) string {
-		byID, twins := groups()
+		byID, parallel := groups()
 		view := byID[id]
 		if view == nil || len(view.Alerts) == 0 {
 			return ""
 		}
 		g := why.NewGroup(view)
-		if v := svc.Why.JointVerdict(twins.Groups(&g)); v.At.After(now) && strings.HasSuffix(v.Detail, " in") {
+		if v := svc.Why.JointVerdict(parallel.Groups(&g)); v.At.After(now) && strings.HasSuffix(v.Detail, " in") {
 			return v.Detail + " " + wording.Roughly(v.At.Sub(now))
 		}
 		return ""

@@ -90,8 +90,8 @@ func (vb *viewBuilder) failing(day tally.Day, peers []model.Peer) (out []failure
 
 func (vb *viewBuilder) addUndelivered(f *failure, u *dispatcher.Undelivered) {
 	f.HasFailed = f.HasFailed || u.Failures > 0
-	f.HasEnded = f.HasEnded || u.HasEndedAlert(vb.now)
-	if u.IsUnanswered {
+	f.HasEnded = f.HasEnded || u.HasResolvedAlert(vb.now)
+	if u.HasNoResponse {
 		f.SendingSince = earlier(f.SendingSince, u.SendingSince)
 	} else {
 		f.Next = earlier(f.Next, u.Next)

@@ -33,7 +33,7 @@ func (n *node) Undelivered(func(model.DeliveryKey) bool) (all []dispatcher.Undel
 		reached := slices.DeleteFunc(slices.Clone(outlooks), func(o dispatcher.Outlook) bool { return !o.Notified })
 		for _, o := range outlooks {
 			if o.Failures > 0 || o.Sending {
-				all = append(all, dispatcher.Undelivered{Outlook: o, IsUnanswered: o.Sending, Group: g, Reached: reached})
+				all = append(all, dispatcher.Undelivered{Outlook: o, HasNoResponse: o.Sending, Group: g, Reached: reached})
 			}
 		}
 	}

@@ -45,13 +45,13 @@ func (vb *viewBuilder) buttonsFor(shown []*dispatcher.GroupedAlert, areHeld bool
 	return b
 }
 
-// messagesURL returns the address of the messages of a group and its twins, or "" if the caller may see none.
-func (vb *viewBuilder) messagesURL(id string, twins []*dispatcher.GroupView) string {
+// messagesURL returns the address of the messages of a group and its parallel groups, or "" if the caller may see none.
+func (vb *viewBuilder) messagesURL(id string, parallel []*dispatcher.GroupView) string {
 	q := url.Values{"id": {id}}
-	for _, v := range twins[1:] {
+	for _, v := range parallel[1:] {
 		q.Add("twin", model.GroupID(v.Receiver, v.LedgerKey))
 	}
-	if !vb.offersTests || !slices.ContainsFunc(twins, func(v *dispatcher.GroupView) bool { return vb.writer.MayTest(v.Receiver) }) {
+	if !vb.offersTests || !slices.ContainsFunc(parallel, func(v *dispatcher.GroupView) bool { return vb.writer.MayTest(v.Receiver) }) {
 		return ""
 	}
 	return "messages?" + q.Encode()

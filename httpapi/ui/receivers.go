@@ -110,14 +110,14 @@ func (u *UI) describeTestResults(receiver string, results []dispatcher.TestResul
 	return strings.Join(parts, " ")
 }
 
-// resendForm asks first, because a resend can wake somebody. It also returns the request's group and its twins.
+// resendForm asks first, because a resend can wake somebody. It also returns the request's group and its parallel groups.
 func (u *UI) resendForm(c echo.Context) (_ frame, groups []dispatcher.GroupView) {
 	vb, id := u.newBuilder(c.Request().Context()), c.QueryParam("group")
 	vb.setGroups(u.svc.Dispatcher.Groups(dispatcher.GroupFilter{})) // the cached ones may be from before a reload
 	b := commentBody{Lead: "This group is no longer firing.", Back: buildURL("group", "id", id)}
 	for _, v := range vb.groupsWithID(id) {
-		for _, twin := range vb.twins().Of(&v) {
-			groups = append(groups, *twin)
+		for _, other := range vb.parallel().Of(&v) {
+			groups = append(groups, *other)
 		}
 		b.Lead, b.Hint = groupTitle(v.LedgerKey), "Those who were notified get the group's next repeat now. "+model.ResendCaveat
 		b.Action, b.Button, b.AsksName, b.Name = buildURL("resend", "group", id), "Send it again", true, c.FormValue("name")

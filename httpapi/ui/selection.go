@@ -105,13 +105,13 @@ func (vb *viewBuilder) groupsWithID(ids ...string) []dispatcher.GroupView {
 	return vb.listedGroups(vb.groups, hasID)
 }
 
-// listedGroups returns those of the views that have a row, if the view or one of its twins is wanted.
+// listedGroups returns those of the views that have a row, if the view or one of its parallel groups is wanted.
 func (vb *viewBuilder) listedGroups(views []dispatcher.GroupView, wanted func(*dispatcher.GroupView) bool) (found []dispatcher.GroupView) {
 	for i := range views {
 		v := &views[i]
-		twins := vb.twins().Of(v)
-		hasRow := twins[0].Receiver == v.Receiver && twins[0].LedgerKey == v.LedgerKey
-		if hasRow && slices.ContainsFunc(twins, wanted) {
+		parallel := vb.parallel().Of(v)
+		hasRow := parallel[0].Receiver == v.Receiver && parallel[0].LedgerKey == v.LedgerKey
+		if hasRow && slices.ContainsFunc(parallel, wanted) {
 			if len(found) == 1 { // probably all are wanted
 				found = slices.Grow(found, len(views)-i)
 			}

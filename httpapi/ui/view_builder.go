@@ -18,8 +18,8 @@ type viewBuilder struct {
 	ui     *UI
 	now    time.Time
 	groups []dispatcher.GroupView
-	// twins returns the index of the groups with the same alerts, which share a row.
-	twins func() why.Twins
+	// parallel returns the index of the groups with the same alerts, which share a row.
+	parallel func() why.ParallelGroups
 	// commonLabels returns the labels to offer for grouping. The caller must not modify them.
 	commonLabels func() []string
 	// canWrite is set if the caller may silence and acknowledge alerts.
@@ -50,7 +50,7 @@ func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 
 func (vb *viewBuilder) setGroups(views []dispatcher.GroupView) {
 	vb.groups = views
-	vb.twins = sync.OnceValue(func() why.Twins { return why.FindTwins(views) })
+	vb.parallel = sync.OnceValue(func() why.ParallelGroups { return why.FindParallelGroups(views) })
 }
 
 func (u *UI) newBuilder(ctx context.Context) *viewBuilder {

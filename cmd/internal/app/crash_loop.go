@@ -18,26 +18,26 @@ import (
 const (
 	// largeAlertsBytes is the size above which the saved alerts may be what killed a process.
 	largeAlertsBytes = 2 << 20
-	// trialTimeout is how long a process must survive them. By default, it covers their timeout and the
-	// flush after it.
-	trialTimeout = 15 * time.Minute
-	// maxDeaths is how many processes in a row must die during their trial. One death may be a power failure.
+	// survivalTimeout is how long a process must run to show that the saved alerts don't kill it. By default, it covers
+	// their timeout and the flush after it.
+	survivalTimeout = 15 * time.Minute
+	// maxDeaths is how many processes in a row must die within that time. One death may be a power failure.
 	maxDeaths = 2
-	// trialFile has a byte for each of those processes, and one for a running process that is on trial.
-	trialFile = alertsFile + ".trial"
+	// deathsFile has a byte for each of those processes, and one for the running process until it has survived.
+	deathsFile = alertsFile + ".trial"
 )
 
-// breakCrashLoop deletes the saved alerts at path if the previous processes have not survived them. It
-// then starts the trial of this process, which a clean stop or a failed start ends too.
+// breakCrashLoop deletes the saved alerts at path if the previous processes have not survived them. It then counts this
+// process as a death, until survivalTimeout has passed, or the node stops cleanly or fails to start.
 func (n *Node) breakCrashLoop(path string) {
-	trial := filepath.Join(n.opts.storagePath(), trialFile) // a change to a temporary copy would be lost
+	counter := filepath.Join(n.opts.storagePath(), deathsFile) // a change to a temporary copy would be lost
 	info, err := os.Stat(path)
 	if err != nil || info.Size() <= largeAlertsBytes {
-		_ = os.Remove(trial) // if it exists
+		_ = os.Remove(counter) // if it exists
 		return
 	}
-	deaths, _ := os.ReadFile(trial) // usually missing
-	if os.WriteFile(trial, append(deaths, '.'), 0o600) != nil {
+	deaths, _ := os.ReadFile(counter) // usually missing
+	if os.WriteFile(counter, append(deaths, '.'), 0o600) != nil {
 		return // a count that cannot be reset would discard the alerts at every start
 	}
 	if len(deaths) >= maxDeaths && os.Remove(path) == nil {
@@ -45,15 +45,15 @@ func (n *Node) breakCrashLoop(path string) {
 			"bytes", info.Size(), "hint", "check whether the node ran out of memory; see `tocsin help failures`")
 		n.alertsDiscardedAt.Store(n.cluster.Now().UnixNano())
 	}
-	n.startTask("trial of the saved alerts", closeTimeout, func(ctx context.Context) error {
-		clock.Sleep(ctx, trialTimeout)
+	n.startTask("crash loop detection", closeTimeout, func(ctx context.Context) error {
+		clock.Sleep(ctx, survivalTimeout)
 		n.alertsDiscardedAt.Store(0)
-		_ = os.Remove(trial) // at worst, this process counts as a death
+		_ = os.Remove(counter) // at worst, this process counts as a death
 		return nil
 	})
 }
 
-// mergeFromPeer stores a peer's alerts, except for ended ones that breakCrashLoop has discarded. It
+// mergeFromPeer stores a peer's alerts, except for resolved ones that breakCrashLoop has discarded. It
 // accepts all firing alerts, or this node might report their groups as resolved (I17).
 func (n *Node) mergeFromPeer(alerts []alert.Alert) alert.PutResult {
 	cutoff, now := n.alertsDiscardedAt.Load(), n.cluster.Now()

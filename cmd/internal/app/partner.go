@@ -13,7 +13,7 @@ import (
 func (n *Node) startPartner() error {
 	n.partner = partner.New(partner.Options{
 		Self: n.cluster.ID(), Raft: n.cluster.Raft, Quorum: n.cluster.Peers.Quorum, Now: n.cluster.Now,
-		View: n.machine.View, Shared: dispatcher.IsShared, Logger: n.opts.Logger,
+		View: n.machine.View, Shared: dispatcher.IsSharedWithPartner, Logger: n.opts.Logger,
 	})
 	n.startTask("partner link", closeTimeout, n.partner.Run)
 	n.partner.RegisterMetrics(n.opts.Registerer)

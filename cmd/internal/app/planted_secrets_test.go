@@ -183,7 +183,7 @@ func TestNoFieldOfAFileShowsItsSecret(t *testing.T) {
 // credential matches a planted secret from a field that reaches or unlocks a service, as opposed to a message's text.
 var credential = regexp.MustCompile(`key|token|secret|password|auth_|http_config|oauth2|authorization|proxy|values|(api|app|webhook)_url|(webhook|pagerduty|incidentio)_configs_0_url|forward`)
 
-// wantNoCredentialInMessages reads the messages of all groups, which are twins. They show an operator their texts,
+// wantNoCredentialInMessages reads the messages of all groups, which are parallel. They show an operator their texts,
 // but nothing that the dry run of a test would mask.
 func wantNoCredentialInMessages(t *testing.T, n *testNode, groups int) {
 	t.Helper()

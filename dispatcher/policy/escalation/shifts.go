@@ -89,10 +89,10 @@ func (shifts Shifts) onCallFor(s *Stage) (name string) {
 	return name
 }
 
-// isRelieved reports whether the stage's receiver has handed the group over. That includes a former
+// hasHandedOver reports whether the stage's receiver has handed the group over. That includes a former
 // first line who is now on call for an escalation, until that escalation happens. An edit may have
 // removed that member from the route's rotation.
-func (shifts Shifts) isRelieved(s *Stage, known *model.Entry) bool {
+func (shifts Shifts) hasHandedOver(s *Stage, known *model.Entry) bool {
 	offCall := !slices.ContainsFunc(s.Triggers, shifts.applies)
 	awaitsEscalation := s.DependsOnShift() && !shifts.IsFirstLine(s) && escalatedAt(known) == 0
 	return offCall || awaitsEscalation

@@ -50,9 +50,9 @@ func (t *Timer) streak() streak { return streak{from: t.levelsSince(), seen: t.s
 // allStreaks returns the streaks of the alerts that are waiting, and of those that were.
 func (t *Timer) allStreaks() streaks { return t.earlier.with(t.waiting, t.streak()) }
 
-// Remainder returns the timer that a successor of the resolved group must begin with, and the wall-clock
+// TimerToResume returns the timer that a successor of the resolved group must begin with, and the wall-clock
 // time after which that makes no difference.
-func (g *Group) Remainder() (_ Timer, until time.Time) {
+func (g *Group) TimerToResume() (_ Timer, until time.Time) {
 	return Timer{earlier: g.Timer.allStreaks()}, g.Tick.Wall.Add(g.streakTTL())
 }
 
@@ -138,7 +138,7 @@ func (g *Group) resumedCount(t *Timer, limit model.Millis) model.Millis {
 	}
 	slices.Sort(starts)
 	for _, from := range slices.Compact(starts) {
-		if !g.isAnswered(t.earlier, from) {
+		if !g.wasAckedSince(t.earlier, from) {
 			return from
 		}
 	}
@@ -159,8 +159,8 @@ func (g *Group) streakTTL() time.Duration {
 	return g.GroupInterval + first
 }
 
-// isAnswered reports whether somebody has acknowledged an alert of the group since the given time.
-func (g *Group) isAnswered(all streaks, since model.Millis) bool {
+// wasAckedSince reports whether somebody has acknowledged an alert of the group since the given time.
+func (g *Group) wasAckedSince(all streaks, since model.Millis) bool {
 	alerts := model.NewAlertSet(slices.Collect(maps.Keys(all))...).Union(g.Firing)
 	for _, to := range g.targets() {
 		alerts = alerts.Union(to.Known.Must).Union(to.Known.Maybe).Union(to.Known.Resolved)

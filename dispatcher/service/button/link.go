@@ -93,7 +93,7 @@ func (s *Service) readLink(token string) (LinkView, *request) {
 	}
 	ends := s.endsSince(link.SentAt())
 	r.selectAlerts(c, receiver, link, func(g *dispatcher.GroupView, a *alert.Alert, listed dispatcher.Listed) bool {
-		return listed.Allows(a.Hash) && link.Covers(a, startBeforeFlaps(a, ends[a.Hash], g.Route.GroupInterval))
+		return listed.MayInclude(a.Hash) && link.Covers(a, startBeforeFlaps(a, ends[a.Hash], g.Route.GroupInterval))
 	})
 	switch {
 	case len(r.shown) > 0:

@@ -129,9 +129,9 @@ func (s *Service) press(ctx context.Context, p *Press) (Answer, error) {
 		case v.ListsAlerts():
 			return v.Has(a.Hash)
 		case listed.Exact:
-			return listed.Allows(a.Hash) && v.Covers(a, v.SentAt())
+			return listed.MayInclude(a.Hash) && v.Covers(a, v.SentAt())
 		}
-		return listed.Allows(a.Hash) && v.Covers(a, startBeforeFlaps(a, ends[a.Hash], math.MaxInt64))
+		return listed.MayInclude(a.Hash) && v.Covers(a, startBeforeFlaps(a, ends[a.Hash], math.MaxInt64))
 	}
 	switch {
 	case !r.selectAlerts(c, receiver, v.Link, covers):

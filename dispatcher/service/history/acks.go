@@ -128,7 +128,7 @@ func (b *builder) coverageOf(f firing, acks []*model.Ack) (c coverage) {
 			continue
 		}
 		// This node learns of an end some time after it, and the alert is acknowledged until then.
-		if ended := ack.AfterEnd(a, f.alert); f.from > ended.Until || f.until-ended.Until > minute {
+		if ended := ack.AfterResolution(a, f.alert); f.from > ended.Until || f.until-ended.Until > minute {
 			a = ended
 		}
 		c.times = append(c.times, b.cover(a))

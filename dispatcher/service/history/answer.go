@@ -76,9 +76,9 @@ func (b *builder) wasPartlyAcked(r *Run, acks []*model.Ack) bool {
 // IsUnanswered reports whether the run was acknowledged, but has no Answer.
 func (r *Run) IsUnanswered() bool { return r.Answer == nil && r.First(Acknowledged) != nil }
 
-// jointAnswer returns the Answer of twins. The notifications have stopped once those of all twins have.
-func jointAnswer(twins []*Run) (answer *model.Ack) {
-	for _, r := range twins {
+// jointAnswer returns the Answer of parallel runs. The notifications have stopped once those of all runs have.
+func jointAnswer(runs []*Run) (answer *model.Ack) {
+	for _, r := range runs {
 		if r.IsUnanswered() {
 			return nil
 		}

@@ -39,7 +39,7 @@ func TestAnswer(t *testing.T) {
 			d.Outcome, d.Key.Integration = model.OutcomeFailed, "forward/1"
 		}, "ann"},
 		{"undone after the end", func(p *past) { ack(p, "ann", 2, 30).EndedBy = "user:ann" }, "ann"},
-		{"only a twin was repeated", func(p *past) {
+		{"only a parallel run was repeated", func(p *past) {
 			ack(p, "ann", 2, 10)
 			p.first("chat", 1, db1)
 			repeat(p, 11).Key.Receiver = "chat"
@@ -50,7 +50,7 @@ func TestAnswer(t *testing.T) {
 		p.first("oncall", 1, db1)
 		c.play(p)
 		p.resolved("oncall", 30, 29)
-		runs, got := history.MergeTwins(history.Build(&p.Sources, history.Query{}).Runs), ""
+		runs, got := history.MergeParallelRuns(history.Build(&p.Sources, history.Query{}).Runs), ""
 		if a := runs[0].Answer; a != nil {
 			got = a.By
 		}

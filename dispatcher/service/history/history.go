@@ -93,8 +93,8 @@ type Run struct {
 	// edit moved the run, they are the latest ones, and FormerIDs holds the earlier IDs.
 	ID, Receiver, Group string
 	FormerIDs           []string
-	// TwinIDs holds the IDs of the other groups that MergeTwins has merged into the run.
-	TwinIDs []string
+	// ParallelIDs holds the IDs of the other groups that MergeParallelRuns has merged into the run.
+	ParallelIDs []string
 
 	// Start is when the first alert began to fire. End is when the last one ended, and zero if Open
 	// is set. If EndUnknown is set, End is only the last time at which the group is known to have
@@ -162,7 +162,7 @@ func (r *Run) Matches(match func(alert.Labels) bool) bool {
 
 // HasID reports whether the run is or was that of the group with the given ID.
 func (r *Run) HasID(id string) bool {
-	return r.ID == id || slices.Contains(r.FormerIDs, id) || slices.Contains(r.TwinIDs, id)
+	return r.ID == id || slices.Contains(r.FormerIDs, id) || slices.Contains(r.ParallelIDs, id)
 }
 
 // First returns the run's first event of one of the kinds, or nil.

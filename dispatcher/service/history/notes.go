@@ -48,7 +48,7 @@ func (q *Query) selectsNote(n *model.Note) bool {
 	if q.Receiver != "" || len(q.Matchers) > 0 || q.Group != "" && !slices.Contains(n.Groups, q.Group) {
 		return false
 	}
-	return q.Match == nil || q.Match(&Run{TwinIDs: n.Groups, Title: n.About, Notes: []*model.Note{n}})
+	return q.Match == nil || q.Match(&Run{ParallelIDs: n.Groups, Title: n.About, Notes: []*model.Note{n}})
 }
 
 // addNotes adds those of the notes that the run lacks, because one note can belong to several groups.

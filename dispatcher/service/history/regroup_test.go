@@ -34,13 +34,13 @@ type flood struct {
 	muted, ended bool
 	// notifiedFirst delays the silence until the alerts have been notified.
 	notifiedFirst bool
-	// twin adds a second receiver, whose route has the same group_by.
-	twin bool
+	// parallel adds a second receiver, whose route has the same group_by.
+	parallel bool
 }
 
-// mutedTwinMerge is the merge in which each new group continues many notified groups, and also shares alerts
+// mutedParallelMerge is the merge in which each new group continues many notified groups, and also shares alerts
 // with as many groups of the other receiver.
-var mutedTwinMerge = flood{before: byService, after: byName, muted: true, ended: true, notifiedFirst: true, twin: true}
+var mutedParallelMerge = flood{before: byService, after: byName, muted: true, ended: true, notifiedFirst: true, parallel: true}
 
 // sources returns the past of a flood of n alerts, at minute 30.
 func (f flood) sources(t testing.TB, n int) *history.Sources {
@@ -87,7 +87,7 @@ func (f flood) sources(t testing.TB, n int) *history.Sources {
 // config returns the flood's configuration with the given group_by.
 func (f flood) config(groupBy string) string {
 	routes := "[]"
-	if f.twin {
+	if f.parallel {
 		routes = "[{receiver: db, continue: true}, {receiver: oncall}]"
 	}
 	return fmt.Sprintf("route: {receiver: oncall, group_by: %s, routes: %s}\nreceivers: [{name: oncall}, {name: db}]", groupBy, routes)
@@ -142,7 +142,7 @@ func TestRunsAreJoinedAfterAnEditOfGroupBy(t *testing.T) {
 		{"merge", flood{before: byService, after: byName}, 1, services},
 		{"muted merge", flood{before: byService, after: byName, muted: true}, 1, services},
 		{"muted merge that has ended", flood{before: byService, after: byName, muted: true, ended: true}, 1, services},
-		{"muted merge on twin routes", mutedTwinMerge, 2, 2 * services},
+		{"muted merge on parallel routes", mutedParallelMerge, 2, 2 * services},
 		{"split", flood{before: byName, after: byService}, services, 1},
 		{"muted split", flood{before: byName, after: byService, muted: true}, services, 1},
 		{"muted split that has ended", flood{before: byName, after: byService, muted: true, ended: true}, services, 1},
@@ -259,7 +259,7 @@ func BenchmarkRegrouped(b *testing.B) {
 	}{
 		{"merge", flood{before: byService, after: byName}},
 		{"muted merge", flood{before: byService, after: byName, muted: true}},
-		{"muted merge on twin routes", mutedTwinMerge},
+		{"muted merge on parallel routes", mutedParallelMerge},
 		{"muted split", flood{before: byName, after: byService, muted: true}},
 	} {
 		for _, n := range []int{5000, 20000} {

@@ -79,8 +79,8 @@ func (e *AckEnds) take() (ended map[model.AlertHash]model.Millis) {
 }
 
 func (e *AckEnds) write(ctx context.Context, ended map[model.AlertHash]model.Millis) error {
-	for _, end := range e.index.Ends(ended) {
-		if !slices.ContainsFunc(end.Alerts, func(h model.AlertHash) bool { return e.index.Outlasts(h, ended[h]) }) {
+	for _, end := range e.index.ResolutionRecords(ended) {
+		if !slices.ContainsFunc(end.Alerts, func(h model.AlertHash) bool { return e.index.NeedsResolution(h, ended[h]) }) {
 			continue // another node has written it meanwhile
 		}
 		note := model.AuditNote{Action: "ack.end", Detail: fmt.Sprintf("resolved alerts: %d, by %s", len(end.Alerts), end.By)}

@@ -16,7 +16,7 @@ func undeliveredWarnings(in *Input, before, after *evaluation) (all []string) {
 	for i := range in.Undelivered {
 		u := &in.Undelivered[i]
 		if !after.hasIntegration(u.Key.Receiver, u.Key.Integration) {
-			if u.HasEndedAlert(in.Now) {
+			if u.HasResolvedAlert(in.Now) {
 				counts["Waiting notifications of ended alerts that would be dropped, because a destination of "+u.Key.Receiver+" changes"]++
 			}
 			continue

@@ -47,7 +47,7 @@ func (q *sentQuery) ackEvents(acks []*model.Ack, now model.Millis) (all []histor
 		if !a.Alerts.Has(q.alert) || !q.until.IsZero() && min(a.At, a.Newest) > model.MillisOf(q.until) {
 			continue
 		}
-		a = ack.AfterEnd(a, q.alert)
+		a = ack.AfterResolution(a, q.alert)
 		all = append(all, history.Event{Kind: history.Acknowledged, Ack: a})
 		if !a.IsActive(now) {
 			all = append(all, history.Event{Kind: history.AckEnded, Ack: a})

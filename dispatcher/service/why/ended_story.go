@@ -110,7 +110,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	}
 	if e.view != nil {
 		outlooks := ex.opts.Dispatcher.Outlook(e.view)
-		if waits := slices.Concat(ex.postponedEndSteps(e, outlooks), ex.heldSteps(c.Hash, outlooks)); len(waits) > 0 {
+		if waits := slices.Concat(ex.postponedEndSteps(e, outlooks), ex.distrustSteps(c.Hash, outlooks)); len(waits) > 0 {
 			s.Steps = append(s.Steps, waits...)
 			verdict.Summary = "Over, but its resolved notification waits"
 		}

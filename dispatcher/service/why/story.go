@@ -82,7 +82,7 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	s.Notified = s.Notified || len(q.outcome().reached) > 0
 	s.Steps = sortSteps(s.Steps, startsAt)
 	ex.addNotes(&s)
-	s.Steps = slices.Concat(s.Steps, ex.heldSteps(a.Hash, outlooks), ex.upcomingSteps(g, outlooks))
+	s.Steps = slices.Concat(s.Steps, ex.distrustSteps(a.Hash, outlooks), ex.upcomingSteps(g, outlooks))
 	return s
 }
 

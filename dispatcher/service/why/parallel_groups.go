@@ -11,16 +11,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Twins indexes the groups that have exactly the same alerts, as when "continue: true" routes them to
+// ParallelGroups indexes the groups that have exactly the same alerts, as when "continue: true" routes them to
 // a pager and to a chat. People see such groups as one problem. It is immutable.
-type Twins struct {
+type ParallelGroups struct {
 	byGroup map[viewKey][]*dispatcher.GroupView
 }
 
 type viewKey struct{ receiver, ledgerKey string }
 
-// FindTwins returns the index for the result of one call of Dispatcher.Groups. It refers to views.
-func FindTwins(views []dispatcher.GroupView) Twins {
+// FindParallelGroups returns the index for the result of one call of Dispatcher.Groups. It refers to views.
+func FindParallelGroups(views []dispatcher.GroupView) ParallelGroups {
 	byAlerts := make(map[string][]*dispatcher.GroupView)
 	for i := range views {
 		v := &views[i]
@@ -34,7 +34,7 @@ func FindTwins(views []dispatcher.GroupView) Twins {
 		key, _ := model.NewAlertSet(hashes...).MarshalBinary() // it never fails
 		byAlerts[string(key)] = append(byAlerts[string(key)], v)
 	}
-	t := Twins{byGroup: make(map[viewKey][]*dispatcher.GroupView)}
+	t := ParallelGroups{byGroup: make(map[viewKey][]*dispatcher.GroupView)}
 	for _, same := range byAlerts {
 		// The most specific labels come first, because a new silence starts from them.
 		slices.SortStableFunc(same, func(a, b *dispatcher.GroupView) int {
@@ -47,9 +47,9 @@ func FindTwins(views []dispatcher.GroupView) Twins {
 	return t
 }
 
-// Of returns the group of v and its twins. The first of them stands for all; no time interval mutes
-// it, unless that is so for all. The caller must not modify the result.
-func (t Twins) Of(v *dispatcher.GroupView) []*dispatcher.GroupView {
+// Of returns the group of v and its parallel groups. The first of them represents all; no time interval mutes it,
+// unless that is so for all. The caller must not modify the result.
+func (t ParallelGroups) Of(v *dispatcher.GroupView) []*dispatcher.GroupView {
 	if same := t.byGroup[viewKey{v.Receiver, v.LedgerKey}]; len(same) > 1 {
 		return same
 	}
@@ -57,8 +57,8 @@ func (t Twins) Of(v *dispatcher.GroupView) []*dispatcher.GroupView {
 }
 
 // Groups is like Of for a group that may have been reduced to some of its alerts. It reduces the
-// twins likewise.
-func (t Twins) Groups(g *Group) (all []*Group) {
+// parallel groups likewise.
+func (t ParallelGroups) Groups(g *Group) (all []*Group) {
 	views := t.Of(g.View)
 	if len(views) == 1 {
 		return []*Group{g}
@@ -87,28 +87,28 @@ func trueFirst(a, b bool) int {
 	}
 }
 
-// twinVerdict is the verdict for one of several twins, with the facts that rank it.
-type twinVerdict struct {
+// rankedVerdict is the verdict for one of several parallel groups, with the facts that rank it.
+type rankedVerdict struct {
 	timeline.Verdict
 	// reached is set if the receiver was notified, and hasStage if the detail is about an escalation
 	// or a fallback.
 	reached, hasStage bool
 }
 
-func (v *twinVerdict) announcesStage() bool { return v.hasStage && v.TimeSuffix == "" }
+func (v *rankedVerdict) announcesStage() bool { return v.hasStage && v.TimeSuffix == "" }
 
-// JointVerdict returns one verdict for the result of Twins.Groups. Its summary names every receiver,
+// JointVerdict returns one verdict for the result of ParallelGroups.Groups. Its summary names every receiver,
 // failures first. Its detail is the most pressing one, such as the next escalation.
-func (ex *Explainer) JointVerdict(twins []*Group) timeline.Verdict {
-	if len(twins) == 1 || twins[0].Held {
-		return ex.Verdict(twins[0])
+func (ex *Explainer) JointVerdict(groups []*Group) timeline.Verdict {
+	if len(groups) == 1 || groups[0].Held {
+		return ex.Verdict(groups[0])
 	}
 	now := ex.opts.Now()
-	all := make([]twinVerdict, len(twins))
-	for i, g := range twins {
-		all[i] = ex.twinVerdict(g, now)
+	all := make([]rankedVerdict, len(groups))
+	for i, g := range groups {
+		all[i] = ex.rankedVerdict(g, now)
 	}
-	slices.SortStableFunc(all, func(a, b twinVerdict) int { return trueFirst(a.Failed, b.Failed) })
+	slices.SortStableFunc(all, func(a, b rankedVerdict) int { return trueFirst(a.Failed, b.Failed) })
 	var summaries []string
 	for _, v := range all {
 		// One group cannot tell whether anyone was reached.
@@ -116,7 +116,7 @@ func (ex *Explainer) JointVerdict(twins []*Group) timeline.Verdict {
 			summaries = append(summaries, s)
 		}
 	}
-	joint := slices.MinFunc(all, func(a, b twinVerdict) int {
+	joint := slices.MinFunc(all, func(a, b rankedVerdict) int {
 		return cmp.Or(
 			trueFirst(a.announcesStage(), b.announcesStage()), trueFirst(a.Failed, b.Failed),
 			trueFirst(a.hasStage, b.hasStage), trueFirst(a.reached, b.reached),
@@ -129,15 +129,15 @@ func (ex *Explainer) JointVerdict(twins []*Group) timeline.Verdict {
 	return joint
 }
 
-// twinVerdict returns a verdict whose summary names the receiver, and is true beside any other detail.
-func (ex *Explainer) twinVerdict(g *Group, now time.Time) twinVerdict {
+// rankedVerdict returns a verdict whose summary names the receiver, and is true beside any other detail.
+func (ex *Explainer) rankedVerdict(g *Group, now time.Time) rankedVerdict {
 	receiver := g.View.Receiver
 	if g.Held {
-		return twinVerdict{Verdict: timeline.Verdict{Summary: receiver + ": muted"}}
+		return rankedVerdict{Verdict: timeline.Verdict{Summary: receiver + ": muted"}}
 	}
 	outlooks := ex.opts.Dispatcher.Outlook(g.View)
 	own := briefVerdict(receiver, outlooks, now)
-	v := twinVerdict{Verdict: ex.withEscalation(g, own), reached: slices.ContainsFunc(outlooks, isNotified)}
+	v := rankedVerdict{Verdict: ex.withEscalation(g, own), reached: slices.ContainsFunc(outlooks, isNotified)}
 	v.hasStage = v.Detail != own.Detail
 	switch {
 	case len(outlooks) == 0:
@@ -148,8 +148,8 @@ func (ex *Explainer) twinVerdict(g *Group, now time.Time) twinVerdict {
 	return v
 }
 
-// JointStory returns the first of the stories of twins, with the steps of all. A step that they share
-// appears once, and one that concerns only some of them begins with the receiver.
+// JointStory returns the first of the stories of parallel groups, with the steps of all. A step that they share appears
+// once, and one that concerns only some of them begins with the receiver.
 func JointStory(stories []*timeline.Story) timeline.Story {
 	joint := *stories[0]
 	if len(stories) == 1 {

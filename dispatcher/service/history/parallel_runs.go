@@ -9,11 +9,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MergeTwins returns runs, with one run in place of those that different groups had for the same
-// alerts at the same time. Both lists are sorted by start. It does not modify the runs.
-func MergeTwins(runs []*Run) []*Run {
-	var sets []*twinSet
-	index := twinIndex{open: make(map[string]*twinSet), ended: make(map[model.AlertHash][]*twinSet)}
+// MergeParallelRuns returns runs, with each set of parallel runs merged into one. Runs are parallel if different groups
+// had them for the same alerts at the same time. Both lists are sorted by start. It does not modify the runs.
+func MergeParallelRuns(runs []*Run) []*Run {
+	var sets []*parallelSet
+	index := parallelIndex{open: make(map[string]*parallelSet), ended: make(map[model.AlertHash][]*parallelSet)}
 	for _, r := range runs {
 		set := index.setFor(r)
 		if len(set.runs) == 0 {
@@ -28,27 +28,27 @@ func MergeTwins(runs []*Run) []*Run {
 	return merged
 }
 
-// twinSet holds runs with the same alerts, oldest first.
-type twinSet struct {
+// parallelSet holds runs with the same alerts, oldest first.
+type parallelSet struct {
 	runs []*Run
 	// rejected is the last run that did not fit. It saves a comparison for each further shared alert.
 	rejected *Run
 }
 
-// twinIndex finds the set of a run among those that share an alert with it.
-type twinIndex struct {
+// parallelIndex finds the set of a run among those that share an alert with it.
+type parallelIndex struct {
 	// open is keyed by all firing alerts, and ended by each known alert of a set's first run.
-	open  map[string]*twinSet
-	ended map[model.AlertHash][]*twinSet
+	open  map[string]*parallelSet
+	ended map[model.AlertHash][]*parallelSet
 }
 
 // setFor returns the set that r belongs in, which may be new. Calls must be in the order of the starts.
-func (x *twinIndex) setFor(r *Run) *twinSet {
+func (x *parallelIndex) setFor(r *Run) *parallelSet {
 	if r.Open {
 		return x.openSetFor(r)
 	}
 	for _, h := range r.Hashes {
-		x.ended[h] = slices.DeleteFunc(x.ended[h], func(s *twinSet) bool { return s.runs[0].End.Before(r.Start) })
+		x.ended[h] = slices.DeleteFunc(x.ended[h], func(s *parallelSet) bool { return s.runs[0].End.Before(r.Start) })
 		for _, s := range x.ended[h] {
 			if s.rejected != r && s.accepts(r) {
 				return s
@@ -56,7 +56,7 @@ func (x *twinIndex) setFor(r *Run) *twinSet {
 			s.rejected = r
 		}
 	}
-	s := &twinSet{}
+	s := &parallelSet{}
 	for _, h := range r.Hashes {
 		x.ended[h] = append(x.ended[h], s)
 	}
@@ -64,19 +64,19 @@ func (x *twinIndex) setFor(r *Run) *twinSet {
 }
 
 // openSetFor compares only what fires now, as the list of alerts does.
-func (x *twinIndex) openSetFor(r *Run) *twinSet {
+func (x *parallelIndex) openSetFor(r *Run) *parallelSet {
 	key, _ := r.firingHashes.MarshalBinary() // it never fails
 	s := x.open[string(key)]
 	if s == nil || len(key) == 0 {
-		s = &twinSet{}
+		s = &parallelSet{}
 		x.open[string(key)] = s
 	}
 	return s
 }
 
 // accepts reports whether an ended run, which overlaps the set's first run and shares an alert with
-// it, is its twin.
-func (s *twinSet) accepts(r *Run) bool {
+// it, is parallel to it.
+func (s *parallelSet) accepts(r *Run) bool {
 	first := s.runs[0]
 	startTogether := r.Start.Sub(first.Start) <= time.Minute
 	switch {
@@ -105,23 +105,23 @@ func (r *Run) size() int {
 	return n
 }
 
-// mergeRuns returns one run for twins, which are sorted by start.
-func mergeRuns(twins []*Run) *Run {
-	if len(twins) == 1 {
-		return twins[0]
+// mergeRuns returns one run for parallel runs, which are sorted by start.
+func mergeRuns(runs []*Run) *Run {
+	if len(runs) == 1 {
+		return runs[0]
 	}
 	// Of a group that never notified, only the labels may be known.
-	m := *twins[max(0, slices.IndexFunc(twins, (*Run).Reached))]
+	m := *runs[max(0, slices.IndexFunc(runs, (*Run).Reached))]
 	// The ID must not depend on who was notified, or else two runs of one alert count as two groups.
-	named := slices.MinFunc(twins, func(a, b *Run) int { return strings.Compare(a.ID, b.ID) })
+	named := slices.MinFunc(runs, func(a, b *Run) int { return strings.Compare(a.ID, b.ID) })
 	m.ID = named.ID
 	m.Receiver = named.Receiver
 	m.Group = named.Group
-	m.Start = twins[0].Start
-	m.FormerIDs, m.TwinIDs, m.Unacked = nil, nil, nil
-	for _, r := range twins {
+	m.Start = runs[0].Start
+	m.FormerIDs, m.ParallelIDs, m.Unacked = nil, nil, nil
+	for _, r := range runs {
 		if r != named {
-			m.TwinIDs = append(m.TwinIDs, r.ID)
+			m.ParallelIDs = append(m.ParallelIDs, r.ID)
 		}
 		m.FormerIDs = append(m.FormerIDs, r.FormerIDs...)
 		if r.End.After(m.End) {
@@ -132,9 +132,9 @@ func mergeRuns(twins []*Run) *Run {
 		m.PartlyAcked = m.PartlyAcked || r.PartlyAcked
 		m.addNotes(r.Notes)
 	}
-	m.Answer, m.Events = jointAnswer(twins), mergeEvents(&m, twins)
-	m.Muted = stretchMutes(twins[0], &m)
-	for _, r := range twins[1:] {
+	m.Answer, m.Events = jointAnswer(runs), mergeEvents(&m, runs)
+	m.Muted = stretchMutes(runs[0], &m)
+	for _, r := range runs[1:] {
 		m.Muted = commonMutes(m.Muted, stretchMutes(r, &m))
 	}
 	return &m
@@ -142,14 +142,14 @@ func mergeRuns(twins []*Run) *Run {
 
 // mergeEvents returns the events of the merged run. Acknowledgements, silences and the end concern the
 // alerts, so they appear once.
-func mergeEvents(merged *Run, twins []*Run) (events []Event) {
+func mergeEvents(merged *Run, runs []*Run) (events []Event) {
 	type cause struct {
 		kind    Kind
 		ack     *model.Ack
 		silence *model.Silence
 	}
 	seenIn := make(map[cause]*Run)
-	for _, r := range twins {
+	for _, r := range runs {
 		for _, e := range r.Events {
 			if e.Ack != nil || e.Silence != nil {
 				c := cause{e.Kind, e.Ack, e.Silence}

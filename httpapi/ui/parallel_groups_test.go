@@ -115,11 +115,11 @@ func TestAlertThatOnlyOneGroupMutesCountsAsFiring(t *testing.T) {
 
 func TestNoteOnTwins(t *testing.T) {
 	n := nodesDown()
-	twin := n.alsoRoute(0, "pager", 3)
-	post(n.handler(t), "/note?group="+n.groupID(twin), "comment=it+was+DNS")
+	other := n.alsoRoute(0, "pager", 3)
+	post(n.handler(t), "/note?group="+n.groupID(other), "comment=it+was+DNS")
 	n.page(t, "/").expectText("row", "1 note")
 	n.page(t, "/group?id="+n.groupID(0)).expectCount("noted", 1)
-	n.groups[0].Alerts = n.groups[0].Alerts[:1] // the groups are no longer twins
+	n.groups[0].Alerts = n.groups[0].Alerts[:1] // the groups are no longer parallel
 	for i := range n.groups {
 		n.page(t, "/group?id="+n.groupID(i)).expectText("note", "it was DNS")
 	}

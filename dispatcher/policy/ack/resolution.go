@@ -19,7 +19,7 @@ import (
 const (
 	// EndedByAlert is the EndedBy of an acknowledgement that has ended because its alert resolved.
 	EndedByAlert = "resolved"
-	endSeparator = "-"
+	idSeparator  = "-"
 )
 
 // Covers reports whether x, which must come from an Index, acknowledges the alert at the given time.
@@ -33,11 +33,11 @@ func For(x *model.Ack, a *alert.Alert) *model.Ack {
 	if at, ok := x.ResolvedAt(a.Hash); !ok || a.Resolved((at + 1).Time()) {
 		return x
 	}
-	return AfterEnd(x, a.Hash)
+	return AfterResolution(x, a.Hash)
 }
 
-// AfterEnd returns x with the Until and EndedBy that the alert's recorded end gives it, if there is one.
-func AfterEnd(x *model.Ack, h model.AlertHash) *model.Ack {
+// AfterResolution returns x with the Until and EndedBy that the alert's recorded end gives it, if there is one.
+func AfterResolution(x *model.Ack, h model.AlertHash) *model.Ack {
 	at, ok := x.ResolvedAt(h)
 	if !ok || at >= x.Until {
 		return x
@@ -47,29 +47,29 @@ func AfterEnd(x *model.Ack, h model.AlertHash) *model.Ack {
 	return &ended
 }
 
-// Outlasts reports whether the alert has an acknowledgement that its end at the given time must end.
-func (ix *Index) Outlasts(h model.AlertHash, end model.Millis) bool {
-	return slices.ContainsFunc(ix.current().byAlert[h], func(x *model.Ack) bool { return outlasts(x, h, end) })
+// NeedsResolution reports whether the alert has an acknowledgement that its end at the given time must end.
+func (ix *Index) NeedsResolution(h model.AlertHash, end model.Millis) bool {
+	return slices.ContainsFunc(ix.current().byAlert[h], func(x *model.Ack) bool { return needsResolution(x, h, end) })
 }
 
-// outlasts is false for an acknowledgement that was made after the end, which a returning node may still have.
-func outlasts(x *model.Ack, h model.AlertHash, end model.Millis) bool {
+// needsResolution is false for an acknowledgement that was made after the end, which a returning node may still have.
+func needsResolution(x *model.Ack, h model.AlertHash, end model.Millis) bool {
 	_, isRecorded := x.ResolvedAt(h)
 	return !isRecorded && x.At <= end && x.IsActive(end)
 }
 
-// Ends returns the records that are missing for alerts that have ended at the given times, one for each
+// ResolutionRecords returns the records that are missing for alerts that have ended at the given times, one for each
 // acknowledgement.
-func (ix *Index) Ends(ended map[model.AlertHash]model.Millis) (records []*model.Ack) {
+func (ix *Index) ResolutionRecords(ended map[model.AlertHash]model.Millis) (records []*model.Ack) {
 	snap, byID := ix.current(), make(map[string]*model.Ack)
 	for _, h := range slices.Sorted(maps.Keys(ended)) {
 		for _, x := range snap.byAlert[h] {
-			if !outlasts(x, h, ended[h]) {
+			if !needsResolution(x, h, ended[h]) {
 				continue
 			}
 			end := byID[x.ID]
 			if end == nil {
-				end = &model.Ack{ID: x.ID + endSeparator + NewID(), By: x.By, Until: x.Until, Teams: x.Teams, EndedBy: EndedByAlert}
+				end = &model.Ack{ID: x.ID + idSeparator + NewID(), By: x.By, Until: x.Until, Teams: x.Teams, EndedBy: EndedByAlert}
 				byID[x.ID], records = end, append(records, end)
 			}
 			end.At, end.Alerts = max(end.At, ended[h]), append(end.Alerts, h)
@@ -81,9 +81,9 @@ func (ix *Index) Ends(ended map[model.AlertHash]model.Millis) (records []*model.
 // resolvedAlerts holds the results of Ack.ResolvedAt by the ID of the acknowledgement.
 type resolvedAlerts map[string]map[model.AlertHash]model.Millis
 
-// add reports whether a record is the result of Index.Ends, and adds it if so. stamp is Record.Stamp.
+// add reports whether a record is the result of Index.ResolutionRecords, and adds it if so. stamp is Record.Stamp.
 func (all resolvedAlerts) add(end *model.Ack, stamp model.Millis) bool {
-	id, _, ok := strings.Cut(end.ID, endSeparator)
+	id, _, ok := strings.Cut(end.ID, idSeparator)
 	if !ok || end.EndedBy != EndedByAlert {
 		return false
 	}

@@ -15,15 +15,15 @@ var distrustNotes = map[due.Distrust]string{
 	due.Incomplete: "The receiver knows alerts of the group that this node has not got since its start. The wait ends within five minutes.",
 }
 
-// heldSteps names the integrations that get no news of an alert, because this node does not trust its state.
-func (ex *Explainer) heldSteps(alert model.AlertHash, outlooks []dispatcher.Outlook) (steps []timeline.Step) {
+// distrustSteps names the integrations that get no news of an alert, because this node does not trust its state.
+func (ex *Explainer) distrustSteps(alert model.AlertHash, outlooks []dispatcher.Outlook) (steps []timeline.Step) {
 	for i := range outlooks {
 		o := &outlooks[i]
-		if j := slices.IndexFunc(o.Held, func(h due.Distrusted) bool { return h.Hash == alert }); j >= 0 {
+		if j := slices.IndexFunc(o.Distrusted, func(h due.Distrusted) bool { return h.Hash == alert }); j >= 0 {
 			steps = append(steps, about(o, timeline.Step{
 				At: model.At(ex.opts.Now()), Kind: timeline.Paused,
 				Text: "The notification to " + IntegrationName(o.Integration) + " of " + o.Key.Receiver + " waits",
-				Note: distrustNotes[o.Held[j].Why],
+				Note: distrustNotes[o.Distrusted[j].Why],
 			}))
 		}
 	}

@@ -60,12 +60,12 @@ func TestMergeTwins(t *testing.T) {
 		p := &past{Sources: history.Sources{Now: at(60)}}
 		c.fill(p)
 		var got []string
-		for _, r := range history.MergeTwins(history.Build(&p.Sources, history.Query{}).Runs) {
+		for _, r := range history.MergeParallelRuns(history.Build(&p.Sources, history.Query{}).Runs) {
 			end := fmt.Sprint(r.End.Sub(t0).Minutes())
 			if r.Open || r.EndUnknown {
 				end = ""
 			}
-			got = append(got, fmt.Sprintf("%v-%s×%d", r.Start.Sub(t0).Minutes(), end, 1+len(r.TwinIDs)))
+			got = append(got, fmt.Sprintf("%v-%s×%d", r.Start.Sub(t0).Minutes(), end, 1+len(r.ParallelIDs)))
 		}
 		if len(got) == 2 && got[0] == "0-10×1" { // runs with the same start are sorted by ID
 			got[0], got[1] = got[1], got[0]
@@ -84,7 +84,7 @@ func TestMergedEvents(t *testing.T) {
 	p.resolved("pager", 11, 9)
 	p.resolved("chat", 12, 10)
 	h := history.Build(&p.Sources, history.Query{})
-	h.Runs = history.MergeTwins(h.Runs)
+	h.Runs = history.MergeParallelRuns(h.Runs)
 	if got, want := summarize(h), "0-10: failed@1 notified@2 acked@4 ended@10 resolved@11 resolved@12"; len(h.Runs) != 1 || !strings.Contains(got, want) {
 		t.Errorf("got %q, want one run with %q", got, want)
 	}
@@ -106,7 +106,7 @@ func TestMergedMutes(t *testing.T) {
 		"1-3 5-10 ": {run("a", 10, 0, 10), run("b", 10, 1, 3, 5, 10)},
 	} {
 		got := ""
-		for _, m := range history.MergeTwins(runs)[0].Muted {
+		for _, m := range history.MergeParallelRuns(runs)[0].Muted {
 			got += fmt.Sprintf("%v-%v ", m.From.Sub(t0).Minutes(), m.Until.Sub(t0).Minutes())
 		}
 		if got != want {
