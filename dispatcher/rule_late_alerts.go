@@ -63,8 +63,9 @@ func (r *recipient) splitLate(v *view, dec *decision, s *due.Situation) split {
 	}
 }
 
-// mutedResolutions returns the resolved alerts of s that are or were muted, apart from the late ones. Alertmanager may
-// have dropped them too, so they are treated as late. It returns nil if s has nothing else to send.
+// mutedResolutions returns the resolved alerts of s that are or were muted, apart from the late ones. (A message that
+// omits a muted alert moves it to base.Maybe, and unlike a failed attempt, not to base.Doubt.) Alertmanager may have
+// dropped them too, so they are treated as late. It returns nil if s has nothing else to send.
 func mutedResolutions(s *due.Situation, base *model.Entry, late model.AlertSet) model.AlertSet {
 	onceMuted := s.Resolved.Intersect(base.Maybe).Minus(base.Doubt.Alerts).Union(s.Exempt).Minus(late)
 	if !s.SendResolved || len(onceMuted) == 0 || s.Firing.Union(s.Resolved).SubsetOf(late.Union(onceMuted)) {
@@ -83,7 +84,8 @@ func (v *view) lateAlerts(s *due.Situation, base *model.Entry) model.AlertSet {
 	return owed.Union(v.neverDelivered(s.Resolved, base))
 }
 
-// neverDelivered returns those of the resolved alerts that the receiver did not accept while they fired.
+// neverDelivered returns those of the resolved alerts that the receiver did not accept while they fired. In the ledger
+// entry, Must lists what it has accepted as firing, Maybe what it may know, and Doubt the alerts of failed attempts.
 func (v *view) neverDelivered(resolved model.AlertSet, known *model.Entry) model.AlertSet {
 	attempted := known.Doubt.Alerts.Intersect(resolved).Minus(known.Doubt.Delivered).Minus(known.Must)
 	never := v.recordedLate(known).Intersect(resolved).Union(attempted.Minus(known.Doubt.Resolved))

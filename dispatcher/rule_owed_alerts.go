@@ -57,7 +57,8 @@ func (d *delivery) unsentAlerts() model.AlertSet {
 	}
 }
 
-// attempted returns the resolved alerts that some node has tried to notify as firing, so far without success.
+// attempted returns the resolved alerts that some node has tried to notify as firing, so far without success. The
+// ledger lists such alerts in Maybe, because the receiver may have got them, or in the claim of a send in flight.
 func (v *view) attempted(known *model.Entry) (alerts model.AlertSet) {
 	tried := known.Doubt.Alerts.Intersect(known.Maybe) // Doubt alone may list an alert whose resolution needed no message
 	if known.Attempt > 0 {

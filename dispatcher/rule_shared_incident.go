@@ -55,8 +55,8 @@ func (r *recipient) withoutSharedResolution(v *view, s due.Situation, base *mode
 }
 
 // isExtraResolution reports whether the resolved notification of s may close an incident, and Alertmanager would not
-// send it unless Prometheus resends the alert. Alertmanager notifies only the first line: the route's receiver, or its
-// on-call member.
+// send it unless Prometheus resends the alert. Only the first line (the route's receiver, or its on-call member) has a
+// counterpart in Alertmanager.
 func (r *recipient) isExtraResolution(v *view, s due.Situation, base *model.Entry) bool {
 	if r.group.closer != nil {
 		return r.integration.SendResolved()
@@ -65,7 +65,8 @@ func (r *recipient) isExtraResolution(v *view, s due.Situation, base *model.Entr
 		// By default this excludes a webhook, because one URL may reach another person at each escalation.
 		return r.closesIncidents()
 	}
-	// An alert that resolved while muted is no longer in Must, so its notification is still extra after the muting.
+	// Must lists the alerts that the receiver certainly knows as firing. An alert that resolved while muted has left
+	// it, so its notification is still extra after the muting.
 	lastFiring := base.Must.Union(base.Doubt.Delivered)
 	return r.resolvesMuted() && !s.Resolved.Minus(v.resolvedMuted).Intersects(lastFiring)
 }
