@@ -10,16 +10,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// endAcksOfResolved ends the acknowledgements of the alerts that a decision has found ended (I22).
-func (g *group) endAcksOfResolved(v *view, ended model.AlertSet) {
-	for _, h := range ended {
+// endAcksOfResolved ends the acknowledgements of the given alerts of v if they have resolved, so that their next firing
+// is notified like that of a new alert (I22).
+func (g *group) endAcksOfResolved(v *view, alerts model.AlertSet) {
+	for _, h := range alerts {
 		s := v.find(h)
-		if s == nil || !s.resolved { // it has only left the route
+		if s == nil || !s.resolved { // the alert has only left the route
 			continue
 		}
-		end := model.MillisOf(resolutionKnownAt(s.alert))
-		if g.opts.Acks.NeedsResolution(h, end) && g.mayEndAcksOf(s.alert, v.timedOut.Has(h)) {
-			g.opts.EndAcks(h, end)
+		resolvedAt := model.MillisOf(resolutionKnownAt(s.alert))
+		if g.opts.Acks.NeedsResolution(h, resolvedAt) && g.mayEndAcksOf(s.alert, v.timedOut.Has(h)) {
+			g.opts.EndAcks(h, resolvedAt)
 		}
 	}
 }
@@ -27,9 +28,11 @@ func (g *group) endAcksOfResolved(v *view, ended model.AlertSet) {
 // prometheusResendInterval is how often Prometheus resends a firing alert by default.
 const prometheusResendInterval = time.Minute
 
-// mayEndAcksOf reports whether the group's flushes count for the acknowledgement of an ended alert. If one of its
-// routes escalates, only those count. Otherwise all do, except that a route to a log may flush so often that it sees
-// every brief disagreement of two Prometheus servers. It leaves a posted end to a slower route.
+// mayEndAcksOf reports whether this group may end the acknowledgements of a resolved alert, which can be in the groups
+// of several routes. If one of those routes escalates, only the escalating groups may. Otherwise all may, with one
+// exception. A route that flushes every few seconds, such as one to a log, sees the alert resolve whenever two
+// Prometheus servers briefly disagree. Unless the alert has timed out, such a route leaves the decision to a slower
+// one.
 func (g *group) mayEndAcksOf(a *alert.Alert, isTimeout bool) bool {
 	flushesTooOften := !isTimeout && g.route.GroupInterval < prometheusResendInterval
 	return g.escalates || !slices.ContainsFunc(g.run.setup.Routes.Match(a.Labels), func(r *route.Route) bool {

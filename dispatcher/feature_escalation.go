@@ -12,7 +12,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// escalationGroup describes the view to package escalation, which has all rules about stages and the timer.
+// A stage is a receiver that a group notifies besides the route's own: an escalation level, a fallback receiver or a
+// member of a rotation. It "opens" when its turn comes. The first line is who is notified before any escalation. The
+// escalation timer measures how long the group's alerts have gone unacknowledged.
+
+// escalationGroup describes the view, a snapshot of the group, to package escalation, which has the rules.
 func (v *view) escalationGroup() *escalation.Group {
 	g := v.group
 	return &escalation.Group{
@@ -44,13 +48,14 @@ func (v *view) WasMuted(h model.AlertHash, after time.Time) bool {
 	return v.group.run.wasMuted(v.group.route, after, v.now) || v.wasSuppressed(v.find(h).alert, after)
 }
 
-// wasSuppressed reports whether a silence or an inhibition of the alert has ended after the given
-// time. The inhibitor remembers a resolved source for a few minutes only.
+// wasSuppressed reports whether a silence or an inhibition of the alert has ended after the given time. The inhibitor
+// remembers an inhibiting alert (the source) for only a few minutes after it has resolved.
 func (v *view) wasSuppressed(a *alert.Alert, after time.Time) bool {
 	run := v.group.run
-	// The time was rounded down to milliseconds, but the end of a source is not.
+	// The time was rounded down to milliseconds, but the source's endsAt is not.
 	if source, ok := run.inhibitor.Inhibits(a, after.Add(time.Millisecond)); ok && source.Resolved(v.asOf) {
-		// A source that was kept after a restart, and never posted again, is certain only up to its last update.
+		// If the source was restored at a restart and never posted again, it certainly fired only until its last
+		// update.
 		if !source.Outlived(v.asOf) || alert.Time(source.UpdatedAt).After(after) {
 			return true
 		}
@@ -86,15 +91,15 @@ func (d *delivery) target(known model.Entry) escalation.Target {
 	return to
 }
 
-// isFirstLine reports whether the delivery goes to the route's receiver or its member on call.
+// isFirstLine reports whether r is the route's receiver or, if that is a rotation, its member on call.
 func (r *recipient) isFirstLine(v *view) bool { return v.shifts.IsFirstLine(r.stage) }
 
-// takesOver reports whether the delivery goes to a member who takes the group over from another.
+// takesOver reports whether r is a member on call who has yet to be notified of a group that another member had.
 func (r *recipient) takesOver(v *view, base *model.Entry) bool {
 	return r.stage != nil && v.escalationGroup().TakesOver(r.stage, base)
 }
 
-// lastTimer returns the timer of the group's last tick, which may be from before it resolved.
+// lastTimer returns the escalation timer of the group's last tick, which may be from before the group resolved.
 func (g *group) lastTimer() escalation.Timer {
 	if t := g.timer.Load(); t != nil {
 		return *t
@@ -102,22 +107,23 @@ func (g *group) lastTimer() escalation.Timer {
 	return g.dispatcher.resolvedGroupTimers.get(g.baseKey())
 }
 
-// nextTimer returns the timer for a new tick.
+// nextTimer returns the escalation timer for the tick of v.
 func (g *group) nextTimer(v *view) escalation.Timer {
 	prev := g.lastTimer()
 	return v.escalationGroup().NextTimer(prev.WithMuted(v.muted, v.firing, model.MillisOf(v.now), v.lastKnownMute))
 }
 
-// lastKnownMute returns the last time at which a muted alert was certainly muted, or 0 if the timer need
-// not remember the mute. This node may have missed the end of the mute. A time after that end would
-// cause a second reminder, and restart the timer on all nodes.
+// lastKnownMute returns the last time at which a muted alert was certainly muted, or 0 if the escalation timer need not
+// remember it. That is not always now, because this node may have missed that the mute has ended. If the timer took the
+// alert for muted after that, the first line would get a second reminder, and all nodes would restart the timer.
 func (v *view) lastKnownMute(h model.AlertHash) model.Millis {
 	switch s, opts := v.find(h), v.group.opts; s.muted {
 	case due.Silenced:
-		// A silence records its end, unless it recurs: the next window overwrites that end.
+		// A silence stores when it ended, so only a recurring one must be remembered: its next window overwrites that
+		// time.
 		return opts.Silences.WindowStart(s.by.silence)
 	case due.Inhibited:
-		// A source that is only kept after a restart may have ended at any time since its last update.
+		// An inhibiting alert that was restored at a restart may have resolved at any time since its last update.
 		if source, ok := opts.Store.Get(s.by.source); ok && source.Load().Kept(v.now) {
 			return model.MillisOf(alert.Time(source.Load().UpdatedAt))
 		}
@@ -125,8 +131,8 @@ func (v *view) lastKnownMute(h model.AlertHash) model.Millis {
 	return model.MillisOf(v.now)
 }
 
-// postponeEscalationTimer moves an unrecorded start along while a message waits after a quorum loss (I10).
-// It stops at the first attempt, so the group escalates even if the receiver is never reached.
+// postponeEscalationTimer keeps the escalation timer from counting while a message waits because the quorum was lost
+// (I10). The timer counts from the first attempt, so the group escalates even if the receiver is never reached.
 func (d *delivery) postponeEscalationTimer(dec *decision) {
 	s := &d.state
 	s.tried = s.tried || dec.Entry.Claim != nil || dec.Entry.Attempt > 0
@@ -155,8 +161,7 @@ func (g *group) scheduleStages() {
 	}
 }
 
-// nextOpening returns the monotonic time at which the next stage opens or a shift ends, according to
-// the last tick, or the zero time.
+// nextOpening returns the monotonic time at which the next stage opens or a shift ends, or the zero time.
 func (g *group) nextOpening() time.Time {
 	v := g.lastView.Load()
 	if v == nil {
@@ -167,8 +172,9 @@ func (g *group) nextOpening() time.Time {
 	return p.NextOpening()
 }
 
-// gateStage is the filter of a group that has stages. A stage gets resolved notifications only for
-// alerts that it knows.
+// gateStage is the filter that applies the escalation rules to s. A stage gets no new alerts or repeats before it opens
+// or after an acknowledgement, and resolved notifications only for alerts that it was notified of. The filter also asks
+// for a reminder, for example when an acknowledgement has ended. base is what the receiver has been notified of.
 func (r *recipient) gateStage(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if r.stage != nil {
 		s = s.WithoutUnknownResolved(base)
@@ -182,8 +188,8 @@ func (r *recipient) gateStage(v *view, s due.Situation, base *model.Entry) due.S
 	return s.WithGate(base, p.Gate(r.stage, base, s.Firing))
 }
 
-// hasPausedSinceTick reports whether the escalation timer has stopped since the view's tick, however
-// briefly. A retry can come much later than that tick.
+// hasPausedSinceTick reports whether all alerts were acknowledged or muted at some time since the view's tick. A retry
+// can come much later than that tick, and must not escalate what somebody has dealt with meanwhile.
 func (v *view) hasPausedSinceTick() bool {
 	current := *v
 	current.now = v.group.opts.Now()
@@ -196,7 +202,7 @@ const (
 	reminderAnnotation   = "reminder"
 )
 
-// recordStage adds the state of the escalation to a message and to its record.
+// recordStage adds to a message why its receiver is notified, and prepares the timer's state for the ledger.
 func (d *delivery) recordStage(v *view, s *due.Situation, base *model.Entry, out *sender.Outgoing) {
 	if len(d.group.stages) == 0 {
 		return

@@ -9,9 +9,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// resolvedGroupTimers holds the escalation timers of groups that have resolved, so that a group that soon fires again
-// continues its escalation. The ledger is not enough, because it stores no data for an end that causes no
-// message. The zero value is empty, and it is safe for concurrent use.
+// resolvedGroupTimers keeps the escalation timers of groups that have resolved, so that a flapping alert still
+// escalates. The ledger is not enough, because it stores no timer if a resolution causes no message, as without
+// send_resolved. The zero value is empty, and it is safe for concurrent use.
 type resolvedGroupTimers struct {
 	mu    sync.Mutex
 	byKey map[model.DeliveryKey]resolvedGroupTimer
@@ -24,7 +24,7 @@ type resolvedGroupTimer struct {
 	until time.Time
 }
 
-// add remembers the timer of v, which is the last view of its group.
+// add remembers the timer of v, the last snapshot of a group that is being removed.
 func (e *resolvedGroupTimers) add(v *view) {
 	timer, until := v.escalationGroup().TimerToResume()
 	e.mu.Lock()

@@ -8,18 +8,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// fallbackTimer describes a message that nodes have tried to send without success.
+// fallbackTimer measures how long nodes have tried in vain to send a message. After the delay that tocsin.yml sets, the
+// fallback receiver is notified.
 type fallbackTimer struct {
 	since time.Time // monotonic
-	// prevStamp is the ledger entry's stamp when the timer started. Once the stamp changes, a
-	// message has been delivered and the timer is obsolete.
+	// prevStamp is the time of the previous message. If the ledger has another, this message has been delivered.
 	prevStamp model.Millis
 }
 
-// startFallbackTimer records that some node is trying to send the due message. The timer starts
-// before the wait for a permit. Starting it at the first failure would be too late, because a hung
-// receiver takes minutes to fail and holds all its permits meanwhile. A message counts as delivered
-// if it reached at least one recipient.
+// startFallbackTimer records that some node is trying to send the due message. The timer starts before the wait for a
+// permit, which limits concurrent sends. The first failure would be too late, because a hung receiver takes minutes to
+// fail, and uses all its permits meanwhile. A message that has reached one of its recipients counts as delivered.
 func (d *delivery) startFallbackTimer(v *view, dec *decision) {
 	if dec.Reason == model.ReasonNone || dec.Reason == model.ReasonDoubt {
 		return
@@ -30,10 +29,11 @@ func (d *delivery) startFallbackTimer(v *view, dec *decision) {
 	}
 	since := time.Now()
 	if u != nil && v.leftOut(&dec.Base).Intersects(dec.late) {
-		since = u.since // the delivered message did not have these alerts
+		since = u.since // only a reduced message, without these alerts, was delivered
 	}
 	justRebuilt := d.group.rebuilt && v.seq == 1
-	// If recipients are pending, the recorded failures may be those of resends, which don't count.
+	// After a reload or a restart, count from the first failure in the ledger. But if a delivered message has missed
+	// some recipients, the failures may be those of the retries for them, which don't count.
 	if justRebuilt && dec.Base.Failing > 0 && !notify.HasPendingRecipients(dec.Base.Data) {
 		since = v.tick.Add(min(0, model.AtMillis(dec.Base.Failing).Sub(v.now)))
 	}
@@ -49,15 +49,13 @@ func (dec *decision) isAttempted(v *view) bool {
 	return dec.Step == sender.Send || dec.Entry.Claim != nil || v.isRetried(&dec.Entry)
 }
 
-// isRetried reports whether some node is retrying a failed message of e. A failure does not count if
-// its retry is overdue by a group interval, for example because a silence began. The next attempt then
-// starts the fallback timer, as it does for a receiver that has not failed.
+// isRetried reports whether some node is retrying a failed message of e. A retry that is overdue by a group_interval,
+// for example because a silence began, does not count. The next attempt then starts the fallback timer from zero.
 func (v *view) isRetried(e *model.Entry) bool {
 	return e.Attempt > 0 && v.now.Sub(max(e.Changed, e.NotBefore).Time()) <= v.group.route.GroupInterval
 }
 
-// failingSince returns the monotonic time since which the delivery's message has been
-// undeliverable. It returns the zero time if the message was delivered, or if none is due.
+// failingSince returns the start of the fallback timer, or the zero time if no message is undelivered.
 func (d *delivery) failingSince() time.Time {
 	if u := d.undelivered.Load(); u != nil && u.prevStamp == d.knownEntry().Stamp {
 		return u.since

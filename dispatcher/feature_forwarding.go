@@ -12,16 +12,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A forwarding delivery posts alerts to another cluster, the target. They expire there unless they
-// are refreshed (I23). Forwarding needs no queue, because the ledger records what the target last
-// received. The refreshes are ordinary repeats: config.Load shortens the route's repeat interval
-// for that purpose.
+// Forwarding posts alerts to another cluster, the target, as Prometheus would. They time out there unless they are
+// posted again (I23), so config.Load shortens the route's repeat_interval, and ordinary repeats refresh them.
+// Forwarding needs no queue, because the ledger records what the target last received.
 
 // forwards reports whether the delivery posts alerts to another cluster.
 func (r *recipient) forwards() bool { return notify.IsForward(r.key.Integration) }
 
-// forwardTTL returns how long forwarded alerts fire at the target, or 0 if the delivery does not
-// forward.
+// forwardTTL returns how long forwarded alerts fire at the target without a refresh, or 0 if r does not forward.
 func (r *recipient) forwardTTL() time.Duration {
 	if f, ok := r.integration.(meteredIntegration); ok {
 		return f.integration.ForwardTTL()
@@ -29,9 +27,8 @@ func (r *recipient) forwardTTL() time.Duration {
 	return 0
 }
 
-// firingAtTarget returns the alerts that may be firing at the target, or nil if the delivery does not
-// forward. They are exempt from muting, because without refreshes the target would notify them as
-// resolved while they still fire.
+// firingAtTarget returns the alerts that the target has or may have received as firing, or nil if r does not forward.
+// They are exempt from muting: without refreshes, the target would notify them as resolved while they still fire.
 func (r *recipient) firingAtTarget(base *model.Entry) model.AlertSet {
 	if !r.forwards() {
 		return nil
@@ -39,9 +36,8 @@ func (r *recipient) firingAtTarget(base *model.Entry) model.AlertSet {
 	return base.Must.Union(base.Maybe)
 }
 
-// withForwarded adds the muted alerts that the target already has to the firing or resolved alerts
-// of s. It also clears s.Acked, so that an acknowledgement does not stop the refreshes. They stop
-// once all alerts have timed out, including the muted ones (I33).
+// withForwarded is the filter that keeps forwarding the alerts that the target already has, even if they are muted or
+// acknowledged here. The refreshes stop once all alerts have timed out, including the muted ones (I33).
 func (r *recipient) withForwarded(v *view, s due.Situation, base *model.Entry) due.Situation {
 	if !r.forwards() {
 		return s
@@ -52,13 +48,13 @@ func (r *recipient) withForwarded(v *view, s due.Situation, base *model.Entry) d
 	s.Muted = s.Muted.Minus(firing)
 	s.Acked = false
 	s.OnlyTimedOut = v.allTimedOut(s.Firing)
-	// Restored alerts are kept alive at the target, but are not revived once they have expired there.
+	// Alerts that were restored at a restart are refreshed too, unless they have already timed out at the target.
 	s.OnlyRestored = s.OnlyRestored && v.now.Sub(base.Stamp.Time()) > r.forwardTTL()
 	var resolved model.AlertSet
-	ended := v.resolvedMuted.Intersect(atTarget)
+	resolvedMuted := v.resolvedMuted.Intersect(atTarget)
 	for i := range v.alerts {
 		// An alert that merely timed out may still fire (I17). It will time out at the target too.
-		if a := v.alerts[i].record.Load(); ended.Has(a.Hash) && a.EndsAt <= a.UpdatedAt {
+		if a := v.alerts[i].record.Load(); resolvedMuted.Has(a.Hash) && a.EndsAt <= a.UpdatedAt {
 			resolved = append(resolved, a.Hash)
 		}
 	}
@@ -69,14 +65,13 @@ func (r *recipient) withForwarded(v *view, s due.Situation, base *model.Entry) d
 // maxHops is the maximum number of times that an alert may be forwarded.
 const maxHops = 5
 
-// pathName returns this cluster's name in a forwarding path. A node without a cluster uses its own
-// ID.
+// pathName returns this cluster's name in a forwarding path. A node without a cluster uses its own ID.
 func (d *Dispatcher) pathName() string {
 	return cmp.Or(string(d.opts.ClusterID()), string(d.opts.Node))
 }
 
-// updateForwardingPaths appends this cluster to the path of forwarded alerts, and removes the path from all
-// other alerts.
+// updateForwardingPaths appends this cluster to the path annotation of forwarded alerts, which lists the clusters that
+// they have passed, so that loops can be detected. For other integrations, it removes the annotation.
 func (r *recipient) updateForwardingPaths(alerts []notify.MessageAlert) {
 	for i := range alerts {
 		path := alerts[i].Alert.Annotations.Get(alert.PathAnnotation)

@@ -12,7 +12,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// gatePing is the filter of a ping. It suppresses the ping while one of its conditions fails.
+// A ping is a regular message to an outside monitor, a dead man's switch, which pages somebody when the pings stop. It
+// is the repeat of an alert that always fires, so it tests the whole path of a notification.
+
+// gatePing is the filter that holds a ping while something is wrong, so that the monitor raises its alarm.
 func (r *recipient) gatePing(s due.Situation, base *model.Entry) due.Situation {
 	if p := r.group.ping; p != nil && r.run.pingHoldReason(p) != "" {
 		return s.WithoutNewOrRepeated(base)
@@ -20,16 +23,13 @@ func (r *recipient) gatePing(s due.Situation, base *model.Entry) due.Situation {
 	return s
 }
 
-// ticksPerPing is how often a ping's group ticks per interval. A ping is the repeat of an alert that
-// always fires, so it exercises the whole path of a notification: tick, claim, send and settlement.
+// ticksPerPing is how often a ping's group ticks per ping interval.
 const ticksPerPing = 4
 
-// maxFailingIntervals is how many ping intervals a receiver in Ping.Delivers may be unreachable for before
-// the ping is suppressed.
+// maxFailingIntervals is for how many ping intervals a receiver in Ping.Delivers may fail before the ping is held.
 const maxFailingIntervals = 5
 
-// startPings creates a hidden group for each ping. The ping alert is not in the store, so it is not
-// listed and cannot be resolved.
+// startPings creates a hidden group for each ping. Its alert is not in the store, so nobody can list or resolve it.
 func (run *configRun) startPings() {
 	labels := alert.NewLabels(map[string]string{"alertname": model.PingName})
 	for _, p := range run.setup.Extensions.Pings {
@@ -52,7 +52,8 @@ func (run *configRun) startHiddenGroup(rt *route.Route, p *config.Ping, labels a
 	return g
 }
 
-// pingHoldReason returns why the ping is suppressed, or "" if it is sent.
+// pingHoldReason returns why the ping is held, or "" if it is sent. p.Heard names the heartbeats that must arrive, and
+// p.Delivers the receivers whose notifications must get through.
 func (run *configRun) pingHoldReason(p *config.Ping) string {
 	for _, name := range p.Heard {
 		if run.dispatcher.heartbeats.Lost(name) {
@@ -98,8 +99,8 @@ func (d *Dispatcher) Pings() []model.Ping {
 	return all
 }
 
-// allFailingSince returns the monotonic time at which the last of the receiver's integrations
-// started failing to deliver the group's message, or the zero time if any of them is not failing.
+// allFailingSince returns the monotonic time since which all integrations of the receiver have failed to deliver the
+// group's message, or the zero time if one of them is not failing.
 func (g *group) allFailingSince(receiver string) (since time.Time) {
 	for _, d := range g.deliveries {
 		if d.key.Receiver != receiver {

@@ -10,10 +10,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Two partner clusters receive the same alerts, and each group has its home in one of them. The
-// home cluster notifies at once, while the other cluster waits. The home cluster's notification is
-// copied into the waiting cluster's ledger, after which nothing is due there. The wait is always
-// limited, because even a reachable partner may lack the alert (I24).
+// Two partner clusters receive the same alerts, and the configuration makes one of them the home of each group. The
+// home cluster notifies at once, while the other waits. The home cluster reports its notification, and the other copies
+// it into its own ledger, so nothing is due there any more. The wait is always limited, because even a reachable
+// partner may lack the alert (I24).
 
 // Partner is this node's view of the partner cluster. Its methods must not block.
 type Partner interface {
@@ -28,14 +28,12 @@ type Partner interface {
 // wait up to this long for the first exchange, because the partner may already have sent them.
 const partnerTimeout = 5 * time.Second
 
-// IsSharedWithPartner reports whether partner clusters send for key on each other's behalf. Pings and
-// forwarding are not shared: each cluster sends its own pings, and forwarding an alert twice is
-// harmless.
+// IsSharedWithPartner reports whether partner clusters send for key on each other's behalf. Pings and forwarding are
+// not shared: each cluster sends its own pings, and forwarding an alert twice is harmless.
 func IsSharedWithPartner(key model.DeliveryKey) bool {
 	return !model.IsHiddenGroup(key.Group) && !notify.IsForward(key.Integration)
 }
 
-// isSharedWithPartner reports whether a partner may send on behalf of this delivery.
 func (r *recipient) isSharedWithPartner() bool {
 	return r.run.setup.Extensions.Partner != nil && IsSharedWithPartner(r.key)
 }
@@ -45,8 +43,9 @@ func (r *recipient) partnerSendsFirst() bool {
 	return r.isSharedWithPartner() && !r.run.setup.Extensions.Partner.Home.Match(r.group.labels)
 }
 
-// HeldUntil implements sender.Owner. It returns the time until which the delivery leaves its message
-// to the partner, or the zero time. That time moves with each contact.
+// HeldUntil implements sender.Owner. It returns until when this cluster leaves the due message to the partner, or the
+// zero time. The wait counts from when the message became due, or from the last contact if that was earlier. isOpen is
+// set if the receiver knows of a firing alert, so that the partner sends the update only at its group's next tick.
 func (d *delivery) HeldUntil(now time.Time, isOpen bool) time.Time {
 	if !d.isSharedWithPartner() {
 		return time.Time{}
@@ -67,10 +66,13 @@ func (d *delivery) HeldUntil(now time.Time, isOpen bool) time.Time {
 	return until
 }
 
-// withPossiblePartnerSends adds to base what an unreachable partner may have sent since its last report.
-// There are two cases. If an alert in Must started after the last known message, it must have
-// resolved in between, and the partner may have notified that resolution. If an alert has both
-// started and resolved since that message, the partner may have notified it as firing.
+// withPossiblePartnerSends corrects base, this cluster's record of what the receiver was notified of, for messages that
+// an unreachable partner may have sent since its last report. It puts two kinds of alerts in doubt (maybe notified):
+//
+//   - A notified alert that has started again since the last known message. It must have resolved in between, and the
+//     partner may have notified that, so the new firing needs a notification.
+//   - An alert that has started and resolved since that message. The partner may have notified it as firing, so it
+//     needs a resolved notification.
 func (r *recipient) withPossiblePartnerSends(v *view, base model.Entry) model.Entry {
 	if !r.partnerSendsFirst() {
 		return base
@@ -97,13 +99,12 @@ func (r *recipient) withPossiblePartnerSends(v *view, base model.Entry) model.En
 	return ledger.MaybeDelivered(base, model.CausePartition, firing, resolved)
 }
 
-// PartnerOutlook describes the partner cluster's role in the notifications of an integration.
+// PartnerOutlook says which cluster has sent an integration's last notification, and which sends the next one.
 type PartnerOutlook struct {
 	// Name is empty if there is no partner.
 	Name string
-	// SentLast is set if the partner sent the last message. SendsNext is set if the next message is
-	// left to the partner, and Due is set if that message is due now. This cluster then waits for
-	// the duration After, plus at most a group interval.
+	// SentLast is set if the partner sent the last message. SendsNext is set if the next one is left to the partner,
+	// and Due if it is due now. This cluster then waits for the duration After, plus at most a group_interval.
 	SentLast, SendsNext, Due bool
 	After                    time.Duration
 }

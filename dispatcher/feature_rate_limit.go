@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// rateLimiter keeps one integration within the message limit of its receiver. It feeds a queue of
-// package ratelimit, and wakes the deliveries that the queue admits.
+// rateLimiter keeps one integration within the message limit of its receiver. A delivery (one group's messages to that
+// integration) queues when a message is due, and is woken when the queue admits it.
 type rateLimiter struct {
 	schedule *schedule
 	run      *configRun
@@ -23,18 +23,17 @@ type rateLimiter struct {
 	limit    *config.Limit
 	// slot triggers the next call of admit. It is scheduled while deliveries wait.
 	slot slot
-	// held is the number of deliveries that the last call of admit left waiting.
+	// held is the number of messages that the last call of admit left waiting for the limit.
 	held atomic.Int64
 
 	mu sync.Mutex // guards the fields below
 	// queue has a ticket for each delivery whose due message is subject to the limit.
 	queue *ratelimit.Queue[*delivery]
-	// stormRaised is when this node last raised the storm alert.
+	// stormRaised is when this node last raised the alert that reports held messages (feature_storm_alert.go).
 	stormRaised time.Time
 }
 
-// newRateLimiters returns the rate limiters of a run. They inherit the message counts from the
-// limiters of the previous run.
+// newRateLimiters returns the limiters of a configuration. They keep the previous counts, so a reload resets no limit.
 func newRateLimiters(run *configRun, previous map[model.DeliveryKey]*rateLimiter) map[model.DeliveryKey]*rateLimiter {
 	all := make(map[model.DeliveryKey]*rateLimiter)
 	for receiver, policy := range run.setup.Extensions.Receivers {
@@ -69,8 +68,7 @@ func (d *Dispatcher) RateLimited() (count int) {
 	return count
 }
 
-// countedMessage identifies the last message of a delivery that checkRateLimit has seen, whether or
-// not it counted against the limit.
+// countedMessage is the time and the firing alerts of the last delivered message that checkRateLimit has seen.
 type countedMessage struct {
 	stamp model.Millis
 	must  model.AlertSet
@@ -78,8 +76,7 @@ type countedMessage struct {
 
 // limitUpdate is the part of a decision that concerns the rate limiter.
 type limitUpdate struct {
-	// delivered is set if a newly delivered message counts against the limit. stamp is the time of
-	// its delivery.
+	// delivered is set if a newly delivered message counts against the limit. stamp is the time of its delivery.
 	delivered bool
 	stamp     model.Millis
 	// queue is set if the due message is subject to the limit, so that the ticket must be queued.
@@ -87,8 +84,8 @@ type limitUpdate struct {
 	ticket ratelimit.Ticket
 }
 
-// checkRateLimit fills in dec.limit and dec.RateLimited. It is also called when no message is due, to
-// count the messages that other nodes have sent.
+// checkRateLimit works out whether the last delivered message counts against the limit, and whether the due one must
+// wait, and stores that in dec. It is also called when no message is due, to count those that other nodes have sent.
 func (d *delivery) checkRateLimit(v *view, dec *decision) {
 	l := d.rateLimiter
 	base := &dec.Base
@@ -102,7 +99,7 @@ func (d *delivery) checkRateLimit(v *view, dec *decision) {
 	if delivered && !resolved && l.applies(v, base.Must, counted.must) {
 		dec.limit.delivered, dec.limit.stamp = true, base.Stamp
 	}
-	if delivered || dec.Reason == model.ReasonNone { // a message in flight changes Must too
+	if delivered || dec.Reason == model.ReasonNone { // not for a message in flight, which changes Must too
 		*counted = countedMessage{stamp: base.Stamp, must: base.Must}
 	}
 
@@ -118,8 +115,7 @@ func (d *delivery) checkRateLimit(v *view, dec *decision) {
 	dec.limit.ticket = ratelimit.Ticket{Group: d.key.Group, DueSince: d.dueSince(v, dec), PrevStamp: dec.LastStamp, Alerts: len(dec.Firing)}
 }
 
-// isAdmitted reports whether d may send its next message. lastStamp is the stamp of its previous
-// message.
+// isAdmitted reports whether d may send the message that follows the one delivered at lastStamp.
 func (l *rateLimiter) isAdmitted(d *delivery, lastStamp model.Millis) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,8 +134,7 @@ func (l *rateLimiter) update(d *delivery, u *limitUpdate) {
 	}
 }
 
-// applies reports whether the limit applies to a message about the firing alerts. known holds the
-// alerts that the receiver already knows.
+// applies reports whether the limit applies to a message with the firing alerts. known are those already notified.
 func (l *rateLimiter) applies(v *view, firing, known model.AlertSet) bool {
 	return ratelimit.Applies(firing, known, func(h model.AlertHash) bool {
 		s := v.find(h)
@@ -147,8 +142,8 @@ func (l *rateLimiter) applies(v *view, firing, known model.AlertSet) bool {
 	})
 }
 
-// isExemptRepeatDue reports whether the repeat of an exempt alert is due. That repeat must bypass
-// the limit even if the same message carries new alerts that are not exempt.
+// isExemptRepeatDue reports whether a repeat is due for an alert that the configuration exempts from the limit. That
+// repeat must bypass the limit even if the same message has new alerts that are not exempt.
 func (l *rateLimiter) isExemptRepeatDue(v *view, dec *decision) bool {
 	known, now := dec.Firing.Intersect(dec.Base.Must), model.MillisOf(v.now)
 	return !l.applies(v, known, nil) && due.NeedsUpdate(&dec.Base, due.Situation{
@@ -156,12 +151,12 @@ func (l *rateLimiter) isExemptRepeatDue(v *view, dec *decision) bool {
 	}) == model.ReasonRepeat
 }
 
-// dueSince returns the time that orders the message of a decision in the queue.
+// dueSince returns since when the message of dec has been due. The queue admits the oldest messages first.
 func (d *delivery) dueSince(v *view, dec *decision) time.Time {
 	m := ratelimit.Message{Last: model.AtMillis(dec.Base.Stamp).Time, Repeat: v.group.route.RepeatInterval, Reminds: dec.Reminds}
 	added := dec.Firing.Minus(dec.Base.Must)
 	if known := d.knownEntry(); d.isReaddressed(&known) {
-		// A rotated key makes all groups due at once. They wait like repeats, so that new alerts go first.
+		// A new API key or URL makes all groups due at once. They wait like repeats, so that new alerts go first.
 		added = added.Minus(known.Must)
 	}
 	for _, h := range added {
@@ -170,7 +165,7 @@ func (d *delivery) dueSince(v *view, dec *decision) time.Time {
 	return ratelimit.DueSince(m)
 }
 
-// countMessage records a delivered message.
+// countMessage counts a delivered message against the limit.
 func (l *rateLimiter) countMessage(d *delivery, stamp model.Millis) {
 	at := model.MinTime(model.AtMillis(stamp).Time, l.run.opts.Now())
 	l.mu.Lock()
@@ -179,10 +174,10 @@ func (l *rateLimiter) countMessage(d *delivery, stamp model.Millis) {
 	l.schedule.pushEarlier(&l.slot, time.Now().Add(l.limit.Per)) // to expire the record
 }
 
-// enqueue queues a delivery. If it is already queued for the same message, it keeps its place.
-// During a burst the nodes' queues differ, so the nodes could admit different messages and exceed
-// the limit together. To prevent that, they admit in the order of their ranks, and each node sees
-// the claims of the nodes before it.
+// enqueue queues a delivery. If it is already queued for the same message, it keeps its place. During a burst the
+// nodes' queues differ, so the nodes could admit different messages and exceed the limit together. To prevent that,
+// each node waits according to its rank (its place in the sending order), and so sees the claims of the nodes before
+// it.
 func (l *rateLimiter) enqueue(d *delivery, t ratelimit.Ticket) {
 	rank, nodes := l.run.opts.Peers.Rank(l.key)
 	l.mu.Lock()

@@ -7,10 +7,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A resend is a repeat that a user has brought forward. The request is in the ledger entry, where
-// due.NeedsUpdate finds it, so it passes the same filters as any repeat. It is sent only on a claim.
+// A resend is a repeat that a user has asked for with `tocsin resend`. The request is in the ledger entry, where
+// due.NeedsUpdate finds it, so it passes the same filters as any repeat. It is sent only on a claim, so it needs a
+// quorum.
 
-// TickNow makes the groups of the keys tick at once. All nodes call it for each request, so they stay in phase.
+// TickNow flushes the groups of the keys at once. All nodes call it for each resend, so their ticks stay in step.
 func (d *Dispatcher) TickNow(keys []model.DeliveryKey) {
 	if run := d.current.Load(); run != nil && len(keys) > 0 {
 		for _, g := range run.listGroups() {
@@ -21,18 +22,20 @@ func (d *Dispatcher) TickNow(keys []model.DeliveryKey) {
 	}
 }
 
-// ResendTarget is an integration that a resend concerns.
+// ResendTarget is an integration that a resend would notify, unless Refusal is set.
 type ResendTarget struct {
-	// Checked is its ledger entry at the time of the check, and Current returns the latest one.
+	// Checked is the integration's ledger entry as ResendTargets saw it, and Current returns the latest one.
 	Checked model.Entry
 	Current func() model.Entry
-	// Refusal says why it gets no repeat now and, after a semicolon, what to do. It is empty if it gets one.
-	Refusal   string
+	// Refusal says why the integration can get no repeat now and, after a semicolon, what to do.
+	Refusal string
+	// IsLimited reports whether the message waits for the rate limit.
 	IsLimited func() bool
 }
 
-// ResendTargets returns the integrations of the route's receiver, of its member on call, and of the escalations that
-// still repeat the given alerts of v. If receiver is set, it returns only those of that receiver or rotation.
+// ResendTargets returns the integrations to which the given alerts of v would be resent: those of the route's receiver,
+// of its member on call, and of the escalation levels that still get repeats. If receiver is set, it returns only those
+// of that receiver or rotation.
 func (d *Dispatcher) ResendTargets(v *GroupView, alerts model.AlertSet, receiver string) (all []ResendTarget) {
 	t := d.readTimers(v)
 	firing := t.view.firing.Intersect(alerts)

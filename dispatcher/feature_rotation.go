@@ -14,7 +14,7 @@ func (run *configRun) shiftAt(name string, at time.Time) rotation.Shift {
 	return rotation.At(run.setup.Extensions.Receivers[name].Rotation, run.opts.Overrides.Of(name), at)
 }
 
-// shiftsAt returns the shifts of the rotations that the group reaches, by name, or nil.
+// shiftsAt returns who is on call in each rotation that the group can notify, or nil if there is none.
 func (g *group) shiftsAt(at time.Time) escalation.Shifts {
 	return escalation.ShiftsOf(g.run.setup.Extensions.Receivers, g.route.Receiver, g.stages, func(name string) rotation.Shift {
 		s := g.run.shiftAt(name, at)
@@ -23,8 +23,9 @@ func (g *group) shiftsAt(at time.Time) escalation.Shifts {
 	})
 }
 
-// reassignments returns reassignedAt for the run that follows old. By the new schedule, a shift may
-// have begun long ago. Its member must still be notified, even of alerts from an earlier shift.
+// reassignments returns, for each rotation, when an edit of the configuration last put another member on call. old is
+// the previous configuration. By the edited schedule, the shift may have begun long ago. It must count from the edit
+// instead, so that its member is notified even of alerts that they got in an earlier shift.
 func (run *configRun) reassignments(old *configRun) map[string]time.Time {
 	all, edited := make(map[string]time.Time), run.setup.EditedAt.Time()
 	for name, p := range run.setup.Extensions.Receivers {
@@ -43,7 +44,7 @@ func (run *configRun) reassignments(old *configRun) map[string]time.Time {
 	return all
 }
 
-// OverridesChanged makes the groups tick whose current shift has changed. It does not block.
+// OverridesChanged flushes the groups whose current shift an override has changed. It does not block.
 func (d *Dispatcher) OverridesChanged() { d.schedule.pushEarlier(&d.overrideSlot, time.Now()) }
 
 func (d *Dispatcher) onOverridesChanged() {

@@ -12,12 +12,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// An announcement is the first notification of a hidden group, like that of a ping. Each shift has a
-// group key of its own, so the ledger sees to it that one node announces the shift, once.
+// An announcement tells a member of a rotation that their shift has begun. It is the first notification of a hidden
+// group, as for a ping. Each shift has its own group key, so the ledger ensures that one node announces it, once.
 
 const (
-	// announceTimeout is how long after a member has come on call the announcement is still tried. The
-	// ledger's entry need not outlast it, and turning announcements on notifies nobody in mid-shift.
+	// announceTimeout is for how long after the start of a shift the announcement is tried. Without a limit, the ledger
+	// would have to remember it for the whole shift, and turning announcements on would notify people in mid-shift.
 	announceTimeout       = time.Hour
 	announceRetryInterval = time.Minute
 )
@@ -25,7 +25,7 @@ const (
 // announceShifts starts the announcements of shifts that have begun, and ends outdated ones.
 func (d *Dispatcher) announceShifts() {
 	if !d.applyMu.TryLock() {
-		return // the run is being replaced
+		return // a new configuration is being applied
 	}
 	defer d.applyMu.Unlock()
 	run, now := d.current.Load(), d.opts.Now()
@@ -50,8 +50,8 @@ func (d *Dispatcher) announceShifts() {
 	}
 }
 
-// isAnnouncement reports whether g announces a shift. Its alert never recurs, although each node and each
-// reload gives it another start.
+// isAnnouncement reports whether g announces a shift. Each node and each reload gives the alert of such a group another
+// startsAt, which must not be taken for a new firing.
 func (g *group) isAnnouncement() bool {
 	return g.ping != nil && g.labels.Get("alertname") == notify.AnnouncementName
 }

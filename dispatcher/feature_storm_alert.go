@@ -16,9 +16,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The storm alert times out when no node has raised it for limit.Per, clamped to this range. It is
-// never resolved explicitly, because a node cannot tell that the storm is over: its queue is also
-// empty right after a start.
+// The storm alert times out when no node has raised it for limit.Per, clamped to this range. No node resolves it,
+// because a node cannot tell that the storm is over: its queue is also empty right after a start.
 const (
 	minStormTimeout = 6 * time.Second
 	maxStormTimeout = time.Minute
@@ -27,8 +26,8 @@ const (
 // stormExamples is the number of groups that the storm alert names.
 const stormExamples = 3
 
-// raiseStormAlert raises the storm alert, which tells the receiver that the rate limit is holding
-// back groups. The caller must hold l.mu.
+// raiseStormAlert raises an alert that tells the receiver how many groups wait for its rate limit. held has their
+// deliveries. The caller must hold l.mu.
 func (l *rateLimiter) raiseStormAlert(held []*delivery, now time.Time) {
 	timeout := min(max(l.limit.Per, minStormTimeout), maxStormTimeout)
 	if len(held) == 0 || now.Sub(l.stormRaised) < timeout/6 {

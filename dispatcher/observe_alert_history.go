@@ -11,15 +11,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// mutedAlert records why a firing alert was muted at the last inspection of its group.
+// mutedAlert records why a firing alert was muted when its group last checked (group.inspect).
 type mutedAlert struct {
 	hash   model.AlertHash
 	reason due.MuteReason
 	by     muteCause
 }
 
-// recordMuting adds a history entry for each alert whose mute reason or muteCause has changed since
-// the last inspection. m must be the muter that v was built with. The caller must hold g.inspectMu.
+// recordMuting logs, for `tocsin why`, each firing alert of the snapshot v that was muted or unmuted since the last
+// snapshot, or is now muted by something else. m must be the muter that v was built with. The caller must hold
+// g.inspectMu.
 func (g *group) recordMuting(v *view, m *muter) {
 	if len(g.wasMuted) == 0 && len(v.muted) == 0 {
 		return
@@ -76,8 +77,8 @@ func (d *Dispatcher) recordResolved(changes []alert.Change) {
 	}
 }
 
-// recordDrop adds a history entry if the alert has timed out, and one for the group if the alert ended
-// within group_wait, because then no delivery may record it. The group calls it when it drops the alert.
+// recordDrop is called when the group drops a resolved alert. It adds a history entry if the alert has timed out. It
+// adds one for the group if the alert resolved within group_wait, because then there may be no notification to show it.
 func (g *group) recordDrop(a *alert.Alert, now time.Time) {
 	at, ok := a.ExpiresAt()
 	if !ok {

@@ -23,9 +23,8 @@ const (
 // AlertStatus is the state of an alert at the time of a query, with everything that mutes it.
 type AlertStatus struct {
 	State State
-	// SilencedBy holds sorted silence IDs. InhibitedBy holds fingerprints as 16 hexadecimal digits.
-	// MutedBy holds names of time intervals, and is set only for an alert in a group. Each is nil
-	// if empty.
+	// SilencedBy has sorted silence IDs, InhibitedBy fingerprints as 16 hexadecimal digits, and MutedBy names of time
+	// intervals. MutedBy is set only for an alert in a group. Each is nil if empty.
 	SilencedBy, InhibitedBy, MutedBy []string
 }
 
@@ -56,9 +55,8 @@ func (run *configRun) alertStatus(a *alert.Alert, now time.Time, isTarget bool) 
 	return &activeStatus
 }
 
-// Describer returns a function that describes the records of one listing. Each description has the
-// alert's status at the given time, and the receiver of each matching route. The receivers are in
-// the order of the configuration, and may repeat. The function is not safe for concurrent use.
+// Describer returns a function that gives a stored alert's status at now, and the receiver of each matching route, in
+// the order of the configuration and with repetitions. The function is for one request, and not for concurrent use.
 func (d *Dispatcher) Describer(now time.Time) func(*alert.Record) GroupedAlert {
 	if run := d.readyRun(); run != nil {
 		return run.newListing(now).describe
@@ -78,11 +76,9 @@ type listing struct {
 	loggedLabelError bool
 }
 
-// routing holds the facts that depend only on an alert's labels and the configuration. The first
-// listing caches it in the record's Memo.
+// routing has the facts that depend only on an alert's labels and the configuration. Record.Memo caches it.
 type routing struct {
-	// populated is the channel configRun.populated. It identifies the run without keeping it in
-	// memory.
+	// populated is configRun.populated. It identifies the configuration without keeping it in memory.
 	populated chan struct{}
 	receivers []string
 	// isTarget is set if the alert matches the target side of an inhibition rule.

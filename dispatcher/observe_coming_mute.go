@@ -7,15 +7,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ComingMute is a mute that has not begun.
+// ComingMute is a silence or time interval that has not begun yet, but will prevent a group's next notification.
 type ComingMute struct {
 	From time.Time
-	// Intervals holds the names of the time intervals that mute the route then. It is empty if silences
-	// mute the alerts.
+	// Intervals names the time intervals that mute the route then. It is empty if silences mute the alerts.
 	Intervals []string
 }
 
-// applyComingMute replaces the next message in o by the mute that will prevent it, if there is one.
+// applyComingMute corrects o, the prediction of d's next notification. If the group will be muted at that time, o
+// reports the mute instead of the notification.
 func (t *timers) applyComingMute(o *Outlook, d *delivery) {
 	v := t.view
 	if !o.Next.After(v.now) || len(v.firing) == 0 || o.Failures > 0 || o.Reason == model.ReasonAllResolved || d.forwards() {
@@ -35,8 +35,8 @@ func (t *timers) applyComingMute(o *Outlook, d *delivery) {
 	}
 }
 
-// comingInterval returns the route's next mute, if time intervals mute it at some time from one time
-// up to and including another. It searches only the last week before that.
+// comingInterval returns the route's next mute by time intervals, if they mute it at some time in [from, last]. It
+// searches only the week before last.
 func (t *timers) comingInterval(from, last time.Time) *ComingMute {
 	run, rt := t.group.run, t.group.route
 	horizon, until := model.MaxTime(t.view.now, last.Add(-week)), last.Add(time.Nanosecond)
@@ -48,8 +48,8 @@ func (t *timers) comingInterval(from, last time.Time) *ComingMute {
 	return &ComingMute{From: at, Intervals: by}
 }
 
-// comingSilences returns when the last of the firing alerts is silenced, if each of them is silenced at
-// some time from one time up to and including another.
+// comingSilences returns the time by which pending silences will have begun for all firing alerts. It returns nil
+// unless each alert is silenced at some time in [from, last].
 func (t *timers) comingSilences(from, last time.Time) *ComingMute {
 	v := t.view
 	overlaps := func(s *model.Silence) bool { return !s.StartsAt.Time().After(last) && s.EndsAt.Time().After(from) }

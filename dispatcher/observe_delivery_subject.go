@@ -14,19 +14,19 @@ import (
 	"tocsin/fsm/model"
 )
 
-// This file adds to a delivery's record what package history needs once the alerts are gone: what
-// they were, and when the last one ended.
+// The history must describe a notification long after its alerts are gone. So the notification's record gets a subject,
+// which is a short description of the alerts, and the time at which the last alert resolved.
 
-// recordSubject describes the alerts of a message in its record. To keep the history small, it does
-// so only if the receiver does not know them yet, if a known alert is left out because it is muted,
-// and for the first repeat of each day. The repeat keeps a long run described after its first
-// delivery has been deleted.
+// recordSubject adds a subject to the record of a message. To keep the history small, it does so only if the message
+// has alerts that are new to the receiver, if it omits a notified alert that is now muted, or if it is the first repeat
+// of the day. That repeat keeps a long incident described after its first record has been deleted.
 func (r *recipient) recordSubject(v *view, dec *decision, alerts []notify.MessageAlert, out *sender.Outgoing) {
 	const day = model.Millis(24 * time.Hour / time.Millisecond)
 	known := dec.Base.Must
 	sameDay := dec.Base.Stamp/day == out.Record.At/day
 	omitsKnown := !known.Minus(v.resolved).SubsetOf(out.Firing)
-	// The entry itself is empty if the alerts were inherited after a route edit.
+	// After a route edit, dec.Base has the alerts that were notified for the former group, but dec.Entry is still
+	// empty.
 	knowsAll := len(known) > 0 && len(dec.Entry.Must) > 0 && out.Firing.SubsetOf(known)
 	isPlainRepeat := sameDay && !omitsKnown
 	if knowsAll && (isPlainRepeat || len(out.Firing) == 0) {
@@ -49,7 +49,8 @@ func (r *recipient) recordSubject(v *view, dec *decision, alerts []notify.Messag
 	out.Record.Subject = s
 }
 
-// resolvedAt returns when the view's last alert ended, or 0 if the group may still be firing.
+// resolvedAt returns when the last alert of the snapshot resolved, or 0 if the group may still be firing. isCutOff is
+// set if this node is cut off from its peers, which may still be receiving an alert that has timed out here.
 func (v *view) resolvedAt(isCutOff bool) (last model.Millis) {
 	if len(v.firing)+len(v.muted) > 0 || isCutOff && len(v.timedOut) > 0 {
 		return 0
@@ -69,8 +70,8 @@ const (
 	maxSubjectValue = 64
 )
 
-// NewSubject describes one or more alerts of a group within model.MaxSubjectBytes. Often only one alert
-// fits, so it prefers those that are not in known: earlier records have described the others.
+// NewSubject describes one or more alerts of a group within model.MaxSubjectBytes. Often only one alert fits, so it
+// prefers those that are not in known, the alerts that earlier messages have had and their records have described.
 func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.AlertSet) *model.Subject {
 	s := &model.Subject{Start: model.MillisOf(alert.Time(alerts[0].StartsAt))}
 	for _, a := range alerts {
@@ -82,7 +83,8 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 		added, old = old, nil
 	}
 	samples := slices.Concat(append(describe.ByRule(added), describe.ByRule(old)...)...)
-	// The known alerts of the leading rule show how far it has spread.
+	// The title also counts the known alerts of the first sample's alerting rule, to show how far the problem has
+	// spread.
 	titled := slices.Concat(added, slices.DeleteFunc(old, func(a *alert.Alert) bool { return describe.RuleOf(a) != describe.RuleOf(samples[0]) }))
 	if title := describe.Title(titled); title != samples[0].Name() {
 		s.Title = wording.Truncate(title, maxSubjectTitle)

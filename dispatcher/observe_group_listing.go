@@ -22,7 +22,7 @@ type GroupFilter struct {
 	AnyOf model.AlertSet
 	// Alert selects alerts. The status does not include time intervals.
 	Alert func(a *alert.Alert, status AlertStatus) bool
-	// Resolved includes alerts that are resolved but not dropped yet.
+	// Resolved includes the resolved alerts that their group still has.
 	Resolved bool
 }
 
@@ -42,8 +42,7 @@ type GroupView struct {
 	Receiver    string
 	RouteID     string
 	Route       *route.Route
-	// Stages are the receivers that the group can escalate or fall back to. The slice is shared and
-	// must not be modified.
+	// Stages are the receivers that the group can escalate or fall back to. The slice must not be modified.
 	Stages []escalation.Stage
 	// MutedBy names the time intervals that mute the group now. It is nil if all alerts are
 	// inhibited, because inhibition takes precedence, as in Alertmanager.
@@ -52,23 +51,21 @@ type GroupView struct {
 	Alerts []GroupedAlert
 
 	group *group
-	// mode is the sending mode at the time of the query.
+	// mode says whether this node had a quorum, and who was sending, at the time of the query.
 	mode turn.Mode
 }
 
 // GroupedAlert is an alert in a group.
 type GroupedAlert struct {
 	Alert *alert.Alert
-	// If the group is muted, Status is suppressed and has MutedBy set. It is shared and must not be
-	// modified.
+	// Status is suppressed, with MutedBy set, if the group is muted. It is shared and must not be modified.
 	Status *AlertStatus
 	// Receivers lists the receivers of the returned groups that contain the alert. It is sorted and
 	// may have duplicates. It is shared and must not be modified.
 	Receivers []string
 }
 
-// Groups returns the selected groups, sorted by group labels and then by receiver. It omits groups
-// without a selected alert.
+// Groups returns the selected groups that have a selected alert, sorted by group labels and then by receiver.
 func (d *Dispatcher) Groups(f GroupFilter) []GroupView { return d.groupsOf(d.readyRun(), f) }
 
 func (d *Dispatcher) groupsOf(run *configRun, f GroupFilter) []GroupView {
@@ -144,8 +141,7 @@ func (g *group) routeLabels(alerts []GroupedAlert, l *listing) map[string]string
 	return labels
 }
 
-// restrictReceivers corrects the Receivers of alerts that match several routes. Afterwards, such an
-// alert lists only the receivers of the groups in gs that contain it.
+// restrictReceivers leaves in each alert's Receivers only the receivers of the groups in gs that contain the alert.
 func restrictReceivers(gs []GroupView) {
 	receiversByAlert := make(map[model.AlertHash][]string)
 	for _, g := range gs {

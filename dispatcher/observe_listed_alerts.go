@@ -6,10 +6,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Listed is what the ledger says about the firing alerts of a past message.
+// Listed says which firing alerts a past message may have had, so that a button in that message affects no others. The
+// ledger has only each integration's latest state, so the result is not always exact.
 type Listed struct {
-	// Known is set if this node has a record of the message, or of a later one. Alerts then includes all
-	// alerts of the message that the receiver still knows.
+	// Known is set if this node has a record of the message, or of a later one. Alerts then includes all alerts of the
+	// message that the ledger still has for the receiver.
 	Known bool
 	// Exact is set if the message was an integration's last one, so that Alerts has no others.
 	Exact  bool

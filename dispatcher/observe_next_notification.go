@@ -11,30 +11,25 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Outlook describes the last notification of one integration of a group, and the timer that the next
-// one waits for.
+// Outlook is what `tocsin why` and the web UI show for one integration of a group: its last notification, any failures
+// since, and when and why the next notification is expected.
 type Outlook struct {
-	// Integration is the identity within the receiver, and Key is the ledger key.
+	// Integration identifies the integration within its receiver, and Key in the ledger.
 	Integration string
 	Key         model.DeliveryKey
-	// Rotation is set if the integration belongs to the member who is on call for the route's
-	// receiver. It is then the name of that receiver.
+	// Rotation is the route's receiver if that is a rotation, and the integration belongs to its member on call.
 	Rotation string
-	// Last is when the last message was delivered, or zero. Notified is set if the receiver knows
-	// of a firing alert.
+	// Last is when the last message was delivered, or zero. Notified is set if Known is not empty.
 	Last     time.Time
 	Notified bool
-	// Known holds the alerts that the receiver certainly knows as firing.
-	Known model.AlertSet
-	// SendResolved is set if the integration wants resolved notifications.
+	// Known has the alerts that the integration was certainly notified of, and still takes for firing.
+	Known        model.AlertSet
 	SendResolved bool
-	// Partner describes the role of the partner cluster.
-	Partner PartnerOutlook
-	// ForwardTTL is how long forwarded alerts fire at the target, or 0 if the integration does not
-	// forward.
+	Partner      PartnerOutlook
+	// ForwardTTL is how long forwarded alerts fire in the other cluster, or 0 if the integration does not forward.
 	ForwardTTL time.Duration
-	// Failures counts the failed attempts since the last delivered message, and FailingSince is the time of
-	// the first. Of those without a quorum, only this node's are known.
+	// Failures counts the failed attempts since the last delivered message, and FailingSince is the time of the first.
+	// Attempts that other nodes made without a quorum are not included.
 	Failures     int
 	FailingSince time.Time
 	// Sending is set while a send is in flight; Node is then the sender, and SendingSince is its start.
@@ -48,17 +43,18 @@ type Outlook struct {
 	NextFiring model.AlertSet
 	// Due is set if that message is needed already, unlike a later repeat or escalation.
 	Due bool
-	// Postponed holds the resolved alerts that wait because their incident is still in use (I32).
+	// Postponed has the resolved alerts whose notification waits, because it would close an incident still in use
+	// (I32).
 	Postponed model.AlertSet
-	// Distrusted holds the alerts whose states this node does not trust yet (I17).
+	// Distrusted has the alerts that are left out because this node's copy of them may be outdated (I17).
 	Distrusted []due.Distrusted
 	// HasTicked is set once the group's group_wait has passed.
 	HasTicked bool
-	// Opens is set if the next message is an escalation or a fallback, and not a sequel to one.
+	// Opens is set if the next message begins an escalation or a fallback, rather than updating or repeating one.
 	Opens bool
 	// OnCallOnly is set for a member of the route's own rotation who was not escalated to.
 	OnCallOnly bool
-	// Handover is the next change of shift in a rotation that the group reaches, or zero.
+	// Handover is the next change of shift in a rotation that the group can notify, or zero.
 	Handover time.Time
 	// Limit is set while a message waits for the receiver's rate limit. Next is then unknown.
 	Limit *config.Limit
@@ -68,7 +64,7 @@ type Outlook struct {
 	ComingMute *ComingMute
 }
 
-// Outlook returns the outlook for each integration of the group's receiver, in the order of the
+// Outlook returns the last and the next notification of each integration of the group's receiver, in the order of the
 // configuration. For a rotation, those of the member on call follow.
 func (d *Dispatcher) Outlook(v *GroupView) []Outlook {
 	if v.group == nil || len(v.group.deliveries) == 0 {
@@ -98,15 +94,15 @@ func (t *timers) memberOnCall() *escalation.Stage {
 	return nil
 }
 
-// Escalation is the outlook for one stage of a group.
+// Escalation has the Outlooks of a stage: an escalation level, a fallback receiver or a member of a rotation.
 type Escalation struct {
 	Stage escalation.Stage
-	// Trigger is the trigger whose timer expires first, or nil if no timer runs.
+	// Trigger is the condition that will notify the stage first, or nil if no timer runs.
 	Trigger  *escalation.Trigger
 	Outlooks []Outlook
 }
 
-// Escalations returns the outlook for each stage of the group, except for the one that Outlook covers.
+// Escalations returns the group's stages, except for the member on call, whom Dispatcher.Outlook covers.
 func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 	if v.group == nil || len(v.group.stages) == 0 {
 		return nil
@@ -127,15 +123,14 @@ func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 	return all
 }
 
-// timers reads the timers that are running for a group: its next tick, the back-off of a retry, the
-// repeat interval, and the timers of escalations and fallbacks.
+// timers predicts a group's next notifications from the timers that are running: its next tick, the back-off of a
+// retry, repeat_interval, and the timers of escalations and fallbacks.
 //
-// It never evaluates the group at a future time. So it says nothing about the notifications that follow
-// a handover, the end of a mute or an acknowledgement, or another notification. Predicting those would
-// take a second implementation of the dispatcher.
+// It never evaluates the group at a future time, which would take a second implementation of the dispatcher. So it says
+// nothing about what follows a change of shift, the end of a mute or an acknowledgement, or the next notification.
 type timers struct {
 	group *group
-	// view is the one that a tick would take now.
+	// view is the snapshot that a tick would take now. reach says whether this node is cut off from its peers.
 	view  *view
 	reach reach
 	// tick is the group's next tick, on the wall clock.
@@ -154,7 +149,8 @@ func (d *Dispatcher) readTimers(v *GroupView) *timers {
 	g.mu.Unlock()
 	t.view.findOwed()
 	if g.escalates {
-		// A timer that this view would start is not running yet. The next tick starts it.
+		// If only this query's snapshot starts the escalation timer, the timer is not running yet. The next tick starts
+		// it.
 		if timer := g.nextTimer(t.view); timer.StartedBefore(t.view.tick) {
 			t.view.timer = timer
 		}
@@ -165,7 +161,7 @@ func (d *Dispatcher) readTimers(v *GroupView) *timers {
 	return t
 }
 
-// opening returns the escalation or fallback that leads to stage s first, if its timer has started.
+// opening returns when and why stage s is first notified as an escalation or a fallback, if a timer runs for that.
 func (t *timers) opening(s *escalation.Stage) escalation.Opening {
 	if s == nil {
 		return escalation.Opening{}
@@ -236,7 +232,8 @@ func (t *timers) outlook(d *delivery) Outlook {
 	return o
 }
 
-// addNext describes in o the timer that the next message to d waits for, if one is running.
+// addNext adds to o when and why the next message to d is sent: because it is due already, as an escalation, or as a
+// repeat. It adds no time if no timer is running. base is what the integration has been notified of.
 func (t *timers) addNext(o *Outlook, d *delivery, base *model.Entry) {
 	v := t.view
 	s := d.situationToDecide(v, base, reach{})
@@ -257,7 +254,7 @@ func (t *timers) addNext(o *Outlook, d *delivery, base *model.Entry) {
 		o.Opens = !d.isFirstLine(v) && s.Reminder != model.ReasonNone
 	case opensLater && (!v.firing.SubsetOf(base.Must) || v.escalationGroup().NeedsNotification(&opening, base)):
 		if opening.Trigger.OwnAfter > 0 && outlastsShift(t.wall(opening.At)) {
-			return // a member's own steps end with the shift
+			return // a member's personal escalation steps end with the shift
 		}
 		o.Next = t.wall(opening.At)
 		o.Reason = model.ReasonEscalatedAgain

@@ -19,8 +19,7 @@ type RunningConfig struct {
 	InhibitRules []amcommon.InhibitRule
 	// Integrations holds the identities of each receiver's integrations.
 	Integrations map[string][]string
-	// NoResolved marks the integrations that want no resolved notifications. The key is
-	// receiver/identity.
+	// NoResolved marks the integrations that have send_resolved: false. The key is receiver/identity.
 	NoResolved map[string]bool
 	// ResolvesMuted marks the integrations that get resolved notifications even for muted alerts.
 	ResolvesMuted map[string]bool
@@ -30,8 +29,8 @@ type RunningConfig struct {
 	OnCall map[string]string
 }
 
-// MemberFor returns the member of a rotation who is notified of the groups of routeReceiver. That is
-// the member on call, unless another stands in.
+// MemberFor returns the member of the named rotation to whom the groups of routeReceiver escalate. That is the member
+// on call or, if that person is also on call for routeReceiver and so was notified already, the next member.
 func (r RunningConfig) MemberFor(routeReceiver, name string) string {
 	return escalation.ShiftFor(r.Policies, routeReceiver, name, func(name string) rotation.Shift {
 		return rotation.Shift{Member: r.OnCall[name]}
@@ -40,7 +39,7 @@ func (r RunningConfig) MemberFor(routeReceiver, name string) string {
 
 // Level is an escalation level of a route, as a new alert reaches it.
 type Level struct {
-	// Receiver is notified, and is on call for Rotation if that is set.
+	// Receiver is the receiver to notify. If it is notified as a member on call, Rotation names its rotation.
 	Receiver, Rotation string
 	// After counts from the alert's arrival.
 	After time.Duration
@@ -69,7 +68,7 @@ func (r RunningConfig) FirstLevels(rt *route.Route) (first []Level) {
 	return first
 }
 
-// PublicName returns the notify.PublicName of a receiver's integration.
+// PublicName returns the name that users see for a receiver's integration; see notify.PublicName.
 func (r RunningConfig) PublicName(receiver, identity string) string {
 	return notify.PublicName(r.Integrations[receiver], identity)
 }

@@ -22,8 +22,7 @@ type TestRequest struct {
 	Integration string
 	// By names the person who requested the test. It appears in the message.
 	By string
-	// Resolved selects the resolved notification, which closes the incident that an earlier test
-	// opened at a service such as PagerDuty.
+	// Resolved sends a resolved notification, which closes the incident that an earlier test has opened.
 	Resolved bool
 	// DryRun sends nothing, and returns the requests in notify.Result.Requests instead.
 	DryRun bool
@@ -48,10 +47,9 @@ var (
 // testTimeout is as long as the 30 s timeout of the API's clients allows.
 const testTimeout = 25 * time.Second
 
-// SendTest sends a critical alert, marked as a test, to the integrations of a receiver
-// concurrently, with one attempt each. For a rotation, that includes the member who is on call. It
-// needs no quorum, and leaves no trace in the ledger or the notification history. It returns
-// ErrNoReceiver, ErrNoIntegration or ErrTestInProgress if it sends nothing.
+// SendTest sends a critical alert, marked as a test, to the integrations of a receiver concurrently, with one attempt
+// each. For a rotation, that includes the member on call. It needs no quorum, and leaves no trace in the ledger or the
+// history. It returns ErrNoReceiver, ErrNoIntegration or ErrTestInProgress if it sends nothing.
 func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult, error) {
 	run := d.readyRun()
 	if run == nil || !hasReceiver(run, t.Receiver) {
@@ -119,7 +117,6 @@ func hasReceiver(run *configRun, receiver string) bool {
 	return len(run.setup.Receivers[receiver]) > 0 || run.setup.Extensions.Receivers[receiver].Rotation != nil // only tocsin.yml names it
 }
 
-// testAlertName is the alertname of test notifications.
 const testAlertName = "TocsinTest"
 
 // testMessage returns the message for a group with one critical test alert.

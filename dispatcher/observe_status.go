@@ -6,9 +6,8 @@ import (
 	"tocsin/dispatcher/sender"
 )
 
-// Revision returns a number that grows whenever an alert or the configuration changes, so callers
-// may cache a listing for as long as it stays the same. An alert that times out does not count as a
-// change.
+// Revision returns a number that grows whenever an alert or the configuration changes, so callers may cache a listing
+// for as long as it stays the same. An alert that times out does not count as a change.
 func (d *Dispatcher) Revision() uint64 { return d.revision.Load() }
 
 // Degraded reports whether notifications are sent without a quorum.
@@ -18,9 +17,8 @@ func (d *Dispatcher) Degraded() bool { return !d.DegradedSince().IsZero() }
 // the zero time if it is not degraded. An unresponsive leader counts as a lost quorum.
 func (d *Dispatcher) DegradedSince() time.Time { return d.sending.DegradedSince() }
 
-// PausedUntil returns the wall-clock time at which the grace period after a quorum loss ends. From
-// then on, notifications are sent without a quorum. It returns the zero time if notifications are
-// not paused, or if other nodes have a quorum and send them.
+// PausedUntil returns until when, on the wall clock, this node waits for a lost quorum before it sends without one. It
+// returns the zero time if notifications are not paused, or if this node leaves them to other nodes.
 func (d *Dispatcher) PausedUntil() time.Time {
 	m := d.sending.Mode()
 	left := time.Until(m.LostAt.Add(m.GracePeriod))
@@ -30,12 +28,12 @@ func (d *Dispatcher) PausedUntil() time.Time {
 	return d.opts.Now().Add(left)
 }
 
-// DefersToPeers reports whether this node has no quorum and sends nothing, because other nodes have
-// both a quorum and this node's alerts, or for the reason of DefersToMemberUntil.
+// DefersToPeers reports whether this node has no quorum and sends nothing, because it believes that other nodes have
+// both a quorum and its alerts, or because it waits to be admitted (see DefersToMemberUntil).
 func (d *Dispatcher) DefersToPeers() bool { return d.sending.Mode().PeersSend }
 
-// DefersToMemberUntil returns the wall-clock time until which this node, which is not admitted yet,
-// leaves notifications to a member at the latest (I28). It returns the zero time if it does not.
+// DefersToMemberUntil is for a new node that the cluster has not admitted yet, and that therefore lacks the silences.
+// It returns until when, on the wall clock, the node leaves notifications to the members (I28), or the zero time.
 func (d *Dispatcher) DefersToMemberUntil() time.Time {
 	until := d.sending.Mode().MemberSendsUntil
 	if until.IsZero() {
@@ -44,8 +42,7 @@ func (d *Dispatcher) DefersToMemberUntil() time.Time {
 	return d.opts.Now().Add(time.Until(until))
 }
 
-// StartDelayEnd returns the wall-clock time at which the start delay ends, or the zero time if it
-// has ended.
+// StartDelayEnd returns the wall-clock time at which --dispatch.start-delay ends, or the zero time if it has ended.
 func (d *Dispatcher) StartDelayEnd() time.Time {
 	left := time.Until(d.schedule.notBefore)
 	if left <= 0 {

@@ -32,7 +32,7 @@ func (g *group) reportFlush(v *view) {
 	g.opts.OnFlush(alerts)
 }
 
-// startSpan starts the span of one action on v.
+// startSpan starts the span of one attempt to claim and send, as a child of the span of v's tick.
 func (r *recipient) startSpan(v *view) *tracing.Span {
 	s := tracing.Start(v.span, tracing.SpanDeliver)
 	if s.IsRecording() {

@@ -8,19 +8,20 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Undelivered is a notification that is due, but has failed or gets no response.
+// Undelivered is a notification that is due, but has failed or gets no response. Its Outlook has the failures and the
+// time of the next attempt.
 type Undelivered struct {
 	Outlook
 	// HasNoResponse is set if the send in flight has had no response for some seconds.
 	HasNoResponse bool
 	// Group includes its resolved alerts.
 	Group *GroupView
-	// Reached holds the group's other integrations that know of a firing alert.
+	// Reached has the group's other integrations that were notified of a firing alert.
 	Reached []Outlook
 }
 
-// HasResolvedAlert reports whether the notification has an alert as firing that has ended. Another destination would
-// not get that alert.
+// HasResolvedAlert reports whether the notification lists an alert as firing that has resolved meanwhile. Only this
+// integration is still sent that alert: if an edit changed the route to another receiver, that one would not get it.
 func (u *Undelivered) HasResolvedAlert(now time.Time) bool {
 	return slices.ContainsFunc(u.Group.Alerts, func(a GroupedAlert) bool { return a.Alert.Resolved(now) && u.NextFiring.Has(a.Alert.Hash) })
 }
@@ -28,8 +29,8 @@ func (u *Undelivered) HasResolvedAlert(now time.Time) bool {
 // noResponseDelay is how long a send lasts before it counts as getting no response.
 const noResponseDelay = 2 * time.Second
 
-// FailedKeys returns the keys whose last attempt has failed as far as this node knows, each with the time of its
-// first failure. It is cheaper than Undelivered, but includes notifications that are no longer due.
+// FailedKeys returns the delivery keys (group, receiver and integration) whose last known attempt has failed, with the
+// time of the first failure. It is cheaper than Undelivered, but includes notifications that are no longer due.
 func (d *Dispatcher) FailedKeys() map[model.DeliveryKey]model.Millis {
 	var failed []*model.Entry
 	for e := range d.opts.Entries() {
@@ -52,7 +53,7 @@ func (d *Dispatcher) FailedKeys() map[model.DeliveryKey]model.Millis {
 }
 
 // Undelivered returns the undelivered notifications of the selected keys, in the order of Groups. It covers
-// escalations, fallbacks and ended alerts, and what this node has tried without a quorum.
+// escalations, fallbacks and resolved alerts, and what this node has tried without a quorum.
 func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Undelivered) {
 	keys := slices.AppendSeq(d.sending.LongSends(), maps.Keys(d.FailedKeys()))
 	slowIfBefore := d.opts.Now().Add(-noResponseDelay)
@@ -94,7 +95,7 @@ func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Un
 	return all
 }
 
-// othersNotified returns the outlooks of the other integrations that know of a firing alert.
+// othersNotified returns the outlooks of the integrations other than key that were notified of a firing alert.
 func othersNotified(key model.DeliveryKey, outlooks []Outlook) (reached []Outlook) {
 	for i := range outlooks {
 		if o := &outlooks[i]; o.Notified && o.Key != key {

@@ -16,9 +16,9 @@
 // an acknowledgement or a mute ends, the first line gets a reminder, and the timer runs again. The levels
 // then start over, unless an alert is back within the first level's delay and nobody has acknowledged.
 //
-// A stage is notified each time that it opens, even if it knows all alerts. While it is open, it
-// gets new alerts and repeats like any receiver. While it is closed, it gets only the resolved
-// notifications of alerts that it knows.
+// A stage is notified each time that it opens, even if it was notified of all alerts before. While it is open, it gets
+// new alerts and repeats like any receiver. While it is closed, it gets only resolved notifications for the alerts that
+// it "knows", which are those that it was notified of.
 //
 // # Use
 //
@@ -41,9 +41,9 @@
 // delays an escalation. Only the new member's own steps count from the handover. An acknowledgement
 // closes their stage only if they know nothing of the group, which keeps a handover quiet.
 //
-// An escalation never ends at the first line without effect. If a rotation's member is first line,
-// the next member stands in ([ShiftFor]). If there is no other member, or if the level names the
-// first line itself, that person is notified again.
+// An escalation always notifies somebody. If a level's rotation has the same person on call as the first line, its next
+// member is notified instead ([ShiftFor]). If there is no other member, or if the level names the first line itself,
+// that person is notified again.
 //
 // The package upholds I22 and I27; see "tocsin help invariants".
 package escalation

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// watchedBy returns the targets to the receiver that a fallback stands in for. For a rotation,
-// they include those to the member on call.
+// watchedBy returns the integrations of the receiver that has the fallback t, and of its member on call, if any.
 func (g *Group) watchedBy(t *Trigger) []Target {
 	all := g.targetsOf(t.From)
 	if s, ok := g.Shifts[t.From]; ok {
@@ -15,8 +14,8 @@ func (g *Group) watchedBy(t *Trigger) []Target {
 	return all
 }
 
-// countedBy returns the targets whose failure triggers a fallback. A team can remove the named
-// integrations from its own file. All integrations count then, so that the fallback still works.
+// countedBy returns the integrations whose failure triggers a fallback: those of the types that it names. If a team has
+// removed all of those from its own file, all integrations count, so that the fallback still works.
 func (g *Group) countedBy(t *Trigger) []Target {
 	all := g.watchedBy(t)
 	isNamed := func(to Target) bool { return slices.Contains(t.Integrations, to.Type) }
@@ -40,7 +39,7 @@ func (g *Group) unreachedSince(t *Trigger) (since time.Time) {
 func (g *Group) failingTypes(t *Trigger) (types []string) {
 	all := g.watchedBy(t)
 	for _, to := range all {
-		// Integrations that fail together start their timers a few turns apart.
+		// Nodes take turns to send, so integrations that fail together start their timers a little apart.
 		if since := to.FailingSince; !since.IsZero() && g.Tick.Mono.Sub(since) >= t.After-t.After/10 {
 			types = append(types, to.Type)
 		}

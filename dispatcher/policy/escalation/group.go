@@ -22,7 +22,7 @@ type Group struct {
 	// Firing holds the unmuted firing alerts. Restored holds those of them that were not posted
 	// since the node started.
 	Firing, Restored model.AlertSet
-	// Owed holds the alerts that have ended before a receiver could be notified of them. They keep
+	// Owed holds the alerts that resolved before a receiver could be notified of them, and are still sent. They keep
 	// the timer of a fallback running, but not that of an escalation.
 	Owed  model.AlertSet
 	Timer Timer

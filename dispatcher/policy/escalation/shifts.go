@@ -29,9 +29,9 @@ func ShiftsOf(policies map[string]config.Policy, routeReceiver string, stages []
 	return shifts
 }
 
-// ShiftFor returns the shift of the named rotation for a group that is routed to routeReceiver. If the
-// rotation's member is already first line, the next member stands in, so that a second person is
-// notified. A member whom the first line covers for is probably away, and so comes last.
+// ShiftFor returns the shift of the named rotation for a group that is routed to routeReceiver. If the same person is
+// on call for both, the next member takes the shift, so that a second person is notified. A member whose shift that
+// person has taken by an override is probably away, and so comes last.
 func ShiftFor(policies map[string]config.Policy, routeReceiver, name string, current func(name string) rotation.Shift) rotation.Shift {
 	s := current(name)
 	if name == routeReceiver || policies[routeReceiver].Rotation == nil {
@@ -89,9 +89,9 @@ func (shifts Shifts) onCallFor(s *Stage) (name string) {
 	return name
 }
 
-// hasHandedOver reports whether the stage's receiver has handed the group over. That includes a former
-// first line who is now on call for an escalation, until that escalation happens. An edit may have
-// removed that member from the route's rotation.
+// hasHandedOver reports whether the stage's receiver is no longer responsible for the group, as after a shift. If that
+// member is now on call for an escalation level, this lasts until the group escalates. An edit may have removed the
+// member from the route's rotation.
 func (shifts Shifts) hasHandedOver(s *Stage, known *model.Entry) bool {
 	offCall := !slices.ContainsFunc(s.Triggers, shifts.applies)
 	awaitsEscalation := s.DependsOnShift() && !shifts.IsFirstLine(s) && escalatedAt(known) == 0
@@ -115,8 +115,8 @@ func (g *Group) concerns(e *model.Entry) bool {
 	return max(firstFailure(e), e.TimerStart) >= g.Facts.OldestStart() || slices.ContainsFunc(e.Must, g.has)
 }
 
-// ownStepsStart returns the monotonic time from which the own steps of a trigger's member count: the
-// first attempt to notify the member in this shift. Until that attempt, it is the tick.
+// ownStepsStart returns the monotonic time from which a member's personal escalation steps count: the first attempt to
+// notify the member in this shift. Until that attempt, it is the tick.
 func (g *Group) ownStepsStart(trigger *Trigger) time.Time {
 	start, from := g.Tick.Mono, g.Shifts.start(trigger)
 	for _, to := range g.targetsOf(trigger.Member) {

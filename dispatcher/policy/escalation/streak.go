@@ -9,15 +9,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The timer stops whenever the group resolves or is muted. If the levels counted from its last start,
-// an alert that flaps would never reach them. So each alert has a streak: the count that it took part
-// in. If the alert is soon back, and nobody has answered, the levels resume that count. A run of the
-// timer that has only other alerts counts from its own start.
+// The escalation timer stops whenever the group resolves or is muted. If the levels counted from its last start, an
+// alert that fires for 5 minutes out of every 8 would never reach a level at 15 minutes. So each alert has a streak,
+// which remembers from when the levels counted while it fired. If the alert is soon back, and nobody has acknowledged,
+// the levels count from that time again. For other alerts they count from the timer's new start.
 //
-// Each notification of the first line records the count and the streaks, so that all nodes agree on them.
-// The end of a run often causes no notification, so nodes also remember what they have seen.
+// A run of the timer lasts from a start to a stop. Each notification of the route's receiver or its member on call
+// records the streaks, so that all nodes agree on them. A stop often causes no notification, so nodes also remember
+// what they have seen.
 
-// streak is the wait of one alert. The zero streak is none.
+// streak is the time for which one alert has fired, on and off, without an acknowledgement. The zero streak is none.
 type streak struct {
 	// from is the time from which the levels counted, and seen the last tick at which the alert was firing.
 	from, seen model.Millis
@@ -50,23 +51,24 @@ func (t *Timer) streak() streak { return streak{from: t.levelsSince(), seen: t.s
 // allStreaks returns the streaks of the alerts that are waiting, and of those that were.
 func (t *Timer) allStreaks() streaks { return t.earlier.with(t.waiting, t.streak()) }
 
-// TimerToResume returns the timer that a successor of the resolved group must begin with, and the wall-clock
-// time after which that makes no difference.
+// TimerToResume returns the timer with which the resolved group begins if it fires again, and the wall-clock time at
+// which its streaks have expired.
 func (g *Group) TimerToResume() (_ Timer, until time.Time) {
 	return Timer{earlier: g.Timer.allStreaks()}, g.Tick.Wall.Add(g.streakTTL())
 }
 
-// withStreaks returns t, the successor of prev, with the streaks of its alerts and the count that they resume.
+// withStreaks returns t, the timer that follows prev, with the streaks of its alerts. If one of the alerts is back from
+// a short pause, the levels count from the start of its streak.
 func (g *Group) withStreaks(prev, t Timer) Timer {
 	if !Escalates(g.Stages) {
 		return t
 	}
-	// Until the start is recorded, it can move without a stop.
+	// A start that the ledger has not recorded yet can be postponed, so a different start need not mean a new run.
 	sameRun := prev.Running() && t.Running() && (t.since == prev.since || !prev.recorded && t.obsoleteStart != prev.since)
 	t.earlier = g.streaksAfter(prev, sameRun)
 	from := g.mergeRecords(t.earlier, t.since)
 	asOf := g.tickMillis()
-	// A restarted node may find a run that began long ago. Its notifications tell which count it has resumed.
+	// A restarted node may find a run that began long ago. The ledger then says from when its levels count.
 	isOldRun := !prev.observed() && t.recorded && !t.undelivered
 	if t.Running() && !sameRun && !isOldRun {
 		asOf = t.since
@@ -76,7 +78,7 @@ func (g *Group) withStreaks(prev, t Timer) Timer {
 	if !t.Running() {
 		return t
 	}
-	// Restored alerts may have ended long ago.
+	// Alerts that were restored at a restart may have resolved long ago.
 	t.waiting, t.seen = slices.DeleteFunc(slices.Clone(g.Firing.Minus(g.Restored)), g.Facts.IsAcked), g.tickMillis()
 	if sameRun {
 		from = cmp.Or(from, prev.continues)
@@ -108,8 +110,8 @@ func (g *Group) awaitsRateLimit() bool {
 	})
 }
 
-// mergeRecords adds the streaks in the ledger to all. It returns the time from which the levels count according
-// to the notifications of the run that began at since, or 0. Their word overrides this node's memory.
+// mergeRecords adds the streaks in the ledger to all. It returns the time from which the levels count according to the
+// notifications of the run that began at since, or 0. Those notifications override this node's memory.
 func (g *Group) mergeRecords(all streaks, since model.Millis) (from model.Millis) {
 	for _, to := range g.targets() {
 		e := &to.Known
@@ -128,7 +130,7 @@ func (g *Group) mergeRecords(all streaks, since model.Millis) (from model.Millis
 	return from
 }
 
-// resumedCount returns the start of the oldest unanswered streak of t's alerts, or limit if that is earlier.
+// resumedCount returns the start of the oldest unacknowledged streak of t's alerts, or limit if that is earlier.
 func (g *Group) resumedCount(t *Timer, limit model.Millis) model.Millis {
 	var starts []model.Millis
 	for _, h := range t.waiting {
@@ -145,8 +147,8 @@ func (g *Group) resumedCount(t *Timer, limit model.Millis) model.Millis {
 	return limit
 }
 
-// streakTTL returns how long a streak outlasts the last tick that saw its alert. The alert must have been
-// quiet for the delay of the first level, from the first tick that could see it so.
+// streakTTL returns how long a streak lasts after the last tick at which its alert fired. That is the delay of the
+// first level, counted from the next tick, which is the first that can see the alert resolved or muted.
 func (g *Group) streakTTL() time.Duration {
 	var first time.Duration
 	for i := range g.Stages {
@@ -168,8 +170,8 @@ func (g *Group) wasAckedSince(all streaks, since model.Millis) bool {
 	return slices.ContainsFunc(alerts, func(h model.AlertHash) bool { return g.Facts.AckChanged(h, since.Time()) })
 }
 
-// notifiedInStreak is like notifiedInShift, but the member may have been told of the group's end in between.
-// Other alerts may have replaced the time since, so a member who was on call when the count began counts from then.
+// notifiedInStreak is like notifiedInShift, but also counts a notification from before the group briefly resolved.
+// Later messages may have overwritten that time, so a member who was on call when the streak began counts from then.
 func (g *Group) notifiedInStreak(e *model.Entry, shiftStart model.Millis) model.Millis {
 	if at := timeIn(e.Data, onCallDatum, 0); g.Timer.continues != 0 && at >= max(shiftStart, g.Timer.continues) {
 		if shiftStart <= g.Timer.continues {

@@ -16,7 +16,7 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Page fires while its step's gauge is 1, and Silenced for good. Both survive a missed scrape.
+// Page fires while its step's gauge is 1, and Silenced whatever its value. Both survive a missed scrape.
 const prometheusRules = `groups:
 - name: steps
   rules:

@@ -343,7 +343,7 @@ func (s *rescue) restoreWithoutEachFile(setUp, restore, check string) {
 	}
 }
 
-// switchBack installs Alertmanager anew, so it knows no silence and no TLS.
+// switchBack installs a fresh Alertmanager, which has no silences and no TLS settings.
 func (s *rescue) switchBack() {
 	r := readRecipe(s.t, "migrating", "Switch back", 2)
 	for _, m := range s.machines {
