@@ -235,9 +235,12 @@ func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
 	if hasValue {
 		name, advice = name+":…", "; add a space after the colon"
 	}
-	w.report(key, "unknown key %s%s", name, advice)
+	w.report(key, UnknownKeyPrefix+"%s%s", name, advice)
 	w.discard(key)
 }
+
+// UnknownKeyPrefix begins the message for an unknown key. Nodes of other releases read it, so it must not change.
+const UnknownKeyPrefix = "unknown key "
 
 // checkDuplicateKeys reports keys that occur more than once in a mapping.
 func (w *walker) checkDuplicateKeys(n *yaml.Node) {

@@ -17,6 +17,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/notify/notifytest"
+	"tocsin/fsm/model"
 )
 
 // Status 429 is retryable for every integration, and the requested delay is honored.
@@ -36,6 +37,10 @@ func TestTooManyRequests(t *testing.T) {
 		}
 		if r.Err != nil && strings.Contains(r.Err.Error(), "hush") {
 			t.Errorf("%s: the error shows a secret: %v", i.Name(), r.Err)
+		}
+		// The history keeps only the text. WeChat's notifier omits the status if its request for a token fails.
+		if i.Name() != "wechat" && !model.IsRateLimitError(fmt.Sprint(r.Err)) {
+			t.Errorf("%s: IsRateLimitError(%q) = false, want true", i.Name(), r.Err)
 		}
 		if len(s.Take()) == 0 {
 			t.Errorf("%s sent nothing", i.Name())

@@ -3,6 +3,7 @@ package silence
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -88,6 +89,19 @@ func sameMatchers(a, b *model.Silence) bool {
 func UndoCommand(s *model.Silence) string {
 	return fmt.Sprintf("tocsin silence update %s --start %s --end %s",
 		model.ShellQuote(s.ID), s.StartsAt.Time().Format(time.RFC3339), s.EndsAt.Time().Format(time.RFC3339))
+}
+
+var undoTimes = regexp.MustCompile(`--start (\S+) --end ([\w:+-]+)`)
+
+// UndoTimes returns the times of the first UndoCommand in text. The audit log keeps them only in that form.
+func UndoTimes(text string) (start, end time.Time, ok bool) {
+	m := undoTimes.FindStringSubmatch(text)
+	if m == nil {
+		return start, end, false
+	}
+	start, startErr := time.Parse(time.RFC3339, m[1])
+	end, endErr := time.Parse(time.RFC3339, m[2])
+	return start, end, startErr == nil && endErr == nil
 }
 
 // unixSeconds rounds t down to seconds, because clients often drop the fraction.

@@ -8,7 +8,6 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
@@ -40,7 +39,7 @@ func (a *API) getAudit(c echo.Context) error {
 
 // publicDetail returns an entry's detail, with public names for the identities that a test has stored.
 func publicDetail(e *model.AuditEntry, running dispatcher.RunningConfig) string {
-	tests := tally.ReceiverTestsOf(e)
+	tests := model.ReceiverTestsOf(e)
 	if len(tests) == 0 {
 		return e.Detail
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -162,12 +161,9 @@ func (f *FailingIntegration) Describe() string {
 	return fmt.Sprintf("%s/%s since %s, %s across all groups%s", f.Receiver, f.Integration, formatUTC(f.Since), count(f.Times, "time", "times"), lastOn(f.Node))
 }
 
-// templateError matches the errors of the template packages. The history has no field for the cause.
-var templateError = regexp.MustCompile(`\btemplate: `)
-
 // IsTemplateFailure reports whether notifications are delivered, but without a template that has failed.
 func (f *FailingIntegration) IsTemplateFailure() bool {
-	return f.Partly && templateError.MatchString(f.Error)
+	return f.Partly && model.IsTemplateError(f.Error)
 }
 
 // DescribePartly is like Describe, but begins with what is wrong with the delivered notifications.

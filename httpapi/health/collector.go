@@ -298,17 +298,17 @@ func (c *Collector) statusFacts() *doctor.Facts {
 	if running := r.opts.Configs.Running(); running != nil {
 		f.Node.AnonymousRole = running.Extensions.Access.AnonymousRole()
 	}
-	f.Node.Paused, f.Node.PausedUntil = r.describePause(), model.At(r.pausedUntil())
+	f.Node.Paused, f.Node.PausedUntil = r.describePause(mentionedTimes{}), model.At(r.pausedUntil())
 	if r.usesJoinPolicy(&s) {
 		policy := r.opts.Admission.JoinPolicy()
-		f.JoinWarnings = joinWarnings(policy)
+		f.JoinWarnings = joinWarnings(policy, mentionedTimes{})
 		if policy.Require == model.RequireConfiguration && c.opts.IsUnprovable() {
 			f.JoinWarnings = append(f.JoinWarnings, "a new or replaced node will need a join token: "+
 				"the cluster holds secrets, but none in --config.file or tocsin.yml")
 		}
 	}
 	if s.Node.State == model.StateWaiting {
-		f.Node.NoCluster = r.describeNoCluster(s.Node.Waiting)
+		f.Node.NoCluster = r.describeNoCluster(s.Node.Waiting, mentionedTimes{})
 	}
 	f.TLSProblem = r.opts.TLSProblem()
 	if running := r.opts.Configs.Running(); running != nil {

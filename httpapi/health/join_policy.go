@@ -13,10 +13,10 @@ func (r *Reporter) usesJoinPolicy(s *model.Status) bool {
 }
 
 // joinWarnings returns a sentence about the open period, while it lasts.
-func joinWarnings(p model.JoinPolicy) []string {
+func joinWarnings(p model.JoinPolicy, times mentionedTimes) []string {
 	if p.OpenUntil.IsZero() {
 		return nil
 	}
 	return []string{fmt.Sprintf("nodes with the same configuration and secrets may join from any address until %s, or until there are three members: "+
-		"this cluster was bootstrapped by a node without --cluster.peer. To end it now: `tocsin raft token require on`", p.OpenUntil.UTC().Format("15:04 MST"))}
+		"this cluster was bootstrapped by a node without --cluster.peer. To end it now: `tocsin raft token require on`", times.formatAs("15:04", p.OpenUntil))}
 }

@@ -17,7 +17,7 @@ func TestJoinWarnings(t *testing.T) {
 		"closed":      {model.JoinPolicy{Require: model.RequireConfiguration}, nil},
 		"new cluster": {model.JoinPolicy{Require: model.RequireConfiguration, OpenUntil: now.Add(time.Hour)}, []string{"until 16:00 UTC"}},
 	} {
-		got := joinWarnings(c.policy)
+		got := joinWarnings(c.policy, mentionedTimes{})
 		if len(got) != len(c.want) || len(got) > 0 && !strings.Contains(got[0], c.want[0]) {
 			t.Errorf("%s: joinWarnings = %q, want %q", name, got, c.want)
 		}

@@ -10,13 +10,13 @@ import (
 )
 
 // describeNoCluster explains how a node without a cluster notifies, and what it is waiting for.
-func (r *Reporter) describeNoCluster(waiting string) string {
-	return "This node has no cluster. " + r.describeNotifying() + ". It is waiting for: " + cmp.Or(waiting, "the other nodes") + "."
+func (r *Reporter) describeNoCluster(waiting string, times mentionedTimes) string {
+	return "This node has no cluster. " + r.describeNotifying(times) + ". It is waiting for: " + cmp.Or(waiting, "the other nodes") + "."
 }
 
 // describeNotifying explains which configuration a node without a cluster uses, and when it started
 // or will start to send notifications.
-func (r *Reporter) describeNotifying() string {
+func (r *Reporter) describeNotifying(times mentionedTimes) string {
 	running := r.opts.Configs.Running()
 	if running == nil {
 		return "It has not loaded its configuration file yet and sends no notifications; check its log for errors in the file"
@@ -27,11 +27,11 @@ func (r *Reporter) describeNotifying() string {
 	}
 	when := "once it reaches no other node that has a quorum"
 	if until := r.pausedUntil(); !until.IsZero() {
-		when = "from " + formatTime(until) + " on"
+		when = "from " + times.format(until) + " on"
 	} else if until := r.opts.Dispatcher.DefersToMemberUntil(); !until.IsZero() {
-		when = "from " + formatTime(until) + " on, and until then leaves notifications to a member that responds"
+		when = "from " + times.format(until) + " on, and until then leaves notifications to a member that responds"
 	} else if since := r.opts.Dispatcher.DegradedSince(); !since.IsZero() {
-		when = "since " + formatTime(since)
+		when = "since " + times.format(since)
 	}
 	return "It notifies using " + configName + " " + when + "; other nodes may send duplicates"
 }
@@ -49,6 +49,6 @@ func (r *Reporter) logNoCluster(ctx context.Context) {
 			return
 		}
 		loggedReason, loggedAt = s.Node.Waiting, time.Now()
-		r.opts.Logger.Warn("This node has no cluster", "waiting_for", s.Node.Waiting, "notifications", r.describeNotifying(), "next", s.Node.Next)
+		r.opts.Logger.Warn("This node has no cluster", "waiting_for", s.Node.Waiting, "notifications", r.describeNotifying(mentionedTimes{}), "next", s.Node.Next)
 	})
 }

@@ -19,16 +19,17 @@ func (r *Reporter) pausedUntil() time.Time {
 
 // describePause explains why and until when notifications are paused, or returns "" if they are
 // not.
-func (r *Reporter) describePause() string {
+func (r *Reporter) describePause(times mentionedTimes) string {
 	delayEnd, pauseEnd := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
 	switch memberUntil := r.opts.Dispatcher.DefersToMemberUntil(); {
 	case !delayEnd.IsZero() && !pauseEnd.After(delayEnd):
-		return r.describeStartDelay(delayEnd)
+		return fmt.Sprintf("This node sends no notifications until %s, because of --dispatch.start-delay=%s.",
+			times.format(delayEnd), prommodel.Duration(r.opts.StartDelay))
 	case !pauseEnd.IsZero():
-		return fmt.Sprintf("This node sends no notifications until %s: it is waiting for a quorum. If there is none by then, it sends without one.", formatTime(pauseEnd))
+		return fmt.Sprintf("This node sends no notifications until %s: it is waiting for a quorum. If there is none by then, it sends without one.", times.format(pauseEnd))
 	case !memberUntil.IsZero():
 		return fmt.Sprintf("This node is not admitted yet and lacks the silences, so it leaves notifications to a member among its peers. "+
-			"It will send from %s on, or sooner if no member responds.", formatTime(memberUntil))
+			"It will send from %s on, or sooner if no member responds.", times.format(memberUntil))
 	case r.opts.Dispatcher.DefersToPeers():
 		return "This node has no quorum and leaves notifications to the other nodes, which have one. It will send if it can no longer reach them."
 	default:
@@ -36,18 +37,19 @@ func (r *Reporter) describePause() string {
 	}
 }
 
-func (r *Reporter) describeStartDelay(until time.Time) string {
-	return fmt.Sprintf("This node sends no notifications until %s, because of --dispatch.start-delay=%s.",
-		formatTime(until), prommodel.Duration(r.opts.StartDelay))
+// mentionedTimes collects [model.NodeStatus.Times] while the sentences of a status are written.
+type mentionedTimes map[string]time.Time
+
+// format returns t for use in a sentence. It omits the date if t is within 12 hours of the current time.
+func (m mentionedTimes) format(t time.Time) string {
+	if time.Until(t).Abs() > 12*time.Hour {
+		return m.formatAs("2006-01-02 15:04", t)
+	}
+	return m.formatAs(time.TimeOnly, t)
 }
 
-// timeOnlyWindow is the distance from the current time within which formatTime omits the date.
-const timeOnlyWindow = 12 * time.Hour
-
-// formatTime formats t for use in a sentence.
-func formatTime(t time.Time) string {
-	if time.Until(t).Abs() > timeOnlyWindow {
-		return t.UTC().Format("2006-01-02 15:04") + " UTC"
-	}
-	return t.UTC().Format("15:04:05") + " UTC"
+func (m mentionedTimes) formatAs(layout string, t time.Time) string {
+	text := t.UTC().Format(layout) + " UTC"
+	m[text] = t.Truncate(time.Minute) // the web UI shows minutes, and renders a page again if a time differs
+	return text
 }

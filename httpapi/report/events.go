@@ -55,7 +55,7 @@ func versionText(v *history.Version) string {
 	switch kind, name, _ := strings.Cut(v.Author, ":"); {
 	case v.Author == "":
 		text = fmt.Sprintf("Version %d was applied", v.Rev)
-	case strings.HasPrefix(v.Author, "file of "):
+	case model.IsFileAuthor(v.Author):
 		text = fmt.Sprintf("Version %d was loaded from the %s", v.Rev, v.Author)
 	case kind == "unix" || v.Author == model.ActorLocal:
 		text = fmt.Sprintf("A local administrator applied version %d", v.Rev)
@@ -65,7 +65,7 @@ func versionText(v *history.Version) string {
 		text = fmt.Sprintf("%s applied version %d", v.Author, v.Rev)
 	}
 	// The comment of a first version from a file only repeats where it came from.
-	if v.Comment != "" && (v.Rev > 1 || !strings.HasPrefix(v.Author, "file of ")) {
+	if v.Comment != "" && (v.Rev > 1 || !model.IsFileAuthor(v.Author)) {
 		text += ": " + v.Comment
 	}
 	return sentence(text)

@@ -115,7 +115,7 @@ func nextStep(svc *backend.Services, now time.Time) func(groupID string) string 
 			return ""
 		}
 		g := why.NewGroup(view)
-		if v := svc.Why.JointVerdict(parallel.Groups(&g)); v.At.After(now) && strings.HasSuffix(v.Detail, " in") {
+		if v := svc.Why.JointVerdict(parallel.Groups(&g)); v.At.After(now) && v.IsDue() {
 			return v.Detail + " " + wording.Roughly(v.At.Sub(now))
 		}
 		return ""

@@ -164,9 +164,18 @@ func TestBannersMarkTheirTimes(t *testing.T) {
 	}{{"15:04:05 UTC", 11 * time.Hour}, {"15:04:05 UTC", -11 * time.Hour}, {"2006-01-02 15:04 UTC", 40 * time.Hour}} {
 		n, at := newNode(), now.Add(c.after).UTC().Truncate(time.Minute)
 		n.status.Node.Paused = "This node sends no notifications until " + at.Format(c.layout) + ": it is waiting for a quorum."
+		n.status.Node.Times = map[string]time.Time{at.Format(c.layout): at}
 		n.status.Node.NoCluster = "It notifies from " + at.Format(c.layout) + " on."
 		if p, want := n.page(t, "/"), `<time class="at" datetime="`+at.Format(time.RFC3339); strings.Count(p.body, want) != 2 {
 			t.Errorf("the banners %q lack two of %s", text(p.all("#banner")[0]), want)
 		}
+	}
+}
+
+func TestBannersKeepTextThatLooksLikeATime(t *testing.T) {
+	n := newNode()
+	n.status.Node.Warnings = []string{"no pings are sent to standup 09:00 UTC, so it will raise an alarm"}
+	if body := n.page(t, "/").body; !strings.Contains(body, "standup 09:00 UTC, so") {
+		t.Errorf("the banner has changed the name of the receiver: %s", body)
 	}
 }

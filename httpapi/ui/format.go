@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"html/template"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -46,23 +45,13 @@ func (u *UI) clock(t time.Time) template.HTML {
 	return timeTag(` class="at"`, t, text+" UTC")
 }
 
-// utcTimePattern finds a time in the node's status texts. Its groups are the date, if any, and the minute.
-var utcTimePattern = regexp.MustCompile(`\b(\d{4}-\d\d-\d\d )?(\d\d:\d\d)(?::\d\d)? UTC\b`)
-
-// markTimes replaces each time in a status text with its clock. A time without a date is within 12 hours.
-func (u *UI) markTimes(text template.HTML) template.HTML {
-	now := u.now().UTC()
-	return template.HTML(utcTimePattern.ReplaceAllStringFunc(string(text), func(found string) string {
-		parts := utcTimePattern.FindStringSubmatch(found)
-		t, err := time.Parse("2006-01-02 15:04", cmp.Or(parts[1], now.Format("2006-01-02 "))+parts[2])
-		if err != nil {
-			return found
-		}
-		if parts[1] == "" {
-			t = t.Add(now.Sub(t).Round(24 * time.Hour))
-		}
-		return string(u.clock(t))
-	}))
+// markTimes replaces the text of each of the times with its clock. Other text stays, even if it looks like a time.
+func (u *UI) markTimes(times map[string]time.Time, text template.HTML) template.HTML {
+	var pairs []string
+	for written, t := range times {
+		pairs = append(pairs, written, string(u.clock(t)))
+	}
+	return template.HTML(strings.NewReplacer(pairs...).Replace(string(text)))
 }
 
 func timeTag(class string, t time.Time, text string) template.HTML {

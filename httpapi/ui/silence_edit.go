@@ -3,7 +3,6 @@ package ui
 import (
 	"cmp"
 	"net/url"
-	"regexp"
 	"slices"
 	"time"
 
@@ -83,9 +82,6 @@ func (o silenceOrigin) newDraft() model.Silence {
 	return s
 }
 
-// plannedTimes finds the times in silence.UndoCommand.
-var plannedTimes = regexp.MustCompile(`--start (\S+) --end ([\w:+-]+)`)
-
 // asPlanned returns s with the times that it had before somebody expired it, if the audit log still has them.
 func (u *UI) asPlanned(s model.Silence) *model.Silence {
 	if s.UpdatedAt < s.EndsAt {
@@ -94,9 +90,7 @@ func (u *UI) asPlanned(s model.Silence) *model.Silence {
 	// If the log cannot be read, the form asks for the times.
 	found, _ := u.svc.Audit.Audit(model.AuditQuery{Action: "silence.expire", Target: s.ID, Limit: 1})
 	for _, e := range found {
-		if m := plannedTimes.FindStringSubmatch(e.Detail); m != nil {
-			start, _ := time.Parse(time.RFC3339, m[1])
-			end, _ := time.Parse(time.RFC3339, m[2])
+		if start, end, ok := silence.UndoTimes(e.Detail); ok {
 			s.StartsAt, s.EndsAt, s.UpdatedAt = model.MillisOf(start), model.MillisOf(end), 0
 		}
 	}

@@ -3,12 +3,10 @@ package rollout
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
-	"tocsin/dispatcher/config"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
@@ -75,20 +73,13 @@ func (m *Manager) compareWithMembers(ctx context.Context, f localFile, state fil
 // text of f instead, as after a reload of a half-written file. One of them must have had the copy on its
 // disk. Otherwise the node with an edit has merely been lost or replaced, and the edit must survive it.
 func (m *Manager) isTakenBack(ctx context.Context, active *model.ConfigVersion, f localFile) bool {
-	if emptyReason(active, f) != "" || !m.cameFromReload(f) {
+	v, retained, _ := m.Version(f.upstream.Rev) // if the version cannot be read, the cluster's copy stays
+	if !retained || !v.IsFromReload() || emptyReason(active, f) != "" {
 		return false
 	}
 	others, members := m.opts.Cluster.ConfigFilesOfMembers(ctx)
 	hadCopy := func(other model.MemberFiles) bool { return slices.Contains(other.LastMatched, f.upstream) }
 	return 1+len(others) == members && len(f.otherTexts(others)) == 0 && slices.ContainsFunc(others, hadCopy)
-}
-
-// cameFromReload reports whether a reload or a start made the cluster's copy of f.
-func (m *Manager) cameFromReload(f localFile) bool {
-	v, retained, _ := m.Version(f.upstream.Rev) // if in doubt, the copy stays
-	return retained && slices.ContainsFunc([]string{filepath.Base(m.opts.Files.Main), config.ExtensionsFile}, func(file string) bool {
-		return v.Comment == reloadComment+file || v.Comment == startComment+file
-	})
 }
 
 // overruledRecord is the replicated list of the texts that the cluster's copy of a file has overruled.

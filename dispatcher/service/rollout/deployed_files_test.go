@@ -255,6 +255,14 @@ func TestWholeFileIsBack(t *testing.T) {
 		whole = half + "  routes: [{receiver: b}]\n"
 	)
 	reload := func(n *testNode) { _ = n.reload() }
+	applyLikeReload := func(author string) func(*testNode) {
+		return func(n *testNode) {
+			c := Change{Files: &model.ConfigVersion{YAML: []byte(half)}, Author: author, Comment: "reload of alertmanager.yml"}
+			if _, _, err := Submit(n.t.Context(), n.manager, model.Actor{Name: "unix:0"}, c); err != nil {
+				n.t.Fatal(err)
+			}
+		}
+	}
 	for _, tc := range []struct {
 		name string
 		// activate makes the half-written file active, and the optional then runs when the whole one is back.
@@ -265,6 +273,8 @@ func TestWholeFileIsBack(t *testing.T) {
 		{name: "reload", activate: reload, want: whole},
 		{name: "restart", activate: (*testNode).restart, want: whole},
 		{name: "apply", activate: func(n *testNode) { n.submit(half) }, want: half},
+		{name: "apply with the comment of a reload", activate: applyLikeReload(""), want: half},
+		{name: "apply with the author and the comment of a reload", activate: applyLikeReload("file of test"), want: half},
 		{name: "rollback", want: half, activate: func(n *testNode) {
 			reload(n)
 			n.submit(whole)

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -64,7 +63,6 @@ func (m *Manager) proposeFrom(ctx context.Context, actor model.Actor, source mod
 
 // propose appends a version to the Raft log and returns its number.
 func (m *Manager) propose(ctx context.Context, actor model.Actor, put command.PutConfig) (uint64, error) {
-	put.Version.Author = cmp.Or(put.Version.Author, "file of "+m.opts.Cluster.Name())
 	results, err := m.opts.Proposer.Propose(ctx, actor, append([]command.Command{put}, m.KeepShifts(&put.Version)...)...)
 	if err != nil {
 		return 0, err
@@ -87,7 +85,7 @@ func (m *Manager) seed(ctx context.Context) {
 		m.log.Error("Failed to load the configuration file as the cluster's first version", "file", m.opts.Files.Main, "err", err)
 		return
 	}
-	file.Comment = "the configuration file of the first node"
+	file.Author, file.Comment = model.FileAuthor(m.opts.Cluster.Name()), "the configuration file of the first node"
 	file.Follow(nil)
 	m.files.markCurrent(split(m.opts.Files, file, file)) // so that an immediate edit counts as newer
 

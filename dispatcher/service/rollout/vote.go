@@ -96,7 +96,7 @@ func decodeObjection(o model.Objection) config.InvalidError {
 	}
 	invalid := config.InvalidError{Node: o.Node, LacksOnlyFiles: true}
 	for _, p := range problems {
-		if strings.HasPrefix(p.Message, "unknown key ") { // this node has accepted the key
+		if strings.HasPrefix(p.Message, config.UnknownKeyPrefix) { // this node has accepted the key
 			problem, _, _ := strings.Cut(p.Message, ";")
 			p.Message = problem + "; upgrade node " + o.Node + " first"
 		}

@@ -103,18 +103,12 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 	}
 	switch {
 	case next.failed:
-		v.Detail = "receiver " + next.escalation.Stage.Receiver + " not reached, next try in"
-		v.At = model.At(next.firstDue)
-		v.TimeSuffix = ""
+		v.SetDue("receiver "+next.escalation.Stage.Receiver+" not reached, next try", next.firstDue)
 		v.Failed = true
 	case next.escalation != nil && next.escalation.Trigger.Fallback:
-		v.Detail = "falls back to " + next.receiver() + " in"
-		v.At = model.At(next.firstDue)
-		v.TimeSuffix = ""
+		v.SetDue("falls back to "+next.receiver(), next.firstDue)
 	case next.escalation != nil:
-		v.Detail = "escalates to " + next.receiver() + " in"
-		v.At = model.At(next.firstDue)
-		v.TimeSuffix = ""
+		v.SetDue("escalates to "+next.receiver(), next.firstDue)
 	case last.escalation != nil && (v.Failed || v.Detail == "") && !last.escalation.Stage.IsFallback():
 		v.Detail = "escalated to " + last.escalation.Stage.Receiver
 		v.At = model.At(last.lastSent)

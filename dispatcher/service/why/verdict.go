@@ -113,19 +113,23 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 		}
 	}
 	to := receiver + ": " + strings.Join(names, ", ")
-	retry, retryAt := nextTryText(next), model.At(next)
+	retry := timeline.Verdict{Summary: strings.Join(failed, ", ") + of + " failed", Failed: true}
 	if !retryHangsSince.IsZero() {
-		retry, retryAt = "trying again, no response for", model.At(retryHangsSince)
+		retry.Detail, retry.At = "trying again, no response for", model.At(retryHangsSince)
+	} else if !next.IsZero() {
+		retry.SetDue("next try", next)
 	}
 	switch {
 	case len(failed) > 0 && len(all) == 1 && all[0].ForwardTTL > 0: // people are reached by other routes
-		return timeline.Verdict{Summary: "Forwarding to " + receiver + " failed", Detail: retry, At: retryAt, Failed: true}
+		retry.Summary = "Forwarding to " + receiver + " failed"
+		return retry
 	case len(failed) > 0 && len(notified) == 0 && slices.ContainsFunc(all, isNotified): // only a later message has failed
-		return timeline.Verdict{Summary: strings.Join(failed, ", ") + of + " failed", Detail: retry, At: retryAt, Failed: true}
+		return retry
 	case len(failed) > 0 && len(notified) == 0:
-		return timeline.Verdict{Summary: noOneReached + strings.Join(failed, ", ") + of + " failed", Detail: retry, At: retryAt, Failed: true}
+		retry.Summary = noOneReached + retry.Summary
+		return retry
 	case len(failed) > 0:
-		return timeline.Verdict{Summary: strings.Join(failed, ", ") + of + " failed", Detail: strings.Join(notified, ", ") + " notified", At: model.At(last), TimeSuffix: "ago", Failed: true}
+		return timeline.Verdict{Summary: retry.Summary, Detail: strings.Join(notified, ", ") + " notified", At: model.At(last), TimeSuffix: "ago", Failed: true}
 	case len(notified) > 0 && all[0].ForwardTTL > 0 && all[0].Notified:
 		return timeline.Verdict{Summary: receiver, Detail: "forwarded", At: model.At(all[0].Last), TimeSuffix: "ago"}
 	case len(notified) > 0:
@@ -139,35 +143,29 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 // when the first of them is due.
 func waitingVerdict(receiver, to string, all []dispatcher.Outlook, next, now time.Time) timeline.Verdict {
 	hung := slices.IndexFunc(all, func(o dispatcher.Outlook) bool { return o.Sending && isSlow(o.SendingSince, now) })
+	v := timeline.Verdict{Summary: to}
 	switch {
 	case all[0].Limit != nil:
-		return timeline.Verdict{Summary: "Waits", Detail: "receiver " + cmp.Or(all[0].Key.Receiver, receiver) + " is at " + limitText(all[0].Limit)}
+		v.Summary, v.Detail = "Waits", "receiver "+cmp.Or(all[0].Key.Receiver, receiver)+" is at "+limitText(all[0].Limit)
 	case all[0].Partner.Due:
-		return timeline.Verdict{Summary: to, Detail: "left to partner " + all[0].Partner.Name}
+		v.Detail = "left to partner " + all[0].Partner.Name
 	case hung >= 0:
-		return timeline.Verdict{Summary: to, Detail: "is being notified, no response for", At: model.At(all[hung].SendingSince)}
+		v.Detail, v.At = "is being notified, no response for", model.At(all[hung].SendingSince)
 	case slices.ContainsFunc(all, func(o dispatcher.Outlook) bool { return o.Sending }):
-		return timeline.Verdict{Summary: to, Detail: "is being notified"}
+		v.Detail = "is being notified"
 	case all[0].AwaitsPermit:
-		return timeline.Verdict{Summary: to, Detail: "waits for a request slot"}
+		v.Detail = "waits for a request slot"
 	case next.IsZero() && all[0].ComingMute != nil:
-		return timeline.Verdict{Summary: to, Detail: "not notified before a mute begins in", At: model.At(all[0].ComingMute.From)}
+		v.SetDue("not notified before a mute begins", all[0].ComingMute.From)
 	case next.IsZero():
-		return timeline.Verdict{Summary: to, Detail: "not notified"}
+		v.Detail = "not notified"
 	default:
-		return timeline.Verdict{Summary: to, Detail: "will be notified in", At: model.At(next)}
+		v.SetDue("will be notified", next)
 	}
+	return v
 }
 
 func isNotified(o dispatcher.Outlook) bool { return o.Notified }
-
-// nextTryText returns the words before the time of the next attempt, or "" if there is none.
-func nextTryText(at time.Time) string {
-	if at.IsZero() {
-		return ""
-	}
-	return "next try in"
-}
 
 // mutedVerdict returns the verdict for a muted group.
 func (ex *Explainer) mutedVerdict(g *Group) timeline.Verdict {

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"tocsin/dispatcher/text/wording"
+	"tocsin/fsm/model"
 )
 
 // width is the assumed width of a terminal.
@@ -79,14 +80,27 @@ func (s *Explanation) write(b *strings.Builder, now time.Time) {
 	}
 }
 
+// dueSuffix ends the Detail of a verdict whose At is when something is due. The API has no field for that.
+const dueSuffix = " in"
+
+// SetDue makes v announce an event that is due at the given time, as in "next try in 5 min".
+func (v *Verdict) SetDue(event string, at time.Time) {
+	v.Detail, v.At, v.TimeSuffix = event+dueSuffix, model.At(at), ""
+}
+
+// IsDue reports whether SetDue made the detail. One that ends in a receiver's name has a TimeSuffix, or no time.
+func (v *Verdict) IsDue() bool {
+	return v.TimeSuffix == "" && !v.At.IsZero() && strings.HasSuffix(v.Detail, dueSuffix)
+}
+
 // Text formats the verdict as sentences.
 func (v *Verdict) Text(now time.Time) string {
 	text := v.Summary
 	if v.Detail != "" {
 		text += ". " + strings.ToUpper(v.Detail[:1]) + v.Detail[1:]
 	}
-	if rest, coming := strings.CutSuffix(text, " in"); coming && !v.At.IsZero() {
-		text = rest + formatDue(v.At.Sub(now))
+	if v.IsDue() {
+		text = strings.TrimSuffix(text, dueSuffix) + formatDue(v.At.Sub(now))
 	} else if !v.At.IsZero() {
 		text += " " + wording.Roughly(v.At.Sub(now))
 	}

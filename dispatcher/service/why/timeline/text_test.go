@@ -3,6 +3,9 @@ package timeline
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"tocsin/fsm/model"
 )
 
 func TestLongLabelDoesNotHideTheAnswer(t *testing.T) {
@@ -22,5 +25,22 @@ func TestCodeIsNotWrapped(t *testing.T) {
 		if !strings.Contains(b.String(), code) {
 			t.Fatalf("wrap wrote %q, want %q in it", b.String(), code)
 		}
+	}
+}
+
+func TestVerdictTextWithANameThatEndsInIn(t *testing.T) {
+	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	v := Verdict{Summary: "ops failed", Detail: "escalated to check in", At: model.At(at), TimeSuffix: "ago"}
+	if got, want := v.Text(at.Add(5*time.Minute)), "ops failed. Escalated to check in 5 min ago."; got != want {
+		t.Errorf("Text() = %q, want %q", got, want)
+	}
+}
+
+// The CLI reads verdicts from nodes of other releases, so the wording must stay.
+func TestVerdictThatIsDue(t *testing.T) {
+	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	v := Verdict{Summary: "ops failed", TimeSuffix: "ago"}
+	if v.SetDue("next try", at); v.Detail != "next try in" || !v.IsDue() {
+		t.Errorf("SetDue() gave %+v, want a due verdict with the detail \"next try in\"", v)
 	}
 }

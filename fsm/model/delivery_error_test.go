@@ -1,0 +1,34 @@
+package model_test
+
+import (
+	"testing"
+
+	"tocsin/fsm/model"
+)
+
+func TestCauseOfAStoredError(t *testing.T) {
+	for _, c := range []struct {
+		text                    string
+		isRateLimit, isTemplate bool
+	}{
+		{text: "unexpected status code 429", isRateLimit: true},
+		{text: `channel "a\"b": unexpected status code 429: {"error":"template: `, isRateLimit: true},
+		{text: "search for the issue: unexpected status code 429: slow down", isRateLimit: true},
+		{text: "telegram: retry after 7 (429)", isRateLimit: true},
+		{text: `Post "https://hook.test/": oauth2: cannot fetch token: 429 Too Many Requests`, isRateLimit: true},
+		{text: `sent as plain text: render text: template: :1:429: executing "" at <.X>: bad`, isTemplate: true},
+		{text: "unexpected status code 502: the backend said: unexpected status code 429"},
+		{text: "unexpected status code 400: unknown template: card"},
+		{text: `channel "#http-429": unexpected status code 403`},
+		{text: `channel "unexpected status code 429": unexpected status code 403`},
+		{text: "telegram: Bad Request: wrong entity (429) (400)"},
+		{text: "dial tcp 10.0.0.2:429: connection refused"},
+	} {
+		if got := model.IsRateLimitError(c.text); got != c.isRateLimit {
+			t.Errorf("IsRateLimitError(%q) = %t, want %t", c.text, got, c.isRateLimit)
+		}
+		if got := model.IsTemplateError(c.text); got != c.isTemplate {
+			t.Errorf("IsTemplateError(%q) = %t, want %t", c.text, got, c.isTemplate)
+		}
+	}
+}
