@@ -10,16 +10,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The access block is versioned with the rest of the configuration, and its absence means an open
-// API. Without the rule in this file, an outdated file would open the API by accident, and so would
-// a rollback or a restore, which could also bring back a revoked token.
+// The access block of tocsin.yml says who may use the API. Without the block, anyone may. So an outdated file, a
+// rollback or a restore could open the API by accident, or bring back a revoked token. CheckAccess prevents that.
 
-// CheckAccess returns an error of the kind model.ErrInvalid if next must not follow active, which
-// may be nil, because of its access block:
+// CheckAccess returns an error of the kind model.ErrInvalid if the access block of next must not replace that of
+// active, which may be nil:
 //
-//   - Once the API is closed, an edit must set access.anonymous to change the role of anonymous
-//     requests. Opening the API takes an explicit "anonymous: operator".
-//   - An earlier version must have the active access block, unless the user allows the change.
+//   - Once anonymous requests are restricted, only an explicit access.anonymous can change their role.
+//   - A rollback or a restore must not change the access block, unless the user allows that.
 func CheckAccess(ctx context.Context, active, next *model.ConfigVersion, source model.ConfigSource) error {
 	if source == model.SourceEarlierWithAccess {
 		return nil
@@ -44,8 +42,7 @@ func CheckAccess(ctx context.Context, active, next *model.ConfigVersion, source 
 	return nil
 }
 
-// AccessChange describes how the access block of v differs from the active one. It returns "" if
-// they are the same.
+// AccessChange describes how the access block of v differs from the active one, or returns "" if it does not.
 func (m *Manager) AccessChange(ctx context.Context, v *model.ConfigVersion) (string, error) {
 	from, to, err := accessBlocks(ctx, m.active(), v)
 	if err != nil || reflect.DeepEqual(from, to) {

@@ -35,8 +35,8 @@ func (m *Manager) loadActive() {
 	if active == nil || previous != nil && previous.Rev == active.Rev {
 		return
 	}
-	// Mark the files before activating the version. A user who sees the new version running may edit
-	// them at once, and that edit must count as newer than the version.
+	// Record how the files compare with the version before it runs. A user who sees it running may edit them at once,
+	// and the next reload must recognize that as an edit of this version, not of an older one.
 	m.compareFiles(active)
 
 	loaded, err := m.activate(active)
@@ -61,9 +61,8 @@ func (m *Manager) loadActive() {
 	m.reportDrift()
 }
 
-// activate makes the dispatcher run v. If the dispatcher already runs the same files, only the
-// version number changes. That typically happens when a node has been running its own files as
-// version 0, and they become the cluster's first version.
+// activate makes the dispatcher run v. If the dispatcher already runs the same files, only the version number changes.
+// That typically happens when the files that a node has run on its own become the cluster's first version.
 func (m *Manager) activate(v *model.ConfigVersion) (*config.Config, error) {
 	m.loadMu.Lock()
 	defer m.loadMu.Unlock()
@@ -93,8 +92,7 @@ func (m *Manager) loadLocked(v *model.ConfigVersion) (*config.Config, error) {
 	return loaded, nil
 }
 
-// accessEffects describes how a change of the configuration affects access to the API. before is
-// nil if the node has just started.
+// accessEffects describes how a new configuration affects access to the API. before is nil at startup.
 func (m *Manager) accessEffects(before, after *config.Config) []string {
 	if before == nil || m.opts.AccessEffects == nil {
 		return nil
@@ -106,7 +104,7 @@ func (m *Manager) accessEffects(before, after *config.Config) []string {
 type loadOutcome struct {
 	rev uint64
 	err error
-	// superseded is closed when the next attempt has ended.
+	// superseded is closed when the next attempt has finished.
 	superseded chan struct{}
 }
 
@@ -116,20 +114,21 @@ func (m *Manager) publishOutcome(rev uint64, err error) {
 	close(previous.superseded)
 }
 
-// WaitLoaded waits until this node runs version rev or a newer one. If such a version fails to
-// load, it returns that error. A rev of 0 waits for any configuration. Otherwise WaitLoaded also
-// records the overruled texts, so that a file that the caller writes next is not among them.
+// WaitLoaded waits until this node runs version rev or a newer one, and returns the error if that fails to load. A rev
+// of 0 waits for any configuration. Otherwise WaitLoaded also records the texts on the members' disks as replaced by
+// the version (see deployed_files.go). If that happened later, a file that the caller writes next would count as
+// replaced too.
 func (m *Manager) WaitLoaded(ctx context.Context, rev uint64) error {
 	if err := m.waitOutcome(ctx, rev); err != nil {
 		return err
 	}
 	if rev > 0 {
-		_ = m.recordOverruled(ctx) // trackMembersFiles makes up for a failure
+		_ = m.recordOverruled(ctx) // trackMembersFiles retries after a failure
 	}
 	return nil
 }
 
-// waitOutcome is like WaitLoaded, but only waits. The metrics then show the outcome.
+// waitOutcome is like WaitLoaded, but records nothing. When it returns, the metrics show the result of the load.
 func (m *Manager) waitOutcome(ctx context.Context, rev uint64) error {
 	for {
 		last := m.lastLoad.Load()

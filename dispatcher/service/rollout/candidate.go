@@ -9,14 +9,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// candidateLifetime is how long a checked configuration waits to be loaded. It takes much memory, and
-// a version that was only planned never arrives.
-const candidateLifetime = 10 * time.Second
+// candidateTTL is how long a checked configuration is kept for its load. It takes much memory, and a version that was
+// checked only for `tocsin config plan` is never loaded.
+const candidateTTL = 10 * time.Second
 
-// Candidate passes the configuration that the last check has compiled to the load that follows it. All
-// checks and loads must have the same [config.Options], apart from those that only checks use.
-//
-// The zero value is ready to use. A Candidate is safe for concurrent use.
+// Candidate keeps the configuration that the last check has compiled, so that the load that follows need not compile it
+// again. All checks and loads must have the same [config.Options], apart from those that only checks use. The zero
+// value is ready to use, and safe for concurrent use.
 type Candidate struct {
 	mu     sync.Mutex
 	config *config.Config
@@ -32,7 +31,7 @@ func (c *Candidate) check(ctx context.Context, v *model.ConfigVersion, o config.
 		c.expiry.Stop()
 	}
 	c.config = e.Config
-	c.expiry = time.AfterFunc(candidateLifetime, func() { c.take() })
+	c.expiry = time.AfterFunc(candidateTTL, func() { c.take() })
 	return e
 }
 
@@ -43,7 +42,7 @@ func (c *Candidate) is(v *model.ConfigVersion) bool {
 	return c.config != nil && c.config.Sum == v.Sum()
 }
 
-// load is like [config.Load]. It uses up the candidate, so that each load has new receivers.
+// load is like [config.Load]. It removes the candidate, so that two loads never share their receivers.
 func (c *Candidate) load(v *model.ConfigVersion, o config.Options) (*config.Config, error) {
 	if checked := c.take(); checked != nil && checked.Sum == v.Sum() {
 		return checked.For(v), nil

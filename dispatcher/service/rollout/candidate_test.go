@@ -83,7 +83,7 @@ func TestCandidateIsUsedOnlyIfItFits(t *testing.T) {
 	}{
 		"same files":  {yaml: firstYAML, wantUsed: true},
 		"other files": {yaml: secondYAML},
-		"expired":     {yaml: firstYAML, wait: 2 * candidateLifetime},
+		"expired":     {yaml: firstYAML, wait: 2 * candidateTTL},
 		"shadow":      {yaml: firstYAML, check: config.Options{Shadow: true}, load: config.Options{Shadow: true}},
 	} {
 		synctest.Test(t, func(t *testing.T) {

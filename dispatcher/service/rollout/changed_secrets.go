@@ -2,12 +2,12 @@ package rollout
 
 import "tocsin/fsm/model"
 
-// probeFiles reads the files that the running configuration names. It records their defects, and ends the back-off
-// of the integrations whose files have changed since the last call. The first call ends it for all that have files,
-// which may have been repaired before the start.
+// probeFiles reads the secret and certificate files that the running configuration names, and records the unreadable
+// ones. If a file has changed since the last call, its integrations retry their failed notifications at once. The first
+// call does that for all integrations with files, because those may have been repaired before the start.
 //
-// Only contents count: tools rewrite unchanged files, and keep the old time of a file that they move. Other nodes
-// keep waiting, because they have their own files.
+// Contents are compared instead of modification times, because tools rewrite unchanged files, and keep the old time of
+// a file that they move. Other nodes keep their back-off, because they have their own files.
 func (m *Manager) probeFiles() {
 	m.loadMu.Lock()
 	defer m.loadMu.Unlock()

@@ -8,12 +8,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// defectInterval is how often the files that the running configuration names are read, to notice one
-// that has appeared or vanished.
+// defectInterval is how often secret and certificate files are read, to notice one that has appeared or vanished.
 const defectInterval = 15 * time.Second
 
-// Defects returns the latest known defects of the running configuration, as [config.Config.Defects]
-// sorts them. It reads no file. The result is shared and must not be modified.
+// Defects returns the parts of the running configuration that are known not to work, such as a receiver whose secret
+// file is unreadable, as [config.Config.Defects] sorts them. It reads no file. The result must not be modified.
 func (m *Manager) Defects() []config.Defect {
 	if defects := m.defects.Load(); defects != nil {
 		return *defects
@@ -21,8 +20,7 @@ func (m *Manager) Defects() []config.Defect {
 	return nil
 }
 
-// Warnings describes the parts of v that cannot work on any node, such as broken templates, and the tokens
-// that would lose their team.
+// Warnings describes what cannot work on any node in v, such as a broken template or a token of a removed team.
 func (m *Manager) Warnings(v *model.ConfigVersion) (all []string) {
 	for _, p := range append(config.Warnings(proposedFile, v), m.checkTeamTokens(v)...) {
 		all = append(all, p.String())

@@ -12,37 +12,38 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// A file that is not an edit is applied if it has been deployed: the members have the same text, and
-// the cluster's copy has not overruled that text.
+// A file that wasn't edited on this node is still applied if it was deployed, which means that the members of the
+// cluster all have its text on their disks.
 //
-// A new copy overrules the texts that are on the members' disks when it arrives, so a rollback stays
-// in force until the files change. They stop being overruled once the members have the copy's own
-// text, because a return to one of them is then a revert.
-//
-// A copy that came from a reload can also be taken back; see isTakenBack.
+// That alone would undo every `tocsin config apply` or rollback at the next reload, because those leave the files on
+// disk unchanged. So when the cluster's copy of a file (its text in the active version) changes, the nodes record the
+// other texts that are on their disks as overruled. No reload applies those, except as in revertsReload. The record is
+// cleared once the members' files equal the cluster's copy, because whoever then deploys an old text means to revert.
 
-// deployment says whether the text of a file has been deployed, or why not.
-type deployment uint8
+// decision says whether a reload applies a file that wasn't edited on this node (membersAgree), or why not.
+type decision uint8
 
 const (
-	deployed deployment = iota
+	membersAgree decision = iota
+	// overruled means that the text was already on a member's disk when a version replaced it.
 	overruled
-	// leftover means that the file probably came with the machine; see leftover_files.go.
+	// leftover means that the file is probably an old or default one from a new machine; see leftover_files.go.
 	leftover
-	// membersDiffer means that another member has a different text. A majority is not enough,
-	// because an edit on one node must survive a reload of the others.
+	// membersDiffer means that another member has a different text. A majority is not enough, because a reload of two
+	// nodes would then undo an edit on the third.
 	membersDiffer
 	// membersUnknown means that too few members have reported their texts.
 	membersUnknown
 )
 
-// checkDeployment judges f, which is outdated or has diverged.
-func (m *Manager) checkDeployment(ctx context.Context, active *model.ConfigVersion, f localFile, state fileState) deployment {
+// decideByMembers decides whether to apply f, which differs from the cluster's copy. state is outdated if f has not
+// changed on this node, and diverged if both f and the cluster's copy have changed.
+func (m *Manager) decideByMembers(ctx context.Context, active *model.ConfigVersion, f localFile, state fileState) decision {
 	record := m.overruledBy(f)
 	if !record.exists {
 		return membersUnknown
 	}
-	if slices.Contains(record.sums, f.bareSum) {
+	if slices.Contains(record.sums, f.settingsSum) {
 		return overruled
 	}
 	if state == outdated && m.leftoverReason(active, f) != "" {
@@ -51,14 +52,14 @@ func (m *Manager) checkDeployment(ctx context.Context, active *model.ConfigVersi
 	return m.compareWithMembers(ctx, f, state)
 }
 
-// compareWithMembers returns deployed if the members agree on the text of f.
-func (m *Manager) compareWithMembers(ctx context.Context, f localFile, state fileState) deployment {
+// compareWithMembers returns membersAgree if enough members respond, and all of those have the text of f.
+func (m *Manager) compareWithMembers(ctx context.Context, f localFile, state fileState) decision {
 	others, members := m.opts.Cluster.ConfigFilesOfMembers(ctx)
 	if len(f.otherTexts(others)) > 0 {
 		return membersDiffer
 	}
-	// This node has seen a diverged file change. An outdated one may be old, or the package's default:
-	// two new nodes with such a file must not outvote a member that is down.
+	// A majority is enough for a diverged file, because somebody has just changed it. An outdated file may be old, or
+	// the package's default, so two new nodes with such a file must not outvote a member that is down.
 	needed := members
 	if state == diverged {
 		needed = members/2 + 1
@@ -66,35 +67,36 @@ func (m *Manager) compareWithMembers(ctx context.Context, f localFile, state fil
 	if 1+len(others) < needed {
 		return membersUnknown
 	}
-	return deployed
+	return membersAgree
 }
 
-// isTakenBack reports whether the cluster's copy of f came from a reload, and all members now have the
-// text of f instead, as after a reload of a half-written file. One of them must have had the copy on its
-// disk. Otherwise the node with an edit has merely been lost or replaced, and the edit must survive it.
-func (m *Manager) isTakenBack(ctx context.Context, active *model.ConfigVersion, f localFile) bool {
-	v, retained, _ := m.Version(f.upstream.Rev) // if the version cannot be read, the cluster's copy stays
+// revertsReload reports whether f undoes an earlier reload. For example, a node reloads a half-written file, and then
+// gets the whole file, which all other members still have. That text is overruled, but must be applied. Another member
+// must have had the reloaded text on its disk. Otherwise the node with an intended edit has merely been lost or
+// replaced, and the edit must stay.
+func (m *Manager) revertsReload(ctx context.Context, active *model.ConfigVersion, f localFile) bool {
+	v, retained, _ := m.Version(f.copyID.Rev) // if the version cannot be read, the cluster's copy stays
 	if !retained || !v.IsFromReload() || emptyReason(active, f) != "" {
 		return false
 	}
 	others, members := m.opts.Cluster.ConfigFilesOfMembers(ctx)
-	hadCopy := func(other model.MemberFiles) bool { return slices.Contains(other.LastMatched, f.upstream) }
+	hadCopy := func(other model.MemberFiles) bool { return slices.Contains(other.LastMatched, f.copyID) }
 	return 1+len(others) == members && len(f.otherTexts(others)) == 0 && slices.ContainsFunc(others, hadCopy)
 }
 
 // overruledRecord is the replicated list of the texts that the cluster's copy of a file has overruled.
 type overruledRecord struct {
-	// exists is false from the arrival of a copy until a node has recorded the texts.
+	// exists is false from a change of the cluster's copy until a node has recorded the texts.
 	exists bool
 	sums   [][32]byte
-	// rev is the base for the next write. It may belong to the record of an earlier copy.
+	// rev is the revision that the next write must replace. It may belong to the record of an earlier copy.
 	rev uint64
 }
 
 func (m *Manager) overruledBy(f localFile) overruledRecord {
 	r, _ := m.opts.Machine.View().Record(model.RecordOverruled, f.name)
 	var body model.OverruledFiles
-	if wire.Decode(r.Body, &body) != nil || body.By != f.upstream {
+	if wire.Decode(r.Body, &body) != nil || body.By != f.copyID {
 		return overruledRecord{rev: r.Rev}
 	}
 	return overruledRecord{exists: true, sums: body.Sums, rev: r.Rev}
@@ -124,8 +126,8 @@ func (m *Manager) trackMembersFiles(ctx context.Context) {
 	}
 }
 
-// recordOverruled records the texts that a new copy overrules, and clears the record once the copy's
-// own text has been deployed. It never applies a file.
+// recordOverruled records the texts on the members' disks that differ from the cluster's new copy of a file, and clears
+// the record once the members have the text of that copy. It never applies a file.
 func (m *Manager) recordOverruled(ctx context.Context) error {
 	active := m.active()
 	if active == nil {
@@ -136,9 +138,9 @@ func (m *Manager) recordOverruled(ctx context.Context) error {
 	own := ReportFiles(m.opts.Files, m.opts.Marks)
 	askMembers := sync.OnceValues(func() ([]model.MemberFiles, int) { return m.opts.Cluster.ConfigFilesOfMembers(ctx) })
 
-	for _, clusterCopy := range split(m.opts.Files, active, active) {
+	for _, clusterCopy := range splitFiles(m.opts.Files, active, active) {
 		record := m.overruledBy(clusterCopy)
-		mayClear := len(record.sums) > 0 && clusterCopy.sumIn(own.ConfigFileSums) == clusterCopy.bareSum
+		mayClear := len(record.sums) > 0 && clusterCopy.sumIn(own.ConfigFileSums) == clusterCopy.settingsSum
 		if record.exists && !mayClear {
 			continue
 		}
@@ -147,13 +149,13 @@ func (m *Manager) recordOverruled(ctx context.Context) error {
 			return errors.New("too few members responded")
 		}
 		if m.active().Rev != active.Rev {
-			return nil // the next version gets a call of its own
+			return nil // trackMembersFiles calls this function again for the next version
 		}
 		texts := m.textsToOverrule(clusterCopy, append(others, own))
 		if record.exists && len(texts) > 0 {
-			continue // a text that came after the copy is not overruled
+			continue // a text that was written after the record must not be added to it
 		}
-		body := wire.Encode(model.OverruledFiles{By: clusterCopy.upstream, Sums: texts})
+		body := wire.Encode(model.OverruledFiles{By: clusterCopy.copyID, Sums: texts})
 		put := command.PutRecord{Record: model.RecordOverruled, Name: clusterCopy.name, BaseRev: record.rev, Body: body}
 		if _, err := m.opts.Proposer.Propose(ctx, model.Actor{}, put); err != nil {
 			return err
@@ -162,8 +164,8 @@ func (m *Manager) recordOverruled(ctx context.Context) error {
 	return nil
 }
 
-// textsToOverrule returns the checksums of the members' texts that differ from the cluster's copy. It
-// returns none if the copy's own text has been deployed.
+// textsToOverrule returns the checksums of the members' texts that differ from the cluster's copy. With
+// [Options.DeployedFiles], it returns none as soon as one member has the text of that copy.
 func (m *Manager) textsToOverrule(clusterCopy localFile, members []model.MemberFiles) [][32]byte {
 	texts := clusterCopy.otherTexts(members)
 	someMemberHasCopy := len(texts) < len(members)
@@ -176,7 +178,7 @@ func (m *Manager) textsToOverrule(clusterCopy localFile, members []model.MemberF
 // otherTexts returns a checksum for each of the members whose text differs from f.
 func (f localFile) otherTexts(members []model.MemberFiles) (sums [][32]byte) {
 	for _, files := range members {
-		if sum := f.sumIn(files.ConfigFileSums); sum != f.bareSum {
+		if sum := f.sumIn(files.ConfigFileSums); sum != f.settingsSum {
 			sums = append(sums, sum)
 		}
 	}

@@ -9,11 +9,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Export returns version rev with its secrets, and records that in the audit log. A rev of 0 means
-// the active version. It returns model.ErrNotFound if the version is not retained.
-//
-// Export needs a quorum. With allowStale it uses this node's own state, and proceeds even if the
-// cluster is unavailable to write the audit log.
+// Export returns version rev with its secrets, and records that in the audit log. A rev of 0 means the active version.
+// It returns model.ErrNotFound if the history lacks the version. Export needs a quorum, unless allowStale is set: it
+// then uses this node's own state, and proceeds even if the cluster is unavailable to write the audit log.
 func (m *Manager) Export(ctx context.Context, actor model.Actor, rev uint64, allowStale bool) (*model.ConfigVersion, error) {
 	if !allowStale {
 		if err := m.opts.Proposer.CatchUp(ctx); err != nil {

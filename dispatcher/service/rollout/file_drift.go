@@ -14,29 +14,27 @@ type FileStatus struct {
 	Path string
 	// Dir is the directory of the main file.
 	Dir string
-	// Differs is set if the file holds a change that has not been applied, other than comments and
-	// layout.
+	// Differs is set if the file has a change that has not been applied, other than to comments and layout.
 	Differs bool
-	// Outdated is set if the file lacks a change to the cluster's copy, whether or not it has been
-	// edited since. A differing file that is not outdated holds an edit that a reload would propose.
+	// Outdated is set if the file lacks a change of the active version, whether or not it has been edited since. If
+	// only Differs is set, a reload would propose the file.
 	Outdated bool
-	// Invalid is set if the file holds an edit that a reload would reject.
+	// Invalid is set if the file has an edit that a reload would reject.
 	Invalid bool
 	// Err is set if the files cannot be read.
 	Err error
 }
 
-// FileStatus reads this node's files and compares them with the active version. If they hold an
-// edit, it also validates them.
+// FileStatus reads this node's files, compares them with the active version, and validates any edit.
 func (m *Manager) FileStatus() FileStatus {
 	active := m.active()
 	status, withEdits := m.compareFiles(active)
-	if !status.Differs || status.Outdated { // an outdated file needs a newer copy, not a correction
+	if !status.Differs || status.Outdated { // an outdated file must be replaced, so its errors do not matter
 		return status
 	}
 	if err := m.opts.Files.Check(withEdits, m.checkOptions(config.ForReload)).Err(); err != nil {
 		status.Path, status.Invalid = m.opts.Files.Main, true
-		// Checking the main file would not find a tocsin.yml that is outside its default location.
+		// Path names tocsin.yml, because a user who checks the main file would miss one outside the default location.
 		if problems, _ := errors.AsType[config.Problems](err); len(problems) > 0 && problems[0].File == m.opts.Files.Extensions {
 			status.Path = m.opts.Files.Extensions
 		}
@@ -44,8 +42,7 @@ func (m *Manager) FileStatus() FileStatus {
 	return status
 }
 
-// DifferingFile returns the path of a local file with a change that has not been applied. It returns
-// "" if there is none, or if the files cannot be read.
+// DifferingFile returns the path of a local file with an unapplied change, or "" if it finds or can read none.
 func (m *Manager) DifferingFile() string {
 	if status, _ := m.compareFiles(m.active()); status.Differs {
 		return status.Path
@@ -53,8 +50,8 @@ func (m *Manager) DifferingFile() string {
 	return ""
 }
 
-// compareFiles is like FileStatus, but skips the validation. It also returns the active version,
-// which may be nil, with this node's edits.
+// compareFiles is like FileStatus, but skips the validation. withEdits is active, which may be nil, with this node's
+// edits. As a side effect, it stores the marks by which later edits are recognized; see localFiles.observe.
 func (m *Manager) compareFiles(active *model.ConfigVersion) (status FileStatus, withEdits *model.ConfigVersion) {
 	onDisk, err := m.opts.Files.Bundle()
 	status = FileStatus{Path: m.opts.Files.Main, Dir: filepath.Dir(m.opts.Files.Main), Err: err}
@@ -63,7 +60,7 @@ func (m *Manager) compareFiles(active *model.ConfigVersion) (status FileStatus, 
 	}
 	withEdits = active
 	worst := current
-	for _, f := range split(m.opts.Files, active, onDisk) {
+	for _, f := range splitFiles(m.opts.Files, active, onDisk) {
 		state := m.files.observe(active, f)
 		if f.matches {
 			continue // an edit of comments is not worth reporting

@@ -10,14 +10,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ReportFiles describes the files on this node's disk. The checksums ignore comments and layout. It
-// returns the zero value if the files cannot be read.
+// ReportFiles describes the files on this node's disk, so that other members can compare theirs. The checksums ignore
+// comments and layout. It returns the zero value if the files cannot be read.
 func ReportFiles(files config.Paths, marks MarkStore) model.MemberFiles {
 	onDisk, err := files.Bundle()
 	if err != nil {
 		return model.MemberFiles{}
 	}
-	report := model.MemberFiles{ConfigFileSums: bareSums(onDisk)}
+	report := model.MemberFiles{ConfigFileSums: settingsSums(onDisk)}
 	for _, name := range []string{config.MainFile, config.ExtensionsFile} {
 		if mark, err := marks.ConfigFileMark(name); err == nil && mark.Matched { // observe logs the error
 			report.LastMatched = append(report.LastMatched, mark.Upstream)
@@ -35,28 +35,26 @@ func sumsOf(v *model.ConfigVersion) model.ConfigFileSums {
 	return sums
 }
 
-// maxBareSums leaves room for the active version, the files on disk, and their predecessors.
-const maxBareSums = 16
+// maxSettingsSums leaves room for the active version, the files on disk, and their predecessors.
+const maxSettingsSums = 16
 
-// knownBareSums maps the results of sumsOf to those of bareSums, so that comparing unchanged files
-// parses nothing.
-var knownBareSums, _ = lru.New[model.ConfigFileSums, model.ConfigFileSums](maxBareSums) // fails only for a size below 1
+// knownSettingsSums caches settingsSums by the result of sumsOf, so that unchanged files are not parsed again.
+var knownSettingsSums, _ = lru.New[model.ConfigFileSums, model.ConfigFileSums](maxSettingsSums) // fails only for a size below 1
 
-// bareSums is like sumsOf, but ignores comments and layout. Configuration management often writes
-// the host name or the time into each file.
-func bareSums(v *model.ConfigVersion) model.ConfigFileSums {
+// settingsSums is like sumsOf, but ignores comments and layout, because configuration management often writes the host
+// name or the time into a comment.
+func settingsSums(v *model.ConfigVersion) model.ConfigFileSums {
 	exact := sumsOf(v)
-	sums, ok := knownBareSums.Get(exact)
+	sums, ok := knownSettingsSums.Get(exact)
 	if !ok {
-		sums = sumsOf(&model.ConfigVersion{YAML: bare(v.YAML), Templates: v.Templates, Tocsin: bare(v.Tocsin)})
-		knownBareSums.Add(exact, sums)
+		sums = sumsOf(&model.ConfigVersion{YAML: settingsOf(v.YAML), Templates: v.Templates, Tocsin: settingsOf(v.Tocsin)})
+		knownSettingsSums.Add(exact, sums)
 	}
 	return sums
 }
 
-// bare returns a form of text that has no comments and no layout, or text itself if it is not YAML.
-// It returns nil for an empty document.
-func bare(text []byte) []byte {
+// settingsOf returns text without comments and layout, text itself if it is not YAML, or nil for an empty document.
+func settingsOf(text []byte) []byte {
 	var root yaml.Node
 	if yaml.Unmarshal(text, &root) != nil {
 		return text

@@ -105,9 +105,9 @@ func memberDown() *fakeMember {
 }
 
 func (m *fakeMember) reportFiles() (model.MemberFiles, bool) {
-	report := model.MemberFiles{ConfigFileSums: bareSums(&model.ConfigVersion{YAML: []byte(m.yaml)})}
+	report := model.MemberFiles{ConfigFileSums: settingsSums(&model.ConfigVersion{YAML: []byte(m.yaml)})}
 	if m.startedWith != "" {
-		report.AtStart = bareSums(&model.ConfigVersion{YAML: []byte(m.startedWith)})
+		report.AtStart = settingsSums(&model.ConfigVersion{YAML: []byte(m.startedWith)})
 	}
 	return report, !m.down.Load()
 }

@@ -10,7 +10,7 @@ import (
 
 // checkIssuer rejects v if it introduces an OpenID Connect issuer that does not respond, which is
 // probably a typing error. An outage of the provider must not block anything else, so the provider
-// is not asked at startup, nor if a retained version has the same issuer.
+// is not asked at startup, nor if a version in the history has the same issuer.
 func (m *Manager) checkIssuer(ctx context.Context, v *model.ConfigVersion) error {
 	next := m.oidcOf(ctx, v)
 	if ctx.Err() != nil {
@@ -35,7 +35,7 @@ func (m *Manager) checkIssuer(ctx context.Context, v *model.ConfigVersion) error
 	return nil
 }
 
-// oidcOf returns the provider that v names, or nil. It also returns nil if ctx is done.
+// oidcOf returns the OpenID Connect provider that v names. It returns nil if there is none, or if ctx is done.
 func (m *Manager) oidcOf(ctx context.Context, v *model.ConfigVersion) *config.OIDC {
 	if a, _ := config.ParseAccess(ctx, v.Tocsin, m.opts.Load.ExtensionsDir); a != nil { // v has been checked already
 		return a.OIDC

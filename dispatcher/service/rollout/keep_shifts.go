@@ -11,9 +11,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// KeepShifts returns the commands that leave the current shifts with their members when v replaces the
-// active version; see [rotation.Keep]. They belong in the log entry of v, so that no node sees v without
-// them.
+// KeepShifts returns the commands that keep whoever is on call until the end of the shift, if v edits a rotation; see
+// [rotation.Keep]. They must be in the same Raft log entry as v, so that no node sees v without them.
 func (m *Manager) KeepShifts(v *model.ConfigVersion) (cmds []command.Command) {
 	view := m.opts.Machine.View()
 	active := view.Config()

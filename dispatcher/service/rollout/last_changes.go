@@ -7,8 +7,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// LastChanges returns, for each of the named files, the latest version up to v that changed it. It omits a
-// file whose change the history no longer shows. With an error, it returns what it has found so far.
+// LastChanges returns, for each of the named files, the latest version up to v that changed it. It omits a file whose
+// last change is older than the history. With an error, it returns what it has found so far.
 func LastChanges(versions Versions, v *model.ConfigVersion, files []string) (map[string]*model.ConfigVersion, error) {
 	last := make(map[string]*model.ConfigVersion)
 	for v.Rev > 0 && len(last) < len(files) {

@@ -195,7 +195,7 @@ func TestReloadRightAfterTheStart(t *testing.T) {
 		n.write(secondYAML)
 		n.log.BeforeNext(func() {
 			first := &model.ConfigVersion{Rev: 1, YAML: []byte(firstYAML)}
-			n.manager.files.markCurrent(split(n.manager.opts.Files, first, first))
+			n.manager.files.markCurrent(splitFiles(n.manager.opts.Files, first, first))
 			n.applyElsewhere(firstYAML)
 		})
 		if err := n.reload(); err != nil {

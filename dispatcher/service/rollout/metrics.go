@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// metrics holds Alertmanager's configuration metrics and Tocsin's additions.
+// metrics has Alertmanager's configuration metrics and Tocsin's additions.
 type metrics struct {
 	hash         *hashMetric
 	success      prometheus.Gauge
@@ -48,8 +48,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	}
 }
 
-// recordRunning records that this node runs c. The hash is exported only after the given delay; see
-// hashMetric.
+// recordRunning records that this node runs c. The hash is exported only after the given delay; see hashMetric.
 func (m *metrics) recordRunning(c *config.Config, delay time.Duration) {
 	m.hash.set(c.Hash, delay)
 	m.rev.Set(float64(c.Rev))
@@ -91,8 +90,7 @@ func (m *metrics) recordReload(ok bool) {
 	m.successTime.SetToCurrentTime()
 }
 
-// recordDrift records whether the local files differ from the active version, and reports whether
-// the difference is new.
+// recordDrift records whether the local files differ from the active version, and reports whether that is new.
 func (m *metrics) recordDrift(differs bool) bool {
 	if !differs {
 		m.fileDiffers.Set(0)
@@ -103,17 +101,15 @@ func (m *metrics) recordDrift(differs bool) bool {
 	return !m.wasDifferent.Swap(true)
 }
 
-// hashHoldDelay is how long a cluster node withholds the hash of a new configuration. It exceeds
-// common scrape intervals.
-const hashHoldDelay = 90 * time.Second
+// hashExportDelay is how long a cluster node omits the hash after a change. It exceeds common scrape intervals.
+const hashExportDelay = 90 * time.Second
 
 // hashMetric exports alertmanager_config_hash.
 //
-// The widely used alerting rule for this metric fires as soon as two instances report different
-// hashes. All nodes switch within milliseconds, but Prometheus scrapes them one at a time, so it
-// would see old and new hashes side by side after every change. A node therefore exports no hash
-// for a while after a change, until every old sample has gone stale. A node that is really stuck on
-// an old version keeps exporting its hash, and is detected once the others export theirs again.
+// The widely used alerting rule for this metric fires as soon as two instances report different hashes. All nodes
+// switch within milliseconds, but Prometheus scrapes them one at a time, so it would see old and new hashes side by
+// side after every change. A node therefore exports no hash after a change, until every old sample has gone stale. A
+// node that is stuck on an old version keeps exporting its hash, and is detected once the others export theirs again.
 type hashMetric struct {
 	desc *prometheus.Desc
 
@@ -156,15 +152,15 @@ func (m *hashMetric) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// hashDelay returns how long to withhold the hash of v, which this node has just loaded. previous is
+// hashDelay returns how long to omit the hash of v, which this node has just loaded. previous is
 // the configuration that ran before, or nil if the node has just started.
 func (m *Manager) hashDelay(previous *config.Config, v *model.ConfigVersion) time.Duration {
 	if m.opts.Peers.Quorum().Voters <= 1 || v.Rev == 1 {
 		return 0 // there is no other node, or no older hash, to differ from
 	}
 	if previous != nil {
-		return hashHoldDelay
+		return hashExportDelay
 	}
 	age := m.opts.Cluster.Now().Sub(v.Stamp.Time())
-	return max(0, min(hashHoldDelay, hashHoldDelay-age))
+	return max(0, min(hashExportDelay, hashExportDelay-age))
 }

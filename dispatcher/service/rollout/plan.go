@@ -23,8 +23,7 @@ type AlertState interface {
 	Undelivered(selects func(model.DeliveryKey) bool) []dispatcher.Undelivered
 }
 
-// Acks reports when the acknowledgement of an alert ends. The zero time means that the alert is not
-// acknowledged.
+// Acks reports when the acknowledgement of an alert expires, or the zero time if the alert is not acknowledged.
 type Acks interface {
 	Until(a *alert.Alert, now time.Time) time.Time
 }
@@ -45,8 +44,7 @@ func NewPlanner(m *Manager, alerts *alert.Store, history *statelog.Log, state Al
 	return &Planner{manager: m, alerts: alerts, history: history, state: state, acks: acks, overrides: overrides}
 }
 
-// Plan returns what would change for this node's current alerts if v became active. v must have
-// passed [Manager.Check].
+// Plan returns what would change for this node's alerts if v became active. v must have passed [Manager.Check].
 func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, error) {
 	next, err := p.Load(v)
 	if err != nil {
@@ -60,9 +58,9 @@ func (p *Planner) Load(v *model.ConfigVersion) (*config.Config, error) {
 	return p.manager.opts.Candidate.load(v, p.manager.opts.Load)
 }
 
-// PlanWithKnownFiles checks v, and is otherwise like Plan. It takes a file that the running version does
-// not name for missing, and accepts that, so the result tells nothing about the node's other files. If
-// v is invalid, the error has type config.Problems.
+// PlanWithKnownFiles checks v, and is otherwise like Plan. It reads only the secret files that the running version
+// names, and treats any other as missing but acceptable, so that the caller cannot use it to learn about the node's
+// other files. If v is invalid, the error has type config.Problems.
 func (p *Planner) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVersion) (plan.Plan, error) {
 	known := make(map[string]bool)
 	if running := p.manager.Running(); running != nil {
@@ -78,7 +76,7 @@ func (p *Planner) PlanWithKnownFiles(ctx context.Context, v *model.ConfigVersion
 		}
 		return filepath.Join(os.DevNull, "missing") // it cannot exist
 	}
-	// The result must never run, so it doesn't become the candidate.
+	// The result has wrong paths and must never run, so it is not kept for the next load, as Candidate.check would do.
 	next, err := config.Examine(ctx, proposedFile, v, o).Load(o)
 	if err != nil {
 		return plan.Plan{}, err

@@ -12,12 +12,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Apply makes v the active version, and returns its number once this node runs it. The caller needs
-// to set only the files, checksum, author and comment of v. baseRev must be the number of the
-// active version, or 0 if there is none.
+// Apply makes v the active version, and returns its number once this node runs it. The caller needs to set only the
+// files, checksum, author and comment of v. baseRev must be the number of the active version, or 0 if there is none.
 //
-// Apply returns a *config.InvalidError if this node or another voter cannot load v, and
-// model.ErrConflict if baseRev is not active. It also returns the errors of [CheckAccess].
+// Apply returns a *config.InvalidError if this node or another voter cannot load v, and model.ErrConflict if baseRev is
+// not active. It also returns the errors of [CheckAccess].
 func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64, source model.ConfigSource) (uint64, error) {
 	if problems := m.Check(ctx, v, source); len(problems) > 0 {
 		return 0, &config.InvalidError{Problems: problems}
@@ -25,7 +24,7 @@ func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigV
 	if active := m.active(); active != nil && active.Rev == baseRev {
 		v.Follow(active)
 	}
-	rev, err := m.proposeFrom(ctx, actor, source, command.PutConfig{Seed: baseRev == 0, BaseRev: baseRev, Token: newToken(), Version: *v})
+	rev, err := m.checkAndPropose(ctx, actor, source, command.PutConfig{Seed: baseRev == 0, BaseRev: baseRev, Token: newToken(), Version: *v})
 	if errors.Is(err, model.ErrConflict) {
 		return 0, model.Errorf(model.ErrConflict, "the configuration was changed concurrently")
 	}
@@ -35,10 +34,10 @@ func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigV
 	return rev, m.WaitLoaded(ctx, rev)
 }
 
-// proposeFrom asks the other voters to check a version, and proposes it if none objects. This
-// node must have checked it already. A voter that cannot load the active version could not send
-// notifications, because the ledger would refuse its claims (I13).
-func (m *Manager) proposeFrom(ctx context.Context, actor model.Actor, source model.ConfigSource, put command.PutConfig) (uint64, error) {
+// checkAndPropose asks the other voters to check a version that this node has accepted, and proposes it if none
+// objects. A voter that cannot load the active version could not notify, because the ledger would refuse its claims
+// (I13).
+func (m *Manager) checkAndPropose(ctx context.Context, actor model.Actor, source model.ConfigSource, put command.PutConfig) (uint64, error) {
 	active := m.active()
 	if model.RevOf(active) != put.BaseRev {
 		return 0, model.ErrConflict // the checks must compare the version with the one that it replaces
@@ -70,9 +69,9 @@ func (m *Manager) propose(ctx context.Context, actor model.Actor, put command.Pu
 	return results[0].Rev, results[0].Err()
 }
 
-// seed proposes this node's files as the first version of a cluster that has none. The other voters
+// proposeFirst proposes this node's files as the first version of a cluster that has none. The other voters
 // are not asked, because there is no running version to protect.
-func (m *Manager) seed(ctx context.Context) {
+func (m *Manager) proposeFirst(ctx context.Context) {
 	view := m.opts.Machine.View()
 	if view.Config() != nil || view.Cluster() == "" {
 		return
@@ -87,11 +86,10 @@ func (m *Manager) seed(ctx context.Context) {
 	}
 	file.Author, file.Comment = model.FileAuthor(m.opts.Cluster.Name()), "the configuration file of the first node"
 	file.Follow(nil)
-	m.files.markCurrent(split(m.opts.Files, file, file)) // so that an immediate edit counts as newer
+	m.files.markCurrent(splitFiles(m.opts.Files, file, file)) // so that a change right after this counts as an edit
 
-	// This node's state may be behind. With Seed set, the state machine rejects the proposal if the
-	// cluster has a version already.
-	rev, err := m.propose(ctx, model.Actor{}, command.PutConfig{Seed: true, Token: seedToken(view.Cluster()), Version: *file})
+	// This node may be behind. With Seed set, the state machine rejects the proposal if the cluster has a version.
+	rev, err := m.propose(ctx, model.Actor{}, command.PutConfig{Seed: true, Token: firstVersionToken(view.Cluster()), Version: *file})
 	switch active := m.active(); {
 	case errors.Is(err, model.ErrConflict):
 	case err != nil:
@@ -108,9 +106,8 @@ func newToken() model.Token {
 	return t
 }
 
-// seedToken returns the token for a cluster's first version. All nodes derive the same token, so
-// only the first of their proposals takes effect.
-func seedToken(id model.ClusterID) model.Token {
+// firstVersionToken returns the same token on all nodes, so that only one proposal of a first version takes effect.
+func firstVersionToken(id model.ClusterID) model.Token {
 	sum := sha256.Sum256([]byte("first configuration of " + id))
 	return model.Token(sum[:16])
 }

@@ -10,9 +10,8 @@ import (
 // errHasVersion reports that the cluster's version has arrived, so this node must not run its own.
 var errHasVersion = errors.New("the cluster has a configuration")
 
-// ensureRunning loads a local configuration if the dispatcher has none and the cluster has no
-// version either. That way, a node without a cluster still notifies. The cluster's version replaces
-// the local one when it arrives.
+// ensureRunning loads a local configuration if neither the dispatcher nor the cluster has one, so that a node without a
+// cluster still notifies. The cluster's version replaces the local one when it arrives.
 func (m *Manager) ensureRunning() {
 	if m.Running() != nil || m.active() != nil {
 		return
@@ -39,8 +38,7 @@ func (m *Manager) ensureRunning() {
 	}
 }
 
-// runStandalone makes the dispatcher run v as version 0. It returns errHasVersion if the cluster's
-// version has arrived in the meantime.
+// runStandalone makes the dispatcher run v as version 0. It returns errHasVersion if the cluster has a version by now.
 func (m *Manager) runStandalone(v *model.ConfigVersion) error {
 	m.loadMu.Lock()
 	defer m.loadMu.Unlock()

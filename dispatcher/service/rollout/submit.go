@@ -11,8 +11,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// maxSubmitAttempts limits how often Submit rebuilds a change because another version was committed
-// first.
+// maxSubmitAttempts limits how often Submit rebuilds a change because another version was committed first.
 const maxSubmitAttempts = 32
 
 var errOutdatedBase = model.Errorf(model.ErrConflict, "the change is based on an outdated version")
@@ -26,13 +25,13 @@ type Versions interface {
 
 // Change replaces some files of the configuration and keeps the rest.
 type Change struct {
-	// Files holds the new files, as for [model.ConfigVersion.Over]. It is ignored if FromRev is set.
+	// Files has the new files, as for [model.ConfigVersion.Over]. It is ignored if FromRev is set.
 	Files *model.ConfigVersion
-	// Whole is set if Files comes from a directory. The file of a team that it lacks is then removed.
+	// Whole is set if Files is a whole configuration directory. A team's file that is not in it is then removed.
 	Whole bool
-	// FromRev, if not 0, is an earlier version whose files are restored. The teams' files stay.
+	// FromRev, if not 0, is the version to roll back to. The teams' files are not rolled back, unless Team is set.
 	FromRev uint64
-	// ChangeAccess allows version FromRev to have a different access block than the active version.
+	// ChangeAccess allows the rollback to change the access block of tocsin.yml, which says who may use the API.
 	ChangeAccess bool
 	// Team is set if only that team's file changes.
 	Team string
@@ -43,12 +42,11 @@ type Change struct {
 	Author, Comment string
 }
 
-// Submit applies c to the active version, and returns the resulting version once this node runs it.
-// If c changes nothing, it returns the active version and false, whatever its BaseRev, so that a retry succeeds.
+// Submit applies c to the active version, and returns the resulting version once this node runs it. If c changes
+// nothing, it returns the active version and false, whatever c.BaseRev is, so that a repeated request succeeds.
 //
-// If another version is committed first, the change is rebuilt on top of it if BaseRev allows, so
-// that concurrent changes to different files all take effect. The errors are those of
-// [Manager.Apply] and [Change.Build].
+// If another version is committed first, the change is rebuilt on top of it if BaseRev allows, so that concurrent
+// changes to different files all take effect. The errors are those of [Manager.Apply] and [Change.Build].
 func Submit(ctx context.Context, versions Versions, actor model.Actor, c Change) (v *model.ConfigVersion, changed bool, err error) {
 	for range maxSubmitAttempts {
 		v, changed, err = submitOnce(ctx, versions, actor, c)
@@ -104,7 +102,7 @@ func teamFile(v *model.ConfigVersion, team string) model.ConfigFile {
 	return model.ConfigFile{Name: team}
 }
 
-// Source returns the source of the version that c builds.
+// Source says whether c is an edit or a rollback, which decides how it may change access to the API.
 func (c Change) Source() model.ConfigSource {
 	if c.FromRev == 0 {
 		return model.SourceEdit
@@ -113,7 +111,7 @@ func (c Change) Source() model.ConfigSource {
 }
 
 // Build returns the files that result from applying c to base, which may be nil. It returns
-// model.ErrNotFound if version FromRev is not retained.
+// model.ErrNotFound if the history lacks version FromRev.
 func (c Change) Build(versions Versions, base *model.ConfigVersion) (*model.ConfigVersion, error) {
 	if c.Whole {
 		return c.Files.Over(nil), checkComplete(c.Files, base)
@@ -136,8 +134,8 @@ func (c Change) Build(versions Versions, base *model.ConfigVersion) (*model.Conf
 	return teamOnly.Over(base), nil
 }
 
-// checkComplete refuses a directory that lacks tocsin.yml, or has no team's file at all, unless base does
-// too. That is more likely a wrong path or a partial checkout than a removal. base may be nil.
+// checkComplete refuses a directory without tocsin.yml, or without any team's file, if base has such files. The cause
+// is more likely a wrong path or a partial checkout than an intended removal. base may be nil.
 func checkComplete(dir, base *model.ConfigVersion) error {
 	var lacks, emptyFile string
 	switch {

@@ -5,8 +5,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// checkTeamTokens returns a problem for each team that v removes although it has tokens. They would stop
-// working, and the team's Prometheus would lose its alerts.
+// checkTeamTokens returns a problem for each team that v removes although it has API tokens. The tokens would stop
+// working, so the alerts of the team's Prometheus would be rejected.
 func (m *Manager) checkTeamTokens(v *model.ConfigVersion) config.Problems {
 	active := m.active()
 	if active == nil || m.opts.TeamTokens == nil {

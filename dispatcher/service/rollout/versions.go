@@ -14,13 +14,13 @@ func (m *Manager) Active() *model.ConfigVersion {
 	return m.standalone.Load()
 }
 
-// Version returns version rev, or false if it never existed or is no longer retained.
+// Version returns version rev, or false if it never existed or is too old for the history.
 func (m *Manager) Version(rev uint64) (*model.ConfigVersion, bool, error) {
 	v, err := m.opts.Machine.ConfigVersion(rev)
 	return v, v != nil, err
 }
 
-// History returns up to limit retained versions, newest first. A limit of 0 returns all of them.
+// History returns up to limit stored versions, newest first. A limit of 0 returns all of them.
 func (m *Manager) History(limit int) ([]*model.ConfigVersion, error) {
 	return m.opts.Machine.ConfigHistory(limit)
 }

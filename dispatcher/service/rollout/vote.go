@@ -12,12 +12,11 @@ import (
 	"tocsin/fsm/wire"
 )
 
-// proposedFile is the file name that problems refer to if the version was not read from this node's
-// disk.
+// proposedFile is the file name that problems refer to if the version was not read from this node's disk.
 const proposedFile = config.MainFile
 
-// Check returns the problems for which this node refuses v. They include the defects that the active
-// version lacks, but a version that has been active before may have broken templates.
+// Check returns the problems for which this node refuses v. A broken receiver or template is one, unless it is broken
+// in the active version too. A rollback may have broken templates, because that version has run before.
 func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) config.Problems {
 	purpose := config.ForRestore
 	if source == model.SourceEdit {
@@ -31,8 +30,8 @@ func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion, source mode
 	return m.checkTeamTokens(v)
 }
 
-// checkKeptTeams returns the new problems of the teams' files that a rollback keeps. They may never have
-// run with the earlier templates, so they are checked as in an edit.
+// checkKeptTeams returns the new problems of the teams' files, which a rollback leaves as they are. Those files may
+// never have run with the templates of the earlier version, so they are checked as strictly as an edit.
 func (m *Manager) checkKeptTeams(ctx context.Context, v *model.ConfigVersion) config.Problems {
 	active := m.active()
 	if active == nil || len(v.Teams) == 0 {
@@ -45,10 +44,9 @@ func (m *Manager) checkKeptTeams(ctx context.Context, v *model.ConfigVersion) co
 	})
 }
 
-// CheckOnAllVoters returns a *config.InvalidError if this node or another reachable voter cannot
-// load v. It also returns the errors of [CheckAccess]. It is for callers that propose a version from
-// a backup or from another cluster themselves, so it accepts broken templates. A restore is urgent, so v
-// may also lack a team that has tokens.
+// CheckOnAllVoters returns a *config.InvalidError if this node or another reachable voter cannot load v, and the errors
+// of [CheckAccess]. It is for callers that themselves propose a version from a backup or from another cluster, so it
+// accepts broken templates. A restore is urgent, so v may also remove a team that has API tokens.
 func (m *Manager) CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion, source model.ConfigSource) error {
 	if problems := m.opts.Candidate.check(ctx, v, m.checkOptions(config.ForRestore)).Problems; len(problems) > 0 {
 		return &config.InvalidError{Problems: problems}
@@ -96,7 +94,7 @@ func decodeObjection(o model.Objection) config.InvalidError {
 	}
 	invalid := config.InvalidError{Node: o.Node, LacksOnlyFiles: true}
 	for _, p := range problems {
-		if strings.HasPrefix(p.Message, config.UnknownKeyPrefix) { // this node has accepted the key
+		if strings.HasPrefix(p.Message, config.UnknownKeyPrefix) { // this node knows the key, so the voter is older
 			problem, _, _ := strings.Cut(p.Message, ";")
 			p.Message = problem + "; upgrade node " + o.Node + " first"
 		}
@@ -109,15 +107,14 @@ func decodeObjection(o model.Objection) config.InvalidError {
 // voteRequest is the request that Vote handles.
 type voteRequest struct {
 	Version model.ConfigVersion `cbor:"1,keyasint"`
-	// AtStart is set if the proposer has started with these files. A missing secret is then no objection,
-	// because a rolling update may bring it only with the voter's own restart.
+	// AtStart is set if the proposing node has just started with these files. The voter then accepts a missing secret
+	// file, because in a rolling update it may get that file only when it restarts too.
 	AtStart bool `cbor:"2,keyasint,omitempty"`
 }
 
-// Vote checks a version that another node is about to propose. It returns the encoded problems that
-// prevent this node from loading it, or nil if there are none. It changes only the candidate.
-//
-// Templates are the same on every node, so Vote leaves their defects to the proposer.
+// Vote checks a version that another node is about to propose. It returns the encoded problems that prevent this node
+// from loading it, or nil if there are none. Its only effect is that candidate keeps the compiled version. Templates
+// are the same on every node, so only the proposing node checks whether they are broken.
 func Vote(ctx context.Context, load config.Options, candidate *Candidate, request []byte) (objection []byte, err error) {
 	var r voteRequest
 	if err := wire.Decode(request, &r); err != nil {
@@ -137,10 +134,10 @@ func Vote(ctx context.Context, load config.Options, candidate *Candidate, reques
 	return json.Marshal(problems)
 }
 
-// checkLostTemplates rejects v if one of its template patterns matches files in the active version
-// but none in v. That usually means that the main file was copied without its template directory.
-// It accepts v if the templates were deleted on this node, and also if v has been active before, apart
-// from the teams' files, so that rollbacks work.
+// checkLostTemplates rejects v if one of its template patterns matches files in the active version but none in v. That
+// usually means that the main file was copied without its template directory. It accepts v if the templates were
+// deleted on this node. So that rollbacks work, it also accepts the files of an earlier version, whatever the teams'
+// files.
 func (m *Manager) checkLostTemplates(v *model.ConfigVersion) error {
 	lost := config.LostTemplates(proposedFile, m.opts.Load.BaseDir, v, m.active())
 	if len(lost) == 0 {
@@ -161,15 +158,14 @@ func (m *Manager) checkLostTemplates(v *model.ConfigVersion) error {
 	return &config.InvalidError{Problems: lost}
 }
 
-// checkOptions returns the options for checking a version, and the files that it refers to, on this
-// node.
+// checkOptions returns the options for checking a version, and the files that it refers to, on this node.
 func checkOptions(load config.Options, purpose config.Purpose) config.Options {
 	load.NeedFiles = true
 	load.Purpose = purpose
 	return load
 }
 
-// checkOptions is like the function, but compares with the node's own version if the cluster has none.
+// checkOptions adds the active version to the function's result, so that a check can tell which problems are new.
 func (m *Manager) checkOptions(purpose config.Purpose) config.Options {
 	load := checkOptions(m.opts.Load, purpose)
 	load.Active = m.Active
