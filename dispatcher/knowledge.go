@@ -1,44 +1,52 @@
 package dispatcher
 
-import "tocsin/fsm/model"
+import (
+	"slices"
 
-// knowledge returns what the receiver knows about the alerts of v. It corrects e, the ledger's entry with its
-// overlays, for everything that the ledger cannot have recorded. Decisions and outlooks both start from it.
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/regroup"
+	"tocsin/fsm/model"
+)
+
+// knowledge returns what the receiver knows about the alerts of v. It starts from e, the ledger's record of the last
+// message, and corrects it for what the ledger cannot have recorded, such as an edit since. Both the decision to send
+// and its explanation by `tocsin why` use the result.
 //
-// Most rules return notified alerts for which the receiver may have no open incident. Those are put in doubt, and
-// so notified again.
+// Most rules find notified alerts for which the receiver may have no open incident. Those are put in doubt, and so
+// notified again. TestOrderOfKnowledge shows why the order matters.
 func (d *delivery) knowledge(v *view, e model.Entry, reach reach) model.Entry {
-	e = d.group.withoutImported(e) // rule_imported_hashes.go
+	e = d.group.withoutImported(e)
 
-	// These rules concern the group's own last message, so they come before the inheritance.
-	lost := d.readdressed(v, &e)                 // rule_address.go
-	lost = lost.Union(d.resolvedByTwin(v, &e))   // rule_shared_incident.go
-	lost = lost.Union(d.omittedBySibling(v, &e)) // rule_shared_incident.go
-	if d.group.continuesKey {
-		lost = lost.Union(d.revealed(v, &e)) // rule_route_edit_inherit.go
+	// These rules judge the group's own last message, so they read e before it inherits anything.
+	resend := d.resolvedByTwin(v, &e).Union(d.omittedBySibling(v, &e)) // rule_shared_incident.go
+	edits := v.regrouping()                                            // rule_route_edit.go
+	if !d.group.isHidden() {
+		resend = resend.Union(edits.Resends(d.key, &e))
 	}
-	e, moved := d.withInherited(v, e) // rule_route_edit_inherit.go
-	putInDoubt(&e, lost.Union(moved))
+	e, moved := edits.Inherit(d.regrouping(v), e)
+	e = d.withResolvedOfReplaced(v, e) // rule_replaced_integration.go
+	e.PutInDoubt(resend.Union(moved))
 
-	putInDoubt(&e, d.recurredAfterLate(v, &e))          // rule_late_alerts.go
-	e = d.withPossiblePartnerSends(v, e)                // feature_partner_cluster.go
-	putInDoubt(&e, d.recurredWhileCutOff(v, &e, reach)) // rule_source_liveness.go
-	putInDoubt(&e, d.recurredAfterTimeout(v, &e))       // rule_stale_state.go
+	e.PutInDoubt(d.recurredAfterLate(v, &e))          // rule_late_alerts.go
+	e = d.withPossiblePartnerSends(v, e)              // feature_partner_cluster.go
+	e.PutInDoubt(d.recurredWhileCutOff(v, &e, reach)) // rule_source_liveness.go
+	e.PutInDoubt(d.recurredAfterTimeout(v, &e))       // rule_stale_state.go
 	return e
 }
 
-func putInDoubt(e *model.Entry, alerts model.AlertSet) {
-	if len(alerts) > 0 {
-		e.Must, e.Maybe = e.Must.Minus(alerts), e.Maybe.Union(alerts)
-	}
+// knownWithoutResends is like knowledge, but puts no alert in doubt. It is for rules that ask what was notified,
+// such as escalation timers, which a repeated notification must not restart.
+func (r *recipient) knownWithoutResends(v *view) model.Entry {
+	edits := v.regrouping()
+	e, _ := edits.Inherit(r.regrouping(v), r.group.withoutImported(r.knownEntry()))
+	return r.withResolvedOfReplaced(v, e)
 }
 
-// knownEntry returns what the receiver knows according to the ledger, the overlays and the outbox.
+// knownEntry returns the ledger's entry, with the messages that the ledger hasn't recorded yet.
 func (r *recipient) knownEntry() model.Entry { return r.dispatcher.sending.Known(r.key) }
 
-// knownWithoutResends is like knowledge, but puts no alert in doubt. It is for rules that ask what was notified,
-// such as escalation timers, which a resend must not restart.
-func (r *recipient) knownWithoutResends(v *view) model.Entry {
-	known, _ := r.withInherited(v, r.group.withoutImported(r.knownEntry()))
-	return known
+// withoutImported gives the group's alerts their own hashes, if e was imported from Alertmanager. The caller must not
+// hold g.mu.
+func (g *group) withoutImported(e model.Entry) model.Entry {
+	return regroup.WithoutImported(e, func(model.AlertSet) []*alert.Alert { return slices.Collect(g.allMembers) })
 }

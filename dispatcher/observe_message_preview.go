@@ -65,10 +65,11 @@ func (d *Dispatcher) PreviewMessages(ctx context.Context, req PreviewRequest) *m
 // proposedRun returns the run that would follow run if c were applied. Its groups never tick, and pin no alerts.
 func (run *configRun) proposedRun(c *config.Config) *configRun {
 	ih, _ := inhibit.New(c.InhibitRules) // a plan has compiled them
-	next := newConfigRun(run.dispatcher, NewSetup(c, nil), ih, nil)
+	setup := NewSetup(c, nil)
+	setup.EditedAt = model.MillisOf(run.opts.Now())
+	next := newConfigRun(run.dispatcher, setup, ih, nil)
 	next.cancel()
-	next.setup.EditedAt = model.MillisOf(next.began)
-	next.addresses.Store(new(run.addresses.Load().updated(next.setup.Addresses, next.setup.EditedAt)))
+	next.addresses.Store(new(run.addresses.Load().Updated(setup.Addresses, setup.EditedAt)))
 	next.closersByGroupKey.Store(run.closersByGroupKey.Load())
 	for r := range run.opts.Store.All() {
 		ih.Observe(r)

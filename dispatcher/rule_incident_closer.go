@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -12,18 +13,22 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/policy/escalation"
+	"tocsin/dispatcher/regroup"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/sender"
 	"tocsin/fsm/model"
 )
 
-// closerName marks the route of a closer.
+// DiskFull has opened an incident at PagerDuty. An edit then routes the alert to another receiver, or to a group that
+// can't continue its key. When DiskFull resolves, no group has the old key any more, so the incident would stay open
+// forever, and swallow the page of any later alert with that key.
 //
-// Alerts can leave a group without resolving, for example after a route is edited. The receiver's
-// incident would then stay open forever. A closer prevents that. It is a hidden group with one
-// delivery, which takes over the old group's ledger entry. It pins the entry's alerts, never
-// notifies them as firing, and settles the entry when all of them have resolved. It cannot be
-// muted.
+// So a closer takes over the old ledger entry. It is a hidden group with one delivery. It keeps the entry's alerts in
+// the store, never notifies them as firing, and sends the resolved notification when all of them have resolved. It
+// cannot be muted.
+
+// closerName marks the route of a closer.
 const closerName = "closer"
 
 // syncClosers creates or updates a closer for each key in recordsByKey, and retires all other
@@ -64,9 +69,10 @@ func (run *configRun) syncClosers(recordsByKey map[model.DeliveryKey][]*alert.Re
 	}
 }
 
-// closingIntegration returns the integration through which a closer settles the entry of key.
+// closingIntegration returns the integration through which a closer resolves the entry of key, whose alerts are
+// records. Where no incident needs closing, it returns one that sends nothing.
 func (run *configRun) closingIntegration(key model.DeliveryKey, records []*alert.Record) sender.Integration {
-	if run.setup.Extensions.ClosesIncidents(key) || run.hasSoleHeir(key, records) {
+	if run.setup.Extensions.ClosesIncidents(key) || run.hasMovedAsOne(key, records) {
 		if i := run.configuredFor(key); i != nil {
 			return i
 		}
@@ -86,8 +92,8 @@ func (run *configRun) closingIntegration(key model.DeliveryKey, records []*alert
 	}
 }
 
-// configuredFor returns the integration of key or its twins, even if its receiver has no route. It returns nil if
-// there are none.
+// configuredFor returns the integration of key, or else those of its receiver with the same destination, even if the
+// receiver has no route. It returns nil if there are none.
 func (run *configRun) configuredFor(key model.DeliveryKey) sender.Integration {
 	all := run.setup.Receivers[key.Receiver]
 	if all == nil && run.setup.Unrouted != nil {
@@ -96,29 +102,52 @@ func (run *configRun) configuredFor(key model.DeliveryKey) sender.Integration {
 	if i := slices.IndexFunc(all, func(i sender.Integration) bool { return i.Identity() == key.Integration }); i >= 0 {
 		return all[i]
 	}
-	if t := findTwins(key.Integration, all); t != nil {
-		return t
+	if s := findSubstitutes(key.Integration, all); s != nil {
+		return s
 	}
 	return nil
 }
 
-// hasSoleHeir reports whether key belongs to a webhook whose alerts have all moved to one group. That group may
-// leave the key for the sake of an incident service (group.needsOwnIncident), and the webhook must still get its
-// end under that key.
-func (run *configRun) hasSoleHeir(key model.DeliveryKey, records []*alert.Record) bool {
-	audience := AudienceOf(key)
+// hasMovedAsOne reports whether key belongs to a webhook whose alerts have all moved to one group, which also notifies
+// a service with incidents. That group may give up the key to open a new incident at that service. The webhook must
+// still get its resolved notification under the key.
+func (run *configRun) hasMovedAsOne(key model.DeliveryKey, records []*alert.Record) bool {
+	audience := regroup.AudienceOf(key)
 	if !run.setup.Extensions.ResolvesMuted(key) || !run.setup.hasIntegration(key.Receiver, key.Integration) || !run.filesIncidents(audience.Receiver) {
 		return false
 	}
-	var heir *route.Route
+	var to *route.Route
 	for _, rec := range records {
-		routes := audience.routes(run.setup.Routes, rec.Load())
-		if len(routes) != 1 || heir != nil && heir != routes[0] {
+		routes := run.world.RoutesTo(audience, rec.Load())
+		if len(routes) != 1 || to != nil && to != routes[0] {
 			return false
 		}
-		heir = routes[0]
+		to = routes[0]
 	}
-	return heir != nil
+	return to != nil
+}
+
+// filesIncidents reports whether a route's receiver, or one that it can pass alerts on to, has a service with incidents.
+func (run *configRun) filesIncidents(receiver string) bool {
+	hasService := func(name string) bool {
+		return slices.ContainsFunc(run.setup.Receivers[name], func(i sender.Integration) bool {
+			return i.SendResolved() && run.setup.Extensions.ClosesIncidents(model.DeliveryKey{Receiver: name, Integration: i.Identity()})
+		})
+	}
+	return hasService(receiver) || slices.ContainsFunc(run.stages[receiver], func(s escalation.Stage) bool { return hasService(s.Receiver) })
+}
+
+// reroutedAlerts yields the firing alerts of the closers with a group key, each with the key of its closer.
+func (run *configRun) reroutedAlerts(groupKey string) iter.Seq2[model.DeliveryKey, model.AlertHash] {
+	return func(yield func(model.DeliveryKey, model.AlertHash) bool) {
+		for _, g := range run.closersWithKey(groupKey) {
+			for a := range g.allMembers {
+				if !a.Resolved(run.opts.Now()) && !yield(g.closer.key, a.Hash) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // newCloser returns a closer for key.
@@ -151,7 +180,8 @@ func (r *recipient) gateCloser(v *view, s due.Situation, base *model.Entry) due.
 	}
 	known := base.Must.Union(base.Maybe)
 	if _, isRemoved := r.integration.(removedIntegration); isRemoved {
-		// As after a muted end, the ledger must not count the next firing as notified. It may have begun.
+		// Nothing is sent, as for an alert that resolved while muted. The ledger must still not count the alert's
+		// next firing as notified, and that firing may have begun already.
 		recurred := slices.DeleteFunc(slices.Clone(s.Firing), func(h model.AlertHash) bool { return !v.beganAfterMessage(h, base) })
 		s.ResolvedMuted = s.ResolvedMuted.Union(s.Resolved).Union(recurred)
 	}
@@ -167,33 +197,33 @@ func (r *recipient) gateCloser(v *view, s due.Situation, base *model.Entry) due.
 	return s
 }
 
-// alertInUse reports whether a closer must wait for an alert. It must wait if its view lacks the
-// alert. It must also wait if another group has taken the alert over, and still owes this
-// integration the resolved notification, or if a removed integration may still come back for it.
+// alertInUse reports whether a closer must wait for an alert. It must wait if a removed integration may still be put
+// back, if its view lacks the alert, or if the alert's new group has yet to send this integration the resolved
+// notification.
 func (r *recipient) alertInUse(v *view, rec *alert.Record) bool {
 	g := r.group
 	a := rec.Load()
 	if _, isRemoved := r.integration.(removedIntegration); isRemoved && !resolvedBefore(a, v.now.Add(-resolvedRetryTTL)) {
 		return true
 	}
-	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.run.setup.Routes, a), func(rt *route.Route) bool {
-		heir := g.run.findGroup(rt, g.id.labels)
-		return heir != nil && (heir.hasYetToResolve(r.key, a.Hash) || r.mayEndAlertsOf(heir))
+	return v.find(a.Hash) == nil || slices.ContainsFunc(g.run.world.RoutesTo(g.audience(), a), func(rt *route.Route) bool {
+		other := g.run.findGroup(rt, g.id.labels)
+		return other != nil && (other.hasYetToResolve(r.key, a.Hash) || r.mayResolveAlertsOf(other))
 	})
 }
 
-// mayEndAlertsOf reports whether a closer's message could end the firing alerts of heir, because its receiver
-// may not tell group keys apart.
-func (r *recipient) mayEndAlertsOf(heir *group) bool {
+// mayResolveAlertsOf reports whether a closer's message could resolve the firing alerts of another group, because the
+// receiver may not tell group keys apart.
+func (r *recipient) mayResolveAlertsOf(other *group) bool {
 	if !r.integration.SendResolved() || r.closesIncidents() {
 		return false
 	}
-	return slices.ContainsFunc(heir.deliveries, func(d *delivery) bool {
-		return d.key.Receiver == r.key.Receiver && d.key.Integration == r.key.Integration && len(notifiedAlerts(new(d.knownEntry()))) > 0
+	return slices.ContainsFunc(other.deliveries, func(d *delivery) bool {
+		return d.key.Receiver == r.key.Receiver && d.key.Integration == r.key.Integration && len(regroup.Notified(new(d.knownEntry()))) > 0
 	})
 }
 
-// noopIntegration stands in for an integration that has no incidents to close. Its closer sends
+// noopIntegration takes the place of an integration that has no incidents to close. Its closer sends
 // nothing. The closer is still needed to make the ledger forget the alerts, which would otherwise
 // count as already notified if they came back.
 type noopIntegration string
@@ -208,46 +238,46 @@ func (noopIntegration) Send(context.Context, *notify.Message) notify.Result {
 	return notify.Result{Err: errors.New("a closer has nothing to send to this integration"), Unsent: true}
 }
 
-// removedIntegration stands in for an integration that is no longer configured, and has no twins. Its
-// closer keeps the ends for resolvedRetryTTL, so that they are notified if the edit is taken back.
+// removedIntegration takes the place of an integration whose destination is no longer configured. Its closer keeps
+// the resolved alerts for resolvedRetryTTL, so that they are notified if the edit is reverted.
 type removedIntegration struct{ noopIntegration }
 
-// twins stands in for an integration that is no longer configured. It consists of the receiver's
+// substitutes takes the place of an integration that is no longer configured. It consists of the receiver's
 // other integrations with the same destination. Any of them may have opened the incident, so all of
 // them send the resolved notification. A service ignores that notification if it has no such
 // incident.
-type twins struct {
+type substitutes struct {
 	identity string
 	all      []sender.Integration
 }
 
-// findTwins returns the configured integrations that have the same destination as identity and want
+// findSubstitutes returns the configured integrations that have the same destination as identity and want
 // resolved notifications. It returns nil if there are none.
-func findTwins(identity string, configured []sender.Integration) *twins {
-	t := &twins{identity: identity}
+func findSubstitutes(identity string, configured []sender.Integration) *substitutes {
+	s := &substitutes{identity: identity}
 	for _, i := range configured {
 		if i.SendResolved() && config.SameDestination(i.Identity(), identity) {
-			t.all = append(t.all, i)
+			s.all = append(s.all, i)
 		}
 	}
-	if len(t.all) == 0 {
+	if len(s.all) == 0 {
 		return nil
 	}
-	return t
+	return s
 }
 
-func (t *twins) Identity() string           { return t.identity }
-func (t *twins) SendResolved() bool         { return true }
-func (t *twins) Timeout() time.Duration     { return t.all[0].Timeout() }
-func (t *twins) CountNotification()         { t.all[0].CountNotification() }
-func (t *twins) CountFailure(reason string) { t.all[0].CountFailure(reason) }
+func (s *substitutes) Identity() string           { return s.identity }
+func (s *substitutes) SendResolved() bool         { return true }
+func (s *substitutes) Timeout() time.Duration     { return s.all[0].Timeout() }
+func (s *substitutes) CountNotification()         { s.all[0].CountNotification() }
+func (s *substitutes) CountFailure(reason string) { s.all[0].CountFailure(reason) }
 
-// Send sends to all twins and returns the first failure. It sends concurrently, so that a hung twin
+// Send sends to all substitutes and returns the first failure. It sends concurrently, so that one that hangs
 // does not use up the deadline of the rest.
-func (t *twins) Send(ctx context.Context, m *notify.Message) notify.Result {
-	results := make([]notify.Result, len(t.all))
+func (s *substitutes) Send(ctx context.Context, m *notify.Message) notify.Result {
+	results := make([]notify.Result, len(s.all))
 	var wg sync.WaitGroup
-	for n, i := range t.all {
+	for n, i := range s.all {
 		wg.Go(func() { results[n] = i.Send(ctx, new(*m)) })
 	}
 	wg.Wait()

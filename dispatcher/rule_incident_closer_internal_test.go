@@ -10,14 +10,14 @@ import (
 	"tocsin/dispatcher/sender"
 )
 
-// slowTwin accepts a notification after a delay.
-type slowTwin struct {
+// slowSubstitute accepts a notification after a delay.
+type slowSubstitute struct {
 	noopIntegration
 	delay    time.Duration
 	accepted bool
 }
 
-func (s *slowTwin) Send(ctx context.Context, _ *notify.Message) notify.Result {
+func (s *slowSubstitute) Send(ctx context.Context, _ *notify.Message) notify.Result {
 	select {
 	case <-ctx.Done():
 	case <-time.After(s.delay):
@@ -26,14 +26,14 @@ func (s *slowTwin) Send(ctx context.Context, _ *notify.Message) notify.Result {
 	return notify.Result{Err: ctx.Err()}
 }
 
-func TestHangingTwinDelaysNoOther(t *testing.T) {
+func TestHangingSubstituteDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		healthy := &slowTwin{delay: 8 * time.Second}
-		res := (&twins{all: []sender.Integration{&slowTwin{delay: time.Hour}, healthy}}).Send(ctx, &notify.Message{})
+		healthy := &slowSubstitute{delay: 8 * time.Second}
+		res := (&substitutes{all: []sender.Integration{&slowSubstitute{delay: time.Hour}, healthy}}).Send(ctx, &notify.Message{})
 		if res.Err == nil || !healthy.accepted {
-			t.Errorf("the error is %v, and the healthy twin accepted: %t; want a timeout and true", res.Err, healthy.accepted)
+			t.Errorf("the error is %v, and the healthy one accepted: %t; want a timeout and true", res.Err, healthy.accepted)
 		}
 	})
 }

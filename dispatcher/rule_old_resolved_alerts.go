@@ -6,6 +6,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/due"
+	"tocsin/dispatcher/regroup"
 	"tocsin/fsm/model"
 )
 
@@ -106,7 +107,7 @@ func (g *group) dropOldResolved() {
 	givenUp := make([]model.AlertSet, len(g.deliveries))
 	for i, d := range g.deliveries {
 		known := d.knownWithoutResends(v)
-		open := old.Intersect(notifiedAlerts(&known)).Minus(d.finishedResolved())
+		open := old.Intersect(regroup.Notified(&known)).Minus(d.finishedResolved())
 		o := d.outage(&known, v.now)
 		for _, h := range open {
 			if o.givesUp(&known, v.find(h).alert) {

@@ -5,33 +5,36 @@ import (
 	"slices"
 	"strings"
 
-	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/regroup"
 	"tocsin/dispatcher/sender"
 	"tocsin/fsm/model"
 )
 
-// A new destination, or a new name for its receiver, gives an integration new ledger entries. They know nothing of
-// the ends that the old entries still wait for, although the messages often reach the same place. So the successor
-// takes those ends over.
+// DiskFull has been notified to a webhook, and resolves at 10:00. At 10:01, before the next tick, somebody renames
+// the receiver, or corrects the webhook's URL. The integration now has new, empty ledger entries. They don't list
+// DiskFull as notified, so nobody would get its resolved notification.
+//
+// The messages usually reach the same place as before. So the new integration, the successor, sends the resolved
+// notifications that the old one still had to send.
 
-// successor is an integration that stands in for one whose receiver was renamed. It is zero if there is none.
+// successor is the integration that takes the place of one whose receiver was renamed. It is zero if there is none.
 type successor struct {
 	integration     sender.Integration
 	closesIncidents bool
 }
 
-// successorQuery is what the successor of a ledger entry depends on. Thousands of entries can share it.
+// successorQuery is the key of a cache of successors. Thousands of ledger entries can have the same one.
 type successorQuery struct {
 	identity string
-	address  fingerprintPart
+	address  regroup.Hash
 }
 
 // successorOf returns an integration that wants resolved notifications, and has the address to which the last
 // message of key went. The caller must hold Dispatcher.applyMu.
 func (run *configRun) successorOf(key model.DeliveryKey) successor {
 	e := run.dispatcher.sending.Known(key)
-	f, _ := fingerprintIn(&e, run.opts.FingerprintSecret())
-	query := successorQuery{key.Integration, f.settings}
+	address, _ := run.world.LastAddress(&e)
+	query := successorQuery{key.Integration, address}
 	s, ok := run.successors[query]
 	if !ok {
 		s = run.findSuccessor(&e)
@@ -41,11 +44,10 @@ func (run *configRun) successorOf(key model.DeliveryKey) successor {
 }
 
 func (run *configRun) findSuccessor(e *model.Entry) successor {
-	secret := run.opts.FingerprintSecret()
 	for _, name := range slices.Sorted(maps.Keys(run.setup.Receivers)) {
 		for _, i := range run.setup.Receivers[name] {
 			key := model.DeliveryKey{Receiver: name, Integration: i.Identity()}
-			if i.SendResolved() && SameRecipient(e, secret, key.Integration, run.addressOf(key).Address) {
+			if i.SendResolved() && run.world.SameRecipient(key, e) {
 				return successor{i, run.setup.Extensions.ClosesIncidents(key)}
 			}
 		}
@@ -53,53 +55,49 @@ func (run *configRun) findSuccessor(e *model.Entry) successor {
 	return successor{}
 }
 
-// SameRecipient reports whether an integration with this identity and address is known to reach the recipient of
-// the last message of e, apart from route labels.
-func SameRecipient(e *model.Entry, secret []byte, identity string, a config.Address) bool {
-	return config.SameDestination(identity, e.Key.Integration) && wentTo(e, secret, a)
-}
-
-// replaces reports whether r is the successor of a closer's integration: it has the same type in the same
-// receiver, or the same address in another.
+// replaces reports whether r is the successor of a removed integration, whose entry the closer has taken over
+// (rule_incident_closer.go). It must have the same type in the same receiver, or the same address in another.
 func (r *recipient) replaces(closer *delivery) bool {
 	if _, isRemoved := closer.integration.(removedIntegration); !isRemoved || closer.group.ledgerKey != r.group.ledgerKey {
 		return false
 	}
 	if closer.key.Receiver != r.key.Receiver {
-		return SameRecipient(new(closer.knownEntry()), r.opts.FingerprintSecret(), r.key.Integration, r.run.addressOf(r.key).Address)
+		return r.run.world.SameRecipient(r.key, new(closer.knownEntry()))
 	}
 	kind, _, _ := strings.Cut(r.key.Integration, "/")
 	return closer.key.Group == r.key.Group && strings.HasPrefix(closer.key.Integration, kind+"/")
 }
 
-// withEndsOfReplaced adds to base the ended alerts that the integrations which r replaces knew as firing.
-func (r *recipient) withEndsOfReplaced(v *view, base model.Entry) model.Entry {
+// withResolvedOfReplaced adds to base, as notified, the resolved alerts that the integrations which r replaces
+// still knew as firing. That makes their resolved notification due.
+func (r *recipient) withResolvedOfReplaced(v *view, base model.Entry) model.Entry {
 	if !r.integration.SendResolved() || r.group.closer != nil || r.forwards() {
 		return base
 	}
-	for _, g := range r.group.closersWithKey() {
+	for _, g := range r.run.closersWithKey(r.group.key) {
 		if !r.replaces(g.closer) {
 			continue
 		}
 		former := g.closer.knownEntry()
-		ended := deliveredEnds(v, &former).Minus(base.Must).Minus(base.Maybe)
+		resolved := resolvedAndDelivered(v, &former).Minus(base.Must).Minus(base.Maybe)
 		if base.Stamp >= former.Stamp {
-			ended = ended.Minus(base.Resolved)
+			resolved = resolved.Minus(base.Resolved)
 		}
-		if r.isFirstLine(v) { // in Must, an unmuted end never waits (I32)
-			base.Must = base.Must.Union(ended.Intersect(v.resolved))
+		if r.isFirstLine(v) {
+			// Alertmanager would send this resolved notification, so it must not wait, as one for Maybe can (I32).
+			base.Must = base.Must.Union(resolved.Intersect(v.resolved))
 		}
-		base.Maybe, base.Resolved = base.Maybe.Union(ended.Minus(base.Must)), base.Resolved.Minus(ended)
+		base.Maybe, base.Resolved = base.Maybe.Union(resolved.Minus(base.Must)), base.Resolved.Minus(resolved)
 	}
 	return base
 }
 
-// deliveredEnds returns the ended alerts that the receiver of e has certainly got as firing. An alert that it has
-// rejected could block the messages of its successor too.
-func deliveredEnds(v *view, e *model.Entry) model.AlertSet {
-	ended := notifiedAlerts(e).Intersect(v.resolved.Union(v.resolvedMuted))
+// resolvedAndDelivered returns the resolved alerts that the receiver of e has certainly got as firing. It leaves out
+// those of failed attempts, because an alert that the receiver has rejected could block its successor's messages too.
+func resolvedAndDelivered(v *view, e *model.Entry) model.AlertSet {
+	resolved := regroup.Notified(e).Intersect(v.resolved.Union(v.resolvedMuted))
 	undelivered := e.Doubt.Alerts.Union(e.Late())
-	return slices.DeleteFunc(slices.Clone(ended), func(h model.AlertHash) bool {
+	return slices.DeleteFunc(slices.Clone(resolved), func(h model.AlertHash) bool {
 		return !e.Must.Has(h) && !e.Doubt.Delivered.Has(h) && (undelivered.Has(h) || e.Attempt > 0 && !wasOmitted(v.find(h).alert, e))
 	})
 }

@@ -6,19 +6,23 @@ import (
 	"sync"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/regroup"
 	"tocsin/fsm/model"
 )
 
-// Thousands of sibling routes can share an audience. After an edit above them, it has as many former keys, and each
-// group needs only those that list one of its alerts. This file finds them without trying all.
+// A configuration has one route for each of 5,000 services, all with the same receiver and no group_by labels, so
+// all groups have the same audience (regroup.Audience). An edit of the parent route leaves that audience 5,000 former
+// keys. If each group tried them all at each tick, the node would fall behind with its notifications.
+//
+// So this file indexes the former keys by alert, and a group tries only those that list one of its alerts.
 
 // maxUnindexedKeys is the number of former keys up to which trying all of them costs no more than an index.
 const maxUnindexedKeys = 8
 
-// formerKeys holds the ledger keys whose alerts may have moved to another group. Its maps don't change after a scan.
+// formerKeys has the ledger keys whose alerts may have moved to another group. Its maps don't change after a scan.
 type formerKeys struct {
-	byAudience map[Audience]*audienceKeys
-	// byName has the same values by receiver and ledger key.
+	byAudience map[regroup.Audience]*audienceKeys
+	// byName has the indexed values of byAudience, by receiver and ledger key.
 	byName map[model.DeliveryKey]*audienceKeys
 }
 
@@ -33,13 +37,14 @@ type audienceKeys struct {
 
 	mu sync.Mutex // guards the fields below
 	// byAlert holds the keys whose entries have listed an alert since the scan.
-	byAlert     map[model.AlertHash][]string
+	byAlert map[model.AlertHash][]string
+	// hasImported is set if some of those hashes are Alertmanager's.
 	hasImported bool
 }
 
 // newFormerKeys takes the audience of each former key, by receiver and ledger key.
-func newFormerKeys(audiences map[model.DeliveryKey]Audience) *formerKeys {
-	f := &formerKeys{make(map[Audience]*audienceKeys), make(map[model.DeliveryKey]*audienceKeys)}
+func newFormerKeys(audiences map[model.DeliveryKey]regroup.Audience) *formerKeys {
+	f := &formerKeys{make(map[regroup.Audience]*audienceKeys), make(map[model.DeliveryKey]*audienceKeys)}
 	for name, audience := range audiences {
 		if f.byAudience[audience] == nil {
 			f.byAudience[audience] = new(audienceKeys)
@@ -80,7 +85,8 @@ func (k *audienceKeys) markUnread(key string) {
 }
 
 // readEntries adds the unread keys to the index. g is any group of the audience, because all have the same
-// integrations. An overlay that arrives later is read after its merge, or after the next scan. The caller must hold k.mu.
+// integrations. What a node without a quorum sends later (an overlay) is indexed once it is merged into the ledger, or
+// after the next scan. The caller must hold k.mu.
 func (k *audienceKeys) readEntries(g *group) {
 	k.unreadMu.Lock()
 	unread := k.unread
@@ -89,8 +95,8 @@ func (k *audienceKeys) readEntries(g *group) {
 	for key := range unread {
 		var listed model.AlertSet
 		for _, d := range g.deliveries {
-			e := g.dispatcher.sending.Known(d.keyUnder(key))
-			listed = listed.Union(notifiedAlerts(&e)).Union(e.Resolved)
+			e := g.dispatcher.sending.Known(d.key.Under(key))
+			listed = listed.Union(regroup.Notified(&e)).Union(e.Resolved)
 		}
 		_, imported := listed.CutImported()
 		k.hasImported = k.hasImported || len(imported) > 0
@@ -102,7 +108,7 @@ func (k *audienceKeys) readEntries(g *group) {
 	}
 }
 
-// listing returns, in order, at least the keys whose entries list one of the alerts of g.
+// listing returns the keys whose entries list one of the alerts of g, and perhaps others, in sorted order.
 func (k *audienceKeys) listing(g *group, alerts iter.Seq[*alert.Alert]) []string {
 	// Without a quorum, overlays add alerts to the keys, and the index does not learn of them.
 	if len(k.all) <= maxUnindexedKeys || !g.opts.Peers.Quorum().Held {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/due"
 	"tocsin/fsm/model"
 )
@@ -89,29 +88,16 @@ func (r *recipient) hasResentResolution(v *view, s due.Situation) bool {
 func (r *recipient) othersWithIncident(v *view) (others []*delivery) {
 	groups := r.group.routedGroupsWithKey()
 	if r.group.closer != nil || r.isFirstLine(v) {
-		groups = append(groups, r.group.closersWithKey()...)
+		groups = append(groups, r.run.closersWithKey(r.group.key)...)
 	}
 	for _, g := range groups {
 		for _, d := range g.deliveries {
-			if d.key != r.key && r.mayShareService(d.key) {
+			if d.key != r.key && r.run.world.MayShareService(r.key, d.key) {
 				others = append(others, d)
 			}
 		}
 	}
 	return others
-}
-
-// mayShareService reports whether the delivery with the other key may lead to the same service as r.
-func (r *recipient) mayShareService(other model.DeliveryKey) bool {
-	return MayShareService(r.key.Integration, other.Integration, r.run.addressOf(r.key).Service, r.run.addressOf(other).Service)
-}
-
-// MayShareService reports whether the integrations with these identities and services may lead to the same service.
-func MayShareService(ownIdentity, theirIdentity string, own, theirs config.Service) bool {
-	if own == nil || theirs == nil { // a closer's integration may no longer be configured
-		return config.SameDestination(ownIdentity, theirIdentity)
-	}
-	return own.MayEqual(theirs)
 }
 
 // incidentUse returns how the delivery uses its incident. It needs the incident for a firing alert that it has notified
@@ -186,7 +172,7 @@ func (r *recipient) resolvedByTwin(v *view, base *model.Entry) model.AlertSet {
 		return nil
 	}
 	for _, key := range g.route.TwinKeys(g.labels) {
-		e := r.dispatcher.sending.Known(r.keyUnder(key))
+		e := r.dispatcher.sending.Known(r.key.Under(key))
 		if len(e.Must) == 0 && base.Stamp < e.Stamp && e.Stamp < model.MillisOf(v.now) {
 			return base.Must.Intersect(v.firing)
 		}
@@ -225,10 +211,10 @@ func (g *group) routedGroupsWithKey() []*group {
 	return all
 }
 
-// closersWithKey returns the closers that have the group key of g. The caller must not modify the slice.
-func (g *group) closersWithKey() []*group {
-	if all := g.run.closersByGroupKey.Load(); all != nil {
-		return (*all)[g.key]
+// closersWithKey returns the closers that have a group key. The caller must not modify the slice.
+func (run *configRun) closersWithKey(groupKey string) []*group {
+	if all := run.closersByGroupKey.Load(); all != nil {
+		return (*all)[groupKey]
 	}
 	return nil
 }

@@ -52,6 +52,13 @@ func (k DeliveryKey) Routed() (receiver, group string) {
 	return k.Receiver, k.Group
 }
 
+// Under returns the key that the same integration has if its group uses another ledger key.
+func (k DeliveryKey) Under(ledgerKey string) DeliveryKey {
+	_, group := k.Routed()
+	k.Group = ledgerKey + k.Group[len(group):]
+	return k
+}
+
 // GroupID returns the ID of a group for use in URLs. The ID is a cryptographic hash, because
 // acknowledgement links use it: a sender of alerts must not be able to craft a group that has
 // another group's ID.

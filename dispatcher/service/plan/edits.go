@@ -1,76 +1,131 @@
 package plan
 
 import (
+	"iter"
+	"math"
 	"slices"
 
-	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/regroup"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
 
-// This file predicts how the dispatcher's groups would treat the ledger entries from before the change. It follows
-// rule_route_edit.go, rule_address.go and rule_replaced_integration.go there.
+// This file describes an evaluation to package regroup, which says how the groups would treat the ledger entries from
+// before the change.
 
-// isReaddressed reports whether the change gives the integration of e another address than its last message had.
-func (ev *evaluation) isReaddressed(in *Input, g *group, e *model.Entry) bool {
-	if ev.previous == nil {
-		return false
-	}
-	before, after := ev.previous.addressOf(e.Key), ev.addressOf(e.Key)
-	to := dispatcher.Destination{Secret: in.Secret, Address: after, Route: g.route, GroupKey: route.GroupKeyOf(g.ledgerKey)}
-	return to.Replaces(e, before.Digest != after.Digest && before.Digest != "" && after.Digest != "")
+// openEntries indexes the ledger entries whose integration may know an alert as firing.
+type openEntries struct {
+	// keysByAlert has the ledger keys that list an alert, as firing or as resolved.
+	keysByAlert map[audienceAlert][]string
+	byGroupKey  map[string][]*model.Entry
 }
 
-// revealed returns the firing alerts that a webhook's limit has kept out of the last message under a former key, if
-// the change parts them from other alerts. There may be room for them now.
-func (ev *evaluation) revealed(g *group, former *model.Entry) model.AlertSet {
-	if ev.previous == nil || former.Must.SubsetOf(g.firing) {
-		return nil
+func findOpenEntries(in *Input) openEntries {
+	open := openEntries{make(map[audienceAlert][]string), make(map[string][]*model.Entry)}
+	for e := range in.Entries {
+		notified := regroup.Notified(e)
+		if len(notified) == 0 {
+			continue
+		}
+		_, key := e.Key.Routed()
+		audience, groupKey := regroup.AudienceOf(e.Key), route.GroupKeyOf(key)
+		for _, h := range notified.Union(e.Resolved) {
+			open.keysByAlert[audienceAlert{audience, h}] = append(open.keysByAlert[audienceAlert{audience, h}], key)
+		}
+		open.byGroupKey[groupKey] = append(open.byGroupKey[groupKey], e)
 	}
-	return notify.Unlisted(former.Data, former.Must).Intersect(g.firing)
+	return open
 }
 
-// continuedKey returns the ledger key under which the group would continue an open incident, or "". That is its own
-// key, or else the first former key that no other group has a claim to.
-func (ev *evaluation) continuedKey(g *group) string {
-	notified := func(key string) model.AlertSet { return ev.open.notified[audienceKey{g.audience, key}] }
-	if notified(g.ledgerKey).Intersects(g.members()) || ev.hasAbandonedIncident(g) {
-		return g.ledgerKey
+func (ev *evaluation) newWorld(in *Input) *regroup.World {
+	var (
+		editedAt  model.Millis
+		addresses regroup.AddressBook
+	)
+	if ev.previous != nil {
+		editedAt = math.MaxInt64 // after every message
+		addresses = addresses.Updated(ev.previous.addresses, 0)
 	}
-	for _, key := range ev.open.keysWith(g) {
-		claimants := slices.Concat(ev.byGroupKey[audienceKey{g.audience, route.GroupKeyOf(key)}], withAny(ev.byAlert, g.audience, notified(key)))
-		if !slices.ContainsFunc(claimants, func(other *group) bool { return other != g }) {
-			return key
+	addresses = addresses.Updated(ev.addresses, editedAt)
+	return &regroup.World{
+		Routes: ev.config.Routes, EditedAt: editedAt, Rerouted: ev.reroutedAlerts,
+		Addresses: func() regroup.AddressBook { return addresses },
+		Secret:    func() []byte { return in.Secret },
+		Alert:     func(h model.AlertHash) *alert.Alert { return ev.alerts[h] },
+		HasGroup: func(r *route.Route, labels alert.Labels) bool {
+			return ev.groups[groupKey{r.Receiver, r.LedgerKey(labels)}] != nil
+		},
+		Known: func(key model.DeliveryKey) model.Entry {
+			if e, ok := in.Entry(key); ok {
+				return *e
+			}
+			return model.Entry{Key: key}
+		},
+	}
+}
+
+// reroutedAlerts yields the firing alerts that have left the entries with a group key.
+func (ev *evaluation) reroutedAlerts(groupKey string) iter.Seq2[model.DeliveryKey, model.AlertHash] {
+	return func(yield func(model.DeliveryKey, model.AlertHash) bool) {
+		for _, e := range ev.open.byGroupKey[groupKey] {
+			for _, h := range regroup.Notified(e) {
+				if a := ev.alerts[h]; a != nil && ev.world.HasLeft(a, e.Key) && !yield(e.Key, h) {
+					return
+				}
+			}
 		}
 	}
-	return ""
 }
 
-// hasAbandonedIncident reports whether rerouted alerts would hold an incident under the group's own key, at one of
-// its services. The group then joins that incident.
-func (ev *evaluation) hasAbandonedIncident(g *group) bool {
-	return slices.ContainsFunc(ev.open.byGroupKey[route.GroupKeyOf(g.ledgerKey)], func(e *model.Entry) bool {
-		isRerouted := func(h model.AlertHash) bool {
-			return ev.alerts[h] != nil && dispatcher.HasLeft(ev.config.Routes, ev.alerts[h].Labels, e.Key)
+// regrouping returns g with the key that it would choose at its first tick.
+func (ev *evaluation) regrouping(in *Input, g *group) *regroup.Group {
+	if g.regrouping != nil {
+		return g.regrouping
+	}
+	r := &regroup.Group{
+		World: ev.world, Route: g.route, Labels: g.labels, Key: g.ledgerKey, Firing: g.firing, Muted: g.muted,
+		Member: ev.world.Alert, FormerKeys: withAny(ev.open.keysByAlert, g.audience, g.members()),
+	}
+	slices.Sort(r.FormerKeys)
+	var all []regroup.Integration
+	for to := range ev.receiversOf(g) {
+		for _, i := range ev.integrations(to) {
+			all = append(all, ev.integrationOf(in, g, to, i))
 		}
-		sharesService := func(i *notify.Integration) bool {
-			key := model.DeliveryKey{Receiver: g.route.Receiver, Integration: i.Identity()}
-			return i.SendResolved() && ev.extensions().ClosesIncidents(key) &&
-				dispatcher.MayShareService(key.Integration, e.Key.Integration, ev.addressOf(key).Service, ev.addressOf(e.Key).Service)
-		}
-		return slices.ContainsFunc(e.Must.Union(e.Maybe).Minus(g.members()), isRerouted) && slices.ContainsFunc(ev.integrations(g.route.Receiver), sharesService)
-	})
+	}
+	r.Key = r.ChooseKey(all)
+	r.ContinuesKey = r.Key != g.ledgerKey
+	g.regrouping = r
+	return r
 }
 
-// renamedTo returns the active receivers that can stand in for the integration of e, if that is no longer active.
-func (ev *evaluation) renamedTo(in *Input, e *model.Entry) (names []string) {
+// integrationOf describes an integration of to, which is the group's receiver or one of its stages.
+func (ev *evaluation) integrationOf(in *Input, g *group, to string, i *notify.Integration) regroup.Integration {
+	key := deliveryKey(g, to, i)
+	return regroup.Integration{
+		Key: key, ClosesIncidents: i.SendResolved() && ev.extensions().ClosesIncidents(key), IsOnCall: to == ev.shift(in, g.route.Receiver).Member,
+	}
+}
+
+// knownEntry returns what an integration knows of the group's alerts, and those that it must be sent again.
+func (ev *evaluation) knownEntry(in *Input, g *group, to string, i *notify.Integration) (_ model.Entry, resend model.AlertSet) {
+	r, integration := ev.regrouping(in, g), ev.integrationOf(in, g, to, i)
+	integration.Key = integration.Key.Under(r.Key)
+	own := r.Known(integration.Key)
+	known, moved := r.Inherit(integration, own)
+	return known, r.Resends(integration.Key, &own).Union(moved)
+}
+
+// renamedTo returns the active receivers that can take the place of the integration of e, if that is no longer active.
+func (ev *evaluation) renamedTo(e *model.Entry) (names []string) {
 	if ev.config == nil || ev.hasIntegration(e.Key.Receiver, e.Key.Integration) {
 		return nil
 	}
 	for name, r := range ev.config.Receivers {
 		if slices.ContainsFunc(r.Integrations, func(i *notify.Integration) bool {
-			return i.SendResolved() && dispatcher.SameRecipient(e, in.Secret, i.Identity(), ev.addressOf(model.DeliveryKey{Receiver: name, Integration: i.Identity()}))
+			return i.SendResolved() && ev.world.SameRecipient(model.DeliveryKey{Receiver: name, Integration: i.Identity()}, e)
 		}) {
 			names = append(names, name)
 		}

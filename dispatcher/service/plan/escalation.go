@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"iter"
 	"time"
 
 	"tocsin/dispatcher/alert"
@@ -33,6 +34,16 @@ func (ev *evaluation) stagesOf(receiver string) []escalation.Stage {
 		ev.stages[receiver] = stages
 	}
 	return stages
+}
+
+// receiversOf yields the group's receiver, with a nil stage, and then those of its stages.
+func (ev *evaluation) receiversOf(g *group) iter.Seq2[string, *escalation.Stage] {
+	return func(yield func(string, *escalation.Stage) bool) {
+		stages, more := ev.stagesOf(g.route.Receiver), yield(g.route.Receiver, nil)
+		for i := 0; more && i < len(stages); i++ {
+			more = yield(stages[i].Receiver, &stages[i])
+		}
+	}
 }
 
 // facts implements escalation.Facts for a group. A plan knows only the present, so it assumes that no
@@ -69,15 +80,11 @@ func (f facts) OldestStart() model.Millis {
 }
 
 func (f facts) Targets() (all []escalation.Target) {
-	add := func(receiver string, s *escalation.Stage) {
-		for _, i := range f.ev.integrations(receiver) {
-			all = append(all, escalation.Target{Receiver: receiver, Stage: s, Known: *f.ev.knownEntry(f.in, f.g, receiver, i)})
+	for to, stage := range f.ev.receiversOf(f.g) {
+		for _, i := range f.ev.integrations(to) {
+			known, _ := f.ev.knownEntry(f.in, f.g, to, i)
+			all = append(all, escalation.Target{Receiver: to, Stage: stage, Known: known})
 		}
-	}
-	add(f.g.route.Receiver, nil)
-	stages := f.ev.stagesOf(f.g.route.Receiver)
-	for i := range stages {
-		add(stages[i].Receiver, &stages[i])
 	}
 	return all
 }

@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/policy/escalation"
+	"tocsin/dispatcher/regroup"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -24,16 +24,17 @@ type evaluation struct {
 	places map[model.AlertHash][]Place
 	groups map[groupKey]*group
 	// audiences indexes the same groups by receiver and labels.
-	audiences map[dispatcher.Audience][]*group
-	// byAlert and byGroupKey narrow an audience down, because thousands of routes can share one.
-	byAlert    map[audienceAlert][]*group
-	byGroupKey map[audienceKey][]*group
+	audiences map[regroup.Audience][]*group
+	// byAlert narrows an audience down, because thousands of routes can share one.
+	byAlert map[audienceAlert][]*group
 	// addresses holds the address of each integration. Its keys have no group.
 	addresses map[model.DeliveryKey]config.Address
 	// open indexes the ledger.
 	open openEntries
 	// previous is the evaluation of the configuration that this one would replace, or nil.
 	previous *evaluation
+	// world is nil if config is.
+	world *regroup.World
 	// stages caches the results of stagesOf.
 	stages map[string][]escalation.Stage
 }
@@ -43,18 +44,12 @@ type groupKey struct{ receiver, ledger string }
 
 // audienceAlert is an alert within an audience.
 type audienceAlert struct {
-	audience dispatcher.Audience
+	audience regroup.Audience
 	hash     model.AlertHash
 }
 
-// audienceKey is a group key or a ledger key within an audience.
-type audienceKey struct {
-	audience dispatcher.Audience
-	key      string
-}
-
 // withAny returns the distinct elements that index has for any of the alerts within an audience.
-func withAny[T comparable](index map[audienceAlert][]T, audience dispatcher.Audience, alerts model.AlertSet) (found []T) {
+func withAny[T comparable](index map[audienceAlert][]T, audience regroup.Audience, alerts model.AlertSet) (found []T) {
 	seen := make(map[T]bool)
 	for _, h := range alerts {
 		for _, item := range index[audienceAlert{audience, h}] {
@@ -69,14 +64,16 @@ func withAny[T comparable](index map[audienceAlert][]T, audience dispatcher.Audi
 // group is a set of firing alerts that are notified together.
 type group struct {
 	route         *route.Route
+	labels        alert.Labels
 	ledgerKey     string
-	audience      dispatcher.Audience
+	audience      regroup.Audience
 	firing, muted model.AlertSet
 	example       *alert.Alert // an alert from the firing set
 	// unacked is set if any alert in the firing set is unacknowledged.
 	unacked bool
-	// policy caches the result of evaluation.policy.
-	policy *escalation.Group
+	// policy and regrouping cache the results of those methods of evaluation.
+	policy     *escalation.Group
+	regrouping *regroup.Group
 }
 
 // members returns the group's alerts, muted or not.
@@ -90,21 +87,21 @@ func newEvaluation(c *config.Config) *evaluation {
 		places: make(map[model.AlertHash][]Place),
 		groups: make(map[groupKey]*group),
 
-		audiences:  make(map[dispatcher.Audience][]*group),
-		byAlert:    make(map[audienceAlert][]*group),
-		byGroupKey: make(map[audienceKey][]*group),
-		stages:     make(map[string][]escalation.Stage),
+		audiences: make(map[regroup.Audience][]*group),
+		byAlert:   make(map[audienceAlert][]*group),
+		stages:    make(map[string][]escalation.Stage),
 	}
 }
 
 // evaluate routes the records with c. A nil c has no routes.
-func evaluate(in *Input, c *config.Config, records []*alert.Record, open openEntries) (*evaluation, error) {
+func evaluate(in *Input, c *config.Config, previous *evaluation, records []*alert.Record, open openEntries) (*evaluation, error) {
 	ev := newEvaluation(c)
-	ev.open = open
+	ev.open, ev.previous = open, previous
 	if c == nil {
 		return ev, nil
 	}
 	ev.addresses, _ = c.Addresses()
+	ev.world = ev.newWorld(in)
 	inhibitor, err := inhibit.New(c.InhibitRules)
 	if err != nil {
 		return nil, err
@@ -157,13 +154,12 @@ func (ev *evaluation) addPlace(a *alert.Alert, r *route.Route, muted string) {
 
 // addToGroup adds an alert to its group on route r.
 func (ev *evaluation) addToGroup(sets map[*group]*groupHashes, a *alert.Alert, r *route.Route, muted, acked bool) {
-	key := groupKey{r.Receiver, r.LedgerKey(r.GroupLabels(a.Labels))}
+	labels := r.GroupLabels(a.Labels)
+	key := groupKey{r.Receiver, r.LedgerKey(labels)}
 	g := ev.groups[key]
 	if g == nil {
-		g = &group{route: r, ledgerKey: key.ledger, audience: dispatcher.Audience{Receiver: r.Receiver, Labels: r.GroupHash(a.Labels)}}
+		g = &group{route: r, labels: labels, ledgerKey: key.ledger, audience: regroup.Audience{Receiver: r.Receiver, Labels: r.GroupHash(a.Labels)}}
 		ev.audiences[g.audience] = append(ev.audiences[g.audience], g)
-		shared := audienceKey{g.audience, route.GroupKeyOf(key.ledger)}
-		ev.byGroupKey[shared] = append(ev.byGroupKey[shared], g)
 		ev.groups[key] = g
 		sets[g] = &groupHashes{}
 	}

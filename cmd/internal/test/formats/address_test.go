@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/regroup"
 	"tocsin/fsm/model"
 )
 
@@ -34,17 +34,19 @@ receivers:
 // The short one is what command version 2 stored at first.
 func TestAddressFingerprint(t *testing.T) {
 	c, a := addressSample(t)
-	to := dispatcher.Destination{Secret: []byte("secret"), Address: a, Route: c.Routes.Routes()[0], GroupKey: "{}:{}"}
+	to := regroup.Destination{Secret: []byte("secret"), Address: a, Route: c.Routes.Routes()[0], GroupKey: "{}:{}"}
 	const short, full = "b00f18e05aa6cda7b6ee1274bfdb1768", "b00f18e05aa6cda7b6ee1274df7e200536783881"
 	if got := to.Fingerprint(); got != full {
 		t.Errorf("Fingerprint() = %s, want %s", got, full)
 	}
+	book := regroup.AddressBook{{Integration: "opsgenie/a"}: {Address: a}}
+	world := regroup.World{Secret: func() []byte { return to.Secret }, Addresses: func() regroup.AddressBook { return book }}
 	renewed, moved := to, to
 	renewed.Address.Digest = "other"
 	moved.Address.Digest, moved.GroupKey = "other", `{}/{team="db"}:{}`
 	for _, stored := range []string{short, full} {
 		e := &model.Entry{Key: model.DeliveryKey{Group: to.GroupKey, Integration: "opsgenie/a"}, Data: model.Data{}.WithAddress(stored)}
-		if !dispatcher.SameRecipient(e, to.Secret, e.Key.Integration, a) {
+		if !world.SameRecipient(e.Key, e) {
 			t.Errorf("%s: the address is not recognized", stored)
 		}
 		if got, want := [...]bool{to.Replaces(e, false), renewed.Replaces(e, true), moved.Replaces(e, true)}, [...]bool{false, false, true}; got != want {

@@ -1,19 +1,15 @@
-package dispatcher
+package regroup
 
 import (
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 )
 
-// withoutImported is WithoutImported for the group's alerts. The caller must not hold g.mu.
-func (g *group) withoutImported(e model.Entry) model.Entry {
-	return WithoutImported(e, func(model.AlertSet) []*alert.Record { return g.records() })
-}
-
-// WithoutImported replaces the imported hashes in e (see model.AlertHash) with the hashes of the
-// alerts that records returns. That way, alerts already notified by Alertmanager are not notified again. If e
-// has an alert under both hashes, the alert's own hash is newer and takes precedence.
-func WithoutImported(e model.Entry, records func(imported model.AlertSet) []*alert.Record) model.Entry {
+// WithoutImported translates an entry that was imported from Alertmanager's notification log. Alertmanager hashes
+// alerts differently (see model.AlertHash), so after a migration, every firing alert would look new and be notified
+// again. The result has Tocsin's hashes for the alerts that find returns. If e has an alert under both hashes,
+// Tocsin's is newer and takes precedence.
+func WithoutImported(e model.Entry, find func(imported model.AlertSet) []*alert.Alert) model.Entry {
 	sets := [...]*model.AlertSet{&e.Must, &e.Maybe, &e.Resolved}
 	var found model.AlertSet
 	for _, set := range sets {
@@ -25,8 +21,7 @@ func WithoutImported(e model.Entry, records func(imported model.AlertSet) []*ale
 	}
 	var replaced model.AlertSet
 	var added [len(sets)]model.AlertSet
-	for _, r := range records(found) {
-		a := r.Load()
+	for _, a := range find(found) {
 		imported := a.Labels.ImportedHash()
 		replaced = append(replaced, imported)
 		if e.Must.Has(a.Hash) || e.Maybe.Has(a.Hash) || e.Resolved.Has(a.Hash) {

@@ -1,4 +1,4 @@
-package dispatcher
+package regroup
 
 import (
 	"crypto/sha256"
@@ -17,11 +17,12 @@ type Destination struct {
 	Secret  []byte
 	Address config.Address
 	Route   *route.Route
-	// GroupKey is the key that Alertmanager would give the group, even if that continues a former one.
+	// GroupKey is the key that Alertmanager would give the group, even if the group continues a former key.
 	GroupKey string
 }
 
-// Fingerprint returns the result of [model.Entry.Address] for a message to d.
+// Fingerprint returns what a message to d records in its entry ([model.Entry.Address]), or "" if a file is unreadable.
+// The hash of the empty text shows later whether the secret is still the same.
 func (d *Destination) Fingerprint() string {
 	if d.Address.Digest == "" {
 		return ""
@@ -33,28 +34,30 @@ func (d *Destination) Fingerprint() string {
 	return hex.EncodeToString(b)
 }
 
-// Replaces reports whether the alerts that the last message of e had as firing must be notified to d, given an edit
-// since that message. hasChanged says whether the address was seen to change. It counts only if e has no full fingerprint.
+// Replaces reports whether d may be another recipient than the last message of e had, given an edit since that message.
+// hasChanged says whether this node saw the address change. It counts only if e has no full fingerprint.
 func (d *Destination) Replaces(e *model.Entry, hasChanged bool) bool {
 	a := &d.Address
 	f, ok := fingerprintIn(e, d.Secret)
 	switch {
-	case ok && a.Digest == "", !ok && !hasChanged:
+	case ok && a.Digest == "", !ok && !hasChanged: // there is nothing to compare
 		return false
 	case ok && f.settings == d.part(a.Digest):
 		return f.labels != d.part(d.labelsRead())
 	case f.isFull:
-		// With a file, a difference can be a key that has moved there, and was renewed since.
+		// The settings differ. That counts if the group key has changed too, or if the edit is in the configuration's
+		// own text. With a file, such an edit may only have moved an API key there, which was renewed since.
 		return f.group != d.part(d.GroupKey) || !a.HasFile && f.inline != d.part(a.Inline)
 	default:
-		// The key may have moved long ago, and the difference may be another node's file.
+		// The same rule for an older entry, which shows only its ledger key. That may have been continued for a long
+		// time, and the difference may come from another node's copy of a file.
 		_, ledgerKey := e.Key.Routed()
 		hasMoved := route.GroupKeyOf(ledgerKey) != d.GroupKey && (hasChanged || !a.HasFile)
-		return hasMoved || a.Inline == a.Digest
+		return hasMoved || a.Inline == a.Digest // the latter if no file or definition is involved
 	}
 }
 
-func (d *Destination) part(text string) fingerprintPart { return newFingerprintPart(d.Secret, text) }
+func (d *Destination) part(text string) Hash { return newHash(d.Secret, text) }
 
 // labelsRead returns the route labels that the templates of the address may read, as text.
 func (d *Destination) labelsRead() string {
@@ -76,30 +79,33 @@ func (d *Destination) labelsRead() string {
 	}
 }
 
-// fingerprint is what a ledger entry records about the destination of its last message. Each part is a short hash
-// that is keyed with the cluster's secret, so that no one can test a guessed key or password against it.
+// fingerprint is what a ledger entry records about the destination of its last message.
 type fingerprint struct {
-	settings, labels fingerprintPart
-	// isFull is set if inline and group are known. Earlier releases stored one other part in their place.
+	// settings covers config.Address.Digest, and labels the route labels that the address reads.
+	settings, labels Hash
+	// inline covers config.Address.Inline, and group the group key. isFull is set if these two are known. Earlier
+	// releases stored one other part in their place.
 	isFull        bool
-	inline, group fingerprintPart
+	inline, group Hash
 }
 
-type fingerprintPart [4]byte
+// Hash is a part of a fingerprint. It is keyed with the cluster's secret, so that no one can test a guessed key or
+// password against it.
+type Hash [4]byte
 
-func newFingerprintPart(secret []byte, text string) fingerprintPart {
+func newHash(secret []byte, text string) Hash {
 	var buf [128]byte
 	sum := sha256.Sum256(append(append(append(buf[:0], secret...), 0), text...))
-	return fingerprintPart(sum[:])
+	return Hash(sum[:])
 }
 
 // fingerprintIn returns the fingerprint in e. There is none if the entry was imported or is of format 0.1.0, or if
 // it comes from a cluster with another secret.
 func fingerprintIn(e *model.Entry, secret []byte) (_ fingerprint, ok bool) {
-	const size = len(fingerprintPart{})
+	const size = len(Hash{})
 	b, err := hex.DecodeString(e.Address())
-	part := func(i int) fingerprintPart { return fingerprintPart(b[i*size:]) }
-	if err != nil || len(b) < 3*size || part(2) != newFingerprintPart(secret, "") {
+	part := func(i int) Hash { return Hash(b[i*size:]) }
+	if err != nil || len(b) < 3*size || part(2) != newHash(secret, "") {
 		return fingerprint{}, false
 	}
 	f := fingerprint{settings: part(0), labels: part(1), isFull: len(b) >= 5*size}
@@ -107,10 +113,4 @@ func fingerprintIn(e *model.Entry, secret []byte) (_ fingerprint, ok bool) {
 		f.inline, f.group = part(3), part(4)
 	}
 	return f, true
-}
-
-// wentTo reports whether the last message of e is known to have had the address a, on any route.
-func wentTo(e *model.Entry, secret []byte, a config.Address) bool {
-	f, ok := fingerprintIn(e, secret)
-	return ok && a.Digest != "" && f.settings == newFingerprintPart(secret, a.Digest)
 }
