@@ -17,6 +17,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/sender"
 	"tocsin/fsm/model"
 )
@@ -225,7 +226,7 @@ func TestMisbehavingReceivers(t *testing.T) {
 		t.Skip("takes seconds of CPU time")
 	}
 	t.Setenv("AWS_CA_BUNDLE", "") // with a bundle, SNS always uses the AWS client
-	for _, kind := range notify.Types() {
+	for _, kind := range catalog.Names() {
 		if !slices.ContainsFunc(testedIntegrations, func(s testedIntegration) bool { return s.name == kind }) {
 			t.Errorf("%s is not tested", kind)
 		}

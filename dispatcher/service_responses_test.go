@@ -36,7 +36,7 @@ type documentedResponse struct {
 	pause time.Duration
 }
 
-// documentedResponses returns the responses from the sources in notify/response/tables.go.
+// documentedResponses returns the responses from the sources in notify/catalog/types.go.
 func documentedResponses() (all []documentedResponse) {
 	add := func(service string, status int, want reaction, format string, values ...string) {
 		for _, value := range values {

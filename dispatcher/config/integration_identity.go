@@ -9,45 +9,9 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/notify/catalog"
 )
-
-// destinations lists, by integration type, the keys that determine where notifications go. Only
-// these keys make up an integration's identity.
-var destinations = map[string][]string{
-	"discord":    {"webhook_url", "webhook_url_file"},
-	"email":      {"to"},
-	"incidentio": {"url", "url_file"},
-	"jira":       {"api_url", "project"},
-	"mattermost": {"webhook_url", "webhook_url_file", "channel"},
-	"msteams":    {"webhook_url", "webhook_url_file"},
-	"msteamsv2":  {"webhook_url", "webhook_url_file"},
-	"opsgenie":   {"api_url"},
-	"pagerduty":  {"url"},
-	"pushover":   {"user_key", "user_key_file", "device"},
-	"rocketchat": {"api_url", "channel"},
-	"slack":      {"api_url", "api_url_file", "channel"},
-	"sns":        {"topic_arn", "target_arn", "phone_number"},
-	"telegram":   {"chat_id", "chat_id_file", "message_thread_id"},
-	"victorops":  {"api_url", "routing_key"},
-	"webex":      {"room_id"},
-	"webhook":    {"url", "url_file"},
-	"wechat":     {"corp_id", "agent_id", "to_user", "to_party", "to_tag"},
-}
-
-// selectors lists, by integration type, the keys that can select an account, service or team at a
-// destination. Most are credentials. If they were always part of the identity, rotating a
-// credential would repeat notifications. They are therefore used only when a receiver has several
-// integrations with the same destination.
-var selectors = map[string][]string{
-	"email":      {"smarthost"},
-	"incidentio": {"alert_source_token", "alert_source_token_file", "http_config"},
-	"jira":       {"issue_type"},
-	"opsgenie":   {"api_key", "api_key_file", "responders"},
-	"pagerduty":  {"routing_key", "routing_key_file", "service_key", "service_key_file"},
-	"slack":      {"app_token", "app_token_file"},
-	"telegram":   {"bot_token", "bot_token_file"},
-	"victorops":  {"api_key", "api_key_file"},
-}
 
 // identities names the integrations of one receiver, so that the ledger recognizes them across
 // configuration changes.
@@ -55,7 +19,7 @@ var selectors = map[string][]string{
 // An identity is the type and a hash of the entry's destination keys. Defaults and global settings
 // are excluded, because they can change with Alertmanager's version. Integrations with the same
 // destination also get a hash of their selectors, and a sequence number if their selectors are
-// equal too.
+// equal too. Most selectors are credentials: if they always counted, rotating one would repeat notifications.
 type identities []typeIdentities
 
 // typeIdentities holds the identities of the integrations of one type, in their order.
@@ -97,17 +61,18 @@ func (ids identities) lookup(name string, index int) string {
 
 // identify returns the identities of a receiver's integrations of the named type.
 func identify(name string, entries []*yaml.Node, typ reflect.Type) (list []string) {
+	t := catalog.Lookup(name)
 	bases := make([]string, len(entries))
 	count := make(map[string]int)
 	for i, e := range entries {
-		bases[i] = name + "/" + digest(e, typ, destinations[name])[:identityDigits]
+		bases[i] = name + "/" + digest(e, typ, t.Destination)[:identityDigits]
 		count[bases[i]]++
 	}
 	occurrences := make(map[string]int)
 	for i, e := range entries {
 		id := bases[i]
-		if count[id] > 1 && selectors[name] != nil {
-			id += "-" + digest(e, typ, selectors[name])[:selectorDigits]
+		if count[id] > 1 && t.Selectors != nil {
+			id += "-" + digest(e, typ, t.Selectors)[:selectorDigits]
 		}
 		occurrences[id]++
 		if occurrences[id] > 1 {

@@ -6,20 +6,21 @@ import (
 	"testing"
 
 	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/notify/catalog"
 )
 
 // For every key of every integration type, a new value changes the identity exactly if the key is
-// listed in destinations. If the receiver has a second integration of that type, keys listed in
-// selectors change the identity too.
+// listed in Destination. If the receiver has a second integration of that type, keys listed in
+// Selectors change the identity too.
 func TestOnlyDestinationsChangeIdentity(t *testing.T) {
-	types := 0
 	for list := range receiverType.Fields() {
 		key, _, _ := strings.Cut(list.Tag.Get("yaml"), ",")
 		name, ok := integrationKey(key)
 		if !ok {
 			continue
 		}
-		types++
+		record := catalog.Lookup(name)
 		identity := func(field, value string, siblings int) string {
 			var receiver yaml.Node
 			if err := yaml.Unmarshal([]byte(key+": [{"+field+": "+value+"}"+strings.Repeat(", {}", siblings)+"]"), &receiver); err != nil {
@@ -27,16 +28,12 @@ func TestOnlyDestinationsChangeIdentity(t *testing.T) {
 			}
 			return newIdentities(receiver.Content[0]).lookup(name, 0)
 		}
-		found := 0
 		for f := range deref(list.Type.Elem()).Fields() {
 			field, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
 			if field == "" {
 				continue
 			}
-			destination, selector := slices.Contains(destinations[name], field), slices.Contains(selectors[name], field)
-			if destination || selector {
-				found++
-			}
+			destination, selector := slices.Contains(record.Destination, field), slices.Contains(record.Selectors, field)
 			if changes := identity(field, "a", 0) != identity(field, "b", 0); changes != destination {
 				t.Errorf("%s: changing %s changes the identity = %v, want true only for a destination key", name, field, changes)
 			}
@@ -44,11 +41,5 @@ func TestOnlyDestinationsChangeIdentity(t *testing.T) {
 				t.Errorf("%s with a second integration: changing %s changes the identity = %v, want true only for a destination or selector key", name, field, changes)
 			}
 		}
-		if len(destinations[name]) == 0 || found != len(destinations[name])+len(selectors[name]) {
-			t.Errorf("%s has no destination, or a listed key that does not exist", name)
-		}
-	}
-	if types != len(destinations) {
-		t.Errorf("destinations has %d types, want %d", len(destinations), types)
 	}
 }

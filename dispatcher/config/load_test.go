@@ -17,7 +17,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/fsm/model"
 )
 
@@ -118,8 +118,8 @@ func TestAllIntegrations(t *testing.T) {
 		seen[i.Identity()] = true
 	}
 	slices.Sort(types)
-	if !slices.Equal(types, notify.Types()) {
-		t.Errorf("built types = %v, want %v", types, notify.Types())
+	if !slices.Equal(types, catalog.Names()) {
+		t.Errorf("built types = %v, want %v", types, catalog.Names())
 	}
 	if strings.Contains(c.Masked(), "hush") {
 		t.Error("the masked text shows a secret")

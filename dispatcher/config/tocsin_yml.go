@@ -11,6 +11,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/fsm/model"
 )
 
@@ -58,10 +59,6 @@ type Policy struct {
 	Form bool `yaml:"form"`
 }
 
-// incidentTypes are the integration types that keep an incident open until they get a resolved
-// notification.
-var incidentTypes = []string{"pagerduty", "opsgenie", "victorops", "incidentio", "jira"}
-
 // ResolvesMuted reports whether an integration gets a resolved notification for alerts that it was
 // notified of, and that were then muted. The result matters only if it has send_resolved.
 //
@@ -79,8 +76,7 @@ func (e Extensions) ClosesIncidents(key model.DeliveryKey) bool {
 	if override := e.Receivers[key.Receiver].ResolveMuted; override != nil {
 		return *override && !notify.IsForward(key.Integration)
 	}
-	kind, _, _ := strings.Cut(key.Integration, "/")
-	return slices.Contains(incidentTypes, kind)
+	return catalog.Lookup(key.Integration).KeepsIncidents
 }
 
 // Step names another receiver, and the delay after which it is notified.

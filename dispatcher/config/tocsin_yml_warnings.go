@@ -1,7 +1,6 @@
 package config
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"gopkg.in/yaml.v3"
 
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -72,19 +72,17 @@ func (c *checker) warnPolicies(teamFiles []model.ConfigFile) {
 	}
 }
 
-// ackServices names the integration types of services that have their own acknowledgements.
-var ackServices = map[string]string{"pagerduty": "PagerDuty", "opsgenie": "Opsgenie"}
-
-// warnIgnoredAcks warns if a receiver escalates, and it or one of its members notifies PagerDuty or
-// Opsgenie. find returns the definition of a receiver.
+// warnIgnoredAcks warns if a receiver escalates, and it or one of its members notifies a service with
+// acknowledgements of its own. find returns the definition of a receiver.
 func (c *checker) warnIgnoredAcks(name string, policy *yaml.Node, find func(string) *yaml.Node) {
 	if len(c.extensions.Receivers[name].Escalate) == 0 {
 		return
 	}
 	key, _ := pair(policy, "escalate")
-	for _, kind := range slices.Sorted(maps.Keys(ackServices)) {
-		if slices.ContainsFunc(c.extensions.WithMembers(name), func(receiver string) bool { return hasType(find(receiver), kind) }) {
-			c.extWalker.report(key, "%q escalates even if somebody acknowledges in %s; acknowledge in Tocsin too, or escalate only in that service", name, ackServices[kind])
+	for _, kind := range catalog.Names() {
+		hasIt := func(receiver string) bool { return hasType(find(receiver), kind) }
+		if service := catalog.Lookup(kind).AcksIn; service != "" && slices.ContainsFunc(c.extensions.WithMembers(name), hasIt) {
+			c.extWalker.report(key, "%q escalates even if somebody acknowledges in %s; acknowledge in Tocsin too, or escalate only in that service", name, service)
 		}
 	}
 }

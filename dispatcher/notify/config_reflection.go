@@ -3,6 +3,7 @@ package notify
 import (
 	"reflect"
 	"strings"
+	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	commoncfg "github.com/prometheus/common/config"
@@ -30,19 +31,23 @@ func withOnly(rc *amconfig.Receiver, name string, index int) amconfig.Receiver {
 	return single
 }
 
-// configOf returns the configuration of one integration, such as webhook_configs[index] for
-// "webhook". It returns nil if there is no such integration.
+// configOf returns the configuration of one integration, such as webhook_configs[index] for "webhook".
 func configOf(rc *amconfig.Receiver, name string, index int) any {
-	v := reflect.ValueOf(rc).Elem()
-	if f, ok := listFields[name]; ok && index < v.Field(f).Len() {
-		return v.Field(f).Index(index).Interface()
-	}
-	return nil
+	return reflect.ValueOf(rc).Elem().Field(listFields[name]).Index(index).Interface()
 }
 
 // httpConfigOf returns the http_config of an integration that uses HTTP.
 func httpConfigOf(conf any) *commoncfg.HTTPClientConfig {
 	return reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig").Interface().(*commoncfg.HTTPClientConfig)
+}
+
+// timeoutOf returns the timeout setting of an integration's configuration, or 0 if it has none.
+func timeoutOf(conf any) time.Duration {
+	field := reflect.ValueOf(conf).Elem().FieldByName("Timeout")
+	if !field.IsValid() {
+		return 0
+	}
+	return max(0, time.Duration(field.Int()))
 }
 
 // proxySecrets returns the credentials that an integration sends to proxies. conf is the

@@ -13,7 +13,7 @@
 // a Message-Id unless the configuration sets one. A webhook sent without a quorum also has the field
 // degraded. "tocsin help compatibility" lists all differences.
 //
-// [BuildForward] adds an integration that posts alerts to another cluster.
+// Package catalog describes each type. [BuildForward] adds an integration that posts alerts to another cluster.
 //
 // # Summaries and layouts
 //

@@ -7,21 +7,22 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"text/template/parse"
 	"time"
 
-	amconfig "github.com/prometheus/alertmanager/config"
 	upstream "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/alertmanager/template"
-	commoncfg "github.com/prometheus/common/config"
+
+	"tocsin/dispatcher/notify/catalog"
 )
 
-// PagerDuty, Opsgenie and VictorOps file an incident under a configured key, and only a request
-// with the same key resolves it. A templated key can change while the incident is open, so the
-// ledger keeps all keys that were used until the group resolves. Because these keys are secrets,
-// the ledger stores them encrypted. The encryption key is derived from the template's text.
+// Some services file an incident under a configured key (catalog.Type.IncidentKeys), and only a request with the
+// same key resolves it. A templated key can change while the incident is open, so the ledger keeps all keys that
+// were used until the group resolves. Because these keys are secrets, the ledger stores them encrypted. The
+// encryption key is derived from the template's text.
 const (
 	// openPrefix marks the data keys that describe something still open at the service, such as an
 	// incident or a Jira issue. See PersistentData.
@@ -40,33 +41,23 @@ type incidentKey struct {
 	options Options
 }
 
-// makeKeysOverridable rewrites the templated incident keys in rc, so that the route label labelKey
-// overrides them. It modifies rc, so pass a copy. It returns a map from each integration's
-// configuration to its original key.
-func makeKeysOverridable(rc amconfig.Receiver, o Options) map[any]*incidentKey {
-	keys := make(map[any]*incidentKey)
-	replace := func(conf any, text string) string {
+// makeKeyOverridable rewrites the templated incident key in conf, so that the route label labelKey
+// overrides it. It modifies conf, so pass a copy. It returns the original key, or nil if there is none.
+func makeKeyOverridable(conf any, t *catalog.Type, o Options) (key *incidentKey) {
+	for _, name := range t.IncidentKeys {
+		field := reflect.ValueOf(conf).Elem().FieldByName(name)
+		text := field.String()
 		overridable := fmt.Sprintf("{{ with index .RouteLabels %q }}{{ . }}{{ else }}%s{{ end }}", labelKey, text)
 		if text == "" || !parses(overridable) { // a definition cannot be nested
-			return text
+			continue
 		}
-		keys[conf] = &incidentKey{text, o}
+		key = &incidentKey{text, o}
 		if !strings.Contains(text, "{{") {
-			return strings.TrimSpace(text)
+			overridable = strings.TrimSpace(text)
 		}
-		return overridable
+		field.SetString(overridable)
 	}
-	for _, c := range rc.PagerdutyConfigs {
-		c.RoutingKey = commoncfg.Secret(replace(c, string(c.RoutingKey)))
-		c.ServiceKey = commoncfg.Secret(replace(c, string(c.ServiceKey)))
-	}
-	for _, c := range rc.OpsGenieConfigs {
-		c.APIKey = commoncfg.Secret(replace(c, string(c.APIKey)))
-	}
-	for _, c := range rc.VictorOpsConfigs {
-		c.RoutingKey = replace(c, c.RoutingKey)
-	}
-	return keys
+	return key
 }
 
 // parses reports whether text is a syntactically valid template.

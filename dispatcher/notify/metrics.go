@@ -7,6 +7,8 @@ import (
 	upstream "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"tocsin/dispatcher/notify/catalog"
 )
 
 // Metrics are the notification metrics, most of them Alertmanager's. A nil *Metrics records
@@ -30,14 +32,6 @@ type MetricsOptions struct {
 	// ReceiverNames adds the label receiver_name, like Alertmanager's feature flag
 	// receiver-name-in-metrics.
 	ReceiverNames bool
-}
-
-// Types returns the names of all of Alertmanager's integration types, sorted.
-func Types() []string {
-	return []string{
-		"discord", "email", "incidentio", "jira", "mattermost", "msteams", "msteamsv2", "opsgenie", "pagerduty",
-		"pushover", "rocketchat", "slack", "sns", "telegram", "victorops", "webex", "webhook", "wechat",
-	}
 }
 
 // failureReasons returns the values of the reason label, in Alertmanager's order.
@@ -80,7 +74,7 @@ func NewMetrics(o MetricsOptions) *Metrics {
 		}, []string{"receiver"}),
 	}
 	if !o.ReceiverNames {
-		for _, t := range Types() {
+		for _, t := range catalog.Names() {
 			m.prepare(t)
 		}
 	}

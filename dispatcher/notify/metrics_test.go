@@ -12,6 +12,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/notify/notifytest"
 )
 
@@ -87,7 +88,7 @@ alertmanager_notification_requests_total{integration="webhook"LABEL} 1
 alertmanager_notifications_total{integration="webhook"LABEL} 1
 `, "LABEL", label)
 		if !receiverNames {
-			for _, typ := range notify.Types() {
+			for _, typ := range catalog.Names() {
 				if typ == "webhook" {
 					continue
 				}

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/alertmanager/notify/webhook"
 	commoncfg "github.com/prometheus/common/config"
 
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/notify/email"
 	"tocsin/dispatcher/notify/jira"
 	"tocsin/dispatcher/notify/transport"
@@ -80,7 +81,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *transport.Dialer, o Optio
 		return nil, err
 	}
 	n.upstream = built[0]
-	if needsSerialSends(name) {
+	if catalog.Lookup(name).SerialSends {
 		n.turn = make(chan struct{}, 1)
 	}
 	n.client = clientOf(n.upstream)

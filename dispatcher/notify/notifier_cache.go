@@ -13,7 +13,7 @@ import (
 // safe for concurrent use.
 type notifierCache struct {
 	build func() (*notifier, error)
-	// failedAtStart is set if the trial notifier could not be built.
+	// failedAtStart is set if start could not build a notifier.
 	failedAtStart bool
 
 	mu sync.Mutex
@@ -21,9 +21,8 @@ type notifierCache struct {
 	current *notifier
 }
 
-// start builds a trial notifier and returns it, or nil if that fails. It doesn't keep the notifier,
-// because most integrations of a large configuration never send. It must be called before the cache is
-// shared.
+// start builds a notifier to check the configuration, and returns it, or nil if that fails. It doesn't keep the
+// notifier, because most integrations of a large configuration never send. Call it before the cache is shared.
 func (cache *notifierCache) start() *notifier {
 	n, err := cache.build()
 	if cache.failedAtStart = err != nil; cache.failedAtStart {

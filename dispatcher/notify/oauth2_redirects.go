@@ -5,39 +5,32 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
-
-	amconfig "github.com/prometheus/alertmanager/config"
 )
 
 var errTokenRedirect = errors.New("the token endpoint responded with a redirect, and this receiver follows no redirects; check token_url")
 
-// forbidTokenRedirects prevents the OAuth 2.0 token requests of rc from following redirects. It
-// modifies the integrations of rc, which must be the copies made by render.WithLimits.
+// forbidTokenRedirects prevents the OAuth 2.0 token requests of an integration from following redirects. It
+// modifies conf, which must be a copy made by render.WithLimits.
 //
 // Prometheus's HTTP client builds the token client internally and has no option for redirects. The
 // proxy function is the only hook that sees each request, so this function replaces it with one
 // that rejects redirects.
-func forbidTokenRedirects(rc amconfig.Receiver) {
-	for _, name := range typeOrder {
-		for index := 0; name != "email" && configOf(&rc, name, index) != nil; index++ {
-			conf := configOf(&rc, name, index)
-			shared := httpConfigOf(conf)
-			if shared == nil || shared.OAuth2 == nil {
-				continue
-			}
-			settings := new(*shared)
-			settings.OAuth2 = new(*shared.OAuth2)
-			proxy := settings.OAuth2.Proxy()
-			setProxyFunc(&settings.OAuth2.ProxyConfig, func(req *http.Request) (*url.URL, error) {
-				switch {
-				case req.Response != nil:
-					return nil, errTokenRedirect
-				case proxy == nil:
-					return nil, nil
-				}
-				return proxy(req)
-			})
-			reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig").Set(reflect.ValueOf(settings))
-		}
+func forbidTokenRedirects(conf any) {
+	shared := httpConfigOf(conf)
+	if shared == nil || shared.OAuth2 == nil {
+		return
 	}
+	settings := new(*shared)
+	settings.OAuth2 = new(*shared.OAuth2)
+	proxy := settings.OAuth2.Proxy()
+	setProxyFunc(&settings.OAuth2.ProxyConfig, func(req *http.Request) (*url.URL, error) {
+		switch {
+		case req.Response != nil:
+			return nil, errTokenRedirect
+		case proxy == nil:
+			return nil, nil
+		}
+		return proxy(req)
+	})
+	reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig").Set(reflect.ValueOf(settings))
 }

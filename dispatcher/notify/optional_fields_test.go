@@ -159,7 +159,7 @@ func eachField(t *testing.T, value string, visit func(editedField)) {
 func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
 	eachField(t, notifytest.FailingTemplate, func(f editedField) {
 		if f.required {
-			if slices.ContainsFunc(notify.TextsOf(f.name, f.conf, false), func(t notify.Text) bool { return t.Path == f.path && !t.Required }) {
+			if slices.ContainsFunc(render.TextsOf(f.name, f.conf, false), func(t render.Text) bool { return t.Path == f.path && !t.Required }) {
 				t.Errorf("%s %s: TextsOf does not mark it as required", f.name, f.path)
 			}
 		} else if r, _ := f.send(); r.Err != nil {

@@ -17,6 +17,7 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/notify/notifytest"
 )
 
@@ -55,7 +56,7 @@ func TestPrivateClientAndTransportAreFound(t *testing.T) {
 	}))
 	defer server.Close()
 	_, built := buildUpstream(t, server.URL, nil)
-	for _, name := range notify.Types() {
+	for _, name := range catalog.Names() {
 		if name == "email" {
 			continue
 		}

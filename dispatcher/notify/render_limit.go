@@ -3,9 +3,10 @@ package notify
 import (
 	"context"
 	"runtime"
-	"strings"
 	"sync"
 	"time"
+
+	"tocsin/dispatcher/notify/catalog"
 )
 
 // RenderLimit limits the number of attempts that render their message at the same time.
@@ -51,21 +52,9 @@ const (
 	maxPushoverHold = 5 * time.Second
 )
 
-// maxPushoverRequests is how many requests Pushover allows an address at a time (pushover.net/api).
-const maxPushoverRequests = 2
-
-// MaxRequests returns how many requests the service of the integration with this identity takes at a time, or 0
-// if it has no limit. Further sends should not start, or they would use up their deadline in the queue.
-func MaxRequests(identity string) int {
-	if strings.HasPrefix(identity, "pushover/") {
-		return maxPushoverRequests
-	}
-	return 0
-}
-
 // NewRenderLimit returns a limit of n attempts.
 func NewRenderLimit(n int) *RenderLimit {
-	return &RenderLimit{rendering: newFairLimit(n, maxRenderHold), pushover: newFairLimit(maxPushoverRequests, maxPushoverHold)}
+	return &RenderLimit{rendering: newFairLimit(n, maxRenderHold), pushover: newFairLimit(catalog.Lookup("pushover").MaxRequests, maxPushoverHold)}
 }
 
 func newFairLimit(n int, maxHold time.Duration) *fairLimit {

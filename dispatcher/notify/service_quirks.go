@@ -13,6 +13,7 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 	"gopkg.in/telebot.v3"
 
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/notify/transport"
 )
 
@@ -20,13 +21,12 @@ import (
 // returns it.
 func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConfig) *transport.RoundTripper {
 	limitHeaders(n.client.Transport)
+	t := catalog.Lookup(name)
 	r := &transport.RoundTripper{
 		Next: n.client.Transport, Service: name, Current: &n.current, FollowsRedirects: settings.FollowRedirects,
-		StatusDecides: !readsBody(name), OAuth2: settings.OAuth2 != nil,
+		StatusDecides: !t.ReadsBody, UpdatesByPut: t.UpdatesByPut, Responses: t.Responses, OAuth2: settings.OAuth2 != nil,
 	}
 	switch name {
-	case "opsgenie":
-		r.UpdatesByPut = true
 	case "slack", "telegram":
 		r.EditRequest = func(req *http.Request) (*http.Request, error) { return addButtons(req), nil }
 	case "discord":
@@ -37,18 +37,9 @@ func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConf
 	}
 	n.client.Transport = r
 	n.transport = r
-	n.cachesToken = r.OAuth2 || name == "wechat"
+	n.cachesToken = r.OAuth2 || t.CachesToken
 	n.tokenKeptUntil = time.Now().Add(minTokenTTL)
 	return r
-}
-
-// readsBody reports whether the notifier of the named type needs the body of a 2xx response.
-func readsBody(name string) bool {
-	switch name {
-	case "jira", "msteams", "rocketchat", "slack", "sns", "telegram", "wechat":
-		return true
-	}
-	return false
 }
 
 // asForm moves the query parameters of a Pushover request to its body, because most servers limit

@@ -20,6 +20,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/notify/notifytest"
 )
 
@@ -117,7 +118,7 @@ func TestRequestsAreAlertmanagers(t *testing.T) {
 		"1": notifytest.KubernetesMessage(1), "20": notifytest.KubernetesMessage(20), "500": notifytest.KubernetesMessage(500),
 		"partly resolved without severity": partlyResolved,
 	}
-	for _, name := range notify.Types() {
+	for _, name := range catalog.Names() {
 		for n, settings := range append([]string{""}, customSettings[name]...) {
 			for what, m := range messages {
 				t.Run(fmt.Sprintf("%s/%d/%s", name, n, what), func(t *testing.T) {

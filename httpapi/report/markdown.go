@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert/describe"
-	"tocsin/dispatcher/notify/render"
+	"tocsin/dispatcher/text/markup"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/apitypes"
 )
@@ -164,14 +164,14 @@ func oneLine(text string) string {
 	return strings.TrimSpace(wording.StripControls(wording.Truncate(text, maxText)))
 }
 
-var markup = strings.NewReplacer(`\`, `\\`, "*", `\*`, "`", "\\`", "[", `\[`, "<", `\<`, "~", `\~`)
+var escapeMarkdown = strings.NewReplacer(`\`, `\\`, "*", `\*`, "`", "\\`", "[", `\[`, "<", `\<`, "~", `\~`)
 
 // underscores matches a word that has underscores.
 var underscores = regexp.MustCompile(`[\pL\pN]*_[\pL\pN_]*`)
 
 // escape keeps untrusted text from adding links, HTML, emphasis, mentions or lines.
 func escape(text string) string {
-	return underscores.ReplaceAllStringFunc(markup.Replace(render.DefuseMentions(oneLine(text))), func(word string) string {
+	return underscores.ReplaceAllStringFunc(escapeMarkdown.Replace(markup.DefuseMentions(oneLine(text))), func(word string) string {
 		if strings.Trim(word, "_") == word { // as in node_exporter, which is not markup
 			return word
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/notify/response"
 )
 
@@ -21,7 +22,7 @@ func (e *statusError) Error() string {
 // classOf returns the class of the status in err, or 0 if there is none.
 func classOf(err error) response.Class {
 	if e, ok := errors.AsType[*statusError](err); ok {
-		return response.Classify("jira", response.Response{Status: e.status}).Class
+		return response.Classify(catalog.Lookup("jira").Responses, response.Response{Status: e.status}).Class
 	}
 	return 0
 }

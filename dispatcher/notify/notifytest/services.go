@@ -119,7 +119,7 @@ func ByteLength(s string) int { return len(s) }
 var Characters = utf8.RuneCountInString
 
 // Services has all HTTP services. Their limits are copied from the sources cited in
-// render/length_limit_table.go, not from its table.
+// catalog/types.go, not from its records.
 var Services = map[string]Service{
 	"discord": {response{204, ""}, response{400, `{"message": "Invalid Form Body", "errors": %q}`}, func(p *ServiceRequest) string {
 		heading := p.StringAt("embeds.0.title")

@@ -12,6 +12,7 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/text/markup"
 )
 
 // The limits on the data of a plain message, in bytes of JSON.
@@ -40,7 +41,7 @@ func BoundedAlert(a *alert.Alert, preferred map[string]string) (*alert.Alert, bo
 	annotations, annotationsCut := BoundedPairs(a.Annotations.Map(), nil)
 	annotations[fingerprintName] = fingerprint
 	short.Annotations = alert.NewAnnotations(annotations)
-	if jsonSize(a.GeneratorURL) > maxURLBytes {
+	if markup.JSONSize(a.GeneratorURL) > maxURLBytes {
 		short.GeneratorURL = ""
 	}
 	return &short, labelsCut || annotationsCut || short.GeneratorURL != a.GeneratorURL
@@ -78,7 +79,7 @@ func BoundedPairs(all, preferred map[string]string) (kept map[string]string, cut
 	for _, p := range sorted {
 		value := all[p.name]
 		if p.rank == 0 || p.size > free && free > maxValueBytes {
-			value = field{max: maxValueBytes, count: jsonSize}.truncate(value, ellipsis, noEscape)
+			value = field{Max: maxValueBytes, Count: markup.JSONSize}.truncate(value, ellipsis, noEscape)
 		}
 		if size := pairSize(p.name, value); size <= free {
 			kept[p.name], free = value, free-size
@@ -87,12 +88,14 @@ func BoundedPairs(all, preferred map[string]string) (kept map[string]string, cut
 	return kept, true
 }
 
-func pairSize(name, value string) int { return jsonSize(name) + jsonSize(value) + len(`"":"",`) }
+func pairSize(name, value string) int {
+	return markup.JSONSize(name) + markup.JSONSize(value) + len(`"":"",`)
+}
 
 // BoundedGroupKey replaces the end of an overlong group key with its hash. Receivers file incidents
 // under this key, so it must be the same in every form of a message.
 func BoundedGroupKey(key string) string {
-	if jsonSize(key) <= maxGroupKeyBytes {
+	if markup.JSONSize(key) <= maxGroupKeyBytes {
 		return key
 	}
 	return fmt.Sprintf("%s%x", TruncateValue(key, valueWidth), sha256.Sum256([]byte(key)))
@@ -101,7 +104,7 @@ func BoundedGroupKey(key string) string {
 // AlertSize returns an upper bound on the size of a as JSON.
 func AlertSize(a *alert.Alert) int {
 	const fixedBytes = 220 // field names, times, status and fingerprint
-	size := fixedBytes + jsonSize(a.GeneratorURL)
+	size := fixedBytes + markup.JSONSize(a.GeneratorURL)
 	for _, set := range []iter.Seq2[string, string]{a.Labels.All(), a.Annotations.All()} {
 		for name, value := range set {
 			size += pairSize(name, value)

@@ -8,47 +8,51 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/alertmanager/notify/mattermost"
-	"github.com/prometheus/alertmanager/notify/pagerduty"
 	"github.com/prometheus/alertmanager/notify/webhook"
 	commoncfg "github.com/prometheus/common/config"
 
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/text/sandbox"
 )
 
 // Text is a template in the configuration of an integration.
 type Text struct {
-	// Path names the field as the limits table does, such as "Fields.Value".
+	// Path names the field as catalog.Limits does, such as "Fields.Value".
 	Path   string
 	Source string
 	// Secret is set if the text is a key, so that no part of it may be shown.
 	Secret bool
-	// Replaceable is set if a plain message does not need the template.
-	Replaceable bool
-	// Destination is set if a plain message would lack a recipient after the template has failed.
-	Destination bool
+	// Required is set for a destination or a key. If such a template fails, the intended recipient
+	// gets nothing. If any other template fails, a simpler message is sent.
+	Required bool
 }
 
 // TextsOf returns the templates in conf, which configures an integration of the service, sorted by
 // path, except for those that are never rendered. form is set if a webhook's payload is a [Form].
 func TextsOf(service string, conf any, form bool) (all []Text) {
-	fields := limits[LimitsKey(service, conf)]
-	unused := unusedFields(conf)
+	t := catalog.Lookup(service)
+	fields := catalog.LimitsOf(t.LimitsKey(conf))
+	var unused []string
+	if t.Unused != nil {
+		unused = t.Unused(conf)
+	}
 	eachTemplate(reflect.ValueOf(conf), "", sandbox.Values, func(path string, text reflect.Value) {
-		if name, _, _ := strings.Cut(path, "."); slices.Contains(unused, name) {
+		name, _, _ := strings.Cut(path, ".")
+		if slices.Contains(unused, name) {
 			return
 		}
 		f, isLimited := fields[path]
+		hasFallback := isLimited || slices.Contains(t.Optional, name) || slices.Contains(t.Priority, name)
 		all = append(all, Text{
 			Path: path, Source: text.String(), Secret: text.Type() == reflect.TypeFor[commoncfg.Secret](),
-			Replaceable: isLimited, Destination: f.destination,
+			Required: f.Destination || slices.Contains(t.Required, name) || !hasFallback,
 		})
 	})
 	if c, ok := conf.(*webhook.WebhookConfig); ok && form {
 		entries, _ := c.Payload.(map[any]any)
 		for key, value := range entries {
-			if i := slices.IndexFunc(all, func(t Text) bool { return t.Source == value }); i >= 0 && formField(fmt.Sprint(key)).destination {
-				all[i].Destination = true
+			if i := slices.IndexFunc(all, func(t Text) bool { return t.Source == value }); i >= 0 && formField(fmt.Sprint(key)).Destination {
+				all[i].Required = true
 			}
 		}
 	}
@@ -56,24 +60,6 @@ func TextsOf(service string, conf any, form bool) (all []Text) {
 		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(a.Source, b.Source))
 	})
 	return all
-}
-
-// unusedFields returns the fields of conf that Alertmanager's notifier ignores, given its other fields.
-func unusedFields(conf any) []string {
-	switch c := conf.(type) {
-	case *pagerduty.PagerdutyConfig:
-		if c.ServiceKey != "" || c.ServiceKeyFile != "" { // version 1 of the API
-			return []string{"RoutingKey", "Source", "Severity", "Class", "Component", "Group", "Images", "Links"}
-		}
-	case *mattermost.MattermostConfig:
-		if len(c.Attachments) > 0 { // they replace the attachment that these fields describe
-			return []string{
-				"Fallback", "Color", "Pretext", "AuthorName", "AuthorLink", "AuthorIcon", "Title", "TitleLink",
-				"Fields", "ThumbURL", "Footer", "FooterIcon", "ImageURL",
-			}
-		}
-	}
-	return nil
 }
 
 // KeyOf returns the YAML key of a field of conf that has the template text, or "". conf may be nil.

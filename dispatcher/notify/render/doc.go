@@ -5,7 +5,7 @@
 // the service. [AddFuncs] adds the functions that the rewritten templates call. Route labels such as
 // [LabelPlain] tell them which form of a message to render.
 //
-// Templates always see all alerts. A text that exceeds the service's limit (length_limit_table.go)
+// Templates always see all alerts. A text that exceeds the service's limit (package catalog)
 // is cut (shorten.go). A list then starts with the most urgent alerts, and ends with the number of
 // alerts and a link. A plain message replaces the texts with a digest of the group
 // (group_digest.go).

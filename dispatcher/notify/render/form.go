@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"html"
 
+	"tocsin/dispatcher/notify/catalog"
+	"tocsin/dispatcher/text/markup"
 	"tocsin/dispatcher/text/sandbox"
 )
 
@@ -17,13 +19,13 @@ const formService = "form"
 func formField(key string) field {
 	switch key {
 	case "Body": // https://www.twilio.com/docs/api/errors/21617
-		return bodyField(1600, utf16Units).sparingly()
+		return field{Max: 1600, Count: markup.UTF16Units, List: true, Sparing: true}
 	case "Twiml": // XML cannot be truncated; if Twilio rejects it, the plain message follows
-		return titleField(noLimit, utf16Units).withEscaper(func(text string) string {
+		return field{Max: catalog.NoLimit, Count: markup.UTF16Units, Escape: func(text string) string {
 			return `<Response><Say loop="3">` + html.EscapeString(Clean(text, maxShortLen)) + "</Say></Response>"
-		})
+		}}
 	default:
-		return destinationField()
+		return field(catalog.DestinationField())
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/text/markup"
 )
 
 // digest describes a group without using the configured templates. It is the fallback when their
@@ -131,7 +132,7 @@ func headline(a *template.Alert) string {
 		line += " (" + TruncateValue(fingerprint, valueWidth) + ")"
 	}
 	for _, name := range []string{"summary", "message", "title", "description"} {
-		if text := oneLine(a.Annotations[name]); text != "" {
+		if text := markup.OneLine(a.Annotations[name]); text != "" {
 			return line + ": " + TruncateValue(text, valueWidth)
 		}
 	}

@@ -2,7 +2,6 @@ package render
 
 import (
 	_ "embed" // layouts.tmpl
-	"regexp"
 	"strings"
 	"sync"
 	texttemplate "text/template"
@@ -12,6 +11,8 @@ import (
 	"github.com/prometheus/alertmanager/notify/email"
 	"github.com/prometheus/alertmanager/notify/slack"
 	"github.com/prometheus/alertmanager/template"
+
+	"tocsin/dispatcher/text/markup"
 )
 
 // LayoutPrefix starts the names of Tocsin's templates. The template LayoutPrefix+NAME replaces
@@ -70,31 +71,13 @@ func rows(table string, columns ...string) []template.KV {
 	return all
 }
 
-// mentionStart matches an @ that Telegram, or Slack with link_names, may turn into a mention, and
-// the character before it. It skips email addresses, but not _@here_, which is italic text.
-var mentionStart = regexp.MustCompile(`(\B|_)@\b`)
-
-// urlPattern matches a URL in text. Its groups are the part up to the host, and the rest.
-var urlPattern = regexp.MustCompile(`(https?://[^\s/?#]+)([/?#]\S*)`)
-
-// DefuseMentions puts a zero-width space after each @ that may start a mention. That would break a
-// URL, so there it percent-encodes the @. Leaving URLs alone is not safe, because a service may not
-// take the same text for a URL.
-func DefuseMentions(text string) string {
-	text = urlPattern.ReplaceAllStringFunc(text, func(link string) string {
-		parts := urlPattern.FindStringSubmatch(link)
-		return parts[1] + mentionStart.ReplaceAllString(parts[2], "${1}%40")
-	})
-	return mentionStart.ReplaceAllString(text, "${1}@\u200b")
-}
-
 // slackMentionStart disarms Slack's own syntax for mentions, as in <!channel> and <@U123>.
 var slackMentionStart = strings.NewReplacer("<!", "&lt;!", "<@", "&lt;@")
 
 // withoutSlackMentions returns a copy of data whose group labels and common labels mention nobody in Slack.
 // It changes nothing else, so a template's own mentions still work.
 func withoutSlackMentions(data *template.Data) *template.Data {
-	defuse := func(value string) string { return DefuseMentions(slackMentionStart.Replace(value)) }
+	defuse := func(value string) string { return markup.DefuseMentions(slackMentionStart.Replace(value)) }
 	safe := *data
 	safe.GroupLabels, safe.CommonLabels = mapValues(data.GroupLabels, defuse), mapValues(data.CommonLabels, defuse)
 	return &safe
@@ -114,19 +97,19 @@ var ASCIIPunctuation = strings.NewReplacer(" · ", ", ", "–", "-", "…", "...
 func escapeFor(format, text string) string {
 	switch format {
 	case "slack":
-		return escapeSlackText(text)
+		return markup.EscapeSlackText(text)
 	case "mentions":
-		return DefuseMentions(text)
+		return markup.DefuseMentions(text)
 	case "slack.span": // inside bold text or code
 		return escapeFor("slack", slackSpan(text))
 	case "slack.url":
-		return escapeSlack(text)
+		return markup.EscapeSlack(text)
 	case "teams":
 		return escapeTeams(text)
 	case "ascii":
 		return ASCIIPunctuation(text)
-	default: // a key of the limits table, such as a parse mode of Telegram
-		return limits[format]["Message"].escaped(text)
+	default: // a result of catalog.Type.LimitsKey, such as a parse mode of Telegram
+		return fieldOf(format, "Message").escaped(text)
 	}
 }
 
@@ -171,7 +154,7 @@ func editCopies[T any](all []*T, edit func(*T)) (copies []*T) {
 func Clean(text string, width int) string {
 	const maxBytesPerChar = 16 // generous, because white space collapses
 	text = strings.ToValidUTF8(text[:min(len(text), maxBytesPerChar*width)], "")
-	return TruncateValue(oneLine(strings.Map(func(r rune) rune {
+	return TruncateValue(markup.OneLine(strings.Map(func(r rune) rune {
 		forbiddenInXML := r == 0xfffe || r == 0xffff
 		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || forbiddenInXML {
 			return ' '

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/prometheus/alertmanager/template"
+
+	"tocsin/dispatcher/text/markup"
 )
 
 // fitList fits a text that has a line for each description. The last alert is the critical one.
@@ -37,16 +39,16 @@ func TestLongValuesUseTheRoom(t *testing.T) {
 		field            field
 		alerts, min, max int
 	}{
-		{"Pushover", limits["pushover"]["Message"], 1, 1000, 1024},
-		{"Pushover, two alerts", limits["pushover"]["Message"], 2, 980, 1024},
-		{"a title", limits["pagerduty"]["Description"], 1, 1000, 1024},
-		{"Slack", limits["slack"]["Text"], 2, 7700, 8000},
-		{"one of Opsgenie's details, which share their limit", limits["opsgenie"]["Details"], 1, 2000, 2100},
-		{"an SMS by SNS", limits["sns.PhoneNumber"]["Message"], 1, 400, 450},
+		{"Pushover", fieldOf("pushover", "Message"), 1, 1000, 1024},
+		{"Pushover, two alerts", fieldOf("pushover", "Message"), 2, 980, 1024},
+		{"a title", fieldOf("pagerduty", "Description"), 1, 1000, 1024},
+		{"Slack", fieldOf("slack", "Text"), 2, 7700, 8000},
+		{"one of Opsgenie's details, which share their limit", fieldOf("opsgenie", "Details"), 1, 2000, 2100},
+		{"an SMS by SNS", fieldOf("sns.PhoneNumber", "Message"), 1, 400, 450},
 		{"an SMS by Twilio", formField("Body"), 1, 400, 450},
 	} {
 		got := fitList(t, c.field, []string{long, long}[:c.alerts]...)
-		if n := c.field.count(got); n < c.min || n > c.max || strings.Count(got, "(host-") != c.alerts || !strings.HasPrefix(got, "critical") {
+		if n := c.field.Count(got); n < c.min || n > c.max || strings.Count(got, "(host-") != c.alerts || !strings.HasPrefix(got, "critical") {
 			t.Errorf("%s: length %d, want %d to %d, with the end of each line and the critical alert first:\n%.300s", c.name, n, c.min, c.max, got)
 		}
 	}
@@ -54,8 +56,8 @@ func TestLongValuesUseTheRoom(t *testing.T) {
 
 func TestCutSplitsALongLine(t *testing.T) {
 	text := strings.Repeat("a", 600) + "\n" + strings.Repeat("b", 600)
-	if got := limits["pushover"]["Message"].cutList(text, &template.Data{}); runes(got) != 1024 {
-		t.Errorf("length = %d, want 1024", runes(got))
+	if got := fieldOf("pushover", "Message").cutList(text, &template.Data{}); markup.Runes(got) != 1024 {
+		t.Errorf("length = %d, want 1024", markup.Runes(got))
 	}
 }
 
@@ -66,7 +68,7 @@ func TestSlackShowsTheWorstAlertAndTheTotal(t *testing.T) {
 		for i := range descriptions {
 			descriptions[i] = strings.Repeat("word ", 20)
 		}
-		got := fitList(t, limits["slack"][path], descriptions...)
+		got := fitList(t, fieldOf("slack", path), descriptions...)
 		if want := fmt.Sprintf("%d alerts in total\n\ncritical", alerts); !strings.HasPrefix(got, want) || strings.Count(got, "(host-") != alerts {
 			t.Errorf("%s: want all alerts, and the start %q, got:\n%.300s", path, want, got)
 		}

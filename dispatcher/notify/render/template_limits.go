@@ -10,9 +10,8 @@ import (
 	"strings"
 
 	amconfig "github.com/prometheus/alertmanager/config"
-	"github.com/prometheus/alertmanager/notify/sns"
-	"github.com/prometheus/alertmanager/notify/telegram"
 
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/text/sandbox"
 )
 
@@ -46,51 +45,36 @@ func notTemplated(f reflect.StructField) bool {
 }
 
 // WithLimits returns a copy of rc whose templates run in the sandbox, whose texts are shortened to
-// their services' limits, and whose identifiers are trimmed. optional lists the fields of each service that
-// a message can do without.
-func WithLimits(rc amconfig.Receiver, optional map[string][]string) amconfig.Receiver {
+// their services' limits, and whose identifiers are trimmed.
+func WithLimits(rc amconfig.Receiver) amconfig.Receiver {
 	v := reflect.ValueOf(&rc).Elem()
 	for f, field := range SetFields(v) {
 		service, ok := strings.CutSuffix(YAMLKey(f), "_configs")
 		if !ok {
 			continue
 		}
+		t := catalog.Lookup(service)
 		list := reflect.ValueOf(sandbox.WrapAll(field.Interface(), templateUse))
 		limited := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
 		for j := range list.Len() {
 			c := list.Index(j)
-			limited.Index(j).Set(applyLimits(c, LimitsKey(service, c.Interface()), "", optional[service]))
+			limited.Index(j).Set(applyLimits(c, t.LimitsKey(c.Interface()), "", t.Optional))
 		}
 		field.Set(limited)
 	}
 	return rc
 }
 
-// FitTemplate wraps a template so that its output fits limits[service][path].
+// FitTemplate wraps a template so that its output fits catalog.LimitsOf(service)[path].
 func FitTemplate(service, path, text string) string {
 	return fmt.Sprintf("{{ %s %q %q %q . }}", fitFunc, service, path, text)
 }
 
-// LimitsKey returns the key in limits for a service with the given configuration.
-func LimitsKey(service string, conf any) string {
-	switch c := conf.(type) {
-	case *telegram.TelegramConfig:
-		if name := service + "." + c.ParseMode; limits[name] != nil {
-			return name
-		}
-	case *sns.SNSConfig:
-		if c.PhoneNumber != "" {
-			return service + ".PhoneNumber"
-		}
-	}
-	return service
-}
-
 // applyLimits returns v with FitTemplate applied to every text that has a limit or is optional, and
-// with its identifiers trimmed. path locates v in the service's configuration, as in the keys of the limits
-// table. The parts that change are copied.
+// with its identifiers trimmed. path locates v in the service's configuration, as in the keys of
+// catalog.Limits. The parts that change are copied.
 func applyLimits(v reflect.Value, service, path string, optional []string) reflect.Value {
-	if _, ok := limits[service][path]; ok {
+	if _, ok := catalog.LimitsOf(service)[path]; ok {
 		return mapStrings(v, func(text string) string { return FitTemplate(service, path, text) })
 	}
 	switch v.Kind() {

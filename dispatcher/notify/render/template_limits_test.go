@@ -53,7 +53,7 @@ func TestEveryTemplateRunsUnderTheBudget(t *testing.T) {
 			t.Errorf("%s: no plain message arrived: %v", integration, r.Err)
 		}
 	}
-	// This key parses only inside the template that makeKeysOverridable wraps around it.
+	// This key parses only inside the template that makeKeyOverridable wraps around it.
 	const incomplete = `pagerduty_configs: [{url: 'URL', routing_key: 'k{{ end }}{{ if 1 }}'}]`
 	i := notifytest.LoadIntegrations(t, "route: {receiver: r}\nreceivers: [{name: r, "+fill.Replace(incomplete)+"}]", config.Options{})[0]
 	if r := i.Send(t.Context(), notifytest.Message()); r.Err == nil {

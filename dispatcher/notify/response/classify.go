@@ -61,57 +61,67 @@ type Verdict struct {
 	Hint string
 }
 
-// row describes the responses that meet all of its conditions. A zero condition always holds.
-type row struct {
-	// statuses lists statuses, or their first digits.
-	statuses   []int
-	pathSuffix string
-	// header is the name of a header, and a part of its value.
-	header [2]string
-	// body may capture the real status as "status", and a pause as "seconds".
-	body *regexp.Regexp
+// Rule describes the responses that meet all of its conditions. A zero condition always holds.
+type Rule struct {
+	// Statuses lists statuses, or their first digits.
+	Statuses   []int
+	PathSuffix string
+	// Header is the name of a header, and a part of its value.
+	Header [2]string
+	// Body returns a pattern, which may capture the real status as "status", and a pause as "seconds".
+	Body func() *regexp.Regexp
 
-	// class is 0 if the table of HTTP decides by the real status.
-	class      Class
-	realStatus int
-	pause      time.Duration
-	hint       string
+	// Class is 0 if the rules of HTTP decide by the real status.
+	Class      Class
+	RealStatus int
+	Pause      time.Duration
+	Hint       string
 }
 
-// Classify returns the verdict of the first row that matches r, in the table of the named type of
-// integration or else in that of HTTP.
-func Classify(service string, r Response) Verdict {
+// httpRules cover the responses that a service's own rules don't.
+var httpRules = []Rule{
+	{Statuses: []int{2}, Class: Success},             // RFC 9110, section 15.3
+	{Statuses: []int{429}, Class: Throttled},         // RFC 6585, section 4
+	{Statuses: []int{408, 425, 5}, Class: Temporary}, // RFC 9110, sections 15.5.9 and 15.6; RFC 8470, section 5.2
+	// RFC 9110, sections 15.5.1, 15.5.14, 15.5.15 and 15.5.21; RFC 6585, section 5.
+	{Statuses: []int{400, 413, 414, 422, 431}, Class: BadContent},
+	{Statuses: []int{401, 403}, Class: Denied}, // RFC 9110, sections 15.5.2 and 15.5.4
+	{Class: Permanent}, // RFC 9110, section 15.5
+}
+
+// Classify returns the verdict of the first rule that matches r, among a service's own rules or else those of HTTP.
+func Classify(own []Rule, r Response) Verdict {
 	v := Verdict{Status: r.Status}
-	for _, table := range [][]row{tables()[service], httpTable} {
-		if n := slices.IndexFunc(table, func(w row) bool { return w.matches(r) }); n >= 0 && v.Class == 0 {
-			v = table[n].apply(v, r.Body)
+	for _, rules := range [][]Rule{own, httpRules} {
+		if n := slices.IndexFunc(rules, func(w Rule) bool { return w.matches(r) }); n >= 0 && v.Class == 0 {
+			v = rules[n].apply(v, r.Body)
 			r.Status = v.Status
 		}
 	}
 	return v
 }
 
-func (w row) matches(r Response) bool {
-	hasStatus := w.statuses == nil || slices.Contains(w.statuses, r.Status) || slices.Contains(w.statuses, r.Status/100)
-	return hasStatus && strings.HasSuffix(r.Path, w.pathSuffix) &&
-		strings.Contains(r.Header.Get(w.header[0]), w.header[1]) && (w.body == nil || w.body.Match(r.Body))
+func (w Rule) matches(r Response) bool {
+	hasStatus := w.Statuses == nil || slices.Contains(w.Statuses, r.Status) || slices.Contains(w.Statuses, r.Status/100)
+	return hasStatus && strings.HasSuffix(r.Path, w.PathSuffix) &&
+		strings.Contains(r.Header.Get(w.Header[0]), w.Header[1]) && (w.Body == nil || w.Body().Match(r.Body))
 }
 
-// apply adds what the row says to v.
-func (w row) apply(v Verdict, body []byte) Verdict {
+// apply adds what the rule says to v.
+func (w Rule) apply(v Verdict, body []byte) Verdict {
 	return Verdict{
-		Class:  w.class,
-		Status: cmp.Or(w.realStatus, w.number("status", body), v.Status),
-		Pause:  max(w.pause, time.Duration(w.number("seconds", body))*time.Second),
-		Hint:   cmp.Or(w.hint, v.Hint),
+		Class:  w.Class,
+		Status: cmp.Or(w.RealStatus, w.number("status", body), v.Status),
+		Pause:  max(w.Pause, time.Duration(w.number("seconds", body))*time.Second),
+		Hint:   cmp.Or(w.Hint, v.Hint),
 	}
 }
 
-// number returns the number that the row captures under the given name, or 0.
-func (w row) number(name string, body []byte) int {
-	if w.body == nil || w.body.SubexpIndex(name) < 0 {
+// number returns the number that the rule captures under the given name, or 0.
+func (w Rule) number(name string, body []byte) int {
+	if w.Body == nil || w.Body().SubexpIndex(name) < 0 {
 		return 0
 	}
-	n, _ := strconv.Atoi(string(w.body.FindSubmatch(body)[w.body.SubexpIndex(name)])) // a few digits
+	n, _ := strconv.Atoi(string(w.Body().FindSubmatch(body)[w.Body().SubexpIndex(name)])) // a few digits
 	return n
 }

@@ -7,23 +7,14 @@ import (
 	"strings"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/text/wording"
 )
-
-// serviceNames maps integration types to display names. Other types are displayed with their first
-// letter capitalized.
-var serviceNames = map[string]string{
-	"pagerduty": "PagerDuty", "opsgenie": "OpsGenie", "victorops": "VictorOps", "sns": "SNS", "msteams": "Teams",
-	"msteamsv2": "Teams", "wechat": "WeChat", "rocketchat": "Rocket.Chat", "incidentio": "incident.io", "jira": "Jira",
-}
 
 // IntegrationName returns the display name for an identity such as "slack/4be1c2".
 func IntegrationName(identity string) string {
 	kind, _, _ := strings.Cut(identity, "/")
-	if name := serviceNames[kind]; name != "" || kind == "" {
-		return cmp.Or(name, "Integration")
-	}
-	return wording.Capitalize(kind)
+	return cmp.Or(catalog.Lookup(kind).DisplayName, wording.Capitalize(kind), "Integration")
 }
 
 // IntegrationNameAmong is IntegrationName, with the number that IntegrationNames adds. all holds the identities of

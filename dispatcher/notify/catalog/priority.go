@@ -1,4 +1,4 @@
-package render
+package catalog
 
 import (
 	"cmp"
@@ -75,7 +75,8 @@ func opsgeniePriority(s string) string {
 	}
 }
 
-// pushoverHigh replaces a priority that is unknown, or whose template has failed.
+// pushoverHigh replaces a priority that is unknown, was rejected, or whose template has failed. It is the highest
+// that does not depend on valid settings of retry and expire.
 const pushoverHigh = "1"
 
 // pushoverPriority normalizes a priority. An empty one stays empty, which means normal.

@@ -1,4 +1,4 @@
-package render
+package markup
 
 import "testing"
 
@@ -9,8 +9,8 @@ func TestCutMarkupIsClosed(t *testing.T) {
 		"<i>a &am":                "<i>a </i>",
 		"<b>a</":                  "<b>a</b>",
 	} {
-		if got := closeHTML(start); got != want {
-			t.Errorf("closeHTML(%q) = %q, want %q", start, got, want)
+		if got := CloseHTML(start); got != want {
+			t.Errorf("CloseHTML(%q) = %q, want %q", start, got, want)
 		}
 	}
 	for start, want := range map[string]string{
@@ -20,8 +20,8 @@ func TestCutMarkupIsClosed(t *testing.T) {
 		`a\_b \`:                   `a\_b `,
 		"[FIRING] *a_b* c":         "[FIRING] *a_b* c",
 	} {
-		if got := closeMarkdown(start); got != want {
-			t.Errorf("closeMarkdown(%q) = %q, want %q", start, got, want)
+		if got := CloseMarkdown(start); got != want {
+			t.Errorf("CloseMarkdown(%q) = %q, want %q", start, got, want)
 		}
 	}
 }

@@ -1,61 +1,10 @@
-package render
+package markup
 
 import (
-	"encoding/json"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 )
-
-// IsJSON reports whether text is a JSON object or array.
-func IsJSON(text string) bool {
-	text = strings.TrimSpace(text)
-	return (strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")) && json.Valid([]byte(text))
-}
-
-// cutJSON shortens the lists and strings of a JSON text until it fits. All keys and numbers stay,
-// so the text keeps its format and its counts. It returns "" if that is not enough.
-func (f field) cutJSON(text string) (fitting string) {
-	var value any
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
-	if decoder.Decode(&value) != nil {
-		return ""
-	}
-	sort.Search(f.max, func(n int) bool {
-		encoded, err := json.Marshal(pruned(value, n+1))
-		if err != nil || f.count(string(encoded)) > f.max {
-			return true
-		}
-		fitting = string(encoded) // the last text that fits during the search is the longest
-		return false
-	})
-	return fitting
-}
-
-// pruned returns a copy of a JSON value whose lists have at most n items. A string may list alerts
-// too, so it gets the room of n values.
-func pruned(value any, n int) any {
-	switch value := value.(type) {
-	case string:
-		return TruncateValue(value, n*valueWidth)
-	case []any:
-		items := make([]any, min(n, len(value)))
-		for i := range items {
-			items[i] = pruned(value[i], n)
-		}
-		return items
-	case map[string]any:
-		entries := make(map[string]any, len(value))
-		for key, entry := range value {
-			entries[key] = pruned(entry, n)
-		}
-		return entries
-	default:
-		return value
-	}
-}
 
 var (
 	// htmlTag matches a tag. Its groups are the slash of an end tag, and the name.
@@ -64,8 +13,8 @@ var (
 	unfinishedHTML = regexp.MustCompile(`(<[^>]*|&#?\w*)$`)
 )
 
-// closeHTML makes the start of a text in Telegram's HTML valid. Every tag there has an end tag.
-func closeHTML(start string) string {
+// CloseHTML makes the start of a text in Telegram's HTML valid. Every tag there has an end tag.
+func CloseHTML(start string) string {
 	start = unfinishedHTML.ReplaceAllString(start, "")
 	var endTags []string
 	for _, tag := range htmlTag.FindAllStringSubmatch(start, -1) {
@@ -83,9 +32,9 @@ func closeHTML(start string) string {
 // of Telegram's Markdown have.
 var markdownToken = regexp.MustCompile(`\\.?|\]\([^)\n]*\)?|[\[\]*]|__?|` + "```|`")
 
-// closeMarkdown makes the start of a text in Telegram's Markdown valid. It closes bold text, italic
+// CloseMarkdown makes the start of a text in Telegram's Markdown valid. It closes bold text, italic
 // text and code, and drops a link or an escape that a cut has split.
-func closeMarkdown(start string) string {
+func CloseMarkdown(start string) string {
 	var open []string // innermost first
 	linkAt := -1
 	for _, at := range markdownToken.FindAllStringIndex(start, -1) {
