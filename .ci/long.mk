@@ -1,7 +1,7 @@
 # Long tests and measurements, which make test-all omits.
 .PHONY: race-full sim-scenarios firings neglect mutants test-kubernetes chaos soak bench microbench vulncheck cover
 
-race-full: ## Run all tests of make test with the race detector
+race-full: ## Run all tests of make test-long with the race detector
 	CGO_ENABLED=1 $(GOTEST) -race -timeout 90m ./...
 
 sim-scenarios: SIM_RUNS = 25

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, race, sim, lint]
+        target: [test-long, race, sim, lint]
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
@@ -34,7 +34,7 @@ jobs:
         with:
           go-version: "1.27"
           check-latest: true
-      - run: make test
+      - run: make test-long
 
   # These tests need root on Debian, to install packages and create namespaces.
   system:

@@ -12,11 +12,9 @@ import (
 )
 
 // TestBinaryNotifiesOnceWithANodeKilled is the only test of the real binary without the build tag
-// "system". It checks content and order but no timing, so that it passes on a busy machine.
+// "system", and runs even with -short. It checks content and order but no timing, so that it passes on
+// a busy machine.
 func TestBinaryNotifiesOnceWithANodeKilled(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the binary")
-	}
 	const timeout = 2 * time.Minute
 	t.Setenv(testkit.EnvBinary, buildBinary(t))
 	hook := testkit.NewSink(t, "hook")
