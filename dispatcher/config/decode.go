@@ -180,7 +180,7 @@ func parseBool(n *yaml.Node) bool {
 // integration combined with the global settings. The parser stops at its first error, so parsing
 // one integration at a time is the way to find the problems in all of them. Parts that already have
 // a problem are skipped.
-func (w *walker) checkIntegrations() {
+func (w *walker) checkIntegrations(isTeam bool) {
 	key, global := pair(w.doc.root, "global")
 	if global != nil {
 		if w.failed[global] {
@@ -205,7 +205,11 @@ func (w *walker) checkIntegrations() {
 			return
 		}
 		at := findCulprit(w.ctx, entry, func(n *yaml.Node) error { return parseIntegration(global, list, n) })
-		w.report(at, "%s", explain(err, position{}))
+		text := explain(err, position{})
+		if isTeam && lacksGlobalDefault.MatchString(text) {
+			text += "; a team's file doesn't inherit the main file's global section, so set it in this integration"
+		}
+		w.report(at, "%s", text)
 		w.discard(entry)
 	})
 }

@@ -85,6 +85,31 @@ inhibit_rules: [{source_matchers: [alertname=A], target_matchers: ['team=~".*"']
 	}
 }
 
+// Alertmanager's error for a missing setting suggests a global one, which a team's file doesn't inherit.
+func TestTeamLacksGlobalSetting(t *testing.T) {
+	t.Parallel()
+	for integration, want := range map[string]bool{
+		"slack_configs: [{channel: x}]":                           true,
+		"opsgenie_configs: [{message: x}]":                        true,
+		"victorops_configs: [{routing_key: x}]":                   true,
+		"wechat_configs: [{to_user: x}]":                          true,
+		"wechat_configs: [{api_secret: x}]":                       true,
+		"telegram_configs: [{chat_id: 1}]":                        true,
+		"jira_configs: [{project: x, issue_type: x}]":             true,
+		"rocketchat_configs: [{channel: x}]":                      true,
+		"mattermost_configs: [{channel: x}]":                      true,
+		"email_configs: [{to: a@example.com, smarthost: 'm:25'}]": true,
+		"telegram_configs: [{bot_token: x}]":                      false,
+		"discord_configs: [{title: x}]":                           false,
+	} {
+		text := []byte(teamHead + "  " + integration)
+		const hint = "doesn't inherit the main file's global"
+		if got := config.CheckTeam("b.yml", text); len(got) == 0 || strings.Contains(got.Error(), hint) != want {
+			t.Errorf("%s: problems = %v, want one, with the hint: %t", integration, got, want)
+		}
+	}
+}
+
 // A broken team file is rejected. In an active version, only that file is skipped, and it blocks no
 // other change.
 func TestOneOfThreeFilesIsBroken(t *testing.T) {
