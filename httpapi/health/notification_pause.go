@@ -31,7 +31,9 @@ func (r *Reporter) describePause(times mentionedTimes) string {
 		return fmt.Sprintf("This node is not admitted yet and lacks the silences, so it leaves notifications to a member among its peers. "+
 			"It will send from %s on, or sooner if no member responds.", times.format(memberUntil))
 	case r.opts.Dispatcher.DefersToPeers():
-		return "This node has no quorum and leaves notifications to the other nodes, which have one. It will send if it can no longer reach them."
+		// Peers that have just died look the same, until gossip notices.
+		return "This node has no quorum and leaves notifications to the other nodes, which had one when they last responded. " +
+			"If they are down or unreachable, it will send without a quorum after the grace period."
 	default:
 		return ""
 	}

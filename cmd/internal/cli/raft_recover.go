@@ -91,11 +91,13 @@ func (r *remote) recoverNode(ctx context.Context, o *recoverOptions) error {
 		return withDataDirHint(o.dir, err)
 	}
 	r.con.printf("node %s is the only member of the new cluster %s now\n", cmp.Or(s.Name, string(result.Node)), result.Cluster)
-	r.con.printf("groups in doubt, which are notified again if firing: %d\n", result.Doubted)
-	r.con.printf("the previous data is kept in %s\n"+
+	r.con.printf(expectDuplicates+"the previous data is kept in %s\n"+
 		"next: start all nodes; if one does not join within a minute, `tocsin status` there prints the commands that let it in\n", result.KeptIn)
 	return r.con.printIfJSON(result)
 }
+
+// expectDuplicates is the warning for a cluster that continues from one node's data or from a backup.
+const expectDuplicates = "expect duplicates: groups that still fire are notified again, because this data may lack their latest notifications\n"
 
 // localActor returns the audit identity of the current user, in the form used for the admin socket.
 func localActor() model.Actor {

@@ -229,7 +229,7 @@ func formatRestoreResult(d *apitypes.Restored) string {
 		fmt.Fprintf(&b, "API tokens that are valid again: %s\n", strings.Join(d.Tokens, ", "))
 	}
 	if d.Foreign || d.Diverged {
-		fmt.Fprintf(&b, "notifications: %s in doubt; firing groups are notified again\n", wording.Count(d.Doubted, "group"))
+		b.WriteString(expectDuplicates)
 	} else {
 		b.WriteString("notification history: kept, because it is newer than the backup\n")
 	}
@@ -293,11 +293,11 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, sr
 // printBootstrapped prints the result of bootstrapFromBackup and the next steps.
 func (r *remote) printBootstrapped(dir, anonymousRole string, m *backup.Manifest, result *recovery.Result) error {
 	r.con.printf("bootstrapped in %s: the first node of cluster %s, from the backup of cluster %s at index %d and hash %s\n"+
-		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+
+		"old members removed: %d\n"+expectDuplicates+
 		"role of anonymous requests, from the backup's configuration: %s\n"+
 		"next: start this node with its usual flags; then start the others with empty data directories and --cluster.peer. "+
 		"Unless this node lists them too, they need a token from `tocsin raft token create`. `tocsin help backup` has the commands\n",
-		dir, result.Cluster, result.Previous, m.Index, m.StateHash, result.Dropped, result.Doubted, anonymousRole)
+		dir, result.Cluster, result.Previous, m.Index, m.StateHash, result.Dropped, anonymousRole)
 	return r.con.printIfJSON(struct {
 		Dir string `json:"dir"`
 		*recovery.Result
