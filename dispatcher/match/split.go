@@ -1,6 +1,9 @@
 package match
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 const (
 	quotedPattern = `"(?:[^"\\]|\\.)*"`
@@ -13,17 +16,41 @@ const (
 // also finds quoted text, closed or not, so that the search skips it.
 var nextPattern = regexp.MustCompile(`[\s,]+(\{?(?:` + quotedPattern + `|[\pL\pN_][^\s"=!~,{}]*)\s*(?:=|!=|!~))|` + quotedPattern + `?`)
 
-// split cuts a text before each matcher that follows a space or a comma outside quotes. The parts
-// keep their separators. Alertmanager's parser would read "job=node instance=db1" as one matcher.
-func split(text string) []string {
-	var parts []string
+// listEndPattern matches a matcher and the brace that ends its list, but not the brace of x=~a{2}.
+var listEndPattern = regexp.MustCompile(`^(.*"[\s,]*|[^{]*)\}[\s,]*$`)
+
+// splitTyped returns a text for [Parse] for each typed matcher, and whether text is only a selector. It cuts
+// before each matcher that follows a space or a comma outside quotes, so an unquoted value may have spaces.
+// Alertmanager's parser would read "job=node instance=db1" as one matcher.
+func splitTyped(text string) (parts []string, isSelector bool) {
+	parts, rest := cutSelector(text)
+	if len(parts) > 0 && rest == "" {
+		return parts, true
+	}
 	start := 0
-	for _, found := range nextPattern.FindAllStringSubmatchIndex(text, -1) {
+	cutAt := func(end int) {
+		parts = append(parts, listEndPattern.ReplaceAllString(strings.TrimLeft(rest[start:end], "{ "), "$1"))
+		start = end
+	}
+	for _, found := range nextPattern.FindAllStringSubmatchIndex(rest, -1) {
 		if next := found[2]; next >= 0 && found[0] > 0 {
-			parts, start = append(parts, text[start:next]), next
+			cutAt(next)
 		}
 	}
-	return append(parts, text[start:])
+	cutAt(len(rest))
+	return parts, false
+}
+
+// searchPattern finds a matcher in a search. A brace ends an unquoted value, unless it begins a repetition such as {2}.
+var searchPattern = regexp.MustCompile(`(?:` + quotedPattern + `|[^\s"=!~,{}]+)\s*(?:=~|!~|!=|=)\s*(?:` + quotedPattern + `|(?:[^\s,{}]|\{\d+,?\d*\})*)`)
+
+// SplitSearch splits a search into lowercase words, and texts for [Parse]. Here a space ends an unquoted value,
+// because `job=db disk` looks for the word "disk".
+func SplitSearch(text string) (words, matchers []string) {
+	matchers, rest := cutSelector(text)
+	matchers = append(matchers, searchPattern.FindAllString(rest, -1)...)
+	isSeparator := func(r rune) bool { return strings.ContainsRune(" \t\n,{}\"", r) }
+	return strings.FieldsFunc(strings.ToLower(searchPattern.ReplaceAllString(rest, " ")), isSeparator), matchers
 }
 
 var (
@@ -31,9 +58,10 @@ var (
 	selectorPattern = regexp.MustCompile(`^\s*(` + wordPattern + `)?\{(?:\s*` + pairPattern.String() + `\s*,)*\s*(?:` + pairPattern.String() + `)?\s*\}[\s,]*`)
 )
 
-// CutSelector cuts a Prometheus selector, such as Down{job="node"}, from the start of text. It returns
-// a text for each matcher; the optional name is the alertname. Without a selector, rest is all of text.
-func CutSelector(text string) (matchers []string, rest string) {
+// cutSelector applies respell, and cuts a Prometheus selector, such as Down{job="node"}, from the start of text. It
+// returns a text for each matcher; the optional name is the alertname. Without a selector, rest is all of text.
+func cutSelector(text string) (matchers []string, rest string) {
+	text = respell(text)
 	found := selectorPattern.FindStringSubmatch(text)
 	if found == nil {
 		return nil, text

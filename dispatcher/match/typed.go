@@ -8,7 +8,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/prometheus/alertmanager/matcher/compat"
 	"github.com/prometheus/alertmanager/pkg/labels"
+	"github.com/prometheus/common/promslog"
 )
 
 // This file reads the matchers that people type into forms and commands. The API and the configuration
@@ -26,10 +28,10 @@ const (
 var typedPattern = regexp.MustCompile(`(?:` + namePattern + `)\s*(={2,3}|=~|!~|!=|=)\s*` +
 	`(?:` + quotedPattern + `?|(` + otherQuotedPattern + `)|[^\s,;]*)(;\s*)?|` + quotedPattern + `?`)
 
-// Respell corrects the habits of other languages: single or typographic quotes around a value, "==", and a
+// respell corrects the habits of other languages: single or typographic quotes around a value, "==", and a
 // semicolon or "and" between matchers. Alertmanager would take each as part of the value. Text in double
 // quotes stays.
-func Respell(text string) string {
+func respell(text string) string {
 	var out strings.Builder
 	done := 0
 	replace := func(from, to int, with string) {
@@ -71,12 +73,13 @@ var ErrOr = errors.New(`all matchers must match, so "or" has no meaning; for two
 
 var anyQuotedPattern = regexp.MustCompile(quotedPattern + `?`)
 
-// ParseTyped parses the texts as [SplitTyped] divides them. It refuses an "and" or "or" that would become part
+// ParseTyped parses a form's fields, as splitTyped divides them. It refuses an "and" or "or" that would become part
 // of a value, unless that value is in quotes.
 func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 	var parts []string
 	for _, text := range texts {
-		parts = append(parts, SplitTyped(text)...)
+		split, _ := splitTyped(text)
+		parts = append(parts, split...)
 	}
 	for _, part := range parts {
 		bare := anyQuotedPattern.ReplaceAllString(part, `""`)
@@ -91,26 +94,49 @@ func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 	return Parse(parts)
 }
 
-// listEndPattern matches a matcher and the brace that ends its list, but not the brace of x=~a{2}.
-var listEndPattern = regexp.MustCompile(`^(.*"[\s,]*|[^{]*)\}[\s,]*$`)
+// ParseArgs parses a command's arguments, each of which is a selector or one matcher. A first argument without
+// an operator, such as DiskFull, is the alertname. texts has a text for [Parse] for each matcher.
+func ParseArgs(args []string) (ms []*labels.Matcher, texts []string, _ error) {
+	for i, arg := range args {
+		switch parts, isSelector := splitTyped(arg); {
+		case IsAnd(arg) && i > 0 && i+1 < len(args): // all matchers must match anyway
+		case isSelector, len(parts) == 1 && HasOperator(arg):
+			texts = append(texts, parts...)
+		case i == 0 && !HasOperator(arg):
+			texts = append(texts, EqualText("alertname", arg))
+		default: // it is refused below
+			texts = append(texts, arg)
+		}
+	}
+	parse := compat.FallbackMatcherParser(promslog.NewNopLogger())
+	for _, text := range texts {
+		if err := new(Work).AddText(text); err != nil {
+			return nil, nil, err
+		}
+		if IsOr(text) {
+			return nil, nil, ErrOr
+		}
+		if parts, _ := splitTyped(text); len(parts) > 1 {
+			return nil, nil, fmt.Errorf("argument %q contains several matchers\nHint: pass each as its own argument, write a selector with one alert name ('{alertname=\"a\", b=\"c\"}'), or put the value in double quotes: 'name=\"a b=c\"'", text)
+		}
+		m, err := parse(text, "command line")
+		if err != nil {
+			return nil, nil, fmt.Errorf("matcher %q: %w\nHint: put values in double quotes, and give one alert name, as in 'job=\"node\"' or 'Down{job=\"node\"}'", text, err)
+		}
+		ms = append(ms, m)
+	}
+	return ms, texts, nil
+}
 
-// SplitTyped returns a text for [Parse] for each typed matcher. It accepts what [Respell] corrects, a
-// Prometheus selector, spaces between matchers, and more text after braces.
-func SplitTyped(text string) []string {
-	parts, rest := CutSelector(Respell(text))
-	if len(parts) > 0 && rest == "" {
-		return parts
-	}
-	for _, part := range split(rest) {
-		parts = append(parts, listEndPattern.ReplaceAllString(strings.TrimLeft(part, "{ "), "$1"))
-	}
-	return parts
+// HasOperator reports whether text is meant as a matcher, rather than as a name or an ID.
+func HasOperator(text string) bool {
+	return strings.Contains(text, "=") || strings.Contains(text, "!~")
 }
 
 // TypingHints tells the user how the typed texts were read as ms, if that is not obvious.
 func TypingHints(ms []*labels.Matcher, typed ...string) []string {
 	hints := QuoteWarnings(ms)
-	if len(ms) > 0 && slices.ContainsFunc(typed, func(text string) bool { return Respell(text) != text }) {
+	if len(ms) > 0 && slices.ContainsFunc(typed, func(text string) bool { return respell(text) != text }) {
 		hints = append(hints, "read as "+ListText(ms)+"; a value in straight double quotes is taken as it is")
 	}
 	for _, m := range ms {

@@ -1,6 +1,7 @@
 package match_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -94,7 +95,7 @@ func TestParseKeepsAlertmanagersSyntax(t *testing.T) {
 func TestTextIsReadBack(t *testing.T) {
 	for _, value := range []string{"a\rb", "a\r\n", "a\x00\\r\"", `'a'`, `“a”`, `=a`, `a;b=c`} {
 		text := match.EqualText("name", value)
-		ms, err := match.Parse(match.SplitTyped(text))
+		ms, err := match.ParseTyped([]string{text})
 		if len(ms) != 1 || ms[0].Name != "name" || ms[0].Value != value || strings.ContainsAny(text, "\r\n\x00") {
 			t.Errorf("value %q: %q is read as %v, %v", value, text, ms, err)
 		}
@@ -107,6 +108,66 @@ func TestMissingQuote(t *testing.T) {
 	} {
 		if _, err := match.Parse([]string{text}); err == nil || strings.Contains(err.Error(), "a closing quote is missing") != isMissing {
 			t.Errorf("Parse(%s) = %v, want an error, and missing quote = %v", text, err, isMissing)
+		}
+	}
+}
+
+func TestOneMatcherPerArgument(t *testing.T) {
+	for arg, isValid := range map[string]bool{
+		`job=node instance=db1`:    false,
+		`job=node,instance=db1`:    false,
+		`job=node;instance=db1`:    false,
+		`env!=prod team=~db.*`:     false,
+		`job="node instance=db1"`:  true,
+		` job = node`:              true,
+		`alertname=Disk is full`:   true,
+		`Disk is full, again`:      true,
+		`url=http://a.test/?b=c&d`: true,
+	} {
+		if ms, _, err := match.ParseArgs([]string{arg}); (err == nil) != isValid {
+			t.Errorf("ParseArgs(%s) = %v, %v; want valid: %t", arg, ms, err, isValid)
+		}
+	}
+}
+
+func TestSelectors(t *testing.T) {
+	const refused = "[]"
+	for arg, want := range map[string]string{
+		`{job="node", instance="db1"}`:           `[job="node" instance="db1"]`,
+		`Down{job="node"}`:                       `[alertname="Down" job="node"]`,
+		`env=='prod'`:                            `[env="prod"]`,
+		`Down{}`:                                 `[alertname="Down"]`,
+		`{}`:                                     `[alertname="{}"]`, // it must not select everything
+		" {\n  a != b,\n  c!~\"\",\n}\n":         `[a!="b" c!~""]`,
+		`{"host.name"=~"db{2,3}", a="}, b=\"c"}`: `[host.name=~"db{2,3}" a="}, b=\"c"]`,
+		`query="up{job=\"node\"}"`:               `[query="up{job=\"node\"}"]`,
+		`{job=node instance=db1}`:                refused,
+		`{job= instance=db1}`:                    refused,
+		`{job!='node', a=~'b\\.c'}`:              `[job!="node" a=~"b\\.c"]`,
+		"{job=`node`}":                           `[job="node"]`,
+		`ALERTS{alertname="Down"}`:               refused,
+		`Down {job="node"}`:                      refused, // in the search, that is a word and a matcher
+		`Down{job="node"`:                        refused,
+		`up{job="node"} == 0`:                    refused,
+		`{a="b"} or {a="c"}`:                     refused,
+		`Disk full{job="node"}`:                  refused,
+		`{job=~"("}`:                             refused,
+	} {
+		if ms, _, err := match.ParseArgs([]string{arg}); fmt.Sprint(ms) != want || (err != nil) != (want == refused) {
+			t.Errorf("ParseArgs(%s) = %v, %v; want %s", arg, ms, err, want)
+		}
+	}
+}
+
+func TestSplitSearch(t *testing.T) {
+	for text, want := range map[string]string{
+		`job=db Disk`:             `["disk"] ["job=db"]`,
+		`Down{a="b"} c='d e' "f"`: `["f"] ["alertname=\"Down\"" "a=\"b\"" "c=\"d e\""]`,
+		`Down {a=~b{2}}`:          `["down"] ["a=~b{2}"]`,
+	} {
+		words, matchers := match.SplitSearch(text)
+		if got := fmt.Sprintf("%q %q", words, matchers); got != want {
+			t.Errorf("SplitSearch(%s) = %s, want %s", text, got, want)
 		}
 	}
 }

@@ -114,32 +114,6 @@ func (a *API) endAck(c echo.Context) error {
 	return a.listAcks(c, a.svc.Acks.AlertsOf(c.Param("id")))
 }
 
-// resend selects alerts as addAck does, but keeps the muted ones, so that their refusal has a cause.
-func (a *API) resend(c echo.Context) error {
-	var req model.ResendRequest
-	if err := readBody(c, &req); err != nil {
-		return err
-	}
-	matchers, err := match.Parse(req.Matchers)
-	if err != nil || len(matchers) == 0 {
-		return badRequest("invalid matchers: "+cmp.Or(err, oncall.ErrEmptySelector).Error(), `a matcher looks like alertname="DiskFull"`)
-	}
-	filter := match.NewFilter(matchers)
-	groups := a.svc.Dispatcher.Groups(dispatcher.GroupFilter{Alert: func(x *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(x.Labels) }})
-	if len(groups) == 0 {
-		hint := cmp.Or(strings.Join(a.why.Ask(matchers).NoMatchHints, " "), "resolved alerts are not sent again; `tocsin why` shows what happened")
-		return &apiError{http.StatusNotFound, errorBody{Error: "no matching alert is firing", Hint: hint}}
-	}
-	ctx := c.Request().Context()
-	req.By = cmp.Or(req.By, access.SignedIn(access.Actor(ctx)))
-	results, err := a.svc.Resend(ctx, access.Caller(ctx), req, groups)
-	if err != nil {
-		return err
-	}
-	respond.JSON(c.Response(), http.StatusOK, map[string]any{"results": results})
-	return nil
-}
-
 // newAck converts an acknowledgement and its firing alerts to their API form.
 func newAck(k *model.Ack, firing []*alert.Alert) apitypes.Ack {
 	out := apitypes.Ack{

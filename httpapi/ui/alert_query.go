@@ -66,7 +66,7 @@ func parseAlertQuery(q url.Values) *alertQuery {
 	if re, err := match.CompileRegexp(a.Receiver); err == nil {
 		a.pattern = re
 	}
-	words, texts := splitSearch(a.Text)
+	words, texts := match.SplitSearch(a.Text)
 	ms, err := match.Parse(texts)
 	if len(ms) > 0 {
 		words = slices.DeleteFunc(words, match.IsAnd)
@@ -93,21 +93,6 @@ func typingHints(ms []*labels.Matcher, typed ...string) []string {
 		hints[i] = clip(sentence(hint))
 	}
 	return hints
-}
-
-// matcherPattern finds matchers in a search text: a name, an operator, and an optionally quoted
-// value. A brace ends an unquoted value, unless it begins a repetition such as {2}.
-var matcherPattern = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(?:=~|!~|!=|=)\s*(?:"(?:[^"\\]|\\.)*"|(?:[^\s,{}]|\{\d+,?\d*\})*)`)
-
-// splitSearch splits a search text into lowercase words and matchers.
-func splitSearch(query string) (words, matchers []string) {
-	matchers, query = match.CutSelector(match.Respell(query))
-	matchers = append(matchers, matcherPattern.FindAllString(query, -1)...)
-	rest := matcherPattern.ReplaceAllString(query, " ")
-	for _, w := range strings.FieldsFunc(rest, func(r rune) bool { return strings.ContainsRune(" \t\n,{}\"", r) }) {
-		words = append(words, strings.ToLower(w))
-	}
-	return words, matchers
 }
 
 // IsFiltered reports whether the query restricts the list, other than to teams.

@@ -105,7 +105,7 @@ func (u *UI) getRouting(c echo.Context) error {
 
 // parseLabels parses labels as users paste them, such as a="b" c=d. Commas and braces are optional.
 func parseLabels(text string) (alert.Labels, error) {
-	words, texts := splitSearch(text)
+	words, texts := match.SplitSearch(text)
 	if len(words) > 0 {
 		return alert.Labels{}, fmt.Errorf("%q is not a label such as team=\"db\"", clip(words[0]))
 	}

@@ -40,10 +40,11 @@ func newAckCmd(s Streams) *cobra.Command {
 	fs.VarP(walltime.NewDurationFlag(&duration, time.Second), "duration", "d", "Maximum duration, such as 30m or 2h.")
 	fs.StringVarP(&req.By, "author", "a", "", "Author of the acknowledgement. Defaults to the token's name, or to your user name.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if _, err := r.con.parseMatchers(args); err != nil {
+		_, filter, err := r.con.parseMatchers(args)
+		if err != nil {
 			return err
 		}
-		req.TTL, req.Matchers = int64(duration.Seconds()), expandMatchers(args)
+		req.TTL, req.Matchers = int64(duration.Seconds()), filter
 		req.By = r.author(req.By)
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, req) })
 	}
@@ -139,18 +140,19 @@ func (r *remote) selectAcks(cmd *cobra.Command, args []string, confirmed bool) (
 		}
 		return acks, nil
 	}
-	if _, err := r.con.parseMatchers(args); err != nil {
+	_, filter, err := r.con.parseMatchers(args)
+	if err != nil {
 		return nil, err
 	}
 	err = r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		acks, err = c.MatchingAcks(ctx, expandMatchers(args))
+		acks, err = c.MatchingAcks(ctx, filter)
 		return err
 	})
 	switch {
 	case err != nil:
 		return nil, err
 	case len(acks) == 0:
-		return nil, fmt.Errorf("no acknowledged alert matches %s\nHint: `tocsin ack list` lists the acknowledgements", strings.Join(expandMatchers(args), " "))
+		return nil, fmt.Errorf("no acknowledged alert matches %s\nHint: `tocsin ack list` lists the acknowledgements", strings.Join(filter, " "))
 	case len(acks) == 1 || confirmed:
 		return acks, nil
 	}

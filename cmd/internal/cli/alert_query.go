@@ -144,10 +144,11 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 			"--groups lists the rows of the web UI instead, with who was notified and who is on it.\n\n" +
 			"Lines are truncated to the terminal's width. Use -o wide to see them in full.\n\n" + matcherHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := r.con.parseMatchers(args); err != nil {
+			_, filter, err := r.con.parseMatchers(args)
+			if err != nil {
 				return err
 			}
-			q.Filter = expandMatchers(args)
+			q.Filter = filter
 			if all {
 				q.Active = true
 				q.Silenced = true

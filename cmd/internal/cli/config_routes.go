@@ -97,9 +97,9 @@ func parseRouteTestLabels(args []string) (map[string]string, error) {
 	for _, a := range args {
 		switch name, value, ok := strings.Cut(a, "="); {
 		case strings.Contains(name, "{"):
-			selector, err := parseMatchers([]string{a})
+			selector, _, err := match.ParseArgs([]string{a})
 			if err != nil {
-				return nil, err
+				return nil, usageError{err}
 			}
 			ms = append(ms, selector...)
 		case ok && name != "":

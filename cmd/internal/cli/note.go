@@ -35,10 +35,11 @@ func newNoteAddCmd(r *remote) *cobra.Command {
 		if req.Text == "" {
 			return usageErrorf("the note has no text\nHint: pass it with -c")
 		}
-		if _, err := r.con.parseMatchers(args); err != nil {
+		_, filter, err := r.con.parseMatchers(args)
+		if err != nil {
 			return err
 		}
-		req.Matchers = expandMatchers(args)
+		req.Matchers = filter
 		req.By = r.author(req.By)
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			note, err := c.AddNote(ctx, req)

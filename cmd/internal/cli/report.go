@@ -32,14 +32,14 @@ func newReportCmd(s Streams) *cobra.Command {
 	fs.StringVar(&until, "until", "", "End of the shift, in the same format as --since. Defaults to now.")
 	r.con.registerZone(cmd, machineZone)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, err := r.con.parseMatchers(args)
+		_, filter, err := r.con.parseMatchers(args)
 		if err != nil {
 			return err
 		}
 		if q.Since, q.Until, err = r.con.parseRange(since, until); err != nil {
 			return err
 		}
-		q.Zone, q.Filter, q.List = r.con.zone().String(), expandMatchers(args), r.con.output == formatJSON
+		q.Zone, q.Filter, q.List = r.con.zone().String(), filter, r.con.output == formatJSON
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			summary, err := c.Report(ctx, q)
 			if err != nil {

@@ -47,7 +47,7 @@ func newSilenceAddCmd(r *remote) *cobra.Command {
 }
 
 func (r *remote) addSilence(cmd *cobra.Command, flags *silenceAddFlags, args []string) error {
-	ms, err := r.con.parseMatchers(args)
+	ms, _, err := r.con.parseMatchers(args)
 	if err != nil {
 		return err
 	}

@@ -28,12 +28,13 @@ func newSilenceQueryCmd(r *remote) *cobra.Command {
 		Long: "List pending and active silences. MATCHER selects silences that contain exactly\n" +
 			"this matcher.\n\n" + matcherHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := r.con.parseMatchers(args); err != nil {
+			_, filter, err := r.con.parseMatchers(args)
+			if err != nil {
 				return err
 			}
 			keep := q.predicate(r.con.now())
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Silences(ctx, expandMatchers(args))
+				all, err := c.Silences(ctx, filter)
 				if err != nil {
 					return err
 				}

@@ -88,11 +88,12 @@ func newSilenceNextCmd(r *remote) *cobra.Command {
 			if perSilence < 1 || perSilence > maxWindows {
 				return usageErrorf("--count must be from 1 to %d, not %d", maxWindows, perSilence)
 			}
-			if _, err := r.con.parseMatchers(args); err != nil {
+			_, filter, err := r.con.parseMatchers(args)
+			if err != nil {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Silences(ctx, expandMatchers(args))
+				all, err := c.Silences(ctx, filter)
 				if err != nil {
 					return err
 				}

@@ -57,13 +57,14 @@ type silenceChange struct {
 // changeSilences applies a change to the selected silences. A selector is an ID, an ID prefix or a
 // matcher. If any selector is wrong, nothing is changed.
 func (r *remote) changeSilences(cmd *cobra.Command, selectors []string, change silenceChange) error {
-	ids := slices.DeleteFunc(slices.Clone(selectors), isMatcher)
-	matchers := slices.DeleteFunc(slices.Clone(selectors), func(s string) bool { return !isMatcher(s) })
-	if _, err := r.con.parseMatchers(matchers); err != nil {
+	ids := slices.DeleteFunc(slices.Clone(selectors), match.HasOperator)
+	matchers := slices.DeleteFunc(slices.Clone(selectors), func(s string) bool { return !match.HasOperator(s) })
+	_, filter, err := r.con.parseMatchers(matchers)
+	if err != nil {
 		return err
 	}
 	if len(matchers) > 0 {
-		matched, err := r.confirmedSilences(cmd, expandMatchers(matchers), change)
+		matched, err := r.confirmedSilences(cmd, filter, change)
 		if err != nil {
 			return err
 		}

@@ -25,19 +25,20 @@ func newWhyCmd(s Streams) *cobra.Command {
 	cmd.ValidArgsFunction = r.completeAlerts()
 	showMessages := cmd.Flags().Bool("show-messages", false, "Print what each integration would get now, instead of the timeline. Requires the operator role.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if _, err := r.con.parseMatchers(args); err != nil {
+		_, filter, err := r.con.parseMatchers(args)
+		if err != nil {
 			return err
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			if *showMessages {
-				preview, err := c.Messages(ctx, expandMatchers(args))
+				preview, err := c.Messages(ctx, filter)
 				if err != nil {
 					return err
 				}
 				r.con.printPreview(&preview)
 				return r.con.printIfJSON(preview)
 			}
-			result, err := c.Why(ctx, expandMatchers(args))
+			result, err := c.Why(ctx, filter)
 			if err != nil {
 				return err
 			}
