@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
-	"fmt"
+	"iter"
 	"slices"
 
 	"tocsin/fsm/command"
@@ -84,24 +84,6 @@ func (v *View) HasApplied(t model.Token) bool {
 // Audit returns the matching entries of the audit log, newest first. It scans the state file, so it
 // is not for hot paths.
 func (m *Machine) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
-	limit := effectiveLimit(q.Limit)
-	var found []model.AuditEntry
-	err := m.state.View(func(tx *store.Tx) error {
-		for a, err := range tx.Audit(q.Before) {
-			if err != nil {
-				return err
-			}
-			if q.Matches(a) {
-				found = append(found, *a)
-			}
-			if len(found) == limit {
-				return nil
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read the audit log: %w", err)
-	}
-	return found, nil
+	older := func(tx *store.Tx) iter.Seq2[*model.AuditEntry, error] { return tx.Audit(q.Before) }
+	return collect(m, "the audit log", q.Limit, older, q.Matches)
 }

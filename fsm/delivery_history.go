@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
+	"iter"
 
 	"tocsin/fsm/model"
 	"tocsin/store"
@@ -24,20 +25,29 @@ func effectiveLimit(limit int) int {
 // History returns the matching entries of the delivery history, newest first. A query with few
 // matches scans the whole history in the state file, so it is not for hot paths.
 func (m *Machine) History(q model.HistoryQuery) ([]model.Delivery, error) {
-	var found []model.Delivery
+	matching := func(tx *store.Tx) iter.Seq2[*model.Delivery, error] { return tx.FindDeliveries(&q) }
+	return collect(m, "the delivery history", q.Limit, matching, nil)
+}
+
+// collect reads records from the state file until it has reached a query's limit. keep selects them, unless it is nil.
+func collect[T any](m *Machine, what string, limit int, records func(*store.Tx) iter.Seq2[*T, error], keep func(*T) bool) ([]T, error) {
+	var found []T
 	err := m.state.View(func(tx *store.Tx) error {
-		for d, err := range tx.FindDeliveries(&q) {
+		for r, err := range records(tx) {
 			if err != nil {
 				return err
 			}
-			if found = append(found, *d); len(found) == effectiveLimit(q.Limit) {
+			if keep == nil || keep(r) {
+				found = append(found, *r)
+			}
+			if len(found) == effectiveLimit(limit) {
 				return nil
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the delivery history: %w", err)
+		return nil, fmt.Errorf("read %s: %w", what, err)
 	}
 	return found, nil
 }

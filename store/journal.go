@@ -273,23 +273,11 @@ func (j *Journal) finishWrite(b *batch) {
 
 // Overlays returns the overlays on disk, sorted by key and origin.
 func (j *Journal) Overlays() ([]model.Overlay, error) {
-	var all []model.Overlay
-	err := j.db.view(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketOverlays).ForEach(func(_, v []byte) error {
-			o, err := decode[model.Overlay](bucketOverlays, v)
-			if err == nil {
-				all = append(all, *o)
-			}
-			return err
-		})
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read the overlays: %w", classify(err))
-	}
+	all, err := readBucket[model.Overlay](j, bucketOverlays, "the overlays")
 	slices.SortFunc(all, func(a, b model.Overlay) int {
 		return cmp.Or(a.Key.Compare(b.Key), cmp.Compare(a.Origin, b.Origin))
 	})
-	return all, nil
+	return all, err
 }
 
 // Writes returns the offline writes on disk; see PutWrite.
@@ -309,18 +297,23 @@ func (j *Journal) Writes() ([][]byte, error) {
 
 // Sends returns the send records on disk, sorted by token.
 func (j *Journal) Sends() ([]model.Send, error) {
-	var all []model.Send
+	return readBucket[model.Send](j, bucketSends, "the send records")
+}
+
+// readBucket decodes all values of a bucket, in the order of their keys. An error calls them what.
+func readBucket[T any](j *Journal, bucket []byte, what string) ([]T, error) {
+	var all []T
 	err := j.db.view(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketSends).ForEach(func(_, v []byte) error {
-			s, err := decode[model.Send](bucketSends, v)
+		return tx.Bucket(bucket).ForEach(func(_, b []byte) error {
+			v, err := decode[T](bucket, b)
 			if err == nil {
-				all = append(all, *s)
+				all = append(all, *v)
 			}
 			return err
 		})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the send records: %w", classify(err))
+		return nil, fmt.Errorf("read %s: %w", what, classify(err))
 	}
 	return all, nil
 }

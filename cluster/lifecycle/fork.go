@@ -134,7 +134,7 @@ func (v View) checkNewestLog() string {
 	own := slices.DeleteFunc(v.allPods(), func(n Node) bool { return cmp.Or(n.Pod.Cluster, v.Cluster) != v.Cluster })
 	best := slices.MinFunc(own, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(b.Pod.LastTerm, a.Pod.LastTerm), cmp.Compare(b.Pod.LastIndex, a.Pod.LastIndex),
-			trueFirst(a.Cluster != "", b.Cluster != ""), cmp.Compare(a.ID, b.ID))
+			model.TrueFirst(a.Cluster != "", b.Cluster != ""), cmp.Compare(a.ID, b.ID))
 	})
 	if best.ID != v.Self.ID {
 		return best.Name + " has the newest log"

@@ -138,7 +138,7 @@ func responders(peers []Peer) []Peer {
 func (v View) members() []Peer {
 	out := slices.DeleteFunc(responders(slices.Concat(v.Peers, v.Others)), func(p Peer) bool { return p.Node.Cluster == "" })
 	slices.SortStableFunc(out, func(a, b Peer) int {
-		return cmp.Or(trueFirst(a.Trusted, b.Trusted), trueFirst(a.Node.Quorum, b.Node.Quorum), compareClusters(a.Node, b.Node))
+		return cmp.Or(model.TrueFirst(a.Trusted, b.Trusted), model.TrueFirst(a.Node.Quorum, b.Node.Quorum), compareClusters(a.Node, b.Node))
 	})
 	return out
 }
@@ -152,17 +152,6 @@ func (v View) membersOf(cluster model.ClusterID) []Peer {
 // comes first. Among equals the lowest name does, because pod 0 outlives every change of scale.
 func compareClusters(a, b Node) int {
 	return cmp.Or(cmp.Compare(b.Members, a.Members), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Cluster, b.Cluster))
-}
-
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	default:
-		return 1
-	}
 }
 
 func hasQuorum(p Peer) bool { return p.Node.Quorum }

@@ -13,6 +13,8 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 	"github.com/prometheus/exporter-toolkit/web"
 	"go.yaml.in/yaml/v2"
+
+	"tocsin/cluster/clock"
 )
 
 // checkInterval is how often Run checks the file.
@@ -59,16 +61,10 @@ func (f *File) Check() error {
 
 // Run calls Check periodically. It returns nil when ctx is done.
 func (f *File) Run(ctx context.Context) error {
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-			_ = f.Check() // Problem reports the error
-		}
+	for clock.Sleep(ctx, checkInterval) {
+		_ = f.Check() // Problem reports the error
 	}
+	return nil
 }
 
 // Problem describes the error of the last Check. It returns "" if that check succeeded or f is nil.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	amcommon "github.com/prometheus/alertmanager/config/common"
-	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
@@ -21,37 +20,16 @@ type rule struct {
 }
 
 func newRule(r amcommon.InhibitRule) (*rule, error) {
-	source, err := joinMatchers(r.SourceMatch, r.SourceMatchRE, r.SourceMatchers)
+	source, err := match.FromConfig(r.SourceMatch, r.SourceMatchRE, r.SourceMatchers)
 	if err != nil {
 		return nil, err
 	}
-	target, err := joinMatchers(r.TargetMatch, r.TargetMatchRE, r.TargetMatchers)
+	target, err := match.FromConfig(r.TargetMatch, r.TargetMatchRE, r.TargetMatchers)
 	if err != nil {
 		return nil, err
 	}
 	equal := slices.Compact(slices.Sorted(slices.Values(r.Equal)))
 	return &rule{source: match.NewSet(source), target: match.NewSet(target), equal: equal, sources: newSourceIndex()}, nil
-}
-
-// joinMatchers merges the deprecated match and match_re forms with the matchers form.
-func joinMatchers(equal map[string]string, regexps amcommon.MatchRegexps, ms amcommon.Matchers) ([]*labels.Matcher, error) {
-	var out []*labels.Matcher
-	add := func(t labels.MatchType, name, value string) error {
-		m, err := labels.NewMatcher(t, name, value)
-		out = append(out, m)
-		return err
-	}
-	for name, value := range equal {
-		if err := add(labels.MatchEqual, name, value); err != nil {
-			return nil, err
-		}
-	}
-	for name, re := range regexps {
-		if err := add(labels.MatchRegexp, name, re.String()); err != nil {
-			return nil, err
-		}
-	}
-	return append(out, ms...), nil
 }
 
 // appendKey appends an alert's index key to b. The key consists of the values of the labels in

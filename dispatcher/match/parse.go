@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	amcommon "github.com/prometheus/alertmanager/config/common"
 	"github.com/prometheus/alertmanager/matcher/compat"
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/prometheus/common/promslog"
@@ -190,4 +191,20 @@ func Parse(texts []string) ([]*labels.Matcher, error) {
 		}
 	}
 	return out, nil
+}
+
+// FromConfig merges the deprecated forms match and match_re of a route or an inhibition rule with its matchers.
+func FromConfig(equal map[string]string, regexps amcommon.MatchRegexps, ms amcommon.Matchers) (all labels.Matchers, _ error) {
+	for name, value := range equal {
+		all = append(all, &labels.Matcher{Type: labels.MatchEqual, Name: name, Value: value})
+	}
+	for name, re := range regexps {
+		// Alertmanager recompiles the anchored expression, so the anchors appear in a route's key.
+		m, err := labels.NewMatcher(labels.MatchRegexp, name, re.String())
+		if err != nil {
+			return nil, fmt.Errorf("compile matcher of %s: %w", name, err)
+		}
+		all = append(all, m)
+	}
+	return append(all, ms...), nil
 }

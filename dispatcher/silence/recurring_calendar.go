@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/teambition/rrule-go"
+
+	"tocsin/dispatcher/text/walltime"
 )
 
 // calendar computes the days and the time of day at which windows start.
@@ -75,8 +77,9 @@ func parseWeekly(text string) (*rrule.ROption, error) {
 	o := &rrule.ROption{Freq: rrule.WEEKLY, Byhour: []int{at.Hour()}, Byminute: []int{at.Minute()}}
 	for span := range strings.SplitSeq(days, ",") {
 		ends := strings.SplitN(span, "-", 2)
-		first, last := parseWeekday(ends[0]), parseWeekday(ends[len(ends)-1])
-		if first < 0 || last < 0 {
+		first, hasFirst := walltime.ParseWeekday(ends[0])
+		last, hasLast := walltime.ParseWeekday(ends[len(ends)-1])
+		if !hasFirst || !hasLast {
 			return nil, errWeekly
 		}
 		for i := range (last-first+7)%7 + 1 {
@@ -84,16 +87,6 @@ func parseWeekly(text string) (*rrule.ROption, error) {
 		}
 	}
 	return o, nil
-}
-
-// parseWeekday returns the weekday with the given name or abbreviation, or -1.
-func parseWeekday(name string) time.Weekday {
-	for day := range time.Saturday + 1 {
-		if len(name) >= 2 && strings.HasPrefix(strings.ToLower(day.String()), name) {
-			return day
-		}
-	}
-	return -1
 }
 
 // parseRRule parses an RFC 5545 rule. It accepts only a subset, with at most one window per day.

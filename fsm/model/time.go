@@ -17,6 +17,14 @@ func MinTime(a, b time.Time) time.Time {
 	return b
 }
 
+// Sooner is like MinTime, but the zero time means never.
+func Sooner(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
 // MaxTime returns the later of two times.
 func MaxTime(a, b time.Time) time.Time {
 	if a.After(b) {

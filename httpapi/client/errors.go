@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"tocsin/fsm/model"
@@ -34,17 +35,21 @@ func (e *Error) Error() string {
 	return e.Message + "\nHint: " + e.Hint
 }
 
-// IsNotFound reports whether err is a 404 response.
-func IsNotFound(err error) bool {
-	var e *Error
-	return errors.As(err, &e) && e.Status == http.StatusNotFound
+func hasStatus(err error, statuses ...int) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && slices.Contains(statuses, e.Status)
 }
+
+// IsNotFound reports whether err is a 404 response.
+func IsNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
 
 // IsUnsupported reports whether err is how an older node, or Alertmanager, responds to a path that it lacks.
 func IsUnsupported(err error) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && (e.Status == http.StatusNotFound || e.Status == http.StatusNotImplemented)
+	return hasStatus(err, http.StatusNotFound, http.StatusNotImplemented)
 }
+
+// IsUnavailable reports whether the node responded with 503, as it does without a quorum.
+func IsUnavailable(err error) bool { return hasStatus(err, http.StatusServiceUnavailable) }
 
 // noQuorumPrefix starts the message of a 503 response that is caused by a lost quorum. A busy or
 // stopping node also responds with 503, but with a different message.
@@ -132,10 +137,4 @@ func defaultHint(resp *http.Response) string {
 		return "check `tocsin status`, then try again"
 	}
 	return ""
-}
-
-// IsUnavailable reports whether the node responded with 503, as it does without a quorum.
-func IsUnavailable(err error) bool {
-	var e *Error
-	return errors.As(err, &e) && e.Status == http.StatusServiceUnavailable
 }

@@ -13,9 +13,6 @@ import (
 // Silence is a silence in the v2 API.
 type Silence = apitypes.Silence
 
-// SilenceStatus is the status of a Silence.
-type SilenceStatus = apitypes.SilenceStatus
-
 // Matcher is a matcher of a Silence.
 type Matcher = apitypes.Matcher
 

@@ -92,9 +92,9 @@ func (vb *viewBuilder) addUndelivered(f *failure, u *dispatcher.Undelivered) {
 	f.HasFailed = f.HasFailed || u.Failures > 0
 	f.HasEnded = f.HasEnded || u.HasResolvedAlert(vb.now)
 	if u.HasNoResponse {
-		f.SendingSince = earlier(f.SendingSince, u.SendingSince)
+		f.SendingSince = model.Sooner(f.SendingSince, u.SendingSince)
 	} else {
-		f.Next = earlier(f.Next, u.Next)
+		f.Next = model.Sooner(f.Next, u.Next)
 	}
 	if len(f.Groups) == maxGroups {
 		f.More++
@@ -102,14 +102,6 @@ func (vb *viewBuilder) addUndelivered(f *failure, u *dispatcher.Undelivered) {
 	}
 	g := why.NewGroup(u.Group)
 	f.Groups = append(f.Groups, failedGroup{g.ID(), describeAlerts(plainAlerts(shownAlerts([]*why.Group{&g}))), vb.describeReached(u)})
-}
-
-// earlier returns the earlier of two times, ignoring a zero one.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }
 
 func (vb *viewBuilder) describeReached(u *dispatcher.Undelivered) string {

@@ -76,23 +76,20 @@ func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Fa
 	_, err = os.Stat("/run/systemd/system")
 	f.HasSystemd = err == nil
 	f.Firewall = detectFirewall(ctx, m)
-	f.Addresses = localAddresses()
+	interfaces, _ := net.InterfaceAddrs() // after an error, no peer is recognized as this machine
+	f.Addresses = InterfaceIPs(interfaces)
 	f.Resolved = resolveHosts(ctx, append(hostsOf(o.Peers), hostsOf(peersOf(clusterFlags(f.Env)))...))
 	return f, nil
 }
 
-func localAddresses() []netip.Addr {
-	interfaces, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil // no peer will be recognized as this machine
-	}
-	var out []netip.Addr
+// InterfaceIPs returns the IP addresses of interfaces.
+func InterfaceIPs(interfaces []net.Addr) (ips []netip.Addr) {
 	for _, a := range interfaces {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			out = append(out, p.Addr().Unmap())
+			ips = append(ips, p.Addr().Unmap())
 		}
 	}
-	return out
+	return ips
 }
 
 // hostsOf returns the host part of each host:port address.

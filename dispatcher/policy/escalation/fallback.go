@@ -3,6 +3,8 @@ package escalation
 import (
 	"slices"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 // watchedBy returns the integrations of the receiver that has the fallback t, and of its member on call, if any.
@@ -29,7 +31,7 @@ func (g *Group) countedBy(t *Trigger) []Target {
 // a fallback started failing, or the zero time if none is failing.
 func (g *Group) unreachedSince(t *Trigger) (since time.Time) {
 	for _, to := range g.countedBy(t) {
-		since = earlier(since, to.FailingSince)
+		since = model.Sooner(since, to.FailingSince)
 	}
 	return since
 }

@@ -112,18 +112,10 @@ func (g *Group) tickMillis() model.Millis { return model.MillisOf(g.Tick.Wall) }
 // monotonic converts a wall-clock time to the monotonic clock. A time in the future comes from a
 // wrong clock, and counts as now.
 func (g *Group) monotonic(at model.Millis) time.Time {
-	return earlier(g.Tick.Mono.Add(at.Time().Sub(g.Tick.Wall)), model.MaxTime(g.Tick.Mono, g.Now.Mono))
+	return model.Sooner(g.Tick.Mono.Add(at.Time().Sub(g.Tick.Wall)), model.MaxTime(g.Tick.Mono, g.Now.Mono))
 }
 
 // wall converts a monotonic time to the wall clock.
 func (g *Group) wall(at time.Time) model.Millis {
 	return model.MillisOf(g.Tick.Wall.Add(at.Sub(g.Tick.Mono)))
-}
-
-// earlier returns the earlier of two times, where the zero time means never.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }

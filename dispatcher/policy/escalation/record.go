@@ -45,7 +45,7 @@ func (g *Group) Record(to *Target, firing model.AlertSet, reminds bool) Record {
 	}
 	if o.Trigger.Member == s.Receiver {
 		from := g.Shifts.start(&o.Trigger)
-		since := cmp.Or(g.notifiedInStreak(&to.Known, from), max(from, g.wall(earlier(to.FailingSince, g.Now.Mono))))
+		since := cmp.Or(g.notifiedInStreak(&to.Known, from), max(from, g.wall(model.Sooner(to.FailingSince, g.Now.Mono))))
 		r.Rotation, r.Data = o.Trigger.Rotation, withTime(r.Data, onCallDatum, since)
 	}
 	if s.IsMember() { // even if reached in another way, because the timer is read from all members

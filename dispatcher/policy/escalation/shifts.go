@@ -48,13 +48,13 @@ func ShiftFor(policies map[string]config.Policy, routeReceiver, name string, cur
 		return s
 	}
 	next := max(0, slices.IndexFunc(others, func(m string) bool { return m != first.Absent }))
-	return rotation.Shift{Member: others[next], From: model.MaxTime(s.From, first.From), Until: earlier(s.Until, first.Until)}
+	return rotation.Shift{Member: others[next], From: model.MaxTime(s.From, first.From), Until: model.Sooner(s.Until, first.Until)}
 }
 
 // NextHandover returns the wall-clock time at which the first shift ends, or the zero time.
 func (shifts Shifts) NextHandover() (next time.Time) {
 	for _, s := range shifts {
-		next = earlier(next, s.Until)
+		next = model.Sooner(next, s.Until)
 	}
 	return next
 }
@@ -124,9 +124,9 @@ func (g *Group) ownStepsStart(trigger *Trigger) time.Time {
 		case g.isAhead(at): // a wrong clock must not delay a step
 			return g.Timer.levelsStart()
 		case at != 0:
-			start = earlier(start, g.Timer.start.Add(at.Time().Sub(g.Timer.since.Time())))
+			start = model.Sooner(start, g.Timer.start.Add(at.Time().Sub(g.Timer.since.Time())))
 		case !to.FailingSince.IsZero():
-			start = earlier(start, model.MaxTime(to.FailingSince, g.monotonic(from)))
+			start = model.Sooner(start, model.MaxTime(to.FailingSince, g.monotonic(from)))
 		}
 	}
 	return start

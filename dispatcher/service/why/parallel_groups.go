@@ -38,7 +38,7 @@ func FindParallelGroups(views []dispatcher.GroupView) ParallelGroups {
 	for _, same := range byAlerts {
 		// The most specific labels come first, because a new silence starts from them.
 		slices.SortStableFunc(same, func(a, b *dispatcher.GroupView) int {
-			return cmp.Or(trueFirst(len(a.MutedBy) == 0, len(b.MutedBy) == 0), b.Labels.Len()-a.Labels.Len())
+			return cmp.Or(model.TrueFirst(len(a.MutedBy) == 0, len(b.MutedBy) == 0), b.Labels.Len()-a.Labels.Len())
 		})
 		for _, v := range same {
 			t.byGroup[viewKey{v.Receiver, v.LedgerKey}] = same
@@ -75,18 +75,6 @@ func (t ParallelGroups) Groups(g *Group) (all []*Group) {
 	return all
 }
 
-// trueFirst is a comparison for sorting.
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	default:
-		return 1
-	}
-}
-
 // rankedVerdict is the verdict for one of several parallel groups, with the facts that rank it.
 type rankedVerdict struct {
 	timeline.Verdict
@@ -108,7 +96,7 @@ func (ex *Explainer) JointVerdict(groups []*Group) timeline.Verdict {
 	for i, g := range groups {
 		all[i] = ex.rankedVerdict(g, now)
 	}
-	slices.SortStableFunc(all, func(a, b rankedVerdict) int { return trueFirst(a.Failed, b.Failed) })
+	slices.SortStableFunc(all, func(a, b rankedVerdict) int { return model.TrueFirst(a.Failed, b.Failed) })
 	var summaries []string
 	for _, v := range all {
 		// One group cannot tell whether anyone was reached.
@@ -118,8 +106,8 @@ func (ex *Explainer) JointVerdict(groups []*Group) timeline.Verdict {
 	}
 	joint := slices.MinFunc(all, func(a, b rankedVerdict) int {
 		return cmp.Or(
-			trueFirst(a.announcesStage(), b.announcesStage()), trueFirst(a.Failed, b.Failed),
-			trueFirst(a.hasStage, b.hasStage), trueFirst(a.reached, b.reached),
+			model.TrueFirst(a.announcesStage(), b.announcesStage()), model.TrueFirst(a.Failed, b.Failed),
+			model.TrueFirst(a.hasStage, b.hasStage), model.TrueFirst(a.reached, b.reached),
 			cmp.Compare(a.At.Sub(now).Abs(), b.At.Sub(now).Abs()),
 		)
 	}).Verdict
@@ -172,7 +160,7 @@ func JointStory(stories []*timeline.Story) timeline.Story {
 		}
 	}
 	slices.SortStableFunc(joint.Steps, func(a, b timeline.Step) int {
-		return cmp.Or(trueFirst(a.Kind != timeline.Next, b.Kind != timeline.Next), byTime(a, b))
+		return cmp.Or(model.TrueFirst(a.Kind != timeline.Next, b.Kind != timeline.Next), byTime(a, b))
 	})
 	return joint
 }

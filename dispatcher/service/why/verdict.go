@@ -108,8 +108,8 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 		case o.Notified:
 			notified = append(notified, names[i])
 			last = model.MaxTime(last, o.Last)
-		case next.IsZero() || !o.Next.IsZero() && o.Next.Before(next):
-			next = o.Next
+		default:
+			next = model.Sooner(next, o.Next)
 		}
 	}
 	to := receiver + ": " + strings.Join(names, ", ")

@@ -17,7 +17,7 @@ func (r reading) date(from, now time.Time, direction int) (time.Time, error) {
 	if i := slices.Index([]string{"yesterday", "today", "tomorrow"}, r.day[0]); i >= 0 && len(r.day) == 1 {
 		return today.AddDate(0, 0, i-1), nil
 	}
-	if weekday, ok := parseWeekday(r.day[len(r.day)-1]); ok && len(r.day) == 2 {
+	if weekday, ok := ParseWeekday(r.day[len(r.day)-1]); ok && len(r.day) == 2 {
 		ahead := int(weekday-today.Weekday()+7) % 7
 		switch {
 		case r.day[0] == "next" && direction < 0:
@@ -29,7 +29,7 @@ func (r reading) date(from, now time.Time, direction int) (time.Time, error) {
 		}
 	}
 	words := r.day
-	weekday, hasWeekday := parseWeekday(words[0])
+	weekday, hasWeekday := ParseWeekday(words[0])
 	if hasWeekday {
 		words = words[1:]
 	}
@@ -93,8 +93,8 @@ func parseFullDate(text string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// parseWeekday returns the day that begins with the two or more letters of word.
-func parseWeekday(word string) (time.Weekday, bool) {
+// ParseWeekday returns the day that begins with the two or more letters of word.
+func ParseWeekday(word string) (time.Weekday, bool) {
 	for day := range time.Saturday + 1 {
 		if len(word) >= 2 && strings.HasPrefix(strings.ToLower(day.String()), word) {
 			return day, true
@@ -104,7 +104,7 @@ func parseWeekday(word string) (time.Weekday, bool) {
 }
 
 func isWeekday(word string) bool {
-	_, ok := parseWeekday(word)
+	_, ok := ParseWeekday(word)
 	return ok
 }
 

@@ -119,7 +119,7 @@ func parse(text string, from, now time.Time, direction int) (time.Time, error) {
 		}
 		return inZone(r.wallOn(date), r.zone)
 	}
-	weekday, hasWeekday := parseWeekday(strings.Join(r.day, ""))
+	weekday, hasWeekday := ParseWeekday(strings.Join(r.day, ""))
 	for wall := r.wallOn(from); ; wall = wall.AddDate(0, 0, direction) {
 		if t, err := inZone(wall, r.zone); t.Compare(from) == direction && (!hasWeekday || wall.Weekday() == weekday) {
 			return t, err
