@@ -273,7 +273,7 @@ func (j *Journal) finishWrite(b *batch) {
 
 // Overlays returns the overlays on disk, sorted by key and origin.
 func (j *Journal) Overlays() ([]model.Overlay, error) {
-	all, err := readBucket[model.Overlay](j, bucketOverlays, "the overlays")
+	all, err := decodeBucket[model.Overlay](j, bucketOverlays, "the overlays")
 	slices.SortFunc(all, func(a, b model.Overlay) int {
 		return cmp.Or(a.Key.Compare(b.Key), cmp.Compare(a.Origin, b.Origin))
 	})
@@ -297,11 +297,11 @@ func (j *Journal) Writes() ([][]byte, error) {
 
 // Sends returns the send records on disk, sorted by token.
 func (j *Journal) Sends() ([]model.Send, error) {
-	return readBucket[model.Send](j, bucketSends, "the send records")
+	return decodeBucket[model.Send](j, bucketSends, "the send records")
 }
 
-// readBucket decodes all values of a bucket, in the order of their keys. An error calls them what.
-func readBucket[T any](j *Journal, bucket []byte, what string) ([]T, error) {
+// decodeBucket decodes all values of a bucket, in the order of their keys. An error calls them what.
+func decodeBucket[T any](j *Journal, bucket []byte, what string) ([]T, error) {
 	var all []T
 	err := j.db.view(func(tx *bbolt.Tx) error {
 		return tx.Bucket(bucket).ForEach(func(_, b []byte) error {

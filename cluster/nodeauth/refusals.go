@@ -21,7 +21,7 @@ type Refusals struct {
 // message for the same host at most once a minute. args are additional slog attributes.
 func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
 	r.count.Add(1)
-	host := hostOf(from)
+	host := HostOf(from)
 	if !r.throttle.Allow(msg + host) {
 		return
 	}
@@ -35,7 +35,8 @@ func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
 // Count returns the number of refusals, including those that were not logged.
 func (r *Refusals) Count() uint64 { return r.count.Load() }
 
-func hostOf(a net.Addr) string {
+// HostOf returns an address without its port.
+func HostOf(a net.Addr) string {
 	if a == nil {
 		return ""
 	}

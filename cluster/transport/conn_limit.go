@@ -4,6 +4,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"tocsin/cluster/nodeauth"
 )
 
 // minIdleTime is how long a connection is normally safe from eviction by a new one.
@@ -46,7 +48,7 @@ func NewConnLimit(slots int, isKnownHost func(host string) bool) *ConnLimit {
 
 // Add takes a slot for c until Remove is called. It reports false if no slot is available.
 func (l *ConnLimit) Add(c net.Conn) bool {
-	host := hostOf(c)
+	host := nodeauth.HostOf(c.RemoteAddr())
 	entry := &limitedConn{host: host, known: l.isKnownHost(host), since: time.Now()}
 	evicted, ok := l.add(c, entry)
 	if evicted != nil {
@@ -122,12 +124,4 @@ func (l *ConnLimit) Close() {
 	for c := range l.conns {
 		_ = c.Close()
 	}
-}
-
-func hostOf(c net.Conn) string {
-	address := c.RemoteAddr().String()
-	if host, _, err := net.SplitHostPort(address); err == nil {
-		return host
-	}
-	return address
 }

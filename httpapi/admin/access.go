@@ -11,7 +11,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 func (a *API) newToken(t *access.Token) apitypes.Token {
@@ -28,8 +27,7 @@ func (a *API) getTokens(c echo.Context) error {
 	for _, t := range a.svc.Access.Tokens() {
 		out.Tokens = append(out.Tokens, a.newToken(&t))
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 func (a *API) createToken(c echo.Context) error {
@@ -62,8 +60,7 @@ func (a *API) createToken(c echo.Context) error {
 	}
 	out := a.newToken(&t)
 	out.Secret = secret
-	respond.JSON(c.Response(), http.StatusCreated, out)
-	return nil
+	return reply(c, http.StatusCreated, out)
 }
 
 func (a *API) revokeToken(c echo.Context) error {

@@ -21,7 +21,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // maxAckedAlerts limits the alerts listed for one acknowledgement.
@@ -52,8 +51,7 @@ func (a *API) listAcks(c echo.Context, ended model.AlertSet) error {
 			out.Remaining = append(out.Remaining, newAck(x.Ack, x.Alerts))
 		}
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 func (a *API) addAck(c echo.Context) error {
@@ -88,8 +86,7 @@ func (a *API) addAck(c echo.Context) error {
 	}
 	// Add skips the alerts that do not belong to the caller's team.
 	acked := slices.DeleteFunc(alerts, func(x *alert.Alert) bool { return !created.Alerts.Has(x.Hash) })
-	respond.JSON(c.Response(), http.StatusCreated, newAck(created, acked))
-	return nil
+	return reply(c, http.StatusCreated, newAck(created, acked))
 }
 
 // noAlertHint returns the likely reason why there is no alert to acknowledge. If the matchers select

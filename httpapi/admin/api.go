@@ -7,6 +7,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/httpapi/backend"
+	"tocsin/httpapi/respond"
 )
 
 // Path is the base path of the API, below the route prefix.
@@ -26,4 +27,10 @@ type API struct {
 // acknowledgements have expired.
 func New(svc *backend.Services, logger *slog.Logger, now func() time.Time) *API {
 	return &API{svc: svc, why: svc.Why, logger: logger, now: now}
+}
+
+// reply responds with v as JSON. It returns nil, so that a handler can end with it.
+func reply(c echo.Context, status int, v any) error {
+	respond.JSON(c.Response(), status, v)
+	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 func (a *API) getAudit(c echo.Context) error {
@@ -33,8 +32,7 @@ func (a *API) getAudit(c echo.Context) error {
 			Action: r.Action, Target: r.Target, Outcome: r.Outcome, Detail: publicDetail(r, running), Index: r.Index,
 		})
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 // publicDetail returns an entry's detail, with public names for the identities that a test has stored.

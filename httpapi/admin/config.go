@@ -10,7 +10,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // errNoConfig is returned if the cluster has no configuration yet.
@@ -68,8 +67,7 @@ func (a *API) writeVersion(c echo.Context, v *model.ConfigVersion, out apitypes.
 		out.Teams = append(out.Teams, apitypes.File{Name: f.Name, Text: maskedFiles[config.TeamFile(f.Name)]})
 	}
 	c.Response().Header().Set("ETag", strconv.Quote(strconv.FormatUint(v.Rev, 10)))
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 func (a *API) versionSummary(v *model.ConfigVersion) apitypes.ConfigVersion {
@@ -95,8 +93,7 @@ func (a *API) getHistory(c echo.Context) error {
 	for _, v := range versions {
 		out.Versions = append(out.Versions, a.versionSummary(v))
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 // getDiff compares two versions. The parameter "to" defaults to the active version, and the
@@ -127,8 +124,7 @@ func (a *API) getDiff(c echo.Context) error {
 			out.FileWarnings = config.Warnings(config.MainFile, to)
 		}
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 // versionParam returns the version selected by the named query parameter. Without the parameter, it

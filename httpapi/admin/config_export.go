@@ -10,7 +10,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 func (a *API) exportConfig(c echo.Context) error {
@@ -33,11 +32,10 @@ func (a *API) exportConfig(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusOK, apitypes.ConfigFiles{
+	return reply(c, http.StatusOK, apitypes.ConfigFiles{
 		Rev: v.Rev, MainFile: filepath.Base(mainFile), Dir: filepath.Dir(mainFile), API: a.svc.API,
 		Main: v.YAML, Templates: originalFiles(v.Templates), Tocsin: v.Tocsin, Teams: originalFiles(v.Teams),
 	})
-	return nil
 }
 
 func originalFiles(files []model.ConfigFile) []apitypes.OriginalFile {

@@ -13,7 +13,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // planConfig responds with the effects of a proposal, without applying it.
@@ -37,8 +36,7 @@ func (a *API) planConfig(c echo.Context) error {
 	out := newPlan(active)
 	out.Problems = a.svc.Versions.Check(ctx, v, sourceOf(&p))
 	if len(out.Problems) > 0 {
-		respond.JSON(c.Response(), http.StatusOK, out)
-		return nil
+		return reply(c, http.StatusOK, out)
 	}
 	for _, o := range a.svc.Planner.Objections(ctx, v) {
 		out.Objections = append(out.Objections, apitypes.NodeProblems{Node: o.Node, Problems: o.Problems})
@@ -59,8 +57,7 @@ func (a *API) planConfig(c echo.Context) error {
 			out.Problems = invalid.Problems
 		}
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 func newPlan(active *model.ConfigVersion) apitypes.ConfigPlan {

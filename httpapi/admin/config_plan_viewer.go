@@ -12,7 +12,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // mayPlanFully reports whether the caller is an operator of the cluster, or of the team, which may be "".
@@ -37,8 +36,7 @@ func (a *API) planForViewer(c echo.Context, p *apitypes.ConfigProposal, active, 
 	ctx, out := c.Request().Context(), newPlan(active)
 	effects, err := a.svc.Planner.PlanWithKnownFiles(ctx, v)
 	if errors.As(err, &out.Problems) {
-		respond.JSON(c.Response(), http.StatusOK, out)
-		return nil
+		return reply(c, http.StatusOK, out)
 	} else if err != nil {
 		return err
 	}
@@ -53,6 +51,5 @@ func (a *API) planForViewer(c echo.Context, p *apitypes.ConfigProposal, active, 
 	if invalid, ok := errors.AsType[*config.InvalidError](rollout.CheckAccess(ctx, active, v, model.SourceEdit)); ok {
 		out.Problems = invalid.Problems
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }

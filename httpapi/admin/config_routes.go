@@ -19,7 +19,6 @@ import (
 	"tocsin/dispatcher/service/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // NewRoute converts r and its children to their API form.
@@ -45,11 +44,10 @@ func (a *API) getRoutes(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusOK, struct {
+	return reply(c, http.StatusOK, struct {
 		Rev   uint64         `json:"rev"`
 		Route apitypes.Route `json:"route"`
 	}{v.Rev, NewRoute(tree.Root())})
-	return nil
 }
 
 // MatchRoutes returns the routes that an alert with the given labels matches. The tree and the
@@ -112,8 +110,7 @@ func (a *API) testRoutes(c echo.Context) error {
 		out.Routes[i].Integrations = running.PublicNames(out.Routes[i].Receiver)
 		out.Routes[i].OnCall = running.OnCall[out.Routes[i].Receiver]
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 func labelParams(texts []string) (alert.Labels, error) {

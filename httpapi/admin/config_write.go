@@ -17,7 +17,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // maxCommentBytes limits the author and the comment of a version.
@@ -54,8 +53,7 @@ func (a *API) checkConfig(c echo.Context) error {
 	if out.Problems == nil {
 		out.Problems = config.Problems{}
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 func (a *API) applyConfig(c echo.Context) error {
@@ -92,8 +90,7 @@ func (a *API) applyConfig(c echo.Context) error {
 		}
 		out.ConfigEffects, out.Changed = a.changeEffects(ctx, previous, v), a.changedFiles(previous, v)
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 // changeEffects describes the change from one version, which may be nil, to another. It only logs

@@ -10,15 +10,13 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 func (a *API) getHeartbeats(c echo.Context) error {
 	all := a.svc.Heartbeats.List()
-	respond.JSON(c.Response(), http.StatusOK, model.Heartbeats{
+	return reply(c, http.StatusOK, model.Heartbeats{
 		Heartbeats: append([]model.Heartbeat{}, all.Heartbeats...), Pings: append([]model.Ping{}, all.Pings...),
 	})
-	return nil
 }
 
 func (a *API) postHeartbeat(c echo.Context) error {
@@ -37,8 +35,7 @@ func (a *API) forgetHeartbeat(c echo.Context) error {
 	if err != nil {
 		return heartbeatError(err)
 	}
-	respond.JSON(c.Response(), http.StatusOK, forgotten)
-	return nil
+	return reply(c, http.StatusOK, forgotten)
 }
 
 func heartbeatError(err error) error {

@@ -10,15 +10,13 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 func (a *API) getJoinTokens(c echo.Context) error {
-	respond.JSON(c.Response(), http.StatusOK, struct {
+	return reply(c, http.StatusOK, struct {
 		model.JoinPolicy
 		Tokens []model.JoinToken `json:"tokens"`
 	}{a.svc.Joining.JoinPolicy(), a.svc.Joining.JoinTokens()})
-	return nil
 }
 
 func (a *API) createJoinToken(c echo.Context) error {
@@ -40,8 +38,7 @@ func (a *API) createJoinToken(c echo.Context) error {
 		return err
 	}
 	a.logger.Info("Created join token", "id", t.ID, "uses", t.Uses, "expires", t.Expires, "from", c.RealIP())
-	respond.JSON(c.Response(), http.StatusCreated, t)
-	return nil
+	return reply(c, http.StatusCreated, t)
 }
 
 func (a *API) revokeJoinToken(c echo.Context) error {
@@ -68,8 +65,7 @@ func (a *API) setJoinPolicy(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusOK, map[string]any{"require": p.Require, "changed": changed})
-	return nil
+	return reply(c, http.StatusOK, map[string]any{"require": p.Require, "changed": changed})
 }
 
 // maxTokenBytes limits each token in a join request.
@@ -94,13 +90,11 @@ func (a *API) join(c echo.Context) error {
 		return err
 	}
 	a.logger.Info("Handled join request", "address", j.Address, "result", result.Message, "from", c.RealIP())
-	respond.JSON(c.Response(), http.StatusOK, result)
-	return nil
+	return reply(c, http.StatusOK, result)
 }
 
 func (a *API) getSecurity(c echo.Context) error {
-	respond.JSON(c.Response(), http.StatusOK, a.svc.Joining.Security(c.Request().Context()))
-	return nil
+	return reply(c, http.StatusOK, a.svc.Joining.Security(c.Request().Context()))
 }
 
 func (a *API) rotateKeys(c echo.Context) error {

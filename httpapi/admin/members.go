@@ -11,7 +11,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // maxIDBytes limits the length of a node's ID or name.
@@ -24,10 +23,9 @@ func (a *API) listPeers(c echo.Context) error {
 	ctx, cancel := context.WithTimeout(c.Request().Context(), probeTimeout)
 	defer cancel()
 	a.svc.Members.ProbeAll(ctx)
-	respond.JSON(c.Response(), http.StatusOK, struct {
+	return reply(c, http.StatusOK, struct {
 		Peers []model.Peer `json:"peers"`
 	}{a.svc.Status().Peers})
-	return nil
 }
 
 func (a *API) removePeer(c echo.Context) error {
@@ -49,8 +47,7 @@ func (a *API) removePeer(c echo.Context) error {
 
 // writeChangeResult responds with the result of a change and the current members.
 func (a *API) writeChangeResult(c echo.Context, message string) error {
-	respond.JSON(c.Response(), http.StatusOK, apitypes.ChangeResult{Message: message, Peers: a.svc.Status().Peers})
-	return nil
+	return reply(c, http.StatusOK, apitypes.ChangeResult{Message: message, Peers: a.svc.Status().Peers})
 }
 
 func (a *API) transferLeadership(c echo.Context) error {

@@ -16,7 +16,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 func (a *API) getNotes(c echo.Context) error {
@@ -28,8 +27,7 @@ func (a *API) getNotes(c echo.Context) error {
 	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
 		out = append(out, apitypes.NewNote(n))
 	}
-	respond.JSON(c.Response(), http.StatusOK, apitypes.NoteList{Notes: out})
-	return nil
+	return reply(c, http.StatusOK, apitypes.NoteList{Notes: out})
 }
 
 func (a *API) addNote(c echo.Context) error {
@@ -49,8 +47,7 @@ func (a *API) addNote(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusCreated, apitypes.NewNote(created))
-	return nil
+	return reply(c, http.StatusCreated, apitypes.NewNote(created))
 }
 
 // findStories returns the timeline of each group that has a matching alert. A new note is attached

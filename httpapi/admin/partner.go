@@ -5,8 +5,6 @@ import (
 	"net/http"
 
 	"github.com/labstack/echo/v4"
-
-	"tocsin/httpapi/respond"
 )
 
 // PartnerPath is the path, below Path, from which a partner cluster fetches this cluster's report.
@@ -24,6 +22,5 @@ func (a *API) getPartnerReport(c echo.Context) error {
 	if err != nil {
 		return &apiError{http.StatusServiceUnavailable, errorBody{Error: err.Error(), Hint: "try another node"}}
 	}
-	respond.JSON(c.Response(), http.StatusOK, report)
-	return nil
+	return reply(c, http.StatusOK, report)
 }

@@ -14,7 +14,6 @@ import (
 	"tocsin/dispatcher/notify"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // listReceivers returns the receivers in the order of their first use in the routing tree. The
@@ -48,10 +47,9 @@ func listReceivers(running dispatcher.RunningConfig) []apitypes.Receiver {
 }
 
 func (a *API) getReceivers(c echo.Context) error {
-	respond.JSON(c.Response(), http.StatusOK, struct {
+	return reply(c, http.StatusOK, struct {
 		Receivers []apitypes.Receiver `json:"receivers"`
 	}{listReceivers(a.svc.Receivers.RunningConfig())})
-	return nil
 }
 
 // testReceiver sends a test notification. The operator role is enough, because a test changes
@@ -90,8 +88,7 @@ func (a *API) testReceiver(c echo.Context) error {
 		tested[t.Member] = append(tested[t.Member], t.Integration)
 		out.Results = append(out.Results, newTestResult(t, notify.PublicName(tested[t.Member], t.Integration)))
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 func newTestResult(t *dispatcher.TestResult, name string) apitypes.TestResult {

@@ -10,7 +10,6 @@ import (
 	"tocsin/dispatcher/service/history"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/report"
-	"tocsin/httpapi/respond"
 )
 
 // defaultReportPeriod is the period of a report if the request sets no start.
@@ -54,6 +53,5 @@ func (a *API) getReport(c echo.Context) error {
 	if wantsList {
 		s.Report.IncidentList = s.Incidents()
 	}
-	respond.JSON(c.Response(), http.StatusOK, s.Report)
-	return nil
+	return reply(c, http.StatusOK, s.Report)
 }

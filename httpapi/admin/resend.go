@@ -13,7 +13,6 @@ import (
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/respond"
 )
 
 // resend selects alerts as addAck does, but keeps the muted ones, so that their refusal has a cause.
@@ -38,6 +37,5 @@ func (a *API) resend(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusOK, map[string]any{"results": results})
-	return nil
+	return reply(c, http.StatusOK, map[string]any{"results": results})
 }

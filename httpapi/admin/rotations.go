@@ -11,7 +11,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/respond"
 )
 
 // listedShifts is the number of shifts that are listed for each rotation.
@@ -30,10 +29,9 @@ func (a *API) getRotations(c echo.Context) error {
 	for _, r := range selected {
 		rotations = append(rotations, a.newRotation(r))
 	}
-	respond.JSON(c.Response(), http.StatusOK, struct {
+	return reply(c, http.StatusOK, struct {
 		Rotations []apitypes.Rotation `json:"rotations"`
 	}{rotations})
-	return nil
 }
 
 func (a *API) addOverride(c echo.Context) error {
@@ -52,8 +50,7 @@ func (a *API) addOverride(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusCreated, a.newOverride(o))
-	return nil
+	return reply(c, http.StatusCreated, a.newOverride(o))
 }
 
 func (a *API) endOverride(c echo.Context) error {
@@ -62,8 +59,7 @@ func (a *API) endOverride(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusOK, a.newOverride(o))
-	return nil
+	return reply(c, http.StatusOK, a.newOverride(o))
 }
 
 func (a *API) newRotation(r oncall.Rotation) apitypes.Rotation {

@@ -72,8 +72,7 @@ func (a *API) restoreSnapshot(c echo.Context) (err error) {
 	if o.DryRun && result.Config != nil {
 		a.planRestore(c.Request().Context(), &out)
 	}
-	respond.JSON(c.Response(), http.StatusOK, out)
-	return nil
+	return reply(c, http.StatusOK, out)
 }
 
 // planRestore adds the plan for the backup's configuration. A failure is only a warning, because a
@@ -101,8 +100,7 @@ func extendDeadlines(w http.ResponseWriter) {
 
 func (a *API) getSchedule(c echo.Context) error {
 	s, last := a.svc.Backups.Schedule()
-	respond.JSON(c.Response(), http.StatusOK, apitypes.ScheduleStatus{BackupSchedule: s, Last: last})
-	return nil
+	return reply(c, http.StatusOK, apitypes.ScheduleStatus{BackupSchedule: s, Last: last})
 }
 
 func (a *API) setSchedule(c echo.Context) error {

@@ -7,14 +7,12 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/httpapi/doctor"
-	"tocsin/httpapi/respond"
 )
 
 func (a *API) getStatus(c echo.Context) error {
 	status := a.svc.Status()
 	status.Node.AnonymousRole = a.svc.Access.AnonymousRole().String()
-	respond.JSON(c.Response(), http.StatusOK, status)
-	return nil
+	return reply(c, http.StatusOK, status)
 }
 
 // openAPISpec is the OpenAPI 3.0 description of the API.
@@ -32,8 +30,7 @@ func (a *API) getDoctor(c echo.Context) error {
 	if a.svc.Doctor == nil {
 		return &apiError{http.StatusNotFound, errorBody{Error: "this node reports no facts"}}
 	}
-	respond.JSON(c.Response(), http.StatusOK, struct {
+	return reply(c, http.StatusOK, struct {
 		Nodes []doctor.Response `json:"nodes"`
 	}{a.svc.Doctor(c.Request().Context())})
-	return nil
 }

@@ -8,7 +8,6 @@ import (
 
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/why/timeline"
-	"tocsin/httpapi/respond"
 )
 
 const filterHint = `pass filter=NAME="VALUE" once for each matcher`
@@ -27,8 +26,7 @@ func (a *API) getWhy(c echo.Context) error {
 			story.Steps[i].Integration = running.PublicName(s.Receiver, s.Integration)
 		}
 	}
-	respond.JSON(c.Response(), http.StatusOK, answer)
-	return nil
+	return reply(c, http.StatusOK, answer)
 }
 
 // explainer is the part of *why.Explainer that the API uses.

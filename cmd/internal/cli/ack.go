@@ -76,16 +76,14 @@ func newAckListCmd(r *remote) *cobra.Command {
 		Use:   "list",
 		Short: "List acknowledgements, newest first",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				acks, err := c.Acks(ctx)
-				if err != nil {
-					return err
-				}
-				defer r.con.warnIfFull(len(acks))
-				return r.con.printTruncated(acks, func(t *table) { r.con.writeAckRows(t, acks) })
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			acks, err := c.Acks(ctx)
+			if err != nil {
+				return err
+			}
+			defer r.con.warnIfFull(len(acks))
+			return r.con.printTruncated(acks, func(t *table) { r.con.writeAckRows(t, acks) })
+		}),
 	}
 }
 

@@ -31,32 +31,30 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 			"On a node, templates with an absolute path are updated where they are. Elsewhere, they\n" +
 			"are copied to outside/, and Tocsin reads the copies until an original is modified.",
 		Args: argsBetween(1, 1, "a directory"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				files, err := c.ExportConfig(ctx, rev, stale)
-				if client.IsNoQuorum(err) && !stale {
-					return fmt.Errorf("%w\nHint: pass --stale to export this node's local copy", err)
-				}
-				if err != nil {
-					return err
-				}
-				onNode := isSameFile(args[0], files.Dir)
-				result, err := configdir.Write(args[0], files.MainFile, exportedVersion(files), onNode)
-				if err != nil {
-					return fmt.Errorf("export the configuration to %s: %w", args[0], err)
-				}
-				// This request makes the node compare its files with the active version. If they are the
-				// exported ones, the node then accepts an edit of them.
-				active, err := c.Config(ctx, 0)
-				if err != nil {
-					return fmt.Errorf("the files were exported, but the node did not check them: %w", err)
-				}
-				if active.DifferingFile != "" && active.Rev == files.Rev {
-					fmt.Fprintf(r.con.stderr, "Warning: %s on the responding node differs from version %d.\n", active.DifferingFile, active.Rev)
-				}
-				return r.con.printExport(files.Rev, result, onNode && active.ReloadFailed && active.Rev == files.Rev && active.DifferingFile == "")
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, args []string) error {
+			files, err := c.ExportConfig(ctx, rev, stale)
+			if client.IsNoQuorum(err) && !stale {
+				return fmt.Errorf("%w\nHint: pass --stale to export this node's local copy", err)
+			}
+			if err != nil {
+				return err
+			}
+			onNode := isSameFile(args[0], files.Dir)
+			result, err := configdir.Write(args[0], files.MainFile, exportedVersion(files), onNode)
+			if err != nil {
+				return fmt.Errorf("export the configuration to %s: %w", args[0], err)
+			}
+			// This request makes the node compare its files with the active version. If they are the
+			// exported ones, the node then accepts an edit of them.
+			active, err := c.Config(ctx, 0)
+			if err != nil {
+				return fmt.Errorf("the files were exported, but the node did not check them: %w", err)
+			}
+			if active.DifferingFile != "" && active.Rev == files.Rev {
+				fmt.Fprintf(r.con.stderr, "Warning: %s on the responding node differs from version %d.\n", active.DifferingFile, active.Rev)
+			}
+			return r.con.printExport(files.Rev, result, onNode && active.ReloadFailed && active.Rev == files.Rev && active.DifferingFile == "")
+		}),
 	}
 	cmd.Flags().Uint64Var(&rev, "rev", 0, "Version to export. Defaults to the active version.")
 	cmd.Flags().BoolVar(&stale, "stale", false, "Use the node's own state, which needs no quorum.")

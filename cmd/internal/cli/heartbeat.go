@@ -23,15 +23,13 @@ func newHeartbeatListCmd(r *remote) *cobra.Command {
 		Use:   "list",
 		Short: "List heartbeats and pings with their last activity",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Heartbeats(ctx)
-				if err != nil {
-					return err
-				}
-				return r.con.printTruncated(all, func(t *table) { writeHeartbeatRows(r, t, all) })
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, err := c.Heartbeats(ctx)
+			if err != nil {
+				return err
+			}
+			return r.con.printTruncated(all, func(t *table) { writeHeartbeatRows(r, t, all) })
+		}),
 	}
 }
 

@@ -58,21 +58,19 @@ func newNoteListCmd(r *remote) *cobra.Command {
 		Use:   "list",
 		Short: "List notes, newest first",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				notes, err := c.Notes(ctx)
-				if err != nil {
-					return err
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			notes, err := c.Notes(ctx)
+			if err != nil {
+				return err
+			}
+			defer r.con.warnIfFull(len(notes))
+			return r.con.printTruncated(notes, func(t *table) {
+				t.row("ID", "TIME", "BY", "ALERT", "NOTE")
+				for _, note := range notes {
+					t.row(note.ID, r.con.formatTime(note.At), note.By, note.About, note.Text)
 				}
-				defer r.con.warnIfFull(len(notes))
-				return r.con.printTruncated(notes, func(t *table) {
-					t.row("ID", "TIME", "BY", "ALERT", "NOTE")
-					for _, note := range notes {
-						t.row(note.ID, r.con.formatTime(note.At), note.By, note.About, note.Text)
-					}
-				})
 			})
-		},
+		}),
 	}
 }
 
@@ -81,14 +79,12 @@ func newNoteRemoveCmd(r *remote) *cobra.Command {
 		Use:   "remove ID...",
 		Short: "Remove notes",
 		Args:  argsBetween(1, -1, "at least one ID from `tocsin note list`"),
-		RunE: func(cmd *cobra.Command, ids []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				var errs []error
-				for _, id := range ids {
-					errs = append(errs, c.RemoveNote(ctx, id))
-				}
-				return errors.Join(errs...)
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, ids []string) error {
+			var errs []error
+			for _, id := range ids {
+				errs = append(errs, c.RemoveNote(ctx, id))
+			}
+			return errors.Join(errs...)
+		}),
 	}
 }

@@ -28,19 +28,17 @@ func newOnCallCmd(s Streams) *cobra.Command {
 		Args: argsBetween(0, 1, "at most one rotation"),
 	}, s)
 	cmd.ValidArgsFunction = r.completeRotation(1)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			all, err := c.Rotations(ctx, args...)
-			switch {
-			case err != nil:
-				return err
-			case len(args) == 0 || len(all) != 1:
-				return r.con.print(all, func(t *table) { r.con.writeRotationRows(t, all) })
-			default:
-				return r.con.printRotation(&all[0])
-			}
-		})
-	}
+	cmd.RunE = r.run(func(ctx context.Context, c *client.Client, args []string) error {
+		all, err := c.Rotations(ctx, args...)
+		switch {
+		case err != nil:
+			return err
+		case len(args) == 0 || len(all) != 1:
+			return r.con.print(all, func(t *table) { r.con.writeRotationRows(t, all) })
+		default:
+			return r.con.printRotation(&all[0])
+		}
+	})
 	cmd.AddCommand(newOverrideCmd(r), newOverrideEndCmd(r))
 	return cmd
 }

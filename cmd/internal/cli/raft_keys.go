@@ -21,15 +21,13 @@ func newKeysShowCmd(r *remote) *cobra.Command {
 		Use:   "show",
 		Short: "Show how nodes authenticate each other, and the key in use",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				s, err := c.Security(ctx)
-				if err != nil {
-					return err
-				}
-				return r.con.printSecurity(s)
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			s, err := c.Security(ctx)
+			if err != nil {
+				return err
+			}
+			return r.con.printSecurity(s)
+		}),
 	}
 }
 
@@ -67,18 +65,16 @@ func newKeysRotateCmd(r *remote) *cobra.Command {
 			"Ack links and web UI sessions end. Join tokens stay valid; revoke them with\n" +
 			"`tocsin raft token revoke`.",
 		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				s, err := c.RotateKey(ctx)
-				if err == nil && !noWait {
-					s, err = r.awaitRotation(ctx, c, s)
-				}
-				if err != nil {
-					return err
-				}
-				return r.con.printSecurity(s)
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			s, err := c.RotateKey(ctx)
+			if err == nil && !noWait {
+				s, err = r.awaitRotation(ctx, c, s)
+			}
+			if err != nil {
+				return err
+			}
+			return r.con.printSecurity(s)
+		}),
 	}
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "Do not wait for the rotation to finish.")
 	return cmd

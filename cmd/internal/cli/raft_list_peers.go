@@ -19,18 +19,16 @@ func newListPeersCmd(r *remote) *cobra.Command {
 			"leader. LAG is the number of log entries that a node is behind, and CONTACT is when it\n" +
 			"last responded. MODE is degraded if the node is sending without a quorum.",
 		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				peers, err := c.Peers(ctx)
-				if err != nil {
-					return err
-				}
-				if text := noLeaderWarning(peers); text != "" {
-					fmt.Fprintln(r.con.stderr, text)
-				}
-				return r.con.print(peers, func(t *table) { writeMemberRows(t, peers, r.con.now()) })
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			peers, err := c.Peers(ctx)
+			if err != nil {
+				return err
+			}
+			if text := noLeaderWarning(peers); text != "" {
+				fmt.Fprintln(r.con.stderr, text)
+			}
+			return r.con.print(peers, func(t *table) { writeMemberRows(t, peers, r.con.now()) })
+		}),
 	}
 }
 

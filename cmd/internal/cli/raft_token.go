@@ -126,15 +126,13 @@ func newJoinTokenListCmd(r *remote) *cobra.Command {
 		Use:   "list",
 		Short: "List join tokens",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.JoinTokens(ctx)
-				if err != nil {
-					return err
-				}
-				return r.con.printJoinTokens(all)
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, err := c.JoinTokens(ctx)
+			if err != nil {
+				return err
+			}
+			return r.con.printJoinTokens(all)
+		}),
 	}
 }
 
@@ -168,19 +166,17 @@ func newJoinTokenRevokeCmd(r *remote) *cobra.Command {
 		Short: "Revoke a join token",
 		Long:  "Revoke a join token. Nodes that have already joined with it remain members.",
 		Args:  argsBetween(1, 1, "a join token ID from `tocsin raft token list`"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.RevokeJoinToken(ctx, args[0])
-				if client.IsNotFound(err) && r.con.output != formatJSON {
-					r.con.printf("There is no join token %s: nothing to do.\n", args[0])
-					return nil
-				}
-				if err != nil {
-					return err
-				}
-				return r.con.printJoinTokens(all)
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, args []string) error {
+			all, err := c.RevokeJoinToken(ctx, args[0])
+			if client.IsNotFound(err) && r.con.output != formatJSON {
+				r.con.printf("There is no join token %s: nothing to do.\n", args[0])
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			return r.con.printJoinTokens(all)
+		}),
 	}
 }
 

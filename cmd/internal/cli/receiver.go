@@ -26,20 +26,18 @@ func newReceiverListCmd(r *remote) *cobra.Command {
 		Use:   "list",
 		Short: "List receivers with their integrations and routes",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.ReceiverList(ctx)
-				if err != nil {
-					return err
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, err := c.ReceiverList(ctx)
+			if err != nil {
+				return err
+			}
+			return r.con.printTruncated(all, func(t *table) {
+				t.row("RECEIVER", "INTEGRATIONS", "ROUTES")
+				for _, item := range all {
+					t.row(item.Name, cmp.Or(integrationsText(item.Integrations, item.OnCall), "none"), cmp.Or(strings.Join(item.Routes, ", "), "none (used in tocsin.yml)"))
 				}
-				return r.con.printTruncated(all, func(t *table) {
-					t.row("RECEIVER", "INTEGRATIONS", "ROUTES")
-					for _, item := range all {
-						t.row(item.Name, cmp.Or(integrationsText(item.Integrations, item.OnCall), "none"), cmp.Or(strings.Join(item.Routes, ", "), "none (used in tocsin.yml)"))
-					}
-				})
 			})
-		},
+		}),
 	}
 }
 
@@ -66,20 +64,18 @@ func newReceiverTestCmd(r *remote) *cobra.Command {
 			"The exit code is 1 if any integration fails.",
 		Example: "  tocsin receiver test shop\n  tocsin receiver test shop --resolved\n  tocsin receiver test shop --dry-run",
 		Args:    argsBetween(1, 1, "a receiver name"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				results, err := c.TestReceiver(ctx, args[0], test)
-				if err != nil {
-					return err
-				}
-				if test.DryRun && r.con.output != formatJSON {
-					r.con.printDryRun(results)
-				} else if err := r.con.print(results, func(t *table) { writeTestResultRows(t, results) }); err != nil {
-					return err
-				}
-				return checkTestResults(args[0], results)
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, args []string) error {
+			results, err := c.TestReceiver(ctx, args[0], test)
+			if err != nil {
+				return err
+			}
+			if test.DryRun && r.con.output != formatJSON {
+				r.con.printDryRun(results)
+			} else if err := r.con.print(results, func(t *table) { writeTestResultRows(t, results) }); err != nil {
+				return err
+			}
+			return checkTestResults(args[0], results)
+		}),
 	}
 	cmd.Flags().BoolVar(&test.Resolved, "resolved", false, "Send the resolved notification for the test alert.")
 	cmd.Flags().BoolVar(&test.DryRun, "dry-run", false, "Print the requests and emails instead of sending them.")

@@ -50,6 +50,13 @@ func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	return cmd, r
 }
 
+// run returns the RunE of a command that does all its work within one call.
+func (r *remote) run(fn func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return fn(ctx, c, args) })
+	}
+}
+
 // call runs fn with a client and a context that expires after --timeout.
 func (r *remote) call(cmd *cobra.Command, fn func(context.Context, *client.Client) error) error {
 	if r.con.output != formatTable && r.con.output != formatWide && r.con.output != formatJSON {

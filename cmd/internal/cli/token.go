@@ -125,15 +125,13 @@ func newTokenListCmd(r *remote) *cobra.Command {
 		Use:   "list",
 		Short: "List API tokens",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Tokens(ctx)
-				if err != nil {
-					return err
-				}
-				return r.con.print(all, func(t *table) { writeTokenRows(t, all) })
-			})
-		},
+		RunE: r.run(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, err := c.Tokens(ctx)
+			if err != nil {
+				return err
+			}
+			return r.con.print(all, func(t *table) { writeTokenRows(t, all) })
+		}),
 	}
 }
 
