@@ -119,8 +119,7 @@ func (g *group) nextTimer(v *view) escalation.Timer {
 func (v *view) lastKnownMute(h model.AlertHash) model.Millis {
 	switch s, opts := v.find(h), v.group.opts; s.muted {
 	case due.Silenced:
-		// A silence stores when it ended, so only a recurring one must be remembered: its next window overwrites that
-		// time.
+		// A silence stores when it ended, unless it recurs: the next window overwrites that time.
 		return opts.Silences.WindowStart(s.by.silence)
 	case due.Inhibited:
 		// An inhibiting alert that was restored at a restart may have resolved at any time since its last update.
@@ -131,8 +130,8 @@ func (v *view) lastKnownMute(h model.AlertHash) model.Millis {
 	return model.MillisOf(v.now)
 }
 
-// postponeEscalationTimer keeps the escalation timer from counting while a message waits because the quorum was lost
-// (I10). The timer counts from the first attempt, so the group escalates even if the receiver is never reached.
+// postponeEscalationTimer keeps the escalation timer from counting while a message waits for a lost quorum (I10). The
+// timer counts from the first attempt, so the group escalates even if the receiver is never reached.
 func (d *delivery) postponeEscalationTimer(dec *decision) {
 	s := &d.state
 	s.tried = s.tried || dec.Entry.Claim != nil || dec.Entry.Attempt > 0

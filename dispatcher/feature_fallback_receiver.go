@@ -8,8 +8,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// fallbackTimer measures how long nodes have tried in vain to send a message. After the delay that tocsin.yml sets, the
-// fallback receiver is notified.
+// fallbackTimer measures how long a message has been undeliverable, so that the fallback receiver is notified in time.
 type fallbackTimer struct {
 	since time.Time // monotonic
 	// prevStamp is the time of the previous message. If the ledger has another, this message has been delivered.

@@ -22,7 +22,7 @@ const (
 	announceRetryInterval = time.Minute
 )
 
-// announceShifts starts the announcements of shifts that have begun, and ends outdated ones.
+// announceShifts starts the announcements of shifts that have begun, and cancels outdated ones.
 func (d *Dispatcher) announceShifts() {
 	if !d.applyMu.TryLock() {
 		return // a new configuration is being applied

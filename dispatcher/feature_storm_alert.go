@@ -26,8 +26,7 @@ const (
 // stormExamples is the number of groups that the storm alert names.
 const stormExamples = 3
 
-// raiseStormAlert raises an alert that tells the receiver how many groups wait for its rate limit. held has their
-// deliveries. The caller must hold l.mu.
+// raiseStormAlert tells the receiver, by an alert, how many groups wait for its rate limit. The caller must hold l.mu.
 func (l *rateLimiter) raiseStormAlert(held []*delivery, now time.Time) {
 	timeout := min(max(l.limit.Per, minStormTimeout), maxStormTimeout)
 	if len(held) == 0 || now.Sub(l.stormRaised) < timeout/6 {

@@ -7,8 +7,7 @@ import (
 	"tocsin/dispatcher/telemetry/tracing"
 )
 
-// traceTick records the span of a tick, and returns it as the parent for deliveries. The span has
-// already ended. It is nil if tracing is off.
+// traceTick records the span of a tick, and returns it as the parent for deliveries, or nil if tracing is off.
 func (g *group) traceTick(began time.Time, alerts int) *tracing.Span {
 	s := tracing.StartAt(began, tracing.SpanFlushGroup)
 	if s.IsRecording() {
