@@ -17,7 +17,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/notify/notifytest"
-	"tocsin/fsm/model"
+	"tocsin/dispatcher/notify/response"
 )
 
 // Status 429 is retryable for every integration, and the requested delay is honored.
@@ -39,7 +39,7 @@ func TestTooManyRequests(t *testing.T) {
 			t.Errorf("%s: the error shows a secret: %v", i.Name(), r.Err)
 		}
 		// The history keeps only the text. WeChat's notifier omits the status if its request for a token fails.
-		if i.Name() != "wechat" && !model.IsRateLimitError(fmt.Sprint(r.Err)) {
+		if i.Name() != "wechat" && !response.IsRateLimitError(fmt.Sprint(r.Err)) {
 			t.Errorf("%s: IsRateLimitError(%q) = false, want true", i.Name(), r.Err)
 		}
 		if len(s.Take()) == 0 {

@@ -1,13 +1,9 @@
 package model
 
-import (
-	"cmp"
-	"regexp"
-	"strings"
-)
+import "strings"
 
-// receiverTestAction is the audit log's action for a test notification.
-const receiverTestAction = "receiver.test"
+// ReceiverTestAction is the audit log's action for a test notification.
+const ReceiverTestAction = "receiver.test"
 
 // ReceiverTest is the result of a test notification to one integration. The test of a rotation has the
 // member as its Receiver.
@@ -40,24 +36,5 @@ func ReceiverTestNote(receiver string, results []ReceiverTest) AuditNote {
 	if errs != nil {
 		parts = append(parts, "errors: "+strings.Join(errs, " | "))
 	}
-	return AuditNote{Action: receiverTestAction, Detail: strings.Join(parts, ", ")}
+	return AuditNote{Action: ReceiverTestAction, Detail: strings.Join(parts, ", ")}
 }
-
-// ReceiverTestsOf returns the results in an entry that was made from a ReceiverTestNote, and otherwise nil.
-func ReceiverTestsOf(a *AuditEntry) (results []ReceiverTest) {
-	if a.Action != receiverTestAction {
-		return nil
-	}
-	detail, errs, _ := strings.Cut(a.Detail, ", errors: ")
-	for _, m := range testResultPattern.FindAllStringSubmatch(detail, -1) {
-		test := ReceiverTest{Receiver: cmp.Or(m[1], a.Target), Integration: m[2], Passed: m[3] == "ok", At: a.Stamp, Node: a.Node}
-		if !test.Passed {
-			test.Error, errs, _ = strings.Cut(errs, " | ")
-		}
-		results = append(results, test)
-	}
-	return results
-}
-
-// testResultPattern matches the optional member, the integration's identity and the result.
-var testResultPattern = regexp.MustCompile(`(?:(.+?)/)??(\w+/[^/ ]+) (ok|failed)(?:, |$)`)

@@ -8,6 +8,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 )
@@ -37,7 +38,7 @@ func (a *API) getAudit(c echo.Context) error {
 
 // publicDetail returns an entry's detail, with public names for the identities that a test has stored.
 func publicDetail(e *model.AuditEntry, running dispatcher.RunningConfig) string {
-	tests := model.ReceiverTestsOf(e)
+	tests := tally.ReceiverTestsOf(e)
 	if len(tests) == 0 {
 		return e.Detail
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"tocsin/dispatcher/notify/response"
 	"tocsin/fsm/model"
 )
 
@@ -163,7 +164,7 @@ func (f *FailingIntegration) Describe() string {
 
 // IsTemplateFailure reports whether notifications are delivered, but without a template that has failed.
 func (f *FailingIntegration) IsTemplateFailure() bool {
-	return f.Partly && model.IsTemplateError(f.Error)
+	return f.Partly && response.IsTemplateError(f.Error)
 }
 
 // DescribePartly is like Describe, but begins with what is wrong with the delivered notifications.

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	prommodel "github.com/prometheus/common/model"
+
+	"tocsin/fsm/model"
 )
 
 // pausedUntil returns the time at which this node's notification pause ends, or the zero time if it
@@ -40,7 +42,7 @@ func (r *Reporter) describePause(times mentionedTimes) string {
 }
 
 // mentionedTimes collects [model.NodeStatus.Times] while the sentences of a status are written.
-type mentionedTimes map[string]time.Time
+type mentionedTimes map[string]model.Time
 
 // format returns t for use in a sentence. It omits the date if t is within 12 hours of the current time.
 func (m mentionedTimes) format(t time.Time) string {
@@ -52,6 +54,6 @@ func (m mentionedTimes) format(t time.Time) string {
 
 func (m mentionedTimes) formatAs(layout string, t time.Time) string {
 	text := t.UTC().Format(layout) + " UTC"
-	m[text] = t.Truncate(time.Minute) // the web UI shows minutes, and renders a page again if a time differs
+	m[text] = model.At(t.Truncate(time.Minute)) // the web UI shows minutes, and renders a page again if a time differs
 	return text
 }

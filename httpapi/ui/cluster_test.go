@@ -164,7 +164,7 @@ func TestBannersMarkTheirTimes(t *testing.T) {
 	}{{"15:04:05 UTC", 11 * time.Hour}, {"15:04:05 UTC", -11 * time.Hour}, {"2006-01-02 15:04 UTC", 40 * time.Hour}} {
 		n, at := newNode(), now.Add(c.after).UTC().Truncate(time.Minute)
 		n.status.Node.Paused = "This node sends no notifications until " + at.Format(c.layout) + ": it is waiting for a quorum."
-		n.status.Node.Times = map[string]time.Time{at.Format(c.layout): at}
+		n.status.Node.Times = map[string]model.Time{at.Format(c.layout): model.At(at)}
 		n.status.Node.NoCluster = "It notifies from " + at.Format(c.layout) + " on."
 		if p, want := n.page(t, "/"), `<time class="at" datetime="`+at.Format(time.RFC3339); strings.Count(p.body, want) != 2 {
 			t.Errorf("the banners %q lack two of %s", text(p.all("#banner")[0]), want)

@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/text/wording"
+	"tocsin/fsm/model"
 )
 
 // Limits on untrusted text, in bytes.
@@ -46,10 +47,10 @@ func (u *UI) clock(t time.Time) template.HTML {
 }
 
 // markTimes replaces the text of each of the times with its clock. Other text stays, even if it looks like a time.
-func (u *UI) markTimes(times map[string]time.Time, text template.HTML) template.HTML {
+func (u *UI) markTimes(times map[string]model.Time, text template.HTML) template.HTML {
 	var pairs []string
 	for written, t := range times {
-		pairs = append(pairs, written, string(u.clock(t)))
+		pairs = append(pairs, written, string(u.clock(t.Time)))
 	}
 	return template.HTML(strings.NewReplacer(pairs...).Replace(string(text)))
 }

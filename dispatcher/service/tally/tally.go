@@ -156,7 +156,7 @@ func (t *Tally) update(since model.Millis) error {
 		return err
 	}
 	err = t.audit.Advance(since, func() { t.tests = nil }, func(a *model.AuditEntry) {
-		t.tests = append(t.tests, model.ReceiverTestsOf(a)...)
+		t.tests = append(t.tests, ReceiverTestsOf(a)...)
 	})
 	maps.DeleteFunc(t.counters, func(_ Key, c *counter) bool { return !c.trim(since) })
 	t.tests = slices.DeleteFunc(t.tests, func(test model.ReceiverTest) bool { return test.At < since })

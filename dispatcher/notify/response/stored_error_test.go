@@ -1,9 +1,9 @@
-package model_test
+package response_test
 
 import (
 	"testing"
 
-	"tocsin/fsm/model"
+	"tocsin/dispatcher/notify/response"
 )
 
 func TestCauseOfAStoredError(t *testing.T) {
@@ -24,10 +24,10 @@ func TestCauseOfAStoredError(t *testing.T) {
 		{text: "telegram: Bad Request: wrong entity (429) (400)"},
 		{text: "dial tcp 10.0.0.2:429: connection refused"},
 	} {
-		if got := model.IsRateLimitError(c.text); got != c.isRateLimit {
+		if got := response.IsRateLimitError(c.text); got != c.isRateLimit {
 			t.Errorf("IsRateLimitError(%q) = %t, want %t", c.text, got, c.isRateLimit)
 		}
-		if got := model.IsTemplateError(c.text); got != c.isTemplate {
+		if got := response.IsTemplateError(c.text); got != c.isTemplate {
 			t.Errorf("IsTemplateError(%q) = %t, want %t", c.text, got, c.isTemplate)
 		}
 	}

@@ -1,4 +1,4 @@
-package model_test
+package tally
 
 import (
 	"slices"
@@ -19,14 +19,14 @@ func TestReceiverTestsInTheAuditLog(t *testing.T) {
 		t.Errorf("ReceiverTestNote() = %q, want %q", note.Detail, text)
 	}
 	entry := model.AuditEntry{Action: note.Action, Target: "ops", Detail: text}
-	if got := model.ReceiverTestsOf(&entry); !slices.Equal(got, results) {
+	if got := ReceiverTestsOf(&entry); !slices.Equal(got, results) {
 		t.Errorf("ReceiverTestsOf() = %+v, want %+v", got, results)
 	}
 
 	results[0].Error = "403, a/b ok, errors: none"
 	results = append(results, model.ReceiverTest{Receiver: "ops", Integration: "email/2", Error: "550"})
 	entry.Detail = model.ReceiverTestNote("ops", results).Detail
-	if got := model.ReceiverTestsOf(&entry); !slices.Equal(got, results) {
+	if got := ReceiverTestsOf(&entry); !slices.Equal(got, results) {
 		t.Errorf("with errors: ReceiverTestsOf(%q) = %+v, want %+v", entry.Detail, got, results)
 	}
 }
