@@ -26,7 +26,7 @@ func (tc *testCluster) planEdit(k *acks, running, next *config.Config) editPlan 
 	n, silencer := tc.nodes[0], silence.NewSilencer(tc.silences.view)
 	acked := ack.NewIndex(func() ack.RecordView { return k }, slog.New(slog.DiscardHandler))
 	return editPlan{at: time.Since(tc.t0), running: running, next: next, Plan: orPanic(plan.Compute(plan.Input{
-		Old: running, New: next, Alerts: n.store.All(), Entry: n.ledger.Entry, Entries: tc.ledger.all(), Now: time.Now(),
+		Old: running, New: next, Alerts: n.store.All(), Entries: tc.ledger.all(), Now: time.Now(),
 		Silenced: func(a *alert.Alert, at time.Time) bool { return len(silencer.Mutes(a, at)) > 0 },
 		Acked:    func(a *alert.Alert, at time.Time) bool { return !acked.Until(a, at).IsZero() },
 		Sent:     func(string) []model.Delivery { return nil },

@@ -14,7 +14,8 @@ import (
 // late: it has resolved before its first delivery. Tocsin still tries to send it as firing (it is owed; see
 // rule_owed_alerts.go), and then as resolved. At 10:07, HighLatency fires in the same group.
 //
-// Without this rule, HighLatency would be rejected together with DiskFull, which Alertmanager would have dropped (I1).
+// Without this rule, HighLatency would be rejected together with DiskFull, although Alertmanager would have dropped
+// DiskFull and delivered HighLatency (I1).
 //
 // So if a message is also due without its late alerts, it has a reduced message that omits them. That is sent if the
 // full message fails (sender/reduced_message.go), or at once if the late alerts change whom the message reaches. In an

@@ -16,8 +16,9 @@ import (
 // A group keeps a resolved alert until all its integrations are up to date. Without this rule, the group would keep and
 // retry DiskFull forever (I29), and every later message to Slack would list it as resolved again (I30).
 //
-// So the group drops DiskFull 15 minutes (owedTTL) and two ticks after it has resolved. Had the webhook got it as
-// firing, the resolved notification would be retried for a day. Meanwhile, the messages to Slack omit the alert.
+// So the group drops DiskFull once it has been resolved for 15 minutes (owedTTL), plus group_wait and two group
+// intervals. Had the webhook got it as firing, the resolved notification would be retried for a day. Meanwhile, the
+// messages to Slack omit the alert.
 
 // resolvedRetryTTL is how long the resolved notification of a delivered alert is retried. Until it arrives, the
 // receiver may show an open incident.

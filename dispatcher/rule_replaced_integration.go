@@ -14,8 +14,8 @@ import (
 // the receiver, or corrects the webhook's URL. The integration now has new, empty ledger entries. They don't list
 // DiskFull as notified, so nobody would get its resolved notification.
 //
-// The messages usually reach the same place as before. So the new integration, the successor, sends the resolved
-// notifications that the old one still had to send.
+// The messages usually reach the same place as before. So the new integration sends the resolved notifications that
+// the old one still had to send, if it has the same type in the same receiver, or the same address in another.
 
 // successor is the integration that takes the place of one whose receiver was renamed. It is zero if there is none.
 type successor struct {

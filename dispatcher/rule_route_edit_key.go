@@ -6,7 +6,8 @@ import (
 )
 
 // A route is edited while its alert has an open incident, and package regroup decides that the new group continues
-// the former key (rule_route_edit.go). Once that incident is resolved, the group must return to its own key.
+// the former key (rule_route_edit.go). Every group starts with its route's own key, so it must switch before it
+// sends, or it would page again. It switches back once that incident is resolved.
 //
 // If a group changed its key in place, a send in flight could be recorded under the wrong key. So each tick asks for
 // the key, and if that has changed, a new group takes over the alerts.

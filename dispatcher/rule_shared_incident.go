@@ -17,9 +17,10 @@ import (
 // night route might not open it again until its next repeat. Escalations, fallbacks and closers (which resolve the
 // incidents that a route edit has left behind) can share an incident in the same way.
 //
-// So the day route's resolved notification waits while another delivery uses the incident, and the group tries again at
-// each tick. Waiting has a price: only a message that opens an incident pages somebody, and a muted or rerouted alert
-// may fire for months. So only an extra resolved notification waits, one that Alertmanager would not send (I32).
+// So the day route's resolved notification waits while another delivery uses the incident, and the group tries again
+// at each tick. Waiting has a price: only a message that opens an incident pages somebody, and a muted or rerouted
+// alert may fire for months. So a resolved notification that Alertmanager would also send never waits (I32). The
+// others are called extra.
 
 // resendTTL is how long Prometheus resends a resolved alert.
 const resendTTL = 15 * time.Minute

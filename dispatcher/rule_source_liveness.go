@@ -15,8 +15,9 @@ import (
 //
 // Without this rule, the node would notify DiskFull as resolved (I17), and page for the alerts that DiskFull inhibits.
 //
-// So a node that reaches no peer evaluates timeouts and inhibition as of the last post that it got. Such a node, or one
-// whose alerts are out of sync with its peers', is cut off, and notifies no timeout (rule_stale_state.go).
+// So a node that reaches no peer evaluates timeouts and inhibition as of the last post that it got. Such a node is
+// cut off, and notifies no timeout (rule_stale_state.go). So is a node whose alerts are out of sync with its peers',
+// but for at most 30 seconds if it has a quorum.
 
 // sourceLiveness tracks whether the posts of the alerts' sources can reach this node.
 type sourceLiveness struct {

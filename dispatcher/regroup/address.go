@@ -13,7 +13,7 @@ import (
 //
 // New content in a file or in a template's definition notifies no one again. It is usually a renewed secret or
 // another team's line, and nodes can disagree about a file for months. The exception is a group whose key has changed
-// since its last message: Alertmanager has then notified again, and so reached any new recipient.
+// since its last message: Alertmanager would then notify again and reach any new recipient, so Tocsin does too.
 
 // Address is the address of an integration on this node.
 type Address struct {

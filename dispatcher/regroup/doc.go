@@ -14,4 +14,5 @@
 // An entry that no group continues is resolved by the dispatcher (rule_incident_closer.go there).
 //
 // The rules depend only on the ledger, the alerts and the configuration, so all nodes agree, even after a restart.
+// Only addresses also depend on a node's own files.
 package regroup

@@ -34,8 +34,8 @@ func (d *Destination) Fingerprint() string {
 	return hex.EncodeToString(b)
 }
 
-// Replaces reports whether d may be another recipient than the last message of e had, given an edit since that message.
-// hasChanged says whether this node saw the address change. It counts only if e has no full fingerprint.
+// Replaces reports whether d may reach someone other than the recipient of e's last message, given an edit since that
+// message. hasChanged says whether this node saw the address change. It counts only if e has no full fingerprint.
 func (d *Destination) Replaces(e *model.Entry, hasChanged bool) bool {
 	a := &d.Address
 	f, ok := fingerprintIn(e, d.Secret)

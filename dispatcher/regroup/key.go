@@ -12,7 +12,7 @@ import (
 // route's own key. It is a former key if the group's alerts were notified only there, and the group can continue it.
 func (g *Group) ChooseKey(integrations []Integration) string {
 	c := g.newKeyChoice(integrations)
-	if c.hasMemberIn(c.notifiedUnder(c.ownKey)) || c.hasAbandonedIncident() {
+	if c.members.Intersects(c.notifiedUnder(c.ownKey)) || c.hasAbandonedIncident() {
 		return c.ownKey
 	}
 	if g.ContinuesKey && c.canContinue(g.Key) {
@@ -29,7 +29,7 @@ func (g *Group) ChooseKey(integrations []Integration) string {
 // WasNotifiedUnder reports whether one of the integrations may know one of the group's alerts under a ledger key.
 func (g *Group) WasNotifiedUnder(key string, integrations []Integration) bool {
 	c := g.newKeyChoice(integrations)
-	return c.hasMemberIn(c.notifiedUnder(key))
+	return c.members.Intersects(c.notifiedUnder(key))
 }
 
 // keyChoice is the input of ChooseKey. All integrations of a group use the same ledger key.
@@ -48,7 +48,7 @@ func (g *Group) newKeyChoice(integrations []Integration) *keyChoice {
 // the key, and no other group may want it, because two groups can't share an entry (I2).
 func (c *keyChoice) canContinue(key string) bool {
 	notified := c.notifiedUnder(key)
-	return c.hasMemberIn(notified) && !c.needsOwnIncident(key, notified) && !c.isSplit(notified) && !c.belongsToRoute(key)
+	return c.members.Intersects(notified) && !c.needsOwnIncident(key, notified) && !c.isSplit(notified) && !c.belongsToRoute(key)
 }
 
 // needsOwnIncident reports whether the open incident under a former key would swallow a page. That is so if the
@@ -62,7 +62,7 @@ func (c *keyChoice) needsOwnIncident(key string, notified model.AlertSet) bool {
 		former, own := c.entry(key, i), c.entry(c.ownKey, i)
 		return former.IsOpen() && 0 < former.Stamp && former.Stamp < own.Stamp && own.Address() != ""
 	})
-	return isOutdated || len(c.Firing) > 0 && !overlap(notified, c.Firing) && !overlap(notified, c.Resolved)
+	return isOutdated || len(c.Firing) > 0 && !notified.Intersects(c.Firing) && !notified.Intersects(c.Resolved)
 }
 
 // isSplit reports whether one of the alerts now reaches the group's audience on another route.
@@ -88,7 +88,7 @@ func (c *keyChoice) wouldReopen(key string) bool {
 	return slices.ContainsFunc(c.integrations, func(i Integration) bool {
 		e := c.entry(key, i)
 		mayBeOpen := len(e.Must) > 0 || len(e.Doubt.Alerts) > 0 || e.Claim != nil
-		return !mayBeOpen && c.hasMemberIn(e.Maybe)
+		return !mayBeOpen && c.members.Intersects(e.Maybe)
 	})
 }
 
@@ -99,7 +99,7 @@ func (c *keyChoice) wasResolvedElsewhere(key string) bool {
 		e := c.entry(key, i)
 		return slices.ContainsFunc(c.FormerKeys, func(other string) bool {
 			later := c.entry(other, i)
-			return e.Stamp < later.Stamp && c.hasMemberIn(e.Must.Intersect(later.Resolved))
+			return e.Stamp < later.Stamp && c.members.Intersects(e.Must.Intersect(later.Resolved))
 		})
 	})
 }
@@ -132,14 +132,3 @@ func (c *keyChoice) notifiedUnder(key string) (all model.AlertSet) {
 }
 
 func (c *keyChoice) entry(key string, i Integration) model.Entry { return c.Known(i.Key.Under(key)) }
-
-func (c *keyChoice) hasMemberIn(alerts model.AlertSet) bool { return overlap(c.members, alerts) }
-
-// overlap is like AlertSet.Intersects, but fast if one set is small. After a split, thousands of small groups ask
-// about one large entry.
-func overlap(a, b model.AlertSet) bool {
-	if len(a) > len(b) {
-		a, b = b, a
-	}
-	return slices.ContainsFunc(a, b.Has)
-}

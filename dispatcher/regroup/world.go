@@ -48,8 +48,8 @@ type Group struct {
 type Integration struct {
 	// Key is its key under Group.Key.
 	Key model.DeliveryKey
-	// ClosesIncidents is set for a service such as PagerDuty, which keeps one incident for each group key, and
-	// pages only when it opens one.
+	// ClosesIncidents is set for a service such as PagerDuty, which keeps one incident for each group key, and pages
+	// only when it opens one. A receiver's resolve_muted overrides that.
 	ClosesIncidents bool
 	// IsOnCall is set if it belongs to the member on call of the route's receiver, which is a rotation.
 	IsOnCall bool

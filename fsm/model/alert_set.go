@@ -71,14 +71,12 @@ func (s AlertSet) SubsetOf(o AlertSet) bool {
 	return true
 }
 
-// Intersects reports whether s and o have a member in common.
+// Intersects reports whether s and o have a member in common. It is fast if either set is small.
 func (s AlertSet) Intersects(o AlertSet) bool {
-	for _, inO := range s.withMembership(o) {
-		if inO {
-			return true
-		}
+	if len(s) > len(o) {
+		s, o = o, s
 	}
-	return false
+	return slices.ContainsFunc(s, o.Has)
 }
 
 // Intersect returns the members of both s and o.

@@ -15,30 +15,6 @@ import (
 // This file describes an evaluation to package regroup, which says how the groups would treat the ledger entries from
 // before the change.
 
-// openEntries indexes the ledger entries whose integration may know an alert as firing.
-type openEntries struct {
-	// keysByAlert has the ledger keys that list an alert, as firing or as resolved.
-	keysByAlert map[audienceAlert][]string
-	byGroupKey  map[string][]*model.Entry
-}
-
-func findOpenEntries(in *Input) openEntries {
-	open := openEntries{make(map[audienceAlert][]string), make(map[string][]*model.Entry)}
-	for e := range in.Entries {
-		notified := regroup.Notified(e)
-		if len(notified) == 0 {
-			continue
-		}
-		_, key := e.Key.Routed()
-		audience, groupKey := regroup.AudienceOf(e.Key), route.GroupKeyOf(key)
-		for _, h := range notified.Union(e.Resolved) {
-			open.keysByAlert[audienceAlert{audience, h}] = append(open.keysByAlert[audienceAlert{audience, h}], key)
-		}
-		open.byGroupKey[groupKey] = append(open.byGroupKey[groupKey], e)
-	}
-	return open
-}
-
 func (ev *evaluation) newWorld(in *Input) *regroup.World {
 	var (
 		editedAt  model.Millis
@@ -50,18 +26,12 @@ func (ev *evaluation) newWorld(in *Input) *regroup.World {
 	}
 	addresses = addresses.Updated(ev.addresses, editedAt)
 	return &regroup.World{
-		Routes: ev.config.Routes, EditedAt: editedAt, Rerouted: ev.reroutedAlerts,
+		Routes: ev.config.Routes, EditedAt: editedAt, Known: ev.ledger.entry, Rerouted: ev.reroutedAlerts,
 		Addresses: func() regroup.AddressBook { return addresses },
 		Secret:    func() []byte { return in.Secret },
 		Alert:     func(h model.AlertHash) *alert.Alert { return ev.alerts[h] },
 		HasGroup: func(r *route.Route, labels alert.Labels) bool {
 			return ev.groups[groupKey{r.Receiver, r.LedgerKey(labels)}] != nil
-		},
-		Known: func(key model.DeliveryKey) model.Entry {
-			if e, ok := in.Entry(key); ok {
-				return *e
-			}
-			return model.Entry{Key: key}
 		},
 	}
 }
@@ -69,7 +39,7 @@ func (ev *evaluation) newWorld(in *Input) *regroup.World {
 // reroutedAlerts yields the firing alerts that have left the entries with a group key.
 func (ev *evaluation) reroutedAlerts(groupKey string) iter.Seq2[model.DeliveryKey, model.AlertHash] {
 	return func(yield func(model.DeliveryKey, model.AlertHash) bool) {
-		for _, e := range ev.open.byGroupKey[groupKey] {
+		for _, e := range ev.ledger.byGroupKey[groupKey] {
 			for _, h := range regroup.Notified(e) {
 				if a := ev.alerts[h]; a != nil && ev.world.HasLeft(a, e.Key) && !yield(e.Key, h) {
 					return
@@ -86,7 +56,7 @@ func (ev *evaluation) regrouping(in *Input, g *group) *regroup.Group {
 	}
 	r := &regroup.Group{
 		World: ev.world, Route: g.route, Labels: g.labels, Key: g.ledgerKey, Firing: g.firing, Muted: g.muted,
-		Member: ev.world.Alert, FormerKeys: withAny(ev.open.keysByAlert, g.audience, g.members()),
+		Member: ev.world.Alert, FormerKeys: withAny(ev.ledger.keysByAlert, g.audience, g.members()),
 	}
 	slices.Sort(r.FormerKeys)
 	var all []regroup.Integration

@@ -29,8 +29,7 @@ type evaluation struct {
 	byAlert map[audienceAlert][]*group
 	// addresses holds the address of each integration. Its keys have no group.
 	addresses map[model.DeliveryKey]config.Address
-	// open indexes the ledger.
-	open openEntries
+	ledger    *ledger
 	// previous is the evaluation of the configuration that this one would replace, or nil.
 	previous *evaluation
 	// world is nil if config is.
@@ -94,9 +93,9 @@ func newEvaluation(c *config.Config) *evaluation {
 }
 
 // evaluate routes the records with c. A nil c has no routes.
-func evaluate(in *Input, c *config.Config, previous *evaluation, records []*alert.Record, open openEntries) (*evaluation, error) {
+func evaluate(in *Input, c *config.Config, previous *evaluation, records []*alert.Record, l *ledger) (*evaluation, error) {
 	ev := newEvaluation(c)
-	ev.open, ev.previous = open, previous
+	ev.ledger, ev.previous = l, previous
 	if c == nil {
 		return ev, nil
 	}

@@ -17,16 +17,16 @@ import (
 
 // findWarnings describes the effects of changes to tocsin.yml, to incident keys and to failing integrations.
 func findWarnings(in *Input, before, after *evaluation) []string {
-	return slices.Concat(rotationWarnings(in, before, after), escalationWarnings(in, before, after), heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(in, before, after),
+	return slices.Concat(rotationWarnings(in, before, after), escalationWarnings(in, before, after), heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(before, after),
 		undeliveredWarnings(in, before, after))
 }
 
 // keyWarnings warns of open incidents whose integration gets a different routing key or API key. If
 // the new key belongs to another service, those incidents are never resolved. The key may merely
 // have been rotated, but there is no way to tell.
-func keyWarnings(in *Input, before, after *evaluation) (all []string) {
+func keyWarnings(before, after *evaluation) (all []string) {
 	open := make(map[string]int)
-	for e := range in.Entries {
+	for _, e := range before.ledger.entries {
 		isEntryIntegration := func(i *notify.Integration) bool { return i.Identity() == e.Key.Integration }
 		old, current := before.integrations(e.Key.Receiver), after.integrations(e.Key.Receiver)
 		i, j := slices.IndexFunc(old, isEntryIntegration), slices.IndexFunc(current, isEntryIntegration)

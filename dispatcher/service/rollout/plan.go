@@ -98,7 +98,6 @@ func (p *Planner) compute(next *config.Config) (plan.Plan, error) {
 		Silenced: func(a *alert.Alert, _ time.Time) bool { return len(p.state.Status(a, now).SilencedBy) > 0 },
 		Acked:    func(a *alert.Alert, at time.Time) bool { return !p.acks.Until(a, at).IsZero() },
 		Sent:     p.recentlySent,
-		Entry:    view.Entry,
 		Entries:  view.Entries(),
 		History:  p.history,
 		Now:      now,
