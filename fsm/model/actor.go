@@ -43,7 +43,7 @@ func (a Actor) Author(claimed string) string {
 // node's own machine, because it does not name a person.
 func (a Actor) ConfigAuthor(claimed string) string {
 	isLocal := a.Name == "" || a.Name == ActorLocal || strings.HasPrefix(a.Name, "unix")
-	if IsFileAuthor(claimed) {
+	if IsFileAuthor(claimed + " ") {
 		claimed = `"` + claimed + `"` // otherwise the version could pass for the result of a reload
 	}
 	switch {

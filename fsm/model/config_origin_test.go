@@ -24,6 +24,7 @@ func TestStoredOriginOfAVersion(t *testing.T) {
 		{"file of n1", "imported from cluster 1a2b", false},
 		{"ann (token:ci)", "reload of alertmanager.yml", false},
 		{model.Actor{Name: "unix:0"}.ConfigAuthor("file of n1"), "reload of alertmanager.yml", false},
+		{model.Actor{Name: "token:ci"}.ConfigAuthor("file of"), "reload of alertmanager.yml", false},
 		{model.Actor{Name: "token:ci"}.ConfigAuthor("file of n1"), "reload of alertmanager.yml", false},
 	} {
 		if v := (model.ConfigVersion{Author: c.author, Comment: c.comment}); v.IsFromReload() != c.want {
