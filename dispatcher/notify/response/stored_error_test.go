@@ -14,6 +14,7 @@ func TestCauseOfAStoredError(t *testing.T) {
 		{text: "unexpected status code 429", isRateLimit: true},
 		{text: `channel "a\"b": unexpected status code 429: {"error":"template: `, isRateLimit: true},
 		{text: "search for the issue: unexpected status code 429: slow down", isRateLimit: true},
+		{text: "operation error SNS: Publish, https response error StatusCode: 429, RequestID: ", isRateLimit: true},
 		{text: "telegram: retry after 7 (429)", isRateLimit: true},
 		{text: `Post "https://hook.test/": oauth2: cannot fetch token: 429 Too Many Requests`, isRateLimit: true},
 		{text: `sent as plain text: render text: template: :1:429: executing "" at <.X>: bad`, isTemplate: true},
