@@ -8,16 +8,15 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/match"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/respond"
 )
 
 // getMessages responds with what firing groups would send now. It reveals as much as the dry run of a receiver test.
 func (a *API) getMessages(c echo.Context) error {
 	req, err := previewRequest(c, access.Caller(c.Request().Context()).MayTest)
-	if err == nil {
-		respond.JSON(c.Response(), http.StatusOK, a.svc.Preview(c.Request().Context(), *req))
+	if err != nil {
+		return err
 	}
-	return err
+	return reply(c, http.StatusOK, a.svc.Preview(c.Request().Context(), *req))
 }
 
 func previewRequest(c echo.Context, allows func(string) bool) (*dispatcher.PreviewRequest, error) {
