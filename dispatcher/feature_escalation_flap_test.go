@@ -39,6 +39,9 @@ func flappingConfigs() map[string]string {
 
 // I22: an alert needs attention for 9 minutes of every 13. The gaps do not delay its escalation.
 func TestEscalatesAcrossShortGaps(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	gaps := map[string]struct{ begin, end func(*testCluster) }{
 		"resolved": {func(tc *testCluster) { tc.resolve("a") }, func(tc *testCluster) { tc.fire("a") }},
 		"another alert in the gap": {func(tc *testCluster) {
@@ -92,6 +95,9 @@ func TestEscalatesAcrossShortGaps(t *testing.T) {
 
 // I22: an acknowledgement or a long gap gives the next firing the full time. Another alert always gets it.
 func TestEscalationStartsOverAfterAnswerOrLongGap(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for config, yaml := range flappingConfigs() {
 		for name, c := range map[string]struct {
 			acked   bool

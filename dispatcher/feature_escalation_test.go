@@ -90,6 +90,9 @@ func TestEscalatesStepByStep(t *testing.T) {
 
 // I22: how an event ten minutes after the alert's start affects the escalation timer.
 func TestEscalationTimer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for name, c := range map[string]struct {
 		event func(*testCluster, *acks)
 		want  string

@@ -164,6 +164,9 @@ func TestAlertReturnsToAcknowledgedGroup(t *testing.T) {
 // I22: the first alert is dealt with and a second one joins, both before the group's second tick.
 // No tick sees the timer stopped, but the second alert gets the full time.
 func TestPromptResponseRestartsTimer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	responses := map[string]func(*testCluster, *acks){
 		"acknowledged":         func(tc *testCluster, k *acks) { k.set(k.recordFor(tc, time.Hour, "a")) },
 		"briefly acknowledged": func(tc *testCluster, k *acks) { k.set(k.recordFor(tc, 105*sec, "a")) },

@@ -52,6 +52,9 @@ func forEachFailure(t *testing.T, f func(tc *testCluster, yaml string, sendResol
 
 // I1: an ended alert that the receiver rejects delays neither a live alert nor its end, whenever that begins.
 func TestRejectedLateAlertDelaysNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for _, start := range []time.Duration{7 * minute, 12 * minute, 17 * minute, 22 * minute} {
 		forEachFailure(t, func(tc *testCluster, _ string, sendResolved bool, failure notify.Result) {
 			tc.rejectAlert("a", sendResolved, 48*time.Hour, failure)
@@ -114,6 +117,9 @@ func TestLivePartIsClaimed(t *testing.T) {
 
 // I1: an alert stays owed after a message has withheld it, whatever happens to the nodes.
 func TestWithheldAlertStaysOwed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	events := map[string]func(*testCluster, string){
 		"ticks":   func(*testCluster, string) {},
 		"reload":  (*testCluster).reloadUnchanged,
@@ -234,6 +240,9 @@ func (tc *testCluster) hangOn(end time.Duration, names ...string) {
 
 // I1: a live alert waits neither for a request that hangs on a late alert, nor for the timeout of the next.
 func TestHangingLateAlertDelaysLittle(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for _, nodes := range []int{1, 3} {
 		for start := 10 * minute; start < 16*minute; start += 50 * sec {
 			withCluster(t, nodes, simpleConfig("30s", "5m", "4h"), func(tc *testCluster) {

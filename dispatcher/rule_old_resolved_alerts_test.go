@@ -110,6 +110,9 @@ func TestGivingUpWithoutQuorum(t *testing.T) {
 
 // I29: the end of a delivered alert is retried for a day, even if the alert has fired again meanwhile.
 func TestDeliveredEndIsRetriedForADay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for name, failure := range lastingFailures {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, 1, simpleConfig("30s", "10m", "4h"), func(tc *testCluster) {

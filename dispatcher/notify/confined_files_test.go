@@ -196,6 +196,9 @@ func (n *secretsNode) received() (text string) {
 }
 
 func TestEveryFileSettingOfATeamIsConfined(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Parallel()
 	pair := notifytest.NewTLSSink(t, nil).TLS.Certificates[0]
 	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)

@@ -106,6 +106,9 @@ var customSettings = map[string][]string{
 
 // Every integration sends the requests of Alertmanager's notifier, except for the contentRules.
 func TestRequestsAreAlertmanagers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	partlyResolved := notifytest.KubernetesMessage(20)
 	for n, a := range partlyResolved.Alerts {
 		labels := a.Alert.Labels.Map()

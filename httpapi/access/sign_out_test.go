@@ -74,6 +74,9 @@ func TestSignOutWithoutQuorum(t *testing.T) {
 }
 
 func TestManySignOutsAffectNoOneElse(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	fx := newFixture(t, "")
 	ann, bot := fx.token("ann", access.Operator, 0), fx.token("bot", access.Operator, 0)
 	ended, live, first := fx.session(ann), fx.session(ann), fx.session(bot)

@@ -63,6 +63,9 @@ func oversizedMessages() map[string]*notify.Message {
 // Each receiver accepts only a small message that names an alert in a plain text, or by its original
 // fingerprint.
 func TestShortFormIsBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	messages := oversizedMessages()
 	fingerprint := func(m *notify.Message, n int) string { return fmt.Sprintf("%016x", m.Alerts[n].Alert.Fingerprint) }
 	for name := range notifytest.Services {

@@ -29,6 +29,9 @@ var (
 //   - Every completed deployment becomes active. A revert on new machines is reported instead.
 //   - A reload that succeeds leaves out no file that has changed, and names the others.
 func TestRandomOperations(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	const steps = 60
 	for i := range *propertySeeds {
 		seed := *propertyFirstSeed + i

@@ -116,6 +116,9 @@ func TestForwarding(t *testing.T) {
 // Silencing or acknowledging an alert does not resolve it at the target, and two clusters that
 // forward to each other do not keep an alert firing after Prometheus stops posting it.
 func TestForwardingMutedAlerts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	runMultiSite(t, 1, func(sim *multiSite) {
 		r := newRing(sim)
 		acked, silenced, late := sim.rules[0], sim.rules[1], sim.rules[2]

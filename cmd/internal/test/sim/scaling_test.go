@@ -63,6 +63,9 @@ func TestScaleFromThreeToFive(t *testing.T) {
 
 // Pods that were scaled away stop being voters, and return with their old volumes later.
 func TestScaleFromFiveToThreeAndBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := newStatefulSet(sim, 5)
 		silence := s.pods[0].silence("none")
@@ -92,6 +95,9 @@ func TestScaleFromFiveToThreeAndBack(t *testing.T) {
 // The three pods that were scaled away return with their volumes, and have a quorum in the old cluster.
 // Unless they move into the recovered cluster by themselves, the cluster stays split (I25).
 func TestScaleFromFiveToTwoAndBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := newStatefulSet(sim, 5)
 		all := s.pods

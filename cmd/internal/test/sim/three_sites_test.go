@@ -38,6 +38,9 @@ func (sim *multiSite) wantOneNotification(limit time.Duration) {
 // TestThreeSites checks the statements in `tocsin help sites`. Each site is lost in turn,
 // including the leader's.
 func TestThreeSites(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	runMultiSite(t, 1, func(sim *multiSite) {
 		c := sim.newSite("wide", 5)
 		c.writeFile("alertmanager.yml", hookConfig)
