@@ -43,19 +43,10 @@ type AuditQuery struct {
 
 // Audit returns the audit log entries that match q, newest first.
 func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]apitypes.AuditEntry, error) {
-	query := url.Values{"limit": {strconv.Itoa(q.Limit)}}
-	for name, value := range map[string]string{"who": q.Who, "action": q.Action, "target": q.Target} {
-		if value != "" {
-			query.Set(name, value)
-		}
-	}
-	for name, t := range map[string]time.Time{"since": q.Since, "until": q.Until} {
-		if !t.IsZero() {
-			query.Set(name, t.UTC().Format(time.RFC3339))
-		}
-	}
-	if q.Before != 0 {
-		query.Set("before", strconv.FormatUint(q.Before, 10))
+	query := url.Values{
+		"who": optional(q.Who), "action": optional(q.Action), "target": optional(q.Target),
+		"since": optionalTime(q.Since, time.RFC3339), "until": optionalTime(q.Until, time.RFC3339),
+		"before": optional(q.Before), "limit": {strconv.Itoa(q.Limit)},
 	}
 	var out struct {
 		Audit []apitypes.AuditEntry `json:"audit"`

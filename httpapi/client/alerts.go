@@ -90,9 +90,7 @@ func (q AlertQuery) request() request {
 		"inhibited":   {strconv.FormatBool(q.Inhibited)},
 		"unprocessed": {strconv.FormatBool(q.Unprocessed)},
 		"filter":      q.Filter,
-	}
-	if q.Receiver != "" {
-		query.Set("receiver", q.Receiver)
+		"receiver":    optional(q.Receiver),
 	}
 	return request{method: http.MethodGet, path: []string{rootV2, "alerts"}, query: query}
 }
@@ -132,8 +130,6 @@ func (c *Client) MutedGroups(ctx context.Context, receiver string, filter []stri
 }
 
 func (c *Client) groups(ctx context.Context, receiver string, query url.Values) ([]AlertGroup, error) {
-	if receiver != "" {
-		query.Set("receiver", receiver)
-	}
+	query["receiver"] = optional(receiver)
 	return call[[]AlertGroup](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "alerts", "groups"}, query: query})
 }

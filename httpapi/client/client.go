@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 )
 
 // Client calls the API of a Tocsin cluster. It is safe for concurrent use.
@@ -62,6 +63,23 @@ type request struct {
 	singleNode bool
 	// consistent makes the node catch up with the leader before it serves a GET.
 	consistent bool
+}
+
+// optional returns the values of a query parameter that is omitted if v is zero.
+func optional[T string | uint64 | bool](v T) []string {
+	var zero T
+	if v == zero {
+		return nil
+	}
+	return []string{fmt.Sprint(v)}
+}
+
+// optionalTime is like optional for a time, which it writes in UTC.
+func optionalTime(t time.Time, layout string) []string {
+	if t.IsZero() {
+		return nil
+	}
+	return []string{t.UTC().Format(layout)}
 }
 
 // call sends r and decodes the response as a T.

@@ -67,12 +67,7 @@ func (c *Client) ApplyConfig(ctx context.Context, p apitypes.ConfigProposal) (ap
 // DiffConfig compares two versions. A toRev of 0 selects the active version, and a fromRev of 0
 // selects the predecessor of toRev.
 func (c *Client) DiffConfig(ctx context.Context, fromRev, toRev uint64) (apitypes.ConfigDiff, error) {
-	query := url.Values{}
-	for name, rev := range map[string]uint64{"from": fromRev, "to": toRev} {
-		if rev != 0 {
-			query.Set(name, strconv.FormatUint(rev, 10))
-		}
-	}
+	query := url.Values{"from": optional(fromRev), "to": optional(toRev)}
 	return call[apitypes.ConfigDiff](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "config", "diff"}, query: query})
 }
 
@@ -99,13 +94,7 @@ func (c *Client) TestRoutes(ctx context.Context, rev uint64, labels map[string]s
 	return call[apitypes.RouteTestResult](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "config", "routes", "test"}, query: query})
 }
 
-func revQuery(rev uint64) url.Values {
-	query := url.Values{}
-	if rev != 0 {
-		query.Set("rev", strconv.FormatUint(rev, 10))
-	}
-	return query
-}
+func revQuery(rev uint64) url.Values { return url.Values{"rev": optional(rev)} }
 
 // PlanConfig returns the effect that applying p would have. It changes nothing. filter selects the groups for messages.
 func (c *Client) PlanConfig(ctx context.Context, p apitypes.ConfigProposal, messages bool, filter []string) (apitypes.ConfigPlan, error) {

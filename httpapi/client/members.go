@@ -12,10 +12,7 @@ import (
 // RemovePeer removes the node with the given ID or name from the cluster. It fails if the remaining
 // nodes would have no quorum; force skips this check.
 func (c *Client) RemovePeer(ctx context.Context, node string, force bool) (apitypes.ChangeResult, error) {
-	r := request{method: http.MethodDelete, path: raftPath("peers", url.PathEscape(node))}
-	if force {
-		r.query = url.Values{"force": {"true"}}
-	}
+	r := request{method: http.MethodDelete, path: raftPath("peers", url.PathEscape(node)), query: url.Values{"force": optional(force)}}
 	return call[apitypes.ChangeResult](ctx, c, r)
 }
 
@@ -29,10 +26,7 @@ func (c *Client) TransferLeadership(ctx context.Context, id string) (apitypes.Ch
 // Leave removes the node from its cluster and stops it. It fails if the remaining nodes would have
 // no quorum; force skips this check. The client must have a single address.
 func (c *Client) Leave(ctx context.Context, force bool) (apitypes.ChangeResult, error) {
-	r := request{method: http.MethodPost, path: []string{rootAdmin, "raft", "leave"}, singleNode: true}
-	if force {
-		r.query = url.Values{"force": {"true"}}
-	}
+	r := request{method: http.MethodPost, path: raftPath("leave"), query: url.Values{"force": optional(force)}, singleNode: true}
 	return call[apitypes.ChangeResult](ctx, c, r)
 }
 

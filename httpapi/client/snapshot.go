@@ -14,10 +14,7 @@ import (
 // Snapshot streams a backup to w. If stale is set, the node uses its local state and needs no
 // quorum. The stream can end early without an error, so verify the backup by reading it.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
-	r := request{method: http.MethodGet, path: []string{rootAdmin, "snapshot"}}
-	if stale {
-		r.query = url.Values{"stale": {"true"}}
-	}
+	r := request{method: http.MethodGet, path: []string{rootAdmin, "snapshot"}, query: url.Values{"stale": optional(stale)}}
 	resp, err := c.failover.send(ctx, r)
 	if err != nil {
 		return err
@@ -35,14 +32,9 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
 
 // Restore restores a backup to the running cluster.
 func (c *Client) Restore(ctx context.Context, backup io.Reader, o model.RestoreOptions) (apitypes.Restored, error) {
-	query := url.Values{}
-	for name, on := range map[string]bool{"force": o.Force, "dry_run": o.DryRun, "api_tokens": o.Tokens, "change_access": o.ChangeAccess} {
-		if on {
-			query.Set(name, "true")
-		}
-	}
-	if o.Author != "" {
-		query.Set("author", o.Author)
+	query := url.Values{
+		"force": optional(o.Force), "dry_run": optional(o.DryRun), "api_tokens": optional(o.Tokens),
+		"change_access": optional(o.ChangeAccess), "author": optional(o.Author),
 	}
 	r := request{method: http.MethodPost, path: []string{rootAdmin, "snapshot", "restore"}, query: query, stream: io.NopCloser(backup)}
 	return call[apitypes.Restored](ctx, c, r)
