@@ -39,15 +39,11 @@ func newAckCmd(s Streams) *cobra.Command {
 	fs.StringVarP(&req.Comment, "comment", "c", "", "Comment to show with the acknowledgement.")
 	fs.VarP(walltime.NewDurationFlag(&duration, time.Second), "duration", "d", "Maximum duration, such as 30m or 2h.")
 	fs.StringVarP(&req.By, "author", "a", "", "Author of the acknowledgement. Defaults to the token's name, or to your user name.")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, filter, err := r.con.parseMatchers(args)
-		if err != nil {
-			return err
-		}
+	cmd.RunE = r.runWithFilter(func(ctx context.Context, c *client.Client, filter []string) error {
 		req.TTL, req.Matchers = int64(duration.Seconds()), filter
 		req.By = r.author(req.By)
-		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, req) })
-	}
+		return r.addAck(ctx, c, req)
+	})
 	cmd.AddCommand(newAckListCmd(r), newAckEndCmd(r))
 	return cmd
 }

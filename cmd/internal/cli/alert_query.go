@@ -143,11 +143,7 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 			"shown as active.\n\n" +
 			"--groups lists the rows of the web UI instead, with who was notified and who is on it.\n\n" +
 			"Lines are truncated to the terminal's width. Use -o wide to see them in full.\n\n" + matcherHelp,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			_, filter, err := r.con.parseMatchers(args)
-			if err != nil {
-				return err
-			}
+		RunE: r.runWithFilter(func(ctx context.Context, c *client.Client, filter []string) error {
 			q.Filter = filter
 			if all {
 				q.Active = true
@@ -158,14 +154,12 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 			if !q.Active && !q.Silenced && !q.Inhibited && !q.Unprocessed {
 				q.Active = true
 			}
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				if groups || unfold {
-					return r.queryGroups(ctx, c, q, unfold)
-				}
-				_, err := r.queryAlerts(ctx, c, q)
-				return err
-			})
-		},
+			if groups || unfold {
+				return r.queryGroups(ctx, c, q, unfold)
+			}
+			_, err := r.queryAlerts(ctx, c, q)
+			return err
+		}),
 	}
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()

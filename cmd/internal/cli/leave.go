@@ -24,10 +24,8 @@ func newLeaveCmd(s Streams) *cobra.Command {
 		Args: noArgs,
 	}, s)
 	force := cmd.Flags().Bool("force", false, forceQuorumHelp)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
-			return c.Leave(ctx, *force)
-		})
-	}
+	cmd.RunE = r.changeMember(func(ctx context.Context, c *client.Client, _ []string) (apitypes.ChangeResult, error) {
+		return c.Leave(ctx, *force)
+	})
 	return cmd
 }

@@ -12,11 +12,11 @@ import (
 
 const nodeArg = "a node ID or name from list-peers"
 
-// changeMember runs a membership change and prints its result.
-func (r *remote) changeMember(cmd *cobra.Command, fn func(context.Context, *client.Client) (apitypes.ChangeResult, error)) error {
-	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+// changeMember returns the RunE of a command that changes the membership and prints the result.
+func (r *remote) changeMember(fn func(ctx context.Context, c *client.Client, args []string) (apitypes.ChangeResult, error)) func(*cobra.Command, []string) error {
+	return r.run(func(ctx context.Context, c *client.Client, args []string) error {
 		done := r.con.startProgress("waiting for the cluster")
-		result, err := fn(ctx, c)
+		result, err := fn(ctx, c, args)
 		done()
 		if err != nil {
 			return err
@@ -36,11 +36,9 @@ func newRemovePeerCmd(r *remote) *cobra.Command {
 		Args: argsBetween(1, 1, nodeArg),
 	}
 	force := cmd.Flags().Bool("force", false, forceQuorumHelp)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
-			return c.RemovePeer(ctx, args[0], *force)
-		})
-	}
+	cmd.RunE = r.changeMember(func(ctx context.Context, c *client.Client, args []string) (apitypes.ChangeResult, error) {
+		return c.RemovePeer(ctx, args[0], *force)
+	})
 	return cmd
 }
 
@@ -49,11 +47,8 @@ func newTransferLeadershipCmd(r *remote) *cobra.Command {
 		Use:   "transfer-leadership [ID|NAME]",
 		Short: "Transfer leadership to another node",
 		Args:  argsBetween(0, 1, "at most one node ID or name"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			to := strings.Join(args, "")
-			return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
-				return c.TransferLeadership(ctx, to)
-			})
-		},
+		RunE: r.changeMember(func(ctx context.Context, c *client.Client, args []string) (apitypes.ChangeResult, error) {
+			return c.TransferLeadership(ctx, strings.Join(args, ""))
+		}),
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,10 +35,7 @@ type remote struct {
 // returns cmd and the remote that holds the flags' values.
 func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	r := &remote{con: newConsole(s)}
-	address := os.Getenv(addressVariable)
-	if address == "" {
-		address = defaultAddress
-	}
+	address := cmp.Or(os.Getenv(addressVariable), defaultAddress)
 	fs := cmd.PersistentFlags()
 	fs.StringVar(&r.address, "address", address, "Address of a node's API, or unix:///PATH. Separate several addresses with commas to fail over. Defaults to $TOCSIN_ADDRESS, then to the local admin socket if it is reachable.")
 	fs.Lookup("address").DefValue = defaultAddress // --help prints it, and the variable may hold a password
@@ -54,6 +52,17 @@ func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 func (r *remote) run(fn func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return fn(ctx, c, args) })
+	}
+}
+
+// runWithFilter is like run for a command whose arguments are matchers. It parses them before the call.
+func (r *remote) runWithFilter(fn func(ctx context.Context, c *client.Client, filter []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		_, filter, err := r.con.parseMatchers(args)
+		if err != nil {
+			return err
+		}
+		return r.run(fn)(cmd, filter)
 	}
 }
 

@@ -28,29 +28,23 @@ func newResendCmd(s Streams) *cobra.Command {
 	cmd.Flags().StringVarP(&req.Receiver, "receiver", "r", "", "Name of the only receiver to notify.")
 	cmd.Flags().StringVarP(&req.By, "author", "a", "", "Author of the request. Defaults to the token's name, or to your user name.")
 	cmd.Flags().BoolVar(&req.Confirmed, "yes", false, "Allow more than ten groups.")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, filter, err := r.con.parseMatchers(args)
+	cmd.RunE = r.runWithFilter(func(ctx context.Context, c *client.Client, filter []string) error {
+		req.Matchers, req.By = filter, r.author(req.By)
+		results, err := c.Resend(ctx, req)
 		if err != nil {
 			return err
 		}
-		req.Matchers, req.By = filter, r.author(req.By)
-		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			results, err := c.Resend(ctx, req)
-			if err != nil {
-				return err
+		defer fmt.Fprintln(r.con.stderr, model.ResendCaveat)
+		err = r.con.print(results, func(t *table) {
+			t.row("ALERT", "RECEIVER", "INTEGRATION", "OUTCOME", "DETAIL")
+			for _, x := range results {
+				t.row(x.Title, x.Receiver, x.Integration, x.Status, orDash(x.Detail))
 			}
-			defer fmt.Fprintln(r.con.stderr, model.ResendCaveat)
-			err = r.con.print(results, func(t *table) {
-				t.row("ALERT", "RECEIVER", "INTEGRATION", "OUTCOME", "DETAIL")
-				for _, x := range results {
-					t.row(x.Title, x.Receiver, x.Integration, x.Status, orDash(x.Detail))
-				}
-			})
-			if slices.ContainsFunc(results, func(x model.ResendResult) bool { return x.Status == model.ResendFailed }) {
-				return errors.New("not all notifications were delivered\nHint: fix the receiver, and check it with `tocsin receiver test`")
-			}
-			return err
 		})
-	}
+		if slices.ContainsFunc(results, func(x model.ResendResult) bool { return x.Status == model.ResendFailed }) {
+			return errors.New("not all notifications were delivered\nHint: fix the receiver, and check it with `tocsin receiver test`")
+		}
+		return err
+	})
 	return cmd
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -81,10 +82,7 @@ func createSecretFile(flag, path string) (*secretFile, error) {
 
 func (s *secretFile) write(secret string) error {
 	_, err := s.file.WriteString(secret + "\n")
-	if cerr := s.file.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, s.file.Close())
 }
 
 // discard removes the file, which is still empty, after the token request has failed. It returns

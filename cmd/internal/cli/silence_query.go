@@ -27,28 +27,22 @@ func newSilenceQueryCmd(r *remote) *cobra.Command {
 		Short:   "List silences",
 		Long: "List pending and active silences. MATCHER selects silences that contain exactly\n" +
 			"this matcher.\n\n" + matcherHelp,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			_, filter, err := r.con.parseMatchers(args)
+		RunE: r.runWithFilter(func(ctx context.Context, c *client.Client, filter []string) error {
+			keep := q.predicate(r.con.now())
+			all, err := c.Silences(ctx, filter)
 			if err != nil {
 				return err
 			}
-			keep := q.predicate(r.con.now())
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Silences(ctx, filter)
-				if err != nil {
-					return err
-				}
-				selected := slices.DeleteFunc(all, func(s client.Silence) bool { return !keep(s) })
-				if q.idsOnly {
-					return r.con.print(silenceIDs(selected), func(t *table) {
-						for _, s := range selected {
-							t.row(s.ID)
-						}
-					})
-				}
-				return r.con.printTruncated(selected, func(t *table) { r.con.writeSilenceRows(t, selected) })
-			})
-		},
+			selected := slices.DeleteFunc(all, func(s client.Silence) bool { return !keep(s) })
+			if q.idsOnly {
+				return r.con.print(silenceIDs(selected), func(t *table) {
+					for _, s := range selected {
+						t.row(s.ID)
+					}
+				})
+			}
+			return r.con.printTruncated(selected, func(t *table) { r.con.writeSilenceRows(t, selected) })
+		}),
 	}
 	fs := cmd.Flags()
 	fs.BoolVar(&q.expired, "expired", false, "Show expired silences instead.")

@@ -24,29 +24,23 @@ func newWhyCmd(s Streams) *cobra.Command {
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
 	showMessages := cmd.Flags().Bool("show-messages", false, "Print what each integration would get now, instead of the timeline. Requires the operator role.")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, filter, err := r.con.parseMatchers(args)
-		if err != nil {
-			return err
-		}
-		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			if *showMessages {
-				preview, err := c.Messages(ctx, filter)
-				if err != nil {
-					return err
-				}
-				r.con.printPreview(&preview)
-				return r.con.printIfJSON(preview)
-			}
-			result, err := c.Why(ctx, filter)
+	cmd.RunE = r.runWithFilter(func(ctx context.Context, c *client.Client, filter []string) error {
+		if *showMessages {
+			preview, err := c.Messages(ctx, filter)
 			if err != nil {
 				return err
 			}
-			if r.con.output == formatJSON {
-				return printJSON(r.con.stdout, result)
-			}
-			return result.Write(r.con.stdout, r.con.zone())
-		})
-	}
+			r.con.printPreview(&preview)
+			return r.con.printIfJSON(preview)
+		}
+		result, err := c.Why(ctx, filter)
+		if err != nil {
+			return err
+		}
+		if r.con.output == formatJSON {
+			return printJSON(r.con.stdout, result)
+		}
+		return result.Write(r.con.stdout, r.con.zone())
+	})
 	return cmd
 }
