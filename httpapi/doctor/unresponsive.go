@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"slices"
 
 	"tocsin/fsm/model"
 )
@@ -82,12 +83,8 @@ func checkUnresponsive(rep *report, resp *Response, nodes []*Facts) {
 // allNonMembers reports whether every node is outside the cluster. It returns false for an empty
 // list.
 func allNonMembers(nodes []*Facts) bool {
-	for _, n := range nodes {
-		if n.Node.Waiting == "" && n.Node.State != model.StateRemoved {
-			return false
-		}
-	}
-	return len(nodes) > 0
+	isMember := func(n *Facts) bool { return n.Node.Waiting == "" && n.Node.State != model.StateRemoved }
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, isMember)
 }
 
 func nameOf(resp *Response) string { return cmp.Or(resp.Name, resp.ID) }

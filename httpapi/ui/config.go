@@ -64,10 +64,7 @@ func (u *UI) getConfig(c echo.Context) error {
 		return fmt.Errorf("read the versions of the configuration: %w", err)
 	}
 	query.Set("all", "1")
-	b := configBody{HasOlder: len(versions) > listed, AllURL: "config?" + query.Encode()}
-	if active := u.svc.Versions.Active(); active != nil {
-		b.Active = active.Rev
-	}
+	b := configBody{Active: model.RevOf(u.svc.Versions.Active()), HasOlder: len(versions) > listed, AllURL: "config?" + query.Encode()}
 	if err := u.addLines(c.Request().Context(), &b, query); err != nil {
 		return err
 	}

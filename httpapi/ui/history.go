@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"html/template"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -97,11 +98,7 @@ func (q *historyQuery) matchesRun(r *history.Run) bool {
 func (q *historyQuery) URL(name, value string) string {
 	params := url.Values{"q": {q.Text}, "group": {q.Group}, "receiver": {q.Receiver}, "until": {q.Until}, "hours": {strconv.Itoa(q.Hours)}}
 	params.Set(name, value)
-	for n, v := range params {
-		if v[0] == "" || n == "hours" && v[0] == "0" {
-			delete(params, n)
-		}
-	}
+	maps.DeleteFunc(params, func(n string, v []string) bool { return v[0] == "" || n == "hours" && v[0] == "0" })
 	return strings.TrimSuffix("history?"+params.Encode(), "?")
 }
 

@@ -1,6 +1,7 @@
 package v2
 
 import (
+	"cmp"
 	"mime"
 	"net/http"
 	"strings"
@@ -14,10 +15,7 @@ func requireJSONBody(r *http.Request) error {
 	if r.ContentLength == 0 && len(r.TransferEncoding) == 0 {
 		return nil
 	}
-	header := r.Header.Get("Content-Type")
-	if header == "" {
-		header = "application/octet-stream"
-	}
+	header := cmp.Or(r.Header.Get("Content-Type"), "application/octet-stream")
 	mediaType, _, err := mime.ParseMediaType(header)
 	if err != nil {
 		return requestErrorf(http.StatusBadRequest, "parsing Content-Type header from %q failed, because %v", header, err)
