@@ -13,6 +13,7 @@ var allowedDeps = []string{
 	"tocsin/httpapi/client",
 	"tocsin/httpapi/apitypes",
 	"tocsin/httpapi/doctor",
+	"tocsin/dispatcher/notify/response",
 	"tocsin/dispatcher/service/why/timeline",
 	"tocsin/dispatcher/text/wording",
 	"tocsin/fsm/model",
