@@ -134,6 +134,9 @@ func TestEscalationStartsOverAfterAnswerOrLongGap(t *testing.T) {
 // I22: after a gap, an alert resumes only a count that it took part in, and only if it was not away for long.
 // Restarts change nothing.
 func TestAlertsDoNotResumeCountsOfOthers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	type firing struct {
 		alert       string
 		from, until int // in minutes

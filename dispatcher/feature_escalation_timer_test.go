@@ -43,6 +43,9 @@ func TestTimerOfUndeliveredResolutionIsObsolete(t *testing.T) {
 // I22: a restart makes a node forget that it saw the timer stop. A new alert still gets the full time,
 // although a dead integration has not accepted the end of the previous one.
 func TestDeadIntegrationDoesNotKeepTimerRunning(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	rotated := withTocsinYAML(`receivers:
   hook:
     rotation: {members: [boss], start: 1999-12-27 09:00, shift: 1w}

@@ -15,6 +15,9 @@ import (
 )
 
 func TestFallback(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for name, c := range map[string]struct {
 		respond func(context.Context, int, *notify.Message) notify.Result
 		until   time.Duration

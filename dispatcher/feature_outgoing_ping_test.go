@@ -88,6 +88,9 @@ pings: [{receiver: snitch, heard: [prom]}]`
 
 // Only a silence that is meant for the loss of a heartbeat keeps the pings going.
 func TestBroadSilenceHoldsPings(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	const tocsinYAML = `
 heartbeats: [{name: prom, matchers: [alertname="Watchdog"], by: [job]}]
 pings: [{receiver: snitch, heard: [prom]}]`

@@ -99,6 +99,9 @@ func namesStep(text string, step alerttest.Step) bool {
 }
 
 func TestMessagesLeadWithTheirNews(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Parallel()
 	for i, groupBy := range alerttest.Groupings {
 		t.Run(groupBy, func(t *testing.T) {

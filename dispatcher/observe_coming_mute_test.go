@@ -26,6 +26,9 @@ func withInterval(kind, start, end string) string {
 }
 
 func TestWhyPromisesNothingThatAMuteWillPrevent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	const escalation, repeat = "00:15:10 Escalates to receiver leads", "04:02:10 Webhook is notified again"
 	for name, c := range map[string]struct {
 		conf string

@@ -50,6 +50,9 @@ func (tc *testCluster) expectGivenUp() {
 
 // I29: an alert that the receiver never got is dropped soon after it was last owed.
 func TestUndeliveredAlertIsGivenUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	yaml := simpleConfig("30s", "5m", "4h")
 	events := map[string]func(*testCluster){
 		"ticks":   func(*testCluster) {},
@@ -141,6 +144,9 @@ func TestDeliveredEndIsRetriedForADay(t *testing.T) {
 
 // A group that is never quiet sheds its ended alerts, and never its firing ones.
 func TestFiringAlertIsNeverGivenUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	withCluster(t, 1, simpleConfig("30s", "10m", "4h"), func(tc *testCluster) {
 		tc.failUntil("hook", 26*time.Hour, lastingFailures["rejected"])
 		tc.nodes[0].post(never, "lasting")
@@ -154,6 +160,9 @@ func TestFiringAlertIsNeverGivenUp(t *testing.T) {
 
 // The day counts from the first failure, so an end that had to wait for its incident is retried too.
 func TestMutedEndOutlastsADay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	withCluster(t, 1, simpleConfig("30s", "10m", "4h"), func(tc *testCluster) {
 		tc.nodes[0].post(never, "a", "b")
 		tc.sleepUntil(minute)

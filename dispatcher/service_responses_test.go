@@ -101,6 +101,9 @@ func documentedResponses() (all []documentedResponse) {
 }
 
 func TestDocumentedResponses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Setenv("AWS_CA_BUNDLE", "") // with a bundle, SNS always uses the AWS client
 	integrations := append(slices.Clone(testedIntegrations),
 		testedIntegration{name: "pagerduty version 1", yaml: "service_key_file: FILE, http_config: {tls_config: {insecure_skip_verify: true}}"})

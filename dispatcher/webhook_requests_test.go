@@ -79,6 +79,9 @@ func TestWebhookRequests(t *testing.T) {
 }
 
 func TestOutageKeepsTheAccessToken(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Parallel()
 	for name, fail := range map[string]func(http.ResponseWriter){
 		"503":         func(w http.ResponseWriter) { w.WriteHeader(http.StatusServiceUnavailable) },

@@ -293,6 +293,9 @@ func TestOtherReadersOfATeamsFilesAreConfined(t *testing.T) {
 
 // Each template prints all of its data, or gives a function the name of a secret.
 func TestTemplatesOfATeamGetNoSecret(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	n := newSecretsNode(t)
 	n.write("web/key", "hush-web-file")
 	n.write("main.key", "hush-main-file")

@@ -157,6 +157,9 @@ func eachField(t *testing.T, value string, visit func(editedField)) {
 }
 
 func TestOnlyRequiredFieldsStopNotification(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	eachField(t, notifytest.FailingTemplate, func(f editedField) {
 		if f.required {
 			if slices.ContainsFunc(render.TextsOf(f.name, f.conf, false), func(t render.Text) bool { return t.Path == f.path && !t.Required }) {

@@ -22,6 +22,9 @@ import (
 
 // Status 429 is retryable for every integration, and the requested delay is honored.
 func TestTooManyRequests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	s := notifytest.NewSink(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Retry-After", "7")
 		w.Header().Set("Content-Type", "application/json")

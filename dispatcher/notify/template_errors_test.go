@@ -19,6 +19,9 @@ import (
 func shownText(r notify.Result) string { return fmt.Sprintln(r.Err, r.Warning, r.Note) }
 
 func TestNoFieldShowsSecretOfFailedTemplate(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	const text = `Hunter2{{ index (dict "db" (dict "prod" "Hunter2")) .CommonLabels.team "prod" }}`
 	explained := make(map[string]bool)
 	eachField(t, text, func(f editedField) {

@@ -137,6 +137,9 @@ func crawl(t *testing.T, e *echo.Echo) (found []request) {
 // TestEveryFormActsOnce presses every button of every view, and the Undo of its toast. The response is
 // lost, and the browser sends the request again: to the same node, and to another one.
 func TestEveryFormActsOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	t.Parallel()
 	routes := newBusyNode(t).handler(t).(*echo.Echo)
 	// The first two change only a cookie. The tests of package app press the Ack link, which needs a cluster's key.

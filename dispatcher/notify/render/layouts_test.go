@@ -238,6 +238,9 @@ func TestLayouts(t *testing.T) {
 // With the longest values, every service still accepts the first request. Values that grow when they
 // are escaped may turn it into a plain message.
 func TestLayoutsFitEveryService(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	targets := layoutTargets(t)
 	for filler, keepsLayout := range map[string]bool{"x": true, `"<`: false, "🔥": false} {
 		long := strings.Repeat(filler, 1000)

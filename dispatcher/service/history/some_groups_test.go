@@ -148,6 +148,9 @@ func randomRoutes(t *testing.T, rng *rand.Rand) *route.Tree {
 }
 
 func TestGroupsAreReadAsInTheWholePast(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	for seed := range uint64(70) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { compareWithBuild(t, randomPast(t, rand.New(rand.NewPCG(seed, 0)))) })
 	}

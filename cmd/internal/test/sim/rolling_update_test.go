@@ -116,6 +116,9 @@ func TestRollingUpdateWithNewNames(t *testing.T) {
 
 // A pod is replaced even if no other pod remembers that the DNS name has listed it.
 func TestReplacementAfterTheSurvivorsRestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := (&statefulSet{replicas: 3, newNames: true}).deploy(sim)
 		s.delete(s.pods[2], false)

@@ -10,6 +10,9 @@ import (
 // An empty pod stays unready while the only pod with the state stalls. Otherwise the rolling update
 // would go on, and delete that pod.
 func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := newStatefulSet(sim, 2)
 		silence := s.pods[0].silence("none")
@@ -32,6 +35,9 @@ func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
 // The first pod gets a cluster port last, and returns with a cluster of its own. Both clusters notify until
 // it has moved, so it must not wait for the other pods' next periodic lookup.
 func TestScaleFromOneToThreeWithVolumes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	runMultiSite(t, 1, func(sim *multiSite) {
 		s := (&statefulSet{replicas: 1, volumes: map[int]*pod{}}).deploy(sim)
 		silence := s.pods[0].silence("none")
