@@ -102,7 +102,7 @@ type Escalation struct {
 	Outlooks []Outlook
 }
 
-// Escalations returns the group's stages, except for the member on call, whom Dispatcher.Outlook covers.
+// Escalations returns the group's stages, except for the member on call. Dispatcher.Outlook covers that.
 func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 	if v.group == nil || len(v.group.stages) == 0 {
 		return nil

@@ -29,7 +29,7 @@ type RunningConfig struct {
 	OnCall map[string]string
 }
 
-// MemberFor returns the member of the named rotation to whom the groups of routeReceiver escalate. That is the member
+// MemberFor returns the member of the named rotation that the groups of routeReceiver escalate to. That is the member
 // on call or, if that person is also on call for routeReceiver and so was notified already, the next member.
 func (r RunningConfig) MemberFor(routeReceiver, name string) string {
 	return escalation.ShiftFor(r.Policies, routeReceiver, name, func(name string) rotation.Shift {

@@ -18,7 +18,7 @@ import (
 // DiskFull and delivered HighLatency (I1).
 //
 // So if a message is also due without its late alerts, it has a reduced message that omits them. That is sent if the
-// full message fails (sender/reduced_message.go), or at once if the late alerts change whom the message reaches. In an
+// full message fails (sender/reduced_message.go), or at once if the late alerts change its recipients. In an
 // outage both fail, so the group stays in one message. After a reduced message, the ledger lists the omitted alerts
 // (model.Entry.Late), and the full message is due again. The late alerts are never sent alone, because receivers take a
 // message as the state of the whole group.
@@ -127,7 +127,7 @@ func (sp *split) outlivesFailure(v *view, s *due.Situation, base *model.Entry) b
 }
 
 // composeOrReduce is like compose, but also gives the sender a way to compose the reduced message. If the late alerts
-// change whom the message reaches, it puts the reduced message into out instead.
+// change its recipients, it puts the reduced message into out instead.
 func (d *delivery) composeOrReduce(v *view, dec *decision, out *sender.Outgoing) bool {
 	if len(dec.late) == 0 || dec.isReduced {
 		return d.compose(v, dec, out)
@@ -163,7 +163,7 @@ func (d *delivery) hasNewAlert(v *view) bool {
 	return d.view != nil && !d.view.firing.SubsetOf(v.firing)
 }
 
-// diverter is an integration in which a message's alerts can decide whom it reaches, as with a templated email address.
+// diverter is an integration in which a message's alerts can decide its recipients, as with a templated email address.
 type diverter interface {
 	// Diverts reports whether whole would miss a recipient of part, which has only some of its alerts.
 	Diverts(ctx context.Context, whole, part *notify.Message) bool
@@ -173,7 +173,7 @@ type diverter interface {
 
 var _ diverter = meteredIntegration{}
 
-// isDiverted reports whether the full message in out would miss somebody whom the reduced message reaches.
+// isDiverted reports whether the full message in out would miss a recipient of the reduced message.
 func (r *recipient) isDiverted(v *view, reduced *due.Situation, out *sender.Outgoing) bool {
 	i, ok := r.integration.(diverter)
 	alerts := slices.DeleteFunc(slices.Clone(out.Message.Alerts), func(a notify.MessageAlert) bool {
@@ -182,8 +182,8 @@ func (r *recipient) isDiverted(v *view, reduced *due.Situation, out *sender.Outg
 	return ok && len(alerts) > 0 && i.Diverts(r.run.ctx, out.Message, r.newMessage(v, alerts, out))
 }
 
-// recurredAfterLate returns the alerts that were notified late and have fired again since, if a template chooses whom a
-// message reaches. They need a new notification, because the late one may have gone to somebody else.
+// recurredAfterLate returns the alerts that were notified late and have fired again since, if a template chooses the
+// recipients. They need a new notification, because the late one may have gone to somebody else.
 func (r *recipient) recurredAfterLate(v *view, base *model.Entry) model.AlertSet {
 	recurred := slices.DeleteFunc(base.Late().Intersect(base.Must).Intersect(v.firing), func(h model.AlertHash) bool {
 		return !v.beganAfterMessage(h, base)

@@ -80,7 +80,7 @@ func (l *sourceLiveness) asOf(m turn.Mode, wall time.Time) time.Time {
 	return wall
 }
 
-// recurredWhileCutOff returns the notified alerts that have fired anew since the last message, if this node is alone.
+// recurredWhileCutOff returns the notified alerts that have fired again since the last message, if this node is alone.
 // An alert that is posted only once per event resolves by timing out, which such a node may not have notified. Every
 // later occurrence would then count as notified. Entries that were imported from Alertmanager are exempt: it has
 // recorded their resolutions, and an alert without startsAt only seems to be new.

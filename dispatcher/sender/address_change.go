@@ -22,7 +22,7 @@ func (s *Sender) afterOtherRetries(p *Plan, retryAt time.Time) time.Time {
 		spread := time.Duration(s.jitter(p.Entry.Attempt) * float64(wait)) // so that they do not all retry at once
 		return model.MaxTime(retryAt, s.node.retries.get(key).Add(spread))
 	}
-	// A message that keeps failing must not delay the address change for good.
+	// A message that keeps failing must not delay the address change forever.
 	isRecent := p.Entry.Failing == 0 || p.Entry.Changed.Time().Sub(p.Entry.Failing.Time()) < maxBackoff
 	if !p.IsAddressChange && isRecent && retryAt.After(p.Now) {
 		until := model.MinTime(retryAt, p.Now.Add(maxBackoff)).Add(retryMargin)
