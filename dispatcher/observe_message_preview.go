@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/notify/catalog"
 	"tocsin/dispatcher/sender/turn"
 	"tocsin/fsm/model"
 )
@@ -98,7 +99,10 @@ func (g *group) preview(ctx context.Context, isAllowed func(*delivery) bool) mod
 		}
 		g = next
 	}
-	out := model.GroupPreview{Receiver: g.route.Receiver, GroupKey: g.key, IncidentKey: upstream.Key(g.key).Hash(), Messages: []model.RenderedMessage{}}
+	out := model.GroupPreview{Receiver: g.route.Receiver, GroupKey: g.key, Messages: []model.RenderedMessage{}}
+	if slices.ContainsFunc(g.deliveries, func(d *delivery) bool { return catalog.Lookup(d.key.Integration).KeepsIncidents }) {
+		out.IncidentKey = upstream.Key(g.key).Hash()
+	}
 	t := g.dispatcher.readTimers(&GroupView{group: g, mode: g.dispatcher.sending.Mode()})
 	for _, d := range g.deliveries {
 		if m, reason := d.previewMessage(t.view, t.reach); m != nil && isAllowed(d) {

@@ -12,7 +12,8 @@ type MessagePreview struct {
 type GroupPreview struct {
 	Receiver string `json:"receiver"`
 	GroupKey string `json:"group_key"`
-	// IncidentKey is the hash of GroupKey, under which services such as PagerDuty file the incident.
+	// IncidentKey is the hash of GroupKey, under which services such as PagerDuty file the incident. It is empty
+	// if the group notifies no such service.
 	IncidentKey string            `json:"incident_key"`
 	Messages    []RenderedMessage `json:"messages"`
 }

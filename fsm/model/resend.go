@@ -41,4 +41,5 @@ const (
 )
 
 // ResendCaveat is shown with each resend, because such a service accepts a message without paging anyone.
-const ResendCaveat = "An incident service such as PagerDuty pages only if the incident was closed."
+const ResendCaveat = "A service such as PagerDuty pages only if the incident was closed. " +
+	"One that goes by the listed alerts, such as GoAlert, may open another."

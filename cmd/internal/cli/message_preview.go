@@ -5,7 +5,11 @@ import "tocsin/fsm/model"
 // printPreview prints nothing if the output format is JSON.
 func (con *console) printPreview(p *model.MessagePreview) {
 	for _, g := range p.Groups {
-		con.printf("Group %s of %s\nIncident key: %s\n\n", oneLine(g.GroupKey), oneLine(g.Receiver), g.IncidentKey)
+		con.printf("Group %s of %s\n", oneLine(g.GroupKey), oneLine(g.Receiver))
+		if g.IncidentKey != "" {
+			con.printf("Incident key: %s\n", g.IncidentKey)
+		}
+		con.printf("\n")
 		if len(g.Messages) == 0 {
 			con.printf("No integration would get a message now. `tocsin why` shows the cause.\n\n")
 		}

@@ -12,7 +12,7 @@ const (
 		{"receiver":"db","group_key":"{}:{a=\"x\ny\"}","incident_key":"abc","messages":[
 			{"receiver":"db","integration":"webhook[0]","reason":"the next repeat","requests":["POST http://x\n\n\u001b[2Jtext"]},
 			{"receiver":"db","integration":"sns[0]","reason":"the next repeat","error":"SNS has no dry run"}]},
-		{"receiver":"chat","group_key":"{}:{}","incident_key":"def","messages":[]}],"notes":["Only 2 of 3 groups are shown."]}`
+		{"receiver":"chat","group_key":"{}:{}","incident_key":"","messages":[]}],"notes":["Only 2 of 3 groups are shown."]}`
 	previewText = `Group {}:{a="x y"} of db
 Incident key: abc
 
@@ -25,7 +25,6 @@ POST http://x
 FAILED: SNS has no dry run
 
 Group {}:{} of chat
-Incident key: def
 
 No integration would get a message now. ` + "`tocsin why`" + ` shows the cause.
 
