@@ -41,6 +41,7 @@ type pagedMessage struct {
 	isCut bool
 	// hungUp is when the client stopped waiting for the response, or 0.
 	hungUp time.Duration
+	body   []byte
 }
 
 func (m pagedMessage) isAccepted() bool { return m.status == http.StatusOK }
@@ -146,7 +147,8 @@ func (r pagedRequest) statuses() map[string]string {
 // receive records a request, and returns the status of its response and its index in received.
 func (n *pagedNetwork) receive(r *http.Request) (status, i int) {
 	var request pagedRequest
-	if body, err := io.ReadAll(r.Body); err != nil || json.Unmarshal(body, &request) != nil {
+	body, err := io.ReadAll(r.Body)
+	if err != nil || json.Unmarshal(body, &request) != nil {
 		return http.StatusBadRequest, -1
 	}
 	user, _, _ := r.BasicAuth()
@@ -158,7 +160,7 @@ func (n *pagedNetwork) receive(r *http.Request) (status, i int) {
 	for name, status := range request.statuses() {
 		m.alerts[name] = newStreamAlert(n.t0, n.t0, time.Now(), status == "resolved")
 	}
-	m.isCut, m.status = request.TruncatedAlerts > 0, n.statusFor(m.streamMessage)
+	m.isCut, m.status, m.body = request.TruncatedAlerts > 0, n.statusFor(m.streamMessage), body
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.received = append(n.received, m)

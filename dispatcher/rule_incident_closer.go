@@ -13,7 +13,6 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/notify"
-	"tocsin/dispatcher/policy/escalation"
 	"tocsin/dispatcher/regroup"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/sender"
@@ -108,12 +107,11 @@ func (run *configRun) configuredFor(key model.DeliveryKey) sender.Integration {
 	return nil
 }
 
-// hasMovedAsOne reports whether key belongs to a webhook whose alerts have all moved to one group, which also notifies
-// a service with incidents. That group may give up the key to open a new incident at that service. The webhook must
-// still get its resolved notification under the key.
+// hasMovedAsOne reports whether key belongs to a webhook whose alerts have all moved to one group. That group may give up
+// the key to open a new incident. The webhook must still get its resolved notification under the key.
 func (run *configRun) hasMovedAsOne(key model.DeliveryKey, records []*alert.Record) bool {
 	audience := regroup.AudienceOf(key)
-	if !run.setup.Extensions.ResolvesMuted(key) || !run.setup.hasIntegration(key.Receiver, key.Integration) || !run.filesIncidents(audience.Receiver) {
+	if !run.setup.Extensions.ResolvesMuted(key) || !run.setup.hasIntegration(key.Receiver, key.Integration) {
 		return false
 	}
 	var to *route.Route
@@ -125,16 +123,6 @@ func (run *configRun) hasMovedAsOne(key model.DeliveryKey, records []*alert.Reco
 		to = routes[0]
 	}
 	return to != nil
-}
-
-// filesIncidents reports whether a route's receiver, or one that it can pass alerts on to, has a service with incidents.
-func (run *configRun) filesIncidents(receiver string) bool {
-	hasService := func(name string) bool {
-		return slices.ContainsFunc(run.setup.Receivers[name], func(i sender.Integration) bool {
-			return i.SendResolved() && run.setup.Extensions.ClosesIncidents(model.DeliveryKey{Receiver: name, Integration: i.Identity()})
-		})
-	}
-	return hasService(receiver) || slices.ContainsFunc(run.stages[receiver], func(s escalation.Stage) bool { return hasService(s.Receiver) })
 }
 
 // reroutedAlerts yields the firing alerts of the closers with a group key, each with the key of its closer.

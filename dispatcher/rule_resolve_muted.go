@@ -15,6 +15,9 @@ import (
 // So a receiver with resolve_muted gets that notification once all the group's alerts that it was notified of have
 // resolved, even if they are muted by then, or a route edit has moved them elsewhere. See wasOnlyRejected and
 // rule_shared_incident.go for the exceptions.
+//
+// A webhook gets the muted ends in a message of their own. Its reader may identify an incident by the listed alerts, as
+// GoAlert does, and would not recognize the end of an unmuted alert in a longer list.
 
 // resolvesMuted reports whether the receiver gets resolved notifications even for muted alerts.
 func (r *recipient) resolvesMuted() bool {
@@ -31,7 +34,10 @@ func (r *recipient) withMutedResolutions(s due.Situation, base *model.Entry) due
 	if len(s.ResolvedMuted) == 0 || !r.resolvesMuted() || wasOnlyRejected(base) {
 		return s
 	}
-	return s.WithMutedResolutions(base)
+	if r.closesIncidents() {
+		return s.WithMutedResolutions(base)
+	}
+	return s.WithMutedResolutionsApart(base)
 }
 
 // wasOnlyRejected reports whether the receiver has rejected every attempt since the group began to fire. It then

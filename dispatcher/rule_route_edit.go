@@ -115,7 +115,9 @@ func (g *group) regroupingNow() (_ regroup.Group, integrations []regroup.Integra
 }
 
 func (r *recipient) regrouping(v *view) regroup.Integration {
-	return regroup.Integration{Key: r.key, ClosesIncidents: r.closesIncidents(), IsOnCall: r.stage != nil && r.isFirstLine(v)}
+	return regroup.Integration{
+		Key: r.key, KeepsIncidents: r.resolvesMuted(), ClosesIncidents: r.closesIncidents(), IsOnCall: r.stage != nil && r.isFirstLine(v),
+	}
 }
 
 func (g *group) audience() regroup.Audience {

@@ -147,9 +147,9 @@ func TestSplitGroupOfRotation(t *testing.T) {
 }
 
 // The member off call knows only b, so her incident stays open. That must not make b reopen the resolved incident of
-// the member on call, which would swallow c.
+// the member on call, which would swallow c. Without resolve_muted, the split itself doesn't notify b again.
 func TestSplitGroupAfterHandover(t *testing.T) {
-	conf := rotationConfig("", "")
+	conf := rotationConfig("", "ann: {resolve_muted: false}\n  bob: {resolve_muted: false}")
 	withCluster(t, 3, conf, func(tc *testCluster) {
 		tc.fire("b")
 		tc.sleepUntil(25 * minute)

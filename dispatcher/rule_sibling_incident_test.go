@@ -75,9 +75,9 @@ func TestMovedAlertJoinsAbandonedIncident(t *testing.T) {
 func TestEditRevealsUnlistedAlert(t *testing.T) {
 	const before, receivers = "route: {receiver: r, group_wait: 10s, group_interval: 1m, routes: [", `]}
 receivers: [{name: none}, {name: r, webhook_configs: [{url: "http://us.example/r", max_alerts: 1}]}]`
-	for _, routes := range []string{
-		"{matchers: [alertname=a], receiver: none}, {matchers: [alertname=b]}",
-		"{matchers: [alertname=a]}, {matchers: [alertname=b]}",
+	for routes, want := range map[string][]string{
+		"{matchers: [alertname=a], receiver: none}, {matchers: [alertname=b]}": {"a", "b"},
+		"{matchers: [alertname=a]}, {matchers: [alertname=b]}":                 {"a", "a", "b"}, // each new group has its own incident
 	} {
 		withCluster(t, 3, simpleConfig("10s", "1m", "4h"), func(tc *testCluster) {
 			network := newPagedNetwork(&pageScenario{})
@@ -96,7 +96,7 @@ receivers: [{name: none}, {name: r, webhook_configs: [{url: "http://us.example/r
 					listed = slices.AppendSeq(listed, maps.Keys(m.alerts))
 				}
 			}
-			if slices.Sort(listed); !slices.Equal(listed, []string{"a", "b"}) {
+			if slices.Sort(listed); !slices.Equal(listed, want) {
 				t.Errorf("with the routes %s, the webhook got%s", routes, describeMessages(network.accepted))
 			}
 		})

@@ -65,10 +65,15 @@ type Policy struct {
 // Webhooks do by default, because many of them feed an on-call tool. Those that send forms do not,
 // because they place calls and send text messages, which muting must prevent.
 func (e Extensions) ResolvesMuted(key model.DeliveryKey) bool {
-	if p := e.Receivers[key.Receiver]; p.ResolveMuted == nil && strings.HasPrefix(key.Integration, "webhook/") {
-		return !p.Form
+	if e.Receivers[key.Receiver].ResolveMuted == nil && e.IsWebhook(key) {
+		return true
 	}
 	return e.ClosesIncidents(key)
+}
+
+// IsWebhook reports whether an integration is a webhook that sends JSON. One that sends forms is more like a chat.
+func (e Extensions) IsWebhook(key model.DeliveryKey) bool {
+	return strings.HasPrefix(key.Integration, "webhook/") && !e.Receivers[key.Receiver].Form
 }
 
 // ClosesIncidents is like ResolvesMuted, but for alerts that were routed elsewhere.

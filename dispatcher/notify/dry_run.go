@@ -80,7 +80,7 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 	return &Integration{
 		identity: i.identity, receiver: i.receiver, upstream: i.upstream, logger: slog.New(slog.DiscardHandler),
 		observed: i.observed, proxySecrets: i.proxySecrets, usesWebhookSender: i.usesWebhookSender,
-		conf: i.conf, limit: i.limit, key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms, bot: i.bot,
+		conf: i.conf, maxAlerts: i.maxAlerts, key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms, bot: i.bot,
 		without: func(t tier) *Integration { return i.without(t).recordingTo(rec) },
 		notifiers: notifierCache{build: func() (*notifier, error) {
 			n, err := i.notifiers.build()

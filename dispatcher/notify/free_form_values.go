@@ -60,6 +60,9 @@ func newValueNotifier(next upstream.Integration, conf any, o Options) *valueNoti
 // Notify implements upstream.Notifier.
 func (n *valueNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
 	data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
+	if hasTruncatedFiring(ctx) {
+		data.Status = "firing"
+	}
 	conf, err := n.rendered(render.ValueRenderer{
 		Render:  func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
 		Lenient: data.RouteLabels[render.LabelPlain] != "",

@@ -3,66 +3,51 @@ package notify
 import (
 	"cmp"
 	"encoding/base64"
-	"fmt"
 	"slices"
 
 	"tocsin/fsm/model"
 )
 
-// shortlist chooses among the alerts of a message that does not fit into one request. The receiver needs:
-//
-//   - The end of each alert that it was shown, or its ticket would stay open.
-//   - Each live alert that it was not shown, if Alertmanager would list it, or if it is among the max_alerts
-//     most urgent.
-//
-// The other alerts only fill up the first request, so a storm still causes a single one.
+// shortlist chooses among the alerts of a message that is too large for one request. The receiver needs the end of each
+// alert that it was shown, or its ticket would stay open. The other alerts only fill up the first request, so a storm
+// still causes a single one.
 type shortlist struct {
-	// alerts are in Alertmanager's order, except that outdated ones come last.
 	alerts []MessageAlert
-	// lead is the most urgent alert.
-	lead MessageAlert
 	// known is Message.Known. shown holds the alerts that earlier requests have listed as firing.
 	known, shown model.AlertSet
 	needed       model.AlertSet
-	// sent holds the alerts that this message's requests have listed so far. tooLarge is set if one of
-	// those requests was cut because of its size.
-	sent     model.AlertSet
-	tooLarge bool
+	// sent holds the alerts that this message's requests have listed so far.
+	sent model.AlertSet
 }
 
-func newShortlist(m *Message, sendResolved bool, l *alertLimit) *shortlist {
-	s := &shortlist{alerts: m.alertsToSend(sendResolved), known: m.Known, shown: listedIn(m.Data)}
-	if s.shown == nil && (l.max == 0 || len(m.Known) <= l.max) { // the last message was not cut
+func newShortlist(m *Message, sendResolved bool) *shortlist {
+	s := &shortlist{alerts: inListingOrder(m.alertsToSend(sendResolved)), known: m.Known, shown: listedIn(m.Data)}
+	if s.shown == nil { // the last message was not cut
 		s.shown = m.Known
 	}
-	if len(s.alerts) == 0 {
-		return s
-	}
-	sortAlerts(s.alerts)
-	outdated := filter(s.alerts, func(t MessageAlert) bool { return t.Outdated })
-	s.alerts = append(filter(s.alerts, func(t MessageAlert) bool { return !t.Outdated }), outdated...)
-	urgent := sortedByUrgency(s.alerts)
-	s.lead = urgent[0]
-
-	count := min(l.max, len(s.alerts))
-	top := s.alerts[:count]
-	if !l.customPayload {
-		top = slices.Concat(top, urgent[:count])
-	}
-	// An alert that the ledger doesn't know has fired again since it was shown.
-	seen := s.shown.Intersect(s.known)
-	live := filter(top, func(t MessageAlert) bool { return !t.Resolved && !t.Outdated && !seen.Has(t.Alert.Hash) })
-	ends := filter(s.alerts, func(t MessageAlert) bool { return t.Resolved && s.shown.Has(t.Alert.Hash) })
-	s.needed = slices.Compact(hashesOf(append(live, ends...)))
+	s.needed = hashesOf(filter(s.alerts, func(t MessageAlert) bool { return t.Resolved && s.shown.Has(t.Alert.Hash) }))
 	return s
+}
+
+// inListingOrder returns the alerts in Alertmanager's order, except that outdated ones come last.
+func inListingOrder(alerts []MessageAlert) []MessageAlert {
+	sortAlerts(alerts)
+	return withLast(alerts, func(t MessageAlert) bool { return t.Outdated })
+}
+
+// withLast returns a copy of alerts in which those that pass the test come last.
+func withLast(alerts []MessageAlert, isLast func(MessageAlert) bool) []MessageAlert {
+	return append(slices.DeleteFunc(slices.Clone(alerts), isLast), filter(alerts, isLast)...)
 }
 
 // ranked returns the alerts in the order in which they get a place: the most urgent firing one, those that the
 // receiver needs, new ones, and the rest. Within each class, the most urgent come first.
 func (s *shortlist) ranked() []MessageAlert {
+	ranked := sortedByUrgency(s.alerts)
+	lead := ranked[0]
 	class := func(t MessageAlert) int {
 		switch h := t.Alert.Hash; {
-		case t == s.lead && !t.Resolved:
+		case t == lead && !t.Resolved:
 			return 0
 		case s.needed.Has(h):
 			return 1
@@ -72,19 +57,15 @@ func (s *shortlist) ranked() []MessageAlert {
 			return 3
 		}
 	}
-	ranked := sortedByUrgency(s.alerts)
 	slices.SortStableFunc(ranked, func(a, b MessageAlert) int { return cmp.Compare(class(a), class(b)) })
 	return ranked
 }
 
 // markSent records that the request for m was delivered with the result r.
 func (s *shortlist) markSent(m *Message, r Result) {
-	sent := s.alerts
-	switch {
-	case r.fitted != nil:
-		sent, s.tooLarge = r.fitted, true
-	case m.listed != nil:
-		sent = m.listed
+	sent := m.listed
+	if r.fitted != nil {
+		sent = r.fitted
 	}
 	s.sent = s.sent.Union(hashesOf(sent))
 }
@@ -108,18 +89,6 @@ func (s *shortlist) deferrable() model.AlertSet {
 func (s *shortlist) listedAfter(deferred model.AlertSet) model.AlertSet {
 	firing := hashesOf(filter(s.alerts, func(t MessageAlert) bool { return !t.Resolved }))
 	return firing.Intersect(s.shown.Union(s.sent)).Union(deferred.Intersect(s.shown))
-}
-
-// note returns the Result.Note about the alerts that no request has listed, or "" if there are none.
-func (s *shortlist) note() string {
-	if len(s.sent) == len(s.alerts) {
-		return ""
-	}
-	cause := "max_alerts"
-	if s.tooLarge {
-		cause = "the receiver's size limit"
-	}
-	return fmt.Sprintf("%d of %d alerts left out because of %s", len(s.alerts)-len(s.sent), len(s.alerts), cause)
 }
 
 func filter(alerts []MessageAlert, keep func(MessageAlert) bool) []MessageAlert {

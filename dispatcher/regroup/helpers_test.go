@@ -27,7 +27,7 @@ const (
 	sentAt    model.Millis = 2000
 	editedAt  model.Millis = 3000
 
-	pager, webhook, forward = "pagerduty/1", "webhook/1", "forward/1"
+	pager, webhook, chat, forward = "pagerduty/1", "webhook/1", "slack/1", "forward/1"
 )
 
 // scene is the state right after an edit.
@@ -160,5 +160,5 @@ func (s scene) group(t *testing.T) (*regroup.Group, regroup.Integration) {
 		g.FormerKeys = append(g.FormerKeys, e.Key.Group)
 	}
 	key := model.DeliveryKey{Group: g.Key, Receiver: "r", Integration: integration}
-	return g, regroup.Integration{Key: key, ClosesIncidents: integration == pager}
+	return g, regroup.Integration{Key: key, KeepsIncidents: integration == pager || integration == webhook, ClosesIncidents: integration == pager}
 }

@@ -36,7 +36,7 @@ func (g *Group) Inherit(to Integration, e model.Entry) (_ model.Entry, resend mo
 
 		// Other alerts could resolve the former incident, so the moved ones need their own. An entry without an
 		// address is from a release that didn't open one, and an upgrade must page no one.
-		needsNewIncident := to.ClosesIncidents && former.Address() != ""
+		needsNewIncident := to.KeepsIncidents && former.Address() != ""
 		if needsNewIncident || g.IsReaddressed(to.Key, &former) {
 			resend = resend.Union(moved.Intersect(g.Firing))
 		}

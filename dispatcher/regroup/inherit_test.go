@@ -24,7 +24,7 @@ func TestInherit(t *testing.T) {
 		want     result
 	}{
 		"a moved alert counts as notified": {
-			scene: scene{integration: webhook, firing: "ad", ledger: ledger{sent(formerKey, "ab", to("now"))}},
+			scene: scene{integration: chat, firing: "ad", ledger: ledger{sent(formerKey, "ab", to("now"))}},
 			want:  result{must: "a"},
 		},
 		"merged groups": {
@@ -58,12 +58,16 @@ func TestInherit(t *testing.T) {
 			scene: scene{firing: "a", ledger: ledger{sent(formerKey, "a", to("now"))}},
 			want:  result{must: "a", resend: "a"},
 		},
+		"also at a webhook": {
+			scene: scene{integration: webhook, firing: "a", ledger: ledger{sent(formerKey, "a", to("now"))}},
+			want:  result{must: "a", resend: "a"},
+		},
 		"but an upgrade pages no one": {
 			scene: scene{firing: "a", ledger: ledger{sent(formerKey, "a")}},
 			want:  result{must: "a"},
 		},
 		"a new recipient": {
-			scene: scene{integration: webhook, firing: "a", resolved: "b", ledger: ledger{sent(formerKey, "ab", to("before"))}},
+			scene: scene{integration: chat, firing: "a", resolved: "b", ledger: ledger{sent(formerKey, "ab", to("before"))}},
 			want:  result{must: "ab", resend: "a"},
 		},
 		"a split makes room for a truncated alert": {

@@ -41,7 +41,8 @@ func TestChooseKey(t *testing.T) {
 		"that route's incident was resolved": {scene{routes: inserted, firing: "a", ledger: ledger{sent(formerKey, "", maybe("a"))}}, insertedKey},
 
 		"a new alert beside a muted one must page": {scene{firing: "d", muted: "a", ledger: ledger{sent(formerKey, "a")}}, ownKey},
-		"a webhook gets that alert under any key":  {scene{firing: "d", muted: "a", integration: webhook, ledger: ledger{sent(formerKey, "a")}}, formerKey},
+		"also at a webhook":                        {scene{firing: "d", muted: "a", integration: webhook, ledger: ledger{sent(formerKey, "a")}}, ownKey},
+		"a chat gets that alert under any key":     {scene{firing: "d", muted: "a", integration: chat, ledger: ledger{sent(formerKey, "a")}}, formerKey},
 		"a muted alert alone":                      {scene{muted: "a", ledger: ledger{sent(formerKey, "a")}}, formerKey},
 		"a new alert beside a resolved one":        {scene{firing: "d", resolved: "a", ledger: ledger{sent(formerKey, "a")}}, formerKey},
 
@@ -51,6 +52,7 @@ func TestChooseKey(t *testing.T) {
 		"resolved earlier under another key": {scene{firing: "a", ledger: ledger{sent(formerKey, "a"), sent(olderKey, "", resolved("a"), at(sentAt-1))}}, formerKey},
 
 		"rerouted alerts have an incident under the own key": {scene{firing: "a", rerouted: closer(pager, "b"), ledger: ledger{sent(formerKey, "a")}}, ownKey},
+		"that incident is at a webhook":                      {scene{firing: "a", integration: webhook, rerouted: closer(webhook, "b"), ledger: ledger{sent(formerKey, "a")}}, ownKey},
 		"that incident is at another service":                {scene{firing: "a", rerouted: closer("pagerduty/2", "b"), ledger: ledger{sent(formerKey, "a")}}, formerKey},
 		"that incident is for the group's own alert":         {scene{firing: "a", rerouted: closer(pager, "a"), ledger: ledger{sent(formerKey, "a")}}, formerKey},
 	} {

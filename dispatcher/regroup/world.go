@@ -48,8 +48,11 @@ type Group struct {
 type Integration struct {
 	// Key is its key under Group.Key.
 	Key model.DeliveryKey
-	// ClosesIncidents is set for a service such as PagerDuty, which keeps one incident for each group key, and pages
-	// only when it opens one. A receiver's resolve_muted overrides that.
+	// KeepsIncidents is set if the service may keep one incident for each group key, and page only when it opens one.
+	// That is so for PagerDuty and the like, and for a webhook, whose reader is unknown.
+	KeepsIncidents bool
+	// ClosesIncidents is set if it certainly does, so that the dispatcher resolves the incidents under former keys.
+	// A receiver's resolve_muted overrides both.
 	ClosesIncidents bool
 	// IsOnCall is set if it belongs to the member on call of the route's receiver, which is a rotation.
 	IsOnCall bool

@@ -137,6 +137,8 @@ func (r *findings) checkReceivers(c *config.Config) {
 	}
 	if n := types["webhook"]; n > 0 {
 		r.add(Changes, "receivers", "", "webhooks (%d) also get an Idempotency-Key header and a deliveryId field", n)
+		r.add(Changes, "receivers", "for GoAlert, Alerta or Grafana OnCall, see \"Services behind a webhook\" in `tocsin help compatibility`",
+			"webhooks (%d) get no message only because Prometheus resends a resolved alert", n)
 	}
 	if n := types["email"]; n > 0 {
 		r.add(Changes, "receivers", "", "email integrations (%d) reuse the Message-Id when the same node sends a message again", n)
@@ -152,5 +154,5 @@ func (r *findings) checkReceivers(c *config.Config) {
 		total += n
 	}
 	r.add(Changes, "receivers", "", "long or rejected messages, retries and the end of a time interval differ in a few cases; see `tocsin help compatibility`")
-	r.add(Same, "receivers", "", "integrations (%d) of receivers (%d) otherwise send what Alertmanager sends, and incidents keep their keys", total, len(c.Receivers))
+	r.add(Same, "receivers", "", "integrations (%d) of receivers (%d) otherwise send what Alertmanager sends, with the same group keys", total, len(c.Receivers))
 }

@@ -75,7 +75,9 @@ func (ev *evaluation) regrouping(in *Input, g *group) *regroup.Group {
 func (ev *evaluation) integrationOf(in *Input, g *group, to string, i *notify.Integration) regroup.Integration {
 	key := deliveryKey(g, to, i)
 	return regroup.Integration{
-		Key: key, ClosesIncidents: i.SendResolved() && ev.extensions().ClosesIncidents(key), IsOnCall: to == ev.shift(in, g.route.Receiver).Member,
+		Key: key, IsOnCall: to == ev.shift(in, g.route.Receiver).Member,
+		KeepsIncidents:  i.SendResolved() && ev.extensions().ResolvesMuted(key),
+		ClosesIncidents: i.SendResolved() && ev.extensions().ClosesIncidents(key),
 	}
 }
 

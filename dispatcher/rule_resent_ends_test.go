@@ -1,0 +1,74 @@
+package dispatcher_test
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	prommodel "github.com/prometheus/common/model"
+
+	"tocsin/dispatcher/notify"
+)
+
+// listedEnds returns the resolved alerts that each notification lists, or "none".
+func (tc *testCluster) listedEnds() string {
+	var all []string
+	for _, n := range tc.notifications() {
+		var names []string
+		for _, a := range slices.DeleteFunc(slices.Clone(n.alerts), func(a notify.MessageAlert) bool { return !a.Resolved }) {
+			names = append(names, a.Alert.Name())
+		}
+		if len(names) == 0 {
+			names = []string{"none"}
+		}
+		slices.Sort(names)
+		all = append(all, strings.Join(names, ","))
+	}
+	return strings.Join(all, "; ")
+}
+
+// The alerts a and b fire. Then a resolves, and b five minutes later.
+func TestResentEnds(t *testing.T) {
+	conf := simpleConfig("1s", "1m", "4h")
+	asForm := conf + "    payload: {To: x}\n" + tocsinSeparator + "receivers: {hook: {form: true}}"
+	silenceA := func(tc *testCluster) { tc.silences.put("s", "a", tc.t0, tc.t0.Add(time.Hour)) }
+	rerouted := strings.Replace(conf, "receivers:", "  routes: [{matchers: [alertname=a], group_by: [alertname]}]\nreceivers:", 1)
+	for name, c := range map[string]struct {
+		// conf replaces the configuration, if set.
+		conf       string
+		resendsFor time.Duration
+		meanwhile  func(*testCluster)
+		want       string
+	}{
+		"Prometheus resends a":   {resendsFor: 15 * minute, want: "none; a; a,b"},
+		"the resends have ended": {resendsFor: 2 * minute, want: "none; a; b"},
+		"a form is for a person": {resendsFor: 15 * minute, conf: asForm, want: "none; a; b"},
+		"a has been routed away": {resendsFor: 15 * minute, meanwhile: func(tc *testCluster) { tc.edit(rerouted) }, want: "none; a; b"},
+		"a has been silenced":    {resendsFor: 15 * minute, meanwhile: silenceA, want: "none; a; b"},
+		"the sender has died":    {resendsFor: 15 * minute, meanwhile: func(tc *testCluster) { tc.nodes[0].stop() }, want: "none; a; a,b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 3, cmp.Or(c.conf, conf), func(tc *testCluster) {
+				tc.fire("a", "b")
+				const ends = 90 * sec
+				for at := ends; at < 10*minute; at += minute {
+					tc.sleepUntil(at)
+					if at < ends+c.resendsFor {
+						tc.applyEvent(scenarioEvent{post: &plannedPost{labels: prommodel.LabelSet{"alertname": "a"}, ends: ends}})
+					}
+					if at == ends+3*minute && c.meanwhile != nil {
+						c.meanwhile(tc)
+					}
+					if at == ends+5*minute {
+						tc.resolve("b")
+					}
+				}
+				if got := tc.listedEnds(); got != c.want {
+					t.Errorf("the messages list the ends %q, want %q", got, c.want)
+				}
+			})
+		})
+	}
+}
