@@ -1,6 +1,9 @@
 package dispatcher_test
 
-import "time"
+import (
+	"net/http"
+	"time"
+)
 
 // hostStories returns the scenarios in which no consumer may do worse with Tocsin than with Alertmanager.
 func hostStories() map[string]*hostScenario {
@@ -33,6 +36,14 @@ func hostStories() map[string]*hostScenario {
 	for host := range 3 {
 		s.silence(hostLabels(host), 3*minute, 40*minute)
 	}
+
+	s = story("a host fails and recovers while the end of another is resent")
+	s.maxAlerts, s.evaluation = 1, minute
+	s.fires(0, 1, 5).fires(1, 9, 13).fires(1, 40, 50)
+
+	s = story("the receiver fails briefly when one host replaces another")
+	s.maxAlerts, s.outages = 1, []plannedOutage{{hostTime(6 * minute), hostTime(7 * minute), http.StatusServiceUnavailable}}
+	s.fires(0, 1, 2).fires(1, 2, 30).fires(0, 50, 60)
 
 	s = story("the matchers change while the notified host is silenced, and another fails")
 	s.editAt, s.editedRoutes = 8*minute, widenedHostRoutes

@@ -94,7 +94,7 @@ func TestRotation(t *testing.T) {
 			s.silences.put("s", "b", time.Now(), s.t0.Add(time.Hour))
 			s.sleepUntil(27 * minute)
 			s.resolve("a", "b")
-		}, []string{first, handover, "28m0s ann resolved a,b", "28m0s bob resolved a", "30m0s bob resolved b"}},
+		}, []string{first, handover, "28m0s ann resolved a", "28m0s bob resolved a", "30m0s ann resolved b", "30m0s bob resolved b"}},
 		"an acknowledgement outlasts the handover": {"escalate: [{after: 8m, to: leads}]", "", func(s scene) {
 			s.sleepUntil(3 * minute)
 			s.acks.set(s.acks.recordFor(s.testCluster, 26*minute, "a", "b"))

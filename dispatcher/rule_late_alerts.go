@@ -205,6 +205,5 @@ func (r *recipient) recordLate(v *view, dec *decision, out *sender.Outgoing) {
 		// If an alert's resolution is omitted, the receiver still knows the alert as firing. The ledger must keep it as
 		// such (in Must), or it would be owed again.
 		out.Firing = out.Firing.Union(dec.late.Intersect(dec.Base.Must))
-		out.IsReduced = true
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/due"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/sender"
 	"tocsin/fsm/model"
@@ -20,28 +19,39 @@ import (
 // So a message to a webhook also lists the ends that were resent since the last tick. They never make a message due,
 // and the ledger doesn't record them again.
 
-// resentEnds returns the ends that the receiver already knows, and that Alertmanager would list again in out.
-func (r *recipient) resentEnds(v *view, base *model.Entry, out *sender.Outgoing) (ends []notify.MessageAlert) {
-	hasOnlyMutedEnds := len(out.Firing) == 0 && out.Resolved.SubsetOf(v.resolvedMuted) // Alertmanager has no such message
-	if !r.isWebhook() || !r.integration.SendResolved() || hasOnlyMutedEnds {
-		return nil
+// withResentEnds returns the alerts of out, and the ends that Alertmanager would list again with them.
+func (r *recipient) withResentEnds(v *view, base *model.Entry, alerts []notify.MessageAlert, out *sender.Outgoing) []notify.MessageAlert {
+	if !r.isWebhook() || !r.integration.SendResolved() {
+		return alerts
 	}
+	for i, t := range alerts { // a resend from a pair of servers returns to the group, because their URLs differ
+		alerts[i].Resent = t.Resolved && base.Resolved.Has(t.Alert.Hash)
+	}
+	// Alertmanager has no message with only muted ends. And a resent end could block or redirect a reduced message,
+	// like the late alerts that it leaves out (rule_late_alerts.go).
+	hasOnlyMutedEnds := len(out.Firing) == 0 && out.Resolved.SubsetOf(v.resolvedMuted)
+	if hasOnlyMutedEnds || out.IsReduced {
+		return alerts
+	}
+	return append(alerts, r.resentEnds(v, base, out)...)
+}
+
+// resentEnds returns the ends that the receiver knows, that out lacks, and that Prometheus has resent since the last tick.
+func (r *recipient) resentEnds(v *view, base *model.Entry, out *sender.Outgoing) (ends []notify.MessageAlert) {
 	g := r.group
 	since := v.now.Add(-g.route.GroupInterval)
 	if out.Reason == model.ReasonFirst {
 		// Alertmanager's group is new. It has the posts of its group_wait, and the one that began it a moment before.
 		since = v.now.Add(-g.route.GroupWait - time.Second)
 	}
-	m := g.run.newMuter(g.route, v.now)
-	m.dryRun = true
 	for _, rec := range r.dispatcher.storedRecords(base.Resolved.Minus(out.Firing).Minus(out.Resolved)) {
 		a := rec.Load()
 		if !isResolvedBySource(a, v.now) || !alert.Time(a.UpdatedAt).After(since) {
 			continue
 		}
 		isRouted := slices.Contains(g.run.world.RoutesTo(g.audience(), a), g.route) // an edit may have moved it
-		if reason, _ := m.check(a); isRouted && reason == due.NotMuted {
-			ends = append(ends, notify.MessageAlert{Alert: a, Resolved: true})
+		if isRouted && v.isUnmuted(a) {
+			ends = append(ends, notify.MessageAlert{Alert: a, Resolved: true, Resent: true})
 		}
 	}
 	return ends

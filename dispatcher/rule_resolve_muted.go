@@ -34,10 +34,10 @@ func (r *recipient) withMutedResolutions(s due.Situation, base *model.Entry) due
 	if len(s.ResolvedMuted) == 0 || !r.resolvesMuted() || wasOnlyRejected(base) {
 		return s
 	}
-	if r.closesIncidents() {
-		return s.WithMutedResolutions(base)
+	if r.isWebhook() {
+		return s.WithMutedResolutionsApart(base)
 	}
-	return s.WithMutedResolutionsApart(base)
+	return s.WithMutedResolutions(base)
 }
 
 // wasOnlyRejected reports whether the receiver has rejected every attempt since the group began to fire. It then

@@ -116,7 +116,7 @@ func (g *group) regroupingNow() (_ regroup.Group, integrations []regroup.Integra
 
 func (r *recipient) regrouping(v *view) regroup.Integration {
 	return regroup.Integration{
-		Key: r.key, KeepsIncidents: r.resolvesMuted(), ClosesIncidents: r.closesIncidents(), IsOnCall: r.stage != nil && r.isFirstLine(v),
+		Key: r.key, MayKeepIncidents: r.resolvesMuted(), ClosesIncidents: r.closesIncidents(), IsOnCall: r.stage != nil && r.isFirstLine(v),
 	}
 }
 

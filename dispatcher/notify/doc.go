@@ -25,7 +25,7 @@
 //
 // Package render cuts a text that exceeds the service's limit. Webhooks and incident.io omit whole
 // alerts instead, and count them in truncatedAlerts and in Result.Note. Further requests carry the
-// omitted ends that the receiver needs (size_limit.go). With max_alerts, there are none (max_alerts.go).
+// omitted ends that the receiver needs (size_limit.go). The setting max_alerts causes none (max_alerts.go).
 //
 // Package response says what a response means. If it blames the content, or a template fails, Send
 // tries a list of simpler forms (fallback_message.go). Result.Warning names the form that was

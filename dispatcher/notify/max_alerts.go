@@ -8,11 +8,9 @@ import (
 
 	"github.com/prometheus/alertmanager/notify/incidentio"
 	"github.com/prometheus/alertmanager/notify/webhook"
-
-	"tocsin/fsm/model"
 )
 
-// With max_alerts, a webhook or incident.io gets one request with the alerts that Alertmanager lists. Any better choice
+// With max_alerts, a webhook or incident.io gets one request with the alerts that Alertmanager lists. Any other choice
 // does harm: some services identify an incident by the listed alerts, and would not recognize its end.
 
 // maxAlertsOf returns the setting max_alerts of an integration, or 0 for no limit.
@@ -53,14 +51,21 @@ func (m *Message) truncatedTo(limit int, sendResolved bool) *Message {
 	if len(alerts) <= limit {
 		return m
 	}
-	alerts = withLast(inListingOrder(alerts), func(t MessageAlert) bool { return t.Spare })
-	if m.Reason == model.ReasonFirst && !anyFires(alerts[:limit]) {
-		// This message must page. Alertmanager's does too, unless Prometheus happens to resend the ends in its group_wait.
-		alerts = withLast(alerts, func(t MessageAlert) bool { return t.Resolved })
+	sortAlerts(alerts)
+	alerts = withLast(alerts, func(t MessageAlert) bool { return t.Outdated })
+	alerts = withLast(alerts, func(t MessageAlert) bool { return t.Spare })
+	if allResent(alerts[:limit]) {
+		// The message would tell nothing. At another tick, Alertmanager's may lack these ends too, and page.
+		alerts = withLast(alerts, func(t MessageAlert) bool { return t.Resent })
 	}
 	m = m.withAlerts(alerts[:limit])
 	m.truncated = alerts[limit:]
 	return m
+}
+
+// withLast returns a copy of alerts in which those that pass the test come last.
+func withLast(alerts []MessageAlert, isLast func(MessageAlert) bool) []MessageAlert {
+	return append(slices.DeleteFunc(slices.Clone(alerts), isLast), filter(alerts, isLast)...)
 }
 
 // withOmitted adds to a Result.Note how many alerts no request has listed, if any.
@@ -82,4 +87,8 @@ func hasTruncatedFiring(ctx context.Context) bool {
 
 func anyFires(alerts []MessageAlert) bool {
 	return slices.ContainsFunc(alerts, func(t MessageAlert) bool { return !t.Resolved })
+}
+
+func allResent(alerts []MessageAlert) bool {
+	return !slices.ContainsFunc(alerts, func(t MessageAlert) bool { return !t.Resent })
 }

@@ -32,22 +32,19 @@ func newLimitedWebhook(t *testing.T, entry string, handler http.HandlerFunc) *li
 	return &limitedWebhook{t: t, sink: s, integration: i, maxBody: maxBody}
 }
 
-// send sends the alerts, and returns those of each request, with "|" between requests. "-a" has resolved, "-a?" is a
-// spare end, and "a!" is critical.
+// send sends the alerts, and returns those of each request, with "|" between requests. "-a" has resolved, "--a" is a
+// resent end, "-a?" a spare one, and "a!" is critical.
 func (w *limitedWebhook) send(alerts string) (string, notify.Result) {
 	m := notifytest.Message()
 	m.Alerts, m.Known, m.Data = nil, w.known, w.data
-	m.Reason = model.ReasonNewAlerts
-	if len(w.known) == 0 {
-		m.Reason = model.ReasonFirst
-	}
 	var firing []model.AlertHash
 	for _, spec := range strings.Fields(alerts) {
 		name, resolved := strings.CutPrefix(spec, "-")
 		severity := map[bool]string{false: "warning", true: "critical"}[strings.HasSuffix(name, "!")]
+		name, isResent := strings.CutPrefix(name, "-")
 		name, isSpare := strings.CutSuffix(name, "?")
 		a := notifytest.NewAlert(resolved, "instance", name, "severity", severity)
-		a.Spare = isSpare
+		a.Resent, a.Spare = isResent, isSpare
 		if m.Alerts = append(m.Alerts, a); !resolved {
 			firing = append(firing, a.Alert.Hash)
 		}
@@ -108,8 +105,8 @@ func TestMaxAlertsListsAlertmanagersAlerts(t *testing.T) {
 		"the group fires while an unlisted alert does": {"max_alerts: 1", [][2]string{
 			{"a b", "a"}, {"-a b", "-a"}, {"-a -b", "-a (resolved)"},
 		}},
-		"a first message names a firing alert": {"max_alerts: 2", [][2]string{
-			{"-a -b c", "-a c"}, {"-c", "-c (resolved)"}, {"-a b -c d", "-a b"},
+		"resent ends never fill the whole list": {"max_alerts: 2", [][2]string{
+			{"--a --b c", "-a c"}, {"--a --b -c", "-a -c (resolved)"}, {"--a b --c d", "-a b"},
 		}},
 		"a spare end gives up its place": {"max_alerts: 2", [][2]string{
 			{"a b", "a b"}, {"-a? b c", "b c"}, {"-b? c", "-b c"},
@@ -135,5 +132,18 @@ func TestURLSeesOnlyListedAlerts(t *testing.T) {
 	w.send("a b")
 	if got := <-paths; got != "/a" {
 		t.Errorf("requested %s, want /a, as Alertmanager does", got)
+	}
+}
+
+func TestSummaryOmitsResentEnds(t *testing.T) {
+	w := newLimitedWebhook(t, `', payload: {text: '{{ .RouteLabels.tocsin_title | toJson }}'}`, nil)
+	m := notifytest.Message()
+	m.Alerts = []notify.MessageAlert{notifytest.NewAlert(true, "alertname", "Earlier"), notifytest.NewAlert(true, "alertname", "Later")}
+	m.Alerts[0].Resent = true
+	if r := w.integration.Send(t.Context(), m); r.Err != nil {
+		t.Fatal(r.Err)
+	}
+	if body := w.sink.Last(t).Body; !strings.Contains(body, "Later") || strings.Contains(body, "more") {
+		t.Errorf("body = %s, want a title about only the alert Later", body)
 	}
 }

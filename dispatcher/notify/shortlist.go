@@ -21,23 +21,13 @@ type shortlist struct {
 }
 
 func newShortlist(m *Message, sendResolved bool) *shortlist {
-	s := &shortlist{alerts: inListingOrder(m.alertsToSend(sendResolved)), known: m.Known, shown: listedIn(m.Data)}
+	s := &shortlist{alerts: m.alertsToSend(sendResolved), known: m.Known, shown: listedIn(m.Data)}
 	if s.shown == nil { // the last message was not cut
 		s.shown = m.Known
 	}
+	sortAlerts(s.alerts)
 	s.needed = hashesOf(filter(s.alerts, func(t MessageAlert) bool { return t.Resolved && s.shown.Has(t.Alert.Hash) }))
 	return s
-}
-
-// inListingOrder returns the alerts in Alertmanager's order, except that outdated ones come last.
-func inListingOrder(alerts []MessageAlert) []MessageAlert {
-	sortAlerts(alerts)
-	return withLast(alerts, func(t MessageAlert) bool { return t.Outdated })
-}
-
-// withLast returns a copy of alerts in which those that pass the test come last.
-func withLast(alerts []MessageAlert, isLast func(MessageAlert) bool) []MessageAlert {
-	return append(slices.DeleteFunc(slices.Clone(alerts), isLast), filter(alerts, isLast)...)
 }
 
 // ranked returns the alerts in the order in which they get a place: the most urgent firing one, those that the
@@ -70,10 +60,10 @@ func (s *shortlist) markSent(m *Message, r Result) {
 	s.sent = s.sent.Union(hashesOf(sent))
 }
 
-// missing returns the needed alerts that have not been sent, the most urgent first.
+// missing returns the needed alerts that have not been sent.
 func (s *shortlist) missing() []MessageAlert {
 	missing := s.needed.Minus(s.sent)
-	return sortedByUrgency(filter(s.alerts, func(t MessageAlert) bool { return missing.Has(t.Alert.Hash) }))
+	return filter(s.alerts, func(t MessageAlert) bool { return missing.Has(t.Alert.Hash) })
 }
 
 // deferrable returns the missing alerts that the next message should have. There are none if no needed alert
@@ -88,7 +78,7 @@ func (s *shortlist) deferrable() model.AlertSet {
 // listedAfter returns the alerts that the receiver has as firing after this message.
 func (s *shortlist) listedAfter(deferred model.AlertSet) model.AlertSet {
 	firing := hashesOf(filter(s.alerts, func(t MessageAlert) bool { return !t.Resolved }))
-	return firing.Intersect(s.shown.Union(s.sent)).Union(deferred.Intersect(s.shown))
+	return firing.Intersect(s.shown.Union(s.sent)).Union(deferred)
 }
 
 func filter(alerts []MessageAlert, keep func(MessageAlert) bool) []MessageAlert {
@@ -96,8 +86,8 @@ func filter(alerts []MessageAlert, keep func(MessageAlert) bool) []MessageAlert 
 }
 
 const (
-	// listedDatum is the data key for the alerts that requests have listed as firing. The ledger cannot tell,
-	// because it records whole messages.
+	// listedDatum is the data key for the alerts that requests have listed as firing. With max_alerts, it has
+	// the list of the last message. The ledger cannot tell, because it records whole messages.
 	listedDatum = openPrefix + "listed"
 	// maxListed limits that set to half of model.MaxDataBytes.
 	maxListed = 750

@@ -24,7 +24,11 @@ func (i *Integration) sendRest(ctx context.Context, m *Message, r Result) Result
 		r = i.sendMissing(ctx, m, s, r)
 	}
 	r.Data = withListed(r.Data, s.listedAfter(r.Deferred))
-	r.Note = withOmitted(r.Note, len(s.sent), len(s.alerts)+len(m.truncated), "the receiver's size limit")
+	cause := "the receiver's size limit"
+	if m.truncated != nil {
+		cause = "max_alerts and " + cause
+	}
+	r.Note = withOmitted(r.Note, len(s.sent), len(s.alerts)+len(m.truncated), cause)
 	return r
 }
 

@@ -160,5 +160,5 @@ func (s scene) group(t *testing.T) (*regroup.Group, regroup.Integration) {
 		g.FormerKeys = append(g.FormerKeys, e.Key.Group)
 	}
 	key := model.DeliveryKey{Group: g.Key, Receiver: "r", Integration: integration}
-	return g, regroup.Integration{Key: key, KeepsIncidents: integration == pager || integration == webhook, ClosesIncidents: integration == pager}
+	return g, regroup.Integration{Key: key, MayKeepIncidents: integration == pager || integration == webhook, ClosesIncidents: integration == pager}
 }

@@ -35,8 +35,8 @@ func (g *Group) Inherit(to Integration, e model.Entry) (_ model.Entry, resend mo
 		e.Must = e.Must.Union(moved)
 
 		// Other alerts could resolve the former incident, so the moved ones need their own. An entry without an
-		// address is from a release that didn't open one, and an upgrade must page no one.
-		needsNewIncident := to.KeepsIncidents && former.Address() != ""
+		// address is from a release that opened none at any service, and its upgrade must not page for every earlier edit.
+		needsNewIncident := to.MayKeepIncidents && former.Address() != ""
 		if needsNewIncident || g.IsReaddressed(to.Key, &former) {
 			resend = resend.Union(moved.Intersect(g.Firing))
 		}

@@ -55,7 +55,7 @@ func (c *keyChoice) canContinue(key string) bool {
 // notified alerts are all muted, and a new one fires: Alertmanager would open an incident for it under the new key.
 // It is also so if an integration has used the own key since, because the former entry is then out of date.
 func (c *keyChoice) needsOwnIncident(key string, notified model.AlertSet) bool {
-	if !slices.ContainsFunc(c.integrations, func(i Integration) bool { return i.KeepsIncidents }) {
+	if !slices.ContainsFunc(c.integrations, func(i Integration) bool { return i.MayKeepIncidents }) {
 		return false
 	}
 	isOutdated := slices.ContainsFunc(c.integrations, func(i Integration) bool {
@@ -109,7 +109,7 @@ func (c *keyChoice) wasResolvedElsewhere(key string) bool {
 // Alertmanager.
 func (c *keyChoice) hasAbandonedIncident() bool {
 	for key, h := range c.Rerouted(route.GroupKeyOf(c.ownKey)) {
-		sharesService := func(i Integration) bool { return i.KeepsIncidents && c.MayShareService(i.Key, key) }
+		sharesService := func(i Integration) bool { return i.MayKeepIncidents && c.MayShareService(i.Key, key) }
 		if !c.members.Has(h) && slices.ContainsFunc(c.integrations, sharesService) {
 			return true
 		}

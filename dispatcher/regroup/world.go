@@ -48,9 +48,9 @@ type Group struct {
 type Integration struct {
 	// Key is its key under Group.Key.
 	Key model.DeliveryKey
-	// KeepsIncidents is set if the service may keep one incident for each group key, and page only when it opens one.
+	// MayKeepIncidents is set if the service may keep one incident for each group key, and page only when it opens one.
 	// That is so for PagerDuty and the like, and for a webhook, whose reader is unknown.
-	KeepsIncidents bool
+	MayKeepIncidents bool
 	// ClosesIncidents is set if it certainly does, so that the dispatcher resolves the incidents under former keys.
 	// A receiver's resolve_muted overrides both.
 	ClosesIncidents bool

@@ -138,7 +138,7 @@ func (r *findings) checkReceivers(c *config.Config) {
 	if n := types["webhook"]; n > 0 {
 		r.add(Changes, "receivers", "", "webhooks (%d) also get an Idempotency-Key header and a deliveryId field", n)
 		r.add(Changes, "receivers", "for GoAlert, Alerta or Grafana OnCall, see \"Services behind a webhook\" in `tocsin help compatibility`",
-			"webhooks (%d) get no message only because Prometheus resends a resolved alert", n)
+			"webhooks (%d) can get fewer messages about resolved alerts, and with max_alerts, the whole group's status", n)
 	}
 	if n := types["email"]; n > 0 {
 		r.add(Changes, "receivers", "", "email integrations (%d) reuse the Message-Id when the same node sends a message again", n)

@@ -76,8 +76,8 @@ func (ev *evaluation) integrationOf(in *Input, g *group, to string, i *notify.In
 	key := deliveryKey(g, to, i)
 	return regroup.Integration{
 		Key: key, IsOnCall: to == ev.shift(in, g.route.Receiver).Member,
-		KeepsIncidents:  i.SendResolved() && ev.extensions().ResolvesMuted(key),
-		ClosesIncidents: i.SendResolved() && ev.extensions().ClosesIncidents(key),
+		MayKeepIncidents: i.SendResolved() && ev.extensions().ResolvesMuted(key),
+		ClosesIncidents:  i.SendResolved() && ev.extensions().ClosesIncidents(key),
 	}
 }
 
