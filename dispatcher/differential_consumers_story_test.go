@@ -42,8 +42,8 @@ func hostStories() map[string]*hostScenario {
 	s.fires(0, 1, 5).fires(1, 9, 13).fires(1, 40, 50)
 
 	s = story("the receiver fails briefly when one host replaces another")
-	s.maxAlerts, s.outages = 1, []plannedOutage{{hostTime(6 * minute), hostTime(7 * minute), http.StatusServiceUnavailable}}
-	s.fires(0, 1, 2).fires(1, 2, 30).fires(0, 50, 60)
+	s.maxAlerts, s.outages = 2, []plannedOutage{{hostTime(6 * minute), hostTime(7 * minute), http.StatusServiceUnavailable}}
+	s.fires(0, 1, 2).fires(1, 1, 30).fires(2, 2, 30).fires(0, 50, 60)
 
 	s = story("the matchers change while the notified host is silenced, and another fails")
 	s.editAt, s.editedRoutes = 8*minute, widenedHostRoutes

@@ -50,7 +50,7 @@ func TestConsumers(t *testing.T) {
 		}
 	}
 	for row, total := range tally {
-		for _, fault := range total.faults(usualLosses[row.kind][row.consumer]) {
+		for _, fault := range total.faults(row) {
 			t.Errorf("VIOLATION I34 for %s, %s: %s; see the seeds %v", row.consumer, row.kind, fault, total.seeds)
 		}
 	}
@@ -61,28 +61,36 @@ func TestConsumers(t *testing.T) {
 // With max_alerts, it pages again after it has closed an incident that still fires. After an edit, it pages again
 // under the new group key.
 var usualLosses = map[string]map[string]float64{
-	withoutLimit: {"groupKey": 1, "groupLabels": 1, "groupLabels, own status": 1, "some labels": 2, "title": 5},
+	withoutLimit: {"groupKey": 1, "groupLabels": 1, "groupLabels, own status": 1, "some labels": 4, "title": 4},
 	withLimit: {
 		"groupKey": 11, "groupLabels": 11, "groupLabels, own status": 4, "some labels": 5, "title": 23,
 		"fingerprint": 4, "fingerprint, no bursts": 4,
 	},
 	withEdit: {"groupKey": 30, "groupLabels": 3, "groupLabels, own status": 3, "some labels": 5, "title": 8, "fingerprint, no bursts": 20},
 	withFailures: {
-		"groupKey": 7, "groupLabels": 7, "groupLabels, own status": 7, "some labels": 4, "title": 15,
-		"fingerprint": 4, "fingerprint, no bursts": 4,
+		"groupKey": 9, "groupLabels": 9, "groupLabels, own status": 9, "some labels": 10, "title": 10,
+		"fingerprint": 6, "fingerprint, no bursts": 6,
 	},
 }
 
-// faults returns the counts that are clearly too high. usual is from usualLosses.
-func (n consumerTotals) faults(usual float64) (all []string) {
+// usualLatePages is for how many of 1,000 firings only Tocsin pages after their end, because the receiver was failing (I1).
+const usualLatePages = 25
+
+// faults returns the counts that are clearly too high.
+func (n consumerTotals) faults(row consumerRow) (all []string) {
+	thousands := float64(n.firings) / 1000
+	extra := float64(n.theirs.extra)
+	if row.kind == withFailures {
+		extra += usualLatePages * thousands
+	}
 	check := func(name string, got int, expected float64) {
 		// Three standard deviations, for events that come in threes, as several hosts do.
 		if limit := expected + 3*math.Sqrt(3*expected) + 3; float64(got) > limit {
 			all = append(all, fmt.Sprintf("%d %s, want at most %.0f", got, name, limit))
 		}
 	}
-	check("firings for which only Alertmanager pages", n.ours.lost, usual*float64(n.firings)/1000)
-	check("extra pages", n.ours.extra, float64(n.theirs.extra))
+	check("firings for which only Alertmanager pages", n.ours.lost, usualLosses[row.kind][row.consumer]*thousands)
+	check("extra pages", n.ours.extra, extra)
 	check("false closes", n.ours.falseCloses, float64(n.theirs.falseCloses))
 	check("incidents left open", n.ours.open, float64(n.theirs.open))
 	return all

@@ -2,7 +2,6 @@ package dispatcher
 
 import (
 	"slices"
-	"time"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
@@ -40,9 +39,8 @@ func (r *recipient) withResentEnds(v *view, base *model.Entry, alerts []notify.M
 func (r *recipient) resentEnds(v *view, base *model.Entry, out *sender.Outgoing) (ends []notify.MessageAlert) {
 	g := r.group
 	since := v.now.Add(-g.route.GroupInterval)
-	if out.Reason == model.ReasonFirst {
-		// Alertmanager's group is new. It has the posts of its group_wait, and the one that began it a moment before.
-		since = v.now.Add(-g.route.GroupWait - time.Second)
+	if out.Reason == model.ReasonFirst { // Alertmanager's group is new, and has only the posts of its group_wait
+		since = v.now.Add(-g.route.GroupWait)
 	}
 	for _, rec := range r.dispatcher.storedRecords(base.Resolved.Minus(out.Firing).Minus(out.Resolved)) {
 		a := rec.Load()

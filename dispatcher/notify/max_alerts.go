@@ -54,8 +54,9 @@ func (m *Message) truncatedTo(limit int, sendResolved bool) *Message {
 	sortAlerts(alerts)
 	alerts = withLast(alerts, func(t MessageAlert) bool { return t.Outdated })
 	alerts = withLast(alerts, func(t MessageAlert) bool { return t.Spare })
-	if allResent(alerts[:limit]) {
-		// The message would tell nothing. At another tick, Alertmanager's may lack these ends too, and page.
+	if first := alerts[:limit]; allResent(first) && !hashesOf(first).SubsetOf(listedIn(m.Data)) {
+		// These ends have come back, and would hide all news. Without a resend just before its flush, Alertmanager would
+		// list the news too. But if the last message listed them, an open incident may be named after them.
 		alerts = withLast(alerts, func(t MessageAlert) bool { return t.Resent })
 	}
 	m = m.withAlerts(alerts[:limit])

@@ -105,8 +105,11 @@ func TestMaxAlertsListsAlertmanagersAlerts(t *testing.T) {
 		"the group fires while an unlisted alert does": {"max_alerts: 1", [][2]string{
 			{"a b", "a"}, {"-a b", "-a"}, {"-a -b", "-a (resolved)"},
 		}},
-		"resent ends never fill the whole list": {"max_alerts: 2", [][2]string{
+		"ends that come back don't fill the whole list": {"max_alerts: 2", [][2]string{
 			{"--a --b c", "-a c"}, {"--a --b -c", "-a -c (resolved)"}, {"--a b --c d", "-a b"},
+		}},
+		"ends that have stayed in the list do": {"max_alerts: 1", [][2]string{
+			{"a b", "a"}, {"-a b", "-a"}, {"--a -b", "-a (resolved)"},
 		}},
 		"a spare end gives up its place": {"max_alerts: 2", [][2]string{
 			{"a b", "a b"}, {"-a? b c", "b c"}, {"-b? c", "-b c"},
@@ -136,14 +139,14 @@ func TestURLSeesOnlyListedAlerts(t *testing.T) {
 }
 
 func TestSummaryOmitsResentEnds(t *testing.T) {
-	w := newLimitedWebhook(t, `', payload: {text: '{{ .RouteLabels.tocsin_title | toJson }}'}`, nil)
+	w := newLimitedWebhook(t, `', payload: {text: '{{ .RouteLabels.tocsin_where | toJson }}'}`, nil)
 	m := notifytest.Message()
-	m.Alerts = []notify.MessageAlert{notifytest.NewAlert(true, "alertname", "Earlier"), notifytest.NewAlert(true, "alertname", "Later")}
+	m.Alerts = []notify.MessageAlert{notifytest.NewAlert(true, "instance", "earlier"), notifytest.NewAlert(true, "instance", "later")}
 	m.Alerts[0].Resent = true
 	if r := w.integration.Send(t.Context(), m); r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	if body := w.sink.Last(t).Body; !strings.Contains(body, "Later") || strings.Contains(body, "more") {
-		t.Errorf("body = %s, want a title about only the alert Later", body)
+	if body := w.sink.Take()[0].Body; !strings.Contains(body, "later") || strings.Contains(body, "earlier") {
+		t.Errorf("body = %s, want only the later alert", body)
 	}
 }
