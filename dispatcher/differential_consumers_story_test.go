@@ -34,7 +34,7 @@ func hostStories() map[string]*hostScenario {
 	s.maxAlerts = 2
 	s.fires(0, 1, 8).fires(1, 1, 60).fires(2, 20, 60)
 	for host := range 3 {
-		s.silence(hostLabels(host), 3*minute, 40*minute)
+		s.silence(hostLabels(host), 3*minute+time.Duration(host)*sec, 40*minute) // the start identifies a silence
 	}
 
 	s = story("a host fails and recovers while the end of another is resent")

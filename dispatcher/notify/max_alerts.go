@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/alertmanager/notify/incidentio"
 	"github.com/prometheus/alertmanager/notify/webhook"
+
+	"tocsin/fsm/model"
 )
 
 // With max_alerts, a webhook or incident.io gets one request with the alerts that Alertmanager lists. Any other choice
@@ -32,16 +34,18 @@ func (i *Integration) sendWithinLimits(ctx context.Context, m *Message) Result {
 		m = m.truncatedTo(i.maxAlerts, i.SendResolved())
 	}
 	r := i.sendWithFallback(ctx, m)
-	switch {
-	case r.Err != nil || r.Skipped:
-	case r.fitted != nil:
-		r = i.sendRest(ctx, m, r)
-	case m.truncated != nil:
-		r.Data = withListed(r.Data, hashesOf(m.Alerts))
-		r.Note = withOmitted(r.Note, len(m.Alerts), len(m.Alerts)+len(m.truncated), "max_alerts")
-	default:
-		r.Data = withListed(r.Data, nil)
+	if r.Err != nil || r.Skipped {
+		return r
 	}
+	if r.fitted != nil {
+		return i.sendRest(ctx, m, r)
+	}
+	var listed model.AlertSet
+	if m.truncated != nil && (anyFires(m.Alerts) || anyFires(m.truncated)) { // a resolved group starts over
+		listed = hashesOf(m.Alerts)
+	}
+	r.Data = withListed(r.Data, listed)
+	r.Note = withOmitted(r.Note, len(m.Alerts), len(m.Alerts)+len(m.truncated), "max_alerts")
 	return r
 }
 

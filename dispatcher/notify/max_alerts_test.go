@@ -108,8 +108,8 @@ func TestMaxAlertsListsAlertmanagersAlerts(t *testing.T) {
 		"ends that come back don't fill the whole list": {"max_alerts: 2", [][2]string{
 			{"--a --b c", "-a c"}, {"--a --b -c", "-a -c (resolved)"}, {"--a b --c d", "-a b"},
 		}},
-		"ends that have stayed in the list do": {"max_alerts: 1", [][2]string{
-			{"a b", "a"}, {"-a b", "-a"}, {"--a -b", "-a (resolved)"},
+		"ends that have stayed in the list do, until the group has resolved": {"max_alerts: 1", [][2]string{
+			{"a b", "a"}, {"-a b", "-a"}, {"--a -b", "-a (resolved)"}, {"--a b", "b"},
 		}},
 		"a spare end gives up its place": {"max_alerts: 2", [][2]string{
 			{"a b", "a b"}, {"-a? b c", "b c"}, {"-b? c", "-b c"},
