@@ -82,9 +82,6 @@ func TestBootstrapFromBackup(t *testing.T) {
 		nodes[0].putSilence("after the backup")
 		stopAll(nodes...)
 
-		if _, err := h.dataDir(1).Bootstrap(bytes.NewReader(backup), permitAll); !errors.Is(err, recovery.ErrDirInUse) {
-			h.Errorf("Bootstrap() in a used directory = %v, want ErrDirInUse", err)
-		}
 		for _, bad := range [][]byte{backup[:len(backup)/2], append(bytes.Clone(backup[:len(backup)-1]), 'x'), nil} {
 			if _, err := h.dataDir(4).Bootstrap(bytes.NewReader(bad), permitAll); err == nil {
 				h.Error("a damaged backup was accepted")

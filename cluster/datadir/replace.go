@@ -74,7 +74,7 @@ func FinishReplace(dir string) (keptIn string, err error) {
 		return "", err
 	}
 	old := filepath.Join(dir, pending[0])
-	if err := checkStopped(dir); err != nil {
+	if err := CheckStopped(dir); err != nil {
 		return "", err
 	}
 	if err := swapFiles(dir, old); err != nil {
@@ -111,8 +111,8 @@ func swapFiles(dir, old string) error {
 	return os.Remove(incoming)
 }
 
-// checkStopped returns store.ErrLocked if another process has the state file open.
-func checkStopped(dir string) error {
+// CheckStopped returns store.ErrLocked if another process has the state file open.
+func CheckStopped(dir string) error {
 	path := filepath.Join(dir, StateFile)
 	if _, err := os.Lstat(path); err != nil {
 		return nil

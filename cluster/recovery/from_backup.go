@@ -11,43 +11,24 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ErrDirInUse means that a directory already belongs to a node.
-var ErrDirInUse = errors.New("the directory already contains a node's data")
-
-// Bootstrap initializes an empty directory from the state in a backup, as the only member of a new
-// cluster. It first calls permit with the backup's state and members, and changes nothing if that
-// returns an error.
+// Bootstrap initializes a directory from the state in a backup, as the only member of a new cluster.
+// It first calls permit with the backup's state and members, and changes nothing if that returns an
+// error. The data of a node that used the directory is set aside.
 //
-// It returns ErrDirInUse, backup.ErrShadow, an error of store.State.Restore or permit, or a disk error.
+// It returns store.ErrLocked, backup.ErrShadow, an error of store.State.Restore or permit, or a disk error.
 func (d DataDir) Bootstrap(state io.Reader, permit func(*fsm.View, []Member) error) (result Result, err error) {
-	if err = d.checkEmpty(); err == nil {
-		err = datadir.Replace(d.Path, "before-restore-", d.now(), func(dir, _ string) error {
-			origin, err := d.restoreState(dir, state, permit)
-			if err == nil {
-				result, err = d.beginCluster(dir, origin, 0)
-			}
-			return err
-		})
-	}
-	if err == nil {
-		_, err = datadir.FinishReplace(d.Path)
-	}
+	keptIn, err := datadir.StartOver(d.Path, d.now(), func(dir string) error {
+		origin, err := d.restoreState(dir, state, permit)
+		if err == nil {
+			result, err = d.beginCluster(dir, origin, 0)
+		}
+		return err
+	})
 	if err != nil {
 		return Result{}, fmt.Errorf("bootstrap a cluster in %s: %w", d.Path, err)
 	}
+	result.KeptIn = keptIn
 	return result, nil
-}
-
-func (d DataDir) checkEmpty() error {
-	if _, err := datadir.FinishReplace(d.Path); err != nil {
-		return err
-	}
-	for _, name := range []string{datadir.IdentityFile, datadir.StateFile, datadir.LocalFile, datadir.RaftDir} {
-		if d.exists(name) {
-			return fmt.Errorf("%w: %s exists", ErrDirInUse, name)
-		}
-	}
-	return nil
 }
 
 // restoreState writes the backup's state file to dir.

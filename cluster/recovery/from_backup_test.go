@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
+	"reflect"
 	"testing"
 
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/recovery"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
+	"tocsin/store"
 )
 
 func stateOf(t *testing.T, dir string) []byte {
@@ -33,10 +37,6 @@ func TestBootstrap(t *testing.T) {
 		}
 		return nil
 	}
-	if _, err := d.Bootstrap(bytes.NewReader(state), permit); !errors.Is(err, recovery.ErrDirInUse) {
-		t.Errorf("in a node's directory: Bootstrap() = %v, want ErrDirInUse", err)
-	}
-
 	d.Path = t.TempDir()
 	for name, c := range map[string]struct {
 		state  []byte
@@ -56,5 +56,34 @@ func TestBootstrap(t *testing.T) {
 	must(t, err)
 	if forks := expectNewCluster(t, d, result); len(forks) != 1 || forks[0].Reason != model.ForkBackup || result.KeptIn != "" {
 		t.Errorf("got the forks %+v and KeptIn %q, want one from a backup, and nothing kept", forks, result.KeptIn)
+	}
+}
+
+func TestBootstrapSetsOldDataAside(t *testing.T) {
+	d := newMemberDir(t)
+	state := stateOf(t, d.Path)
+	before, err := d.Inspect()
+	must(t, err)
+	permit := func(*fsm.View, []recovery.Member) error { return nil }
+	withMachine(t, d.Path, func(*fsm.Machine) {
+		if _, err := d.Bootstrap(bytes.NewReader(state), permit); !errors.Is(err, store.ErrLocked) {
+			t.Errorf("running node: Bootstrap() = %v, want ErrLocked", err)
+		}
+	})
+	if _, err := d.Bootstrap(bytes.NewReader(state[:len(state)/2]), permit); err == nil {
+		t.Error("a truncated backup was accepted")
+	}
+	if after, err := d.Inspect(); err != nil || !reflect.DeepEqual(after, before) {
+		t.Errorf("after two failures, Inspect() = %+v, %v; want %+v", after, err, before)
+	}
+
+	result, err := d.Bootstrap(bytes.NewReader(state), permit)
+	must(t, err)
+	expectNewCluster(t, d, result)
+	if kept, err := (recovery.DataDir{Path: result.KeptIn}).Inspect(); err != nil || !reflect.DeepEqual(kept, before) {
+		t.Errorf("the kept directory holds %+v (%v), want %+v", kept, err, before)
+	}
+	if _, err := os.Stat(filepath.Join(d.Path, datadir.LocalFile)); err == nil {
+		t.Errorf("the restored node has the old node's %s", datadir.LocalFile)
 	}
 }

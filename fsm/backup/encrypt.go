@@ -85,9 +85,9 @@ func (k Key) identities() (out []age.Identity, err error) {
 	return out, nil
 }
 
-// encrypt returns a writer that encrypts to w with k, or passes data through if k does not encrypt.
+// Encrypt returns a writer that encrypts to w with k, or passes data through if k does not encrypt.
 // The caller must close it.
-func encrypt(w io.Writer, k Key) (io.WriteCloser, error) {
+func Encrypt(w io.Writer, k Key) (io.WriteCloser, error) {
 	if !k.Encrypts() {
 		return nopCloser{w}, nil
 	}

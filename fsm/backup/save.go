@@ -51,7 +51,7 @@ func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
 // result has no Path.
 func Stream(w io.Writer, k Key, write func(io.Writer) error) (Saved, error) {
 	counted := &countingWriter{w: w}
-	out, err := encrypt(counted, k)
+	out, err := Encrypt(counted, k)
 	if err != nil {
 		return Saved{}, fmt.Errorf("save a backup: %w", err)
 	}
@@ -75,7 +75,7 @@ func IsPartial(name string) bool {
 
 func (s *Saved) fill(f *os.File, k Key, write func(io.Writer) error) (err error) {
 	sum := sha256.New()
-	out, err := encrypt(io.MultiWriter(f, sum), k)
+	out, err := Encrypt(io.MultiWriter(f, sum), k)
 	if err != nil {
 		return err
 	}

@@ -34,3 +34,10 @@ func (a *API) getDoctor(c echo.Context) error {
 		Nodes []doctor.Response `json:"nodes"`
 	}{a.svc.Doctor(c.Request().Context())})
 }
+
+func (a *API) getFiles(c echo.Context) error {
+	if a.svc.Files == nil {
+		return &apiError{http.StatusNotFound, errorBody{Error: "this node lists no files"}}
+	}
+	return reply(c, http.StatusOK, a.svc.Files())
+}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/doctor"
 )
 
@@ -20,4 +21,9 @@ func (c *Client) Doctor(ctx context.Context) ([]doctor.Response, error) {
 	}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "doctor"}}, &out)
 	return out.Nodes, err
+}
+
+// Files returns the files that the node needs besides a backup.
+func (c *Client) Files(ctx context.Context) (apitypes.NodeFiles, error) {
+	return call[apitypes.NodeFiles](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "files"}})
 }

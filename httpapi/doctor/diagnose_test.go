@@ -236,6 +236,8 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"certificate expired":            {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help security-nodes"},
 		"backup failed":                  {func(a, _, _ *doctor.Facts) { a.BackupError = "disk full" }, doctor.CheckBackup, "a", doctor.Warn, "disk full", "free space"},
 		"backup directory is read-only":  {func(a, _, _ *doctor.Facts) { a.LastBackup, a.BackupDirError = at(-time.Hour), "read-only" }, doctor.CheckBackup, "a", doctor.Warn, "read-only", "owner"},
+		"file not archived":              {func(a, _, _ *doctor.Facts) { a.UnarchivedFiles = []string{"/etc/b.key"} }, doctor.CheckArchiveAge, "a", doctor.Warn, "lacks /etc/b.key", "snapshot archive"},
+		"archived file changed":          {func(a, _, _ *doctor.Facts) { a.ChangedFiles = []string{"/etc/b.key"} }, doctor.CheckArchiveAge, "a", doctor.Warn, "/etc/b.key has changed", "snapshot archive"},
 		"archived file lost":             {func(a, _, _ *doctor.Facts) { a.LostFiles = []string{"/etc/a.tmpl"} }, doctor.CheckArchive, "a", doctor.Warn, "/etc/a.tmpl", "restore the file"},
 		"backup old":                     {func(a, _, _ *doctor.Facts) { a.LastBackup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
 	} {

@@ -89,8 +89,7 @@ type Facts struct {
 	// BackupError is set if the last scheduled backup failed, and BackupDirError if the node cannot write one now.
 	BackupError    string `json:"backup_error,omitempty"`
 	BackupDirError string `json:"backup_dir_error,omitempty"`
-	// LostFiles lists the files that the node had when it was archived, and lacks now.
-	LostFiles []string `json:"lost_files,omitempty"`
+	Archive
 }
 
 // name returns the node's name, or its ID if it has no name.
@@ -228,6 +227,4 @@ type Response struct {
 	TimedOut bool `json:"timed_out,omitempty"`
 	// Removed is set if the node is still running but is no longer a member.
 	Removed bool `json:"removed,omitempty"`
-	// Needs lists the files of the node for an archive. Only the first response has it.
-	Needs []string `json:"needed_files,omitempty"`
 }

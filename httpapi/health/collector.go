@@ -59,8 +59,8 @@ type CollectorOptions struct {
 	CertificateExpiry, LastBackup func() time.Time
 	// CheckBackupDir returns an error if the node cannot write a scheduled backup.
 	CheckBackupDir func(context.Context) error
-	// NeededFiles and LostFiles provide doctor.Response.Needs and doctor.Facts.LostFiles.
-	NeededFiles, LostFiles func() []string
+	// CompareArchive compares the node's files with its last archive.
+	CompareArchive func() doctor.Archive
 	// DialReceiver replaces the network in tests. If it is nil, the real network is used.
 	DialReceiver func(ctx context.Context, network, address string) (net.Conn, error)
 	// ProbeIssuer returns an error if a sign-in provider does not respond.
@@ -115,7 +115,6 @@ func (c *Collector) Collect(ctx context.Context) []doctor.Response {
 	var wg sync.WaitGroup
 	wg.Go(func() { peerResults = c.opts.Peers.Examine(ctx, key) })
 	out := []doctor.Response{c.ownResponse(ctx, key)}
-	out[0].Needs = c.opts.NeededFiles()
 	wg.Wait()
 	for _, x := range peerResults {
 		resp := doctor.Response{ID: string(x.ID), Name: x.Name, Removed: x.Removed}
@@ -160,7 +159,7 @@ func (c *Collector) ownFacts(ctx context.Context, key []byte) (*doctor.Facts, er
 	f := *facts
 	f.Round, f.Files = c.digestFiles(key)
 	f.Sources, f.Rejected = c.opts.Sources.List(), c.reporter.rejectedSenders()
-	f.LostFiles, f.BackupError = c.opts.LostFiles(), c.reporter.opts.BackupError()
+	f.Archive, f.BackupError = c.opts.CompareArchive(), c.reporter.opts.BackupError()
 	if err := c.opts.CheckBackupDir(ctx); err != nil {
 		f.BackupDirError = err.Error()
 	}

@@ -65,9 +65,9 @@ func TestPasswordOfAddressIsNotPrinted(t *testing.T) {
 }
 
 func TestDoctorWait(t *testing.T) {
-	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"facts":{"node":{"id":"n1"},"lost_files":["/etc/a.tmpl"],"absent_peers":["node2"]}}]}`}})
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"facts":{"node":{"id":"n1"},"lost_files":["/etc/a.tmpl"],"changed_files":["/etc/b.key"],"absent_peers":["node2"]}}]}`}})
 	got := n.run("doctor", "--wait", "1ms")
-	for _, want := range []string{`FAIL +posts +n1`, `FAIL +configured peers`, `FAIL +archived files +n1 +/etc/a.tmpl`, "load balancer", "no alert fires"} {
+	for _, want := range []string{`FAIL +posts +n1`, `FAIL +configured peers`, `FAIL +archived files +n1 +/etc/a.tmpl`, `WARN +archive is current +n1 +/etc/b.key`, "load balancer", "no alert fires"} {
 		if got.code != 2 || !regexp.MustCompile(want).MatchString(got.out) {
 			t.Errorf("got %+v, want exit code 2 and %q", got, want)
 		}
@@ -81,10 +81,21 @@ func TestDoctorWait(t *testing.T) {
 	}
 }
 
+// Rejected alerts time out before the wait ends, so a rejection is printed while the command still waits.
+func TestDoctorWaitWarnsOfRejections(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {
+		body: `{"nodes":[{"facts":{"node":{"id":"n1"},"rejected_senders":[{"address":"192.0.2.7","posts":1,"reason":"no_token"}]}}]}`,
+	}})
+	got := n.run("doctor", "--wait", "1ms")
+	if strings.Count(got.err, "192.0.2.7 (no token)") != 1 || !strings.Contains(got.err, "Hint: if the sender is a Prometheus") {
+		t.Errorf("got %+v, want one warning with a hint before the result", got)
+	}
+}
+
 // A file name must not become a second line, which tar would take for another file or an option.
 func TestConfigFilesQuotesForTar(t *testing.T) {
-	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {
-		body: `{"nodes":[{"facts":{"files":[{"error":"open /lost"}]},"needed_files":["/a b","/db/x\n/etc/shadow","/db/y\\n"]}]}`,
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/files": {
+		body: `{"unreadable":{"/lost":"open /lost"},"paths":["/a b","/db/x\n/etc/shadow","/db/y\\n"]}`,
 	}})
 	const want = "/a b\n" + `/db/x\n/etc/shadow` + "\n" + `/db/y\\n` + "\n"
 	if got := n.run("config", "files"); got.code != 0 || got.out != want || !strings.Contains(got.err, "incomplete: open /lost") {
@@ -96,7 +107,7 @@ func TestConfigFilesQuotesForTar(t *testing.T) {
 func TestConfigFilesKeepsTheListOfALostFile(t *testing.T) {
 	list := filepath.Join(t.TempDir(), "files.list")
 	save := func(body string) (int, string) {
-		got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/doctor": {body: body}}).run("config", "files", "--out", list)
+		got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/files": {body: body}}).run("config", "files", "--out", list)
 		text, _ := os.ReadFile(list)
 		return got.code, string(text)
 	}
@@ -104,13 +115,13 @@ func TestConfigFilesKeepsTheListOfALostFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := "/a\n/key\n" + list + "\n"
-	if code, text := save(`{"nodes":[{"facts":{"files":[{"path":"/never","error":"gone"}]},"needed_files":["/a","/key"]}]}`); code != 0 || text != want {
+	if code, text := save(`{"unreadable":{"/never":"gone"},"paths":["/a","/key"]}`); code != 0 || text != want {
 		t.Errorf("got exit code %d and the list %q, want 0 and %q", code, text, want)
 	}
 	if info, err := os.Stat(list); err != nil || info.Mode().Perm() != 0o644 {
 		t.Errorf("Stat() = %v, %v, want a list that the node can read", info, err)
 	}
-	if code, text := save(`{"nodes":[{"facts":{"files":[{"path":"/key","error":"gone"}]},"needed_files":["/a"]}]}`); code != 1 || text != want {
+	if code, text := save(`{"unreadable":{"/key":"gone"},"paths":["/a"]}`); code != 1 || text != want {
 		t.Errorf("without the key, got exit code %d and the list %q, want 1 and %q", code, text, want)
 	}
 }

@@ -19,6 +19,7 @@ type installer struct {
 	con      *console
 	root     string
 	dryRun   bool
+	restore  restoreFlags
 	reported []reportedStep
 }
 
@@ -46,6 +47,10 @@ To form a cluster, use the same configuration and command on all three machines:
 
   tocsin install --peers 10.0.0.1,10.0.0.2,10.0.0.3
 
+To take the place of a lost machine, add --archive. The command shows the archive's
+paths, and unpacks them for the same users and groups, by name. After losing all
+nodes, also add --backup on one machine. See "tocsin help backup".
+
 Without --peers, a new machine becomes a single-node cluster and an installed one
 keeps its flags, so the same command also upgrades the binary.
 Put additional flags in ` + install.EnvFile + `.`
@@ -62,6 +67,7 @@ func newInstallCmd(s Streams) *cobra.Command {
 		Args:    noArgs,
 	}
 	i.addFlags(cmd)
+	i.restore.register(cmd)
 	fs := cmd.Flags()
 	fs.StringSliceVar(&o.Peers, "peers", nil, "Comma-separated cluster addresses (host or host:port) of the nodes. May include this machine.")
 	fs.StringVar(&o.Advertise, "advertise", "", "IP or IP:port to advertise to other nodes. Defaults to that of an earlier install, or is detected at each start.")
@@ -106,13 +112,22 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 	if err != nil {
 		return err
 	}
-	if i.root == "" && !facts.HasData {
+	restore, err := i.checkRestore(ctx, m, facts)
+	defer restore.close()
+	if err != nil {
+		return err
+	}
+	if i.root == "" && !facts.HasData && restore.Restore == (install.Restore{}) {
 		if err := checkInitialConfig(install.ConfigFile); err != nil {
 			return err
 		}
 	}
-	if err := i.runPlan(ctx, m, install.PlanInstall(o, facts, binary, docs)); err != nil || i.dryRun || o.NoStart || !facts.HasSystemd {
+	if err := i.runPlan(ctx, m, install.PlanRestore(o, facts, restore.Restore, binary, docs)); err != nil {
 		return err
+	}
+	i.reportRestore(&restore)
+	if i.dryRun || o.NoStart || !facts.HasSystemd {
+		return nil
 	}
 	i.con.printf("\nNode status: %s. `tocsin status` shows more.\n", install.ServiceStatus(ctx, m))
 	return nil

@@ -17,7 +17,7 @@ func rejectNodeCommands(root *cobra.Command, goos string) {
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		name := strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")
 		switch name {
-		case "server", "dev", "install", "uninstall", "raft recover":
+		case "server", "dev", "install", "uninstall", "raft recover", "raft reset", "snapshot archive", "snapshot unpack":
 		case "snapshot restore":
 			if !cmd.Flags().Changed("storage.path") {
 				return nil

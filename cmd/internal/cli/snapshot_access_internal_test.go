@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -28,10 +26,7 @@ func TestBootstrapDoesNotOpenTheAPI(t *testing.T) {
 		log.Bootstrap("c1")
 		v := (&model.ConfigVersion{YAML: []byte("route: {}"), Tocsin: []byte(c.saved)}).Texts()
 		log.MustApply(command.PutConfig{Token: model.Token{1}, Version: *v})
-		own := filepath.Join(t.TempDir(), "tocsin.yml")
-		if err := os.WriteFile(own, []byte(c.own), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		own := []byte(c.own)
 		_, err := checkBootstrapAccess(t.Context(), log.Machine.View(), own, false)
 		if (err != nil) != (c.refusal != "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: got error %v, want %q", c.name, err, c.refusal)

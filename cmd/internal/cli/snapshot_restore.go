@@ -5,19 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/recovery"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
+	"tocsin/store"
 )
 
 func newSnapshotRestoreCmd(r *remote) *cobra.Command {
@@ -34,7 +38,8 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 			"and asks for confirmation unless you pass --yes. If the access block of tocsin.yml\n" +
 			"would change, the command fails unless you pass --change-access.\n\n" +
 			"With --storage.path, the command instead bootstraps the first node of a new cluster in\n" +
-			"an empty data directory. It fails if a node listed in the backup is still running.\n" +
+			"that directory, and moves any old data to a subdirectory. It fails if a node listed in\n" +
+			"the backup is still running. `tocsin install --backup` does the same for the service.\n" +
 			"Start the restored node, then start the others with empty data directories and\n" +
 			"--cluster.peer. They need a join token unless the restored node lists them too.\n" +
 			"Notifications sent after the backup are unknown, so firing groups are notified again.\n\n" +
@@ -49,7 +54,7 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	fs.BoolVar(&o.DryRun, "dry-run", false, "Show the changes without applying them.")
 	fs.BoolVar(&o.Tokens, "api-tokens", false, "Also restore API tokens that were revoked after the backup.")
 	fs.BoolVar(&o.ChangeAccess, "change-access", false, "Accept a backup whose access block differs from the active one. With --storage.path, accept a backup that opens the API.")
-	fs.StringVar(&dir, "storage.path", "", "Empty data directory in which to bootstrap a cluster from the backup.")
+	fs.StringVar(&dir, "storage.path", "", "Data directory in which to bootstrap a cluster from the backup.")
 	fs.StringVar(&mainFile, "config.file", "", backupConfigUsage)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		needsConfirmation := dir == "" && !yes && !o.DryRun
@@ -62,7 +67,7 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 		}
 		if dir != "" {
 			r.con.warnOfLackingFiles(src, mainFile, dir) // the restore goes ahead, because the other receivers work
-			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir, o.Force, o.DryRun, o.ChangeAccess}, src)
+			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir: dir, force: o.Force, dryRun: o.DryRun, changeAccess: o.ChangeAccess}, src)
 		}
 		if needsConfirmation {
 			if err := r.confirmRestore(cmd, src, o); err != nil {
@@ -240,54 +245,108 @@ func formatRestoreResult(d *apitypes.Restored) string {
 type bootstrapOptions struct {
 	dir                         string
 	force, dryRun, changeAccess bool
+	// extensions is the text of this machine's tocsin.yml, if it has one.
+	extensions []byte
+	// actor is the user who ran the command.
+	actor model.Actor
 }
 
-// bootstrapFromBackup creates a data directory from a backup. It fails if the original cluster is
-// still running, because both clusters would notify.
+// bootstrapped describes a cluster that was bootstrapped from a backup.
+type bootstrapped struct {
+	recovery.Result
+	anonymousRole string
+}
+
+const stopBeforeRestoreHint = "stop the node first; to restore to a running cluster, use `tocsin snapshot restore` without --storage.path"
+
+// bootstrapFromBackup gives the data directory the state of a backup, and prints the result.
 func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, src *backupSource) error {
-	dir, m := o.dir, &src.manifest
+	o.extensions, _ = config.ReadFile(installedExtensions) // most clients have no such file
+	o.actor = localActor()
 	if o.dryRun {
-		return usageErrorf("--dry-run cannot be combined with --storage.path\nHint: `tocsin snapshot inspect` shows what would be restored to %s", dir)
+		return r.previewBootstrap(ctx, o, src)
 	}
-	f, err := src.open()
+	result, err := r.bootstrap(ctx, o, src)
 	if err != nil {
 		return err
 	}
+	if result.KeptIn != "" {
+		r.con.printf("the previous data is kept in %s\n", result.KeptIn)
+	}
+	return r.printBootstrapped(o.dir, result.anonymousRole, &src.manifest, &result.Result)
+}
+
+// previewBootstrap runs all checks of a bootstrap, in a temporary directory.
+func (r *remote) previewBootstrap(ctx context.Context, o bootstrapOptions, src *backupSource) error {
+	dir := o.dir
+	if err := datadir.CheckStopped(dir); err != nil {
+		return fmt.Errorf("%w\nHint: %s", err, stopBeforeRestoreHint)
+	}
+	temporary, err := os.MkdirTemp("", "tocsin-restore-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temporary)
+	o.dir = temporary
+	result, err := r.bootstrap(ctx, o, src)
+	if err != nil {
+		return err
+	}
+	hasData := datadir.HasData(dir)
+	if hasData {
+		r.con.printf("would move the previous data to a subdirectory of %s\n", dir)
+	}
+	r.con.printf("would bootstrap in %s: the first node of a new cluster, from the backup of cluster %s at index %d\n", dir, result.Previous, src.manifest.Index)
+	return r.con.printIfJSON(struct {
+		Dir       string `json:"dir"`
+		DryRun    bool   `json:"dry_run"`
+		MovesData bool   `json:"moves_data"`
+		Anonymous string `json:"anonymous_role"`
+	}{dir, true, hasData, result.anonymousRole})
+}
+
+// bootstrap creates a data directory from a backup. It fails if the original cluster is still running, because
+// both clusters would notify. Afterwards, the process runs as the directory's owner.
+func (r *remote) bootstrap(ctx context.Context, o bootstrapOptions, src *backupSource) (result bootstrapped, err error) {
+	m := &src.manifest
+	f, err := src.open()
+	if err != nil {
+		return result, err
+	}
 	defer f.Close()
 	restrictUmask()
-	actor := localActor() // the user who ran the command
-	if err := switchToOwnerOf(dir); err != nil {
+	if err := switchToOwnerOf(o.dir); err != nil {
+		return result, err
+	}
+	var unreachable []string
+	permit := func(saved *fsm.View, old []recovery.Member) (err error) {
+		if hash := fmt.Sprintf("%016x", saved.StateHash()); saved.Index() != m.Index || hash != m.StateHash {
+			return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", saved.Index(), hash, m.Index, m.StateHash)
+		}
+		if result.anonymousRole, err = checkBootstrapAccess(ctx, saved, o.extensions, o.changeAccess); err != nil {
+			return err
+		}
+		unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: saved.Cluster(), Members: old}, o.force,
+			"to add this machine to that cluster, see `tocsin help nodes`; to restore the backup to that cluster, use `tocsin snapshot restore` without --storage.path")
 		return err
 	}
 	done := r.con.startProgress("bootstrapping the cluster")
-	var result recovery.Result
-	var unreachable []string
-	var anonymousRole string
 	_, err = backup.Read(f, src.key, func(_ backup.Manifest, state io.Reader) (err error) {
-		result, err = recovery.DataDir{Path: dir, Actor: actor}.Bootstrap(state, func(saved *fsm.View, old []recovery.Member) (err error) {
-			if hash := fmt.Sprintf("%016x", saved.StateHash()); saved.Index() != m.Index || hash != m.StateHash {
-				return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", saved.Index(), hash, m.Index, m.StateHash)
-			}
-			if anonymousRole, err = checkBootstrapAccess(ctx, saved, installedExtensions, o.changeAccess); err != nil {
-				return err
-			}
-			unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: saved.Cluster(), Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
-			return err
-		})
+		result.Result, err = recovery.DataDir{Path: o.dir, Actor: o.actor}.Bootstrap(state, permit)
 		return err
 	})
 	done()
 	switch {
-	case errors.Is(err, recovery.ErrDirInUse):
-		return fmt.Errorf("%w\nHint: use an empty directory, or omit --storage.path to restore to a running cluster", err)
+	case errors.Is(err, store.ErrLocked):
+		return result, fmt.Errorf("%w\nHint: %s", err, stopBeforeRestoreHint)
 	case err != nil:
-		return withBackupHint(src.name, err)
+		return result, withBackupHint(src.name, err)
 	}
 	if len(unreachable) > 0 {
 		fmt.Fprintf(r.con.stderr, "Warning: no response from the backup's nodes (%s). Make sure that they are stopped before you start this node. "+
 			"Otherwise, two clusters will send notifications.\n", strings.Join(unreachable, ", "))
 	}
-	return r.printBootstrapped(dir, anonymousRole, m, &result)
+	return result, nil
 }
 
 // printBootstrapped prints the result of bootstrapFromBackup and the next steps.

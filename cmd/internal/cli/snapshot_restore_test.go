@@ -25,7 +25,7 @@ func TestRestoreRejectsRunningCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data")
-	if got.code != 1 || !strings.Contains(got.err, "the cluster has a quorum: node node2") || !strings.Contains(got.err, "--cluster.peer") {
+	if got.code != 1 || !strings.Contains(got.err, "the cluster has a quorum: node node2") || !strings.Contains(got.err, "tocsin help nodes") {
 		t.Errorf("got %+v, want an error that the cluster has a quorum", got)
 	}
 	if entries, err := os.ReadDir(dir + "/data"); err != nil || len(entries) > 0 {

@@ -37,6 +37,10 @@ func (r *remote) verifyBackup(path string, flags *keyFlags) (*backupSource, erro
 	if err != nil {
 		return nil, err
 	}
+	return r.verifyBackupWith(path, k)
+}
+
+func (r *remote) verifyBackupWith(path string, k backup.Key) (*backupSource, error) {
 	src := &backupSource{name: path, key: k, open: func() (io.ReadCloser, error) { return os.Open(path) }}
 	defer r.con.startProgress("reading the backup")()
 	if path == standardStream {

@@ -11,7 +11,7 @@ import (
 
 func TestSnapshotSaveToStandardOutput(t *testing.T) {
 	backup := string(newBackup(t))
-	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/snapshot": {body: backup}})
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/snapshot": {body: backup}, "GET /api/tocsin/v1/snapshot/schedule": {body: "{}"}})
 	for format, summary := range map[string]string{"table": "saved to standard output", "json": `"file": "-"`} {
 		if got := n.run("snapshot", "save", "-", "-o", format); got.code != 0 || got.out != backup || !strings.Contains(got.err, summary) {
 			t.Errorf("%s: got %#v, want only the backup on standard output, and %q on standard error", format, got, summary)

@@ -88,8 +88,15 @@ func TestSnapshotFiles(t *testing.T) {
 	if got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.out, "bootstrapped in") || !strings.Contains(got.out, "with its usual flags") {
 		t.Errorf("got %+v, want a bootstrapped directory", got)
 	}
-	if got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data"); got.code != 1 || !strings.Contains(got.err, "use an empty directory") {
-		t.Errorf("got %+v, want a hint to use an empty directory", got)
+	before, _ := os.ReadFile(dir + "/data/node.json")
+	got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data", "--dry-run")
+	if after, _ := os.ReadFile(dir + "/data/node.json"); got.code != 0 || !strings.Contains(got.out, "would move the previous data") || !bytes.Equal(after, before) {
+		t.Errorf("dry run: got %+v, want a preview and an unchanged node", got)
+	}
+	got = run("", "snapshot", "restore", intact, "--storage.path", dir+"/data")
+	kept, _ := filepath.Glob(dir + "/data/old-data-*/node.json")
+	if got.code != 0 || len(kept) != 1 || !strings.Contains(got.out, "kept in "+filepath.Dir(kept[0])) {
+		t.Errorf("got %+v and the old nodes %q, want the previous data to be kept and named", got, kept)
 	}
 }
 
@@ -98,7 +105,8 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 	backup := newBackup(t)
 	dir := t.TempDir()
 	n := newFakeNode(t, map[string]response{
-		"GET /api/tocsin/v1/snapshot": {body: string(backup)},
+		"GET /api/tocsin/v1/snapshot":          {body: string(backup)},
+		"GET /api/tocsin/v1/snapshot/schedule": {body: "{}"},
 		"POST /api/tocsin/v1/snapshot/restore": {body: `{"cluster_id":"c1","index":7,"created":"2027-01-15T08:00:00Z","config_from":2,"config_rev":5,
 			"silences_created":1,"silences_changed":0,"silences_expired":2,"doubted":0,"settings":["backup schedule: the backup's applies"],"tokens":["ci"],"changes":5}`},
 		"PUT /api/tocsin/v1/snapshot/schedule": {body: `{"every_seconds":3600,"keep":24,"dir":"backups","last":{}}`},

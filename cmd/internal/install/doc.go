@@ -10,4 +10,6 @@
 //     restarted if it was running.
 //   - Only a purge removes existing files in /etc/tocsin and /var/lib/tocsin. Other steps change
 //     only two things in them: the TOCSIN_CLUSTER line and the join token.
+//   - [PlanRestore] also unpacks a node's archive, and restores a backup. It replaces a file that
+//     differs only on request, and moves old data aside.
 package install

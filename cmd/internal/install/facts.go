@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"time"
 )
 
@@ -63,12 +62,9 @@ func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Fa
 		return f, err
 	}
 	for _, e := range entries {
-		if e.Name() != "silences" && e.Name() != "nflog" {
+		if e.Name() != "silences" && e.Name() != "nflog" && e.Name() != "lost+found" {
 			f.HasData = true
 		}
-	}
-	if f.Env == envText && !f.HasData && len(o.Peers) > 0 && slices.Contains(m.archivedFiles(ConfigDir), EnvFile) {
-		f.Env = lostEnvNotice + f.Env
 	}
 	if m.Root != "" {
 		return f, nil // the remaining facts would describe the host, not the image

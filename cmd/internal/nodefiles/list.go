@@ -13,17 +13,16 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 	"go.yaml.in/yaml/v2"
 
-	"tocsin/cmd/internal/install"
 	"tocsin/dispatcher/config"
 )
 
-// List returns the absolute paths of a node's files for `tar --no-recursion`, with each directory before its
+// List returns the absolute paths of a node's files, with each directory before its
 // contents. running may be nil, and others holds the files that do not follow from the configuration.
 func List(files config.Paths, running *config.Config, others ...string) []string {
 	text, _ := config.ReadFile(files.Main) // the cluster has a copy, so the node works without it
 	templates, _ := config.TemplatePaths(files.Main, text)
 	l := list{}
-	for _, path := range slices.Concat(templates, others, []string{files.Main, files.ExtensionsPath(), filepath.Join(filepath.Dir(files.Main), install.ArchiveList)}) {
+	for _, path := range slices.Concat(templates, others, []string{files.Main, files.ExtensionsPath(), ListPath(files.Main)}) {
 		l.add(path)
 	}
 	if running != nil {
@@ -50,7 +49,7 @@ var systemFile = regexp.MustCompile(`^/(dev/null$|run/credentials/|etc/ssl/certs
 type list map[string]bool
 
 // add adds a file if it exists, with the links that lead to it. It also adds the private directories above it,
-// which tar would otherwise create for all to enter. It returns the path without links.
+// which would otherwise be unpacked for all to enter. It returns the path without links.
 func (l list) add(path string) string {
 	abs, _ := filepath.Abs(path)
 	if _, err := os.Stat(path); systemFile.MatchString(abs) || err != nil && !errors.Is(err, fs.ErrPermission) { // also a loop of links
@@ -86,12 +85,12 @@ func NamedIn(file string) (paths []string) {
 }
 
 // UnitFiles returns the systemd unit of a program in dir, and its drop-ins. The package and the Ansible role both
-// name the unit after the program.
-func UnitFiles(dir, program string) []string {
+// name the unit after the program. For the package, envFile takes the place of the unit.
+func UnitFiles(dir, program, envFile string) []string {
 	unit := filepath.Join(dir, program+".service")
 	paths, _ := filepath.Glob(unit + ".d/*.conf")
 	if program == "tocsin" {
-		unit = install.EnvFile // the installation brings its own unit
+		unit = envFile // the installation brings its own unit
 	}
 	return append(paths, unit)
 }
@@ -101,15 +100,29 @@ var (
 	unitInput = regexp.MustCompile(`(?m)^(?:EnvironmentFile=-?|LoadCredential=[^:\n]*:)(/.*\S)`)
 )
 
-// WithUnitInputs adds the files that systemd reads for the units in a result of List. The node can't, because a
-// drop-in may be root's alone.
+// IsUnit reports whether a path is that of a systemd unit or a drop-in.
+func IsUnit(path string) bool {
+	return unitPath.MatchString(path) && strings.Contains(path, "/systemd/system/")
+}
+
+// UnitInputs returns the files that systemd reads for a unit or a drop-in with the given text.
+func UnitInputs(text []byte) (paths []string) {
+	for _, m := range unitInput.FindAllSubmatch(text, -1) {
+		paths = append(paths, string(m[1]))
+	}
+	return paths
+}
+
+// WithUnitInputs adds the files that systemd reads for the units in a result of List. The node may miss some,
+// because a drop-in may be root's alone.
 func WithUnitInputs(paths []string) []string {
 	l := list{}
 	for _, path := range paths {
-		if l[path] = true; unitPath.MatchString(path) && strings.Contains(path, "/systemd/system/") {
+		l[path] = true
+		if IsUnit(path) {
 			text, _ := os.ReadFile(path) // the command may run on another machine
-			for _, m := range unitInput.FindAllSubmatch(text, -1) {
-				l.add(string(m[1]))
+			for _, input := range UnitInputs(text) {
+				l.add(input)
 			}
 		}
 	}

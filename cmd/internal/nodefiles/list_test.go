@@ -70,7 +70,7 @@ func TestList(t *testing.T) {
 		t.Fatal(err)
 	}
 	web, cluster := root+"/tocsin/web.yml", root+"/tocsin/cluster.yml"
-	others := slices.Concat([]string{web, cluster, ""}, nodefiles.NamedIn(web), nodefiles.NamedIn(cluster), nodefiles.UnitFiles(root+"/systemd/system", "alertmanager"))
+	others := slices.Concat([]string{web, cluster, ""}, nodefiles.NamedIn(web), nodefiles.NamedIn(cluster), nodefiles.UnitFiles(root+"/systemd/system", "alertmanager", install.EnvFile))
 	var got []string
 	for _, path := range nodefiles.WithUnitInputs(nodefiles.List(files, running, append(others, "/etc/ssl/certs/ca-certificates.crt")...)) {
 		if path == "" || !strings.HasPrefix(root, path) { // the test's directory may be private
@@ -85,7 +85,7 @@ func TestList(t *testing.T) {
 // The unit of `tocsin install` names the binary of its machine, and would override that of a package.
 func TestUnitFilesOfTocsin(t *testing.T) {
 	root := newTree(t, map[string]string{"tocsin.service": "", "tocsin.service.d/a.conf": ""})
-	if got, want := nodefiles.UnitFiles(root, "tocsin"), []string{root + "/tocsin.service.d/a.conf", install.EnvFile}; !slices.Equal(got, want) {
+	if got, want := nodefiles.UnitFiles(root, "tocsin", install.EnvFile), []string{root + "/tocsin.service.d/a.conf", install.EnvFile}; !slices.Equal(got, want) {
 		t.Errorf("UnitFiles() = %q, want %q", got, want)
 	}
 }

@@ -11,6 +11,8 @@ tests:
   - { series: 'tocsin_config_file_differs{job="tocsin",instance="a"}', values: '1x900' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="a"}', values: '60x900' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="b"}', values: '0x900' }
+  - { series: 'tocsin_archive_outdated_files{job="tocsin",instance="a"}', values: '2x900' }
+  - { series: 'tocsin_archive_outdated_files{job="tocsin",instance="b"}', values: '0x900' }
   - { series: 'tocsin_certificate_expiry_timestamp_seconds{job="tocsin",instance="a"}', values: '432000x900' }
   promql_expr_test:
   - eval_time: 72h
@@ -20,6 +22,7 @@ tests:
     - { labels: '{alertname="TocsinReceiverBroken",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinConfigFileDiffers",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinBackupTooOld",job="tocsin"}', value: 1 }
+    - { labels: '{alertname="TocsinArchiveOutdated",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinCertificateEnding",job="tocsin"}', value: 1 }
 - name: a schedule that has never succeeded, one that was turned off, and one that works on another node
   interval: 5m

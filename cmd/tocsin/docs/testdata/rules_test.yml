@@ -43,6 +43,7 @@ tests:
   - { series: 'tocsin_exchange_peers_behind{job="tocsin",instance="a"}', values: '0x180' }
   - { series: 'tocsin_config_file_differs{job="tocsin",instance="a"}', values: '0x180' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="a"}', values: '0x180' }
+  - { series: 'tocsin_archive_outdated_files{job="tocsin",instance="a"}', values: '0x10 1x40 0x130' }
   - { series: 'tocsin_certificate_expiry_timestamp_seconds{job="tocsin",instance="a"}', values: '2592000x180' }
   - { series: 'up{job="node",instance="elsewhere"}', values: '0x180' }
   promql_expr_test:

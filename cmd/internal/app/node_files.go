@@ -1,0 +1,89 @@
+package app
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"tocsin/cmd/internal/install"
+	"tocsin/cmd/internal/nodefiles"
+	"tocsin/dispatcher/config"
+	"tocsin/httpapi/apitypes"
+	"tocsin/httpapi/doctor"
+)
+
+// archiveCheckInterval is the pause between comparisons of the node's files with its last archive.
+const archiveCheckInterval = time.Minute
+
+// tlsFiles lists the files that the flags for TLS name, directly or not.
+func (n *Node) tlsFiles() []string {
+	web, cluster := n.opts.Settings.Web.Server.ConfigFile, n.opts.Settings.Cluster.TLSConfigFile
+	paths := slices.Concat([]string{web, cluster}, nodefiles.NamedIn(web), nodefiles.NamedIn(cluster))
+	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
+}
+
+// neededFiles lists the files that this node needs besides a backup, and the given ones.
+func (n *Node) neededFiles(others ...string) []string {
+	units := nodefiles.UnitFiles("/etc/systemd/system", filepath.Base(os.Args[0]), install.EnvFile)
+	return nodefiles.List(n.opts.Settings.configFiles(), n.rollout.Running(), slices.Concat(n.tlsFiles(), units, others)...)
+}
+
+// describeFiles returns what belongs in this node's archive.
+func (n *Node) describeFiles() apitypes.NodeFiles {
+	s := &n.opts.Settings
+	files := apitypes.NodeFiles{
+		Paths: n.neededFiles(s.Cluster.JoinTokenFile), Unreadable: map[string]string{}, List: nodefiles.ListPath(s.ConfigFile), UID: os.Geteuid(),
+	}
+	for _, path := range n.tlsFiles() {
+		if err := config.CheckReadable(path); err != nil {
+			files.Unreadable[path] = err.Error()
+		}
+	}
+	if running := n.rollout.Running(); running != nil {
+		for _, f := range running.Files {
+			if _, err := f.MAC(nil); err != nil {
+				files.Unreadable[f.Path] = err.Error()
+			}
+		}
+	}
+	return files
+}
+
+// compareArchive compares this node's files with its last archive. The archive may lack the join token, because
+// a new machine gets a new one.
+func (n *Node) compareArchive() doctor.Archive {
+	list := nodefiles.LoadList(nodefiles.ListPath(n.opts.Settings.ConfigFile))
+	if len(list.Paths) == 0 {
+		return doctor.Archive{}
+	}
+	return doctor.Archive{
+		LostFiles:       list.Lost(),
+		UnarchivedFiles: list.Unlisted(nodefiles.WithUnitInputs(n.neededFiles())),
+		ChangedFiles:    list.Changed(),
+	}
+}
+
+// watchArchive exports the number of files for which the last archive is outdated. A scrape doesn't look at the
+// files itself, because their volume may hang.
+func (n *Node) watchArchive() {
+	outdated := promauto.With(n.opts.Registerer).NewGauge(prometheus.GaugeOpts{
+		Name: "tocsin_archive_outdated_files",
+		Help: "Number of needed files that this node's last archive lacks, or that have changed since.",
+	})
+	n.startTask("archive check", closeTimeout, func(ctx context.Context) error {
+		for {
+			a := n.compareArchive()
+			outdated.Set(float64(len(a.UnarchivedFiles) + len(a.ChangedFiles)))
+			select {
+			case <-time.After(archiveCheckInterval):
+			case <-ctx.Done():
+				return nil
+			}
+		}
+	})
+}

@@ -1,0 +1,59 @@
+package app_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/cmd/internal/nodefiles"
+	"tocsin/httpapi/doctor"
+)
+
+// A secret file that is added after the archive is named, until the node is archived again.
+func TestOutdatedArchiveIsReported(t *testing.T) {
+	later := time.Now().Add(time.Hour) // files have real times
+	synctest.Test(t, func(t *testing.T) {
+		dir, _ := filepath.EvalSymlinks(t.TempDir())
+		main, key, list := dir+"/alertmanager.yml", dir+"/pager.key", dir+"/"+nodefiles.ListName
+		registry := prometheus.NewRegistry()
+		n := newTestClusterWith(t, 1, func(n *testNode) {
+			n.opts.Settings.ConfigFile, n.opts.Registerer, n.opts.Gatherer = main, registry, registry
+			for path, text := range map[string]string{key: "secret", main: `{route: {receiver: a}, receivers: [{name: a, webhook_configs: [
+  {url: 'http://10.0.0.100:80/hook', http_config: {authorization: {credentials_file: pager.key}}}]}]}`} {
+				if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}).nodes[0]
+		if got := n.mustDo(t, "GET", adminPath+"/files", ""); !strings.Contains(got, `"`+key+`"`) || !strings.Contains(got, `"list":"`+list) {
+			t.Errorf("the node lists %s, want %s and the list", got, key)
+		}
+		for _, c := range []struct {
+			archived nodefiles.SavedList
+			want     []string
+			metric   string
+		}{
+			{nodefiles.SavedList{Paths: []string{main}, Time: later}, []string{"the last archive lacks " + key}, "1"},
+			{nodefiles.SavedList{Paths: []string{main, key}, Time: later}, nil, "0"},
+			{nodefiles.SavedList{Paths: []string{main, key}, Time: time.Unix(1, 0)}, []string{main + " has changed since the last archive", key + " has changed since the last archive"}, "2"},
+		} {
+			c.archived.File = list
+			if err := c.archived.Save(); err != nil {
+				t.Fatal(err)
+			}
+			got := findings(doctor.Diagnose(n.Examine(t.Context())), doctor.CheckArchiveAge)
+			if !slices.Equal(got, c.want) {
+				t.Errorf("after %+v, doctor reports %q, want %q", c.archived, got, c.want)
+			}
+			waitFor(t, 2*time.Minute, "the metric is "+c.metric, func() bool {
+				return strings.Contains(n.mustDo(t, "GET", "/metrics", ""), "\ntocsin_archive_outdated_files "+c.metric+"\n")
+			})
+		}
+	})
+}

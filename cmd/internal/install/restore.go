@@ -1,0 +1,161 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tocsin/cluster/datadir"
+	"tocsin/cmd/internal/nodearchive"
+	"tocsin/store/atomicfile"
+)
+
+// ServiceUser is the user that the installed service runs as.
+const ServiceUser = accountName
+
+// Restore is what an installation takes over from a lost machine. Each part may be nil.
+type Restore struct {
+	Files *Unpacking
+	Data  *RestoredData
+}
+
+// RestoredData is a data directory that was bootstrapped from a backup.
+type RestoredData struct {
+	// Backup describes the backup, and differs for any other.
+	Backup string
+	// Dir holds the files. It may be empty if the machine has them already; see [Machine.IsRestored].
+	Dir string
+}
+
+// With returns the facts as they will be once u is unpacked.
+func (f Facts) With(u *Unpacking) Facts {
+	if env, ok := u.Entries.Find(EnvFile); ok && env.Mode.IsRegular() {
+		archived := string(env.Content)
+		// An earlier run may have set newer peers or a token.
+		if len(clusterFlags(f.Env)) == 0 || !hasSameOwnFlags(f.Env, archived) {
+			f.Env = archived
+		}
+	}
+	if config, ok := u.Entries.Find(ConfigFile); ok {
+		f.DefaultConfig = string(config.Content) == configText
+	}
+	return f
+}
+
+// PlanRestore is like [PlanInstall], and also restores r before the service starts.
+func PlanRestore(o Options, f Facts, r Restore, binary []byte, docs []Doc) Plan {
+	var added Plan
+	var unpacked []string
+	if r.Files != nil {
+		f = f.With(r.Files)
+		u := *r.Files
+		// The installation sets these itself.
+		isInstalled := func(path string) bool {
+			return slices.Contains([]string{ConfigDir, DataDir, EnvFile}, path) || path == TokenFile && o.Token != ""
+		}
+		u.Entries = slices.DeleteFunc(slices.Clone(u.Entries), func(e nodearchive.Entry) bool { return isInstalled(e.Path) })
+		u.parents = slices.DeleteFunc(slices.Clone(u.parents), func(dir string) bool { return isInstalled(dir) || dir == "/etc" })
+		added, unpacked = u.Plan(), u.Entries.Paths()
+	}
+	if dir := DataDirOf(f.Env); dir != DataDir && (r.Files != nil || r.Data != nil) {
+		added.Steps = append(added.Steps, fileStep{File{Path: dir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: accountName, Group: accountName}})
+	}
+	if r.Data != nil {
+		f.HasData, f.DefaultConfig = false, false // the notes about both would be wrong
+		added.Steps = append(added.Steps, dataStep{*r.Data, DataDirOf(f.Env)})
+	}
+
+	p := PlanInstall(o, f, binary, docs)
+	p.Steps = slices.DeleteFunc(p.Steps, func(s Step) bool {
+		file, ok := s.(fileStep)
+		return ok && slices.Contains(unpacked, file.file.Path)
+	})
+	at := len(p.Steps)
+	for i, step := range p.Steps {
+		switch s := step.(type) {
+		case enableStep:
+			at = i
+		case startStep:
+			s.files = append(s.files, regularFiles(r.Files, unpacked)...)
+			p.Steps[i] = s
+		}
+	}
+	p.Steps, p.Notes = slices.Insert(p.Steps, at, added.Steps...), append(p.Notes, added.Notes...)
+	return p
+}
+
+// regularFiles leaves out the directories, whose times say nothing about the service's files.
+func regularFiles(u *Unpacking, paths []string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+		e, _ := u.Entries.Find(path)
+		return e.Mode.IsDir()
+	})
+}
+
+// IsRestored reports whether an installation has bootstrapped the data directory dir from the given backup.
+func (m *Machine) IsRestored(dir, backup string) bool {
+	text, err := os.ReadFile(m.hostPath(filepath.Join(dir, datadir.RestoredFile)))
+	return err == nil && string(text) == backup
+}
+
+// dataStep gives a stopped node the data of a backup, and sets its old data aside.
+type dataStep struct {
+	data RestoredData
+	dir  string
+}
+
+func (s dataStep) String() string {
+	return fmt.Sprintf("restore %s to %s, and move any old data to a subdirectory", s.data.Backup, s.dir)
+}
+
+// Done implements Step.
+func (s dataStep) Done(_ context.Context, m *Machine) (bool, error) {
+	return m.IsRestored(s.dir, s.data.Backup), nil
+}
+
+// Do implements Step.
+func (s dataStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
+	dir := m.hostPath(s.dir)
+	keptIn, err := datadir.StartOver(dir, time.Now(), func(newDir string) error { return s.copyTo(m, newDir) })
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context) error {
+		if m.Root == "" {
+			_, _ = m.run(ctx, "systemctl", "stop", unitName) // a failed start is retried; PutBack fails if it still runs
+		}
+		return datadir.PutBack(dir, keptIn)
+	}, nil
+}
+
+// copyTo copies the restored files into an empty directory, and gives them to the service.
+func (s dataStep) copyTo(m *Machine, dir string) (err error) {
+	uid, gid := -1, -1
+	if m.canChown() {
+		uid, gid, err = m.lookupIDs(accountName, accountName)
+		if err != nil {
+			return err
+		}
+	}
+	marker := filepath.Join(dir, datadir.RestoredFile)
+	if err := errors.Join(atomicfile.Write(marker, []byte(s.data.Backup)), os.Lchown(marker, uid, gid)); err != nil {
+		return err
+	}
+	return fs.WalkDir(os.DirFS(s.data.Dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+		to := filepath.Join(dir, name)
+		if entry.IsDir() {
+			err = os.Mkdir(to, 0o700)
+		} else {
+			err = datadir.CopyFile(to, filepath.Join(s.data.Dir, name))
+		}
+		return errors.Join(err, os.Lchown(to, uid, gid), atomicfile.SyncDir(filepath.Dir(to)))
+	})
+}

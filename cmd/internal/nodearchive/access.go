@@ -1,0 +1,67 @@
+package nodearchive
+
+import (
+	"io/fs"
+	"slices"
+)
+
+// Accounts describes the users of the machine on which an archive is unpacked.
+type Accounts struct {
+	// Service is the name of the service's user, and of its group.
+	Service string
+	// HasUser reports whether the machine has a user of that name.
+	HasUser func(name string) bool
+}
+
+// Placement says how to unpack an archive so that the service can read what it could, and nobody else gains access.
+type Placement struct {
+	// Entries have owners that exist. Their groups exist once Groups do.
+	Entries Archive
+	// Groups lists the groups that the entries need besides those of root and the service. Memberships lists
+	// those through which the service reads an entry.
+	Groups, Memberships []string
+	// MissingUsers lists the owners that the machine lacks. Root gets their entries.
+	MissingUsers []string
+}
+
+// Place returns the owners that the entries get on a machine.
+func (a Archive) Place(on Accounts) Placement {
+	var p Placement
+	add := func(names *[]string, name string) {
+		if !slices.Contains(*names, name) {
+			*names = append(*names, name)
+		}
+	}
+	for _, e := range a {
+		if e.Owner != "root" && e.Owner != on.Service && !on.HasUser(e.Owner) {
+			if e.Owner != "" {
+				add(&p.MissingUsers, e.Owner)
+			}
+			e.Owner = "root"
+		}
+		needsGroup := e.isReadThroughGroup(on.Service)
+		switch {
+		case e.Group == on.Service:
+		case e.Group != "" && e.Group != "root":
+			add(&p.Groups, e.Group)
+			if needsGroup {
+				add(&p.Memberships, e.Group)
+			}
+		case needsGroup: // the group had no name, or tar has dropped an ACL
+			e.Group, e.Mode = on.Service, e.Mode&^0o020
+		case e.Group == "":
+			e.Group = "root"
+		}
+		p.Entries = append(p.Entries, e)
+	}
+	return p
+}
+
+// isReadThroughGroup reports whether only the group's permissions let the service read a file, or enter a directory.
+func (e Entry) isReadThroughGroup(service string) bool {
+	var needed fs.FileMode = 0o4
+	if e.Mode.IsDir() {
+		needed = 0o1
+	}
+	return !e.NotForService && e.Owner != service && e.Mode&needed == 0 && e.Mode&(needed<<3) != 0
+}
