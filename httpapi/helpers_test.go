@@ -82,7 +82,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 			Index: oncall.NewOverrideIndex(func() ack.RecordView { return n.records }, time.Now, slog.New(slog.DiscardHandler)),
 		}),
 		Silences: silences.New(f, catchUp, 0, time.Now),
-		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Join: fakeJoining{}.Join, Ledger: f, Tally: func() (tally.Day, error) { return tally.Day{}, nil }, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.accessStore,
+		Versions: f, Planner: f, Members: f, Joining: fakeJoining{}, Join: fakeJoining{}.Join, Ledger: f, Handovers: func() []model.Handover { return nil }, Tally: func() (tally.Day, error) { return tally.Day{}, nil }, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.accessStore,
 		Preview: func(context.Context, dispatcher.PreviewRequest) *model.MessagePreview {
 			return new(model.MessagePreview)
 		},

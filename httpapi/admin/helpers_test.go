@@ -68,7 +68,7 @@ func newNode(t *testing.T) *node {
 	api := admin.New(&backend.Services{
 		History: history.NewReader(history.Options{Deliveries: n.fake.Deliveries, Groups: fakeDispatcher{groups: &n.groups}.Groups, Now: func() time.Time { return now }}),
 
-		Audit: n.fake, Receivers: n.fake, Access: keys,
+		Audit: n.fake, Receivers: n.fake, Access: keys, Handovers: func() []model.Handover { return nil },
 		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.joining, Join: n.joining.Join, Ledger: n.fake, Backups: n.fake,
 		Silences: silences.New(noSilences{}, nil, 0, nil), Dispatcher: fakeDispatcher{groups: &n.groups},
 		Acks: oncall.NewAcks(

@@ -112,3 +112,14 @@ type ConfigProposal struct {
 	// ChangeAccess allows version FromRev to have a different access block than the active version.
 	ChangeAccess bool `json:"change_access,omitempty"`
 }
+
+// Version returns a version that has only the files' contents.
+func (f *ConfigFiles) Version() *model.ConfigVersion {
+	convert := func(from []OriginalFile) (to []model.ConfigFile) {
+		for _, file := range from {
+			to = append(to, model.ConfigFile{Name: file.Name, Text: file.Content})
+		}
+		return to
+	}
+	return &model.ConfigVersion{YAML: f.Main, Templates: convert(f.Templates), Tocsin: f.Tocsin, Teams: convert(f.Teams)}
+}

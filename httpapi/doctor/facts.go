@@ -35,6 +35,8 @@ type Facts struct {
 	Peers []PeerProbe `json:"peers,omitempty"`
 	// AbsentPeers describes each --cluster.peer at which no node was found.
 	AbsentPeers []string `json:"absent_peers,omitempty"`
+	// AlertmanagerPeers lists the addresses of the peers that run Alertmanager.
+	AlertmanagerPeers []string `json:"alertmanager_peers,omitempty"`
 	// OtherClusterNodes lists the nodes that gossip with this node but belong to another cluster.
 	OtherClusterNodes []model.OtherClusterNode `json:"other_cluster_nodes,omitempty"`
 	// DuplicateNodes lists the members whose ID is also in use by a second process.

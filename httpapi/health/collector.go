@@ -288,9 +288,11 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 func (c *Collector) statusFacts() *doctor.Facts {
 	r := c.reporter
 	s := r.opts.Cluster.Status()
+	r.addAlertmanagerPeers(&s)
 	f := &doctor.Facts{
 		Node: s.Node, Cluster: s.Cluster, Version: r.opts.Build.Version, Time: r.opts.Now(), Next: s.Node.Next,
 		RefusedNodes: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes, DuplicateNodes: s.DuplicateNodes, AbsentPeers: s.AbsentPeers,
+		AlertmanagerPeers: s.AlertmanagerPeers,
 	}
 	f.Node.Buttons, f.Node.Shadow = r.opts.Buttons(s.Peers), r.opts.Shadow()
 	f.Node.Started = model.At(r.opts.Started)

@@ -47,6 +47,7 @@ func (n *fakeNode) options() ReporterOptions {
 	noResults := func() (tally.Day, error) { return tally.Day{}, nil }
 	return ReporterOptions{
 		Cluster: n, Dispatcher: n, Configs: n, Tally: noResults, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+		AlertmanagerPeers: func() []string { return nil },
 	}
 }
 

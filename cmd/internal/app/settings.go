@@ -188,12 +188,17 @@ func (s *Settings) DescribeAPI() string {
 	if len(file.Users) > 0 {
 		how += " with a password"
 	}
+	addresses := " " + strings.Join(slices.Sorted(slices.Values(s.Web.ListenAddresses)), " and ")
+	return how + " on" + strings.NewReplacer(" 0.0.0.0:", " :", " [::]:", " :").Replace(addresses) + s.RoutePrefix()
+}
+
+// RoutePrefix returns the path under which the API is served, without a final slash.
+func (s *Settings) RoutePrefix() string {
 	prefix := s.Web.Server.RoutePrefix
 	if u, err := url.Parse(s.Web.ExternalURL); err == nil && prefix == "" {
 		prefix = u.Path
 	}
-	addresses := " " + strings.Join(slices.Sorted(slices.Values(s.Web.ListenAddresses)), " and ")
-	return how + " on" + strings.NewReplacer(" 0.0.0.0:", " :", " [::]:", " :").Replace(addresses) + cleanPrefix(prefix)
+	return cleanPrefix(prefix)
 }
 
 // IsClustered reports whether the node listens for other nodes.

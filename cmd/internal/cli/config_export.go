@@ -8,8 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/cmd/internal/configdir"
-	"tocsin/fsm/model"
-	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -40,7 +38,7 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 				return err
 			}
 			onNode := isSameFile(args[0], files.Dir)
-			result, err := configdir.Write(args[0], files.MainFile, exportedVersion(files), onNode)
+			result, err := configdir.Write(args[0], files.MainFile, files.Version(), onNode)
 			if err != nil {
 				return fmt.Errorf("export the configuration to %s: %w", args[0], err)
 			}
@@ -66,16 +64,6 @@ func isSameFile(a, b string) bool {
 	infoA, errA := os.Stat(a)
 	infoB, errB := os.Stat(b)
 	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
-}
-
-func exportedVersion(files apitypes.ConfigFiles) *model.ConfigVersion {
-	convert := func(from []apitypes.OriginalFile) (to []model.ConfigFile) {
-		for _, f := range from {
-			to = append(to, model.ConfigFile{Name: f.Name, Text: f.Content})
-		}
-		return to
-	}
-	return &model.ConfigVersion{YAML: files.Main, Templates: convert(files.Templates), Tocsin: files.Tocsin, Teams: convert(files.Teams)}
 }
 
 // printExport prints the result. needsReload means that the export has replaced files whose reload has failed.

@@ -24,6 +24,7 @@ func TestMigrateCheckBack(t *testing.T) {
 	files, _ := json.Marshal(apitypes.ConfigFiles{Main: []byte(text), API: "HTTP on :9093"})
 	const silence = `{"id":%q,"matchers":[{"name":"a","value":"b"}],"startsAt":"2020-01-01T00:00:00Z","endsAt":%q,"annotations":{"tocsin_until":"resolved"}}`
 	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/status":        {body: `{"node":{"config_rev":1}}`},
 		"GET /api/tocsin/v1/config/export": {body: string(files)},
 		"GET /api/v2/silences":             {body: fmt.Sprintf("["+silence+","+silence+"]", "lasting", "2099-01-01T00:00:00Z", "expired", "2020-01-02T00:00:00Z")},
 	})
@@ -43,8 +44,8 @@ func TestMigrateCheckBack(t *testing.T) {
 			t.Errorf("%v: got %+v, want exit code %d and %q in the output", c.args, got, c.code, c.want)
 		}
 	}
-	if file, err := os.ReadFile(saved); !bytes.Contains(file, []byte("lasting")) || bytes.Contains(file, []byte("expired")) {
-		t.Errorf("the saved silences are %q, %v, want only the lasting one", file, err)
+	if file, err := os.ReadFile(saved); !bytes.Contains(file, []byte("lasting")) || !bytes.Contains(file, []byte("expired")) {
+		t.Errorf("the saved silences are %q, %v, want the lasting and the expired one", file, err)
 	}
 }
 

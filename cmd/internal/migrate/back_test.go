@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
@@ -28,13 +29,14 @@ func TestCheckBack(t *testing.T) {
 	routed := func(text, route string) string {
 		return strings.Replace(text, "{receiver: ops}", "{receiver: ops, routes: ["+route+"]}", 1)
 	}
-	weekly := &model.Silence{ID: "weekly", Annotations: []model.Pair{{Name: model.SilenceRepeat, Value: "tue 22:00"}}}
+	weekly := &model.Silence{ID: "weekly", EndsAt: model.MillisOf(time.Now().Add(time.Hour)), Annotations: []model.Pair{{Name: model.SilenceRepeat, Value: "tue 22:00"}}}
 	for name, c := range map[string]struct {
 		ours, extensions, team, template string // the cluster's files; the first defaults to plain
 		api                              string // the node's
 		silence                          *model.Silence
 		theirs, flags                    string // Alertmanager's; the first defaults to ours
 		files                            map[string]string
+		members                          int
 		accepted, want                   string
 	}{
 		"nothing special":          {silence: &model.Silence{ID: "once"}},
@@ -52,29 +54,33 @@ func TestCheckBack(t *testing.T) {
 			extensions: teams, team: teamFile,
 			theirs: routed(plain, "{matchers: [team=db], receiver: db/dba}") + "- {name: db/dba, webhook_configs: [{url: 'http://dba.test'}]}",
 		},
-		"an old secret":       {theirs: strings.Replace(plain, "ops.test", "ops.test/old", 1), want: `"ops" or its routes differ`},
-		"an old route":        {ours: routed(plain, "{matchers: [a=b], receiver: ann}"), theirs: plain, want: `"ann" or its routes differ`},
-		"an invalid file":     {theirs: "route: {", want: "cannot be loaded"},
-		"an old Alertmanager": {files: map[string]string{"amtool": "#!/bin/sh\nexit 1"}, want: "version of Alertmanager rejects"},
-		"a missing secret":    {ours: withKey, want: "ops.key: no such file"},
-		"a present secret":    {ours: withKey, files: map[string]string{"ops.key": "key"}},
-		"a stale secret":      {ours: withKey, files: map[string]string{"ops.key": "old"}, want: "ops.key differs from the node's"},
-		"a missing template":  {ours: plain + "templates: ['*.tmpl']", template: `{{ define "a" }}{{ end }}`, want: "lacks 1 of the cluster's template"},
-		"Tocsin's template":   {ours: plain + `- {name: b, webhook_configs: [{url: 'http://b.test', payload: {a: '{{ template "tocsin.text" . }}'}}]}`, want: "uses tocsin.text"},
-		"a ping":              {extensions: "pings: [{receiver: ann}]", want: `pings to "ann" would stop`},
-		"a replaced ping":     {extensions: "pings: [{receiver: ann}]", theirs: routed(plain, "{matchers: [alertname=Watchdog], receiver: ann}")},
-		"a heartbeat":         {extensions: "heartbeats: [{name: nightly}]", want: "heartbeat nightly"},
-		"a recurring silence": {silence: weekly, want: "silence weekly (every tue 22:00"},
-		"tokens":              {extensions: closed, want: "checks no tokens"},
-		"accepted tokens":     {extensions: closed, accepted: "access"},
-		"another topic":       {extensions: closed, accepted: "web", want: "checks no tokens"},
-		"TLS":                 {api: "HTTPS on :9093", want: "uses HTTPS on :9093, but Alertmanager would serve HTTP on :9093"},
-		"TLS in both":         {api: "HTTPS on :9093", flags: "--web.config.file=DIR/web.yml", files: map[string]string{"web.yml": tls, "node.pem": "a", "node.key": "b"}},
-		"TLS without its key": {api: "HTTPS on :9093", flags: "--web.config.file=DIR/web.yml", files: map[string]string{"web.yml": tls, "node.pem": "a"}, want: "node.key"},
-		"an old password":     {flags: "--web.config.file=DIR/web.yml", files: map[string]string{"web.yml": "basic_auth_users: {a: b}"}, want: "serve HTTP with a password"},
-		"another path":        {flags: "--web.external-url=https://a.test/am/", want: "serve HTTP on :9093/am"},
-		"another address":     {flags: "--web.listen-address=127.0.0.1:9093", want: "serve HTTP on 127.0.0.1:9093"},
-		"equivalent flags":    {flags: "-web.listen-address 0.0.0.0:9093 --web.external-url=https://a.test/am --web.route-prefix=/ --web.ui-path=/x"},
+		"an old secret":              {theirs: strings.Replace(plain, "ops.test", "ops.test/old", 1), want: `"ops" or its routes differ`},
+		"an old route":               {ours: routed(plain, "{matchers: [a=b], receiver: ann}"), theirs: plain, want: `"ann" or its routes differ`},
+		"an invalid file":            {theirs: "route: {", want: "cannot be loaded"},
+		"an old Alertmanager":        {files: map[string]string{"amtool": "#!/bin/sh\nexit 1"}, want: "version of Alertmanager rejects"},
+		"a missing secret":           {ours: withKey, want: "ops.key: no such file"},
+		"a present secret":           {ours: withKey, files: map[string]string{"ops.key": "key"}},
+		"a stale secret":             {ours: withKey, files: map[string]string{"ops.key": "old"}, want: "ops.key differs from the node's"},
+		"a missing template":         {ours: plain + "templates: ['*.tmpl']", template: `{{ define "a" }}{{ end }}`, want: "lacks 1 of the cluster's template"},
+		"Tocsin's template":          {ours: plain + `- {name: b, webhook_configs: [{url: 'http://b.test', payload: {a: '{{ template "tocsin.text" . }}'}}]}`, want: "uses tocsin.text"},
+		"a ping":                     {extensions: "pings: [{receiver: ann}]", want: `pings to "ann" would stop`},
+		"a replaced ping":            {extensions: "pings: [{receiver: ann}]", theirs: routed(plain, "{matchers: [alertname=Watchdog], receiver: ann}")},
+		"a heartbeat":                {extensions: "heartbeats: [{name: nightly}]", want: "heartbeat nightly"},
+		"a recurring silence":        {silence: weekly, want: "silence weekly (every tue 22:00"},
+		"tokens":                     {extensions: closed, want: "checks no tokens"},
+		"accepted tokens":            {extensions: closed, accepted: "access"},
+		"another topic":              {extensions: closed, accepted: "web", want: "checks no tokens"},
+		"TLS":                        {api: "HTTPS on :9093", want: "uses HTTPS on :9093, but Alertmanager would serve HTTP on :9093"},
+		"TLS in both":                {api: "HTTPS on :9093", flags: "--web.config.file=DIR/web.yml", files: map[string]string{"web.yml": tls, "node.pem": "a", "node.key": "b"}},
+		"TLS without its key":        {api: "HTTPS on :9093", flags: "--web.config.file=DIR/web.yml", files: map[string]string{"web.yml": tls, "node.pem": "a"}, want: "node.key"},
+		"an old password":            {flags: "--web.config.file=DIR/web.yml", files: map[string]string{"web.yml": "basic_auth_users: {a: b}"}, want: "serve HTTP with a password"},
+		"no peers":                   {members: 3, want: "Alertmanager has no peers"},
+		"no cluster port":            {members: 3, flags: "--cluster.peer=a:9094 --cluster.listen-address=", want: "Alertmanager has no peers"},
+		"peers":                      {members: 3, flags: "--cluster.peer=a:9094"},
+		"an ended recurring silence": {silence: &model.Silence{ID: "over", Annotations: weekly.Annotations}},
+		"another path":               {flags: "--web.external-url=https://a.test/am/", want: "serve HTTP on :9093/am"},
+		"another address":            {flags: "--web.listen-address=127.0.0.1:9093", want: "serve HTTP on 127.0.0.1:9093"},
+		"equivalent flags":           {flags: "-web.listen-address 0.0.0.0:9093 --web.external-url=https://a.test/am --web.route-prefix=/ --web.ui-path=/x"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			config.UseDefaultMatcherSyntax()
@@ -96,7 +102,7 @@ func TestCheckBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			b := &Back{
-				NodeDir: t.TempDir(), Version: v, API: cmp.Or(c.api, "HTTP on :9093"), User: me, Accepted: []string{c.accepted},
+				NodeDir: t.TempDir(), Version: v, API: cmp.Or(c.api, "HTTP on :9093"), User: me, Members: c.members, Accepted: []string{c.accepted},
 				Flags: strings.ReplaceAll("--config.file=DIR/am.yml "+c.flags, "DIR", dir),
 			}
 			writeFile(t, b.NodeDir, "ops.key", "key\n", 0o600)
@@ -113,15 +119,6 @@ func TestCheckBack(t *testing.T) {
 			}
 			expectFindings(t, got, want)
 		})
-	}
-}
-
-func TestDebianFlags(t *testing.T) {
-	for _, text := range []string{`ARGS="--a --b"`, `ARGS='--a --b'`, "ARGS=\"--a \\\n  --b\"", "# ARGS=\"--c\"\nARGS=--a --b\r\n"} {
-		m := debianFlags.FindStringSubmatch(text)
-		if args, err := splitCommandLine(strings.Join(m[1:], "")); err != nil || strings.Join(args, ",") != "--a,--b" {
-			t.Errorf("the flags in %q are %q, %v, want --a and --b", text, args, err)
-		}
 	}
 }
 

@@ -1,7 +1,5 @@
 package migrate
 
-import "slices"
-
 // Check reports what would change if Tocsin replaced the Alertmanager, most severe finding first.
 func Check(am *Alertmanager) []Finding {
 	var r findings
@@ -14,8 +12,7 @@ func Check(am *Alertmanager) []Finding {
 	r.checkFlags(am)
 	r.checkConfig(am)
 	r.checkState(am)
-	slices.SortStableFunc(r, func(a, b Finding) int { return int(b.Level) - int(a.Level) })
-	return r
+	return r.ranked(nil)
 }
 
 // checkState reports on the silences and the cluster size of a running Alertmanager.

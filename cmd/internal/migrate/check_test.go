@@ -16,7 +16,7 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-const yaml = `route:
+const configText = `route:
   receiver: team
   routes:
     - {matchers: [a=b], receiver: team, group_wait: 1s, continue: true}
@@ -33,7 +33,7 @@ func writeConfigDir(t *testing.T) string {
 	config.UseDefaultMatcherSyntax()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"am.yml": strings.ReplaceAll(yaml, "%DIR%", dir), "a.tmpl": `{{ define "a" }}{{ end }}`, "url": "http://y.example/", "silences": "", "web.yml": "{}",
+		"am.yml": strings.ReplaceAll(configText, "%DIR%", dir), "a.tmpl": `{{ define "a" }}{{ end }}`, "url": "http://y.example/", "silences": "", "web.yml": "{}",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

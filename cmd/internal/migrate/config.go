@@ -20,7 +20,9 @@ func (r *findings) checkConfig(am *Alertmanager) {
 	if am.Masked {
 		r.add(Todo, "config", "pass the file with --config", "only the configuration shown by the API was checked, without secrets, templates or referenced files")
 	}
-	r.checkHash(am)
+	if am.runsOtherConfig() {
+		r.add(Todo, "config", "find out which file it uses, or reload it first", "%s is not the configuration that Alertmanager is running (their hashes differ)", am.ConfigFile)
+	}
 	v := &model.ConfigVersion{YAML: am.Config}
 	problems := config.Check(config.MainFile, am.Config)
 	if am.ConfigFile != "" {
@@ -56,18 +58,16 @@ func (r *findings) checkConfig(am *Alertmanager) {
 	}
 }
 
-// checkHash checks that the given file is the one that the running Alertmanager has loaded. It
+// runsOtherConfig reports whether the running Alertmanager has loaded another text than the given file's. It
 // computes the file's hash in the same way as the alertmanager_config_hash metric.
-func (r *findings) checkHash(am *Alertmanager) {
+func (am *Alertmanager) runsOtherConfig() bool {
 	if am.ConfigFile == "" || am.Hash == 0 {
-		return
+		return false
 	}
 	sum := md5.Sum(am.Config)
 	var b [8]byte
 	copy(b[:], sum[:6])
-	if float64(binary.LittleEndian.Uint64(b[:])) != am.Hash {
-		r.add(Todo, "config", "find out which file it uses, or reload it first", "%s is not the configuration that Alertmanager is running (their hashes differ)", am.ConfigFile)
-	}
+	return float64(binary.LittleEndian.Uint64(b[:])) != am.Hash
 }
 
 func (r *findings) checkTemplates(am *Alertmanager, v *model.ConfigVersion) {

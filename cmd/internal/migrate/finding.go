@@ -1,6 +1,9 @@
 package migrate
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Level is the severity of a finding.
 type Level int
@@ -39,6 +42,18 @@ type findings []Finding
 
 func (r *findings) add(l Level, topic, fix, format string, args ...any) {
 	*r = append(*r, Finding{Level: l, Topic: topic, Text: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+// ranked returns the findings, most severe first. Those with an accepted topic need no action.
+func (r *findings) ranked(accepted []string) []Finding {
+	list := slices.Clone(*r)
+	for i, f := range list {
+		if slices.Contains(accepted, f.Topic) {
+			list[i].Level = min(f.Level, Changes)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Finding) int { return int(b.Level) - int(a.Level) })
+	return list
 }
 
 // MaxLevel returns the highest level in list, or Same if list is empty.

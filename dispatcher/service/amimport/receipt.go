@@ -12,7 +12,7 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// receipt is the content of receiptFile.
+// receipt is the content of ReceiptFile.
 type receipt struct {
 	// Files maps the name of each imported file to its SHA-256.
 	Files         map[string]string `json:"files"`
@@ -24,7 +24,7 @@ type receipt struct {
 
 // isImported reports whether exactly these files have been imported before.
 func (im *Importer) isImported(files map[string][]byte) bool {
-	text, err := os.ReadFile(filepath.Join(im.opts.DataDir, receiptFile))
+	text, err := os.ReadFile(filepath.Join(im.opts.DataDir, ReceiptFile))
 	var done receipt
 	if err != nil || json.Unmarshal(text, &done) != nil || len(done.Files) != len(files) {
 		return false
@@ -53,7 +53,7 @@ func (im *Importer) writeReceipt(done receipt, files map[string][]byte) error {
 	if err != nil {
 		return fmt.Errorf("encode the import receipt: %w", err)
 	}
-	if err := atomicfile.Write(filepath.Join(im.opts.DataDir, receiptFile), append(text, '\n')); err != nil {
+	if err := atomicfile.Write(filepath.Join(im.opts.DataDir, ReceiptFile), append(text, '\n')); err != nil {
 		return fmt.Errorf("write the import receipt: %w", err)
 	}
 	return nil

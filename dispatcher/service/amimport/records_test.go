@@ -3,8 +3,6 @@ package amimport
 import (
 	"bytes"
 	"errors"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -200,23 +198,4 @@ func FuzzFiles(f *testing.F) {
 			_, _, _ = readNotifications(bytes.NewReader(text), testMapper(t), now)
 		}
 	})
-}
-
-func TestSavedSilencesAreReadBack(t *testing.T) {
-	want := model.Silence{
-		ID: "a", StartsAt: 1000, EndsAt: 9000, UpdatedAt: 2000, CreatedBy: "ann", Comment: "new disk",
-		MatcherSets: [][]model.Matcher{{{Type: model.MatchNotRegexp, Name: "job", Value: "db.*"}, {Type: model.MatchEqual, Name: "a", Value: "b"}}},
-	}
-	path := filepath.Join(t.TempDir(), "silences")
-	if err := SaveSilences(path, []*model.Silence{&want}); err != nil {
-		t.Fatal(err)
-	}
-	file, _ := os.ReadFile(path)
-	if got, skipped, err := readSilences(bytes.NewReader(file), 0, 0); err != nil || len(skipped) > 0 || !reflect.DeepEqual(got, []model.Silence{want}) {
-		t.Errorf("readSilences() = %+v, %v, %v, want %+v", got, skipped, err, want)
-	}
-	var record silencepb.MeshSilence
-	if err := protodelim.UnmarshalFrom(bytes.NewReader(file), &record); err != nil || len(record.Silence.Matchers) != 2 || record.ExpiresAt.AsTime().Before(want.EndsAt.Time()) {
-		t.Errorf("the record is %v, %v, want the matchers that older versions read, and no early expiry", &record, err)
-	}
 }

@@ -1,19 +1,15 @@
 package amimport
 
 import (
-	"bytes"
 	"cmp"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/prometheus/alertmanager/silence/silencepb"
-	"google.golang.org/protobuf/encoding/protodelim"
 
 	"tocsin/dispatcher/silence"
-	"tocsin/dispatcher/telemetry/event"
 	"tocsin/fsm/model"
 )
 
@@ -37,19 +33,6 @@ func readSilences(r io.Reader, now, retention model.Millis) ([]model.Silence, []
 	})
 	all := slices.SortedFunc(maps.Values(byID), func(a, b model.Silence) int { return cmp.Compare(a.ID, b.ID) })
 	return all, out, err
-}
-
-// SaveSilences writes Alertmanager's silences file, for the way back.
-func SaveSilences(path string, silences []*model.Silence) error {
-	var file bytes.Buffer
-	for _, s := range silences {
-		p := event.SilenceProto(s)
-		p.Matchers = p.MatcherSets[0].Matchers // older versions know no sets
-		if _, err := protodelim.MarshalTo(&file, &silencepb.MeshSilence{Silence: p, ExpiresAt: p.EndsAt}); err != nil {
-			return err
-		}
-	}
-	return os.WriteFile(path, file.Bytes(), 0o600)
 }
 
 // convertSilence converts p, or returns the reason why it cannot be imported.

@@ -16,21 +16,23 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// Page fires while its step's gauge is 1, and Silenced whatever its value. Both survive a missed scrape.
+// Page and Traffic fire while their gauges are 1, and Silenced whatever the value of page. All survive a missed scrape.
 const prometheusRules = `groups:
 - name: steps
   rules:
   - {alert: Page, expr: "last_over_time(page[1h]) == 1"}
   - {alert: Silenced, expr: "last_over_time(page[1h])"}
+  - {alert: Traffic, expr: "last_over_time(traffic[1h]) == 1"}
 `
 
 // prometheus is a real Prometheus that sends its alerts to the machines.
 type prometheus struct {
-	t      *testing.T
-	dir    string
-	api    *testkit.Client
-	config string   // ends within the entry under alertmanagers
-	gauges sync.Map // the value of page, by step
+	t       *testing.T
+	dir     string
+	api     *testkit.Client
+	config  string   // ends within the entry under alertmanagers
+	gauges  sync.Map // the value of page, by step
+	traffic sync.Map // the value of traffic, by step
 }
 
 func startPrometheus(t *testing.T, listen string, machines []*machine) *prometheus {
@@ -39,6 +41,9 @@ func startPrometheus(t *testing.T, listen string, machines []*machine) *promethe
 	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		for step, value := range p.gauges.Range {
 			fmt.Fprintf(w, "page{step=%q} %d\n", step, value)
+		}
+		for step, value := range p.traffic.Range {
+			fmt.Fprintf(w, "traffic{step=%q} %d\n", step, value)
 		}
 	}))
 	t.Cleanup(exporter.Close)

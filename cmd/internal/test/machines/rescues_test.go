@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -161,6 +160,7 @@ receivers:
   webhook_configs: [{url: %q, http_config: {authorization: {credentials_file: %s}}}]
 `, s.sink.URL, pagerKeyFile))
 		m.write("/etc/prometheus/title.tmpl", `{{ define "title" }}{{ .Status }}{{ end }}`)
+		follow("chgrp prometheus /etc/prometheus/alertmanager.yml; chmod 640 /etc/prometheus/alertmanager.yml", m)
 		follow("echo first-key > key; install -m 640 -g prometheus key "+pagerKeyFile+"; systemctl enable -q --now prometheus-alertmanager", m)
 	}
 	s.awaitAlertmanagers()
@@ -176,24 +176,6 @@ func (s *rescue) awaitAlertmanagers() {
 	for _, m := range s.machines {
 		s.awaitOutput(m, s.curl("status")+` | grep -o '"address":' | wc -l`, "3")
 	}
-}
-
-// migrate also renews the secret file, which Alertmanager must still read in the end.
-func (s *rescue) migrate() {
-	prepare := readRecipe(s.t, "migrating", "Prepare the machines", 3)
-	for _, m := range s.machines {
-		follow("apt install ./"+debOf(newVersion), m)
-		follow(prepare.blocks[0]+prepare.span("usermod")+"\n"+prepare.blocks[1], m)
-		follow("install -m 640 -g tocsin -t /etc/tocsin /etc/prometheus/alertmanager.yml /etc/prometheus/title.tmpl", m)
-		m.addOption(m.advertiseFlag())
-	}
-	follow(prepare.blocks[2], s.machines...)
-	follow(readRecipe(s.t, "migrating", "Migrate all at once", 0).span("tocsin install"), s.machines...)
-	s.awaitQuorum(s.machines...)
-	follow(readRecipe(s.t, "migrating", "Check the result", 1).blocks[0], s.machines[0])
-
-	renew := readRecipe(s.t, "config", "Replace a secret", 2).blocks[0]
-	follow("echo "+pagerKey+" > slack.url\n"+strings.ReplaceAll(renew, "/etc/tocsin/slack.url", pagerKeyFile), s.machines...)
 }
 
 func (m *machine) addOption(flag string) {
@@ -240,31 +222,4 @@ func (s *rescue) turnOnTLS() {
 	s.scheme = "https"
 	s.prometheus.write("ca.pem", trusted)
 	s.prometheus.configure("scheme: https", "tls_config: {ca_file: ca.pem}")
-}
-
-// switchBack installs a fresh Alertmanager, which has no silences and no TLS settings.
-func (s *rescue) switchBack() {
-	r := readRecipe(s.t, "migrating", "Switch back", 2)
-	for _, m := range s.machines {
-		m.installAlertmanager("")
-		s.checkBlockers(m, r.blocks[0], "Prometheus uses HTTPS", "no tokens")
-		m.setAlertmanagerFlags("--web.config.file=/etc/tocsin/web.yml")
-		s.checkBlockers(m, r.blocks[0], "web.yml: permission denied", "node.pem: permission denied", "node.key: permission denied", "no tokens")
-		follow("cd /etc/tocsin; install -m 640 -g prometheus -t /etc/prometheus web.yml node.pem node.key", m)
-		m.setAlertmanagerFlags("--web.config.file=/etc/prometheus/web.yml")
-		follow(strings.TrimSpace(r.blocks[0])+" --accept access", m)
-	}
-	follow(r.blocks[1], s.machines...)
-	s.awaitAlertmanagers()
-}
-
-// checkBlockers runs a check that must fail with exactly the wanted blockers.
-func (s *rescue) checkBlockers(m *machine, check string, want ...string) {
-	s.t.Helper()
-	out, code := m.try(check)
-	blockers := linesContaining(out, "BLOCKER")
-	isMissing := func(text string) bool { return !strings.Contains(strings.Join(blockers, "\n"), text) }
-	if code != 1 || len(blockers) != len(want) || slices.ContainsFunc(want, isMissing) {
-		s.t.Fatalf("%s# %s: exit code %d, want 1 and the blockers %q:\n%s", m.name, check, code, want, out)
-	}
 }

@@ -1,0 +1,222 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/cmd/internal/install"
+)
+
+// Replace configures the replacement of an Alertmanager.
+type Replace struct {
+	Options
+	// Peers replaces Alertmanager's --cluster.peer flags, unless it is empty. Token is the join token, if any.
+	Peers []string
+	Token string
+	// Executable is the path of the running binary. Binary and Docs are as for [install.PlanInstall].
+	Executable string
+	Binary     []byte
+	Docs       []install.Doc
+}
+
+// PlanReplace checks the machine, and returns the steps that replace its Alertmanager with a node. If the node
+// already runs, the steps only complete the switch. PlanReplace changes nothing.
+func PlanReplace(ctx context.Context, m *install.Machine, o *Replace) (*Switch, error) {
+	node, old, err := readUnits(ctx, m, &o.Options)
+	switch {
+	case errors.Is(err, errNoUnit) && node.isRunning() && o.Unit == "":
+		return planCompletion(m, "")
+	case err != nil:
+		return nil, err
+	case node.isRunning() && !old.isRunning():
+		return planCompletion(m, old.name)
+	case node.isRunning():
+		return nil, fmt.Errorf("both %s and %s are running\nHint: stop the one that Prometheus doesn't use", old.name, install.Unit)
+	}
+	am, err := readService(m, old)
+	if err != nil {
+		return nil, err
+	}
+	p := &replacement{Replace: o, machine: m, am: am}
+	if err := p.inspect(ctx); err != nil {
+		return nil, err
+	}
+	s := new(Switch)
+	if s.isBlocked(p.findings, o.Accepted) {
+		return s, nil
+	}
+	return s, p.plan(s)
+}
+
+// planCompletion returns the last steps of a replacement. old is the name of Alertmanager's service, or "".
+func planCompletion(m *install.Machine, old string) (*Switch, error) {
+	env, err := readEnv(m)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := nodeSettings(env)
+	if err != nil {
+		return nil, err
+	}
+	s := new(Switch)
+	if s.Node, err = nodeClient(m, settings); err != nil {
+		return nil, err
+	}
+	s.add(bootSteps(install.Unit, old)...)
+	s.add(endDelayStep(s.Node, peerNewsDelay))
+	return s, nil
+}
+
+// replacement holds what PlanReplace has found out.
+type replacement struct {
+	*Replace
+	machine  *install.Machine
+	am       *service
+	api      localAPI
+	members  int // of Alertmanager's cluster; 0 if it is stopped
+	findings findings
+
+	install install.Options
+	facts   install.Facts // with the new content of install.EnvFile
+	node    *app.Settings
+	// hadDefaultConfig is set if the node has no configuration that is worth keeping.
+	hadDefaultConfig bool
+	// fileSteps give the node Alertmanager's configuration, and access to the files that it names.
+	fileSteps []install.Step
+}
+
+func (p *replacement) inspect(ctx context.Context) (err error) {
+	if p.api, err = findAPI(p.machine, p.am.settings, p.Credentials); err != nil {
+		return err
+	}
+	if _, err := os.Stat(p.machine.Path(filepath.Join(p.am.settings.DataDir, app.DefaultAdminSocket))); err == nil && p.am.isRunning() {
+		return fmt.Errorf("%s already runs Tocsin", p.am.name)
+	}
+	facts := Alertmanager{Args: p.am.flags, ArgsFrom: p.am.name}
+	source := Source{URL: p.api.url, Transport: p.api.transport, ConfigFile: p.machine.Path(p.am.settings.ConfigFile)}
+	switch {
+	case !p.am.isRunning():
+		p.findings.add(Todo, "alerts", "", "%s is not running, so Tocsin starts without its alerts", p.am.name)
+	case p.api.lacksCredentials:
+		return fmt.Errorf("the API of %s needs a password or a client certificate\nHint: %s", p.am.name, credentialsFix)
+	default:
+		if err := facts.readAPI(ctx, source); err != nil {
+			return fmt.Errorf("read from %s: %w", p.am.name, err)
+		}
+	}
+	if err := facts.readConfigFile(source); err != nil {
+		return err
+	}
+	p.members, p.findings = facts.Members, append(p.findings, Check(&facts)...)
+	if facts.runsOtherConfig() {
+		p.findings.add(Blocker, "reload", "reload Alertmanager, or pass --accept reload", "Tocsin would apply changes in %s that Alertmanager has not loaded", p.am.settings.ConfigFile)
+	}
+	if err := p.inspectInstallation(ctx); err != nil {
+		return err
+	}
+	p.checkNodeSettings()
+	return p.inspectFiles()
+}
+
+// inspectInstallation works out the node's flags and environment.
+func (p *replacement) inspectInstallation(ctx context.Context) (err error) {
+	// Alertmanager has used the same ports, so the firewall needs no change.
+	p.install = install.Options{Peers: p.Peers, Token: p.Token, NoStart: true, NoFirewall: true}
+	if len(p.Peers) == 0 && p.am.settings.IsClustered() {
+		p.install.Peers = slices.DeleteFunc(slices.Clone(p.am.settings.Cluster.Peers), func(peer string) bool { return peer == "" })
+	}
+	if err := p.install.Normalize(); err != nil {
+		return err
+	}
+	if p.facts, err = install.Inspect(ctx, p.machine, &p.install, p.Executable); err != nil {
+		return err
+	}
+	words, err := splitCommandLine(parseEnvFile(p.facts.Env)[optionsVariable])
+	own, _, parseErr := parseFlags(words)
+	if err := errors.Join(err, parseErr); err != nil {
+		return fmt.Errorf("read the flags in %s: %w", install.EnvFile, err)
+	}
+	// The node keeps its own flags, except those that Alertmanager has, and those of a former cluster.
+	options := withoutFlags(p.am.flags, "--config.file", "--storage.path", "--cluster.peer")
+	replaced := []string{"--config.file", "--cluster.peer", "--cluster.join-token-file"}
+	for _, flag := range options {
+		replaced = append(replaced, flagName(flag))
+	}
+	options = append(options, withoutDelay(withoutFlags(own, replaced...))...)
+	if p.members > 1 || !p.am.isRunning() && len(p.install.Peers) > 0 {
+		options = append(options, delayFlag)
+	}
+	env := setVariable(setVariable(p.facts.Env, clusterVariable, ""), optionsVariable, joinWords(options))
+	for _, name := range slices.Sorted(maps.Keys(p.am.variables)) {
+		env = setVariable(env, name, p.am.variables[name])
+	}
+	p.hadDefaultConfig = p.facts.DefaultConfig
+	p.facts.Env, p.facts.DefaultConfig, p.facts.HasData = env, false, false
+	p.node, err = nodeSettings(env)
+	return err
+}
+
+// checkNodeSettings checks that Prometheus and the other machines will find the node.
+func (p *replacement) checkNodeSettings() {
+	if ours, theirs := p.node.DescribeAPI(), p.am.settings.DescribeAPI(); ours != theirs {
+		p.findings.add(Blocker, "web", "remove the --web.* flags from "+install.EnvFile, "Prometheus uses %s, but Tocsin would serve %s", theirs, ours)
+	}
+	if filepath.Clean(p.node.DataDir) == filepath.Clean(p.am.settings.DataDir) {
+		p.findings.add(Blocker, "data", "remove --storage.path from "+install.EnvFile, "Tocsin would use Alertmanager's data directory, which the way back needs")
+	}
+	if others := p.countOtherPeers(); others < p.members-1 {
+		p.findings.add(Blocker, "cluster", "name all machines with --peers, in the same way on each",
+			"Alertmanager is one of %d instances, but the peers name only %d other machines", p.members, others)
+	}
+}
+
+// countOtherPeers returns the number of addresses among the peers that are not this machine's.
+func (p *replacement) countOtherPeers() (n int) {
+	for _, peer := range p.install.Peers {
+		host, _, _ := net.SplitHostPort(peer)
+		ips := p.facts.Resolved[host]
+		if !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(p.facts.Addresses, ip) }) {
+			n += max(1, len(ips))
+		} else {
+			n += len(ips) - 1 // one name may stand for all machines
+		}
+	}
+	return n
+}
+
+func (p *replacement) plan(s *Switch) (err error) {
+	if s.Node, err = nodeClient(p.machine, p.node); err != nil {
+		return err
+	}
+	from, to := program{unit: p.am.name}, program{unit: install.Unit, api: s.Node}
+	if from.api, err = p.api.client(); err != nil {
+		return err
+	}
+	alerts := &carrier{warn: s.note}
+
+	s.add(clearStep(install.Unit))
+	installation := install.PlanInstall(p.install, p.facts, p.Binary, p.Docs)
+	s.Plan.Notes = installation.Notes
+	s.add(installation.Steps...)
+	s.add(p.fileSteps...)
+	s.add(emptyDataStep(p.node.DataDir), reloadStep())
+	if p.am.isRunning() {
+		s.add(step{
+			description: "read the alerts of " + from.unit,
+			do:          func(ctx context.Context, _ *install.Machine) (undoFunc, error) { return nil, alerts.read(ctx, from) },
+		})
+	}
+	s.add(alerts.stopStep(from))
+	s.add(copyDataSteps(p.am.settings.DataDir, p.node.DataDir)...)
+	s.add(startStep(to.unit), alerts.postStep(to), endDelayStep(s.Node, 0))
+	s.add(bootSteps(to.unit, from.unit)...)
+	return nil
+}

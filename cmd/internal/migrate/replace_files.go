@@ -1,0 +1,177 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tocsin/cmd/internal/install"
+	"tocsin/cmd/internal/nodefiles"
+	"tocsin/dispatcher/config"
+)
+
+// inspectFiles plans the node's configuration. The main file and the templates beside it are copied. All other
+// files stay where they are, so that whatever renews a secret keeps working.
+func (p *replacement) inspectFiles() error {
+	m, main := p.machine, p.machine.Path(p.am.settings.ConfigFile)
+	v, err := config.Bundle(main)
+	if err != nil {
+		return err
+	}
+	// Alertmanager ignores a tocsin.yml beside its file, but the node reads its own.
+	ours := config.Paths{Main: m.Path(install.ConfigFile), Extensions: p.node.ExtensionsFile}
+	if v.Tocsin, err = ours.ReadExtensions(); err != nil {
+		return err
+	}
+	options := ours.Options(config.Options{Elsewhere: true})
+	options.BaseDir = filepath.Dir(main)
+	loaded, err := config.Load(v, options)
+	if err != nil {
+		if MaxLevel(p.findings) < Blocker {
+			p.findings.add(Blocker, "tocsin.yml", "correct or remove "+ours.ExtensionsPath(), "the node could not load its configuration: %v", err)
+		}
+		return nil
+	}
+	if role := loaded.Extensions.Access.AnonymousRole(); role == "none" || role == "viewer" {
+		p.findings.add(Blocker, "access", "give Prometheus a token and pass --accept access, or remove that file",
+			"%s closes the API, so the node would reject alerts without a token", ours.ExtensionsPath())
+	}
+
+	if former, err := os.ReadFile(ours.Main); err == nil && !bytes.Equal(former, v.YAML) && !p.hadDefaultConfig {
+		p.copyFile("copy of the former configuration", install.ConfigFile+".before-migration", former)
+	}
+	p.copyFile("configuration", install.ConfigFile, v.YAML)
+	var needed []string
+	for _, t := range v.Templates {
+		if filepath.IsLocal(t.Name) {
+			p.copyFile("template", filepath.Join(install.ConfigDir, t.Name), t.Text)
+		} else {
+			needed = append(needed, t.Name)
+		}
+	}
+	p.checkRelativePatterns(v.YAML, needed)
+	options.BaseDir = filepath.Join(options.BaseDir, "elsewhere") // shows which paths depend on the directory
+	moved, err := config.Load(v, options)
+	if err != nil {
+		return err
+	}
+	for _, f := range loaded.Files {
+		needed = append(needed, f.Path)
+		p.linkIfRelative(f, moved.Files)
+	}
+	for _, file := range []string{p.node.Web.Server.ConfigFile, p.node.Cluster.TLSConfigFile} {
+		if file != "" {
+			needed = append(append(needed, m.Path(file)), nodefiles.NamedIn(m.Path(file))...)
+		}
+	}
+	slices.Sort(needed)
+	p.grantAccess(slices.Compact(needed))
+	return nil
+}
+
+func (p *replacement) copyFile(description, path string, text []byte) {
+	p.fileSteps = append(p.fileSteps, install.FileStep(install.File{Path: path, Description: description, Mode: 0o640, Group: install.Account, Text: text}))
+}
+
+// checkRelativePatterns checks that the node finds the templates that are not copied. A pattern such as
+// ../templates/* leads elsewhere from the node's directory.
+func (p *replacement) checkRelativePatterns(main []byte, templates []string) {
+	found, _ := config.TemplatePaths(p.machine.Path(install.ConfigFile), main) // the same patterns have just been matched
+	for _, path := range templates {
+		if !slices.Contains(found, path) {
+			p.findings.add(Blocker, "templates", "name it by its absolute path, and reload Alertmanager", "the node would not find %s from %s", path, install.ConfigDir)
+		}
+	}
+}
+
+// linkIfRelative links to a file that the configuration names relative to its own directory. elsewhere holds the
+// files of the same configuration in another directory.
+func (p *replacement) linkIfRelative(f config.File, elsewhere []config.File) {
+	dependsOnDir := !slices.ContainsFunc(elsewhere, func(other config.File) bool { return other.Path == f.Path })
+	switch {
+	case dependsOnDir && filepath.IsLocal(f.Name):
+		p.fileSteps = append(p.fileSteps, linkStep(filepath.Join(install.ConfigDir, f.Name), f.Path))
+	case dependsOnDir || !filepath.IsAbs(f.Path):
+		p.findings.add(Blocker, "files", "name it by its absolute path, and reload Alertmanager", "the node would not find %s from %s", f.Path, install.ConfigDir)
+	}
+}
+
+// grantAccess adds the node's user to those of Alertmanager's groups that it needs to read the files.
+func (p *replacement) grantAccess(files []string) {
+	const nobody = "65534"
+	node, err := user.Lookup(install.Account)
+	if err != nil { // the installation will create it, without further rights
+		node = &user.User{Username: install.Account, Uid: nobody, Gid: nobody}
+	}
+	groups := p.am.groups(p.am.user)
+	var joined []string
+	for _, file := range files {
+		if strings.HasPrefix(file, "/run/credentials/") {
+			p.findings.add(Blocker, "files", "name the original file instead, and reload Alertmanager", "%s exists only while %s runs", file, p.am.name)
+			continue
+		}
+		err := nodefiles.ReadAs(node, file)
+		if err == nil || errors.Is(err, os.ErrNotExist) { // Check has reported a missing file
+			continue
+		}
+		i := slices.IndexFunc(groups, func(g *user.Group) bool {
+			member := *node
+			member.Gid = g.Gid
+			return nodefiles.ReadAs(&member, file) == nil
+		})
+		switch {
+		case i < 0:
+			p.findings.add(Blocker, "files", "make the file and its directories readable for Alertmanager's group, as with `chmod g+r`",
+				"the user %s could not read a file: %v", install.Account, err)
+		case !slices.Contains(joined, groups[i].Name):
+			joined = append(joined, groups[i].Name)
+			p.fileSteps = append(p.fileSteps, install.JoinGroupStep(groups[i].Name))
+		}
+	}
+}
+
+// linkStep creates a symbolic link in the node's configuration directory. A file in its place is renamed.
+func linkStep(path, target string) install.Step {
+	return step{
+		description: fmt.Sprintf("link %s to %s", path, target),
+		isDone: func(_ context.Context, m *install.Machine) (bool, error) {
+			current, err := os.Readlink(m.Path(path))
+			return err == nil && current == target, nil
+		},
+		do: func(_ context.Context, m *install.Machine) (undoFunc, error) {
+			link, kept := m.Path(path), m.Path(path)+".before-migration"
+			if err := makeReadableDirs(filepath.Dir(link)); err != nil {
+				return nil, err
+			}
+			err := os.Rename(link, kept)
+			isKept := err == nil
+			if err != nil && !errors.Is(err, os.ErrNotExist) {
+				return nil, err
+			}
+			undo := func(context.Context) error {
+				if isKept {
+					return os.Rename(kept, link)
+				}
+				return os.RemoveAll(link)
+			}
+			return undo, os.Symlink(target, link)
+		},
+	}
+}
+
+// makeReadableDirs is like os.MkdirAll, but overrides a restrictive umask.
+func makeReadableDirs(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if err := makeReadableDirs(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	return errors.Join(os.Mkdir(dir, 0o755), os.Chmod(dir, 0o755))
+}

@@ -1,0 +1,108 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/cmd/internal/install"
+)
+
+// Variables in install.EnvFile, whose words the unit passes to the node in this order.
+const (
+	clusterVariable = "TOCSIN_CLUSTER"
+	optionsVariable = "TOCSIN_OPTIONS"
+)
+
+// service is an Alertmanager that systemd runs.
+type service struct {
+	*unit
+	user *user.User
+	// flags has the form --name=value. It always names the configuration and the data, and its paths are absolute.
+	flags    []string
+	settings *app.Settings
+	// variables holds the environment, such as HTTPS_PROXY.
+	variables map[string]string
+}
+
+// pathFlags are the flags whose values may be relative to the working directory.
+var pathFlags = []string{"--config.file", "--storage.path", "--web.config.file", "--cluster.tls-config"}
+
+func readService(m *install.Machine, u *unit) (*service, error) {
+	s := &service{unit: u}
+	words, variables, err := u.command(m)
+	if err != nil {
+		return nil, err
+	}
+	if s.user, err = u.account(); err != nil {
+		return nil, err
+	}
+	defaults := []string{"--config.file=alertmanager.yml", "--storage.path=data"}
+	if filepath.Base(words[0]) == "prometheus-alertmanager" {
+		defaults = []string{"--config.file=" + debianConfigFile, "--storage.path=" + debianDataDir}
+	}
+	flags, _, err := parseFlags(append(defaults, words[1:]...))
+	if err != nil {
+		return nil, fmt.Errorf("read the flags of %s: %w\nHint: remove the flag from that service, and restart it", u.name, err)
+	}
+	dir := strings.TrimLeft(u.get("WorkingDirectory"), "!-")
+	if dir == "~" {
+		dir = s.user.HomeDir
+	}
+	for i, flag := range flags {
+		name, value, _ := strings.Cut(flag, "=")
+		if slices.Contains(pathFlags, name) && value != "" && !filepath.IsAbs(value) {
+			flags[i] = name + "=" + filepath.Join(cmp.Or(dir, "/"), value)
+		}
+	}
+	s.variables = variables
+	s.flags, s.settings, err = parseFlags(flags)
+	return s, err
+}
+
+// parseFlags parses a command line as a node would, and returns its flags in the form --name=value.
+func parseFlags(args []string) (flags []string, _ *app.Settings, _ error) {
+	const debianOnly = "web.ui-path"
+	set := pflag.NewFlagSet("server", pflag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	server := app.RegisterFlags(set)
+	set.String(debianOnly, "", "")
+	err := set.ParseAll(withDoubleDashes(args), func(f *pflag.Flag, value string) error {
+		if f.Name != debianOnly {
+			flags = append(flags, "--"+f.Name+"="+value)
+		}
+		return set.Set(f.Name, value)
+	})
+	if err == nil && set.NArg() > 0 {
+		err = fmt.Errorf("%q is not a flag", set.Arg(0))
+	}
+	return flags, &server.Settings, err
+}
+
+func flagName(flag string) string {
+	name, _, _ := strings.Cut(flag, "=")
+	return name
+}
+
+// withoutFlags returns the flags that have none of the names.
+func withoutFlags(flags []string, names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(flags), func(flag string) bool { return slices.Contains(names, flagName(flag)) })
+}
+
+// nodeSettings returns the settings of the node's service, given the content of install.EnvFile.
+func nodeSettings(env string) (*app.Settings, error) {
+	line := "--config.file=" + install.ConfigFile + " --storage.path=" + install.DataDir + " $" + clusterVariable + " $" + optionsVariable
+	words, err := expandCommand(line, parseEnvFile(env))
+	_, settings, parseErr := parseFlags(words)
+	if err = cmp.Or(err, parseErr); err != nil {
+		return nil, fmt.Errorf("read the flags in %s: %w", install.EnvFile, err)
+	}
+	return settings, nil
+}

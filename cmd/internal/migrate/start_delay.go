@@ -1,0 +1,99 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tocsin/cmd/internal/install"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/client"
+)
+
+// delayFlag leaves the notifications to the remaining Alertmanagers, which can't see the node's.
+const delayFlag = "--dispatch.start-delay=4h"
+
+const (
+	// peerNewsDelay is how long a running node may need to notice that the last Alertmanager has gone.
+	peerNewsDelay = 15 * time.Second
+	// statusTimeout is how long a node that has just started may need to look at its peers, or to join them.
+	statusTimeout  = time.Minute
+	statusInterval = 200 * time.Millisecond
+)
+
+func withoutDelay(flags []string) []string {
+	return slices.DeleteFunc(slices.Clone(flags), func(flag string) bool { return flag == delayFlag })
+}
+
+// endDelayStep restarts the node without the delay, unless a peer still runs Alertmanager after the given time.
+//
+// A replacement ends with this step too. If several machines switch at once, each has seen the others'
+// Alertmanagers. But the last one to stop its own finds none here, so they are never all paused.
+func endDelayStep(node *client.Client, patience time.Duration) install.Step {
+	options := func(m *install.Machine) (env string, flags []string, err error) {
+		if env, err = readEnv(m); err != nil {
+			return "", nil, err
+		}
+		flags, err = splitCommandLine(parseEnvFile(env)[optionsVariable])
+		return env, flags, err
+	}
+	return step{
+		description: "remove the start delay, unless a peer still runs Alertmanager",
+		isDone: func(ctx context.Context, m *install.Machine) (bool, error) {
+			if _, flags, err := options(m); err != nil || !slices.Contains(flags, delayFlag) {
+				return true, err
+			}
+			began := time.Now()
+			st, err := awaitStatus(ctx, node, func(st *model.Status) bool {
+				return st.AlertmanagerPeers != nil && (len(st.AlertmanagerPeers) == 0 || time.Since(began) >= patience)
+			})
+			if errors.Is(err, errNotYet) {
+				return false, nil // in doubt, the node must notify
+			}
+			return len(st.AlertmanagerPeers) > 0, err
+		},
+		do: func(ctx context.Context, m *install.Machine) (undoFunc, error) {
+			env, flags, err := options(m)
+			if err != nil {
+				return nil, err
+			}
+			env = setVariable(env, optionsVariable, joinWords(withoutDelay(flags)))
+			restore, err := install.FileStep(install.File{Path: install.EnvFile, Mode: 0o640, Group: install.Account, Text: []byte(env)}).Do(ctx, m)
+			if err != nil {
+				return restore, err
+			}
+			undo := func(ctx context.Context) error { return errors.Join(restore(ctx), startUnit(ctx, m, install.Unit)) }
+			return undo, startUnit(ctx, m, install.Unit)
+		},
+	}
+}
+
+// awaitStatus polls a node until its status passes a test. It returns the last status that it has read.
+func awaitStatus(ctx context.Context, node *client.Client, test func(*model.Status) bool) (last model.Status, err error) {
+	err = poll(ctx, statusTimeout, statusInterval, func(ctx context.Context) error {
+		st, err := node.Status(ctx)
+		if err != nil {
+			return fmt.Errorf("%w: %w", errNotYet, err)
+		}
+		if last = st; !test(&st) {
+			return errNotYet
+		}
+		return nil
+	})
+	return last, err
+}
+
+// AwaitNode returns the node's status after a replacement. Unless Alertmanagers remain, it first gives the node
+// a minute to get its vote, so that the next machine can restart without a loss of the quorum.
+func (s *Switch) AwaitNode(ctx context.Context) (model.Status, error) {
+	st, err := awaitStatus(ctx, s.Node, func(st *model.Status) bool {
+		hasVote := slices.ContainsFunc(st.Peers, func(p model.Peer) bool { return p.Self && p.Voter })
+		return len(st.AlertmanagerPeers) > 0 || st.Node.Ready && st.Cluster.Quorum.Held && hasVote
+	})
+	if errors.Is(err, errNotYet) && st.Node.ID != "" {
+		return st, nil // the status says what the node waits for
+	}
+	return st, err
+}

@@ -1,0 +1,316 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/cmd/internal/install"
+	"tocsin/fsm/model"
+)
+
+const threePeers = "--cluster.peer=a.test:9094 --cluster.peer=b.test:9094 --cluster.peer=c.test:9094"
+
+func TestReplace(t *testing.T) {
+	f := newFakeMachine(t)
+	f.alertmanager.alerts[0].Status.InhibitedBy = []string{"cause"}
+	f.setFlags("--web.ui-path=/ui -data.retention 48h")
+	f.write(install.DataDir+"/local.db", "")
+	f.write(install.DataDir+"/alertmanager-import.json", "an earlier receipt")
+	before := f.files()
+	f.must(install.DryRun(t.Context(), f.machine, f.planReplace().Plan.Steps, func(install.Step, install.Outcome, error) {}))
+	f.expectOnly(&f.alertmanager, "after a dry run")
+	if !maps.Equal(f.files(), before) {
+		t.Error("a dry run has changed files")
+	}
+
+	f.run(f.planReplace())
+	f.expectOnly(&f.node, "after the switch")
+	if first := f.node.alerts[0].Labels["alertname"]; first != "Cause" || f.node.posts != 2 {
+		t.Errorf("the first alert of %d posts is %s, want the inhibiting one in a post of its own", f.node.posts, first)
+	}
+	want := map[string]string{
+		"HTTPS_PROXY": "http://proxy.test", clusterVariable: "",
+		optionsVariable: f.listen + " --web.route-prefix=/am --data.retention=48h --web.admin-socket=/admin.sock",
+	}
+	if got := parseEnvFile(f.read(install.EnvFile)); !maps.Equal(got, want) {
+		t.Errorf("the node's variables are %q, want %q", got, want)
+	}
+	files := f.files()
+	for path, want := range map[string]string{
+		install.ConfigFile:                         "-rw-r----- " + fakeConfig,
+		"/etc/tocsin/title.tmpl":                   `-rw-r----- {{ define "title" }}{{ end }}`,
+		"/etc/tocsin/ops.key":                      "Lrwxrwxrwx key",
+		"/var/lib/tocsin/silences":                 "-rw------- old silences",
+		"/var/lib/tocsin/nflog":                    "-rw------- old log",
+		"/var/lib/tocsin/alertmanager-import.json": "-rw------- ",
+		"/var/lib/tocsin/local.db":                 "",
+		"/var/lib/tocsin/lost+found/file":          before["/var/lib/tocsin/lost+found/file"],
+		"/etc/prometheus/alertmanager.yml":         before[debianConfigFile],
+	} {
+		if files[path] != want {
+			t.Errorf("%s is %q, want %q", path, files[path], want)
+		}
+	}
+	if changes := f.run(f.planReplace()); changes != 0 {
+		t.Errorf("repeating the switch makes %d changes, want none", changes)
+	}
+}
+
+func TestStartDelay(t *testing.T) {
+	for name, c := range map[string]struct {
+		members   int
+		remaining []string
+		want      bool
+	}{
+		"the first machine":    {3, []string{"b", "c"}, true},
+		"the last machine":     {1, []string{}, false},
+		"all machines at once": {3, []string{}, false},
+	} {
+		f := newFakeMachine(t)
+		f.setFlags(threePeers + " --dispatch.start-delay=1m")
+		f.members, f.remaining = c.members, c.remaining
+		f.run(f.planReplace())
+		if env := f.read(install.EnvFile); strings.Contains(env, delayFlag) != c.want || !strings.Contains(env, threePeers) {
+			t.Errorf("%s: the flags are %s, want the peers, and a delay only if Alertmanagers remain", name, env)
+		}
+		f.remaining = []string{}
+		f.run(f.planReplace())
+		if env := f.read(install.EnvFile); strings.Contains(env, delayFlag) || !strings.Contains(env, "start-delay=1m") {
+			t.Errorf("%s: after the last machine, the flags are %s, want only Alertmanager's own delay", name, env)
+		}
+		f.expectOnly(&f.node, name)
+	}
+}
+
+func TestReplaceBlockers(t *testing.T) {
+	for want, prepare := range map[string]func(*fakeMachine){
+		"peers name only 1": func(f *fakeMachine) {
+			f.members = 3
+			f.setFlags("--cluster.peer=a.test:9094")
+		},
+		"closes the API":     func(f *fakeMachine) { f.write("/etc/tocsin/tocsin.yml", "access: {anonymous: viewer}") },
+		"could not load":     func(f *fakeMachine) { f.write("/etc/tocsin/tocsin.yml", "no_such_key: 1") },
+		"Tocsin would serve": func(f *fakeMachine) { f.write(install.EnvFile, "TOCSIN_OPTIONS=--web.config.file="+f.tlsConfig()) },
+		"way back needs":     func(f *fakeMachine) { f.write(install.EnvFile, "TOCSIN_OPTIONS=--storage.path="+debianDataDir) },
+		"would not find": func(f *fakeMachine) {
+			f.write(debianConfigFile, strings.Replace(fakeConfig, "ops.key", "../ops.key", 1))
+		},
+	} {
+		f := newFakeMachine(t)
+		prepare(f)
+		s := f.planReplace()
+		if first := s.Findings[0]; first.Level != Blocker || !strings.Contains(first.Text, want) || len(s.Plan.Steps) > 0 {
+			t.Errorf("got %v and %d steps, want the blocker %q and no steps", s.Findings, len(s.Plan.Steps), want)
+		}
+	}
+}
+
+func (f *fakeMachine) tlsConfig() string {
+	f.write("/web.yml", "tls_server_config: {cert_file: a.pem, key_file: a.key}")
+	return f.machine.Path("/web.yml")
+}
+
+func TestBack(t *testing.T) {
+	f := newFakeMachine(t)
+	f.run(f.planReplace())
+	theirs, _, err := loadAlertmanagerConfig(f.machine.Path(debianConfigFile))
+	f.must(err)
+	hook := theirs.Integrations("ops")[0].Identity()
+	f.handovers = []model.Handover{
+		{Group: `{}:{alertname="Open"}`, Receiver: "ops", Integration: hook, Open: true},
+		{Group: `{}:{alertname="Escalated"} via "ops"`, Receiver: "leads", Integration: hook, Open: true},
+		{Group: `{}/{a="b"}:{alertname="Closed"}`, Receiver: "ops", Integration: hook},
+	}
+	s := f.planBack()
+	f.run(s)
+	f.expectOnly(&f.alertmanager, "after the switch")
+	if len(s.Plan.Notes) != 1 || !strings.Contains(s.Plan.Notes[0], `"leads", group {}:{alertname="Escalated"}`) {
+		t.Errorf("the notes are %q, want only the escalation's incident", s.Plan.Notes)
+	}
+	if log := f.read(debianDataDir + "/nflog"); !strings.Contains(log, "Open") || !strings.Contains(log, "Cause") || strings.Contains(log, "old log") {
+		t.Errorf("the log is %q, want the open and the firing group", log)
+	}
+	if silences := f.read(debianDataDir + "/silences"); !strings.Contains(silences, "ended") {
+		t.Errorf("the silences are %q, want the ended one", silences)
+	}
+	if changes := f.run(f.planBack()); changes != 0 {
+		t.Errorf("repeating the switch makes %d changes, want none", changes)
+	}
+}
+
+func TestBackWithoutTheNode(t *testing.T) {
+	f := newFakeMachine(t)
+	f.run(f.planReplace())
+	f.node.isRunning = false
+	if s := f.planBack(); s.Findings[0].Topic != "node" || len(s.Plan.Steps) > 0 {
+		t.Errorf("got %v and %d steps, want a blocker for the node", s.Findings, len(s.Plan.Steps))
+	}
+	f.run(f.planBack("node"))
+	if old := f.read(debianDataDir+"/nflog") + f.read(debianDataDir+"/silences"); old != "" || !f.alertmanager.isRunning || f.node.isEnabled {
+		t.Errorf("Alertmanager is %+v with the data %q, want it to run without its old data", f.alertmanager, old)
+	}
+}
+
+func TestBackWritesThroughNoLink(t *testing.T) {
+	f := newFakeMachine(t)
+	f.run(f.planReplace())
+	f.write("/other", "other")
+	f.must(os.Remove(f.machine.Path(debianDataDir + "/nflog")))
+	f.must(os.Symlink(f.machine.Path("/other"), f.machine.Path(debianDataDir+"/nflog")))
+	err := install.Run(t.Context(), f.machine, f.planBack().Plan.Steps, func(install.Step, install.Outcome, error) {})
+	if err == nil || f.read("/other") != "other" {
+		t.Errorf("got %v, and the link's target is %q; want an error and no change", err, f.read("/other"))
+	}
+	f.expectOnly(&f.node, "after the failure")
+}
+
+var errInjected = errors.New("injected")
+
+// failingStep fails either instead of a step, or after that has taken effect.
+type failingStep struct {
+	install.Step
+	hasEffect bool
+}
+
+func (failingStep) Done(context.Context, *install.Machine) (bool, error) { return false, nil }
+
+func (s failingStep) Do(ctx context.Context, m *install.Machine) (undo func(context.Context) error, err error) {
+	if isDone, _ := s.Step.Done(ctx, m); s.hasEffect && !isDone {
+		undo, err = s.Step.Do(ctx, m)
+	}
+	return undo, errors.Join(err, errInjected)
+}
+
+// directions prepares a machine for each switch. It returns the plan, the old program and the new one.
+var directions = map[string]func(*fakeMachine) (plan func(...string) *Switch, from, to *fakeService){
+	"replace": func(f *fakeMachine) (func(...string) *Switch, *fakeService, *fakeService) {
+		f.setFlags(threePeers)
+		f.members = 3 // none remains, so the last steps restart the node
+		f.write(install.DataDir+"/local.db", "")
+		f.write(install.ConfigFile, "an earlier configuration")
+		f.write("/etc/tocsin/ops.key", "an earlier key")
+		return f.planReplace, &f.alertmanager, &f.node
+	},
+	"back": func(f *fakeMachine) (func(...string) *Switch, *fakeService, *fakeService) {
+		f.run(f.planReplace())
+		return f.planBack, &f.node, &f.alertmanager
+	},
+}
+
+// TestFailureAtEachStep checks that the old program notifies again, that no file has changed, and that the
+// next attempt succeeds.
+func TestFailureAtEachStep(t *testing.T) {
+	for name, prepare := range directions {
+		t.Run(name, func(t *testing.T) {
+			f := newFakeMachine(t)
+			plan, from, to := prepare(f)
+			before, count := f.files(), len(plan().Plan.Steps)
+			if count < 10 {
+				t.Fatalf("the plan has %d steps: %v", count, plan().Findings)
+			}
+			for i := range count {
+				for _, hasEffect := range []bool{false, true} {
+					steps := plan().Plan.Steps
+					when := fmt.Sprintf("after a failure of %q (with effect: %v)", steps[i], hasEffect)
+					steps[i] = failingStep{steps[i], hasEffect}
+					err := install.Run(t.Context(), f.machine, steps, func(s install.Step, o install.Outcome, err error) {
+						if o == install.RollbackFailed {
+							t.Errorf("%s: roll back %q: %v", when, s, err)
+						}
+					})
+					if !errors.Is(err, errInjected) {
+						t.Fatalf("%s: got %v", when, err)
+					}
+					f.expectOnly(from, when)
+					if after := f.files(); !maps.Equal(after, before) {
+						t.Fatalf("%s: the files are %q, want %q", when, after, before)
+					}
+				}
+			}
+			f.run(plan())
+			f.expectOnly(to, "after the last attempt")
+		})
+	}
+}
+
+// TestKilledAtEachStep checks that a program starts at boot, and that repeating the command completes the switch.
+func TestKilledAtEachStep(t *testing.T) {
+	for name, prepare := range directions {
+		for i := 0; ; i++ {
+			f := newFakeMachine(t)
+			plan, from, to := prepare(f)
+			s := plan()
+			if i == len(s.Plan.Steps) {
+				break
+			}
+			next := s.Plan.Steps[i]
+			s.Plan.Steps = s.Plan.Steps[:i]
+			f.run(s)
+			if !from.isEnabled && !to.isEnabled {
+				t.Errorf("%s: before %q, no program starts at boot", name, next)
+			}
+			f.run(plan("node"))
+			if !to.isRunning || !to.isEnabled || from.isRunning || from.isEnabled {
+				t.Errorf("%s: killed before %q and repeated, the new program is %+v, and the old one %+v", name, next, *to, *from)
+			}
+		}
+	}
+}
+
+func TestProgramExitsAfterItsStart(t *testing.T) {
+	for name, prepare := range directions {
+		f := newFakeMachine(t)
+		plan, from, to := prepare(f)
+		to.exitsAtOnce = true
+		err := install.Run(t.Context(), f.machine, plan().Plan.Steps, func(install.Step, install.Outcome, error) {})
+		if err == nil || !strings.Contains(err.Error(), "has stopped") {
+			t.Errorf("%s: got %v, want an error that says that the program has stopped", name, err)
+		}
+		f.expectOnly(from, name)
+	}
+}
+
+func TestInterruptedSwitchIsRolledBack(t *testing.T) {
+	f := newFakeMachine(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := install.Run(ctx, f.machine, f.planReplace().Plan.Steps, func(s install.Step, _ install.Outcome, _ error) {
+		if s.String() == "stop "+debianUnit {
+			cancel()
+		}
+	})
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
+	}
+	f.expectOnly(&f.alertmanager, "after an interrupt")
+}
+
+func TestExportKeepsSecretsPrivate(t *testing.T) {
+	f := newFakeMachine(t)
+	main := f.machine.Path(debianConfigFile)
+	f.must(os.Chmod(main, 0o644))
+	if !isWorldReadable(main) {
+		t.Skip("the directory for temporary files is private")
+	}
+	text := strings.Replace(fakeConfig, "bearer_token_file: ops.key", "bearer_token: made-up-token", 1)
+	b := &Back{Version: &model.ConfigVersion{YAML: []byte(text), Tocsin: []byte("{}")}, API: "HTTP on :9093", ConfigFile: main, Flags: "--log.level=info", User: f.user}
+	isExposed := func() bool {
+		found, err := CheckBack(t.Context(), b)
+		f.must(err)
+		return slices.ContainsFunc(found, func(f Finding) bool { return f.Level == Blocker && f.Topic == "exposure" })
+	}
+	if !isExposed() {
+		t.Error("the check accepts a file that every user can read")
+	}
+	_, err := b.Export()
+	f.must(err)
+	if files := f.files(); isExposed() || files[debianConfigFile] != "-rw-r----- "+text || files["/etc/prometheus/tocsin.yml"] != "-rw-r----- {}" {
+		t.Errorf("after the export, the files are %q, want the cluster's with mode 0640", files)
+	}
+}

@@ -1,0 +1,105 @@
+//go:build system
+
+package machines_test
+
+import (
+	"slices"
+	"strings"
+)
+
+// migrate also renews the secret file, which Alertmanager must still read in the end.
+func (s *rescue) migrate() {
+	r, first := readRecipe(s.t, "migrating", "Replace Alertmanager", 3), s.machines[0]
+	installPackage, replace, repeat := r.blocks[0], r.blocks[1], r.blocks[2]
+	s.checkCommands(r, 8, installPackage, installPackage, installPackage, replace, replace, replace, repeat, repeat)
+	follow("mkdir -p /srv/volume/lost+found /var/lib/tocsin; mount --bind /srv/volume /var/lib/tocsin", s.machines...)
+	follow(installPackage, s.machines...)
+	traffic := s.startTraffic("migrate")
+
+	follow(strings.TrimSpace(replace)+" --dry-run; systemctl is-active prometheus-alertmanager", first)
+	follow(`mkdir /etc/systemd/system/tocsin.service.d
+		printf '[Service]\nExecStartPre=/bin/false\n' > /etc/systemd/system/tocsin.service.d/broken.conf`, first)
+	traffic.checkFailedSwitch(first, replace, "prometheus-alertmanager", "tocsin")
+	follow("rm -r /etc/systemd/system/tocsin.service.d", first)
+
+	for i, m := range s.machines {
+		follow(replace, m)
+		traffic.afterSwitch(m)
+		if i == 1 {
+			s.checkHalfMigrated()
+		}
+	}
+	follow(repeat, s.machines[:2]...)
+	s.awaitQuorum(s.machines...)
+	s.awaitOutput(first, "tocsin status | grep -c -e PAUSED -e Alertmanager; true", "0")
+	follow(readRecipe(s.t, "migrating", "Check the result", 1).blocks[0], first)
+	traffic.finish()
+	s.checkNoLeak("first-key")
+
+	renew := readRecipe(s.t, "config", "Replace a secret", 2).blocks[0]
+	follow("echo "+pagerKey+" > slack.url\n"+strings.ReplaceAll(renew, "/etc/tocsin/slack.url", pagerKeyFile), s.machines...)
+}
+
+// checkHalfMigrated checks that node2 names the other paused node, and the last Alertmanager.
+func (s *rescue) checkHalfMigrated() {
+	m, alertmanager := s.machines[1], "Alertmanager runs at "+s.machines[2].ip+":9094,"
+	s.awaitOutput(m, "tocsin status", "node1 sends no notifications")
+	s.awaitOutput(m, "tocsin status", alertmanager)
+	s.awaitOutput(m, "tocsin doctor; true", alertmanager)
+}
+
+// checkNoLeak checks that another user finds neither the secret from the file, nor the one in the configuration.
+func (s *rescue) checkNoLeak(key string) {
+	for _, m := range s.machines {
+		search := "grep -rlsF -e " + key + " -e " + s.sink.URL + " /etc/prometheus /etc/tocsin /var/lib/prometheus /var/lib/tocsin /srv; true"
+		if m.mustRun(search) == "" {
+			s.t.Errorf("%s: root finds no secret, so the search is wrong", m.name)
+		}
+		if found := m.mustRun("runuser -u nobody -- " + search); found != "" {
+			s.t.Errorf("%s: every user can read the secrets in %s", m.name, found)
+		}
+	}
+}
+
+// switchBack installs a fresh Alertmanager, which has no silences, peers or TLS settings.
+func (s *rescue) switchBack() {
+	r, first := readRecipe(s.t, "migrating", "Switch back", 2), s.machines[0]
+	check, back := strings.TrimSpace(r.blocks[0]), strings.TrimSpace(r.blocks[1])
+	s.checkCommands(r, 6, check, check, check, back, back, back)
+	const tlsFlag, accept = "--web.config.file=/etc/prometheus/web.yml", " --accept access"
+	for _, m := range s.machines {
+		m.installAlertmanager("")
+		m.write("/etc/default/prometheus-alertmanager", `ARGS=""`)
+		s.checkBlockers(m, back, "or its routes differ", "lacks 1 of the cluster's template", "every user", "has no peers", "Prometheus uses HTTPS", "no tokens")
+		m.setAlertmanagerFlags("--web.config.file=/etc/tocsin/web.yml")
+		s.checkBlockers(m, check, "web.yml: permission denied", "node.pem: permission denied", "node.key: permission denied", "no tokens")
+		follow("cd /etc/tocsin; install -m 640 -g prometheus -t /etc/prometheus web.yml node.pem node.key", m)
+		m.setAlertmanagerFlags(tlsFlag)
+		follow(check+accept, m)
+	}
+	traffic := s.startTraffic("back")
+
+	first.setAlertmanagerFlags(tlsFlag + " --cluster.listen-address=10.79.0.99:9094") // not its address, so it exits
+	traffic.checkFailedSwitch(first, back+accept, "tocsin", "prometheus-alertmanager")
+	first.setAlertmanagerFlags(tlsFlag)
+
+	for _, m := range s.machines {
+		follow(back+accept, m)
+		traffic.afterSwitch(m)
+	}
+	follow(back+" | grep -c ^unchanged | grep -x 2", first)
+	s.awaitAlertmanagers()
+	traffic.finish()
+	s.checkNoLeak(pagerKey)
+}
+
+// checkBlockers runs a check that must fail with exactly the wanted blockers.
+func (s *rescue) checkBlockers(m *machine, check string, want ...string) {
+	s.t.Helper()
+	out, code := m.try(check)
+	blockers := linesContaining(out, "BLOCKER")
+	isMissing := func(text string) bool { return !strings.Contains(strings.Join(blockers, "\n"), text) }
+	if code != 1 || len(blockers) != len(want) || slices.ContainsFunc(want, isMissing) {
+		s.t.Fatalf("%s# %s: exit code %d, want 1 and the blockers %q:\n%s", m.name, check, code, want, out)
+	}
+}
