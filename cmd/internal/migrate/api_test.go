@@ -23,7 +23,7 @@ func TestAPIWithTLSAndPassword(t *testing.T) {
 	writeFile(t, dir, "web.yml", "{tls_server_config: {cert_file: am.pem}, basic_auth_users: {prometheus: hash}}", 0o600)
 	_, settings, err := parseFlags([]string{
 		"--web.listen-address", server.Listener.Addr().String(), "--web.external-url=https://a.test/am/", "--web.config.file", filepath.Join(dir, "web.yml"),
-	})
+	}, refuseUnknown)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func PlanReplace(ctx context.Context, m *install.Machine, o *Replace) (*Switch, 
 	case node.isRunning():
 		return nil, fmt.Errorf("both %s and %s are running\nHint: stop the one that Prometheus doesn't use", old.name, install.Unit)
 	}
-	am, err := readService(m, old)
+	am, err := readService(m, old, refuseUnknown)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (p *replacement) inspectInstallation(ctx context.Context) (err error) {
 		return err
 	}
 	words, err := splitCommandLine(parseEnvFile(p.facts.Env)[optionsVariable])
-	own, _, parseErr := parseFlags(words)
+	own, _, parseErr := parseFlags(words, refuseUnknown)
 	if err := errors.Join(err, parseErr); err != nil {
 		return fmt.Errorf("read the flags in %s: %w", install.EnvFile, err)
 	}

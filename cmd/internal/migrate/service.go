@@ -35,7 +35,15 @@ type service struct {
 // pathFlags are the flags whose values may be relative to the working directory.
 var pathFlags = []string{"--config.file", "--storage.path", "--web.config.file", "--cluster.tls-config"}
 
-func readService(m *install.Machine, u *unit) (*service, error) {
+// unknownFlags says what to do with a flag that Tocsin lacks.
+type unknownFlags bool
+
+const (
+	refuseUnknown unknownFlags = false
+	skipUnknown   unknownFlags = true
+)
+
+func readService(m *install.Machine, u *unit, unknown unknownFlags) (*service, error) {
 	s := &service{unit: u}
 	words, variables, err := u.command(m)
 	if err != nil {
@@ -48,7 +56,7 @@ func readService(m *install.Machine, u *unit) (*service, error) {
 	if filepath.Base(words[0]) == "prometheus-alertmanager" {
 		defaults = []string{"--config.file=" + debianConfigFile, "--storage.path=" + debianDataDir}
 	}
-	flags, _, err := parseFlags(append(defaults, words[1:]...))
+	flags, _, err := parseFlags(append(defaults, words[1:]...), unknown)
 	if err != nil {
 		return nil, fmt.Errorf("read the flags of %s: %w\nHint: remove the flag from that service, and restart it", u.name, err)
 	}
@@ -63,15 +71,16 @@ func readService(m *install.Machine, u *unit) (*service, error) {
 		}
 	}
 	s.variables = variables
-	s.flags, s.settings, err = parseFlags(flags)
+	s.flags, s.settings, err = parseFlags(flags, unknown)
 	return s, err
 }
 
 // parseFlags parses a command line as a node would, and returns its flags in the form --name=value.
-func parseFlags(args []string) (flags []string, _ *app.Settings, _ error) {
+func parseFlags(args []string, unknown unknownFlags) (flags []string, _ *app.Settings, _ error) {
 	const debianOnly = "web.ui-path"
 	set := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	set.SetOutput(io.Discard)
+	set.ParseErrorsAllowlist.UnknownFlags = unknown == skipUnknown
 	server := app.RegisterFlags(set)
 	set.String(debianOnly, "", "")
 	err := set.ParseAll(withDoubleDashes(args), func(f *pflag.Flag, value string) error {
@@ -80,7 +89,7 @@ func parseFlags(args []string) (flags []string, _ *app.Settings, _ error) {
 		}
 		return set.Set(f.Name, value)
 	})
-	if err == nil && set.NArg() > 0 {
+	if err == nil && set.NArg() > 0 && unknown == refuseUnknown {
 		err = fmt.Errorf("%q is not a flag", set.Arg(0))
 	}
 	return flags, &server.Settings, err
@@ -100,7 +109,7 @@ func withoutFlags(flags []string, names ...string) []string {
 func nodeSettings(env string) (*app.Settings, error) {
 	line := "--config.file=" + install.ConfigFile + " --storage.path=" + install.DataDir + " $" + clusterVariable + " $" + optionsVariable
 	words, err := expandCommand(line, parseEnvFile(env))
-	_, settings, parseErr := parseFlags(words)
+	_, settings, parseErr := parseFlags(words, refuseUnknown)
 	if err = cmp.Or(err, parseErr); err != nil {
 		return nil, fmt.Errorf("read the flags in %s: %w", install.EnvFile, err)
 	}

@@ -33,7 +33,7 @@ func PlanBack(ctx context.Context, m *install.Machine, o *Options) (*Switch, err
 		return s, nil
 	}
 	p := &retreat{Switch: s, machine: m}
-	if p.am, err = readService(m, old); err != nil {
+	if p.am, err = readService(m, old, skipUnknown); err != nil {
 		return nil, err
 	}
 	r, err := p.inspect(ctx, o, node)

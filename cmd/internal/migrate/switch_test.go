@@ -127,6 +127,7 @@ func TestBack(t *testing.T) {
 		{Group: `{}:{alertname="Escalated"} via "ops"`, Receiver: "leads", Integration: hook, Open: true},
 		{Group: `{}/{a="b"}:{alertname="Closed"}`, Receiver: "ops", Integration: hook},
 	}
+	f.setFlags("--newer-flag=1")
 	s := f.planBack()
 	f.run(s)
 	f.expectOnly(&f.alertmanager, "after the switch")

@@ -14,7 +14,7 @@ import (
 )
 
 // trafficInterval is the time between two changes of the traffic.
-const trafficInterval = 2 * time.Second
+const trafficInterval = 4 * time.Second
 
 // traffic starts, ends and flaps alerts during a switch. The label step names each group:
 //
@@ -170,5 +170,7 @@ func (t *traffic) finish() {
 			seen[fmt.Sprint(content)] = true
 		}
 	}
-	t.t.Logf("%s*: %d groups got %d notifications, of which %d were duplicates", t.name, len(t.ends), messages, duplicates)
+	// Alertmanagers repeat a group that resolves while they wait for their turn, so only the second count is the switch's own.
+	t.t.Logf("%s*: %d groups got %d notifications, with %d duplicates; the steady group got %d duplicates",
+		t.name, len(t.ends), messages, duplicates, len(t.messages("steady"))-2)
 }
