@@ -77,7 +77,8 @@ func (s *rescue) backUp() {
 	}
 	const list = "ls /var/lib/tocsin/backups/*.snapshot 2>/dev/null"
 	s.awaitOutput(first, list, ".snapshot")
-	s.offsite["backup"] = first.read(first.mustRun(list + " | tail -n 1"))
+	first.mustRun("cp $(" + list + " | tail -n 1) /root/scheduled") // only the machine sees its volume
+	s.offsite["backup"] = first.read("/root/scheduled")
 	for _, name := range []string{"backup", "node1", "node2", "node3"} {
 		if !strings.HasPrefix(s.offsite[name], "age-encryption.org") {
 			s.t.Errorf("the copy of %s is not encrypted", name)
