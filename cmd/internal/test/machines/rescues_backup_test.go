@@ -12,7 +12,7 @@ import (
 )
 
 // secretFiles lists the files that the service must be able to read, and no stranger.
-var secretFiles = []string{pagerKeyFile, "/etc/prometheus/prometheus.token", "/etc/tocsin/alertmanager.yml", "/etc/tocsin/node.key"}
+var secretFiles = []string{pagerKeyFile, "/etc/tocsin/prometheus.token", "/etc/tocsin/alertmanager.yml", "/etc/tocsin/node.key"}
 
 const withKey = " --identity-file backup.key"
 
