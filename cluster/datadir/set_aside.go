@@ -9,11 +9,14 @@ import (
 	"time"
 )
 
+// AlertsFile holds the node's saved alerts.
+const AlertsFile = "alerts.wal"
+
 // RestoredFile names the backup from which `tocsin install` has bootstrapped the directory.
 const RestoredFile = "restored-from"
 
 // ownFiles are all the files that belong to a node. Backups don't, and a volume may hold other files too.
-var ownFiles = slices.Concat([]string{RestoredFile, JoinFile, LocalFile}, clusterFiles)
+var ownFiles = slices.Concat([]string{RestoredFile, JoinFile, LocalFile, AlertsFile}, clusterFiles)
 
 // HasData reports whether dir holds any file of a node.
 func HasData(dir string) bool {

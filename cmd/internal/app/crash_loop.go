@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/cluster/clock"
+	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/alert"
 )
 
@@ -24,7 +25,7 @@ const (
 	// maxDeaths is how many processes in a row must die within that time. One death may be a power failure.
 	maxDeaths = 2
 	// deathsFile has a byte for each of those processes, and one for the running process until it has survived.
-	deathsFile = alertsFile + ".trial"
+	deathsFile = datadir.AlertsFile + ".trial"
 )
 
 // breakCrashLoop deletes the saved alerts at path if the previous processes have not survived them. It then counts this

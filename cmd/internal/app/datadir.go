@@ -13,10 +13,6 @@ import (
 	"tocsin/store"
 )
 
-// alertsFile holds the saved alerts in the data directory. Package datadir names the cluster's files.
-// The directory may also hold Alertmanager's silences and nflog files; see package amimport.
-const alertsFile = "alerts.wal"
-
 // closeTimeout is the default time allowed for closing a file or stopping a task.
 const closeTimeout = 5 * time.Second
 

@@ -70,7 +70,7 @@ func openOnCopy(ctx context.Context, o Options, temp *datadir.TempCopy, firstPro
 	}
 	n.startTask("data directory probe", closeTimeout, func(ctx context.Context) error {
 		for wait := firstProbe; clock.Sleep(ctx, wait); {
-			switch err := temp.Probe(datadir.StateFile, datadir.LocalFile, alertsFile); {
+			switch err := temp.Probe(datadir.StateFile, datadir.LocalFile, datadir.AlertsFile); {
 			case err == nil:
 				o.Logger.Info("Data directory is writable again; restarting on it", "dir", temp.Original)
 				n.requestRestart()
@@ -109,7 +109,7 @@ func (n *Node) deferTempCopyClose() error {
 // closeSavedCopy copies the alerts back, and removes the copy. It only logs a failure, because
 // Prometheus sends the alerts again.
 func (o *Options) closeSavedCopy(temp *datadir.TempCopy) {
-	if err := temp.Close(alertsFile); err != nil {
+	if err := temp.Close(datadir.AlertsFile); err != nil {
 		o.Logger.Warn("Failed to save recent alerts to the data directory", "err", err)
 	}
 }

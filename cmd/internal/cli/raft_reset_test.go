@@ -10,7 +10,7 @@ import (
 )
 
 func TestRaftReset(t *testing.T) {
-	dir := writeFiles(t, "node.json", "", "local.db", "", "raft/raft.db", "", "backups/a.snapshot", "", "lost+found/a", "")
+	dir := writeFiles(t, "alerts.wal", "", "node.json", "", "local.db", "", "raft/raft.db", "", "backups/a.snapshot", "", "lost+found/a", "")
 	expect := func(code int, want string, files []string, flags ...string) {
 		t.Helper()
 		got := run("", append([]string{"raft", "reset", "--storage.path", dir}, flags...)...)
@@ -24,13 +24,13 @@ func TestRaftReset(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := []string{"backups", "local.db", "lost+found", "node.json", "raft", "state.db"}
+	before := []string{"alerts.wal", "backups", "local.db", "lost+found", "node.json", "raft", "state.db"}
 	expect(1, "the node is running", before)
 	if err := state.Close(); err != nil {
 		t.Fatal(err)
 	}
 	expect(0, "would move", before, "--dry-run")
-	after := []string{"backups", "lost+found", "old-data-", "local.db", "node.json", "raft", "state.db"}
+	after := []string{"backups", "lost+found", "old-data-", "alerts.wal", "local.db", "node.json", "raft", "state.db"}
 	expect(0, "kept in "+dir+"/old-data-", after)
 	expect(0, "nothing to do", after)
 }

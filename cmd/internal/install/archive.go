@@ -41,6 +41,8 @@ func InspectArchive(m *Machine, a nodearchive.Archive, service string, overwrite
 	a = slices.DeleteFunc(slices.Clone(a), func(e nodearchive.Entry) bool { return e.Path == u.list.Path })
 	u.Placement = a.Place(nodearchive.Accounts{Service: service, HasUser: hasUser})
 
+	u.keepClusterSettings(m)
+
 	var differing []string
 	for _, e := range append(a, u.list) {
 		old, err := m.disk().Read(e.Path)
@@ -60,6 +62,23 @@ func InspectArchive(m *Machine, a nodearchive.Archive, service string, overwrite
 	}
 	slices.Sort(u.parents)
 	return u, nil
+}
+
+// keepClusterSettings keeps the peers and the join token that an installation has set, which may be newer.
+func (u *Unpacking) keepClusterSettings(m *Machine) {
+	for i, e := range u.Entries {
+		if e.Path != TokenFile && e.Path != EnvFile {
+			continue
+		}
+		old, err := m.disk().Read(e.Path)
+		if err != nil || !old.Mode.IsRegular() || !e.Mode.IsRegular() {
+			continue
+		}
+		text := string(old.Content)
+		if e.Path == TokenFile || len(clusterFlags(text)) > 0 && hasSameOwnFlags(text, string(e.Content)) {
+			u.Entries[i].Content = old.Content
+		}
+	}
 }
 
 func (u *Unpacking) addParents(m *Machine, file string) {

@@ -35,11 +35,7 @@ type RestoredData struct {
 // With returns the facts as they will be once u is unpacked.
 func (f Facts) With(u *Unpacking) Facts {
 	if env, ok := u.Entries.Find(EnvFile); ok && env.Mode.IsRegular() {
-		archived := string(env.Content)
-		// An earlier run may have set newer peers or a token.
-		if len(clusterFlags(f.Env)) == 0 || !hasSameOwnFlags(f.Env, archived) {
-			f.Env = archived
-		}
+		f.Env = string(env.Content)
 	}
 	if config, ok := u.Entries.Find(ConfigFile); ok {
 		f.DefaultConfig = string(config.Content) == configText
@@ -60,7 +56,12 @@ func PlanRestore(o Options, f Facts, r Restore, binary []byte, docs []Doc) Plan 
 		}
 		u.Entries = slices.DeleteFunc(slices.Clone(u.Entries), func(e nodearchive.Entry) bool { return isInstalled(e.Path) })
 		u.parents = slices.DeleteFunc(slices.Clone(u.parents), func(dir string) bool { return isInstalled(dir) || dir == "/etc" })
-		added, unpacked = u.Plan(), u.Entries.Paths()
+		added = u.Plan()
+		for _, e := range u.Entries {
+			if !e.Mode.IsDir() { // the time of a directory says nothing about the service's files
+				unpacked = append(unpacked, e.Path)
+			}
+		}
 	}
 	if dir := DataDirOf(f.Env); dir != DataDir && (r.Files != nil || r.Data != nil) {
 		added.Steps = append(added.Steps, fileStep{File{Path: dir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: accountName, Group: accountName}})
@@ -81,20 +82,12 @@ func PlanRestore(o Options, f Facts, r Restore, binary []byte, docs []Doc) Plan 
 		case enableStep:
 			at = i
 		case startStep:
-			s.files = append(s.files, regularFiles(r.Files, unpacked)...)
+			s.files = append(s.files, unpacked...)
 			p.Steps[i] = s
 		}
 	}
 	p.Steps, p.Notes = slices.Insert(p.Steps, at, added.Steps...), append(p.Notes, added.Notes...)
 	return p
-}
-
-// regularFiles leaves out the directories, whose times say nothing about the service's files.
-func regularFiles(u *Unpacking, paths []string) []string {
-	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
-		e, _ := u.Entries.Find(path)
-		return e.Mode.IsDir()
-	})
 }
 
 // IsRestored reports whether an installation has bootstrapped the data directory dir from the given backup.

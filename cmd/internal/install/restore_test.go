@@ -27,7 +27,7 @@ func newArchive() nodearchive.Archive {
 		file(listFile, "root", ""),
 		file(install.ConfigFile, "tocsin", "route: {receiver: a}"),
 		file(install.TokenFile, "tocsin", "old token"),
-		{Path: install.ConfigDir + "/key", Mode: fs.ModeSymlink | 0o777, Owner: "root", Group: "root", Content: []byte(keyFile)},
+		{Path: install.ConfigDir + "/key", Mode: fs.ModeSymlink | 0o777, Owner: "root", Group: "root", Content: []byte("../.." + keyFile)},
 		file(install.EnvFile, "tocsin", "TOCSIN_CLUSTER=\"--cluster.peer=old:9094\"\nTOCSIN_OPTIONS=--web.external-url=https://alerts.example.com\n"),
 		file(keyFile, "prometheus", "secret"),
 	}
@@ -144,5 +144,22 @@ func TestInspectArchiveRefuses(t *testing.T) {
 		if _, err := install.InspectArchive(&fake.machine, newArchive(), install.ServiceUser, true); (err == nil) != strings.HasPrefix(want, "differ") {
 			t.Errorf("%q: with overwrite, InspectArchive() = %v", want, err)
 		}
+	}
+}
+
+// Unpacking again, to get a lost file back, must not bring back the old machine's peers and token.
+func TestUnpackKeepsNewerClusterSettings(t *testing.T) {
+	fake := newRestoreTarget(t)
+	if _, err := restore(t, fake, fake.runSteps); err != nil {
+		t.Fatal(err)
+	}
+	before := fake.tree()
+	err := os.Remove(fake.machine.Root + keyFile)
+	u, inspectErr := install.InspectArchive(&fake.machine, newArchive(), install.ServiceUser, false)
+	if err := errors.Join(err, inspectErr, fake.runSteps(u.Plan().Steps, new(outcomes).report)); err != nil {
+		t.Fatal(err)
+	}
+	if after := fake.tree(); !maps.Equal(after, before) {
+		t.Errorf("the machine has %q\nwant %q", after, before)
 	}
 }
