@@ -36,7 +36,7 @@ func PlanBack(ctx context.Context, m *install.Machine, o *Options) (*Switch, err
 	if p.am, err = readService(m, old, skipUnknown); err != nil {
 		return nil, err
 	}
-	r, err := p.inspect(ctx, o, node)
+	r, err := p.inspect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ type retreat struct {
 	silences, notificationLog []byte
 }
 
-func (p *retreat) inspect(ctx context.Context, o *Options, node *unit) (r findings, err error) {
+func (p *retreat) inspect(ctx context.Context) (r findings, err error) {
 	env, err := readEnv(p.machine)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (p *retreat) inspect(ctx context.Context, o *Options, node *unit) (r findin
 			return nil, ctx.Err()
 		}
 		cause, _, _ := strings.Cut(err.Error(), "\n")
-		r.add(Blocker, "node", "start "+node.name+"; if you can't, pass --accept node, and close the open incidents by hand",
+		r.add(Blocker, "node", "start "+install.Unit+"; if you can't, pass --accept node, and close the open incidents by hand",
 			"the node's silences, alerts and open incidents would be lost, because it does not respond: %s", cause)
 		if err := b.readNodeFiles(settings); err != nil {
 			return nil, err
