@@ -51,7 +51,7 @@ func (s *rescue) checkHalfMigrated() {
 // checkNoLeak checks that another user finds neither the secret from the file, nor the one in the configuration.
 func (s *rescue) checkNoLeak(key string) {
 	for _, m := range s.machines {
-		search := "grep -rlsF -e " + key + " -e " + s.sink.URL + " /etc/prometheus /etc/tocsin /var/lib/prometheus /var/lib/tocsin /srv; true"
+		search := "grep -rlsF -e " + key + " -e " + inlineSecret + " /etc/prometheus /etc/tocsin /var/lib/prometheus /var/lib/tocsin /srv; true"
 		if m.mustRun(search) == "" {
 			s.t.Errorf("%s: root finds no secret, so the search is wrong", m.name)
 		}

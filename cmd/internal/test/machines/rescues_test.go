@@ -16,6 +16,7 @@ import (
 const (
 	pagerKeyFile = "/etc/prometheus/pager.key"
 	pagerKey     = "renewed-key"
+	inlineSecret = "made-up-smtp-password"
 )
 
 // rescue is an installation that goes through the recipes of the manual.
@@ -153,12 +154,13 @@ func (s *rescue) runAlertmanagers() {
 	bootWithPackage(s.machines...)
 	for _, m := range s.machines {
 		m.installAlertmanager("")
-		m.write("/etc/prometheus/alertmanager.yml", fmt.Sprintf(`templates: ["*.tmpl"]
+		m.write("/etc/prometheus/alertmanager.yml", fmt.Sprintf(`global: {smtp_auth_password: %s}
+templates: ["*.tmpl"]
 route: {receiver: pager, group_by: [alertname, step], group_wait: 0s, group_interval: 1s}
 receivers:
 - name: pager
   webhook_configs: [{url: %q, http_config: {authorization: {credentials_file: %s}}}]
-`, s.sink.URL, pagerKeyFile))
+`, inlineSecret, s.sink.URL, pagerKeyFile))
 		m.write("/etc/prometheus/title.tmpl", `{{ define "title" }}{{ .Status }}{{ end }}`)
 		follow("chgrp prometheus /etc/prometheus/alertmanager.yml; chmod 640 /etc/prometheus/alertmanager.yml", m)
 		follow("echo first-key > key; install -m 640 -g prometheus key "+pagerKeyFile+"; systemctl enable -q --now prometheus-alertmanager", m)
