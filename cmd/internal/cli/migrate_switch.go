@@ -115,7 +115,7 @@ func readProgram(o *migrate.Replace) (err error) {
 func nextReplacement(st *model.Status) string {
 	var delayed []string
 	for i := range st.Peers {
-		if p := &st.Peers[i]; p.Delayed && p.Alive {
+		if p := &st.Peers[i]; p.Delayed && p.Alive && !p.Self {
 			delayed = append(delayed, p.DisplayName())
 		}
 	}

@@ -39,6 +39,10 @@ type fakeService struct {
 	exitsAtOnce bool
 	alerts      []client.Alert
 	posts       int
+	// startedWith is the content of install.EnvFile at the last start.
+	startedWith string
+	// properties holds further lines for `systemctl show`.
+	properties string
 }
 
 // fakeMachine has Debian's Alertmanager, and the account of a node. Only one of the two programs can run at a time.
@@ -161,7 +165,7 @@ func (f *fakeMachine) exec(_ context.Context, name string, args ...string) (stri
 	case "show":
 		return fmt.Sprintf("LoadState=loaded\nActiveState=%s\nUnitFileState=%s\nUser=%s\nEnvironmentFiles=/etc/default/prometheus-alertmanager (ignore_errors=no)\n"+
 			"ExecStart={ path=/usr/bin/prometheus-alertmanager ; argv[]=/usr/bin/prometheus-alertmanager $ARGS ; ignore_errors=no ; pid=0 }\n",
-			map[bool]string{true: "active", false: "inactive"}[s.isRunning], map[bool]string{true: "enabled", false: "disabled"}[s.isEnabled], f.user.Username), nil
+			map[bool]string{true: "active", false: "inactive"}[s.isRunning], map[bool]string{true: "enabled", false: "disabled"}[s.isEnabled], f.user.Username) + s.properties, nil
 	case "enable", "disable":
 		s.isEnabled = args[0] == "enable"
 	case "stop":
@@ -173,7 +177,7 @@ func (f *fakeMachine) exec(_ context.Context, name string, args ...string) (stri
 		if other.isRunning {
 			return "", errors.New("address already in use")
 		}
-		s.isRunning = !s.exitsAtOnce
+		s.isRunning, s.startedWith = !s.exitsAtOnce, f.read(install.EnvFile)
 	}
 	return "", nil
 }

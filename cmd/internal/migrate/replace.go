@@ -40,6 +40,8 @@ func PlanReplace(ctx context.Context, m *install.Machine, o *Replace) (*Switch, 
 		return planCompletion(m, old.name)
 	case node.isRunning():
 		return nil, fmt.Errorf("both %s and %s are running\nHint: stop the one that Prometheus doesn't use", old.name, install.Unit)
+	case node.isEnabled() && !old.isRunning(): // Alertmanager's configuration and data would replace the node's newer ones
+		return nil, fmt.Errorf("%s has already replaced %s, but is not running\nHint: run `systemctl start %[1]s`", install.Unit, old.name)
 	}
 	am, err := readService(m, old, refuseUnknown)
 	if err != nil {
@@ -123,6 +125,7 @@ func (p *replacement) inspect(ctx context.Context) (err error) {
 		return err
 	}
 	p.checkNodeSettings()
+	p.findings.checkDependents(p.am.unit)
 	return p.inspectFiles()
 }
 
@@ -216,7 +219,7 @@ func (p *replacement) plan(s *Switch) (err error) {
 	}
 	s.add(alerts.stopStep(from))
 	s.add(copyDataSteps(p.am.settings.DataDir, p.node.DataDir)...)
-	s.add(startStep(to.unit), alerts.postStep(to), endDelayStep(s.Node, 0))
+	s.add(firstStartStep(), alerts.postStep(to), endDelayStep(s.Node, 0))
 	s.add(bootSteps(to.unit, from.unit)...)
 	return nil
 }

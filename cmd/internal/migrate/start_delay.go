@@ -15,6 +15,10 @@ import (
 // delayFlag leaves the notifications to the remaining Alertmanagers, which can't see the node's.
 const delayFlag = "--dispatch.start-delay=4h"
 
+// carryDelayFlag gives the carried alerts time to arrive. Otherwise an earlier update from Prometheus, with only
+// the resolved alerts of a group, would resolve that group.
+const carryDelayFlag = "--dispatch.start-delay=10s"
+
 const (
 	// peerNewsDelay is how long a running node may need to notice that the last Alertmanager has gone.
 	peerNewsDelay = 15 * time.Second
@@ -27,22 +31,50 @@ func withoutDelay(flags []string) []string {
 	return slices.DeleteFunc(slices.Clone(flags), func(flag string) bool { return flag == delayFlag })
 }
 
+// readOptions returns the content of install.EnvFile, and the flags in its optionsVariable.
+func readOptions(m *install.Machine) (env string, flags []string, err error) {
+	if env, err = readEnv(m); err != nil {
+		return "", nil, err
+	}
+	flags, err = splitCommandLine(parseEnvFile(env)[optionsVariable])
+	return env, flags, err
+}
+
+// editOptions changes the flags of the node's next start.
+func editOptions(ctx context.Context, m *install.Machine, edit func(flags []string) []string) (undoFunc, error) {
+	env, flags, err := readOptions(m)
+	if err != nil {
+		return nil, err
+	}
+	env = setVariable(env, optionsVariable, joinWords(edit(flags)))
+	return install.FileStep(install.File{Path: install.EnvFile, Mode: 0o640, Group: install.Account, Text: []byte(env)}).Do(ctx, m)
+}
+
+// firstStartStep starts the node with carryDelayFlag, which a delay among its own flags overrides.
+func firstStartStep() install.Step {
+	start := startStep(install.Unit)
+	return step{
+		description: start.String(),
+		do: func(ctx context.Context, m *install.Machine) (undoFunc, error) {
+			restore, err := editOptions(ctx, m, func(flags []string) []string { return slices.Insert(flags, 0, carryDelayFlag) })
+			if err != nil {
+				return restore, err
+			}
+			stop, err := start.Do(ctx, m)
+			return stop, errors.Join(err, restore(context.WithoutCancel(ctx)))
+		},
+	}
+}
+
 // endDelayStep restarts the node without the delay, unless a peer still runs Alertmanager after the given time.
 //
 // A replacement ends with this step too. If several machines switch at once, each has seen the others'
 // Alertmanagers. But the last one to stop its own finds none here, so they are never all paused.
 func endDelayStep(node *client.Client, patience time.Duration) install.Step {
-	options := func(m *install.Machine) (env string, flags []string, err error) {
-		if env, err = readEnv(m); err != nil {
-			return "", nil, err
-		}
-		flags, err = splitCommandLine(parseEnvFile(env)[optionsVariable])
-		return env, flags, err
-	}
 	return step{
 		description: "remove the start delay, unless a peer still runs Alertmanager",
 		isDone: func(ctx context.Context, m *install.Machine) (bool, error) {
-			if _, flags, err := options(m); err != nil || !slices.Contains(flags, delayFlag) {
+			if _, flags, err := readOptions(m); err != nil || !slices.Contains(flags, delayFlag) {
 				return true, err
 			}
 			began := time.Now()
@@ -55,12 +87,7 @@ func endDelayStep(node *client.Client, patience time.Duration) install.Step {
 			return len(st.AlertmanagerPeers) > 0, err
 		},
 		do: func(ctx context.Context, m *install.Machine) (undoFunc, error) {
-			env, flags, err := options(m)
-			if err != nil {
-				return nil, err
-			}
-			env = setVariable(env, optionsVariable, joinWords(withoutDelay(flags)))
-			restore, err := install.FileStep(install.File{Path: install.EnvFile, Mode: 0o640, Group: install.Account, Text: []byte(env)}).Do(ctx, m)
+			restore, err := editOptions(ctx, m, withoutDelay)
 			if err != nil {
 				return restore, err
 			}
@@ -86,11 +113,11 @@ func awaitStatus(ctx context.Context, node *client.Client, test func(*model.Stat
 }
 
 // AwaitNode returns the node's status after a replacement. Unless Alertmanagers remain, it first gives the node
-// a minute to get its vote, so that the next machine can restart without a loss of the quorum.
+// a minute to notify and to get its vote, so that the next machine can restart without a loss of the quorum.
 func (s *Switch) AwaitNode(ctx context.Context) (model.Status, error) {
 	st, err := awaitStatus(ctx, s.Node, func(st *model.Status) bool {
 		hasVote := slices.ContainsFunc(st.Peers, func(p model.Peer) bool { return p.Self && p.Voter })
-		return len(st.AlertmanagerPeers) > 0 || st.Node.Ready && st.Cluster.Quorum.Held && hasVote
+		return len(st.AlertmanagerPeers) > 0 || st.Node.Ready && st.Node.Paused == "" && st.Cluster.Quorum.Held && hasVote
 	})
 	if errors.Is(err, errNotYet) && st.Node.ID != "" {
 		return st, nil // the status says what the node waits for

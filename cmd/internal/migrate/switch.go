@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 
 	commoncfg "github.com/prometheus/common/config"
 
@@ -41,6 +42,16 @@ func (s *Switch) note(text string) { s.Plan.Notes = append(s.Plan.Notes, text) }
 func (s *Switch) isBlocked(r findings, accepted []string) bool {
 	s.Findings = r.ranked(accepted)
 	return MaxLevel(s.Findings) == Blocker
+}
+
+// checkDependents checks that no service, such as Prometheus, stops with the old program or starts it at boot.
+func (r *findings) checkDependents(old *unit) {
+	for name := range strings.FieldsSeq(old.get("RequiredBy") + " " + old.get("BoundBy") + " " + old.get("WantedBy")) {
+		if strings.HasSuffix(name, ".service") {
+			r.add(Blocker, "services", "remove that from its Requires=, BindsTo= or Wants=, and run `systemctl daemon-reload`",
+				"%s depends on %s, so it could stop with it, or start it again", name, old.name)
+		}
+	}
 }
 
 // readEnv returns the content of install.EnvFile, or "" if there is none.

@@ -28,11 +28,15 @@ func PlanBack(ctx context.Context, m *install.Machine, o *Options) (*Switch, err
 		return nil, err
 	}
 	s := new(Switch)
-	if old.isRunning() && node.isStopped() {
+	p := &retreat{Switch: s, machine: m, hasTakenOver: old.isRunning() && node.isStopped()}
+	switch {
+	case node.isEnabled() || !node.isStopped():
+	case old.isRunning():
 		s.add(bootSteps(old.name, install.Unit)...)
 		return s, nil
+	case old.isEnabled(): // the node's data, or none, would replace Alertmanager's newer data
+		return nil, fmt.Errorf("%s has already replaced %s, but is not running\nHint: run `systemctl start %[1]s`", old.name, install.Unit)
 	}
-	p := &retreat{Switch: s, machine: m}
 	if p.am, err = readService(m, old, skipUnknown); err != nil {
 		return nil, err
 	}
@@ -40,7 +44,12 @@ func PlanBack(ctx context.Context, m *install.Machine, o *Options) (*Switch, err
 	if err != nil {
 		return nil, err
 	}
+	r.checkDependents(node)
 	if s.isBlocked(r, o.Accepted) {
+		return s, nil
+	}
+	if p.hasTakenOver {
+		s.add(bootSteps(old.name, install.Unit)...)
 		return s, nil
 	}
 	return s, p.plan(o)
@@ -51,6 +60,8 @@ type retreat struct {
 	*Switch
 	machine *install.Machine
 	am      *service
+	// hasTakenOver is set if only Alertmanager runs. That doesn't prove that it notifies: its package starts it too.
+	hasTakenOver bool
 	// ours is the node's configuration, or nil if the node does not respond.
 	ours   *config.Config
 	active *model.ConfigVersion
@@ -77,9 +88,10 @@ func (p *retreat) inspect(ctx context.Context) (r findings, err error) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		cause, _, _ := strings.Cut(err.Error(), "\n")
-		r.add(Blocker, "node", "start "+install.Unit+"; if you can't, pass --accept node, and close the open incidents by hand",
-			"the node's silences, alerts and open incidents would be lost, because it does not respond: %s", cause)
+		if cause, _, _ := strings.Cut(err.Error(), "\n"); !p.hasTakenOver {
+			r.add(Blocker, "node", "start "+install.Unit+"; if you can't, pass --accept node, and close the open incidents by hand",
+				"the node's silences, alerts and open incidents would be lost, because it does not respond: %s", cause)
+		}
 		if err := b.readNodeFiles(settings); err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tocsin/cmd/internal/install"
 	"tocsin/fsm/model"
@@ -40,6 +41,9 @@ func TestReplace(t *testing.T) {
 	}
 	if got := parseEnvFile(f.read(install.EnvFile)); !maps.Equal(got, want) {
 		t.Errorf("the node's variables are %q, want %q", got, want)
+	}
+	if first, err := nodeSettings(f.node.startedWith); err != nil || first.Dispatch.StartDelay == 0 {
+		t.Errorf("the node has started with %s, so it could notify before it has the alerts (%v)", f.node.startedWith, err)
 	}
 	files := f.files()
 	for path, want := range map[string]string{
@@ -78,6 +82,9 @@ func TestStartDelay(t *testing.T) {
 		f.run(f.planReplace())
 		if env := f.read(install.EnvFile); strings.Contains(env, delayFlag) != c.want || !strings.Contains(env, threePeers) {
 			t.Errorf("%s: the flags are %s, want the peers, and a delay only if Alertmanagers remain", name, env)
+		}
+		if first, err := nodeSettings(f.node.startedWith); err != nil || first.Dispatch.StartDelay < time.Minute {
+			t.Errorf("%s: the node has started with %s, which shortens its delay (%v)", name, f.node.startedWith, err)
 		}
 		f.remaining = []string{}
 		f.run(f.planReplace())
@@ -155,6 +162,35 @@ func TestBackWithoutTheNode(t *testing.T) {
 	f.run(f.planBack("node"))
 	if old := f.read(debianDataDir+"/nflog") + f.read(debianDataDir+"/silences"); old != "" || !f.alertmanager.isRunning || f.node.isEnabled {
 		t.Errorf("Alertmanager is %+v with the data %q, want it to run without its old data", f.alertmanager, old)
+	}
+}
+
+func TestRepeatKeepsTheDataOfAStoppedProgram(t *testing.T) {
+	f := newFakeMachine(t)
+	f.run(f.planReplace())
+	f.node.isRunning = false
+	if _, err := PlanReplace(t.Context(), f.machine, new(Replace)); err == nil || !strings.Contains(err.Error(), "start "+install.Unit) {
+		t.Errorf("replace: got %v, want the advice to start the node", err)
+	}
+	f.node.isRunning = true
+	f.run(f.planBack())
+	f.alertmanager.isRunning = false
+	if _, err := PlanBack(t.Context(), f.machine, &Options{Accepted: []string{"node"}}); err == nil || !strings.Contains(err.Error(), "start "+debianUnit) {
+		t.Errorf("back: got %v, want the advice to start Alertmanager", err)
+	}
+}
+
+func TestBackChecksAnAlertmanagerThatAlreadyRuns(t *testing.T) {
+	f := newFakeMachine(t)
+	f.run(f.planReplace())
+	f.node.isRunning, f.alertmanager.isRunning = false, true
+	f.write(debianConfigFile, "route: {receiver: none}\nreceivers: [{name: none}]\n")
+	if s := f.planBack(); MaxLevel(s.Findings) != Blocker {
+		t.Errorf("got %v, want a blocker for the package's configuration", s.Findings)
+	}
+	f.write(debianConfigFile, fakeConfig)
+	if f.run(f.planBack()); f.node.isEnabled || f.read(debianDataDir+"/silences") != "old silences" {
+		t.Error("the switch must disable the node, and leave the running Alertmanager's data")
 	}
 }
 
@@ -260,6 +296,16 @@ func TestKilledAtEachStep(t *testing.T) {
 			if !to.isRunning || !to.isEnabled || from.isRunning || from.isEnabled {
 				t.Errorf("%s: killed before %q and repeated, the new program is %+v, and the old one %+v", name, next, *to, *from)
 			}
+		}
+	}
+}
+
+func TestDependentServiceBlocks(t *testing.T) {
+	for name, prepare := range directions {
+		plan, from, _ := prepare(newFakeMachine(t))
+		from.properties = "WantedBy=multi-user.target\nRequiredBy=prometheus.service\n"
+		if found := plan().Findings; found[0].Level != Blocker || !strings.HasPrefix(found[0].Text, "prometheus.service") || found[1].Level == Blocker {
+			t.Errorf("%s: got %v, want one blocker, for Prometheus", name, found)
 		}
 	}
 }

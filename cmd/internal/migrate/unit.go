@@ -30,7 +30,7 @@ type unit struct {
 
 func readUnit(ctx context.Context, m *install.Machine, name string) (*unit, error) {
 	out, err := systemctl(ctx, m, "show", "--property=LoadState,ActiveState,UnitFileState,MainPID,ExecStart,"+
-		"Environment,EnvironmentFiles,User,Group,SupplementaryGroups,WorkingDirectory", "--", name)
+		"Environment,EnvironmentFiles,User,Group,SupplementaryGroups,WorkingDirectory,RequiredBy,BoundBy,WantedBy", "--", name)
 	u := &unit{name: name, properties: make(map[string][]string)}
 	for line := range strings.Lines(out) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
