@@ -175,6 +175,7 @@ func (s *switcher) run(ctx context.Context, o *migrate.Options, plan func(contex
 	}
 	// A lost terminal must not end the process while neither program runs.
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
+	defer context.AfterFunc(ctx, protectRollback)()
 	config.UseDefaultMatcherSyntax()
 	m := new(install.Machine)
 	sw, err := plan(ctx, m)
@@ -207,3 +208,7 @@ func (s *switcher) run(ctx context.Context, o *migrate.Options, plan func(contex
 		Notes    []string          `json:"notes"`
 	}{append([]migrate.Finding{}, sw.Findings...), append([]reportedStep{}, s.reported...), append([]string{}, sw.Plan.Notes...)}))
 }
+
+// protectRollback keeps a second Ctrl-C from ending the systemctl that starts the old program again.
+// Child processes inherit an ignored signal.
+func protectRollback() { signal.Ignore(os.Interrupt) }

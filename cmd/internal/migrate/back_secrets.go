@@ -82,7 +82,7 @@ func (b *Back) Export() (configdir.Result, error) {
 			err = root.Chmod(name, 0o640)
 		}
 		if err != nil && !os.IsNotExist(err) {
-			return configdir.Result{}, fmt.Errorf("restrict access to %s: %w", path, err)
+			return configdir.Result{}, fmt.Errorf("restrict access to %s: %w\nHint: if it is a link, name its target with --config", path, err)
 		}
 	}
 	return configdir.Write(filepath.Dir(main), filepath.Base(main), b.Version, false)

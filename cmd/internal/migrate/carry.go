@@ -97,6 +97,8 @@ func (c *carrier) postWhenReady(ctx context.Context, m *install.Machine, to prog
 			case isResponse && response.Status == http.StatusBadRequest && len(batch) > 0:
 				// Both programs keep the valid alerts of such a request. Prometheus's own posts fare no better.
 				c.warn(fmt.Sprintf("%s rejects some alerts: %s", to.unit, response.Message))
+			case isResponse && response.Status == http.StatusUnauthorized: // the client's own hint names other flags
+				return fmt.Errorf("%s rejects the credentials\nHint: %s", to.unit, credentialsFix)
 			case isResponse && response.Status < http.StatusInternalServerError:
 				return fmt.Errorf("%s responds with status %d: %w", to.api.Address(), response.Status, err)
 			case time.Since(checked) < unitCheckInterval:

@@ -39,6 +39,8 @@ type fakeService struct {
 	exitsAtOnce bool
 	alerts      []client.Alert
 	posts       int
+	// needsPassword makes the API reject every request.
+	needsPassword bool
 	// startedWith is the content of install.EnvFile at the last start.
 	startedWith string
 	// properties holds further lines for `systemctl show`.
@@ -191,10 +193,14 @@ func (f *fakeMachine) handler(s *fakeService) http.Handler {
 			w.WriteHeader(http.StatusBadGateway)
 			return
 		}
+		if s.needsPassword {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
 		var body any = []any{}
 		switch r.Method + " " + r.URL.Path {
 		case "GET /api/v2/status":
-			body = map[string]any{"config": map[string]string{"original": fakeConfig}, "cluster": map[string]any{"peers": make([]struct{}, f.members)}}
+			body = map[string]any{"versionInfo": map[string]string{"version": "0.25.0"}, "config": map[string]string{"original": fakeConfig}, "cluster": map[string]any{"peers": make([]struct{}, f.members)}}
 		case "GET /api/v2/alerts":
 			body = s.alerts
 		case "POST /api/v2/alerts":

@@ -117,12 +117,14 @@ func (p *replacement) inspect(ctx context.Context) (err error) {
 	if err := facts.readConfigFile(source); err != nil {
 		return err
 	}
-	p.members, p.findings = facts.Members, append(p.findings, Check(&facts)...)
-	if facts.runsOtherConfig() {
-		p.findings.add(Blocker, "reload", "reload Alertmanager, or pass --accept reload", "Tocsin would apply changes in %s that Alertmanager has not loaded", p.am.settings.ConfigFile)
-	}
+	p.members = facts.Members
 	if err := p.inspectInstallation(ctx); err != nil {
 		return err
+	}
+	facts.Members = max(p.members, p.countOtherPeers()+1) // Alertmanager doesn't count the machines that have switched
+	p.findings = append(p.findings, Check(&facts)...)
+	if facts.runsOtherConfig() {
+		p.findings.add(Blocker, "reload", "reload Alertmanager, or pass --accept reload", "Tocsin would apply changes in %s that Alertmanager has not loaded", p.am.settings.ConfigFile)
 	}
 	p.checkNodeSettings()
 	p.findings.checkDependents(p.am.unit)

@@ -15,6 +15,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/amimport"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
@@ -175,21 +176,27 @@ func (p *retreat) readState(ctx context.Context, alerts *carrier, node program) 
 		return err
 	}
 	log := amimport.NewNotificationLog(theirs)
+	// Alertmanager resolves only a group that has an alert. The API lists no ended ones, and their source may not resend them.
+	hasAlert := make(map[string]bool)
+	for _, a := range alerts.alerts {
+		labels := alert.NewLabels(a.Labels)
+		for _, r := range theirs.Routes.Match(labels) {
+			hasAlert[r.GroupKey(r.GroupLabels(labels))] = true
+		}
+		if a.Status.State != "suppressed" {
+			log.AddFiring(labels, a.StartsAt)
+		}
+	}
 	same := config.SameReceivers(p.active, version) // an integration's identity omits secrets, such as a routing key
 	var orphans []string
 	for _, h := range handovers {
-		isKnown := log.Add(h) && same[h.Receiver]
+		isKnown := log.Add(h) && same[h.Receiver] && hasAlert[route.GroupKeyOf(h.Group)]
 		if !isKnown && h.Open && p.sendsResolved(h) {
 			_, group := h.Key().Routed()
 			orphans = append(orphans, fmt.Sprintf("Alertmanager may not resolve this incident, so close it by hand: receiver %q, group %s", h.Receiver, group))
 		}
 	}
 	p.Plan.Notes = append(p.Plan.Notes, slices.Compact(orphans)...)
-	for _, a := range alerts.alerts {
-		if a.Status.State != "suppressed" {
-			log.AddFiring(alert.NewLabels(a.Labels), a.StartsAt)
-		}
-	}
 	p.notificationLog, err = log.Encode(time.Now())
 	return err
 }

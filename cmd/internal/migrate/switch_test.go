@@ -73,13 +73,18 @@ func TestStartDelay(t *testing.T) {
 		want      bool
 	}{
 		"the first machine":    {3, []string{"b", "c"}, true},
+		"the second machine":   {2, []string{"c"}, true},
 		"the last machine":     {1, []string{}, false},
 		"all machines at once": {3, []string{}, false},
 	} {
 		f := newFakeMachine(t)
 		f.setFlags(threePeers + " --dispatch.start-delay=1m")
 		f.members, f.remaining = c.members, c.remaining
-		f.run(f.planReplace())
+		s := f.planReplace()
+		if slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Topic == "cluster" && f.Level >= Todo }) {
+			t.Errorf("%s: got %v, want no advice for a cluster of three", name, s.Findings)
+		}
+		f.run(s)
 		if env := f.read(install.EnvFile); strings.Contains(env, delayFlag) != c.want || !strings.Contains(env, threePeers) {
 			t.Errorf("%s: the flags are %s, want the peers, and a delay only if Alertmanagers remain", name, env)
 		}
@@ -130,7 +135,8 @@ func TestBack(t *testing.T) {
 	f.must(err)
 	hook := theirs.Integrations("ops")[0].Identity()
 	f.handovers = []model.Handover{
-		{Group: `{}:{alertname="Open"}`, Receiver: "ops", Integration: hook, Open: true},
+		{Group: `{}:{alertname="Effect"}`, Receiver: "ops", Integration: hook, Open: true},
+		{Group: `{}:{alertname="Ended"}`, Receiver: "ops", Integration: hook, Open: true},
 		{Group: `{}:{alertname="Escalated"} via "ops"`, Receiver: "leads", Integration: hook, Open: true},
 		{Group: `{}/{a="b"}:{alertname="Closed"}`, Receiver: "ops", Integration: hook},
 	}
@@ -138,10 +144,10 @@ func TestBack(t *testing.T) {
 	s := f.planBack()
 	f.run(s)
 	f.expectOnly(&f.alertmanager, "after the switch")
-	if len(s.Plan.Notes) != 1 || !strings.Contains(s.Plan.Notes[0], `"leads", group {}:{alertname="Escalated"}`) {
-		t.Errorf("the notes are %q, want only the escalation's incident", s.Plan.Notes)
+	if len(s.Plan.Notes) != 2 || !strings.Contains(s.Plan.Notes[0], "Ended") || !strings.Contains(s.Plan.Notes[1], `"leads", group {}:{alertname="Escalated"}`) {
+		t.Errorf("the notes are %q, want only the incidents of the ended group and the escalation", s.Plan.Notes)
 	}
-	if log := f.read(debianDataDir + "/nflog"); !strings.Contains(log, "Open") || !strings.Contains(log, "Cause") || strings.Contains(log, "old log") {
+	if log := f.read(debianDataDir + "/nflog"); !strings.Contains(log, "Ended") || !strings.Contains(log, "Cause") || strings.Contains(log, "old log") {
 		t.Errorf("the log is %q, want the open and the firing group", log)
 	}
 	if silences := f.read(debianDataDir + "/silences"); !strings.Contains(silences, "ended") {
@@ -203,6 +209,17 @@ func TestBackWritesThroughNoLink(t *testing.T) {
 	err := install.Run(t.Context(), f.machine, f.planBack().Plan.Steps, func(install.Step, install.Outcome, error) {})
 	if err == nil || f.read("/other") != "other" {
 		t.Errorf("got %v, and the link's target is %q; want an error and no change", err, f.read("/other"))
+	}
+	f.expectOnly(&f.node, "after the failure")
+}
+
+func TestBackWithAWrongPassword(t *testing.T) {
+	f := newFakeMachine(t)
+	f.run(f.planReplace())
+	f.alertmanager.needsPassword = true
+	err := install.Run(t.Context(), f.machine, f.planBack().Plan.Steps, func(install.Step, install.Outcome, error) {})
+	if err == nil || !strings.HasSuffix(err.Error(), credentialsFix) {
+		t.Errorf("got %v, want the hint %q", err, credentialsFix)
 	}
 	f.expectOnly(&f.node, "after the failure")
 }
