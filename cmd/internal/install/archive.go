@@ -39,8 +39,8 @@ func InspectArchive(m *Machine, a nodearchive.Archive, service string, overwrite
 	u := Unpacking{service: service}
 	u.list, _ = a.List()
 	a = slices.DeleteFunc(slices.Clone(a), func(e nodearchive.Entry) bool { return e.Path == u.list.Path })
-	u.Placement = a.Place(nodearchive.Accounts{Service: service, HasUser: hasUser})
-
+	trustsGroup := func(group string) bool { return m.trustsGroup(a, service, group) }
+	u.Placement = a.Place(nodearchive.Accounts{Service: service, HasUser: hasUser, TrustsGroup: trustsGroup})
 	u.keepClusterSettings(m)
 
 	var differing []string
@@ -140,6 +140,10 @@ func (u Unpacking) Plan() Plan {
 	for _, name := range u.MissingUsers {
 		p.Notes = append(p.Notes, fmt.Sprintf("this machine has no user %s, so root owns that user's files; to change that, create the user and repeat the command", name))
 	}
+	for _, group := range u.DroppedGroups {
+		p.Notes = append(p.Notes, fmt.Sprintf("the group %s gets no files, because tar doesn't record whether its permissions were those of an ACL; "+
+			"if it needs them, add the user %s to it and repeat the command", group, u.service))
+	}
 	return p
 }
 
@@ -174,6 +178,9 @@ func (s entryStep) Done(_ context.Context, m *Machine) (bool, error) {
 		return false, err
 	}
 	want, err := s.wanted(m) // in a dry run, the group may not exist
+	if old.HasACL && old.Mode&^want.Mode&0o007 == 0 && old.Mode.Type() == want.Mode.Type() && bytes.Equal(old.Content, want.Content) {
+		return true, nil // an archive knows only the service's access, and other programs would lose theirs
+	}
 	hasOwners := err == nil && (!m.canChown() || old.UID == want.UID && old.GID == want.GID)
 	return hasOwners && old.Mode == want.Mode && bytes.Equal(old.Content, want.Content), nil
 }

@@ -11,6 +11,8 @@ type Accounts struct {
 	Service string
 	// HasUser reports whether the machine has a user of that name.
 	HasUser func(name string) bool
+	// TrustsGroup reports whether a group may get the permissions that GNU tar has recorded for it.
+	TrustsGroup func(name string) bool
 }
 
 // Placement says how to unpack an archive so that the service can read what it could, and nobody else gains access.
@@ -22,6 +24,8 @@ type Placement struct {
 	Groups, Memberships []string
 	// MissingUsers lists the owners that the machine lacks. Root gets their entries.
 	MissingUsers []string
+	// DroppedGroups lists the groups whose permissions may have been an ACL's. The service or root gets their entries.
+	DroppedGroups []string
 }
 
 // Place returns the owners that the entries get on a machine.
@@ -38,6 +42,11 @@ func (a Archive) Place(on Accounts) Placement {
 				add(&p.MissingUsers, e.Owner)
 			}
 			e.Owner = "root"
+		}
+		favorsGroup := (e.Mode>>3)&^e.Mode&0o7 != 0
+		if e.isFromTar && favorsGroup && !slices.Contains([]string{"", "root", on.Service}, e.Group) && !on.TrustsGroup(e.Group) {
+			add(&p.DroppedGroups, e.Group)
+			e.Group = ""
 		}
 		needsGroup := e.isReadThroughGroup(on.Service)
 		switch {

@@ -72,6 +72,7 @@ func TestPlaceArchiveOfTar(t *testing.T) {
 		member{"b", tar.TypeReg, 0o640, "prometheus:prometheus", "key"},
 		member{"c", tar.TypeLink, 0o640, "prometheus:prometheus", "b"},
 		member{"d-acl", tar.TypeReg, 0o660, "root:root", ""},
+		member{"d-acl-adm", tar.TypeReg, 0o640, "root:adm", ""},
 		member{"d-nameless", tar.TypeReg, 0o640, ":", ""},
 		member{"d-own", tar.TypeReg, 0o640, "tocsin:adm", ""},
 		member{"d-roots", tar.TypeReg, 0o600, "root:root", ""},
@@ -81,18 +82,21 @@ func TestPlaceArchiveOfTar(t *testing.T) {
 		member{"pipe", tar.TypeFifo, 0o666, "root:root", ""},
 	)), backup.Key{})
 	must(t, err)
-	p := a.Place(nodearchive.Accounts{Service: "tocsin", HasUser: func(name string) bool { return name == "ann" }})
+	p := a.Place(nodearchive.Accounts{
+		Service: "tocsin", HasUser: func(name string) bool { return name == "ann" },
+		TrustsGroup: func(name string) bool { return name != "adm" && name != "staff" },
+	})
 	want := []string{
 		"/a 0710 root:ssl-cert", "/a/public 0755 ann:staff", "/b 0640 root:prometheus", "/c 0640 root:prometheus",
-		"/d-acl 0640 root:tocsin", "/d-nameless 0640 root:tocsin", "/d-own 0640 tocsin:adm", "/d-roots 0600 root:root",
+		"/d-acl 0640 root:tocsin", "/d-acl-adm 0640 root:tocsin", "/d-nameless 0640 root:tocsin", "/d-own 0640 tocsin:root", "/d-roots 0600 root:root",
 		"/etc/systemd/system/tocsin.service.d/a.conf 0640 root:root", listFile + " 0644 root:root",
 		"/f 0750 root:docker", "/f/credential 0640 root:docker",
 	}
 	if got := describe(p.Entries); !slices.Equal(got, want) {
 		t.Errorf("got the entries %q\nwant %q", got, want)
 	}
-	if got, want := fmt.Sprint(p.Groups, p.Memberships, p.MissingUsers), "[ssl-cert staff prometheus adm docker] [ssl-cert prometheus] [prometheus]"; got != want {
-		t.Errorf("the groups, memberships and missing users are %s, want %s", got, want)
+	if got, want := fmt.Sprint(p.Groups, p.Memberships, p.MissingUsers, p.DroppedGroups), "[ssl-cert staff prometheus docker] [ssl-cert prometheus] [prometheus] [adm]"; got != want {
+		t.Errorf("the groups, memberships, missing users and dropped groups are %s, want %s", got, want)
 	}
 	if c, _ := a.Find("/c"); string(c.Content) != "key" {
 		t.Errorf("the hard link has the content %q, want that of its original", c.Content)

@@ -52,7 +52,7 @@ func (d OnDisk) withNames(service *user.User) Entry {
 		return e
 	}
 	e.NotForService = !canUse(service, e)
-	if d.hasACL { // of all that it admits, only the service is kept
+	if d.HasACL { // of all that it admits, only the service is kept
 		granted := e.Mode & 0o050
 		e.Mode &^= fs.FileMode(0o077)
 		if !e.NotForService && service != nil {

@@ -22,8 +22,8 @@ type Disk struct {
 type OnDisk struct {
 	Entry
 	UID, GID int
-	// hasACL is set if the mode's bits for the group are only a limit for other users and groups.
-	hasACL bool
+	// HasACL is set if the mode's bits for the group are only a limit for other users and groups.
+	HasACL bool
 }
 
 // openParent opens the directory that holds a path.
@@ -99,7 +99,7 @@ func (d Disk) Read(file string) (OnDisk, error) {
 		return e, err
 	}
 	defer f.Close()
-	e.hasACL = hasACL(f)
+	e.HasACL = hasACL(f)
 	if e.Mode.IsRegular() {
 		e.Content, err = io.ReadAll(io.LimitReader(f, maxBytes))
 	}
@@ -132,14 +132,24 @@ func (d Disk) Write(e OnDisk) error {
 }
 
 func writeDirectory(parent *os.Root, name string, e OnDisk) error {
-	if err := parent.Mkdir(name, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	err := parent.Mkdir(name, 0o700)
+	isNew := err == nil
+	if !isNew && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	dir, err := openSubdirectory(parent, name)
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Chown(".", e.UID, e.GID), dir.Chmod(".", e.Mode), dir.Close())
+	defer dir.Close()
+	f, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	if isNew {
+		removeACL(f) // the parent's default could admit other users
+	}
+	return errors.Join(f.Chown(e.UID, e.GID), f.Chmod(e.Mode), f.Close())
 }
 
 func writeFile(dir *os.Root, name string, e OnDisk) error {

@@ -71,3 +71,16 @@ func TestCollectRecordsTheServicesAccess(t *testing.T) {
 		t.Errorf("got %q without %q\nwant %q", got, a.Missing(), want)
 	}
 }
+
+func TestNewEntriesInheritNoACL(t *testing.T) {
+	disk := nodearchive.Disk{Root: t.TempDir()}
+	if err := unix.Setxattr(disk.Root, "system.posix_acl_default", readableBy(4242), 0); err != nil {
+		t.Skipf("needs ACLs: %v", err)
+	}
+	for _, e := range []nodearchive.Entry{{Path: "/dir", Mode: os.ModeDir | 0o750}, {Path: "/file", Mode: 0o640}} {
+		must(t, disk.Write(nodearchive.OnDisk{Entry: e, UID: -1, GID: -1}))
+		if got, err := disk.Read(e.Path); err != nil || got.HasACL || got.Mode != e.Mode {
+			t.Errorf("Read() = %+v, %v; want the mode %v and no ACL", got, err, e.Mode)
+		}
+	}
+}

@@ -107,7 +107,7 @@ func readEntries(in *io.LimitedReader) (a Archive, err error) {
 		}
 		return fmt.Errorf("the archive is damaged: %w", err)
 	}
-	entries, isFromTar := tar.NewReader(in), false
+	entries := tar.NewReader(in)
 	for {
 		h, err := entries.Next()
 		if errors.Is(err, io.EOF) {
@@ -125,12 +125,11 @@ func readEntries(in *io.LimitedReader) (a Archive, err error) {
 		if a, err = a.withEntry(h, content); err != nil {
 			return nil, err
 		}
-		isFromTar = isFromTar || h.PAXRecords[commentKey] == ""
 	}
 	if _, err := io.Copy(io.Discard, in); err != nil || in.N == 0 { // the checksums come last
 		return nil, damaged(err)
 	}
-	if isFromTar {
+	if slices.ContainsFunc(a, func(e Entry) bool { return e.isFromTar }) {
 		a.markUnitFiles()
 	}
 	return a, nil
@@ -141,6 +140,7 @@ func (a Archive) withEntry(h *tar.Header, content []byte) (Archive, error) {
 	e := Entry{
 		Path: path.Join("/", h.Name), Mode: keptMode(h.FileInfo().Mode()), Owner: h.Uname, Group: h.Gname,
 		Content: content, ModTime: h.ModTime, NotForService: h.PAXRecords[commentKey] == notForService,
+		isFromTar: h.PAXRecords[commentKey] == "",
 	}
 	if e.Path == "/" || slices.Contains(strings.Split(h.Name, "/"), "..") {
 		return nil, fmt.Errorf("%w: it has the path %q", ErrNotArchive, h.Name)
