@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/cluster/datadir"
 	"tocsin/cmd/internal/install"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/backup"
@@ -58,6 +57,10 @@ func (i *installer) checkRestore(ctx context.Context, m *install.Machine, facts 
 		if err != nil {
 			return r, err
 		}
+		if !r.Files.FitsInstallation() {
+			return r, fmt.Errorf("nothing was changed: the node of %s did not keep its flags in the regular file %s\n"+
+				"Hint: with Ansible, your own unit or a link there, use `tocsin snapshot unpack`; see `tocsin help backup`", f.archive, install.EnvFile)
+		}
 		facts = facts.With(r.Files)
 		if e, ok := r.Files.Entries.Find(installedExtensions); ok && e.Mode.IsRegular() {
 			extensions = e.Content
@@ -82,8 +85,8 @@ func (i *installer) checkBackup(ctx context.Context, m *install.Machine, extensi
 	if m.IsRestored(r.dataDir, r.Data.Backup) {
 		return nil
 	}
-	if err := datadir.CheckStopped(filepath.Join(m.Root, r.dataDir)); err != nil {
-		return fmt.Errorf("nothing was changed: %w\nHint: %s", err, stopBeforeRestoreHint)
+	if err := checkReplaceable(filepath.Join(m.Root, r.dataDir), manifest.Cluster); err != nil {
+		return err
 	}
 	r.Data.Dir, err = os.MkdirTemp("", "tocsin-restore-")
 	if err != nil {

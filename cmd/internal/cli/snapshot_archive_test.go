@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 
 	"tocsin/cmd/internal/nodearchive"
+	"tocsin/cmd/internal/nodefiles"
 	"tocsin/fsm/backup"
 )
 
@@ -95,5 +96,32 @@ func TestSnapshotSaveWarnsIfOnlyTheScheduleEncrypts(t *testing.T) {
 	}
 	if got := n.run("snapshot", "save", file+".link"); got.code != 2 || !strings.Contains(got.err, "not a regular file") {
 		t.Errorf("link: got %+v, want a usage error", got)
+	}
+}
+
+func TestInstallRefusesUnfitArchive(t *testing.T) {
+	const list, env = "/etc/tocsin/files.list", "/etc/tocsin/tocsin.env"
+	for _, c := range []struct {
+		name, want string
+		listed     []string
+		flags      nodearchive.Entry
+	}{
+		{"incomplete", "lacks files that its node had: /srv/key", []string{list, env, "/srv/key"}, nodearchive.Entry{Path: env}},
+		{"linked flags", "snapshot unpack", []string{list, env}, nodearchive.Entry{Path: env, Mode: os.ModeSymlink, Content: []byte("/srv/flags")}},
+		{"own unit", "snapshot unpack", []string{list}, nodearchive.Entry{Path: "/etc/systemd/system/alertmanager.service"}},
+	} {
+		var file bytes.Buffer
+		if err := (nodearchive.Archive{{Path: list, Content: nodefiles.FormatList(c.listed)}, c.flags}).Write(&file, backup.Key{}); err != nil {
+			t.Fatal(err)
+		}
+		root := writeFiles(t, "archive", file.String(), "etc/passwd", "root:x:0:0::/:\n", "etc/group", "root:x:0:\n")
+		args := []string{"install", "--root", root, "--archive", root + "/archive"}
+		got := run("", args...)
+		if files, _ := os.ReadDir(root + "/etc"); got.code != 1 || !strings.Contains(got.err, c.want) || len(files) != 2 {
+			t.Errorf("%s: got %+v and the files %v, want an error with %q and no change", c.name, got, files, c.want)
+		}
+		if got := run("", append(args, "--allow-missing-files", "--dry-run")...); (got.code == 0) != (c.name == "incomplete") {
+			t.Errorf("%s: with --allow-missing-files, got %+v", c.name, got)
+		}
 	}
 }

@@ -38,8 +38,9 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 			"and asks for confirmation unless you pass --yes. If the access block of tocsin.yml\n" +
 			"would change, the command fails unless you pass --change-access.\n\n" +
 			"With --storage.path, the command instead bootstraps the first node of a new cluster in\n" +
-			"that directory, and moves any old data to a subdirectory. It fails if a node listed in\n" +
-			"the backup is still running. `tocsin install --backup` does the same for the service.\n" +
+			"that directory, and moves the old cluster's data to a subdirectory. It fails if the\n" +
+			"directory belongs to another cluster, or if a node listed in the backup is still running.\n" +
+			"`tocsin install --backup` does the same for the service.\n" +
 			"Start the restored node, then start the others with empty data directories and\n" +
 			"--cluster.peer. They need a join token unless the restored node lists them too.\n" +
 			"Notifications sent after the backup are unknown, so firing groups are notified again.\n\n" +
@@ -263,6 +264,9 @@ const stopBeforeRestoreHint = "stop the node first; to restore to a running clus
 func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, src *backupSource) error {
 	o.extensions, _ = config.ReadFile(installedExtensions) // most clients have no such file
 	o.actor = localActor()
+	if err := checkReplaceable(o.dir, src.manifest.Cluster); err != nil {
+		return err
+	}
 	if o.dryRun {
 		return r.previewBootstrap(ctx, o, src)
 	}
@@ -276,12 +280,23 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, sr
 	return r.printBootstrapped(o.dir, result.anonymousRole, &src.manifest, &result.Result)
 }
 
+// checkReplaceable returns an error if the node in dir is running, or belongs to another cluster than a backup does.
+// The backup is then the wrong one, or was restored already, and the node has everything that happened since.
+func checkReplaceable(dir string, backupCluster model.ClusterID) error {
+	if err := datadir.CheckStopped(dir); err != nil {
+		return fmt.Errorf("nothing was changed: %w\nHint: %s", err, stopBeforeRestoreHint)
+	}
+	if node, err := datadir.LoadIdentity(dir); err == nil && node.Cluster != "" && node.Cluster != backupCluster {
+		return fmt.Errorf("nothing was changed: %s holds a node of cluster %s, but the backup is of cluster %s\n"+
+			"Hint: if you have restored it already, start the node; to replace the node's data, first run `tocsin raft reset --storage.path %s`",
+			dir, node.Cluster, backupCluster, dir)
+	}
+	return nil
+}
+
 // previewBootstrap runs all checks of a bootstrap, in a temporary directory.
 func (r *remote) previewBootstrap(ctx context.Context, o bootstrapOptions, src *backupSource) error {
 	dir := o.dir
-	if err := datadir.CheckStopped(dir); err != nil {
-		return fmt.Errorf("%w\nHint: %s", err, stopBeforeRestoreHint)
-	}
 	temporary, err := os.MkdirTemp("", "tocsin-restore-")
 	if err != nil {
 		return err

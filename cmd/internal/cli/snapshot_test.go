@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"tocsin/cluster/datadir"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
@@ -89,7 +90,15 @@ func TestSnapshotFiles(t *testing.T) {
 		t.Errorf("got %+v, want a bootstrapped directory", got)
 	}
 	before, _ := os.ReadFile(dir + "/data/node.json")
-	got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data", "--dry-run")
+	got := run("", "snapshot", "restore", intact, "--storage.path", dir+"/data", "--force")
+	if after, _ := os.ReadFile(dir + "/data/node.json"); got.code != 1 || !strings.Contains(got.err, "tocsin raft reset") || !bytes.Equal(after, before) {
+		t.Errorf("repeated: got %+v, want an error and an unchanged node", got)
+	}
+	if err := (datadir.Identity{ID: "n1", Cluster: "c1"}).Save(dir + "/data"); err != nil { // a node of the backup's cluster
+		t.Fatal(err)
+	}
+	before, _ = os.ReadFile(dir + "/data/node.json")
+	got = run("", "snapshot", "restore", intact, "--storage.path", dir+"/data", "--dry-run")
 	if after, _ := os.ReadFile(dir + "/data/node.json"); got.code != 0 || !strings.Contains(got.out, "would move the previous data") || !bytes.Equal(after, before) {
 		t.Errorf("dry run: got %+v, want a preview and an unchanged node", got)
 	}

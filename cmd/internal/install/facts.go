@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"os"
 	"time"
+
+	"tocsin/cluster/datadir"
 )
 
 // resolveTimeout limits the total time spent resolving peer names.
@@ -22,7 +24,7 @@ type Facts struct {
 	// DefaultConfig is set if ConfigFile is missing or still has the default content. The default
 	// configuration notifies no one.
 	DefaultConfig bool
-	// HasData is set if DataDir holds a node's data. Files left by Alertmanager do not count.
+	// HasData is set if DataDir holds a node's data. Backups, data that was set aside and Alertmanager's files do not count.
 	HasData bool
 	// HasSystemd is set if systemd is running, which is required to start the service.
 	HasSystemd bool
@@ -57,15 +59,7 @@ func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Fa
 		return f, err
 	}
 	f.DefaultConfig = err != nil || string(config) == configText
-	entries, err := os.ReadDir(m.hostPath(DataDir))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return f, err
-	}
-	for _, e := range entries {
-		if e.Name() != "silences" && e.Name() != "nflog" && e.Name() != "lost+found" {
-			f.HasData = true
-		}
-	}
+	f.HasData = datadir.HasData(m.hostPath(DataDir))
 	if m.Root != "" {
 		return f, nil // the remaining facts would describe the host, not the image
 	}

@@ -12,6 +12,7 @@ import (
 
 	"tocsin/cluster/datadir"
 	"tocsin/cmd/internal/nodearchive"
+	"tocsin/cmd/internal/nodefiles"
 	"tocsin/store/atomicfile"
 )
 
@@ -30,6 +31,15 @@ type RestoredData struct {
 	Backup string
 	// Dir holds the files. It may be empty if the machine has them already; see [Machine.IsRestored].
 	Dir string
+}
+
+// FitsInstallation reports whether the archive's node had its flags where an installation writes them. Any other
+// node would start with the default flags, and thus without its web configuration or its secrets' directory.
+func (u *Unpacking) FitsInstallation() bool {
+	if env, ok := u.Entries.Find(EnvFile); ok {
+		return env.Mode.IsRegular()
+	}
+	return slices.Contains(nodefiles.ParseList(u.list.Content), EnvFile) // it is missing, and the user has accepted that
 }
 
 // With returns the facts as they will be once u is unpacked.
