@@ -20,6 +20,9 @@ import (
 // archiveCheckInterval is the pause between comparisons of the node's files with its last archive.
 const archiveCheckInterval = time.Minute
 
+// alwaysRetainedVersions is the number of newest versions that the history never drops; see fsm.MaxConfigVersions.
+const alwaysRetainedVersions = 20
+
 // tlsFiles lists the files that the flags for TLS name, directly or not.
 func (n *Node) tlsFiles() []string {
 	web, cluster := n.opts.Settings.Web.Server.ConfigFile, n.opts.Settings.Cluster.TLSConfigFile
@@ -54,18 +57,35 @@ func (n *Node) describeFiles() apitypes.NodeFiles {
 	return files
 }
 
-// compareArchive compares this node's files with its last archive. The archive may lack the join token, because
-// a new machine gets a new one.
+// compareArchive compares this node's files with its last archive. The join token may differ, because a new
+// machine gets a new one. So may the configuration, because each backup has it.
 func (n *Node) compareArchive() doctor.Archive {
-	list := nodefiles.LoadList(nodefiles.ListPath(n.opts.Settings.ConfigFile))
+	s := &n.opts.Settings
+	list := nodefiles.LoadList(nodefiles.ListPath(s.ConfigFile))
 	if len(list.Paths) == 0 {
 		return doctor.Archive{}
 	}
+	replaceable := []string{s.Cluster.JoinTokenFile}
+	if n.retainsConfigOf(list.Time) {
+		replaceable = append(replaceable, nodefiles.List(s.configFiles(), nil)...)
+	}
+	isReplaceable := func(path string) bool { return slices.Contains(replaceable, path) }
 	return doctor.Archive{
 		LostFiles:       list.Lost(),
-		UnarchivedFiles: list.Unlisted(nodefiles.WithUnitInputs(n.neededFiles())),
-		ChangedFiles:    list.Changed(),
+		UnarchivedFiles: slices.DeleteFunc(list.Unlisted(nodefiles.WithUnitInputs(n.neededFiles())), isReplaceable),
+		ChangedFiles:    slices.DeleteFunc(list.Changed(), isReplaceable),
 	}
+}
+
+// retainsConfigOf reports whether the history surely has the version that was active at a time. Without that
+// version, a restored cluster would take the archive's files for a new deployment, and apply them.
+func (n *Node) retainsConfigOf(at time.Time) bool {
+	active := n.machine.View().Config()
+	if active == nil || active.Rev <= alwaysRetainedVersions {
+		return true
+	}
+	oldest, _ := n.machine.ConfigVersion(active.Rev - alwaysRetainedVersions + 1) // nil after an error
+	return oldest != nil && oldest.Stamp.Time().Before(at)
 }
 
 // watchArchive exports the number of files for which the last archive is outdated. A scrape doesn't look at the
