@@ -133,18 +133,21 @@ func (s *rescue) replaceNode() {
 
 // repairNode gives a node whose data is on a volume the state of the others.
 func (s *rescue) repairNode(m *machine) {
-	r := readRecipe(s.t, "recover", "Repair a node whose state differs", 2)
-	follow(r.blocks[0]+"test ! -e /var/lib/tocsin/state.db; test -e /srv/volume/old-data-*/state.db", m)
+	r := readRecipe(s.t, "recover", "Repair a node whose state differs", 5)
+	compare, stop, reset, start, check := r.blocks[0], r.blocks[1], r.blocks[2], r.blocks[3], r.blocks[4]
+	follow(compare, s.machines...)
+	follow(stop+reset+"test ! -e /var/lib/tocsin/state.db; test -e /srv/volume/old-data-*/state.db", m)
 	s.awaitQuorum(s.machines[:2]...) // it may have been the leader
 	follow("tocsin raft token create --out repair-token", s.machines[0])
 	s.machines[0].copySecret("/root/repair-token", m)
-	follow(strings.TrimSpace(r.blocks[1])+" --join-token-file repair-token", m)
+	follow(strings.TrimSpace(start)+" --join-token-file repair-token", m)
 	s.awaitQuorum(s.machines...)
+	follow(check, m)
 }
 
 func (s *rescue) restore() {
-	r, first, others := readRecipe(s.t, "backup", "Restore after losing all nodes", 5), s.machines[0], s.machines[1:]
-	setUp, restore, join, check := r.blocks[1], installWithKey(r.blocks[2]), installWithKey(r.blocks[3]), r.blocks[4]
+	r, first, others := readRecipe(s.t, "backup", "Restore after losing all nodes", 7), s.machines[0], s.machines[1:]
+	setUp, restore, join, check := r.blocks[1], installWithKey(r.blocks[2]+r.blocks[3]), installWithKey(r.blocks[4]), r.blocks[5]+r.blocks[6]
 	s.checkCommands(r, 9, setUp, setUp, setUp, restore, join, join, check)
 	s.replace(s.machines...) // so the first block has no machine to run on
 	first.write("/root/backup.tar.gz", s.offsite["backup"])

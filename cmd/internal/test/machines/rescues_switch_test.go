@@ -36,7 +36,7 @@ func (s *rescue) migrate() {
 	traffic.finish()
 	s.checkNoLeak("first-key")
 
-	renew := readRecipe(s.t, "config", "Replace a secret", 2).blocks[0]
+	renew := readRecipe(s.t, "config", "Replace a secret", 4).blocks[0]
 	follow("echo "+pagerKey+" > slack.url\n"+strings.ReplaceAll(renew, "/etc/tocsin/slack.url", pagerKeyFile), s.machines...)
 }
 
