@@ -43,10 +43,10 @@ func TestTeams(t *testing.T) {
 		d.requestAs("prometheus", 400, "POST "+path, `[{"labels":{"alertname":"Down","team":"db"}},{"labels":{"alertname":"Forged","team":"web"}}]`)
 	}
 	c.Post(t, testkit.A("alertname", "Down", "team", "web").API(time.Now()))
-	if !dba.Await(2, 30*time.Second) || !rest.Await(1, 30*time.Second) { // dba's first notification is the receiver test
+	if !dba.Await(3, 30*time.Second) || !rest.Await(1, 30*time.Second) { // dba's first two notifications are the receiver tests
 		t.Fatal("at least one of the two teams was not notified")
 	}
-	if m := dba.Accepted()[1].Message; m.Receiver != "db/dba" || m.CommonLabels["team"] != "db" || strings.Contains(d.n.Get("/api/v2/alerts").Body, "Forged") {
+	if m := dba.Accepted()[2].Message; m.Receiver != "db/dba" || m.CommonLabels["team"] != "db" || strings.Contains(d.n.Get("/api/v2/alerts").Body, "Forged") {
 		t.Errorf("team db got %v; want its own alert at db/dba, and its forged alert for team web rejected (alerts: %s)", m, d.n.Get("/api/v2/alerts").Body)
 	}
 	d.checkAcksAndNotes()

@@ -116,14 +116,14 @@ func (s *rescue) checkCommands(r recipe, limit int, blocks ...string) {
 }
 
 func (s *rescue) replaceNode() {
-	r, first, last := readRecipe(s.t, "nodes", "Replace a node", 3), s.machines[0], s.machines[2]
+	r, first, last := readRecipe(s.t, "nodes", "Replace a node", 5), s.machines[0], s.machines[2]
 	s.checkCommands(r, 5, r.blocks...)
 	s.replace(last)
 	s.awaitQuorum(s.machines[:2]...) // it may have been the leader
-	follow(r.blocks[0], first)
+	follow(r.blocks[0]+r.blocks[1], first)
 	first.copySecret("/root/join-token", last)
-	follow(installWithKey(r.blocks[1]), last)
-	follow(r.blocks[2], last)
+	follow(r.blocks[2]+installWithKey(r.blocks[3]), last)
+	follow(r.blocks[4], last)
 	s.awaitQuorum(s.machines...)
 	s.checkClosed()
 	s.checkSecrets(last)

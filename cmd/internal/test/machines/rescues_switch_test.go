@@ -63,8 +63,8 @@ func (s *rescue) checkNoLeak(key string) {
 
 // switchBack installs a fresh Alertmanager, which has no silences, peers or TLS settings.
 func (s *rescue) switchBack() {
-	r, first := readRecipe(s.t, "migrating", "Switch back", 2), s.machines[0]
-	check, back := strings.TrimSpace(r.blocks[0]), strings.TrimSpace(r.blocks[1])
+	r, first := readRecipe(s.t, "migrating", "Switch back", 3), s.machines[0]
+	check, recheck, back := strings.TrimSpace(r.blocks[0]), strings.TrimSpace(r.blocks[1]), strings.TrimSpace(r.blocks[2])
 	s.checkCommands(r, 6, check, check, check, back, back, back)
 	const tlsFlag, accept = "--web.config.file=/etc/prometheus/web.yml", " --accept access"
 	for _, m := range s.machines {
@@ -75,7 +75,7 @@ func (s *rescue) switchBack() {
 		s.checkBlockers(m, check, "web.yml: permission denied", "node.pem: permission denied", "node.key: permission denied", "no tokens")
 		follow("cd /etc/tocsin; install -m 640 -g prometheus -t /etc/prometheus web.yml node.pem node.key", m)
 		m.setAlertmanagerFlags(tlsFlag)
-		follow(check+accept, m)
+		follow(recheck+accept, m)
 	}
 	traffic := s.startTraffic("back")
 

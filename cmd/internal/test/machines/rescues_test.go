@@ -185,20 +185,20 @@ func (m *machine) addOption(flag string) {
 }
 
 func (s *rescue) closeAPI() {
-	r, first := readRecipe(s.t, "access", "Close the API", 6), s.machines[0]
-	create, install, _ := strings.Cut(r.blocks[0], "\n")
+	r, first := readRecipe(s.t, "access", "Close the API", 9), s.machines[0]
+	create, install, authorize, accessBlock := r.blocks[0], r.blocks[1]+r.blocks[2], r.blocks[3], r.blocks[4]
+	reload, export, requireAndCheck := r.blocks[5], r.blocks[6], r.blocks[7]+r.blocks[8]
 	follow(create, first)
 	for _, m := range s.machines[1:] {
 		first.copySecret("/root/prometheus.token", m)
 	}
 	follow(install, s.machines...)
 	s.prometheus.write("prometheus.token", first.read("/etc/prometheus/prometheus.token"))
-	s.prometheus.configure(strings.ReplaceAll(r.blocks[1], "/etc/prometheus/", ""))
-	first.write("/etc/tocsin/tocsin.yml", r.blocks[2])
-	reload, export, _ := strings.Cut(r.blocks[3], "\n")
+	s.prometheus.configure(strings.ReplaceAll(authorize, "/etc/prometheus/", ""))
+	first.write("/etc/tocsin/tocsin.yml", accessBlock)
 	follow(reload, first)
 	follow(export, s.machines[1:]...)
-	follow(r.blocks[4]+r.blocks[5], first)
+	follow(requireAndCheck, first)
 	s.checkClosed()
 }
 
