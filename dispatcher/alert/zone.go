@@ -2,15 +2,15 @@ package alert
 
 import "time"
 
-// Zone is the offset from UTC, in minutes, with which a source wrote a time. It changes only how
-// that time is printed, so it takes no part in comparisons or in [Alert.Checksum].
+// Zone is the offset from UTC, in minutes, with which a source wrote a time, or a node filled it in. It
+// changes only how that time is printed, so it takes no part in comparisons or in [Alert.Checksum].
 type Zone int16
 
 // maxZone is the largest offset that RFC 3339 allows. A time beyond it cannot be written as JSON.
 const maxZone = 24*60 - 1
 
-// zoneOf returns the zone of t, or UTC if that is invalid.
-func zoneOf(t time.Time) Zone {
+// ZoneOf returns the zone of t, or UTC if that is invalid.
+func ZoneOf(t time.Time) Zone {
 	_, seconds := t.Zone()
 	if z := Zone(seconds / 60); z.isValid() {
 		return z
@@ -26,7 +26,7 @@ func (z Zone) At(ns int64) time.Time {
 	if z == 0 || ns == 0 {
 		return t
 	}
-	if local := time.Unix(0, ns); zoneOf(local) == z {
+	if local := time.Unix(0, ns); ZoneOf(local) == z {
 		return local
 	}
 	return t.In(time.FixedZone("", int(z)*60))

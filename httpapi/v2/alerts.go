@@ -47,7 +47,7 @@ func (a *API) getAlerts(c echo.Context) error {
 	}
 	onlyStatus := c.QueryParam(paramOnly) == "status"
 	escalated := a.escalatedAlerts(s.receivers)
-	b := newStreamWriter(c.Response())
+	b := newStreamWriter(c.Response(), alert.ZoneOf(a.now()))
 	defer b.release()
 	b.buf = append(b.buf, '[')
 	first := true

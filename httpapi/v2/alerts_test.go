@@ -49,6 +49,22 @@ func TestAlertsKeepThePostedZones(t *testing.T) {
 	}
 }
 
+func TestTimesOfTheNodeAreInItsZone(t *testing.T) {
+	n := newNode(t)
+	n.zone = time.FixedZone("", 9*3600)
+	if w := n.do("POST", "/api/v2/alerts", `[{"labels":{"alertname":"A"}}]`, "Content-Type", "application/json"); w.Code != http.StatusOK {
+		t.Fatalf("post: got %d %s", w.Code, w.Body)
+	}
+	got := n.do("GET", "/api/v2/alerts", "").Body.String()
+	for _, want := range []string{
+		`"startsAt":"2026-11-21T11:03:04.567+09:00"`, `"updatedAt":"2026-11-21T11:03:04.567+09:00"`, `"endsAt":"2026-11-21T11:08:04.567+09:00"`,
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 // roundTrip checks that Alertmanager's generated models decode body and encode it to the same
 // bytes.
 func roundTrip[T interface{ Validate(strfmt.Registry) error }](t *testing.T, body string, into T) {

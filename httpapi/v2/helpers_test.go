@@ -52,6 +52,7 @@ type node struct {
 	config   *backend.Config
 	services *backend.Services
 	handler  http.Handler
+	zone     *time.Location
 }
 
 func newNode(tb testing.TB) *node {
@@ -60,6 +61,7 @@ func newNode(tb testing.TB) *node {
 		store:    alert.NewStore(alert.Options{}),
 		silences: &fakeSilences{all: map[string]*model.Silence{}},
 		status:   threeNodes(),
+		zone:     time.UTC,
 		config: &backend.Config{
 			Original: func() string { return "route:\n  receiver: team-x\n# <secret>\n" }, ResolveTimeout: 5 * time.Minute,
 			Receivers: []backend.Receiver{
@@ -70,7 +72,7 @@ func newNode(tb testing.TB) *node {
 		},
 	}
 	n.disp = &fakeDispatcher{store: n.store, status: map[uint64]dispatcher.AlertStatus{}}
-	clock := func() time.Time { return now }
+	clock := func() time.Time { return now.In(n.zone) }
 	cfg := func() *backend.Config { return n.config }
 	logger := slog.New(slog.DiscardHandler)
 	svc := &backend.Services{

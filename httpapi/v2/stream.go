@@ -28,6 +28,8 @@ type streamWriter struct {
 	sent   bool
 	err    error
 
+	// zone is that of the node. Alertmanager prints updatedAt in it.
+	zone alert.Zone
 	// urls caches the JSON encoding of generator URLs, because all alerts of a rule have the same
 	// URL. It holds only the first few hundred URLs of a response.
 	urls map[string][]byte
@@ -53,10 +55,11 @@ var streamWriters = sync.Pool{New: func() any {
 }}
 
 // newStreamWriter returns an empty writer for w. The caller must defer release.
-func newStreamWriter(w http.ResponseWriter) *streamWriter {
+func newStreamWriter(w http.ResponseWriter, zone alert.Zone) *streamWriter {
 	b, _ := streamWriters.Get().(*streamWriter)
 	b.buf = b.buf[:0]
 	b.w = w
+	b.zone = zone
 	b.rc = http.NewResponseController(w)
 	b.sent = false
 	b.err = nil
@@ -128,8 +131,8 @@ func appendStrings(dst []byte, ss []string) []byte {
 	return dst
 }
 
-// appendPostedTime is like appendTime, in the zone of the time's source.
-func (b *streamWriter) appendPostedTime(dst []byte, ns int64, zone alert.Zone) []byte {
+// appendTimeIn is like appendTime, in the given zone.
+func (b *streamWriter) appendTimeIn(dst []byte, ns int64, zone alert.Zone) []byte {
 	if zone == 0 {
 		return b.appendTime(dst, ns)
 	}
@@ -160,7 +163,7 @@ func (b *streamWriter) appendAlert(a *dispatcher.GroupedAlert) {
 	var fingerprint [8]byte
 	binary.BigEndian.PutUint64(fingerprint[:], a.Alert.Fingerprint)
 	dst := a.Alert.Annotations.AppendJSON(append(b.buf, `{"annotations":`...))
-	dst = b.appendPostedTime(append(dst, `,"endsAt":`...), a.Alert.EndsAt, a.Alert.EndZone)
+	dst = b.appendTimeIn(append(dst, `,"endsAt":`...), a.Alert.EndsAt, a.Alert.EndZone)
 	dst = hex.AppendEncode(append(dst, `,"fingerprint":"`...), fingerprint[:])
 	dst = append(dst, `","receivers":[`...)
 	for i, r := range a.Receivers {
@@ -169,9 +172,9 @@ func (b *streamWriter) appendAlert(a *dispatcher.GroupedAlert) {
 		}
 		dst = appendReceiver(dst, r)
 	}
-	dst = b.appendPostedTime(append(dst, `],"startsAt":`...), a.Alert.StartsAt, a.Alert.StartZone)
+	dst = b.appendTimeIn(append(dst, `],"startsAt":`...), a.Alert.StartsAt, a.Alert.StartZone)
 	dst = appendStatus(append(dst, ','), a.Status)
-	dst = b.appendTime(append(dst, `,"updatedAt":`...), a.Alert.UpdatedAt)
+	dst = b.appendTimeIn(append(dst, `,"updatedAt":`...), a.Alert.UpdatedAt, b.zone)
 	if a.Alert.GeneratorURL != "" {
 		dst = b.appendURL(append(dst, `,"generatorURL":`...), a.Alert.GeneratorURL)
 	}
