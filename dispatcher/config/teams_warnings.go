@@ -39,6 +39,7 @@ func (c *checker) teamWarnings(f model.ConfigFile, v *model.ConfigVersion) (Prob
 	if len(team.walker.templates) > 0 {
 		if set, err := newTemplates(); err == nil && len(set.addFiles(inLoadOrder(v.Templates, c.upstream.Templates))) == 0 {
 			team.warnUnroutedTemplates(set)
+			team.walker.warnMissingDots(set)
 		}
 	}
 	t.applyScope(team.upstream)

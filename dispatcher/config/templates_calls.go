@@ -16,25 +16,35 @@ type call struct {
 	line int
 	// caller is the name of the calling template.
 	caller string
+	// lacksData is set if the call has no argument.
+	lacksData bool
 }
 
 // undefinedCalls parses text as a template with the given name, and returns its calls of undefined
 // templates, sorted by line. A template counts as defined if text or t defines it.
 func (t *templates) undefinedCalls(name, text string) ([]call, error) {
-	parsed, err := texttemplate.New(name).Funcs(texttemplate.FuncMap(template.DefaultFuncs)).Parse(text)
+	parsed, err := parseTemplate(name, text)
 	if err != nil {
 		return nil, err
 	}
-	var missing []call
+	return selectCalls(parsed, func(c call) bool { return parsed.Lookup(c.name) == nil && t.text.Lookup(c.name) == nil }), nil
+}
+
+func parseTemplate(name, text string) (*texttemplate.Template, error) {
+	return texttemplate.New(name).Funcs(texttemplate.FuncMap(template.DefaultFuncs)).Parse(text)
+}
+
+// selectCalls returns the wanted calls in a parsed text and its definitions, sorted by line.
+func selectCalls(parsed *texttemplate.Template, isWanted func(call) bool) (selected []call) {
 	for _, d := range parsed.Templates() {
 		for _, c := range callsOf(d) {
-			if parsed.Lookup(c.name) == nil && t.text.Lookup(c.name) == nil {
-				missing = append(missing, c)
+			if isWanted(c) {
+				selected = append(selected, c)
 			}
 		}
 	}
-	slices.SortFunc(missing, func(a, b call) int { return cmp.Or(a.line-b.line, strings.Compare(a.name, b.name)) })
-	return slices.Compact(missing), nil
+	slices.SortFunc(selected, func(a, b call) int { return cmp.Or(a.line-b.line, strings.Compare(a.name, b.name)) })
+	return slices.CompactFunc(selected, func(a, b call) bool { return a.name == b.name && a.line == b.line && a.caller == b.caller })
 }
 
 // callsOf returns the calls in a template, which may be nil.
@@ -53,7 +63,7 @@ func callsOf(d *texttemplate.Template) []call {
 func calls(n parse.Node) []call {
 	switch n := n.(type) {
 	case *parse.TemplateNode:
-		return []call{{name: n.Name, line: n.Line}}
+		return []call{{name: n.Name, line: n.Line, lacksData: n.Pipe == nil}}
 	case *parse.ListNode:
 		if n == nil {
 			return nil
@@ -94,7 +104,7 @@ func (t *templates) reachable(configuration any) map[string]bool {
 		}
 		seen[text] = true
 		// Parse errors are reported elsewhere.
-		if parsed, err := texttemplate.New("").Funcs(texttemplate.FuncMap(template.DefaultFuncs)).Parse(text); err == nil {
+		if parsed, err := parseTemplate("", text); err == nil {
 			for _, d := range parsed.Templates() {
 				follow(callsOf(d))
 			}

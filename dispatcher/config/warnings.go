@@ -45,7 +45,7 @@ func (c *checker) warnings(v *model.ConfigVersion) Problems {
 		w.warnValues()
 	}
 	w.reportSecondDocument()
-	c.warnUnusedTemplates(v.Templates)
+	c.warnTemplates(v.Templates)
 	return append(c.resultWith(c.mainDefects), ofTeams...)
 }
 
