@@ -196,6 +196,9 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 			a.Config.Leftovers = []doctor.Leftover{{Problem: "left out", Next: "apply it"}}
 		}, doctor.CheckConfigFile, "a", doctor.Warn, "left out", "apply it"},
 		"file is outdated": {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Outdated, a.Config.Dir = true, true, "/etc/a" }, doctor.CheckConfigFile, "a", doctor.Warn, "was outdated", "`tocsin config export /etc/a`"},
+		"no one is notified": {
+			func(a, _, _ *doctor.Facts) { a.Config.NotifiesNoOne = true }, doctor.CheckReceivers, "a", doctor.Warn, "no one is notified", "--config.file",
+		},
 		"reload has failed": {func(a, _, _ *doctor.Facts) {
 			a.Config.Outdated, a.Config.FailedReload = true, &doctor.FailedReload{Problem: "reload failed", Next: "try again"}
 		}, doctor.CheckConfigFile, "a", doctor.Warn, "reload failed", "try again"},

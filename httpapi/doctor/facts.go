@@ -189,6 +189,8 @@ type ConfigFile struct {
 	Dir string `json:"dir,omitempty"`
 	// Unloadable is the cluster's version if the node cannot load it and runs no other, or else 0.
 	Unloadable uint64 `json:"unloadable,omitempty"`
+	// NotifiesNoOne is set if no active receiver of the running configuration has an integration or forwards.
+	NotifiesNoOne bool `json:"notifies_no_one,omitempty"`
 	// LeftOut describes the team files that were skipped because they failed to load.
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Defects describes the broken parts of the running configuration.

@@ -252,6 +252,7 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	f.Config = doctor.ConfigFile{Path: file.Path, LeftOut: r.opts.Configs.Teams().SkippedFiles(), Differs: file.Differs, Invalid: file.Invalid}
 	f.Config.Dir, f.Config.Outdated = file.Dir, file.Outdated
 	f.Config.Unloadable = r.opts.Configs.Unloadable()
+	f.Config.NotifiesNoOne = r.opts.Configs.Running().NotifiesNoOne()
 	f.Config.Defects = config.DescribeDefects(r.opts.Configs.Defects())
 	for _, l := range r.opts.Configs.Leftovers() {
 		f.Config.Leftovers = append(f.Config.Leftovers, doctor.Leftover(l))

@@ -88,6 +88,9 @@ func (m *Manager) loadLocked(v *model.ConfigVersion) (*config.Config, error) {
 	for _, effect := range m.accessEffects(m.running.Swap(loaded), loaded) {
 		m.log.Warn("Configuration changed access to the API", "rev", loaded.Rev, "effect", effect)
 	}
+	if loaded.NotifiesNoOne() {
+		m.log.Warn("No receiver in use has an integration, so no one is notified", "file", m.opts.Files.Main)
+	}
 	m.recordDefects(loaded.Defects())
 	return loaded, nil
 }
