@@ -150,7 +150,7 @@ func ShellArg(name, value string) string {
 	switch word := name + "=" + value; {
 	case strings.HasPrefix(name, "-"): // it must not be taken for a flag
 		return model.ShellQuote(strconv.Quote(name) + "=" + strconv.Quote(value))
-	case model.ShellQuote(word) != word || value == "" || strings.Count(word, "=") > 1 || respell(word) != word:
+	case model.ShellQuote(word) != word, value == "", strings.Count(word, "=") > 1, respell(word) != word, endsInSeparator(value):
 		return model.ShellQuote(EqualText(name, value))
 	default:
 		return word

@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/alertmanager/matcher/compat"
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/prometheus/common/promslog"
+
+	"tocsin/fsm/model"
 )
 
 // This file reads the matchers that people type into forms and commands. The API and the configuration
@@ -126,6 +128,24 @@ func ParseArgs(args []string) (ms []*labels.Matcher, texts []string, _ error) {
 		ms = append(ms, m)
 	}
 	return ms, texts, nil
+}
+
+// CheckSeparators returns an error if ParseArgs has taken a comma between args for the end of a value in ms. The
+// matcher env!="prod," would match production too. Labels need no such check: a refused alert would be lost.
+func CheckSeparators(ms []*labels.Matcher, args []string) error {
+	for _, m := range ms {
+		isUnquoted := func(arg string) bool { return strings.HasSuffix(strings.TrimSpace(arg), m.Value) }
+		if endsInSeparator(m.Value) && slices.ContainsFunc(args, isUnquoted) {
+			return fmt.Errorf("the value %q ends in a comma\n"+
+				"Hint: separate matchers with spaces only; if the comma belongs to the value, write %s", m.Value, model.ShellQuote(Text(m)))
+		}
+	}
+	return nil
+}
+
+// endsInSeparator reports whether value ends in its only comma. One with further commas, such as ",web,prod,", is a list.
+func endsInSeparator(value string) bool {
+	return strings.HasSuffix(value, ",") && strings.Count(value, ",") == 1
 }
 
 // HasOperator reports whether text is meant as a matcher, rather than as a name or an ID.

@@ -59,3 +59,17 @@ func TestRouteTestLabels(t *testing.T) {
 		}
 	}
 }
+
+// A comma between matchers would become part of a value, and env!="prod," matches production.
+func TestTrailingComma(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"POST /api/v2/alerts": {}})
+	for _, command := range []string{"silence add -c x", "silence expire", "ack", "alert query"} {
+		got := n.run(append(strings.Fields(command), "env!=prod,", "team=db")...)
+		if got.code == 0 || !strings.Contains(got.err, `"prod," ends in a comma`) || len(n.requests) > 0 {
+			t.Errorf("%s: got %+v after %v, want a refusal", command, got, n.requests)
+		}
+	}
+	if got := n.run("alert", "add", "Down", "hosts=db1,"); got.code != 0 {
+		t.Errorf("alert add: got %+v, want the alert to be posted", got)
+	}
+}
