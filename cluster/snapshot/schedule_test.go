@@ -2,9 +2,13 @@ package snapshot
 
 import (
 	"errors"
+	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
 )
 
@@ -40,5 +44,36 @@ func TestExpiredBackups(t *testing.T) {
 	files := []string{"1", "2", "3", "9"}
 	if got, want := expiredBackups(files, "3", 2), []string{"9", "1"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// A returning node must not save its old state as the newest backup. A node that stays cut off may have the last copy.
+func TestScheduledBackupWaitsToCatchUp(t *testing.T) {
+	for cutOff, wantWait := range map[time.Duration]time.Duration{0: 0, 10 * time.Second: 10 * time.Second, time.Hour: catchUpTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newTestNode(t, "c1")
+			if err := n.service.SetSchedule(t.Context(), admin, model.BackupSchedule{EverySeconds: 3600}); err != nil {
+				t.Fatal(err)
+			}
+			start := time.Now()
+			n.catchUp = func() error {
+				if time.Since(start) < cutOff {
+					return model.NoQuorum("")
+				}
+				n.configure("missed")
+				return nil
+			}
+			n.service.runBackup(t.Context())
+			_, last := n.service.Schedule()
+			f, err := os.Open(last.File)
+			if err != nil {
+				t.Fatalf("cut off for %s: the last backup is %+v: %v", cutOff, last, err)
+			}
+			defer f.Close()
+			m, err := backup.Check(f, backup.Key{})
+			if wait, index := time.Since(start), n.log.Machine.View().Index(); err != nil || wait != wantWait || m.Index != index {
+				t.Errorf("cut off for %s: saved index %d after %s (%v), want %d after %s", cutOff, m.Index, wait, err, index, wantWait)
+			}
+		})
 	}
 }

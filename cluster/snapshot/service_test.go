@@ -24,6 +24,8 @@ type testNode struct {
 	dir     string
 	// objection is the voters' response to a restored configuration.
 	objection error
+	// catchUp, if set, replaces CatchUp.
+	catchUp func() error
 }
 
 // singleNodeLog is a Log without followers.
@@ -34,7 +36,9 @@ func (singleNodeLog) AnnounceCommit(context.Context) {}
 func newTestNode(t *testing.T, cluster model.ClusterID) *testNode {
 	t.Helper()
 	n := &testNode{log: fsmtest.NewLog(t), dir: t.TempDir()}
-	n.log.Bootstrap(cluster)
+	if cluster != "" {
+		n.log.Bootstrap(cluster)
+	}
 	n.service = New(Options{
 		DataDir: n.dir, Version: "test", Machine: n.log.Machine, Proposer: n, Log: singleNodeLog{n.log}, Node: n, Configs: n,
 		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
@@ -46,7 +50,13 @@ func (n *testNode) Propose(ctx context.Context, actor model.Actor, cmds ...comma
 	return n.log.ProposeAs(ctx, actor, cmds...)
 }
 
-func (*testNode) CatchUp(context.Context) error            { return nil }
+func (n *testNode) CatchUp(context.Context) error {
+	if n.catchUp != nil {
+		return n.catchUp()
+	}
+	return nil
+}
+
 func (*testNode) ID() model.NodeID                         { return "n1" }
 func (*testNode) Name() string                             { return "node.1" }
 func (*testNode) Now() time.Time                           { return time.Now() }
@@ -162,5 +172,15 @@ func TestOnlyStaleBackupsWorkWithoutQuorum(t *testing.T) {
 	}
 	if err := n.service.Write(t.Context(), admin, io.Discard, true); err != nil {
 		t.Errorf("stale Write() = %v, want nil", err)
+	}
+}
+
+// The empty backup would replace the last good one, just when that is needed.
+func TestNodeWithoutClusterHasNoBackup(t *testing.T) {
+	n := newTestNode(t, "")
+	n.log.Fail(model.NoQuorum(""))
+	var saved bytes.Buffer
+	if err := n.service.Write(t.Context(), admin, &saved, true); !errors.Is(err, model.ErrConflict) || saved.Len() > 0 {
+		t.Errorf("stale Write() = %v with %d bytes, want a conflict and no backup", err, saved.Len())
 	}
 }
