@@ -166,6 +166,20 @@ func TestReminderLabels(t *testing.T) {
 	})
 }
 
+// A comment such as "maintenance" doesn't tell the reader whether the silence is still needed.
+func TestReminderSaysWhatIsMuted(t *testing.T) {
+	testReminders(t, func(t *testing.T, n *remindingNode) {
+		s := n.silence("alertname", "ReplicaLag", 2*day, "warning", 99*day)
+		s.MatcherSets = [][]model.Matcher{{s.MatcherSets[0][0], {Type: model.MatchNotRegexp, Name: "env", Value: "prod|live"}}}
+		n.mustPut(t, ann, s)
+		time.Sleep(day)
+		const want = `alertname="ReplicaLag", env!~"prod|live"`
+		if series, _ := n.scrape(); len(series) != 1 || series[0]["matchers"] != want {
+			t.Errorf("reminders = %q, want one with the matchers %s", series, want)
+		}
+	})
+}
+
 func TestRemindersAreLimited(t *testing.T) {
 	testReminders(t, func(t *testing.T, n *remindingNode) {
 		for i := range 53 {
