@@ -46,7 +46,7 @@ func newSnapshotArchiveCmd(r *remote) *cobra.Command {
 		if args[0] == standardStream {
 			return usageErrorf("cannot write an archive to standard output\nHint: name a file")
 		}
-		if err := checkOutputPath(args[0]); err != nil {
+		if err := archiveOutput.checkPath(args[0]); err != nil {
 			return err
 		}
 		return r.archiveNode(ctx, c, args[0], k, dryRun)

@@ -52,10 +52,10 @@ func TestSnapshotArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, args := range map[string][]string{
-		"would save":           {out, "--address", socket, "--dry-run"},
-		"admin socket":         {out, "--address", n.URL},
-		"not a regular file":   {dir + "/link", "--address", socket},
-		"the files to archive": {key, "--address", socket},
+		"would save":         {out, "--address", socket, "--dry-run"},
+		"admin socket":       {out, "--address", n.URL},
+		"not a regular file": {dir + "/link", "--address", socket},
+		"is not an archive":  {key, "--address", socket},
 	} {
 		got := run("", append([]string{"snapshot", "archive"}, args...)...)
 		secret, _ := os.ReadFile(key)

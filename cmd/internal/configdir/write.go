@@ -177,7 +177,7 @@ func (w *writer) write(e entry) error {
 		return err
 	}
 	defer root.Close()
-	old, err := root.ReadFile(name)
+	old, err := readRegular(root, name)
 	action, like := Replaced, w.main
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -210,7 +210,7 @@ func (w *writer) remove(name string) error {
 		return err
 	}
 	defer root.Close()
-	old, err := root.ReadFile(rel)
+	old, err := readRegular(root, rel)
 	if err == nil {
 		err = w.keep(name, old)
 	}
@@ -221,6 +221,14 @@ func (w *writer) remove(name string) error {
 		w.record(entry{name: name}, Removed)
 	}
 	return err
+}
+
+// readRegular reads a file that may be replaced or removed. A device must stay, and a pipe would block.
+func readRegular(root *os.Root, name string) ([]byte, error) {
+	if info, err := root.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", filepath.Join(root.Name(), name))
+	}
+	return root.ReadFile(name)
 }
 
 func (w *writer) record(e entry, action Action) {

@@ -29,8 +29,8 @@ func (s fileStep) Done(_ context.Context, m *Machine) (bool, error) {
 		return false, nil
 	case err != nil:
 		return false, err
-	case info.IsDir() != s.file.IsDir() || !info.IsDir() && !info.Mode().IsRegular():
-		return false, fmt.Errorf("%s exists but is not a %s", s.file.Path, fileKind(s.file.Mode))
+	case !s.hasType(info):
+		return false, s.wrongTypeError()
 	case s.file.Preserve && !s.file.IsDir():
 		return true, nil
 	case info.Mode()&modeBits != s.file.Mode&modeBits || !s.hasOwner(m, info):
@@ -40,6 +40,13 @@ func (s fileStep) Done(_ context.Context, m *Machine) (bool, error) {
 	}
 	text, err := os.ReadFile(m.hostPath(s.file.Path))
 	return bytes.Equal(text, s.file.Text), err
+}
+
+// hasType reports whether an existing path may be updated. A link or a device may not.
+func (s fileStep) hasType(info fs.FileInfo) bool { return info.Mode().Type() == s.file.Mode.Type() }
+
+func (s fileStep) wrongTypeError() error {
+	return fmt.Errorf("%s exists but is not a %s", s.file.Path, fileKind(s.file.Mode))
 }
 
 func fileKind(m fs.FileMode) string {
@@ -69,6 +76,9 @@ func (s fileStep) Do(_ context.Context, m *Machine) (func(context.Context) error
 	saved, err := saveFile(path)
 	if err != nil {
 		return nil, errors.Join(err, undoDirs())
+	}
+	if saved.info != nil && !s.hasType(saved.info) { // not every caller has asked Done
+		return nil, s.wrongTypeError()
 	}
 	undo := func(context.Context) error { return errors.Join(saved.restore(path), undoDirs()) }
 	return undo, s.write(m, path, saved)

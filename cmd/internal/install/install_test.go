@@ -315,3 +315,15 @@ func TestPurgeKeepsTheAccountOfAnotherDataDirectory(t *testing.T) {
 		}
 	}
 }
+
+// Some callers run a step without asking whether it is done.
+func TestFileStepLeavesLinksAlone(t *testing.T) {
+	m := &install.Machine{Root: t.TempDir()}
+	if err := os.Symlink("elsewhere", m.Path("/link")); err != nil {
+		t.Fatal(err)
+	}
+	_, err := install.FileStep(install.File{Path: "/link", Mode: 0o640, Text: []byte("new")}).Do(t.Context(), m)
+	if target, _ := os.Readlink(m.Path("/link")); err == nil || target != "elsewhere" {
+		t.Errorf("Do() = %v, and the link leads to %q; want an error, and no change", err, target)
+	}
+}

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -77,13 +78,24 @@ func (b *Back) Export() (configdir.Result, error) {
 	}
 	for path := range exportedFiles(b.Version, main) {
 		name, _ := filepath.Rel(filepath.Dir(main), path) // it is below that directory
-		err := root.Chown(name, -1, gid)
-		if err == nil {
-			err = root.Chmod(name, 0o640)
-		}
-		if err != nil && !os.IsNotExist(err) {
+		if err := restrictToGroup(root, name, gid); err != nil && !os.IsNotExist(err) {
 			return configdir.Result{}, fmt.Errorf("restrict access to %s: %w\nHint: if it is a link, name its target with --config", path, err)
 		}
 	}
 	return configdir.Write(filepath.Dir(main), filepath.Base(main), b.Version, false)
+}
+
+// restrictToGroup lets only its owner and a group read a file. A link could give that group another file.
+func restrictToGroup(root *os.Root, name string, gid int) error {
+	info, err := root.Lstat(name)
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return errors.New("it is not a regular file")
+	}
+	if err := root.Chown(name, -1, gid); err != nil {
+		return err
+	}
+	return root.Chmod(name, 0o640)
 }

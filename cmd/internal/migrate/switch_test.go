@@ -378,3 +378,16 @@ func TestExportKeepsSecretsPrivate(t *testing.T) {
 		t.Errorf("after the export, the files are %q, want the cluster's with mode 0640", files)
 	}
 }
+
+func TestExportChangesNoFileThroughLink(t *testing.T) {
+	f := newFakeMachine(t)
+	main := f.machine.Path(debianConfigFile)
+	f.must(os.WriteFile(main+".key", []byte("secret"), 0o600))
+	f.must(os.Remove(main))
+	f.must(os.Symlink("alertmanager.yml.key", main))
+	b := &Back{Version: &model.ConfigVersion{YAML: []byte(fakeConfig)}, ConfigFile: main, Flags: "--log.level=info", User: f.user}
+	_, err := b.Export()
+	if got := f.files()[debianConfigFile+".key"]; err == nil || got != "-rw------- secret" {
+		t.Errorf("Export() = %v, and the link's target is %q; want an error, and no change", err, got)
+	}
+}

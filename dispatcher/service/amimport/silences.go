@@ -35,6 +35,12 @@ func readSilences(r io.Reader, now, retention model.Millis) ([]model.Silence, []
 	return all, out, err
 }
 
+// IsSilencesFile reports whether r is Alertmanager's silences file, with at least one readable silence.
+func IsSilencesFile(r io.Reader) bool {
+	all, _, _ := readSilences(r, 0, 0) // a file with a corrupt end still counts
+	return len(all) > 0
+}
+
 // convertSilence converts p, or returns the reason why it cannot be imported.
 func convertSilence(p *silencepb.Silence) (model.Silence, string) {
 	if p == nil || p.Id == "" {
