@@ -37,7 +37,7 @@ func hostStories() map[string]*hostScenario {
 		s.silence(hostLabels(host), 3*minute+time.Duration(host)*sec, 40*minute) // the start identifies a silence
 	}
 
-	s = story("a host fails and recovers while the end of another is resent")
+	s = story("a host fails and recovers while the end of another is reposted")
 	s.maxAlerts, s.evaluation = 1, minute
 	s.fires(0, 1, 5).fires(1, 9, 13).fires(1, 40, 50)
 

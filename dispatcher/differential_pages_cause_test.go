@@ -63,7 +63,7 @@ func (x sentMessage) hasUnlistedNews() bool {
 	}
 	return x.m.isCut && slices.ContainsFunc(x.firings, func(f plannedFiring) bool {
 		_, isListed := x.m.alerts[f.name()]
-		withEnd := f // a group keeps a muted end while Prometheus resends it
+		withEnd := f // a group keeps a muted end while Prometheus reposts it
 		withEnd.ends += 15 * minute
 		return !isListed && (x.isOwed(f) || hasChanged(f) || hasChanged(withEnd))
 	})

@@ -80,7 +80,7 @@ func (s pagedService) arrivesUnrivaled(f plannedFiring, at time.Duration) bool {
 }
 
 // retriesMutedEnd reports whether f has ended while muted, a request of Tocsin with that end was rejected, and
-// Prometheus still resends it. Any flush of Alertmanager after the mute can have it too.
+// Prometheus still reposts it. Any flush of Alertmanager after the mute can have it too.
 func (s pagedService) retriesMutedEnd(f plannedFiring, at time.Duration) bool {
 	return at < f.ends+15*minute && !s.isUnmuted(f, f.ends-1) && slices.ContainsFunc(s.tocsin.received, func(m pagedMessage) bool {
 		return f.ends < m.at && m.at < at && m.status == s.rejection && m.ends(f.name())
@@ -144,7 +144,7 @@ func (s *pageScenario) followsBriefPause(f plannedFiring) bool {
 }
 
 // isSecondFiring reports whether Tocsin has delivered an earlier firing of f without send_resolved, and no flush since
-// was certain to record its end. That takes a flush without an unmuted alert, while Prometheus resends the end.
+// was certain to record its end. That takes a flush without an unmuted alert, while Prometheus reposts the end.
 func (s pagedService) isSecondFiring(f plannedFiring) bool {
 	i := slices.IndexFunc(s.firings, func(o plannedFiring) bool { return o.name() == f.name() && o.next == f.first })
 	if s.sendsResolved() || i < 0 {

@@ -15,7 +15,7 @@ type page struct {
 	messages                   []streamMessage
 	// end is the message that closed the incident.
 	end streamMessage
-	// followsStrayEnd is set if the previous incident was closed only by resent ends, or by those of alerts that
+	// followsStrayEnd is set if the previous incident was closed only by reposted ends, or by those of alerts that
 	// their receiver never had. Its own alerts were muted or rerouted. Tocsin ignores such ends.
 	followsStrayEnd bool
 }
@@ -49,7 +49,7 @@ func (s *pageScenario) pagesAt(service string, all streams) (pages []*page) {
 }
 
 // isStrayEnd reports whether the resolved message m lacks a recent end of an alert that was firing in its receiver's
-// last message. An older end is a resent one.
+// last message. An older end is a reposted one.
 func (s *pageScenario) isStrayEnd(m streamMessage, p *page) bool {
 	var last streamMessage
 	for _, earlier := range p.messages {

@@ -8,7 +8,7 @@ import (
 )
 
 // News is what a message tells an integration for the first time. It is judged by the integration's earlier messages,
-// wherever they went, so a resend to the recipient in a renewed file has none.
+// wherever they went, so a renotification to the recipient in a renewed file has none.
 
 // isDue reports whether f fires at the given time, unmuted and routed to the message's receiver.
 func (x sentMessage) isDue(f plannedFiring, at time.Duration) bool {

@@ -262,7 +262,7 @@ func (s *pageScenario) isAcked(f plannedFiring, at time.Duration) bool {
 	})
 }
 
-// String returns the scenario without resends and the text of its configurations.
+// String returns the scenario without reposts and the text of its configurations.
 func (s *pageScenario) String() string {
 	text := fmt.Sprintf("%d nodes, intervals %v and %v, {%s}, incidents %v, inhibition %v, delay %v, rejection %d, outages",
 		s.nodes, s.interval, s.repeat, strings.TrimSuffix(s.settingsOf(s.versions[0], "p"), ", "+listsAlerts), s.integration.filesIncidents, s.inhibits, s.delay, s.rejection)

@@ -58,9 +58,9 @@ func TestDifferentialPair(t *testing.T) {
 // given times. Either the firing was over or muted before the wait for a replaced end had passed, or another
 // alert kept the group ticking. It then depends on the phase of the ticks which server's post they find.
 func isAcceptedMiss(got []streamMessage, times []time.Duration) bool {
-	const resendAndGroupWait = time.Minute + 31*time.Second
+	const repostAndGroupWait = time.Minute + 31*time.Second
 	first, last := times[0], times[len(times)-1]
-	return last-first <= resendAndGroupWait || len(openAlerts(got, last)) > 0
+	return last-first <= repostAndGroupWait || len(openAlerts(got, last)) > 0
 }
 
 // openAlerts returns the alerts that the receiver of the messages knows as firing at the given time.
@@ -88,7 +88,7 @@ func (f plannedFiring) notifiedAt(messages []streamMessage) (times []time.Durati
 }
 
 // addSecondServer adds the posts of another Prometheus, which evaluates the same rules at its own phase.
-// It sometimes misses a firing or ends it early, and then resends an end while the first server fires.
+// It sometimes misses a firing or ends it early, and then reposts an end while the first server fires.
 func (s *scenario) addSecondServer() {
 	var seen []plannedFiring
 	for _, f := range s.firings {

@@ -25,8 +25,8 @@ func (g *group) endAcksOfResolved(v *view, alerts model.AlertSet) {
 	}
 }
 
-// prometheusResendInterval is how often Prometheus resends a firing alert by default.
-const prometheusResendInterval = time.Minute
+// prometheusRepostInterval is how often Prometheus reposts a firing alert by default.
+const prometheusRepostInterval = time.Minute
 
 // mayEndAcksOf reports whether this group may end the acknowledgements of a resolved alert, which can be in the groups
 // of several routes. If one of those routes escalates, only the escalating groups may. Otherwise all may, with one
@@ -34,7 +34,7 @@ const prometheusResendInterval = time.Minute
 // Prometheus servers briefly disagree. Unless the alert has timed out, such a route leaves the decision to a slower
 // one.
 func (g *group) mayEndAcksOf(a *alert.Alert, isTimeout bool) bool {
-	flushesTooOften := !isTimeout && g.route.GroupInterval < prometheusResendInterval
+	flushesTooOften := !isTimeout && g.route.GroupInterval < prometheusRepostInterval
 	return g.escalates || !slices.ContainsFunc(g.run.setup.Routes.Match(a.Labels), func(r *route.Route) bool {
 		notifies := len(g.run.setup.Receivers[r.Receiver])+len(g.run.stages[r.Receiver]) > 0
 		return flushesTooOften && notifies && r.GroupInterval > g.route.GroupInterval || escalation.Escalates(g.run.stages[r.Receiver])

@@ -76,7 +76,7 @@ func (v *view) OldestStart() model.Millis {
 func (v *view) Targets() []escalation.Target {
 	all := make([]escalation.Target, len(v.group.deliveries))
 	for i, d := range v.group.deliveries {
-		all[i] = d.target(d.knownWithoutResends(v))
+		all[i] = d.target(d.knownBeforeRenotifying(v))
 		all[i].BetweenTicks = v.isBetweenTicks(&all[i].Known)
 	}
 	return all

@@ -329,7 +329,7 @@ func TestNoSecondReminderFromLaggingNode(t *testing.T) {
 	})
 }
 
-// Failed resends to one recipient are not failures of the notification that follows a reload.
+// Failed renotifications to one recipient are not failures of the notification that follows a reload.
 func TestNoFallbackForMissedRecipientAfterReload(t *testing.T) {
 	withCluster(t, 1, fallbackConfig, func(tc *testCluster) {
 		tc.breakReceiver("hook", 0, time.Hour, func(ctx context.Context, n int, m *notify.Message) notify.Result {

@@ -94,7 +94,7 @@ func (s *story) addEvents(f firing, hasUniqueNames bool) {
 	}
 }
 
-// addFlapping adds firings that are resent every minute, also after their end, as Prometheus does.
+// addFlapping adds firings that are reposted every minute, also after their end, as Prometheus does.
 func (s *story) addFlapping(f firing) {
 	for f.from = s.intervals(0, 2); f.from < 6*storyInterval; {
 		f.to = f.from + s.intervals(0.2, 2)

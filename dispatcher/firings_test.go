@@ -16,7 +16,7 @@ var (
 // I1: without faults, Tocsin notifies every event that three Alertmanagers notify, and as early.
 func TestFirings(t *testing.T) {
 	var ours, theirs tally
-	for _, seed := range []uint64{0, 1, 4, 5} { // Alertmanager's ticks also depend on resends, which these lack
+	for _, seed := range []uint64{0, 1, 4, 5} { // Alertmanager's ticks also depend on reposts, which these lack
 		compareFirings(t, newStory(seed, 5, "slow"), &ours, &theirs)
 	}
 	want := tally{

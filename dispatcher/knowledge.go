@@ -18,14 +18,14 @@ func (d *delivery) knowledge(v *view, e model.Entry, reach reach) model.Entry {
 	e = d.group.withoutImported(e)
 
 	// These rules judge the group's own last message, so they read e before it inherits anything.
-	resend := d.resolvedByTwin(v, &e).Union(d.omittedBySibling(v, &e)) // rule_shared_incident.go
-	edits := v.regrouping()                                            // rule_route_edit.go
+	renotify := d.resolvedByTwin(v, &e).Union(d.omittedBySibling(v, &e)) // rule_shared_incident.go
+	edits := v.regrouping()                                              // rule_route_edit.go
 	if !d.group.isHidden() {
-		resend = resend.Union(edits.Resends(d.key, &e))
+		renotify = renotify.Union(edits.Renotifications(d.key, &e))
 	}
 	e, moved := edits.Inherit(d.regrouping(v), e)
 	e = d.withResolvedOfReplaced(v, e) // rule_replaced_integration.go
-	e.PutInDoubt(resend.Union(moved))
+	e.PutInDoubt(renotify.Union(moved))
 
 	e.PutInDoubt(d.recurredAfterLate(v, &e))          // rule_late_alerts.go
 	e = d.withPossiblePartnerSends(v, e)              // feature_partner_cluster.go
@@ -34,9 +34,9 @@ func (d *delivery) knowledge(v *view, e model.Entry, reach reach) model.Entry {
 	return e
 }
 
-// knownWithoutResends is like knowledge, but puts no alert in doubt. It is for rules that ask what was notified,
+// knownBeforeRenotifying is like knowledge, but puts no alert in doubt. It is for rules that ask what was notified,
 // such as escalation timers, which a repeated notification must not restart.
-func (r *recipient) knownWithoutResends(v *view) model.Entry {
+func (r *recipient) knownBeforeRenotifying(v *view) model.Entry {
 	edits := v.regrouping()
 	e, _ := edits.Inherit(r.regrouping(v), r.group.withoutImported(r.knownEntry()))
 	return r.withResolvedOfReplaced(v, e)

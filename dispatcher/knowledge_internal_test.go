@@ -93,7 +93,7 @@ func TestOrderOfKnowledge(t *testing.T) {
 			removed:     model.Entry{Must: set("gone"), Stamp: minutesAgo(30)},
 			want:        model.Entry{Must: set("a").Union(set("gone")), Stamp: minutesAgo(20)},
 		},
-		"late alerts before the partner, which is no cause of their resend": {
+		"late alerts before the partner, which is no cause of their renotification": {
 			integration: webhook, hasPartner: true,
 			own:  model.Entry{Must: set("refired"), Stamp: minutesAgo(10), Data: model.Data{}.WithLate(set("refired"))},
 			want: model.Entry{Maybe: set("refired"), Stamp: minutesAgo(10)},

@@ -177,7 +177,7 @@ const timedOut = "did not respond in time"
 
 var deduplicating = []string{"pagerduty", "opsgenie", "victorops", "incidentio"}
 
-var cannotResend = []string{"pushover", "sns", "sns with the AWS client"}
+var cannotReplayBody = []string{"pushover", "sns", "sns with the AWS client"}
 
 var misbehaviors = []misbehavior{
 	{name: "hangs once before the headers", once: true, http: hangs, smtp: silentAt("greeting")},
@@ -200,10 +200,10 @@ var misbehaviors = []misbehavior{
 	{name: "always takes 25 s", http: respondsAfter(25 * sec), smtp: greetsAfter(25 * sec), within: 2 * minute},
 	{name: "always takes 90 s", http: respondsAfter(90 * sec), smtp: greetsAfter(90 * sec), within: 10 * minute},
 	{name: "greets after 4 min", smtp: greetsAfter(4 * minute), within: 8 * minute},
-	{name: "has moved", http: redirects(301), skip: cannotResend, within: 2 * sec, firstAttempt: true},
-	{name: "has moved but cannot be resent to", http: redirects(301), only: cannotResend, fails: true, within: minute, wantError: "301"},
-	{name: "redirects the message", http: redirects(307), skip: cannotResend, within: 2 * sec, firstAttempt: true},
-	{name: "redirects a body that cannot be resent", http: redirects(307), only: cannotResend, fails: true, within: minute, wantError: "307"},
+	{name: "has moved", http: redirects(301), skip: cannotReplayBody, within: 2 * sec, firstAttempt: true},
+	{name: "has moved but cannot be followed", http: redirects(301), only: cannotReplayBody, fails: true, within: minute, wantError: "301"},
+	{name: "redirects the message", http: redirects(307), skip: cannotReplayBody, within: 2 * sec, firstAttempt: true},
+	{name: "redirects a body that cannot be replayed", http: redirects(307), only: cannotReplayBody, fails: true, within: minute, wantError: "307"},
 	{name: "rotated secret", change: (*fakeService).rotate, skip: []string{"sns with the AWS client"}, within: 2 * sec, firstAttempt: true},
 	{name: "revoked token", change: (*fakeService).revoke, only: []string{"webhook with OAuth2", "wechat"}, within: 2 * sec, firstAttempt: true},
 	{name: "refused edit", http: refusesEdits, change: func(*fakeService) {}, sameGroup: true, only: []string{"slack with updates"}, within: 5 * minute, firstAttempt: true, wantError: "sent "},

@@ -177,8 +177,8 @@ func TestWhyDeniesNoResolvedNotificationThatWasSent(t *testing.T) {
 	}
 }
 
-// One server resends an old end, and the other still reports the alert as firing.
-func TestWhyListsANotificationAfterAResentEnd(t *testing.T) {
+// One server reposts an old end, and the other still reports the alert as firing.
+func TestWhyListsANotificationAfterARepostedEnd(t *testing.T) {
 	withCluster(t, 1, simpleConfig("2s", "8s", "4h"), func(tc *testCluster) {
 		tc.postFrom("first", "a", 0, time.Hour)
 		for at := 5 * sec; at <= 40*sec; at += 5 * sec {

@@ -107,7 +107,7 @@ func (g *group) dropOldResolved() {
 	var awaited model.AlertSet
 	givenUp := make([]model.AlertSet, len(g.deliveries))
 	for i, d := range g.deliveries {
-		known := d.knownWithoutResends(v)
+		known := d.knownBeforeRenotifying(v)
 		open := old.Intersect(regroup.Notified(&known)).Minus(d.finishedResolved())
 		o := d.outage(&known, v.now)
 		for _, h := range open {

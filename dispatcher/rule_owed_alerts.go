@@ -32,7 +32,7 @@ func (v *view) findOwed() {
 	}
 	v.owed = make(map[model.DeliveryKey]model.AlertSet)
 	for _, d := range g.deliveries {
-		known := d.knownWithoutResends(v)
+		known := d.knownBeforeRenotifying(v)
 		undelivered := d.unsentAlerts().Union(v.attempted(&known)).Union(v.leftOut(&known))
 		if owed := v.stillOwed(undelivered, &known); len(owed) > 0 {
 			v.owed[d.key] = owed

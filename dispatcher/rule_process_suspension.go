@@ -16,7 +16,7 @@ import (
 // Without this rule, the first tick at 10:10 would find DiskFull timed out, and notify it as resolved while it fires.
 //
 // So the dispatcher's clock detects such a stall. Before it returns the new time, it makes the store keep the alerts
-// that timed out meanwhile as firing, until Prometheus has had time to resend them.
+// that timed out meanwhile as firing, until Prometheus has had time to repost them.
 
 // minStall is the smallest gap between two readings of the clock that counts as a suspension of the process. A running
 // dispatcher reads the clock every turn.CheckInterval.
@@ -63,7 +63,7 @@ func (c *stallClock) resume(now time.Time) {
 		return // another goroutine was first
 	}
 	if kept := c.store.Resume(from, now); kept > 0 {
-		c.logger.Warn("Process was suspended; waiting for sources to resend their alerts", "duration", now.Sub(from), "alerts", kept)
+		c.logger.Warn("Process was suspended; waiting for sources to repost their alerts", "duration", now.Sub(from), "alerts", kept)
 	}
 	c.last.Store(c.wall().UnixNano()) // a slow Resume must not look like another stall
 }

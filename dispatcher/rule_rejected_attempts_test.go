@@ -44,7 +44,7 @@ func TestMutedEndIsNotSentAfterRejections(t *testing.T) {
 	events := map[string]func(tc *testCluster, conf string){
 		"reload":  func(tc *testCluster, conf string) { tc.edit(conf) },
 		"restart": func(tc *testCluster, conf string) { tc.restartAll(conf) },
-		"resend after a collection": func(tc *testCluster, _ string) {
+		"repost after a collection": func(tc *testCluster, _ string) {
 			for _, n := range tc.nodes {
 				n.store.GC(n.now())
 				n.Post([]alert.Alert{newAlert(dbAlert, tc.t0, tc.t0.Add(4*minute), n.now())})

@@ -22,8 +22,8 @@ import (
 // alert may fire for months. So a resolved notification that Alertmanager would also send never waits (I32). The
 // others are called extra.
 
-// resendTTL is how long Prometheus resends a resolved alert.
-const resendTTL = 15 * time.Minute
+// repostTTL is how long Prometheus reposts a resolved alert.
+const repostTTL = 15 * time.Minute
 
 // incidentUse says which of a delivery's alerts need its incident to stay open. The values are in rising order of need.
 type incidentUse int
@@ -36,14 +36,14 @@ const (
 )
 
 // withoutSharedResolution postpones an extra resolved notification while another delivery uses the incident. If
-// Alertmanager might send it after all (hasResentResolution), it does not wait for muted or rerouted alerts.
+// Alertmanager might send it after all (hasRepostedResolution), it does not wait for muted or rerouted alerts.
 func (r *recipient) withoutSharedResolution(v *view, s due.Situation, base *model.Entry) due.Situation {
 	resolves := len(s.Firing) == 0 && due.NeedsUpdate(base, s) == model.ReasonAllResolved
 	if !resolves || !r.isExtraResolution(v, s, base) {
 		return s
 	}
 	minUse := usedByMutedOrRerouted
-	if r.hasResentResolution(v, s) {
+	if r.hasRepostedResolution(v, s) {
 		minUse = usedByActiveAlerts
 	}
 	for _, other := range r.othersWithIncident(v) {
@@ -55,7 +55,7 @@ func (r *recipient) withoutSharedResolution(v *view, s due.Situation, base *mode
 }
 
 // isExtraResolution reports whether the resolved notification of s may close an incident, and Alertmanager would not
-// send it unless Prometheus resends the alert. Only the first line (the route's receiver, or its on-call member) has a
+// send it unless Prometheus reposts the alert. Only the first line (the route's receiver, or its on-call member) has a
 // counterpart in Alertmanager.
 func (r *recipient) isExtraResolution(v *view, s due.Situation, base *model.Entry) bool {
 	if r.group.closer != nil {
@@ -71,15 +71,15 @@ func (r *recipient) isExtraResolution(v *view, s due.Situation, base *model.Entr
 	return r.resolvesMuted() && !s.Resolved.Minus(v.resolvedMuted).Intersects(lastFiring)
 }
 
-// hasResentResolution reports whether s has a resolved alert that is no longer muted, and that Prometheus still
-// resends. Such a resend would make Alertmanager notify it.
-func (r *recipient) hasResentResolution(v *view, s due.Situation) bool {
+// hasRepostedResolution reports whether s has a resolved alert that is no longer muted, and that Prometheus still
+// reposts. Such a repost would make Alertmanager notify it.
+func (r *recipient) hasRepostedResolution(v *view, s due.Situation) bool {
 	if r.group.closer != nil || !r.isFirstLine(v) {
 		return false // Alertmanager has no such delivery
 	}
-	posted := s.Resolved.Minus(v.resolvedMuted).Minus(v.timedOut) // a timeout is never resent
+	posted := s.Resolved.Minus(v.resolvedMuted).Minus(v.timedOut) // a timeout is never reposted
 	return slices.ContainsFunc(posted, func(h model.AlertHash) bool {
-		return !v.find(h).alert.Resolved(v.now.Add(-resendTTL))
+		return !v.find(h).alert.Resolved(v.now.Add(-repostTTL))
 	})
 }
 

@@ -255,7 +255,7 @@ func TestSiblingsDoNotWaitForEachOther(t *testing.T) {
 
 // Only the day route knows the silenced alert b. Alertmanager reports the end of a after its silence, so
 // that the next alert pages.
-func TestResentEndDoesNotWaitForMutedAlert(t *testing.T) {
+func TestRepostedEndDoesNotWaitForMutedAlert(t *testing.T) {
 	withCluster(t, 3, dayAndNightConfig, func(tc *testCluster) {
 		tc.fire("b")
 		tc.sleepUntil(2 * minute)
@@ -285,9 +285,9 @@ func TestOldEndWaitsForAlertOfBothRoutes(t *testing.T) {
 	})
 }
 
-// Two equal routes have different alerts. Prometheus still resends the end of a when its silence ends, but by
+// Two equal routes have different alerts. Prometheus still reposts the end of a when its silence ends, but by
 // then b has the incident.
-func TestResentEndWaitsForActiveAlert(t *testing.T) {
+func TestRepostedEndWaitsForActiveAlert(t *testing.T) {
 	without := func(team string) string {
 		return routeTo("pager", ".+", "continue: true, routes: ["+routeTo("none", team, "")+"]")
 	}

@@ -96,7 +96,7 @@ func (v *view) intervalsEnd() time.Time {
 // of. That excludes an alert that was notified earlier, and merely left out of later messages while
 // it was muted. Such an alert can wait for the next tick.
 func (r *recipient) neverNotified(v *view) bool {
-	base := r.knownWithoutResends(v)
+	base := r.knownBeforeRenotifying(v)
 	reach := r.dispatcher.liveness.reach(r.dispatcher.sending.Mode(), v.tick)
 	firing := r.situationToDecide(v, &base, reach).Firing
 	unknown := firing.Intersect(v.newlyUnmuted).Minus(base.Must)

@@ -6,7 +6,7 @@ import (
 )
 
 // I34: b ends while a fires, and then a is silenced. Without send_resolved, Alertmanager notifies of the next firing
-// of b if Prometheus has resent its end during the silence.
+// of b if Prometheus has reposted its end during the silence.
 func TestAlertReturnsBesideSilencedOne(t *testing.T) {
 	for silenced, want := range map[time.Duration][]string{10 * minute: {"hook firing b"}, 20 * minute: nil} {
 		for _, nodes := range []int{1, 3} {
@@ -26,10 +26,10 @@ func TestAlertReturnsBesideSilencedOne(t *testing.T) {
 	}
 }
 
-// I34: b ends while a fires, and then a ends while the whole group is muted. Once the muting is over, a resent end
+// I34: b ends while a fires, and then a ends while the whole group is muted. Once the muting is over, a reposted end
 // makes Alertmanager forget b. Tocsin's group is gone by then.
 func TestAlertReturnsAfterGroupEndedMuted(t *testing.T) {
-	for _, muted := range []time.Duration{5 * minute, 20 * minute} { // with and without resends of b
+	for _, muted := range []time.Duration{5 * minute, 20 * minute} { // with and without reposts of b
 		for _, nodes := range []int{1, 3} {
 			withCluster(t, nodes, withoutResolved(simpleConfig("10s", "1m", "4h")), func(tc *testCluster) {
 				tc.fire("a", "b")

@@ -36,7 +36,7 @@ func withEndedAlert(t *testing.T, hasMutedMember bool, f func(tc *testCluster)) 
 	})
 }
 
-// One server sees the alert return, and the other resends its own, older end shortly after each post. A new
+// One server sees the alert return, and the other reposts its own, older end shortly after each post. A new
 // group wait after each of those posts would always find the alert resolved.
 func TestAlertThatOnlyOneServerSees(t *testing.T) {
 	for _, isIdle := range []bool{false, true} {
@@ -68,9 +68,9 @@ func TestStalePostAfterSecondFiring(t *testing.T) {
 	})
 }
 
-// The ends that a pair resends differ in their generator URLs, and so are grouped again. They must not begin
+// The ends that a pair reposts differ in their generator URLs, and so are grouped again. They must not begin
 // a group wait, which would cut short the wait of the next alert, or delay an overdue one.
-func TestResentEndBeginsNoGroupWait(t *testing.T) {
+func TestRepostedEndBeginsNoGroupWait(t *testing.T) {
 	withEndedAlert(t, false, func(tc *testCluster) {
 		tc.postFrom("first", "a", 0, 40*sec)
 		tc.sleepUntil(2*time.Minute + 25*sec)
@@ -80,9 +80,9 @@ func TestResentEndBeginsNoGroupWait(t *testing.T) {
 	})
 }
 
-// Prometheus posts the alerts of a rule together. A resent end, which is old, must not let a new alert of
+// Prometheus posts the alerts of a rule together. A reposted end, which is old, must not let a new alert of
 // the same post skip the group wait.
-func TestNewAlertWaitsBesideResentEnd(t *testing.T) {
+func TestNewAlertWaitsBesideRepostedEnd(t *testing.T) {
 	withEndedAlert(t, false, func(tc *testCluster) {
 		n := tc.nodes[0]
 		n.Post([]alert.Alert{newAlert("a", tc.t0, tc.t0.Add(40*sec), n.now()), newAlert("b", n.now(), tc.t0.Add(time.Hour), n.now())})

@@ -3,7 +3,7 @@ package alertsync
 import "time"
 
 // confirmationTimeout is how long after its start a node waits for a confirmation. By then, a source that
-// resends its alerts has done so, and the others have timed out: see alert.Restore.
+// reposts its alerts has done so, and the others have timed out: see alert.Restore.
 const confirmationTimeout = 5 * time.Minute
 
 // Witness is a peer that could confirm the alerts that this node has read from its disk.

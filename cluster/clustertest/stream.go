@@ -213,11 +213,11 @@ func (h *direction) put(p []byte, f fault) (int, <-chan struct{}, error) {
 	return n, h.changed.next(), nil
 }
 
-// The first retransmission adds a delay of resendDelay, and each further one adds twice as much as
-// the one before. Retransmissions stop once the total delay reaches maxResends * resendDelay.
+// The first retransmission adds a delay of retransmitDelay, and each further one adds twice as much as
+// the one before. Retransmissions stop once the total delay reaches maxRetransmits * retransmitDelay.
 const (
-	resendDelay = 200 * time.Millisecond
-	maxResends  = 5
+	retransmitDelay = 200 * time.Millisecond
+	maxRetransmits  = 5
 )
 
 // retransmitDelay returns a random delay caused by packet loss on a stream.
@@ -228,7 +228,7 @@ func (n *Network) retransmitDelay(f fault) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delay := time.Duration(0)
-	for wait := resendDelay; delay < maxResends*resendDelay && n.rng.Float64() < f.loss; wait *= 2 {
+	for wait := retransmitDelay; delay < maxRetransmits*retransmitDelay && n.rng.Float64() < f.loss; wait *= 2 {
 		delay += wait
 	}
 	return delay

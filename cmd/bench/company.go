@@ -15,7 +15,7 @@ const (
 	// staggerDelay is how long a flush can still cause work after the first node has notified.
 	// Alertmanager's third node waits 30 s for its turn.
 	staggerDelay = 30*time.Second + settleDelay
-	// companyLifetime outlasts any run. Resending the alerts instead would give a slower program
+	// companyLifetime outlasts any run. Reposting the alerts instead would give a slower program
 	// more work.
 	companyLifetime = time.Hour
 )
@@ -181,7 +181,7 @@ func (r *companyRun) checkSilences() error {
 }
 
 // lifetime returns how far in the future a firing alert ends. The ordinary workload is short enough
-// for Prometheus's own value. That matters, because Tocsin saves each resend with a distant end.
+// for Prometheus's own value. That matters, because Tocsin saves each repost with a distant end.
 func (r *companyRun) lifetime() time.Duration {
 	if r.company == load.Ordinary() {
 		return load.Lifetime
@@ -195,7 +195,7 @@ func (r *companyRun) fire() {
 	r.awaitGroups(0)
 }
 
-// steadyMinute has one resend of each alert by each Prometheus server, one flush of each group, and
+// steadyMinute has one repost of each alert by each Prometheus server, one flush of each group, and
 // some new silences. It spreads the posts evenly, and causes no notifications.
 func (r *companyRun) steadyMinute() {
 	const minSamples = 20

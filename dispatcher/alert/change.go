@@ -21,9 +21,9 @@ const (
 	Refreshed
 )
 
-// IsResend reports whether the alert was merely posted again. A new text counts as a resend, because
+// IsRepost reports whether the alert was merely posted again. A new text counts as a repost, because
 // two Prometheus servers differ in their generator URLs, and so reword every alert at every post.
-func (k ChangeKind) IsResend() bool { return k == Refreshed || k == Reworded }
+func (k ChangeKind) IsRepost() bool { return k == Refreshed || k == Reworded }
 
 // String returns the kind's name in lower case.
 func (k ChangeKind) String() string {

@@ -151,7 +151,7 @@ partner: {name: us, to: ["http://b"], home: [region=eu]}
 		"f.yml:1:27: a group can mix alerts of this cluster and its partner",
 		`f.yml:1:59: alerts that take this route are forwarded, and "oncall" is not notified`,
 		"tocsin.yml:2:3: no route leads to",
-		"tocsin.yml:4:48: Prometheus resends an alert only")
+		"tocsin.yml:4:48: Prometheus reposts an alert only")
 }
 
 // A value of the wrong type is reported wherever it occurs, and never causes a panic.

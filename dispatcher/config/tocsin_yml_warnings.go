@@ -13,7 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// minHeartbeatAfter outlasts one lost post. At its defaults, Prometheus resends an alert at every second
+// minHeartbeatAfter outlasts one lost post. At its defaults, Prometheus reposts an alert at every second
 // evaluation, which is every two minutes.
 const minHeartbeatAfter = 5 * time.Minute
 
@@ -26,7 +26,7 @@ func (c *checker) warnExtensions(tree *route.Tree) {
 	for i, n := range elements(lookup(w.doc.root, "heartbeats")) {
 		h := &c.extensions.Heartbeats[i]
 		if !h.Matchers.Empty() && h.After < minHeartbeatAfter {
-			w.report(lookup(n, "after"), "Prometheus resends an alert only about every two minutes, so this may cause false alerts; write 5m or more")
+			w.report(lookup(n, "after"), "Prometheus reposts an alert only about every two minutes, so this may cause false alerts; write 5m or more")
 		}
 		c.checkLossNotified(tree, h, n) // only a warning here, because the labels listed under "by" may select another route
 	}

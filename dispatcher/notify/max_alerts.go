@@ -58,10 +58,10 @@ func (m *Message) truncatedTo(limit int, sendResolved bool) *Message {
 	sortAlerts(alerts)
 	alerts = withLast(alerts, func(t MessageAlert) bool { return t.Outdated })
 	alerts = withLast(alerts, func(t MessageAlert) bool { return t.Spare })
-	if first := alerts[:limit]; allResent(first) && !hashesOf(first).SubsetOf(listedIn(m.Data)) {
-		// These ends have come back, and would hide all news. Without a resend just before its flush, Alertmanager would
+	if first := alerts[:limit]; allReposted(first) && !hashesOf(first).SubsetOf(listedIn(m.Data)) {
+		// These ends have come back, and would hide all news. Without a repost just before its flush, Alertmanager would
 		// list the news too. But if the last message listed them, an open incident may be named after them.
-		alerts = withLast(alerts, func(t MessageAlert) bool { return t.Resent })
+		alerts = withLast(alerts, func(t MessageAlert) bool { return t.Reposted })
 	}
 	m = m.withAlerts(alerts[:limit])
 	m.truncated = alerts[limit:]
@@ -94,6 +94,6 @@ func anyFires(alerts []MessageAlert) bool {
 	return slices.ContainsFunc(alerts, func(t MessageAlert) bool { return !t.Resolved })
 }
 
-func allResent(alerts []MessageAlert) bool {
-	return !slices.ContainsFunc(alerts, func(t MessageAlert) bool { return !t.Resent })
+func allReposted(alerts []MessageAlert) bool {
+	return !slices.ContainsFunc(alerts, func(t MessageAlert) bool { return !t.Reposted })
 }

@@ -33,7 +33,7 @@ func newLimitedWebhook(t *testing.T, entry string, handler http.HandlerFunc) *li
 }
 
 // send sends the alerts, and returns those of each request, with "|" between requests. "-a" has resolved, "--a" is a
-// resent end, "-a?" a spare one, and "a!" is critical.
+// reposted end, "-a?" a spare one, and "a!" is critical.
 func (w *limitedWebhook) send(alerts string) (string, notify.Result) {
 	m := notifytest.Message()
 	m.Alerts, m.Known, m.Data = nil, w.known, w.data
@@ -41,10 +41,10 @@ func (w *limitedWebhook) send(alerts string) (string, notify.Result) {
 	for _, spec := range strings.Fields(alerts) {
 		name, resolved := strings.CutPrefix(spec, "-")
 		severity := map[bool]string{false: "warning", true: "critical"}[strings.HasSuffix(name, "!")]
-		name, isResent := strings.CutPrefix(name, "-")
+		name, isReposted := strings.CutPrefix(name, "-")
 		name, isSpare := strings.CutSuffix(name, "?")
 		a := notifytest.NewAlert(resolved, "instance", name, "severity", severity)
-		a.Resent, a.Spare = isResent, isSpare
+		a.Reposted, a.Spare = isReposted, isSpare
 		if m.Alerts = append(m.Alerts, a); !resolved {
 			firing = append(firing, a.Alert.Hash)
 		}
@@ -138,11 +138,11 @@ func TestURLSeesOnlyListedAlerts(t *testing.T) {
 	}
 }
 
-func TestSummaryOmitsResentEnds(t *testing.T) {
+func TestSummaryOmitsRepostedEnds(t *testing.T) {
 	w := newLimitedWebhook(t, `', payload: {text: '{{ .RouteLabels.tocsin_where | toJson }}'}`, nil)
 	m := notifytest.Message()
 	m.Alerts = []notify.MessageAlert{notifytest.NewAlert(true, "instance", "earlier"), notifytest.NewAlert(true, "instance", "later")}
-	m.Alerts[0].Resent = true
+	m.Alerts[0].Reposted = true
 	if r := w.integration.Send(t.Context(), m); r.Err != nil {
 		t.Fatal(r.Err)
 	}

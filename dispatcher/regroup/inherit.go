@@ -10,9 +10,9 @@ import (
 )
 
 // Inherit returns e, an integration's entry under the group's key, plus what the integration knows of the group's
-// alerts under former keys. The firing alerts in resend are inherited only so that their escalation timer keeps
+// alerts under former keys. The firing alerts in renotify are inherited only so that their escalation timer keeps
 // running. They must be notified again under the group's key.
-func (g *Group) Inherit(to Integration, e model.Entry) (_ model.Entry, resend model.AlertSet) {
+func (g *Group) Inherit(to Integration, e model.Entry) (_ model.Entry, renotify model.AlertSet) {
 	for _, key := range g.FormerKeys {
 		if key == g.Key || notify.IsForward(to.Key.Integration) {
 			continue
@@ -38,9 +38,9 @@ func (g *Group) Inherit(to Integration, e model.Entry) (_ model.Entry, resend mo
 		// address is from a release that opened none at any service, and its upgrade must not page for every earlier edit.
 		needsNewIncident := to.MayKeepIncidents && former.Address() != ""
 		if needsNewIncident || g.IsReaddressed(to.Key, &former) {
-			resend = resend.Union(moved.Intersect(g.Firing))
+			renotify = renotify.Union(moved.Intersect(g.Firing))
 		}
-		resend = resend.Union(g.truncated(&former).Intersect(moved))
+		renotify = renotify.Union(g.truncated(&former).Intersect(moved))
 
 		if to.IsOnCall {
 			// An alert that the former group left out needs a new incident. If it is acknowledged, the
@@ -48,7 +48,7 @@ func (g *Group) Inherit(to Integration, e model.Entry) (_ model.Entry, resend mo
 			e.Maybe = e.Maybe.Union(former.Maybe.Intersect(g.Firing).Minus(e.Must))
 		}
 	}
-	return e, resend
+	return e, renotify
 }
 
 // movedFrom returns the group's unmuted alerts that were notified in a former entry, are no longer routed to its
@@ -62,9 +62,9 @@ func (g *Group) movedFrom(former, own *model.Entry) model.AlertSet {
 	})
 }
 
-// Resends returns the firing alerts that must be notified again after an edit, although e lists them as notified.
+// Renotifications returns the firing alerts that must be notified again after an edit, although e lists them as notified.
 // e is the entry of key, which is one of the group's current keys.
-func (g *Group) Resends(key model.DeliveryKey, e *model.Entry) model.AlertSet {
+func (g *Group) Renotifications(key model.DeliveryKey, e *model.Entry) model.AlertSet {
 	switch {
 	case g.IsReaddressed(key, e) && !g.OnlyTimedOut: // alerts that nobody posts must not feed a dead man's switch
 		return e.Must.Intersect(g.Firing)

@@ -17,7 +17,7 @@ func listed(alerts string) func(*model.Entry) {
 }
 
 func TestInherit(t *testing.T) {
-	type result struct{ must, maybe, resolved, resend string }
+	type result struct{ must, maybe, resolved, renotify string }
 	for name, c := range map[string]struct {
 		scene
 		isOnCall bool
@@ -56,11 +56,11 @@ func TestInherit(t *testing.T) {
 		},
 		"a moved alert needs an incident of its own": {
 			scene: scene{firing: "a", ledger: ledger{sent(formerKey, "a", to("now"))}},
-			want:  result{must: "a", resend: "a"},
+			want:  result{must: "a", renotify: "a"},
 		},
 		"also at a webhook": {
 			scene: scene{integration: webhook, firing: "a", ledger: ledger{sent(formerKey, "a", to("now"))}},
-			want:  result{must: "a", resend: "a"},
+			want:  result{must: "a", renotify: "a"},
 		},
 		"but an upgrade pages no one": {
 			scene: scene{firing: "a", ledger: ledger{sent(formerKey, "a")}},
@@ -68,11 +68,11 @@ func TestInherit(t *testing.T) {
 		},
 		"a new recipient": {
 			scene: scene{integration: chat, firing: "a", resolved: "b", ledger: ledger{sent(formerKey, "ab", to("before"))}},
-			want:  result{must: "ab", resend: "a"},
+			want:  result{must: "ab", renotify: "a"},
 		},
 		"a split makes room for a truncated alert": {
 			scene: scene{integration: webhook, firing: "ab", ledger: ledger{sent(formerKey, "abc", listed("b"))}},
-			want:  result{must: "ab", resend: "a"},
+			want:  result{must: "ab", renotify: "a"},
 		},
 		"an alert in doubt is not inherited": {
 			scene: scene{firing: "a", ledger: ledger{sent(formerKey, "", maybe("a"))}},
@@ -84,8 +84,8 @@ func TestInherit(t *testing.T) {
 	} {
 		g, i := c.group(t)
 		i.IsOnCall = c.isOnCall
-		e, resend := g.Inherit(i, g.Known(i.Key))
-		if got := (result{names(e.Must), names(e.Maybe), names(e.Resolved), names(resend)}); got != c.want {
+		e, renotify := g.Inherit(i, g.Known(i.Key))
+		if got := (result{names(e.Must), names(e.Maybe), names(e.Resolved), names(renotify)}); got != c.want {
 			t.Errorf("%s: Inherit() = %+v, want %+v", name, got, c.want)
 		}
 	}
@@ -103,7 +103,7 @@ func TestInheritKeepsTimes(t *testing.T) {
 	}
 }
 
-func TestResends(t *testing.T) {
+func TestRenotifications(t *testing.T) {
 	for name, c := range map[string]struct {
 		scene
 		onlyTimedOut bool
@@ -122,8 +122,8 @@ func TestResends(t *testing.T) {
 	} {
 		g, i := c.group(t)
 		g.OnlyTimedOut = c.onlyTimedOut
-		if got := names(g.Resends(i.Key, new(g.Known(i.Key)))); got != c.want {
-			t.Errorf("%s: Resends() = %q, want %q", name, got, c.want)
+		if got := names(g.Renotifications(i.Key, new(g.Known(i.Key)))); got != c.want {
+			t.Errorf("%s: Renotifications() = %q, want %q", name, got, c.want)
 		}
 	}
 }

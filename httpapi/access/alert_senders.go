@@ -10,7 +10,7 @@ import (
 )
 
 // PostsWindow is how long a PosterLog remembers an address after its last request. Prometheus
-// resends firing alerts within this time.
+// reposts firing alerts within this time.
 const PostsWindow = 5 * time.Minute
 
 // maxPosters limits the size of a posterSet. A full set evicts the least recently seen address.

@@ -59,16 +59,16 @@ func (u *UI) getAck(c echo.Context) error {
 	return u.show(c, "comment", u.ackForm(c.Request().Context(), c.Request().URL.Query(), false))
 }
 
-// ackForm returns the form for the selection q. If isResent is set, q holds a form that was already
+// ackForm returns the form for the selection q. If isResubmitted is set, q holds a form that was already
 // saved with another reason. It keeps its input, and can be sent although its alerts are acknowledged.
-func (u *UI) ackForm(ctx context.Context, q url.Values, isResent bool) frame {
+func (u *UI) ackForm(ctx context.Context, q url.Values, isResubmitted bool) frame {
 	vb, a := u.newBuilder(ctx), parseAlertQuery(q)
 	b := commentBody{Back: a.With("group", q.Get("group")), Label: "Reason (optional)", Lead: a.Problem}
 	if a.Problem != "" {
 		return frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b}
 	}
 	var chosen []*dispatcher.GroupedAlert
-	if isResent {
+	if isResubmitted {
 		chosen, b.Comment, b.Name = vb.decodeAlerts(q.Get("alerts")), q.Get("comment"), q.Get("name")
 	} else {
 		chosen = vb.selectAlerts(ctx, q).alerts
@@ -77,7 +77,7 @@ func (u *UI) ackForm(ctx context.Context, q url.Values, isResent bool) frame {
 	switch existing := vb.ackOfAll(chosen); {
 	case len(chosen) == 0:
 		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
-	case existing != nil && !isResent:
+	case existing != nil && !isResubmitted:
 		b.Lead, b.Hint = existing.By+" is on it already", existing.Comment
 	case vb.writer.Scope.IsRestricted() && !slices.ContainsFunc(chosen, vb.mayHandle):
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", sentence(vb.writer.ForeignAlertsError().Error())

@@ -321,8 +321,8 @@ func TestStatusNamesTokenWithoutFile(t *testing.T) {
 	})
 }
 
-// A resent alert counts as a post, even without a generator URL.
-func TestWaitSeesResentAlerts(t *testing.T) {
+// A reposted alert counts as a post, even without a generator URL.
+func TestWaitSeesRepostedAlerts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc, ends := newTestCluster(t, 3), time.Now().Add(time.Hour)
 		w := doctor.Wait{}

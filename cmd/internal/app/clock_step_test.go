@@ -20,7 +20,7 @@ type clockFault struct {
 	atBoot, withSource bool
 }
 
-// Once the clocks are right again, the receiver has the state of every alert within one resend and one
+// Once the clocks are right again, the receiver has the state of every alert within one repost and one
 // group_interval (I16).
 func TestMostClocksStep(t *testing.T) {
 	t.Parallel()
@@ -42,8 +42,8 @@ func TestMostClocksStep(t *testing.T) {
 
 // checkRecovery gives the fault to the first nodes while alerts begin and end, and then corrects it.
 func (tc *skewedCluster) checkRecovery(fault clockFault, wrongNodes int) {
-	const resendAndInterval = 45 * time.Second
-	// Rare is valid for an hour, and is not resent while the clocks are wrong.
+	const repostAndInterval = 45 * time.Second
+	// Rare is valid for an hour, and is not reposted while the clocks are wrong.
 	tc.starts["Rare"] = time.Now()
 	tc.postAlert("Rare", time.Now().Add(time.Hour))
 	tc.simulatePrometheus(15*time.Second, "Steady", "Flaps", "Ends")
@@ -68,7 +68,7 @@ func (tc *skewedCluster) checkRecovery(fault clockFault, wrongNodes int) {
 	delete(tc.starts, "Flaps")
 	delete(tc.ends, "Flaps")
 	firing := []string{"Steady", "Flaps", "During", "After"}
-	tc.simulatePrometheus(resendAndInterval, firing...)
+	tc.simulatePrometheus(repostAndInterval, firing...)
 	tc.wantLastStatus("firing", append(firing, "Rare")...)
 	tc.wantLastStatus("resolved", "Ends")
 
@@ -77,13 +77,13 @@ func (tc *skewedCluster) checkRecovery(fault clockFault, wrongNodes int) {
 	tc.resolve("Steady")
 	delete(tc.starts, "Ends")
 	delete(tc.ends, "Ends")
-	tc.simulatePrometheus(resendAndInterval, "Ends", "During")
+	tc.simulatePrometheus(repostAndInterval, "Ends", "During")
 	tc.wantLastStatus("firing", "Ends", "During")
 	tc.wantLastStatus("resolved", "Steady")
 }
 
 // An alert with a distant end is dropped by a clock that is further ahead. Its next post is identical.
-func TestRareResendAfterClockStep(t *testing.T) {
+func TestRareRepostAfterClockStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newSkewedCluster(t, 0)
 		tc.starts["Rare"] = time.Now()
@@ -115,7 +115,7 @@ func TestRestoredAlertStopsInhibitingAfterClockStep(t *testing.T) {
 		tc.restart(tc.nodes, 2*time.Hour)
 		time.Sleep(10 * time.Second)
 		tc.setSkew(n, 0)
-		tc.simulatePrometheus(105*time.Second, "Disk") // a resend, the refresh window and a group_interval
+		tc.simulatePrometheus(105*time.Second, "Disk") // a repost, the refresh window and a group_interval
 		tc.wantLastStatus("firing", "Disk")
 		tc.wantLastStatus("resolved", "Outage")
 	})
@@ -131,7 +131,7 @@ func TestWhyNamesTheClocks(t *testing.T) {
 		oldEnd := time.Now().Add(-5 * time.Minute)
 		tc.sourceSkew = -10 * time.Minute
 		for range 8 {
-			// Two servers resend an end that the nodes have missed.
+			// Two servers repost an end that the nodes have missed.
 			tc.postAlert("OnlyResolved", oldEnd)
 			tc.postAlert("OnlyResolved", oldEnd.Add(7*time.Second))
 			tc.simulatePrometheus(15*time.Second, "Known", "New")

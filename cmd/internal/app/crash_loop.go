@@ -42,7 +42,7 @@ func (n *Node) breakCrashLoop(path string) {
 		return // a count that cannot be reset would discard the alerts at every start
 	}
 	if len(deaths) >= maxDeaths && os.Remove(path) == nil {
-		n.opts.Logger.Error("Discarded saved alerts after repeated crashes; waiting for sources and peers to resend them",
+		n.opts.Logger.Error("Discarded saved alerts after repeated crashes; waiting for sources and peers to repost them",
 			"bytes", info.Size(), "hint", "check whether the node ran out of memory; see `tocsin help failures`")
 		n.alertsDiscardedAt.Store(n.cluster.Now().UnixNano())
 	}

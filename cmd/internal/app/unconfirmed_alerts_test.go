@@ -11,7 +11,7 @@ import (
 // Two nodes return while the node that has the latest alerts is down.
 func TestAlertsFromDiskAreMarked(t *testing.T) {
 	for name, confirm := range map[string]func(*scenario, time.Time){
-		"the source resends": func(s *scenario, began time.Time) { s.postTo(s.nodes[0], "Ended", began, time.Now()) },
+		"the source reposts": func(s *scenario, began time.Time) { s.postTo(s.nodes[0], "Ended", began, time.Now()) },
 		"nothing happens":    func(*scenario, time.Time) { time.Sleep(5 * time.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {

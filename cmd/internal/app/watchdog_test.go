@@ -12,7 +12,7 @@ import (
 // I33: a Watchdog that is routed to a dead man's switch stops when Prometheus does, however many nodes fail
 // with it. It resumes when Prometheus returns.
 func TestWatchdogStopsWithItsSource(t *testing.T) {
-	const resendInterval, validFor = 15 * time.Second, time.Minute
+	const repostInterval, validFor = 15 * time.Second, time.Minute
 	config := strings.NewReplacer("group_interval: 30s", "group_interval: 10s", "12h", "5s").Replace(testConfig)
 	for _, survivors := range []int{3, 2, 1} {
 		t.Run(fmt.Sprint(survivors, " of 3 nodes"), func(t *testing.T) {
@@ -25,7 +25,7 @@ func TestWatchdogStopsWithItsSource(t *testing.T) {
 				began := time.Now()
 				runPrometheus := func(nodes []*testNode) {
 					for range 3 {
-						time.Sleep(resendInterval)
+						time.Sleep(repostInterval)
 						for _, n := range nodes {
 							s.postTo(n, "Watchdog", began, time.Now().Add(validFor))
 						}

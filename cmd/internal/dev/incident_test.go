@@ -21,7 +21,7 @@ func TestIncidentEscalatesAndEnds(t *testing.T) {
 	began := time.Date(2026, 11, 20, 8, 0, 0, 0, time.UTC)
 	now, delay := began.Add(90*time.Second), c.Extensions.Receivers["oncall"].Escalate[0].After
 	if !slices.ContainsFunc(incidentAlerts(began, now), func(a postableAlert) bool {
-		return a.Labels["severity"] == "critical" && a.EndsAt.After(now) && now.Sub(a.StartsAt) > delay+resendInterval
+		return a.Labels["severity"] == "critical" && a.EndsAt.After(now) && now.Sub(a.StartsAt) > delay+repostInterval
 	}) {
 		t.Errorf("no critical alert has fired for %s after 90 s", delay)
 	}

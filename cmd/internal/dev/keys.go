@@ -42,14 +42,14 @@ func (d *demo) interact(ctx context.Context) {
 	if !d.opts.Quiet {
 		d.startIncident()
 	}
-	resend := time.NewTicker(resendInterval)
-	defer resend.Stop()
+	repost := time.NewTicker(repostInterval)
+	defer repost.Stop()
 	d.sendAlerts(ctx, time.Now())
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-resend.C:
+		case <-repost.C:
 			d.sendAlerts(ctx, time.Now())
 		case <-poll.C:
 			d.followTerminal()

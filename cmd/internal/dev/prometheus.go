@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// As Prometheus does, the demo resends alerts periodically with an end time in the future.
-	resendInterval = 5 * time.Second
-	alertTTL       = 4 * resendInterval
+	// As Prometheus does, the demo reposts alerts periodically with an end time in the future.
+	repostInterval = 5 * time.Second
+	alertTTL       = 4 * repostInterval
 	postTimeout    = 2 * time.Second
 )
 
@@ -37,7 +37,7 @@ func (d *demo) startIncident() {
 const (
 	// extraAlertTTL is long enough for an escalation.
 	extraAlertTTL = 2 * time.Minute
-	// maxExtraAlerts limits how many are resent. Older ones still fire until their end time.
+	// maxExtraAlerts limits how many are reposted. Older ones still fire until their end time.
 	maxExtraAlerts = 20
 )
 

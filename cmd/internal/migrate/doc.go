@@ -10,7 +10,7 @@
 //  1. Prepare all that can be prepared while the old program still notifies.
 //  2. Read its alerts, stop it, and write the new program's data.
 //  3. Start the new program, and post the alerts to it. Otherwise it would resolve groups, and notify
-//     of inhibited alerts, until Prometheus has resent everything.
+//     of inhibited alerts, until Prometheus has reposted everything.
 //  4. Only then change which program starts at boot.
 //
 // A rollback therefore ends the new program before it starts the old one, which gets its alerts back.

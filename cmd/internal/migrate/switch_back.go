@@ -176,7 +176,7 @@ func (p *retreat) readState(ctx context.Context, alerts *carrier, node program) 
 		return err
 	}
 	log := amimport.NewNotificationLog(theirs)
-	// Alertmanager resolves only a group that has an alert. The API lists no ended ones, and their source may not resend them.
+	// Alertmanager resolves only a group that has an alert. The API lists no ended ones, and their source may not repost them.
 	hasAlert := make(map[string]bool)
 	for _, a := range alerts.alerts {
 		labels := alert.NewLabels(a.Labels)

@@ -82,12 +82,12 @@ func (ev *evaluation) integrationOf(in *Input, g *group, to string, i *notify.In
 }
 
 // knownEntry returns what an integration knows of the group's alerts, and those that it must be sent again.
-func (ev *evaluation) knownEntry(in *Input, g *group, to string, i *notify.Integration) (_ model.Entry, resend model.AlertSet) {
+func (ev *evaluation) knownEntry(in *Input, g *group, to string, i *notify.Integration) (_ model.Entry, renotify model.AlertSet) {
 	r, integration := ev.regrouping(in, g), ev.integrationOf(in, g, to, i)
 	integration.Key = integration.Key.Under(r.Key)
 	own := r.Known(integration.Key)
 	known, moved := r.Inherit(integration, own)
-	return known, r.Resends(integration.Key, &own).Union(moved)
+	return known, r.Renotifications(integration.Key, &own).Union(moved)
 }
 
 // renamedTo returns the active receivers that can take the place of the integration of e, if that is no longer active.

@@ -10,9 +10,9 @@ import (
 )
 
 var distrustNotes = map[due.Distrust]string{
-	due.NotResent:  "It timed out before its source could reach this node after the start. The wait ends within five minutes.",
-	due.Outdated:   "This node's state of it is older than the last notification. The wait ends when its source posts it again.",
-	due.Incomplete: "The receiver knows alerts of the group that this node has not got since its start. The wait ends within five minutes.",
+	due.NotReposted: "It timed out before its source could reach this node after the start. The wait ends within five minutes.",
+	due.Outdated:    "This node's state of it is older than the last notification. The wait ends when its source posts it again.",
+	due.Incomplete:  "The receiver knows alerts of the group that this node has not got since its start. The wait ends within five minutes.",
 }
 
 // distrustSteps names the integrations that get no news of an alert, because this node does not trust its state.

@@ -135,7 +135,7 @@ func TestSilenceSurvivesKill(t *testing.T) {
 }
 
 // TestKillAllAndRestart kills all nodes at once. No notification may be repeated, and an alert that
-// resolved meanwhile must be notified when Prometheus resends it.
+// resolved meanwhile must be notified when Prometheus reposts it.
 func TestKillAllAndRestart(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "keeping the notification log through kill -9")
@@ -147,7 +147,7 @@ func TestKillAllAndRestart(t *testing.T) {
 	s.Cluster.AwaitAgreement(t, 5*time.Second)
 }
 
-// TestResolvedWhileDown is like TestKillAllAndRestart, but nothing is resent: the nodes must have
+// TestResolvedWhileDown is like TestKillAllAndRestart, but nothing is reposted: the nodes must have
 // persisted the alerts.
 func TestResolvedWhileDown(t *testing.T) {
 	t.Parallel()

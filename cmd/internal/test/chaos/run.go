@@ -158,7 +158,7 @@ func (tb *Testbed) startSources(ctx context.Context, withControl bool) (stop fun
 			targets = append(targets, tb.control.target())
 		}
 		alerts := slices.DeleteFunc(slices.Clone(tb.Workload.Alerts), func(a AlertTimeline) bool { return a.Source != i })
-		s := newSource(tb.hosts[sourceHost+byte(i)], alerts, tb.Workload.Timing.Resend, tb.startTime, targets)
+		s := newSource(tb.hosts[sourceHost+byte(i)], alerts, tb.Workload.Timing.Repost, tb.startTime, targets)
 		tb.Sources = append(tb.Sources, s)
 		wg.Go(func() { s.run(ctx) })
 	}

@@ -18,8 +18,8 @@ const (
 	// validity is how long a posted alert stays valid, as with Prometheus's defaults. A shorter time
 	// would expire the alerts of a frozen node, which would then report them as resolved.
 	validity = 240.0
-	// resolvedResendPeriod is how long a source keeps resending an alert after it has resolved.
-	resolvedResendPeriod = 900.0
+	// resolvedRepostPeriod is how long a source keeps reposting an alert after it has resolved.
+	resolvedRepostPeriod = 900.0
 	postTimeout          = 10 * time.Second
 	// maxQueued limits the alerts queued per target. The oldest are dropped.
 	maxQueued = 10000
@@ -31,7 +31,7 @@ const (
 // target. Failed requests are not retried.
 type Source struct {
 	alerts    []AlertTimeline
-	resend    float64 // see Timing.Resend
+	repost    float64 // see Timing.Repost
 	startTime time.Time
 	targets   []*target
 	sent      []sentState
@@ -66,8 +66,8 @@ type target struct {
 }
 
 // newSource returns a source on a host. Each target is a name and a URL.
-func newSource(h *Host, alerts []AlertTimeline, resend float64, startTime time.Time, targets [][2]string) *Source {
-	s := &Source{alerts: alerts, resend: resend, startTime: startTime, sent: make([]sentState, len(alerts))}
+func newSource(h *Host, alerts []AlertTimeline, repost float64, startTime time.Time, targets [][2]string) *Source {
+	s := &Source{alerts: alerts, repost: repost, startTime: startTime, sent: make([]sentState, len(alerts))}
 	for _, t := range targets {
 		s.targets = append(s.targets, &target{
 			name:   t[0],
@@ -118,14 +118,14 @@ func (s *Source) due(now float64) []postable {
 		begun, ended := a.transitions(now)
 		last := &s.sent[i]
 		changed := begun != last.begun || ended != last.ended
-		if begun == 0 || !changed && now < last.at+s.resend {
+		if begun == 0 || !changed && now < last.at+s.repost {
 			continue
 		}
 		span := a.Firing[begun-1]
 		until := now + validity
 		if ended == begun {
 			until = span.To
-			if now > until+resolvedResendPeriod {
+			if now > until+resolvedRepostPeriod {
 				continue
 			}
 		}

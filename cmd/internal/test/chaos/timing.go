@@ -6,15 +6,15 @@ package chaos
 type Timing struct {
 	// Wait is group_wait, and Interval is group_interval.
 	Wait, Interval float64
-	// Resend is how often a source posts an unchanged alert again.
-	Resend float64
+	// Repost is how often a source posts an unchanged alert again.
+	Repost float64
 }
 
 var (
 	// defaultTiming holds the defaults of Alertmanager and Prometheus.
-	defaultTiming = Timing{Wait: 30, Interval: 300, Resend: 60}
+	defaultTiming = Timing{Wait: 30, Interval: 300, Repost: 60}
 	// shortTiming fits several group intervals into a run of two minutes.
-	shortTiming = Timing{Wait: 2, Interval: 35, Resend: 5}
+	shortTiming = Timing{Wait: 2, Interval: 35, Repost: 5}
 )
 
 // notifyDeadline returns the time within which a change must be notified, or it counts as missed.

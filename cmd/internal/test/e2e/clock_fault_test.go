@@ -21,7 +21,7 @@ func TestClockSteps(t *testing.T) {
 	s := newLoopbackFixture(t, "")
 	mute := testkit.NewSilence("alertname", "muted", 30*time.Minute)
 	s.cluster.Nodes[0].MustSilence(t, mute)
-	s.resend("steady", "muted")
+	s.repost("steady", "muted")
 	s.awaitNotified("steady", 5*time.Second, 1, 1)
 	var names []string
 	for i, step := range []struct {
@@ -50,7 +50,7 @@ func TestClockSteps(t *testing.T) {
 // returns name.
 func (s *fixture) fireAndResolve(name string, victim *testkit.Node) string {
 	s.t.Helper()
-	s.resend("steady", "muted")
+	s.repost("steady", "muted")
 	began := time.Now()
 	now := time.Since(s.t0).Seconds()
 	if r := victim.PostAlerts(testkit.A("alertname", name).From(now).API(s.t0)); r.Code != http.StatusOK {
@@ -71,8 +71,8 @@ func (s *fixture) fireAndResolve(name string, victim *testkit.Node) string {
 	return name
 }
 
-// resend posts firing alerts without an end time, so each node computes one from its own clock.
-func (s *fixture) resend(names ...string) {
+// repost posts firing alerts without an end time, so each node computes one from its own clock.
+func (s *fixture) repost(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
 		s.post(name, s.cluster.Nodes...)

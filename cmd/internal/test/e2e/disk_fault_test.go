@@ -140,7 +140,7 @@ func (s *fixture) runDiskFault(role string, victim *testkit.Node, inject func() 
 	s.checkLastNodeNotifies(postedAlone, victim, peers)
 	end()
 	s.awaitHealthy(30 * time.Second)
-	s.resendAndResolve(postedBefore, postedToVictim, postedToPeers, postedAlone)
+	s.repostAndResolve(postedBefore, postedToVictim, postedToPeers, postedAlone)
 }
 
 // awaitLeavesRaft waits until victim reports a storage error.
@@ -154,12 +154,12 @@ func (s *fixture) awaitLeavesRaft(victim *testkit.Node) {
 	})
 }
 
-// resendAndResolve resends the groups after the recovery, resolves them, and checks their
+// repostAndResolve reposts the groups after the recovery, resolves them, and checks their
 // notifications.
-func (s *fixture) resendAndResolve(names ...string) {
+func (s *fixture) repostAndResolve(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
-		s.post(name, s.cluster.Nodes...) // Prometheus resends firing alerts
+		s.post(name, s.cluster.Nodes...) // Prometheus reposts firing alerts
 	}
 	time.Sleep(4 * time.Second) // one group interval
 	for _, name := range names {

@@ -34,7 +34,7 @@ func TestPartition(t *testing.T) {
 
 	l.Heal()
 	s.awaitReconnected(c.Nodes[2])
-	// Prometheus resends firing alerts to every node.
+	// Prometheus reposts firing alerts to every node.
 	s.post("lonely", c.Nodes...)
 	s.awaitCaughtUp(id)
 	time.Sleep(5 * time.Second) // two group intervals
@@ -78,7 +78,7 @@ func TestPartitionAgainAfterRestart(t *testing.T) {
 			isolated.Terminate(t, 15*time.Second)
 			isolated.Restart(t)
 			s.cluster.AwaitMembers(t, 3, 15*time.Second)
-			s.post("both1", isolated) // Prometheus resends firing alerts
+			s.post("both1", isolated) // Prometheus reposts firing alerts
 			s.post("alone1", isolated)
 			time.Sleep(3 * time.Second)
 		}

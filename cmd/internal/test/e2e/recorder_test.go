@@ -73,7 +73,7 @@ func (r *recorder) forward(from net.Conn) {
 	wg.Wait()
 }
 
-// replay resends each recorded connection, and returns the responses.
+// replay sends each recorded connection again, and returns the responses.
 func (r *recorder) replay() (responses [][]byte) {
 	r.mu.Lock()
 	recordings := slices.Clone(r.recordings)

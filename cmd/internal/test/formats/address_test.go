@@ -50,10 +50,10 @@ func TestAddressFingerprint(t *testing.T) {
 			t.Errorf("%s: the address is not recognized", stored)
 		}
 		if got, want := [...]bool{to.Replaces(e, false), renewed.Replaces(e, true), moved.Replaces(e, true)}, [...]bool{false, false, true}; got != want {
-			t.Errorf("%s: resends for no change, a renewed file, and new matchers with it = %v, want %v", stored, got, want)
+			t.Errorf("%s: renotifies for no change, a renewed file, and new matchers with it = %v, want %v", stored, got, want)
 		}
 	}
 	if moved.Replaces(&model.Entry{Key: model.DeliveryKey{Group: to.GroupKey}, Data: model.Data{}.WithAddress(short)}, false) {
-		t.Error("after an earlier edit of matchers, the upgrade resends on a node that has another file")
+		t.Error("after an earlier edit of matchers, the upgrade renotifies on a node that has another file")
 	}
 }

@@ -60,7 +60,7 @@ alerting:
 `, exporter.Listener.Addr(), strings.Join(targets, `", "`))
 	p.write("prometheus.yml", p.config)
 	p.write("rules.yml", prometheusRules)
-	// An alert is valid for four times the resend delay.
+	// An alert is valid for four times the repost delay.
 	testkit.Start(t, testkit.Spec{Name: "prometheus", Dir: p.dir, Argv: []string{
 		testkit.NeedTool(t, "prometheus"), "--config.file=prometheus.yml", "--storage.tsdb.path=data",
 		"--rules.alert.resend-delay=5s", "--web.enable-lifecycle", "--web.listen-address=" + listen,

@@ -20,7 +20,7 @@ const trafficInterval = 4 * time.Second
 //
 //   - One group fires throughout, and one flaps.
 //   - At each change, a group starts. It ends at the first change after its notification, so each must be notified.
-//   - One group has an alert that is never resent, and others that end after each machine's switch. A program
+//   - One group has an alert that is never reposted, and others that end after each machine's switch. A program
 //     that didn't get the alerts of its predecessor would resolve that group.
 type traffic struct {
 	*rescue
@@ -125,7 +125,7 @@ func (t *traffic) checkFailedSwitch(m *machine, command, old, next string) {
 	t.await("rollback", "resolved")
 }
 
-// afterSwitch checks that a machine has the alert that nobody resends, and ends another alert of its group.
+// afterSwitch checks that a machine has the alert that nobody reposts, and ends another alert of its group.
 func (t *traffic) afterSwitch(switched *machine) {
 	follow(t.curl("alerts")+" | grep -q lasting", switched)
 	for _, m := range t.machines {

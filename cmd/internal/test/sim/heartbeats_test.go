@@ -35,7 +35,7 @@ pings: [{receiver: other, every: %[2]s}]`, gateTime, pingInterval))
 		s.heal()
 		s.noAlerts = true
 		quorum := s.injectFault()
-		sim.advance(gateTime - resendInterval)
+		sim.advance(gateTime - repostInterval)
 		if len(sim.received("team", "HeartbeatLost", "firing")) > 0 {
 			sim.violate("I21: HeartbeatLost was notified before the heartbeat timed out")
 		}

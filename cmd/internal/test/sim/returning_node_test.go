@@ -41,7 +41,7 @@ func TestReturningNode(t *testing.T) {
 
 const (
 	storyCount = 24
-	// storyTTL is how long a posted alert is valid. As in Prometheus, that is four resend intervals.
+	// storyTTL is how long a posted alert is valid. As in Prometheus, that is four repost intervals.
 	storyTTL = time.Minute
 	// scriptTTL is how long the inhibitor of byScript is valid. It times out on a returning node before the
 	// periodic comparison, a minute after the start, can bring its end.
@@ -66,8 +66,8 @@ type absenceRun struct {
 	site    *site
 	stories []*story
 	// absences is ordered oldest first.
-	absences []*absence
-	resentAt time.Time
+	absences   []*absence
+	repostedAt time.Time
 }
 
 // absence is a time in which a node is away. until is zero while it lasts.
@@ -207,7 +207,7 @@ func (r *absenceRun) comeBack() {
 	away.machine.start()
 	away.until = time.Now()
 	if r.rng.IntN(4) == 0 {
-		r.resend()
+		r.repost()
 	}
 }
 
@@ -219,8 +219,8 @@ func (r *absenceRun) isStarting(m *machine) bool {
 // play lets the stories go on for d.
 func (r *absenceRun) play(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(r.randomDuration(inFlightDelay)) {
-		if time.Since(r.resentAt) >= storyTTL/4 {
-			r.resend()
+		if time.Since(r.repostedAt) >= storyTTL/4 {
+			r.repost()
 		}
 		for _, s := range r.stories {
 			if time.Now().After(s.nextAt) {
@@ -330,9 +330,9 @@ func (r *absenceRun) flip(a *alertRule) {
 	r.send(func(_ *story, other *alertRule) bool { return other == a })
 }
 
-// resend posts all alerts again, also those that have ended, as Prometheus does.
-func (r *absenceRun) resend() {
-	r.resentAt = time.Now()
+// repost posts all alerts again, also those that have ended, as Prometheus does.
+func (r *absenceRun) repost() {
+	r.repostedAt = time.Now()
 	r.send(func(s *story, a *alertRule) bool { return a.fires || !s.isScript(a) })
 }
 

@@ -141,7 +141,7 @@ func (s *statefulSet) fireTwoAlerts() (wantUndisturbed func()) {
 	}
 	s.sim.advance(groupWait + groupInterval)
 	return func() {
-		s.sim.advance(resendInterval + 2*groupInterval)
+		s.sim.advance(repostInterval + 2*groupInterval)
 		s.wantSilence(silence)
 		if got := s.sim.sink.Accepted(); len(got) != 1 || got[0].Message.GroupLabels["region"] != "b" {
 			s.sim.violate("I2, I7: %d notifications, want one of the alert that is not silenced", len(got))

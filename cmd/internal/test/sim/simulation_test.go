@@ -24,8 +24,8 @@ const (
 	groupWait     = time.Second
 	groupInterval = 5 * time.Second
 	peerTimeout   = 4 * time.Second
-	// resendInterval is how often a source posts its alert. Each post is valid for alertTTL.
-	resendInterval = 5 * time.Second
+	// repostInterval is how often a source posts its alert. Each post is valid for alertTTL.
+	repostInterval = 5 * time.Second
 	alertTTL       = 20 * time.Second
 	// drainTimeout is the length of the fault-free period at the end of a run. It ends early once
 	// the nodes have been idle for idleTime.

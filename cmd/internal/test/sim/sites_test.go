@@ -144,11 +144,11 @@ func (sim *multiSite) violate(format string, args ...any) {
 	sim.t.FailNow()
 }
 
-// advance lets time pass while Prometheus resends its alerts.
+// advance lets time pass while Prometheus reposts its alerts.
 func (sim *multiSite) advance(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		time.Sleep(min(d, time.Second))
-		if time.Since(sim.lastPostAt) >= resendInterval {
+		if time.Since(sim.lastPostAt) >= repostInterval {
 			sim.post()
 		}
 		if sim.everySecond != nil {

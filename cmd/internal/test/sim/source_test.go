@@ -19,7 +19,7 @@ var alertNames = []string{"a", "b", "c", "d"}
 
 var groupOf = map[string]string{"a": "1", "b": "1", "c": "2", "d": "3"}
 
-// source holds the true state of an alert and resends it to the nodes, as Prometheus does.
+// source holds the true state of an alert and reposts it to the nodes, as Prometheus does.
 type source struct {
 	sim     *simulation
 	index   int
@@ -39,7 +39,7 @@ type source struct {
 	changedAt time.Time
 	// posting is false while the source is switched off.
 	posting bool
-	// oneShot is set if the current state comes from fireOnce, and so is not resent.
+	// oneShot is set if the current state comes from fireOnce, and so is not reposted.
 	oneShot bool
 	// reachable holds the indexes of the nodes that the source can reach. Nil means all nodes.
 	reachable map[int]bool
@@ -60,7 +60,7 @@ func (sim *simulation) newSource(i int, name string) *source {
 }
 
 func (s *source) run() {
-	t := time.NewTicker(resendInterval)
+	t := time.NewTicker(repostInterval)
 	defer t.Stop()
 	for {
 		select {

@@ -13,30 +13,30 @@ import (
 //
 // Without this rule, the last message would list only b. GoAlert identifies an incident by the listed alerts, so it
 // would stay open, and the next failure of both hosts would page nobody. Alertmanager's message has both ends, because
-// Prometheus resends a resolved alert for 15 minutes, and each resend puts it back into its group.
+// Prometheus reposts a resolved alert for 15 minutes, and each repost puts it back into its group.
 //
-// So a message to a webhook also lists the ends that were resent since the last tick. They never make a message due,
+// So a message to a webhook also lists the ends that were reposted since the last tick. They never make a message due,
 // and the ledger doesn't record them again.
 
-// withResentEnds returns the alerts of out, and the ends that Alertmanager would list again with them.
-func (r *recipient) withResentEnds(v *view, base *model.Entry, alerts []notify.MessageAlert, out *sender.Outgoing) []notify.MessageAlert {
+// withRepostedEnds returns the alerts of out, and the ends that Alertmanager would list again with them.
+func (r *recipient) withRepostedEnds(v *view, base *model.Entry, alerts []notify.MessageAlert, out *sender.Outgoing) []notify.MessageAlert {
 	if !r.isWebhook() || !r.integration.SendResolved() {
 		return alerts
 	}
-	for i, t := range alerts { // a resend from a pair of servers returns to the group, because their URLs differ
-		alerts[i].Resent = t.Resolved && base.Resolved.Has(t.Alert.Hash)
+	for i, t := range alerts { // a repost from a pair of servers returns to the group, because their URLs differ
+		alerts[i].Reposted = t.Resolved && base.Resolved.Has(t.Alert.Hash)
 	}
-	// Alertmanager has no message with only muted ends. And a resent end could block or redirect a reduced message,
+	// Alertmanager has no message with only muted ends. And a reposted end could block or redirect a reduced message,
 	// like the late alerts that it leaves out (rule_late_alerts.go).
 	hasOnlyMutedEnds := len(out.Firing) == 0 && out.Resolved.SubsetOf(v.resolvedMuted)
 	if hasOnlyMutedEnds || out.IsReduced {
 		return alerts
 	}
-	return append(alerts, r.resentEnds(v, base, out)...)
+	return append(alerts, r.repostedEnds(v, base, out)...)
 }
 
-// resentEnds returns the ends that the receiver knows, that out lacks, and that Prometheus has resent since the last tick.
-func (r *recipient) resentEnds(v *view, base *model.Entry, out *sender.Outgoing) (ends []notify.MessageAlert) {
+// repostedEnds returns the ends that the receiver knows, that out lacks, and that Prometheus has reposted since the last tick.
+func (r *recipient) repostedEnds(v *view, base *model.Entry, out *sender.Outgoing) (ends []notify.MessageAlert) {
 	g := r.group
 	since := v.now.Add(-g.route.GroupInterval)
 	if out.Reason == model.ReasonFirst { // Alertmanager's group is new, and has only the posts of its group_wait
@@ -49,7 +49,7 @@ func (r *recipient) resentEnds(v *view, base *model.Entry, out *sender.Outgoing)
 		}
 		isRouted := slices.Contains(g.run.world.RoutesTo(g.audience(), a), g.route) // an edit may have moved it
 		if isRouted && v.isUnmuted(a) {
-			ends = append(ends, notify.MessageAlert{Alert: a, Resolved: true, Resent: true})
+			ends = append(ends, notify.MessageAlert{Alert: a, Resolved: true, Reposted: true})
 		}
 	}
 	return ends

@@ -30,7 +30,7 @@ func (tc *testCluster) listedEnds() string {
 }
 
 // The alerts a and b fire. Then a resolves, and b five minutes later.
-func TestResentEnds(t *testing.T) {
+func TestRepostedEnds(t *testing.T) {
 	conf := simpleConfig("1s", "1m", "4h")
 	asForm := conf + "    payload: {To: x}\n" + tocsinSeparator + "receivers: {hook: {form: true}}"
 	silenceA := func(tc *testCluster) { tc.silences.put("s", "a", tc.t0, tc.t0.Add(time.Hour)) }
@@ -38,16 +38,16 @@ func TestResentEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		// conf replaces the configuration, if set.
 		conf       string
-		resendsFor time.Duration
+		repostsFor time.Duration
 		meanwhile  func(*testCluster)
 		want       string
 	}{
-		"Prometheus resends a":   {resendsFor: 15 * minute, want: "none; a; a,b"},
-		"the resends have ended": {resendsFor: 2 * minute, want: "none; a; b"},
-		"a form is for a person": {resendsFor: 15 * minute, conf: asForm, want: "none; a; b"},
-		"a has been routed away": {resendsFor: 15 * minute, meanwhile: func(tc *testCluster) { tc.edit(rerouted) }, want: "none; a; b"},
-		"a has been silenced":    {resendsFor: 15 * minute, meanwhile: silenceA, want: "none; a; b"},
-		"the sender has died":    {resendsFor: 15 * minute, meanwhile: func(tc *testCluster) { tc.nodes[0].stop() }, want: "none; a; a,b"},
+		"Prometheus reposts a":   {repostsFor: 15 * minute, want: "none; a; a,b"},
+		"the reposts have ended": {repostsFor: 2 * minute, want: "none; a; b"},
+		"a form is for a person": {repostsFor: 15 * minute, conf: asForm, want: "none; a; b"},
+		"a has been routed away": {repostsFor: 15 * minute, meanwhile: func(tc *testCluster) { tc.edit(rerouted) }, want: "none; a; b"},
+		"a has been silenced":    {repostsFor: 15 * minute, meanwhile: silenceA, want: "none; a; b"},
+		"the sender has died":    {repostsFor: 15 * minute, meanwhile: func(tc *testCluster) { tc.nodes[0].stop() }, want: "none; a; a,b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, 3, cmp.Or(c.conf, conf), func(tc *testCluster) {
@@ -55,7 +55,7 @@ func TestResentEnds(t *testing.T) {
 				const ends = 90 * sec
 				for at := ends; at < 10*minute; at += minute {
 					tc.sleepUntil(at)
-					if at < ends+c.resendsFor {
+					if at < ends+c.repostsFor {
 						tc.applyEvent(scenarioEvent{post: &plannedPost{labels: prommodel.LabelSet{"alertname": "a"}, ends: ends}})
 					}
 					if at == ends+3*minute && c.meanwhile != nil {

@@ -14,7 +14,7 @@ import (
 
 // Recipients that missed a message get it at the next tick, without the other recipients. While
 // they are unreachable, each node tries once per tick, and new alerts are not delayed.
-func TestMissedRecipientsGetAResend(t *testing.T) {
+func TestMissedRecipientsAreRenotified(t *testing.T) {
 	withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
 		var mu sync.Mutex
 		var got []string
