@@ -43,7 +43,8 @@ func (r *recipient) splitLate(v *view, dec *decision, s *due.Situation) split {
 	}
 	late := v.lateAlerts(s, base)
 	onceMuted := mutedResolutions(s, base, late)
-	if late = late.Union(onceMuted); len(late) == 0 {
+	late = late.Union(onceMuted)
+	if len(late) == 0 {
 		return split{}
 	}
 	rest := *base

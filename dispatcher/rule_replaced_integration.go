@@ -87,7 +87,8 @@ func (r *recipient) withResolvedOfReplaced(v *view, base model.Entry) model.Entr
 			// Alertmanager would send this resolved notification, so it must not wait, as one for Maybe can (I32).
 			base.Must = base.Must.Union(resolved.Intersect(v.resolved))
 		}
-		base.Maybe, base.Resolved = base.Maybe.Union(resolved.Minus(base.Must)), base.Resolved.Minus(resolved)
+		base.Maybe = base.Maybe.Union(resolved.Minus(base.Must))
+		base.Resolved = base.Resolved.Minus(resolved)
 	}
 	return base
 }

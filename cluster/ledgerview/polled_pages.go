@@ -31,11 +31,13 @@ func (h *History) poll(q model.HistoryQuery) ([]model.Delivery, error) {
 	filter := pageFilter{q.Receiver, q.Outcome}
 	last := h.pages[filter]
 	var kept []model.Delivery
-	if q.Before = newest[0].Seq + 1; last.newest.Seq != 0 && !h.isGone(last.newest) {
+	q.Before = newest[0].Seq + 1
+	if last.newest.Seq != 0 && !h.isGone(last.newest) {
 		q.After, kept = last.newest.Seq, slices.DeleteFunc(slices.Clone(last.rows), h.isGone)
 	}
 	rows, err := h.machine.History(q)
-	if rows = append(rows, kept...); err == nil && len(last.rows) == q.Limit && len(rows) < q.Limit {
+	rows = append(rows, kept...)
+	if err == nil && len(last.rows) == q.Limit && len(rows) < q.Limit {
 		q.After = 0 // older entries move up
 		rows, err = h.machine.History(q)
 	}

@@ -41,7 +41,10 @@ func (m *Manager) awaitReplacement(ctx context.Context) {
 	m.log.Info("Delaying shutdown until a missing voter is back or replaced", "timeout", replacementTimeout)
 	ctx, cancel := context.WithTimeout(ctx, replacementTimeout)
 	defer cancel()
-	for clock.Sleep(ctx, consensus.QuorumInterval) && m.isNeededForReplacement() {
+	for clock.Sleep(ctx, consensus.QuorumInterval) {
+		if !m.isNeededForReplacement() {
+			return
+		}
 	}
 }
 
@@ -49,7 +52,8 @@ func (m *Manager) awaitReplacement(ctx context.Context) {
 // it. It returns false if another voter is stopping too, as when the whole cluster shuts down.
 func (m *Manager) isNeededForReplacement() bool {
 	cfg, _ := m.raft.Configuration()
-	if voters, remaining := m.countRemainingVoters(); remaining > voters/2 || !cfg.IsVoter(m.self) || !m.hasRecentQuorum() || m.peers.Gossip() == nil {
+	voters, remaining := m.countRemainingVoters()
+	if remaining > voters/2 || !cfg.IsVoter(m.self) || !m.hasRecentQuorum() || m.peers.Gossip() == nil {
 		return false
 	}
 	expected := false

@@ -70,7 +70,10 @@ func (m *Manager) Leave(ctx context.Context, force bool) (message string, err er
 func (m *Manager) awaitDrained(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	for (hasClaim(m.opts.Machine.View(), m.self) || m.opts.PendingOverlays() > 0) && clock.Sleep(ctx, consensus.QuorumInterval) {
+	for hasClaim(m.opts.Machine.View(), m.self) || m.opts.PendingOverlays() > 0 {
+		if !clock.Sleep(ctx, consensus.QuorumInterval) {
+			return
+		}
 	}
 }
 

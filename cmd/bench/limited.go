@@ -93,7 +93,8 @@ func (tb *testbed) slackBurst(slack *load.Slack) limitedOutcome {
 	messages := slack.Received().Messages
 	tb.await(settleDelay, func() error {
 		earlier := messages
-		if messages = slack.Received().Messages; messages > earlier {
+		messages = slack.Received().Messages
+		if messages > earlier {
 			return errors.New("duplicates are still arriving")
 		}
 		return nil

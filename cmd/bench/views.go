@@ -54,7 +54,8 @@ func (p plan) compareViews(ctx context.Context, log io.Writer) (results []result
 		for round := range p.deliveries / roundDeliveries {
 			alerts := load.Probes(round%2*roundGroups, roundGroups) // groups recur
 			tb.notify(alerts, time.Hour, roundGroups)
-			if tb.notify(alerts, 0, roundGroups); round == 0 {
+			tb.notify(alerts, 0, roundGroups)
+			if round == 0 {
 				small = tb.measureViews()
 			}
 		}

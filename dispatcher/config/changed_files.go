@@ -47,7 +47,8 @@ func ChangedParts(from, to *model.ConfigVersion) (map[string][]string, error) {
 	secrets := differingKeys(before.secrets, after.secrets, func(a, b secret) bool { return a.text == b.text })
 	changed := make(map[string][]string)
 	for _, file := range ChangedFiles(from, to) {
-		if isTemplate := func(t model.ConfigFile) bool { return t.Name == file }; slices.ContainsFunc(slices.Concat(from.Templates, to.Templates), isTemplate) {
+		isTemplate := func(t model.ConfigFile) bool { return t.Name == file }
+		if slices.ContainsFunc(slices.Concat(from.Templates, to.Templates), isTemplate) {
 			continue
 		}
 		prefix := file + ": "

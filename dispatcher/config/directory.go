@@ -27,7 +27,8 @@ func FindMainFile(dir string) (string, error) {
 	}
 	var found []string
 	for _, e := range entries {
-		if path := filepath.Join(dir, e.Name()); isYAMLName(e.Name()) {
+		if isYAMLName(e.Name()) {
+			path := filepath.Join(dir, e.Name())
 			if raw, err := readNamedFile(path); err == nil && HasRoute(storedText(raw)) {
 				found = append(found, path)
 			}

@@ -80,7 +80,8 @@ func estimateNodes(text []byte) (nodes int) {
 				nodes++
 			}
 		case ':', '?':
-			if nodes += 2; hasCountedPair {
+			nodes += 2
+			if hasCountedPair {
 				nodes-- // one remains, because a pair in a list is a mapping of its own
 			}
 			hasCountedPair = false
@@ -117,7 +118,8 @@ func (c *entryCounter) addFile(name string, text []byte, parse func() *syntaxTre
 	}
 	if parsed.err != nil && c.problems == nil {
 		// All entries may be empty. If there are few, the full check gives the better report.
-		if c.emptyValues += estimate; c.emptyValues > maxEmptyValues {
+		c.emptyValues += estimate
+		if c.emptyValues > maxEmptyValues {
 			c.problems = parsed.syntaxProblems(name)
 		}
 	}

@@ -38,7 +38,8 @@ func advice(node *yaml.Node, text string, p position) string {
 }
 
 // lacksGlobalDefault matches Alertmanager's errors about a missing setting that the global section could supply.
-var lacksGlobalDefault = regexp.MustCompile(`^no (global|Slack API URL) |^missing (bot_token|webhook_url) or .* on (telegram|mattermost)_config`)
+var lacksGlobalDefault = regexp.MustCompile(`^no (global|Slack API URL) |` +
+	`^missing (bot_token|webhook_url) or .* on (telegram|mattermost)_config`)
 
 // wrappingRanges recognizes ranges that wrap around, such as november:february, by the parser's
 // error for them. The suggested fix splits from:to into from:last and first:to.

@@ -48,7 +48,8 @@ func (l *loader) addTeams() (all Problems) {
 		case c.Extensions.Teams.byPrefix(name) == nil || c.Receivers[name] != nil:
 		case isUnrouted && p.Rotation != nil: // it has a schedule, but notifies no one
 			p = Policy{Rotation: new(*p.Rotation)}
-			p.Rotation.Announce, c.Extensions.Receivers[name] = false, p
+			p.Rotation.Announce = false
+			c.Extensions.Receivers[name] = p
 		default:
 			delete(c.Extensions.Receivers, name)
 		}

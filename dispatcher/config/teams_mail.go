@@ -29,7 +29,8 @@ func (w *walker) markGlobalMail() {
 			return
 		}
 		for pair := range slices.Chunk(mail.Content, 2) {
-			if key := pair[0].Value; strings.HasPrefix(key, "auth_") || slices.Contains([]string{"hello", "require_tls", "tls_config", "force_implicit_tls"}, key) {
+			key := pair[0].Value
+			if strings.HasPrefix(key, "auth_") || slices.Contains([]string{"hello", "require_tls", "tls_config", "force_implicit_tls"}, key) {
 				w.report(pair[0], "%s: a team cannot change the global SMTP settings; remove this, or set a smarthost of your own", key)
 			}
 		}

@@ -95,7 +95,8 @@ func (r *extensionsReader) checkRotations() {
 	}
 	for name, n := range r.pairs(r.w.doc.root, "receivers", maxEntries) {
 		rot := r.rotationNode(name.Value)
-		if key, _ := pair(n, "forward"); rot != nil && r.optional(n, "forward") != nil {
+		if rot != nil && r.optional(n, "forward") != nil {
+			key, _ := pair(n, "forward")
 			r.w.report(key, "a rotation cannot forward; move forward to another receiver, and route to both with continue: true")
 		}
 		for _, m := range elements(lookup(rot, "members")) {

@@ -32,7 +32,8 @@ func (c *checker) warnExtensions(tree *route.Tree) {
 	}
 	routed := c.activeReceivers()
 	for name := range c.extensions.Receivers {
-		if key, _ := pair(lookup(w.doc.root, "receivers"), name); !routed[name] && c.extensions.Teams.byPrefix(name) == nil {
+		if !routed[name] && c.extensions.Teams.byPrefix(name) == nil {
+			key, _ := pair(lookup(w.doc.root, "receivers"), name)
 			w.report(key, "no route leads to the receiver %q, so this has no effect; add a route or remove it", name)
 		}
 	}

@@ -69,7 +69,8 @@ func (w *walker) warnReparsed(parent *yaml.Node) {
 		}
 		fixed, _ := template.DeepCopyWithTemplate(templateAction.ReplaceAllString(n.Value, "x"), func(s string) (string, error) { return s, nil })
 		if _, isText := fixed.(string); !isText || printsAlertText.MatchString(templateCondition.ReplaceAllString(n.Value, "")) {
-			w.report(n, `this value is parsed as YAML after rendering, so it may not arrive as text; use toJson, as in '{{ .CommonAnnotations.summary | toJson }}', or form: true in tocsin.yml for a service that takes forms`)
+			w.report(n, `this value is parsed as YAML after rendering, so it may not arrive as text; `+
+				`use toJson, as in '{{ .CommonAnnotations.summary | toJson }}', or form: true in tocsin.yml for a service that takes forms`)
 		}
 	}
 }

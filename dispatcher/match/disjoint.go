@@ -44,7 +44,8 @@ func excludeEachOther(all []*Matcher) bool {
 func either(same []*labels.Matcher) *labels.Matcher {
 	values := make([]string, len(same))
 	for i, m := range same {
-		if values[i] = m.Value; m.Type == labels.MatchEqual {
+		values[i] = m.Value
+		if m.Type == labels.MatchEqual {
 			values[i] = regexp.QuoteMeta(m.Value)
 		}
 	}

@@ -29,7 +29,8 @@ func (w *Work) Add(expression string) error {
 	least := *w + Work((CompileCost(anchored)+costPerWork-1)/costPerWork)
 	if least > MaxWork {
 		*w = least
-		return fmt.Errorf(`%w: %.40q: split long lists, and use fewer counted repetitions, optional parts, nested groups, Unicode classes such as \pL, or wide ranges after (?i)`, ErrCostly, expression)
+		return fmt.Errorf(`%w: %.40q: split long lists, and use fewer counted repetitions, optional parts, `+
+			`nested groups, Unicode classes such as \pL, or wide ranges after (?i)`, ErrCostly, expression)
 	}
 	re, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {

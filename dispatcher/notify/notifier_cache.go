@@ -25,7 +25,8 @@ type notifierCache struct {
 // notifier, because most integrations of a large configuration never send. Call it before the cache is shared.
 func (cache *notifierCache) start() *notifier {
 	n, err := cache.build()
-	if cache.failedAtStart = err != nil; cache.failedAtStart {
+	cache.failedAtStart = err != nil
+	if cache.failedAtStart {
 		return nil
 	}
 	return n

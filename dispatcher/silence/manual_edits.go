@@ -53,7 +53,8 @@ func KeepManualEdits(stored *model.Silence, entry model.Silence, now model.Milli
 		return entry
 	}
 	kept := entry
-	if completeRule(&kept); !sameRule(stored, &kept) {
+	completeRule(&kept)
+	if !sameRule(stored, &kept) {
 		return entry
 	}
 	kept.StartsAt, kept.EndsAt = stored.StartsAt, stored.EndsAt

@@ -16,7 +16,8 @@ func Skim(b []byte) iter.Seq2[uint64, Item] {
 		for _, _, rest := cutHead(b); len(rest) > 0; {
 			var key, value Item
 			key, rest = cutItem(rest)
-			if value, rest = cutItem(rest); !yield(key.Number, value) {
+			value, rest = cutItem(rest)
+			if !yield(key.Number, value) {
 				return
 			}
 		}

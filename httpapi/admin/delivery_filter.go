@@ -49,7 +49,8 @@ const maxVerdicts = 20_000
 func (a *API) newDeliveryFilter(ms []*labels.Matcher) *deliveryFilter {
 	f := &deliveryFilter{matchers: ms, current: make(map[receiverAndLabels]bool), verdicts: make(map[string]*verdict)}
 	filter := match.NewFilter(ms)
-	for _, g := range a.svc.Dispatcher.Groups(dispatcher.GroupFilter{Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(a.Labels) }}) {
+	matches := func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(a.Labels) }
+	for _, g := range a.svc.Dispatcher.Groups(dispatcher.GroupFilter{Alert: matches}) {
 		f.current[receiverAndLabels{g.Receiver, g.Labels}] = true
 	}
 	return f

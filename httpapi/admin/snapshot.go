@@ -51,7 +51,8 @@ func (a *API) restoreSnapshot(c echo.Context) (err error) {
 	if len(o.Author) > maxCommentBytes {
 		return badRequest("author is limited to 4 KiB", "")
 	}
-	for name, field := range map[string]*bool{"force": &o.Force, "dry_run": &o.DryRun, "api_tokens": &o.Tokens, "change_access": &o.ChangeAccess} {
+	switches := map[string]*bool{"force": &o.Force, "dry_run": &o.DryRun, "api_tokens": &o.Tokens, "change_access": &o.ChangeAccess}
+	for name, field := range switches {
 		if *field, err = boolParam(c, name); err != nil {
 			return err
 		}

@@ -45,7 +45,8 @@ func NewLosses(now func() time.Time, reg prometheus.Registerer) *Losses {
 	dropped := f.NewCounterVec(prometheus.CounterOpts{
 		Name: "tocsin_alerts_dropped_total", Help: "Posted alerts that were dropped, by reason. A rejected request counts as one.",
 	}, []string{"reason"})
-	for _, reason := range []model.LossReason{model.LossInvalid, model.LossRequest, model.LossWrongPath, model.LossAlertnameLimit, model.LossTeamLimit} {
+	reasons := []model.LossReason{model.LossInvalid, model.LossRequest, model.LossWrongPath, model.LossAlertnameLimit, model.LossTeamLimit}
+	for _, reason := range reasons {
 		l.counters[reason] = dropped.WithLabelValues(string(reason))
 	}
 	return l

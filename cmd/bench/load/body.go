@@ -53,7 +53,8 @@ func Pods(firstID, n int, start time.Time) Alerts {
 		`"endsAt":"` + timeLayout + `","startsAt":"%[3]s","generatorURL":"http://prometheus.example.com/graph?g0.expr=max_over_time%%28` +
 		`kube_pod_container_status_waiting_reason%%7Breason%%3D%%22CrashLoopBackOff%%22%%7D%%5B5m%%5D%%29+%%3E%%3D+%[4]d\u0026g0.tab=1",` +
 		`"labels":{"alertname":"KubePodCrashLooping%02[4]d","cluster":"prod-eu-%[5]d","container":"app","instance":"%[6]s",` +
-		`"job":"kube-state-metrics","namespace":"team-%02[1]d","pod":"%[2]s","prometheus":"monitoring/k8s","service":"svc-%03[7]d","severity":"%[8]s"}}`
+		`"job":"kube-state-metrics","namespace":"team-%02[1]d","pod":"%[2]s",` +
+		`"prometheus":"monitoring/k8s","service":"svc-%03[7]d","severity":"%[8]s"}}`
 	return batchAlerts(n, func(b []byte, i int) []byte {
 		i += firstID
 		instance := fmt.Sprintf("10.%d.%d.%d:8080", i>>16&255, i>>8&255, i&255)

@@ -121,7 +121,8 @@ func (s *Server) Usage(ctx context.Context) (u Usage, err error) {
 	u.Disk = make(map[string]int64)
 	errs[3] = filepath.WalkDir(s.Dir, func(path string, _ fs.DirEntry, _ error) error {
 		var stat unix.Stat_t
-		if name := filepath.Base(path); unix.Stat(path, &stat) == nil { // the file may have been removed meanwhile
+		if unix.Stat(path, &stat) == nil { // the file may have been removed meanwhile
+			name := filepath.Base(path)
 			u.Disk[name] = max(u.Disk[name], stat.Blocks*512) // not stat.Size, because bbolt's files are sparse
 			u.DiskTotal += stat.Blocks * 512
 		}

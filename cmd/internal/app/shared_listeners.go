@@ -97,6 +97,9 @@ func (n *Node) quiesceWeb(ctx context.Context) {
 			}
 		}
 	}
-	for !n.web.Idle() && clock.Sleep(ctx, 5*time.Millisecond) {
+	for !n.web.Idle() {
+		if !clock.Sleep(ctx, 5*time.Millisecond) {
+			return
+		}
 	}
 }

@@ -61,7 +61,8 @@ func (s *systemdNotifier) ready(n *Node) {
 
 // reload calls apply, and reports the start and the result of the reload to systemd.
 func (s *systemdNotifier) reload(apply func() error) {
-	s.notify(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec() + "STATUS=reloading configuration") // Type=notify-reload needs the time
+	// Type=notify-reload needs the time.
+	s.notify(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec() + "STATUS=reloading configuration")
 	status := ""
 	if apply() != nil {
 		status = "\nSTATUS=the configuration file was not applied, see the log"

@@ -236,7 +236,8 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, alerts [
 		return fmt.Errorf("list acknowledgements: %w", err)
 	}
 	alerts = sortedByUrgency(alerts)
-	if err := r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{alertNames, ackAuthors(acks)}) }); err != nil {
+	err = r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{alertNames, ackAuthors(acks)}) })
+	if err != nil {
 		return err
 	}
 	notes, err := details.notes()

@@ -34,7 +34,8 @@ func (l logListing[T]) read(before uint64, limit int) (rows []T, notice string, 
 		if err != nil {
 			return nil, "", err
 		}
-		if rows = append(rows, page...); len(rows) > limit {
+		rows = append(rows, page...)
+		if len(rows) > limit {
 			return rows[:limit], cutNotice(limit, l.seq(&rows[limit-1])), nil
 		}
 		if len(page) < size {

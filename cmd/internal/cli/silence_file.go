@@ -89,7 +89,8 @@ func (f *silenceFile) readAll() (all []apitypes.SilenceEntry, err error) {
 		}
 		f.skip("")
 		f.advance(len("]"))
-		if f.skip(textfile.Mark); len(f.rest) == 0 { // each of several concatenated files may have a byte order mark
+		f.skip(textfile.Mark) // each of several concatenated files may have a byte order mark
+		if len(f.rest) == 0 {
 			return all, nil
 		}
 	}

@@ -71,7 +71,8 @@ func (con *console) printImport(result apitypes.SilenceBatchResult, dryRun bool)
 			t.row("ACTION", "ID", "EXPIRES", "MATCHERS", "COMMENT")
 		}
 		for _, o := range result.Outcomes {
-			if s := &o.Silence; o.Action != model.SilenceUnchanged {
+			if o.Action != model.SilenceUnchanged {
+				s := &o.Silence
 				t.row(string(o.Action), orDash(con.shortID(s.ID)), con.formatTime(s.EndsAt), formatMatchers(s.Matchers), commentWithRule(s))
 			}
 		}

@@ -90,7 +90,8 @@ func (d *demo) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for path, text := range map[string]string{d.config: mainConfig("http://" + address + "/"), filepath.Join(d.dir, "tocsin.yml"): extensionsConfig} {
+	files := map[string]string{d.config: mainConfig("http://" + address + "/"), filepath.Join(d.dir, "tocsin.yml"): extensionsConfig}
+	for path, text := range files {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			return fmt.Errorf("write demo configuration: %w", err)
 		}

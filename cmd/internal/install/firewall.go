@@ -170,7 +170,8 @@ func (f Firewall) allowAPICommand() string {
 	if f == UFW {
 		return "ufw allow from ADDRESS to any port 9093 proto tcp"
 	}
-	return `firewall-cmd --permanent --add-rich-rule='rule family="ipv4" source address="ADDRESS" port port="9093" protocol="tcp" accept' && firewall-cmd --reload`
+	return `firewall-cmd --permanent --add-rich-rule='rule family="ipv4" source address="ADDRESS" port port="9093" protocol="tcp" accept'` +
+		` && firewall-cmd --reload`
 }
 
 func detectFirewall(ctx context.Context, m *Machine) Firewall {

@@ -83,7 +83,8 @@ func parseHostPort(text string) (string, error) {
 	isUnsafe := func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(".-_:", r)
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); host == "" || len(host) > 253 || strings.ContainsFunc(host, isUnsafe) || err != nil || n == 0 {
+	n, err := strconv.ParseUint(port, 10, 16)
+	if host == "" || len(host) > 253 || strings.ContainsFunc(host, isUnsafe) || err != nil || n == 0 {
 		return "", fmt.Errorf("%q is not host:port", text)
 	}
 	return address, nil

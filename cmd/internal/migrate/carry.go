@@ -110,7 +110,8 @@ func (c *carrier) postWhenReady(ctx context.Context, m *install.Machine, to prog
 				}
 				return fmt.Errorf("%w: %w", errNotYet, err)
 			}
-			if left = left[len(batch):]; len(left) == 0 {
+			left = left[len(batch):]
+			if len(left) == 0 {
 				return nil
 			}
 		}

@@ -104,7 +104,8 @@ func awaitStatus(ctx context.Context, node *client.Client, test func(*model.Stat
 		if err != nil {
 			return fmt.Errorf("%w: %w", errNotYet, err)
 		}
-		if last = st; !test(&st) {
+		last = st
+		if !test(&st) {
 			return errNotYet
 		}
 		return nil

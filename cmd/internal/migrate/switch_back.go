@@ -89,7 +89,8 @@ func (p *retreat) inspect(ctx context.Context) (r findings, err error) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if cause, _, _ := strings.Cut(err.Error(), "\n"); !p.hasTakenOver {
+		if !p.hasTakenOver {
+			cause, _, _ := strings.Cut(err.Error(), "\n")
 			r.add(Blocker, "node", "start "+install.Unit+"; if you can't, pass --accept node, and close the open incidents by hand",
 				"the node's silences, alerts and open incidents would be lost, because it does not respond: %s", cause)
 		}

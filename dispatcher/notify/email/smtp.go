@@ -259,7 +259,8 @@ func (s *smtpSession) lastReply(writeErr error) error {
 // within calls f, and aborts the session if f takes longer than limit.
 func (s *smtpSession) within(limit time.Duration, f func() error) error {
 	timer := time.AfterFunc(limit, func() { _ = s.conn.SetDeadline(time.Unix(1, 0)) })
-	if err := f(); timer.Stop() {
+	err := f()
+	if timer.Stop() {
 		return err
 	}
 	return fmt.Errorf("no reply within %v", limit)

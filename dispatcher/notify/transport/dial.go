@@ -110,7 +110,8 @@ func (d *Dialer) dialWithin(ctx context.Context, network, address string, timeou
 			cancelLookup()
 		}
 	}
-	if refresh := d.addresses.refreshOf(address); isKnown() {
+	refresh := d.addresses.refreshOf(address)
+	if isKnown() {
 		base.Resolver = d.strict
 		defer time.AfterFunc(timeout/2, fallBack).Stop()
 	} else if refresh != nil {

@@ -74,7 +74,8 @@ func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
 func (ix *Index) Past(a *alert.Alert, now time.Time) []*model.Ack {
 	var out []*model.Ack
 	for _, x := range ix.current().byAlert[a.Hash] {
-		if x = For(x, a); !x.IsActive(model.MillisOf(now)) && startMillis(a) <= x.Newest {
+		x = For(x, a)
+		if !x.IsActive(model.MillisOf(now)) && startMillis(a) <= x.Newest {
 			out = append(out, x)
 		}
 	}

@@ -83,7 +83,8 @@ func (g *Group) withStreaks(prev, t Timer) Timer {
 	if sameRun {
 		from = cmp.Or(from, prev.continues)
 	}
-	if from = g.resumedCount(&t, cmp.Or(from, t.since)); from < t.since {
+	from = g.resumedCount(&t, cmp.Or(from, t.since))
+	if from < t.since {
 		t.continues = from
 	}
 	return t
@@ -96,7 +97,8 @@ func (g *Group) streaksAfter(prev Timer, sameRun bool) streaks {
 		alerts = alerts.Minus(g.Firing)
 	}
 	if prev.Running() && !prev.recorded {
-		if prev = g.afterWait(prev); g.awaitsRateLimit() {
+		prev = g.afterWait(prev)
+		if g.awaitsRateLimit() {
 			alerts = nil
 		}
 	}

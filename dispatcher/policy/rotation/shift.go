@@ -54,8 +54,10 @@ func At(r *config.Rotation, overrides []*model.Override, t time.Time) Shift {
 // Shifts returns the endless sequence of shifts, starting with the one that contains from.
 func Shifts(r *config.Rotation, overrides []*model.Override, from time.Time) iter.Seq[Shift] {
 	return func(yield func(Shift) bool) {
-		for s := At(r, overrides, from); yield(s); {
-			s = At(r, overrides, s.Until)
+		for s := At(r, overrides, from); ; s = At(r, overrides, s.Until) {
+			if !yield(s) {
+				return
+			}
 		}
 	}
 }

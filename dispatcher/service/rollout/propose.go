@@ -84,7 +84,8 @@ func (m *Manager) proposeFirst(ctx context.Context) {
 		m.log.Error("Failed to load the configuration file as the cluster's first version", "file", m.opts.Files.Main, "err", err)
 		return
 	}
-	file.Author, file.Comment = model.FileAuthor(m.opts.Cluster.Name()), "the configuration file of the first node"
+	file.Author = model.FileAuthor(m.opts.Cluster.Name())
+	file.Comment = "the configuration file of the first node"
 	file.Follow(nil)
 	m.files.markCurrent(splitFiles(m.opts.Files, file, file)) // so that a change right after this counts as an edit
 

@@ -187,7 +187,8 @@ func (r *Recorder) Notified(ctx context.Context, alerts []*upstreamalert.Alert, 
 		n.RepeatInterval, _ = upstream.RepeatInterval(ctx)
 		for _, a := range alerts {
 			n.Alerts = append(n.Alerts, eventrecorder.NewGroupedAlert(a))
-			if ref := eventrecorder.NewGroupedAlertReference(a.Fingerprint()); a.Resolved() {
+			ref := eventrecorder.NewGroupedAlertReference(a.Fingerprint())
+			if a.Resolved() {
 				n.ResolvedAlerts = append(n.ResolvedAlerts, ref)
 			} else {
 				n.FiringAlerts = append(n.FiringAlerts, ref)

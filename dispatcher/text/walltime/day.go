@@ -58,7 +58,8 @@ func (r reading) nextWeekday(today time.Time, ahead int, from time.Time) (time.T
 func parseDate(words []string, from time.Time, direction int) (time.Time, error) {
 	words = slices.Clone(words)
 	for i, word := range words {
-		if words[i] = strings.TrimSuffix(word, "."); isDigit(word[0]) {
+		words[i] = strings.TrimSuffix(word, ".")
+		if isDigit(word[0]) {
 			words[i] = strings.TrimRight(words[i], "stndrh")
 		} else if words[i] == "sept" {
 			words[i] = "sep"

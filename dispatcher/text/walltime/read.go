@@ -59,7 +59,8 @@ func read(text string, zone *time.Location, now time.Time) (reading, error) {
 		r.day, rest = rest[:n], rest[n:]
 	}
 	name := strings.Join(rest, " ")
-	if r.namesZone = name != ""; !r.namesZone || isAbbreviationOf(name, zone, now.Year()) {
+	r.namesZone = name != ""
+	if !r.namesZone || isAbbreviationOf(name, zone, now.Year()) {
 		return r, nil
 	}
 	var err error

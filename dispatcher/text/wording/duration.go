@@ -36,7 +36,8 @@ func Duration(d time.Duration) string {
 
 // Period is like Duration, but uses as many units as d needs, as in "4 h 5 min" or "2 d 6 h 30 min".
 func Period(d time.Duration) string {
-	if d = d.Abs(); d < time.Minute || d == math.MaxInt64 {
+	d = d.Abs()
+	if d < time.Minute || d == math.MaxInt64 {
 		return Duration(d)
 	}
 	var parts []string
