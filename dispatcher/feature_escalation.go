@@ -83,7 +83,13 @@ func (v *view) Targets() []escalation.Target {
 }
 
 func (d *delivery) target(known model.Entry) escalation.Target {
-	to := escalation.Target{Receiver: d.key.Receiver, Stage: d.stage, Known: known, FailingSince: d.failingSince(), RateLimited: d.limited.Load()}
+	to := escalation.Target{
+		Receiver:     d.key.Receiver,
+		Stage:        d.stage,
+		Known:        known,
+		FailingSince: d.failingSince(),
+		RateLimited:  d.limited.Load(),
+	}
 	to.Type, _, _ = strings.Cut(d.key.Integration, "/")
 	if at := d.waitedUntil.Load(); at != nil {
 		to.WaitedUntil = *at

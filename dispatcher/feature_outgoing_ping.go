@@ -92,7 +92,8 @@ func (d *Dispatcher) Pings() []model.Ping {
 		p := model.Ping{Receiver: g.ping.Receiver, Every: model.Seconds(g.ping.Every.Seconds()), Held: run.pingHoldReason(g.ping)}
 		for _, dlv := range g.deliveries {
 			known := dlv.knownEntry()
-			p.Last, p.Failing = model.At(model.MaxTime(p.Last.Time, model.AtMillis(known.Stamp).Time)), p.Failing || d.sending.Failures(dlv.key).Count > 0
+			p.Last = model.At(model.MaxTime(p.Last.Time, model.AtMillis(known.Stamp).Time))
+			p.Failing = p.Failing || d.sending.Failures(dlv.key).Count > 0
 		}
 		all = append(all, p)
 	}

@@ -62,7 +62,8 @@ func (g *group) muteChange(s *viewedAlert, m *muter) statelog.Change {
 	case due.Inhibited:
 		c.Kind = statelog.Inhibited
 		if by, rule, ok := g.run.inhibitor.Find(s.alert, m.asOf); ok {
-			c.Source, c.By = by.Labels, inhibit.Explain(rule, g.run.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
+			c.Source = by.Labels
+			c.By = inhibit.Explain(rule, g.run.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
 		}
 	}
 	return c

@@ -31,7 +31,10 @@ func (t *timers) applyComingMute(o *Outlook, d *delivery) {
 	}
 	if mute != nil {
 		o.ComingMute = mute
-		o.Next, o.Reason, o.Due, o.Opens = time.Time{}, model.ReasonNone, false, false
+		o.Next = time.Time{}
+		o.Reason = model.ReasonNone
+		o.Due = false
+		o.Opens = false
 	}
 }
 

@@ -85,7 +85,8 @@ func NewSubject(groupLabels alert.Labels, alerts []*alert.Alert, known model.Ale
 	samples := slices.Concat(append(describe.ByRule(added), describe.ByRule(old)...)...)
 	// The title also counts the known alerts of the first sample's alerting rule, to show how far the problem has
 	// spread.
-	titled := slices.Concat(added, slices.DeleteFunc(old, func(a *alert.Alert) bool { return describe.RuleOf(a) != describe.RuleOf(samples[0]) }))
+	titled := slices.Concat(added,
+		slices.DeleteFunc(old, func(a *alert.Alert) bool { return describe.RuleOf(a) != describe.RuleOf(samples[0]) }))
 	if title := describe.Title(titled); title != samples[0].Name() {
 		s.Title = wording.Truncate(title, maxSubjectTitle)
 	}

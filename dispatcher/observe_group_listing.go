@@ -93,7 +93,16 @@ func (d *Dispatcher) groupsOf(run *configRun, f GroupFilter) []GroupView {
 // describe returns the group with its selected alerts, or false if there are none.
 func (g *group) describe(f GroupFilter, l *listing) (GroupView, bool) {
 	_, mutedBy := g.run.mutingIntervals(g.route, l.now)
-	v := GroupView{Key: g.key, LedgerKey: g.ledgerKey, Labels: g.labels, Receiver: g.route.Receiver, RouteID: g.route.ID, Route: g.route, Stages: g.stages, group: g}
+	v := GroupView{
+		Key:       g.key,
+		LedgerKey: g.ledgerKey,
+		Labels:    g.labels,
+		Receiver:  g.route.Receiver,
+		RouteID:   g.route.ID,
+		Route:     g.route,
+		Stages:    g.stages,
+		group:     g,
+	}
 	records, justBefore := g.sortedRecords(), l.now.Add(-1) // an alert that resolves exactly now is still listed
 	for i, r := range records {
 		if !f.Resolved && r.Load().Resolved(justBefore) {

@@ -36,7 +36,8 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		suppressed: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "alertmanager_notifications_suppressed_total",
-			Help: "The total number of notifications suppressed for being silenced, inhibited, outside of active time intervals or within muted time intervals.",
+			Help: "The total number of notifications suppressed for being silenced, " +
+				"inhibited, outside of active time intervals or within muted time intervals.",
 		}, []string{"reason"}),
 		escalations: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "tocsin_escalations_total",

@@ -142,7 +142,10 @@ func (d *delivery) composeOrReduce(v *view, dec *decision, out *sender.Outgoing)
 		return true
 	}
 	part := *dec
-	part.Firing, part.Resolved, part.exempt, part.isReduced = dec.reduced.Firing, dec.reduced.Resolved, dec.reduced.Exempt, true
+	part.Firing = dec.reduced.Firing
+	part.Resolved = dec.reduced.Resolved
+	part.exempt = dec.reduced.Exempt
+	part.isReduced = true
 	out.Reduced = &sender.ReducedMessage{Firing: part.Firing, Compose: func() *sender.Outgoing {
 		if next := new(blank); d.compose(v, &part, next) && !next.Silent {
 			return next

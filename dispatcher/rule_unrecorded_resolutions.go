@@ -27,7 +27,9 @@ func (r *recipient) unrecordedResolutions(v *view, s due.Situation, base *model.
 	}
 	gone := slices.DeleteFunc(slices.Clone(base.Must), func(h model.AlertHash) bool { return v.find(h) != nil })
 	isLastTick := len(s.Muted) == 0 && len(s.ResolvedMuted) > 0
-	isReposted := isLastTick && slices.ContainsFunc(s.ResolvedMuted, func(h model.AlertHash) bool { return v.isStillReposted(v.find(h).alert) })
+	isReposted := isLastTick && slices.ContainsFunc(s.ResolvedMuted, func(h model.AlertHash) bool {
+		return v.isStillReposted(v.find(h).alert)
+	})
 	for _, rec := range r.dispatcher.storedRecords(gone) {
 		a := rec.Load()
 		if !a.Resolved(v.now) { // it was rerouted, or has just fired again

@@ -34,7 +34,8 @@ var (
 	// ErrRejected means that the state machine rejected a command.
 	ErrRejected = errors.New("rejected by the state machine")
 	// ErrUnknownPeer means that a node is not in the Raft configuration.
-	ErrUnknownPeer = model.Errorf(model.ErrNotFound, "no such node in the cluster; `tocsin raft list-peers` shows the IDs and names of the members")
+	ErrUnknownPeer = model.Errorf(model.ErrNotFound,
+		"no such node in the cluster; `tocsin raft list-peers` shows the IDs and names of the members")
 	// ErrRefused means that another node refused a request.
 	ErrRefused = model.Errorf(model.ErrInvalid, "refused")
 	// ErrClosed means that the node is stopping or has stopped.
@@ -80,7 +81,11 @@ func (e *NoQuorumError) Unwrap() error {
 	var public *model.Error
 	switch {
 	case e.NotMember:
-		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node is in no cluster, which silences and the configuration need; alerts are still accepted and notifications sent"}
+		public = &model.Error{
+			Kind: model.ErrUnavailable,
+			Message: "nothing was written: this node is in no cluster, which silences and the configuration need; " +
+				"alerts are still accepted and notifications sent",
+		}
 	case e.DiskFailed:
 		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node's disk has failed; " + diskFailureHint}
 	default:
@@ -103,7 +108,8 @@ type TooNewError struct {
 // Error names the nodes that are too old.
 func (e *TooNewError) Error() string {
 	if len(e.Old) == 0 {
-		return fmt.Sprintf("%v: it needs command version %d, and the cluster is about to upgrade from version %d; try again in a moment", ErrTooNew, e.Need, e.Have)
+		return fmt.Sprintf("%v: it needs command version %d, and the cluster is about to upgrade from version %d; try again in a moment",
+			ErrTooNew, e.Need, e.Have)
 	}
 	return fmt.Sprintf("%v: it needs command version %d, and %s cannot apply it; upgrade it, or remove it from the cluster, and try again",
 		ErrTooNew, e.Need, strings.Join(e.Old, " and "))

@@ -39,7 +39,8 @@ func (r *Raft) Metrics() []prometheus.Collector {
 	all := []prometheus.Collector{
 		r.metrics.outcomes, r.metrics.expired, r.metrics.lookups,
 		prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alertmanager_nflog_query_errors_total", Help: "Number of failed notification log queries. Always 0, because the ledger is in memory.",
+			Name: "alertmanager_nflog_query_errors_total",
+			Help: "Number of failed notification log queries. Always 0, because the ledger is in memory.",
 		}),
 		gauge("tocsin_raft_leader", "1 if this node is the leader.", func() float64 { return boolToFloat(r.IsLeader()) }),
 		gauge("tocsin_raft_quorum", "1 if a leader is reachable.", func() float64 { return boolToFloat(r.HasQuorum()) }),

@@ -102,14 +102,16 @@ func (cl *Client) newCredential(ec *conn, token *nodeauth.Token, file fileProof)
 // RequiredProof returns a description of what the other initial members must present, and advice to
 // show the operator if they fail to.
 func (cl *Client) RequiredProof() (proof, advice string) {
-	const useToken = "run `tocsin raft token create --offline --out join.token` once, and start all nodes with --cluster.join-token-file=join.token"
+	const useToken = "run `tocsin raft token create --offline --out join.token` once, " +
+		"and start all nodes with --cluster.join-token-file=join.token"
 	switch secrets, known := cl.m.secrets(); {
 	case cl.m.opts.JoinToken != nil:
 		return "the same --cluster.join-token-file", "give all nodes the same file"
 	case !known:
 		return "a configuration, which this node has not loaded yet", "see this node's log"
 	case secrets.Needed && len(secrets.Accepted) == 0:
-		return "a join token, which they need because this node cannot read the secrets of its configuration", "create the missing secret file on all nodes; or " + useToken
+		return "a join token, which they need because this node cannot read the secrets of its configuration",
+			"create the missing secret file on all nodes; or " + useToken
 	default:
 		return "the same secrets in the configuration", "give all nodes the same configuration and secret files; or " + useToken
 	}

@@ -21,7 +21,8 @@ var (
 	ErrExternalCertificates = error(&model.Error{
 		Kind:    model.ErrInvalid,
 		Message: "nodes join this cluster with your own certificates (--cluster.tls-config), so it has no join tokens",
-		Hint:    "to add a node, give it a certificate and no token; to lock one out, replace the CA on the other nodes, as in `tocsin help security-nodes`",
+		Hint: "to add a node, give it a certificate and no token; " +
+			"to lock one out, replace the CA on the other nodes, as in `tocsin help security-nodes`",
 	})
 	// errTooManyTokens means that the cluster already has maxJoinTokens tokens.
 	errTooManyTokens = model.Errorf(model.ErrLimit, "too many join tokens; revoke some")
@@ -50,7 +51,14 @@ func (m *Manager) CreateJoinToken(ctx context.Context, actor model.Actor, ttl ti
 
 // describeToken returns the description of a token, which omits the secret.
 func describeToken(id string, a nodeauth.Admission) model.JoinToken {
-	out := model.JoinToken{ID: id, Created: model.At(a.Created), CreatedBy: a.By, Expires: model.At(a.Expires), Uses: a.Uses, Used: []model.JoinUse{}}
+	out := model.JoinToken{
+		ID:        id,
+		Created:   model.At(a.Created),
+		CreatedBy: a.By,
+		Expires:   model.At(a.Expires),
+		Uses:      a.Uses,
+		Used:      []model.JoinUse{},
+	}
 	for _, u := range a.Used {
 		out.Used = append(out.Used, model.JoinUse{Node: u.Node, At: model.At(u.At)})
 	}

@@ -172,7 +172,8 @@ func newChallenges(sets []SecretSet, file string, ec *conn) (challenges []challe
 		c := challenge{Places: set.places(ec.binding), CoversFile: ec.coversFile}
 		pace := nodeauth.NewPace(c.password(set, file), ec.binding)
 		c.Share = pace.Share()
-		challenges, paces = append(challenges, c), append(paces, pace)
+		challenges = append(challenges, c)
+		paces = append(paces, pace)
 	}
 	return challenges, paces
 }

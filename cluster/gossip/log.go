@@ -90,7 +90,8 @@ func (w *logWriter) logUnreadable(text string) {
 			"next", "if the sender should join this cluster, run `tocsin raft join ADDRESS` on it; otherwise give each cluster its own peers")
 		return
 	}
-	w.logger.Warn("Refused malformed gossip", "address", from, "next", "check whether another program sends to this port, or a node has a different --cluster.label")
+	w.logger.Warn("Refused malformed gossip",
+		"address", from, "next", "check whether another program sends to this port, or a node has a different --cluster.label")
 }
 
 // isPersistent reports whether a sender's gossip has been undecryptable for longer than a new node

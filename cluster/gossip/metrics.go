@@ -61,9 +61,11 @@ func newMetrics(g *Gossip) *metrics {
 	m.all = append(m.all, m.pings, m.alive)
 	m.gauge("alertmanager_cluster_members", "Number of live nodes, including this one.", func() float64 { return float64(g.count(true)) })
 	m.gauge("alertmanager_cluster_failed_peers", "Number of lost nodes.", func() float64 { return float64(g.count(false)) })
-	m.gauge("alertmanager_cluster_health_score", "Gossip health score of this node; 0 is healthy.", func() float64 { return float64(g.healthScore()) })
+	m.gauge("alertmanager_cluster_health_score",
+		"Gossip health score of this node; 0 is healthy.", func() float64 { return float64(g.healthScore()) })
 	m.gauge("alertmanager_cluster_messages_queued", "Number of queued broadcasts.", func() float64 { return float64(g.queue.len()) })
-	m.gauge("alertmanager_peer_position", "Position of this node among the live nodes, ordered by name.", func() float64 { return float64(g.position()) })
+	m.gauge("alertmanager_peer_position",
+		"Position of this node among the live nodes, ordered by name.", func() float64 { return float64(g.position()) })
 	m.all = append(m.all, &peerInfo{g})
 	return m
 }

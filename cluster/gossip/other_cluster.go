@@ -139,11 +139,14 @@ func (g *Gossip) recordSighting(toLog []sighting, meta Meta, address string) []s
 
 func (g *Gossip) logOtherClusterNodes(ourCluster model.ClusterID, nodes []sighting) {
 	for _, contact := range nodes {
-		hint := "give each cluster its own peers and --cluster.label; to merge them, run `tocsin raft join` on each node of the cluster whose configuration you give up"
+		hint := "give each cluster its own peers and --cluster.label; " +
+			"to merge them, run `tocsin raft join` on each node of the cluster whose configuration you give up"
 		if contact.node.Peer {
-			hint = "it is a configured peer of this node; to merge the clusters, run `tocsin raft join` on each node of the cluster whose configuration you give up"
+			hint = "it is a configured peer of this node; " +
+				"to merge the clusters, run `tocsin raft join` on each node of the cluster whose configuration you give up"
 		}
-		g.opts.Logger.Error("Refused node of another cluster", slog.Any("node", contact.node.ID), slog.String("name", contact.node.Name), slog.String("address", contact.node.Address),
+		g.opts.Logger.Error("Refused node of another cluster",
+			slog.Any("node", contact.node.ID), slog.String("name", contact.node.Name), slog.String("address", contact.node.Address),
 			slog.Any("its_cluster", contact.node.Cluster), slog.Any("our_cluster", ourCluster), slog.String("next", hint))
 	}
 }

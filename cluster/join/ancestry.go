@@ -88,10 +88,11 @@ func (im *importAttempt) planEndings(v *fsm.View, now model.Millis, selected fun
 			continue
 		}
 		writes = append(writes, plannedWrite{
-			item:    model.RefusedImport{Kind: recordKinds[r.Kind], ID: r.Name, Summary: "ended"},
-			command: command.As(command.PutRecord{Record: r.Kind, Name: r.Name, BaseRev: current.Rev, Body: r.Body}, r.Kind.String()+".import", r.Name, "ended"),
-			count:   new(int),
-			check:   authorizeRecordImport,
+			item: model.RefusedImport{Kind: recordKinds[r.Kind], ID: r.Name, Summary: "ended"},
+			command: command.As(command.PutRecord{Record: r.Kind, Name: r.Name, BaseRev: current.Rev, Body: r.Body},
+				r.Kind.String()+".import", r.Name, "ended"),
+			count: new(int),
+			check: authorizeRecordImport,
 		})
 	}
 	return writes

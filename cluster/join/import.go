@@ -101,7 +101,8 @@ func (j *Joiner) importAll(ctx context.Context) error {
 	}
 	im.trusted = (j.state.current().Automatic || im.ancestry.isShared()) && im.wereWritesAuthorized(ctx)
 	active, old := j.opts.Machine.View().Config(), j.state.PreviousConfig()
-	im.report.ConfigVersion, im.report.ConfigChanged = model.RevOf(active), old != nil && active != nil && old.Sum() != active.Sum()
+	im.report.ConfigVersion = model.RevOf(active)
+	im.report.ConfigChanged = old != nil && active != nil && old.Sum() != active.Sum()
 	if im.report.ConfigChanged {
 		im.reportAccessEffects(ctx, old, active)
 	}
@@ -118,7 +119,8 @@ func (j *Joiner) importAll(ctx context.Context) error {
 		return err
 	}
 	r := &im.report
-	j.opts.Logger.Info("Joined cluster", "cluster", r.Cluster, "silences", r.Silences, "acknowledgements", r.Acks, "notifications", r.Notifications,
+	j.opts.Logger.Info("Joined cluster",
+		"cluster", r.Cluster, "silences", r.Silences, "acknowledgements", r.Acks, "notifications", r.Notifications,
 		"refused", len(r.Refused), "config_version", r.ConfigVersion, "config_changed", r.ConfigChanged, "kept_in", r.KeptIn)
 	return nil
 }

@@ -38,7 +38,13 @@ func (h *History) Handovers(inherited *model.Inherited) []model.Handover {
 			at = max(at, e.Changed)
 		}
 		if at > 0 || isOpen {
-			all = append(all, model.Handover{Group: key.Group, Receiver: key.Receiver, Integration: key.Integration, At: model.AtMillis(at), Open: isOpen})
+			all = append(all, model.Handover{
+				Group:       key.Group,
+				Receiver:    key.Receiver,
+				Integration: key.Integration,
+				At:          model.AtMillis(at),
+				Open:        isOpen,
+			})
 		}
 	}
 	slices.SortFunc(all, func(a, b model.Handover) int { return a.Key().Compare(b.Key()) })

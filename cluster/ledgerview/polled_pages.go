@@ -33,7 +33,8 @@ func (h *History) poll(q model.HistoryQuery) ([]model.Delivery, error) {
 	var kept []model.Delivery
 	q.Before = newest[0].Seq + 1
 	if last.newest.Seq != 0 && !h.isGone(last.newest) {
-		q.After, kept = last.newest.Seq, slices.DeleteFunc(slices.Clone(last.rows), h.isGone)
+		q.After = last.newest.Seq
+		kept = slices.DeleteFunc(slices.Clone(last.rows), h.isGone)
 	}
 	rows, err := h.machine.History(q)
 	rows = append(rows, kept...)

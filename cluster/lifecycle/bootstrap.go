@@ -42,11 +42,13 @@ func (v View) bootstrap() Step {
 		step.Reason = fmt.Sprintf("its peers to reach each other: %d of %d nodes are available%s", len(candidates), expected, v.describeMissing())
 		step.Advice = "list all nodes with --cluster.peer on each node, and open the cluster port between them"
 	case !step.Enough:
-		step.Reason, step.Advice = fmt.Sprintf("more nodes: %d of %d nodes are available%s", len(candidates), expected, v.describeMissing()), v.adviseOnUntrusted()
+		step.Reason = fmt.Sprintf("more nodes: %d of %d nodes are available%s", len(candidates), expected, v.describeMissing())
+		step.Advice = v.adviseOnUntrusted()
 	case expected == 1 && v.Expect == 0 && v.EnoughFor < AloneDelay:
 		step.Reason = "other nodes: its peers resolve only to this node"
 	case len(initial) < expected && v.EnoughFor < GraceDelay:
-		step.Reason = fmt.Sprintf("the missing nodes, for at most %v before bootstrapping without them: %d of %d nodes are available%s", GraceDelay, len(initial), expected, v.describeMissing())
+		step.Reason = fmt.Sprintf("the missing nodes, for at most %v before bootstrapping without them: %d of %d nodes are available%s",
+			GraceDelay, len(initial), expected, v.describeMissing())
 	case initial[0].Node.ID != v.Self.ID:
 		step.Reason = fmt.Sprintf("%s, which has the lowest ID, to bootstrap the cluster%s", initial[0].Address, v.DescribeForwarded())
 	default:

@@ -52,7 +52,8 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 // checkCommandVersion refuses a node that is too old to apply the cluster's log.
 func (m *Manager) checkCommandVersion(req joinRequest) error {
 	if required := m.raft.CommandVersion(); req.Commands < required {
-		return transport.Refusef("node %s supports commands up to version %d, but this cluster uses version %d; upgrade it first", req.ID, req.Commands, required)
+		return transport.Refusef("node %s supports commands up to version %d, but this cluster uses version %d; upgrade it first",
+			req.ID, req.Commands, required)
 	}
 	return nil
 }

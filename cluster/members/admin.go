@@ -36,10 +36,11 @@ func (a *Admin) RemovePeer(ctx context.Context, actor model.Actor, idOrName stri
 	if err != nil {
 		return "", err
 	}
-	err = a.runAudited(ctx, actor, command.Note("node.remove", string(id), forceDetail(force)), adminChangeTimeout, func(ctx context.Context) (err error) {
-		message, err = a.manager.Remove(ctx, id, force)
-		return err
-	})
+	err = a.runAudited(ctx, actor, command.Note("node.remove", string(id), forceDetail(force)),
+		adminChangeTimeout, func(ctx context.Context) (err error) {
+			message, err = a.manager.Remove(ctx, id, force)
+			return err
+		})
 	return message, err
 }
 
@@ -54,9 +55,10 @@ func (a *Admin) TransferLeadership(ctx context.Context, actor model.Actor, targe
 			return a.manager.nameAndID(target) + " is already the leader", nil
 		}
 	}
-	err = a.runAudited(ctx, actor, command.Note("leadership.transfer", string(target), ""), adminChangeTimeout, func(ctx context.Context) error {
-		return a.manager.TransferLeadership(ctx, target)
-	})
+	err = a.runAudited(ctx, actor, command.Note("leadership.transfer", string(target), ""),
+		adminChangeTimeout, func(ctx context.Context) error {
+			return a.manager.TransferLeadership(ctx, target)
+		})
 	leader, _ := a.manager.raft.Leader()
 	return a.manager.nameAndID(leader) + " is now the leader", err
 }
@@ -67,15 +69,17 @@ func (a *Admin) Leave(ctx context.Context, actor model.Actor, force bool) (messa
 		return "", err
 	}
 	self := a.manager.self
-	err = a.runAudited(ctx, actor, command.Note("node.leave", string(self), forceDetail(force)), adminLeaveTimeout, func(ctx context.Context) error {
-		_, err := a.manager.Leave(ctx, force)
-		return err
-	})
+	err = a.runAudited(ctx, actor, command.Note("node.leave", string(self), forceDetail(force)),
+		adminLeaveTimeout, func(ctx context.Context) error {
+			_, err := a.manager.Leave(ctx, force)
+			return err
+		})
 	if err != nil {
 		return "", err
 	}
 	a.stop()
-	return a.manager.nameAndID(self) + " has left the cluster and is stopping. To add it again, start it and run `tocsin raft join ADDRESS`", nil
+	return a.manager.nameAndID(self) +
+		" has left the cluster and is stopping. To add it again, start it and run `tocsin raft join ADDRESS`", nil
 }
 
 // ProbeAll refreshes this node's information about all other nodes.
@@ -84,7 +88,9 @@ func (a *Admin) ProbeAll(ctx context.Context) { a.manager.peers.ProbeAll(ctx) }
 // runAudited calls the change function and records the outcome in the audit log. The removal of
 // this node is recorded beforehand, because a removed node can no longer propose commands.
 // runAudited ignores the cancellation of ctx, so that every change gets its audit entry.
-func (a *Admin) runAudited(ctx context.Context, actor model.Actor, entry command.Signed, timeout time.Duration, change func(context.Context) error) error {
+func (a *Admin) runAudited(
+	ctx context.Context, actor model.Actor, entry command.Signed, timeout time.Duration, change func(context.Context) error,
+) error {
 	removesSelf := entry.Target == string(a.manager.self) && (entry.Action == "node.remove" || entry.Action == "node.leave")
 	if removesSelf {
 		if err := a.audit.Record(ctx, actor, entry); err != nil {

@@ -85,7 +85,9 @@ func isDNSName(peer string) bool {
 
 // findPredecessor returns a dead member that has left the name under which the new node s is listed, or
 // nil. wait is set if such a member may still come back, or if a later lookup may still reveal one.
-func (a *autopilot) findPredecessor(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (old *consensus.Server, wait bool) {
+func (a *autopilot) findPredecessor(
+	ctx context.Context, cfg consensus.Configuration, s consensus.Server,
+) (old *consensus.Server, wait bool) {
 	members, _ := a.lookUpMembers(ctx, cfg)
 	i := slices.IndexFunc(members, func(l listedMember) bool { return l.ID == s.ID })
 	if i < 0 || !members[i].Current { // the member that admitted s may have a newer response than this node's cache

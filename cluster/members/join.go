@@ -139,7 +139,8 @@ func (m *Manager) requestJoin(ctx context.Context, addresses []string) error {
 		var refusal *transport.RemoteError
 		isRefusal := errors.As(callErr, &refusal) && refusal.Code == transport.CodeRefused
 		if !refused || isRefusal { // a refusal explains more than a network error
-			err, refused = explainJoinError(addresses[i], callErr), isRefusal
+			err = explainJoinError(addresses[i], callErr)
+			refused = isRefusal
 		}
 		if refusal != nil && refusal.Code == transport.CodeNotLeader && refusal.Message != "" {
 			addresses = append(addresses, refusal.Message)

@@ -18,7 +18,8 @@ import (
 // ErrJoinSelf means that the address of a join is this node's own.
 var ErrJoinSelf = model.Errorf(model.ErrInvalid, "that is this node's own address; use the cluster address of another node")
 
-var errClusteringDisabled = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
+var errClusteringDisabled = model.Errorf(model.ErrInvalid,
+	"clustering is disabled on this node; restart it without the empty --cluster.listen-address")
 
 // JoinAt makes this node a member of the cluster of the node at r.Address. It is idempotent.
 //
@@ -52,7 +53,10 @@ func (m *Manager) JoinAt(ctx context.Context, r model.JoinRequest) (model.JoinRe
 			}
 			return model.JoinResult{}, err
 		}
-		return model.JoinResult{Pending: true, Message: "the cluster at " + r.Address + " has admitted this node, which is restarting to join it"}, nil
+		return model.JoinResult{
+			Pending: true,
+			Message: "the cluster at " + r.Address + " has admitted this node, which is restarting to join it",
+		}, nil
 	default:
 		return model.JoinResult{}, model.Errorf(model.ErrInvalid, "%s; %s", step.Reason, step.Advice)
 	}
@@ -72,7 +76,8 @@ func (m *Manager) answerRequest(ctx context.Context, address string) (lifecycle.
 	case err != nil:
 		return lifecycle.Step{}, fmt.Errorf("%w; this node is unchanged", explainEnrollError(address, err))
 	case node.ID == m.self:
-		return lifecycle.Step{}, fmt.Errorf("%w (if that is another machine, its data directory is a copy of this node's: empty one of the two)", ErrJoinSelf)
+		return lifecycle.Step{}, fmt.Errorf("%w (if that is another machine, "+
+			"its data directory is a copy of this node's: empty one of the two)", ErrJoinSelf)
 	}
 	v := m.view()
 	v.Request = &lifecycle.Peer{Address: address, Node: node}

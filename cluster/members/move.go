@@ -101,7 +101,8 @@ func (m *Manager) move(ctx context.Context, step lifecycle.Step, j datadir.Join,
 	if err := m.commitMove(j, id, grant.Credentials, len(before.Servers)); err != nil {
 		return err
 	}
-	m.log.Warn("Restarting to move to another cluster", "reason", step.Reason, "cluster", grant.Credentials.Cluster, "address", j.Address, "new_id", string(id))
+	m.log.Warn("Restarting to move to another cluster",
+		"reason", step.Reason, "cluster", grant.Credentials.Cluster, "address", j.Address, "new_id", string(id))
 	m.opts.Restart(step)
 	return nil
 }

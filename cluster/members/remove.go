@@ -50,7 +50,8 @@ func (m *Manager) handleRemove(ctx context.Context, t *consensus.Term, body []by
 		return fmt.Appendf(nil, "node %s is not a member of the cluster: nothing to do", req.Node), nil
 	}
 	if cfg.IsLastVoter(s.ID) {
-		return nil, transport.Refusef("%s is the only voter, so removing it would destroy the cluster. To shut the cluster down, stop the node; to move it, add another node first", name)
+		return nil, transport.Refusef("%s is the only voter, so removing it would destroy the cluster. "+
+			"To shut the cluster down, stop the node; to move it, add another node first", name)
 	}
 	// Query the other voters. A node still counts as alive if its disk has failed, and for several
 	// seconds after it has lost power.
@@ -69,9 +70,10 @@ func (m *Manager) handleRemove(ctx context.Context, t *consensus.Term, body []by
 	if m.enrollment.UsesExternalCertificates() {
 		lockOut = "replace the CA of --cluster.tls-config, because its certificate lets it join again"
 	}
-	return fmt.Appendf(nil, "removed %s. If it is still running, stop it; until then it sends notifications only while it cannot reach a node with a quorum. "+
-		"To add it again, run `tocsin raft join ADDRESS` on it. It still has the cluster key and the configuration's secrets. "+
-		"If it may be compromised, %s, and follow \"Lock out a compromised node\" in `tocsin help security-nodes`", name, lockOut), nil
+	return fmt.Appendf(nil,
+		"removed %s. If it is still running, stop it; until then it sends notifications only while it cannot reach a node with a quorum. "+
+			"To add it again, run `tocsin raft join ADDRESS` on it. It still has the cluster key and the configuration's secrets. "+
+			"If it may be compromised, %s, and follow \"Lock out a compromised node\" in `tocsin help security-nodes`", name, lockOut), nil
 }
 
 // remove removes a member from the Raft configuration and records the removal. The caller must hold
@@ -127,7 +129,8 @@ func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Se
 	}
 	voters, missing := m.countOtherVoters(cfg, s.ID, isAlive)
 	if reachable := voters - len(missing); reachable <= voters/2 {
-		return transport.Refusef("removing %s would leave %d of %d voters reachable, which is not a quorum; bring back or remove %s first, or use --force",
+		return transport.Refusef("removing %s would leave %d of %d voters reachable, which is not a quorum; "+
+			"bring back or remove %s first, or use --force",
 			m.nameAndID(s.ID), reachable, voters, strings.Join(missing, " and "))
 	}
 	return nil
@@ -135,7 +138,9 @@ func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Se
 
 // countOtherVoters counts the voters, leaving out the excluded node. It also returns the names of
 // the counted voters that are dead.
-func (m *Manager) countOtherVoters(cfg consensus.Configuration, excluded model.NodeID, isAlive func(model.NodeID) bool) (voters int, missing []string) {
+func (m *Manager) countOtherVoters(
+	cfg consensus.Configuration, excluded model.NodeID, isAlive func(model.NodeID) bool,
+) (voters int, missing []string) {
 	for _, s := range cfg.Servers {
 		if !s.Voter || s.ID == excluded {
 			continue

@@ -181,7 +181,8 @@ func (m *Manager) Describe() lifecycle.Node {
 		node.Pod = &lifecycle.Pod{
 			Cluster: m.dataCluster(), LastTerm: term, LastIndex: index, RaftDown: !raftRunning,
 			Peers: m.opts.ConfiguredPeers, PeerAddresses: m.peers.Gossip().AddressesOf(m.opts.ConfiguredPeers),
-			FewerPeers: len(m.opts.ConfiguredPeers) < m.identity.Get().PeerCount, Survivors: lifecycle.View{Peers: peers, Others: others}.Survivors(),
+			FewerPeers: len(m.opts.ConfiguredPeers) < m.identity.Get().PeerCount,
+			Survivors:  lifecycle.View{Peers: peers, Others: others}.Survivors(),
 		}
 	}
 	return node

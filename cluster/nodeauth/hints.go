@@ -9,7 +9,11 @@ var hints = []struct {
 	text string
 }{
 	{ErrRemoved, "to bring it back, run `tocsin raft join ADDRESS` on it"},
-	{ErrOtherCluster, "give each cluster its own peers; to merge them, run `tocsin raft join ADDRESS` on each node of the cluster that is alone or has no quorum"},
+	{
+		ErrOtherCluster,
+		"give each cluster its own peers; " +
+			"to merge them, run `tocsin raft join ADDRESS` on each node of the cluster that is alone or has no quorum",
+	},
 	{ErrUnknownKey, "if a node missed a key rotation, run `tocsin raft join ADDRESS` on it; otherwise the connection may be intercepted"},
 	{ErrProvisional, "a node gets the cluster key when it joins: run `tocsin raft join ADDRESS` on it"},
 	{ErrForeign, "nodes with --cluster.tls-config and nodes without it cannot be mixed"},

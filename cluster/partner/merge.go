@@ -103,7 +103,8 @@ func newSilences(v *fsm.View, b *bucket, now model.Millis) (all []change) {
 		case !isValidSilence(&s):
 			continue
 		case ok:
-			put.BaseRev, action = current.Rev, "silence.change"
+			put.BaseRev = current.Rev
+			action = "silence.change"
 		}
 		detail := s.MatcherText() + " until " + model.AtMillis(s.EndsAt).UTC().Format(time.RFC3339) + ", created by " + s.CreatedBy
 		all = append(all, change{command.As(put, action, s.ID, detail)})

@@ -196,6 +196,7 @@ func (src *secretSource) addTo(s *enroll.Secrets) {
 	s.File = cmp.Or(src.file, s.File)
 	s.Needed = s.Needed || len(src.set) > 0 || src.problem != ""
 	if len(src.set) > 0 && !maps.Equal(src.set, s.Own) {
-		s.Own, s.Accepted = src.set, append(s.Accepted, src.set)
+		s.Own = src.set
+		s.Accepted = append(s.Accepted, src.set)
 	}
 }

@@ -51,7 +51,8 @@ func New(o Options) *Proposer { return &Proposer{opts: o} }
 
 // errJoining rejects writes during a join, because they would reach the new cluster without having
 // passed its access policy.
-var errJoining = model.Errorf(model.ErrUnavailable, "nothing was written: this node is joining another cluster; retry, or use a member of that cluster")
+var errJoining = model.Errorf(model.ErrUnavailable,
+	"nothing was written: this node is joining another cluster; retry, or use a member of that cluster")
 
 // Propose applies cmds through the cluster, and returns once this node has applied them. Each
 // command gets an audit entry. The zero Actor stands for Tocsin itself, and its commands are not
@@ -81,7 +82,11 @@ func (p *Proposer) reauthorize(ctx context.Context) error {
 		err := p.opts.Raft.CatchUp(ctx)
 		if errors.Is(err, consensus.ErrLagging) {
 			// The cluster has a quorum, so the caller must not fall back to ProposeOffline.
-			return &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node is behind the cluster; retry, or use another node", Cause: consensus.ErrLagging}
+			return &model.Error{
+				Kind:    model.ErrUnavailable,
+				Message: "nothing was written: this node is behind the cluster; retry, or use another node",
+				Cause:   consensus.ErrLagging,
+			}
 		}
 		if err != nil {
 			return err

@@ -92,7 +92,8 @@ func (l *ConnLimit) evictionCandidate(known bool, perHost map[string]int) (candi
 		if entry.known != known || entry.pinned {
 			continue
 		}
-		if candidate == nil || perHost[entry.host] > perHost[l.conns[candidate].host] || perHost[entry.host] == perHost[l.conns[candidate].host] && entry.since.Before(l.conns[candidate].since) {
+		if candidate == nil || perHost[entry.host] > perHost[l.conns[candidate].host] ||
+			perHost[entry.host] == perHost[l.conns[candidate].host] && entry.since.Before(l.conns[candidate].since) {
 			candidate = c
 		}
 	}

@@ -21,7 +21,8 @@ const notTLSMessage = "This is Tocsin's cluster port. It requires TLS and the cl
 func explainTLS(c net.Conn, prefix [5]byte) {
 	text := notTLSMessage
 	if looksLikeHTTP(prefix[:]) {
-		text = fmt.Sprintf("HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s",
+		text = fmt.Sprintf("HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n"+
+			"Connection: close\r\nContent-Length: %d\r\n\r\n%s",
 			len(notTLSMessage), notTLSMessage)
 	}
 	_ = c.SetDeadline(time.Now().Add(lingerTimeout))

@@ -139,7 +139,8 @@ func (tb *testbed) remoteCommand(args ...string) commandResult {
 	flag := "--address="
 	if tb.isBaseline {
 		// Alertmanager's first listing checks every silence against every alert.
-		flag, args = "--alertmanager.url=", append([]string{"--timeout=10m"}, args...)
+		flag = "--alertmanager.url="
+		args = append([]string{"--timeout=10m"}, args...)
 	}
 	return tb.command(0, append([]string{flag + tb.lastNode().URL}, args...)...)
 }

@@ -208,7 +208,8 @@ func parse(args []string, log io.Writer) (plan, error) {
 	fs.IntVar(&p.teams, "teams", 500, "the size of the large company and of commands; each team has 40 alerts and 6 silences")
 	fs.IntVar(&p.deliveries, "deliveries", 100_000, "the size of the history for views, in steps of 10000")
 	fs.IntVar(&p.routes, "routes", 10000, "the number of routes for check and plan")
-	fs.DurationVar(&p.soakDuration, "long", 0, "instead, run one node at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
+	fs.DurationVar(&p.soakDuration, "long", 0,
+		"instead, run one node at 80% load for this long (at least 30m), and fail if memory, goroutines or files grow")
 	if err := fs.Parse(args); err != nil {
 		return p, err
 	}
@@ -221,7 +222,8 @@ func parse(args []string, log io.Writer) (plan, error) {
 		}
 	}
 	if p.repeats < 1 || p.teams < 1 || p.routes < growthFactor || p.deliveries < roundDeliveries || fs.NArg() > 0 {
-		return p, errors.New("-repeats and -teams must be positive, -routes at least 10, -deliveries at least 10000, and positional arguments are not accepted")
+		return p, errors.New("-repeats and -teams must be positive, -routes at least 10, " +
+			"-deliveries at least 10000, and positional arguments are not accepted")
 	}
 	return p, nil
 }

@@ -32,7 +32,9 @@ type measurement struct {
 
 // measurements returns all measurements, at the plan's sizes.
 func (p plan) measurements() []measurement {
-	return append([]measurement{commandsMeasurement(load.Company{Teams: p.teams}), checkMeasurement(p.routes), smallMeasurement()}, serverMeasurements...)
+	return append([]measurement{
+		commandsMeasurement(load.Company{Teams: p.teams}), checkMeasurement(p.routes), smallMeasurement(),
+	}, serverMeasurements...)
 }
 
 var serverMeasurements = []measurement{

@@ -65,7 +65,11 @@ type gauge struct {
 
 func newGauges(tb *testbed) []*gauge {
 	file := func(title, name string) *gauge {
-		return &gauge{name: title + " MiB", summarize: slices.Max[sample], read: func(u server.Usage) float64 { return float64(u.Disk[name]) / mib }}
+		return &gauge{
+			name:      title + " MiB",
+			summarize: slices.Max[sample],
+			read:      func(u server.Usage) float64 { return float64(u.Disk[name]) / mib },
+		}
 	}
 	return []*gauge{
 		{name: "resident MiB", summarize: sample.median, read: func(server.Usage) float64 { return tb.resident() / mib }},
@@ -90,7 +94,8 @@ func checkFlat(gauges []*gauge, out io.Writer) error {
 		n, flat := len(g.samples), "yes"
 		second, last := g.level(n/3, 2*n/3), g.level(2*n/3, n)
 		if last > 1.2*second+0.5 {
-			grew, flat = append(grew, g.name), "NO"
+			grew = append(grew, g.name)
+			flat = "NO"
 		}
 		t.addRow(g.name, g.level(0, n/3), second, last, flat)
 	}

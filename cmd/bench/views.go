@@ -93,7 +93,13 @@ func (tb *testbed) measureViews() []float64 {
 	firing := tb.poll(group, 0)
 	tb.notify(alert, 0, 1)
 	tb.pause(pageCacheTTL)
-	values := []float64{firing, tb.poll(group, 0), tb.poll("/wall", pageCacheTTL), tb.poll("/", pageCacheTTL), tb.poll("/notifications?receiver=quiet", 0)}
+	values := []float64{
+		firing,
+		tb.poll(group, 0),
+		tb.poll("/wall", pageCacheTTL),
+		tb.poll("/", pageCacheTTL),
+		tb.poll("/notifications?receiver=quiet", 0),
+	}
 	return append(values, medianMillis(3, func(int) time.Duration {
 		var own time.Duration
 		node := tb.cpu(func() {

@@ -116,7 +116,11 @@ func imageFiles(bin *binary) []entry {
 		{path: imageDataDir, mode: 0o775, isDir: true, uid: imageUser},
 		{path: "/tmp", mode: 0o1777, isDir: true},
 		{path: imageConfigFile, mode: 0o644, text: []byte(imageConfig)},
-		{path: "/etc/passwd", mode: 0o644, text: fmt.Appendf(nil, "root:x:0:0::/:/sbin/nologin\nnobody:x:%d:%[1]d::/:/sbin/nologin\n", imageUser)},
+		{
+			path: "/etc/passwd",
+			mode: 0o644,
+			text: fmt.Appendf(nil, "root:x:0:0::/:/sbin/nologin\nnobody:x:%d:%[1]d::/:/sbin/nologin\n", imageUser),
+		},
 		{path: "/etc/group", mode: 0o644, text: fmt.Appendf(nil, "root:x:0:\nnobody:x:%d:\n", imageUser)},
 		{path: "/etc/ssl/certs/ca-certificates.crt", mode: 0o644, text: caRoots()},
 		{path: "/usr/share/licenses/ca-certificates/NOTICE", mode: 0o644, text: []byte(rootsNotice)},

@@ -84,7 +84,8 @@ func listSources(pkg, goos, goarch string) (sources, error) {
 // goOutput runs the go command with additional environment variables, and returns its output.
 func goOutput(env []string, args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("go %s: %w", strings.Join(args, " "), err)
@@ -148,7 +149,8 @@ func readModule(listed listedModule, packageDirs []string) (module, error) {
 		}
 	}
 	if !licensed {
-		return module{}, fmt.Errorf("module %s has no license file in %s, so it cannot be distributed\nHint: use a version that has one, or remove the dependency", listed.Path, listed.Dir)
+		return module{}, fmt.Errorf("module %s has no license file in %s, so it cannot be distributed\n"+
+			"Hint: use a version that has one, or remove the dependency", listed.Path, listed.Dir)
 	}
 	return m, nil
 }

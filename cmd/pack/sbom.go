@@ -26,7 +26,13 @@ func sbom(b *build, bin *binary) ([]byte, error) {
 	for _, m := range bin.modules {
 		// Vulnerability databases write the version of the standard library without "go".
 		url := "pkg:golang/" + m.path + "@" + strings.ReplaceAll(strings.TrimPrefix(m.version, "go"), "+", "%2B")
-		components = append(components, cdx.Component{BOMRef: url, Type: cdx.ComponentTypeLibrary, Name: m.path, Version: m.version, PackageURL: url})
+		components = append(components, cdx.Component{
+			BOMRef:     url,
+			Type:       cdx.ComponentTypeLibrary,
+			Name:       m.path,
+			Version:    m.version,
+			PackageURL: url,
+		})
 		refs = append(refs, url)
 	}
 	bom := cdx.NewBOM()

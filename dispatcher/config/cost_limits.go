@@ -41,8 +41,15 @@ type limits struct {
 // The limits for the main file, for a team's file, and for the files in Tocsin's own formats.
 var (
 	mainLimits = limits{aliasedBytes: 16 << 20, routeRanges: 10_000, fileRanges: 1_000_000, combinesMerges: true}
-	teamLimits = limits{aliasedBytes: 1 << 20, nodes: 20_000, work: match.MaxWork / 4, routeRanges: 1_000, fileRanges: 20_000, combinesMerges: true}
-	ownLimits  = limits{aliasedBytes: mainLimits.aliasedBytes}
+	teamLimits = limits{
+		aliasedBytes:   1 << 20,
+		nodes:          20_000,
+		work:           match.MaxWork / 4,
+		routeRanges:    1_000,
+		fileRanges:     20_000,
+		combinesMerges: true,
+	}
+	ownLimits = limits{aliasedBytes: mainLimits.aliasedBytes}
 )
 
 const (
@@ -86,11 +93,13 @@ func (w *walker) stopped() bool {
 // evaluate.
 func (w *walker) checkTeamLimits(c *amconfig.Config) {
 	if n := len(c.InhibitRules); n > maxTeamInhibitRules {
-		w.report(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules), "there are %d inhibition rules, but a team's file may have at most %d; combine some of them", n, maxTeamInhibitRules)
+		w.report(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules),
+			"there are %d inhibition rules, but a team's file may have at most %d; combine some of them", n, maxTeamInhibitRules)
 	}
 	at := lookup(w.doc.root, "route")
 	if size := route.EstimateSize(c.Route); size > maxTeamRouteBytes {
-		w.report(at, "these routes need %d bytes of memory, but the limit for a team is %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTeamRouteBytes)
+		w.report(at, "these routes need %d bytes of memory, but the limit for a team is %d: "+
+			"each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTeamRouteBytes)
 	}
 	integrations := make(map[string]int)
 	for _, r := range c.Receivers {
@@ -101,7 +110,8 @@ func (w *walker) checkTeamLimits(c *amconfig.Config) {
 		}
 	}
 	if n := maxDeliveries(c.Route, "", integrations); n > maxTeamDeliveries {
-		w.report(at, "one alert can cause %d notifications, but the limit for a team is %d; use fewer integrations, or fewer routes with continue", n, maxTeamDeliveries)
+		w.report(at, "one alert can cause %d notifications, but the limit for a team is %d; "+
+			"use fewer integrations, or fewer routes with continue", n, maxTeamDeliveries)
 	}
 }
 
@@ -131,9 +141,11 @@ func (w *walker) checkIntervalCost(c *amconfig.Config, l limits) {
 	visit(c.Route)
 	switch at := lookup(w.doc.root, "route"); {
 	case largest > l.routeRanges:
-		w.report(at, "one route refers to %d time ranges, but the limit is %d; name each time interval once, and remove entries that are in the past", largest, l.routeRanges)
+		w.report(at, "one route refers to %d time ranges, but the limit is %d; "+
+			"name each time interval once, and remove entries that are in the past", largest, l.routeRanges)
 	case total > l.fileRanges:
-		w.report(at, "these routes refer to %d time ranges together, but the limit is %d; use shorter time intervals, or name them in fewer routes", total, l.fileRanges)
+		w.report(at, "these routes refer to %d time ranges together, but the limit is %d; "+
+			"use shorter time intervals, or name them in fewer routes", total, l.fileRanges)
 	}
 }
 
@@ -201,7 +213,8 @@ func (w *walker) checkRegexpCost(p position) bool {
 		} else {
 			w.work += *work
 			if w.maxWork > 0 && w.work > w.maxWork {
-				w.report(n, "the matchers of this file are too costly to match together; use fewer regular expressions, and .* in place of counted repetitions")
+				w.report(n, "the matchers of this file are too costly to match together; "+
+					"use fewer regular expressions, and .* in place of counted repetitions")
 				w.gaveUp = true
 			}
 		}

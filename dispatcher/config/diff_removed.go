@@ -129,7 +129,8 @@ func findRedirected(before, after []*yaml.Node) map[*yaml.Node]*yaml.Node {
 	redirected := make(map[*yaml.Node]*yaml.Node)
 	for _, n := range surplus(before, after) {
 		if trigger := triggerOf(n); len(added[trigger]) > 0 && lookup(n, "name") == nil {
-			redirected[n], added[trigger] = added[trigger][0], added[trigger][1:]
+			redirected[n] = added[trigger][0]
+			added[trigger] = added[trigger][1:]
 		}
 	}
 	return redirected

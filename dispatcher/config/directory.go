@@ -58,7 +58,8 @@ func ReadTeams(dir string) ([]model.ConfigFile, error) {
 		if !isYAMLName(e.Name()) {
 			continue
 		}
-		path, team := filepath.Join(dir, TeamsDir, e.Name()), strings.TrimSuffix(e.Name(), filepath.Ext(e.Name()))
+		path := filepath.Join(dir, TeamsDir, e.Name())
+		team := strings.TrimSuffix(e.Name(), filepath.Ext(e.Name()))
 		text, err := ReadFile(path)
 		switch {
 		case err != nil:

@@ -47,7 +47,10 @@ func entryProblems(name string, v *model.ConfigVersion, o Options, parseMain fun
 // countEntries returns the first limit that the files of v exceed, without those that exempt has too.
 func countEntries(name string, v, exempt *model.ConfigVersion, parseMain func() *syntaxTrees) Problems {
 	if n := len(v.Templates) + len(v.Teams); n > max(maxFiles, len(exempt.Templates)+len(exempt.Teams)) {
-		return Problems{{File: name, Message: fmt.Sprintf("the configuration has %d templates and teams' files, but the limit is %d; remove unused files", n, maxFiles)}}
+		return Problems{{
+			File:    name,
+			Message: fmt.Sprintf("the configuration has %d templates and teams' files, but the limit is %d; remove unused files", n, maxFiles),
+		}}
 	}
 	// A file beyond its own size limit is refused without being parsed.
 	c := entryCounter{open: make(map[*yaml.Node]bool)}
@@ -108,7 +111,8 @@ func (c *entryCounter) addFile(name string, text []byte, parse func() *syntaxTre
 	c.file, c.aliasedNodes = name, 0
 	estimate := estimateNodes(text)
 	c.estimatedNodes += estimate
-	c.limit(new(yaml.Node), c.estimatedNodes, maxEstimatedNodes, "the configuration has punctuation for more than %d keys and values; remove empty and unused entries")
+	c.limit(new(yaml.Node), c.estimatedNodes, maxEstimatedNodes,
+		"the configuration has punctuation for more than %d keys and values; remove empty and unused entries")
 	if c.problems != nil {
 		return
 	}

@@ -65,7 +65,8 @@ func placeholderMessage(n *yaml.Node, p position) string {
 	if p.hasFileKey {
 		fileHint = fmt.Sprintf(", or use %s_file", p.key)
 	}
-	return fmt.Sprintf("%s is not replaced, because environment variables are not expanded; substitute it first (for example with envsubst)%s", placeholder.FindString(n.Value), fileHint)
+	return fmt.Sprintf("%s is not replaced, because environment variables are not expanded; "+
+		"substitute it first (for example with envsubst)%s", placeholder.FindString(n.Value), fileHint)
 }
 
 // unrenderedText is the message for a file that another tool should have rendered first.

@@ -50,7 +50,8 @@ func maskVersion(v *model.ConfigVersion) (maskedVersion, error) {
 		name := TeamFile(f.Name)
 		teamChecker := newTeamChecker(context.Background(), name, f.Text)
 		if teamChecker.upstream == nil {
-			masked.files[name], masked.secrets[name] = "# not shown: it is not valid, so its secrets cannot be found\n", secret{text: string(f.Text)}
+			masked.files[name] = "# not shown: it is not valid, so its secrets cannot be found\n"
+			masked.secrets[name] = secret{text: string(f.Text)}
 			continue
 		}
 		written, _ := newLimitedDocument(name, f.Text, teamLimits) // without the stand-ins of markGlobalMail

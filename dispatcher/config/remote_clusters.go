@@ -22,7 +22,8 @@ import (
 func (r *extensionsReader) checkForwarders() {
 	for name, n := range r.pairs(r.w.doc.root, "receivers", maxEntries) {
 		if at := receiverNode(r.mainRoot, name.Value); r.optional(n, "forward") != nil && at != r.mainRoot && hasIntegrations(at) {
-			r.w.report(name, "the receiver %q forwards, so it cannot have integrations; move them to another receiver, and route to both with continue: true", name.Value)
+			r.w.report(name, "the receiver %q forwards, so it cannot have integrations; "+
+				"move them to another receiver, and route to both with continue: true", name.Value)
 		}
 		for _, to := range r.steps[name.Value] {
 			if r.optional(lookup(lookup(r.w.doc.root, "receivers"), to.Value), "forward") != nil {
@@ -82,7 +83,8 @@ func (l *loader) addForwards() error {
 	}
 	for r := range c.Routes.All() {
 		if f := c.Extensions.Receivers[r.Receiver].Forward; f != nil {
-			r.RepeatInterval, r.GroupInterval = min(r.RepeatInterval, f.Valid/4), min(r.GroupInterval, f.Valid/12)
+			r.RepeatInterval = min(r.RepeatInterval, f.Valid/4)
+			r.GroupInterval = min(r.GroupInterval, f.Valid/12)
 		}
 	}
 	return nil
@@ -159,7 +161,8 @@ func (c *Config) RoutesHash() string {
 			continue
 		}
 		for _, i := range c.Receivers[r.Receiver].Integrations {
-			lines = append(lines, fmt.Sprintln(r.LedgerKey(alert.Labels{}), r.GroupBy, r.GroupByAll, r.GroupWait, r.GroupInterval, r.RepeatInterval, r.Receiver, i.Identity()))
+			lines = append(lines, fmt.Sprintln(r.LedgerKey(alert.Labels{}), r.GroupBy,
+				r.GroupByAll, r.GroupWait, r.GroupInterval, r.RepeatInterval, r.Receiver, i.Identity()))
 		}
 	}
 	slices.Sort(lines)

@@ -37,7 +37,12 @@ type TestAlert struct {
 
 // ReadRouteTests parses a file of tests for c. If the file is invalid, the error has type Problems.
 func (c *Config) ReadRouteTests(name string, text []byte) ([]RouteTest, error) {
-	noTests := Problems{{File: name, Line: 1, Column: 1, Message: "the file has no tests; write a list as shown under \"Test the routes\" in `tocsin help config`"}}
+	noTests := Problems{{
+		File:    name,
+		Line:    1,
+		Column:  1,
+		Message: "the file has no tests; write a list as shown under \"Test the routes\" in `tocsin help config`",
+	}}
 	if len(text) > maxRouteTestsBytes {
 		return nil, Problems{tooLarge(name, len(text), maxRouteTestsBytes)}
 	} else if isBlank(text) {
@@ -80,7 +85,8 @@ func (r *extensionsReader) routeTest(c *Config, n *yaml.Node) RouteTest {
 		}
 		for _, rt := range c.Routes.Match(alert.NewLabels(a.Labels)) {
 			if len(rt.MuteTimeIntervals)+len(rt.ActiveTimeIntervals) > 0 {
-				r.w.report(item, "the route to %s has time intervals, so the result depends on the time; give the test a time, as in at: %s", rt.Receiver, exampleTime)
+				r.w.report(item, "the route to %s has time intervals, so the result depends on the time; give the test a time, as in at: %s",
+					rt.Receiver, exampleTime)
 			}
 		}
 	}
@@ -106,7 +112,8 @@ func (r *extensionsReader) testAlert(c *Config, n *yaml.Node) TestAlert {
 			for _, known := range c.ReceiverNames {
 				names = append(names, known.Name)
 			}
-			r.w.report(e, "there is no receiver %q%s", e.Value, cmp.Or(DidYouMean(e.Value, names), "; the receivers of a team's file are named TEAM/NAME, and need the directory or --team"))
+			r.w.report(e, "there is no receiver %q%s",
+				e.Value, cmp.Or(DidYouMean(e.Value, names), "; the receivers of a team's file are named TEAM/NAME, and need the directory or --team"))
 		}
 		a.Notifies = append(a.Notifies, e.Value)
 	}

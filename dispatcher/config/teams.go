@@ -112,7 +112,8 @@ func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
 		case t.Matchers.Match(alert.Labels{}):
 			r.w.report(lookup(n, "matchers"), `these matchers also match alerts without any of their labels; add a matcher such as team=%q`, t.Name)
 		case i >= 0:
-			r.w.report(lookup(n, "matchers"), "these matchers may also match alerts of the team %s; give the two teams different values or prefixes for one label", accepted[i].Name)
+			r.w.report(lookup(n, "matchers"),
+				"these matchers may also match alerts of the team %s; give the two teams different values or prefixes for one label", accepted[i].Name)
 		default:
 			accepted = append(accepted, t)
 		}
@@ -124,7 +125,8 @@ func (r *extensionsReader) checkPrefixUnused(t *Team, at *yaml.Node) {
 	for _, list := range []string{"receivers", "time_intervals", "mute_time_intervals"} {
 		for _, e := range elements(lookup(r.mainRoot, list)) {
 			if name := lookup(e, "name"); name != nil && t.Owns(name.Value) {
-				r.w.report(at, "names that begin with %s/ are reserved for this team; rename %q in line %d of %s", t.Name, name.Value, name.Line, MainFile)
+				r.w.report(at, "names that begin with %s/ are reserved for this team; rename %q in line %d of %s",
+					t.Name, name.Value, name.Line, MainFile)
 			}
 		}
 	}

@@ -58,7 +58,8 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 	for _, r := range c.upstream.Receivers {
 		for _, sns := range r.SNSConfigs {
 			if sns.Sigv4.AccessKey == "" || sns.Sigv4.Profile != "" || sns.APIUrl != "" {
-				w.report(receiverNode(w.doc.root, r.Name), "a team cannot use the nodes' AWS identity; give sns_configs sigv4.access_key and secret_key, and neither profile nor api_url")
+				w.report(receiverNode(w.doc.root, r.Name),
+					"a team cannot use the nodes' AWS identity; give sns_configs sigv4.access_key and secret_key, and neither profile nor api_url")
 			}
 		}
 	}
@@ -125,7 +126,8 @@ func (c *checker) checkTeamReceivers(t *Team, e *Extensions) {
 		switch {
 		case !isTeamReceiver:
 		case !c.notifies(name) && !isRotation:
-			c.walker.report(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, fullName, name)
+			c.walker.report(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there",
+				ExtensionsFile, fullName, name)
 		case slices.Contains(targets, fullName):
 			c.targets = append(c.targets, name)
 		}

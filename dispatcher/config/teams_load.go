@@ -21,12 +21,16 @@ func (l *loader) addTeams() (all Problems) {
 	for _, f := range l.version.Teams {
 		t := c.Extensions.Teams[f.Name]
 		if t == nil {
-			all = append(all, Problem{File: TeamFile(f.Name), Message: ExtensionsFile + " has no such team; add it under teams, or remove the team's file by applying an empty one"})
+			all = append(all, Problem{
+				File:    TeamFile(f.Name),
+				Message: ExtensionsFile + " has no such team; add it under teams, or remove the team's file by applying an empty one",
+			})
 			continue
 		}
 		teamConfig, problems := l.loadTeam(t, f.Text)
 		if len(problems) > 0 {
-			t.Problem, all = problems[0].String(), append(all, problems...)
+			t.Problem = problems[0].String()
+			all = append(all, problems...)
 			continue
 		}
 		l.teamRoutes = append(l.teamRoutes, teamConfig.Route)
@@ -136,7 +140,8 @@ func (t *Team) applyScope(c *amconfig.Config) {
 	t.prefixRoute(c.Route)
 	for i := range c.InhibitRules {
 		r := &c.InhibitRules[i]
-		r.SourceMatchers, r.TargetMatchers = slices.Concat(r.SourceMatchers, matchers), slices.Concat(r.TargetMatchers, matchers)
+		r.SourceMatchers = slices.Concat(r.SourceMatchers, matchers)
+		r.TargetMatchers = slices.Concat(r.TargetMatchers, matchers)
 		t.prefix(&r.Name)
 	}
 	for i := range c.Receivers {

@@ -74,7 +74,9 @@ func inheritGlobalSMTP(rc amconfig.Receiver, g *amconfig.GlobalConfig) (indexes 
 		c.AuthUsername, c.AuthIdentity = g.SMTPAuthUsername, g.SMTPAuthIdentity
 		c.AuthPassword, c.AuthPasswordFile = g.SMTPAuthPassword, g.SMTPAuthPasswordFile
 		c.AuthSecret, c.AuthSecretFile = g.SMTPAuthSecret, g.SMTPAuthSecretFile
-		c.RequireTLS, c.TLSConfig, c.ForceImplicitTLS = new(g.SMTPRequireTLS), g.SMTPTLSConfig, g.SMTPForceImplicitTLS
+		c.RequireTLS = new(g.SMTPRequireTLS)
+		c.TLSConfig = g.SMTPTLSConfig
+		c.ForceImplicitTLS = g.SMTPForceImplicitTLS
 	}
 	return indexes
 }

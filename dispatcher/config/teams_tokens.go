@@ -23,7 +23,8 @@ func OrphanedTokens(before, after []byte, tokens map[string][]string) (all Probl
 			continue
 		}
 		p := Problem{File: ExtensionsFile, Line: 1, Column: 1, Message: fmt.Sprintf(
-			"the team %s is missing, so these tokens would stop working: %s; keep the team, or first give their users tokens without a team, and run `tocsin token revoke NAME` for each",
+			"the team %s is missing, so these tokens would stop working: %s; "+
+				"keep the team, or first give their users tokens without a team, and run `tocsin token revoke NAME` for each",
 			team, strings.Join(tokens[team], ", "))}
 		if key != nil {
 			p.Line, p.Column = key.Line, key.Column

@@ -217,7 +217,9 @@ func globsOf(root *yaml.Node) []string {
 }
 
 func globNodes(root *yaml.Node) []*yaml.Node {
-	return slices.DeleteFunc(slices.Clone(elements(lookup(root, "templates"))), func(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode || isNull(n) })
+	return slices.DeleteFunc(slices.Clone(elements(lookup(root, "templates"))), func(n *yaml.Node) bool {
+		return n.Kind != yaml.ScalarNode || isNull(n)
+	})
 }
 
 // unmatchedGlobs returns the patterns under templates that match none of the files.

@@ -100,6 +100,7 @@ func (w *walker) checkAccessFiles(a *Access, o Options) {
 		check(lookup(entry(n, "tokens", i), "secret_file"), t.SecretFile, "the token "+t.Name, "create a new secret with `openssl rand -hex 32`")
 	}
 	if a.OIDC != nil {
-		check(lookup(lookup(n, "oidc"), "client_secret_file"), a.OIDC.ClientSecretFile, "the client", "have the provider issue a new, random client secret")
+		check(lookup(lookup(n, "oidc"), "client_secret_file"), a.OIDC.ClientSecretFile, "the client",
+			"have the provider issue a new, random client secret")
 	}
 }

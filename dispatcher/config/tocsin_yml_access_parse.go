@@ -145,7 +145,8 @@ func (r *extensionsReader) accessProxy(n *yaml.Node) *AccessProxy {
 		case network != network.Masked():
 			r.w.report(e, "write %s for one address, or %s for the whole network", network.Addr(), network.Masked())
 		}
-		p.From, p.networks = append(p.From, e.Value), append(p.networks, network)
+		p.From = append(p.From, e.Value)
+		p.networks = append(p.networks, network)
 	}
 	return p
 }

@@ -68,7 +68,8 @@ func (r *extensionsReader) buttons(receiver string, policy *yaml.Node) (all []no
 	switch {
 	case !needsChat: // Ack also works as a link
 	case !mayHaveChat:
-		r.w.report(key, "the receiver %q has no slack_configs or telegram_configs, and only those can have a silence button; write buttons: [ack]", receiver)
+		r.w.report(key,
+			"the receiver %q has no slack_configs or telegram_configs, and only those can have a silence button; write buttons: [ack]", receiver)
 	case has("slack") && r.optional(r.w.doc.root, "slack") == nil:
 		r.w.report(key, "silence buttons in Slack need an app-level token; add slack: {app_token_file: FILE} at the top level")
 	}
@@ -100,7 +101,8 @@ func (c *checker) warnMissingAckLinks(receivers []amconfig.Receiver, files []mod
 	for name, p := range c.extensions.Receivers {
 		if slices.Contains(p.Buttons, notify.AckButton) && !slices.ContainsFunc(c.extensions.WithMembers(name), mayShowButton) {
 			key, _ := pair(lookup(lookup(c.extWalker.doc.root, "receivers"), name), "buttons")
-			c.extWalker.report(key, "no message of %q contains the Ack link; put {{ .RouteLabels.tocsin_ack_url }} in one, or set messages: tocsin for email and Slack", name)
+			c.extWalker.report(key, "no message of %q contains the Ack link; "+
+				"put {{ .RouteLabels.tocsin_ack_url }} in one, or set messages: tocsin for email and Slack", name)
 		}
 	}
 }

@@ -15,9 +15,11 @@ func (r *extensionsReader) escalation(from string, list []*yaml.Node) []Step {
 	for i, n := range list {
 		s := r.step(from, n)
 		if i > 0 && s.After != 0 && s.After <= steps[i-1].After {
-			r.w.report(lookup(n, "after"), "every step counts from the first notification; make this one later than the %s before it", lookup(list[i-1], "after").Value)
+			r.w.report(lookup(n, "after"), "every step counts from the first notification; make this one later than the %s before it",
+				lookup(list[i-1], "after").Value)
 		}
-		steps, targets = append(steps, s), append(targets, r.optional(n, "to"))
+		steps = append(steps, s)
+		targets = append(targets, r.optional(n, "to"))
 	}
 	r.checkUnique(targets)
 	return steps

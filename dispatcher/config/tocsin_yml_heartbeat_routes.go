@@ -39,7 +39,8 @@ func (c *checker) checkLossNotified(tree *route.Tree, h *Heartbeat, at *yaml.Nod
 	routes := tree.Match(lost)
 	if !slices.ContainsFunc(routes, func(r *route.Route) bool { return c.notifies(r.Receiver) || c.forwards(r.Receiver) }) {
 		d := Defect{kind: unusableSetting, cause: "heartbeat " + h.Name}
-		c.addDefect(c.extWalker, at, d, "no one would be notified if this heartbeat is lost: %s goes to the receiver %q, which has no integrations; add labels here, or a route for it", lost, routes[0].Receiver)
+		c.addDefect(c.extWalker, at, d, "no one would be notified if this heartbeat is lost: "+
+			"%s goes to the receiver %q, which has no integrations; add labels here, or a route for it", lost, routes[0].Receiver)
 	}
 }
 

@@ -35,7 +35,8 @@ func constrainAccess(access map[string]*jsonschema.Schema) {
 	}
 	token, grant := access["tokens"].Items, access["grants"].Items
 	access["anonymous"] = oneOf(anonymousRoles)
-	token.Properties["role"], token.Required = oneOf(tokenRoles), []string{"name", "role", "secret_file"}
+	token.Properties["role"] = oneOf(tokenRoles)
+	token.Required = []string{"name", "role", "secret_file"}
 	grant.Properties["role"], grant.Required = oneOf(grantRoles), []string{"role"}
 	access["proxy"].Required = []string{"from", "user_header"}
 	access["oidc"].Required = []string{"issuer", "client_id", "client_secret_file"}

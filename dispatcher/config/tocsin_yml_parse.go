@@ -75,10 +75,12 @@ func (c *checker) readExtensionsAs(name string, text []byte) {
 		c.extensions.dropReceiver(n.Value)
 	}
 	for _, n := range r.ambiguous {
-		c.addDefect(r.w, n, Defect{kind: ignoredSetting, cause: n.Value}, "the limit %s is ambiguous, and has no effect; %s", n.Value, numberAdvice)
+		c.addDefect(r.w, n, Defect{kind: ignoredSetting, cause: n.Value},
+			"the limit %s is ambiguous, and has no effect; %s", n.Value, numberAdvice)
 	}
 	for _, key := range r.w.removedKeys {
-		c.addDefect(r.w, key, Defect{kind: ignoredSetting, cause: key.Value}, "the key %s is not supported, and has no effect; remove it", key.Value)
+		c.addDefect(r.w, key, Defect{kind: ignoredSetting, cause: key.Value},
+			"the key %s is not supported, and has no effect; remove it", key.Value)
 	}
 	if len(r.w.problems) > 0 {
 		c.parseProblems = append(c.parseProblems, findOddSpace(name, text)...)

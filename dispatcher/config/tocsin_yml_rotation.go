@@ -87,7 +87,8 @@ func (r *extensionsReader) checkRotations() {
 		seen[from] = true
 		for _, to := range r.steps[from] {
 			if r.rotationNode(to.Value) != nil {
-				r.w.report(to, "%q is a member of a rotation, so it cannot lead to the rotation %q; move this to the rotation that has the member", member, to.Value)
+				r.w.report(to, "%q is a member of a rotation, so it cannot lead to the rotation %q; move this to the rotation that has the member",
+					member, to.Value)
 			} else {
 				follow(member, to.Value)
 			}

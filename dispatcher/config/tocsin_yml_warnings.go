@@ -26,7 +26,8 @@ func (c *checker) warnExtensions(tree *route.Tree) {
 	for i, n := range elements(lookup(w.doc.root, "heartbeats")) {
 		h := &c.extensions.Heartbeats[i]
 		if !h.Matchers.Empty() && h.After < minHeartbeatAfter {
-			w.report(lookup(n, "after"), "Prometheus reposts an alert only about every two minutes, so this may cause false alerts; write 5m or more")
+			w.report(lookup(n, "after"),
+				"Prometheus reposts an alert only about every two minutes, so this may cause false alerts; write 5m or more")
 		}
 		c.checkLossNotified(tree, h, n) // only a warning here, because the labels listed under "by" may select another route
 	}
@@ -83,7 +84,8 @@ func (c *checker) warnIgnoredAcks(name string, policy *yaml.Node, find func(stri
 	for _, kind := range catalog.Names() {
 		hasIt := func(receiver string) bool { return hasType(find(receiver), kind) }
 		if service := catalog.Lookup(kind).AcksIn; service != "" && slices.ContainsFunc(c.extensions.WithMembers(name), hasIt) {
-			c.extWalker.report(key, "%q escalates even if somebody acknowledges in %s; acknowledge in Tocsin too, or escalate only in that service", name, service)
+			c.extWalker.report(key, "%q escalates even if somebody acknowledges in %s; "+
+				"acknowledge in Tocsin too, or escalate only in that service", name, service)
 		}
 	}
 }
@@ -95,7 +97,8 @@ func (c *checker) warnForwardOnly(r *route.Route, n *yaml.Node) {
 		at := entry(n, "routes", i)
 		lastContinues := i == len(r.Routes)-1 && child.Continue
 		if lastContinues && c.onlyForwards(child.Receiver) && c.notifies(r.Receiver) {
-			c.walker.report(at, "alerts that take this route are forwarded, and %q is not notified; add a route with receiver: %s after it", r.Receiver, r.Receiver)
+			c.walker.report(at, "alerts that take this route are forwarded, and %q is not notified; add a route with receiver: %s after it",
+				r.Receiver, r.Receiver)
 		}
 		c.warnForwardOnly(child, at)
 	}

@@ -15,7 +15,8 @@ func (w *walker) warnUnreachableRoutes(r *route.Route, n *yaml.Node) {
 	siblings := newSiblingIndex(r.Routes)
 	for i, child := range r.Routes {
 		if contradicts(r.Matchers, child.Matchers) {
-			w.report(entry(n, "routes", i), "this route is never reached, because no alert matches both it and its parent; check its indentation and its matchers")
+			w.report(entry(n, "routes", i),
+				"this route is never reached, because no alert matches both it and its parent; check its indentation and its matchers")
 			continue
 		}
 		j := siblings.firstTakingAllOf(i)
@@ -27,7 +28,8 @@ func (w *walker) warnUnreachableRoutes(r *route.Route, n *yaml.Node) {
 		if len(r.Routes[j].ActiveTimeIntervals)+len(r.Routes[j].MuteTimeIntervals) > 0 {
 			even = ", even while it is muted"
 		}
-		w.report(entry(n, "routes", i), "this route is never reached, because the route in line %d takes all its alerts%s; add continue: true there, or change the order or the matchers",
+		w.report(entry(n, "routes", i), "this route is never reached, because the route in line %d takes all its alerts%s; "+
+			"add continue: true there, or change the order or the matchers",
 			entry(n, "routes", j).Line, even)
 	}
 }

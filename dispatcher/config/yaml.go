@@ -140,7 +140,8 @@ func encodeIndented(out *bytes.Buffer, n *yaml.Node, indent []byte) error {
 func quoted(n *yaml.Node, lists *[]*yaml.Node) *yaml.Node {
 	c := *n
 	// To the library, the last three also break a line.
-	if c.Kind == yaml.ScalarNode && (strings.ContainsAny(c.Value, "\n\r\t\u0085\u2028\u2029") || c.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0) {
+	if c.Kind == yaml.ScalarNode &&
+		(strings.ContainsAny(c.Value, "\n\r\t\u0085\u2028\u2029") || c.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0) {
 		c.Style = c.Style&yaml.TaggedStyle | yaml.DoubleQuotedStyle
 	}
 	c.Style &^= yaml.FlowStyle
@@ -148,7 +149,8 @@ func quoted(n *yaml.Node, lists *[]*yaml.Node) *yaml.Node {
 	for i, child := range n.Content {
 		isValue := n.Kind == yaml.MappingNode && i%2 == 1
 		if isValue && child.Kind == yaml.SequenceNode && slices.Contains(largeLists, n.Content[i-1].Value) && countNodes(child) > maxNodesAtOnce {
-			c.Content[i], *lists = listNode(child, listMark), append(*lists, child)
+			c.Content[i] = listNode(child, listMark)
+			*lists = append(*lists, child)
 		} else {
 			c.Content[i] = quoted(child, lists)
 		}

@@ -351,7 +351,8 @@ func (e *estimator) class() {
 
 // fold charges for folding a range, and returns the number of ranges that this can add.
 func (e *estimator) fold(lo, hi rune) float64 {
-	first, last := rune(unicode.CaseRanges[0].Lo), rune(unicode.CaseRanges[len(unicode.CaseRanges)-1].Hi)
+	first := rune(unicode.CaseRanges[0].Lo)
+	last := rune(unicode.CaseRanges[len(unicode.CaseRanges)-1].Hi)
 	if !e.folds || lo <= first && hi >= last {
 		return 0
 	}

@@ -42,7 +42,8 @@ func splitTyped(text string) (parts []string, isSelector bool) {
 }
 
 // searchPattern finds a matcher in a search. A brace ends an unquoted value, unless it begins a repetition such as {2}.
-var searchPattern = regexp.MustCompile(`(?:` + quotedPattern + `|[^\s"=!~,{}]+)\s*(?:=~|!~|!=|=)\s*(?:` + quotedPattern + `|(?:[^\s,{}]|\{\d+,?\d*\})*)`)
+var searchPattern = regexp.MustCompile(`(?:` + quotedPattern +
+	`|[^\s"=!~,{}]+)\s*(?:=~|!~|!=|=)\s*(?:` + quotedPattern + `|(?:[^\s,{}]|\{\d+,?\d*\})*)`)
 
 // SplitSearch splits a search into lowercase words, and texts for [Parse]. Here a space ends an unquoted value,
 // because `job=db disk` looks for the word "disk".
@@ -55,7 +56,8 @@ func SplitSearch(text string) (words, matchers []string) {
 
 var (
 	pairPattern     = regexp.MustCompile(`(` + namePattern + `)\s*(=|!=|=~|!~)\s*(` + valuePattern + `)`)
-	selectorPattern = regexp.MustCompile(`^\s*(` + wordPattern + `)?\{(?:\s*` + pairPattern.String() + `\s*,)*\s*(?:` + pairPattern.String() + `)?\s*\}[\s,]*`)
+	selectorPattern = regexp.MustCompile(`^\s*(` + wordPattern + `)?\{(?:\s*` +
+		pairPattern.String() + `\s*,)*\s*(?:` + pairPattern.String() + `)?\s*\}[\s,]*`)
 )
 
 // cutSelector applies respell, and cuts a Prometheus selector, such as Down{job="node"}, from the start of text. It

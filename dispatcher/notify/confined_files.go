@@ -145,7 +145,8 @@ func (in *inliner) inlineValue(setting reflect.Value, path string) error {
 	if err != nil {
 		return err
 	}
-	in.files, in.sum = append(in.files, path), extendSum(in.sum, raw)
+	in.files = append(in.files, path)
+	in.sum = extendSum(in.sum, raw)
 	switch text := textfile.Secret(raw); {
 	case text == "":
 		return fmt.Errorf("%s is empty", path)

@@ -59,9 +59,10 @@ func NewMetrics(o MetricsOptions) *Metrics {
 		return factory.NewCounterVec(prometheus.CounterOpts{Namespace: "alertmanager", Name: name, Help: help}, slices.Concat(names, extraLabels))
 	}
 	m := &Metrics{
-		perReceiver:    o.ReceiverNames,
-		notifications:  counter("notifications_total", "Notifications that were delivered or have failed."),
-		failed:         counter("notifications_failed_total", "Notifications that were rejected, or kept failing for a group_interval.", "reason"),
+		perReceiver:   o.ReceiverNames,
+		notifications: counter("notifications_total", "Notifications that were delivered or have failed."),
+		failed: counter("notifications_failed_total",
+			"Notifications that were rejected, or kept failing for a group_interval.", "reason"),
 		requests:       counter("notification_requests_total", "Attempts to send a notification."),
 		requestsFailed: counter("notification_requests_failed_total", "Failed attempts to send a notification."),
 		latency: factory.NewHistogramVec(prometheus.HistogramOpts{

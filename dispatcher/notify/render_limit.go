@@ -54,7 +54,10 @@ const (
 
 // NewRenderLimit returns a limit of n attempts.
 func NewRenderLimit(n int) *RenderLimit {
-	return &RenderLimit{rendering: newFairLimit(n, maxRenderHold), pushover: newFairLimit(catalog.Lookup("pushover").MaxRequests, maxPushoverHold)}
+	return &RenderLimit{
+		rendering: newFairLimit(n, maxRenderHold),
+		pushover:  newFairLimit(catalog.Lookup("pushover").MaxRequests, maxPushoverHold),
+	}
 }
 
 func newFairLimit(n int, maxHold time.Duration) *fairLimit {

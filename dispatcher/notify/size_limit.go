@@ -50,7 +50,8 @@ func (i *Integration) sendMissing(ctx context.Context, m *Message, s *shortlist,
 		r.Took += next.Took
 		if next.Err != nil {
 			// A failure of the whole message would repeat the first request, and may block the group's next page.
-			r.Warning = strings.TrimPrefix(fmt.Sprintf("%s; sent, but a request with %d more alerts failed: %v", r.Warning, len(missing), next.Err), "; ")
+			r.Warning = strings.TrimPrefix(fmt.Sprintf("%s; sent, but a request with %d more alerts failed: %v",
+				r.Warning, len(missing), next.Err), "; ")
 			r.Deferred = s.deferrable()
 			return r
 		}

@@ -17,7 +17,8 @@ func (z *summarizer) setTimes(s *summary, alerts []*alert.Alert, over bool, now 
 	}
 	start := alert.Time(from)
 	if !over {
-		s.when, s.since = "since "+z.dayAndTime(start, now), "since "+z.shortTime(start, now)+start.In(z.zone).Format(" MST")
+		s.when = "since " + z.dayAndTime(start, now)
+		s.since = "since " + z.shortTime(start, now) + start.In(z.zone).Format(" MST")
 		return
 	}
 	end := resolvedEnd(alert.Time(to), now)
@@ -25,7 +26,8 @@ func (z *summarizer) setTimes(s *summary, alerts []*alert.Alert, over bool, now 
 	if !start.IsZero() && start.Before(end) {
 		after = " after " + wording.Roughly(max(0, end.Sub(start)))
 	}
-	s.when, s.since = "ended "+z.dayAndTime(end, now)+after, "ended "+z.shortTime(end, now)+end.In(z.zone).Format(" MST")+after
+	s.when = "ended " + z.dayAndTime(end, now) + after
+	s.since = "ended " + z.shortTime(end, now) + end.In(z.zone).Format(" MST") + after
 }
 
 // dayAndTime formats t with its weekday, or with its date if a weekday would be ambiguous.

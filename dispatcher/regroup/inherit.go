@@ -30,7 +30,8 @@ func (g *Group) Inherit(to Integration, e model.Entry) (_ model.Entry, renotify 
 		moved := g.movedFrom(&former, &e)
 		if len(moved) > 0 && len(e.Must) == 0 { // the repeat interval and the escalation go on
 			e.Stamp, e.Opened = former.Stamp, former.Opened
-			e.Data, e.TimerStart = escalation.WithTimerData(e.Data, former.Data), max(e.TimerStart, former.TimerStart)
+			e.Data = escalation.WithTimerData(e.Data, former.Data)
+			e.TimerStart = max(e.TimerStart, former.TimerStart)
 		}
 		e.Must = e.Must.Union(moved)
 

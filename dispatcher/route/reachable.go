@@ -38,7 +38,8 @@ func (r *Route) appendReachable(dst []string, ms labels.Matchers, set match.Set)
 func (r *Route) matchesAllOf(ms labels.Matchers) bool {
 	for _, own := range r.Matchers {
 		implies := func(m *labels.Matcher) bool {
-			return m.Name == own.Name && (m.Type == own.Type && m.Value == own.Value || m.Type == labels.MatchEqual && match.Compile(own).Matches(m.Value))
+			return m.Name == own.Name &&
+				(m.Type == own.Type && m.Value == own.Value || m.Type == labels.MatchEqual && match.Compile(own).Matches(m.Value))
 		}
 		if !slices.ContainsFunc(ms, implies) {
 			return false

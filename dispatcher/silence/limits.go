@@ -28,15 +28,18 @@ const clockTolerance = time.Minute
 func (l Limits) Check(old, s *model.Silence, now time.Time) error {
 	switch {
 	case len(l.RequireLabels) > 0 && slices.ContainsFunc(s.MatcherSets, l.lacksLabel) && !mutesNoMore(old, s, now):
-		return fmt.Errorf("%w: silences.require_labels in tocsin.yml requires a matcher for %s that names its values, without wildcards; add one, or ask an admin",
+		return fmt.Errorf("%w: silences.require_labels in tocsin.yml requires a matcher for %s that names its values, without wildcards; "+
+			"add one, or ask an admin",
 			ErrInvalid, strings.Join(l.RequireLabels, " or "))
 	case l.MaxDuration == 0 || !lastsLonger(s, l.MaxDuration+clockTolerance, now) || mutesNoMore(old, s, now):
 		return nil
 	case s.Repeats():
-		return fmt.Errorf("%w: it repeats for longer than %s, the silences.max_duration in tocsin.yml; end its rule with COUNT or UNTIL, or ask an admin",
+		return fmt.Errorf("%w: it repeats for longer than %s, the silences.max_duration in tocsin.yml; "+
+			"end its rule with COUNT or UNTIL, or ask an admin",
 			ErrInvalid, prommodel.Duration(l.MaxDuration))
 	default:
-		return fmt.Errorf("%w: it lasts longer than %s, the silences.max_duration in tocsin.yml; shorten it, or ask an admin", ErrInvalid, prommodel.Duration(l.MaxDuration))
+		return fmt.Errorf("%w: it lasts longer than %s, the silences.max_duration in tocsin.yml; shorten it, or ask an admin",
+			ErrInvalid, prommodel.Duration(l.MaxDuration))
 	}
 }
 

@@ -32,7 +32,8 @@ type Window struct{ Start, End time.Time }
 // applyTo sets the start and end of s to those of the window. If the window has already begun, s
 // starts now.
 func (w Window) applyTo(s *model.Silence, now time.Time) {
-	s.StartsAt, s.EndsAt = model.Millis(max(w.Start.UnixMilli(), now.UnixMilli())), model.Millis(w.End.UnixMilli())
+	s.StartsAt = model.Millis(max(w.Start.UnixMilli(), now.UnixMilli()))
+	s.EndsAt = model.Millis(w.End.UnixMilli())
 }
 
 // RuleText describes the rule of s, for example "every tue 22:00 for 2h, Europe/Berlin". It returns
@@ -108,7 +109,8 @@ func parseRule(s *model.Silence) (calendar, time.Duration, error) {
 	}
 	since, err := time.Parse(time.RFC3339, s.Annotation(model.SilenceSince))
 	if err != nil || since.Year() < 1970 || since.Year() > 2200 {
-		return calendar{}, 0, fmt.Errorf("a rule starts at a time such as 2027-01-05T22:00:00Z, from 1970 to 2200, not %.50q", s.Annotation(model.SilenceSince))
+		return calendar{}, 0, fmt.Errorf("a rule starts at a time such as 2027-01-05T22:00:00Z, from 1970 to 2200, not %.50q",
+			s.Annotation(model.SilenceSince))
 	}
 	text := s.Annotation(model.SilenceRepeat)
 	if !IsRRule(text) {
@@ -164,7 +166,8 @@ func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 	}
 	for i, w := range all[1:] {
 		if !w.Start.After(all[i].End) {
-			return nil, fmt.Errorf("the window of %s lasts until the next begins: make them shorter, or fewer and longer", all[i].Start.Format("Mon Jan 2 15:04"))
+			return nil, fmt.Errorf("the window of %s lasts until the next begins: make them shorter, or fewer and longer",
+				all[i].Start.Format("Mon Jan 2 15:04"))
 		}
 	}
 	all[0].applyTo(s, from)

@@ -77,7 +77,9 @@ func (sch *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 		if !errors.Is(err, errLastWindow) {
 			sch.logger.Error("Invalid rule; the silence no longer repeats", "id", s.ID, "err", err)
 		}
-		next.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), func(p model.Pair) bool { return slices.Contains(ruleAnnotations, p.Name) })
+		next.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), func(p model.Pair) bool {
+			return slices.Contains(ruleAnnotations, p.Name)
+		})
 	}
 	// Increase UpdatedAt as little as possible, instead of setting it to the current time. Of two
 	// conflicting changes the later one wins, and a user who expired the silence on a partitioned

@@ -21,5 +21,6 @@ var (
 )
 
 // ErrShadow refuses to restore the backup of a shadow. It has the kind model.ErrInvalid.
-var ErrShadow = model.Errorf(model.ErrInvalid, "the backup is from a shadow, whose record of unsent notifications would suppress real ones: "+
-	"start with an empty data directory instead, as in `tocsin help migrating`")
+var ErrShadow = model.Errorf(model.ErrInvalid,
+	"the backup is from a shadow, whose record of unsent notifications would suppress real ones: "+
+		"start with an empty data directory instead, as in `tocsin help migrating`")

@@ -124,7 +124,8 @@ func parseManifest(b []byte) (Manifest, error) {
 		return Manifest{}, fmt.Errorf("%w: its manifest cannot be read", ErrDamaged)
 	}
 	if header.Format > formatVersion {
-		return Manifest{}, fmt.Errorf("%w: by %s, in format %d; this release supports up to %d", ErrTooNew, header.Version, header.Format, formatVersion)
+		return Manifest{}, fmt.Errorf("%w: by %s, in format %d; this release supports up to %d",
+			ErrTooNew, header.Version, header.Format, formatVersion)
 	}
 	var m Manifest
 	if err := json.Unmarshal(b, &m); err != nil {
@@ -134,7 +135,8 @@ func parseManifest(b []byte) (Manifest, error) {
 	case m.Schema > store.Schema:
 		return Manifest{}, fmt.Errorf("%w: by %s, with schema %d; this release supports up to %d", ErrTooNew, m.Version, m.Schema, store.Schema)
 	case m.Commands > command.Version:
-		return Manifest{}, fmt.Errorf("%w: by %s, with command version %d; this release supports up to %d", ErrTooNew, m.Version, m.Commands, command.Version)
+		return Manifest{}, fmt.Errorf("%w: by %s, with command version %d; this release supports up to %d",
+			ErrTooNew, m.Version, m.Commands, command.Version)
 	case len(m.Parts) != 1 || m.Parts[0].Name != partState || m.Parts[0].Bytes < 0:
 		return Manifest{}, fmt.Errorf("%w: its manifest does not list the expected parts", ErrDamaged)
 	}

@@ -156,7 +156,8 @@ func (p *Plan) planSchedule(current, saved model.Record) {
 		result += ", but with the current encryption"
 		body, _ = json.Marshal(merged) // never fails
 	}
-	p.Settings = append(p.Settings, fmt.Sprintf("backup schedule: %s (current: %s; in the backup: %s)", result, now.Describe(), then.Describe()))
+	p.Settings = append(p.Settings, fmt.Sprintf("backup schedule: %s (current: %s; in the backup: %s)",
+		result, now.Describe(), then.Describe()))
 	if body == nil {
 		p.Commands = append(p.Commands, command.DropRecord{Record: saved.Kind, Name: saved.Name, BaseRev: model.AnyRev})
 	} else if !bytes.Equal(body, current.Body) {
@@ -193,7 +194,8 @@ func Batches(cmds []command.Command) [][]command.Command {
 			batch = nil
 			size = 0
 		}
-		batch, size = append(batch, c), size+n
+		batch = append(batch, c)
+		size += n
 	}
 	if len(batch) > 0 {
 		out = append(out, batch)

@@ -24,7 +24,8 @@ func Import(e, foreign model.Entry, source model.ClusterID) (model.Overlay, bool
 	o := model.Overlay{
 		Key: foreign.Key, Origin: importPrefix + model.NodeID(source), Epoch: 1, Seq: 1, BaseRev: e.Rev, BaseGen: e.Gen,
 	}
-	parts, doubt := []knowledge{knowledgeOf(&e), knowledgeOf(&foreign)}, e.Doubt.With(foreign.Doubt.Cause, foreign.Doubt.Alerts)
+	parts := []knowledge{knowledgeOf(&e), knowledgeOf(&foreign)}
+	doubt := e.Doubt.With(foreign.Doubt.Cause, foreign.Doubt.Alerts)
 	if i := slices.IndexFunc(e.Merged, func(m model.OverlayMark) bool { return m.Origin == o.Origin }); i >= 0 {
 		parts = concurrentImports(&e)
 		if len(parts) < 2 {

@@ -44,17 +44,21 @@ func FindDivergence(index uint64, compared []ComparedNode, clusterSize int) *Div
 		if counts[n.Checksum] > clusterSize/2 {
 			d.Majority = true
 		} else {
-			d.Nodes, names = append(d.Nodes, n), append(names, n.Name)
+			d.Nodes = append(d.Nodes, n)
+			names = append(names, n.Name)
 		}
 	}
 	slices.Sort(names)
 	list := strings.Join(names, ", ")
 	if d.Majority {
-		d.Problem = fmt.Sprintf("the state of %s differs from the majority's: silences, configuration or the notification log may be wrong there", list)
-		d.Repair = fmt.Sprintf("stop %s, and start it with an empty data directory and `--cluster.peer`; see \"Repair a node whose state differs\" in `tocsin help recover`", list)
+		d.Problem = fmt.Sprintf("the state of %s differs from the majority's: "+
+			"silences, configuration or the notification log may be wrong there", list)
+		d.Repair = fmt.Sprintf("stop %s, and start it with an empty data directory and `--cluster.peer`; "+
+			"see \"Repair a node whose state differs\" in `tocsin help recover`", list)
 	} else {
 		d.Problem = fmt.Sprintf("the states of %s differ, and no majority agrees, so it is not known which is right", list)
-		d.Repair = "start all members that are down; if there is still no majority, choose the state to keep as \"Repair a node whose state differs\" in `tocsin help recover` describes"
+		d.Repair = "start all members that are down; " +
+			"if there is still no majority, choose the state to keep as \"Repair a node whose state differs\" in `tocsin help recover` describes"
 	}
 	return d
 }

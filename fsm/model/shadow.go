@@ -52,7 +52,8 @@ func (s *ShadowStatus) Warnings() (all []string) {
 	}
 	for _, a := range s.Alertmanagers {
 		if a.Error != "" {
-			all = append(all, fmt.Sprintf("failed to read from Alertmanager at %s (%s); the last silences stay in effect, and the counts may be outdated", a.URL, a.Error))
+			all = append(all, fmt.Sprintf("failed to read from Alertmanager at %s (%s); "+
+				"the last silences stay in effect, and the counts may be outdated", a.URL, a.Error))
 		}
 	}
 	if s.Problem != "" {

@@ -30,7 +30,8 @@ func (l *SilenceLog) Since(earlier *SilenceLog) ([]*Silence, bool) {
 			return written, true
 		}
 		if s := l.silence; s != nil && !seen[s.ID] {
-			seen[s.ID], written = true, append(written, s)
+			seen[s.ID] = true
+			written = append(written, s)
 		}
 	}
 	return nil, false

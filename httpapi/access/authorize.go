@@ -122,7 +122,8 @@ func Reauthorize(ctx context.Context) error {
 	}
 	// The handler has checked the write against the earlier scope, so that scope must still apply.
 	current := identity.scope
-	if current.IsRestricted() && (!a.scope.IsRestricted() || slices.ContainsFunc(a.scope, func(t *config.Team) bool { return !current.Includes(t.Name) })) {
+	if current.IsRestricted() &&
+		(!a.scope.IsRestricted() || slices.ContainsFunc(a.scope, func(t *config.Team) bool { return !current.Includes(t.Name) })) {
 		return TeamError(current, "that has changed during this request; try again")
 	}
 	return nil

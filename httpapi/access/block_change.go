@@ -11,7 +11,8 @@ import (
 // DescribeChange returns a sentence for each way in which replacing one access block with another
 // opens the API or rejects alerts. Either block may be nil.
 func DescribeChange(before, after *config.Access) []string {
-	old, next := configured{Access: *cmp.Or(before, &config.Access{})}, configured{Access: *cmp.Or(after, &config.Access{})}
+	old := configured{Access: *cmp.Or(before, &config.Access{})}
+	next := configured{Access: *cmp.Or(after, &config.Access{})}
 	from, to := old.anonymousRole(), next.anonymousRole()
 
 	var effects []string

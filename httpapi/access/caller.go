@@ -31,7 +31,11 @@ type caller struct {
 }
 
 func anonymousCaller(address string, snap *snapshot) caller {
-	return caller{actor: model.Actor{Name: Anonymous, Address: address}, grants: []grant{{role: snap.configured.anonymousRole()}}, anonymous: true}
+	return caller{
+		actor:     model.Actor{Name: Anonymous, Address: address},
+		grants:    []grant{{role: snap.configured.anonymousRole()}},
+		anonymous: true,
+	}
 }
 
 func tokenCaller(t *Token) caller {

@@ -98,7 +98,12 @@ func (c *configured) readSecrets(now time.Time) {
 			continue
 		}
 		c.byHash[hash] = &Token{
-			Name: t.Name, ID: hex.EncodeToString(id[:idBytes]), Hash: hash[:], Role: roleNamed(t.Role), Team: t.Team, CreatedBy: config.ExtensionsFile,
+			Name:      t.Name,
+			ID:        hex.EncodeToString(id[:idBytes]),
+			Hash:      hash[:],
+			Role:      roleNamed(t.Role),
+			Team:      t.Team,
+			CreatedBy: config.ExtensionsFile,
 		}
 	}
 	if c.OIDC == nil {

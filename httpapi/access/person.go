@@ -21,7 +21,8 @@ var errName = fmt.Errorf("the user's name must have 1 to %d bytes of printable t
 // newPerson returns the actor for a person. It keeps only the groups that a grant names, as far as
 // they fit into model.MaxGroupsBytes.
 func (c *configured) newPerson(name string, groups []string) (model.Actor, error) {
-	if name == "" || len(name) > maxNameBytes || !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) }) {
+	if name == "" || len(name) > maxNameBytes || !utf8.ValidString(name) ||
+		strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) }) {
 		return model.Actor{}, errName
 	}
 	unseen := make(map[string]bool, len(groups))
@@ -33,7 +34,8 @@ func (c *configured) newPerson(name string, groups []string) (model.Actor, error
 	for _, grant := range c.Grants {
 		for _, g := range grant.Groups {
 			if unseen[g] && size+len(g) < model.MaxGroupsBytes {
-				kept, size = append(kept, g), size+len(g)+1
+				kept = append(kept, g)
+				size += len(g) + 1
 				delete(unseen, g)
 			}
 		}
@@ -119,7 +121,8 @@ func (g *Gate) badPersonError(r *http.Request, err error) *model.Error {
 	case errors.Is(err, sso.ErrExpired):
 		denied.Cause, denied.Hint = reason(reasonExpired), "get a new JWT from the provider"
 	case errors.Is(err, sso.ErrUnavailable):
-		denied.Message, denied.Hint = sso.ErrUnavailable.Error()+"; try again later, or use a token", "`tocsin doctor` shows the cause"
+		denied.Message = sso.ErrUnavailable.Error() + "; try again later, or use a token"
+		denied.Hint = "`tocsin doctor` shows the cause"
 		if g.logThrottle.allow(remoteHost(r)) {
 			g.logger.Warn("Failed to reach the sign-in provider", "err", err)
 		}

@@ -148,7 +148,8 @@ func (g *Gate) StartSignIn(w http.ResponseWriter, r *http.Request, next string) 
 	if err != nil {
 		return "", g.badPersonError(r, err)
 	}
-	target, flow, err := snap.configured.provider.Start(r.Context(), g.externalURL.JoinPath(CallbackPath).String(), snap.configured.needsGroups())
+	target, flow, err := snap.configured.provider.Start(r.Context(),
+		g.externalURL.JoinPath(CallbackPath).String(), snap.configured.needsGroups())
 	if err != nil {
 		return "", g.badPersonError(r, err)
 	}
@@ -209,7 +210,8 @@ func (g *Gate) finishSignIn(w http.ResponseWriter, r *http.Request) (result Sign
 	}
 	var pending pendingSignIn
 	c, query := snap.configured, r.URL.Query()
-	if snap.open(r, flowCookie, flowCookie, &pending) == nil || subtle.ConstantTimeCompare([]byte(query.Get("state")), []byte(pending.Flow.State)) != 1 {
+	if snap.open(r, flowCookie, flowCookie, &pending) == nil ||
+		subtle.ConstantTimeCompare([]byte(query.Get("state")), []byte(pending.Flow.State)) != 1 {
 		return result, errors.New("this sign-in has expired, or began in another browser or tab; try again")
 	}
 	http.SetCookie(w, g.newFlowCookie(r, "", -1))
@@ -235,9 +237,11 @@ func (g *Gate) finishSignIn(w http.ResponseWriter, r *http.Request) (result Sign
 	switch {
 	case owner.GroupsErr != nil:
 		g.logger.Warn("Failed to fetch a user's groups", "who", person.Name, "err", owner.GroupsErr)
-		missingGroups = "the provider's UserInfo endpoint did not return the groups of " + owner.Name + ". Try again; the node's log has the cause"
+		missingGroups = "the provider's UserInfo endpoint did not return the groups of " + owner.Name +
+			". Try again; the node's log has the cause"
 	case !owner.HasGroups && c.needsGroups():
-		missingGroups = fmt.Sprintf("the provider sent no groups for %s in the claim %q. You may be in no group, or in too many for the provider. "+
+		missingGroups = fmt.Sprintf("the provider sent no groups for %s in the claim %q. "+
+			"You may be in no group, or in too many for the provider. "+
 			"Otherwise an administrator must change `access.oidc.scopes` or `groups_claim`", owner.Name, c.OIDC.GroupsClaim)
 	}
 	if missingGroups != "" {

@@ -103,7 +103,8 @@ func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 	g.endSession(r)
 	c := g.newCookie(r)
 	expires := g.store.now().Add(sessionTTL)
-	c.Value, c.MaxAge = t.newSession(strings.TrimSpace(secret), snap.sessionEpoch, expires), int(sessionTTL.Seconds())
+	c.Value = t.newSession(strings.TrimSpace(secret), snap.sessionEpoch, expires)
+	c.MaxAge = int(sessionTTL.Seconds())
 	return c, nil
 }
 

@@ -43,7 +43,8 @@ const (
 var secretLength = len(secretPrefix) + hex.EncodedLen(idBytes) + 1 + base64.RawURLEncoding.EncodedLen(secretBytes)
 
 var (
-	errTokenName   = errors.New("the name must have 1 to 64 letters, digits, dots, dashes, underscores or at signs, and begin with a letter or a digit")
+	errTokenName = errors.New("the name must have 1 to 64 letters, digits, " +
+		"dots, dashes, underscores or at signs, and begin with a letter or a digit")
 	errTokenRecord = errors.New("malformed token record")
 )
 

@@ -103,7 +103,13 @@ func (a *API) noAlertHint(matchers []*labels.Matcher) string {
 func (a *API) endAck(c echo.Context) error {
 	err := a.svc.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
-		return &apiError{http.StatusNotFound, errorBody{Error: "no such acknowledgement: " + c.Param("id"), Hint: "it may have ended with its alerts; `tocsin ack list` lists the acknowledgements"}}
+		return &apiError{
+			http.StatusNotFound,
+			errorBody{
+				Error: "no such acknowledgement: " + c.Param("id"),
+				Hint:  "it may have ended with its alerts; `tocsin ack list` lists the acknowledgements",
+			},
+		}
 	}
 	if err != nil {
 		return err

@@ -61,7 +61,12 @@ func (a *API) planConfig(c echo.Context) error {
 }
 
 func newPlan(active *model.ConfigVersion) apitypes.ConfigPlan {
-	return apitypes.ConfigPlan{BaseRev: model.RevOf(active), Moves: []apitypes.RoutingChange{}, Notifications: []apitypes.PlannedNotification{}, MissedResolved: []apitypes.MissedResolved{}}
+	return apitypes.ConfigPlan{
+		BaseRev:        model.RevOf(active),
+		Moves:          []apitypes.RoutingChange{},
+		Notifications:  []apitypes.PlannedNotification{},
+		MissedResolved: []apitypes.MissedResolved{},
+	}
 }
 
 // predictChange adds to out the diff and the effects of replacing the active version with v, which must be valid.
@@ -82,15 +87,28 @@ func fillPlan(out *apitypes.ConfigPlan, p *plan.Plan) {
 	out.Receivers = apitypes.ReceiverChanges{Added: p.Added, Removed: p.Removed, Changed: p.Changed}
 	out.Moves = routingChanges(truncate(p.Moves, &out.Truncated))
 	if past := p.Past; past != nil {
-		out.Past = &apitypes.PastRouting{Alerts: past.Alerts, Since: past.Since.UTC(), Moves: routingChanges(truncate(past.Moves, &out.Truncated))}
+		out.Past = &apitypes.PastRouting{
+			Alerts: past.Alerts,
+			Since:  past.Since.UTC(),
+			Moves:  routingChanges(truncate(past.Moves, &out.Truncated)),
+		}
 	}
 	for i := range truncate(p.Notifications, &out.Truncated) {
 		t := &p.Notifications[i]
-		out.Notifications = append(out.Notifications, apitypes.PlannedNotification{DeliveryKey: newDeliveryKey(t.Key, t.PublicName), Reason: t.Reason.String(), Firing: t.Firing, Example: t.Example.Map()})
+		out.Notifications = append(out.Notifications, apitypes.PlannedNotification{
+			DeliveryKey: newDeliveryKey(t.Key, t.PublicName),
+			Reason:      t.Reason.String(),
+			Firing:      t.Firing,
+			Example:     t.Example.Map(),
+		})
 	}
 	for i := range truncate(p.MissedResolved, &out.Truncated) {
 		o := &p.MissedResolved[i]
-		out.MissedResolved = append(out.MissedResolved, apitypes.MissedResolved{DeliveryKey: newDeliveryKey(o.Key, o.PublicName), Alerts: o.Alerts, Example: o.Example.Map()})
+		out.MissedResolved = append(out.MissedResolved, apitypes.MissedResolved{
+			DeliveryKey: newDeliveryKey(o.Key, o.PublicName),
+			Alerts:      o.Alerts,
+			Example:     o.Example.Map(),
+		})
 	}
 }
 

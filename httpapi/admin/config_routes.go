@@ -53,7 +53,9 @@ func (a *API) getRoutes(c echo.Context) error {
 // MatchRoutes returns the routes that an alert with the given labels matches. The tree and the
 // policies must be those of v. Unless at is zero, the routes that time intervals mute at that time
 // are marked, and left out of the receivers.
-func MatchRoutes(v *model.ConfigVersion, tree *route.Tree, policies map[string]config.Policy, labels alert.Labels, at time.Time) (out apitypes.RouteTestResult, err error) {
+func MatchRoutes(
+	v *model.ConfigVersion, tree *route.Tree, policies map[string]config.Policy, labels alert.Labels, at time.Time,
+) (out apitypes.RouteTestResult, err error) {
 	var loaded *config.Config
 	if !at.IsZero() {
 		if loaded, err = config.Load(v, config.Options{Elsewhere: true}); err != nil {

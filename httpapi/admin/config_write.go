@@ -165,7 +165,15 @@ func parseChange(p *apitypes.ConfigProposal) (rollout.Change, error) {
 	if err := validateProposal(p); err != nil {
 		return rollout.Change{}, err
 	}
-	return rollout.Change{Files: proposalFiles(p), Whole: p.Teams != nil, FromRev: p.FromRev, ChangeAccess: p.ChangeAccess, Team: p.Team, Author: p.Author, Comment: p.Comment}, nil
+	return rollout.Change{
+		Files:        proposalFiles(p),
+		Whole:        p.Teams != nil,
+		FromRev:      p.FromRev,
+		ChangeAccess: p.ChangeAccess,
+		Team:         p.Team,
+		Author:       p.Author,
+		Comment:      p.Comment,
+	}, nil
 }
 
 // sourceOf returns the source of the version that p proposes.

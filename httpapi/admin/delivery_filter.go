@@ -78,7 +78,8 @@ func (f *deliveryFilter) keep(key model.DeliveryKey) bool {
 		u.Labels = wording.AppendNew(u.Labels, name)
 	}
 	if len(u.Groups) == 0 || len(u.Groups) == 1 && v.labels != f.lastNamed {
-		u.Groups, f.lastNamed = append(u.Groups, key.Group), v.labels
+		u.Groups = append(u.Groups, key.Group)
+		f.lastNamed = v.labels
 	}
 	return false
 }

@@ -70,9 +70,13 @@ func (a *API) findStories(matchers []string) ([]*timeline.Story, error) {
 	}
 	switch n := len(stories) + answer.More; {
 	case n == 0:
-		return nil, &apiError{http.StatusNotFound, errorBody{Error: "no matching alert is firing or has fired recently", Hint: "`tocsin alert query --all` lists the labels"}}
+		return nil, &apiError{
+			http.StatusNotFound,
+			errorBody{Error: "no matching alert is firing or has fired recently", Hint: "`tocsin alert query --all` lists the labels"},
+		}
 	case answer.More > 0 || n > why.MaxStories:
-		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, but a note can be attached to at most %d", n, why.MaxStories), "add a matcher")
+		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, but a note can be attached to at most %d", n, why.MaxStories),
+			"add a matcher")
 	}
 	return stories, nil
 }

@@ -50,7 +50,8 @@ func (p *pacedWriter) Write(b []byte) (n int, err error) {
 		chunk := b[:min(len(b), chunkBytes)]
 		_ = p.rc.SetWriteDeadline(p.deadline(time.Now()))
 		chunkWritten, err := p.ResponseWriter.Write(chunk)
-		n, p.written = n+chunkWritten, p.written+int64(chunkWritten)
+		n += chunkWritten
+		p.written += int64(chunkWritten)
 		if err != nil {
 			return n, err
 		}

@@ -91,7 +91,11 @@ func (c *Client) TestRoutes(ctx context.Context, rev uint64, labels map[string]s
 	if !at.IsZero() {
 		query.Set("at", at.Format(time.RFC3339))
 	}
-	return call[apitypes.RouteTestResult](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "config", "routes", "test"}, query: query})
+	return call[apitypes.RouteTestResult](ctx, c, request{
+		method: http.MethodGet,
+		path:   []string{rootAdmin, "config", "routes", "test"},
+		query:  query,
+	})
 }
 
 func revQuery(rev uint64) url.Values { return url.Values{"rev": optional(rev)} }
@@ -99,5 +103,10 @@ func revQuery(rev uint64) url.Values { return url.Values{"rev": optional(rev)} }
 // PlanConfig returns the effect that applying p would have. It changes nothing. filter selects the groups for messages.
 func (c *Client) PlanConfig(ctx context.Context, p apitypes.ConfigProposal, messages bool, filter []string) (apitypes.ConfigPlan, error) {
 	query := url.Values{"messages": {strconv.FormatBool(messages)}, "filter": filter}
-	return call[apitypes.ConfigPlan](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "config", "plan"}, query: query, body: p})
+	return call[apitypes.ConfigPlan](ctx, c, request{
+		method: http.MethodPost,
+		path:   []string{rootAdmin, "config", "plan"},
+		query:  query,
+		body:   p,
+	})
 }

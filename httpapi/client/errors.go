@@ -82,13 +82,16 @@ func (n *node) transportError(r request, err error) error {
 	err = transportCause(err)
 	switch {
 	case strings.Contains(err.Error(), "certificate"): // crypto/tls exports no type for a peer's alert
-		return fmt.Errorf("cannot reach %s: %w\nHint: pass the CA and your client certificate with --http.config.file; see `tocsin help access`", n.displayAddress, err)
+		return fmt.Errorf("cannot reach %s: %w\nHint: pass the CA and your client certificate with --http.config.file; "+
+			"see `tocsin help access`", n.displayAddress, err)
 	case r.method != http.MethodGet && !unsent:
-		return fmt.Errorf("no response from %s: %w\nHint: the request may have taken effect, so check before you repeat it", n.displayAddress, err)
+		return fmt.Errorf("no response from %s: %w\nHint: the request may have taken effect, so check before you repeat it",
+			n.displayAddress, err)
 	case errors.Is(err, errTimeout):
 		return fmt.Errorf("no response from %s in time\nHint: increase --timeout, or select another node with --address", n.displayAddress)
 	}
-	return fmt.Errorf("cannot reach %s: %w\nHint: check that the node is running, or select another node with --address or TOCSIN_ADDRESS", n.displayAddress, err)
+	return fmt.Errorf("cannot reach %s: %w\nHint: check that the node is running, or select another node with --address or TOCSIN_ADDRESS",
+		n.displayAddress, err)
 }
 
 // responseError converts an error response to an *Error.

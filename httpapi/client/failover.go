@@ -22,7 +22,8 @@ const pingTimeout = time.Second
 
 // errSingleAddress is returned if a call must go to one specific node, but the client has several
 // addresses.
-var errSingleAddress = errors.New("this command acts on one node, but several addresses were given\nHint: pass a single --address, which overrides TOCSIN_ADDRESS")
+var errSingleAddress = errors.New("this command acts on one node, but several addresses were given\n" +
+	"Hint: pass a single --address, which overrides TOCSIN_ADDRESS")
 
 func (f *failover) current() *node { return f.nodes[f.index.Load()] }
 
@@ -105,5 +106,6 @@ func (f *failover) noNodeError(errs []error) error {
 			tried = append(tried, n.displayAddress+" (connection lost)")
 		}
 	}
-	return fmt.Errorf("no node responded; tried %s\nHint: start one of them, or select another node with --address or TOCSIN_ADDRESS", strings.Join(tried, ", "))
+	return fmt.Errorf("no node responded; tried %s\nHint: start one of them, or select another node with --address or TOCSIN_ADDRESS",
+		strings.Join(tried, ", "))
 }

@@ -21,5 +21,9 @@ func (c *Client) SendHeartbeat(ctx context.Context, name string) error {
 
 // ForgetHeartbeat stops monitoring the selected sources of a heartbeat, and returns them.
 func (c *Client) ForgetHeartbeat(ctx context.Context, name string, f apitypes.ForgetHeartbeatRequest) ([]model.Heartbeat, error) {
-	return call[[]model.Heartbeat](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "heartbeats", url.PathEscape(name), "forget"}, body: f})
+	return call[[]model.Heartbeat](ctx, c, request{
+		method: http.MethodPost,
+		path:   []string{rootAdmin, "heartbeats", url.PathEscape(name), "forget"},
+		body:   f,
+	})
 }

@@ -20,7 +20,11 @@ func (c *Client) RemovePeer(ctx context.Context, node string, force bool) (apity
 // Raft chooses the node.
 func (c *Client) TransferLeadership(ctx context.Context, id string) (apitypes.ChangeResult, error) {
 	body := map[string]string{"id": id}
-	return call[apitypes.ChangeResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "raft", "transfer-leadership"}, body: body})
+	return call[apitypes.ChangeResult](ctx, c, request{
+		method: http.MethodPost,
+		path:   []string{rootAdmin, "raft", "transfer-leadership"},
+		body:   body,
+	})
 }
 
 // Leave removes the node from its cluster and stops it. It fails if the remaining nodes would have

@@ -32,7 +32,12 @@ func newNode(address string, o Options) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &node{base: u, http: &http.Client{Transport: o.Transport, CheckRedirect: followSameHost}, token: o.Token, displayAddress: u.Redacted()}, nil
+	return &node{
+		base:           u,
+		http:           &http.Client{Transport: o.Transport, CheckRedirect: followSameHost},
+		token:          o.Token,
+		displayAddress: u.Redacted(),
+	}, nil
 }
 
 func newSocketNode(address, path string, o Options) *node {

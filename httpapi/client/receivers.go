@@ -40,5 +40,9 @@ func (c *Client) TestReceiver(ctx context.Context, name string, test apitypes.Te
 
 // Messages returns what the firing groups that have a matching alert would send now.
 func (c *Client) Messages(ctx context.Context, filter []string) (model.MessagePreview, error) {
-	return call[model.MessagePreview](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "messages"}, query: url.Values{"filter": filter}})
+	return call[model.MessagePreview](ctx, c, request{
+		method: http.MethodGet,
+		path:   []string{rootAdmin, "messages"},
+		query:  url.Values{"filter": filter},
+	})
 }

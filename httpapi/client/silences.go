@@ -48,7 +48,11 @@ func (c *Client) PutSilence(ctx context.Context, s Silence) (string, error) {
 // the given ones. The node adds those of the caller's team.
 func (c *Client) SilenceMatchers(ctx context.Context, matchers []string) ([]string, error) {
 	var out apitypes.SilenceMatchers
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "silences", "matchers"}, query: url.Values{"filter": matchers}}, &out)
+	err := c.do(ctx, request{
+		method: http.MethodGet,
+		path:   []string{rootAdmin, "silences", "matchers"},
+		query:  url.Values{"filter": matchers},
+	}, &out)
 	return out.Matchers, err
 }
 
@@ -72,5 +76,8 @@ func (c *Client) ChangeSilences(ctx context.Context, b apitypes.SilenceBatch) (a
 
 // SilenceEffect returns a summary of the alerts that a silence matches.
 func (c *Client) SilenceEffect(ctx context.Context, id string) (apitypes.SilenceEffect, error) {
-	return call[apitypes.SilenceEffect](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "silences", url.PathEscape(id), "effect"}})
+	return call[apitypes.SilenceEffect](ctx, c, request{
+		method: http.MethodGet,
+		path:   []string{rootAdmin, "silences", url.PathEscape(id), "effect"},
+	})
 }

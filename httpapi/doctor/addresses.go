@@ -31,12 +31,15 @@ func checkAdvertisedAddress(rep *report, n *Facts, all []*Facts) {
 	}
 	if reason != "" {
 		rep.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, %s", n.Self.Gossip, reason),
-			fmt.Sprintf("start it with --cluster.advertise-address=IP:PORT, using an address that the other nodes can reach (its machine has %s)", strings.Join(routableAddresses(n.OwnAddresses), ", ")))
+			fmt.Sprintf("start it with --cluster.advertise-address=IP:PORT, "+
+				"using an address that the other nodes can reach (its machine has %s)", strings.Join(routableAddresses(n.OwnAddresses), ", ")))
 		return
 	}
 	if !slices.Contains(n.OwnAddresses, ip.Addr().String()) && unreachableFromAll(n, all) {
-		rep.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, which is not an address of its machine, and the other nodes cannot reach it there", n.Self.Gossip),
-			fmt.Sprintf("restart it to detect its machine's address again (%s); if the address is set by a flag, or the node is behind NAT, correct --cluster.advertise-address",
+		rep.fail(CheckAddress, name,
+			fmt.Sprintf("the node advertises %s, which is not an address of its machine, and the other nodes cannot reach it there", n.Self.Gossip),
+			fmt.Sprintf("restart it to detect its machine's address again (%s); "+
+				"if the address is set by a flag, or the node is behind NAT, correct --cluster.advertise-address",
 				strings.Join(routableAddresses(n.OwnAddresses), ", ")))
 	}
 	rep.okIfUnreported(CheckAddress, name, n.Self.Gossip)

@@ -41,7 +41,8 @@ func checkSources(rep *report, nodes []*Facts) {
 		if len(missed) > 0 {
 			slices.Sort(missed)
 			rep.warn(CheckSources, "", fmt.Sprintf("%s posts its alerts to some nodes, but not to %s", name, strings.Join(missed, ", ")),
-				"list every node under alerting.alertmanagers of that Prometheus, and allow it to reach port 9093; otherwise its alerts are lost when the nodes that receive them fail")
+				"list every node under alerting.alertmanagers of that Prometheus, and allow it to reach port 9093; "+
+					"otherwise its alerts are lost when the nodes that receive them fail")
 		}
 	}
 	switch {
@@ -95,7 +96,8 @@ func checkReplicaLabels(rep *report, nodes []*Facts) {
 	}
 	for _, label := range slices.Sorted(maps.Keys(worst)) {
 		t := worst[label]
-		rep.warn(CheckReplicas, "", fmt.Sprintf("%s from another only in the label %s (%s), such as %s: people may be notified twice", count(t.Alerts, "alert differs", "alerts differ"), label, strings.Join(t.Values, ", "), t.Example),
+		rep.warn(CheckReplicas, "", fmt.Sprintf("%s from another only in the label %s (%s), such as %s: people may be notified twice",
+			count(t.Alerts, "alert differs", "alerts differ"), label, strings.Join(t.Values, ", "), t.Example),
 			fmt.Sprintf("if the label names the sender, and not what is monitored, drop it: in Thanos Ruler with --alert.label-drop=%[1]s, "+
 				"in every Prometheus with alerting: { alert_relabel_configs: [{ action: labeldrop, regex: %[1]s }] }", label))
 	}

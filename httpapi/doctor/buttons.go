@@ -19,10 +19,13 @@ func checkButtons(rep *report, n *Facts) {
 		since := p.Since.UTC().Format(time.DateTime + " UTC")
 		switch {
 		case !p.Conflict:
-			rep.warn(CheckButtons, n.name(), fmt.Sprintf("the node has been unable to receive button presses from %s for %s since %s: %s", p.Service, p.Receiver, since, p.Error),
+			rep.warn(CheckButtons, n.name(), fmt.Sprintf("the node has been unable to receive button presses from %s for %s since %s: %s",
+				p.Service, p.Receiver, since, p.Error),
 				"check the token and the network; meanwhile another node takes over if it can; see `tocsin help buttons`")
 		case n.Time.Sub(p.Since.Time) >= lastingConflict:
-			rep.warn(CheckButtons, n.name(), fmt.Sprintf("something else has been taking the updates of the Telegram bot of %s since %s (409 Conflict), so button presses may be lost", p.Receiver, since),
+			rep.warn(CheckButtons, n.name(),
+				fmt.Sprintf("something else has been taking the updates of the Telegram bot of %s since %s (409 Conflict), "+
+					"so button presses may be lost", p.Receiver, since),
 				"give each cluster its own bot, and remove the bot's webhook; during a partition, this is expected")
 		}
 	}

@@ -15,7 +15,8 @@ func checkClock(rep *report, n *Facts) {
 	name := n.name()
 	if n.Self.ClockSkew == nil {
 		if n.Cluster.Quorum.Voters > 1 {
-			rep.unknown(CheckClock, name, "the clock has not been compared with the other nodes yet", "try again in a minute; the comparison needs two other nodes")
+			rep.unknown(CheckClock, name, "the clock has not been compared with the other nodes yet",
+				"try again in a minute; the comparison needs two other nodes")
 		}
 		return
 	}

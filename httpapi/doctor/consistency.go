@@ -34,7 +34,8 @@ func checkVersions(rep *report, nodes []*Facts) {
 	}
 	configs := groupNodesBy(func(n *Facts) string { return fmt.Sprintf("version %d", n.Node.ConfigRev) })
 	if len(configs) > 1 {
-		rep.fail(CheckConfig, "", describe(configs), "try again in a few seconds; if this persists, see the log of the node that is behind for why it cannot load the new version")
+		rep.fail(CheckConfig, "", describe(configs),
+			"try again in a few seconds; if this persists, see the log of the node that is behind for why it cannot load the new version")
 	} else {
 		rep.ok(CheckConfig, "", describe(configs))
 	}
@@ -58,7 +59,8 @@ func checkLag(rep *report, nodes []*Facts) {
 	}
 	for _, n := range nodes {
 		if missing := newest - n.Node.Applied; missing > maxLag {
-			rep.warn(CheckLag, n.name(), fmt.Sprintf("the node is %d log entries behind", missing), "if it does not catch up within a minute, check its cluster port and disk")
+			rep.warn(CheckLag, n.name(), fmt.Sprintf("the node is %d log entries behind", missing),
+				"if it does not catch up within a minute, check its cluster port and disk")
 		} else if n.Self.Behind {
 			rep.warn(CheckLag, n.name(), "the node "+BehindProblem, BehindFix)
 		}

@@ -43,7 +43,8 @@ func checkCertificatesAndBackup(rep *report, n *Facts) {
 	} else if n.LastBackup != nil {
 		age := n.Time.Sub(*n.LastBackup).Round(time.Minute)
 		if age > maxBackupAge {
-			rep.warn(CheckBackup, name, fmt.Sprintf("the last successful backup is %v old", age), "see the node's log for backup errors; `tocsin snapshot save FILE` creates a backup now")
+			rep.warn(CheckBackup, name, fmt.Sprintf("the last successful backup is %v old", age),
+				"see the node's log for backup errors; `tocsin snapshot save FILE` creates a backup now")
 		} else {
 			rep.ok(CheckBackup, name, fmt.Sprintf("%v old", age))
 		}

@@ -21,7 +21,8 @@ func checkRefusedNodes(rep *report, nodes []*Facts) {
 	for _, n := range nodes {
 		for _, c := range n.RefusedNodes {
 			if !reported[c.Address] {
-				rep.warn(CheckJoinPolicy, "", fmt.Sprintf("a node at %s was refused admission to the cluster: %s", c.Address, c.Reason), RefusedNodeFix(c.Next))
+				rep.warn(CheckJoinPolicy, "", fmt.Sprintf("a node at %s was refused admission to the cluster: %s", c.Address, c.Reason),
+					RefusedNodeFix(c.Next))
 			}
 			reported[c.Address] = true
 		}

@@ -31,9 +31,11 @@ func checkLosses(rep *report, n *Facts) {
 func describeLoss(reason model.LossReason) (description, fix string) {
 	switch reason {
 	case model.LossRequest:
-		return "requests with alerts that were dropped as unreadable", "make the sender post a JSON array with Content-Type: application/json, within --web.max-body-bytes"
+		return "requests with alerts that were dropped as unreadable",
+			"make the sender post a JSON array with Content-Type: application/json, within --web.max-body-bytes"
 	case model.LossWrongPath:
-		return "requests with alerts that were posted to the wrong path", "correct the sender's URL; in Prometheus, set path_prefix to the part before /api"
+		return "requests with alerts that were posted to the wrong path",
+			"correct the sender's URL; in Prometheus, set path_prefix to the part before /api"
 	case model.LossAlertnameLimit:
 		return "alerts dropped because their alertname is at its limit", "fix the alerting rule, or raise --alerts.per-alertname-limit"
 	case model.LossTeamLimit:

@@ -41,7 +41,8 @@ func checkMachine(rep *report, name string, m *Machine) {
 		for _, mode := range m.Modes[:min(len(m.Modes), 3)] {
 			fixes = append(fixes, "chmod "+mode.Want+" "+model.ShellQuote(mode.Path))
 		}
-		rep.warn(CheckModes, name, fmt.Sprintf("other users can access %s, such as %s (%s)", count(len(m.Modes), "file or directory", "files or directories"), m.Modes[0].Path, m.Modes[0].Mode),
+		rep.warn(CheckModes, name, fmt.Sprintf("other users can access %s, such as %s (%s)",
+			count(len(m.Modes), "file or directory", "files or directories"), m.Modes[0].Path, m.Modes[0].Mode),
 			"run `"+strings.Join(fixes, " && ")+"`; they may contain secrets")
 	} else if m.DataDir != "" && m.Sync.Error == "" {
 		rep.ok(CheckModes, name, "no other user can read the files in "+m.DataDir)
@@ -49,9 +50,11 @@ func checkMachine(rep *report, name string, m *Machine) {
 	switch {
 	case m.FilesLimit == 0:
 	case m.FilesLimit < minFilesLimit:
-		rep.warn(CheckOpenFiles, name, fmt.Sprintf("the process may open only %d files, which an alert storm can exhaust", m.FilesLimit), "set LimitNOFILE=65536 in the unit, or run `ulimit -n 65536` before starting the node")
+		rep.warn(CheckOpenFiles, name, fmt.Sprintf("the process may open only %d files, which an alert storm can exhaust", m.FilesLimit),
+			"set LimitNOFILE=65536 in the unit, or run `ulimit -n 65536` before starting the node")
 	case float64(m.OpenFiles) > maxOpenFilesFraction*float64(m.FilesLimit):
-		rep.fail(CheckOpenFiles, name, fmt.Sprintf("the process has %d of %d files open", m.OpenFiles, m.FilesLimit), "set LimitNOFILE=65536 in the unit, and run `ss -tp` to find the open connections")
+		rep.fail(CheckOpenFiles, name, fmt.Sprintf("the process has %d of %d files open", m.OpenFiles, m.FilesLimit),
+			"set LimitNOFILE=65536 in the unit, and run `ss -tp` to find the open connections")
 	default:
 		rep.ok(CheckOpenFiles, name, fmt.Sprintf("%d of %d", m.OpenFiles, m.FilesLimit))
 	}
@@ -74,7 +77,8 @@ func checkDiskSpace(rep *report, name string, d *Disk) {
 	case freeFraction < diskWarnFraction && d.Free < diskWarnBytes:
 		rep.warn(CheckDisk, name, text, fix)
 	case d.Inodes > 0 && float64(d.InodesFree) < minFreeInodesFraction*float64(d.Inodes):
-		rep.warn(CheckDisk, name, fmt.Sprintf("%d of %d inodes are free in %s", d.InodesFree, d.Inodes, d.Path), "remove small files: `du --inodes -x --max-depth=2 / | sort -n | tail`")
+		rep.warn(CheckDisk, name, fmt.Sprintf("%d of %d inodes are free in %s", d.InodesFree, d.Inodes, d.Path),
+			"remove small files: `du --inodes -x --max-depth=2 / | sort -n | tail`")
 	default:
 		rep.ok(CheckDisk, name, text)
 	}
@@ -83,14 +87,16 @@ func checkDiskSpace(rep *report, name string, d *Disk) {
 func checkDiskSpeed(rep *report, name string, m *Machine) {
 	s := &m.Sync
 	if s.Error != "" {
-		rep.fail(CheckSync, name, "a file could not be written and synced in "+m.DataDir+": "+s.Error, "check that the directory exists, is writable by this user, and is not on a full or read-only disk")
+		rep.fail(CheckSync, name, "a file could not be written and synced in "+m.DataDir+": "+s.Error,
+			"check that the directory exists, is writable by this user, and is not on a full or read-only disk")
 		return
 	}
 	if s.Writes == 0 {
 		return
 	}
 	median := time.Duration(s.Median * float64(time.Second))
-	text := fmt.Sprintf("a synced write to %s takes %v (worst of %d: %v)", m.DataDir, median.Round(time.Microsecond), s.Writes, time.Duration(s.Worst*float64(time.Second)).Round(time.Microsecond))
+	text := fmt.Sprintf("a synced write to %s takes %v (worst of %d: %v)",
+		m.DataDir, median.Round(time.Microsecond), s.Writes, time.Duration(s.Worst*float64(time.Second)).Round(time.Microsecond))
 	const fix = "put the data directory on a local SSD, and check for other writers: `iostat -x 1`"
 	switch {
 	case median > syncFailLatency:
@@ -105,7 +111,8 @@ func checkDiskSpeed(rep *report, name string, m *Machine) {
 // checkPageGuard reports a node whose guard against hung volumes is off.
 func checkPageGuard(rep *report, n *Facts) {
 	if n.PageGuardError != "" {
-		rep.warn(CheckPageGuard, n.name(), "a hung volume can stop the node's notifications, because it cannot check for cached pages: "+n.PageGuardError,
+		rep.warn(CheckPageGuard, n.name(),
+			"a hung volume can stop the node's notifications, because it cannot check for cached pages: "+n.PageGuardError,
 			"allow the system call mincore, as with SystemCallFilter=mincore in the unit; until then, don't let nodes share storage")
 	}
 }
@@ -113,7 +120,8 @@ func checkPageGuard(rep *report, n *Facts) {
 // checkApplyLatency reports slow writes that the node has measured in normal operation.
 func checkApplyLatency(rep *report, n *Facts) {
 	if took := time.Duration(n.ApplyP99 * float64(time.Second)); took > syncFailLatency {
-		rep.warn(CheckSync, n.name(), fmt.Sprintf("since the node started, 1%% of writes took %v or more to reach the disk", took.Round(time.Millisecond)),
+		rep.warn(CheckSync, n.name(), fmt.Sprintf("since the node started, 1%% of writes took %v or more to reach the disk",
+			took.Round(time.Millisecond)),
 			"put the data directory on a local SSD, and check for other writers: `iostat -x 1`")
 	}
 }

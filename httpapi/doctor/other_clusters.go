@@ -41,15 +41,19 @@ func checkForwards(rep *report, n *Facts) {
 			rep.fail(CheckForwards, n.name(), target+" has no /api/v2/alerts",
 				"configure its base URL, with its route prefix if it has one; Alertmanager has had this API since 0.16")
 		case t.Error != "":
-			rep.fail(CheckForwards, n.name(), target+" does not accept alerts: "+t.Error, "check the address, that the target is running, and that the network allows the connection")
+			rep.fail(CheckForwards, n.name(), target+" does not accept alerts: "+t.Error,
+				"check the address, that the target is running, and that the network allows the connection")
 		case offset.Seconds() >= t.Valid/2:
-			rep.fail(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off: alerts resolve there too early or too late", target, offset), clockFix)
+			rep.fail(CheckForwards, n.name(),
+				fmt.Sprintf("the clock of %s is %s off: alerts resolve there too early or too late", target, offset), clockFix)
 		case offset >= maxSiteSkew:
 			rep.warn(CheckForwards, n.name(), fmt.Sprintf("the clock of %s is %s off", target, offset), clockFix)
 		}
 	}
 	if n.Looped > 0 {
-		rep.warn(CheckForwards, n.name(), fmt.Sprintf("forwarded alerts came back to this cluster, or were forwarded more than five times: %d dropped since the node started", n.Looped),
+		rep.warn(CheckForwards, n.name(),
+			fmt.Sprintf("forwarded alerts came back to this cluster, or were forwarded more than five times: %d dropped since the node started",
+				n.Looped),
 			"make each cluster forward only its own alerts, and never to itself; see `tocsin help forwarding`")
 	}
 	if len(n.Forwards) > 0 {
@@ -76,19 +80,23 @@ func checkPartner(rep *report, n *Facts) {
 	switch p, node := n.Partner, n.name(); {
 	case p == nil:
 	case p.Error != "":
-		rep.fail(CheckPartner, node, p.Name+" is unreachable: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help sites`")
+		rep.fail(CheckPartner, node, p.Name+" is unreachable: "+p.Error,
+			"run `tocsin status` there, and check partner.to and the token: `tocsin help sites`")
 	case p.LastContact.IsZero():
 		rep.unknown(CheckPartner, node, p.Name+" has not responded yet", "try again in a few seconds")
 	case !p.Mutual:
 		rep.fail(CheckPartner, node, p.Name+" has no partner, so it notifies this cluster's alerts, too", "add partner to its tocsin.yml")
 	case !p.SameRoutes:
-		rep.warn(CheckPartner, node, p.Name+" has different routes or receivers: where they differ, both clusters notify", "apply the same alertmanager.yml in both")
+		rep.warn(CheckPartner, node, p.Name+" has different routes or receivers: where they differ, both clusters notify",
+			"apply the same alertmanager.yml in both")
 	case p.HomeInBoth != "":
 		rep.warn(CheckPartner, node, "the group "+p.HomeInBoth+" is at home in both clusters, so it may be notified twice", opposite)
 	case p.HomeInNeither != "":
-		rep.warn(CheckPartner, node, "the group "+p.HomeInNeither+" is at home in neither cluster, so it is notified late and possibly twice", opposite)
+		rep.warn(CheckPartner, node,
+			"the group "+p.HomeInNeither+" is at home in neither cluster, so it is notified late and possibly twice", opposite)
 	case absOffset(p.ClockAhead) >= maxSiteSkew:
-		rep.warn(CheckPartner, node, fmt.Sprintf("the clock of %s is %s off: an older change of a silence may win", p.Name, absOffset(p.ClockAhead)), clockFix)
+		rep.warn(CheckPartner, node,
+			fmt.Sprintf("the clock of %s is %s off: an older change of a silence may win", p.Name, absOffset(p.ClockAhead)), clockFix)
 	default:
 		rep.ok(CheckPartner, node, p.Name+" is connected, and has the same routes and receivers")
 	}

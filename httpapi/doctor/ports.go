@@ -62,12 +62,14 @@ func checkPeerPorts(rep *report, n *Facts, p *PeerProbe, udp udpLosses) {
 		}
 		_, port, _ := net.SplitHostPort(w.address)
 		failures = append(failures, fmt.Sprintf("%s/%s (%s)", w.address, w.proto, w.err))
-		openCommands = append(openCommands, fmt.Sprintf("ufw allow proto %s from %s to any port %s", w.proto, model.ShellQuote(from), model.ShellQuote(port)))
+		openCommands = append(openCommands, fmt.Sprintf("ufw allow proto %s from %s to any port %s",
+			w.proto, model.ShellQuote(from), model.ShellQuote(port)))
 	}
 	if len(failures) == 0 {
 		return
 	}
-	fix := fmt.Sprintf("open the port on the machine of %s and on any firewall in between: `%s` (with firewalld: `firewall-cmd --permanent --add-port=PORT/PROTOCOL`)", peer, strings.Join(openCommands, " && "))
+	fix := fmt.Sprintf("open the port on the machine of %s and on any firewall in between: `%s` (with firewalld: "+
+		"`firewall-cmd --permanent --add-port=PORT/PROTOCOL`)", peer, strings.Join(openCommands, " && "))
 	finding := fmt.Sprintf("the node cannot reach %s at %s", peer, strings.Join(failures, ", "))
 	if p.onlyUDP() {
 		rep.warn(CheckPorts, n.name(), finding+"; TCP is enough, but gossip is faster with both", udp.fix(n, p, peer))
@@ -157,13 +159,16 @@ func (p udpLosses) fix(n *Facts, r *PeerProbe, peer string) string {
 	const firewalld = " (with firewalld: `firewall-cmd --permanent --add-port=PORT/udp`)"
 	ruleOnPeer, ruleOnNode := allow(n.Self.Gossip, r.Gossip), allow(r.Gossip, n.Self.Gossip)
 	returnPathOK := p.pingSucceeded(r.ID, string(n.Node.ID)) // The path from the peer to n works.
-	nodeLosesMore, peerLosesMore := p.lostElsewhere(string(n.Node.ID), r.ID), p.lostElsewhere(r.ID, string(n.Node.ID))
+	nodeLosesMore := p.lostElsewhere(string(n.Node.ID), r.ID)
+	peerLosesMore := p.lostElsewhere(r.ID, string(n.Node.ID))
 	switch {
 	case returnPathOK, peerLosesMore && !nodeLosesMore:
 		return fmt.Sprintf("open the port on the machine of %s and on any firewall in between: %s%s", peer, ruleOnPeer, firewalld)
 	case nodeLosesMore && !peerLosesMore:
-		return fmt.Sprintf("only pings to and from this node are lost: allow incoming UDP on the machine of %s itself: %s%s", n.name(), ruleOnNode, firewalld)
+		return fmt.Sprintf("only pings to and from this node are lost: allow incoming UDP on the machine of %s itself: %s%s",
+			n.name(), ruleOnNode, firewalld)
 	default:
-		return fmt.Sprintf("the ping or its reply is lost: allow UDP on both machines and in between: on %s run %s, on %s run %s%s", peer, ruleOnPeer, n.name(), ruleOnNode, firewalld)
+		return fmt.Sprintf("the ping or its reply is lost: allow UDP on both machines and in between: on %s run %s, on %s run %s%s",
+			peer, ruleOnPeer, n.name(), ruleOnNode, firewalld)
 	}
 }

@@ -46,10 +46,12 @@ func describeRejected(all []RejectedSender) (finding, fix string) {
 // It also suggests anonymous access as a stopgap. That suggestion is omitted if every reason is a
 // wrong role, because a valid token takes precedence over anonymous access.
 func ingestFix(reasons []string) string {
-	fix := "find or add a token with the ingest role and a secret_file under access.tokens in tocsin.yml, copy the file to the Prometheus machine, " +
+	fix := "find or add a token with the ingest role and a secret_file under access.tokens in tocsin.yml, " +
+		"copy the file to the Prometheus machine, " +
 		"and add `authorization: {credentials_file: FILE}` under alertmanagers in prometheus.yml"
 	if slices.ContainsFunc(reasons, func(r string) bool { return r != reasonRole }) {
-		fix += ". Until then, `anonymous: operator` in the access block accepts alerts without a valid token, but also lets anyone read and change silences"
+		fix += ". Until then, `anonymous: operator` in the access block accepts alerts without a valid token, " +
+			"but also lets anyone read and change silences"
 	}
 	return fix
 }

@@ -11,7 +11,8 @@ func checkSignIn(rep *report, n *Facts) {
 	switch s := n.SignIn; {
 	case s == nil:
 	case s.Error != "":
-		rep.warn(CheckSignIn, n.name(), s.Error, "until the provider responds, sign in with a token; existing sessions keep working: `tocsin help sso`")
+		rep.warn(CheckSignIn, n.name(), s.Error,
+			"until the provider responds, sign in with a token; existing sessions keep working: `tocsin help sso`")
 	default:
 		rep.ok(CheckSignIn, n.name(), "the provider "+s.Issuer+" responds")
 	}

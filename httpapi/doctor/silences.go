@@ -20,7 +20,8 @@ func checkSilences(rep *report, nodes []*Facts) {
 				continue
 			}
 			reported[s.ID] = true
-			rep.warn(CheckSilences, "", fmt.Sprintf("the silence %s mutes nearly everything (%d of %d firing alerts)", s.Matchers, s.Matched, s.Total),
+			rep.warn(CheckSilences, "", fmt.Sprintf("the silence %s mutes nearly everything (%d of %d firing alerts)",
+				s.Matchers, s.Matched, s.Total),
 				"unless that is intended, run `tocsin silence expire "+s.ID+"`")
 		}
 	}

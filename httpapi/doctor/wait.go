@@ -12,8 +12,10 @@ import (
 // each node's first facts. Later ones are compared with them, so no clocks must agree.
 type Wait map[model.NodeID]*Facts
 
-const noPostFix = "if no alert fires, Prometheus posts nothing: add an always-firing rule. A load balancer may skip a node: list each node under alerting.alertmanagers. " +
-	"Otherwise check port 9093, the node's certificate and its --web.config.file: look for \"Error sending alerts\" in Prometheus's log, and for \"TLS handshake error\" in the node's"
+const noPostFix = "if no alert fires, Prometheus posts nothing: add an always-firing rule. " +
+	"A load balancer may skip a node: list each node under alerting.alertmanagers. " +
+	"Otherwise check port 9093, the node's certificate and its --web.config.file: " +
+	"look for \"Error sending alerts\" in Prometheus's log, and for \"TLS handshake error\" in the node's"
 
 // Diagnose is like the function [Diagnose], and also checks that each node has accepted a post since its first
 // response. isSettled is false if a later round may have a better result.
@@ -37,7 +39,8 @@ func (w Wait) Diagnose(responses []Response) (checks []Check, isSettled bool) {
 				return slices.ContainsFunc(first.Rejected, func(old RejectedSender) bool { return old.Last.Equal(now.Last) })
 			})
 		case len(n.Rejected) > 0:
-			rep.fail(CheckPosts, n.name(), "the node has accepted no alerts during the wait, and has rejected a sender", "") // checkRejected names it
+			// checkRejected names the sender.
+			rep.fail(CheckPosts, n.name(), "the node has accepted no alerts during the wait, and has rejected a sender", "")
 		default:
 			rep.fail(CheckPosts, n.name(), "no alerts have reached the node during the wait", noPostFix)
 		}

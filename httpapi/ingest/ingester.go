@@ -127,7 +127,8 @@ func (in *Ingester) RecordWrongPath(r *http.Request, rightPath string) {
 // recordLoss counts n losses, and logs them at most once per lossLogInterval for each reason.
 func (in *Ingester) recordLoss(r *http.Request, reason model.LossReason, n int, example string) {
 	if n > 0 && in.opts.Losses.record(reason, n, host(r.RemoteAddr), example) {
-		in.opts.Logger.Warn("Posted alerts were dropped or repaired", "reason", reason, "count", n, "from", r.RemoteAddr, "example", fmt.Sprintf("%.*s", maxExample, example))
+		in.opts.Logger.Warn("Posted alerts were dropped or repaired",
+			"reason", reason, "count", n, "from", r.RemoteAddr, "example", fmt.Sprintf("%.*s", maxExample, example))
 	}
 }
 
@@ -152,7 +153,8 @@ func (in *Ingester) recordDrops(r *http.Request, drops []alert.Drop, b *alert.Ba
 		in.recordLoss(r, model.LossAlertnameLimit, byName.count, fmt.Sprintf("alert %.100q", byName.last.Labels.Get("alertname")))
 	}
 	if byTeam.count > 0 {
-		in.recordLoss(r, model.LossTeamLimit, byTeam.count, fmt.Sprintf("alert %.100q of team %s", byTeam.last.Labels.Get("alertname"), byTeam.last.Team))
+		in.recordLoss(r, model.LossTeamLimit, byTeam.count, fmt.Sprintf("alert %.100q of team %s",
+			byTeam.last.Labels.Get("alertname"), byTeam.last.Team))
 	}
 }
 

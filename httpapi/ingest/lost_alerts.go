@@ -40,7 +40,8 @@ func NewLosses(now func() time.Time, reg prometheus.Registerer) *Losses {
 	f := promauto.With(reg)
 	l := &Losses{now: now, recent: make(map[model.LossReason]model.Loss), logged: make(map[model.LossReason]time.Time)}
 	l.counters = map[model.LossReason]prometheus.Counter{model.LossRepaired: f.NewCounter(prometheus.CounterOpts{
-		Name: "tocsin_alerts_repaired_total", Help: "Posted alerts that were accepted without their invalid generatorURL, or with a corrected start.",
+		Name: "tocsin_alerts_repaired_total",
+		Help: "Posted alerts that were accepted without their invalid generatorURL, or with a corrected start.",
 	})}
 	dropped := f.NewCounterVec(prometheus.CounterOpts{
 		Name: "tocsin_alerts_dropped_total", Help: "Posted alerts that were dropped, by reason. A rejected request counts as one.",

@@ -35,7 +35,8 @@ func newThrottle(f promauto.Factory) throttle {
 			Name: "tocsin_alert_posts_wait_seconds_total", Help: "Total time that POSTs of alerts waited for their turn.",
 		}),
 		shed: f.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alert_refreshes_shed_total", Help: "Total number of refreshes skipped under overload, for alerts that were not about to expire.",
+			Name: "tocsin_alert_refreshes_shed_total",
+			Help: "Total number of refreshes skipped under overload, for alerts that were not about to expire.",
 		}),
 	}
 }

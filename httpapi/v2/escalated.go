@@ -31,7 +31,8 @@ func (a *API) escalatedAlerts(f *receiverFilter) map[model.AlertHash]bool {
 	if len(sources) == 0 {
 		return nil
 	}
-	escalated, alerts := a.svc.Why.EscalatedTo(a.svc.Ledger.Entries(), f.matches), make(map[model.AlertHash]bool)
+	escalated := a.svc.Why.EscalatedTo(a.svc.Ledger.Entries(), f.matches)
+	alerts := make(map[model.AlertHash]bool)
 	for _, g := range a.svc.Dispatcher.Groups(dispatcher.GroupFilter{Receiver: func(name string) bool { return sources[name] }}) {
 		if escalated(&g) {
 			for _, x := range g.Alerts {

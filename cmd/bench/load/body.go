@@ -58,7 +58,8 @@ func Pods(firstID, n int, start time.Time) Alerts {
 	return batchAlerts(n, func(b []byte, i int) []byte {
 		i += firstID
 		instance := fmt.Sprintf("10.%d.%d.%d:8080", i>>16&255, i>>8&255, i&255)
-		return fmt.Appendf(b, format, i%50, podName(i), formatTime(start.Add(-time.Duration(i%600)*time.Second)), i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
+		return fmt.Appendf(b, format, i%50, podName(i), formatTime(start.Add(-time.Duration(i%600)*time.Second)),
+			i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
 	})
 }
 
@@ -69,7 +70,8 @@ func podName(i int) string { return fmt.Sprintf("svc-%03d-7d9f8b6c5d-%06d", i%20
 // "Page", and their id label counts up from firstID.
 func Probes(firstID, n int) Alerts {
 	return batchAlerts(n, func(b []byte, i int) []byte {
-		return fmt.Appendf(b, `{"annotations":{"summary":"One of many groups"},"endsAt":"%s","startsAt":"%s","labels":{"alertname":"Page","id":"%d","job":"bench"}}`,
+		return fmt.Appendf(b,
+			`{"annotations":{"summary":"One of many groups"},"endsAt":"%s","startsAt":"%s","labels":{"alertname":"Page","id":"%d","job":"bench"}}`,
 			timeLayout, formatTime(time.Now()), firstID+i)
 	})
 }

@@ -18,7 +18,8 @@ var ErrNoCgroup = errors.New("cannot create a cgroup with a CPU limit")
 func newCgroup(millicores int) (string, error) {
 	parent, quotaFile := cgroupRoot, "cpu.max"
 	if _, err := os.Stat(filepath.Join(cgroupRoot, "cgroup.controllers")); err != nil { // version 1
-		parent, quotaFile = filepath.Join(cgroupRoot, "cpu"), "cpu.cfs_quota_us"
+		parent = filepath.Join(cgroupRoot, "cpu")
+		quotaFile = "cpu.cfs_quota_us"
 	}
 	dir, err := os.MkdirTemp(parent, "bench-")
 	if err != nil {

@@ -102,7 +102,11 @@ func (s *Server) Write(files Files) error {
 }
 
 func (s *Server) run(ctx context.Context, p Program, flags []string) error {
-	baseFlags := []string{"--config.file=" + filepath.Join(s.Dir, ConfigFile), "--storage.path=" + filepath.Join(s.Dir, "data"), "--web.listen-address=127.0.0.1:0"}
+	baseFlags := []string{
+		"--config.file=" + filepath.Join(s.Dir, ConfigFile),
+		"--storage.path=" + filepath.Join(s.Dir, "data"),
+		"--web.listen-address=127.0.0.1:0",
+	}
 	argv := slices.Concat([]string{p.Path}, p.Args, baseFlags, flags)
 	if p.Millicores > 0 {
 		var err error

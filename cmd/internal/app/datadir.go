@@ -88,7 +88,8 @@ func explainOpenError(path string, err error) error {
 	case errors.Is(err, store.ErrNewerSchema):
 		return fmt.Errorf("open %s: %w: run that version, or use another --storage.path", path, err)
 	case errors.Is(err, store.ErrLocked):
-		return fmt.Errorf("open %s: %w: stop the other node, or use another --storage.path; a Kubernetes Deployment needs `strategy: {type: Recreate}`", path, err)
+		return fmt.Errorf("open %s: %w: stop the other node, or use another --storage.path; "+
+			"a Kubernetes Deployment needs `strategy: {type: Recreate}`", path, err)
 	}
 	return fmt.Errorf("open %s: %w", path, err)
 }

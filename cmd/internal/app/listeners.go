@@ -115,7 +115,8 @@ func (n *Node) openAdminSocket() net.Listener {
 		n.opts.Logger.Info("Opened admin socket", "socket", l.Addr())
 		return l
 	}
-	n.opts.Logger.Warn("Failed to open admin socket; administration needs a token", "err", err, "next", "set --web.admin-socket to a short, writable path on a local disk")
+	n.opts.Logger.Warn("Failed to open admin socket; administration needs a token",
+		"err", err, "next", "set --web.admin-socket to a short, writable path on a local disk")
 	return nil
 }
 

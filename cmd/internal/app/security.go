@@ -38,7 +38,8 @@ func (n *Node) clusterSecurity() (cluster.Security, error) {
 		return s, nil
 	}
 	if s.ExternalCerts != nil {
-		return s, errors.New("--cluster.join-token-file and --cluster.tls-config are mutually exclusive: nodes with your own certificates need no token")
+		return s, errors.New("--cluster.join-token-file and --cluster.tls-config are mutually exclusive: " +
+			"nodes with your own certificates need no token")
 	}
 	t, err := readJoinToken(c.JoinTokenFile)
 	if err == nil {

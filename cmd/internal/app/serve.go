@@ -46,7 +46,9 @@ var errRestart = errors.New("restart the node")
 
 // serveOnce opens a node, runs it and closes it. It returns the temporary copy on which the node ran,
 // or nil. After errRestart, the caller must pass that copy as previous.
-func serveOnce(ctx context.Context, o Options, previous *datadir.TempCopy, reload <-chan os.Signal, systemd *systemdNotifier) (*datadir.TempCopy, error) {
+func serveOnce(
+	ctx context.Context, o Options, previous *datadir.TempCopy, reload <-chan os.Signal, systemd *systemdNotifier,
+) (*datadir.TempCopy, error) {
 	n, err := openOrCopy(ctx, o, previous)
 	if cause := ctx.Err(); cause != nil && errors.Is(err, cause) {
 		return nil, nil // ctx was canceled during startup

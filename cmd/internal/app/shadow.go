@@ -22,14 +22,16 @@ func (s *Settings) shadowURLs() (urls []*url.URL, err error) {
 		for text := range strings.SplitSeq(list, ",") {
 			u, err := url.Parse(strings.TrimSpace(text))
 			// An "@" after the host is the end of a password that lacks escapes.
-			if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || strings.Contains(u.Path+u.Fragment, "@") {
+			if err != nil || u.Scheme != "http" && u.Scheme != "https" ||
+				u.Host == "" || u.RawQuery != "" || strings.Contains(u.Path+u.Fragment, "@") {
 				return nil, errors.New("--shadow must be a URL such as http://alertmanager:9093; percent-encode special characters in a password")
 			}
 			name := amimport.InstanceName(u)
 			if seen[name] {
 				return nil, fmt.Errorf("--shadow names %s twice", name)
 			}
-			seen[name], urls = true, append(urls, u)
+			seen[name] = true
+			urls = append(urls, u)
 		}
 	}
 	return urls, nil
@@ -53,7 +55,8 @@ func (s *Settings) isolateShadow() {
 // of that directory, and deleting the shadow's data would delete Alertmanager's silences.
 func (n *Node) checkShadowDir() error {
 	if dir := n.opts.storagePath(); n.opts.Settings.isShadow() && amimport.HasFiles(dir) {
-		return fmt.Errorf("--storage.path=%s has Alertmanager's data: use an empty directory for the shadow, which reads the silences over HTTP", dir)
+		return fmt.Errorf("--storage.path=%s has Alertmanager's data: "+
+			"use an empty directory for the shadow, which reads the silences over HTTP", dir)
 	}
 	return nil
 }
@@ -67,7 +70,8 @@ func (n *Node) checkShadowMark() error {
 		return fmt.Errorf("--storage.path=%s has the data of a shadow, whose record of unsent notifications would suppress real ones: "+
 			"use an empty directory to send notifications, or set --shadow to continue the trial", dir)
 	case isShadow && !v.IsShadow() && (v.Config() != nil || n.joinState.IsPending()):
-		return fmt.Errorf("--storage.path=%s has the data of a node that sends notifications: use an empty directory for the shadow, or remove --shadow", dir)
+		return fmt.Errorf("--storage.path=%s has the data of a node that sends notifications: "+
+			"use an empty directory for the shadow, or remove --shadow", dir)
 	}
 	return nil
 }

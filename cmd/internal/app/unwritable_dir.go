@@ -96,7 +96,8 @@ func (n *Node) deferTempCopyClose() error {
 				return nil
 			}
 			if err := temp.Save(); err != nil {
-				n.opts.Logger.Warn("Failed to save the temporary copy; silences that only this node had are lost, and notifications may be sent again", "err", err)
+				n.opts.Logger.Warn("Failed to save the temporary copy; "+
+					"silences that only this node had are lost, and notifications may be sent again", "err", err)
 				return temp.Close()
 			}
 			n.opts.closeSavedCopy(temp)

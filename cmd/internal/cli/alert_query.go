@@ -278,7 +278,11 @@ func plainAlerts(alerts ...client.Alert) []*alert.Alert {
 	out := make([]*alert.Alert, len(alerts))
 	for i := range alerts {
 		a := &alerts[i]
-		out[i] = &alert.Alert{Labels: alert.NewLabels(a.Labels), Annotations: alert.NewAnnotations(a.Annotations), StartsAt: alert.Nanos(a.StartsAt)}
+		out[i] = &alert.Alert{
+			Labels:      alert.NewLabels(a.Labels),
+			Annotations: alert.NewAnnotations(a.Annotations),
+			StartsAt:    alert.Nanos(a.StartsAt),
+		}
 	}
 	return out
 }
@@ -288,7 +292,8 @@ func (con *console) writeAlertRows(t *table, alerts []client.Alert, names *suppr
 	for i := range alerts {
 		a := &alerts[i]
 		severity := cmp.Or(wording.Truncate(a.Labels[alert.SeverityLabel], 24), alert.Other.String())
-		t.row(severity, con.formatTime(a.StartsAt), a.Labels[alertnameLabel], alertState(&a.Status), titleOf(a), orDash(con.formatSuppressors(a, names)), orDash(formatOtherLabels(a)))
+		t.row(severity, con.formatTime(a.StartsAt), a.Labels[alertnameLabel], alertState(&a.Status),
+			titleOf(a), orDash(con.formatSuppressors(a, names)), orDash(formatOtherLabels(a)))
 	}
 }
 
@@ -387,7 +392,8 @@ func (r *remote) queryGroups(ctx context.Context, c *client.Client, q client.Ale
 			if g.Groups > 1 {
 				summary = fmt.Sprintf("%d groups: %s", g.Groups, summary)
 			}
-			t.row(g.Severity, r.con.formatTime(g.Since), fmt.Sprint(g.Alerts), fit(g.Name+" "+g.Where, 27), fit(onIt, 13), fit(g.Notified.Text(r.con.now()), 35), summary)
+			t.row(g.Severity, r.con.formatTime(g.Since), fmt.Sprint(g.Alerts),
+				fit(g.Name+" "+g.Where, 27), fit(onIt, 13), fit(g.Notified.Text(r.con.now()), 35), summary)
 		}
 	})
 	if err != nil || r.con.output == formatJSON {

@@ -43,7 +43,8 @@ func newConfigShowCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				r.con.printf("# version %d, %s, by %s: %s\n%s", v.Rev, formatTime(v.At), orDash(wording.StripControls(v.Author)), orDash(wording.StripControls(v.Comment)), v.YAML)
+				r.con.printf("# version %d, %s, by %s: %s\n%s",
+					v.Rev, formatTime(v.At), orDash(wording.StripControls(v.Author)), orDash(wording.StripControls(v.Comment)), v.YAML)
 				for _, f := range extensionFiles(&v) {
 					r.con.printf("---\n# %s\n%s", f.Name, f.Text)
 				}
@@ -73,7 +74,8 @@ func extensionFiles(v *apitypes.ConfigVersion) []apitypes.File {
 func (con *console) warnIfFileDiffers(v *apitypes.ConfigVersion) {
 	if f := v.DifferingFile; f != "" {
 		fmt.Fprintf(con.stderr, "Warning: %s on the responding node differs from this version.\n"+
-			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config export %s` to fetch the current files.\n", f, model.ShellQuote(f), model.ShellQuote(filepath.Dir(f)))
+			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config export %s` to fetch the current files.\n",
+			f, model.ShellQuote(f), model.ShellQuote(filepath.Dir(f)))
 	}
 }
 

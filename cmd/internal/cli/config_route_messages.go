@@ -81,7 +81,8 @@ func testGroups(c *config.Config, t config.RouteTest, places [][]plan.Place) (gr
 			labels := r.GroupLabels(a.Labels)
 			k := slices.IndexFunc(groups, func(g *testGroup) bool { return g.route == r && g.labels.Hash() == labels.Hash() })
 			if k < 0 {
-				k, groups = len(groups), append(groups, &testGroup{route: r, labels: labels, now: now})
+				k = len(groups)
+				groups = append(groups, &testGroup{route: r, labels: labels, now: now})
 			}
 			g := groups[k]
 			g.alerts = append(g.alerts, &a)
@@ -139,7 +140,8 @@ func (report *routeTestReport) render(ctx context.Context, c *config.Config, g *
 					report.Messages = append(report.Messages, testMessage{test, receiver, i.PublicName(), status, requests})
 				}
 				if err != nil {
-					p.Message = fmt.Sprintf("%s: %s\n  the %s message to %s (%s) fails: %v", test, formatLabelSet(g.tested.Labels), status, receiver, i.PublicName(), err)
+					p.Message = fmt.Sprintf("%s: %s\n  the %s message to %s (%s) fails: %v",
+						test, formatLabelSet(g.tested.Labels), status, receiver, i.PublicName(), err)
 					report.Failures = append(report.Failures, p)
 					break
 				}

@@ -87,7 +87,8 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 	cmd.Flags().StringSliceVar(&verify, "verify.receivers", nil, "Expected receivers, in order.")
 	cmd.Flags().StringVar(&atText, "at", "", "Time at which to apply the routes' time intervals, such as "+timeForms+".")
 	r.con.registerZone(cmd, machineZone)
-	cmd.Flags().BoolVar(&tree, "tree", false, "Show each matching route with its integrations, timing, alert group, escalations, fallbacks and limit.")
+	cmd.Flags().BoolVar(&tree, "tree", false,
+		"Show each matching route with its integrations, timing, alert group, escalations, fallbacks and limit.")
 	return cmd
 }
 
@@ -141,7 +142,8 @@ func (con *console) printMatchedRoutes(matched *apitypes.RouteTestResult, tree b
 			if notifies == "" && source.file == "" && source.rev == 0 {
 				notifies = "no integrations"
 			}
-			t.row(matchedRoute.Receiver, orDash(notifies), matchedRoute.GroupWait, "every "+matchedRoute.RepeatPeriod, mutedInText(matchedRoute), matchedRoute.ID, matchedRoute.GroupKey)
+			t.row(matchedRoute.Receiver, orDash(notifies), matchedRoute.GroupWait,
+				"every "+matchedRoute.RepeatPeriod, mutedInText(matchedRoute), matchedRoute.ID, matchedRoute.GroupKey)
 		}
 	})
 	if err != nil || con.output == formatJSON {
@@ -199,7 +201,9 @@ func drawRoute(w io.Writer, route *apitypes.Route, linePrefix, childPrefix strin
 	}
 }
 
-func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels map[string]string, at time.Time) (apitypes.RouteTestResult, error) {
+func (r *remote) testRoutes(
+	cmd *cobra.Command, source *routeSource, labels map[string]string, at time.Time,
+) (apitypes.RouteTestResult, error) {
 	if source.file != "" {
 		v, tree, err := loadRoutes(source.file)
 		if err != nil {

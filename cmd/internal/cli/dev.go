@@ -27,6 +27,7 @@ func newDevCmd(s Streams) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&o.Quiet, "quiet", false, "Do not simulate an incident.")
-	cmd.Flags().StringVar(&o.LogLevel, "log.level", "error", "Only log messages with the given severity or above. One of: debug, info, warn, error")
+	cmd.Flags().StringVar(&o.LogLevel, "log.level", "error",
+		"Only log messages with the given severity or above. One of: debug, info, warn, error")
 	return cmd
 }

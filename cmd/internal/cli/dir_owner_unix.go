@@ -31,7 +31,8 @@ func switchToOwnerOf(dir string) error {
 		return fmt.Errorf("switch to user %d, who owns %s: %w\nHint: run the command as that user", owner.Uid, dir, err)
 	}
 	if _, err := os.Stat(dir); err != nil {
-		return fmt.Errorf("user %d owns the data directory, but cannot reach it: %w\nHint: change to that directory, and pass `--storage.path .`", owner.Uid, err)
+		return fmt.Errorf("user %d owns the data directory, but cannot reach it: %w\n"+
+			"Hint: change to that directory, and pass `--storage.path .`", owner.Uid, err)
 	}
 	return nil
 }

@@ -39,7 +39,8 @@ func newHelpCmd(s Streams) *cobra.Command {
 				found.InitDefaultHelpFlag()
 				return found.Help()
 			default:
-				return usageErrorf("unknown command or help topic %q\nHint: run `tocsin help` for a list of commands and topics", strings.Join(args, " "))
+				return usageErrorf("unknown command or help topic %q\nHint: run `tocsin help` for a list of commands and topics",
+					strings.Join(args, " "))
 			}
 		},
 		ValidArgsFunction: completeHelp,

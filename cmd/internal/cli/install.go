@@ -70,8 +70,10 @@ func newInstallCmd(s Streams) *cobra.Command {
 	i.restore.register(cmd)
 	fs := cmd.Flags()
 	fs.StringSliceVar(&o.Peers, "peers", nil, "Comma-separated cluster addresses (host or host:port) of the nodes. May include this machine.")
-	fs.StringVar(&o.Advertise, "advertise", "", "IP or IP:port to advertise to other nodes. Defaults to that of an earlier install, or is detected at each start.")
-	fs.StringVar(&tokenFile, "join-token-file", "", "File containing the join token, or - for standard input. It is copied to "+install.TokenFile+".")
+	fs.StringVar(&o.Advertise, "advertise", "",
+		"IP or IP:port to advertise to other nodes. Defaults to that of an earlier install, or is detected at each start.")
+	fs.StringVar(&tokenFile, "join-token-file", "",
+		"File containing the join token, or - for standard input. It is copied to "+install.TokenFile+".")
 	fs.BoolVar(&o.NoStart, "no-start", false, "Do not start or enable the service.")
 	fs.BoolVar(&o.NoFirewall, "no-firewall", false, "Do not change the firewall.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

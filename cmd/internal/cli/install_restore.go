@@ -24,7 +24,8 @@ func (f *restoreFlags) register(cmd *cobra.Command) {
 	f.unpackFlags.register(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.archive, "archive", "", "Archive of a node, to unpack before the node starts.")
-	fs.StringVar(&f.backup, "backup", "", "Backup from which this node bootstraps a new cluster, after all nodes were lost. Use it on one machine only.")
+	fs.StringVar(&f.backup, "backup", "",
+		"Backup from which this node bootstraps a new cluster, after all nodes were lost. Use it on one machine only.")
 	fs.BoolVar(&f.force, "force", false, "Restore the backup even if one of its nodes is running, unless that reports a quorum.")
 	fs.BoolVar(&f.changeAccess, "change-access", false, "Accept a backup that opens the API.")
 }
@@ -92,7 +93,13 @@ func (i *installer) checkBackup(ctx context.Context, m *install.Machine, extensi
 	if err != nil {
 		return err
 	}
-	o := bootstrapOptions{dir: r.Data.Dir, force: i.restore.force, changeAccess: i.restore.changeAccess, extensions: extensions, actor: localActor()}
+	o := bootstrapOptions{
+		dir:          r.Data.Dir,
+		force:        i.restore.force,
+		changeAccess: i.restore.changeAccess,
+		extensions:   extensions,
+		actor:        localActor(),
+	}
 	if _, err := node.bootstrap(ctx, o, r.backup); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -106,6 +113,7 @@ func (i *installer) reportRestore(r *checkedRestore) {
 	}
 	if r.backup != nil && !i.dryRun && i.root == "" {
 		i.con.warnOfLackingFiles(r.backup, install.ConfigFile, r.dataDir)
-		i.con.printf(expectDuplicates + "next: create a token with `tocsin raft token create`, and install the other nodes with it, without --backup\n")
+		i.con.printf(expectDuplicates +
+			"next: create a token with `tocsin raft token create`, and install the other nodes with it, without --backup\n")
 	}
 }

@@ -26,7 +26,9 @@ const (
 // It returns an error if any of them is running, because that member's changes could be lost. If
 // force is set, a running member only causes a warning. A member that reports a quorum is always an
 // error, and the given hint is appended to that error.
-func (r *remote) checkMembersStopped(ctx context.Context, s *recovery.NodeState, force bool, hint string) (unreachable []string, err error) {
+func (r *remote) checkMembersStopped(
+	ctx context.Context, s *recovery.NodeState, force bool, hint string,
+) (unreachable []string, err error) {
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.ID == s.Node {
@@ -42,9 +44,11 @@ func (r *remote) checkMembersStopped(ctx context.Context, s *recovery.NodeState,
 			if s.Node != "" && !probe.members[s.Node] {
 				hint = "this node is no longer a member; start it, and run `tocsin raft join ADDRESS`"
 			}
-			return nil, fmt.Errorf("the cluster has a quorum: node %s at %s is one of %d reachable voters of %d\nHint: %s", probe.name, m.API, q.Reachable, q.Voters, hint)
+			return nil, fmt.Errorf("the cluster has a quorum: node %s at %s is one of %d reachable voters of %d\nHint: %s",
+				probe.name, m.API, q.Reachable, q.Voters, hint)
 		case running && !force:
-			return nil, fmt.Errorf("node %s %s\nHint: stop it first, and recover it instead if its log is newer (`tocsin help recover`); or pass --force", probe.name, probe.detail)
+			return nil, fmt.Errorf("node %s %s\nHint: stop it first, and recover it instead if its log is newer (`tocsin help recover`); "+
+				"or pass --force", probe.name, probe.detail)
 		case running:
 			fmt.Fprintf(r.con.stderr, "node %s %s; stop it before this node is started\n", probe.name, probe.detail)
 		default:
@@ -79,7 +83,8 @@ func probeMember(ctx context.Context, id model.ClusterID, m *recovery.Member) (p
 			}
 			return probe, true
 		case err == nil && st.Cluster.Origin != nil && st.Cluster.Origin.Cluster == id:
-			probe.detail = fmt.Sprintf("at %s has already continued as cluster %s; start this node instead, so that it moves there", m.API, st.Cluster.ID)
+			probe.detail = fmt.Sprintf("at %s has already continued as cluster %s; start this node instead, so that it moves there",
+				m.API, st.Cluster.ID)
 			return probe, true
 		case err == nil && st.Cluster.ID == id:
 			probe.detail = fmt.Sprintf("at %s is running without a quorum", m.API)

@@ -29,7 +29,8 @@ func (s *switcher) addFlags(cmd *cobra.Command, o *migrate.Options) {
 	fs := cmd.Flags()
 	fs.BoolVar(&s.dryRun, "dry-run", false, "Show all findings and the steps, without running them.")
 	fs.StringVar(&o.Unit, "unit", "", unitHelp)
-	fs.StringVar(&s.httpConfigFile, "http.config.file", "", "File with the password or client certificate that Alertmanager's API requires, as for amtool.")
+	fs.StringVar(&s.httpConfigFile, "http.config.file", "",
+		"File with the password or client certificate that Alertmanager's API requires, as for amtool.")
 	fs.StringSliceVar(&o.Accepted, "accept", nil, acceptHelp)
 	fs.StringVarP(&s.con.output, "output", "o", formatTable, "Output format: table or json.")
 }
@@ -62,8 +63,10 @@ func newMigrateReplaceCmd(streams Streams) *cobra.Command {
 		Args:    noArgs,
 	}
 	s.addFlags(cmd, &o.Options)
-	cmd.Flags().StringSliceVar(&o.Peers, "peers", nil, "Comma-separated cluster addresses (host or host:port) of all machines. Defaults to Alertmanager's --cluster.peer flags.")
-	tokenFile := cmd.Flags().String("join-token-file", "", "File containing a join token, or - for standard input. It is copied to "+install.TokenFile+".")
+	cmd.Flags().StringSliceVar(&o.Peers, "peers", nil,
+		"Comma-separated cluster addresses (host or host:port) of all machines. Defaults to Alertmanager's --cluster.peer flags.")
+	tokenFile := cmd.Flags().String("join-token-file", "",
+		"File containing a join token, or - for standard input. It is copied to "+install.TokenFile+".")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := (&install.Options{Peers: o.Peers}).Normalize(); err != nil {
 			return usageError{err}
@@ -161,7 +164,9 @@ func newMigrateBackCmd(streams Streams) *cobra.Command {
 }
 
 // run plans a switch and runs it, or only prints it with --dry-run.
-func (s *switcher) run(ctx context.Context, o *migrate.Options, plan func(context.Context, *install.Machine) (*migrate.Switch, error)) (*migrate.Switch, error) {
+func (s *switcher) run(
+	ctx context.Context, o *migrate.Options, plan func(context.Context, *install.Machine) (*migrate.Switch, error),
+) (*migrate.Switch, error) {
 	if err := s.con.checkOutput(); err != nil {
 		return nil, err
 	}

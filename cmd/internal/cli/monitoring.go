@@ -9,7 +9,8 @@ import (
 )
 
 func newMonitoringCmd(s Streams) *cobra.Command {
-	return newParentCmd("monitoring", "Print Prometheus rules and a Grafana dashboard that monitor Tocsin", newMonitoringRulesCmd(s), newMonitoringDashboardCmd(s))
+	return newParentCmd("monitoring",
+		"Print Prometheus rules and a Grafana dashboard that monitor Tocsin", newMonitoringRulesCmd(s), newMonitoringDashboardCmd(s))
 }
 
 // Values of `monitoring rules --format`.

@@ -53,7 +53,8 @@ func (con *console) writeRotationRows(t *table, all []apitypes.Rotation) {
 		// A member can have several shifts in a row, for example an override and then their own turn.
 		until, then := "-", "-"
 		if i := slices.IndexFunc(r.Shifts, func(s apitypes.Shift) bool { return s.Member != r.Shifts[0].Member }); i > 0 {
-			until, then = con.formatShiftTime(r.Shifts[i].From), formatOnCall(&r.Shifts[i])
+			until = con.formatShiftTime(r.Shifts[i].From)
+			then = formatOnCall(&r.Shifts[i])
 		}
 		t.row(r.Name, formatOnCall(&r.Shifts[0]), until, then)
 	}
@@ -159,7 +160,8 @@ func (r *remote) rotationZone(cmd *cobra.Command, name string) (zone *time.Locat
 			return err
 		}
 		if len(found) != 1 || found[0].Zone == "" {
-			return fmt.Errorf("the node did not report the time zone of %s\nHint: write the time with an offset, such as 2027-01-09T09:00:00+01:00", name)
+			return fmt.Errorf("the node did not report the time zone of %s\n"+
+				"Hint: write the time with an offset, such as 2027-01-09T09:00:00+01:00", name)
 		}
 		zone, err = time.LoadLocation(found[0].Zone)
 		return err

@@ -43,7 +43,8 @@ func (l logListing[T]) read(before uint64, limit int) (rows []T, notice string, 
 		}
 		last := l.seq(&page[len(page)-1])
 		if last == 0 {
-			notice = fmt.Sprintf("Of the entries from without a quorum, only %d were read. The others appear once the quorum is back, but old failed attempts may be lost.\n", size)
+			notice = fmt.Sprintf("Of the entries from without a quorum, only %d were read. "+
+				"The others appear once the quorum is back, but old failed attempts may be lost.\n", size)
 		}
 		before = cmp.Or(last, math.MaxUint64)
 	}

@@ -25,7 +25,8 @@ func (times *periodFlags) register(cmd *cobra.Command, con *console, noun string
 	times.duration = duration
 	con.registerZone(cmd, defaultZone)
 	fs := cmd.Flags()
-	fs.VarP(walltime.NewDurationFlag(&times.duration, time.Millisecond), "duration", "d", "Duration of the "+noun+", such as 1h30m or 2d, from now or from a future start.")
+	fs.VarP(walltime.NewDurationFlag(&times.duration, time.Millisecond), "duration", "d",
+		"Duration of the "+noun+", such as 1h30m or 2d, from now or from a future start.")
 	fs.StringVar(&times.start, "start", "", "Start time of the "+noun+", such as "+timeForms+".")
 	fs.StringVar(&times.end, "end", "", "End time of the "+noun+", in the format of --start. Overrides --duration.")
 }
@@ -63,7 +64,8 @@ func (times *periodFlags) apply(startsAt, endsAt *time.Time, now time.Time) erro
 		*endsAt = from.Add(times.duration)
 	}
 	if !endsAt.After(*startsAt) {
-		return usageErrorf("the %s would end at %s, before it begins at %s", times.noun, times.con.formatLocal(*endsAt), times.con.formatLocal(*startsAt))
+		return usageErrorf("the %s would end at %s, before it begins at %s",
+			times.noun, times.con.formatLocal(*endsAt), times.con.formatLocal(*startsAt))
 	}
 	return nil
 }

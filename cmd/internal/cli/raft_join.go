@@ -67,8 +67,10 @@ func newJoinCmd(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&tokenFile, "join-token-file", "", "File containing a join token from 'tocsin raft token create', or - for standard input.")
-	cmd.Flags().StringVar(&importFile, "import-token-file", "", "File containing an operator API token of the cluster, for importing silences and acknowledgements.")
+	cmd.Flags().StringVar(&tokenFile, "join-token-file", "",
+		"File containing a join token from 'tocsin raft token create', or - for standard input.")
+	cmd.Flags().StringVar(&importFile, "import-token-file", "",
+		"File containing an operator API token of the cluster, for importing silences and acknowledgements.")
 	return cmd
 }
 
@@ -86,7 +88,8 @@ func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest)
 		select {
 		case <-time.After(joinPollInterval):
 		case <-ctx.Done():
-			return latest, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome", latest.Message)
+			return latest, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome",
+				latest.Message)
 		}
 		result, err := c.Join(ctx, request)
 		apiErr, responded := errors.AsType[*client.Error](err)

@@ -86,7 +86,8 @@ func (r *remote) awaitRotation(ctx context.Context, c *client.Client, s model.Se
 		select {
 		case <-time.After(rotationPollInterval):
 		case <-ctx.Done():
-			return s, fmt.Errorf("the rotation did not finish within --timeout: %s (%s)\nHint: it continues in the background; check it with `tocsin raft keys show`",
+			return s, fmt.Errorf("the rotation did not finish within --timeout: %s (%s)\n"+
+				"Hint: it continues in the background; check it with `tocsin raft keys show`",
 				s.Key.Step, strings.Join(s.Key.Waits, ", "))
 		}
 		next, err := c.Security(ctx)

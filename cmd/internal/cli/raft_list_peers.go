@@ -55,7 +55,8 @@ func writeMemberRows(t *table, peers []model.Peer, now time.Time) {
 		if p.Lag != nil {
 			lag = fmt.Sprint(*p.Lag)
 		}
-		t.row(string(p.ID), orDash(p.Name), orDash(p.Raft), string(p.Condition()), string(p.Role), yesNo(p.Voter), orDash(p.Version), numberOrDash(p.Applied), lag, formatLastContact(p, now), peerMode(p), orDash(formatPeerNotes(p)))
+		t.row(string(p.ID), orDash(p.Name), orDash(p.Raft), string(p.Condition()), string(p.Role), yesNo(p.Voter),
+			orDash(p.Version), numberOrDash(p.Applied), lag, formatLastContact(p, now), peerMode(p), orDash(formatPeerNotes(p)))
 	}
 }
 

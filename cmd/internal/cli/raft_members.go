@@ -13,7 +13,9 @@ import (
 const nodeArg = "a node ID or name from list-peers"
 
 // changeMember returns the RunE of a command that changes the membership and prints the result.
-func (r *remote) changeMember(fn func(ctx context.Context, c *client.Client, args []string) (apitypes.ChangeResult, error)) func(*cobra.Command, []string) error {
+func (r *remote) changeMember(
+	fn func(ctx context.Context, c *client.Client, args []string) (apitypes.ChangeResult, error),
+) func(*cobra.Command, []string) error {
 	return r.run(func(ctx context.Context, c *client.Client, args []string) error {
 		done := r.con.startProgress("waiting for the cluster")
 		result, err := fn(ctx, c, args)

@@ -51,7 +51,8 @@ func (con *console) resetNode(dir string, dryRun bool) (err error) {
 	case err != nil:
 		return withDataDirHint(dir, err)
 	case keptIn != "":
-		con.printf("the previous data is kept in %s\nnext: start the node; if it does not join within a minute, `tocsin status` there says why\n", keptIn)
+		con.printf("the previous data is kept in %s\nnext: start the node; "+
+			"if it does not join within a minute, `tocsin status` there says why\n", keptIn)
 	case datadir.HasData(dir):
 		con.printf("would move the node's data to a subdirectory of %s\n", dir)
 	default:

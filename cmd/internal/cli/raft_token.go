@@ -83,13 +83,19 @@ func (r *remote) createOfflineJoinToken(cmd *cobra.Command, o joinTokenFlags) er
 		return err
 	}
 	t := nodeauth.NewToken(expires)
-	return r.con.printJoinToken(model.JoinToken{ID: t.ID.String(), Expires: model.At(t.Expires), Text: t.Text(), Used: []model.JoinUse{}}, secretOut)
+	return r.con.printJoinToken(model.JoinToken{
+		ID:      t.ID.String(),
+		Expires: model.At(t.Expires),
+		Text:    t.Text(),
+		Used:    []model.JoinUse{},
+	}, secretOut)
 }
 
 func (con *console) printJoinToken(t model.JoinToken, secretOut *secretFile) error {
 	if secretOut != nil {
 		if err := secretOut.write(t.Text); err != nil {
-			return fmt.Errorf("join token %s was created but not saved: %w\nHint: revoke it with `tocsin raft token revoke %s`", t.ID, err, model.ShellQuote(t.ID))
+			return fmt.Errorf("join token %s was created but not saved: %w\nHint: revoke it with `tocsin raft token revoke %s`",
+				t.ID, err, model.ShellQuote(t.ID))
 		}
 		fmt.Fprintf(con.stderr, "Join token %s is in %s.\n", t.ID, secretOut.path)
 		return nil

@@ -80,7 +80,8 @@ func (con *console) printReport(r apitypes.Report) error {
 		_, err = fmt.Fprint(con.stdout, report.Markdown(&r, con.now().In(con.zone())))
 	}
 	if unlisted > 0 {
-		fmt.Fprintf(con.stderr, "The report leaves out %s.\nHint: matchers or --receiver narrow it, and -o json has all incidents\n", wording.Count(unlisted, "item"))
+		fmt.Fprintf(con.stderr, "The report leaves out %s.\nHint: matchers or --receiver narrow it, and -o json has all incidents\n",
+			wording.Count(unlisted, "item"))
 	}
 	return err
 }

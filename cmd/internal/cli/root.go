@@ -59,7 +59,8 @@ func newRootCmd(s Streams) *cobra.Command {
 	root.SetFlagErrorFunc(flagError)
 	root.SetHelpCommand(newHelpCmd(s))
 	addSection(root, "Alerts and notifications",
-		newAlertCmd(s), newSilenceCmd(s), newAckCmd(s), newResendCmd(s), newNoteCmd(s), newOnCallCmd(s), newWhyCmd(s), newDeliveriesCmd(s), newReportCmd(s))
+		newAlertCmd(s), newSilenceCmd(s), newAckCmd(s), newResendCmd(s), newNoteCmd(s),
+		newOnCallCmd(s), newWhyCmd(s), newDeliveriesCmd(s), newReportCmd(s))
 	addSection(root, "Configuration", newConfigCmd(s), newReceiverCmd(s), newHeartbeatCmd(s))
 	addSection(root, "Cluster operations",
 		newStatusCmd(s), newDoctorCmd(s), newRaftCmd(s), newLeaveCmd(s), newSnapshotCmd(s), newMonitoringCmd(s))

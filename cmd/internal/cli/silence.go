@@ -14,7 +14,8 @@ import (
 
 func newSilenceCmd(s Streams) *cobra.Command {
 	cmd, r := withRemoteFlags(newParentCmd("silence", "List, add, update and expire silences"), s)
-	cmd.AddCommand(newSilenceAddCmd(r), newSilenceQueryCmd(r), newSilenceUpdateCmd(r), newSilenceExtendCmd(r), newSilenceExpireCmd(r), newSilenceImportCmd(r),
+	cmd.AddCommand(newSilenceAddCmd(r), newSilenceQueryCmd(r), newSilenceUpdateCmd(r),
+		newSilenceExtendCmd(r), newSilenceExpireCmd(r), newSilenceImportCmd(r),
 		newSilenceNextCmd(r), newSilenceSkipCmd(r))
 	return cmd
 }
@@ -47,7 +48,10 @@ func (r *remote) putKeyedSilence(ctx context.Context, c *client.Client, s *clien
 
 // changeOneSilence sends s as a batch, and returns the silence that the node makes of it.
 func changeOneSilence(ctx context.Context, c *client.Client, s *client.Silence, dryRun bool) (*client.Silence, error) {
-	result, err := c.ChangeSilences(ctx, apitypes.SilenceBatch{Put: []apitypes.SilenceEntry{{Source: "add silence", Silence: *s}}, DryRun: dryRun})
+	result, err := c.ChangeSilences(ctx, apitypes.SilenceBatch{
+		Put:    []apitypes.SilenceEntry{{Source: "add silence", Silence: *s}},
+		DryRun: dryRun,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +72,8 @@ func (con *console) printSilenceID(id string) error {
 // warnWithoutQuorum says how far a change of silences has got, unless the node has a quorum.
 func (con *console) warnWithoutQuorum(hasQuorum bool) {
 	if !hasQuorum {
-		fmt.Fprintln(con.stderr, "Warning: there is no quorum, so the change applies only to the nodes that this node can reach, until the quorum returns.")
+		fmt.Fprintln(con.stderr,
+			"Warning: there is no quorum, so the change applies only to the nodes that this node can reach, until the quorum returns.")
 	}
 }
 

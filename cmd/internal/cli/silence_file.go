@@ -111,7 +111,8 @@ func (f *silenceFile) readEntry(raw []byte) (apitypes.SilenceEntry, error) {
 	err := d.Decode(&s)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		f.advance(min(int(wrong.Offset), len(raw)))
-		return apitypes.SilenceEntry{}, fmt.Errorf("%s cannot be of type %s", strings.TrimSuffix("silence."+strings.TrimPrefix(wrong.Field, "Silence."), "."), wrong.Value)
+		return apitypes.SilenceEntry{}, fmt.Errorf("%s cannot be of type %s",
+			strings.TrimSuffix("silence."+strings.TrimPrefix(wrong.Field, "Silence."), "."), wrong.Value)
 	}
 	if wrong, ok := errors.AsType[*time.ParseError](err); ok {
 		f.advance(max(0, bytes.Index(raw, []byte(`"`+wrong.Value+`"`))))

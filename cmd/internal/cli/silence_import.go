@@ -51,7 +51,8 @@ func newSilenceImportCmd(r *remote) *cobra.Command {
 	fs := cmd.Flags()
 	fs.BoolVarP(&force, "force", "f", false, "Ignore the IDs in the file.")
 	fs.BoolVar(&batch.DryRun, "dry-run", false, "Check and list the changes without making them. A viewer's token is enough.")
-	fs.StringVar(&batch.Prune, "prune", "", "Expire the silences whose key has this prefix and is not in the file. Each entry needs such a key.")
+	fs.StringVar(&batch.Prune, "prune", "",
+		"Expire the silences whose key has this prefix and is not in the file. Each entry needs such a key.")
 	fs.IntP("worker", "w", 0, "Ignored; for compatibility with amtool.")
 	fs.Lookup("worker").Hidden = true
 	return cmd

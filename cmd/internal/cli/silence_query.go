@@ -49,7 +49,8 @@ func newSilenceQueryCmd(r *remote) *cobra.Command {
 	fs.BoolVarP(&q.idsOnly, "quiet", "q", false, "Only show IDs.")
 	fs.StringVar(&q.createdBy, "created-by", "", "Filter by author.")
 	fs.StringVar(&q.id, "id", "", "Filter by ID.")
-	fs.Var(walltime.NewDurationFlag(&q.within, time.Millisecond), "within", "Show only silences that end within this duration or, with --expired, ended within it.")
+	fs.Var(walltime.NewDurationFlag(&q.within, time.Millisecond), "within",
+		"Show only silences that end within this duration or, with --expired, ended within it.")
 	return cmd
 }
 

@@ -28,7 +28,8 @@ func (f *ruleFlags) register(fs *pflag.FlagSet) {
 	fs.StringVar(&f.every, "every", "", `Weekly or daily schedule, such as "tue 22:00", "mon-fri 02:30", "sat,sun 06:00" or "day 03:00".`)
 	fs.StringVar(&f.rrule, "rrule", "", `Schedule as an RFC 5545 rule, such as "FREQ=MONTHLY;BYDAY=2TU;BYHOUR=22".`)
 	fs.Var(fs.Lookup("duration").Value, "for", "Length of each window. Alias for --duration.")
-	fs.BoolVar(&f.untilResolved, "until-resolved", false, "Expire the silence once no matching alert has fired for 10m, and after 7d or --duration at the latest.")
+	fs.BoolVar(&f.untilResolved, "until-resolved", false,
+		"Expire the silence once no matching alert has fired for 10m, and after 7d or --duration at the latest.")
 }
 
 // applyRule translates the rule flags into the silence's annotations and duration, because the API
@@ -40,7 +41,8 @@ func (flags *silenceAddFlags) applyRule(fs *pflag.FlagSet, zone *time.Location) 
 	case f.every != "" && f.rrule != "", repeat != "" && f.untilResolved:
 		return usageErrorf("specify only one of --every, --rrule and --until-resolved")
 	case repeat != "" && flags.times.end != "":
-		return usageErrorf("--end is not valid for a recurring silence\nHint: use --for for the length of a window, and UNTIL in --rrule for the last day")
+		return usageErrorf("--end is not valid for a recurring silence\n" +
+			"Hint: use --for for the length of a window, and UNTIL in --rrule for the last day")
 	case f.rrule != "" && flags.times.start == "" && !strings.Contains(strings.ToUpper(f.rrule), "BYHOUR="):
 		return usageErrorf("--rrule requires a time of day\nHint: append ;BYHOUR=22, or pass --start")
 	case repeat != "":
@@ -129,7 +131,8 @@ func (con *console) writeWindowRows(t *table, rows []silenceWindow) {
 	zone := con.zone()
 	t.row("ID", "STARTS", "ENDS", "MATCHERS", "COMMENT")
 	for _, w := range rows {
-		t.row(con.shortID(w.ID), w.StartsAt.In(zone).Format("Mon 2006-01-02 15:04 MST"), w.EndsAt.In(zone).Format("Jan 2 15:04"), w.Matchers, w.Comment)
+		t.row(con.shortID(w.ID), w.StartsAt.In(zone).Format("Mon 2006-01-02 15:04 MST"),
+			w.EndsAt.In(zone).Format("Jan 2 15:04"), w.Matchers, w.Comment)
 	}
 }
 
@@ -137,16 +140,18 @@ func newSilenceSkipCmd(r *remote) *cobra.Command {
 	return r.withSilenceArgs(&cobra.Command{
 		Use:   "skip ID...",
 		Short: "Skip one window of recurring silences",
-		Long:  "End the active window, or skip the next one. Later windows are not affected. Matchers\nselect only recurring silences.\n\n" + silenceArgsHelp,
+		Long: "End the active window, or skip the next one. Later windows are not affected. Matchers\nselect only recurring silences.\n\n" +
+			silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, selectors []string) error {
-			return r.changeSilences(cmd, selectors, silenceChange{recurringOnly: true, write: r.rescheduleSilence, edit: func(s *client.Silence) error {
-				next, err := silence.Skip(*s.Model(), r.con.now())
-				if err != nil {
-					return err
-				}
-				s.StartsAt, s.EndsAt = model.AtMillis(next.StartsAt).Time, model.AtMillis(next.EndsAt).Time
-				return nil
-			}})
+			return r.changeSilences(cmd, selectors,
+				silenceChange{recurringOnly: true, write: r.rescheduleSilence, edit: func(s *client.Silence) error {
+					next, err := silence.Skip(*s.Model(), r.con.now())
+					if err != nil {
+						return err
+					}
+					s.StartsAt, s.EndsAt = model.AtMillis(next.StartsAt).Time, model.AtMillis(next.EndsAt).Time
+					return nil
+				}})
 		},
 	})
 }

@@ -161,7 +161,9 @@ func matchSilences(ctx context.Context, c *client.Client, matchers []string, rec
 
 // lookUpSilences makes the node catch up with the leader, then calls find with all silences. Without
 // a quorum, it passes the silences that the node knows, and blames the quorum if find fails.
-func lookUpSilences(ctx context.Context, c *client.Client, find func([]client.Silence) ([]client.Silence, error)) ([]client.Silence, error) {
+func lookUpSilences(
+	ctx context.Context, c *client.Client, find func([]client.Silence) ([]client.Silence, error),
+) ([]client.Silence, error) {
 	all, err := c.CurrentSilences(ctx)
 	var staleErr error
 	if client.IsUnavailable(err) {
@@ -196,7 +198,8 @@ func checkReplaced(all []client.Silence, ids []string, now time.Time) error {
 			}
 			e, ok := errors.AsType[*silence.ReplacedError](silence.CheckReplaced(byID[all[i].ID], find, model.MillisOf(now)))
 			if ok && !slices.Contains(ids, e.Successor.ID) {
-				return fmt.Errorf("nothing was changed: %w\nHint: if you mean the silence for %s, give the new ID", e, oneLine(e.Successor.MatcherText()))
+				return fmt.Errorf("nothing was changed: %w\nHint: if you mean the silence for %s, give the new ID",
+					e, oneLine(e.Successor.MatcherText()))
 			}
 		}
 	}
@@ -235,10 +238,12 @@ func findSilence(all []client.Silence, selector, listing string) (client.Silence
 		return found[0], nil
 	case 0:
 		if strings.Trim(selector, "0123456789abcdef-") != "" {
-			return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: to select silences by alert name, write %s", selector, formatLabelArgs(map[string]string{"alertname": selector}))
+			return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: to select silences by alert name, write %s",
+				selector, formatLabelArgs(map[string]string{"alertname": selector}))
 		}
 		return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: %s lists the silences", selector, listing)
 	default:
-		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s\nHint: use a longer prefix", len(found), selector, found[0].ID, found[1].ID)
+		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s\nHint: use a longer prefix",
+			len(found), selector, found[0].ID, found[1].ID)
 	}
 }

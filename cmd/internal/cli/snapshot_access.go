@@ -31,10 +31,12 @@ func checkBootstrapAccess(ctx context.Context, saved *fsm.View, extensions []byt
 	if changeAccess {
 		return role, nil
 	}
-	const hint = "Hint: pass --change-access. Keep port 9093 blocked until you have started the node and applied a tocsin.yml that sets access.anonymous"
+	const hint = "Hint: pass --change-access. " +
+		"Keep port 9093 blocked until you have started the node and applied a tocsin.yml that sets access.anonymous"
 	if len(extensions) > 0 { // most clients have no such file
 		if own, err := config.ParseAccess(ctx, extensions, "/"); err != nil || own.IsClosed() && own.AnonymousRole() != role && role != "none" {
-			return "", fmt.Errorf("the restore may open the API: unlike %s, the backup gives anonymous requests the role %s\n%s", installedExtensions, role, hint)
+			return "", fmt.Errorf("the restore may open the API: unlike %s, the backup gives anonymous requests the role %s\n%s",
+				installedExtensions, role, hint)
 		}
 	}
 	return role, nil

@@ -10,7 +10,8 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-const backupConfigUsage = "The node's configuration file, which locates the files that the backup needs. Defaults to that of the package or the Ansible role."
+const backupConfigUsage = "The node's configuration file, which locates the files that the backup needs. " +
+	"Defaults to that of the package or the Ansible role."
 
 // warnOfLackingFiles names each file that the configuration in a backup needs, and that the owner of dataDir cannot
 // read. mainFile and dataDir default to those of the installation.
@@ -20,9 +21,11 @@ func (con *console) warnOfLackingFiles(src *backupSource, mainFile, dataDir stri
 	}
 	switch {
 	case isDirectory(install.ConfigDir):
-		mainFile, dataDir = cmp.Or(mainFile, install.ConfigFile), cmp.Or(dataDir, install.DataDir)
+		mainFile = cmp.Or(mainFile, install.ConfigFile)
+		dataDir = cmp.Or(dataDir, install.DataDir)
 	case isDirectory("/etc/alertmanager"):
-		mainFile, dataDir = cmp.Or(mainFile, "/etc/alertmanager/"+config.MainFile), cmp.Or(dataDir, "/var/lib/alertmanager")
+		mainFile = cmp.Or(mainFile, "/etc/alertmanager/"+config.MainFile)
+		dataDir = cmp.Or(dataDir, "/var/lib/alertmanager")
 	}
 	config.UseDefaultMatcherSyntax()
 	loaded, err := config.Load(src.contents.Config, config.Paths{Main: mainFile}.Options(config.Options{Elsewhere: true}))

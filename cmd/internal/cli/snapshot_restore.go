@@ -50,17 +50,20 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	}
 	key.register(cmd, false)
 	fs := cmd.Flags()
-	fs.BoolVar(&o.Force, "force", false, "Accept a backup from another cluster. With --storage.path, proceed even if a member is running, unless it reports a quorum.")
+	fs.BoolVar(&o.Force, "force", false,
+		"Accept a backup from another cluster. With --storage.path, proceed even if a member is running, unless it reports a quorum.")
 	fs.BoolVar(&yes, "yes", false, "Do not prompt for confirmation.")
 	fs.BoolVar(&o.DryRun, "dry-run", false, "Show the changes without applying them.")
 	fs.BoolVar(&o.Tokens, "api-tokens", false, "Also restore API tokens that were revoked after the backup.")
-	fs.BoolVar(&o.ChangeAccess, "change-access", false, "Accept a backup whose access block differs from the active one. With --storage.path, accept a backup that opens the API.")
+	fs.BoolVar(&o.ChangeAccess, "change-access", false,
+		"Accept a backup whose access block differs from the active one. With --storage.path, accept a backup that opens the API.")
 	fs.StringVar(&dir, "storage.path", "", "Data directory in which to bootstrap a cluster from the backup.")
 	fs.StringVar(&mainFile, "config.file", "", backupConfigUsage)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		needsConfirmation := dir == "" && !yes && !o.DryRun
 		if needsConfirmation && args[0] == standardStream {
-			return usageErrorf("cannot ask for confirmation, because the backup is on standard input\nHint: pass --dry-run to see the changes, then --yes to apply them")
+			return usageErrorf("cannot ask for confirmation, because the backup is on standard input\n" +
+				"Hint: pass --dry-run to see the changes, then --yes to apply them")
 		}
 		src, err := r.verifyBackup(args[0], &key)
 		if err != nil {
@@ -68,7 +71,12 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 		}
 		if dir != "" {
 			r.con.warnOfLackingFiles(src, mainFile, dir) // the restore goes ahead, because the other receivers work
-			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir: dir, force: o.Force, dryRun: o.DryRun, changeAccess: o.ChangeAccess}, src)
+			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{
+				dir:          dir,
+				force:        o.Force,
+				dryRun:       o.DryRun,
+				changeAccess: o.ChangeAccess,
+			}, src)
 		}
 		if needsConfirmation {
 			if err := r.confirmRestore(cmd, src, o); err != nil {
@@ -111,7 +119,8 @@ func (r *remote) confirmRestore(cmd *cobra.Command, src *backupSource, o model.R
 		return errors.New("the backup changes the access block of tocsin.yml\nHint: to restore its access block too, pass --change-access")
 	}
 	if preview.SilencesExpired > 0 {
-		fmt.Fprintf(r.con.stderr, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n", wording.Count(preview.SilencesExpired, "silence"))
+		fmt.Fprintf(r.con.stderr, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n",
+			wording.Count(preview.SilencesExpired, "silence"))
 	}
 	return r.con.confirm()
 }
@@ -311,7 +320,8 @@ func (r *remote) previewBootstrap(ctx context.Context, o bootstrapOptions, src *
 	if hasData {
 		r.con.printf("would move the previous data to a subdirectory of %s\n", dir)
 	}
-	r.con.printf("would bootstrap in %s: the first node of a new cluster, from the backup of cluster %s at index %d\n", dir, result.Previous, src.manifest.Index)
+	r.con.printf("would bootstrap in %s: the first node of a new cluster, from the backup of cluster %s at index %d\n",
+		dir, result.Previous, src.manifest.Index)
 	return r.con.printIfJSON(struct {
 		Dir       string `json:"dir"`
 		DryRun    bool   `json:"dry_run"`
@@ -336,13 +346,15 @@ func (r *remote) bootstrap(ctx context.Context, o bootstrapOptions, src *backupS
 	var unreachable []string
 	permit := func(saved *fsm.View, old []recovery.Member) (err error) {
 		if hash := fmt.Sprintf("%016x", saved.StateHash()); saved.Index() != m.Index || hash != m.StateHash {
-			return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", saved.Index(), hash, m.Index, m.StateHash)
+			return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s",
+				saved.Index(), hash, m.Index, m.StateHash)
 		}
 		if result.anonymousRole, err = checkBootstrapAccess(ctx, saved, o.extensions, o.changeAccess); err != nil {
 			return err
 		}
 		unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: saved.Cluster(), Members: old}, o.force,
-			"to add this machine to that cluster, see `tocsin help nodes`; to restore the backup to that cluster, use `tocsin snapshot restore` without --storage.path")
+			"to add this machine to that cluster, see `tocsin help nodes`; "+
+				"to restore the backup to that cluster, use `tocsin snapshot restore` without --storage.path")
 		return err
 	}
 	done := r.con.startProgress("bootstrapping the cluster")
@@ -358,8 +370,9 @@ func (r *remote) bootstrap(ctx context.Context, o bootstrapOptions, src *backupS
 		return result, withBackupHint(src.name, err)
 	}
 	if len(unreachable) > 0 {
-		fmt.Fprintf(r.con.stderr, "Warning: no response from the backup's nodes (%s). Make sure that they are stopped before you start this node. "+
-			"Otherwise, two clusters will send notifications.\n", strings.Join(unreachable, ", "))
+		fmt.Fprintf(r.con.stderr,
+			"Warning: no response from the backup's nodes (%s). Make sure that they are stopped before you start this node. "+
+				"Otherwise, two clusters will send notifications.\n", strings.Join(unreachable, ", "))
 	}
 	return result, nil
 }

@@ -64,7 +64,8 @@ func (r *remote) verifyBackupWith(path string, k backup.Key) (*backupSource, err
 
 func readPipedBackup(stdin io.Reader) ([]byte, error) {
 	if isTerminal(stdin) {
-		return nil, usageErrorf("cannot read a backup from a terminal\nHint: redirect standard input from a file, and run kubectl exec without -t")
+		return nil, usageErrorf("cannot read a backup from a terminal\n" +
+			"Hint: redirect standard input from a file, and run kubectl exec without -t")
 	}
 	data, err := io.ReadAll(io.LimitReader(stdin, maxPipedBackupBytes+1))
 	switch {

@@ -35,7 +35,8 @@ func (t *table) row(cells ...string) {
 	for i, c := range cells {
 		cells[i] = oneLine(c)
 		if isLast := i == len(cells)-1; !isLast && utf8.RuneCountInString(cells[i]) > t.maxWidth {
-			t.wide, cells[i] = append(t.wide, cells[i]), wideCell
+			t.wide = append(t.wide, cells[i])
+			cells[i] = wideCell
 		}
 	}
 	fmt.Fprintln(t.w, strings.Join(cells, "\t"))

@@ -81,7 +81,8 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 // token's restrictions by omitting the token.
 func (r *remote) warnIfAnonymousCanWrite(ctx context.Context, c *client.Client) {
 	if st, err := c.Status(ctx); err == nil && !rejectsAnonymousAlerts(st.Node.AnonymousRole) {
-		fmt.Fprintf(r.con.stderr, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to restrict them.\n", st.Node.AnonymousRole)
+		fmt.Fprintf(r.con.stderr, "Warning: requests without a token have the role %s, for the alerts of all teams. "+
+			"`tocsin help access` shows how to restrict them.\n", st.Node.AnonymousRole)
 	}
 }
 
@@ -102,7 +103,8 @@ func formatRole(t apitypes.Token) string {
 func (con *console) printToken(t apitypes.Token, secretOut *secretFile) error {
 	if secretOut != nil {
 		if err := secretOut.write(t.Secret); err != nil {
-			return fmt.Errorf("token %s was created but not saved: %w\nHint: revoke it with `tocsin token revoke %s`", t.Name, err, model.ShellQuote(t.Name))
+			return fmt.Errorf("token %s was created but not saved: %w\nHint: revoke it with `tocsin token revoke %s`",
+				t.Name, err, model.ShellQuote(t.Name))
 		}
 		t.Secret = ""
 		con.printf("Created token %s with role %s. It %s. Its secret is in %s.\n", t.Name, formatRole(t), formatTokenExpiry(t), secretOut.path)
@@ -186,7 +188,8 @@ func (r *remote) confirmRevoke(cmd *cobra.Command, name string) error {
 	needsConfirmation := false
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		all, err := c.Tokens(ctx)
-		if err != nil || !slices.ContainsFunc(all, func(t apitypes.Token) bool { return t.Name == name && t.Role == apitypes.RoleIngest && !t.Expired }) {
+		isIngestToken := func(t apitypes.Token) bool { return t.Name == name && t.Role == apitypes.RoleIngest && !t.Expired }
+		if err != nil || !slices.ContainsFunc(all, isIngestToken) {
 			return err
 		}
 		st, err := c.Status(ctx)

@@ -23,7 +23,8 @@ func newWhyCmd(s Streams) *cobra.Command {
 		Args: argsBetween(1, -1, "an alertname or a matcher"),
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
-	showMessages := cmd.Flags().Bool("show-messages", false, "Print what each integration would get now, instead of the timeline. Requires the operator role.")
+	showMessages := cmd.Flags().Bool("show-messages", false,
+		"Print what each integration would get now, instead of the timeline. Requires the operator role.")
 	cmd.RunE = r.runWithFilter(func(ctx context.Context, c *client.Client, filter []string) error {
 		if *showMessages {
 			preview, err := c.Messages(ctx, filter)

@@ -69,9 +69,21 @@ var incident = []struct {
 	{20 * time.Second, 2 * time.Minute, podAlert("checkout-7d9f8-4xk2p")},
 	{20 * time.Second, 2 * time.Minute, podAlert("checkout-7d9f8-m8zq5")},
 	{20 * time.Second, 3 * time.Minute, podAlert("cart-5c6b7-t9wd4")},
-	{30 * time.Second, 4 * time.Minute, shopAlert(tooFewReplicas, "Deployment shop/checkout has 1 of 3 replicas.", map[string]string{"deployment": "checkout"})},
-	{40 * time.Second, 90 * time.Second, highErrorRate.alert("12% of the requests to checkout fail.", map[string]string{"namespace": "shop", "service": "checkout"})},
-	{50 * time.Second, incidentLength, shopAlert(jobFailed, "Job shop/invoices-29471 has failed.", map[string]string{"job_name": "invoices-29471"})},
+	{
+		30 * time.Second,
+		4 * time.Minute,
+		shopAlert(tooFewReplicas, "Deployment shop/checkout has 1 of 3 replicas.", map[string]string{"deployment": "checkout"}),
+	},
+	{
+		40 * time.Second,
+		90 * time.Second,
+		highErrorRate.alert("12% of the requests to checkout fail.", map[string]string{"namespace": "shop", "service": "checkout"}),
+	},
+	{
+		50 * time.Second,
+		incidentLength,
+		shopAlert(jobFailed, "Job shop/invoices-29471 has failed.", map[string]string{"job_name": "invoices-29471"}),
+	},
 }
 
 // incidentAlerts returns the alerts that have started by now in an incident that began at the given

@@ -138,11 +138,13 @@ func (u Unpacking) Plan() Plan {
 	}
 	p.Steps = append(p.Steps, listStep{u.list})
 	for _, name := range u.MissingUsers {
-		p.Notes = append(p.Notes, fmt.Sprintf("this machine has no user %s, so root owns that user's files; to change that, create the user and repeat the command", name))
+		p.Notes = append(p.Notes, fmt.Sprintf("this machine has no user %s, so root owns that user's files; "+
+			"to change that, create the user and repeat the command", name))
 	}
 	for _, group := range u.DroppedGroups {
-		p.Notes = append(p.Notes, fmt.Sprintf("the group %s gets no files, because tar doesn't record whether its permissions were those of an ACL; "+
-			"if it needs them, add the user %s to it and repeat the command", group, u.service))
+		p.Notes = append(p.Notes,
+			fmt.Sprintf("the group %s gets no files, because tar doesn't record whether its permissions were those of an ACL; "+
+				"if it needs them, add the user %s to it and repeat the command", group, u.service))
 	}
 	return p
 }

@@ -146,7 +146,13 @@ func Files(l Layout, binary []byte, docs []Doc) []File {
 		{Path: l.sysusersPath(), Description: "sysusers file", Mode: 0o644, Text: []byte(sysusersText)},
 	}
 	for _, d := range docs {
-		files = append(files, File{Path: path.Join(l.docDir(d.Kind), d.Name), Description: string(d.Kind), Mode: 0o644, Text: d.Text, isDoc: true})
+		files = append(files, File{
+			Path:        path.Join(l.docDir(d.Kind), d.Name),
+			Description: string(d.Kind),
+			Mode:        0o644,
+			Text:        d.Text,
+			isDoc:       true,
+		})
 	}
 	firstDoc := len(files) - len(docs)
 	slices.SortFunc(files[firstDoc:], func(a, b File) int { return cmp.Compare(a.Path, b.Path) })

@@ -90,7 +90,8 @@ func clusterFlagsFor(o Options, f Facts) (flags, notes []string) {
 	if o.Advertise != "" {
 		flags = replaceFlag(flags, advertiseFlag, o.Advertise)
 	} else if kept := valuesOf(flags, advertiseFlag); len(kept) > 0 {
-		notes = append(notes, fmt.Sprintf("the node still advertises %s; to change that, pass --advertise, or remove %s from %s", kept[0], advertiseFlag, EnvFile))
+		notes = append(notes, fmt.Sprintf("the node still advertises %s; to change that, pass --advertise, or remove %s from %s",
+			kept[0], advertiseFlag, EnvFile))
 	}
 	if o.Token != "" {
 		flags = replaceFlag(flags, tokenFlag, TokenFile)
@@ -129,10 +130,12 @@ func (p *Plan) addFirewall(env string, f Facts) {
 	if len(ips) > 0 {
 		p.Steps = append(p.Steps, firewallStep{f.Firewall, ips})
 	}
-	p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for port 9093: unless it has one, allow the addresses of Prometheus and your users with `%s`",
-		f.Firewall, f.Firewall.allowAPICommand()))
+	p.Notes = append(p.Notes,
+		fmt.Sprintf("%s gets no rule for port 9093: unless it has one, allow the addresses of Prometheus and your users with `%s`",
+			f.Firewall, f.Firewall.allowAPICommand()))
 	if len(unresolved) > 0 {
-		p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for %s, which does not resolve: allow 9094/tcp and 9094/udp from there, or run this command again later",
-			f.Firewall, strings.Join(unresolved, ", ")))
+		p.Notes = append(p.Notes,
+			fmt.Sprintf("%s gets no rule for %s, which does not resolve: allow 9094/tcp and 9094/udp from there, or run this command again later",
+				f.Firewall, strings.Join(unresolved, ", ")))
 	}
 }

@@ -74,7 +74,8 @@ func PlanRestore(o Options, f Facts, r Restore, binary []byte, docs []Doc) Plan 
 		}
 	}
 	if dir := DataDirOf(f.Env); dir != DataDir && (r.Files != nil || r.Data != nil) {
-		added.Steps = append(added.Steps, fileStep{File{Path: dir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: accountName, Group: accountName}})
+		added.Steps = append(added.Steps,
+			fileStep{File{Path: dir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: accountName, Group: accountName}})
 	}
 	if r.Data != nil {
 		f.HasData, f.DefaultConfig = false, false // the notes about both would be wrong
@@ -96,7 +97,8 @@ func PlanRestore(o Options, f Facts, r Restore, binary []byte, docs []Doc) Plan 
 			p.Steps[i] = s
 		}
 	}
-	p.Steps, p.Notes = slices.Insert(p.Steps, at, added.Steps...), append(p.Notes, added.Notes...)
+	p.Steps = slices.Insert(p.Steps, at, added.Steps...)
+	p.Notes = append(p.Notes, added.Notes...)
 	return p
 }
 

@@ -33,7 +33,8 @@ func PlanUninstall(opts UninstallOptions, f Facts, docs []Doc) Plan {
 		if dataDir == DataDir {
 			p.Steps = append(p.Steps, removeAccountStep{})
 		} else { // it may hold other files, and the next new account would inherit the ID that can read it
-			p.Notes = append(p.Notes, fmt.Sprintf("%s is kept, and holds your secrets: delete Tocsin's files there, and then run `userdel %s`", dataDir, accountName))
+			p.Notes = append(p.Notes, fmt.Sprintf("%s is kept, and holds your secrets: delete Tocsin's files there, and then run `userdel %s`",
+				dataDir, accountName))
 		}
 	default:
 		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, dataDir, accountName))

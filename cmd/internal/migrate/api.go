@@ -59,7 +59,8 @@ func (a localAPI) client() (*client.Client, error) {
 func findAPI(m *install.Machine, s *app.Settings, credentials commoncfg.HTTPClientConfig) (localAPI, error) {
 	host, port, err := net.SplitHostPort(s.Web.ListenAddresses[0])
 	if err != nil || s.Web.SystemdSocket {
-		return localAPI{}, errors.New("the switch needs an Alertmanager that opens a TCP port itself\nHint: start it with --web.listen-address=HOST:PORT")
+		return localAPI{}, errors.New("the switch needs an Alertmanager that opens a TCP port itself\n" +
+			"Hint: start it with --web.listen-address=HOST:PORT")
 	}
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
@@ -91,7 +92,9 @@ func findAPI(m *install.Machine, s *app.Settings, credentials commoncfg.HTTPClie
 	api.lacksCredentials = len(web.Users) > 0 && credentials.BasicAuth == nil ||
 		needsCertificate && cmp.Or(credentials.TLSConfig.Cert, credentials.TLSConfig.CertFile) == ""
 	// The server is on this machine. A CA would also bring a verification by name, which trustOnly replaces.
-	credentials.ProxyConfig, credentials.TLSConfig.CA, credentials.TLSConfig.CAFile = commoncfg.ProxyConfig{}, "", ""
+	credentials.ProxyConfig = commoncfg.ProxyConfig{}
+	credentials.TLSConfig.CA = ""
+	credentials.TLSConfig.CAFile = ""
 	api.transport, err = commoncfg.NewRoundTripperFromConfig(credentials, "tocsin", append(options, commoncfg.WithKeepAlivesDisabled())...)
 	return api, err
 }

@@ -123,7 +123,13 @@ func (c *carrier) postWhenReady(ctx context.Context, m *install.Machine, to prog
 func (c *carrier) postable(alerts []client.Alert) []client.PostableAlert {
 	out, gap := make([]client.PostableAlert, len(alerts)), time.Since(c.readAt)
 	for i, a := range alerts {
-		out[i] = client.PostableAlert{Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.StartsAt, EndsAt: a.EndsAt.Add(gap), GeneratorURL: a.GeneratorURL}
+		out[i] = client.PostableAlert{
+			Labels:       a.Labels,
+			Annotations:  a.Annotations,
+			StartsAt:     a.StartsAt,
+			EndsAt:       a.EndsAt.Add(gap),
+			GeneratorURL: a.GeneratorURL,
+		}
 	}
 	return out
 }

@@ -21,14 +21,16 @@ func (r *findings) checkState(am *Alertmanager) {
 		return
 	}
 	if am.Silences > 0 {
-		r.add(Same, "silences", "", "active or pending silences: %d; the first start imports them with their IDs from the data directory, along with the notification log, so no one is notified twice", am.Silences)
+		r.add(Same, "silences", "", "active or pending silences: %d; the first start imports them with their IDs from the data directory, "+
+			"along with the notification log, so no one is notified twice", am.Silences)
 	}
 	switch {
 	case am.Members == 2:
 		r.add(Todo, "cluster", "add a third node: a two-node cluster has no quorum while one node is down",
 			"it is one of two instances: with two nodes, the configuration cannot be changed while one is down; notifications still go out")
 	case am.Members > 2 && am.Members%2 == 0:
-		r.add(Changes, "cluster", "", "it is one of %d instances: an even number of nodes tolerates no more failures than one node fewer", am.Members)
+		r.add(Changes, "cluster", "",
+			"it is one of %d instances: an even number of nodes tolerates no more failures than one node fewer", am.Members)
 	case am.Members > 1:
 		r.add(Same, "cluster", "see `tocsin help migrating` to replace them one at a time", "it is one of %d instances", am.Members)
 	}

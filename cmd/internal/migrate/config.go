@@ -18,10 +18,12 @@ func (r *findings) checkConfig(am *Alertmanager) {
 		return
 	}
 	if am.Masked {
-		r.add(Todo, "config", "pass the file with --config", "only the configuration shown by the API was checked, without secrets, templates or referenced files")
+		r.add(Todo, "config", "pass the file with --config",
+			"only the configuration shown by the API was checked, without secrets, templates or referenced files")
 	}
 	if am.runsOtherConfig() {
-		r.add(Todo, "config", "find out which file it uses, or reload it first", "%s is not the configuration that Alertmanager is running (their hashes differ)", am.ConfigFile)
+		r.add(Todo, "config", "find out which file it uses, or reload it first",
+			"%s is not the configuration that Alertmanager is running (their hashes differ)", am.ConfigFile)
 	}
 	v := &model.ConfigVersion{YAML: am.Config}
 	problems := config.Check(config.MainFile, am.Config)
@@ -96,7 +98,9 @@ func (r *findings) checkDuplicateRoutes(v *model.ConfigVersion, masked bool) {
 	}
 	for _, route := range tree.Routes() {
 		if route.LedgerKey(alert.Labels{}) != route.GroupKey(alert.Labels{}) {
-			r.add(Changes, "routes", "", "the route %s to %s is defined more than once: Alertmanager deduplicates their notifications, but Tocsin notifies for each", route.Key, route.Receiver)
+			r.add(Changes, "routes", "",
+				"the route %s to %s is defined more than once: Alertmanager deduplicates their notifications, but Tocsin notifies for each",
+				route.Key, route.Receiver)
 		}
 	}
 }
@@ -147,12 +151,15 @@ func (r *findings) checkReceivers(c *config.Config) {
 		r.add(Changes, "receivers", "", "webhooks and incident services (%d) learn that a notified group has resolved even while it is muted", n)
 	}
 	if n := resolvesMuted[false]; n > 0 {
-		r.add(Changes, "receivers", "to tell them, set resolve_muted: true for their receivers in tocsin.yml", "chat and mail integrations (%d) are not told of alerts that resolve while they are muted", n)
+		r.add(Changes, "receivers", "to tell them, set resolve_muted: true for their receivers in tocsin.yml",
+			"chat and mail integrations (%d) are not told of alerts that resolve while they are muted", n)
 	}
 	total := 0
 	for _, n := range types {
 		total += n
 	}
-	r.add(Changes, "receivers", "", "long or rejected messages, retries and the end of a time interval differ in a few cases; see `tocsin help compatibility`")
-	r.add(Same, "receivers", "", "integrations (%d) of receivers (%d) otherwise send what Alertmanager sends, with the same group keys", total, len(c.Receivers))
+	r.add(Changes, "receivers", "",
+		"long or rejected messages, retries and the end of a time interval differ in a few cases; see `tocsin help compatibility`")
+	r.add(Same, "receivers", "", "integrations (%d) of receivers (%d) otherwise send what Alertmanager sends, with the same group keys",
+		total, len(c.Receivers))
 }

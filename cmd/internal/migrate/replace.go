@@ -124,7 +124,8 @@ func (p *replacement) inspect(ctx context.Context) (err error) {
 	facts.Members = max(p.members, p.countOtherPeers()+1) // Alertmanager doesn't count the machines that have switched
 	p.findings = append(p.findings, Check(&facts)...)
 	if facts.runsOtherConfig() {
-		p.findings.add(Blocker, "reload", "reload Alertmanager, or pass --accept reload", "Tocsin would apply changes in %s that Alertmanager has not loaded", p.am.settings.ConfigFile)
+		p.findings.add(Blocker, "reload", "reload Alertmanager, or pass --accept reload",
+			"Tocsin would apply changes in %s that Alertmanager has not loaded", p.am.settings.ConfigFile)
 	}
 	p.checkNodeSettings()
 	p.findings.checkDependents(p.am.unit)
@@ -172,10 +173,12 @@ func (p *replacement) inspectInstallation(ctx context.Context) (err error) {
 // checkNodeSettings checks that Prometheus and the other machines will find the node.
 func (p *replacement) checkNodeSettings() {
 	if ours, theirs := p.node.DescribeAPI(), p.am.settings.DescribeAPI(); ours != theirs {
-		p.findings.add(Blocker, "web", "remove the --web.* flags from "+install.EnvFile, "Prometheus uses %s, but Tocsin would serve %s", theirs, ours)
+		p.findings.add(Blocker, "web", "remove the --web.* flags from "+install.EnvFile,
+			"Prometheus uses %s, but Tocsin would serve %s", theirs, ours)
 	}
 	if filepath.Clean(p.node.DataDir) == filepath.Clean(p.am.settings.DataDir) {
-		p.findings.add(Blocker, "data", "remove --storage.path from "+install.EnvFile, "Tocsin would use Alertmanager's data directory, which the way back needs")
+		p.findings.add(Blocker, "data", "remove --storage.path from "+install.EnvFile,
+			"Tocsin would use Alertmanager's data directory, which the way back needs")
 	}
 	if others := p.countOtherPeers(); others < p.members-1 {
 		p.findings.add(Blocker, "cluster", "name all machines with --peers, in the same way on each",

@@ -76,7 +76,13 @@ func (p *replacement) inspectFiles() error {
 }
 
 func (p *replacement) copyFile(description, path string, text []byte) {
-	p.fileSteps = append(p.fileSteps, install.FileStep(install.File{Path: path, Description: description, Mode: 0o640, Group: install.Account, Text: text}))
+	p.fileSteps = append(p.fileSteps, install.FileStep(install.File{
+		Path:        path,
+		Description: description,
+		Mode:        0o640,
+		Group:       install.Account,
+		Text:        text,
+	}))
 }
 
 // checkRelativePatterns checks that the node finds the templates that are not copied. A pattern such as
@@ -85,7 +91,8 @@ func (p *replacement) checkRelativePatterns(main []byte, templates []string) {
 	found, _ := config.TemplatePaths(p.machine.Path(install.ConfigFile), main) // the same patterns have just been matched
 	for _, path := range templates {
 		if !slices.Contains(found, path) {
-			p.findings.add(Blocker, "templates", "name it by its absolute path, and reload Alertmanager", "the node would not find %s from %s", path, install.ConfigDir)
+			p.findings.add(Blocker, "templates", "name it by its absolute path, and reload Alertmanager", "the node would not find %s from %s",
+				path, install.ConfigDir)
 		}
 	}
 }
@@ -98,7 +105,8 @@ func (p *replacement) linkIfRelative(f config.File, elsewhere []config.File) {
 	case dependsOnDir && filepath.IsLocal(f.Name):
 		p.fileSteps = append(p.fileSteps, linkStep(filepath.Join(install.ConfigDir, f.Name), f.Path))
 	case dependsOnDir || !filepath.IsAbs(f.Path):
-		p.findings.add(Blocker, "files", "name it by its absolute path, and reload Alertmanager", "the node would not find %s from %s", f.Path, install.ConfigDir)
+		p.findings.add(Blocker, "files", "name it by its absolute path, and reload Alertmanager", "the node would not find %s from %s",
+			f.Path, install.ConfigDir)
 	}
 }
 
@@ -113,7 +121,8 @@ func (p *replacement) grantAccess(files []string) {
 	var joined []string
 	for _, file := range files {
 		if strings.HasPrefix(file, "/run/credentials/") {
-			p.findings.add(Blocker, "files", "name the original file instead, and reload Alertmanager", "%s exists only while %s runs", file, p.am.name)
+			p.findings.add(Blocker, "files", "name the original file instead, and reload Alertmanager", "%s exists only while %s runs",
+				file, p.am.name)
 			continue
 		}
 		err := nodefiles.ReadAs(node, file)

@@ -82,7 +82,12 @@ func (p *retreat) inspect(ctx context.Context) (r findings, err error) {
 	if p.Node, err = nodeClient(p.machine, settings); err != nil {
 		return nil, err
 	}
-	b := &Back{NodeDir: p.machine.Path(filepath.Dir(settings.ConfigFile)), ConfigFile: p.machine.Path(p.am.settings.ConfigFile), Flags: joinWords(p.am.flags), User: p.am.user}
+	b := &Back{
+		NodeDir:    p.machine.Path(filepath.Dir(settings.ConfigFile)),
+		ConfigFile: p.machine.Path(p.am.settings.ConfigFile),
+		Flags:      joinWords(p.am.flags),
+		User:       p.am.user,
+	}
 	requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := b.ReadNode(requestCtx, p.Node, settings); err != nil {
@@ -145,8 +150,10 @@ func (p *retreat) plan(o *Options) error {
 	p.add(
 		stopStep(from.unit, nil), // the node keeps its alerts on disk
 		// Without the node's state, the files are emptied. Old silences or an old log would hold back notifications.
-		writeStep("write the silences to "+file(silencesFile).Path, file(silencesFile), func(*install.Machine) ([]byte, error) { return p.silences, nil }),
-		writeStep("write the open incidents to "+file(notificationLogFile).Path, file(notificationLogFile), func(*install.Machine) ([]byte, error) { return p.notificationLog, nil }),
+		writeStep("write the silences to "+file(silencesFile).Path,
+			file(silencesFile), func(*install.Machine) ([]byte, error) { return p.silences, nil }),
+		writeStep("write the open incidents to "+file(notificationLogFile).Path,
+			file(notificationLogFile), func(*install.Machine) ([]byte, error) { return p.notificationLog, nil }),
 		startStep(to.unit),
 		alerts.postStep(to),
 	)
@@ -194,7 +201,8 @@ func (p *retreat) readState(ctx context.Context, alerts *carrier, node program) 
 		isKnown := log.Add(h) && same[h.Receiver] && hasAlert[route.GroupKeyOf(h.Group)]
 		if !isKnown && h.Open && p.sendsResolved(h) {
 			_, group := h.Key().Routed()
-			orphans = append(orphans, fmt.Sprintf("Alertmanager may not resolve this incident, so close it by hand: receiver %q, group %s", h.Receiver, group))
+			orphans = append(orphans, fmt.Sprintf("Alertmanager may not resolve this incident, so close it by hand: receiver %q, group %s",
+				h.Receiver, group))
 		}
 	}
 	p.Plan.Notes = append(p.Plan.Notes, slices.Compact(orphans)...)

@@ -81,7 +81,8 @@ func renderHTML(source []byte) (template.HTML, error) {
 		return "", fmt.Errorf("render help topic: %w", err)
 	}
 	// Wide blocks scroll, and need the focus to do so by keyboard. Text is escaped, so only tags match.
-	scrollable := strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<div class="scroll" tabindex="0"><table>`, "</table>", "</table></div>")
+	scrollable := strings.NewReplacer("<pre>", `<pre tabindex="0">`,
+		"<table>", `<div class="scroll" tabindex="0"><table>`, "</table>", "</table></div>")
 	return template.HTML(scrollable.Replace(b.String())), nil
 }
 

@@ -82,7 +82,8 @@ func (r terminal) table(table *tables.Table, width int) string {
 		var cells []string
 		for cell := row.FirstChild(); cell != nil; cell = cell.NextSibling() {
 			i, text := len(cells), r.inline(cell)
-			cells, widths[i] = append(cells, text), max(widths[i], ansi.StringWidth(text))
+			cells = append(cells, text)
+			widths[i] = max(widths[i], ansi.StringWidth(text))
 		}
 		rows = append(rows, cells)
 	}
@@ -215,7 +216,8 @@ func hang(start, text string) string {
 func indent(text, first, rest string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		lines[i], first = strings.TrimRight(first+line, " "), rest
+		lines[i] = strings.TrimRight(first+line, " ")
+		first = rest
 	}
 	return strings.Join(lines, "\n")
 }

@@ -47,7 +47,8 @@ func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 	case err != nil:
 		s.log.Error("Failed to read saved alerts; waiting for sources and peers to repost them", "loaded", loaded, "err", err)
 	case corrupt > 0:
-		s.log.Error("Dropped corrupt saved alerts; waiting for sources and peers to repost them", "loaded", loaded, "dropped", corrupt, "err", firstErr)
+		s.log.Error("Dropped corrupt saved alerts; waiting for sources and peers to repost them",
+			"loaded", loaded, "dropped", corrupt, "err", firstErr)
 		s.wake()
 	case loaded > 0:
 		s.log.Info("Loaded saved alerts", "count", loaded, "awaiting_resend", kept, "duration", time.Since(began))

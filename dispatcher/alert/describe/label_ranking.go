@@ -58,7 +58,8 @@ func rankLabels(alerts []*alert.Alert, keys []string) (labels []rankedLabel) {
 	for i, name := range names {
 		l := rankedLabel{name: name, values: []string{lead.Labels.Get(name)}, differs: i < len(differing)}
 		own := strings.TrimPrefix(name, "exported_")
-		l.isKey, l.isCited = slices.Contains(keys, name), mentions(description, l.values[0]) || mentions(summary, l.values[0])
+		l.isKey = slices.Contains(keys, name)
+		l.isCited = mentions(description, l.values[0]) || mentions(summary, l.values[0])
 		l.isTechnical = isTechnicalLabel(lead, name) || name == "job" && !l.isKey && !l.isCited
 		if l.isKey && len(keys) < lead.Labels.Len() && (name == "service" || name == "endpoint") {
 			l.isTechnical = false // the route has chosen this label

@@ -174,7 +174,8 @@ func tellRowsApart(rows [][]*alert.Alert, titles []string, locations []Location)
 		locationOf := make(map[*alert.Alert]*Location)
 		for _, i := range indexes {
 			a := &alert.Alert{Labels: SharedLabels(rows[i])}
-			standIns, locationOf[a] = append(standIns, a), &locations[i]
+			standIns = append(standIns, a)
+			locationOf[a] = &locations[i]
 		}
 		alike := [][]*alert.Alert{standIns}
 		for _, l := range rankLabels(standIns, nil) {

@@ -102,7 +102,8 @@ func highestLevel(s string, levels ...string) string {
 		if i < 0 {
 			return ""
 		}
-		highest, s = min(highest, i), strings.TrimFunc(s[len(levels[i]):], isSeparator)
+		highest = min(highest, i)
+		s = strings.TrimFunc(s[len(levels[i]):], isSeparator)
 		if s == "" {
 			return levels[highest]
 		}

@@ -152,7 +152,8 @@ func (m *Notifier) auth(att *transport.Attempt, mechanisms string) (smtp.Auth, e
 		switch mechanism {
 		case "PLAIN", "LOGIN":
 		case "CRAM-MD5":
-			file, secret = m.conf.AuthSecretFile, string(m.conf.AuthSecret)
+			file = m.conf.AuthSecretFile
+			secret = string(m.conf.AuthSecret)
 		default:
 			errs = errors.Join(errs, fmt.Errorf("%s is not supported", mechanism))
 			continue

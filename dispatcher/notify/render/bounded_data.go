@@ -65,7 +65,8 @@ func BoundedPairs(all, preferred map[string]string) (kept map[string]string, cut
 		} else if preferred[name] != "" {
 			p.rank = 1
 		}
-		sorted, total = append(sorted, p), total+p.size
+		sorted = append(sorted, p)
+		total += p.size
 	}
 	kept = map[string]string{}
 	if total <= maxPairsBytes {

@@ -25,7 +25,10 @@ var layoutsText string
 // Layouts returns Tocsin's templates, which lay out a summary for each service. They need the
 // functions from AddFuncs. The result is shared and must not be modified.
 var Layouts = sync.OnceValues(func() ([]*texttemplate.Template, error) {
-	parsed, err := texttemplate.New(LayoutPrefix + "layouts").Funcs(texttemplate.FuncMap(template.DefaultFuncs)).Funcs(layoutFuncs).Parse(layoutsText)
+	parsed, err := texttemplate.New(LayoutPrefix + "layouts").
+		Funcs(texttemplate.FuncMap(template.DefaultFuncs)).
+		Funcs(layoutFuncs).
+		Parse(layoutsText)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +82,8 @@ var slackMentionStart = strings.NewReplacer("<!", "&lt;!", "<@", "&lt;@")
 func withoutSlackMentions(data *template.Data) *template.Data {
 	defuse := func(value string) string { return markup.DefuseMentions(slackMentionStart.Replace(value)) }
 	safe := *data
-	safe.GroupLabels, safe.CommonLabels = mapValues(data.GroupLabels, defuse), mapValues(data.CommonLabels, defuse)
+	safe.GroupLabels = mapValues(data.GroupLabels, defuse)
+	safe.CommonLabels = mapValues(data.CommonLabels, defuse)
 	return &safe
 }
 

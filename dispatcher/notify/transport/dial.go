@@ -52,7 +52,8 @@ const fallbackLogInterval = 10 * time.Minute
 // NewDialer returns a dialer for the integrations of one receiver.
 func NewDialer(o DialOptions) *Dialer {
 	d := &Dialer{strict: strictResolver, override: o.Dial, addresses: &sharedAddresses}
-	d.log, d.fallbackLogs = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &rate.Sometimes{Interval: fallbackLogInterval}
+	d.log = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	d.fallbackLogs = &rate.Sometimes{Interval: fallbackLogInterval}
 	if o.Team {
 		d.addresses = &addressCache{} // a team must not evict other receivers' addresses
 	}

@@ -197,7 +197,8 @@ func (r mappedText) unescape() mappedText {
 	for i := 0; i < len(r.text); {
 		plain, n := unescapeFirst(r.text[i:])
 		for _, c := range []byte(plain) {
-			out.text, out.offsets = append(out.text, c), append(out.offsets, r.offsets[i])
+			out.text = append(out.text, c)
+			out.offsets = append(out.offsets, r.offsets[i])
 		}
 		i += n
 	}

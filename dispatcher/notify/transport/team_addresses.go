@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-var errForbiddenAddress = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; for the machine, see local_receivers in `tocsin help teams`")
+var errForbiddenAddress = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; " +
+	"for the machine, see local_receivers in `tocsin help teams`")
 
 // metadataServices lists the addresses at which cloud providers serve credentials. Link-local
 // addresses are omitted, because checkTeamAddress rejects all of them.

@@ -166,7 +166,8 @@ func (ix *Index) build(v RecordView) *snapshot {
 		return snap
 	}
 	slices.SortFunc(all, func(x, y *model.Ack) int { return cmp.Or(cmp.Compare(y.At, x.At), cmp.Compare(x.ID, y.ID)) })
-	snap.byAlert, snap.byID = make(map[model.AlertHash][]*model.Ack), make(map[string]*model.Ack, len(all))
+	snap.byAlert = make(map[model.AlertHash][]*model.Ack)
+	snap.byID = make(map[string]*model.Ack, len(all))
 	snap.all = all
 	for _, a := range all {
 		a.SetResolved(resolved[a.ID])

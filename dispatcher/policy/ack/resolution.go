@@ -71,9 +71,11 @@ func (ix *Index) ResolutionRecords(resolvedAt map[model.AlertHash]model.Millis) 
 			record := byID[x.ID]
 			if record == nil {
 				record = &model.Ack{ID: x.ID + idSeparator + NewID(), By: x.By, Until: x.Until, Teams: x.Teams, EndedBy: EndedByAlert}
-				byID[x.ID], records = record, append(records, record)
+				byID[x.ID] = record
+				records = append(records, record)
 			}
-			record.At, record.Alerts = max(record.At, resolvedAt[h]), append(record.Alerts, h)
+			record.At = max(record.At, resolvedAt[h])
+			record.Alerts = append(record.Alerts, h)
 		}
 	}
 	return records

@@ -34,7 +34,9 @@ const (
 )
 
 func isTimerDatum(d model.Datum) bool {
-	return slices.Contains([]string{timerDatum, timerAsOfDatum, streakDatum, streakSeenDatum, streaksDatum, escalatedDatum, onCallDatum}, d.Key)
+	return slices.Contains([]string{
+		timerDatum, timerAsOfDatum, streakDatum, streakSeenDatum, streaksDatum, escalatedDatum, onCallDatum,
+	}, d.Key)
 }
 
 func timeDatum(key string, at model.Millis) model.Datum {

@@ -14,7 +14,9 @@ type Shifts map[string]rotation.Shift
 
 // ShiftsOf returns the shifts for a group with the given stages, or nil if it reaches no rotation.
 // current returns the current shift of a rotation by its schedule and overrides.
-func ShiftsOf(policies map[string]config.Policy, routeReceiver string, stages []Stage, current func(name string) rotation.Shift) (shifts Shifts) {
+func ShiftsOf(
+	policies map[string]config.Policy, routeReceiver string, stages []Stage, current func(name string) rotation.Shift,
+) (shifts Shifts) {
 	for i := range stages {
 		for _, t := range stages[i].Triggers {
 			if _, known := shifts[t.Rotation]; t.Rotation == "" || known {

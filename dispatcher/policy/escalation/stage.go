@@ -72,7 +72,8 @@ func Stages(policies map[string]config.Policy, routeReceiver string) []Stage {
 	reach = func(to string, t Trigger) {
 		i := slices.IndexFunc(all, func(s Stage) bool { return s.Receiver == to })
 		if i < 0 {
-			i, all = len(all), append(all, Stage{Receiver: to})
+			i = len(all)
+			all = append(all, Stage{Receiver: to})
 		}
 		if !all[i].add(t) {
 			return

@@ -79,7 +79,8 @@ func (g *Group) withStreaks(prev, t Timer) Timer {
 		return t
 	}
 	// Alerts that were restored at a restart may have resolved long ago.
-	t.waiting, t.seen = slices.DeleteFunc(slices.Clone(g.Firing.Minus(g.Restored)), g.Facts.IsAcked), g.tickMillis()
+	t.waiting = slices.DeleteFunc(slices.Clone(g.Firing.Minus(g.Restored)), g.Facts.IsAcked)
+	t.seen = g.tickMillis()
 	if sameRun {
 		from = cmp.Or(from, prev.continues)
 	}

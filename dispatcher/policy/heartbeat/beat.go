@@ -36,7 +36,8 @@ func (w *Watcher) recordPost(h *heartbeat, a *alert.Alert) {
 	if s := w.sources[labels.Hash()]; s == nil || s.beat.event != eventReceived {
 		if h.sources >= MaxSources {
 			if !h.full {
-				w.opts.Logger.Warn("Heartbeat has too many sources; ignoring new ones, use fewer labels in `by`", "heartbeat", h.config.Name, "limit", MaxSources)
+				w.opts.Logger.Warn("Heartbeat has too many sources; ignoring new ones, use fewer labels in `by`",
+					"heartbeat", h.config.Name, "limit", MaxSources)
 			}
 			h.full = true
 			return

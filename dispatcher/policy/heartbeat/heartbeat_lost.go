@@ -213,5 +213,6 @@ func (s *source) lostAlert(now time.Time, partitioned bool) alert.Alert {
 // isOwnLostAlert reports whether a is a HeartbeatLost alert of this cluster, as opposed to one that
 // another cluster has forwarded.
 func isOwnLostAlert(a *alert.Alert) bool {
-	return a.Name() == config.HeartbeatLost && a.Annotations.Get(alert.LastBeatAnnotation) != "" && a.Annotations.Get(alert.PathAnnotation) == ""
+	return a.Name() == config.HeartbeatLost && a.Annotations.Get(alert.LastBeatAnnotation) != "" &&
+		a.Annotations.Get(alert.PathAnnotation) == ""
 }

@@ -30,7 +30,12 @@ func (s *source) isWatched() bool {
 func (s *source) timeout() time.Duration { return s.heartbeat.config.After }
 
 func (s *source) status() model.Heartbeat {
-	h := model.Heartbeat{Name: s.heartbeat.config.Name, Labels: byValues(s.heartbeat.config, s.marker.Load().Labels), After: model.Seconds(s.timeout().Seconds()), From: s.beat.from}
+	h := model.Heartbeat{
+		Name:   s.heartbeat.config.Name,
+		Labels: byValues(s.heartbeat.config, s.marker.Load().Labels),
+		After:  model.Seconds(s.timeout().Seconds()),
+		From:   s.beat.from,
+	}
 	if s.beat.event == eventReceived {
 		h.Last = model.At(s.beat.at)
 	}

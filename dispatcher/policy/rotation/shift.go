@@ -30,7 +30,10 @@ type Shift struct {
 func At(r *config.Rotation, overrides []*model.Override, t time.Time) Shift {
 	s, now := scheduled(r, t), model.Millis(t.UnixMilli())
 	if o := winner(r, overrides, now, func(*model.Override) bool { return true }); o != nil {
-		s.Override, s.Member, s.From, s.Until = o, o.Member, o.From.Time(), o.Until.Time()
+		s.Override = o
+		s.Member = o.Member
+		s.From = o.From.Time()
+		s.Until = o.Until.Time()
 		if !o.KeepsShift() {
 			s.Absent = regularMember(r, overrides, s.From)
 		}

@@ -216,7 +216,8 @@ func (p *peerPoller) read(ctx context.Context, address string, state *peer) {
 	}
 	state.warned = time.Now()
 	if stateErr != nil {
-		p.log.Warn("Failed to copy the notification log from an Alertmanager peer; notifications may be repeated", "peer", address, "err", stateErr)
+		p.log.Warn("Failed to copy the notification log from an Alertmanager peer; notifications may be repeated",
+			"peer", address, "err", stateErr)
 	}
 	if silencesErr != nil {
 		p.log.Warn("Failed to copy silences from a peer", "peer", address, "err", silencesErr)

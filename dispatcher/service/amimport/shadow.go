@@ -94,7 +94,8 @@ func (s *Shadow) Status() *model.ShadowStatus {
 
 // RefuseSilence returns the error for a user's change of a silence. It has the kind model.ErrInvalid.
 func (s *Shadow) RefuseSilence() error {
-	return model.Errorf(model.ErrInvalid, "this node is a shadow, so its silences have no effect on real notifications; use Alertmanager at %s instead", s.Status().SilencesURL())
+	return model.Errorf(model.ErrInvalid,
+		"this node is a shadow, so its silences have no effect on real notifications; use Alertmanager at %s instead", s.Status().SilencesURL())
 }
 
 // reading is what one poll has read from one instance. A field is valid only if its error is nil.
@@ -149,7 +150,8 @@ func (s *Shadow) poll(ctx context.Context) {
 	if err != nil {
 		status.Problem = "failed to store Alertmanager's silences or the counts: " + err.Error()
 	} else if len(skips) > 0 {
-		status.Problem = fmt.Sprintf("Alertmanager's silences that the shadow ignores: %d; the first is %s: %s", len(skips), skips[0].Record, skips[0].Reason)
+		status.Problem = fmt.Sprintf("Alertmanager's silences that the shadow ignores: %d; the first is %s: %s",
+			len(skips), skips[0].Record, skips[0].Reason)
 	}
 	status.Counts = s.trial.counts()
 

@@ -43,7 +43,8 @@ func (c Caller) FilterAlerts(alerts []*alert.Alert) (owned []*alert.Alert, teams
 	}
 	for _, a := range alerts {
 		if owner, ok := c.Scope.Owner(a.Labels); ok {
-			owned, teams = append(owned, a), teams.With(owner)
+			owned = append(owned, a)
+			teams = teams.With(owner)
 		}
 	}
 	if len(owned) == 0 {

@@ -90,7 +90,13 @@ func (l *listener) recordFailure(err error) {
 	} else {
 		l.ownFailures.Add(1)
 	}
-	p := &model.ButtonProblem{Service: l.bot.Service, Receiver: l.receiver, Error: l.describe(err), Conflict: errors.Is(err, errConflict), Since: model.At(s.opts.Now())}
+	p := &model.ButtonProblem{
+		Service:  l.bot.Service,
+		Receiver: l.receiver,
+		Error:    l.describe(err),
+		Conflict: errors.Is(err, errConflict),
+		Since:    model.At(s.opts.Now()),
+	}
 	if old := l.problem.Load(); old != nil && old.Conflict == p.Conflict {
 		p.Since = old.Since
 	} else {

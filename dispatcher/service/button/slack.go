@@ -96,7 +96,12 @@ func (l *listener) newSocketClient(ctx context.Context) (*socketmode.Client, err
 	if err != nil {
 		return nil, err
 	}
-	dialer := &websocket.Dialer{NetDialContext: l.bot.Dial, Proxy: settings.Proxy(), TLSClientConfig: tlsConfig, HandshakeTimeout: requestTimeout}
+	dialer := &websocket.Dialer{
+		NetDialContext:   l.bot.Dial,
+		Proxy:            settings.Proxy(),
+		TLSClientConfig:  tlsConfig,
+		HandshakeTimeout: requestTimeout,
+	}
 	api := slack.New("", slack.OptionAppLevelToken(l.token), slack.OptionAPIURL(l.bot.URL), slack.OptionHTTPClient(client))
 	return socketmode.New(api, socketmode.OptionDialer(dialer), socketmode.OptionReadLimit(maxEventBytes)), nil
 }

@@ -32,9 +32,10 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		return f.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	}
 	return &metrics{
-		hash:         newHashMetric(r),
-		success:      gauge("alertmanager_config_last_reload_successful", "Whether the last configuration reload attempt was successful."),
-		successTime:  gauge("alertmanager_config_last_reload_success_timestamp_seconds", "Timestamp of the last successful configuration reload."),
+		hash:    newHashMetric(r),
+		success: gauge("alertmanager_config_last_reload_successful", "Whether the last configuration reload attempt was successful."),
+		successTime: gauge("alertmanager_config_last_reload_success_timestamp_seconds",
+			"Timestamp of the last successful configuration reload."),
 		receivers:    gauge("alertmanager_receivers", "Number of configured receivers."),
 		rev:          gauge("tocsin_config_rev", "Version of the configuration that this node runs."),
 		fileDiffers:  gauge("tocsin_config_file_differs", "Whether this node's configuration file has a change that has not been applied."),
@@ -43,7 +44,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Name: "tocsin_team_config_ok", Help: "Whether a team's configuration file is loaded (1) or skipped (0).",
 		}, []string{"team"}),
 		broken: f.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "tocsin_receiver_broken", Help: "Set to 1 for each receiver that misses notifications or gets plain ones because of its configuration.",
+			Name: "tocsin_receiver_broken",
+			Help: "Set to 1 for each receiver that misses notifications or gets plain ones because of its configuration.",
 		}, []string{"receiver", "effect"}),
 	}
 }

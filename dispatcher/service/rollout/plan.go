@@ -40,7 +40,9 @@ type Planner struct {
 }
 
 // NewPlanner returns a Planner that compares versions with the one that m runs.
-func NewPlanner(m *Manager, alerts *alert.Store, history *statelog.Log, state AlertState, acks Acks, overrides dispatcher.Overrides) *Planner {
+func NewPlanner(
+	m *Manager, alerts *alert.Store, history *statelog.Log, state AlertState, acks Acks, overrides dispatcher.Overrides,
+) *Planner {
 	return &Planner{manager: m, alerts: alerts, history: history, state: state, acks: acks, overrides: overrides}
 }
 

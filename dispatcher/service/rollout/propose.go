@@ -17,7 +17,9 @@ import (
 //
 // Apply returns a *config.InvalidError if this node or another voter cannot load v, and model.ErrConflict if baseRev is
 // not active. It also returns the errors of [CheckAccess].
-func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64, source model.ConfigSource) (uint64, error) {
+func (m *Manager) Apply(
+	ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64, source model.ConfigSource,
+) (uint64, error) {
 	if problems := m.Check(ctx, v, source); len(problems) > 0 {
 		return 0, &config.InvalidError{Problems: problems}
 	}
@@ -37,7 +39,9 @@ func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigV
 // checkAndPropose asks the other voters to check a version that this node has accepted, and proposes it if none
 // objects. A voter that cannot load the active version could not notify, because the ledger would refuse its claims
 // (I13).
-func (m *Manager) checkAndPropose(ctx context.Context, actor model.Actor, source model.ConfigSource, put command.PutConfig) (uint64, error) {
+func (m *Manager) checkAndPropose(
+	ctx context.Context, actor model.Actor, source model.ConfigSource, put command.PutConfig,
+) (uint64, error) {
 	active := m.active()
 	if model.RevOf(active) != put.BaseRev {
 		return 0, model.ErrConflict // the checks must compare the version with the one that it replaces

@@ -144,7 +144,8 @@ func checkComplete(dir, base *model.ConfigVersion) error {
 	case dir.Tocsin == nil && len(base.Tocsin) > 0:
 		lacks, emptyFile = config.ExtensionsFile, config.ExtensionsFile
 	case len(dir.Teams) == 0 && len(base.Teams) > 0:
-		lacks, emptyFile = "files of teams", config.TeamFile(base.Teams[0].Name)
+		lacks = "files of teams"
+		emptyFile = config.TeamFile(base.Teams[0].Name)
 	default:
 		return nil
 	}

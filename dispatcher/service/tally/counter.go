@@ -134,7 +134,8 @@ func (c *counter) addFailure(d *model.Delivery, times int) {
 	f, partly := &c.failure, d.Outcome == model.OutcomeSent
 	if c.isOver || f.Times == 0 || f.Partly != partly {
 		// One group's retries can span the successes of others.
-		*f, c.isOver = Failure{Partly: partly, Since: max(c.last, cmp.Or(d.RetriedSince, timeOf(d)))}, false
+		*f = Failure{Partly: partly, Since: max(c.last, cmp.Or(d.RetriedSince, timeOf(d)))}
+		c.isOver = false
 	}
 	f.Times += times
 	f.Last, f.Node, f.Error = timeOf(d), d.Node, d.Error

@@ -233,7 +233,8 @@ func (r *Recorder) Inhibited(sourceFingerprint uint64, a *alert.Alert) {
 	}
 	r.record(func() eventrecorder.EventData {
 		u := a.ToUpstream()
-		return eventrecorder.NewInhibitionMutedAlertEvent(nil, u.Fingerprint(), u.Labels, []prommodel.Fingerprint{prommodel.Fingerprint(sourceFingerprint)})
+		return eventrecorder.NewInhibitionMutedAlertEvent(nil, u.Fingerprint(),
+			u.Labels, []prommodel.Fingerprint{prommodel.Fingerprint(sourceFingerprint)})
 	})
 }
 
@@ -270,7 +271,12 @@ var matcherTypes = map[labels.MatchType]silencepb.Matcher_Type{
 // SilenceProto converts s to Alertmanager's type, without its annotations.
 func SilenceProto(s *model.Silence) *silencepb.Silence {
 	out := &silencepb.Silence{
-		Id: s.ID, StartsAt: toTimestamp(s.StartsAt), EndsAt: toTimestamp(s.EndsAt), UpdatedAt: toTimestamp(s.UpdatedAt), CreatedBy: s.CreatedBy, Comment: s.Comment,
+		Id:        s.ID,
+		StartsAt:  toTimestamp(s.StartsAt),
+		EndsAt:    toTimestamp(s.EndsAt),
+		UpdatedAt: toTimestamp(s.UpdatedAt),
+		CreatedBy: s.CreatedBy,
+		Comment:   s.Comment,
 	}
 	for _, set := range s.MatcherSets {
 		ms := &silencepb.MatcherSet{}

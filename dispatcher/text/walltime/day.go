@@ -51,7 +51,8 @@ func (r reading) nextWeekday(today time.Time, ahead int, from time.Time) (time.T
 	if t, _ := inZone(r.wallOn(first), r.zone); ahead == 0 || !t.After(from) { // an error leaves a nearby time
 		return second, nil
 	}
-	return time.Time{}, fmt.Errorf(`"next %s" can mean %s or %s; write the date`, first.Weekday(), first.Format("Jan 2"), second.Format("Jan 2"))
+	return time.Time{}, fmt.Errorf(`"next %s" can mean %s or %s; write the date`,
+		first.Weekday(), first.Format("Jan 2"), second.Format("Jan 2"))
 }
 
 // parseDate parses "2027-01-08", "jan 8" or "8th january 2027". Without a year, it searches from from.

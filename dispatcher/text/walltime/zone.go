@@ -35,7 +35,8 @@ func LoadZone(name string) (*time.Location, error) {
 	}
 	meanings := zonesAbbreviated(name)
 	if last := len(meanings) - 1; last > 0 {
-		return nil, fmt.Errorf("%s can mean %s or %s; write one of those", strings.ToUpper(name), strings.Join(meanings[:last], ", "), meanings[last])
+		return nil, fmt.Errorf("%s can mean %s or %s; write one of those",
+			strings.ToUpper(name), strings.Join(meanings[:last], ", "), meanings[last])
 	}
 	if zone := loadFirst(slices.Concat(meanings, []string{zoneAtOffset(name)}, zonesOfCity(joined))...); zone != nil {
 		return zone, nil

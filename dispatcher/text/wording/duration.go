@@ -43,7 +43,8 @@ func Period(d time.Duration) string {
 	var parts []string
 	take := func(size time.Duration, unit string) {
 		if d >= size {
-			parts, d = append(parts, strconv.FormatInt(int64(d/size), 10)+" "+unit), d%size
+			parts = append(parts, strconv.FormatInt(int64(d/size), 10)+" "+unit)
+			d %= size
 		}
 	}
 	if days := units[0]; d >= days.minimum {

@@ -24,7 +24,8 @@ var errPlainHTTP = errors.New("the issuer uses HTTPS, but this endpoint does not
 // newClient returns an HTTP client for the provider. It keeps no connections, so it needs no
 // cleanup. dial may be nil.
 func newClient(c *config.OIDC, dial notify.DialFunc) (*http.Client, error) {
-	client, err := commoncfg.NewClientFromConfig(*c.HTTPConfig, "oidc", commoncfg.WithDialContextFunc(dial), commoncfg.WithKeepAlivesDisabled())
+	client, err := commoncfg.NewClientFromConfig(*c.HTTPConfig,
+		"oidc", commoncfg.WithDialContextFunc(dial), commoncfg.WithKeepAlivesDisabled())
 	if err != nil {
 		return nil, fmt.Errorf("http_config: %w", err)
 	}

@@ -114,7 +114,8 @@ func (p *Prober) Probe(ctx context.Context, c *config.OIDC) error {
 		return fmt.Errorf("the provider calls itself %.200q; write exactly that as the issuer", mismatch.Discovered)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot use the issuer %s: %s; correct the URL, or set a CA or a proxy in access.oidc.http_config", c.Issuer, maskedSummary(err, c))
+		return fmt.Errorf("cannot use the issuer %s: %s; correct the URL, or set a CA or a proxy in access.oidc.http_config",
+			c.Issuer, maskedSummary(err, c))
 	}
 	return nil
 }

@@ -29,7 +29,9 @@ var ErrExpired = errors.New("the JWT has expired")
 const maxJWTBytes = 64 << 10
 
 // algorithms are the accepted signature algorithms. All of them are asymmetric.
-var algorithms = []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.EdDSA}
+var algorithms = []string{
+	oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.EdDSA,
+}
 
 // IsIssuerOf reports whether bearer is a JWT that claims to come from this provider. It verifies
 // nothing, and sends no request.
