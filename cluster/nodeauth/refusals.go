@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"tocsin/cluster/logthrottle"
+	"tocsin/cluster/netaddr"
 )
 
 // Refusals counts refused peers and logs each kind of refusal at most once a minute per host. It is
@@ -21,7 +22,7 @@ type Refusals struct {
 // message for the same host at most once a minute. args are additional slog attributes.
 func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
 	r.count.Add(1)
-	host := HostOf(from)
+	host := netaddr.Host(from)
 	if !r.throttle.Allow(msg + host) {
 		return
 	}
@@ -34,15 +35,3 @@ func (r *Refusals) Log(msg string, from net.Addr, reason error, args ...any) {
 
 // Count returns the number of refusals, including those that were not logged.
 func (r *Refusals) Count() uint64 { return r.count.Load() }
-
-// HostOf returns an address without its port.
-func HostOf(a net.Addr) string {
-	if a == nil {
-		return ""
-	}
-	host, _, err := net.SplitHostPort(a.String())
-	if err != nil {
-		return a.String()
-	}
-	return host
-}

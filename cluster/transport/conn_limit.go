@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"tocsin/cluster/nodeauth"
+	"tocsin/cluster/netaddr"
 )
 
 // minIdleTime is how long a connection is normally safe from eviction by a new one.
@@ -48,7 +48,7 @@ func NewConnLimit(slots int, isKnownHost func(host string) bool) *ConnLimit {
 
 // Add takes a slot for c until Remove is called. It reports false if no slot is available.
 func (l *ConnLimit) Add(c net.Conn) bool {
-	host := nodeauth.HostOf(c.RemoteAddr())
+	host := netaddr.Host(c.RemoteAddr())
 	entry := &limitedConn{host: host, known: l.isKnownHost(host), since: time.Now()}
 	evicted, ok := l.add(c, entry)
 	if evicted != nil {

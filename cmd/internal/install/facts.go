@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/netaddr"
 )
 
 // resolveTimeout limits the total time spent resolving peer names.
@@ -67,19 +68,9 @@ func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Fa
 	f.HasSystemd = err == nil
 	f.Firewall = detectFirewall(ctx, m)
 	interfaces, _ := net.InterfaceAddrs() // after an error, no peer is recognized as this machine
-	f.Addresses = InterfaceIPs(interfaces)
+	f.Addresses = netaddr.InterfaceIPs(interfaces)
 	f.Resolved = resolveHosts(ctx, append(hostsOf(o.Peers), hostsOf(peersOf(clusterFlags(f.Env)))...))
 	return f, nil
-}
-
-// InterfaceIPs returns the IP addresses of interfaces.
-func InterfaceIPs(interfaces []net.Addr) (ips []netip.Addr) {
-	for _, a := range interfaces {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			ips = append(ips, p.Addr().Unmap())
-		}
-	}
-	return ips
 }
 
 // hostsOf returns the host part of each host:port address.
