@@ -46,9 +46,20 @@ func (w Wait) Diagnose(responses []Response) (checks []Check, isSettled bool) {
 		}
 	}
 	checks = append(rep, Diagnose(responses)...)
+	w.Judge(checks)
 	return checks, isSettled && len(rep) > 0 && !slices.ContainsFunc(checks, func(c Check) bool {
 		return c.Result != OK && slices.Contains([]string{CheckPosts, CheckNode, CheckMember, CheckQuorum, CheckPeers}, c.Name)
 	})
+}
+
+// Judge turns the warnings about a lost file or an absent peer into failures. Usually such a file or machine is gone
+// on purpose. But a wait ends a rescue, which isn't complete without it. [Wait.Diagnose] judges its own checks.
+func (Wait) Judge(checks []Check) {
+	for i, c := range checks {
+		if c.Result == Warn && (c.Name == CheckArchive || c.Name == CheckPeers) {
+			checks[i].Result = Fail
+		}
+	}
 }
 
 // lastPost returns the time at which the node last accepted alerts, or the zero time.

@@ -62,7 +62,7 @@ func TestWaitForAbsentPeers(t *testing.T) {
 	for _, n := range nodes {
 		n.Sources[0].Last, n.AbsentPeers = now, []string{"node4:9094 refuses connections"}
 	}
-	if checks, isSettled := w.Diagnose(responses(nodes)); isSettled || doctor.ExitCode(checks) == 0 {
-		t.Errorf("got settled = %t and exit code %d, want a further round and no success", isSettled, doctor.ExitCode(checks))
+	if checks, isSettled := w.Diagnose(responses(nodes)); isSettled || doctor.ExitCode(checks) != 2 {
+		t.Errorf("got settled = %t and exit code %d, want a further round and a failure", isSettled, doctor.ExitCode(checks))
 	}
 }
