@@ -1,5 +1,5 @@
 # Long tests and measurements, which make test-all omits.
-.PHONY: race-full sim-scenarios firings neglect mutants test-kubernetes chaos soak bench microbench vulncheck cover
+.PHONY: race-full sim-scenarios replay-pages firings neglect mutants test-kubernetes chaos soak bench microbench vulncheck cover
 
 race-full: ## Run all tests of make test-long with the race detector
 	CGO_ENABLED=1 $(GOTEST) -race -timeout 90m ./...
@@ -8,6 +8,11 @@ sim-scenarios: SIM_RUNS = 25
 sim-scenarios: ## Simulate on-call, the faults of one node, several sites and StatefulSets, each with SIM_RUNS (25) seeds
 	$(SIM_BUILD) -o bin/sim.test
 	bin/sim.test -test.skip 'TestSimulation|TestRepeats|TestMutants' -test.parallel $(CPUS) -sim.first=$(SIM_FIRST) -sim.runs=$(SIM_RUNS)
+
+replay-pages: SEED = 0
+replay-pages: ## Play one SEED (0) of TestPages so that it repeats exactly, and print the messages
+	$(SIM_BUILD) -pkg dispatcher -o bin/pages.test
+	cd dispatcher && GOMAXPROCS=1 GOGC=off ../bin/pages.test -test.v -test.run '^TestPages$$/^$(SEED)$$' -pages.first=$(SEED) -pages.runs=1
 
 firings: ## Count the flapping alerts that Tocsin and three Alertmanagers lose or delay, in virtual time
 	$(GOTEST) ./dispatcher -v -run TestFiringsUnderFaults -firings.runs=16

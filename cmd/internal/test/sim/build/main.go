@@ -21,6 +21,7 @@ func main() {
 	race := flag.Bool("race", false, "build with the race detector")
 	trace := flag.Bool("steps", false, "enable -sim.steps, which records scheduling decisions")
 	listMenus := flag.Bool("menus", false, "print a value for -sim.menu that covers every kind of fault in few seeds")
+	pkg := flag.String("pkg", "cmd/internal/test/sim", "the directory of the package whose tests to build")
 	flag.Parse()
 	if *listMenus {
 		fmt.Println(strings.Join(menus(), "/"))
@@ -37,7 +38,7 @@ func main() {
 			patchedGo, runtime.Version())
 		os.Exit(1)
 	}
-	o := options{out: *out, pkg: "tocsin/cmd/internal/test/sim", patches: slices.Concat(exact, hooks), tags: "exact", race: *race}
+	o := options{out: *out, pkg: "tocsin/" + *pkg, patches: slices.Concat(exact, hooks), tags: "exact", race: *race}
 	if *trace {
 		o.patches, o.tags = append(o.patches, steps...), "exact,steps"
 	}
