@@ -58,10 +58,8 @@ func TestAbandonedAttemptsAreLimited(t *testing.T) {
 }
 
 // I2, I3: a hung request is canceled, and then retried with the same delivery ID.
+// It runs with -short too, so that make race sees the cancellation.
 func TestHungRequestIsRetried(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds of CPU time")
-	}
 	t.Parallel()
 	withCluster(t, 3, simpleConfig("1s", "5m", "4h"), func(tc *testCluster) {
 		var first atomic.Pointer[notify.Message]
