@@ -37,7 +37,7 @@ func (i *Integration) withoutTemplateStrings(err error) string {
 // findTemplateError returns the outermost error of the template packages in err's tree, or nil. It goes by
 // the message, because a syntax error has no type of its own.
 func findTemplateError(err error) error {
-	if err == nil || strings.HasPrefix(err.Error(), "template: ") {
+	if err == nil || strings.HasPrefix(err.Error(), "template: ") || strings.HasPrefix(err.Error(), "html/template:") {
 		return err
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {

@@ -18,6 +18,7 @@ func TestCauseOfAStoredError(t *testing.T) {
 		{text: "telegram: retry after 7 (429)", isRateLimit: true},
 		{text: `Post "https://hook.test/": oauth2: cannot fetch token: 429 Too Many Requests`, isRateLimit: true},
 		{text: `sent as plain text: render text: template: :1:429: executing "" at <.X>: bad`, isTemplate: true},
+		{text: `sent as a plain message: render html: html/template::1:12: no such template "ticket"`, isTemplate: true},
 		{text: "unexpected status code 502: the backend said: unexpected status code 429"},
 		{text: "unexpected status code 400: unknown template: card"},
 		{text: `channel "#http-429": unexpected status code 403`},
