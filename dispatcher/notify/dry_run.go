@@ -15,9 +15,13 @@ import (
 	"net"
 	"net/http"
 	netmail "net/mail"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+
+	amconfig "github.com/prometheus/alertmanager/config"
 
 	"tocsin/dispatcher/notify/transport"
 	"tocsin/fsm/model"
@@ -26,18 +30,60 @@ import (
 // maxShownBytes limits the body of a request in a dry run, because masking is costly.
 const maxShownBytes = 64 << 10
 
-// dryRun is like Send, but opens no connection and returns the requests in Result.Requests. It
-// assumes that the service accepts each request and knows nothing of the group. It changes no
-// metric, and no state of i.
-func (i *Integration) dryRun(ctx context.Context, m Message, shownBytes int) Result {
-	if i.Name() == "sns" {
-		return Result{Err: errors.New("SNS has no dry run, because signing a request may fetch credentials from AWS")}
+// StandIn returns the nth word that can replace a hidden text in a receiver's settings. No markup or encoding of a
+// message changes it, and a dry run shows it as masked.
+func StandIn(n int) string { return "xmasked" + strconv.Itoa(n) + "x" }
+
+var standIns = regexp.MustCompile(`(?i)(xmasked\d+x)+`)
+
+// maskedReceiver returns a function that builds rc with o.MaskForPreview applied, or nil if that is not set.
+func maskedReceiver(rc amconfig.Receiver, o Options) func() *Receiver {
+	mask := o.MaskForPreview
+	if mask == nil {
+		return nil
 	}
+	o.MaskForPreview = nil
+	return sync.OnceValue(func() *Receiver { return Build(mask(rc), o) }) // most receivers are never previewed
+}
+
+// preview is like Send, but opens no connection and returns the requests in Result.Requests. The outcome is that
+// of the real settings, and the requests are those of the masked ones.
+func (i *Integration) preview(ctx context.Context, m Message) Result {
+	rec := i.newRecorder(&m, maxShownBytes)
+	if i.masked == nil {
+		return i.dryRun(ctx, m, rec)
+	}
+	rec.shownBytes = 0
+	r := i.dryRun(ctx, m, rec)
+	if len(r.Requests) == 0 {
+		return r
+	}
+	// rec keeps the keys that it has seen, because a template file may repeat one.
+	rec.shownBytes, rec.alerts, rec.requests = maxShownBytes, m.Alerts, nil
+	shown := i.masked().dryRun(ctx, m, rec)
+	r.Requests = shown.Requests
+	if (shown.Err == nil) != (r.Err == nil) || (shown.Warning == "") != (r.Warning == "") {
+		r.Note = strings.TrimPrefix(r.Note+"; the real message differs, because it depends on a masked value", "; ")
+	}
+	return r
+}
+
+// newRecorder returns a recorder that masks the secrets of i and m.
+func (i *Integration) newRecorder(m *Message, shownBytes int) *requestRecorder {
 	rec := &requestRecorder{service: i.Name(), shownBytes: shownBytes, secrets: make(transport.Secrets)}
 	if i.configuredSecrets != nil {
 		i.configuredSecrets(rec.secrets.Add)
 	}
 	rec.secrets.Add(m.linkToken())
+	return rec
+}
+
+// dryRun sends m to rec. It assumes that the service accepts each request and knows nothing of the group. It changes
+// no metric, and no state of i.
+func (i *Integration) dryRun(ctx context.Context, m Message, rec *requestRecorder) Result {
+	if i.Name() == "sns" {
+		return Result{Err: errors.New("SNS has no dry run, because signing a request may fetch credentials from AWS")}
+	}
 	m.onSigned = rec.secrets.Add
 	m.DryRun = false // the copy really sends, but to rec
 	r := i.recordingTo(rec).Send(ctx, &m)
@@ -58,7 +104,7 @@ func (i *Integration) sendInShadow(ctx context.Context, m *Message) (r Result) {
 	if i.Name() == "sns" {
 		r.Skipped = len(m.alertsToSend(i.SendResolved())) == 0
 	} else {
-		r = i.dryRun(ctx, *m, 0)
+		r = i.dryRun(ctx, *m, i.newRecorder(m, 0))
 	}
 	r.Note = model.ShadowNote
 	r.Data = m.Data
@@ -80,6 +126,7 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 	return &Integration{
 		identity: i.identity, receiver: i.receiver, upstream: i.upstream, logger: slog.New(slog.DiscardHandler),
 		observed: i.observed, proxySecrets: i.proxySecrets, usesWebhookSender: i.usesWebhookSender,
+		configuredSecrets: i.configuredSecrets, hiddenTexts: i.hiddenTexts,
 		conf: i.conf, maxAlerts: i.maxAlerts, key: i.key, summarizer: i.summarizer, forward: i.forward, forms: i.forms, bot: i.bot,
 		without: func(t tier) *Integration { return i.without(t).recordingTo(rec) },
 		notifiers: notifierCache{build: func() (*notifier, error) {
@@ -104,6 +151,8 @@ func (i *Integration) recordingTo(rec *requestRecorder) *Integration {
 type requestRecorder struct {
 	service    string
 	shownBytes int
+	// alerts are those whose labels and annotations stay readable.
+	alerts []MessageAlert
 
 	mu       sync.Mutex // guards the fields below
 	secrets  transport.Secrets
@@ -153,6 +202,7 @@ func (rec *requestRecorder) addEmail(server, from string, to []string, text []by
 
 // add records a request as text, with its secrets masked. The caller must hold rec.mu.
 func (rec *requestRecorder) add(target string, header http.Header, body []byte, isSecret func(header string) bool) {
+	rec.revealAlerts()
 	lines := []string{target}
 	for _, name := range slices.Sorted(maps.Keys(header)) {
 		value := "<secret>"
@@ -166,7 +216,20 @@ func (rec *requestRecorder) add(target string, header http.Header, body []byte, 
 	if len(body) > rec.shownBytes {
 		lines = slices.Insert(lines, 1, fmt.Sprintf("(Only the start of the body is shown here. All of its %d KiB would be sent.)", len(body)>>10))
 	}
-	rec.requests = append(rec.requests, strings.Join(lines, "\n"))
+	rec.requests = append(rec.requests, standIns.ReplaceAllString(strings.Join(lines, "\n"), "<secret>"))
+}
+
+// revealAlerts stops masking the values that viewers see in the alerts anyway. One of them may also be a part of the
+// request's URL, or belong to a label with a name such as "key". The caller must hold rec.mu.
+func (rec *requestRecorder) revealAlerts() {
+	for _, a := range rec.alerts {
+		for _, value := range a.Alert.Labels.All() {
+			rec.secrets.Remove(value)
+		}
+		for _, value := range a.Alert.Annotations.All() {
+			rec.secrets.Remove(value)
+		}
+	}
 }
 
 // IndentRequest returns one of Result.Requests with its body indented, if that is JSON.

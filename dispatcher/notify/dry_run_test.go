@@ -90,8 +90,8 @@ func TestDryRunMasksWhatTheConfigurationMasks(t *testing.T) {
 		{"webhook_configs: [{url: 'https://hush1.api.example.com/v1'}]", "POST https://<secret>.api.example.com/v1"},
 		{"webhook_configs: [{url: 'http://10.20.30.40:80/hush'}]", "POST http://10.20.30.40:80/<secret>"},
 		{
-			"webhook_configs: [{url: 'http://x', payload: {signature: 'hush&1', credentials: {pin: [hush2]}, link: 'http://me:hush3@x', text: shown}}]",
-			`"text":"shown"`,
+			"webhook_configs: [{url: 'http://x', payload: {signature: 'hush&1', credentials: {pin: [hush2]}, link: 'http://me:hush3@x', text: '{{ .Status }}'}}]",
+			`"text":"firing"`,
 		},
 		{"email_configs: [{to: a@b.example, from: a@b.example, smarthost: 'm:25', headers: {Cookie: hush4}}]", "Cookie: <secret>"},
 		{"webhook_configs: [{url_file: " + file + "}]", "the URL must start with http://"},

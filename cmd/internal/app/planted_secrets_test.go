@@ -24,6 +24,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 )
 
 const echoServer = "http://10.0.0.101:80"
@@ -180,30 +181,33 @@ func TestNoFieldOfAFileShowsItsSecret(t *testing.T) {
 	}
 }
 
-// credential matches a planted secret from a field that reaches or unlocks a service, as opposed to a message's text.
-var credential = regexp.MustCompile(`key|token|secret|password|auth_|http_config|oauth2|authorization|proxy|values|(api|app|webhook)_url|(webhook|pagerduty|incidentio)_configs_0_url|forward`)
-
-// wantNoCredentialInMessages reads the messages of all groups, which are parallel. They show an operator their texts,
-// but nothing that the dry run of a test would mask.
-func wantNoCredentialInMessages(t *testing.T, n *testNode, groups int) {
+// wantNoLeakInPreviews reads the messages of all groups, which are parallel, in each way that an operator has.
+func wantNoLeakInPreviews(t *testing.T, n *testNode, token string, groups int) {
 	t.Helper()
-	page := n.mustDo(t, http.MethodGet, "/"+regexp.MustCompile(`group\?id=\w+`).FindString(n.mustDo(t, http.MethodGet, "/", "")), "")
+	read := func(method, path, body string) string {
+		t.Helper()
+		w := n.doRemote(method, path, body, "Authorization", "Bearer "+token)
+		if w.Code != http.StatusOK {
+			t.Fatalf("%s %s = %d %s, want 200", method, path, w.Code, w.Body)
+		}
+		wantNoLeak(t, path, w.Body.String())
+		return w.Body.String()
+	}
+	page := read(http.MethodGet, "/"+regexp.MustCompile(`group\?id=\w+`).FindString(read(http.MethodGet, "/", "")), "")
 	ids := regexp.MustCompile(`(?:messages\?id|twin)=(\w+)`).FindAllStringSubmatch(page, -1)
 	if len(ids) != groups {
 		t.Errorf("the group links to the messages of %d groups, want %d", len(ids), groups)
 	}
 	for _, id := range ids {
-		text := n.mustDo(t, http.MethodGet, "/messages?id="+id[1], "")
-		receiver := regexp.MustCompile(`<h3>\w+\[0] of (\w+)`).FindStringSubmatch(text)
+		text := read(http.MethodGet, "/messages?id="+id[1], "")
+		receiver := regexp.MustCompile(`<h3>[^<]+ of (\w+)`).FindStringSubmatch(text)
 		if receiver == nil {
 			t.Fatalf("group %s has no message: %s", id[1], text)
 		}
-		tested := n.mustDo(t, http.MethodPost, adminPath+"/receivers/"+receiver[1]+"/test", `{"dry_run":true}`)
-		for _, shown := range leak.FindAllString(text, -1) {
-			if credential.MatchString(shown) || !strings.Contains(tested, shown) {
-				t.Errorf("the message to %s shows %s", receiver[1], shown)
-			}
-		}
+		read(http.MethodPost, adminPath+"/receivers/"+receiver[1]+"/test", `{"dry_run":true}`)
+	}
+	if text := read(http.MethodGet, adminPath+"/messages", ""); !strings.Contains(text, "POST "+echoServer) {
+		t.Errorf("the messages lack requests, so the test proves nothing: %.300s", text)
 	}
 }
 
@@ -278,13 +282,15 @@ func TestAnonymousViewerReadsNoSecret(t *testing.T) {
 		for _, path := range []string{api + "audit", "/notifications"} {
 			pages["root's "+path] = n.do(http.MethodGet, path, "").Body.String()
 		}
-		wantNoCredentialInMessages(t, n, len(receivers))
+		wantNoLeakInPreviews(t, n, tc.issueToken(n, "ann", "operator", 0), len(receivers))
+		pages["the plan"] = fmt.Sprint(n.plannedMessages(t, "", decodeAs[apitypes.ConfigProposal](t, string(proposal))))
 		for path, text := range pages {
 			wantNoLeak(t, path, text)
 		}
 		for path, want := range map[string]string{
 			"/api/v2/status": "title_link", api + "config": "payload", api + "deliveries?limit=1000": "echo <secret>", api + "status": "/discord[0]",
 			paths[0]: `"discord[0]"`, paths[1]: `"webhook[0]"`, paths[2]: "payload", paths[5]: `"webhook[0]"`, "root's " + api + "audit": "discord[0] failed",
+			"the plan": "POST " + echoServer,
 		} {
 			if !strings.Contains(pages[path], want) {
 				t.Errorf("%s lacks %q, so the test proves nothing: %.300s", path, want, pages[path])

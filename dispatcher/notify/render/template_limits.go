@@ -21,7 +21,7 @@ type renderer = sandbox.Renderer
 // templateUse returns which strings of a configuration field Alertmanager renders.
 func templateUse(f reflect.StructField) sandbox.Use {
 	switch {
-	case notTemplated(f):
+	case IsLiteral(f):
 		return sandbox.Literal
 	case YAMLKey(f) == "attributes": // of SNS
 		return sandbox.KeysAndValues
@@ -30,9 +30,9 @@ func templateUse(f reflect.StructField) sandbox.Use {
 	}
 }
 
-// notTemplated reports whether Alertmanager uses a configuration field literally, even if its value
+// IsLiteral reports whether Alertmanager uses a configuration field literally, even if its value
 // looks like a template.
-func notTemplated(f reflect.StructField) bool {
+func IsLiteral(f reflect.StructField) bool {
 	t := f.Type
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -100,7 +100,7 @@ func applyLimits(v reflect.Value, service, path string, optional []string) refle
 		c := reflect.New(v.Type()).Elem()
 		c.Set(v)
 		for f, field := range SetFields(c) {
-			if f.IsExported() && !notTemplated(f) {
+			if f.IsExported() && !IsLiteral(f) {
 				field.Set(applyLimits(field, service, strings.TrimPrefix(path+"."+f.Name, "."), optional))
 			}
 			if field.Kind() == reflect.String && identifierKey.MatchString(YAMLKey(f)) {
@@ -178,7 +178,7 @@ func prerender(v reflect.Value, execute func(string) string) {
 		}
 	case reflect.Struct:
 		for f, field := range v.Fields() {
-			if f.IsExported() && !notTemplated(f) && f.Type != reflect.TypeFor[*url.URL]() {
+			if f.IsExported() && !IsLiteral(f) && f.Type != reflect.TypeFor[*url.URL]() {
 				prerender(field, execute)
 			}
 		}

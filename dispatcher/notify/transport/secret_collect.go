@@ -113,6 +113,9 @@ func (s Secrets) Add(text string) {
 	}
 }
 
+// Remove removes a text that has turned out to be public.
+func (s Secrets) Remove(text string) { delete(s, foldText(text)) }
+
 // AddRequest adds the secrets in a request as it was written, including headers that transports
 // added.
 func (s Secrets) AddRequest(r *http.Request) {
