@@ -52,7 +52,10 @@ func (d *Dispatcher) PreviewMessages(ctx context.Context, req PreviewRequest) *m
 		case len(out.Groups) == maxPreviewGroups:
 			out.More++
 		default:
-			out.Groups = append(out.Groups, v.group.preview(ctx, isAllowed))
+			// A group without messages would say that no one gets any.
+			if p, isPartial := v.group.preview(ctx, isAllowed); len(p.Messages) > 0 || !isPartial {
+				out.Groups = append(out.Groups, p)
+			}
 		}
 	}
 	if out.More > 0 {
@@ -91,7 +94,8 @@ func (run *configRun) proposedRun(c *config.Config) *configRun {
 	return next
 }
 
-func (g *group) preview(ctx context.Context, isAllowed func(*delivery) bool) model.GroupPreview {
+// preview renders the allowed messages of g. isPartial reports whether there are others.
+func (g *group) preview(ctx context.Context, isAllowed func(*delivery) bool) (out model.GroupPreview, isPartial bool) {
 	if key := g.currentKey(); key != g.ledgerKey { // the next tick would change the incident's key
 		next := g.withKey(key)
 		for _, r := range g.records() {
@@ -99,26 +103,32 @@ func (g *group) preview(ctx context.Context, isAllowed func(*delivery) bool) mod
 		}
 		g = next
 	}
-	out := model.GroupPreview{Receiver: g.route.Receiver, GroupKey: g.key, Messages: []model.RenderedMessage{}}
+	out = model.GroupPreview{Receiver: g.route.Receiver, GroupKey: g.key, Messages: []model.RenderedMessage{}}
 	if slices.ContainsFunc(g.deliveries, func(d *delivery) bool { return catalog.Lookup(d.key.Integration).KeepsIncidents }) {
 		out.IncidentKey = upstream.Key(g.key).Hash()
 	}
 	t := g.dispatcher.readTimers(&GroupView{group: g, mode: g.dispatcher.sending.Mode()})
 	for _, d := range g.deliveries {
-		if m, reason := d.previewMessage(t.view, t.reach); m != nil && isAllowed(d) {
-			m.DryRun, m.Check = true, ctx.Err
-			r := g.dispatcher.sending.Try(ctx, d.integration, m)
-			shown := model.RenderedMessage{
-				Receiver: d.key.Receiver, Integration: g.run.description().PublicName(d.key.Receiver, d.key.Integration),
-				Reason: reason, Warning: strings.Trim(r.Warning+"; "+r.Note, "; "), Requests: r.Requests,
-			}
-			if r.Err != nil {
-				shown.Error = r.Err.Error()
-			}
-			out.Messages = append(out.Messages, shown)
+		m, reason := d.previewMessage(t.view, t.reach)
+		if m == nil {
+			continue
 		}
+		if !isAllowed(d) {
+			isPartial = true
+			continue
+		}
+		m.DryRun, m.Check = true, ctx.Err
+		r := g.dispatcher.sending.Try(ctx, d.integration, m)
+		shown := model.RenderedMessage{
+			Receiver: d.key.Receiver, Integration: g.run.description().PublicName(d.key.Receiver, d.key.Integration),
+			Reason: reason, Warning: strings.Trim(r.Warning+"; "+r.Note, "; "), Requests: r.Requests,
+		}
+		if r.Err != nil {
+			shown.Error = r.Err.Error()
+		}
+		out.Messages = append(out.Messages, shown)
 	}
-	return out
+	return out, isPartial
 }
 
 // previewMessage returns the delivery's next message, and says why it would be sent. It returns nil if
