@@ -21,6 +21,9 @@ func IsDenied(err error) bool {
 	return errors.Is(err, model.ErrUnauthenticated) || errors.Is(err, model.ErrPermissionDenied) || errors.Is(err, model.ErrThrottled)
 }
 
+// LacksToken reports whether err rejects an anonymous request that a token could allow.
+func LacksToken(err error) bool { return errors.Is(err, reason(reasonNoToken)) }
+
 // The values of the metric label "reason".
 const (
 	reasonUnknown   = "unknown_token"

@@ -119,7 +119,9 @@ func safeRedirect(target string) string {
 // ShowDenied responds to a request that the gate has rejected, and offers to sign in.
 func (u *UI) ShowDenied(c echo.Context, denied *model.Error) error {
 	r := c.Request()
-	b := signInBody{Why: sentence(denied.Message), Form: respond.Status(denied.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
+	// Before the first token is created, the status is 403. The form then says how to create one, and takes it.
+	mayNeedToken := respond.Status(denied.Kind) != http.StatusForbidden || access.LacksToken(denied)
+	b := signInBody{Why: sentence(denied.Message), Form: mayNeedToken || access.SignedIn(access.Actor(r.Context())) != ""}
 	if !b.Form {
 		b.Why += " " + sentence(denied.Hint)
 	}
