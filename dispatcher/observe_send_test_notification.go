@@ -22,10 +22,21 @@ type TestRequest struct {
 	Integration string
 	// By names the person who requested the test. It appears in the message.
 	By string
+	// Labels are added to the test alert and its group, for recipients that come from labels. See AlertLabels.
+	Labels map[string]string
 	// Resolved sends a resolved notification, which closes the incident that an earlier test has opened.
 	Resolved bool
 	// DryRun sends nothing, and returns the requests in notify.Result.Requests instead.
 	DryRun bool
+}
+
+// AlertLabels returns the labels of the test alert. Its name and the label test are fixed, so that no one takes it
+// for a real alert, and a resolved test closes no real incident.
+func (t TestRequest) AlertLabels() alert.Labels {
+	labels := map[string]string{alert.SeverityLabel: "critical"}
+	maps.Copy(labels, t.Labels)
+	labels["alertname"], labels["test"] = testAlertName, "true"
+	return alert.NewLabels(labels)
 }
 
 // TestResult is the outcome of a test notification at one integration.
@@ -122,8 +133,10 @@ const testAlertName = "TocsinTest"
 // testMessage returns the message for a group with one critical test alert.
 func (d *Dispatcher) testMessage(t TestRequest, integration string) *notify.Message {
 	now := d.opts.Now()
-	group := alert.NewLabels(map[string]string{"alertname": testAlertName})
-	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": testAlertName, alert.SeverityLabel: "critical", "test": "true"}))
+	a := alert.FromLabels(t.AlertLabels())
+	grouped := a.Labels.Map()
+	maps.DeleteFunc(grouped, func(name, _ string) bool { return name != "alertname" && t.Labels[name] == "" })
+	group := alert.NewLabels(grouped)
 	a.Annotations = alert.NewAnnotations(map[string]string{
 		"summary":     "TEST of receiver " + t.Receiver + ": nothing is wrong",
 		"description": "This is what a critical alert looks like. The test was sent by " + t.By + ".",

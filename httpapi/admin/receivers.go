@@ -2,6 +2,7 @@ package admin
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -70,7 +71,13 @@ func (a *API) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, name); err != nil {
 		return err
 	}
-	results, err := a.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: name, By: access.DisplayName(access.Actor(ctx)), Resolved: body.Resolved, DryRun: body.DryRun})
+	test := dispatcher.TestRequest{
+		Receiver: name, By: access.DisplayName(access.Actor(ctx)), Labels: body.Labels, Resolved: body.Resolved, DryRun: body.DryRun,
+	}
+	if err := checkTestLabels(test); err != nil {
+		return err
+	}
+	results, err := a.svc.Receivers.SendTest(ctx, access.Actor(ctx), test)
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver):
 		return &apiError{http.StatusNotFound, errorBody{Error: dispatcher.ErrNoReceiver.Error(), Hint: "`tocsin receiver list` shows them"}}
@@ -89,6 +96,23 @@ func (a *API) testReceiver(c echo.Context) error {
 		out.Results = append(out.Results, newTestResult(t, notify.PublicName(tested[t.Member], t.Integration)))
 	}
 	return reply(c, http.StatusOK, out)
+}
+
+// checkTestLabels rejects the labels that the test alert would not get as they are given.
+func checkTestLabels(t dispatcher.TestRequest) error {
+	if len(t.Labels) > maxLabels {
+		return badRequest(fmt.Sprintf("at most %d labels are allowed", maxLabels), "")
+	}
+	actual := t.AlertLabels().Map()
+	for _, name := range slices.Sorted(maps.Keys(t.Labels)) {
+		switch value := t.Labels[name]; {
+		case name == "" || value == "":
+			return badRequest(fmt.Sprintf("label %q needs a name and a value", name+"="+value), "")
+		case actual[name] != value:
+			return badRequest(fmt.Sprintf("the label %s of a test alert is always %s", name, actual[name]), "remove that label")
+		}
+	}
+	return nil
 }
 
 func newTestResult(t *dispatcher.TestResult, name string) apitypes.TestResult {

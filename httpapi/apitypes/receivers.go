@@ -14,6 +14,8 @@ type Receiver struct {
 
 // TestReceiverRequest is the body of POST /receivers/{name}/test.
 type TestReceiverRequest struct {
+	// Labels are added to the test alert and its group. They may replace the severity, but not alertname or test.
+	Labels map[string]string `json:"labels,omitempty"`
 	// Resolved selects the resolved notification for the test alert instead of the firing one.
 	Resolved bool `json:"resolved,omitempty"`
 	// DryRun sends nothing, and returns the requests instead.

@@ -107,5 +107,9 @@ func (u *UI) describeTestResults(receiver string, results []dispatcher.TestResul
 			parts[i] = fmt.Sprintf("%s failed: %s.", name, strings.TrimSuffix(clip(t.Result.Err.Error()), "."))
 		}
 	}
+	// A template or a recipient may depend on a label. That explains no failure that a retry could repair.
+	if slices.ContainsFunc(results, func(t dispatcher.TestResult) bool { return t.Result.Err != nil && !t.Result.Retryable }) {
+		parts = append(parts, fmt.Sprintf("The test alert has only the labels %s.", dispatcher.TestRequest{}.AlertLabels()))
+	}
 	return strings.Join(parts, " ")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/notify"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
@@ -52,19 +53,26 @@ func integrationsText(integrations []string, onCall string) string {
 
 func newReceiverTestCmd(r *remote) *cobra.Command {
 	var test apitypes.TestReceiverRequest
+	var labels []string
 	cmd := &cobra.Command{
 		Use:   "test RECEIVER",
 		Short: "Send a test notification to a receiver",
 		Long: "Send a notification for a critical test alert through all integrations of a receiver,\n" +
 			"and show each service's response. Services such as PagerDuty open an incident; close\n" +
 			"it with --resolved.\n\n" +
+			"If a recipient or a channel comes from a label, set it with --label. The test alert's\n" +
+			"group gets the label too, so pass it again with --resolved.\n\n" +
 			"The test of a rotation also goes to the member who is on call.\n\n" +
 			"With --dry-run, the node sends nothing, and the requests and emails are printed with\n" +
 			"secrets masked. This requires the same role as a real test.\n\n" +
 			"The exit code is 1 if any integration fails.",
-		Example: "  tocsin receiver test shop\n  tocsin receiver test shop --resolved\n  tocsin receiver test shop --dry-run",
+		Example: "  tocsin receiver test shop\n  tocsin receiver test shop --resolved\n  tocsin receiver test shop --dry-run --label owner=db",
 		Args:    argsBetween(1, 1, "a receiver name"),
 		RunE: r.run(func(ctx context.Context, c *client.Client, args []string) error {
+			var err error
+			if test.Labels, err = parsePairs("label", labels); err != nil {
+				return err
+			}
 			results, err := c.TestReceiver(ctx, args[0], test)
 			if err != nil {
 				return err
@@ -74,9 +82,10 @@ func newReceiverTestCmd(r *remote) *cobra.Command {
 			} else if err := r.con.print(results, func(t *table) { writeTestResultRows(t, results) }); err != nil {
 				return err
 			}
-			return checkTestResults(args[0], results)
+			return checkTestResults(args[0], test.Labels, results)
 		}),
 	}
+	cmd.Flags().StringArrayVar(&labels, "label", nil, "Further label of the test alert, as NAME=VALUE. Repeatable.")
 	cmd.Flags().BoolVar(&test.Resolved, "resolved", false, "Send the resolved notification for the test alert.")
 	cmd.Flags().BoolVar(&test.DryRun, "dry-run", false, "Print the requests and emails instead of sending them.")
 	cmd.ValidArgsFunction = r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
@@ -141,7 +150,7 @@ func (con *console) printOutcome(failure, warning string, requests []string) {
 }
 
 // checkTestResults returns an error if the receiver has no integrations or any of them failed.
-func checkTestResults(receiver string, results []apitypes.TestResult) error {
+func checkTestResults(receiver string, labels map[string]string, results []apitypes.TestResult) error {
 	failed := 0
 	for i := range results {
 		if !results[i].OK {
@@ -152,7 +161,9 @@ func checkTestResults(receiver string, results []apitypes.TestResult) error {
 	case len(results) == 0:
 		return fmt.Errorf("receiver %s has no integrations to test", receiver)
 	case failed > 0:
-		return fmt.Errorf("%d of %d integrations of receiver %s failed", failed, len(results), receiver)
+		return fmt.Errorf("%d of %d integrations of receiver %s failed\n"+
+			"Hint: the test alert has only the labels %s. If the receiver needs another, add --label NAME=VALUE.",
+			failed, len(results), receiver, dispatcher.TestRequest{Labels: labels}.AlertLabels())
 	}
 	return nil
 }
