@@ -268,7 +268,7 @@ func (c buttonCase) check(p page, f groupFilter) {
 		want = append(want, "Acknowledge with a reason", "Send again")
 	}
 	for _, e := range p.all("btn") {
-		if caption := text(e); !slices.Contains([]string{"Close", "Search", "Show the messages"}, caption) {
+		if caption := text(e); !slices.Contains([]string{"Close", "Search", "Show the messages", "Sign in to see the messages"}, caption) {
 			got = append(got, caption)
 		}
 	}

@@ -26,6 +26,8 @@ type viewBuilder struct {
 	canWrite bool
 	// offersTests is set if the caller may test receivers, or has yet to sign in.
 	offersTests bool
+	// mayTest is set if the caller has the role for tests and previews, at least in some team.
+	mayTest bool
 	// writer is the caller, with the teams that its changes are limited to.
 	writer authz.Caller
 	// foldLines is the number of groups that each fold shows.
@@ -44,6 +46,7 @@ func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig), commonLabels: snap.commonLabels,
 		offersTests: access.MayCall(ctx, receiverTestPolicy) || access.SignedIn(access.Actor(ctx)) == "",
 	}
+	vb.mayTest = access.MayCall(ctx, receiverTestPolicy)
 	vb.setGroups(snap.groups)
 	return vb
 }
