@@ -334,3 +334,73 @@ func TestPreviewRoles(t *testing.T) {
 		}
 	})
 }
+
+func TestPreviewOfAnotherTeamsMemberIsNotCalledEmpty(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const main = `{route: {receiver: all}, receivers: [{name: all}, {name: ann, webhook_configs: [{url: "http://10.0.0.100:80/hook"}]}]}`
+		tc, _ := newClusterOfTeams(t, 1, main)
+		n := tc.nodes[0]
+		extensions := twoTeams + "\nreceivers: {db/r: {rotation: {members: [ann], start: '1999-01-04 09:00', zone: UTC}}}"
+		n.mustDo(t, http.MethodPost, configPath, string(toJSON(t, apitypes.ConfigProposal{Tocsin: &extensions})))
+		tc.post(`{"alertname":"Disk","team":"db"}`, time.Now().Add(time.Hour))
+		if got, want := summarizePreview(n.preview(t, "")), "ann: first notification"; got != want {
+			t.Errorf("an admin got %q, want %q", got, want)
+		}
+		w := n.doRemote(http.MethodGet, adminPath+"/messages", "", "Authorization", "Bearer "+n.tokenOfDB(t, "operator"))
+		p := decodeAs[model.MessagePreview](t, w.Body.String())
+		if len(p.Groups) > 0 || summarizePreview(p) != "Messages to receivers outside your team are not shown." {
+			t.Errorf("the team got %+v, want only the note", p)
+		}
+	})
+}
+
+func TestMessagesButtonOfANewInstallation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, 1)
+		n := tc.nodes[0]
+		n.mustDo(t, http.MethodPost, configPath, string(toJSON(t, apitypes.ConfigProposal{YAML: templateDataConfig})))
+		tc.post(`{"alertname":"Disk"}`, time.Now().Add(time.Hour))
+		group := "/" + regexp.MustCompile(`group\?id=\w+`).FindString(n.mustDo(t, http.MethodGet, "/", ""))
+		button := regexp.MustCompile(`href="(messages\?[^"]+)">([^<]+)`)
+		link := button.FindStringSubmatch(n.doRemote(http.MethodGet, group, "").Body.String())
+		if link == nil || link[2] != "Sign in to see the messages" {
+			t.Fatalf("an anonymous user's button is %q, want it to ask to sign in", link)
+		}
+		page := n.doRemote(http.MethodGet, "/"+link[1], "", "Accept", "text/html").Body.String()
+		for _, want := range []string{`name="token"`, "sudo tocsin token create", `name="next" value="` + link[1]} {
+			if !strings.Contains(page, want) {
+				t.Errorf("the sign-in view lacks %s: %s", want, page)
+			}
+		}
+		page = n.doRemote(http.MethodGet, group, "", "Authorization", "Bearer "+tc.issueToken(n, "ann", "operator", 0)).Body.String()
+		if link := button.FindStringSubmatch(page); link == nil || link[2] != "Show the messages" {
+			t.Errorf("an operator's button is %q, want it to show the messages", link)
+		}
+	})
+}
+
+func TestReceiverTestTakesLabels(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestCluster(t, 1).nodes[0]
+		n.mustDo(t, http.MethodPost, configPath, string(toJSON(t, apitypes.ConfigProposal{YAML: `route: {receiver: r, group_by: [owner]}
+receivers:
+- name: r
+  email_configs:
+  - {to: '{{ .GroupLabels.owner }}@{{ .CommonLabels.severity }}.example', from: b@example.org, smarthost: '10.0.0.101:25'}`})))
+		for labels, want := range map[string]string{
+			`{}`:                               `"ok":false`,
+			`{"owner":"db"}`:                   "to db@critical.example",
+			`{"owner":"db","severity":"info"}`: "to db@info.example",
+			`{"alertname":"Disk"}`:             "the label alertname of a test alert is always TocsinTest",
+			`{"owner":""}`:                     "needs a name and a value",
+		} {
+			w := n.do(http.MethodPost, adminPath+"/receivers/r/test", `{"dry_run":true,"labels":`+labels+`}`)
+			if !strings.Contains(w.Body.String(), want) {
+				t.Errorf("%s: got %d %.300s, want %s", labels, w.Code, w.Body, want)
+			}
+		}
+	})
+}

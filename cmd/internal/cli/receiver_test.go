@@ -21,6 +21,11 @@ func TestReceiver(t *testing.T) {
 	}
 	n.run("receiver", "test", "shop", "--resolved")
 	assertJSON(t, n.requests[len(n.requests)-1].body, `{"resolved":true}`)
+	got = n.run("receiver", "test", "shop", "--label", "owner=a,b", "--label", "severity=info")
+	assertJSON(t, n.requests[len(n.requests)-1].body, `{"labels":{"owner":"a,b","severity":"info"}}`)
+	if want := `{alertname="TocsinTest", owner="a,b", severity="info", test="true"}`; !strings.Contains(got.err, want) {
+		t.Errorf("got %+v, want the failure to list the labels %s", got, want)
+	}
 	if got := n.run("receiver", "test", "quiet"); got.code != 1 || !strings.Contains(got.err, "has no integrations to test") {
 		t.Errorf("got %+v, want an error that there are no integrations", got)
 	}
