@@ -19,8 +19,9 @@ type valueNotifier struct {
 	// rendered returns a copy of the configuration with its free-form values encoded.
 	rendered func(render.ValueRenderer) (conf any, err error)
 	// reason is the failure reason that Alertmanager's notifier reports if rendering fails.
-	reason  upstream.Reason
-	options Options
+	reason    upstream.Reason
+	isWebhook bool
+	options   Options
 }
 
 // newValueNotifier wraps next, which is Alertmanager's notifier for conf. It returns nil unless conf
@@ -32,6 +33,7 @@ func newValueNotifier(next upstream.Integration, conf any, o Options) *valueNoti
 		if c.Payload == nil {
 			return nil
 		}
+		n.isWebhook = true
 		n.rendered = func(r render.ValueRenderer) (_ any, err error) {
 			rendered := *c
 			if rendered.Payload, err = r.Encode(c.Payload); err != nil {
@@ -62,6 +64,9 @@ func (n *valueNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) up
 	data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
 	if hasTruncatedFiring(ctx) {
 		data.Status = "firing"
+	}
+	if reason, ok := ctx.Value(webhookReasonKey{}).(string); ok && n.isWebhook {
+		data.NotificationReason = reason
 	}
 	conf, err := n.rendered(render.ValueRenderer{
 		Render:  func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
