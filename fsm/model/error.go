@@ -67,7 +67,7 @@ func NoQuorum(leader string) *Error {
 	}
 	return &Error{
 		Kind:    ErrUnavailable,
-		Message: "no quorum: " + problem + ", so nothing was written; alerts are still accepted and notifications sent",
+		Message: "no quorum: " + problem + ", so nothing was written; alerting continues",
 		Hint:    "start the nodes that `tocsin status` shows as missing; if most of them are permanently lost, see `tocsin help recover`",
 	}
 }

@@ -291,8 +291,8 @@ func TestSilenceWriteErrors(t *testing.T) {
 		want       string
 		retryAfter string
 	}{
-		{model.NoQuorum(""), 503, `"no quorum: the cluster has no leader, so nothing was written; alerts are still accepted and notifications sent"`, "2"},
-		{&model.Error{Kind: model.ErrUnavailable, Message: model.NoQuorum("c").Message, RetryAfter: 3500 * time.Millisecond}, 503, `"no quorum: the last known leader, c, did not confirm the write, so nothing was written; alerts are still accepted and notifications sent"`, "4"},
+		{model.NoQuorum(""), 503, `"no quorum: the cluster has no leader, so nothing was written; alerting continues"`, "2"},
+		{&model.Error{Kind: model.ErrUnavailable, Message: model.NoQuorum("c").Message, RetryAfter: 3500 * time.Millisecond}, 503, `"no quorum: the last known leader, c, did not confirm the write, so nothing was written; alerting continues"`, "4"},
 		{&model.Error{Kind: model.ErrUnknownOutcome, Cause: errors.New("secret internals")}, 503, `"the outcome is unknown: the cluster did not confirm the write in time, and it may still take effect; check before you repeat it"`, "2"},
 		{model.Errorf(model.ErrLimit, "exceeded maximum number of silences: 5 (limit: 5)"), 400, `"exceeded maximum number of silences: 5 (limit: 5)"`, ""},
 		{&model.Error{Kind: model.ErrNotFound}, 404, `"silence not found"`, ""},
