@@ -107,7 +107,7 @@ func (s *stage) resend(c command.Resend) command.Result {
 	after, verdict := ledger.Resend(s.entry(c.Key), model.Resend{ID: c.ID, By: c.By, At: s.stamp}, c.BaseGen, s.v.revFloor)
 	switch verdict {
 	case ledger.Unknown:
-		return command.Result{Code: command.CodeConflict, Rev: after.Rev, Detail: "it was notified just now; try again if that does not arrive"}
+		return command.Result{Code: command.CodeConflict, Rev: after.Rev, Detail: "it was notified just now"}
 	case ledger.Accepted:
 		s.storeEntry(after)
 		s.change.Resends = append(s.change.Resends, c.Key)

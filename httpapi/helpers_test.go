@@ -73,7 +73,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	catchUp := func(ctx context.Context) error { return n.opts.Services.CatchUp(ctx) }
 	svc := &backend.Services{
 		CatchUp: func(context.Context) error { return nil },
-		Resend:  new(oncall.Resends).Send,
+		Resends: &oncall.Resends{Dispatcher: f, IsShadow: func() bool { return false }},
 		Alerts:  store, Dispatcher: f,
 		Notes: oncall.NewNotes(func() ack.RecordView { return n.records }, n.records, time.Now),
 		Acks:  oncall.NewAcks(ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), n.records, catchUp, time.Now),
@@ -251,3 +251,7 @@ func (noHeartbeats) Forget(context.Context, model.Actor, string, map[string]stri
 }
 
 func (noHeartbeats) IsBeat(*alert.Alert) bool { return false }
+
+func (f *fakes) ResendTargets(*dispatcher.GroupView, model.AlertSet, string) []dispatcher.ResendTarget {
+	return nil
+}

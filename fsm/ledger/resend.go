@@ -12,10 +12,10 @@ const sameResendWindow = model.Millis(10 * 1000)
 //
 // The revision stays the same, so that a request disturbs neither a claim nor the merging of overlays.
 func Resend(e model.Entry, r model.Resend, baseGen, floor uint64) (model.Entry, Verdict) {
-	switch last := e.Resend; {
-	case last.IsWaiting():
+	switch {
+	case e.Resend.IsWaiting():
 		return e, Accepted
-	case last != nil && (last.ID == r.ID || last.Outcome == model.OutcomeSent && last.At <= r.At && r.At < last.At+sameResendWindow):
+	case IsRepeatedResend(e.Resend, r):
 		return e, Repeated
 	case e.Gen != baseGen:
 		return e, Unknown
@@ -25,6 +25,15 @@ func Resend(e model.Entry, r model.Resend, baseGen, floor uint64) (model.Entry, 
 	}
 	e.Resend = &r
 	return e, Accepted
+}
+
+// IsRepeatedResend reports whether r counts as a repetition of an entry's last request, which may be nil.
+func IsRepeatedResend(last *model.Resend, r model.Resend) bool {
+	if last == nil {
+		return false
+	}
+	wasJustSent := last.Outcome == model.OutcomeSent && last.At <= r.At && r.At < last.At+sameResendWindow
+	return last.ID == r.ID || wasJustSent
 }
 
 // finishResend gives a waiting request its outcome, if d is the message that it asked for, or if the receiver has no

@@ -30,6 +30,7 @@ type ResendResult struct {
 	Integration string `json:"integration"`
 	Status      string `json:"status"`
 	Detail      string `json:"detail,omitempty"`
+	Hint        string `json:"hint,omitempty"`
 }
 
 // The statuses of a ResendResult. Tocsin keeps trying a resend that is waiting or has failed.

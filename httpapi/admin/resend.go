@@ -26,14 +26,16 @@ func (a *API) resend(c echo.Context) error {
 		return badRequest("invalid matchers: "+cmp.Or(err, oncall.ErrEmptySelector).Error(), `a matcher looks like alertname="DiskFull"`)
 	}
 	filter := match.NewFilter(matchers)
-	groups := a.svc.Dispatcher.Groups(dispatcher.GroupFilter{Alert: func(x *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(x.Labels) }})
+	matches := func(x *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(x.Labels) }
+	groups := a.svc.Dispatcher.Groups(dispatcher.GroupFilter{Alert: matches})
 	if len(groups) == 0 {
-		hint := cmp.Or(strings.Join(a.why.Ask(matchers).NoMatchHints, " "), "resolved alerts are not sent again; `tocsin why` shows what happened")
+		hint := strings.Join(a.why.Ask(matchers).NoMatchHints, " ")
+		hint = cmp.Or(hint, "resolved alerts are not sent again; `tocsin why` shows what happened")
 		return &apiError{http.StatusNotFound, errorBody{Error: "no matching alert is firing", Hint: hint}}
 	}
 	ctx := c.Request().Context()
 	req.By = cmp.Or(req.By, access.SignedIn(access.Actor(ctx)))
-	results, err := a.svc.Resend(ctx, access.Caller(ctx), req, groups)
+	results, err := a.svc.Resends.Send(ctx, access.Caller(ctx), req, groups)
 	if err != nil {
 		return err
 	}

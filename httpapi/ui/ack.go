@@ -74,13 +74,16 @@ func (u *UI) ackForm(ctx context.Context, q url.Values, isResubmitted bool) fram
 		chosen = vb.selectAlerts(ctx, q).alerts
 	}
 	b.Preview = newPreview(chosen, vb)
-	switch existing := vb.ackOfAll(chosen); {
+	existing, countErr := vb.ackOfAll(chosen), ack.CheckCount(len(chosen))
+	switch {
 	case len(chosen) == 0:
 		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
 	case existing != nil && !isResubmitted:
 		b.Lead, b.Hint = existing.By+" is on it already", existing.Comment
 	case vb.writer.Scope.IsRestricted() && !slices.ContainsFunc(chosen, vb.mayHandle):
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", sentence(vb.writer.ForeignAlertsError().Error())
+	case countErr != nil:
+		b.Lead, b.Hint = b.Preview.Summary()+" firing", sentence(countErr.Error())
 	default:
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
 		b.Action = buildURL("ack", "group", q.Get("group"))
@@ -115,15 +118,14 @@ func (u *UI) postAck(c echo.Context) error {
 	isSame := func(a *model.Ack) bool { return a.Comment == q.Get("comment") }
 	var equal *model.Ack // what another press of the same button has saved, which has another token
 	r, err := saveFormOnce(c, func() *model.Ack { return cmp.Or(u.svc.Acks.Find(id), equal) }, isSame, func() (*model.Ack, error) {
-		var s selection
-		if vb := u.newBuilder(ctx); q.Has("alerts") {
-			s.alerts = vb.decodeAlerts(q.Get("alerts"))
-		} else if s = vb.selectAlerts(ctx, q); s.changed {
+		s := u.newBuilder(ctx).alertsToAck(ctx, q)
+		if s.changed {
 			return nil, errAlertsChanged
 		}
 		by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
 		caller, comment, alerts := access.Caller(ctx), q.Get("comment"), plainAlerts(s.alerts)
-		if equal = u.svc.Acks.FindEqual(ctx, caller, by, comment, alerts); equal != nil {
+		equal = u.svc.Acks.FindEqual(ctx, caller, by, comment, alerts)
+		if equal != nil {
 			return nil, model.ErrConflict
 		}
 		return u.svc.Acks.AddWithID(ctx, caller, id, by, comment, alerts, 0)
@@ -145,6 +147,14 @@ func (u *UI) postAck(c echo.Context) error {
 	}
 }
 
+// alertsToAck returns the alerts that a form has listed, or else those that a button selects.
+func (vb *viewBuilder) alertsToAck(ctx context.Context, q url.Values) selection {
+	if q.Has("alerts") {
+		return selection{alerts: vb.decodeAlerts(q.Get("alerts"))}
+	}
+	return vb.selectAlerts(ctx, q)
+}
+
 var errAlertsChanged = errors.New("the alerts have changed")
 
 // changedText is the toast for a button whose row no longer shows the same alerts.
@@ -154,23 +164,27 @@ const changedText = "Not saved: the alerts have changed since they were shown. C
 // is the time of the latest one that was shown, so that a repetition does not end a newer one.
 func (u *UI) endAck(c echo.Context) error {
 	ctx, q := c.Request().Context(), c.QueryParams()
-	var err error
-	var alerts model.AlertSet
-	if vb := u.newBuilder(ctx); q.Has("ack") {
-		err = u.svc.Acks.End(ctx, access.Caller(ctx), q.Get("ack"))
-		alerts = u.svc.Acks.AlertsOf(q.Get("ack"))
-	} else if s := vb.selectAlerts(ctx, q); s.changed || q.Has("acked") && vb.newestAck(s.alerts) > parseMillis(q.Get("acked")) {
+	if q.Has("ack") {
+		err := u.svc.Acks.End(ctx, access.Caller(ctx), q.Get("ack"))
+		return u.finishAckEnd(c, u.svc.Acks.AlertsOf(q.Get("ack")), err)
+	}
+	vb := u.newBuilder(ctx)
+	s := vb.selectAlerts(ctx, q)
+	if s.changed || q.Has("acked") && vb.newestAck(s.alerts) > parseMillis(q.Get("acked")) {
 		f := vb.alertsFrame(ctx, s.query)
 		f.Status, f.Toast = http.StatusConflict, &toast{Text: changedText}
 		return u.show(c, "alerts", f)
-	} else {
-		err = u.svc.Acks.EndFor(ctx, access.Caller(ctx), plainAlerts(s.alerts), vb.groups)
-		alerts = hashesOf(s.alerts)
 	}
+	err := u.svc.Acks.EndFor(ctx, access.Caller(ctx), plainAlerts(s.alerts), vb.groups)
+	return u.finishAckEnd(c, hashesOf(s.alerts), err)
+}
+
+// finishAckEnd responds to an attempt to end an acknowledgement of the alerts. One that had ended already is no failure.
+func (u *UI) finishAckEnd(c echo.Context, alerts model.AlertSet, err error) error {
 	if err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showAlertsError(c, err)
 	}
-	return u.finish(c, u.ackEndResult(alerts, soleGroup(q)))
+	return u.finish(c, u.ackEndResult(alerts, soleGroup(c.QueryParams())))
 }
 
 func hashesOf(alerts []*dispatcher.GroupedAlert) model.AlertSet {
@@ -219,6 +233,9 @@ type commentBody struct {
 	// submitting the form.
 	Lead, Hint string
 	Preview    preview
+	// Woken names the integrations that a resend notifies, and Spared the others, each with its reason. The form posts
+	// the Receivers of the former.
+	Woken, Spared, Receivers []string
 	// Command is a command line that ends the Hint.
 	Command string
 	// Alerts is the list of alerts to acknowledge; see encodeAlerts.

@@ -29,9 +29,14 @@ func (u *UI) showSilencesWith(c echo.Context, status int, t toast) error {
 	})
 }
 
-// ShowUnavailable shows the alerts view with an error message. The server calls it if it rejects a
+// ShowUnavailable shows a view with an error message. The server calls it if it rejects a
 // change before the handler runs, for example without a quorum.
-func (u *UI) ShowUnavailable(c echo.Context, err error) error { return u.showAlertsError(c, err) }
+func (u *UI) ShowUnavailable(c echo.Context, err error) error {
+	if c.Path() == u.prefix+"/resend" {
+		return u.showResendError(c, err)
+	}
+	return u.showAlertsError(c, err)
+}
 
 // describeError returns the status and the message for a failed change.
 func (u *UI) describeError(err error) (int, string) {

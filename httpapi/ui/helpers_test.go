@@ -63,8 +63,10 @@ type node struct {
 	heartbeats   model.Heartbeats
 	escalations  []dispatcher.Escalation
 	auditEntries []model.AuditEntry
-	// resends holds the distinct requests for a resend.
-	resends []model.ResendRequest
+	// resends holds the requests for a resend that the ledger has stored.
+	resends []model.Resend
+	// resendRefusal, if set, refuses a resend to any integration.
+	resendRefusal *dispatcher.ResendRefusal
 	// escalatingReceiver, if set, is the only receiver that has the escalations.
 	escalatingReceiver string
 	// role is the caller's role. writeErr, if set, is returned by every write. undoURL is the URL
@@ -342,7 +344,7 @@ func (n *node) handler(tb testing.TB) http.Handler {
 			return new(model.MessagePreview)
 		},
 		Why: explainer, History: past, Notes: notes, Dispatcher: n, Versions: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: fakeHeartbeats{node: n},
-		Resend:   n.resend,
+		Resends:  n.newResends(acks),
 		Silences: silenceService, Alerts: n.store,
 		Acks: oncall.NewAcks(acks, &n.records, n.catchUp, clock),
 		Rotations: oncall.NewRotations(oncall.RotationsOptions{

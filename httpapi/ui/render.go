@@ -59,7 +59,7 @@ type frame struct {
 
 // show renders a view and writes it as the response.
 func (u *UI) show(c echo.Context, name string, f frame) error {
-	f.Toast = cmp.Or(f.Toast, takeToast(c))
+	f.Toast = cmp.Or(f.Toast, refusalToast(c.Request(), name, &f), takeToast(c))
 	page, err := u.render(c.Request().Context(), name, f)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (u *UI) render(ctx context.Context, name string, f frame) (*renderedPage, e
 	f.CanSignOut = access.CanSignOut(ctx)
 	f.LinksToAPI = !f.CanSignOut || access.AnonymousMay(ctx, access.Viewer)
 	f.NeedsName = access.SignedIn(actor) == ""
-	f.CanWrite = access.May(ctx, access.Operator)
+	_, f.CanWrite = callerAt(ctx, onCallPolicy)
 	f.OffersSignIn = f.NeedsName && !f.CanWrite && name != "sign-in"
 	if access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
 		f.Tabs = tabs

@@ -10,7 +10,6 @@ import (
 	"tocsin/dispatcher/policy/rotation"
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
 )
 
 // Limits of a rotation in the On call view.
@@ -57,8 +56,7 @@ func (u *UI) getOnCall(c echo.Context) error {
 }
 
 func (u *UI) onCallFrame(ctx context.Context) frame {
-	caller, err := access.CallerAt(ctx, onCallPolicy)
-	canWrite := err == nil && access.May(ctx, access.Operator)
+	caller, canWrite := callerAt(ctx, onCallPolicy)
 	var all []rotationSchedule
 	for _, r := range u.svc.Rotations.List() {
 		all = append(all, u.newSchedule(r, canWrite && caller.MayOverride(r.Name)))

@@ -3,6 +3,7 @@ package ui
 import (
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/labstack/echo/v4"
 
@@ -29,6 +30,19 @@ const (
 	// backgroundHeader marks the requests of app.js whose toast the user would not see.
 	backgroundHeader = "Tocsin-Background"
 )
+
+// refusalToast returns the answer to a form whose handler has set no toast. A handler redirects if it succeeds, so
+// any view in response to a POST is a refusal. app.js keeps the form open and shows only the toast, so a form that
+// has become outdated would seem to do nothing. It returns nil if the view is a form that marks its own problems.
+func refusalToast(r *http.Request, view string, f *frame) *toast {
+	if r.Method != http.MethodPost || slices.Contains([]string{"silence", "override", "sign-in"}, view) {
+		return nil
+	}
+	if b, ok := f.Body.(commentBody); ok && b.Action == "" {
+		return &toast{Text: sentence(b.Lead)}
+	}
+	return &toast{Text: "Not saved: this form is out of date. Close it and try again."}
+}
 
 // leaveToast makes the next view show t.
 func leaveToast(c echo.Context, t toast) {

@@ -39,10 +39,10 @@ type viewBuilder struct {
 }
 
 func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
-	writer, err := access.CallerAt(ctx, onCallPolicy)
+	writer, canWrite := callerAt(ctx, onCallPolicy)
 	vb := &viewBuilder{
 		ui: u, now: u.now(),
-		canWrite: err == nil && access.May(ctx, access.Operator), writer: writer, verdicts: make(map[string]timeline.Verdict),
+		canWrite: canWrite, writer: writer, verdicts: make(map[string]timeline.Verdict),
 		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig), commonLabels: snap.commonLabels,
 		offersTests: access.MayCall(ctx, receiverTestPolicy) || access.SignedIn(access.Actor(ctx)) == "",
 	}

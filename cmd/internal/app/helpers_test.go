@@ -74,7 +74,7 @@ func newTestCluster(t *testing.T, size int) *testCluster {
 var quickTests = []string{
 	"TestOneNode", "TestDamagedFilesAreSetAside", "TestDamagedRecordIsRepaired", "TestMetricsAndSilenceLog",
 	"TestCanceledExamineIsNotCached", "TestExamineCanBeCanceled", "TestOwnCertificatesBetweenNodes",
-	"TestMissingOwnCertificates", "TestStopWhileStarting", "TestInvalidFileFailsStartupWithPeers",
+	"TestMissingOwnCertificates", "TestStopWhileStarting", "TestInvalidFileFailsStartupWithPeers", "TestResendIsTheNextRepeat",
 }
 
 // newEmptyCluster returns a network without nodes. With -short, it skips all but the quickTests.

@@ -63,6 +63,23 @@ func (n *testNode) wantResendRefused(t *testing.T, body string, status int, text
 	}
 }
 
+func (n *testNode) countAuditedResends(t *testing.T) int {
+	t.Helper()
+	return strings.Count(n.mustDo(t, http.MethodGet, adminPath+"/audit?consistent=true", ""), `"notification.resend"`)
+}
+
+// diskGroup is the ID of the group of the alert Disk.
+var diskGroup = model.GroupID("team", `{}:{alertname="Disk"}`)
+
+// wantResendButton checks whether the view of the group of Disk offers a resend. headers identify the caller.
+func (n *testNode) wantResendButton(t *testing.T, want bool, headers ...string) {
+	t.Helper()
+	w := n.doRemote(http.MethodGet, "/group?id="+diskGroup, "", headers...)
+	if got := strings.Contains(w.Body.String(), ">Send again<"); w.Code != http.StatusOK || got != want {
+		t.Errorf("the group's view: status %d, has the button: %t; want 200 and %t", w.Code, got, want)
+	}
+}
+
 // wantMessages checks all messages so far, which have the form "receiver: reason".
 func (tc *testCluster) wantMessages(want ...string) {
 	tc.t.Helper()
@@ -96,9 +113,9 @@ func TestResendIsTheNextRepeat(t *testing.T) {
 		tc.wantMessages(teamFirst, teamResent)
 		for _, n := range tc.nodes {
 			for path, want := range map[string]string{
-				adminPath + "/why?filter=alertname%3DDisk":                         "Webhook notified again at the request of ann",
-				adminPath + "/audit?action=notification.resend":                    "Disk team=db to Webhook of team, by ann",
-				"/history?group=" + model.GroupID("team", `{}:{alertname="Disk"}`): "Notified Webhook of team again at the request of ann",
+				adminPath + "/why?filter=alertname%3DDisk":      "Webhook notified again at the request of ann",
+				adminPath + "/audit?action=notification.resend": "Disk team=db to Webhook of team, by ann",
+				"/history?group=" + diskGroup:                   "Notified Webhook of team again at the request of ann",
 			} {
 				if body := n.mustDo(t, http.MethodGet, path, ""); !strings.Contains(body, want) {
 					t.Errorf("GET %s on %s = %s, want %q in it", path, n.ip, body, want)
@@ -116,10 +133,14 @@ func TestRepeatedResendActsOnce(t *testing.T) {
 			requests.Go(func() { n.do(http.MethodPost, resendsPath, withID) })
 		}
 		requests.Wait()
+		audited := tc.nodes[1].countAuditedResends(t)
 		tc.nodes[1].wantResend(t, `{"by":"bob","matchers":["alertname=Disk"]}`, "team sent already, at the request of ann")
 		time.Sleep(time.Minute)
 		tc.nodes[2].wantResend(t, withID, "team sent already")
 		tc.wantMessages(teamFirst, teamResent)
+		if got := tc.nodes[2].countAuditedResends(t); got != audited {
+			t.Errorf("the audit log has %d resends after two that sent nothing, want %d", got, audited)
+		}
 		tc.nodes[2].wantResend(t, resendDisk, "team sent")
 		tc.wantMessages(teamFirst, teamResent, teamResent)
 	})
@@ -141,11 +162,52 @@ func TestResendRefusals(t *testing.T) {
 		n.wantResendRefused(t, `{"by":"ann","matchers":["alertname=Load"]}`, 409, "not been notified yet")
 
 		n.do(http.MethodPost, adminPath+"/acks", resendDisk)
-		n.wantResendRefused(t, resendDisk, 409, "it is acknowledged", "tocsin ack end")
+		n.wantResendRefused(t, resendDisk, 409, `it is acknowledged"`, `"hint":"end that first with`, "tocsin ack end")
 		n.silenceNow(t, "Disk")
 		n.wantResendRefused(t, resendDisk, 409, "it is silenced", "tocsin why")
 		time.Sleep(time.Minute)
 		tc.wantMessages(teamFirst)
+	})
+}
+
+func TestResendToAFailingIntegration(t *testing.T) {
+	withNotifiedDisk(t, 1, "", func(t *testing.T, tc *testCluster) {
+		tc.receiver.RespondWith(http.StatusServiceUnavailable)
+		tc.post(`{"alertname":"Load"}`, time.Now().Add(time.Hour))
+		time.Sleep(time.Minute)
+		tc.nodes[0].wantResendRefused(t, `{"by":"ann","matchers":["alertname=Load"]}`, 409, "its notification has failed")
+	})
+}
+
+func TestForwardedGroupOffersNoResend(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestClusterWith(t, 1, func(n *testNode) {
+			n.writeConfig(t, testConfig[:strings.Index(testConfig, "    webhook_configs")])
+			n.writeBesideConfig(t, "tocsin.yml", "receivers: {team: {forward: {to: ['http://10.0.0.100:80']}}}")
+		})
+		tc.post(`{"alertname":"Disk"}`, time.Now().Add(time.Hour))
+		time.Sleep(time.Minute)
+		tc.nodes[0].wantResendButton(t, false)
+		tc.nodes[0].wantResendRefused(t, resendDisk, 409, "it is forwarded")
+	})
+}
+
+// The group has been notified of web's alert, but not yet of db's.
+func TestResendButtonInASharedGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestClusterWith(t, 1, func(n *testNode) { n.writeBesideConfig(t, "tocsin.yml", twoTeams) })
+		n := tc.nodes[0]
+		asDB := []string{"Authorization", "Bearer " + n.tokenOfDB(t, "operator")}
+		tc.post(`{"alertname":"Disk","team":"web"}`, time.Now().Add(time.Hour))
+		time.Sleep(10 * time.Second)
+		tc.post(`{"alertname":"Disk","team":"db"}`, time.Now().Add(time.Hour))
+		time.Sleep(time.Second)
+		n.wantResendButton(t, false, asDB...)
+		n.wantResendButton(t, true)
+		time.Sleep(time.Minute)
+		n.wantResendButton(t, true, asDB...)
 	})
 }
 
@@ -171,10 +233,16 @@ func TestResendNeedsAQuorum(t *testing.T) {
 	withNotifiedDisk(t, 3, "", func(t *testing.T, tc *testCluster) {
 		tc.receiver.RespondWith(http.StatusServiceUnavailable)
 		tc.nodes[0].wantResend(t, resendDisk, "team failed unexpected status code 503")
+		tc.nodes[0].wantResendButton(t, true)
 		tc.isolate()
 		tc.receiver.RespondWith(http.StatusOK)
 		time.Sleep(5 * time.Minute)
 		tc.nodes[0].wantResendRefused(t, resendDisk, 503, "no quorum")
+		tc.nodes[0].wantResendButton(t, false)
+		w := tc.nodes[0].do(http.MethodPost, "/resend?group="+diskGroup, "")
+		if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "Nothing was sent") {
+			t.Errorf("a form that was open before: %d %s, want 503, and that nothing was sent", w.Code, w.Body)
+		}
 		if got := len(tc.receiver.Accepted()); got != 1 {
 			t.Errorf("%d messages were accepted without a quorum, want only the first notification", got)
 		}
@@ -255,6 +323,10 @@ func TestResendMovesNoEscalation(t *testing.T) {
 		n.wantResend(t, `{"by":"ann","matchers":["alertname=Disk"],"receiver":"team"}`, "team sent")
 		time.Sleep(10 * time.Minute)
 		tc.wantMessages(teamFirst, teamResent, leadsFirst, leadsResent, teamResent)
+		form := n.mustDo(t, http.MethodGet, "/resend?group="+diskGroup, "")
+		if !strings.Contains(form, "Webhook of leads (escalation)") {
+			t.Errorf("the form = %s, want it to name the escalation", form)
+		}
 		n.wantResend(t, resendDisk, "team sent", "leads sent")
 	})
 }
@@ -286,6 +358,9 @@ func TestResendObeysTheRateLimit(t *testing.T) {
 		got := tc.receiver.notificationsFor("Disk", "firing")
 		if len(got) != 2 || got[1].At.Sub(got[0].At) < 10*time.Minute {
 			t.Errorf("messages about Disk = %v, want one resend, 10m after the first notification", got)
+		}
+		if got := tc.nodes[0].countAuditedResends(t); got != 1 {
+			t.Errorf("the audit log has %d resends, want only the first of the two requests", got)
 		}
 	})
 }

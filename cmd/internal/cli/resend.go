@@ -38,7 +38,7 @@ func newResendCmd(s Streams) *cobra.Command {
 		err = r.con.print(results, func(t *table) {
 			t.row("ALERT", "RECEIVER", "INTEGRATION", "OUTCOME", "DETAIL")
 			for _, x := range results {
-				t.row(x.Title, x.Receiver, x.Integration, x.Status, orDash(x.Detail))
+				t.row(x.Title, x.Receiver, x.Integration, x.Status, orDash(resendDetail(x)))
 			}
 		})
 		if slices.ContainsFunc(results, func(x model.ResendResult) bool { return x.Status == model.ResendFailed }) {
@@ -47,4 +47,12 @@ func newResendCmd(s Streams) *cobra.Command {
 		return err
 	})
 	return cmd
+}
+
+// resendDetail returns the cause of a result's status, followed by the next step.
+func resendDetail(r model.ResendResult) string {
+	if r.Detail == "" || r.Hint == "" {
+		return r.Detail + r.Hint
+	}
+	return r.Detail + "; " + r.Hint
 }

@@ -10,11 +10,11 @@ func TestResend(t *testing.T) {
 	results := func(status string) map[string]response {
 		return map[string]response{route: {body: `{"results":[
 			{"title":"DiskFull db1","receiver":"db","integration":"PagerDuty","status":"sent"},
-			{"title":"DiskFull db1","receiver":"db","integration":"Slack","status":"` + status + `","detail":"the cause"}]}`}}
+			{"title":"DiskFull db1","receiver":"db","integration":"Slack","status":"` + status + `","detail":"the cause","hint":"wait"}]}`}}
 	}
 	n := newFakeNode(t, results("waiting"))
 	got := n.run("resend", "DiskFull", "--receiver", "db", "--yes", "-a", "ann")
-	want := "ALERT RECEIVER INTEGRATION OUTCOME DETAIL DiskFull db1 db PagerDuty sent - DiskFull db1 db Slack waiting the cause"
+	want := "ALERT RECEIVER INTEGRATION OUTCOME DETAIL DiskFull db1 db PagerDuty sent - DiskFull db1 db Slack waiting the cause; wait"
 	if got.code != 0 || strings.Join(strings.Fields(got.out), " ") != want || !strings.Contains(got.err, "pages only if the incident was closed") {
 		t.Errorf("resend: got %+v, want a row for each integration, and the caveat", got)
 	}

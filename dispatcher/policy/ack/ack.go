@@ -28,11 +28,10 @@ func New(author, comment string, alerts []*alert.Alert, duration time.Duration, 
 	if duration == 0 {
 		duration = maxDuration
 	}
+	if err := CheckCount(len(alerts)); err != nil {
+		return nil, err
+	}
 	switch {
-	case len(alerts) == 0:
-		return nil, fmt.Errorf("%w: no firing, unmuted alert was selected", ErrInvalid)
-	case len(alerts) > model.MaxAckAlerts:
-		return nil, fmt.Errorf("%w: %d alerts are selected, but the limit is %d: select fewer", ErrInvalid, len(alerts), model.MaxAckAlerts)
 	case duration < 0 || duration > maxDuration:
 		return nil, fmt.Errorf("%w: it can last %d hours at most; a silence can last longer", ErrInvalid, int(maxDuration.Hours()))
 	case author == "":
@@ -89,4 +88,16 @@ func NewID() string {
 
 func startMillis(a *alert.Alert) model.Millis {
 	return model.Millis(time.Duration(a.StartsAt).Milliseconds())
+}
+
+// CheckCount returns an error that wraps ErrInvalid unless one acknowledgement can cover n alerts.
+func CheckCount(n int) error {
+	switch {
+	case n == 0:
+		return fmt.Errorf("%w: no firing, unmuted alert was selected", ErrInvalid)
+	case n > model.MaxAckAlerts:
+		return fmt.Errorf("%w: %d alerts are selected, but the limit is %d: select fewer", ErrInvalid, n, model.MaxAckAlerts)
+	default:
+		return nil
+	}
 }

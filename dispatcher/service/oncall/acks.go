@@ -190,6 +190,9 @@ func (s *Acks) writeEnd(ctx context.Context, caller authz.Caller, a model.Ack) e
 // EndFor ends the acknowledgements of the given alerts only. If an acknowledgement also covers
 // other alerts in groups, it is replaced by one for those alerts, with the same author and times.
 func (s *Acks) EndFor(ctx context.Context, caller authz.Caller, alerts []*alert.Alert, groups []dispatcher.GroupView) error {
+	if err := s.AuthorizeEnd(caller, alerts); err != nil {
+		return err
+	}
 	selected := make(map[model.AlertHash]bool, len(alerts))
 	for _, a := range alerts {
 		selected[a.Hash] = true
@@ -197,13 +200,21 @@ func (s *Acks) EndFor(ctx context.Context, caller authz.Caller, alerts []*alert.
 	isSelected := func(a *alert.Alert) bool { return selected[a.Hash] }
 	active := slices.DeleteFunc(s.List(groups, s.now()), func(x ActiveAck) bool { return !slices.ContainsFunc(x.Alerts, isSelected) })
 	for _, x := range active {
-		if err := caller.AuthorizeRecord(x.Ack.Teams); err != nil {
+		if err := s.endExcept(ctx, caller, x.Ack, slices.DeleteFunc(x.Alerts, isSelected)); err != nil {
 			return err
 		}
 	}
-	for _, x := range active {
-		if err := s.endExcept(ctx, caller, x.Ack, slices.DeleteFunc(x.Alerts, isSelected)); err != nil {
-			return err
+	return nil
+}
+
+// AuthorizeEnd checks that the caller may end all acknowledgements of the alerts.
+func (s *Acks) AuthorizeEnd(caller authz.Caller, alerts []*alert.Alert) error {
+	now := s.now()
+	for _, a := range alerts {
+		for _, x := range s.Of(a, now) {
+			if err := caller.AuthorizeRecord(x.Teams); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

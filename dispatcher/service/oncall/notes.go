@@ -110,6 +110,9 @@ func (s *Notes) AddWithID(ctx context.Context, caller authz.Caller, noteID, by, 
 	case by == "" || utf8.RuneCountInString(by) > maxNoteName:
 		return nil, fmt.Errorf("%w: enter your name, in at most %d characters", ErrInvalidNote, maxNoteName)
 	}
+	if err := s.CheckRoom(groups...); err != nil {
+		return nil, err
+	}
 	n := &model.Note{
 		ID: noteID, By: by, Text: text, At: model.MillisOf(s.now()),
 		About: fmt.Sprintf("%.*s", maxNoteName, groups[0].Title()),
@@ -120,16 +123,22 @@ func (s *Notes) AddWithID(ctx context.Context, caller authz.Caller, noteID, by, 
 			return nil, caller.ForeignAlertsError()
 		}
 		n.Teams = n.Teams.With(team)
-		id := model.GroupID(g.Receiver, g.Group)
-		if len(s.Of(id)) >= maxGroupNotes {
-			return nil, fmt.Errorf("%w: the group has %d notes already: remove one first", ErrInvalidNote, maxGroupNotes)
-		}
-		n.Groups = append(n.Groups, id)
+		n.Groups = append(n.Groups, model.GroupID(g.Receiver, g.Group))
 	}
 	if err := s.writer.PutRecord(ctx, caller.ActorFor(n.Teams), n.Record(), model.AuditNote{Action: "note.create", Detail: describeNote(n)}); err != nil {
 		return nil, err
 	}
 	return n, nil
+}
+
+// CheckRoom returns an error if one of the groups can take no further note.
+func (s *Notes) CheckRoom(groups ...*timeline.Story) error {
+	for _, g := range groups {
+		if len(s.Of(model.GroupID(g.Receiver, g.Group))) >= maxGroupNotes {
+			return fmt.Errorf("%w: the group has %d notes already: remove one first", ErrInvalidNote, maxGroupNotes)
+		}
+	}
+	return nil
 }
 
 // Remove removes a note from all of its groups, or returns model.ErrNotFound.
