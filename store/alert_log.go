@@ -69,7 +69,8 @@ func (l *AlertLog) Append(records iter.Seq[Record]) error {
 	}
 	defer w.file.Close() // the sync has already reported any error
 	w.end = l.size
-	if err = w.truncate(); err == nil {
+	err = w.truncate()
+	if err == nil {
 		err = w.append(records)
 	}
 	if err != nil {

@@ -88,10 +88,12 @@ func startJournal(db *database, write func(changes) error, o Options) *Journal {
 		db: db, write: write, log: o.logger(), cancel: cancel, done: make(chan struct{}),
 		timer: time.NewTimer(time.Hour), next: newBatch(), deferred: make(map[model.Token]deferredSend),
 		lost: metrics.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_journal_changes_lost_total", Help: "Total number of send records that were not written to the local file because too many were pending.",
+			Name: "tocsin_journal_changes_lost_total",
+			Help: "Total number of send records that were not written to the local file because too many were pending.",
 		}),
 		failed: metrics.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_journal_writes_failed_total", Help: "Total number of failed writes of send records to the local file. Failed writes are retried.",
+			Name: "tocsin_journal_writes_failed_total",
+			Help: "Total number of failed writes of send records to the local file. Failed writes are retried.",
 		}),
 	}
 	go j.run(ctx)

@@ -18,7 +18,8 @@ func CheckPageGuard() error {
 		return os.NewSyscallError("mmap", err)
 	}
 	var inMemory [1]byte
-	if err = mincore(untouched, inMemory[:]); err == nil && inMemory[0] != 0 {
+	err = mincore(untouched, inMemory[:])
+	if err == nil && inMemory[0] != 0 {
 		err = errors.New("mincore: the kernel reports all pages as cached, as gVisor does")
 	}
 	return errors.Join(err, unix.Munmap(untouched))
@@ -26,7 +27,8 @@ func CheckPageGuard() error {
 
 // mincore sets a byte of inMemory for each page of mapping.
 func mincore(mapping, inMemory []byte) error {
-	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapping[0])), uintptr(len(mapping)), uintptr(unsafe.Pointer(&inMemory[0])))
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE,
+		uintptr(unsafe.Pointer(&mapping[0])), uintptr(len(mapping)), uintptr(unsafe.Pointer(&inMemory[0])))
 	if errno != 0 {
 		return os.NewSyscallError("mincore", errno)
 	}

@@ -34,7 +34,8 @@ func (d *database) replace(spareSnapshots bool, fill func(*boltFile) error) erro
 		return errors.Join(classify(err), removeIfExists(path))
 	}
 	draft := newBoltFile(db, file)
-	if err = fill(draft); err == nil {
+	err = fill(draft)
+	if err == nil {
 		draft.measure()
 		err = d.swap(draft, spareSnapshots)
 	}

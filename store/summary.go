@@ -93,7 +93,8 @@ func (s *Summary) count(bucket string, value []byte) (err error) {
 		s.Silences = append(s.Silences, silence)
 	case "entries":
 		var e model.Entry
-		if err = wire.Decode(value, &e); e.Claim != nil {
+		err = wire.Decode(value, &e)
+		if e.Claim != nil {
 			s.Claims++
 		}
 	case "nodes":

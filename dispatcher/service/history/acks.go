@@ -93,7 +93,9 @@ func (b *builder) findUnacked(r *Run, s *span, acks []*model.Ack) {
 		unacked = append(unacked, rest...)
 		if f.until == forever {
 			isUnacked := len(rest) > 0 && rest[len(rest)-1].until == forever
-			anyAcked, anyUnacked, anyLostAck = anyAcked || !isUnacked, anyUnacked || isUnacked, anyLostAck || isUnacked && c.isNamed
+			anyAcked = anyAcked || !isUnacked
+			anyUnacked = anyUnacked || isUnacked
+			anyLostAck = anyLostAck || isUnacked && c.isNamed
 		}
 	}
 	isSettled := s.open && !anyUnacked
@@ -124,7 +126,8 @@ func (b *builder) coverageOf(f firing, acks []*model.Ack) (c coverage) {
 		if !a.Alerts.Has(f.alert) {
 			continue
 		}
-		if c.isNamed = true; f.start > a.Newest {
+		c.isNamed = true
+		if f.start > a.Newest {
 			continue
 		}
 		// This node learns of an end some time after it, and the alert is acknowledged until then.
@@ -171,7 +174,8 @@ func (b *builder) unackedByRecords(r *Run, acks []*model.Ack, known []interval) 
 		isOpen := len(shown) > 0 && shown[len(shown)-1].until == forever
 		switch d := e.Delivery; {
 		case e.Kind == Acknowledged:
-			if lastAck = e.Ack.At; isOpen {
+			lastAck = e.Ack.At
+			if isOpen {
 				shown[len(shown)-1].until = lastAck
 			}
 		case e.Partly && !isOpen:
@@ -188,7 +192,10 @@ func (b *builder) unackedByRecords(r *Run, acks []*model.Ack, known []interval) 
 // showsUnacked reports whether acknowledgements were in effect at a notification, but not for all its alerts.
 func (b *builder) showsUnacked(e *Event, acks []*model.Ack) bool {
 	isInEffect := func(a *model.Ack) bool { return b.cover(a).contains(began(e.Delivery)) }
-	return slices.ContainsFunc(acks, isInEffect) && (e.Kind == Escalated && !b.missedAck(e.Delivery, acks) || b.exceedsAcks(e.Delivery, acks))
+	if !slices.ContainsFunc(acks, isInEffect) {
+		return false
+	}
+	return e.Kind == Escalated && !b.missedAck(e.Delivery, acks) || b.exceedsAcks(e.Delivery, acks)
 }
 
 // exceedsAcks reports whether the record of a notification shows an alert that was not acknowledged then.

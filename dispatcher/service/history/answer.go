@@ -44,7 +44,8 @@ func isReminder(e *Event) bool {
 		return false
 	}
 	escalates := d.Escalation != nil && !d.Escalation.Fallback && d.Escalation.Since != 0
-	return escalates || e.Kind == Escalated || d.Reason == model.ReasonRepeat || d.Reason == model.ReasonRequested || d.Reason == model.ReasonAckEnded
+	repeats := d.Reason == model.ReasonRepeat || d.Reason == model.ReasonRequested || d.Reason == model.ReasonAckEnded
+	return escalates || e.Kind == Escalated || repeats
 }
 
 // missedAck reports whether a reminder went out only because its sender did not know an acknowledgement yet.

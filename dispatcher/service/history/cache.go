@@ -35,7 +35,8 @@ type deliveryIndex[K comparable] map[K][]*model.Delivery
 
 func (x deliveryIndex[K]) remove(key K, d *model.Delivery) {
 	i := slices.Index(x[key], d)
-	if x[key] = slices.Delete(x[key], i, i+1); len(x[key]) == 0 {
+	x[key] = slices.Delete(x[key], i, i+1)
+	if len(x[key]) == 0 {
 		delete(x, key)
 	}
 }
@@ -43,7 +44,13 @@ func (x deliveryIndex[K]) remove(key K, d *model.Delivery) {
 // namedAlerts yields the alerts in the subject of d.
 func namedAlerts(d *model.Delivery) iter.Seq[model.AlertHash] {
 	return func(yield func(model.AlertHash) bool) {
-		for i := 0; d.Subject != nil && i < len(d.Subject.Alerts) && yield(d.Subject.Alerts[i].Hash); i++ {
+		if d.Subject == nil {
+			return
+		}
+		for _, a := range d.Subject.Alerts {
+			if !yield(a.Hash) {
+				return
+			}
 		}
 	}
 }
@@ -53,14 +60,18 @@ func (c *deliveryCache) add(d *model.Delivery) {
 	k := c.keys[d.Key]
 	if k == nil {
 		if c.keys == nil {
-			c.keys, c.byGroup, c.byAlert = make(map[model.DeliveryKey]*sharedKey), make(deliveryIndex[string]), make(deliveryIndex[model.AlertHash])
+			c.keys = make(map[model.DeliveryKey]*sharedKey)
+			c.byGroup = make(deliveryIndex[string])
+			c.byAlert = make(deliveryIndex[model.AlertHash])
 		}
 		k = &sharedKey{key: d.Key, groupID: model.GroupID(d.Key.Routed())}
-		c.keys[d.Key], c.bytes = k, c.bytes+keyBytes(d.Key)
+		c.keys[d.Key] = k
+		c.bytes += keyBytes(d.Key)
 	}
 	k.uses++
 	d.Key = k.key
-	c.all, c.bytes = append(c.all, d), c.bytes+deliveryBytes(d)
+	c.all = append(c.all, d)
+	c.bytes += deliveryBytes(d)
 	c.byGroup[k.groupID] = append(c.byGroup[k.groupID], d)
 	for h := range namedAlerts(d) {
 		c.byAlert[h] = append(c.byAlert[h], d)

@@ -20,9 +20,11 @@ func (r *Reader) LastNotified(since time.Time, matches func(*Run) bool) (last *R
 	seen, batch := make(groupSet), make(groupSet)
 	build := func() {
 		for _, run := range r.assembleGroups(src, batch).history(Query{From: since, Match: matches, NoOutages: true}).Runs {
-			if run.Reached() && run.Open {
-				last, lastEnd = run, forever
-			} else if end := model.MillisOf(run.End); run.Reached() && end > lastEnd {
+			end := model.MillisOf(run.End)
+			if run.Open {
+				end = forever
+			}
+			if run.Reached() && (run.Open || end > lastEnd) {
 				last, lastEnd = run, end
 			}
 		}
@@ -30,10 +32,13 @@ func (r *Reader) LastNotified(since time.Time, matches func(*Run) bool) (last *R
 	}
 	// The first candidates usually rule out the others. If not, the batches grow.
 	consider := func(k groupKey) {
-		if !seen[k] && lastEnd != forever {
-			if seen[k], batch[k] = true, true; len(batch) > 2+len(seen)/2 {
-				build()
-			}
+		if seen[k] || lastEnd == forever {
+			return
+		}
+		seen[k] = true
+		batch[k] = true
+		if len(batch) > 2+len(seen)/2 {
+			build()
 		}
 	}
 	mayBeOpen := func(receiver, key string) bool {

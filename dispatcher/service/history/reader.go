@@ -145,11 +145,18 @@ const maxUnmerged = 5000
 // readDeliveries adds the new stored deliveries to r.deliveries.
 func (r *Reader) readDeliveries() error {
 	wasUsed := r.opts.LastSeq != nil && r.opts.LastSeq() > 0 // read first, so that a new entry is not taken for a deleted one
-	readsAll, count, retries := r.follower.Last.Seq == 0, 0, make(map[retriesID]uint64)
+	readsAll := r.follower.Last.Seq == 0
+	retries := make(map[retriesID]uint64)
 	var oldest model.Position
+	count := 0
 	c := &r.deliveries
-	err := r.follower.Advance(0, func() { *c, readsAll = deliveryCache{}, true }, func(d *model.Delivery) {
-		oldest, count = cmp.Or(oldest, d.Position()), count+1
+	startOver := func() {
+		*c = deliveryCache{}
+		readsAll = true
+	}
+	err := r.follower.Advance(0, startOver, func(d *model.Delivery) {
+		oldest = cmp.Or(oldest, d.Position())
+		count++
 		if d.IsRetries() {
 			retries[retriesIDOf(d)] = d.Seq
 		}
@@ -215,7 +222,8 @@ func (r *Reader) readVersions() error {
 	r.versions, r.active = nil, active
 	for _, v := range slices.Backward(all) {
 		r.versions = append(r.versions, Version{
-			Rev: v.Rev, At: v.Stamp.Time(), Author: v.Author, Comment: v.Comment, Rotations: config.Rotations(v.Tocsin), Routes: r.lazyRoutes(v.Rev),
+			Rev: v.Rev, At: v.Stamp.Time(), Author: v.Author, Comment: v.Comment,
+			Rotations: config.Rotations(v.Tocsin), Routes: r.lazyRoutes(v.Rev),
 		})
 	}
 	return nil

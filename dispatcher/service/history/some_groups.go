@@ -26,22 +26,21 @@ func (r *Reader) findGroup(src *Sources, id string) groupSet {
 	if stored := r.storedOf(id); len(stored) > 0 {
 		return groupSet{routedGroup(stored[0]): true}
 	}
-	found := make(groupSet)
-	check := func(receiver, key string) bool {
-		if len(found) == 0 && model.GroupID(receiver, key) == id {
-			found[groupKey{receiver, key}] = true
-		}
-		return false
-	}
+	hasID := func(receiver, key string) bool { return model.GroupID(receiver, key) == id }
 	for _, d := range src.unmerged() {
-		check(d.Key.Routed())
+		if hasID(d.Key.Routed()) {
+			return groupSet{routedGroup(d): true}
+		}
 	}
-	for _, v := range r.opts.Groups(dispatcher.GroupFilter{Resolved: true, Group: check}) {
-		check(v.Receiver, v.LedgerKey)
+	for _, v := range r.opts.Groups(dispatcher.GroupFilter{Resolved: true, Group: hasID}) {
+		if hasID(v.Receiver, v.LedgerKey) {
+			return groupSet{{v.Receiver, v.LedgerKey}: true}
+		}
 	}
-	for range r.opts.Changes.InGroups(check) {
+	for c := range r.opts.Changes.InGroups(hasID) {
+		return groupSet{{c.Receiver, c.Group}: true}
 	}
-	return found
+	return groupSet{}
 }
 
 // assembleGroups returns a builder with the spans that are or were in one of the wanted groups.
@@ -56,7 +55,8 @@ func (r *Reader) assembleGroups(src *Sources, wanted groupSet) *builder {
 			}
 		}
 		b.spans = kept
-		if r.addRelated(b, loaded); len(loaded) == before {
+		r.addRelated(b, loaded)
+		if len(loaded) == before {
 			return b
 		}
 	}
@@ -101,7 +101,8 @@ func (r *Reader) addRelated(b *builder, groups groupSet) {
 			if !slices.Contains(groupsOf[h], s.group) {
 				groupsOf[h] = append(groupsOf[h], s.group)
 			}
-			if meetsEdit[h] = meetsEdit[h] || edited; edited && s.live == nil {
+			meetsEdit[h] = meetsEdit[h] || edited
+			if edited && s.live == nil {
 				stopped = append(stopped, h)
 			}
 		}

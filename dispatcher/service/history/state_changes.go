@@ -62,8 +62,10 @@ func (b *builder) addChanges() {
 			g := b.group(c.Receiver, c.Group)
 			i := slices.IndexFunc(muted[c.Hash], func(a *mutedAlert) bool { return a.group == g })
 			if i < 0 {
-				all = append(all, &mutedAlert{group: g})
-				i, muted[c.Hash] = len(muted[c.Hash]), append(muted[c.Hash], all[len(all)-1])
+				a := &mutedAlert{group: g}
+				all = append(all, a)
+				i = len(muted[c.Hash])
+				muted[c.Hash] = append(muted[c.Hash], a)
 			}
 			muted[c.Hash][i].changes = append(muted[c.Hash][i].changes, c)
 		}
