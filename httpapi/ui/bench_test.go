@@ -35,6 +35,16 @@ func newLoadedNode(alerts, groups int) *node {
 	return n
 }
 
+// BenchmarkLargeGroup describes a group of 10,000 alerts. Each request has another query, so that none is cached.
+func BenchmarkLargeGroup(b *testing.B) {
+	n := newLoadedNode(10_000, 1)
+	h := n.handler(b)
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		get(h, fmt.Sprintf("/group?id=%s&page=%d", groupID(n, 0), i))
+	}
+}
+
 func BenchmarkAlerts(b *testing.B) {
 	for _, groups := range []int{1, 800, 10_000} {
 		h := newLoadedNode(10_000, groups).handler(b)

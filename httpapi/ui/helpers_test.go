@@ -49,6 +49,7 @@ type node struct {
 	// groupsCalls counts the calls of Groups.
 	groupsCalls   atomic.Int64
 	silencesCalls atomic.Int64
+	outlookCalls  atomic.Int64
 	// groupsGate, if not nil, blocks Groups until it is closed.
 	groupsGate chan struct{}
 	// revision is the revision of the state.
@@ -99,7 +100,10 @@ func (n *node) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
 	return n.groups
 }
 
-func (n *node) Outlook(g *dispatcher.GroupView) []dispatcher.Outlook { return n.outlook[g.Receiver] }
+func (n *node) Outlook(g *dispatcher.GroupView) []dispatcher.Outlook {
+	n.outlookCalls.Add(1)
+	return n.outlook[g.Receiver]
+}
 
 func (n *node) MutingIntervals(*route.Route) (by []string, until time.Time) {
 	return n.mutedBy, now.Add(5 * time.Hour)

@@ -3,6 +3,7 @@ package ui
 import (
 	"bytes"
 	"html"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,8 +22,14 @@ type pageCache struct {
 	latest *snapshot
 
 	mu sync.Mutex // guards pages
-	// pages is keyed by query, role and teams, and has at most maxCachedPages entries.
-	pages map[string]*cacheEntry
+	// pages has at most maxCachedPages entries.
+	pages map[pageKey]*cacheEntry
+}
+
+// pageKey identifies the requests that get the same page.
+type pageKey struct {
+	template, query string
+	audience        audience
 }
 
 // snapshot holds the groups at one moment. It is immutable.
@@ -41,6 +48,7 @@ type snapshot struct {
 type cacheEntry struct {
 	renderMu sync.Mutex // held while latest is checked and replaced
 	latest   atomic.Pointer[cachedPage]
+	usedAt   time.Time // guarded by pageCache.mu
 }
 
 // cachedPage is a rendered page and the inputs that it was rendered from. It is immutable.
@@ -52,8 +60,8 @@ type cachedPage struct {
 }
 
 const (
-	// Each team has its own list and wall board.
-	maxCachedPages = 64
+	// Each team has its own list and wall board, and each open group and search has a page.
+	maxCachedPages = 128
 	// A snapshot is reused for at least minAge, even after a change. It is replaced after maxAge
 	// even if nothing changed, because silences and alerts also expire with time.
 	minAge = 500 * time.Millisecond
@@ -82,17 +90,10 @@ func (u *UI) currentSnapshot() *snapshot {
 // page returns the page for key, and renders it again if the snapshot or clusterState has changed.
 // While one caller renders the page, other callers get the previous page if it is recent. If they
 // waited instead, they would use up the slots of --web.get-concurrency.
-func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot, render func(*snapshot) (*renderedPage, error)) (*renderedPage, error) {
-	s.mu.Lock()
-	p := s.pages[key]
-	if p == nil {
-		if s.pages == nil || len(s.pages) >= maxCachedPages {
-			s.pages = map[string]*cacheEntry{}
-		}
-		p = &cacheEntry{}
-		s.pages[key] = p
-	}
-	s.mu.Unlock()
+func (s *pageCache) page(
+	key pageKey, clusterState string, getSnapshot func() *snapshot, render func(*snapshot) (*renderedPage, error),
+) (*renderedPage, error) {
+	p := s.entry(key)
 	if !p.renderMu.TryLock() {
 		if e := p.latest.Load(); e != nil && time.Since(e.at) < 2*maxAge {
 			return e.page, nil
@@ -110,6 +111,27 @@ func (s *pageCache) page(key, clusterState string, getSnapshot func() *snapshot,
 	}
 	p.latest.Store(&cachedPage{page, snap.at, clusterState})
 	return page, nil
+}
+
+// entry returns the entry for key, which may be new.
+func (s *pageCache) entry(key pageKey) *cacheEntry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// A page that nobody polls would keep its snapshot in memory.
+	maps.DeleteFunc(s.pages, func(_ pageKey, p *cacheEntry) bool { return time.Since(p.usedAt) > 2*maxAge })
+	if s.pages == nil {
+		s.pages = make(map[pageKey]*cacheEntry)
+	}
+	if s.pages[key] == nil {
+		if len(s.pages) >= maxCachedPages {
+			byUse := func(a, b pageKey) int { return s.pages[a].usedAt.Compare(s.pages[b].usedAt) }
+			delete(s.pages, slices.MinFunc(slices.Collect(maps.Keys(s.pages)), byUse))
+		}
+		s.pages[key] = &cacheEntry{}
+	}
+	p := s.pages[key]
+	p.usedAt = time.Now()
+	return p
 }
 
 // userPlaceholder replaces the user's name in the footer of a cached page, so that different users
