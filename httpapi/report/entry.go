@@ -75,8 +75,9 @@ func otherRules(runs []*Run) string {
 func newRules(alerts []alert.Labels, named map[string]bool) []string {
 	var bySeverity [alert.Info + 1][]string
 	for _, ls := range alerts {
-		severity := ls.Severity()
-		bySeverity[severity] = append(bySeverity[severity], ls.Get("alertname"))
+		if name := ls.Get("alertname"); !named[name] {
+			bySeverity[ls.Severity()] = append(bySeverity[ls.Severity()], name)
+		}
 	}
 	var names []string
 	for _, same := range bySeverity {
@@ -337,6 +338,7 @@ func where(runs []*Run) describe.Location {
 	}
 	var alerts, places []*alert.Alert
 	complete := true
+	seen := make(map[alert.Labels]bool) // an alert that flaps is in many runs
 	for _, r := range runs {
 		known := r.Firing
 		if len(known) == 0 {
@@ -348,7 +350,8 @@ func where(runs []*Run) describe.Location {
 			complete = complete && !r.Partial && len(known) == r.Count
 		}
 		for _, ls := range known {
-			if ls.Get("alertname") == r.Name { // the title is about this rule
+			if !seen[ls] && ls.Get("alertname") == r.Name { // the title is about this rule
+				seen[ls] = true
 				alerts = append(alerts, &alert.Alert{Labels: ls})
 			}
 		}

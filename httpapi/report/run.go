@@ -68,10 +68,11 @@ func leadLabel(d *model.Delivery, name string) string {
 	if d.Subject == nil || len(d.Subject.Alerts) == 0 {
 		return ""
 	}
-	pairs := slices.Concat(d.Subject.Shared, d.Subject.Alerts[0].Labels)
-	for i := 0; i+1 < len(pairs); i += 2 {
-		if pairs[i] == name {
-			return pairs[i+1]
+	for _, pairs := range [][]string{d.Subject.Shared, d.Subject.Alerts[0].Labels} {
+		for i := 0; i+1 < len(pairs); i += 2 {
+			if pairs[i] == name {
+				return pairs[i+1]
+			}
 		}
 	}
 	return ""
