@@ -42,7 +42,8 @@ func (s pagedService) losesFiring(tally pagesTally) string {
 			if s.learns(f, at) {
 				continue
 			}
-			if reason = s.exemption(f, at); reason == "" {
+			reason = s.exemption(f, at)
+			if reason == "" {
 				return fmt.Sprintf("loses a firing: %s at %v", f.name(), at)
 			}
 		}

@@ -145,7 +145,8 @@ func (s *pageScenario) addVersions() {
 	for range anyOf(s.scenario, 0, 1, 1, 2, 2, 3) {
 		v.since, v.isRenewal = s.after(v.since, 12*minute), false
 		if (s.byTemplate || s.integration.readsFile()) && s.chance(0.6) {
-			if v.revision++; s.chance(0.5) {
+			v.revision++
+			if s.chance(0.5) {
 				v.redirection = other(v.redirection, "", "-new")
 			}
 			if s.chance(0.65) { // nothing else changes

@@ -96,7 +96,8 @@ func (s *scenario) addSecondServer() {
 		if s.chance(0.3) {
 			f.ends = s.after(f.first, 2*time.Minute)
 		}
-		if f.ends = s.after(f.ends, 15*time.Second); s.chance(0.7) {
+		f.ends = s.after(f.ends, 15*time.Second)
+		if s.chance(0.7) {
 			seen = append(seen, f)
 		}
 	}

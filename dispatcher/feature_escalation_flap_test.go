@@ -71,7 +71,8 @@ func TestEscalatesAcrossShortGaps(t *testing.T) {
 							tc.breakReceiver("hook", 0, time.Hour, func(context.Context, int, *notify.Message) notify.Result { return unavailable })
 						}
 						restartAt := func(at time.Duration, when string) {
-							if tc.sleepUntil(at); event == when {
+							tc.sleepUntil(at)
+							if event == when {
 								tc.restartAll(yaml)
 							}
 						}

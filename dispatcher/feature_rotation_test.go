@@ -257,7 +257,8 @@ func TestOwnStepsWaitForTheMembersLimit(t *testing.T) {
 		tc.sleepUntil(40 * minute)
 		var got []string
 		for _, n := range tc.notifications() {
-			if n.at = n.at.Round(time.Second); n.firing == "a" && n.receiver != "ann" {
+			n.at = n.at.Round(time.Second)
+			if n.firing == "a" && n.receiver != "ann" {
 				got = append(got, n.String())
 			}
 		}

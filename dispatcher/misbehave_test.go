@@ -362,7 +362,8 @@ func (i *timedIntegration) arrivals() []time.Time {
 func (p *fakeService) writeSecret(secret string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.secret = secret; p.integration.secretIsURL {
+	p.secret = secret
+	if p.integration.secretIsURL {
 		secret = "http://peer.example/" + secret
 	}
 	if err := os.WriteFile(p.secretFile, []byte(secret), 0o600); err != nil {

@@ -13,7 +13,8 @@ func (tc *testCluster) openIncidents(receiver string) (open map[string]bool, res
 		if !strings.HasPrefix(t.receiver, receiver) {
 			continue
 		}
-		if open[t.groupKey] = true; t.firing == "" {
+		open[t.groupKey] = true
+		if t.firing == "" {
 			delete(open, t.groupKey)
 			resolves++
 		}

@@ -96,7 +96,8 @@ receivers: [{name: none}, {name: r, webhook_configs: [{url: "http://us.example/r
 					listed = slices.AppendSeq(listed, maps.Keys(m.alerts))
 				}
 			}
-			if slices.Sort(listed); !slices.Equal(listed, want) {
+			slices.Sort(listed)
+			if !slices.Equal(listed, want) {
 				t.Errorf("with the routes %s, the webhook got%s", routes, describeMessages(network.accepted))
 			}
 		})

@@ -40,7 +40,8 @@ func TestEveryLossIsRecorded(t *testing.T) {
 			if got := n.losses.Recent(); len(got) != 1 || got[0].Reason != c.reason || got[0].Count != 1 || got[0].Example == "" {
 				t.Errorf("%s: losses = %+v, want one with reason %v and an example", name, got, c.reason)
 			}
-			if n.elapsed = ingest.LossWindow; len(n.losses.Recent()) > 0 {
+			n.elapsed = ingest.LossWindow
+			if len(n.losses.Recent()) > 0 {
 				t.Errorf("%s: the loss is still listed after LossWindow", name)
 			}
 		}

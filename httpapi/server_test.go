@@ -249,7 +249,8 @@ func TestPanicAbortsStartedResponse(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
 		f, calls := o.Services.Dispatcher.(*fakes), 0
 		f.onRead = func() {
-			if calls++; calls == 1000 {
+			calls++
+			if calls == 1000 {
 				panic("BUG: made up")
 			}
 		}

@@ -90,7 +90,8 @@ func TestSilencePreviewOfATeam(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+secret)
 		n.server.Handler().ServeHTTP(w, r)
 		_, preview, _ := strings.Cut(w.Body.String(), `id="preview"`)
-		if preview, _, _ = strings.Cut(preview, "<fieldset>"); !strings.Contains(preview, c.want) {
+		preview, _, _ = strings.Cut(preview, "<fieldset>")
+		if !strings.Contains(preview, c.want) {
 			t.Errorf("team %q, filter %s: got %d and the preview %s, want %q", c.team, c.filter, w.Code, preview, c.want)
 		}
 	}

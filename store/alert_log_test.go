@@ -35,7 +35,8 @@ var someRecords = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) store.Record {
 
 func (m *logModel) apply(records ...store.Record) {
 	for _, r := range records {
-		if m.want[r.Key] = string(r.Body); len(r.Body) == 0 {
+		m.want[r.Key] = string(r.Body)
+		if len(r.Body) == 0 {
 			delete(m.want, r.Key)
 		}
 	}
@@ -94,7 +95,8 @@ func (m *logModel) PowerCut(t *rapid.T) {
 	}
 	noError(t, os.WriteFile(m.path, append(before, tail...), 0o600))
 	for _, r := range records {
-		if intactBytes -= 16 + len(r.Body); intactBytes >= 0 {
+		intactBytes -= 16 + len(r.Body)
+		if intactBytes >= 0 {
 			m.apply(r)
 		}
 	}

@@ -71,9 +71,13 @@ func (c *fakeCache) firstMissing(from, to, maxBytes int) (start, end int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	page := os.Getpagesize()
-	for start = from; start < to && !c.missing[start/page]; start += page {
+	start = from
+	for start < to && !c.missing[start/page] {
+		start += page
 	}
-	for end = start; end < to && end-start < maxBytes && c.missing[end/page]; end += page {
+	end = start
+	for end < to && end-start < maxBytes && c.missing[end/page] {
+		end += page
 	}
 	return start, end
 }

@@ -30,7 +30,8 @@ func (m *historyModel) Update(t *rapid.T) {
 		for _, seq := range rapid.SliceOfN(rapid.Uint64Range(1, 12), 1, 5).Draw(t, "seqs") {
 			// The adjacent buckets must not appear in the history.
 			noError(t, errors.Join(tx.PutNode(model.Node{ID: "n"}), tx.PutAudit(&model.AuditEntry{Seq: seq})))
-			if deliveries[seq] = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "id"); deliveries[seq] == "" {
+			deliveries[seq] = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "id")
+			if deliveries[seq] == "" {
 				delete(deliveries, seq)
 				noError(t, tx.DeleteDelivery(seq))
 			} else {
@@ -72,7 +73,8 @@ func (m *historyModel) Check(t *rapid.T) {
 			if err != nil || d.ID != m.deliveries[d.Seq] {
 				t.Fatalf("got delivery %+v (error: %v), want one of %v", d, err, m.deliveries)
 			}
-			if got = append(got, d.Seq); len(got) == limit {
+			got = append(got, d.Seq)
+			if len(got) == limit {
 				break
 			}
 		}
@@ -123,7 +125,8 @@ func TestReadersDuringSyncs(t *testing.T) {
 		return errors.Join(tx.PutDelivery(&model.Delivery{Seq: seq}), tx.PutMeta(store.Meta{HistorySeq: seq}))
 	}
 	runConcurrently(t, updates, s.Sync, func() error { return s.View(checkConsistent) }, func() error { return s.Update(add) })
-	if noError(t, s.View(checkConsistent)); metaOf(t, s).HistorySeq != updates {
+	noError(t, s.View(checkConsistent))
+	if metaOf(t, s).HistorySeq != updates {
 		t.Errorf("Meta = %+v, want HistorySeq %d", metaOf(t, s), updates)
 	}
 }

@@ -64,13 +64,15 @@ func TestJumpNeedsConfirmation(t *testing.T) {
 				t.Errorf("jump of %v: Skew = %v, want the size of the jump", step, s.Skew)
 			}
 			a.skew = 0
-			if measureAndJudge(); a.offset() != 0 {
+			measureAndJudge()
+			if a.offset() != 0 {
 				t.Errorf("after undoing the jump: offset = %v, want 0", a.offset())
 			}
 		}
 		// All three clocks jump, as they appear to when this machine was suspended.
 		a.skew, b.skew, c.skew = time.Hour, time.Hour, time.Hour
-		if measureAndJudge(); a.offset() != time.Hour {
+		measureAndJudge()
+		if a.offset() != time.Hour {
 			t.Errorf("after all clocks jumped by 1h: offset = %v, want 1h", a.offset())
 		}
 	})
@@ -85,7 +87,8 @@ func TestClockAlone(t *testing.T) {
 		if a.offset() != 0 {
 			t.Errorf("a jump was followed immediately")
 		}
-		if a.Judge(1, everyNode); a.offset() != time.Hour {
+		a.Judge(1, everyNode)
+		if a.offset() != time.Hour {
 			t.Errorf("single node: offset after a jump = %v, want 1h", a.offset())
 		}
 		a.measure("b", b, 3*time.Second)
@@ -111,7 +114,8 @@ func TestClockIsHeldWhileAlone(t *testing.T) {
 		a.skew = -time.Hour
 		for range 60 {
 			time.Sleep(2 * time.Second)
-			if a.Judge(3, everyNode); a.offset() != 0 {
+			a.Judge(3, everyNode)
+			if a.offset() != 0 {
 				t.Fatalf("offset = %v, want 0", a.offset())
 			}
 		}

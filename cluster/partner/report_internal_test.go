@@ -40,7 +40,8 @@ func TestLargeStateTakesSeveralReports(t *testing.T) {
 	if n := fetch("us"); n != 1 || r.state.find(key) == nil {
 		t.Errorf("%d buckets were sent for one change; the entry is %v; want 1 bucket with the new entry", n, r.state.find(key))
 	}
-	if fetch("another"); r.state.find(key) != nil {
+	fetch("another")
+	if r.state.find(key) != nil {
 		t.Error("the old state was kept after the partner's cluster ID changed")
 	}
 }

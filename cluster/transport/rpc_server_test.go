@@ -229,7 +229,8 @@ func TestServeWaitsForItsHandlers(t *testing.T) {
 		})
 		c := newClient(t, n)
 		pending := c.start(routeTest, 0)
-		if stop(); !returned.Load() {
+		stop()
+		if !returned.Load() {
 			t.Error("Serve returned before its handler")
 		}
 		expectError(t, "stopped server", <-pending, transport.ErrNoResponse)

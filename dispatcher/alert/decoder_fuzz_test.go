@@ -95,7 +95,8 @@ func decodeByAlertmanager(body []byte) upstreamResult {
 		}
 		link, _ := fields.GeneratorURL.(string)
 		p := &models.PostableAlert{Annotations: fields.Annotations, StartsAt: fields.StartsAt, EndsAt: fields.EndsAt}
-		if p.Labels, p.GeneratorURL = fields.Labels, strfmt.URI(link); p.Validate(strfmt.Default) != nil {
+		p.Labels, p.GeneratorURL = fields.Labels, strfmt.URI(link)
+		if p.Validate(strfmt.Default) != nil {
 			p.GeneratorURL = ""
 		}
 		a := convert(p)

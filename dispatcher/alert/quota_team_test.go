@@ -50,7 +50,8 @@ func TestTeamLimitBoundsResolvedAlerts(t *testing.T) {
 		return all
 	}
 	now := base.Add(time.Minute)
-	if s.Put(now, resolved("1", "2", "3", "4")); s.Len() != 2 {
+	s.Put(now, resolved("1", "2", "3", "4"))
+	if s.Len() != 2 {
 		t.Errorf("%d resolved alerts are stored, want 2", s.Len())
 	}
 	if s.Merge(now, resolved("5")).Limited > 0 {
@@ -60,7 +61,8 @@ func TestTeamLimitBoundsResolvedAlerts(t *testing.T) {
 		t.Error("a firing alert was dropped because resolved alerts counted against the limit")
 	}
 	now = now.Add(24 * time.Hour)
-	if s.GC(now); s.Put(now, resolved("7")).Limited > 0 {
+	s.GC(now)
+	if s.Put(now, resolved("7")).Limited > 0 {
 		t.Error("an alert was dropped because collected alerts still count against the limit")
 	}
 }
@@ -150,7 +152,8 @@ func TestEndsForAMissingPeerCountAgainstNoLimit(t *testing.T) {
 			isWhole(i, 0, 24*time.Hour)
 			isWhole(i, time.Minute, time.Minute)
 		}
-		if s.GC(base.Add(time.Hour)); s.Len() != 40 {
+		s.GC(base.Add(time.Hour))
+		if s.Len() != 40 {
 			t.Fatalf("%d ends are kept, want 40", s.Len())
 		}
 		if reloads {

@@ -61,7 +61,8 @@ func TestOptionalPartsDoNotStopNotification(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var last string
 				notifytest.NewGroupSender(t, c.config, func(w http.ResponseWriter, r *http.Request, body string) {
-					if last = body; strings.Contains(r.URL.Path+body, c.rejectedText) {
+					last = body
+					if strings.Contains(r.URL.Path+body, c.rejectedText) {
 						w.WriteHeader(http.StatusBadRequest)
 						fmt.Fprint(w, `{"ok":false,"error_code":400,"description":"Bad Request"}`)
 					} else if r.Host != "sns.example" {

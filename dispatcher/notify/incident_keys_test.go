@@ -24,7 +24,8 @@ func TestResolveGoesToEveryKey(t *testing.T) {
 				var got []string
 				s := notifytest.NewGroupSender(t, config, func(w http.ResponseWriter, r *http.Request, body string) {
 					_, rest, _ := strings.Cut(r.URL.Path+r.Header.Get("Authorization")+body, "key-")
-					if got = append(got, rest[:3]); rest[:3] == "old" && len(got) > 1 {
+					got = append(got, rest[:3])
+					if rest[:3] == "old" && len(got) > 1 {
 						w.WriteHeader(http.StatusUnauthorized) // revoked meanwhile
 					}
 				})

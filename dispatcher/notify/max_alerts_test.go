@@ -45,7 +45,8 @@ func (w *limitedWebhook) send(alerts string) (string, notify.Result) {
 		name, isSpare := strings.CutSuffix(name, "?")
 		a := notifytest.NewAlert(resolved, "instance", name, "severity", severity)
 		a.Reposted, a.Spare = isReposted, isSpare
-		if m.Alerts = append(m.Alerts, a); !resolved {
+		m.Alerts = append(m.Alerts, a)
+		if !resolved {
 			firing = append(firing, a.Alert.Hash)
 		}
 	}

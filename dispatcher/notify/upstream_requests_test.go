@@ -132,7 +132,8 @@ func TestRequestsAreAlertmanagers(t *testing.T) {
 						differences = httpDifferences(t, name, settings, m)
 					}
 					for _, d := range differences {
-						if d.service, d.message = name, m; !d.isAccepted() {
+						d.service, d.message = name, m
+						if !d.isAccepted() {
 							t.Errorf("%s is\n%.300q\nwant\n%.300q", d.part, d.ours, d.theirs)
 						}
 					}

@@ -36,7 +36,8 @@ func TestDestinationReplaces(t *testing.T) {
 		"another cluster":               {func(d *to) { d.Secret, d.Route = nil, labels("web", "x") }, false},
 	} {
 		next := old
-		if c.edit(&next); next.Replaces(e, false) != c.want {
+		c.edit(&next)
+		if next.Replaces(e, false) != c.want {
 			t.Errorf("%s: Replaces() = %v, want %v", name, !c.want, c.want)
 		}
 	}

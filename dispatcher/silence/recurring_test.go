@@ -67,7 +67,8 @@ func TestWindows(t *testing.T) {
 			if len(dueAt(s, s.EndsAt-1)) > 0 {
 				t.Errorf("%s: a window is advanced before its end", c.rule)
 			}
-			if s = dueAt(s, s.EndsAt)[0]; s.EndsAt-s.StartsAt != 20*60_000 {
+			s = dueAt(s, s.EndsAt)[0]
+			if s.EndsAt-s.StartsAt != 20*60_000 {
 				t.Errorf("%s: a window lasts %d ms, want 20 minutes", c.rule, s.EndsAt-s.StartsAt)
 			}
 		}

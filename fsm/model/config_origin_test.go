@@ -10,7 +10,8 @@ import (
 func TestStoredOriginOfAVersion(t *testing.T) {
 	for atStart, comment := range map[bool]string{false: "reload of am.yml", true: "start with am.yml"} {
 		var v model.ConfigVersion
-		if v.SetFromReload("n1", "am.yml", atStart); v.Author != "file of n1" || v.Comment != comment {
+		v.SetFromReload("n1", "am.yml", atStart)
+		if v.Author != "file of n1" || v.Comment != comment {
 			t.Errorf("SetFromReload(atStart: %t) wrote %q and %q, want \"file of n1\" and %q", atStart, v.Author, v.Comment, comment)
 		}
 	}

@@ -74,13 +74,16 @@ func TestApplyConfig(t *testing.T) {
 			t.Errorf("got %s, want %s", w.Body, want)
 		}
 	}
-	if n.do("POST", "/config", `{"from_rev":1}`); string(n.fake.applied.YAML) != "old: hunter2\n" || len(n.fake.applied.Templates) != 1 || n.fake.applied.Rev != 0 {
+	n.do("POST", "/config", `{"from_rev":1}`)
+	if string(n.fake.applied.YAML) != "old: hunter2\n" || len(n.fake.applied.Templates) != 1 || n.fake.applied.Rev != 0 {
 		t.Errorf("from_rev 1: applied %+v, want the files of version 1", n.fake.applied)
 	}
-	if n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `"2"`); n.fake.base != 2 {
+	n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `"2"`)
+	if n.fake.base != 2 {
 		t.Errorf("If-Match \"2\": base = %d, want 2", n.fake.base)
 	}
-	if n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `*`); n.fake.base != 2 { // the files that the request omits come from version 2
+	n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `*`)
+	if n.fake.base != 2 { // the files that the request omits come from version 2
 		t.Errorf("If-Match *: base = %d, want 2", n.fake.base)
 	}
 	for _, match := range []string{`"x"`, `"3"`} {

@@ -53,7 +53,8 @@ func TestStalledDownloadIsAborted(t *testing.T) {
 	var read int64
 	for b := make([]byte, 1<<20); ; {
 		n, err := resp.Body.Read(b)
-		if read += int64(n); err != nil {
+		read += int64(n)
+		if err != nil {
 			break
 		}
 	}

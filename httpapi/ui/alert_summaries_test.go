@@ -123,7 +123,8 @@ func TestRowsShowAndFollowTheirOwnSeverity(t *testing.T) {
 	rest := n.page(t, "/").body
 	for _, word := range words {
 		var found bool
-		if _, rest, found = strings.Cut(rest, "<span>"+word+": </span>"); !found {
+		_, rest, found = strings.Cut(rest, "<span>"+word+": </span>")
+		if !found {
 			t.Fatalf("%s is hidden or out of order", word)
 		}
 	}

@@ -15,7 +15,8 @@ import (
 // undo returns what the Undo of the page's toast posts.
 func (p page) undo() request {
 	p.t.Helper()
-	if p.root = p.all("#toast")[0]; len(p.requests()) == 0 {
+	p.root = p.all("#toast")[0]
+	if len(p.requests()) == 0 {
 		p.t.Fatalf("the toast %q has no Undo", text(p.root))
 	}
 	return p.requests()[0]
@@ -185,7 +186,8 @@ func TestUndoOfExpiryIsOfferedOnlyWithinTheLimits(t *testing.T) {
 		n.limits = silence.Limits{MaxDuration: limit}
 		p := n.submit(t, "/silence-expire?id="+n.silences[0].ID, "")
 		p.expectText("#toast", want)
-		if p.root = p.all("#toast")[0]; len(p.requests()) > 0 {
+		p.root = p.all("#toast")[0]
+		if len(p.requests()) > 0 {
 			p.requests()[0].follow(t, n.handler(t)).expectText("#toast", "This silence is active")
 		}
 	}

@@ -24,7 +24,8 @@ func TestSignInRedirectsLocally(t *testing.T) {
 	}
 	w := post(h, "/sign-in", "token=wrong&next=silences")
 	p := parsePage(t, w)
-	if p.expectText("form", "Not signed in: unknown token."); w.Code != http.StatusUnauthorized || !strings.Contains(p.body, `value="silences"`) {
+	p.expectText("form", "Not signed in: unknown token.")
+	if w.Code != http.StatusUnauthorized || !strings.Contains(p.body, `value="silences"`) {
 		t.Errorf("wrong token: got %d, want 401 with the next parameter preserved", w.Code)
 	}
 	if w := post(h, "/sign-out", ""); !strings.Contains(w.Header().Get("Set-Cookie"), "Max-Age=0") {

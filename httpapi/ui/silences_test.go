@@ -109,16 +109,20 @@ func TestSilenceByForms(t *testing.T) {
 	if s.CreatedBy != "ann" || s.Comment != "new disk" || s.EndsAt != millis(4*time.Hour) || s.MatcherSets[0][0].String() != `instance="db1"` {
 		t.Errorf("created %+v, want ann's silence of db1 for 4 h", s)
 	}
-	if s = follow("/silence-extend?by=1h&id="+s.ID, "", "active for 5 h, until Sat Nov 21 2026 07:03 (UTC+00:00). Undo"); s.EndsAt != millis(5*time.Hour) {
+	s = follow("/silence-extend?by=1h&id="+s.ID, "", "active for 5 h, until Sat Nov 21 2026 07:03 (UTC+00:00). Undo")
+	if s.EndsAt != millis(5*time.Hour) {
 		t.Errorf("after extending: EndsAt = %v, want 5 h from now", s.EndsAt)
 	}
-	if s = follow("/"+n.undoURL, "", "active for 4 h, until Sat Nov 21"); s.EndsAt != millis(4*time.Hour) {
+	s = follow("/"+n.undoURL, "", "active for 4 h, until Sat Nov 21")
+	if s.EndsAt != millis(4*time.Hour) {
 		t.Errorf("after undoing the extension: EndsAt = %v, want 4 h from now", s.EndsAt)
 	}
-	if s = follow("/silence-expire?id="+s.ID, "", "Silence expired. Undo"); s.EndsAt > millis(0) {
+	s = follow("/silence-expire?id="+s.ID, "", "Silence expired. Undo")
+	if s.EndsAt > millis(0) {
 		t.Errorf("after expiring: EndsAt = %v, want it in the past", s.EndsAt)
 	}
-	if s = follow("/"+n.undoURL, "", "active for 4 h, until Sat Nov 21"); s.EndsAt != millis(4*time.Hour) || len(n.silences) != 2 {
+	s = follow("/"+n.undoURL, "", "active for 4 h, until Sat Nov 21")
+	if s.EndsAt != millis(4*time.Hour) || len(n.silences) != 2 {
 		t.Errorf("after undoing the expiry: EndsAt = %v, want a new silence that ends 4 h from now", s.EndsAt)
 	}
 }
@@ -225,7 +229,8 @@ func TestPagesOfSilences(t *testing.T) {
 		t.Errorf("the pages list %d silences, want each of 1250 once", len(seen))
 	}
 	p := parsePage(t, get(h, "/silences?page=9223372036854775807"))
-	if p.expectText("#groups", "2,481–2,500 of 2,500"); p.link("Previous") != "silences?page=62" {
+	p.expectText("#groups", "2,481–2,500 of 2,500")
+	if p.link("Previous") != "silences?page=62" {
 		t.Errorf("the last page leads back to %q, want page 62", p.link("Previous"))
 	}
 }

@@ -120,7 +120,8 @@ func crawl(t *testing.T, e *echo.Echo) (found []request) {
 	visited := make(map[string]int) // by path, because some views link to ever earlier periods
 	for i := 0; i < len(queue); i++ {
 		path, _, _ := strings.Cut(queue[i], "?")
-		if visited[path]++; visited[path] > 12 {
+		visited[path]++
+		if visited[path] > 12 {
 			continue
 		}
 		p := parsePage(t, get(e, queue[i]))
@@ -167,7 +168,8 @@ func TestEveryFormActsOnce(t *testing.T) {
 		if state+fmt.Sprint(tests) == before || text(result.all("#toast")[0]) == "" {
 			t.Errorf("%v: changed nothing, or showed no toast", r)
 		}
-		if result.root = result.all("#toast")[0]; len(result.requests()) > 0 {
+		result.root = result.all("#toast")[0]
+		if len(result.requests()) > 0 {
 			queue = append(queue, append(slices.Clone(steps), result.requests()[0]))
 		}
 		if code := r.send(first).Code; code != http.StatusSeeOther || n.state() != state || n.tests.Load() != tests {
@@ -206,7 +208,8 @@ func TestEachDisplayOfAFormActs(t *testing.T) {
 	for range 2 { // the list is a cached page
 		for _, path := range []string{"/ack-end", "/ack"} {
 			before := n.state()
-			if parsePage(t, get(h, "/?severity=critical")).request(path).send(h); n.state() == before {
+			parsePage(t, get(h, "/?severity=critical")).request(path).send(h)
+			if n.state() == before {
 				t.Errorf("%s changed nothing", path)
 			}
 			get(h, "/") // takes the toast

@@ -110,7 +110,8 @@ func (n *node) do(method, target, body string, headers ...string) *httptest.Resp
 		req.Header.Set("Content-Type", "application/json")
 	}
 	for i := 0; i+1 < len(headers); i += 2 {
-		if req.Header.Del(headers[i]); headers[i+1] != "" {
+		req.Header.Del(headers[i])
+		if headers[i+1] != "" {
 			req.Header.Set(headers[i], headers[i+1])
 		}
 	}
@@ -192,7 +193,8 @@ func (d *fakeDispatcher) Groups(f dispatcher.GroupFilter) []dispatcher.GroupView
 				kept = append(kept, a)
 			}
 		}
-		if g.Alerts = kept; len(kept) > 0 {
+		g.Alerts = kept
+		if len(kept) > 0 {
 			out = append(out, g)
 		}
 	}

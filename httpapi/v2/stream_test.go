@@ -26,7 +26,8 @@ func (r *disconnectingWriter) SetWriteDeadline(time.Time) error {
 }
 
 func (r *disconnectingWriter) Write(p []byte) (int, error) {
-	if r.chunks++; r.chunks > r.limit {
+	r.chunks++
+	if r.chunks > r.limit {
 		return 0, errors.New("connection reset")
 	}
 	return r.discardWriter.Write(p)

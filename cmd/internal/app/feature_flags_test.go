@@ -37,10 +37,12 @@ func TestReceiverSeriesFollowTheConfiguration(t *testing.T) {
 		waitFor(t, time.Minute, "the series reads 0", func() bool { return metricsContain(series + "0") })
 		tc.post(`{"alertname":"A"}`, time.Now().Add(time.Hour))
 		waitFor(t, time.Minute, "the series reads 1", func() bool { return metricsContain(series + "1") })
-		if reload(testConfig + "  - name: unused\n"); !metricsContain(series + "1") {
+		reload(testConfig + "  - name: unused\n")
+		if !metricsContain(series + "1") {
 			t.Error("a reload has reset the series")
 		}
-		if reload(strings.ReplaceAll(testConfig, "team", "other")); metricsContain(`receiver_name="team"`) {
+		reload(strings.ReplaceAll(testConfig, "team", "other"))
+		if metricsContain(`receiver_name="team"`) {
 			t.Error("the series of a removed receiver remain")
 		}
 	})

@@ -211,7 +211,8 @@ func (s *sample) spoil(m mistake, n *yaml.Node, key string) (count int) {
 		if after == nil {
 			continue
 		}
-		if n.Content = after; s.write("") == nil {
+		n.Content = after
+		if s.write("") == nil {
 			count++
 		} else {
 			n.Content = before
@@ -278,7 +279,8 @@ func TestStartsWheneverAlertmanagerDoes(t *testing.T) {
 				s := newSample(t, text)
 				if m.edit != nil {
 					count := s.spoil(m, s.root, "")
-					if made += count; count == 0 {
+					made += count
+					if count == 0 {
 						continue
 					}
 				}

@@ -53,7 +53,8 @@ func (s *fakeSystemd) await(words ...string) (messages []string) {
 	for {
 		select {
 		case m := <-s.messages:
-			if messages = append(messages, m); containsAll(m, words) {
+			messages = append(messages, m)
+			if containsAll(m, words) {
 				return messages
 			}
 		case <-ctx.Done():

@@ -116,7 +116,8 @@ func TestTeamOfAStoredTokenStays(t *testing.T) {
 		}
 		n.writeBesideConfig(t, "tocsin.yml", *renamed.Tocsin)
 		body := n.do(http.MethodPost, "/-/reload", "").Body.String()
-		if expectRefusal("reload", body); !strings.Contains(body, "tocsin.yml:2:1") {
+		expectRefusal("reload", body)
+		if !strings.Contains(body, "tocsin.yml:2:1") {
 			t.Errorf("reload: %s, want the position of teams", body)
 		}
 

@@ -19,7 +19,8 @@ func TestConfigShowAndHistory(t *testing.T) {
 	})
 	const fileDiffers = "Warning: /etc/a.yml on the responding node differs from this version.\nHint: on that node, run `tocsin config plan /etc/a.yml`"
 	shown := n.run("config", "show")
-	if golden(t, "config_show.txt", shown.out); !strings.HasPrefix(shown.err, fileDiffers) {
+	golden(t, "config_show.txt", shown.out)
+	if !strings.HasPrefix(shown.err, fileDiffers) {
 		t.Errorf("got %+v, want a warning that the node's file differs", shown.err)
 	}
 	golden(t, "config_history.txt", n.run("config", "history", "-n", "5").out)

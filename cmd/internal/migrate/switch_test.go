@@ -195,7 +195,8 @@ func TestBackChecksAnAlertmanagerThatAlreadyRuns(t *testing.T) {
 		t.Errorf("got %v, want a blocker for the package's configuration", s.Findings)
 	}
 	f.write(debianConfigFile, fakeConfig)
-	if f.run(f.planBack()); f.node.isEnabled || f.read(debianDataDir+"/silences") != "old silences" {
+	f.run(f.planBack())
+	if f.node.isEnabled || f.read(debianDataDir+"/silences") != "old silences" {
 		t.Error("the switch must disable the node, and leave the running Alertmanager's data")
 	}
 }

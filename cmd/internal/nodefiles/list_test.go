@@ -77,7 +77,8 @@ func TestList(t *testing.T) {
 			got = append(got, strings.TrimPrefix(path, root+"/"))
 		}
 	}
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		t.Errorf("List() = %q\nwant %q", got, want)
 	}
 }

@@ -43,7 +43,8 @@ func TestEveryTypeHasCompleteRecord(t *testing.T) {
 			}
 		})
 	}
-	if slices.Sort(upstream); len(catalog.Types) != len(upstream) || !slices.Equal(catalog.Names(), upstream) {
+	slices.Sort(upstream)
+	if len(catalog.Types) != len(upstream) || !slices.Equal(catalog.Names(), upstream) {
 		t.Errorf("%d records for %v, want one for each of %v", len(catalog.Types), catalog.Names(), upstream)
 	}
 }

@@ -86,7 +86,8 @@ func TestDeadConnectionsAreClosed(t *testing.T) {
 					t.Errorf("Send returned after %v, so the connection was not dead", took)
 				}
 				fresh := <-s.used
-				if r = i.Send(t.Context(), notifytest.Message()); r.Err != nil || <-s.used != fresh {
+				r = i.Send(t.Context(), notifytest.Message())
+				if r.Err != nil || <-s.used != fresh {
 					t.Errorf("next Send() = %v, want success on the same connection", r.Err)
 				}
 			})

@@ -49,7 +49,8 @@ func TestShiftsWhenClocksChange(t *testing.T) {
 			if last := rotation.At(r, nil, s.Until.Add(-time.Second)); last.Member != s.Member {
 				t.Errorf("%s: the shift %+v ends with %s", day, s, last.Member)
 			}
-			if got = append(got, s.Member+s.From.Format(" 15:04 MST")); len(got) == len(want) {
+			got = append(got, s.Member+s.From.Format(" 15:04 MST"))
+			if len(got) == len(want) {
 				break
 			}
 		}
@@ -73,7 +74,8 @@ func TestOverridesSplitShifts(t *testing.T) {
 	for range 2 {
 		var got []string
 		for s := range rotation.Shifts(r, overrides, r.WallStart) {
-			if got = append(got, fmt.Sprintf("%d-%d %s/%s", s.From.Hour(), s.Until.Hour(), s.Member, s.InsteadOf)); len(got) == len(want) {
+			got = append(got, fmt.Sprintf("%d-%d %s/%s", s.From.Hour(), s.Until.Hour(), s.Member, s.InsteadOf))
+			if len(got) == len(want) {
 				break
 			}
 		}

@@ -72,7 +72,8 @@ func busyDays(days int) (all []model.Delivery) {
 		case 2:
 			d.Reason, d.Firing, d.Resolved, d.Ended = model.ReasonAllResolved, 0, 1, now-1000
 		}
-		if all = append(all, d); n/groups%5 == 4 {
+		all = append(all, d)
+		if n/groups%5 == 4 {
 			end, _ := (&model.Delivery{At: now + 2000, Ended: now + 1000}).EndOfGroup(d.Key)
 			end.Stamp = end.At
 			all = append(all, end)
@@ -101,7 +102,8 @@ func TestReaderReadsEachDeliveryOnce(t *testing.T) {
 	}
 	check("first read")
 	l.all, l.read = all[:6010], 0
-	if check("new deliveries"); l.read > 100 {
+	check("new deliveries")
+	if l.read > 100 {
 		t.Errorf("%d deliveries were read, although only 10 are new", l.read)
 	}
 	l.all = slices.Clone(all[:6200])
@@ -117,7 +119,8 @@ func TestReaderReadsEachDeliveryOnce(t *testing.T) {
 		retries.Seq++
 		retries.At += 60_000
 		l.all, l.read = append(all[:6200:6200], retries), 0
-		if check("replaced retries"); l.read > 100 {
+		check("replaced retries")
+		if l.read > 100 {
 			t.Errorf("%d deliveries were read, although only the newest was replaced", l.read)
 		}
 	}
@@ -223,7 +226,8 @@ func TestHistorySize(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := size - free
-	if t.Logf("%.1f MB", float64(used)/1e6); used < 1e6 || used > 20e6 {
+	t.Logf("%.1f MB", float64(used)/1e6)
+	if used < 1e6 || used > 20e6 {
 		t.Errorf("the state has %d bytes, want 1 to 20 MB", used)
 	}
 }

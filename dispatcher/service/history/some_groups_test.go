@@ -22,7 +22,8 @@ import (
 func readerOf(src *history.Sources, unmerged int) *history.Reader {
 	stored := new(storedLog)
 	for i, d := range src.Deliveries {
-		if d.Seq = 0; i < len(src.Deliveries)-unmerged {
+		d.Seq = 0
+		if i < len(src.Deliveries)-unmerged {
 			d.Seq, d.Stamp = uint64(i+1), d.At
 		}
 		stored.all = append(stored.all, *d)
@@ -108,7 +109,8 @@ func randomPast(t *testing.T, rng *rand.Rand) history.Sources {
 			for _, a := range g.Alerts {
 				hashes = append(hashes, a.Alert.Hash)
 			}
-			switch current[key] = model.NewAlertSet(hashes...); {
+			current[key] = model.NewAlertSet(hashes...)
+			switch {
 			case current[key].Equal(notified[key]):
 			case silenced[hashes[0]]:
 				p.silence(g, minute)

@@ -51,7 +51,8 @@ func (n *node) wantLive(t *testing.T, want ...string) {
 			got = append(got, s.Key()+"{"+strings.ReplaceAll(s.MatcherText(), `"`, "")+"}")
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Fatalf("the silences are %q, want %q", got, want)
 	}
 }
@@ -100,7 +101,8 @@ func TestImportPrunes(t *testing.T) {
 		b, index := batchOf(kept, lapsed, weekly), n.Log.Machine.View().Index()
 		b.Prune, b.DryRun = "git/", true
 		want := []string{"unchanged git/a", "skipped git/b", "unchanged git/w", "expired git/c"}
-		if n.wantOutcomes(t, ann, b, want...); n.Log.Machine.View().Index() != index {
+		n.wantOutcomes(t, ann, b, want...)
+		if n.Log.Machine.View().Index() != index {
 			t.Error("the dry run has written")
 		}
 		b.DryRun = false

@@ -87,7 +87,8 @@ func (n *remindingNode) expectAfter(wait time.Duration, want ...string) {
 	for _, s := range series {
 		got = append(got, s["kind"]+" "+s["comment"])
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		n.t.Errorf("reminders = %q, want %q", got, want)
 	}
 }
@@ -101,7 +102,8 @@ func TestWhichSilencesAreRemindedOf(t *testing.T) {
 		old := n.silence("job", "old", 30*day, "critical", 99*day)
 		window := newSilence("job", "old", 9*day)
 		window.Annotations = []model.Pair{{Name: model.SilenceRepeat, Value: "FREQ=MONTHLY;BYMONTHDAY=1;BYHOUR=0"}}
-		if window = n.mustPut(t, ann, window); window.State(model.MillisOf(time.Now().Add(8*day))) != model.SilenceActive {
+		window = n.mustPut(t, ann, window)
+		if window.State(model.MillisOf(time.Now().Add(8*day))) != model.SilenceActive {
 			t.Fatalf("the window is %+v, want it to last nine days from now", window)
 		}
 
@@ -160,7 +162,8 @@ func TestReminderLabels(t *testing.T) {
 				t.Errorf("labels = %q, want the author, and a comment of one short line", s)
 			}
 		}
-		if slices.Sort(teams); !slices.Equal(teams, []string{"", "db", "shop"}) {
+		slices.Sort(teams)
+		if !slices.Equal(teams, []string{"", "db", "shop"}) {
 			t.Errorf("teams = %q, want none, db and shop", teams)
 		}
 	})

@@ -83,7 +83,8 @@ func (a *amtool) mustFail(wantText string, args ...string) {
 // checkOutput compares got with want, ignoring trailing spaces in want.
 func (a *amtool) checkOutput(what, got, want string) {
 	a.t.Helper()
-	if want = trimLines(want); got != want {
+	want = trimLines(want)
+	if got != want {
 		a.t.Errorf("%s is\n%s\nwant\n%s", what, got, want)
 	}
 }

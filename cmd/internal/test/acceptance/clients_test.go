@@ -162,12 +162,14 @@ func TestGrafana(t *testing.T) {
 	for query, want := range map[string]int{
 		"": 2, "?filter=host%3D%22a%22&receiver=hook&active&silenced&inhibited": 1, "?silenced=false": 1, "?active=false": 1,
 	} {
-		if grafanaRequest(t, n, http.MethodGet, "/api/v2/alerts/groups"+query, "", &groups); len(groups) != 1 || len(groups[0].Alerts) != want {
+		grafanaRequest(t, n, http.MethodGet, "/api/v2/alerts/groups"+query, "", &groups)
+		if len(groups) != 1 || len(groups[0].Alerts) != want {
 			t.Errorf("groups%s: %+v, want one group with %d alerts", query, groups, want)
 		}
 	}
 	var alerts models.GettableAlerts
-	if grafanaRequest(t, n, http.MethodGet, "/api/v2/alerts?filter=alertname%3D~%22x%7Cy%22&silenced=false&unprocessed=true", "", &alerts); len(alerts) != 1 {
+	grafanaRequest(t, n, http.MethodGet, "/api/v2/alerts?filter=alertname%3D~%22x%7Cy%22&silenced=false&unprocessed=true", "", &alerts)
+	if len(alerts) != 1 {
 		t.Errorf("alerts = %+v, want one", alerts)
 	}
 
@@ -188,7 +190,8 @@ func TestGrafana(t *testing.T) {
 		t.Errorf("DELETE of a silence: %v", r)
 	}
 	var silences models.GettableSilences
-	if grafanaRequest(t, n, http.MethodGet, "/api/v2/silences", "", &silences); len(silences) != 2 || *createdSilence.ID != created.SilenceID {
+	grafanaRequest(t, n, http.MethodGet, "/api/v2/silences", "", &silences)
+	if len(silences) != 2 || *createdSilence.ID != created.SilenceID {
 		t.Errorf("silences = %+v and the new silence = %+v, want two silences and the returned ID", silences, createdSilence)
 	}
 }

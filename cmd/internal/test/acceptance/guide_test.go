@@ -205,7 +205,8 @@ func (r *reader) runOn(machines []string, line string) (out string, exit int) {
 		}
 	default:
 		for _, machine := range machines {
-			if out, exit = r.shell(machine, line); exit != 0 {
+			out, exit = r.shell(machine, line)
+			if exit != 0 {
 				break
 			}
 		}

@@ -40,7 +40,8 @@ func TestLeaderDiesAtEndOfWindow(t *testing.T) {
 		}) {
 			t.Errorf("silence on %s = %+v, want the next day's window", n.Name, s)
 		}
-		if a.node = n; !strings.Contains(a.mustRun("silence", "query"), id) {
+		a.node = n
+		if !strings.Contains(a.mustRun("silence", "query"), id) {
 			t.Errorf("amtool does not list the silence on %s", n.Name)
 		}
 	}

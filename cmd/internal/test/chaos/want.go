@@ -110,7 +110,8 @@ func withoutRepeatedEnds(v Verdict, from float64) (rest Verdict, violations []st
 		if d.SameID {
 			rest.SameID--
 		}
-		if repeats[d.Group]++; repeats[d.Group] == maxRepeatedEnds+1 {
+		repeats[d.Group]++
+		if repeats[d.Group] == maxRepeatedEnds+1 {
 			violations = append(violations, fmt.Sprintf("the resolved notification of %s was repeated more than %d times", d.Group, maxRepeatedEnds))
 		}
 	}

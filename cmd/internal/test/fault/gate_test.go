@@ -56,7 +56,8 @@ func TestGate(t *testing.T) {
 		case <-arrived:
 			n++
 		case <-time.After(5 * time.Second):
-			if quiet = true; n < 2 {
+			quiet = true
+			if n < 2 {
 				t.Errorf("accepted %d connections, want at least 2: those that filled the backlog, and one from the paused process", n)
 			}
 		}

@@ -57,7 +57,8 @@ func releases(t *testing.T) (versions []string) {
 
 func parseVersion(s string) ([]int, error) {
 	var major, minor, patch int
-	if fmt.Sscanf(s, "%d.%d.%d", &major, &minor, &patch); s != fmt.Sprintf("%d.%d.%d", major, minor, patch) {
+	fmt.Sscanf(s, "%d.%d.%d", &major, &minor, &patch)
+	if s != fmt.Sprintf("%d.%d.%d", major, minor, patch) {
 		return nil, fmt.Errorf("%q is not a version such as 0.1.0", s)
 	}
 	return []int{major, minor, patch}, nil

@@ -30,7 +30,8 @@ func readRecipe(t *testing.T, topic, title string, blocks int) recipe {
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	r := recipe{t: t, title: title}
-	if r.blocks, r.spans = testkit.Code(section); len(r.blocks) != blocks {
+	r.blocks, r.spans = testkit.Code(section)
+	if len(r.blocks) != blocks {
 		t.Fatalf("%q has %d code blocks, want %d: %q", title, len(r.blocks), blocks, r.blocks)
 	}
 	return r

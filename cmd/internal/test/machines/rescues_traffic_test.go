@@ -164,7 +164,8 @@ func (t *traffic) finish() {
 				content = append(content, alert.Labels["instance"]+alert.Status)
 			}
 			slices.Sort(content)
-			if messages++; seen[fmt.Sprint(content)] {
+			messages++
+			if seen[fmt.Sprint(content)] {
 				duplicates++
 			}
 			seen[fmt.Sprint(content)] = true

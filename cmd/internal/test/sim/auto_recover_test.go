@@ -215,7 +215,8 @@ func (s *statefulSet) forceDelete() (recoveries uint64) {
 func (s *statefulSet) scaleDown() uint64 {
 	volumes := s.replicas == 5 && s.sim.rng.IntN(2) == 0
 	lostAt := time.Now()
-	if s.replicas = (s.replicas + 1) / 2; volumes {
+	s.replicas = (s.replicas + 1) / 2
+	if volumes {
 		s.replicas = 2
 	}
 	for _, p := range s.pods[s.replicas:] {

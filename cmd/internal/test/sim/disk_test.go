@@ -180,7 +180,8 @@ func (sim *simulation) doPowerCut(x step, a, _ *member, _ *source) {
 	}
 	for _, m := range victims {
 		p, from := m.currentProcess(), m.host.dataDir()
-		if m.kill(); m.host.dataDir() != from {
+		m.kill()
+		if m.host.dataDir() != from {
 			p.loseUnsynced(from, m.host.dataDir())
 		}
 	}

@@ -21,7 +21,8 @@ func TestEscalations(t *testing.T) {
 		oneOf(sim, s.machines).call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=acked"}}, nil)
 		sim.advance(time.Second + sim.randomDuration(time.Until(due)-time.Second))
 		quorum := s.injectFault()
-		if sim.advance(time.Until(due)); len(sim.received("other", "ignored", "firing")) > 0 {
+		sim.advance(time.Until(due))
+		if len(sim.received("other", "ignored", "firing")) > 0 {
 			sim.violate("I22: the alert was escalated before the escalation was due")
 		}
 		if len(s.running()) == 0 {
@@ -65,7 +66,8 @@ func TestEscalationsStartOver(t *testing.T) {
 		// A node whose clock is ahead sees the end early, so the step counts from the reminder.
 		began := time.Now()
 		for len(sim.received("other", "paused", "firing")) < 2 {
-			if sim.advance(time.Second); time.Since(began) > 4*gateTime {
+			sim.advance(time.Second)
+			if time.Since(began) > 4*gateTime {
 				sim.violate("I22: the group was not escalated again")
 			}
 		}
@@ -99,7 +101,8 @@ func TestResendsMoveNoEscalation(t *testing.T) {
 			sim.violate("I35: the resend did not arrive once: %d %s", w.Code, w.Body)
 		}
 		quorum := s.injectFault()
-		if sim.advance(time.Until(due)); len(sim.received("other", "resent", "firing")) > 0 {
+		sim.advance(time.Until(due))
+		if len(sim.received("other", "resent", "firing")) > 0 {
 			sim.violate("I22: the alert was escalated before the escalation was due")
 		}
 		if len(s.running()) == 0 {

@@ -94,7 +94,8 @@ func TestForwarding(t *testing.T) {
 		sim.toggle(sim.rules[0])
 		sim.advance(groupInterval)
 		sim.everySecond = func() {
-			if r.checkTarget(); !r.target.fires(sim.rules[0]) {
+			r.checkTarget()
+			if !r.target.fires(sim.rules[0]) {
 				sim.violate("I23: the steady alert stopped firing at the target")
 			}
 		}

@@ -20,7 +20,8 @@ pings: [{receiver: other, every: %[2]s}]`, gateTime, pingInterval))
 		lastAllDown, seconds := time.Now(), 0
 		sim.everySecond = func() {
 			up, pings := s.running(), sim.received("other", "TocsinPing", "firing")
-			if seconds++; len(up) == 0 {
+			seconds++
+			if len(up) == 0 {
 				lastAllDown = time.Now()
 			} else if seconds%5 == 0 {
 				up[seconds/5%min(2, len(up))].call("POST", "/api/tocsin/v1/heartbeats/job", nil, nil)

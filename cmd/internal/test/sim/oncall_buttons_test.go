@@ -83,11 +83,13 @@ func (n *shift) pressButton() {
 	var id string
 	for _, m := range n.site.machines {
 		var got []string
-		if got, id = n.effectsOf(m, p); !slices.Equal(got, want) {
+		got, id = n.effectsOf(m, p)
+		if !slices.Equal(got, want) {
 			n.fail("%v has the effects %v on %s, want %v", p, got, m.host.ip, want)
 		}
 	}
-	if n.checked.presses++; len(targets) > 0 {
+	n.checked.presses++
+	if len(targets) > 0 {
 		n.recordPress(p, id, at, targets)
 	}
 }

@@ -111,8 +111,14 @@ func (n *shift) recordStoppedTimers() {
 		if waiting := slices.DeleteFunc(n.alertsOf(rule), func(a *hostAlert) bool { return !n.keepsTimerRunning(a) }); len(waiting) > 0 {
 			t.waitingSince, t.lastRan = cmp.Or(t.waitingSince, now), now
 			t.recordCount(waiting, maxGap(rule))
-		} else if t.stops, t.countsFrom = append(t.stops, now), now; n.startsOver(rule, &t) {
-			t.waitingSince, t.resets, t.lastCount = time.Time{}, append(t.resets, now), nil
+		} else {
+			t.stops = append(t.stops, now)
+			t.countsFrom = now
+			if n.startsOver(rule, &t) {
+				t.waitingSince = time.Time{}
+				t.resets = append(t.resets, now)
+				t.lastCount = nil
+			}
 		}
 		n.timers[rule] = t
 	}

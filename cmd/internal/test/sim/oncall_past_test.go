@@ -42,7 +42,8 @@ func isNear(a, b time.Time) bool { return a.Sub(b).Abs() <= settleTime }
 func (n *shift) checkStory(m *machine, a *hostAlert) {
 	answer := m.why("host", a.host)
 	check := func(ok bool, format string, args ...any) {
-		if n.checked.statements++; !ok {
+		n.checked.statements++
+		if !ok {
 			n.fail("why %v: %s%s", a.firing(), fmt.Sprintf(format, args...), n.describeAnswer(m, &answer))
 		}
 	}
@@ -149,7 +150,8 @@ func (n *shift) checkReport(m *machine) {
 		others := func(e apitypes.ReportEntry) bool { return e.Rule != rule }
 		entries := slices.DeleteFunc(slices.Concat(report.Firing.Entries, report.Past.Entries, report.Other.Entries), others)
 		check := func(ok bool, format string, args ...any) {
-			if n.checked.statements++; !ok {
+			n.checked.statements++
+			if !ok {
 				n.fail("the report of %s about %s: %s\n%+v", m.host.ip, rule, fmt.Sprintf(format, args...), entries)
 			}
 		}
@@ -211,7 +213,8 @@ func countNotifications(sent []*loggedRequest) (least, most int) {
 		case shiftEndpoints[0]:
 			slack++
 		case shiftEndpoints[1]:
-			if webhook++; slices.ContainsFunc(sent, func(x *loggedRequest) bool { return x.endpoint == shiftEndpoints[0] && isNear(x.at, r.at) }) {
+			webhook++
+			if slices.ContainsFunc(sent, func(x *loggedRequest) bool { return x.endpoint == shiftEndpoints[0] && isNear(x.at, r.at) }) {
 				together++
 			}
 		}

@@ -201,10 +201,12 @@ func (n *shift) checkOnCallIsNotified() {
 			if !known || n.timerRestartedSince(a, due.Add(-delay)) {
 				due = time.Now().Add(delay)
 			}
-			if duties[d] = due; min(time.Since(due), time.Since(w.since), time.Since(w.lastFailing)) <= dutyTime {
+			duties[d] = due
+			if min(time.Since(due), time.Since(w.since), time.Since(w.lastFailing)) <= dutyTime {
 				continue
 			}
-			if n.checked.duties++; !n.knows(w, a) {
+			n.checked.duties++
+			if !n.knows(w, a) {
 				n.fail("%s has been on call for %s since %.3f, but was not notified of %v", w.member, rotation, n.seconds(w.since), a.firing())
 			}
 		}

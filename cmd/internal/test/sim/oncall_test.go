@@ -333,7 +333,8 @@ func (n *shift) receive(w http.ResponseWriter, r *http.Request) {
 func (n *shift) record(req *loggedRequest, alerts []testkit.MessageAlert) bool {
 	for _, a := range alerts {
 		f := firing{a.Labels["host"], a.StartsAt.UnixMilli()}
-		if req.rule = a.Labels["alertname"]; a.Status == "firing" {
+		req.rule = a.Labels["alertname"]
+		if a.Status == "firing" {
 			req.firing = append(req.firing, f)
 		} else {
 			req.resolved = append(req.resolved, f)
@@ -344,7 +345,8 @@ func (n *shift) record(req *loggedRequest, alerts []testkit.MessageAlert) bool {
 	req.accepted = !n.failing[req.endpoint]
 	key := fmt.Sprint(req.endpoint, req.rule)
 	req.turns = req.accepted == (time.Since(n.lastFailure[key]) < shiftInterval+lateTolerance)
-	if n.lastFailure[key] = req.at; req.accepted {
+	n.lastFailure[key] = req.at
+	if req.accepted {
 		delete(n.lastFailure, key)
 	}
 	n.requests = append(n.requests, req)

@@ -121,7 +121,8 @@ func (sim *multiSite) wantQuiescence() {
 		return sum
 	}
 	before := revisionSum()
-	if sim.advance(exchangeTime); revisionSum() != before {
+	sim.advance(exchangeTime)
+	if revisionSum() != before {
 		sim.violate("I18: the state keeps changing although there is no input")
 	}
 }
@@ -182,7 +183,8 @@ func TestPartnerComesBackWithOldAlerts(t *testing.T) {
 		before := len(sim.sink.Accepted())
 		eu.noAlerts = true
 		eu.startAll()
-		if sim.advance(takeOverTime); !eu.fires(sim.rules[0]) || len(sim.sink.Accepted()) != before {
+		sim.advance(takeOverTime)
+		if !eu.fires(sim.rules[0]) || len(sim.sink.Accepted()) != before {
 			sim.violate("I17: want the restarted cluster eu to keep its outdated alerts without notifying about them")
 		}
 	})
@@ -195,7 +197,8 @@ func TestPartnersShareSilences(t *testing.T) {
 		sim.advance(2 * time.Second)
 		eu.killAll()
 		sim.toggle(sim.rules[0])
-		if sim.advance(takeOverTime); len(sim.sink.Accepted()) > 0 {
+		sim.advance(takeOverTime)
+		if len(sim.sink.Accepted()) > 0 {
 			sim.violate("a silence was lost with its cluster")
 		}
 		us.machines[0].call("DELETE", "/api/v2/silence/"+id, nil, nil)
@@ -205,7 +208,8 @@ func TestPartnersShareSilences(t *testing.T) {
 		sim.advance(takeOverTime)
 		for _, s := range sim.sites {
 			var got testkit.APISilence
-			if s.machines[0].call("GET", "/api/v2/silence/"+id, nil, &got); got.Status.State != "expired" {
+			s.machines[0].call("GET", "/api/v2/silence/"+id, nil, &got)
+			if got.Status.State != "expired" {
 				sim.violate("the silence is %s in %s, want expired", got.Status.State, s.name)
 			}
 		}

@@ -324,7 +324,8 @@ func (r *absenceRun) scheduleWindow(m *machine, s *story) {
 
 // flip fires or ends an alert, and posts only that alert.
 func (r *absenceRun) flip(a *alertRule) {
-	if a.fires, a.changed = !a.fires, time.Now(); a.fires {
+	a.fires, a.changed = !a.fires, time.Now()
+	if a.fires {
 		a.began = a.changed
 	}
 	r.send(func(_ *story, other *alertRule) bool { return other == a })

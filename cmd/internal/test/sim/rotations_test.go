@@ -224,7 +224,8 @@ func (r *rotationRun) fire() {
 // resolve resolves an alert, and fires another if it was the last one.
 func (r *rotationRun) resolve() {
 	firing := r.firing()
-	if r.toggle(oneOf(r.multiSite, firing)); len(firing) == 1 {
+	r.toggle(oneOf(r.multiSite, firing))
+	if len(firing) == 1 {
 		r.fire()
 	}
 }
@@ -430,11 +431,13 @@ func (r *rotationRun) checkAgreement() {
 	}
 	var ids []string
 	for _, o := range first.Overrides {
-		if ids = append(ids, o.ID); o.Pending {
+		ids = append(ids, o.ID)
+		if o.Pending {
 			r.violate("I18: the override %s is still pending", o.ID)
 		}
 	}
-	if slices.Sort(ids); !slices.Equal(ids, want) {
+	slices.Sort(ids)
+	if !slices.Equal(ids, want) {
 		r.violate("I14: the nodes have the overrides %v, want %v", ids, want)
 	}
 	for _, s := range first.Shifts {

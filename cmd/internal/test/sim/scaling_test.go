@@ -22,7 +22,8 @@ func TestEmptyPodWaitsForAStalledSurvivor(t *testing.T) {
 		sim.advance(35 * time.Second)
 		sim.net.Freeze(s.pods[0].host.ip)
 		for range 12 {
-			if sim.advance(time.Second); empty.isReady() {
+			sim.advance(time.Second)
+			if empty.isReady() {
 				sim.violate("the empty pod is ready, although only the stalled pod has the state")
 			}
 		}

@@ -167,7 +167,8 @@ func oneOf[T any](sim *multiSite, choices []T) T { return choices[sim.rng.IntN(l
 // toggle toggles an alert between firing and resolved.
 func (sim *multiSite) toggle(r *alertRule) {
 	time.Sleep(time.Millisecond) // give each change a distinct time
-	if r.fires, r.changed = !r.fires, time.Now(); r.fires {
+	r.fires, r.changed = !r.fires, time.Now()
+	if r.fires {
 		r.began = r.changed
 	}
 	sim.logf("%s fires: %v", r.name, r.fires)

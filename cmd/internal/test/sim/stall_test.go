@@ -147,7 +147,8 @@ func lineOf(stack callers) (line string) {
 	frames := runtime.CallersFrames(slices.DeleteFunc(stack[:], func(pc uintptr) bool { return pc == 0 }))
 	for more := true; more; {
 		var f runtime.Frame
-		switch f, more = frames.Next(); {
+		f, more = frames.Next()
+		switch {
 		case matches(f, neverStalled...):
 			return ""
 		case line != "" || matches(f, primitives...):

@@ -40,7 +40,8 @@ func TestVerdictTextWithANameThatEndsInIn(t *testing.T) {
 func TestVerdictThatIsDue(t *testing.T) {
 	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	v := Verdict{Summary: "ops failed", TimeSuffix: "ago"}
-	if v.SetDue("next try", at); v.Detail != "next try in" || !v.IsDue() {
+	v.SetDue("next try", at)
+	if v.Detail != "next try in" || !v.IsDue() {
 		t.Errorf("SetDue() gave %+v, want a due verdict with the detail \"next try in\"", v)
 	}
 }
