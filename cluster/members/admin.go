@@ -36,11 +36,11 @@ func (a *Admin) RemovePeer(ctx context.Context, actor model.Actor, idOrName stri
 	if err != nil {
 		return "", err
 	}
-	err = a.runAudited(ctx, actor, command.Note("node.remove", string(id), forceDetail(force)),
-		adminChangeTimeout, func(ctx context.Context) (err error) {
-			message, err = a.manager.Remove(ctx, id, force)
-			return err
-		})
+	entry := command.Note("node.remove", string(id), forceDetail(force))
+	err = a.runAudited(ctx, actor, entry, adminChangeTimeout, func(ctx context.Context) (err error) {
+		message, err = a.manager.Remove(ctx, id, force)
+		return err
+	})
 	return message, err
 }
 
@@ -55,10 +55,10 @@ func (a *Admin) TransferLeadership(ctx context.Context, actor model.Actor, targe
 			return a.manager.nameAndID(target) + " is already the leader", nil
 		}
 	}
-	err = a.runAudited(ctx, actor, command.Note("leadership.transfer", string(target), ""),
-		adminChangeTimeout, func(ctx context.Context) error {
-			return a.manager.TransferLeadership(ctx, target)
-		})
+	entry := command.Note("leadership.transfer", string(target), "")
+	err = a.runAudited(ctx, actor, entry, adminChangeTimeout, func(ctx context.Context) error {
+		return a.manager.TransferLeadership(ctx, target)
+	})
 	leader, _ := a.manager.raft.Leader()
 	return a.manager.nameAndID(leader) + " is now the leader", err
 }
@@ -69,11 +69,11 @@ func (a *Admin) Leave(ctx context.Context, actor model.Actor, force bool) (messa
 		return "", err
 	}
 	self := a.manager.self
-	err = a.runAudited(ctx, actor, command.Note("node.leave", string(self), forceDetail(force)),
-		adminLeaveTimeout, func(ctx context.Context) error {
-			_, err := a.manager.Leave(ctx, force)
-			return err
-		})
+	entry := command.Note("node.leave", string(self), forceDetail(force))
+	err = a.runAudited(ctx, actor, entry, adminLeaveTimeout, func(ctx context.Context) error {
+		_, err := a.manager.Leave(ctx, force)
+		return err
+	})
 	if err != nil {
 		return "", err
 	}

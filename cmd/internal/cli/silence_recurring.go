@@ -143,15 +143,15 @@ func newSilenceSkipCmd(r *remote) *cobra.Command {
 		Long: "End the active window, or skip the next one. Later windows are not affected. Matchers\nselect only recurring silences.\n\n" +
 			silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, selectors []string) error {
-			return r.changeSilences(cmd, selectors,
-				silenceChange{recurringOnly: true, write: r.rescheduleSilence, edit: func(s *client.Silence) error {
-					next, err := silence.Skip(*s.Model(), r.con.now())
-					if err != nil {
-						return err
-					}
-					s.StartsAt, s.EndsAt = model.AtMillis(next.StartsAt).Time, model.AtMillis(next.EndsAt).Time
-					return nil
-				}})
+			skip := func(s *client.Silence) error {
+				next, err := silence.Skip(*s.Model(), r.con.now())
+				if err != nil {
+					return err
+				}
+				s.StartsAt, s.EndsAt = model.AtMillis(next.StartsAt).Time, model.AtMillis(next.EndsAt).Time
+				return nil
+			}
+			return r.changeSilences(cmd, selectors, silenceChange{recurringOnly: true, write: r.rescheduleSilence, edit: skip})
 		},
 	})
 }

@@ -24,14 +24,14 @@ const (
 func copyDataSteps(from, to string) (steps []install.Step) {
 	for _, name := range []string{silencesFile, notificationLogFile} {
 		file := install.File{Path: filepath.Join(to, name), Mode: 0o600, Owner: install.Account, Group: install.Account}
-		steps = append(steps, writeStep(fmt.Sprintf("copy %s to %s", filepath.Join(from, name), to),
-			file, func(m *install.Machine) ([]byte, error) {
-				text, err := readWithin(m.Path(from), name)
-				if errors.Is(err, fs.ErrNotExist) { // Alertmanager has never stopped cleanly
-					return nil, nil
-				}
-				return text, err
-			}))
+		description := fmt.Sprintf("copy %s to %s", filepath.Join(from, name), to)
+		steps = append(steps, writeStep(description, file, func(m *install.Machine) ([]byte, error) {
+			text, err := readWithin(m.Path(from), name)
+			if errors.Is(err, fs.ErrNotExist) { // Alertmanager has never stopped cleanly
+				return nil, nil
+			}
+			return text, err
+		}))
 	}
 	// The receipt of an earlier node would skip the import if Alertmanager's files are still the same.
 	receipt := install.File{
