@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/net/html"
+
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/silence"
@@ -203,32 +205,111 @@ func TestEveryFilterRoleAndState(t *testing.T) {
 		{"receiver=other&q=w1", "w1", ""},
 		{"by=team&in=" + model.GroupID("team", "db"), "d1 d2", ""},
 	}
-	owned := map[string][]int{"all": {0, 1, 2}, "web": {0}, "db": {1, 2}, "idle": nil}
-	for _, state := range []groupState{"fff", "aaa", "sss", "iii", "rrr", "aff", "faa", "faf", "sff", "fss", "fsf", "isa", "ais", "rff", "frr", "srr", "rsi"} {
-		t.Run(string(state), func(t *testing.T) {
-			t.Parallel()
-			n, id := newSharedGroup(t)
-			n.markNotified()
-			alerts := slices.Clone(n.groups[0].Alerts)
-			state.apply(n, id)
-			for _, f := range filters {
-				for role, own := range owned {
-					c := buttonCase{n, n.as(role), fmt.Sprintf("%s with %q", role, f.query), state, alerts, own}
-					c.check(n.view(role, "/group?id="+id+"&"+f.query), f)
-				}
-			}
-		})
+	for _, state := range []groupState{
+		"fff", "aaa", "sss", "iii", "rrr", "aff", "faa", "faf", "sff", "fss", "fsf", "isa", "ais", "rff", "frr", "srr", "rsi",
+	} {
+		t.Run(string(state), func(t *testing.T) { checkButtons(t, ordinary, state, filters, "all", "web", "db", "idle") })
+	}
+	// These do not depend on the filter, so a few filters and states are enough.
+	for _, s := range []situation{ordinary, forwarded, dbJustJoined, withoutQuorum} {
+		for _, state := range []groupState{"fff", "aff", "sfa"} {
+			t.Run(string(s)+"/"+string(state), func(t *testing.T) { checkButtons(t, s, state, filters[1:3], anonymous, "db") })
+		}
+	}
+	for _, f := range outdatedForms {
+		t.Run("outdated/"+f.button, f.check)
+	}
+}
+
+// situation is what decides the buttons of newSharedGroup besides the states of its alerts.
+type situation string
+
+const (
+	ordinary      situation = "ordinary"
+	forwarded     situation = "forwarded"
+	dbJustJoined  situation = "only web's alert is notified"
+	withoutQuorum situation = "without a quorum"
+)
+
+func (s situation) apply(n *teamNode) {
+	n.markNotified()
+	switch s {
+	case forwarded:
+		n.resendRefusal = &dispatcher.ResendRefusal{Cause: "it is forwarded"}
+	case dbJustJoined:
+		n.outlook["team"][0].Known = model.NewAlertSet(n.groups[0].Alerts[0].Alert.Hash)
+	case withoutQuorum:
+		n.status.Cluster.Quorum.Held = false
+	case ordinary:
+	}
+}
+
+// checkButtons checks and presses the buttons that each role gets with each filter.
+func checkButtons(t *testing.T, s situation, state groupState, filters []groupFilter, roles ...string) {
+	t.Parallel()
+	owned := map[string][]int{"all": {0, 1, 2}, anonymous: {0, 1, 2}, "web": {0}, "db": {1, 2}, "idle": nil}
+	n, id := newSharedGroup(t)
+	s.apply(n)
+	alerts := slices.Clone(n.groups[0].Alerts)
+	state.apply(n, id)
+	for _, f := range filters {
+		for _, role := range roles {
+			c := buttonCase{n, n.as(role), fmt.Sprintf("%s with %q", role, f.query), role, s, state, alerts, owned[role]}
+			c.check(n.view(role, "/group?id="+id+"&"+f.query), f)
+		}
+	}
+}
+
+// outdatedForm is a button of newSharedGroup in a state, and its answers once the group has resolved, or has moved
+// to another route.
+type outdatedForm struct {
+	state                         groupState
+	button, path, resolved, moved string
+}
+
+var outdatedForms = []outdatedForm{
+	{"fff", "Acknowledge 3 alerts", "/ack", "the alerts have changed", "the alerts have changed"},
+	{"aaa", "Unacknowledge", "/ack-end", "the alerts have changed", "the alerts have changed"},
+	{"fff", "Acknowledge with a reason", "/ack", "no firing, unmuted alert", "You are on 3 alerts"},
+	{"fff", "Silence", "/silences", "Silenced for", "Silenced for"},
+	{"fff", "Add a note", "/note", "the group no longer exists", "the group no longer exists"},
+	{"fff", "Send again", "/resend", "no longer firing", "moved to another group"},
+}
+
+func (f outdatedForm) check(t *testing.T) {
+	t.Parallel()
+	for _, hasMoved := range []bool{false, true} {
+		n, id := newSharedGroup(t)
+		n.markNotified()
+		f.state.apply(n, id)
+		h, form := n.as("all"), n.view("all", "/group?id="+id)
+		if slices.ContainsFunc(form.all("<a>"), func(a *html.Node) bool { return text(a) == f.button }) {
+			form = form.follow(h, f.button)
+		}
+		r, want := form.request(f.path), f.moved
+		if hasMoved {
+			n.groups[0].Receiver = "other"
+		} else {
+			n.groups, want = nil, f.resolved
+		}
+		n.handler = n.node.handler(t) // without the cached groups
+		submit(t, h, "/"+r.target, r.form).expectText("#toast", want)
+		if len(n.resends) > 0 {
+			t.Errorf("resends = %v, want none", n.resends)
+		}
 	}
 }
 
 // buttonCase is one caller's view of newSharedGroup. own holds the indexes of the alerts that the caller may change.
 type buttonCase struct {
-	n      *teamNode
-	h      http.Handler
-	name   string
-	state  groupState
-	alerts []dispatcher.GroupedAlert
-	own    []int
+	n         *teamNode
+	h         http.Handler
+	name      string
+	role      string
+	situation situation
+	state     groupState
+	alerts    []dispatcher.GroupedAlert
+	own       []int
 }
 
 func (c buttonCase) check(p page, f groupFilter) {
@@ -261,15 +342,25 @@ func (c buttonCase) check(p page, f groupFilter) {
 	if len(silenceable) > 0 {
 		want = append(want, "Silence")
 	}
-	if len(ownOf(shown, "fasi")) > 0 {
+	if len(ownOf(shown, "fasi")) > 0 && c.situation != withoutQuorum {
 		want = append(want, "Add a note")
 	}
 	if len(ownOf(firing, "f")) > 0 {
-		want = append(want, "Acknowledge with a reason", "Send again")
+		want = append(want, "Acknowledge with a reason")
 	}
-	for _, e := range p.all("btn") {
-		if caption := text(e); !slices.Contains([]string{"Close", "Search", "Show the messages", "Sign in to see the messages"}, caption) {
-			got = append(got, caption)
+	// No team owns the group's receiver.
+	messages := map[string]string{"all": "Show the messages", anonymous: "Sign in to see the messages"}[c.role]
+	if messages != "" && c.state != "rrr" {
+		want = append(want, messages)
+	}
+	isOwnNotified := c.situation == ordinary || c.situation == dbJustJoined && len(ownOf([]int{0}, "fa")) > 0
+	if len(ownOf(firing, "f")) > 0 && isOwnNotified {
+		want = append(want, "Send again")
+	}
+	for e := range p.all("<article>")[0].Descendants() {
+		isButton := e.Data == "button" || slices.Contains(strings.Fields(attr(e, "class")), "btn")
+		if e.Type == html.ElementNode && isButton && text(e) != "Close" && text(e) != "Search" {
+			got = append(got, text(e))
 		}
 	}
 	if !slices.Equal(got, want) {
@@ -313,12 +404,29 @@ func (c buttonCase) press(p page, caption string, ackable, silenceable []int) {
 	case "Acknowledge with a reason":
 		result = send(p.follow(c.h, caption), "/ack")
 		c.undo(result)
-	default:
+	case "Acknowledge", "Acknowledge 1 alert", "Acknowledge 2 alerts", "Acknowledge 3 alerts":
 		result = p.press(c.h, caption)
 		c.undo(result)
+	case "Show the messages":
+		p.follow(c.h, caption).expectText("<title>", "Messages")
+		return
+	case "Sign in to see the messages":
+		c.expectAsksForToken(p, caption)
+		return
+	default:
+		t.Fatalf("%s: the test does not know the button %q", c.name, caption)
 	}
 	if got := text(result.all("#toast")[0]); !strings.HasPrefix(got, want) {
 		t.Errorf("%s: %s says %q, want %q", c.name, caption, got, want)
+	}
+}
+
+// expectAsksForToken checks that the gate refuses the link with the caption. The tests of package app cover the form
+// that the server then shows.
+func (c buttonCase) expectAsksForToken(p page, caption string) {
+	i := slices.IndexFunc(p.all("<a>"), func(a *html.Node) bool { return text(a) == caption })
+	if get(c.h, "/"+attr(p.all("<a>")[i], "href")).Code == http.StatusOK {
+		c.n.t.Errorf("%s: the view says %q, but needs no sign-in", c.name, caption)
 	}
 }
 

@@ -102,7 +102,7 @@ func (n *node) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
 
 func (n *node) Outlook(g *dispatcher.GroupView) []dispatcher.Outlook {
 	n.outlookCalls.Add(1)
-	return n.outlook[g.Receiver]
+	return slices.Clone(n.outlook[g.Receiver]) // the views modify it
 }
 
 func (n *node) MutingIntervals(*route.Route) (by []string, until time.Time) {

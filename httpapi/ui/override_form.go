@@ -98,6 +98,10 @@ func (u *UI) getOverride(c echo.Context) error {
 	if err != nil {
 		return u.showOnCallError(c, err)
 	}
+	if _, err := access.Caller(c.Request().Context()).AuthorizeRotation(f.Rotation.Name); err != nil {
+		b := commentBody{Back: "on-call", Lead: sentence(err.Error())}
+		return u.show(c, "comment", frame{Status: http.StatusForbidden, Title: "New override", Tab: "On call", Body: b})
+	}
 	return u.show(c, "override", f.frame(0, nil))
 }
 

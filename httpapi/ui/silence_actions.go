@@ -83,10 +83,15 @@ func (u *UI) savedSilence(id string, err error) (*model.Silence, error) {
 // extendSilence moves the end of a silence.
 func (u *UI) extendSilence(c echo.Context) error {
 	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) {
-		extension, err := parseDuration(c.QueryParam("by"))
-		s.EndsAt += model.Millis(extension.Milliseconds())
-		return s, err
+		return extendBy(s, c.QueryParam("by"))
 	}, "This silence is active ", true)
+}
+
+// extendBy returns s with its end moved by a length such as "4h".
+func extendBy(s model.Silence, length string) (model.Silence, error) {
+	extension, err := parseDuration(length)
+	s.EndsAt += model.Millis(extension.Milliseconds())
+	return s, err
 }
 
 // skipWindow skips the current or next window of a repeating silence.
@@ -168,19 +173,25 @@ func undoURL(was, s *model.Silence) string {
 	return timesURL("silence-renew", &want)
 }
 
-// silenceActions returns the buttons of a silence that has not expired.
-func silenceActions(s *model.Silence) []action {
-	extendURL := timesURL("silence-extend", s)
-	extend := func(text, extension string) action { return action{text, extendURL + "&by=" + extension, "opt"} }
-	expire := buildURL("silence-expire", "id", s.ID)
+// silenceActions returns the buttons of a silence that has not expired. It leaves out extensions beyond the limits.
+func (vb *viewBuilder) silenceActions(s *model.Silence) (actions []action) {
+	offerExtension := func(text, length string) {
+		if extended, err := extendBy(*s, length); err == nil && vb.silenceLimits().Check(s, &extended, vb.now) == nil {
+			actions = append(actions, action{text, timesURL("silence-extend", s) + "&by=" + length, "opt"})
+		}
+	}
+	end := action{"Expire", buildURL("silence-expire", "id", s.ID), ""}
 	switch {
 	case s.Repeats():
-		return []action{{"Skip once", timesURL("silence-skip", s), ""}, extend("+1 h", "1h"), {"End series", expire, ""}}
-	case silence.IsUntilResolved(s):
-		return []action{{"Expire", expire, ""}}
-	default:
-		return []action{extend("+1 h", "1h"), extend("+4 h", "4h"), extend("+1 d", "1d"), {"Expire", expire, ""}}
+		actions = append(actions, action{"Skip once", timesURL("silence-skip", s), ""})
+		offerExtension("+1 h", "1h")
+		end.Text = "End series"
+	case !silence.IsUntilResolved(s):
+		offerExtension("+1 h", "1h")
+		offerExtension("+4 h", "4h")
+		offerExtension("+1 d", "1d")
 	}
+	return append(actions, end)
 }
 
 // submitSilence saves the silence form once. q holds its fields.

@@ -259,7 +259,7 @@ func (vb *viewBuilder) silenceRow(s listedSilence, h muteCount) silenceRow {
 		r.Alerts, r.Unused = count(h.alerts, "alert")+" now", h.alerts == 0
 	}
 	if vb.canWrite && vb.writer.AuthorizeSilence(s.Silence) == nil {
-		r.Actions, r.Form = silenceActions(s.Silence), &action{Text: "Edit", URL: buildURL("silence-new", "edit", s.ID)}
+		r.Actions, r.Form = vb.silenceActions(s.Silence), &action{Text: "Edit", URL: buildURL("silence-new", "edit", s.ID)}
 		if vb.ui.svc.IsShadow { // getSilenceForm redirects
 			r.Actions, r.Form.Text = nil, "Edit in Alertmanager"
 		}

@@ -54,9 +54,14 @@ func newTeamNode(t *testing.T) *teamNode {
 	return n
 }
 
+// anonymous stands for a caller without a token. By default, the API is open to such a caller.
+const anonymous = "anonymous"
+
 func (n *teamNode) as(token string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Header.Set("Authorization", "Bearer "+n.secrets[token])
+		if token != anonymous {
+			r.Header.Set("Authorization", "Bearer "+n.secrets[token])
+		}
 		n.handler.ServeHTTP(w, r)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"tocsin/dispatcher/service/authz"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/service/why/timeline"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -30,6 +31,8 @@ type viewBuilder struct {
 	mayTest bool
 	// writer is the caller, with the teams that its changes are limited to.
 	writer authz.Caller
+	// silenceLimits returns the limits that apply to the caller's silences.
+	silenceLimits func() silence.Limits
 	// foldLines is the number of groups that each fold shows.
 	foldLines int
 	// verdicts caches the verdicts of unsuppressed groups by ID. A group can have many rows.
@@ -47,6 +50,7 @@ func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 		offersTests: access.MayCall(ctx, receiverTestPolicy) || access.SignedIn(access.Actor(ctx)) == "",
 	}
 	vb.mayTest = access.MayCall(ctx, receiverTestPolicy)
+	vb.silenceLimits = sync.OnceValue(func() silence.Limits { return u.silenceLimits(ctx) })
 	vb.setGroups(snap.groups)
 	return vb
 }
