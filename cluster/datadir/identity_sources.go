@@ -25,7 +25,8 @@ func FindIdentity(dir string, log consensus.Contents, v *fsm.View) (id Identity,
 	case problem == nil && (log.Node == file.ID || log.Node == ""):
 		return file, nil, nil
 	case problem == nil:
-		return Identity{Cluster: v.Cluster()}, fmt.Errorf("%s names node %s, but the Raft log names node %s", IdentityFile, file.ID, log.Node), nil
+		return Identity{Cluster: v.Cluster()}, fmt.Errorf("%s names node %s, but the Raft log names node %s",
+			IdentityFile, file.ID, log.Node), nil
 	case log.Last == 0 && log.Snapshot.Index == 0:
 		// The node may have forgotten a promise to bootstrap a cluster, so it needs a new ID.
 		return Identity{Cluster: v.Cluster()}, problem, nil

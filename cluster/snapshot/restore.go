@@ -60,7 +60,9 @@ const comparedDeliveries = 20
 
 // restore plans how to restore the backup in backupState, and describes the plan in result. It then
 // applies the plan, unless o.DryRun is set.
-func (s *Service) restore(ctx context.Context, actor model.Actor, backupState *fsm.Machine, result *model.RestoreResult, o model.RestoreOptions) error {
+func (s *Service) restore(
+	ctx context.Context, actor model.Actor, backupState *fsm.Machine, result *model.RestoreResult, o model.RestoreOptions,
+) error {
 	newest, err := backupState.History(model.HistoryQuery{Limit: comparedDeliveries, NoRetries: true})
 	if err != nil {
 		return err
@@ -117,7 +119,8 @@ func (s *Service) applyPlan(ctx context.Context, actor model.Actor, plan backup.
 			err = command.FirstError(results)
 		}
 		if err != nil && i > 0 {
-			return model.Errorf(model.ErrConflict, "%d of %d parts were restored, then: %v; run the same command again to continue", i, len(batches), err)
+			return model.Errorf(model.ErrConflict, "%d of %d parts were restored, then: %v; run the same command again to continue",
+				i, len(batches), err)
 		}
 		if err != nil {
 			return err

@@ -93,7 +93,8 @@ func (s *Service) staleTempFiles(dir string) (out []string) {
 	entries, _ := os.ReadDir(dir) // on error there is nothing to remove
 	for _, e := range entries {
 		info, err := e.Info()
-		if err == nil && backup.IsPartial(e.Name()) && strings.HasPrefix(e.Name(), "."+s.filePrefix()) && time.Since(info.ModTime()) > tempFileTTL {
+		if err == nil && backup.IsPartial(e.Name()) &&
+			strings.HasPrefix(e.Name(), "."+s.filePrefix()) && time.Since(info.ModTime()) > tempFileTTL {
 			out = append(out, filepath.Join(dir, e.Name()))
 		}
 	}

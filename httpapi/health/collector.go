@@ -271,7 +271,12 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	f.Failing = r.failingIntegrations()
 	f.FailingGroups, f.MoreFailingGroups = c.failingGroups(f.Failing, peers)
 	for _, s := range r.opts.Dispatcher.SlowSends() {
-		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
+		f.SlowSends = append(f.SlowSends, doctor.SlowSend{
+			Receiver:    s.Receiver,
+			Integration: s.Integration,
+			Sends:       s.Sends,
+			Seconds:     int(s.Waiting.Seconds()),
+		})
 	}
 	if t := c.opts.CertificateExpiry(); !t.IsZero() {
 		f.CertificateExpiry = &t

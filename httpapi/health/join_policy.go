@@ -17,6 +17,8 @@ func joinWarnings(p model.JoinPolicy, times mentionedTimes) []string {
 	if p.OpenUntil.IsZero() {
 		return nil
 	}
-	return []string{fmt.Sprintf("nodes with the same configuration and secrets may join from any address until %s, or until there are three members: "+
-		"this cluster was bootstrapped by a node without --cluster.peer. To end it now: `tocsin raft token require on`", times.formatAs("15:04", p.OpenUntil))}
+	return []string{fmt.Sprintf("nodes with the same configuration and secrets may join from any address until %s, "+
+		"or until there are three members: "+
+		"this cluster was bootstrapped by a node without --cluster.peer. To end it now: `tocsin raft token require on`",
+		times.formatAs("15:04", p.OpenUntil))}
 }

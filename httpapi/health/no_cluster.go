@@ -49,6 +49,7 @@ func (r *Reporter) logNoCluster(ctx context.Context) {
 			return
 		}
 		loggedReason, loggedAt = s.Node.Waiting, time.Now()
-		r.opts.Logger.Warn("This node has no cluster", "waiting_for", s.Node.Waiting, "notifications", r.describeNotifying(mentionedTimes{}), "next", s.Node.Next)
+		r.opts.Logger.Warn("This node has no cluster",
+			"waiting_for", s.Node.Waiting, "notifications", r.describeNotifying(mentionedTimes{}), "next", s.Node.Next)
 	})
 }

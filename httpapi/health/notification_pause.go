@@ -28,7 +28,8 @@ func (r *Reporter) describePause(times mentionedTimes) string {
 		return fmt.Sprintf("This node sends no notifications until %s, because of --dispatch.start-delay=%s.",
 			times.format(delayEnd), prommodel.Duration(r.opts.StartDelay))
 	case !pauseEnd.IsZero():
-		return fmt.Sprintf("This node sends no notifications until %s: it is waiting for a quorum. If there is none by then, it sends without one.", times.format(pauseEnd))
+		return fmt.Sprintf("This node sends no notifications until %s: it is waiting for a quorum. "+
+			"If there is none by then, it sends without one.", times.format(pauseEnd))
 	case !memberUntil.IsZero():
 		return fmt.Sprintf("This node is not admitted yet and lacks the silences, so it leaves notifications to a member among its peers. "+
 			"It will send from %s on, or sooner if no member responds.", times.format(memberUntil))

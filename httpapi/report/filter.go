@@ -35,7 +35,9 @@ func (s *Summary) narrow(q history.Query) {
 
 // relatedSilences returns the silences that match a known alert of the runs, or whose own labels q
 // selects. Maintenance is often planned for alerts that have not fired. routes may be nil.
-func relatedSilences(matching func(alert.Labels) []*model.Silence, all []*model.Silence, runs []*Run, q history.Query, routes *route.Tree) []*model.Silence {
+func relatedSilences(
+	matching func(alert.Labels) []*model.Silence, all []*model.Silence, runs []*Run, q history.Query, routes *route.Tree,
+) []*model.Silence {
 	filter, related := match.NewSet(q.Matchers), make(map[string]bool)
 	for _, r := range runs {
 		for _, ls := range r.Alerts {

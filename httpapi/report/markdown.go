@@ -48,7 +48,8 @@ func Markdown(r *apitypes.Report, now time.Time) string {
 	m.more(r.MoreSilences)
 	m.heading("Upcoming maintenance", len(r.Maintenance))
 	for _, s := range r.Maintenance {
-		m.line("- %s to %s: %s, by %s.%s", DayClock(s.StartsAt.Time, now), DayClock(s.EndsAt.Time, now), code(s.Matchers), escape(s.CreatedBy), quote(s.Comment))
+		m.line("- %s to %s: %s, by %s.%s",
+			DayClock(s.StartsAt.Time, now), DayClock(s.EndsAt.Time, now), code(s.Matchers), escape(s.CreatedBy), quote(s.Comment))
 	}
 	m.more(r.MoreMaintenance)
 	m.heading("Noisiest rules ("+wording.Count(r.Notifications, "notification")+" of firing alerts)", len(r.Noisiest))
@@ -124,7 +125,8 @@ func (m *markdown) section(title string, s *apitypes.ReportSection) {
 }
 
 func (m *markdown) entry(e *apitypes.ReportEntry) {
-	start, where := DayClock(e.Start.Time, m.now), strings.TrimRight(" "+escape(describe.Location(e.Where).String()), " ")
+	start := DayClock(e.Start.Time, m.now)
+	where := strings.TrimRight(" "+escape(describe.Location(e.Where).String()), " ")
 	var facts []string
 	if e.Rule != "" {
 		facts = append(facts, code(e.Rule))

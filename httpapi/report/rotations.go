@@ -60,7 +60,8 @@ func ShiftsText(r *apitypes.Report, shifts []apitypes.ReportShift, now time.Time
 			text += " from " + DayClock(s.From.Time, now)
 		}
 		// A gap follows if the rotation was removed, or if the next version is not on record.
-		if last := i+1 == len(shifts); last && s.Until.Before(r.Until.Time) && s.Until.Before(now.Add(-time.Minute)) || !last && s.Until.Before(shifts[i+1].From.Time) {
+		last := i+1 == len(shifts)
+		if last && s.Until.Before(r.Until.Time) && s.Until.Before(now.Add(-time.Minute)) || !last && s.Until.Before(shifts[i+1].From.Time) {
 			text += " until " + DayClock(s.Until.Time, now)
 		}
 		parts = append(parts, text)

@@ -41,7 +41,8 @@ func newRun(h *history.Run, o *Options) *Run {
 		if r.firstAttempt.IsZero() && (isSent(e) || IsFailure(e)) {
 			r.firstAttempt = e.Delivery.FirstAt().Time().Add(-time.Duration(e.Delivery.Took) * time.Millisecond)
 		}
-		if d := e.Delivery; isSent(e) || IsFailure(e) {
+		if isSent(e) || IsFailure(e) {
+			d := e.Delivery
 			r.wentToOnCall = r.wentToOnCall || d.Rotation != "" || d.Escalation != nil && !d.Escalation.Fallback
 			r.wasCritical = r.wasCritical || alert.ParseSeverity(leadLabel(d, alert.SeverityLabel)) == alert.Critical
 		}
@@ -179,7 +180,9 @@ func (r *Run) Phases() []Phase {
 		if !r.Open && !c.at.Before(r.Until) {
 			break
 		}
-		acks, mutes, gaps = acks+c.acks, mutes+c.mutes, gaps+c.gaps
+		acks += c.acks
+		mutes += c.mutes
+		gaps += c.gaps
 		state := Unacknowledged
 		switch {
 		case gaps > 0:

@@ -33,7 +33,9 @@ func upcomingSilences(all iter.Seq[*model.Silence], now time.Time) (listed []api
 	return listSilences(all, isUpcoming, func(s *model.Silence) model.Millis { return s.StartsAt })
 }
 
-func listSilences(all iter.Seq[*model.Silence], wanted func(*model.Silence) bool, sortKey func(*model.Silence) model.Millis) (listed []apitypes.ReportSilence, more int) {
+func listSilences(
+	all iter.Seq[*model.Silence], wanted func(*model.Silence) bool, sortKey func(*model.Silence) model.Millis,
+) (listed []apitypes.ReportSilence, more int) {
 	found := slices.DeleteFunc(slices.Collect(all), func(s *model.Silence) bool { return !wanted(s) })
 	slices.SortFunc(found, func(a, b *model.Silence) int {
 		return cmp.Or(cmp.Compare(sortKey(a), sortKey(b)), cmp.Compare(a.ID, b.ID))

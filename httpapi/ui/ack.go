@@ -44,7 +44,8 @@ func (vb *viewBuilder) showAcks(r *row, groups []*why.Group) {
 		if a == nil {
 			return
 		}
-		first, authors = cmp.Or(first, a), wording.AppendNew(authors, a.By)
+		first = cmp.Or(first, a)
+		authors = wording.AppendNew(authors, a.By)
 	}
 	r.Acked = true
 	r.Verdict = why.AckVerdict(first)
@@ -69,7 +70,9 @@ func (u *UI) ackForm(ctx context.Context, q url.Values, isResubmitted bool) fram
 	}
 	var chosen []*dispatcher.GroupedAlert
 	if isResubmitted {
-		chosen, b.Comment, b.Name = vb.decodeAlerts(q.Get("alerts")), q.Get("comment"), q.Get("name")
+		chosen = vb.decodeAlerts(q.Get("alerts"))
+		b.Comment = q.Get("comment")
+		b.Name = q.Get("name")
 	} else {
 		chosen = vb.selectAlerts(ctx, q).alerts
 	}
@@ -77,7 +80,8 @@ func (u *UI) ackForm(ctx context.Context, q url.Values, isResubmitted bool) fram
 	existing, countErr := vb.ackOfAll(chosen), ack.CheckCount(len(chosen))
 	switch {
 	case len(chosen) == 0:
-		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
+		b.Lead = "Nothing to acknowledge"
+		b.Hint = "These alerts are resolved, silenced, inhibited or muted."
 	case existing != nil && !isResubmitted:
 		b.Lead, b.Hint = existing.By+" is on it already", existing.Comment
 	case vb.writer.Scope.IsRestricted() && !slices.ContainsFunc(chosen, vb.mayHandle):
@@ -85,7 +89,8 @@ func (u *UI) ackForm(ctx context.Context, q url.Values, isResubmitted bool) fram
 	case countErr != nil:
 		b.Lead, b.Hint = b.Preview.Summary()+" firing", sentence(countErr.Error())
 	default:
-		b.Lead, b.Hint = b.Preview.Summary()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
+		b.Lead = b.Preview.Summary() + " firing"
+		b.Hint = "Others see that you are on it, and repeats stop. New alerts still notify."
 		b.Action = buildURL("ack", "group", q.Get("group"))
 		b.Alerts = encodeAlerts(chosen)
 		b.Button = "Acknowledge " + b.Preview.Summary()
@@ -123,7 +128,9 @@ func (u *UI) postAck(c echo.Context) error {
 			return nil, errAlertsChanged
 		}
 		by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
-		caller, comment, alerts := access.Caller(ctx), q.Get("comment"), plainAlerts(s.alerts)
+		caller := access.Caller(ctx)
+		comment := q.Get("comment")
+		alerts := plainAlerts(s.alerts)
 		equal = u.svc.Acks.FindEqual(ctx, caller, by, comment, alerts)
 		if equal != nil {
 			return nil, model.ErrConflict

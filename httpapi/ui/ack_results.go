@@ -96,7 +96,8 @@ func (u *UI) describeAttendance(alerts []*dispatcher.GroupedAlert) string {
 
 // firingAlerts returns those alerts of the set that are in a group now, muted or not.
 func (u *UI) firingAlerts(set model.AlertSet) (alerts []*dispatcher.GroupedAlert) {
-	for _, g := range u.svc.Dispatcher.Groups(dispatcher.GroupFilter{Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return set.Has(a.Hash) }}) {
+	isInSet := func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return set.Has(a.Hash) }
+	for _, g := range u.svc.Dispatcher.Groups(dispatcher.GroupFilter{Alert: isInSet}) {
 		for i := range g.Alerts {
 			alerts = append(alerts, &g.Alerts[i])
 		}

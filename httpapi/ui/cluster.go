@@ -80,7 +80,10 @@ func (u *UI) getCluster(c echo.Context) error {
 		b.Title, b.Effect = "Shadow", "This node runs alone. If it fails, Alertmanager still notifies."
 		b.Facts = [][2]string{{"Counted since", s.Since.UTC().Format("2006-01-02 15:04 UTC")}, {"Alertmanager", strings.Join(s.URLs(), ", ")}}
 		for _, n := range s.Counts {
-			b.Facts = append(b.Facts, [2]string{n.Integration, fmt.Sprintf("would have notified %s; Alertmanager sent %d", count(int(n.Shadow), "time"), n.AlertmanagerSent)})
+			b.Facts = append(b.Facts, [2]string{
+				n.Integration,
+				fmt.Sprintf("would have notified %s; Alertmanager sent %d", count(int(n.Shadow), "time"), n.AlertmanagerSent),
+			})
 		}
 	}
 	if st.Partner != nil {

@@ -110,7 +110,10 @@ func (u *UI) addLines(ctx context.Context, b *configBody, query url.Values) erro
 		if err != nil {
 			return fmt.Errorf("compare version %d with %d: %w", from.Rev, to.Rev, err)
 		}
-		b.From, b.Lines, b.Secrets, b.Equivalent = from.Rev, parseDiff(d.Text), d.Secrets, d.Empty()
+		b.From = from.Rev
+		b.Lines = parseDiff(d.Text)
+		b.Secrets = d.Secrets
+		b.Equivalent = d.Empty()
 	}
 	return nil
 }

@@ -37,11 +37,14 @@ func parseDiff(text string) (lines []diffLine) {
 				lines = append(lines, newDiffLine("gap", line))
 			}
 		case line[0] == '+':
-			lines, remaining = append(lines, newDiffLine("add", line[1:])), remaining-1
+			lines = append(lines, newDiffLine("add", line[1:]))
+			remaining--
 		case line[0] == '-':
-			lines, remaining = append(lines, newDiffLine("del", line[1:])), remaining-1
+			lines = append(lines, newDiffLine("del", line[1:]))
+			remaining--
 		default:
-			lines, remaining = append(lines, newDiffLine("", line[1:])), remaining-2
+			lines = append(lines, newDiffLine("", line[1:]))
+			remaining -= 2
 		}
 	}
 	return lines

@@ -20,7 +20,8 @@ func parseMoment(text string, from, now time.Time, parse walltime.Parser) (time.
 	t, err := parse(text, from, now)
 	switch {
 	case errors.Is(err, walltime.ErrSyntax):
-		return t, fmt.Errorf("%w: enter a duration such as 2h or 3d, or a time such as 18:00, Fri 6pm, tomorrow 9:00 or %s 18:00", errForm, from.Format(time.DateOnly))
+		return t, fmt.Errorf("%w: enter a duration such as 2h or 3d, or a time such as 18:00, Fri 6pm, tomorrow 9:00 or %s 18:00",
+			errForm, from.Format(time.DateOnly))
 	case err != nil:
 		return t, fmt.Errorf("%w: %w", errForm, err)
 	}

@@ -17,7 +17,8 @@ import (
 // showSilenceError responds to a failed change with the silences view and the reason.
 func (u *UI) showSilenceError(c echo.Context, err error) error {
 	if replaced, ok := errors.AsType[*silence.ReplacedError](err); ok {
-		return u.showSilencesWith(c, http.StatusConflict, u.successorToast("Not saved: this silence has been replaced.", replaced.Successor, formZone(c.Request())))
+		return u.showSilencesWith(c, http.StatusConflict,
+			u.successorToast("Not saved: this silence has been replaced.", replaced.Successor, formZone(c.Request())))
 	}
 	status, text := u.describeError(err)
 	return u.showSilencesWith(c, status, toast{Text: text})
@@ -44,7 +45,8 @@ func (u *UI) describeError(err error) (int, string) {
 	switch {
 	case public && r.Kind == model.ErrUnknownOutcome:
 		u.logger.Warn("Failed to confirm change from web UI", "err", err, "cause", r.Cause)
-		return http.StatusServiceUnavailable, "Unknown whether it was saved: the cluster did not confirm it in time, and may still apply it when the quorum is back. Try again if it does not show up."
+		return http.StatusServiceUnavailable, "Unknown whether it was saved: " +
+			"the cluster did not confirm it in time, and may still apply it when the quorum is back. Try again if it does not show up."
 	case errors.Is(err, errOtherValues):
 		return http.StatusConflict, "Not saved: this form was already saved with other values. Send it again to save these too."
 	case errors.Is(err, errExpired):
@@ -58,7 +60,8 @@ func (u *UI) describeError(err error) (int, string) {
 		return http.StatusConflict, "Not saved: this silence has changed since it was shown. Check it and try again."
 	case errors.Is(err, silence.ErrEndInPast), errors.Is(err, silence.ErrEndBeforeStart):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
-	case errors.Is(err, silence.ErrInvalid), errors.Is(err, silences.ErrTooLarge), errors.Is(err, oncall.ErrInvalidNote), errors.Is(err, errForm):
+	case errors.Is(err, silence.ErrInvalid), errors.Is(err, silences.ErrTooLarge),
+		errors.Is(err, oncall.ErrInvalidNote), errors.Is(err, errForm):
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."
 	case access.IsDenied(err):
 		return respond.Status(r.Kind), "Not saved: " + r.Message + "."

@@ -23,7 +23,8 @@ func otherNodes(s *model.Status) []string {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		host, port, _ := net.SplitHostPort(p.API)
-		if _, err := strconv.ParseUint(port, 10, 16); !p.Self && p.IsMember() && err == nil && hostPattern.MatchString(host) && len(out) < maxNodes {
+		_, err := strconv.ParseUint(port, 10, 16)
+		if !p.Self && p.IsMember() && err == nil && hostPattern.MatchString(host) && len(out) < maxNodes {
 			out = append(out, p.API)
 		}
 	}

@@ -103,7 +103,12 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 		retrying := retryingGroups(failed, f)
 		if f.PassedTest {
 			if len(retrying) > 0 {
-				out = append(out, failureNotice{Kind: "warn", Lead: name + " has passed a test", Text: "Waiting notifications are being retried.", Link: n.Link})
+				out = append(out, failureNotice{
+					Kind: "warn",
+					Lead: name + " has passed a test",
+					Text: "Waiting notifications are being retried.",
+					Link: n.Link,
+				})
 			}
 			continue
 		}
@@ -121,7 +126,11 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 	}
 	slices.SortStableFunc(out, func(a, b failureNotice) int { return btoi(b.Kind == "crit") - btoi(a.Kind == "crit") })
 	if more := len(out) - maxFailureNotices; more > 1 {
-		rest := failureNotice{Kind: out[maxFailureNotices].Kind, Lead: "And " + wording.Thousands(more) + " more integrations have failures", Link: "notifications#r"}
+		rest := failureNotice{
+			Kind: out[maxFailureNotices].Kind,
+			Lead: "And " + wording.Thousands(more) + " more integrations have failures",
+			Link: "notifications#r",
+		}
 		return append(out[:maxFailureNotices], rest)
 	}
 	return out
@@ -132,7 +141,8 @@ func criticalGroups(views []dispatcher.GroupView) map[routedGroup]bool {
 	critical := make(map[routedGroup]bool)
 	for i := range views {
 		if g := why.NewGroup(&views[i]); !g.Held && g.Severity == alert.Critical {
-			critical[routedGroup{g.View.Receiver, g.View.LedgerKey}], critical[routedGroup{receiver: g.View.Receiver}] = true, true
+			critical[routedGroup{g.View.Receiver, g.View.LedgerKey}] = true
+			critical[routedGroup{receiver: g.View.Receiver}] = true
 		}
 	}
 	return critical

@@ -125,7 +125,8 @@ func (p *plot) axis() template.HTML {
 			if days {
 				class, layout = "strong", "Mon 2"
 			}
-			if wide = append(wide, x); isNear(x, narrow, narrowGap) {
+			wide = append(wide, x)
+			if isNear(x, narrow, narrowGap) {
 				class += " minor"
 			} else {
 				narrow = append(narrow, x)
@@ -254,7 +255,8 @@ func (p *plot) drawBars(d *drawing, runs []*report.Run, height float64) {
 			}
 			b := bar{phase.State, p.x(phase.From), p.x(phase.Until)}
 			// Merging bars that touch keeps the drawing of a flapping alert small.
-			if n := len(bars) - 1; n >= 0 && bars[n].state == b.state && b.from >= bars[n].from && b.from <= max(bars[n].to, bars[n].from+minBarWidth) {
+			n := len(bars) - 1
+			if n >= 0 && bars[n].state == b.state && b.from >= bars[n].from && b.from <= max(bars[n].to, bars[n].from+minBarWidth) {
 				bars[n].to = max(bars[n].to, b.to)
 			} else {
 				bars = append(bars, b)
@@ -262,7 +264,8 @@ func (p *plot) drawBars(d *drawing, runs []*report.Run, height float64) {
 		}
 	}
 	for _, b := range slices.Backward(bars) { // a widened bar stays on top of the next one
-		d.bar([...]string{report.Unacknowledged: "need", report.Acknowledged: "took", report.Muted: "mute"}[b.state], b.from, b.to, -height/2, height)
+		d.bar([...]string{report.Unacknowledged: "need", report.Acknowledged: "took", report.Muted: "mute"}[b.state],
+			b.from, b.to, -height/2, height)
 	}
 }
 
@@ -345,7 +348,8 @@ func (p *plot) drawConcurrency(d *drawing, runs []*report.Run) {
 	if runs[0].IsHeld() {
 		class = "mute"
 	}
-	d.add(`<svg y="-14" height="28" overflow="visible" viewBox="0 0 240 28" preserveAspectRatio="none"><path class="%s" vector-effect="non-scaling-stroke" d="M%d 28`, class, first)
+	d.add(`<svg y="-14" height="28" overflow="visible" viewBox="0 0 240 28" preserveAspectRatio="none">`+
+		`<path class="%s" vector-effect="non-scaling-stroke" d="M%d 28`, class, first)
 	for col := first; col <= last; col++ {
 		if col == last || peaks[col+1] != peaks[col] {
 			d.add("V%dH%d", height-min(peaks[col], 1)*2-(height-2)*peaks[col]/top, col+1)

@@ -33,7 +33,9 @@ func (u *UI) ListGroups(c echo.Context) error {
 	if err != nil {
 		return model.Errorf(model.ErrInvalid, "the receiver is not a valid regular expression: %v", err)
 	}
-	active, silenced, inhibited := q.Get("active") != "false", q.Get("silenced") != "false", q.Get("inhibited") != "false"
+	active := q.Get("active") != "false"
+	silenced := q.Get("silenced") != "false"
+	inhibited := q.Get("inhibited") != "false"
 	vb := u.builderFor(ctx, &snapshot{groups: u.svc.Dispatcher.Groups(dispatcher.GroupFilter{})})
 	vb.canWrite = false // there are no buttons
 	chosen := filterAlerts(vb.search(ctx, a, vb.groups), func(x *dispatcher.GroupedAlert) bool {

@@ -86,7 +86,8 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	}
 	b.Failing, b.Integrations = vb.failing(day, peers), vb.integrationRows(c.Request().Context(), day)
 	b.Summary = vb.deliverySummary(&cluster, b.Failing, day)
-	if b.FailedTests = vb.failedTests(day, peers); len(b.FailedTests) > 0 {
+	b.FailedTests = vb.failedTests(day, peers)
+	if len(b.FailedTests) > 0 {
 		b.Summary = strings.TrimPrefix(b.Summary, allDelivered) + " A test has failed."
 	}
 	for i := range rows {
@@ -101,7 +102,8 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	}
 	if len(rows) == historyRows && rows[len(rows)-1].Seq != 1 {
 		last := &rows[len(rows)-1]
-		from, b.IsCut = last.At, last.Seq == 0
+		from = last.At
+		b.IsCut = last.Seq == 0
 		b.Older = buildURL("notifications", "outcome", b.Outcome, "receiver", q.Receiver,
 			"before", strconv.FormatUint(cmp.Or(last.Seq, math.MaxUint64), 10), "until", strconv.FormatInt(int64(from), 10)) + "#h"
 	}
@@ -111,7 +113,14 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 			b.insertRow(vb.testRow(test, peers))
 		}
 	}
-	return u.show(c, "notifications", frame{Status: status, Title: "Notifications", Tab: "Notifications", Live: q.Before == 0, Toast: t, Body: b})
+	return u.show(c, "notifications", frame{
+		Status: status,
+		Title:  "Notifications",
+		Tab:    "Notifications",
+		Live:   q.Before == 0,
+		Toast:  t,
+		Body:   b,
+	})
 }
 
 // insertRow adds r to the history, before the first older row.

@@ -57,17 +57,23 @@ func (f *overrideForm) period(now time.Time) (from, until model.Millis) {
 func (f overrideForm) Preview() []string {
 	f.Problems = make(map[string]string) // the form shows them only once it is sent
 	start, end := f.period(f.Now)
-	from, until := model.MaxTime(start.Time(), f.Now).In(f.Now.Location()), end.Time().In(f.Now.Location())
+	from := model.MaxTime(start.Time(), f.Now).In(f.Now.Location())
+	until := end.Time().In(f.Now.Location())
 	if len(f.Problems) > 0 || !until.After(from) {
 		return nil
 	}
 	var members []string
 	for i, at := 0, from; i < maxShifts && at.Before(until); i++ {
 		shift := rotation.At(f.Rotation.Config, f.Rotation.Overrides, at)
-		members, at = wording.AppendNew(members, shift.Member), shift.Until
+		members = wording.AppendNew(members, shift.Member)
+		at = shift.Until
 	}
 	length := walltime.FormatLength(until.Sub(from))
-	return []string{"For " + length + ", instead of " + clip(strings.Join(members, ", ")), "From " + shiftTime(from), "until " + shiftTime(until)}
+	return []string{
+		"For " + length + ", instead of " + clip(strings.Join(members, ", ")),
+		"From " + shiftTime(from),
+		"until " + shiftTime(until),
+	}
 }
 
 // parseTime parses the text of a field, and records a problem if it is invalid. A date with a time that the
@@ -199,7 +205,10 @@ func describeOverride(r oncall.Rotation, o *model.Override, now time.Time) toast
 	case o.IsOver(model.MillisOf(now)):
 		return toast{Text: "Override ended. " + onCall + " " + when + "."}
 	case shift.Override == nil || shift.Override.ID != o.ID || shift.Until.Before(o.Until.Time()):
-		return toast{Text: "A later change takes precedence over this override. " + onCall + " " + when + ", until " + shiftTime(shift.Until) + ".", Undo: undo}
+		return toast{
+			Text: "A later change takes precedence over this override. " + onCall + " " + when + ", until " + shiftTime(shift.Until) + ".",
+			Undo: undo,
+		}
 	default:
 		length := walltime.FormatLength(o.Until.Time().Sub(o.From.Time()))
 		return toast{Text: fmt.Sprintf("%s from %s until %s (%s).", onCall, format(o.From), format(o.Until), length), Undo: undo}

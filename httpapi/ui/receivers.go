@@ -83,7 +83,8 @@ func (vb *viewBuilder) failedTests(day tally.Day, peers []model.Peer) (rows []hi
 	hasLater := make(map[tally.Key]bool)
 	for _, t := range slices.Backward(day.Tests) {
 		key := tally.Key{Receiver: t.Receiver, Integration: t.Integration}
-		if !t.Passed && !hasLater[key] && day.Integrations[key].LastSent < t.At && slices.Contains(vb.running().Integrations[t.Receiver], t.Integration) {
+		if !t.Passed && !hasLater[key] && day.Integrations[key].LastSent < t.At &&
+			slices.Contains(vb.running().Integrations[t.Receiver], t.Integration) {
 			rows = append(rows, vb.testRow(t, peers))
 		}
 		hasLater[key] = true

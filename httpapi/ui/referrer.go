@@ -25,7 +25,9 @@ func referringView(c echo.Context) string {
 		view, route = topic, "docs"
 	}
 	directory := c.Path()[:strings.LastIndexByte(c.Path(), '/')+1]
-	isView := slices.ContainsFunc(c.Echo().Routes(), func(r *echo.Route) bool { return r.Method == c.Request().Method && r.Path == directory+route })
+	isView := slices.ContainsFunc(c.Echo().Routes(), func(r *echo.Route) bool {
+		return r.Method == c.Request().Method && r.Path == directory+route
+	})
 	if !isView || strings.HasPrefix(view, "sign-in") {
 		return ""
 	}

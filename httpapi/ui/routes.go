@@ -20,7 +20,8 @@ var (
 // the route prefix.
 func IsAction(path string, r *http.Request) bool {
 	switch path {
-	case "/ack", notify.LinkPath, "/note", "/note-remove", "/silence-new", "/override", "/receiver-test", "/sign-in", access.StartPath, access.CallbackPath:
+	case "/ack", notify.LinkPath, "/note", "/note-remove", "/silence-new",
+		"/override", "/receiver-test", "/sign-in", access.StartPath, access.CallbackPath:
 		return true
 	}
 	_, err := r.Cookie(toastCookie)

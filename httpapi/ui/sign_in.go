@@ -46,7 +46,8 @@ func (u *UI) showSignIn(c echo.Context, f frame, b signInBody) error {
 func (u *UI) getSignIn(c echo.Context) error {
 	b := signInBody{Form: true, Next: referringView(c)}
 	if c.QueryParam("signed_out") == "here" {
-		b.Why = "This browser is signed out. The other nodes accept a copy of its cookie until this node can tell them, which it tries every few seconds."
+		b.Why = "This browser is signed out. " +
+			"The other nodes accept a copy of its cookie until this node can tell them, which it tries every few seconds."
 	}
 	return u.showSignIn(c, frame{}, b)
 }

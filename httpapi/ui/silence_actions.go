@@ -39,7 +39,9 @@ func (u *UI) restoreSilence(c echo.Context) error {
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	want, id, zone := withQueryTimes(c, s), silence.SuccessorID(s.ID), formZone(c.Request())
+	want := withQueryTimes(c, s)
+	id := silence.SuccessorID(s.ID)
+	zone := formZone(c.Request())
 	find := func() *model.Silence { return u.findSilence(id) }
 	if s.Key() == "" {
 		want.ID = ""
@@ -205,7 +207,8 @@ func (u *UI) submitSilence(c echo.Context, b *silenceBody, q url.Values) (result
 		return isSavedDraft(s, &draft, b.now)
 	}
 	return saveFormOnce(c, func() *model.Silence {
-		if s := cmp.Or(u.findSilence(silence.SuccessorID(q.Get("edit"))), u.findSilence(originID(q))); s != nil && s.UpdatedAt != seen && isSame(s) {
+		s := cmp.Or(u.findSilence(silence.SuccessorID(q.Get("edit"))), u.findSilence(originID(q)))
+		if s != nil && s.UpdatedAt != seen && isSame(s) {
 			return s
 		}
 		return u.findSilence(newID)
@@ -223,7 +226,8 @@ func isSavedDraft(s, draft *model.Silence, now time.Time) bool {
 		return saved == drafted || (saved.Time().Sub(s.UpdatedAt.Time())-drafted.Time().Sub(now)).Abs() < time.Minute
 	}
 	haveStarted := max(s.StartsAt, draft.StartsAt) <= model.MillisOf(now) // a start in the past is saved as the present
-	return !s.IsOver(model.MillisOf(now)) && s.Comment == draft.Comment && s.CreatedBy == draft.CreatedBy && s.MatcherText() == draft.MatcherText() &&
+	return !s.IsOver(model.MillisOf(now)) && s.Comment == draft.Comment &&
+		s.CreatedBy == draft.CreatedBy && s.MatcherText() == draft.MatcherText() &&
 		silence.RuleText(s) == silence.RuleText(draft) && (haveStarted || same(s.StartsAt, draft.StartsAt)) && same(s.EndsAt, draft.EndsAt)
 }
 

@@ -48,7 +48,8 @@ func (b *silenceBody) checkLimits() {
 		_, _ = silence.FirstWindows(&planned, b.now) // readSchedule has checked the rule
 	}
 	if b.KeptRule == "" && (silence.Limits{MaxDuration: b.limits.MaxDuration}).Check(old, &planned, b.now) != nil {
-		b.Problems.Until = "Choose at most " + wording.Period(b.limits.MaxDuration) + ", the silences.max_duration in tocsin.yml, or ask an admin."
+		b.Problems.Until = "Choose at most " + wording.Period(b.limits.MaxDuration) +
+			", the silences.max_duration in tocsin.yml, or ask an admin."
 	} else if err := b.limits.Check(old, &planned, b.now); err != nil {
 		b.Preview.Denied = sentence(strings.TrimPrefix(err.Error(), silence.ErrInvalid.Error()+": "))
 	}

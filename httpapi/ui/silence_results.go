@@ -51,7 +51,8 @@ func (u *UI) expiryResult(caller authz.Caller, id string, was *model.Silence, zo
 			if err := u.svc.Silences.CheckCreate(caller, *was, u.svc.Status().Cluster.Quorum.Held); err == nil {
 				t.Undo = timesURL("silence-restore", was)
 			} else if errors.Is(err, silence.ErrInvalid) {
-				t.Text += " There is no Undo, because you could not create it: " + strings.TrimPrefix(err.Error(), silence.ErrInvalid.Error()+": ") + "."
+				t.Text += " There is no Undo, because you could not create it: " +
+					strings.TrimPrefix(err.Error(), silence.ErrInvalid.Error()+": ") + "."
 			}
 		}
 		return "silences", t

@@ -53,7 +53,9 @@ func (b *silenceBody) readSchedule(q url.Values, home *time.Location, now time.T
 	length := cmp.Or(q.Get("for"), "4h")
 	b.Schedule = silenceSchedule{
 		Start: strings.TrimSpace(q.Get("start")), Zone: cmp.Or(strings.TrimSpace(q.Get("tz")), "UTC"),
-		Until: strings.TrimSpace(q.Get("until")), Every: walltime.With24HourClock(strings.TrimSpace(q.Get("every"))), For: durationChoices(length),
+		Until: strings.TrimSpace(q.Get("until")),
+		Every: walltime.With24HourClock(strings.TrimSpace(q.Get("every"))),
+		For:   durationChoices(length),
 	}
 	f, s := &b.Schedule, &b.draft
 	zone, err := walltime.LoadZone(f.Zone)
@@ -65,7 +67,8 @@ func (b *silenceBody) readSchedule(q url.Values, home *time.Location, now time.T
 		b.Problems.Zone = problemText(err)
 		return
 	}
-	f.zone, now = zone, now.In(zone)
+	f.zone = zone
+	now = now.In(zone)
 	start, problem := b.readStart(now)
 	if problem != "" {
 		b.Problems.Start = problem

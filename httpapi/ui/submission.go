@@ -130,7 +130,8 @@ func (u *UI) once(next echo.HandlerFunc) echo.HandlerFunc {
 			return u.showAlertsError(c, fmt.Errorf("%w: %w", errForm, err))
 		}
 		// The buttons of a page share its token, and differ in their URL. Nodes may differ in their prefix.
-		s := submission(sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", access.Actor(r.Context()).Name, tokenOf(r), c.Path()[len(u.prefix):], r.URL.RawQuery)))
+		s := submission(sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q",
+			access.Actor(r.Context()).Name, tokenOf(r), c.Path()[len(u.prefix):], r.URL.RawQuery)))
 		// With other values, the handler must compare them to what it has saved.
 		a := u.attempts.of(sha256.Sum256(append(s[:], r.PostForm.Encode()...)))
 		select {
@@ -182,7 +183,9 @@ func saveOnce[T any](find func() *T, save func() (*T, error), describe func(*T) 
 
 // saveFormOnce is saveOnce for a form that the user can change and send again, after Back or a lost
 // response. Unless isSame accepts what was saved before, the form gets a new token, and errOtherValues.
-func saveFormOnce[T any](c echo.Context, find func() *T, isSame func(*T) bool, save func() (*T, error), describe func(*T) result) (result, error) {
+func saveFormOnce[T any](
+	c echo.Context, find func() *T, isSame func(*T) bool, save func() (*T, error), describe func(*T) result,
+) (result, error) {
 	if earlier := find(); earlier != nil && !isSame(earlier) {
 		c.Request().PostForm.Del(tokenField)
 		return result{}, errOtherValues

@@ -46,7 +46,8 @@ func refusalToast(r *http.Request, view string, f *frame) *toast {
 
 // leaveToast makes the next view show t.
 func leaveToast(c echo.Context, t toast) {
-	setToastCookie(c, url.Values{"text": {wording.Truncate(t.Text, maxToast)}, "undo": {t.Undo}, "successor": {t.Successor}}.Encode(), toastTTL)
+	values := url.Values{"text": {wording.Truncate(t.Text, maxToast)}, "undo": {t.Undo}, "successor": {t.Successor}}
+	setToastCookie(c, values.Encode(), toastTTL)
 }
 
 // setToastCookie sets no path. The default is the directory of the web UI, even behind a proxy.

@@ -27,7 +27,8 @@ func (r *Run) hasMatch(ms []*match.Matcher) (has, isUnknown bool) {
 			if found && !m.Matches(value) {
 				return false
 			}
-			lacksLabel, matches = lacksLabel || !found, matches && (found || m.Matches(""))
+			lacksLabel = lacksLabel || !found
+			matches = matches && (found || m.Matches(""))
 		}
 		if lacksLabel && !isWhole() {
 			isUnknown = true

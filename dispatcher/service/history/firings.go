@@ -113,7 +113,8 @@ func (b *builder) firings(r *Run, s *span) (all []firing, isComplete bool) {
 		} else {
 			f.isMuted = a.Status.State == dispatcher.StateSuppressed
 		}
-		live[f.alert], all = f, append(all, f)
+		live[f.alert] = f
+		all = append(all, f)
 	}
 	hashes := r.Hashes.Union(s.hashes())
 	isComplete = len(hashes) >= r.Count

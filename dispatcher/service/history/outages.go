@@ -50,7 +50,8 @@ func (b *builder) outages(selected []*span, runs []*Run, from, until model.Milli
 		case d.Outcome == model.OutcomeFailed:
 			if !continues {
 				o = &Outage{Receiver: key.receiver, Integration: key.integration, From: d.start.Time(), Rotation: d.Rotation}
-				current[key], all = o, append(all, o)
+				current[key] = o
+				all = append(all, o)
 			}
 			if !d.At.Time().Before(o.Until) {
 				o.Until, o.Error = d.At.Time(), d.Error

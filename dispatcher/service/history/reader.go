@@ -84,7 +84,8 @@ func (r *Reader) Read(q Query) (*History, error) {
 	if q.Group != "" {
 		return r.assembleGroups(src, r.findGroup(src, q.Group)).history(q), nil
 	}
-	src.Groups, src.Changes = r.opts.Groups(dispatcher.GroupFilter{Resolved: true}), r.opts.Changes.All()
+	src.Groups = r.opts.Groups(dispatcher.GroupFilter{Resolved: true})
+	src.Changes = r.opts.Changes.All()
 	return Build(src, q), nil
 }
 

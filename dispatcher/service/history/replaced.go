@@ -38,7 +38,8 @@ func (b *builder) usesOf(attempts []attempt) map[integrationKey]*integrationUse 
 // findSuccessor returns the first success of an integration that replaced the one of o, or nil. It has
 // the same receiver and type, and was not in use when the outage began, as a sibling would have been.
 func (b *builder) findSuccessor(o *Outage, sent []*model.Delivery, uses map[integrationKey]*integrationUse) *model.Delivery {
-	failedIn, last := b.versionAfter(model.MillisOf(o.From)), uses[integrationKey{o.Receiver, o.Integration}].last
+	failedIn := b.versionAfter(model.MillisOf(o.From))
+	last := uses[integrationKey{o.Receiver, o.Integration}].last
 	kind, _, _ := strings.Cut(o.Integration, "/")
 	i := slices.IndexFunc(sent, func(d *model.Delivery) bool {
 		return b.versionAfter(leaderTime(d)) > failedIn && strings.HasPrefix(d.Key.Integration, kind+"/") &&

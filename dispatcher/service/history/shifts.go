@@ -45,7 +45,8 @@ func (r *Reader) Shifts(from, until time.Time) (map[string][]Shift, error) {
 			}
 			for at := begin; at.Before(end); {
 				s := rotation.At(rot, overrides, at)
-				all[name], at = appendShift(all[name], Shift{s.Member, at, earliest(s.Until, end)}), s.Until
+				all[name] = appendShift(all[name], Shift{s.Member, at, earliest(s.Until, end)})
+				at = s.Until
 			}
 		}
 	}

@@ -48,7 +48,8 @@ func (b *builder) addChanges() {
 			delete(muted, c.Hash)
 			for _, s := range unfinished[c.Hash] {
 				if model.MillisOf(c.StartsAt) <= s.lastDelivery() && at >= s.start {
-					s.end, ends[s] = max(s.end, at), ends[s].Union(model.AlertSet{c.Hash})
+					s.end = max(s.end, at)
+					ends[s] = ends[s].Union(model.AlertSet{c.Hash})
 				}
 			}
 		case c.Kind == statelog.Received: // the alert fires again, so its earlier end does not end the span

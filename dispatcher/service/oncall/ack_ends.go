@@ -74,7 +74,8 @@ func (e *AckEnds) Run(ctx context.Context) error {
 func (e *AckEnds) take() (ended map[model.AlertHash]model.Millis) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	ended, e.pending = e.pending, make(map[model.AlertHash]model.Millis)
+	ended = e.pending
+	e.pending = make(map[model.AlertHash]model.Millis)
 	return ended
 }
 

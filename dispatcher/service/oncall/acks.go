@@ -82,7 +82,9 @@ func (s *Acks) List(groups []dispatcher.GroupView, now time.Time) []ActiveAck {
 
 // Add acknowledges firing alerts for ttl; 0 means the maximum. It skips the alerts that do not
 // belong to the caller's team. The errors include those of ack.New.
-func (s *Acks) Add(ctx context.Context, caller authz.Caller, by, comment string, alerts []*alert.Alert, ttl time.Duration) (*model.Ack, error) {
+func (s *Acks) Add(
+	ctx context.Context, caller authz.Caller, by, comment string, alerts []*alert.Alert, ttl time.Duration,
+) (*model.Ack, error) {
 	return s.AddWithID(ctx, caller, "", by, comment, alerts, ttl)
 }
 
@@ -129,7 +131,9 @@ func (s *Acks) FindEqual(ctx context.Context, caller authz.Caller, by, comment s
 
 // AddWithID is like Add, but uses the given ID unless it is empty. With a quorum, it returns
 // model.ErrConflict if the ID is taken.
-func (s *Acks) AddWithID(ctx context.Context, caller authz.Caller, id, by, comment string, alerts []*alert.Alert, ttl time.Duration) (*model.Ack, error) {
+func (s *Acks) AddWithID(
+	ctx context.Context, caller authz.Caller, id, by, comment string, alerts []*alert.Alert, ttl time.Duration,
+) (*model.Ack, error) {
 	by = caller.Actor.Author(by)
 	alerts, teams, err := caller.FilterAlerts(alerts)
 	if err != nil {
@@ -146,7 +150,8 @@ func (s *Acks) AddWithID(ctx context.Context, caller authz.Caller, id, by, comme
 	if comment != "" {
 		detail += ": " + comment
 	}
-	if err := s.writer.PutRecord(ctx, caller.ActorFor(a.Teams), a.Record(), model.AuditNote{Action: "ack.create", Detail: detail}); err != nil {
+	audit := model.AuditNote{Action: "ack.create", Detail: detail}
+	if err := s.writer.PutRecord(ctx, caller.ActorFor(a.Teams), a.Record(), audit); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -230,7 +235,8 @@ func (s *Acks) endExcept(ctx context.Context, caller authz.Caller, a *model.Ack,
 	if s.Exists(rest.ID) { // an earlier attempt has stopped halfway
 		rest.ID = ack.NewID()
 	}
-	rest.Groups, ended.Alerts = s.groupIDs(rest.Alerts), a.Alerts.Minus(rest.Alerts)
+	rest.Groups = s.groupIDs(rest.Alerts)
+	ended.Alerts = a.Alerts.Minus(rest.Alerts)
 	affected := s.groupIDs(ended.Alerts)
 	ended.Groups = slices.DeleteFunc(slices.Clone(a.Groups), func(id string) bool {
 		return slices.Contains(rest.Groups, id) && !slices.Contains(affected, id)

@@ -76,9 +76,11 @@ func (ix *OverrideIndex) current() (all []*model.Override, byRotation map[string
 		// The leader's clock can be ahead as well, as long as only two nodes compare their clocks. An
 		// end that is nearly right is kept, so that all nodes agree on the start of the next shift.
 		if seen, ok := ix.seenEnds[o.ID]; ok && seen < o.Until {
-			o.Until, seenEnds[o.ID] = seen, seen
+			o.Until = seen
+			seenEnds[o.ID] = seen
 		} else if o.EndedBy != "" && o.Until > model.MillisOf(now.Add(maxClockError)) {
-			o.Until, seenEnds[o.ID] = model.MillisOf(now), model.MillisOf(now)
+			o.Until = model.MillisOf(now)
+			seenEnds[o.ID] = model.MillisOf(now)
 		}
 		all = append(all, o)
 	}

@@ -159,7 +159,9 @@ func (s *Resends) result(t *ResendTarget) model.ResendResult {
 	case t.Refusal != nil:
 		r.Status, r.Detail, r.Hint = model.ResendRefused, t.Refusal.Cause, t.Refusal.Hint
 	case e.Resend == nil || e.Resend.Outcome == model.OutcomeEnded:
-		r.Status, r.Detail, r.Hint = model.ResendRefused, "it has changed meanwhile", "`tocsin why` shows whether it has resolved"
+		r.Status = model.ResendRefused
+		r.Detail = "it has changed meanwhile"
+		r.Hint = "`tocsin why` shows whether it has resolved"
 	case !e.Resend.IsWaiting() && t.Checked.Resend != nil && *t.Checked.Resend == *e.Resend:
 		r.Status, r.Detail = model.ResendSent, "already, at the request of "+e.Resend.By
 	case !e.Resend.IsWaiting():

@@ -83,7 +83,11 @@ func (s *Rotations) Get(name string) (Rotation, error) {
 		}
 		names = append(names, r.Name)
 	}
-	err := &model.Error{Kind: model.ErrNotFound, Message: fmt.Sprintf("no such rotation: %.100q", name) + config.DidYouMean(name, names), Hint: "`tocsin oncall` lists the rotations"}
+	err := &model.Error{
+		Kind:    model.ErrNotFound,
+		Message: fmt.Sprintf("no such rotation: %.100q", name) + config.DidYouMean(name, names),
+		Hint:    "`tocsin oncall` lists the rotations",
+	}
 	if len(names) == 0 {
 		err.Hint = "the configuration has no rotations; see `tocsin help rotations`"
 	}
@@ -122,11 +126,13 @@ func (s *Rotations) AddOverride(ctx context.Context, caller authz.Caller, o mode
 	if len(r.Overrides) > 0 {
 		o.At = max(o.At, r.Overrides[0].At+1) // the newer one wins, even if another node's clock is ahead
 	}
-	detail := fmt.Sprintf("%s for %s, from %s until %s, by %s", o.Member, o.Rotation, o.From.Time().Format(time.RFC3339), o.Until.Time().Format(time.RFC3339), o.By)
+	detail := fmt.Sprintf("%s for %s, from %s until %s, by %s",
+		o.Member, o.Rotation, o.From.Time().Format(time.RFC3339), o.Until.Time().Format(time.RFC3339), o.By)
 	if o.Comment != "" {
 		detail += ": " + o.Comment
 	}
-	if err := s.opts.Writer.PutRecord(ctx, caller.ActorFor(teams), o.Record(), model.AuditNote{Action: "override.create", Detail: detail}); err != nil {
+	audit := model.AuditNote{Action: "override.create", Detail: detail}
+	if err := s.opts.Writer.PutRecord(ctx, caller.ActorFor(teams), o.Record(), audit); err != nil {
 		return nil, err
 	}
 	return &o, nil
@@ -162,7 +168,8 @@ func (r Rotation) checkOverride(o *model.Override, now time.Time) error {
 	local := func(t model.Millis) string { return t.Time().In(r.Config.Location).Format("Mon 2006-01-02 15:04 MST") }
 	switch members := r.Config.Members; {
 	case !slices.Contains(members, o.Member):
-		return invalid("member", fmt.Sprintf("%.100q is not a member of %s", o.Member, r.Name)+config.DidYouMean(o.Member, members), "the members are "+strings.Join(members, ", "))
+		return invalid("member", fmt.Sprintf("%.100q is not a member of %s", o.Member, r.Name)+config.DidYouMean(o.Member, members),
+			"the members are "+strings.Join(members, ", "))
 	case o.Until <= o.From:
 		return invalid("until", fmt.Sprintf("the override would end at %s, but it begins at %s", local(o.Until), local(o.From)), "")
 	case o.Until > model.MillisOf(now.Add(maxOverrideAhead)):
@@ -170,7 +177,11 @@ func (r Rotation) checkOverride(o *model.Override, now time.Time) error {
 	case utf8.RuneCountInString(o.By+o.Comment) > maxOverrideText:
 		return invalid("comment", fmt.Sprintf("the author and the comment are longer than %d characters", maxOverrideText), "")
 	case len(r.Unended(now)) >= maxOverrides:
-		return &model.Error{Kind: model.ErrLimit, Message: fmt.Sprintf("%s already has %d overrides", r.Name, maxOverrides), Hint: "end one with `tocsin oncall end`"}
+		return &model.Error{
+			Kind:    model.ErrLimit,
+			Message: fmt.Sprintf("%s already has %d overrides", r.Name, maxOverrides),
+			Hint:    "end one with `tocsin oncall end`",
+		}
 	}
 	return nil
 }
@@ -187,10 +198,16 @@ func (s *Rotations) EndOverride(ctx context.Context, caller authz.Caller, id str
 	switch {
 	case len(found) == 0:
 		return nil, cmp.Or[error](staleErr, &model.Error{
-			Kind: model.ErrNotFound, Message: fmt.Sprintf("no such override: %.100q", id), Hint: "it may have ended; `tocsin oncall ROTATION` lists the overrides",
+			Kind:    model.ErrNotFound,
+			Message: fmt.Sprintf("no such override: %.100q", id),
+			Hint:    "it may have ended; `tocsin oncall ROTATION` lists the overrides",
 		})
 	case len(found) > 1:
-		return nil, &model.Error{Kind: model.ErrInvalid, Message: fmt.Sprintf("%d overrides have IDs that begin with %s", len(found), id), Hint: "use a longer prefix"}
+		return nil, &model.Error{
+			Kind:    model.ErrInvalid,
+			Message: fmt.Sprintf("%d overrides have IDs that begin with %s", len(found), id),
+			Hint:    "use a longer prefix",
+		}
 	}
 	o := *found[0]
 	teams, err := caller.AuthorizeRotation(o.Rotation)
@@ -200,7 +217,8 @@ func (s *Rotations) EndOverride(ctx context.Context, caller authz.Caller, id str
 	o.Until, o.EndedBy = now, cmp.Or(caller.Actor.Name, "anonymous")
 	r := o.Record()
 	r.Rev = model.AnyRev
-	if err := s.opts.Writer.PutRecord(ctx, caller.ActorFor(teams), r, model.AuditNote{Action: "override.end", Detail: o.Member + " for " + o.Rotation}); err != nil {
+	audit := model.AuditNote{Action: "override.end", Detail: o.Member + " for " + o.Rotation}
+	if err := s.opts.Writer.PutRecord(ctx, caller.ActorFor(teams), r, audit); err != nil {
 		return nil, err
 	}
 	return &o, nil

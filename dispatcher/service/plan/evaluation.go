@@ -53,7 +53,8 @@ func withAny[T comparable](index map[audienceAlert][]T, audience regroup.Audienc
 	for _, h := range alerts {
 		for _, item := range index[audienceAlert{audience, h}] {
 			if !seen[item] {
-				seen[item], found = true, append(found, item)
+				seen[item] = true
+				found = append(found, item)
 			}
 		}
 	}
@@ -157,7 +158,12 @@ func (ev *evaluation) addToGroup(sets map[*group]*groupHashes, a *alert.Alert, r
 	key := groupKey{r.Receiver, r.LedgerKey(labels)}
 	g := ev.groups[key]
 	if g == nil {
-		g = &group{route: r, labels: labels, ledgerKey: key.ledger, audience: regroup.Audience{Receiver: r.Receiver, Labels: r.GroupHash(a.Labels)}}
+		g = &group{
+			route:     r,
+			labels:    labels,
+			ledgerKey: key.ledger,
+			audience:  regroup.Audience{Receiver: r.Receiver, Labels: r.GroupHash(a.Labels)},
+		}
 		ev.audiences[g.audience] = append(ev.audiences[g.audience], g)
 		ev.groups[key] = g
 		sets[g] = &groupHashes{}

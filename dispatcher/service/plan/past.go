@@ -29,7 +29,8 @@ func comparePast(in *Input, firing map[model.AlertHash]*alert.Alert) *Past {
 	for c := range in.History.All() {
 		if firing[c.Hash] == nil && after.alerts[c.Hash] == nil {
 			after.alerts[c.Hash] = &alert.Alert{Labels: c.Labels}
-			before.places[c.Hash], after.places[c.Hash] = routedReceivers(in.Old, c.Labels), routedReceivers(in.New, c.Labels)
+			before.places[c.Hash] = routedReceivers(in.Old, c.Labels)
+			after.places[c.Hash] = routedReceivers(in.New, c.Labels)
 		}
 	}
 	return &Past{Alerts: len(after.alerts), Since: in.History.Since(), Moves: findMoves(before, after)}

@@ -22,7 +22,12 @@ func (ev *evaluation) overrides(in *Input, name string) []*model.Override {
 	if ev.previous == nil {
 		return all
 	}
-	edit := rotation.Edit{Name: name, Old: ev.previous.extensions().Receivers[name].Rotation, New: ev.extensions().Receivers[name].Rotation, Rev: 1}
+	edit := rotation.Edit{
+		Name: name,
+		Old:  ev.previous.extensions().Receivers[name].Rotation,
+		New:  ev.extensions().Receivers[name].Rotation,
+		Rev:  1,
+	}
 	return rotation.Merge(all, rotation.Keep(edit, all, in.Now))
 }
 
@@ -67,16 +72,19 @@ func rotationWarnings(in *Input, before, after *evaluation) (all []string) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(before.extensions().Receivers)) {
-		old, current := before.extensions().Receivers[name].Rotation, after.extensions().Receivers[name].Rotation
+		old := before.extensions().Receivers[name].Rotation
+		current := after.extensions().Receivers[name].Rotation
 		if old == nil {
 			continue
 		}
 		if current == nil {
-			all = append(all, fmt.Sprintf("%s would no longer be a rotation, so %s would no longer be on call for it", name, before.shift(in, name).Member))
+			all = append(all, fmt.Sprintf("%s would no longer be a rotation, so %s would no longer be on call for it",
+				name, before.shift(in, name).Member))
 			continue
 		}
 		for _, o := range in.overrides(name) {
-			if !o.KeepsShift() && !o.IsOver(model.MillisOf(in.Now)) && slices.Contains(old.Members, o.Member) && !slices.Contains(current.Members, o.Member) {
+			if !o.KeepsShift() && !o.IsOver(model.MillisOf(in.Now)) &&
+				slices.Contains(old.Members, o.Member) && !slices.Contains(current.Members, o.Member) {
 				all = append(all, fmt.Sprintf("Override %s would no longer count, because %s would not be a member of %s", o.ID, o.Member, name))
 			}
 		}

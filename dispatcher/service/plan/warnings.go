@@ -17,7 +17,8 @@ import (
 
 // findWarnings describes the effects of changes to tocsin.yml, to incident keys and to failing integrations.
 func findWarnings(in *Input, before, after *evaluation) []string {
-	return slices.Concat(rotationWarnings(in, before, after), escalationWarnings(in, before, after), heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(before, after),
+	return slices.Concat(rotationWarnings(in, before, after), escalationWarnings(in, before, after),
+		heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(before, after),
 		undeliveredWarnings(in, before, after))
 }
 
@@ -36,7 +37,8 @@ func keyWarnings(before, after *evaluation) (all []string) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(open)) {
-		all = append(all, fmt.Sprintf("Incidents of %s that would stay open if its new key or URL belongs to another service: %d", name, open[name]))
+		all = append(all, fmt.Sprintf("Incidents of %s that would stay open if its new key or URL belongs to another service: %d",
+			name, open[name]))
 	}
 	return all
 }
@@ -97,9 +99,11 @@ func heartbeatWarnings(before, after *evaluation) (all []string) {
 		switch {
 		case slices.ContainsFunc(before.extensions().Heartbeats, isSameHeartbeat):
 		case h.Matchers.Empty():
-			all = append(all, fmt.Sprintf("Heartbeat %s would be reported as lost in %s, unless it is called before", h.Name, prommodel.Duration(h.After)))
+			all = append(all, fmt.Sprintf("Heartbeat %s would be reported as lost in %s, unless it is called before",
+				h.Name, prommodel.Duration(h.After)))
 		case !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return h.Matchers.Match(a.Labels) }):
-			all = append(all, fmt.Sprintf("Nothing matches heartbeat %s now: it would be reported as lost in %s", h.Name, prommodel.Duration(h.After)))
+			all = append(all, fmt.Sprintf("Nothing matches heartbeat %s now: it would be reported as lost in %s",
+				h.Name, prommodel.Duration(h.After)))
 		}
 	}
 	return all

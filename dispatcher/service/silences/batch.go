@@ -60,7 +60,14 @@ func (s *Service) Apply(ctx context.Context, caller authz.Caller, b Batch) (outc
 	// A later attempt must recognize the silences that an earlier one has created.
 	planned := make([]*model.Silence, len(b.Put))
 	err = retryOnConflict(maxBatchAttempts, func() error {
-		p := batchPlan{Service: s, caller: caller, defaultAuthor: b.DefaultAuthor, staleErr: s.catchUp(ctx), sources: make(map[string]string), planned: planned}
+		p := batchPlan{
+			Service:       s,
+			caller:        caller,
+			defaultAuthor: b.DefaultAuthor,
+			staleErr:      s.catchUp(ctx),
+			sources:       make(map[string]string),
+			planned:       planned,
+		}
 		p.at = model.MillisOf(s.now())
 		if err := p.add(b); err != nil {
 			return err
@@ -197,13 +204,15 @@ func (p *batchPlan) addEntry(i int, e Entry, prefix string) error {
 	case old == nil || old.IsOver(p.at):
 		action = model.SilenceCreated
 	case change.Expire == "" && isUnchanged(old, change.Put, e.Silence.CreatedBy):
-		action, change.Put.CreatedBy = model.SilenceUnchanged, old.CreatedBy
+		action = model.SilenceUnchanged
+		change.Put.CreatedBy = old.CreatedBy
 	}
 	p.outcomes = append(p.outcomes, Outcome{action, &change.Put})
 	// Without a quorum, the write must also win over the changes that this node has missed. A recurring
 	// silence can't be written then.
 	if action != model.SilenceUnchanged || p.staleErr != nil && !change.Put.Repeats() {
-		p.changes, p.affected = append(p.changes, change), append(p.affected, existing, old, &change.Put)
+		p.changes = append(p.changes, change)
+		p.affected = append(p.affected, existing, old, &change.Put)
 	}
 	return nil
 }
@@ -320,6 +329,7 @@ func (p *batchPlan) expire(s *model.Silence) error {
 	} else if p.staleErr == nil { // otherwise the silence may have been extended
 		return nil
 	}
-	p.changes, p.affected = append(p.changes, silence.Change{ID: s.ID, Expire: s.ID, At: p.at}), append(p.affected, s)
+	p.changes = append(p.changes, silence.Change{ID: s.ID, Expire: s.ID, At: p.at})
+	p.affected = append(p.affected, s)
 	return nil
 }

@@ -93,7 +93,9 @@ func (s *Service) Create(ctx context.Context, caller authz.Caller, id string, re
 	return err
 }
 
-func (s *Service) put(ctx context.Context, caller authz.Caller, requested model.Silence, singleSet bool, seen *model.Millis, newID func() string) (id string, err error) {
+func (s *Service) put(
+	ctx context.Context, caller authz.Caller, requested model.Silence, singleSet bool, seen *model.Millis, newID func() string,
+) (id string, err error) {
 	err = retryOnConflict(maxAttempts, func() (err error) {
 		requested := requested
 		var existing *model.Silence
@@ -125,7 +127,9 @@ func (s *Service) put(ctx context.Context, caller authz.Caller, requested model.
 // plan checks a request against the caller's teams and all limits. Every silence that a user creates or
 // edits passes through it. existing is the silence with the request's ID, or nil. plan returns the change,
 // and the silence that it overwrites or replaces, if any.
-func (s *Service) plan(caller authz.Caller, existing *model.Silence, requested model.Silence, newID func() string) (change silence.Change, old *model.Silence, err error) {
+func (s *Service) plan(
+	caller authz.Caller, existing *model.Silence, requested model.Silence, newID func() string,
+) (change silence.Change, old *model.Silence, err error) {
 	if err := cmp.Or(caller.RestrictSilence(&requested), caller.AuthorizeSilence(existing)); err != nil {
 		return change, nil, err
 	}

@@ -98,7 +98,8 @@ func (v View) combinedRev(stateRev uint64) uint64 {
 	)
 	rev, localRev := stateRev<<offlineBits, v.Offline.Rev
 	if v.Inherited != nil {
-		rev, localRev = rev|inheritedBit, localRev+v.Inherited.Rev
+		rev |= inheritedBit
+		localRev += v.Inherited.Rev
 	}
 	return rev | localRev&(1<<offlineBits-1)
 }

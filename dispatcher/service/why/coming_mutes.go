@@ -33,5 +33,11 @@ func (ex *Explainer) pendingSilenceSteps(g *Group) []timeline.Step {
 		return nil
 	}
 	s := pending[0]
-	return []timeline.Step{{At: model.AtMillis(s.StartsAt), Kind: timeline.Next, Text: "A silence by " + authorOf(s) + " begins", Note: s.Comment, Silence: s.ID}}
+	return []timeline.Step{{
+		At:      model.AtMillis(s.StartsAt),
+		Kind:    timeline.Next,
+		Text:    "A silence by " + authorOf(s) + " begins",
+		Note:    s.Comment,
+		Silence: s.ID,
+	}}
 }

@@ -72,7 +72,8 @@ func (ex *Explainer) escalationSteps(g *Group, stages []stageStatus) (steps []ti
 		case stage.failed:
 			s.Text = "Receiver " + stage.escalation.Stage.Receiver + " is tried again"
 		case stage.escalation.Trigger.Fallback:
-			s.Text, s.Condition = "Falls back to receiver "+stage.name(), "unless the failing notifications get through to "+stage.escalation.Trigger.From+" or somebody acknowledges"
+			s.Text = "Falls back to receiver " + stage.name()
+			s.Condition = "unless the failing notifications get through to " + stage.escalation.Trigger.From + " or somebody acknowledges"
 		default:
 			s.Text, s.Condition = "Escalates to receiver "+stage.name(), unlessAcknowledged
 		}
@@ -99,7 +100,8 @@ func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdi
 		}
 	}
 	if v.Failed && last.escalation != nil {
-		v.Summary, next = strings.TrimPrefix(v.Summary, noOneReached), stageStatus{}
+		v.Summary = strings.TrimPrefix(v.Summary, noOneReached)
+		next = stageStatus{}
 	}
 	switch {
 	case next.failed:

@@ -167,7 +167,12 @@ func (ex *Explainer) currentMuteStep(g *Group) timeline.Step {
 		return s
 	case Muted:
 		_, until := ex.opts.Dispatcher.MutingIntervals(g.View.Route)
-		return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: MutedText(g.View.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
+		return timeline.Step{
+			At:    model.At(now),
+			Kind:  timeline.Held,
+			Text:  MutedText(g.View.Route, strings.Join(a.Status.MutedBy, ", ")),
+			Until: model.At(until),
+		}
 	default:
 		last := ex.lastSilence(a.Status.SilencedBy)
 		if last == nil {

@@ -24,7 +24,10 @@ func (g *Group) OwnOutlooks(outlooks []dispatcher.Outlook, story *timeline.Story
 			}
 		}
 		if g.Held && !g.hasAny(o.NextFiring) && (len(o.NextFiring) > 0 || !o.Notified) {
-			o.Next, o.Failures, o.Sending, o.Limit = time.Time{}, 0, false, nil
+			o.Next = time.Time{}
+			o.Failures = 0
+			o.Sending = false
+			o.Limit = nil
 		}
 	}
 	return outlooks

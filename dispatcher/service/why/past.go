@@ -50,7 +50,12 @@ func (p *past) runsOf(id string, until time.Time) []*history.Run {
 // pastSteps describes what Tocsin and users did about the alert that q selects.
 func (ex *Explainer) pastSteps(q *sentQuery, p *past) []timeline.Step {
 	if p.err != nil {
-		return []timeline.Step{{At: model.At(ex.opts.Now()), Kind: timeline.Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
+		return []timeline.Step{{
+			At:   model.At(ex.opts.Now()),
+			Kind: timeline.Failed,
+			Text: "The history cannot be read",
+			Note: "The reason is in the log of this node.",
+		}}
 	}
 	after, before := ex.ackSteps(q, p.Acks) // relative to a notification at the same time
 	for _, e := range q.deliveries() {
@@ -94,7 +99,8 @@ func (q *sentQuery) rerouteSteps(r *history.Run, since time.Time, last timeline.
 		}
 		text := fmt.Sprintf("Version %d changed its route", e.Reroute.Rev)
 		former := routedStep(e.Reroute.From)
-		former.At, last.At = last.At, model.At(e.At)
+		former.At = last.At
+		last.At = model.At(e.At)
 		steps = append(steps, former, timeline.Step{At: last.At, Kind: timeline.Routed, Text: text})
 	}
 	return append(steps, last)

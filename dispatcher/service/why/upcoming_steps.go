@@ -27,7 +27,8 @@ func (ex *Explainer) upcomingSteps(g *Group, outlooks []dispatcher.Outlook) []ti
 	for _, stage := range stages {
 		all = slices.Concat(all, stage.escalation.Outlooks)
 	}
-	steps := slices.Concat(ex.failingSteps(all), ex.receiverSteps(g, outlooks), ex.escalationSteps(g, stages), comingIntervalSteps(g, all), ex.pendingSilenceSteps(g))
+	steps := slices.Concat(ex.failingSteps(all), ex.receiverSteps(g, outlooks),
+		ex.escalationSteps(g, stages), comingIntervalSteps(g, all), ex.pendingSilenceSteps(g))
 	slices.SortStableFunc(steps, byTime)
 	return steps
 }
@@ -69,7 +70,12 @@ func (ex *Explainer) receiverSteps(g *Group, outlooks []dispatcher.Outlook) []ti
 		steps = append(steps, ex.outlookSteps(g, name, &outlooks[i])...)
 	}
 	if at := outlooks[0].Handover; !at.IsZero() && g.Lead != nil {
-		steps = append(steps, timeline.Step{At: model.At(at), Kind: timeline.Next, Text: "Shifts change", Note: "Later notifications go to the members who are on call then."})
+		steps = append(steps, timeline.Step{
+			At:   model.At(at),
+			Kind: timeline.Next,
+			Text: "Shifts change",
+			Note: "Later notifications go to the members who are on call then.",
+		})
 	}
 	return steps
 }
@@ -81,7 +87,10 @@ func withoutOthersMessages(g *Group, outlooks []dispatcher.Outlook) []dispatcher
 		o := &outlooks[i]
 		isInMessage := func(a dispatcher.GroupedAlert) bool { return o.NextFiring.Has(a.Alert.Hash) }
 		if g.Held && len(o.NextFiring) > 0 && !slices.ContainsFunc(g.View.Alerts, isInMessage) {
-			o.Next, o.Opens, o.AwaitsPermit, o.ComingMute = time.Time{}, false, false, nil
+			o.Next = time.Time{}
+			o.Opens = false
+			o.AwaitsPermit = false
+			o.ComingMute = nil
 		}
 	}
 	return outlooks
@@ -96,7 +105,12 @@ func (ex *Explainer) outlookSteps(g *Group, name string, o *dispatcher.Outlook) 
 	case o.Sending:
 		s = sendingStep(name, nodeName(new(ex.opts.Status()), o.Node), o.SendingSince, ex.opts.Now())
 	case o.AwaitsPermit:
-		s = timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: name + " waits for a request slot", Note: "Too many earlier requests have no response yet."}
+		s = timeline.Step{
+			At:   model.At(ex.opts.Now()),
+			Kind: timeline.Paused,
+			Text: name + " waits for a request slot",
+			Note: "Too many earlier requests have no response yet.",
+		}
 	case o.Next.IsZero():
 		return nil
 	case o.ForwardTTL > 0 && o.Failures == 0:
@@ -119,7 +133,8 @@ func about(o *dispatcher.Outlook, s timeline.Step) timeline.Step {
 func sendingStep(name, node string, began, now time.Time) timeline.Step {
 	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified by " + node}
 	if isSlow(began, now) {
-		s.At, s.Note = model.At(began), "The receiver has not responded for "+wording.Roughly(now.Sub(began))+"."
+		s.At = model.At(began)
+		s.Note = "The receiver has not responded for " + wording.Roughly(now.Sub(began)) + "."
 	}
 	return s
 }
@@ -155,7 +170,8 @@ func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 		s.Text, s.Condition = name+" is notified again", ifStillFiring
 	case g.View.Route == nil:
 	case o.Reason == model.ReasonNewAlerts:
-		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", wording.Duration(g.View.Route.GroupInterval))
+		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.",
+			wording.Duration(g.View.Route.GroupInterval))
 	case o.Reason == model.ReasonFirst && o.HasTicked:
 		s.Note = fmt.Sprintf("Alerts of an existing group wait for up to the group_interval of %s.", wording.Duration(g.View.Route.GroupInterval))
 	case o.Reason == model.ReasonFirst:
@@ -169,7 +185,8 @@ func forwardStep(o *dispatcher.Outlook) timeline.Step {
 	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: "Forwarded to " + o.Key.Receiver}
 	if o.Notified {
 		s.Text += " again"
-		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", wording.Duration(o.ForwardTTL))
+		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.",
+			wording.Duration(o.ForwardTTL))
 	}
 	return s
 }
@@ -179,7 +196,8 @@ func forwardStep(o *dispatcher.Outlook) timeline.Step {
 func withPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
 	if p.SendsNext {
 		s.Text += " by partner " + p.Name
-		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.", s.Note, p.Name, wording.Duration(p.After)))
+		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.",
+			s.Note, p.Name, wording.Duration(p.After)))
 	}
 	return s
 }

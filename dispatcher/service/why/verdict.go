@@ -129,11 +129,22 @@ func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) ti
 		retry.Summary = noOneReached + retry.Summary
 		return retry
 	case len(failed) > 0:
-		return timeline.Verdict{Summary: retry.Summary, Detail: strings.Join(notified, ", ") + " notified", At: model.At(last), TimeSuffix: "ago", Failed: true}
+		return timeline.Verdict{
+			Summary:    retry.Summary,
+			Detail:     strings.Join(notified, ", ") + " notified",
+			At:         model.At(last),
+			TimeSuffix: "ago",
+			Failed:     true,
+		}
 	case len(notified) > 0 && all[0].ForwardTTL > 0 && all[0].Notified:
 		return timeline.Verdict{Summary: receiver, Detail: "forwarded", At: model.At(all[0].Last), TimeSuffix: "ago"}
 	case len(notified) > 0:
-		return timeline.Verdict{Summary: receiver + ": " + strings.Join(notified, ", "), Detail: "notified", At: model.At(last), TimeSuffix: "ago"}
+		return timeline.Verdict{
+			Summary:    receiver + ": " + strings.Join(notified, ", "),
+			Detail:     "notified",
+			At:         model.At(last),
+			TimeSuffix: "ago",
+		}
 	default:
 		return waitingVerdict(receiver, to, all, next, now)
 	}
@@ -146,7 +157,8 @@ func waitingVerdict(receiver, to string, all []dispatcher.Outlook, next, now tim
 	v := timeline.Verdict{Summary: to}
 	switch {
 	case all[0].Limit != nil:
-		v.Summary, v.Detail = "Waits", "receiver "+cmp.Or(all[0].Key.Receiver, receiver)+" is at "+limitText(all[0].Limit)
+		v.Summary = "Waits"
+		v.Detail = "receiver " + cmp.Or(all[0].Key.Receiver, receiver) + " is at " + limitText(all[0].Limit)
 	case all[0].Partner.Due:
 		v.Detail = "left to partner " + all[0].Partner.Name
 	case hung >= 0:

@@ -187,7 +187,8 @@ func wrap(b *strings.Builder, prefix, text string) {
 		if !empty {
 			line += " "
 		}
-		line, empty = line+word, false
+		line += word
+		empty = false
 	}
 	b.WriteString(line + "\n")
 }
