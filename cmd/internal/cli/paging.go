@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -28,18 +29,25 @@ func listLimit(cmd *cobra.Command, limit int) (int, error) {
 
 // read returns at most limit entries. The notice says what is missing, and is empty if nothing is.
 func (l logListing[T]) read(before uint64, limit int) (rows []T, notice string, _ error) {
-	for rows = []T{}; ; {
-		size := min(apitypes.MaxLimit, limit+1-len(rows)) // one more shows whether the listing is cut
+	var pages [][]T // a long listing would be copied many times if it grew page by page
+	count := 0
+	for {
+		size := min(apitypes.MaxLimit, limit+1-count) // one more shows whether the listing is cut
 		page, err := l.fetch(before, size)
 		if err != nil {
 			return nil, "", err
 		}
-		rows = append(rows, page...)
-		if len(rows) > limit {
-			return rows[:limit], cutNotice(limit, l.seq(&rows[limit-1])), nil
+		pages = append(pages, page)
+		count += len(page)
+		if count > limit {
+			rows = slices.Concat(pages...)[:limit]
+			return rows, cutNotice(limit, l.seq(&rows[limit-1])), nil
+		}
+		if count == 0 {
+			return []T{}, notice, nil // in JSON, nil is not a list
 		}
 		if len(page) < size {
-			return rows, notice, nil
+			return slices.Concat(pages...), notice, nil
 		}
 		last := l.seq(&page[len(page)-1])
 		if last == 0 {

@@ -45,6 +45,7 @@ func (t *table) row(cells ...string) {
 func (t *table) flush() error {
 	_ = t.w.Flush() // a strings.Builder cannot fail
 	var text strings.Builder
+	text.Grow(t.aligned.Len())
 	for i, part := range strings.Split(t.aligned.String(), wideCell) {
 		if i > 0 {
 			text.WriteString(t.wide[i-1] + "  ")

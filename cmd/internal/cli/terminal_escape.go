@@ -11,7 +11,12 @@ import (
 
 // isControl reports whether r is a control character. This includes bidirectional controls, which
 // can reverse the rest of a line.
-func isControl(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+func isControl(r rune) bool {
+	if r < utf8.RuneSelf { // each character of the output is tested, and a search of the table is slow
+		return r < ' ' || r == '\x7f'
+	}
+	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
+}
 
 // escapingWriter replaces control characters with \uXXXX escapes, so that untrusted text cannot
 // control the terminal. It preserves tabs and line endings. JSON output keeps its meaning, because
