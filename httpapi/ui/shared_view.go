@@ -29,11 +29,11 @@ type audience struct {
 }
 
 func (u *UI) audienceOf(ctx context.Context) audience {
-	_, denied := access.CallerAt(ctx, onCallPolicy)
+	_, mayAct := callerAt(ctx, onCallPolicy)
 	return audience{
 		teams:      u.ownTeams(ctx),
 		isOperator: access.May(ctx, access.Operator),
-		mayAct:     denied == nil,
+		mayAct:     mayAct,
 		mayTest:    access.MayCall(ctx, receiverTestPolicy),
 		isSignedIn: access.SignedIn(access.Actor(ctx)) != "",
 		maySignOut: access.CanSignOut(ctx),
@@ -70,7 +70,7 @@ func (u *UI) sharedPage(ctx context.Context, v sharedView) (*renderedPage, error
 		ctx = context.WithoutCancel(ctx) // other callers may be waiting for this page
 	}
 	status := u.svc.Status()
-	clusterState := fmt.Sprint(clusterHealth(&status), status.Node.Failing, otherNodes(&status))
+	clusterState := fmt.Sprint(clusterHealth(&status), status.Cluster.Quorum.Held, status.Node.Failing, otherNodes(&status))
 	key := pageKey{v.template, v.query, u.audienceOf(ctx)}
 	return u.cache.page(key, clusterState, u.currentSnapshot, func(snap *snapshot) (*renderedPage, error) {
 		f := v.build(ctx, u.builderFor(ctx, snap))
