@@ -54,21 +54,28 @@ var containerID = regexp.MustCompile(`^([\w-]+)\.[\w-]+?(-[bcdfghj-np-tv-xz24-9]
 
 // HasProcessID reports whether a comes from OpenTelemetry: its job is a service, and its instance no host.
 func HasProcessID(a *alert.Alert) bool {
-	id, job := ownValue(a, "instance"), ownValue(a, "job")
+	id := ownValue(a, "instance")
 	if !strings.Contains(id, ".") || strings.Contains(id, ":") {
-		return job != "" && uuid.Validate(id) == nil
+		return uuid.Validate(id) == nil && ownValue(a, "job") != ""
 	}
+	job := ownValue(a, "job")
 	m := containerID.FindStringSubmatch(id) // a host name has the same form, so the job must fit
 	return m != nil && (m[1] == path.Dir(job) || m[2] != "" && strings.Contains(id, "."+path.Base(job)+"-"))
 }
 
 // hasCollectorPod reports whether the pod label of a seems to name an OpenTelemetry collector.
 func hasCollectorPod(a *alert.Alert) bool {
+	if !HasProcessID(a) {
+		return false
+	}
 	pod := a.Labels.Get("pod")
-	return pod != "" && !strings.Contains(pod, path.Base(ownValue(a, "job"))) && HasProcessID(a)
+	return pod != "" && !strings.Contains(pod, path.Base(ownValue(a, "job")))
 }
 
 func ownValue(a *alert.Alert, name string) string {
+	if !a.Labels.Mentions("exported_") { // this is usual, and much faster to find out than with Get
+		return a.Labels.Get(name)
+	}
 	return cmp.Or(a.Labels.Get("exported_"+name), a.Labels.Get(name))
 }
 
