@@ -217,7 +217,8 @@ func TestFileThatIsLeftOutIsExplained(t *testing.T) {
 						t.Errorf("the log of %s is\n%s\nwant %q once, and no warning", when, log, want)
 					}
 				}
-				n.submit(secondYAML)
+				n.submit(notifyingYAML("b"))
+				n.logs.take() // the first version has no integration, which is worth a warning
 				n.setOthers(tc.other)
 				n.write(tc.text)
 				n.replace()
