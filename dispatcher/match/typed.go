@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -75,12 +76,18 @@ var ErrOr = errors.New(`all matchers must match, so "or" has no meaning; for two
 
 var anyQuotedPattern = regexp.MustCompile(quotedPattern + `?`)
 
-// ParseTyped parses a form's fields, as splitTyped divides them. It refuses an "and" or "or" that would become part
-// of a value, unless that value is in quotes.
+// bareNamePattern matches the name of an alert without an operator, as splitTyped returns it.
+var bareNamePattern = regexp.MustCompile(`^([\pL\pN_][\pL\pN_:.-]*)[\s,]*$`)
+
+// ParseTyped parses a form's fields, as splitTyped divides them. A first word without an operator, such as DiskFull, is
+// the alertname. It refuses an "and" or "or" that would become part of a value, unless that value is in quotes.
 func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 	var parts []string
 	for _, text := range texts {
 		split, _ := splitTyped(text)
+		if name := bareNamePattern.FindStringSubmatch(split[0]); name != nil {
+			split[0] = EqualText("alertname", name[1])
+		}
 		parts = append(parts, split...)
 	}
 	for _, part := range parts {
@@ -94,6 +101,20 @@ func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 		}
 	}
 	return Parse(parts)
+}
+
+// Explain rewrites the terse errors of Alertmanager's parser for somebody who has typed a matcher.
+func Explain(err error) error {
+	if bad, ok := errors.AsType[*syntax.Error](err); ok {
+		return fmt.Errorf(`the regular expression is not valid (%s); write .* for any text, and put \\ before a special character`, bad.Code)
+	}
+	switch cause, text, _ := strings.Cut(err.Error(), ": "); cause {
+	case "bad matcher format":
+		return fmt.Errorf(`%.200q needs a label, an operator and a value, as in job=node or instance=~"db.*"`, strings.TrimSpace(text))
+	case "matcher value contains unescaped double quote":
+		return fmt.Errorf(`put the whole value %.200s in double quotes, and write \" for a quote within it`, text)
+	}
+	return err
 }
 
 // ParseArgs parses a command's arguments, each of which is a selector or one matcher. A first argument without

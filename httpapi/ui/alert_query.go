@@ -75,7 +75,7 @@ func parseAlertQuery(q url.Values) *alertQuery {
 		}
 	}
 	if err != nil {
-		a.Problem = fmt.Sprintf("Invalid matcher: %v", err)
+		a.Problem = fmt.Sprintf("Invalid matcher: %v", match.Explain(err))
 	}
 	a.words, a.Hints = words, typingHints(ms, a.Text)
 	a.typed, a.parsed = ms, match.CompileAll(ms)

@@ -111,7 +111,7 @@ func parseLabels(text string) (alert.Labels, error) {
 	}
 	ms, err := match.Parse(texts)
 	if err != nil {
-		return alert.Labels{}, err
+		return alert.Labels{}, match.Explain(err)
 	}
 	set, err := match.LabelSet(ms)
 	return alert.NewLabels(set), err

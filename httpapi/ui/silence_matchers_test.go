@@ -134,8 +134,9 @@ func TestTypedMatchers(t *testing.T) {
 		`alertname=Load >= 5`:                  `alertname="Load >= 5"`,
 		`url=https://a.test/?b=c&d=e`:          `url="https://a.test/?b=c&d=e"`,
 		`query="a \" b=c, d=e"`:                `query="a \" b=c, d=e"`,
+		`DiskFull job=node`:                    `alertname="DiskFull" job="node"`,
 		// Invalid text yields no matcher, not even its valid part.
-		`DiskFull job=node`:      "",
+		`Disk Full job=node`:     "",
 		`job=node, db1`:          "",
 		`job="node instance=db1`: "",
 	} {
