@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/labstack/echo/v4"
 
@@ -13,6 +14,7 @@ import (
 	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/text/walltime"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
@@ -27,7 +29,9 @@ type silenceDetail struct {
 	MatcherSets []string
 	// Start, End and Updated are formatted in the time zone named Zone.
 	Start, End, Updated, Zone string
-	Annotations               []model.Pair
+	// Planned is the period in the zone that the silence was planned in, if that is not Zone.
+	Planned     string
+	Annotations []model.Pair
 	// Copy is the URL of the form for a similar silence, or empty.
 	Copy string
 	// Successor is the silence that has replaced this one, or nil.
@@ -60,6 +64,7 @@ func (u *UI) getSilence(c echo.Context) error {
 		Start: format(s.StartsAt), End: format(s.EndsAt), Updated: format(s.UpdatedAt), Zone: zone.String(),
 		Annotations: slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation),
 	}
+	b.Planned = plannedText(s, zone)
 	if len(s.Comment) > maxHeading || strings.Contains(s.Comment, "://") {
 		b.Row.Comment, b.Comment = wording.Truncate(b.Row.Comment, maxHeading), s.Comment
 	}
@@ -79,6 +84,19 @@ func (u *UI) getSilence(c echo.Context) error {
 		b.Alerts = append(b.Alerts, newMatchedAlert(a))
 	}
 	return u.show(c, "silence-detail", frame{Title: "Silence: " + b.Row.Comment, Tab: "Silences", Live: true, Body: b})
+}
+
+// plannedText names the zone that s was planned in, with its period there. It is empty if s has none, or the given one.
+func plannedText(s *model.Silence, shown *time.Location) string {
+	name := s.Annotation(model.SilenceZone)
+	if name == "" {
+		return ""
+	}
+	zone, err := walltime.LoadZone(name)
+	if err != nil || zone.String() == shown.String() {
+		return ""
+	}
+	return zone.String() + ": " + s.StartsAt.Time().In(zone).Format(wallLayout) + " to " + s.EndsAt.Time().In(zone).Format(wallLayout)
 }
 
 func newMatchedAlert(a *dispatcher.GroupedAlert) matchedAlert {

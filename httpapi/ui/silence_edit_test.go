@@ -318,3 +318,38 @@ func TestSearchFindsARegularExpressionByAValue(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchFindsTheSilencesOfAnAlert(t *testing.T) {
+	n := newNode()
+	n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(time.Hour), MatcherSets: [][]model.Matcher{{
+		{Name: "alertname", Type: model.MatchRegexp, Value: "Disk.*|High.*"},
+		{Name: "instance", Type: model.MatchRegexp, Value: ".+"},
+		{Name: "env", Type: model.MatchNotEqual, Value: "prod"},
+	}}}}
+	for search, want := range map[string]int{
+		"HighLoad": 1, "LowLoad": 0, "alertname=HighLoad instance=db1 job=node": 1,
+		"alertname=HighLoad instance=db1 env=prod": 0, "alertname=Down instance=db1 job=node": 0,
+	} {
+		if got := len(n.page(t, "/silences?q="+url.QueryEscape(search)).all("sil")); got != want {
+			t.Errorf("%s finds %d silences, want %d", search, got, want)
+		}
+	}
+}
+
+func TestSilenceShowsTheZoneThatItWasPlannedIn(t *testing.T) {
+	n := newNode()
+	n.silences = []*model.Silence{{
+		ID: "s1", StartsAt: millis(time.Hour), EndsAt: millis(2 * time.Hour), MatcherSets: [][]model.Matcher{{{Name: "a", Value: "b"}}},
+		Annotations: []model.Pair{{Name: model.SilenceZone, Value: "Asia/Tokyo"}},
+	}}
+	n.page(t, "/silence?id=s1").expectText("facts", "Planned in Asia/Tokyo", "12:03", "13:03")
+}
+
+func TestSilenceFormTakesANameAndExplainsMistakes(t *testing.T) {
+	for typed, want := range map[string]string{
+		"NodeDown": "would be silenced", "NodeDown, severity=critical": "would be silenced",
+		"Node Down": "needs a label, an operator and a value", `a=~"*b"`: "write .* for any text", `a=b"c"`: "in double quotes",
+	} {
+		nodesDown().page(t, "/silence-new?for=4h&matcher="+url.QueryEscape(typed)).expectText("#preview", want)
+	}
+}

@@ -9,14 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/labstack/echo/v4"
-	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/why"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/walltime"
@@ -177,43 +173,6 @@ func (vb *viewBuilder) searchSilences(ctx context.Context, query *alertQuery) []
 		return cmp.Or(cmp.Compare(a.section, b.section), cmp.Compare(order(a), order(b)), cmp.Compare(a.ID, b.ID))
 	})
 	return found
-}
-
-// findsSilence reports whether each word of the search occurs in the ID, key, author, comment or
-// matchers of s, and whether one of its sets has each matcher of the search.
-func (a *alertQuery) findsSilence(s *model.Silence) bool {
-	if len(a.words) > 0 {
-		text := strings.ToLower(s.ID + " " + s.Key() + " " + s.CreatedBy + " " + s.Comment + " " + s.MatcherText())
-		if slices.ContainsFunc(a.words, func(word string) bool { return !strings.Contains(text, word) }) {
-			return false
-		}
-	}
-	return slices.ContainsFunc(s.MatcherSets, func(set []model.Matcher) bool {
-		for _, wanted := range a.parsed {
-			if !slices.ContainsFunc(set, func(m model.Matcher) bool { return m.Name == wanted.Name && findsMatcher(wanted, m) }) {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// regexpResults spares a search that is polled from compiling each silence again. Its key hashes an expression and a value.
-var regexpResults, _ = lru.New[[2]uint64, bool](1 << 14) // it fails only for a size below 1
-
-// findsMatcher compares two matchers of one label. Each of a=~"b.*" and a="bc" finds both.
-func findsMatcher(wanted *match.Matcher, m model.Matcher) bool {
-	if m.Type != model.MatchRegexp || wanted.Type != labels.MatchEqual {
-		return m == match.ToModel(wanted.Matcher) || m.Type == model.MatchEqual && wanted.Matches(m.Value)
-	}
-	key := [2]uint64{xxhash.Sum64String(m.Value), xxhash.Sum64String(wanted.Value)}
-	matches, known := regexpResults.Get(key)
-	if !known {
-		re, err := match.CompileRegexp(m.Value)
-		matches = err == nil && re.MatchString(wanted.Value)
-		regexpResults.Add(key, matches)
-	}
-	return matches
 }
 
 // muteCount describes the alerts that one silence mutes now.

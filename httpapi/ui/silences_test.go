@@ -38,7 +38,7 @@ func TestSilences(t *testing.T) {
 	for query, want := range map[string]string{
 		"": "s1 s2 s3 s4 s5", "show=mine": "s2 s3", "show=active": "s1 s2", "show=pending": "s3", "show=expired": "s4 s5", "show=unused": "s2",
 		"q=BEN": "s1 s4", "q=ben+rebuilt": "s1", "q=ben&show=expired": "s4", "q=s3": "s3", "q=db4": "s1", "q=nothing": "",
-		"q=host%3Dx": "s3", "q=host%3D~x|y": "s3 s4", "q=host%3Dx+instance%3Ddb4": "",
+		"q=host%3Dx": "s3", "q=host%3D~x|y": "s3 s4", "q=host%3Dx+instance%3Ddb4": "s1 s3", "q=host%3D~x+instance%3Ddb4": "",
 	} {
 		var got []string
 		for _, row := range n.page(t, "/silences?"+query).all("sil") {
