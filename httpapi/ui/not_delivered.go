@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"tocsin/dispatcher"
@@ -42,12 +43,7 @@ const allDelivered = "All are delivered."
 
 // deliverySummary says that all notifications are delivered only if this node knows that.
 func (vb *viewBuilder) deliverySummary(s *model.Status, failing []failure, day tally.Day) string {
-	var replaced []string
-	for key, i := range day.Integrations {
-		if i.IsFailing && !i.Failure.Partly && !slices.Contains(vb.running().Integrations[key.Receiver], key.Integration) {
-			replaced = append(replaced, key.Receiver)
-		}
-	}
+	replaced := vb.receiversWithLostEnds(day)
 	switch {
 	case slices.ContainsFunc(s.Node.Failing, func(f model.FailingIntegration) bool { return !f.PassedTest }) ||
 		slices.ContainsFunc(failing, func(f failure) bool { return f.HasFailed }):
@@ -64,6 +60,25 @@ func (vb *viewBuilder) deliverySummary(s *model.Status, failing []failure, day t
 	default:
 		return allDelivered
 	}
+}
+
+// receiversWithLostEnds returns the receivers that had a failing destination replaced after alerts had ended.
+func (vb *viewBuilder) receiversWithLostEnds(day tally.Day) (receivers []string) {
+	firing := sync.OnceValue(func() map[string]int {
+		byID := make(map[string]int, len(vb.groups))
+		for i := range vb.groups {
+			v := &vb.groups[i]
+			byID[model.GroupID(v.Receiver, v.LedgerKey)] = len(v.Alerts)
+		}
+		return byID
+	})
+	for _, u := range day.Unsent {
+		isReplaced := !slices.Contains(vb.running().Integrations[u.Key.Receiver], u.Key.Integration)
+		if isReplaced && (u.HasEnded || firing()[model.GroupID(u.Key.Routed())] < u.Firing) {
+			receivers = append(receivers, u.Key.Receiver)
+		}
+	}
+	return receivers
 }
 
 // failing returns the integrations that have undelivered notifications.

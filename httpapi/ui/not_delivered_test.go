@@ -71,3 +71,29 @@ func TestHistoryFullOfUnmergedEntriesSaysSo(t *testing.T) {
 		t.Error("the page does not say that it is cut, or does not lead to older entries")
 	}
 }
+
+func TestChangedDestinationWarnsOnlyOfEndedAlerts(t *testing.T) {
+	failed, sent := historyEntry(model.OutcomeFailed, 5*time.Minute, "404"), historyEntry(model.OutcomeSent, time.Minute, "")
+	sent.Key.Integration = "slack/new"
+	withEnd, withTwo := failed, failed
+	withEnd.Resolved, withTwo.Firing = 1, 2
+	for name, c := range map[string]struct {
+		history        []model.Delivery
+		isFiring, want bool
+	}{
+		"still fires":                     {[]model.Delivery{failed}, true, false},
+		"was sent again, and has ended":   {[]model.Delivery{sent, failed}, false, false},
+		"has ended":                       {[]model.Delivery{failed}, false, true},
+		"the end of one alert had failed": {[]model.Delivery{sent, withEnd}, true, true},
+		"one of two alerts was sent":      {[]model.Delivery{sent, withTwo}, true, true},
+	} {
+		n := newNode()
+		n.history, n.running.Integrations = c.history, map[string][]string{"team": {"slack/new"}}
+		if c.isFiring {
+			n.add("Down severity=critical", "Nobody can pay", time.Hour)
+		}
+		if got := strings.Contains(n.page(t, "/notifications").body, "were not sent again"); got != c.want {
+			t.Errorf("%s: warns: %t, want %t", name, got, c.want)
+		}
+	}
+}

@@ -36,6 +36,8 @@ type Integration struct {
 type Day struct {
 	// Integrations lacks those that had nothing to send.
 	Integrations map[Key]Integration
+	// Unsent is in any order, and lacks what was tried without a quorum until that is stored.
+	Unsent []Unsent
 	// Tests is sorted oldest first.
 	Tests []model.ReceiverTest
 }
@@ -63,6 +65,7 @@ type Tally struct {
 	deliveries *model.Follower[model.Delivery]
 	audit      *model.Follower[model.AuditEntry]
 	counters   map[Key]*counter
+	unsent     unsentLog
 	tests      []model.ReceiverTest
 }
 
@@ -70,7 +73,7 @@ type Tally struct {
 func New(o Options) *Tally {
 	return &Tally{
 		now: o.Now, unmerged: o.Unmerged, counters: make(map[Key]*counter), passedHere: make(map[Key]model.Millis),
-		deliveries: model.FollowHistory(o.Deliveries), audit: model.FollowAudit(o.Audit),
+		deliveries: model.FollowHistory(o.Deliveries), audit: model.FollowAudit(o.Audit), unsent: make(unsentLog),
 	}
 }
 
@@ -99,7 +102,7 @@ func (t *Tally) Read() (Day, error) {
 	if err := t.update(since); err != nil {
 		return Day{}, fmt.Errorf("count the last day's notifications: %w", err)
 	}
-	day := Day{Integrations: make(map[Key]Integration, len(t.counters)), Tests: slices.Clone(t.tests)}
+	day := Day{Integrations: make(map[Key]Integration, len(t.counters)), Unsent: t.unsent.list(), Tests: slices.Clone(t.tests)}
 	passed := t.passedSince(since)
 	for _, test := range t.tests {
 		if key := (Key{test.Receiver, test.Integration}); test.Passed {
@@ -142,7 +145,11 @@ func (t *Tally) withUnmerged(since model.Millis) map[Key]*counter {
 
 // update adds the new entries of both logs, and forgets those before since.
 func (t *Tally) update(since model.Millis) error {
-	err := t.deliveries.Advance(since, func() { clear(t.counters) }, func(d *model.Delivery) {
+	reset := func() {
+		clear(t.counters)
+		clear(t.unsent)
+	}
+	err := t.deliveries.Advance(since, reset, func(d *model.Delivery) {
 		if d.Outcome == model.OutcomeEnded {
 			return
 		}
@@ -151,6 +158,7 @@ func (t *Tally) update(since model.Millis) error {
 			t.counters[key] = newCounter()
 		}
 		t.counters[key].add(d, since)
+		t.unsent.add(d)
 	})
 	if err != nil {
 		return err
@@ -159,6 +167,7 @@ func (t *Tally) update(since model.Millis) error {
 		t.tests = append(t.tests, ReceiverTestsOf(a)...)
 	})
 	maps.DeleteFunc(t.counters, func(_ Key, c *counter) bool { return !c.trim(since) })
+	t.unsent.trim(since)
 	t.tests = slices.DeleteFunc(t.tests, func(test model.ReceiverTest) bool { return test.At < since })
 	return err
 }
