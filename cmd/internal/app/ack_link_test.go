@@ -357,3 +357,18 @@ func TestAckLinkLeadsToTheWebUI(t *testing.T) {
 		s.visit(s.nodes[0], http.MethodGet, link+"0", `<a href="./">`)
 	})
 }
+
+func TestOldAckLinkMentionsANewerAlert(t *testing.T) {
+	t.Parallel()
+	withLinks(t, 1, func(s *linkScenario) {
+		n, old := s.nodes[0], s.linkFor(`{"alertname":"Disk","instance":"db1"}`)
+		s.visit(n, "POST", old, `<h1 class="done">`)
+		newer := s.linkFor(`{"alertname":"Disk","instance":"later-host"}`)
+		got := s.visit(n, "GET", old, "Only partly acknowledged", "A newer alert of this group is not acknowledged")
+		if strings.Contains(got, "later-host") {
+			t.Error("the old link describes the newer alert")
+		}
+		s.visit(n, "POST", newer, `<h1 class="done">`)
+		s.visit(n, "GET", old, "Already acknowledged")
+	})
+}

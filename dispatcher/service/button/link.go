@@ -32,11 +32,13 @@ type LinkView struct {
 	Zone *time.Location
 	// Press is the ID of the acknowledgement that the next press would create. It is set if there are alerts.
 	Press string
+	// HasNewer is set if the group also has an unacknowledged alert that the link doesn't cover.
+	HasNewer bool
 }
 
 var (
 	starting = Answer{Failed, "This node is still starting. Try again in a few seconds."}
-	// The group may have newer alerts, which the link must neither reveal nor deny.
+	// The group may have newer alerts, which the link must neither describe nor deny.
 	linkOutdated = Answer{Outdated, "The alerts of this message have resolved, or a change of the configuration has moved them. " +
 		"For alerts that have fired since, or fired again, use a newer notification or the web UI."}
 )
@@ -103,7 +105,10 @@ func (s *Service) readLink(token string) (LinkView, *request) {
 		for s.opts.Acks.Exists(ack.IDFrom(r.hash)) {
 			r.hash = sha256.Sum256(r.hash[:])
 		}
-		return LinkView{Answer: s.checkAck(r), Receiver: receiver, Group: link.GroupID(), Alerts: r.unmuted, Zone: c.Zone(), Press: ack.IDFrom(r.hash)}, r
+		return LinkView{
+			Answer: s.checkAck(r), Receiver: receiver, Group: link.GroupID(), Alerts: r.unmuted, Zone: c.Zone(),
+			Press: ack.IDFrom(r.hash), HasNewer: s.hasUnackedNewer(r),
+		}, r
 	case !s.opts.HasAlerts():
 		return LinkView{Answer: starting, Receiver: receiver, Group: link.GroupID()}, nil
 	}

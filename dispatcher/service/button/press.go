@@ -102,6 +102,8 @@ type request struct {
 	// shown holds the message's alerts that still fire, and unmuted those of them that are not muted.
 	shown   []dispatcher.GroupedAlert
 	unmuted []*alert.Alert
+	// newer holds the group's other alerts that are not muted.
+	newer []*alert.Alert
 }
 
 func (s *Service) press(ctx context.Context, p *Press) (Answer, error) {
@@ -170,6 +172,9 @@ func (r *request) selectAlerts(c *config.Config, receiver string, link notify.Li
 	listed := r.groups[i].Listed(receiver, link.SentAt())
 	for _, a := range r.groups[i].Alerts {
 		if !covers(&r.groups[i], a.Alert, listed) {
+			if a.Status.State != dispatcher.StateSuppressed {
+				r.newer = append(r.newer, a.Alert)
+			}
 			continue
 		}
 		r.shown = append(r.shown, a)
@@ -207,7 +212,21 @@ func (s *Service) checkAck(r *request) Answer {
 			return Answer{Outcome: Ready}
 		}
 	}
-	return Answer{Repeated, existing[0].By + " is already on it."}
+	return Answer{Repeated, existing[0].By + " is already on it." + s.newerText(r)}
+}
+
+// hasUnackedNewer reports whether the group has an unacknowledged alert that the message lacks.
+func (s *Service) hasUnackedNewer(r *request) bool {
+	return slices.ContainsFunc(r.newer, func(a *alert.Alert) bool { return len(s.opts.Acks.Of(a, r.now)) == 0 })
+}
+
+// newerText keeps an acknowledgement from reading as if it covered the whole group. It describes no alert, because
+// the user may see only those of the message.
+func (s *Service) newerText(r *request) string {
+	if !s.hasUnackedNewer(r) {
+		return ""
+	}
+	return " A newer alert of this group is not acknowledged. Use a newer notification, or the web UI."
 }
 
 func (s *Service) acknowledge(ctx context.Context, r *request) (Answer, error) {
@@ -226,7 +245,7 @@ func (s *Service) acknowledge(ctx context.Context, r *request) (Answer, error) {
 	if len(a.Alerts) == 1 {
 		count = "1 alert"
 	}
-	return Answer{Done, fmt.Sprintf("%s is on it: %s, until %s.", r.by, count, r.format(a.Until))}, nil
+	return Answer{Done, fmt.Sprintf("%s is on it: %s, until %s.", r.by, count, r.format(a.Until)) + s.newerText(r)}, nil
 }
 
 func (s *Service) silence(ctx context.Context, r *request) (Answer, error) {
