@@ -94,5 +94,5 @@ func groupTitle(ledgerKey string) string {
 
 // describeAlerts says in one line what is wrong and where.
 func describeAlerts(alerts []*alert.Alert) string {
-	return strings.TrimSpace(clip(describe.Title(alerts)) + " " + clip(describe.Where(alerts).String()))
+	return describe.Join(clip(describe.Title(alerts)), clip(describe.Where(alerts).String()))
 }

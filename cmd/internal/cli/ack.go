@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/dispatcher/text/walltime"
 	"tocsin/dispatcher/text/wording"
@@ -59,7 +60,7 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.Crea
 	}
 	fmt.Fprintf(r.con.stderr, "%s acknowledged %s %s at the latest. New alerts are still notified.\n", oneLine(a.By), wording.Count(a.Firing, "alert"), r.con.formatUntil(r.con.now(), a.Until))
 	if a.Title != "" {
-		fmt.Fprintln(r.con.stderr, "  "+wording.StripControls(strings.TrimSpace(a.Title+" "+a.Where)))
+		fmt.Fprintln(r.con.stderr, "  "+wording.StripControls(describe.Join(a.Title, a.Where)))
 	}
 	if isShadow(ctx, c) {
 		fmt.Fprintln(r.con.stderr, "This node is a shadow: Alertmanager still repeats the notifications.")

@@ -98,3 +98,20 @@ func Summary(a *alert.Alert) string {
 	}
 	return ""
 }
+
+// Join returns a Title and its location in one line.
+func Join(title, where string) string {
+	if title == "" || where == "" {
+		return title + where
+	}
+	return title + Separator(title) + where
+}
+
+// Separator returns the text between a Title and its location. After the count of a title, a space would
+// read as in "and 14 more 15 hosts".
+func Separator(title string) string {
+	if strings.HasSuffix(title, " more") {
+		return " · "
+	}
+	return " "
+}

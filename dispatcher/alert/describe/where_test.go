@@ -215,3 +215,13 @@ func TestWhereWithHostileLabelNames(t *testing.T) {
 		t.Errorf("%v allocations for %d alerts", allocs, len(alerts))
 	}
 }
+
+func TestJoinKeepsTwoCountsApart(t *testing.T) {
+	for want, parts := range map[string][2]string{
+		"Full, and 14 more · 15 hosts": {"Full, and 14 more", "15 hosts"}, "Full db1": {"Full", "db1"}, "Full": {"Full", ""},
+	} {
+		if got := describe.Join(parts[0], parts[1]); got != want {
+			t.Errorf("Join(%q) = %q, want %q", parts, got, want)
+		}
+	}
+}

@@ -3,7 +3,6 @@ package oncall
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
@@ -41,7 +40,7 @@ type resendGroup struct {
 
 func (g *resendGroup) describe() string {
 	if g.title == "" {
-		g.title = strings.TrimSpace(describe.Title(g.alerts) + " " + describe.Where(g.alerts).String())
+		g.title = describe.Join(describe.Title(g.alerts), describe.Where(g.alerts).String())
 	}
 	return g.title
 }
