@@ -16,7 +16,7 @@ type Note struct {
 
 // NewNote converts a stored note.
 func NewNote(n *model.Note) Note {
-	return Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
+	return Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.GroupIDs(), About: n.About}
 }
 
 // NoteList is the response of GET /notes. Notes are ordered newest first.

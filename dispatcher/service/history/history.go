@@ -135,7 +135,7 @@ type Run struct {
 	// Gaps holds the periods in which this node saw no alert of the run fire, oldest first. The run
 	// continued, because an alert fired before the receiver was told of the end.
 	Gaps []Period
-	// Notes holds the notes that the group got from the run's start until the next run.
+	// Notes holds the notes that were added to the run, or to its group before the next run.
 	Notes []*model.Note
 
 	// Events is sorted by time, oldest first.

@@ -6,22 +6,23 @@ import (
 	"tocsin/fsm/model"
 )
 
-// addNotes gives each note to the run of its group that had begun last, even if that had ended.
+// addNotes gives each note to the run that it was added to, or else to the one that had begun last, even if that had ended.
 func (b *builder) addNotes() {
 	if len(b.src.Notes) == 0 {
 		return
 	}
 	byGroup := make(map[string][]*model.Note)
 	for _, n := range b.src.Notes {
-		for _, id := range n.Groups {
+		for _, id := range n.GroupIDs() {
 			byGroup[id] = append(byGroup[id], n)
 		}
 	}
 	for _, g := range b.groups {
 		for _, n := range byGroup[g.groupID()] {
 			var last *span
+			at := n.RunOf(g.groupID())
 			for _, s := range g.spans {
-				if s.start <= n.At && !s.isBlank() && (last == nil || s.start > last.start) {
+				if s.start <= at && !s.isBlank() && (last == nil || s.start > last.start) {
 					last = s
 				}
 			}
@@ -48,7 +49,7 @@ func (q *Query) selectsNote(n *model.Note) bool {
 	if q.Receiver != "" || len(q.Matchers) > 0 || q.Group != "" && !slices.Contains(n.Groups, q.Group) {
 		return false
 	}
-	return q.Match == nil || q.Match(&Run{ParallelIDs: n.Groups, Title: n.About, Notes: []*model.Note{n}})
+	return q.Match == nil || q.Match(&Run{ParallelIDs: n.GroupIDs(), Title: n.About, Notes: []*model.Note{n}})
 }
 
 // addNotes adds those of the notes that the run lacks, because one note can belong to several groups.
@@ -59,3 +60,15 @@ func (r *Run) addNotes(notes []*model.Note) {
 		}
 	}
 }
+
+// Mark returns a time that selects an ended run among those of its group, or 0 if the run is open. It is near the end,
+// because the start moves when old records are deleted.
+func (r *Run) Mark() model.Millis {
+	if r.Open {
+		return 0
+	}
+	return max(model.MillisOf(r.Start), model.MillisOf(r.End)-1)
+}
+
+// HasBegunBy reports whether the run began by the time of a Mark. The last such run is the marked one.
+func (r *Run) HasBegunBy(mark model.Millis) bool { return model.MillisOf(r.Start) <= mark }

@@ -77,7 +77,7 @@ func (s *Notes) currentIndex() noteIndex {
 	}
 	slices.SortStableFunc(s.index.all, func(a, b *model.Note) int { return cmp.Compare(a.At, b.At) })
 	for _, n := range s.index.all {
-		for _, group := range n.Groups {
+		for _, group := range n.GroupIDs() {
 			s.index.byGroup[group] = append(s.index.byGroup[group], n)
 		}
 	}
@@ -123,7 +123,7 @@ func (s *Notes) AddWithID(ctx context.Context, caller authz.Caller, noteID, by, 
 			return nil, caller.ForeignAlertsError()
 		}
 		n.Teams = n.Teams.With(team)
-		n.Groups = append(n.Groups, model.GroupID(g.Receiver, g.Group))
+		n.AddGroup(model.GroupID(g.Receiver, g.Group), g.Run)
 	}
 	if err := s.writer.PutRecord(ctx, caller.ActorFor(n.Teams), n.Record(), model.AuditNote{Action: "note.create", Detail: describeNote(n)}); err != nil {
 		return nil, err

@@ -54,6 +54,8 @@ type Story struct {
 	Receiver string `json:"receiver"`
 	// Group is the key of the group in the delivery history.
 	Group string `json:"group"`
+	// Run selects the run of the group that the story is about, if that has ended; see history.Run.Mark.
+	Run model.Millis `json:"-"`
 	// Notified is set if a record shows that an integration was notified that the alert fires. If it
 	// is not set, steps with AboutGroup may still have had the alert.
 	Notified bool   `json:"notified"`
