@@ -291,10 +291,12 @@ type noSilences struct{ silences.Storage }
 
 func (noSilences) Silences() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} }
 
-// fakeDispatcher implements only Groups.
+// fakeDispatcher implements only Groups and RunningConfig.
 type fakeDispatcher struct {
 	backend.Dispatcher
 	groups *[]dispatcher.GroupView
 }
 
 func (d fakeDispatcher) Groups(dispatcher.GroupFilter) []dispatcher.GroupView { return *d.groups }
+
+func (fakeDispatcher) RunningConfig() dispatcher.RunningConfig { return dispatcher.RunningConfig{} }

@@ -210,13 +210,13 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"lasting lag":                        {func(a, _, _ *doctor.Facts) { a.Self.Behind = true }, doctor.CheckLag, "a", doctor.Warn, "more than 10 s behind", "its link to the leader"},
 		"replication lag":                    {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "8900 log entries behind", "cluster port and disk"},
 		"active configurations differ":       {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
-		"receiver unreachable from one node": {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "timed out" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},
+		"receiver unreachable from one node": {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "timed out" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (Webhook of ops)", "other nodes reach it"},
 		"integration keeps failing": {func(_, b, _ *doctor.Facts) {
 			b.Node.Applied, b.Failing = b.Node.Applied+1, []doctor.FailingIntegration{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
-		}, doctor.CheckDeliveries, "", doctor.Fail, "ops/webhook[0] since 2026-11-21 08:00:00 UTC, 7 times across all groups: status 403", "tocsin deliveries --outcome failed"},
+		}, doctor.CheckDeliveries, "", doctor.Fail, "Webhook of ops since 2026-11-21 08:00:00 UTC, 7 times across all groups: status 403", "tocsin deliveries --outcome failed"},
 		"slow send": {func(_, b, _ *doctor.Facts) {
 			b.SlowSends = []doctor.SlowSend{{Receiver: "ops", Integration: "webhook[0]", Sends: 2, Seconds: 40}}
-		}, doctor.CheckDeliveries, "b", doctor.Warn, "ops/webhook[0] has not responded for 40 s", "check the receiver"},
+		}, doctor.CheckDeliveries, "b", doctor.Warn, "Webhook of ops has not responded for 40 s", "check the receiver"},
 		"source posts to one node only":    {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, but not to b, c", "alerting.alertmanagers"},
 		"source has posted too rarely":     {func(a, b, c *doctor.Facts) { a.Sources[0].Posts, b.Sources[0].Posts, c.Sources[0].Posts = 7, 6, 6 }, doctor.CheckSources, "", doctor.Unknown, "20 times", "only while an alert fires"},
 		"source stopped posting to a node": {func(_, _, c *doctor.Facts) { c.Sources[0].Last = now.Add(-9 * time.Minute) }, doctor.CheckSources, "", doctor.Warn, "not to c", "9093"},

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/notify/response"
 	"tocsin/fsm/model"
 )
@@ -113,7 +114,7 @@ func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 	for _, n := range nodes {
 		seen := map[endpoint]bool{}
 		for _, t := range n.Receivers {
-			integration := t.Receiver + "/" + t.Integration
+			integration := notify.DisplayNameOf(t.Receiver, t.Integration)
 			if t.Address == "" && isBroken(n, t.Receiver) {
 				continue // checkConfigFile reports the cause
 			}
@@ -159,7 +160,8 @@ type FailingIntegration struct {
 
 // Describe names the integration, and says since when and how often it has failed. It omits the error.
 func (f *FailingIntegration) Describe() string {
-	return fmt.Sprintf("%s/%s since %s, %s across all groups%s", f.Receiver, f.Integration, formatUTC(f.Since), count(f.Times, "time", "times"), lastOn(f.Node))
+	return fmt.Sprintf("%s since %s, %s across all groups%s", notify.DisplayNameOf(f.Receiver, f.Integration),
+		formatUTC(f.Since), count(f.Times, "time", "times"), lastOn(f.Node))
 }
 
 // IsTemplateFailure reports whether notifications are delivered, but without a template that has failed.
@@ -220,7 +222,8 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	newest := slices.MaxFunc(nodes, func(a, b *Facts) int { return cmp.Compare(a.Node.Applied, b.Node.Applied) })
 	for _, b := range newest.BrokenNodes {
 		rep.warn(CheckDeliveries, b.Node,
-			fmt.Sprintf("the node cannot notify %s/%s, but %s could; last failure at %s: %s", b.Receiver, b.Integration, b.Witness, formatUTC(b.LastFailure), b.Error),
+			fmt.Sprintf("the node cannot notify %s, but %s could; last failure at %s: %s",
+				notify.DisplayNameOf(b.Receiver, b.Integration), b.Witness, formatUTC(b.LastFailure), b.Error),
 			fmt.Sprintf("compare the secret files, firewall, proxy and DNS of %s with those of %s, and check the receiver's allow list; "+
 				"the warning ends with the node's next successful notification, but not with a test; see `tocsin help failures`", b.Node, b.Witness))
 	}
@@ -233,15 +236,16 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 		rep.fail(CheckDeliveries, "", "notifications have been failing for "+x.Describe()+": "+x.Error, listAttempts)
 	}
 	for _, g := range newest.FailingGroups {
-		rep.warn(CheckDeliveries, "", fmt.Sprintf("notifications of group %s have been failing for %s/%s since %s%s: %s",
-			g.Group, g.Receiver, g.Integration, formatUTC(g.Since), lastOn(g.Node), g.Error), listAttempts)
+		rep.warn(CheckDeliveries, "", fmt.Sprintf("notifications of group %s have been failing for %s since %s%s: %s",
+			g.Group, notify.DisplayNameOf(g.Receiver, g.Integration), formatUTC(g.Since), lastOn(g.Node), g.Error), listAttempts)
 	}
 	if n := newest.MoreFailingGroups; n > 0 {
 		rep.warn(CheckDeliveries, "", count(n, "more notification is", "more notifications are")+" failing", listAttempts)
 	}
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {
-			rep.warn(CheckDeliveries, n.name(), fmt.Sprintf("%s/%s has not responded for %d s (sends waiting: %d)", s.Receiver, s.Integration, s.Seconds, s.Sends),
+			rep.warn(CheckDeliveries, n.name(), fmt.Sprintf("%s has not responded for %d s (sends waiting: %d)",
+				notify.DisplayNameOf(s.Receiver, s.Integration), s.Seconds, s.Sends),
 				"check the receiver, and this node's connection to it; a send that reaches its deadline is retried, and `tocsin deliveries` shows it")
 		}
 	}

@@ -129,7 +129,7 @@ func TestBrokenNodeHasOneWarningUntilItsSuccess(t *testing.T) {
 		n.want("before the first search", "absent")
 		time.Sleep(refreshInterval)
 		got := n.want("after the first search", "1", "a", "b")
-		if !strings.Contains(got[0], "on twin cannot notify r0/webhook[0]") || !strings.Contains(got[0], "and 2 more integrations,") || strings.Contains(got[1], "more") {
+		if !strings.Contains(got[0], "on twin cannot notify Webhook of r0") || !strings.Contains(got[0], "and 2 more integrations,") || strings.Contains(got[1], "more") {
 			t.Errorf("warnings = %q, want three integrations in the first and one in the second", got)
 		}
 		n.add("r0", "a+")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/service/tally"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
@@ -94,9 +95,10 @@ func (r *Reporter) failureWarnings(failing []doctor.FailingIntegration) []model.
 	}
 	for _, due := range r.dueRetries(isHidden) {
 		if k := tally.KeyOf(due.Key); isHidden(due.Key) {
+			name := notify.DisplayNameOf(k.Receiver, running.PublicName(k.Receiver, k.Integration))
 			all[k] = model.FailingIntegration{
 				Receiver: k.Receiver, Integration: k.Integration, Since: model.At(due.FailingSince),
-				Warning: "notifications of some groups have been failing for " + k.Receiver + "/" + running.PublicName(k.Receiver, k.Integration) + " since " +
+				Warning: "notifications of some groups have been failing for " + name + " since " +
 					due.FailingSince.UTC().Format(time.DateTime+" UTC") + advice,
 			}
 		}

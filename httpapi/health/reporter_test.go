@@ -99,7 +99,7 @@ func TestRunRefreshesDeliveryWarnings(t *testing.T) {
 			t.Errorf("before the first refresh: warnings = %v, want none", got)
 		}
 		time.Sleep(refreshInterval + time.Second)
-		want := "failing for team/webhook[0] since 2000-01-01 00:00:10 UTC, 2 times"
+		want := "failing for Webhook of team since 2000-01-01 00:00:10 UTC, 2 times"
 		if got := r.failingStatus(); len(got) != 1 || !strings.Contains(got[0].Warning, want) {
 			t.Errorf("warnings = %v, want %q", got, want)
 		}

@@ -212,7 +212,8 @@ func (s *Summary) troubles(runs []*Run) (texts []string) {
 		for i := range r.Events {
 			switch e := &r.Events[i]; {
 			case IsFailure(e):
-				failed = wording.AppendNew(failed, why.IntegrationName(e.Delivery.Key.Integration))
+				name := why.IntegrationName(s.Running, e.Delivery.Key.Receiver, e.Delivery.Key.Integration)
+				failed = wording.AppendNew(failed, name)
 				failing[e.Delivery.Key] = true
 				nodes.Add(model.NodesOf(e.Delivery))
 			case isSent(e):

@@ -111,7 +111,7 @@ func (s *Summary) foldOutages(outages []history.Outage) (all []*foldedOutage) {
 }
 
 func (s *Summary) outageText(o *foldedOutage) string {
-	text := why.IntegrationName(o.Integration) + " of " + o.Receiver + " failed"
+	text := why.IntegrationName(s.Running, o.Receiver, o.Integration) + " of " + o.Receiver + " failed"
 	switch length := o.Until.Sub(o.From); {
 	case o.count > 1:
 		text += fmt.Sprintf(" %d times in %s", o.count, Length(max(length, time.Second)))
@@ -142,9 +142,10 @@ func (s *Summary) EventText(e *history.Event) string {
 func (s *Summary) eventText(e *history.Event) string {
 	var to string
 	if d := e.Delivery; d != nil {
-		to = why.IntegrationName(d.Key.Integration) + " of " + d.Key.Receiver
+		name := why.IntegrationName(s.Running, d.Key.Receiver, d.Key.Integration)
+		to = name + " of " + d.Key.Receiver
 		if d.Rotation != "" {
-			to = why.OnCallName(d.Key.Receiver, d.Rotation) + " via " + why.IntegrationName(d.Key.Integration)
+			to = why.OnCallName(d.Key.Receiver, d.Rotation) + " via " + name
 		}
 		if d.Degraded {
 			to += ", without a quorum"

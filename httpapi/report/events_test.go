@@ -53,3 +53,19 @@ func TestFailuresOfARunShowTheirNode(t *testing.T) {
 		t.Errorf("merged retries = %q, want %q", got, want)
 	}
 }
+
+func TestIntegrationsOfOneTypeHaveTheirOwnNames(t *testing.T) {
+	o := twoNodes
+	o.Running.Integrations = map[string][]string{"ops": {"webhook/a", "slack/s", "webhook/b"}}
+	for identity, want := range map[string]string{
+		"webhook/a": "Webhook", "webhook/b": "Webhook 2", "webhook/old": "Webhook (former)", "slack/old": "Slack",
+	} {
+		h := reporttest.HistoryOf(lastDay, critical(30).Deliver(5, history.Failed, "ops/"+identity))
+		h.Outages = []history.Outage{{Receiver: "ops", Integration: identity, From: now, Until: now, Recovered: true}}
+		s := report.Summarize(h, o)
+		got := []string{s.EventText(&s.Runs[0].Events[0]), s.Describe(s.Runs).Detail, s.Report.Events[0].Text}
+		if want := []string{"Failed to notify " + want + " of ops", want + " failed", want + " of ops failed."}; !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", identity, got, want)
+		}
+	}
+}

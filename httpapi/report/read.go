@@ -39,6 +39,7 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 	o := Options{
 		Since: q.From, Until: q.Until, Now: now, NoQuorumSince: status.Cluster.Quorum.LostAt.Time,
 		Unfolded: q.Group != "", Next: nextStep(svc, now), Recovery: status.Cluster.Origin, IsShadow: svc.IsShadow, Peers: status.Senders(),
+		Running: svc.Dispatcher.RunningConfig(),
 	}
 	if status.Partner != nil {
 		o.Partner = status.Partner.Name
@@ -51,7 +52,7 @@ func Read(svc *backend.Services, q history.Query, now time.Time) (*Summary, erro
 	silences := svc.Silences.Silences()
 	if q.Receiver != "" || len(q.Matchers) > 0 {
 		s.narrow(q)
-		silences = slices.Values(relatedSilences(svc.History.Silences().Matching, slices.Collect(silences), s.Runs, q, svc.Dispatcher.RunningConfig().Routes))
+		silences = slices.Values(relatedSilences(svc.History.Silences().Matching, slices.Collect(silences), s.Runs, q, o.Running.Routes))
 	}
 	s.Report.Silences, s.Report.MoreSilences = activeSilences(silences, q.Until)
 	s.Report.Maintenance, s.Report.MoreMaintenance = upcomingSilences(silences, now)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/history"
 	"tocsin/fsm/model"
@@ -50,6 +51,8 @@ type Options struct {
 	IsShadow bool
 	// Peers provides the names of the nodes on which notifications failed.
 	Peers []model.Peer
+	// Running provides the names of the integrations.
+	Running dispatcher.RunningConfig
 	// Shifts holds the shifts of the period, by rotation.
 	Shifts map[string][]history.Shift
 }
@@ -92,6 +95,7 @@ func Summarize(h *history.History, o Options) *Summary {
 		return cmp.Or(cmp.Compare(urgency(a[0]), urgency(b[0])), b[0].Start.Compare(a[0].Start))
 	})
 	slices.Reverse(s.all.past)
+	slices.SortStableFunc(s.all.past, func(a, b []*Run) int { return lastEnd(b).Compare(lastEnd(a)) })
 	slices.SortStableFunc(s.all.other, func(a, b []*Run) int { return countNotifications(b) - countNotifications(a) })
 	s.completeFrom = h.CompleteFrom
 	s.SelectPage(0)
@@ -157,10 +161,26 @@ func (s *Summary) fold(runs []*Run, threshold int) (entries [][]*Run) {
 // SelectPage fills the sections with the entries of a page. Page 0 has the most important and the latest ones.
 func (s *Summary) SelectPage(page int) {
 	s.Firing, s.Report.Firing = s.section(s.all.firing, page)
-	s.Past, s.Report.Past = s.section(s.all.past, page)
+	s.Past, s.Report.Past = s.section(byStartWithin(s.all.past, page), page)
 	s.Other, s.Report.Other = s.section(s.all.other, page)
-	slices.Reverse(s.Past)
-	slices.Reverse(s.Report.Past.Entries)
+}
+
+// lastEnd returns when the last of runs ended. It chooses the page of an entry, so that a rule that
+// flapped until just now is among the latest.
+func lastEnd(runs []*Run) time.Time {
+	return slices.MaxFunc(runs, func(a, b *Run) int { return a.Until.Compare(b.Until) }).Until
+}
+
+// byStartWithin returns entries, with those of one page sorted by their start, oldest first.
+func byStartWithin(entries [][]*Run, page int) [][]*Run {
+	if page > len(entries)/maxEntries {
+		return entries
+	}
+	entries = slices.Clone(entries)
+	listed := entries[page*maxEntries : min(len(entries), (page+1)*maxEntries)]
+	slices.Reverse(listed)
+	slices.SortStableFunc(listed, func(a, b []*Run) int { return a[0].Start.Compare(b[0].Start) })
+	return entries
 }
 
 // section returns the entries of a page. Unlisted counts the runs on the later pages.
@@ -200,6 +220,16 @@ func (s *Summary) countIncidents() (n apitypes.ReportIncidents) {
 	n.Acknowledged = len(waits)
 	if len(waits) > 0 {
 		n.MedianAckMillis, n.SlowestAckMillis = median(waits).Milliseconds(), slices.Max(waits).Milliseconds()
+	}
+	return n
+}
+
+// FailedRuns counts the runs of any severity that had a failed notification.
+func (s *Summary) FailedRuns() (n int) {
+	for _, r := range s.Runs {
+		if r.hasFailure() {
+			n++
+		}
 	}
 	return n
 }

@@ -62,7 +62,7 @@ func TestWhoWasNotified(t *testing.T) {
 		"Forwarding to team failed next try in 20 s":            {with(dispatcher.Outlook{Integration: "forward/1", ForwardTTL: time.Hour}, failed)},
 		"team will be notified in 28 s":                         {with(slack, func(o *dispatcher.Outlook) { o.Next = now.Add(28 * time.Second) })},
 		"team is being notified":                                {with(slack, func(o *dispatcher.Outlook) { o.Sending = true })},
-		"Slack 2 of team failed Slack notified 11 min ago":      {with(slack, notified), with(slack, failed)},
+		"Slack 2 of team failed Slack notified 11 min ago":      {with(slack, notified), with(dispatcher.Outlook{Integration: "slack/2"}, failed)},
 	} {
 		n := newNode()
 		n.outlook["team"] = all

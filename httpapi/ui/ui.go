@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/text/wording"
@@ -109,7 +110,8 @@ func (u *UI) funcs() template.FuncMap {
 		"zoned":    func(t time.Time) string { return t.Format(zonedLayout) },
 
 		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": wording.Thousands, "span": wording.Duration, "markCode": markCode, "markTimes": u.markTimes, "linkify": linkify,
-		"linkTopics": linkTopics, "shiftTime": shiftTime, "indentRequest": notify.IndentRequest,
+		"linkTopics": linkTopics, "shiftTime": shiftTime, "indentRequest": notify.IndentRequest, "separator": describe.Separator,
+		"displayName": notify.DisplayName,
 	}
 }
 

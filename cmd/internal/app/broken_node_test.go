@@ -112,7 +112,7 @@ func (s *pickyScenario) wantNamed(when string, want ...string) {
 		}
 		return names
 	}
-	const warning = `(node\d) cannot notify ops/webhook\[1\]`
+	const warning = `(node\d) cannot notify Webhook 2 of ops`
 	for _, n := range s.nodes {
 		name, page := n.opts.Settings.Cluster.PeerName, n.mustDo(s.t, http.MethodGet, "/cluster", "")
 		byDoctor, _ := s.brokenNodes(n)
@@ -176,7 +176,7 @@ func TestBrokenNodesAreNamed(t *testing.T) {
 				s.fireGroups(60, time.Second)
 				time.Sleep(time.Minute + searchDelay)
 				s.wantNamed("after the failures", c.nodes...)
-				if _, findings := s.brokenNodes(s.nodes[0]); len(findings) == 0 || !strings.Contains(findings[0], "ops/webhook[1]") || !strings.Contains(findings[0], c.err) {
+				if _, findings := s.brokenNodes(s.nodes[0]); len(findings) == 0 || !strings.Contains(findings[0], "Webhook 2 of ops") || !strings.Contains(findings[0], c.err) {
 					t.Errorf("doctor found %q, want the integration and %q", findings, c.err)
 				}
 				s.wantFailuresOnlyOn(c.nodes)

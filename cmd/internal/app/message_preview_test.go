@@ -328,7 +328,7 @@ func TestPreviewRoles(t *testing.T) {
 			check("plan of the team's file", c.teamPlan, status, body)
 
 			text := n.doRemote(http.MethodGet, page, "", headers...).Body.String()
-			if strings.Contains(text, "webhook[0] of all") != (c.running == both) || strings.Contains(text, "webhook[0] of db/r") != (c.running != denied) || strings.Contains(text, "<script>x") {
+			if strings.Contains(text, "Webhook of all") != (c.running == both) || strings.Contains(text, "Webhook of db/r") != (c.running != denied) || strings.Contains(text, "<script>x") {
 				t.Errorf("%s: want %s to show %q, as text: %s", c.name, page, c.running, text)
 			}
 		}

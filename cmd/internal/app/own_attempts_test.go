@@ -37,7 +37,7 @@ func TestFailuresWithoutAQuorumAreReported(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		attempts := len(tc.receiver.Arrivals())
 		n.expectText(t, "/notifications", "Some are not delivered.", "Not delivered</h2>", "status code 401", "Firing alerts are retried.", "!next attempt in 0 s")
-		n.expectText(t, statusPath, "have been failing for team/webhook[0]", fmt.Sprintf("%d times", attempts))
+		n.expectText(t, statusPath, "have been failing for Webhook of team", fmt.Sprintf("%d times", attempts))
 		n.expectText(t, "/api/tocsin/v1/doctor", "status code 401")
 		n.expectText(t, whyDownPath, "No one reached", fmt.Sprintf("failed %d times on node1", attempts), "status code 401")
 		n.expectText(t, failedDeliveriesPath, `"unmerged":true`, fmt.Sprintf(`"tries":%d`, attempts-1))

@@ -9,9 +9,9 @@ const plannedJSON = `{"base_rev":3,"changes":true,"diff":"--- version 3/alertman
  "receivers":{"added":["pager"],"removed":["old"],"changed":["db"]},"alerts":12,
  "moves":[{"alerts":2,"example":{"team":"db","alertname":"Disk"},"from":[{"receiver":"all","group":"{}:{}"}],"to":[{"receiver":"db","group":"{}/{team=\"db\"}:{}","muted":"inhibition"},{"receiver":"all","group":"{}:{}"}]}],
  "past":{"alerts":214,"since":"2026-01-01T14:05:00Z","moves":[{"alerts":31,"example":{"team":"db"},"from":[{"receiver":"db"}],"to":[{"receiver":"all"},{"receiver":"pager"}]}]},
- "notifications":[{"receiver":"db","integration":"webhook/0123456789","group":"g","reason":"first notification","firing":2,"example":{"alertname":"Disk"}}],
- "missed_resolved":[{"receiver":"all","integration":"webhook/9876543210","group":"g","alerts":1,"example":{"alertname":"Disk"}},
-  {"receiver":"all","integration":"webhook/9876543210","group":"h","alerts":3,"example":{"alertname":"Load"}}]}`
+ "notifications":[{"receiver":"db","integration":"webhook[0]","group":"g","reason":"first notification","firing":2,"example":{"alertname":"Disk"}}],
+ "missed_resolved":[{"receiver":"all","integration":"webhook[1]","group":"g","alerts":1,"example":{"alertname":"Disk"}},
+  {"receiver":"all","integration":"webhook[1]","group":"h","alerts":3,"example":{"alertname":"Load"}}]}`
 
 func TestConfigPlan(t *testing.T) {
 	file := filepath.Join(writeFiles(t, "a.yml", routedConfig), "a.yml")

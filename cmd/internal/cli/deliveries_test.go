@@ -58,9 +58,9 @@ func TestDeliveriesByMatcher(t *testing.T) {
 
 func TestDeliveries(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/deliveries": {body: `{"deliveries":[
-		{"seq":2,"id":"ab","receiver":"team","integration":"webhook/1","group":"{}:{alertname=\"A\"}","node":"n1","outcome":"sent","reason":"first notification",
+		{"seq":2,"id":"ab","receiver":"team","integration":"webhook[1]","group":"{}:{alertname=\"A\"}","node":"n1","outcome":"sent","reason":"first notification",
 		 "firing":2,"resolved":0,"tries":1,"at":"2026-11-20T08:00:00.000Z","took_ms":12},
-		{"seq":1,"id":"aa","receiver":"team","integration":"webhook/1","group":"{}:{alertname=\"A\"}","node":"n2","outcome":"failed","reason":"first notification",
+		{"seq":1,"id":"aa","receiver":"team","integration":"webhook[1]","group":"{}:{alertname=\"A\"}","node":"n2","outcome":"failed","reason":"first notification",
 		 "firing":1,"resolved":0,"tries":3,"at":"2026-11-20T07:59:00.000Z","took_ms":10000,"error":"connection refused","degraded":true}]}`}})
 	golden(t, "deliveries.txt", n.run("deliveries", "-r", "team", "--before", "3", "-n", "2", "--utc").out)
 	if want := "GET /api/tocsin/v1/deliveries?before=3&limit=3&receiver=team"; n.requests[0].line != want {

@@ -1,6 +1,9 @@
 package cli
 
-import "tocsin/fsm/model"
+import (
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
 
 // printPreview prints nothing if the output format is JSON.
 func (con *console) printPreview(p *model.MessagePreview) {
@@ -14,7 +17,7 @@ func (con *console) printPreview(p *model.MessagePreview) {
 			con.printf("No integration would get a message now. `tocsin why` shows the cause.\n\n")
 		}
 		for _, m := range g.Messages {
-			con.printf("# %s of %s: %s\n", m.Integration, oneLine(m.Receiver), m.Reason)
+			con.printf("# %s of %s: %s\n", notify.DisplayName(m.Integration), oneLine(m.Receiver), m.Reason)
 			con.printOutcome(m.Error, m.Warning, m.Requests)
 		}
 	}

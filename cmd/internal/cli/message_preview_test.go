@@ -16,12 +16,12 @@ const (
 	previewText = `Group {}:{a="x y"} of db
 Incident key: abc
 
-# webhook[0] of db: the next repeat
+# Webhook of db: the next repeat
 POST http://x
 
 \u001b[2Jtext
 
-# sns[0] of db: the next repeat
+# SNS of db: the next repeat
 FAILED: SNS has no dry run
 
 Group {}:{} of chat

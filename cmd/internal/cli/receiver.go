@@ -44,7 +44,11 @@ func newReceiverListCmd(r *remote) *cobra.Command {
 
 // integrationsText lists the integrations of a receiver, and its member on call if it has one.
 func integrationsText(integrations []string, onCall string) string {
-	text := strings.Join(integrations, ", ")
+	names := make([]string, len(integrations))
+	for i, public := range integrations {
+		names[i] = notify.DisplayName(public)
+	}
+	text := strings.Join(names, ", ")
 	if onCall == "" {
 		return text
 	}
@@ -92,7 +96,7 @@ func newReceiverTestCmd(r *remote) *cobra.Command {
 		all, err := c.ReceiverList(ctx)
 		var out []string
 		for _, item := range all {
-			out = append(out, cobra.CompletionWithDesc(item.Name, strings.Join(item.Integrations, ", ")))
+			out = append(out, cobra.CompletionWithDesc(item.Name, integrationsText(item.Integrations, "")))
 		}
 		return out, err
 	})
@@ -120,9 +124,9 @@ func writeTestResultRows(t *table, results []apitypes.TestResult) {
 
 func testedName(r *apitypes.TestResult) string {
 	if r.Member == "" {
-		return r.Integration
+		return notify.DisplayName(r.Integration)
 	}
-	return r.Integration + " of " + r.Member + " (on call)"
+	return notify.DisplayNameOf(r.Member, r.Integration) + " (on call)"
 }
 
 func (con *console) printDryRun(results []apitypes.TestResult) {

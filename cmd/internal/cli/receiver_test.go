@@ -7,9 +7,9 @@ import (
 
 func TestReceiver(t *testing.T) {
 	n := newFakeNode(t, map[string]response{
-		"GET /api/tocsin/v1/receivers": {body: `{"receivers":[{"name":"shop","integrations":["slack/1","pagerduty/2"],"routes":["{}","{}/{team=\"db\"}"]},{"name":"quiet","integrations":[],"routes":["{}/{a=\"b\"}"]}]}`},
-		"POST /api/tocsin/v1/receivers/shop/test": {body: `{"results":[{"integration":"slack/1","ok":true,"status":200,"took_ms":64},
-			{"integration":"pagerduty/2","ok":false,"status":403,"took_ms":12,"error":"answered 403: bad key"}]}`},
+		"GET /api/tocsin/v1/receivers": {body: `{"receivers":[{"name":"shop","integrations":["slack[0]","pagerduty[1]"],"routes":["{}","{}/{team=\"db\"}"]},{"name":"quiet","integrations":[],"routes":["{}/{a=\"b\"}"]}]}`},
+		"POST /api/tocsin/v1/receivers/shop/test": {body: `{"results":[{"integration":"slack[0]","ok":true,"status":200,"took_ms":64},
+			{"integration":"pagerduty[1]","ok":false,"status":403,"took_ms":12,"error":"answered 403: bad key"}]}`},
 		"POST /api/tocsin/v1/receivers/quiet/test": {body: `{"results":[]}`},
 		"POST /api/tocsin/v1/receivers/nope/test":  {code: 404, body: `{"error":"no route leads to a receiver of that name"}`},
 	})
@@ -32,16 +32,16 @@ func TestReceiver(t *testing.T) {
 	if got := n.run("receiver", "test", "nope"); got.code != 1 || !strings.Contains(got.err, "no route leads to a receiver of that name") {
 		t.Errorf("got %+v, want the node's error", got)
 	}
-	if got := run("", "__complete", "receiver", "test", "--address", n.URL, "s"); !strings.Contains(got.out, "shop\tslack/1, pagerduty/2") {
+	if got := run("", "__complete", "receiver", "test", "--address", n.URL, "s"); !strings.Contains(got.out, "shop\tSlack, PagerDuty 2") {
 		t.Errorf("completion: got %+v, want shop with its integrations", got)
 	}
 }
 
 func TestReceiverDryRun(t *testing.T) {
 	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/receivers/db/test": {
-		body: `{"results":[{"integration":"webhook/1","member":"ann","ok":true,"requests":["POST http://x\nA: b\n\n{\"c\":1}"]}]}`,
+		body: `{"results":[{"integration":"webhook[0]","member":"ann","ok":true,"requests":["POST http://x\nA: b\n\n{\"c\":1}"]}]}`,
 	}})
-	const want = "# webhook/1 of ann (on call)\nPOST http://x\nA: b\n\n{\n  \"c\": 1\n}\n\nNothing was sent.\n"
+	const want = "# Webhook of ann (on call)\nPOST http://x\nA: b\n\n{\n  \"c\": 1\n}\n\nNothing was sent.\n"
 	if got := n.run("receiver", "test", "db", "--dry-run"); got.code != 0 || got.out != want {
 		t.Errorf("got %+v, want %q", got, want)
 	}

@@ -22,7 +22,7 @@ func (ex *Explainer) distrustSteps(alert model.AlertHash, outlooks []dispatcher.
 		if j := slices.IndexFunc(o.Distrusted, func(h due.Distrusted) bool { return h.Hash == alert }); j >= 0 {
 			steps = append(steps, about(o, timeline.Step{
 				At: model.At(ex.opts.Now()), Kind: timeline.Paused,
-				Text: "The notification to " + IntegrationName(o.Integration) + " of " + o.Key.Receiver + " waits",
+				Text: "The notification to " + ex.outlookName(o) + " waits",
 				Note: distrustNotes[o.Distrusted[j].Why],
 			}))
 		}

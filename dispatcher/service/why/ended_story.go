@@ -32,6 +32,20 @@ func (ex *Explainer) EndedStory(id string, only model.AlertHash) (s timeline.Sto
 	return s, false
 }
 
+// RunStory returns the story of the ended run of a group that mark selects; see history.Run.Mark. ok is false if
+// that run is not on record, or fires again.
+func (ex *Explainer) RunStory(id string, mark model.Millis) (s timeline.Story, ok bool) {
+	p := ex.readPast(history.Query{Group: id})
+	later := slices.IndexFunc(p.Runs, func(r *history.Run) bool { return !r.HasBegunBy(mark) })
+	switch {
+	case later > 0 && !p.Runs[later-1].Open:
+		return ex.explainEnded(endedFromRun(p.Runs[later-1], func(alert.Labels) bool { return true }), p).Story, true
+	case later < 0 && len(p.Runs) > 0 && !p.Runs[len(p.Runs)-1].Open:
+		return ex.EndedStory(id, 0) // this node may know more about the last run than its records
+	}
+	return s, false
+}
+
 // NotesStory returns a story with only the notes of a group, and the group's title. Notes outlive all other
 // records of a group. ok is false if it has none.
 func (ex *Explainer) NotesStory(id string) (s timeline.Story, title string, ok bool) {
@@ -45,6 +59,9 @@ func (ex *Explainer) NotesStory(id string) (s timeline.Story, title string, ok b
 func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 	c := e.last
 	s := timeline.Story{Labels: c.Labels.Map(), More: e.more, State: stateOver, Receiver: e.receiver, Group: e.group}
+	if e.run != nil {
+		s.Run = e.run.Mark()
+	}
 	// The route is nil unless the running configuration is the one that routed the alert.
 	var rt *route.Route
 	var ids []string
@@ -59,7 +76,7 @@ func (ex *Explainer) explainEnded(e *ended, p *past) timeline.Explanation {
 		changes = ex.lastFiringChanges(c.Hash, e.receiver, e.group, e.run)
 	}
 	q := &sentQuery{
-		runs: p.runsOf(model.GroupID(e.receiver, e.group), c.At), receiver: e.receiver, names: ex.integrationNames(e.receiver),
+		runs: p.runsOf(model.GroupID(e.receiver, e.group), c.At), receiver: e.receiver,
 		alert: c.Hash, labels: c.Labels, since: firingSince(c.StartsAt, changes), until: c.At,
 	}
 	if e.seen {
@@ -134,7 +151,7 @@ func (ex *Explainer) postponedEndSteps(e *ended, outlooks []dispatcher.Outlook) 
 		if o := &outlooks[i]; o.Postponed.Has(e.last.Hash) {
 			steps = append(steps, about(o, timeline.Step{
 				At: model.At(ex.opts.Now()), Kind: timeline.Paused,
-				Text: "The resolved notification to " + IntegrationName(o.Integration) + " of " + o.Key.Receiver + " waits",
+				Text: "The resolved notification to " + ex.outlookName(o) + " waits",
 				Note: "It could close an incident that another route or receiver still needs.",
 			}))
 		}

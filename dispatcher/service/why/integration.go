@@ -1,29 +1,27 @@
 package why
 
 import (
-	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/notify/catalog"
-	"tocsin/dispatcher/text/wording"
+	"tocsin/dispatcher/notify"
 )
 
-// IntegrationName returns the display name for an identity such as "slack/4be1c2".
-func IntegrationName(identity string) string {
-	kind, _, _ := strings.Cut(identity, "/")
-	return cmp.Or(catalog.Lookup(kind).DisplayName, wording.Capitalize(kind), "Integration")
+// IntegrationName returns the name of a receiver's integration, as in "Slack 2"; see notify.DisplayName.
+func IntegrationName(running dispatcher.RunningConfig, receiver, identity string) string {
+	return IntegrationNameAmong(running.Integrations[receiver], identity)
 }
 
-// IntegrationNameAmong is IntegrationName, with the number that IntegrationNames adds. all holds the identities of
-// the receiver's integrations.
+// IntegrationNameAmong is IntegrationName for a caller that has the identities of the receiver's integrations.
 func IntegrationNameAmong(all []string, identity string) string {
-	if i := slices.Index(all, identity); i >= 0 {
-		return displayNames(all)[i]
+	kind, _, _ := strings.Cut(identity, "/")
+	alike := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return !strings.HasPrefix(other, kind+"/") })
+	// An edit of the URL changes the identity. To its users, the only Slack of a receiver is still the same.
+	if len(alike) <= 1 {
+		alike = []string{identity}
 	}
-	return IntegrationName(identity)
+	return notify.DisplayName(notify.PublicName(alike, identity))
 }
 
 // OnCallName returns the name of a receiver, with the rotation that it is on call for, if any.
@@ -58,26 +56,15 @@ func countOwn(all []dispatcher.Outlook) int {
 	return len(all)
 }
 
-// integrationNames maps the identities of a receiver's current integrations to their display names.
-func (ex *Explainer) integrationNames(receiver string) map[string]string {
-	ids := ex.opts.Dispatcher.RunningConfig().Integrations[receiver]
-	byID := make(map[string]string, len(ids))
-	for i, name := range displayNames(ids) {
-		byID[ids[i]] = name
-	}
-	return byID
+// outlookName returns the name of an outlook's integration with its receiver, as in "Slack 2 of ops".
+func (ex *Explainer) outlookName(o *dispatcher.Outlook) string {
+	return IntegrationName(ex.opts.Dispatcher.RunningConfig(), o.Key.Receiver, o.Integration) + " of " + o.Key.Receiver
 }
 
 func displayNames(identities []string) []string {
-	seen := make(map[string]int)
 	names := make([]string, len(identities))
 	for i, id := range identities {
-		name := IntegrationName(id)
-		seen[name]++
-		if seen[name] > 1 {
-			name += " " + strconv.Itoa(seen[name])
-		}
-		names[i] = name
+		names[i] = IntegrationNameAmong(identities, id)
 	}
 	return names
 }

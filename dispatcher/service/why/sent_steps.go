@@ -40,8 +40,6 @@ type sentQuery struct {
 	firedUntil time.Time
 	// muteSteps says when the alert was muted and unmuted.
 	muteSteps []timeline.Step
-	// names maps the identities of the receiver's integrations to their display names.
-	names map[string]string
 }
 
 // deliveries returns the group's notifications since the alert began, oldest first. It omits those
@@ -176,18 +174,18 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 	var out []timeline.Step
 	failures := make(map[string]*failureStreak) // by integration
 	peers := sync.OnceValue(func() []model.Peer { return new(ex.opts.Status()).Senders() })
-	noResolved := ex.opts.Dispatcher.RunningConfig().NoResolved
+	running := ex.opts.Dispatcher.RunningConfig()
 	for _, e := range q.deliveries() {
 		d := new(*e.Delivery)
-		if d.Firing > 0 && noResolved[d.Key.Receiver+"/"+d.Key.Integration] {
+		if d.Firing > 0 && running.NoResolved[d.Key.Receiver+"/"+d.Key.Integration] {
 			d.Resolved = 0 // the record counts them, but the message left them out
 		}
 		id := d.Key.Integration
-		name := cmp.Or(q.names[id], IntegrationName(id))
+		name := IntegrationName(running, d.Key.Receiver, id)
 		if d.Rotation != "" {
-			id, name = d.Key.String()+d.Rotation, IntegrationName(id)+" of "+OnCallName(d.Key.Receiver, d.Rotation)
+			id = d.Key.String() + d.Rotation
 		} else if d.Key.Receiver != q.receiver {
-			id, name = d.Key.String(), IntegrationName(id)+" of receiver "+d.Key.Receiver
+			id, name = d.Key.String(), name+" of receiver "+d.Key.Receiver
 		}
 		s := deliveryStep(d, name, !q.isNamedIn(d), peers)
 		if s.Kind != timeline.Failed {
@@ -273,11 +271,15 @@ func elideMiddle(all []timeline.Step) []timeline.Step {
 // deliveryStep describes one notification. aboutGroup is set if its record does not name the alert.
 func deliveryStep(d *model.Delivery, name string, aboutGroup bool, peers func() []model.Peer) timeline.Step {
 	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq, Receiver: d.Key.Receiver, Integration: d.Key.Integration, AboutGroup: aboutGroup}
+	via := name
+	if d.Rotation != "" {
+		name += " of " + OnCallName(d.Key.Receiver, d.Rotation)
+	}
 	switch d.Outcome {
 	case model.OutcomeSent:
 		s.Kind, s.Text = timeline.Sent, name+" notified"
 		if d.Rotation != "" {
-			s.Text = OnCallName(d.Key.Receiver, d.Rotation) + " notified via " + IntegrationName(d.Key.Integration)
+			s.Text = OnCallName(d.Key.Receiver, d.Rotation) + " notified via " + via
 		}
 		if notify.IsForward(d.Key.Integration) {
 			s.Text = "Forwarded to " + d.Key.Receiver

@@ -33,7 +33,9 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	startsAt := alert.Time(a.StartsAt)
 	since := ex.leadFiringSince(g)
 	p := ex.readPast(history.Query{From: slices.MinFunc([]time.Time{since, now}, time.Time.Compare), Group: g.ID()})
-	q := &sentQuery{runs: p.runsOf(g.ID(), time.Time{}), since: since, receiver: g.View.Receiver, alert: a.Hash, labels: a.Labels, firing: true, names: make(map[string]string)}
+	q := &sentQuery{
+		runs: p.runsOf(g.ID(), time.Time{}), since: since, receiver: g.View.Receiver, alert: a.Hash, labels: a.Labels, firing: true,
+	}
 	var run *history.Run
 	if i := slices.IndexFunc(q.runs, func(r *history.Run) bool { return r.Open }); i >= 0 {
 		run = q.runs[i]
@@ -73,9 +75,6 @@ func (ex *Explainer) Story(g *Group) timeline.Story {
 	muteSteps := ex.withCurrentMute(ex.muteSteps(changes, g.View.Route), currentMute, now)
 	if len(muteSteps) == 0 {
 		muteSteps = ex.recordedMuteSteps(run, &a.Labels, startsAt, now)
-	}
-	for i, name := range IntegrationNames(own) {
-		q.names[own[i].Integration] = name
 	}
 	q.muteSteps = muteSteps
 	s.Steps = slices.Concat(s.Steps, muteSteps, ex.pastSteps(q, p), partnerSentSteps(outlooks), firedAgainSteps(unaware, since))
@@ -295,8 +294,13 @@ func (ex *Explainer) Ack(g *Group) *model.Ack {
 
 // addNotes adds the group's notes to the steps of s. Notes from an earlier firing come first.
 func (ex *Explainer) addNotes(s *timeline.Story) {
-	for _, n := range ex.opts.Notes(model.GroupID(s.Receiver, s.Group)) {
-		s.Steps = append(s.Steps, noteStep(n))
+	id := model.GroupID(s.Receiver, s.Group)
+	for _, n := range ex.opts.Notes(id) {
+		step := noteStep(n)
+		if run := n.RunOf(id); run != n.At && run != s.Run && n.About != s.Title() {
+			step.Text += " on " + n.About // its time alone would suggest this firing
+		}
+		s.Steps = append(s.Steps, step)
 	}
 	slices.SortStableFunc(s.Steps, func(a, b timeline.Step) int { return a.At.Compare(b.At.Time) })
 }

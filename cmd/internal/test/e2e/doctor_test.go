@@ -162,7 +162,7 @@ func TestDoctor(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		findings, _ := c.runDoctor("n1")
 		c.checkFinding(findings, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.lan.Addr(13)+":9094/tcp (timed out), "+c.lan.Addr(13)+":9094/udp")
-		c.checkFinding(findings, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.lan.Addr(1)+":"+port+" (hook/webhook[0]")
+		c.checkFinding(findings, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.lan.Addr(1)+":"+port+" (Webhook of hook")
 		c.checkFinding(findings, doctor.CheckReplicas, "", doctor.Warn, "the label prometheus_replica (p1, p2), such as Twice")
 		if slices.ContainsFunc(findings, func(d doctor.Check) bool { return d.Name == doctor.CheckReceivers && d.Node != "n2" }) {
 			t.Errorf("want only n2 unable to reach the receiver: %+v", findings)
