@@ -57,6 +57,14 @@ type frame struct {
 	filter *alertQuery
 }
 
+// Team returns the teams that the view is limited to, as the parameter "team" names them, or "".
+func (f frame) Team() string {
+	if f.filter == nil || f.filter.Team == allTeams {
+		return ""
+	}
+	return f.filter.Team
+}
+
 // show renders a view and writes it as the response.
 func (u *UI) show(c echo.Context, name string, f frame) error {
 	f.Toast = cmp.Or(f.Toast, refusalToast(c.Request(), name, &f), takeToast(c))

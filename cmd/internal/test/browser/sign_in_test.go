@@ -138,6 +138,35 @@ func TestSignInSurvivesFailover(t *testing.T) {
 	p.awaitText("footer", "signed in as ann")
 }
 
+// Another host name lacks the session, and anonymous callers get its views, but not its forms.
+func TestDraftWaitsForTheSignInAfterAFailover(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	var created struct{ Secret string }
+	callAPI := func(path string, in map[string]string, out any) {
+		t.Helper()
+		if err := c.Nodes[0].Admin.DoJSON(t.Context(), "POST", "/api/tocsin/v1/"+path, in, out); err != nil {
+			t.Fatal(err)
+		}
+	}
+	advertiseSites(t, c)
+	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical").API(time.Now()))
+	callAPI("tokens", map[string]string{"name": "ann", "role": "admin"}, &created)
+	callAPI("config", map[string]string{"tocsin": "access: {anonymous: viewer}"}, nil)
+
+	p := openTab(t, siteURL(t, c.Nodes[0])+"/sign-in")
+	p.write("[name=token]", created.Secret+"\r")
+	p.awaitText("#sec-crit", "DiskFull")
+	p.click("#sec-crit .what")
+	p.awaitText("#pane", "Add a note")
+	p.click("#pane [data-key=n]")
+	p.write("dialog [name=comment]", "half a thought")
+	c.Nodes[0].Kill()
+	p.awaitText("main", "Sign in to continue")
+	p.write("[name=token]", created.Secret+"\r")
+	p.await("the draft is back", `document.querySelector("dialog[open] [name=comment]")?.value == "half a thought"`)
+}
+
 // cookie returns the session cookie as name=value, and checks that it is HttpOnly and SameSite=Lax.
 func (p *tab) cookie() string {
 	p.t.Helper()
