@@ -18,6 +18,7 @@ import (
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/history"
 	"tocsin/dispatcher/text/wording"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/report"
 )
@@ -46,6 +47,8 @@ type historyQuery struct {
 	Until string
 	// Page selects the entries of each section, and counts from 0. No link keeps it.
 	Page int
+	// Run is the history.Run.Mark of the latest run whose events are listed, or 0 for the last one. No link keeps it.
+	Run model.Millis
 }
 
 // parseHistoryQuery ignores invalid parameters.
@@ -53,6 +56,7 @@ func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int,
 	q := &historyQuery{alertQuery: parseAlertQuery(url.Values{"q": {params.Get("q")}}), Group: params.Get("group")}
 	q.Receiver = params.Get("receiver")
 	q.Page, _ = strconv.Atoi(params.Get("page"))
+	q.Run = parseRunParam(params.Get("run"))
 	selected := history.Query{Until: now, Group: q.Group, Receiver: q.Receiver}
 	if until, err := time.Parse(time.RFC3339, params.Get("until")); err == nil && until.Before(now) && until.Unix() > 0 {
 		q.Until, selected.Until = until.UTC().Format(time.RFC3339), until
@@ -136,8 +140,9 @@ type historyBody struct {
 	MoreEvents                     int
 	Noisiest                       []noisyRule
 	OnCall                         []shiftLane
-	// Stories holds the events of each run, if the view shows one group.
-	Stories []runStory
+	// Stories holds the events of some runs, if the view shows one group. LaterRuns and EarlierRuns lead to the others.
+	Stories                []runStory
+	LaterRuns, EarlierRuns moreRuns
 	// Notes is empty if Stories is not, because those have the notes. MoreNotes counts the older ones.
 	Notes     []noteLine
 	MoreNotes int
@@ -205,7 +210,7 @@ func zoneText(t time.Time) string {
 func newHistoryBody(s *report.Summary, q *historyQuery) *historyBody {
 	r, p := &s.Report, newPlot(s)
 	b := &historyBody{
-		Query: q, Zone: s.Now.Location().String(), Empty: len(s.Runs) == 0, Figures: historyFigures(r), MoreEvents: r.MoreEvents,
+		Query: q, Zone: s.Now.Location().String(), Empty: len(s.Runs) == 0, Figures: historyFigures(s), MoreEvents: r.MoreEvents,
 		Grid: p.grid(), Axis: p.axis(), Cluster: p.clusterEvents(r.Events), Quorum: quorumText(s), Sections: laneSections(s, p, q),
 		Partner: clip(report.PartnerText(r)), Incomplete: report.IncompleteText(r, s.Now.Location()), OnCall: shiftLanes(s, p),
 	}
@@ -219,14 +224,14 @@ func newHistoryBody(s *report.Summary, q *historyQuery) *historyBody {
 		b.Noisiest = append(b.Noisiest, noisyRule{clip(rule.Rule), q.ruleURL(rule.Rule), rule.Notifications, max(1, 100*rule.Notifications/r.Noisiest[0].Notifications)})
 	}
 	if q.Group != "" {
-		b.Stories = runStories(s)
+		b.addStories(s)
 	}
 	if len(b.Stories) == 0 {
 		b.MoreNotes = r.MoreNotes
 		for _, n := range r.Notes {
 			line := noteLine{When: report.DayClock(n.At.Time, s.Now), By: clip(n.By), About: clip(n.About), Text: n.Text}
 			if len(n.Groups) > 0 {
-				line.URL = buildURL("group", "id", n.Groups[0])
+				line.URL = groupURL(n.Groups[0], runWithNote(s.Runs, n.ID))
 			}
 			b.Notes = append(b.Notes, line)
 		}
@@ -271,12 +276,22 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 	}
 }
 
-func historyFigures(r *apitypes.Report) []figure {
-	n := &r.Incidents
+// runWithNote returns the Mark of the run that has a note, or 0.
+func runWithNote(runs []*report.Run, id string) model.Millis {
+	for _, r := range runs {
+		if slices.ContainsFunc(r.Notes, func(n *model.Note) bool { return n.ID == id }) {
+			return r.Mark()
+		}
+	}
+	return 0
+}
+
+func historyFigures(s *report.Summary) []figure {
+	r, n := &s.Report, &s.Report.Incidents
 	incidents := figure{Value: wording.Thousands(n.Total), Label: "incidents", Note: "critical and notified"}
 	wait := figure{Value: "–", Label: "to acknowledge", Note: "none was answered"}
 	escalated := figure{Value: wording.Thousands(n.Escalated), Label: "escalated", Note: "for lack of an answer"}
-	failed := figure{Value: wording.Thousands(n.Failed), Label: "with failures", Note: "while notifying"}
+	failed := figure{Value: wording.Thousands(s.FailedRuns()), Label: "with failures", Note: "while notifying"}
 	noisiest := figure{Value: "0", Label: "from the noisiest rule", Note: "no notifications"}
 	if n.Total == 1 {
 		incidents.Label = "incident"

@@ -56,6 +56,9 @@ func laneSections(s *report.Summary, p *plot, q *historyQuery) (sections []laneS
 	add := func(section laneSection, described *apitypes.ReportSection, entries [][]*report.Run) {
 		for i, runs := range entries {
 			l := newLane(s, p, &described.Entries[i], runs)
+			if q.Group != "" && !runs[0].Open {
+				l.URL = q.URL("run", runParam(runs[0].Mark())) + "#runs"
+			}
 			if len(runs) > 1 {
 				for j := range min(len(runs), subLanes) {
 					entry := brief.Describe(runs[j : j+1])
@@ -83,7 +86,7 @@ func newLane(s *report.Summary, p *plot, e *apitypes.ReportEntry, runs []*report
 	r := runs[0]
 	l := lane{
 		Calm: !r.Open || r.State() != report.Unacknowledged, Bad: e.NeedsAttention,
-		When: s.Clock(r.Start), Title: clip(e.Title), Rule: clip(e.Rule), URL: buildURL("history", "group", r.ID),
+		When: s.Clock(r.Start), Title: clip(e.Title), Rule: clip(e.Rule), URL: buildURL("history", "group", r.ID, "run", runParam(r.Mark())),
 		Drawing: p.runs(runs, e.Groups), First: clip(e.Outcome), Then: clip(e.Detail),
 	}
 	l.Kind, l.Label = severityClass(r.Severity), severityLabel(r.Severity)
@@ -121,6 +124,8 @@ func newLane(s *report.Summary, p *plot, e *apitypes.ReportEntry, runs []*report
 // runStory lists the events of one run. Omitted counts the lines that are left out after the first.
 type runStory struct {
 	Heading string
+	// URL opens the run, where notes are added.
+	URL     string
 	Lines   []runLine
 	Omitted int
 }
@@ -133,10 +138,33 @@ type runLine struct {
 	Times                     int
 }
 
-// runStories returns the stories of the latest runs, newest first.
-func runStories(s *report.Summary) (stories []runStory) {
-	for _, r := range slices.Backward(s.Runs[max(0, len(s.Runs)-maxStories):]) {
-		story := runStory{Heading: "Since " + report.DayClock(r.Start, s.Now)}
+// moreRuns counts the runs whose stories are on another page.
+type moreRuns struct {
+	N   int
+	URL string
+}
+
+// addStories adds the story of the run that the query selects, and those of the runs before it.
+func (b *historyBody) addStories(s *report.Summary) {
+	end := slices.IndexFunc(s.Runs, func(r *report.Run) bool { return !r.HasBegunBy(b.Query.Run) })
+	if end <= 0 {
+		end = len(s.Runs)
+	}
+	start := max(0, end-maxStories)
+	b.Stories = runStories(s, s.Runs[start:end])
+	pageUntil := func(end int) string { return b.Query.URL("run", runParam(s.Runs[end-1].Mark())) + "#runs" }
+	if start > 0 {
+		b.EarlierRuns = moreRuns{start, pageUntil(start)}
+	}
+	if end < len(s.Runs) {
+		b.LaterRuns = moreRuns{len(s.Runs) - end, pageUntil(min(len(s.Runs), end+maxStories))}
+	}
+}
+
+// runStories returns the stories of runs, newest first.
+func runStories(s *report.Summary, runs []*report.Run) (stories []runStory) {
+	for _, r := range slices.Backward(runs) {
+		story := runStory{Heading: "Since " + report.DayClock(r.Start, s.Now), URL: groupURL(r.ID, r.Mark())}
 		if !r.Open {
 			story.Heading = report.DayClock(r.Start, s.Now) + " to " + report.DayClock(r.End, s.Now)
 		}

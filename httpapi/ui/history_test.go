@@ -256,3 +256,24 @@ func TestReportListsUpcomingMaintenance(t *testing.T) {
 		t.Errorf("got\n%s\nwant it to end with\n%s", got, want)
 	}
 }
+
+func TestFailuresOfWarningsAreCounted(t *testing.T) {
+	r := reporttest.NewRun(alert.Warning, "Slow", "", reporttest.At(3, 0), 5, "job=x").Deliver(0, history.Failed, "oncall/email")
+	h := historyHandler(t, func(q history.Query) *history.History { return reporttest.HistoryOf(q, r) })
+	historyPage(t, h, "").expectText("#figures", "incidents 0", "with failures 1")
+}
+
+func TestRuleThatFlappedUntilNowIsOnTheFirstPage(t *testing.T) {
+	var runs []reporttest.Run
+	add := func(rule string, start time.Time) {
+		runs = append(runs, reporttest.NewRun(alert.Critical, rule, "", start, 5, "job=x").Deliver(0, history.Notified, "oncall/email"))
+	}
+	for i := range 50 {
+		add(fmt.Sprint("Rule", i), reporttest.At(3, i))
+	}
+	for _, hour := range []int{0, 1, 8} {
+		add("Flapping", reporttest.At(hour, 0))
+	}
+	h := historyHandler(t, func(q history.Query) *history.History { return reporttest.HistoryOf(q, runs...) })
+	historyPage(t, h, "").expectText("#past", "Flapping", "Rule49", "Next page: 11 older")
+}

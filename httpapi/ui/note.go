@@ -10,6 +10,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/alert/describe"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -19,10 +20,12 @@ func (u *UI) getNote(c echo.Context) error {
 }
 
 // groupForNote returns the request's group, with the alerts of the caller's teams, because a note is checked against
-// one of them. "alert" names an ended alert to check instead.
+// one of them. "alert" names an ended alert to check instead, and "run" an ended run.
 func (u *UI) groupForNote(c echo.Context) groupBody {
 	ctx := c.Request().Context()
-	g, _ := u.newBuilder(ctx).group(ctx, c.QueryParam("group"), url.Values{"team": {u.ownTeams(ctx)}, "alert": {c.QueryParam("alert")}})
+	g, _ := u.newBuilder(ctx).group(ctx, c.QueryParam("group"), url.Values{
+		"team": {u.ownTeams(ctx)}, "alert": {c.QueryParam("alert")}, "run": {c.QueryParam("run")},
+	})
 	return g
 }
 
@@ -33,8 +36,9 @@ func (u *UI) noteForm(c echo.Context) frame {
 		return frame{Status: http.StatusNotFound, Title: "New note", Body: commentBody{Lead: "This group no longer exists.", Back: "./"}}
 	}
 	return frame{Title: "New note", Body: commentBody{
-		Action: "note?" + c.QueryParams().Encode(), Back: buildURL("group", "id", id),
-		Lead: g.Row.Title, Hint: "The note stays with this group for 30 days, even if it resolves and fires again. Notifications may include it.",
+		Action: "note?" + c.QueryParams().Encode(), Back: groupURL(id, g.story.Run),
+		Lead:  describe.Join(g.Row.Title, g.Row.Where.Subject),
+		Hint:  "The note stays with this group for 30 days, even if it resolves and fires again. Notifications may include it.",
 		Label: "Note", Required: true, Button: "Add note", Comment: c.FormValue("comment"), Name: c.FormValue("name"),
 	}}
 }
@@ -51,7 +55,7 @@ func (u *UI) postNote(c echo.Context) error {
 	isSame := func(n *model.Note) bool { return n.Text == strings.TrimSpace(c.FormValue("comment")) }
 	r, err := saveFormOnce(c, func() *model.Note { return u.svc.Notes.Find(noteID) }, isSame, func() (*model.Note, error) {
 		return u.svc.Notes.AddWithID(ctx, access.Caller(ctx), noteID, by, c.FormValue("comment"), g.stories...)
-	}, func(*model.Note) result { return u.noteResult(noteID, buildURL("group", "id", id)) })
+	}, func(*model.Note) result { return u.noteResult(noteID, groupURL(id, g.story.Run)) })
 	if err != nil {
 		return u.showNoteError(c, err)
 	}

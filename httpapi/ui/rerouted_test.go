@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -27,5 +28,8 @@ func TestLinksFollowARouteEdit(t *testing.T) {
 		if got := get(h, path+"?group="+from).Header().Get("Location"); got != want+"?group="+to {
 			t.Errorf("%s redirects to %q, want the group that has the alert now", path, got)
 		}
+	}
+	for _, query := range []string{"", fmt.Sprintf("&alert=%016x", uint64(a.Alert.Hash))} {
+		parsePage(t, get(h, "/group?id="+from+query)).expectText("one", "firing since", "The disk is full")
 	}
 }

@@ -225,7 +225,7 @@ func TestNotesAreInTheHistory(t *testing.T) {
 		a.restart()
 		const both = "(?s)Restarted the pooler.*It was the certificate"
 		id := a.rows("").IncidentList[0].Group
-		a.wantMatch(a.page("group="+id), `(?s)href="group\?id=`+id+`".*Began to fire.*Began to fire.*Note by Ann.*pooler.*Resolved.*certificate`)
+		a.wantMatch(a.page("group="+id), `(?s)href="group\?id=`+id+`&.*Began to fire.*Began to fire.*Note by Ann.*pooler.*Resolved.*certificate`)
 		a.wantMatch(string(a.call(http.MethodGet, "/group?id="+id, "")), both)
 		a.wantMatch(a.page("format=text"), both)
 		a.wantMatch(a.why("Job"), both)
