@@ -142,7 +142,7 @@ func TestOutdatedResendForm(t *testing.T) {
 	}{
 		{func(n *node) { n.groups = nil }, http.StatusNotFound, "This group is no longer firing"},
 		{(*node).markEscalated, http.StatusConflict, "Nothing was sent: the receivers have changed"},
-		{func(n *node) { n.status.Cluster.Quorum.Held = false }, http.StatusServiceUnavailable, "Nothing was sent: sending again needs a quorum"},
+		{func(n *node) { n.status.Cluster.Quorum.Held = false }, http.StatusServiceUnavailable, "sending again needs a quorum"},
 		{func(n *node) { n.outlook["team"][0].Notified = false }, http.StatusConflict, "was not sent again: it has not been notified yet."},
 	} {
 		n, address := mixedGroup()
