@@ -29,7 +29,8 @@ func TestNotifications(t *testing.T) {
 		t.Error("the filter outcome=failed lists a delivered notification")
 	}
 	h := n.handler(t)
-	submit(t, h, "/receiver-test?receiver=team", "").expectText("#toast", "Slack accepted the test notification in 0 ms. PagerDuty failed: 401 no such key.")
+	submit(t, h, "/receiver-test?receiver=team", "").expectText("#toast", "Slack accepted the test notification in 0 ms. "+
+		`PagerDuty failed: 401 no such key. The test alert has only the labels {alertname="TocsinTest", severity="critical", test="true"}.`)
 	if w := post(h, "/receiver-test?receiver=nobody", ""); w.Code != http.StatusConflict {
 		t.Errorf("test of an unknown receiver: got %d, want 409", w.Code)
 	}
