@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	netmail "net/mail"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -36,21 +37,21 @@ func StandIn(n int) string { return "xmasked" + strconv.Itoa(n) + "x" }
 
 var standIns = regexp.MustCompile(`(?i)(xmasked\d+x)+`)
 
-// maskedReceiver returns a function that builds rc with o.MaskForPreview applied, or nil if that is not set.
-func maskedReceiver(rc amconfig.Receiver, o Options) func() *Receiver {
-	mask := o.MaskForPreview
-	if mask == nil {
-		return nil
-	}
-	o.MaskForPreview = nil
-	return sync.OnceValue(func() *Receiver { return Build(mask(rc), o) }) // most receivers are never previewed
+// masked builds the integration anew, with Options.MaskForPreview applied. Previews are too rare to keep it in memory.
+func (i *Integration) masked() *Integration {
+	single := amconfig.Receiver{Name: i.receiver}
+	list := reflect.ValueOf(&single).Elem().Field(listFields[i.Name()])
+	list.Set(reflect.Append(list, reflect.ValueOf(i.conf)))
+	o := *i.options.forIntegration(i.Name(), i.Index())
+	o.GlobalMail, o.Identities = nil, func(string, int) string { return i.identity }
+	return Build(o.MaskForPreview(single), o).Integrations[0]
 }
 
 // preview is like Send, but opens no connection and returns the requests in Result.Requests. The outcome is that
 // of the real settings, and the requests are those of the masked ones.
 func (i *Integration) preview(ctx context.Context, m Message) Result {
 	rec := i.newRecorder(&m, maxShownBytes)
-	if i.masked == nil {
+	if i.forward != nil || i.options == nil || i.options.MaskForPreview == nil {
 		return i.dryRun(ctx, m, rec)
 	}
 	rec.shownBytes = 0
