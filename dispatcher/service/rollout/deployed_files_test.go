@@ -199,26 +199,26 @@ func TestRecordingIsRetried(t *testing.T) {
 
 // A start and a reload each say once why a file was left out, and neither warns.
 func TestFileThatIsLeftOutIsExplained(t *testing.T) {
+	first, second, third := notifyingYAML("a"), notifyingYAML("b"), notifyingYAML("c")
 	for _, tc := range []struct {
 		name, text string
 		other      member
 		want       string
 	}{
-		{"overruled", firstYAML, memberWith(firstYAML), "was left out: version 2 (made "},
-		{"another text", thirdYAML, memberWith(firstYAML), "is waiting: it is applied once all members have the same text"},
-		{"no response", thirdYAML, memberDown(), "is waiting: it is applied once all members respond"},
+		{"overruled", first, memberWith(first), "was left out: version 2 (made "},
+		{"another text", third, memberWith(first), "is waiting: it is applied once all members have the same text"},
+		{"no response", third, memberDown(), "is waiting: it is applied once all members respond"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := newTestNode(t, firstYAML)
+				n := newTestNode(t, first)
 				want, force := n.file+" "+tc.want, "`tocsin config apply "+n.file+"`"
 				expectLogged := func(when string) {
 					if log := n.logs.take(); strings.Count(log, want) != 1 || strings.Contains(log, "level=WARN") || strings.Contains(log, "level=ERROR") {
 						t.Errorf("the log of %s is\n%s\nwant %q once, and no warning", when, log, want)
 					}
 				}
-				n.submit(notifyingYAML("b"))
-				n.logs.take() // the first version has no integration, which is worth a warning
+				n.submit(second)
 				n.setOthers(tc.other)
 				n.write(tc.text)
 				n.replace()
