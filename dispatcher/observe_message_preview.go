@@ -59,7 +59,8 @@ func (d *Dispatcher) PreviewMessages(ctx context.Context, req PreviewRequest) *m
 		}
 	}
 	if out.More > 0 {
-		out.Notes = append(out.Notes, fmt.Sprintf("Only %d of %d groups are shown. Add matchers to see others.", len(out.Groups), len(out.Groups)+out.More))
+		out.Notes = append(out.Notes, fmt.Sprintf("Only %d of %d groups are shown. Add matchers to see others.",
+			len(out.Groups), len(out.Groups)+out.More))
 	} else if len(out.Groups)+len(out.Notes) == 0 {
 		out.Notes = []string{"No firing group matches."}
 	}
@@ -139,7 +140,8 @@ func (d *delivery) previewMessage(v *view, reach reach) (m *notify.Message, why 
 	s := d.situationToDecide(v, &facts.Base, reach)
 	n := v.recheck(s.Firing, s.Resolved, d.firingAtTarget(&facts.Base).Union(s.Exempt), v.now)
 	reason := due.NeedsUpdate(&facts.Base, s)
-	switch why = reason.String(); {
+	why = reason.String()
+	switch {
 	case len(n.firing) == 0 && (reason == model.ReasonNone || d.isSilent(n.firing)):
 		return nil, ""
 	case reason == model.ReasonNone && s.Acked:

@@ -89,7 +89,8 @@ func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult,
 	var sends sync.WaitGroup
 	for i, integration := range integrations {
 		if i >= own {
-			t.Receiver, out[i].Member = member, member
+			t.Receiver = member
+			out[i].Member = member
 			if len(policies[member].Buttons) > 0 {
 				buttons = policies[member].Buttons
 			}

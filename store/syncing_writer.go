@@ -16,7 +16,8 @@ func (s *SyncingWriter) Write(p []byte) (int, error) {
 	n, err := s.To.Write(p)
 	s.unsynced += n
 	if err == nil && s.unsynced >= syncEveryBytes {
-		s.unsynced, err = 0, s.Sync()
+		err = s.Sync()
+		s.unsynced = 0
 	}
 	return n, err
 }

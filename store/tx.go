@@ -162,7 +162,10 @@ func (w *mergeCursor) run(from *change, yield func(k, v []byte) bool) {
 		more = w.fileUpTo(c.key, yield) && (c.deleted || yield(c.key, c.value))
 		return more
 	})
-	for more && w.key != nil && yield(w.key, w.value) {
+	for more && w.key != nil {
+		if !yield(w.key, w.value) {
+			return
+		}
 		w.key, w.value = w.next()
 	}
 }

@@ -133,7 +133,8 @@ func (w *walker) checkIntervalCost(c *amconfig.Config, l limits) {
 		for _, name := range slices.Concat(r.MuteTimeIntervals, r.ActiveTimeIntervals) {
 			n += 1 + ranges[name]
 		}
-		largest, total = max(largest, n), total+n
+		largest = max(largest, n)
+		total += n
 		for _, child := range r.Routes {
 			visit(child)
 		}

@@ -75,9 +75,11 @@ func estimateNodes(text []byte) (nodes int) {
 	for i, b := range text {
 		switch b {
 		case '{', ',':
-			nodes, hasCountedPair = nodes+2, true
+			nodes += 2
+			hasCountedPair = true
 		case '[':
-			nodes, hasCountedPair = nodes+1, false
+			nodes++
+			hasCountedPair = false
 		case '-':
 			if i+1 == len(text) || text[i+1] <= ' ' || text[i+1] > '~' { // some line breaks are not ASCII
 				nodes++
@@ -151,7 +153,8 @@ func (c *entryCounter) add(n *yaml.Node) (keys int, isEmpty bool) {
 	isEmpty = n.Value == "" || isNull(n)
 	for i := 0; i < len(n.Content) && c.problems == nil; i++ {
 		entryKeys, isEmptyEntry := c.add(n.Content[i])
-		keys, isEmpty = keys+entryKeys, isEmpty && isEmptyEntry
+		keys += entryKeys
+		isEmpty = isEmpty && isEmptyEntry
 		if isEmptyEntry {
 			c.emptyEntries++
 			c.limit(n.Content[i], c.emptyEntries, maxEmptyEntries, "the lists of the configuration have more than %d empty entries; remove them")
@@ -170,7 +173,8 @@ func (c *entryCounter) addMapping(n *yaml.Node) (keys int, isEmpty bool) {
 			c.add(key)
 			added = 1
 		}
-		keys, isEmpty = keys+added, isEmpty && isEmptyValue
+		keys += added
+		isEmpty = isEmpty && isEmptyValue
 		c.limit(n, keys, maxKeys, "this mapping has more than %d keys; remove some")
 		if isEmptyValue {
 			c.emptyValues++

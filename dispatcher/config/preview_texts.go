@@ -83,6 +83,7 @@ func (m *previewMasker) hide(source string, c constant) []edit {
 	case !strings.ContainsFunc(text, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }):
 		return nil
 	}
-	from, to := c.to-len(strings.TrimLeft(text, " \t\n-:")), c.from+len(strings.TrimRight(text, " \t\n:"))
+	from := c.to - len(strings.TrimLeft(text, " \t\n-:"))
+	to := c.from + len(strings.TrimRight(text, " \t\n:"))
 	return []edit{{span{from, to}, m.standIn()}}
 }

@@ -17,7 +17,8 @@ import (
 func (l *loader) addTeams() (all Problems) {
 	c := l.config
 	merged, root := *c.Upstream, *c.Upstream.Route
-	merged.Route, c.Upstream = &root, &merged
+	merged.Route = &root
+	c.Upstream = &merged
 	for _, f := range l.version.Teams {
 		t := c.Extensions.Teams[f.Name]
 		if t == nil {

@@ -38,7 +38,8 @@ func (c *checker) warnings(v *model.ConfigVersion) Problems {
 	receivers := slices.Clone(c.upstream.Receivers)
 	for _, f := range v.Teams {
 		warnings, teamReceivers := c.teamWarnings(f, v)
-		ofTeams, receivers = append(ofTeams, warnings...), append(receivers, teamReceivers...)
+		ofTeams = append(ofTeams, warnings...)
+		receivers = append(receivers, teamReceivers...)
 	}
 	c.warnMissingAckLinks(receivers, v.Templates)
 	for _, w := range c.walkers() {
@@ -116,7 +117,8 @@ func (w *walker) warnEmptyRecipients(r *route.Route, n *yaml.Node) {
 			continue
 		}
 		if label := m[1] + m[2]; !slices.Contains(r.GroupBy, label) && !passesOnAllAlerts(r) {
-			w.report(to, "this is always empty for the route in line %d, so no mail can be sent; add %s to its group_by, or give it another receiver", n.Line, label)
+			w.report(to, "this is always empty for the route in line %d, so no mail can be sent; "+
+				"add %s to its group_by, or give it another receiver", n.Line, label)
 		}
 	}
 }
@@ -172,7 +174,8 @@ func mentionsProxy(client *yaml.Node) bool {
 // passesOnAllAlerts reports whether one child of r takes all its alerts, or two take opposite halves.
 func passesOnAllAlerts(r *route.Route) bool {
 	return slices.ContainsFunc(r.Routes, func(child *route.Route) bool {
-		return matchesAllAlertsOf(child, r) || slices.ContainsFunc(r.Routes, func(other *route.Route) bool { return negates(other.Matchers, child.Matchers) })
+		return matchesAllAlertsOf(child, r) ||
+			slices.ContainsFunc(r.Routes, func(other *route.Route) bool { return negates(other.Matchers, child.Matchers) })
 	})
 }
 
@@ -181,5 +184,6 @@ func negates(a, b labels.Matchers) bool {
 	if len(a) != 1 || len(b) != 1 || a[0].Name != b[0].Name || a[0].Value != b[0].Value {
 		return false
 	}
-	return a[0].Type == labels.MatchNotEqual && b[0].Type == labels.MatchEqual || a[0].Type == labels.MatchNotRegexp && b[0].Type == labels.MatchRegexp
+	return a[0].Type == labels.MatchNotEqual && b[0].Type == labels.MatchEqual ||
+		a[0].Type == labels.MatchNotRegexp && b[0].Type == labels.MatchRegexp
 }

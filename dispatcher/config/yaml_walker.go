@@ -233,7 +233,8 @@ func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
 	// Without a space after the colon, the value is part of the key, and it may be a secret.
 	name, _, hasValue := strings.Cut(key.Value, ":")
 	if hasValue {
-		name, advice = name+":…", "; add a space after the colon"
+		name += ":…"
+		advice = "; add a space after the colon"
 	}
 	w.report(key, UnknownKeyPrefix+"%s%s", name, advice)
 	w.discard(key)

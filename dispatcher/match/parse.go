@@ -90,7 +90,8 @@ func splitClassic(text string) []string {
 	escaped := false
 	for i, c := range text {
 		if c == ',' && !quoted {
-			out, start = append(out, text[start:i]), i+1
+			out = append(out, text[start:i])
+			start = i + 1
 		} else if c != ',' { // in Alertmanager, a comma does not end an escape
 			quoted = quoted != (c == '"' && !escaped)
 			escaped = c == '\\' && !escaped
@@ -176,7 +177,8 @@ func Parse(texts []string) ([]*labels.Matcher, error) {
 		if err := work.AddText(text); err != nil {
 			return nil, err
 		}
-		if strings.HasSuffix(text, "}") && strings.Index(strings.TrimSpace(text), "{") > 0 && strings.Count(text, "{") == strings.Count(text, "}") {
+		if strings.HasSuffix(text, "}") && strings.Index(strings.TrimSpace(text), "{") > 0 &&
+			strings.Count(text, "{") == strings.Count(text, "}") {
 			text += "," // or the classic parser would drop the last brace of x=~a{2}
 		}
 		ms, err := parse(text, "request")
@@ -186,7 +188,8 @@ func Parse(texts []string) ([]*labels.Matcher, error) {
 		if err != nil {
 			return nil, err
 		}
-		if out = append(out, ms...); len(out) > maxParsed {
+		out = append(out, ms...)
+		if len(out) > maxParsed {
 			return nil, fmt.Errorf("there are more than %d matchers", maxParsed)
 		}
 	}

@@ -97,7 +97,8 @@ func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 		case slices.ContainsFunc(later, IsOr):
 			return nil, ErrOr
 		case slices.ContainsFunc(later, IsAnd):
-			return nil, errors.New(`"and" needs a matcher such as name=value on each side; if the word belongs to the value, put that in double quotes`)
+			return nil, errors.New(`"and" needs a matcher such as name=value on each side; ` +
+				`if the word belongs to the value, put that in double quotes`)
 		}
 	}
 	return Parse(parts)
@@ -140,11 +141,13 @@ func ParseArgs(args []string) (ms []*labels.Matcher, texts []string, _ error) {
 			return nil, nil, ErrOr
 		}
 		if parts, _ := splitTyped(text); len(parts) > 1 {
-			return nil, nil, fmt.Errorf("argument %q contains several matchers\nHint: pass each as its own argument, write a selector with one alert name ('{alertname=\"a\", b=\"c\"}'), or put the value in double quotes: 'name=\"a b=c\"'", text)
+			return nil, nil, fmt.Errorf("argument %q contains several matchers\nHint: pass each as its own argument, "+
+				"write a selector with one alert name ('{alertname=\"a\", b=\"c\"}'), or put the value in double quotes: 'name=\"a b=c\"'", text)
 		}
 		m, err := parse(text, "command line")
 		if err != nil {
-			return nil, nil, fmt.Errorf("matcher %q: %w\nHint: put values in double quotes, and give one alert name, as in 'job=\"node\"' or 'Down{job=\"node\"}'", text, err)
+			return nil, nil, fmt.Errorf("matcher %q: %w\n"+
+				"Hint: put values in double quotes, and give one alert name, as in 'job=\"node\"' or 'Down{job=\"node\"}'", text, err)
 		}
 		ms = append(ms, m)
 	}
@@ -190,7 +193,10 @@ func TypingHints(ms []*labels.Matcher, typed ...string) []string {
 
 // asPattern returns the regular expression that the value of an = or != matcher seems to mean, or nil.
 func asPattern(m *labels.Matcher) *labels.Matcher {
-	t, isExact := map[labels.MatchType]labels.MatchType{labels.MatchEqual: labels.MatchRegexp, labels.MatchNotEqual: labels.MatchNotRegexp}[m.Type]
+	t, isExact := map[labels.MatchType]labels.MatchType{
+		labels.MatchEqual:    labels.MatchRegexp,
+		labels.MatchNotEqual: labels.MatchNotRegexp,
+	}[m.Type]
 	// A value with spaces is more likely a sentence or a query.
 	if !isExact || !strings.ContainsAny(m.Value, "|*") || strings.Contains(m.Value, " ") || len(m.Value) > maxValueLen {
 		return nil

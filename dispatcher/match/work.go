@@ -143,7 +143,8 @@ func overlap(text []rune) Work {
 				b++
 			}
 		}
-		border[i], depth[i] = b, 1
+		border[i] = b
+		depth[i] = 1
 		if b > 0 {
 			depth[i] += depth[b-1]
 		}

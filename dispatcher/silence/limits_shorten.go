@@ -22,7 +22,8 @@ func (l Limits) LimitWindows(s *model.Silence, now time.Time) (end time.Time) {
 		if start.Add(length).After(limit) {
 			break
 		}
-		rule.Count, end = rule.Count+1, start.Add(length)
+		rule.Count++
+		end = start.Add(length)
 	}
 	if !end.After(planned.StartsAt.Time()) {
 		return time.Time{}

@@ -25,7 +25,8 @@ const (
 	// ErrUnavailable means that nothing was written, and that a retry may succeed.
 	ErrUnavailable ErrorKind = "temporarily unavailable"
 	// ErrUnknownOutcome means that the write may or may not take effect.
-	ErrUnknownOutcome ErrorKind = "the outcome is unknown: the cluster did not confirm the write in time, and it may still take effect; check before you repeat it"
+	ErrUnknownOutcome ErrorKind = "the outcome is unknown: the cluster did not confirm the write in time, and it may still take effect; " +
+		"check before you repeat it"
 	// ErrUnauthenticated means that the request needs a valid token.
 	ErrUnauthenticated ErrorKind = "authentication required"
 	// ErrPermissionDenied means that the caller is not allowed to make the request.

@@ -70,7 +70,8 @@ func anonymousError(identity caller, policy Policy, snap *snapshot, hasSocket bo
 const socketHint = "on a node, `sudo tocsin` needs no token (with your own unit and --storage.path, add `--address unix:///DIR/admin.sock`)"
 
 // noSocketHint takes the place of socketHint on a node that has no admin socket.
-const noSocketHint = "this node has no admin socket, so `sudo` does not help until you set --web.admin-socket to a short path on a local disk, " +
+const noSocketHint = "this node has no admin socket, " +
+	"so `sudo` does not help until you set --web.admin-socket to a short path on a local disk, " +
 	"and add `--address unix:///PATH` on the node"
 
 // noTokenError asks the client for a token (401) if there is any that it could have. Otherwise it
@@ -81,11 +82,14 @@ func noTokenError(policy Policy, hasTokens, hasSocket bool) *model.Error {
 		local = noSocketHint
 	}
 	err := &model.Error{
-		Kind: model.ErrUnauthenticated, Message: "this requires a token with the " + policy.RequiredRole().String() + " role", Cause: reason(reasonNoToken),
-		Hint: "pass the token with --token-file or as `Authorization: Bearer`, or sign in with it in a browser; " + local,
+		Kind:    model.ErrUnauthenticated,
+		Message: "this requires a token with the " + policy.RequiredRole().String() + " role",
+		Cause:   reason(reasonNoToken),
+		Hint:    "pass the token with --token-file or as `Authorization: Bearer`, or sign in with it in a browser; " + local,
 	}
 	if !hasTokens {
-		err.Kind, err.Hint = model.ErrPermissionDenied, local+"; run the command there, or create a token with `tocsin token create`"
+		err.Kind = model.ErrPermissionDenied
+		err.Hint = local + "; run the command there, or create a token with `tocsin token create`"
 	}
 	return err
 }
@@ -100,8 +104,10 @@ func wrongRoleError(identity caller, required Role) *model.Error {
 		hint = grantHint
 	}
 	return &model.Error{
-		Kind: model.ErrPermissionDenied, Message: "this requires the " + required.String() + " role, but you have the " + have.String() + " role", Cause: reason(reasonRole),
-		Hint: hint,
+		Kind:    model.ErrPermissionDenied,
+		Message: "this requires the " + required.String() + " role, but you have the " + have.String() + " role",
+		Cause:   reason(reasonRole),
+		Hint:    hint,
 	}
 }
 
@@ -109,6 +115,9 @@ const grantHint = "an administrator can add one of your groups to access.grants 
 
 func noGrantError(person model.Actor) *model.Error {
 	return &model.Error{
-		Kind: model.ErrPermissionDenied, Message: "the user " + SignedIn(person) + " is in no group that `access.grants` names", Cause: reason(reasonRole), Hint: grantHint,
+		Kind:    model.ErrPermissionDenied,
+		Message: "the user " + SignedIn(person) + " is in no group that `access.grants` names",
+		Cause:   reason(reasonRole),
+		Hint:    grantHint,
 	}
 }

@@ -118,7 +118,10 @@ func checkTestLabels(t dispatcher.TestRequest) error {
 func newTestResult(t *dispatcher.TestResult, name string) apitypes.TestResult {
 	out := apitypes.TestResult{
 		Integration: name, OK: t.Result.Err == nil, Skipped: t.Result.Skipped, Status: t.Result.Status,
-		TookMillis: t.Result.Took.Milliseconds(), Warning: strings.Trim(t.Result.Warning+"; "+t.Result.Note, "; "), Member: t.Member, Requests: t.Result.Requests,
+		TookMillis: t.Result.Took.Milliseconds(),
+		Warning:    strings.Trim(t.Result.Warning+"; "+t.Result.Note, "; "),
+		Member:     t.Member,
+		Requests:   t.Result.Requests,
 	}
 	if t.Result.Err != nil {
 		out.Error = t.Result.Err.Error()

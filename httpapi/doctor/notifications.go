@@ -17,7 +17,8 @@ import (
 // checkPaused reports a node that sends no notifications. allPaused is set if every node that
 // responded is paused.
 func checkPaused(rep *report, n *Facts, allPaused bool) {
-	const fix = "wait for the pause to end; to end a start delay now, restart the node without the flag, or repeat `tocsin migrate replace` if that has set it"
+	const fix = "wait for the pause to end; " +
+		"to end a start delay now, restart the node without the flag, or repeat `tocsin migrate replace` if that has set it"
 	text := strings.TrimSuffix(n.Node.Paused, ".")
 	switch {
 	case n.Node.Paused == "" && n.Node.Shadow != nil:
@@ -72,9 +73,11 @@ func checkReceivers(rep *report, nodes []*Facts) {
 		for _, node := range slices.Sorted(maps.Keys(o.failed)) {
 			finding := fmt.Sprintf("the node cannot reach %s (%s): %s", p.address, description, o.failed[node])
 			if len(o.failed) < o.nodes {
-				rep.fail(CheckReceivers, node, finding, "other nodes reach it: compare this machine's firewall, routes, DNS (/etc/resolv.conf) and proxy with theirs")
+				rep.fail(CheckReceivers, node, finding,
+					"other nodes reach it: compare this machine's firewall, routes, DNS (/etc/resolv.conf) and proxy with theirs")
 			} else {
-				rep.fail(CheckReceivers, node, finding, "no node reaches it: check the address, that the service is running, and that outbound connections are allowed")
+				rep.fail(CheckReceivers, node, finding,
+					"no node reaches it: check the address, that the service is running, and that outbound connections are allowed")
 			}
 		}
 	}
@@ -87,7 +90,8 @@ func checkReceivers(rep *report, nodes []*Facts) {
 
 // checkDNS reports a failure of a node's name servers once, instead of for each address.
 func checkDNS(rep *report, n *Facts) {
-	const fix = "check the name servers in /etc/resolv.conf; until they respond, don't restart the node, because it would forget the known addresses"
+	const fix = "check the name servers in /etc/resolv.conf; " +
+		"until they respond, don't restart the node, because it would forget the known addresses"
 	var unreachable []string
 	for _, t := range n.Receivers {
 		if t.DNSFailed && t.Error != "" && !slices.Contains(unreachable, t.Address) {
@@ -119,7 +123,8 @@ func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 				continue // checkConfigFile reports the cause
 			}
 			if t.Address == "" {
-				rep.unknown(CheckReceivers, n.name(), fmt.Sprintf("the address of %s is unknown: %s", integration, t.Error), "send a test alert: `tocsin alert add`")
+				rep.unknown(CheckReceivers, n.name(), fmt.Sprintf("the address of %s is unknown: %s", integration, t.Error),
+					"send a test alert: `tocsin alert add`")
 				continue
 			}
 			p := endpoint{t.Address, t.Proxy}

@@ -19,7 +19,9 @@ const failureWindow = 15 * time.Minute
 // findFailing returns the failing integrations. A passed test or failureWindow ends a failure, unless a retry is
 // due, which waiting reports. A partial failure counts for the whole day, because it is not retried before the
 // repeat interval has passed.
-func findFailing(day tally.Day, waiting func(among map[tally.Key]bool) []tally.Key, peers []model.Peer, now time.Time) []doctor.FailingIntegration {
+func findFailing(
+	day tally.Day, waiting func(among map[tally.Key]bool) []tally.Key, peers []model.Peer, now time.Time,
+) []doctor.FailingIntegration {
 	quiet := make(map[tally.Key]bool)
 	for key, i := range day.Integrations {
 		if i.IsFailing && !i.Failure.Partly && (i.PassedTest || now.Sub(i.Failure.Last.Time()) > failureWindow) {
@@ -33,7 +35,8 @@ func findFailing(day tally.Day, waiting func(among map[tally.Key]bool) []tally.K
 	}
 	out := []doctor.FailingIntegration{}
 	for key, i := range day.Integrations {
-		if f := i.Failure; i.IsFailing && !quiet[key] {
+		if i.IsFailing && !quiet[key] {
+			f := i.Failure
 			out = append(out, doctor.FailingIntegration{
 				Receiver: key.Receiver, Integration: key.Integration, Partly: f.Partly, Times: f.Times, Since: f.Since.Time(),
 				Node: model.SenderName(peers, f.Node), Error: f.Error,
@@ -56,10 +59,11 @@ func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
 		return nil
 	}
 	running := r.opts.Configs.Running()
-	return slices.DeleteFunc(findFailing(day, r.waitingIntegrations, new(r.opts.Cluster.Status()).Senders(), r.opts.Now()), func(f doctor.FailingIntegration) bool {
-		last := day.Integrations[tally.Key{Receiver: f.Receiver, Integration: f.Integration}].Failure.Last
-		return running == nil || !running.HasIntegration(f.Receiver, f.Integration) || f.IsTemplateFailure() && last < running.EditedAt
-	})
+	return slices.DeleteFunc(findFailing(day, r.waitingIntegrations, new(r.opts.Cluster.Status()).Senders(), r.opts.Now()),
+		func(f doctor.FailingIntegration) bool {
+			last := day.Integrations[tally.Key{Receiver: f.Receiver, Integration: f.Integration}].Failure.Last
+			return running == nil || !running.HasIntegration(f.Receiver, f.Integration) || f.IsTemplateFailure() && last < running.EditedAt
+		})
 }
 
 func (r *Reporter) waitingIntegrations(among map[tally.Key]bool) (keys []tally.Key) {
@@ -94,7 +98,8 @@ func (r *Reporter) failureWarnings(failing []doctor.FailingIntegration) []model.
 		return !ok || f.Partly || failed[key].Time().Before(f.Since.Time)
 	}
 	for _, due := range r.dueRetries(isHidden) {
-		if k := tally.KeyOf(due.Key); isHidden(due.Key) {
+		if isHidden(due.Key) {
+			k := tally.KeyOf(due.Key)
 			name := notify.DisplayNameOf(k.Receiver, running.PublicName(k.Receiver, k.Integration))
 			all[k] = model.FailingIntegration{
 				Receiver: k.Receiver, Integration: k.Integration, Since: model.At(due.FailingSince),

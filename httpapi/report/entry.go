@@ -45,7 +45,8 @@ func (s *Summary) Describe(runs []*Run) apitypes.ReportEntry {
 	} else {
 		s.describeFold(&e, runs)
 	}
-	e.Outcome, e.Detail = wording.InShadow(s.IsShadow, e.Outcome), wording.InShadow(s.IsShadow, e.Detail)
+	e.Outcome = wording.InShadow(s.IsShadow, e.Outcome)
+	e.Detail = wording.InShadow(s.IsShadow, e.Detail)
 	e.Detail = strings.TrimPrefix(e.Detail+otherRules(runs), "; ")
 	return e
 }
@@ -112,12 +113,14 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 		}
 	case r.IsHeld():
 		mute := r.Muted[len(r.Muted)-1]
-		e.Outcome, details = s.noOneWas("notified", runs), []string{MuteText(&mute)}
+		e.Outcome = s.noOneWas("notified", runs)
+		details = []string{MuteText(&mute)}
 		if mute.Silence != nil {
 			e.Comment = mute.Silence.Comment
 		}
 	case silenced != nil && (!r.Open || r.State() == Muted):
-		e.Outcome, e.Comment = silenced.Silence.CreatedBy+" silenced it at "+s.Clock(silenced.At), silenced.Silence.Comment
+		e.Outcome = silenced.Silence.CreatedBy + " silenced it at " + s.Clock(silenced.At)
+		e.Comment = silenced.Silence.Comment
 	case r.isIncident() && r.Reached():
 		e.Outcome = "Not acknowledged"
 	default:
@@ -187,7 +190,8 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 	case slices.ContainsFunc(runs, func(r *Run) bool { return r.PartlyAcked }) && !e.NeedsAttention:
 		e.Outcome = "Only partly acknowledged"
 	case first.IsHeld():
-		e.Outcome, details = s.noOneWas("notified", runs), nil
+		e.Outcome = s.noOneWas("notified", runs)
+		details = nil
 		for _, r := range runs {
 			details = wording.AppendNew(details, MuteText(&r.Muted[len(r.Muted)-1]))
 		}

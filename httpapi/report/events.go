@@ -43,7 +43,12 @@ func (s *Summary) clusterEvents(h *history.History) (events []apitypes.ReportEve
 		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventRecovery, At: r.At, Text: recoveryText(r)})
 	}
 	for _, o := range s.foldOutages(h.Outages) {
-		events = append(events, apitypes.ReportEvent{Kind: apitypes.EventOutage, At: model.At(o.From), Until: model.At(o.Until), Text: s.outageText(o)})
+		events = append(events, apitypes.ReportEvent{
+			Kind:  apitypes.EventOutage,
+			At:    model.At(o.From),
+			Until: model.At(o.Until),
+			Text:  s.outageText(o),
+		})
 	}
 	slices.SortStableFunc(events, func(a, b apitypes.ReportEvent) int { return a.At.Compare(b.At.Time) })
 	more = max(0, len(events)-maxEvents)

@@ -76,7 +76,10 @@ type Summary struct {
 // Summarize summarizes h, whose runs must overlap the period. It leaves out the report's URL and
 // silences.
 func Summarize(h *history.History, o Options) *Summary {
-	s := &Summary{Options: o, Report: apitypes.Report{Since: model.At(o.Since), Until: model.At(o.Until), Partner: o.Partner, Shadow: o.IsShadow}}
+	s := &Summary{
+		Options: o,
+		Report:  apitypes.Report{Since: model.At(o.Since), Until: model.At(o.Until), Partner: o.Partner, Shadow: o.IsShadow},
+	}
 	var firing, past, other []*Run
 	for _, run := range h.Runs {
 		r := newRun(run, &o)
@@ -189,7 +192,8 @@ func (s *Summary) section(all [][]*Run, page int) (listed [][]*Run, out apitypes
 	for i, runs := range all {
 		out.Runs += len(runs)
 		if i/maxEntries == page {
-			listed, out.Entries = append(listed, runs), append(out.Entries, s.Describe(runs))
+			listed = append(listed, runs)
+			out.Entries = append(out.Entries, s.Describe(runs))
 		} else if i/maxEntries > page {
 			out.Unlisted += len(runs)
 		}
@@ -219,7 +223,8 @@ func (s *Summary) countIncidents() (n apitypes.ReportIncidents) {
 	}
 	n.Acknowledged = len(waits)
 	if len(waits) > 0 {
-		n.MedianAckMillis, n.SlowestAckMillis = median(waits).Milliseconds(), slices.Max(waits).Milliseconds()
+		n.MedianAckMillis = median(waits).Milliseconds()
+		n.SlowestAckMillis = slices.Max(waits).Milliseconds()
 	}
 	return n
 }

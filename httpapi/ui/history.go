@@ -59,7 +59,8 @@ func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int,
 	q.Run = parseRunParam(params.Get("run"))
 	selected := history.Query{Until: now, Group: q.Group, Receiver: q.Receiver}
 	if until, err := time.Parse(time.RFC3339, params.Get("until")); err == nil && until.Before(now) && until.Unix() > 0 {
-		q.Until, selected.Until = until.UTC().Format(time.RFC3339), until
+		q.Until = until.UTC().Format(time.RFC3339)
+		selected.Until = until
 	}
 	if hours, err := strconv.Atoi(params.Get("hours")); err == nil && hours > 0 && hours <= report.MaxHours {
 		q.Hours = hours
@@ -221,7 +222,12 @@ func newHistoryBody(s *report.Summary, q *historyQuery) *historyBody {
 		b.Events = append(b.Events, logLine{report.DayClock(e.At.Time, s.Now), clip(e.Text)})
 	}
 	for _, rule := range r.Noisiest {
-		b.Noisiest = append(b.Noisiest, noisyRule{clip(rule.Rule), q.ruleURL(rule.Rule), rule.Notifications, max(1, 100*rule.Notifications/r.Noisiest[0].Notifications)})
+		b.Noisiest = append(b.Noisiest, noisyRule{
+			clip(rule.Rule),
+			q.ruleURL(rule.Rule),
+			rule.Notifications,
+			max(1, 100*rule.Notifications/r.Noisiest[0].Notifications),
+		})
 	}
 	if q.Group != "" {
 		b.addStories(s)
@@ -257,7 +263,8 @@ func (b *historyBody) describePeriod(s *report.Summary) {
 		b.Scope += " of receiver " + clip(q.Receiver)
 	}
 	b.Scope += " since " + report.DayClock(s.Since, s.Now) + ", " + zoneText(s.Now)
-	b.Earlier, b.NextPage = q.URL("until", s.Since.UTC().Format(time.RFC3339)), q.URL("page", strconv.Itoa(max(0, q.Page)+1))
+	b.Earlier = q.URL("until", s.Since.UTC().Format(time.RFC3339))
+	b.NextPage = q.URL("page", strconv.Itoa(max(0, q.Page)+1))
 	if q.Until != "" { // an end in the future means now
 		b.Later = q.URL("until", s.Until.Add(s.Until.Sub(s.Since)).UTC().Format(time.RFC3339))
 	}
@@ -309,9 +316,14 @@ func historyFigures(s *report.Summary) []figure {
 		failed.Note = "or more, without a quorum"
 	}
 	if len(r.Noisiest) > 0 {
-		noisiest.Value, noisiest.Note = wording.Thousands(r.Noisiest[0].Notifications), clip(r.Noisiest[0].Rule)
+		noisiest.Value = wording.Thousands(r.Noisiest[0].Notifications)
+		noisiest.Note = clip(r.Noisiest[0].Rule)
 	}
-	night := figure{Value: wording.Thousands(n.AtNight), Label: "at night", Note: fmt.Sprintf("%02d:00 to %02d:00", report.NightStart, report.NightEnd)}
+	night := figure{
+		Value: wording.Thousands(n.AtNight),
+		Label: "at night",
+		Note:  fmt.Sprintf("%02d:00 to %02d:00", report.NightStart, report.NightEnd),
+	}
 	return []figure{incidents, night, wait, escalated, failed, noisiest}
 }
 

@@ -88,7 +88,8 @@ func (vb *viewBuilder) failing(day tally.Day, peers []model.Peer) (out []failure
 		key := tally.KeyOf(u.Key)
 		i, ok := position[key]
 		if !ok {
-			i, position[key] = len(out), len(out)
+			i = len(out)
+			position[key] = len(out)
 			last := day.Integrations[key].Failure
 			out = append(out, failure{
 				Name: clip(vb.fullIntegrationName(u.Key)), MoreURL: buildURL("./", "receiver", key.Receiver),

@@ -86,7 +86,8 @@ func (u *UI) getNoteRemoval(c echo.Context) error {
 }
 
 func (u *UI) removeNote(c echo.Context) error {
-	if err := u.svc.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
+	err := u.svc.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note"))
+	if err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showNoteError(c, err)
 	}
 	return u.finish(c, fixedResult(buildURL("group", "id", c.QueryParam("group")), "Note removed."))

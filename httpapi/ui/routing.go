@@ -85,7 +85,8 @@ func (u *UI) getRouting(c echo.Context) error {
 		if err != nil {
 			b.Problem = err.Error()
 		} else {
-			matched, b.MutedBy = running.Routes.Match(ls), vb.mutes(ls)
+			matched = running.Routes.Match(ls)
+			b.MutedBy = vb.mutes(ls)
 		}
 	}
 	for _, r := range matched {
@@ -201,7 +202,9 @@ func (t *routeTree) node(r *route.Route) *routeNode {
 }
 
 func (t *routeTree) describe(n *routeNode, r *route.Route) {
-	n.Matchers, n.Receiver, n.To = routeMatchers(r), clip(r.Receiver), receiverText(r.Receiver, t.running)
+	n.Matchers = routeMatchers(r)
+	n.Receiver = clip(r.Receiver)
+	n.To = receiverText(r.Receiver, t.running)
 	n.Policy = policyText(r.Receiver, t.running)
 	n.Notes = append(n.Notes, "repeats every "+wording.Period(due.RepeatPeriod(r)))
 	if names := strings.Join(r.MuteTimeIntervals, ", "); names != "" {

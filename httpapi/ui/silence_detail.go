@@ -60,7 +60,12 @@ func (u *UI) getSilence(c echo.Context) error {
 	format := func(t model.Millis) string { return t.Time().In(zone).Format(zonedLayout) }
 	b := silenceDetail{
 		Row: vb.silenceRow(listedSilence{s, section}, muteCount{}), MatcherSets: matcherSetTexts(s), IsActive: section <= sectionActive,
-		State: [...]string{sectionExpiring: "Active", sectionActive: "Active", sectionPending: "Starts later", sectionExpired: "Expired"}[section],
+		State: [...]string{
+			sectionExpiring: "Active",
+			sectionActive:   "Active",
+			sectionPending:  "Starts later",
+			sectionExpired:  "Expired",
+		}[section],
 		Start: format(s.StartsAt), End: format(s.EndsAt), Updated: format(s.UpdatedAt), Zone: zone.String(),
 		Annotations: slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation),
 	}
@@ -72,7 +77,8 @@ func (u *UI) getSilence(c echo.Context) error {
 		b.Copy = buildURL("silence-new", "copy", s.ID)
 	}
 	if latest := silence.Latest(s, u.svc.Silences.Silence); latest.ID != s.ID && b.Row.Expired {
-		b.State, b.Successor = "Replaced", &successorLink{buildURL("silence", "id", latest.ID), clip(latest.MatcherText()), u.describeState(latest, zone)}
+		b.State = "Replaced"
+		b.Successor = &successorLink{buildURL("silence", "id", latest.ID), clip(latest.MatcherText()), u.describeState(latest, zone)}
 	}
 	alerts, err := vb.matchingAlerts(s)
 	if err != nil {

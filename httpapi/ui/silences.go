@@ -98,7 +98,12 @@ func (u *UI) buildSilencesBody(ctx context.Context, q url.Values) silencesBody {
 			shown = selected
 		}
 		if len(selected) > 0 || f.name == "" || f.name == b.Show {
-			b.Filters = append(b.Filters, countChip{Label: f.label, N: len(selected), URL: silencesURL(b.Query.Text, f.name, ""), Selected: f.name == b.Show})
+			b.Filters = append(b.Filters, countChip{
+				Label:    f.label,
+				N:        len(selected),
+				URL:      silencesURL(b.Query.Text, f.name, ""),
+				Selected: f.name == b.Show,
+			})
 		}
 	}
 
@@ -167,7 +172,12 @@ func (vb *viewBuilder) searchSilences(ctx context.Context, query *alertQuery) []
 		}
 	}
 	order := func(s listedSilence) model.Millis {
-		return [...]model.Millis{sectionExpiring: s.EndsAt, sectionActive: s.EndsAt, sectionPending: s.StartsAt, sectionExpired: -s.EndsAt}[s.section]
+		return [...]model.Millis{
+			sectionExpiring: s.EndsAt,
+			sectionActive:   s.EndsAt,
+			sectionPending:  s.StartsAt,
+			sectionExpired:  -s.EndsAt,
+		}[s.section]
 	}
 	slices.SortFunc(found, func(a, b listedSilence) int {
 		return cmp.Or(cmp.Compare(a.section, b.section), cmp.Compare(order(a), order(b)), cmp.Compare(a.ID, b.ID))
@@ -204,9 +214,14 @@ func (vb *viewBuilder) silenceRow(s listedSilence, h muteCount) silenceRow {
 	}
 	switch s.section {
 	case sectionPending:
-		r.At, r.Suffix, r.Length = s.StartsAt.Time(), "to go", walltime.FormatLength(s.EndsAt.Time().Sub(s.StartsAt.Time()))
+		r.At = s.StartsAt.Time()
+		r.Suffix = "to go"
+		r.Length = walltime.FormatLength(s.EndsAt.Time().Sub(s.StartsAt.Time()))
 		if !r.At.After(vb.now) {
-			r.At, r.Suffix, r.Length, r.Alerts = s.EndsAt.Time(), "ago", "", "next window not set yet"
+			r.At = s.EndsAt.Time()
+			r.Suffix = "ago"
+			r.Length = ""
+			r.Alerts = "next window not set yet"
 		}
 	case sectionExpired:
 		r.Suffix, r.Expired = "ago", true
@@ -218,7 +233,8 @@ func (vb *viewBuilder) silenceRow(s listedSilence, h muteCount) silenceRow {
 		r.Alerts, r.Unused = count(h.alerts, "alert")+" now", h.alerts == 0
 	}
 	if vb.canWrite && vb.writer.AuthorizeSilence(s.Silence) == nil {
-		r.Actions, r.Form = vb.silenceActions(s.Silence), &action{Text: "Edit", URL: buildURL("silence-new", "edit", s.ID)}
+		r.Actions = vb.silenceActions(s.Silence)
+		r.Form = &action{Text: "Edit", URL: buildURL("silence-new", "edit", s.ID)}
 		if vb.ui.svc.IsShadow { // getSilenceForm redirects
 			r.Actions, r.Form.Text = nil, "Edit in Alertmanager"
 		}

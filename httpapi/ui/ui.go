@@ -73,7 +73,11 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 		templates: make(map[string]func() *template.Template),
 		summarize: func(q history.Query, now time.Time) (*report.Summary, error) { return report.Read(svc, q, now) },
 	}
-	for _, name := range []string{"alerts", "group", "messages", "comment", "silences", "silence", "silence-detail", "on-call", "override", "notifications", "history", "routing", "config", "cluster", "docs", "sign-in", "wall", "blank"} {
+	pages := []string{
+		"alerts", "group", "messages", "comment", "silences", "silence", "silence-detail", "on-call", "override",
+		"notifications", "history", "routing", "config", "cluster", "docs", "sign-in", "wall", "blank",
+	}
+	for _, name := range pages {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // the wall board uses its row templates
@@ -109,7 +113,15 @@ func (u *UI) funcs() template.FuncMap {
 		"isFuture": func(t time.Time) bool { return t.After(u.now()) },
 		"zoned":    func(t time.Time) string { return t.Format(zonedLayout) },
 
-		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": wording.Thousands, "span": wording.Duration, "markCode": markCode, "markTimes": u.markTimes, "linkify": linkify,
+		"age":        u.age,
+		"clock":      u.clock,
+		"clip":       clip,
+		"count":      count,
+		"thousands":  wording.Thousands,
+		"span":       wording.Duration,
+		"markCode":   markCode,
+		"markTimes":  u.markTimes,
+		"linkify":    linkify,
 		"linkTopics": linkTopics, "shiftTime": shiftTime, "indentRequest": notify.IndentRequest, "separator": describe.Separator,
 		"displayName": notify.DisplayName,
 	}

@@ -114,7 +114,8 @@ func (q *LogQueue) finishWrite(err error) (lost int) {
 		q.Dropped.Inc()
 		return 0
 	}
-	lost, q.unreported = q.unreported, 0
+	lost = q.unreported
+	q.unreported = 0
 	return lost
 }
 

@@ -58,7 +58,8 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, req apitypes.Crea
 	if err := r.con.print(a, func(t *table) { t.row(a.ID) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.con.stderr, "%s acknowledged %s %s at the latest. New alerts are still notified.\n", oneLine(a.By), wording.Count(a.Firing, "alert"), r.con.formatUntil(r.con.now(), a.Until))
+	fmt.Fprintf(r.con.stderr, "%s acknowledged %s %s at the latest. New alerts are still notified.\n",
+		oneLine(a.By), wording.Count(a.Firing, "alert"), r.con.formatUntil(r.con.now(), a.Until))
 	if a.Title != "" {
 		fmt.Fprintln(r.con.stderr, "  "+wording.StripControls(describe.Join(a.Title, a.Where)))
 	}
@@ -169,7 +170,8 @@ func (r *remote) endAcks(ctx context.Context, c *client.Client, acks []apitypes.
 			return x.ID == a.ID || slices.ContainsFunc(others, func(y apitypes.Ack) bool { return y.ID == x.ID })
 		}), others...)
 		if a.Firing > 0 {
-			fmt.Fprintf(r.con.stderr, "Ended the acknowledgement by %s of %s: %s\n", oneLine(a.By), wording.Count(a.Firing, "alert"), oneLine(formatAckedAlerts(&a)))
+			fmt.Fprintf(r.con.stderr, "Ended the acknowledgement by %s of %s: %s\n",
+				oneLine(a.By), wording.Count(a.Firing, "alert"), oneLine(formatAckedAlerts(&a)))
 		}
 	}
 	for _, a := range remaining {

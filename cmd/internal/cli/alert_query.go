@@ -250,7 +250,8 @@ func (r *remote) printAlertTable(ctx context.Context, c *client.Client, alerts [
 func sortedByUrgency(alerts []client.Alert) []client.Alert {
 	ranks, order := make([]describe.Rank, len(alerts)), make([]int, len(alerts))
 	for i := range alerts {
-		ranks[i], order[i] = rankOf(&alerts[i]), i
+		ranks[i] = rankOf(&alerts[i])
+		order[i] = i
 	}
 	slices.SortFunc(order, func(i, j int) int { return cmp.Or(ranks[i].Compare(ranks[j]), i-j) })
 	sorted := make([]client.Alert, len(alerts))

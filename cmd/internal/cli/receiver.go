@@ -35,7 +35,8 @@ func newReceiverListCmd(r *remote) *cobra.Command {
 			return r.con.printTruncated(all, func(t *table) {
 				t.row("RECEIVER", "INTEGRATIONS", "ROUTES")
 				for _, item := range all {
-					t.row(item.Name, cmp.Or(integrationsText(item.Integrations, item.OnCall), "none"), cmp.Or(strings.Join(item.Routes, ", "), "none (used in tocsin.yml)"))
+					t.row(item.Name, cmp.Or(integrationsText(item.Integrations, item.OnCall), "none"),
+						cmp.Or(strings.Join(item.Routes, ", "), "none (used in tocsin.yml)"))
 				}
 			})
 		}),

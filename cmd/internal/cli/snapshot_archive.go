@@ -57,7 +57,8 @@ func newSnapshotArchiveCmd(r *remote) *cobra.Command {
 func (r *remote) archiveNode(ctx context.Context, c *client.Client, out string, k backup.Key, dryRun bool) error {
 	if !strings.HasPrefix(c.Address(), socketScheme) { // another node's paths would name other files here
 		return fmt.Errorf("this command reads the local node's files, so it needs that node's admin socket instead of %s\n"+
-			"Hint: run it as root on a running node; with your own --storage.path, add `--address unix:///DIR/admin.sock`", withoutPasswords(c.Address()))
+			"Hint: run it as root on a running node; with your own --storage.path, add `--address unix:///DIR/admin.sock`",
+			withoutPasswords(c.Address()))
 	}
 	began := time.Now()
 	files, err := r.listFiles(ctx, c)
@@ -117,7 +118,8 @@ func (con *console) printArchived(file string, paths []string, k backup.Key, dry
 	case k.Encrypts():
 		protection = "encrypted with the passphrase"
 	default:
-		fmt.Fprint(con.stderr, "Warning: the archive holds secrets, and the backup schedule has no key to encrypt it for; pass --recipient or --passphrase-file\n")
+		fmt.Fprint(con.stderr,
+			"Warning: the archive holds secrets, and the backup schedule has no key to encrypt it for; pass --recipient or --passphrase-file\n")
 	}
 	con.printf("%s\n%s %s: %s, %s\n", nodefiles.FormatList(paths), verb, file, wording.Count(len(paths), "path"), protection)
 	return con.printIfJSON(struct {

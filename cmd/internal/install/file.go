@@ -18,7 +18,8 @@ import (
 type fileStep struct{ file File }
 
 func (s fileStep) String() string {
-	return fmt.Sprintf("create %s %s (%04o %s:%s)", s.file.Description, s.file.Path, s.file.UnixMode(), cmp.Or(s.file.Owner, "root"), cmp.Or(s.file.Group, "root"))
+	return fmt.Sprintf("create %s %s (%04o %s:%s)",
+		s.file.Description, s.file.Path, s.file.UnixMode(), cmp.Or(s.file.Owner, "root"), cmp.Or(s.file.Group, "root"))
 }
 
 // Done implements Step.

@@ -18,7 +18,8 @@ import (
 func (r *findings) checkExposure(active *model.ConfigVersion, main string) {
 	for path, f := range exportedFiles(active, main) {
 		if config.HasSecrets(f.Name, f.Text) && isWorldReadable(path) {
-			r.add(Blocker, "exposure", "let only Alertmanager's group read it, as --export does", "every user of this machine can read %s, which has or would get the cluster's secrets", path)
+			r.add(Blocker, "exposure", "let only Alertmanager's group read it, as --export does",
+				"every user of this machine can read %s, which has or would get the cluster's secrets", path)
 		}
 	}
 }

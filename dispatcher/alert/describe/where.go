@@ -63,7 +63,8 @@ func WhereInGroup(alerts []*alert.Alert) []Location {
 	rows, names := make([][]*alert.Alert, len(alerts)), make([]string, len(alerts))
 	locations, uses := make([]Location, len(alerts)), make(map[string]int)
 	for i, a := range alerts {
-		rows[i], names[i] = []*alert.Alert{a}, a.Name()
+		rows[i] = []*alert.Alert{a}
+		names[i] = a.Name()
 		locations[i] = locate(rows[i], "", keys[a.Name()])
 		for _, part := range slices.Compact(slices.Sorted(slices.Values(locations[i]))) {
 			uses[part]++

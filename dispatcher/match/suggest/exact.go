@@ -64,7 +64,8 @@ func listMatchers(name string, values []string) (all []*labels.Matcher) {
 			all = append(all, matcherForValues(name, part))
 			part, size = make(map[string]bool), 0
 		}
-		part[value], size = true, size+n
+		part[value] = true
+		size += n
 	}
 	return append(all, matcherForValues(name, part))
 }

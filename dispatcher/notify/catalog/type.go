@@ -73,7 +73,8 @@ var (
 
 func init() {
 	for _, t := range Types {
-		byName[t.Name], limitsByKey[t.Name] = t, t.Limits
+		byName[t.Name] = t
+		limitsByKey[t.Name] = t.Limits
 		for variant, limits := range t.Variants {
 			limitsByKey[t.Name+"."+variant] = limits
 		}

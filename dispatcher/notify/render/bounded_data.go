@@ -83,7 +83,8 @@ func BoundedPairs(all, preferred map[string]string) (kept map[string]string, cut
 			value = field{Max: maxValueBytes, Count: markup.JSONSize}.truncate(value, ellipsis, noEscape)
 		}
 		if size := pairSize(p.name, value); size <= free {
-			kept[p.name], free = value, free-size
+			kept[p.name] = value
+			free -= size
 		}
 	}
 	return kept, true

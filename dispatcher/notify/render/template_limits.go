@@ -115,7 +115,8 @@ func applyLimits(v reflect.Value, service, path string, optional []string) refle
 
 // identifierKey matches the keys of the values that are parsed or looked up, unlike a message's texts.
 // Package notify trims incident keys itself, because their wrapped text encrypts data in the ledger.
-var identifierKey = regexp.MustCompile(`^(channel|color|device|href|name|phone_number|priority|project|sound|src|style|token|user_key|username|(\w+_)?(arn|emoji|id|link|type|url))$`)
+var identifierKey = regexp.MustCompile(`^(channel|color|device|href|name|phone_number|priority|project|sound|src|style|token|` +
+	`user_key|username|(\w+_)?(arn|emoji|id|link|type|url))$`)
 
 // trimmed makes a literal or a wrapped text, which is a single call, omit the white space around its value.
 func trimmed(text string) string {

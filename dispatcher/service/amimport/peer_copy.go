@@ -112,7 +112,8 @@ func (c *peerCopy) takeChanged() (files map[string][]byte, size int) {
 	if !c.changed {
 		return nil, c.size
 	}
-	c.changed, files = false, make(map[string][]byte)
+	c.changed = false
+	files = make(map[string][]byte)
 	for _, key := range slices.SortedFunc(maps.Keys(c.records), func(a, b recordKey) int { return strings.Compare(a.name, b.name) }) {
 		files[key.file] = append(files[key.file], c.records[key].encoded...)
 	}

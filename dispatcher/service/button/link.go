@@ -83,7 +83,12 @@ func (s *Service) readLink(token string) (LinkView, *request) {
 	now := s.opts.Now().In(c.Zone())
 	switch {
 	case receiver == "":
-		return LinkView{Answer: Answer{Invalid, "It is incomplete, altered or older than the cluster key, or its receiver no longer has the Ack button. Use the web UI."}}, nil
+		return LinkView{
+			Answer: Answer{
+				Invalid,
+				"It is incomplete, altered or older than the cluster key, or its receiver no longer has the Ack button. Use the web UI.",
+			},
+		}, nil
 	case link.IsExpired(now):
 		return LinkView{Answer: Answer{Expired, "A link works for one day. Use a newer notification, or the web UI."}}, nil
 	case link.GroupID() == notify.TestGroup:

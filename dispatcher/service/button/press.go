@@ -152,7 +152,12 @@ func (s *Service) press(ctx context.Context, p *Press) (Answer, error) {
 // group's team. It returns false if the group is gone, or does not offer the button to the receiver.
 //
 // The filter in a link is too small for a large message, so covers also gets what the ledger knows.
-func (r *request) selectAlerts(c *config.Config, receiver string, link notify.Link, covers func(*dispatcher.GroupView, *alert.Alert, dispatcher.Listed) bool) bool {
+func (r *request) selectAlerts(
+	c *config.Config,
+	receiver string,
+	link notify.Link,
+	covers func(*dispatcher.GroupView, *alert.Alert, dispatcher.Listed) bool,
+) bool {
 	group := link.GroupID()
 	// A team knows its bot's token, and can sign anything. So check that the group notifies the receiver.
 	i := slices.IndexFunc(r.groups, func(g dispatcher.GroupView) bool {
@@ -275,7 +280,8 @@ func (s *Service) silence(ctx context.Context, r *request) (Answer, error) {
 		for _, m := range matchers {
 			set = append(set, match.ToModel(m))
 		}
-		written.MatcherSets, texts = append(written.MatcherSets, set), append(texts, labels.Matchers(matchers).String())
+		written.MatcherSets = append(written.MatcherSets, set)
+		texts = append(texts, labels.Matchers(matchers).String())
 	}
 	if err := s.opts.Silences.Create(ctx, r.caller, id, *written); err != nil {
 		return Answer{}, err
@@ -298,7 +304,8 @@ func (r *request) matcherSets(alerts []*alert.Alert) [][]*labels.Matcher {
 	var selected []alert.Labels
 	isSelected := make(map[model.AlertHash]bool)
 	for _, a := range alerts {
-		selected, isSelected[a.Hash] = append(selected, a.Labels), true
+		selected = append(selected, a.Labels)
+		isSelected[a.Hash] = true
 	}
 	sets := suggest.Exact(selected)
 	if len(sets) > maxMatcherSets {

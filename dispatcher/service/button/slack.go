@@ -52,7 +52,8 @@ func (l *listener) listenToSlack(ctx context.Context) error {
 	for {
 		select {
 		case <-settled:
-			settled, l.wasDropped = nil, false
+			settled = nil
+			l.wasDropped = false
 			l.recordSuccess()
 		case <-ctx.Done():
 			return context.Cause(ctx)

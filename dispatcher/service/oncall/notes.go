@@ -99,7 +99,9 @@ func (s *Notes) Find(id string) *model.Note {
 }
 
 // AddWithID is like Add, but uses the given ID. It returns model.ErrConflict if the ID is taken.
-func (s *Notes) AddWithID(ctx context.Context, caller authz.Caller, noteID, by, text string, groups ...*timeline.Story) (*model.Note, error) {
+func (s *Notes) AddWithID(
+	ctx context.Context, caller authz.Caller, noteID, by, text string, groups ...*timeline.Story,
+) (*model.Note, error) {
 	by = caller.Actor.Author(by)
 	by, text = strings.TrimSpace(by), strings.TrimSpace(text)
 	switch {
@@ -125,7 +127,8 @@ func (s *Notes) AddWithID(ctx context.Context, caller authz.Caller, noteID, by, 
 		n.Teams = n.Teams.With(team)
 		n.AddGroup(model.GroupID(g.Receiver, g.Group), g.Run)
 	}
-	if err := s.writer.PutRecord(ctx, caller.ActorFor(n.Teams), n.Record(), model.AuditNote{Action: "note.create", Detail: describeNote(n)}); err != nil {
+	audit := model.AuditNote{Action: "note.create", Detail: describeNote(n)}
+	if err := s.writer.PutRecord(ctx, caller.ActorFor(n.Teams), n.Record(), audit); err != nil {
 		return nil, err
 	}
 	return n, nil

@@ -115,7 +115,8 @@ func (t *Tally) Read() (Day, error) {
 		i.PassedTest = passed[key] > c.failure.Last
 		for slot, n := range c.slots {
 			hour := &i.Hours[hours-1-min(hours-1, max(0, int(now.Sub(slot.Time()).Hours())))]
-			i.Counts, *hour = i.plus(n), hour.plus(n)
+			i.Counts = i.plus(n)
+			*hour = hour.plus(n)
 		}
 		day.Integrations[key] = i
 	}

@@ -50,7 +50,8 @@ func (ex *Explainer) RunStory(id string, mark model.Millis) (s timeline.Story, o
 // records of a group. ok is false if it has none.
 func (ex *Explainer) NotesStory(id string) (s timeline.Story, title string, ok bool) {
 	for _, n := range ex.opts.Notes(id) {
-		s.Steps, title = append(s.Steps, noteStep(n)), n.About
+		s.Steps = append(s.Steps, noteStep(n))
+		title = n.About
 	}
 	return s, title, len(s.Steps) > 0
 }
@@ -228,7 +229,8 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 	s := timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: "Resolved"}
 	switch {
 	case c.Kind == statelog.TimedOut:
-		s.Text, s.Note = "Over, because its source stopped sending it", "The source did not report it as resolved."
+		s.Text = "Over, because its source stopped sending it"
+		s.Note = "The source did not report it as resolved."
 	case e.seen:
 	case e.run.EndUnknown:
 		s.Text = "Ended at this time or later"
@@ -248,11 +250,13 @@ func (e *ended) endStep(o outcome, muteSteps []timeline.Step, rt *route.Route, n
 		by := muteSteps[len(muteSteps)-1].Text
 		reason = "No one was notified: it was " + strings.ToLower(by[:1]) + by[1:] + " until then."
 	case o.stillKnown:
-		reason = "No one was notified: the last notification had it as firing already. With send_resolved: false, the receiver never learned that it had resolved."
+		reason = "No one was notified: the last notification had it as firing already. " +
+			"With send_resolved: false, the receiver never learned that it had resolved."
 	case rt != nil && lasted < rt.GroupWait:
 		reason = fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", wording.Roughly(lasted), wording.Duration(rt.GroupWait))
 	case rt != nil && len(muteSteps) > 0 && c.At.Sub(muteSteps[len(muteSteps)-1].At.Time) < rt.GroupInterval:
-		reason = fmt.Sprintf("No one was notified: it ended within the group_interval of %s after it was unmuted.", wording.Duration(rt.GroupInterval))
+		reason = fmt.Sprintf("No one was notified: it ended within the group_interval of %s after it was unmuted.",
+			wording.Duration(rt.GroupInterval))
 	case rt != nil && e.joinedFiringGroup() && lasted < rt.GroupInterval:
 		reason = fmt.Sprintf("No one was notified: it lasted %s, and alerts of an existing group wait for up to the group_interval of %s.",
 			wording.Roughly(lasted), wording.Duration(rt.GroupInterval))
@@ -282,7 +286,8 @@ func (ex *Explainer) unreportedEndSteps(e *ended, q *sentQuery, ids []string, wa
 		case running.NoResolved[key]:
 			s.Text, s.Note = name+" is not notified of that", "It has send_resolved: false."
 		case wasMuted && !running.ResolvesMuted[key] && !slices.ContainsFunc(q.deliveries(), mayReportEnd):
-			s.Text, s.Note = name+" gets no resolved notification", "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true."
+			s.Text = name + " gets no resolved notification"
+			s.Note = "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true."
 		default:
 			continue
 		}

@@ -91,14 +91,16 @@ func (q *sentQuery) withoutLate(all []*history.Event) (kept []*history.Event) {
 	for _, e := range all {
 		d := e.Delivery
 		if d.Firing > 0 && q.isNamedIn(d) {
-			hadNext[d.Key], hadResolved[d.Key] = false, false
+			hadNext[d.Key] = false
+			hadResolved[d.Key] = false
 		}
 		if q.isAfterEnd(e) {
 			if hadResolved[d.Key] || hadNext[d.Key] && d.Resolved == 0 {
 				continue
 			}
 			if e.Kind != history.Failed {
-				hadNext[d.Key], hadResolved[d.Key] = true, d.Resolved > 0
+				hadNext[d.Key] = true
+				hadResolved[d.Key] = d.Resolved > 0
 			}
 		}
 		kept = append(kept, e)
@@ -185,7 +187,8 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 		if d.Rotation != "" {
 			id = d.Key.String() + d.Rotation
 		} else if d.Key.Receiver != q.receiver {
-			id, name = d.Key.String(), name+" of receiver "+d.Key.Receiver
+			id = d.Key.String()
+			name += " of receiver " + d.Key.Receiver
 		}
 		s := deliveryStep(d, name, !q.isNamedIn(d), peers)
 		if s.Kind != timeline.Failed {
@@ -199,7 +202,8 @@ func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
 		}
 		if failures[id] == nil {
 			s.At = model.AtMillis(d.FirstAt())
-			failures[id], out = &failureStreak{step: len(out), first: d, firstErr: s.Note}, append(out, s)
+			failures[id] = &failureStreak{step: len(out), first: d, firstErr: s.Note}
+			out = append(out, s)
 		}
 		f := failures[id]
 		f.add(d)
@@ -270,7 +274,13 @@ func elideMiddle(all []timeline.Step) []timeline.Step {
 
 // deliveryStep describes one notification. aboutGroup is set if its record does not name the alert.
 func deliveryStep(d *model.Delivery, name string, aboutGroup bool, peers func() []model.Peer) timeline.Step {
-	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq, Receiver: d.Key.Receiver, Integration: d.Key.Integration, AboutGroup: aboutGroup}
+	s := timeline.Step{
+		At:          model.AtMillis(d.At),
+		Delivery:    d.Seq,
+		Receiver:    d.Key.Receiver,
+		Integration: d.Key.Integration,
+		AboutGroup:  aboutGroup,
+	}
 	via := name
 	if d.Rotation != "" {
 		name += " of " + OnCallName(d.Key.Receiver, d.Rotation)
@@ -340,7 +350,11 @@ func MessageText(d *model.Delivery) string {
 func partnerSentSteps(out []dispatcher.Outlook) (steps []timeline.Step) {
 	for i, name := range IntegrationNames(out) {
 		if o := &out[i]; o.Notified && o.Partner.SentLast {
-			steps = append(steps, about(o, timeline.Step{At: model.At(o.Last), Kind: timeline.Sent, Text: name + " notified by partner " + o.Partner.Name}))
+			steps = append(steps, about(o, timeline.Step{
+				At:   model.At(o.Last),
+				Kind: timeline.Sent,
+				Text: name + " notified by partner " + o.Partner.Name,
+			}))
 		}
 	}
 	return steps

@@ -103,7 +103,12 @@ func sortSteps(steps []timeline.Step, startsAt time.Time) []timeline.Step {
 	if slices.ContainsFunc(steps, func(s timeline.Step) bool {
 		return isDeliveryOrAck(s) && !s.At.Before(startsAt) && s.At.Before(steps[0].At.Time)
 	}) {
-		steps = slices.Insert(steps, 0, timeline.Step{At: model.At(startsAt), Kind: timeline.Received, Text: "Started firing", Note: steps[0].Note})
+		steps = slices.Insert(steps, 0, timeline.Step{
+			At:   model.At(startsAt),
+			Kind: timeline.Received,
+			Text: "Started firing",
+			Note: steps[0].Note,
+		})
 		steps[1].Note = ""
 	}
 	first := steps[0].At
