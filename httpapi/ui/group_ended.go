@@ -1,8 +1,6 @@
 package ui
 
 import (
-	"strconv"
-
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/alert/describe"
@@ -16,16 +14,7 @@ func runParam(mark model.Millis) string {
 	if mark == 0 {
 		return ""
 	}
-	return strconv.FormatInt(int64(mark), 10)
-}
-
-// parseRunParam is the inverse of runParam. It returns 0 for an invalid value.
-func parseRunParam(text string) model.Millis {
-	mark, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return 0
-	}
-	return model.Millis(mark)
+	return formatMillis(mark)
 }
 
 // groupURL returns the URL of a group's view. If mark is not 0, the view stays with that ended run.
@@ -38,7 +27,7 @@ func groupURL(id string, mark model.Millis) string {
 
 // endedRunBody returns the view of the ended run that the parameter "run" selects, even if the group fires again.
 func (vb *viewBuilder) endedRunBody(id, run string) (groupBody, bool) {
-	mark := parseRunParam(run)
+	mark := parseMillis(run)
 	if mark == 0 {
 		return groupBody{}, false
 	}

@@ -56,7 +56,7 @@ func parseHistoryQuery(ctx context.Context, params url.Values, defaultHours int,
 	q := &historyQuery{alertQuery: parseAlertQuery(url.Values{"q": {params.Get("q")}}), Group: params.Get("group")}
 	q.Receiver = params.Get("receiver")
 	q.Page, _ = strconv.Atoi(params.Get("page"))
-	q.Run = parseRunParam(params.Get("run"))
+	q.Run = parseMillis(params.Get("run"))
 	selected := history.Query{Until: now, Group: q.Group, Receiver: q.Receiver}
 	if until, err := time.Parse(time.RFC3339, params.Get("until")); err == nil && until.Before(now) && until.Unix() > 0 {
 		q.Until = until.UTC().Format(time.RFC3339)

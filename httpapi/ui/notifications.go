@@ -139,7 +139,7 @@ func (vb *viewBuilder) integrationRows(ctx context.Context, day tally.Day) (rows
 		if len(running[receiver]) == 0 {
 			rows = append(rows, integrationRow{None: true, Receiver: clip(receiver)})
 		}
-		mayTest := access.MayCall(ctx, receiverTestPolicy) && vb.canWrite && vb.writer.MayTest(receiver)
+		mayTest := vb.mayTest && vb.canWrite && vb.writer.MayTest(receiver)
 		for _, id := range running[receiver] {
 			results := day.Integrations[tally.Key{Receiver: receiver, Integration: id}]
 			r := integrationRow{

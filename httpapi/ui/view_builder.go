@@ -43,14 +43,14 @@ type viewBuilder struct {
 
 func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 	writer, canWrite := callerAt(ctx, onCallPolicy)
+	mayTest := access.MayCall(ctx, receiverTestPolicy)
 	vb := &viewBuilder{
 		ui: u, now: u.now(),
 		canWrite: canWrite, writer: writer, verdicts: make(map[string]timeline.Verdict),
 		running: sync.OnceValue(u.svc.Dispatcher.RunningConfig), commonLabels: snap.commonLabels,
-		offersTests: access.MayCall(ctx, receiverTestPolicy) || access.SignedIn(access.Actor(ctx)) == "",
+		mayTest: mayTest, offersTests: mayTest || access.SignedIn(access.Actor(ctx)) == "",
+		silenceLimits: sync.OnceValue(func() silence.Limits { return u.silenceLimits(ctx) }),
 	}
-	vb.mayTest = access.MayCall(ctx, receiverTestPolicy)
-	vb.silenceLimits = sync.OnceValue(func() silence.Limits { return u.silenceLimits(ctx) })
 	vb.setGroups(snap.groups)
 	return vb
 }
