@@ -27,11 +27,11 @@ func (m *previewMasker) text(source string, e exposure) string {
 		}
 	case e == showURL:
 		edits = m.urlEdits(source, span{0, len(source)}, constants)
-	case !strings.Contains(source, "{{") && !strings.Contains(source, "</"):
+	case !strings.Contains(source, "{{") && !closingTag.MatchString(source):
 		return m.standIn()
 	default:
 		syntax := dataSyntax
-		if strings.Contains(source, "</") {
+		if closingTag.MatchString(source) {
 			syntax = markupSyntax
 		}
 		for _, c := range constants {
@@ -54,6 +54,8 @@ func (m *previewMasker) text(source string, e exposure) string {
 var (
 	dataSyntax   = regexp.MustCompile(`\\?"[\w.-]+\\?"\s*:|\\?"|\\[nt]|[{}\[\],'\n]`)
 	markupSyntax = regexp.MustCompile(dataSyntax.String() + `|</?[A-Za-z]+|/?>|\s[A-Za-z]+="`)
+	// closingTag tells XML from a generated password, which may contain "</".
+	closingTag = regexp.MustCompile(`</[A-Za-z][\w:.-]*>`)
 )
 
 // urlEdits hides the constants in the URL at the given place. The start of the URL stays as a view shows it.

@@ -48,8 +48,18 @@ type constantFinder struct {
 	found  []constant
 }
 
-// formatVerb matches a verb of printf, but not the escape of a URL, such as %2F.
-var formatVerb = regexp.MustCompile(`%[-+#]?\d{0,2}(\.\d)?[svqdfg]`)
+// placeholders match the parts of a function's string that stand for data, and so must stay.
+var placeholders = map[argument]*regexp.Regexp{
+	// A verb, but not the escape of a URL, such as %2F.
+	{"printf", 0}: regexp.MustCompile(`%%|%[-+#]?\d{0,3}(\.\d{1,4})?(\[\d\])?[svqdfgtx]`),
+	// A group, with the character that ends its name. A stand-in in that place would lengthen the name.
+	{"reReplaceAll", 1}: regexp.MustCompile(`\$(\$|\{\w+\}|\w+[^\w\\$]?)`),
+}
+
+type argument struct {
+	function string
+	position int
+}
 
 func (f *constantFinder) node(node parse.Node) {
 	switch n := node.(type) {
@@ -101,8 +111,9 @@ func (f *constantFinder) command(c *parse.CommandNode) {
 	name := calledName(c.Args[0])
 	f.node(c.Args[0])
 	for i, arg := range c.Args[1:] {
-		if format, ok := arg.(*parse.StringNode); ok && name == "printf" && i == 0 {
-			f.found = append(f.found, insideOf(format).split(f.source, formatVerb)...)
+		placeholder := placeholders[argument{name, i}]
+		if text, ok := arg.(*parse.StringNode); ok && placeholder != nil {
+			f.found = append(f.found, insideOf(text).split(f.source, placeholder)...)
 		} else if mayPrint(name, i) {
 			f.node(arg)
 		}

@@ -66,6 +66,19 @@ func TestPreviewHidesConstantsAndShowsAlerts(t *testing.T) {
 			integration: payload(`{a: '{{ if eq .Status "firing" }}{{ index .CommonLabels "host" | reReplaceAll "\\d" "-" }}{{ else }}hush{{ end }}'}`),
 			want:        `"a": "db-"`,
 		},
+		"groups of a replacement": {
+			integration: payload(`{a: '{{ reReplaceAll "(?P<kind>db)(.)" "$2/hush ${kind}hush $$hush $1" .CommonLabels.host }}'}`),
+			want:        `"a": "1/<secret> db<secret> $<secret> db"`,
+		},
+		"rewritten link": {
+			integration: slack(`text: '{{ reReplaceAll "(.+)" "https://example.org/hush/$1" .CommonLabels.host }}'`),
+			want:        `"text": "https://example.org/<secret>/db1"`,
+		},
+		"verbs of a format": {
+			integration: payload(`{a: '{{ printf "%.100s %t 5%%hush %[1]s" .CommonLabels.host true }}'}`),
+			want:        `"a": "db1 true <secret>%<secret> db1"`,
+		},
+		"password that resembles XML": {integration: payload("{a: '7</hush'}"), want: `"a": "<secret>"`},
 		"JSON in a text": {
 			integration: payload(`'{"pin": 4711, "pw": "hush", "host": "` + host + `"}'`),
 			want:        `{ "host": "db1", "pin": "<secret>", "pw": "<secret>" }`,
