@@ -35,7 +35,7 @@ func printedConstants(source string) (all []constant, ok bool) {
 	if _, err := tree.Parse(source, "", "", trees); err != nil {
 		return nil, false
 	}
-	f := constantFinder{source: source}
+	f := constantFinder{source: source, isPrinted: make(map[string]bool), assigned: make(map[string][]*parse.PipeNode)}
 	for _, t := range trees {
 		f.node(t.Root)
 	}
@@ -46,6 +46,9 @@ func printedConstants(source string) (all []constant, ok bool) {
 type constantFinder struct {
 	source string
 	found  []constant
+	// A variable's values count only once it may be printed. Scopes are ignored, which errs towards hiding.
+	isPrinted map[string]bool
+	assigned  map[string][]*parse.PipeNode
 }
 
 // placeholders match the parts of a function's string that stand for data, and so must stay.
@@ -85,7 +88,9 @@ func (f *constantFinder) node(node parse.Node) {
 	case *parse.RangeNode:
 		f.nodes(n.Pipe, n.List, n.ElseList)
 	case *parse.ActionNode:
-		f.node(n.Pipe)
+		f.action(n.Pipe)
+	case *parse.VariableNode:
+		f.variable(n.Ident[0])
 	case *parse.TemplateNode:
 		f.node(n.Pipe)
 	case *parse.ChainNode:
@@ -104,6 +109,25 @@ func (f *constantFinder) node(node parse.Node) {
 func (f *constantFinder) nodes(all ...parse.Node) {
 	for _, n := range all {
 		f.node(n)
+	}
+}
+
+func (f *constantFinder) action(pipe *parse.PipeNode) {
+	if len(pipe.Decl) == 0 || f.isPrinted[pipe.Decl[0].Ident[0]] {
+		f.node(pipe)
+		return
+	}
+	name := pipe.Decl[0].Ident[0]
+	f.assigned[name] = append(f.assigned[name], pipe)
+}
+
+func (f *constantFinder) variable(name string) {
+	if f.isPrinted[name] {
+		return
+	}
+	f.isPrinted[name] = true
+	for _, pipe := range f.assigned[name] {
+		f.node(pipe)
 	}
 }
 

@@ -66,6 +66,15 @@ func TestPreviewHidesConstantsAndShowsAlerts(t *testing.T) {
 			integration: payload(`{a: '{{ if eq .Status "firing" }}{{ index .CommonLabels "host" | reReplaceAll "\\d" "-" }}{{ else }}hush{{ end }}'}`),
 			want:        `"a": "db-"`,
 		},
+		"variables that only select": {
+			integration: payload(`{a: '{{ $s := "firing" }}{{ $l := "host" }}{{ if eq .Status $s }}{{ index .CommonLabels $l }}{{ end }}'}`),
+			want:        `"a": "db1"`,
+		},
+		"variables that are printed": {
+			integration: payload(`{a: '{{ $a := "hush" }}{{ $b := dict "k" $a }}{{ $c := "" }}` +
+				`{{ range stringSlice "" "" }}{{ $c }} {{ $c = "hush" }}{{ end }}{{ $b.k }} {{ $.Status }}'}`),
+			want: `<secret> <secret> firing"`,
+		},
 		"groups of a replacement": {
 			integration: payload(`{a: '{{ reReplaceAll "(?P<kind>db)(.)" "$2/hush ${kind}hush $$hush $1" .CommonLabels.host }}'}`),
 			want:        `"a": "1/<secret> db<secret> $<secret> db"`,
