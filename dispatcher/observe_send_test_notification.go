@@ -131,16 +131,20 @@ func hasReceiver(run *configRun, receiver string) bool {
 
 const testAlertName = "TocsinTest"
 
-// testMessage returns the message for a group with one critical test alert.
+// testMessage returns the message for a group with one test alert.
 func (d *Dispatcher) testMessage(t TestRequest, integration string) *notify.Message {
 	now := d.opts.Now()
 	a := alert.FromLabels(t.AlertLabels())
 	grouped := a.Labels.Map()
 	maps.DeleteFunc(grouped, func(name, _ string) bool { return name != "alertname" && t.Labels[name] == "" })
 	group := alert.NewLabels(grouped)
+	kind := "a critical alert"
+	if a.Labels.Severity() != alert.Critical {
+		kind = "an alert of this severity"
+	}
 	a.Annotations = alert.NewAnnotations(map[string]string{
 		"summary":     "TEST of receiver " + t.Receiver + ": nothing is wrong",
-		"description": "This is what a critical alert looks like. The test was sent by " + t.By + ".",
+		"description": "This is what " + kind + " looks like. The test was sent by " + t.By + ".",
 	})
 	a.StartsAt, a.UpdatedAt = alert.Nanos(now), alert.Nanos(now)
 	m := &notify.Message{

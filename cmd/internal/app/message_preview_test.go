@@ -394,6 +394,7 @@ receivers:
 			`{}`:                               `"ok":false`,
 			`{"owner":"db"}`:                   "to db@critical.example",
 			`{"owner":"db","severity":"info"}`: "to db@info.example",
+			`{"owner":"db","severity":"low"}`:  "what an alert of this severity looks like",
 			`{"alertname":"Disk"}`:             "the label alertname of a test alert is always TocsinTest",
 			`{"owner":""}`:                     "needs a name and a value",
 		} {
