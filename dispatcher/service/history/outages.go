@@ -38,7 +38,7 @@ func (b *builder) outages(selected []*span, runs []*Run, from, until model.Milli
 	}
 	var all []*Outage
 	current, hit := make(map[integrationKey]*Outage), make(map[*Outage]bool)
-	attempts := attemptsByStart(b.src.Deliveries)
+	attempts := attemptsByStart(ofFailedReceivers(b.src.Deliveries))
 	for _, d := range attempts {
 		key := integrationKey{d.Key.Receiver, d.Key.Integration}
 		o := current[key]
@@ -79,6 +79,17 @@ func (o *Outage) recoverAt(t model.Millis) {
 	if t-model.MillisOf(o.Until) <= maxOutageGap {
 		o.Until = latest(o.Until, t.Time())
 	}
+}
+
+// ofFailedReceivers returns the deliveries of the receivers that had a failure. No others begin or end an outage.
+func ofFailedReceivers(deliveries []*model.Delivery) []*model.Delivery {
+	failed := make(map[string]bool)
+	for _, d := range deliveries {
+		if d.Outcome == model.OutcomeFailed {
+			failed[d.Key.Receiver] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(deliveries), func(d *model.Delivery) bool { return !failed[d.Key.Receiver] })
 }
 
 // attempt is a delivery, with the time from which it tells the state of its integration.
