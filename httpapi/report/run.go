@@ -20,9 +20,7 @@ type Run struct {
 	firstAttempt time.Time
 	// wentToOnCall is set if a notification was attempted to a member of a rotation, or as an escalation.
 	wentToOnCall bool
-	// wasCritical is set if a notification of a critical alert was attempted. That alert may have ended.
-	wasCritical bool
-	state       State
+	state        State
 }
 
 func newRun(h *history.Run, o *Options) *Run {
@@ -34,8 +32,7 @@ func newRun(h *history.Run, o *Options) *Run {
 	r.state = phases[len(phases)-1].State
 	// The integrations of a receiver share a notification. The next one begins when an integration
 	// appears for the second time.
-	type recipient struct{ receiver, group string }
-	reached := make(map[recipient][]string)
+	reached := make([]model.DeliveryKey, 0, 8) // by the latest notification of each receiver and group
 	for i := range h.Events {
 		e := &h.Events[i]
 		if r.firstAttempt.IsZero() && (isSent(e) || IsFailure(e)) {
@@ -44,21 +41,19 @@ func newRun(h *history.Run, o *Options) *Run {
 		if isSent(e) || IsFailure(e) {
 			d := e.Delivery
 			r.wentToOnCall = r.wentToOnCall || d.Rotation != "" || d.Escalation != nil && !d.Escalation.Fallback
-			r.wasCritical = r.wasCritical || alert.ParseSeverity(leadLabel(d, alert.SeverityLabel)) == alert.Critical
 		}
 		if !isSent(e) {
 			continue
 		}
 		key := e.Delivery.Key
-		to := recipient{key.Receiver, key.Group}
-		integrations := reached[to]
-		if len(integrations) == 0 || slices.Contains(integrations, key.Integration) {
-			integrations = integrations[:0]
+		isSibling := func(k model.DeliveryKey) bool { return k.Receiver == key.Receiver && k.Group == key.Group }
+		if slices.Contains(reached, key) || !slices.ContainsFunc(reached, isSibling) {
+			reached = slices.DeleteFunc(reached, isSibling)
 			if o.contains(e.At) {
 				r.Notifications = append(r.Notifications, e)
 			}
 		}
-		reached[to] = append(integrations, key.Integration)
+		reached = append(reached, key)
 	}
 	return r
 }
@@ -96,7 +91,11 @@ func (r *Run) isIncident() bool {
 }
 
 // wasIncident is like isIncident, but also true if the run's critical alerts have ended.
-func (r *Run) wasIncident() bool { return r.isIncident() || r.wasCritical }
+func (r *Run) wasIncident() bool {
+	return r.isIncident() || slices.ContainsFunc(r.Events, func(e history.Event) bool {
+		return (isSent(&e) || IsFailure(&e)) && alert.ParseSeverity(leadLabel(e.Delivery, alert.SeverityLabel)) == alert.Critical
+	})
+}
 
 func (r *Run) hasFailure() bool {
 	return slices.ContainsFunc(r.Events, func(e history.Event) bool { return IsFailure(&e) })
