@@ -19,6 +19,13 @@ var allowedDeps = []string{
 	"tocsin/fsm/model",
 	"tocsin/fsm/wire",
 	"github.com/fxamacker/cbor/v2",
+	"github.com/go-json-experiment/json",
+	"github.com/go-json-experiment/json/internal",
+	"github.com/go-json-experiment/json/internal/jsonflags",
+	"github.com/go-json-experiment/json/internal/jsonopts",
+	"github.com/go-json-experiment/json/internal/jsonwire",
+	"github.com/go-json-experiment/json/jsontext",
+	"github.com/go-json-experiment/json/v1",
 	"github.com/x448/float16",
 }
 
