@@ -1,60 +1,68 @@
 package cli
 
 import (
-	"fmt"
+	"bufio"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"unicode/utf8"
 )
 
 // maxColumnWidth is the width beyond which a cell doesn't widen its column.
 const maxColumnWidth = 120
 
-// wideCell stands in for a wide cell during the alignment. oneLine removes it from all other cells.
-const wideCell = "\r"
+// columnGap is the number of spaces between two columns.
+const columnGap = 2
 
 // table writes aligned columns. A cell that is wider than maxWidth shifts the rest of its own row, instead
-// of padding all other rows.
+// of padding all other rows. The last cell of a row is in no column, so a shorter row ends the columns that
+// it lacks.
 type table struct {
 	out      io.Writer
 	maxWidth int
-
-	w       *tabwriter.Writer
-	aligned strings.Builder
-	wide    []string
+	rows     [][]string
 }
 
-func newTable(w io.Writer) *table {
-	t := &table{out: w, maxWidth: maxColumnWidth}
-	t.w = tabwriter.NewWriter(&t.aligned, 0, 0, 2, ' ', 0)
-	return t
-}
+func newTable(w io.Writer) *table { return &table{out: w, maxWidth: maxColumnWidth} }
 
 func (t *table) row(cells ...string) {
+	row := make([]string, len(cells))
 	for i, c := range cells {
-		cells[i] = oneLine(c)
-		if isLast := i == len(cells)-1; !isLast && utf8.RuneCountInString(cells[i]) > t.maxWidth {
-			t.wide = append(t.wide, cells[i])
-			cells[i] = wideCell
-		}
+		row[i] = oneLine(c)
 	}
-	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
+	t.rows = append(t.rows, row)
 }
 
 func (t *table) flush() error {
-	_ = t.w.Flush() // a strings.Builder cannot fail
-	var text strings.Builder
-	text.Grow(t.aligned.Len())
-	for i, part := range strings.Split(t.aligned.String(), wideCell) {
-		if i > 0 {
-			text.WriteString(t.wide[i-1] + "  ")
-			part = strings.TrimLeft(part, " ")
+	w := bufio.NewWriter(t.out) // Flush returns the first error of any write
+	var widths []int
+	for i, row := range t.rows {
+		columns := max(0, len(row)-1)
+		widths = widths[:min(len(widths), columns)]
+		for len(widths) < columns {
+			widths = append(widths, t.columnWidth(t.rows[i:], len(widths)))
 		}
-		text.WriteString(part)
+		for column, cell := range row {
+			_, _ = w.WriteString(cell)
+			if column < columns {
+				padding := max(0, widths[column]-utf8.RuneCountInString(cell))
+				_, _ = w.WriteString(strings.Repeat(" ", padding+columnGap))
+			}
+		}
+		_ = w.WriteByte('\n')
 	}
-	t.aligned.Reset()
-	t.wide = nil
-	_, err := io.WriteString(t.out, text.String())
-	return err
+	t.rows = nil
+	return w.Flush()
+}
+
+// columnWidth returns the width of a column that begins in the first of rows.
+func (t *table) columnWidth(rows [][]string, column int) (width int) {
+	for _, row := range rows {
+		if column >= len(row)-1 {
+			break
+		}
+		if n := utf8.RuneCountInString(row[column]); n <= t.maxWidth {
+			width = max(width, n)
+		}
+	}
+	return width
 }

@@ -23,6 +23,20 @@ func TestWideCellShiftsOnlyItsRow(t *testing.T) {
 	}
 }
 
+func TestShortRowEndsColumns(t *testing.T) {
+	var out strings.Builder
+	table := newTable(&out)
+	table.row("Größe", "1", "a")
+	table.row("ID", "a last cell")
+	table.row("#", "222", "b")
+	table.row()
+	table.row("x", "", "c")
+	want := "Größe  1  a\nID     a last cell\n#      222  b\n\nx    c\n"
+	if err := table.flush(); err != nil || out.String() != want {
+		t.Errorf("got %q, %v; want %q", out.String(), err, want)
+	}
+}
+
 func TestOwnSecretsWithByteOrderMark(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(file, []byte("\uFEFFsesame\r\n"), 0o600); err != nil {
