@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"html/template"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -68,13 +69,21 @@ func count(n int, noun string) string {
 func markCode(text string) template.HTML {
 	var b strings.Builder
 	for i, part := range strings.Split(clip(text), "`") {
-		part = template.HTMLEscapeString(part)
 		if i%2 == 1 {
-			part = "<code>" + part + "</code>"
+			b.WriteString(string(codeElement(part)))
+		} else {
+			b.WriteString(template.HTMLEscapeString(part))
 		}
-		b.WriteString(part)
 	}
 	return template.HTML(b.String())
+}
+
+// flagName matches a flag of a command, and the space before it.
+var flagName = regexp.MustCompile(`(^| )(--?[a-z][a-z0-9.-]{0,35})`)
+
+// codeElement returns a <code> element with the given text. It marks flags, which a browser would break after a hyphen.
+func codeElement(text string) template.HTML {
+	return template.HTML("<code>" + flagName.ReplaceAllString(template.HTMLEscapeString(text), `$1<span class="flag">$2</span>`) + "</code>")
 }
 
 // groupTitle returns a title for a group from the labels in its ledger key.

@@ -3,6 +3,7 @@ package ui_test
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,6 +31,19 @@ func TestSignInRedirectsLocally(t *testing.T) {
 	}
 	if w := post(h, "/sign-out", ""); !strings.Contains(w.Header().Get("Set-Cookie"), "Max-Age=0") {
 		t.Error("signing out does not delete the cookie")
+	}
+}
+
+// A browser breaks a line after any hyphen, so that a phone would show "- -ttl".
+func TestFlagsOfCommandsStayInOnePiece(t *testing.T) {
+	p := newNode().page(t, "/sign-in")
+	p.expectText("<code>", "token create YOU --role operator --ttl 90d")
+	var flags []string
+	for _, e := range p.all("flag") {
+		flags = append(flags, text(e))
+	}
+	if want := []string{"--role", "--ttl"}; !slices.Equal(flags, want) {
+		t.Errorf("flags = %q, want %q", flags, want)
 	}
 }
 

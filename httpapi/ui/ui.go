@@ -116,6 +116,7 @@ func (u *UI) funcs() template.FuncMap {
 		"age":        u.age,
 		"clock":      u.clock,
 		"clip":       clip,
+		"code":       codeElement,
 		"count":      count,
 		"thousands":  wording.Thousands,
 		"span":       wording.Duration,
