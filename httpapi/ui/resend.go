@@ -150,16 +150,26 @@ func (u *UI) describeResentAlerts(ctx context.Context, v *dispatcher.GroupView) 
 func describeResendResults(results []model.ResendResult) string {
 	var sentences []string
 	for _, r := range results {
-		text := r.Integration + " of " + r.Receiver + ": " + r.Status
-		if r.Detail != "" {
-			text += ", " + r.Detail
-		}
-		sentences = append(sentences, sentence(text))
+		sentences = append(sentences, sentence(r.Integration+" of "+r.Receiver+": "+describeResendStatus(r)))
 		if r.Status == model.ResendFailed {
 			sentences = append(sentences, "Tocsin keeps trying.")
 		}
 	}
 	return strings.Join(sentences, " ")
+}
+
+// describeResendStatus joins the status and the detail of a result, as in "waiting for the receiver's rate limit".
+func describeResendStatus(r model.ResendResult) string {
+	switch {
+	case r.Detail == "":
+		return r.Status
+	case r.Status == model.ResendRefused: // "refused" would seem to be the service's answer
+		return "not sent, because " + r.Detail
+	case r.Status == model.ResendFailed:
+		return r.Status + ", " + r.Detail
+	default:
+		return r.Status + " " + r.Detail
+	}
 }
 
 // showResendError says why a resend is impossible, in place of the form.

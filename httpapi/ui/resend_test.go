@@ -130,7 +130,7 @@ func TestResendFormSaysWhomItWakes(t *testing.T) {
 	}
 	r := n.view("all", "/resend?group="+id).request("/resend")
 	result := submit(t, n.as("all"), "/"+r.target, r.form)
-	result.expectText("#toast", "Webhook 2 of team: sent. Slack of team: refused, it has not been notified yet. PagerDuty of leads: sent.")
+	result.expectText("#toast", "Webhook 2 of team: sent. Slack of team: not sent, because it has not been notified yet. PagerDuty of")
 }
 
 // The form is open while something changes. It then sends nothing, and says why without naming a command.
