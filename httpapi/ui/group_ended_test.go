@@ -57,6 +57,20 @@ func TestNoteBelongsToTheIncidentThatItWasAddedFrom(t *testing.T) {
 	}
 }
 
+func TestRemovingANoteStaysWithItsIncident(t *testing.T) {
+	n := newNode()
+	n.addEndedRun("db0", 3*time.Hour)
+	n.addEndedRun("db3", 2*time.Hour)
+	h := n.handler(t)
+	lanes := parsePage(t, get(h, "/history")).all("what")
+	ofRun := parsePage(t, get(h, "/"+attr(lanes[len(lanes)-2], "href")))
+	add := ofRun.follow(h, "Open the group").follow(h, "Add a note").request("/note")
+	question := submit(t, h, "/"+add.target, add.form).follow(h, "Remove")
+	question.follow(h, "Close").expectText("one", "instance db0")
+	remove := question.request("/note-remove")
+	submit(t, h, "/"+remove.target, remove.form).expectText("one", "instance db0")
+}
+
 func TestEveryRunOfAGroupHasATimeline(t *testing.T) {
 	n := newNode()
 	for i := range 13 {

@@ -74,13 +74,26 @@ func (u *UI) noteResult(id, to string) result {
 
 var errNoGroup = fmt.Errorf("%w: the group no longer exists", errForm)
 
+// RemoveNoteURL returns the address of the form that removes a note, and then leads back to the run that b shows.
+func (b groupBody) RemoveNoteURL(id string) string {
+	if b.story.Run == 0 {
+		return buildURL("note-remove", "note", id, "group", b.Row.Group)
+	}
+	return buildURL("note-remove", "note", id, "group", b.Row.Group, "run", runParam(b.story.Run))
+}
+
+// removalOrigin returns the address of the view that has offered to remove a note.
+func removalOrigin(c echo.Context) string {
+	return groupURL(c.QueryParam("group"), parseMillis(c.QueryParam("run")))
+}
+
 // getNoteRemoval asks before a note is removed. An Undo would have to keep the text, which may be a
 // password that was pasted by mistake.
 func (u *UI) getNoteRemoval(c echo.Context) error {
-	b := commentBody{Lead: "This note no longer exists.", Back: buildURL("group", "id", c.QueryParam("group"))}
+	b := commentBody{Lead: "This note no longer exists.", Back: removalOrigin(c)}
 	if n := u.svc.Notes.Find(c.QueryParam("note")); n != nil {
 		b.Lead, b.Hint, b.Button = "Remove this note by "+n.By+"?", n.Text, "Remove the note"
-		b.Action = buildURL("note-remove", "note", n.ID, "group", c.QueryParam("group"))
+		b.Action = "note-remove?" + c.QueryParams().Encode()
 	}
 	return u.show(c, "comment", frame{Title: "Remove note", Body: b})
 }
@@ -90,7 +103,7 @@ func (u *UI) removeNote(c echo.Context) error {
 	if err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showNoteError(c, err)
 	}
-	return u.finish(c, fixedResult(buildURL("group", "id", c.QueryParam("group")), "Note removed."))
+	return u.finish(c, fixedResult(removalOrigin(c), "Note removed."))
 }
 
 func (u *UI) showNoteError(c echo.Context, err error) error {
