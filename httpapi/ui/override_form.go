@@ -105,10 +105,18 @@ func (u *UI) getOverride(c echo.Context) error {
 		return u.showOnCallError(c, err)
 	}
 	if _, err := access.Caller(c.Request().Context()).AuthorizeRotation(f.Rotation.Name); err != nil {
-		b := commentBody{Back: "on-call", Lead: sentence(err.Error())}
-		return u.show(c, "comment", frame{Status: http.StatusForbidden, Title: "New override", Tab: "On call", Body: b})
+		return u.refuseOverrideForm(c, http.StatusForbidden, err)
+	}
+	if err := f.Rotation.CheckRoom(f.Now); err != nil {
+		return u.refuseOverrideForm(c, http.StatusConflict, err)
 	}
 	return u.show(c, "override", f.frame(0, nil))
+}
+
+// refuseOverrideForm says why no override can be added, in place of the form.
+func (u *UI) refuseOverrideForm(c echo.Context, status int, err error) error {
+	b := commentBody{Back: "on-call", Lead: sentence(err.Error())}
+	return u.show(c, "comment", frame{Status: status, Title: "New override", Tab: "On call", Body: b})
 }
 
 // postOverride adds an override. On failure, the form keeps its input.

@@ -36,6 +36,8 @@ type buttons struct {
 	Selection string
 	// These are empty if there is no such button. Only the view of a group has a ResendURL.
 	AckURL, UnackURL, SilenceURL, ResendURL string
+	// AckLimit is the number of alerts that an acknowledgement can cover. It is set only if that keeps AckURL empty.
+	AckLimit int
 	// needsAck is set if one of those alerts is not acknowledged.
 	needsAck bool
 }
@@ -57,7 +59,9 @@ func (vb *viewBuilder) buttonsFor(shown []*dispatcher.GroupedAlert, areHeld bool
 	switch {
 	case b.needsAck && ack.CheckCount(len(own)) == nil:
 		b.AckURL = "ack?" + b.Selection
-	case !b.needsAck && vb.ui.svc.Acks.AuthorizeEnd(vb.writer, plainAlerts(own)) == nil:
+	case b.needsAck:
+		b.AckLimit = model.MaxAckAlerts
+	case vb.ui.svc.Acks.AuthorizeEnd(vb.writer, plainAlerts(own)) == nil:
 		b.UnackURL = "ack-end?" + b.Selection + "&acked=" + formatMillis(vb.newestAck(own))
 	}
 	return b

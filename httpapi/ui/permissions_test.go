@@ -3,7 +3,9 @@ package ui_test
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,8 +51,35 @@ func TestTooManyAlertsOfferNoAck(t *testing.T) {
 	id := model.GroupID("team", n.groups[0].LedgerKey)
 	p := n.page(t, "/group?id="+id)
 	p.expectText("acts", "Silence")
+	p.expectText("#ack-limit", "at most 7,000 alerts", "Search this group")
 	p.expectNone("Acknowledge")
 	n.page(t, "/ack?group="+id).expectText("preview", "the limit is 7000")
+
+	part := n.page(t, "/group?id="+id+"&q="+url.QueryEscape(`instance=~"1."`))
+	part.expectText("acts", "Acknowledge 10 alerts")
+	part.expectNone("at most")
+}
+
+func TestFullRotationOffersNoOverride(t *testing.T) {
+	n := newScheduleNode("")
+	h := n.handler(t)
+	for i := range 100 {
+		if w := post(h, "/override", fmt.Sprint("rotation=ops&member=cem&until=2h&comment=", i)); w.Code != http.StatusSeeOther {
+			t.Fatalf("override %d: status = %d, want 303", i, w.Code)
+		}
+	}
+	p := n.page(t, "/on-call")
+	p.expectText("schedules", "can hold no more overrides")
+	if strings.Contains(p.body, `href="override?`) {
+		t.Error("a button or a shift leads to the form")
+	}
+	form := n.page(t, "/override?rotation=ops")
+	form.expectText("preview", "already has 100 overrides")
+	if strings.Contains(form.body, "Add override") {
+		t.Error("the form can be sent")
+	}
+
+	n.submit(t, "/"+p.request("/override-end").target, "").expectText("schedules", "Add override")
 }
 
 func TestNoOverrideFormForAnotherTeam(t *testing.T) {

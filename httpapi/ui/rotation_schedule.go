@@ -27,7 +27,9 @@ type rotationSchedule struct {
 	Name, Zone    string
 	Shifts, Later []shiftRow
 	Overrides     []overrideRow
-	// AddURL leads to the override form. It is empty if the caller may not override the rotation.
+	// MayOverride is set if the caller may add and end overrides of the rotation.
+	MayOverride bool
+	// AddURL leads to the override form. It is empty unless MayOverride is set and the rotation has room.
 	AddURL string
 }
 
@@ -64,10 +66,10 @@ func (u *UI) onCallFrame(ctx context.Context) frame {
 	return frame{Title: "On call", Tab: "On call", Body: all}
 }
 
-func (u *UI) newSchedule(r oncall.Rotation, canWrite bool) rotationSchedule {
+func (u *UI) newSchedule(r oncall.Rotation, mayOverride bool) rotationSchedule {
 	now, zone := u.now(), r.Config.Location
-	s := rotationSchedule{Name: r.Name, Zone: zone.String()}
-	if canWrite {
+	s := rotationSchedule{Name: r.Name, Zone: zone.String(), MayOverride: mayOverride}
+	if mayOverride && r.CheckRoom(now) == nil {
 		s.AddURL = buildURL("override", "rotation", r.Name)
 	}
 	var rows []shiftRow
@@ -76,7 +78,7 @@ func (u *UI) newSchedule(r oncall.Rotation, canWrite bool) rotationSchedule {
 			break
 		}
 		row := shiftRow{Shift: shift, Current: len(rows) == 0}
-		if canWrite {
+		if s.AddURL != "" {
 			row.URL = coverURL(r.Name, row)
 		}
 		rows = append(rows, row)

@@ -176,14 +176,21 @@ func (r Rotation) checkOverride(o *model.Override, now time.Time) error {
 		return invalid("until", "an override must end within a year", "for a lasting change, edit the members in "+config.ExtensionsFile)
 	case utf8.RuneCountInString(o.By+o.Comment) > maxOverrideText:
 		return invalid("comment", fmt.Sprintf("the author and the comment are longer than %d characters", maxOverrideText), "")
-	case len(r.Unended(now)) >= maxOverrides:
-		return &model.Error{
-			Kind:    model.ErrLimit,
-			Message: fmt.Sprintf("%s already has %d overrides", r.Name, maxOverrides),
-			Hint:    "end one with `tocsin oncall end`",
-		}
+	default:
+		return r.CheckRoom(now)
 	}
-	return nil
+}
+
+// CheckRoom returns an error if the rotation can take no further override.
+func (r Rotation) CheckRoom(now time.Time) error {
+	if len(r.Unended(now)) < maxOverrides {
+		return nil
+	}
+	return &model.Error{
+		Kind:    model.ErrLimit,
+		Message: fmt.Sprintf("%s already has %d overrides", r.Name, maxOverrides),
+		Hint:    "end one with `tocsin oncall end`",
+	}
 }
 
 // EndOverride ends an override now, or cancels it if it has not begun, and returns the result. id
