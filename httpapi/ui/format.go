@@ -72,7 +72,7 @@ func markCode(text string) template.HTML {
 		if i%2 == 1 {
 			b.WriteString(string(codeElement(part)))
 		} else {
-			b.WriteString(template.HTMLEscapeString(part))
+			b.WriteString(markFlags(part))
 		}
 	}
 	return template.HTML(b.String())
@@ -81,9 +81,14 @@ func markCode(text string) template.HTML {
 // flagName matches a flag of a command, and the space before it.
 var flagName = regexp.MustCompile(`(^| )(--?[a-z][a-z0-9.-]{0,35})`)
 
-// codeElement returns a <code> element with the given text. It marks flags, which a browser would break after a hyphen.
+// markFlags escapes text, and marks its flags, which a browser would otherwise break after a hyphen.
+func markFlags(text string) string {
+	return flagName.ReplaceAllString(template.HTMLEscapeString(text), `$1<span class="flag">$2</span>`)
+}
+
+// codeElement returns a <code> element with the given text.
 func codeElement(text string) template.HTML {
-	return template.HTML("<code>" + flagName.ReplaceAllString(template.HTMLEscapeString(text), `$1<span class="flag">$2</span>`) + "</code>")
+	return template.HTML("<code>" + markFlags(text) + "</code>")
 }
 
 // groupTitle returns a title for a group from the labels in its ledger key.
