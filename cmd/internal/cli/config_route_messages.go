@@ -129,8 +129,9 @@ func (report *routeTestReport) render(ctx context.Context, c *config.Config, g *
 			if notify.IsForward(i.Identity()) {
 				continue
 			}
+			name := notify.DisplayNameOf(receiver, i.PublicName())
 			if i.Name() == "sns" || i.BuildError() != nil {
-				p.Message = fmt.Sprintf("the message to %s (%s) is not rendered: %v", receiver, i.PublicName(), cmp.Or(i.BuildError(), errNoDryRun))
+				p.Message = fmt.Sprintf("the message to %s is not rendered: %v", name, cmp.Or(i.BuildError(), errNoDryRun))
 				report.Warnings = append(report.Warnings, p)
 				continue
 			}
@@ -140,8 +141,8 @@ func (report *routeTestReport) render(ctx context.Context, c *config.Config, g *
 					report.Messages = append(report.Messages, testMessage{test, receiver, i.PublicName(), status, requests})
 				}
 				if err != nil {
-					p.Message = fmt.Sprintf("%s: %s\n  the %s message to %s (%s) fails: %v",
-						test, formatLabelSet(g.tested.Labels), status, receiver, i.PublicName(), err)
+					p.Message = fmt.Sprintf("%s: %s\n  the %s message to %s fails: %v",
+						test, formatLabelSet(g.tested.Labels), status, name, err)
 					report.Failures = append(report.Failures, p)
 					break
 				}

@@ -19,7 +19,7 @@ func TestConfigTestRendersMessages(t *testing.T) {
 		{"group", slack(`{{ range .Alerts }}{{ .Labels.host }}:{{ .Annotations.summary }};{{ end }}`), 0, `"text": "x:disk full;z:;"`},
 		{"other branch", slack(`{{ if eq .CommonLabels.team "db" }}{{ .Labels.oops }}{{ end }}`), 0, "1 test passed"},
 		{"this branch", slack(`{{ if eq .CommonLabels.team "web" }}{{ .Labels.oops }}{{ end }}`), 1, "can't evaluate field Labels"},
-		{"resolved", slack(`{{ if and .CommonLabels.team (eq .Status "resolved") }}{{ .Oops }}{{ end }}`), 1, "the resolved message to all (slack[0]"},
+		{"resolved", slack(`{{ if and .CommonLabels.team (eq .Status "resolved") }}{{ .Oops }}{{ end }}`), 1, "the resolved message to Slack of all fails"},
 		{"no recipient", `email_configs: [{to: "{{ .CommonLabels.owner }}", from: a@example.com, smarthost: "mail.example.com:25"}]`, 1, "t.yml:1:22: a: "},
 		{"secret", `pagerduty_configs: [{routing_key: made-up-key-0123456789}]`, 0, `"routing_key": "<secret>"`},
 		{"SNS", `sns_configs: [{topic_arn: a, sigv4: {region: eu-west-1}}]`, 0, "SNS has no dry run"},
@@ -56,7 +56,7 @@ func TestConfigTestRendersForTeams(t *testing.T) {
 	dir := exported(t, "t.yml", "- {name: a, alerts: [{labels: {team: db}, notifies: [db/r]}]}", "teams/db.yml",
 		`{route: {receiver: r}, receivers: [{name: r, slack_configs: [{api_url: "https://example.com/", text: "{{ if .CommonLabels.team }}{{ .Oops }}{{ end }}"}]}]}`)
 	got := run("", "config", "test", dir, filepath.Join(dir, "t.yml"))
-	if got.code != 1 || !strings.Contains(got.out, "the firing message to db/r") || strings.Contains(got.out, "POST") || strings.Contains(got.err, "warning") {
+	if got.code != 1 || !strings.Contains(got.out, " of db/r fails") || strings.Contains(got.out, "POST") || strings.Contains(got.err, "warning") {
 		t.Errorf("got %+v, want only the failure of the team's message", got)
 	}
 }
