@@ -7,6 +7,7 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/prometheus/alertmanager/matcher/compat"
@@ -76,8 +77,11 @@ var ErrOr = errors.New(`all matchers must match, so "or" has no meaning; for two
 
 var anyQuotedPattern = regexp.MustCompile(quotedPattern + `?`)
 
-// bareNamePattern matches the name of an alert without an operator, as splitTyped returns it.
-var bareNamePattern = regexp.MustCompile(`^([\pL\pN_][\pL\pN_:.-]*)[\s,]*$`)
+// bareNamePattern matches the name of an alert without an operator, as splitTyped returns it. Its classes of
+// letters are too large to compile at the start of every command.
+var bareNamePattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([\pL\pN_][\pL\pN_:.-]*)[\s,]*$`)
+})
 
 // ParseTyped parses a form's fields, as splitTyped divides them. A first word without an operator, such as DiskFull, is
 // the alertname. It refuses an "and" or "or" that would become part of a value, unless that value is in quotes.
@@ -85,7 +89,7 @@ func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 	var parts []string
 	for _, text := range texts {
 		split, _ := splitTyped(text)
-		if name := bareNamePattern.FindStringSubmatch(split[0]); name != nil {
+		if name := bareNamePattern().FindStringSubmatch(split[0]); name != nil {
 			split[0] = EqualText("alertname", name[1])
 		}
 		parts = append(parts, split...)
