@@ -88,7 +88,7 @@ func TestDoctorLimitsFailingGroups(t *testing.T) {
 }
 
 func TestWarningOutlastsAnotherGroupsSuccess(t *testing.T) {
-	failing := regexp.MustCompile(`failing for teams/\S+ since .*? UTC`)
+	failing := regexp.MustCompile(`failing for Webhook of teams since .*? UTC`)
 	withDeadChannels(t, func(s *scenario, repair func()) {
 		warning := func() string { return failing.FindString(strings.Join(s.nodes[0].status(s.t).Node.Warnings, "\n")) }
 		s.fire("Dead")

@@ -288,7 +288,7 @@ func TestAnonymousViewerReadsNoSecret(t *testing.T) {
 			wantNoLeak(t, path, text)
 		}
 		for path, want := range map[string]string{
-			"/api/v2/status": "title_link", api + "config": "payload", api + "deliveries?limit=1000": "echo <secret>", api + "status": "/discord[0]",
+			"/api/v2/status": "title_link", api + "config": "payload", api + "deliveries?limit=1000": "echo <secret>", api + "status": "Discord of ",
 			paths[0]: `"discord[0]"`, paths[1]: `"webhook[0]"`, paths[2]: "payload", paths[5]: `"webhook[0]"`, "root's " + api + "audit": "discord[0] failed",
 			"the plan": "POST " + echoServer,
 		} {

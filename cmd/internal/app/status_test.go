@@ -43,7 +43,7 @@ func TestWarningEndsWithRemovedReceiver(t *testing.T) {
 			}
 		}
 		warned := func() bool {
-			return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String(), "notifications have been failing for team/")
+			return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String(), "notifications have been failing for Webhook of team ")
 		}
 		reloadWithHook("10.0.0.99:80")
 		tc.post(`{"alertname":"a"}`, time.Now().Add(time.Hour))
