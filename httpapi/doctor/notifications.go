@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/notify/response"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -118,7 +118,7 @@ func groupByEndpoint(rep *report, nodes []*Facts) map[endpoint]*endpointResult {
 	for _, n := range nodes {
 		seen := map[endpoint]bool{}
 		for _, t := range n.Receivers {
-			integration := notify.DisplayNameOf(t.Receiver, t.Integration)
+			integration := wording.IntegrationOf(t.Receiver, t.Integration)
 			if t.Address == "" && isBroken(n, t.Receiver) {
 				continue // checkConfigFile reports the cause
 			}
@@ -165,7 +165,7 @@ type FailingIntegration struct {
 
 // Describe names the integration, and says since when and how often it has failed. It omits the error.
 func (f *FailingIntegration) Describe() string {
-	return fmt.Sprintf("%s since %s, %s across all groups%s", notify.DisplayNameOf(f.Receiver, f.Integration),
+	return fmt.Sprintf("%s since %s, %s across all groups%s", wording.IntegrationOf(f.Receiver, f.Integration),
 		formatUTC(f.Since), count(f.Times, "time", "times"), lastOn(f.Node))
 }
 
@@ -228,7 +228,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	for _, b := range newest.BrokenNodes {
 		rep.warn(CheckDeliveries, b.Node,
 			fmt.Sprintf("the node cannot notify %s, but %s could; last failure at %s: %s",
-				notify.DisplayNameOf(b.Receiver, b.Integration), b.Witness, formatUTC(b.LastFailure), b.Error),
+				wording.IntegrationOf(b.Receiver, b.Integration), b.Witness, formatUTC(b.LastFailure), b.Error),
 			fmt.Sprintf("compare the secret files, firewall, proxy and DNS of %s with those of %s, and check the receiver's allow list; "+
 				"the warning ends with the node's next successful notification, but not with a test; see `tocsin help failures`", b.Node, b.Witness))
 	}
@@ -242,7 +242,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	}
 	for _, g := range newest.FailingGroups {
 		rep.warn(CheckDeliveries, "", fmt.Sprintf("notifications of group %s have been failing for %s since %s%s: %s",
-			g.Group, notify.DisplayNameOf(g.Receiver, g.Integration), formatUTC(g.Since), lastOn(g.Node), g.Error), listAttempts)
+			g.Group, wording.IntegrationOf(g.Receiver, g.Integration), formatUTC(g.Since), lastOn(g.Node), g.Error), listAttempts)
 	}
 	if n := newest.MoreFailingGroups; n > 0 {
 		rep.warn(CheckDeliveries, "", count(n, "more notification is", "more notifications are")+" failing", listAttempts)
@@ -250,7 +250,7 @@ func checkDeliveries(rep *report, nodes []*Facts) {
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {
 			rep.warn(CheckDeliveries, n.name(), fmt.Sprintf("%s has not responded for %d s (sends waiting: %d)",
-				notify.DisplayNameOf(s.Receiver, s.Integration), s.Seconds, s.Sends),
+				wording.IntegrationOf(s.Receiver, s.Integration), s.Seconds, s.Sends),
 				"check the receiver, and this node's connection to it; a send that reaches its deadline is retried, and `tocsin deliveries` shows it")
 		}
 	}

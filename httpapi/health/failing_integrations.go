@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/service/tally"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/doctor"
 )
@@ -100,7 +100,7 @@ func (r *Reporter) failureWarnings(failing []doctor.FailingIntegration) []model.
 	for _, due := range r.dueRetries(isHidden) {
 		if isHidden(due.Key) {
 			k := tally.KeyOf(due.Key)
-			name := notify.DisplayNameOf(k.Receiver, running.PublicName(k.Receiver, k.Integration))
+			name := wording.IntegrationOf(k.Receiver, running.PublicName(k.Receiver, k.Integration))
 			all[k] = model.FailingIntegration{
 				Receiver: k.Receiver, Integration: k.Integration, Since: model.At(due.FailingSince),
 				Warning: "notifications of some groups have been failing for " + name + " since " +

@@ -124,7 +124,7 @@ func (u *UI) funcs() template.FuncMap {
 		"markTimes":  u.markTimes,
 		"linkify":    linkify,
 		"linkTopics": linkTopics, "shiftTime": shiftTime, "indentRequest": notify.IndentRequest, "separator": describe.Separator,
-		"displayName": notify.DisplayName,
+		"displayName": wording.Integration,
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/service/plan"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -129,7 +130,7 @@ func (report *routeTestReport) render(ctx context.Context, c *config.Config, g *
 			if notify.IsForward(i.Identity()) {
 				continue
 			}
-			name := notify.DisplayNameOf(receiver, i.PublicName())
+			name := wording.IntegrationOf(receiver, i.PublicName())
 			if i.Name() == "sns" || i.BuildError() != nil {
 				p.Message = fmt.Sprintf("the message to %s is not rendered: %v", name, cmp.Or(i.BuildError(), errNoDryRun))
 				report.Warnings = append(report.Warnings, p)

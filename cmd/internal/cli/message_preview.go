@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -17,7 +17,7 @@ func (con *console) printPreview(p *model.MessagePreview) {
 			con.printf("No integration would get a message now. `tocsin why` shows the cause.\n\n")
 		}
 		for _, m := range g.Messages {
-			con.printf("# %s of %s: %s\n", notify.DisplayName(m.Integration), oneLine(m.Receiver), m.Reason)
+			con.printf("# %s of %s: %s\n", wording.Integration(m.Integration), oneLine(m.Receiver), m.Reason)
 			con.printOutcome(m.Error, m.Warning, m.Requests)
 		}
 	}

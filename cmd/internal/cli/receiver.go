@@ -12,6 +12,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
@@ -47,7 +48,7 @@ func newReceiverListCmd(r *remote) *cobra.Command {
 func integrationsText(integrations []string, onCall string) string {
 	names := make([]string, len(integrations))
 	for i, public := range integrations {
-		names[i] = notify.DisplayName(public)
+		names[i] = wording.Integration(public)
 	}
 	text := strings.Join(names, ", ")
 	if onCall == "" {
@@ -125,9 +126,9 @@ func writeTestResultRows(t *table, results []apitypes.TestResult) {
 
 func testedName(r *apitypes.TestResult) string {
 	if r.Member == "" {
-		return notify.DisplayName(r.Integration)
+		return wording.Integration(r.Integration)
 	}
-	return notify.DisplayNameOf(r.Member, r.Integration) + " (on call)"
+	return wording.IntegrationOf(r.Member, r.Integration) + " (on call)"
 }
 
 func (con *console) printDryRun(results []apitypes.TestResult) {

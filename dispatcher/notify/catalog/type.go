@@ -11,8 +11,7 @@ import (
 
 // Type is the record of one type of integration. It is shared and must not be modified.
 type Type struct {
-	Name        string // as in Alertmanager's metrics, and in the key NAME_configs
-	DisplayName string
+	Name string // as in Alertmanager's metrics, and in the key NAME_configs
 
 	// These are YAML keys. Stored identities and addresses are hashes of their values, so changing a list repeats
 	// notifications after the upgrade.

@@ -17,14 +17,14 @@ import (
 // Types has all records, in the order in which Alertmanager builds the integrations of a receiver. Limits
 // without a source are taken from Alertmanager. A source of the form owner/name is a repository on GitHub.
 var Types = []*Type{{
-	Name: "webhook", DisplayName: "Webhook", MayBeSwitch: true,
+	Name: "webhook", MayBeSwitch: true,
 	Destination: []string{"url", "url_file"},
 	Unsandboxed: []string{"URLFile"},
 	Optional:    []string{"Payload"},
 	// The limit depends on the receiver. 100 KB (Express) and 1 MB (nginx) are common.
 	Limits: Limits{"Payload": structuredField(NoLimit, markup.ByteLen)},
 }, {
-	Name: "email", DisplayName: "Email", MayBeSwitch: true,
+	Name: "email", MayBeSwitch: true,
 	Destination: []string{"to"},
 	Selectors:   []string{"smarthost"},
 	Optional:    []string{"Headers"},
@@ -35,7 +35,7 @@ var Types = []*Type{{
 		"Header":  optionalField(NoLimit, markup.ByteLen),
 	},
 }, {
-	Name: "pagerduty", DisplayName: "PagerDuty", KeepsIncidents: true, AcksIn: "PagerDuty", Timeout: DeduplicatedTimeout,
+	Name: "pagerduty", KeepsIncidents: true, AcksIn: "PagerDuty", Timeout: DeduplicatedTimeout,
 	Destination:  []string{"url"},
 	Selectors:    []string{"routing_key", "routing_key_file", "service_key", "service_key_file"},
 	Account:      []string{"routing_key", "service_key"},
@@ -69,7 +69,7 @@ var Types = []*Type{{
 		{Statuses: []int{400}, Body: re(`Invalid routing key|'routing_key'`), Class: response.Permanent},
 	},
 }, {
-	Name: "opsgenie", DisplayName: "OpsGenie", KeepsIncidents: true, AcksIn: "Opsgenie", UpdatesByPut: true, Timeout: DeduplicatedTimeout,
+	Name: "opsgenie", KeepsIncidents: true, AcksIn: "Opsgenie", UpdatesByPut: true, Timeout: DeduplicatedTimeout,
 	Destination:  []string{"api_url"},
 	Selectors:    []string{"api_key", "api_key_file", "responders"},
 	Account:      []string{"api_key", "responders"},
@@ -93,7 +93,7 @@ var Types = []*Type{{
 		"Priority":        priorityField(2).withSanitizer(opsgeniePriority),
 	},
 }, {
-	Name: "wechat", DisplayName: "WeChat", ReadsBody: true, SerialSends: true, CachesToken: true,
+	Name: "wechat", ReadsBody: true, SerialSends: true, CachesToken: true,
 	Destination: []string{"corp_id", "agent_id", "to_user", "to_party", "to_tag"},
 	Unsandboxed: []string{"APISecretFile"},
 	Limits: Limits{ // https://developer.work.weixin.qq.com/document/path/90236
@@ -110,7 +110,7 @@ var Types = []*Type{{
 		wechatError(`[1-9]\d*`, response.BadContent),
 	},
 }, {
-	Name: "slack", DisplayName: "Slack", ReadsBody: true,
+	Name: "slack", ReadsBody: true,
 	Destination: []string{"api_url", "api_url_file", "channel"},
 	Selectors:   []string{"app_token", "app_token_file"},
 	Optional:    []string{"Fields", "Actions", "Username", "Color", "TitleLink", "Footer", "CallbackID", "IconURL", "IconEmoji", "MrkdwnIn"},
@@ -136,7 +136,7 @@ var Types = []*Type{{
 		slackError(`[^"]+`, response.BadContent),
 	},
 }, {
-	Name: "victorops", DisplayName: "VictorOps", KeepsIncidents: true, Timeout: DeduplicatedTimeout,
+	Name: "victorops", KeepsIncidents: true, Timeout: DeduplicatedTimeout,
 	Destination:  []string{"api_url", "routing_key"},
 	Selectors:    []string{"api_key", "api_key_file"},
 	Account:      []string{"api_key"},
@@ -150,7 +150,7 @@ var Types = []*Type{{
 		"CustomFields":      routingField(20480, markup.Runes),
 	},
 }, {
-	Name: "pushover", DisplayName: "Pushover", MaxRequests: 2, // for each address: pushover.net/api
+	Name: "pushover", MaxRequests: 2, // for each address: pushover.net/api
 	Destination: []string{"user_key", "user_key_file", "device"},
 	Unsandboxed: []string{"TokenFile", "UserKeyFile"},
 	Optional:    []string{"TTL"},
@@ -173,7 +173,7 @@ var Types = []*Type{{
 		{Statuses: []int{5}, Class: response.Temporary, Pause: 5 * time.Second},
 	},
 }, {
-	Name: "sns", DisplayName: "SNS", ReadsBody: true,
+	Name: "sns", ReadsBody: true,
 	Destination: []string{"topic_arn", "target_arn", "phone_number"},
 	Recipient:   []string{"Attributes"},
 	Limits:      snsLimits(bodyField(260_000, markup.ByteLen)),
@@ -198,7 +198,7 @@ var Types = []*Type{{
 		{Statuses: []int{400}, Class: response.BadText},
 	},
 }, {
-	Name: "telegram", DisplayName: "Telegram", ReadsBody: true, SerialSends: true, // it sets its client's token
+	Name: "telegram", ReadsBody: true, SerialSends: true, // it sets its client's token
 	Destination: []string{"chat_id", "chat_id_file", "message_thread_id"},
 	Selectors:   []string{"bot_token", "bot_token_file"},
 	Recipient:   []string{"MessageThreadID"},
@@ -220,7 +220,7 @@ var Types = []*Type{{
 		{Statuses: []int{400}, Body: re(`can't parse entities|message is too long|text is empty`), Class: response.BadText},
 	},
 }, {
-	Name: "discord", DisplayName: "Discord",
+	Name:        "discord",
 	Destination: []string{"webhook_url", "webhook_url_file"},
 	Optional:    []string{"Username", "AvatarURL"},
 	Limits: Limits{ // 6,000 for all embeds: https://discord.com/developers/docs/resources/message#embed-object-embed-limits
@@ -229,11 +229,11 @@ var Types = []*Type{{
 		"Content": optionalListField(2000, markup.Runes),
 	},
 }, {
-	Name: "webex", DisplayName: "Webex",
+	Name:        "webex",
 	Destination: []string{"room_id"},
 	Limits:      Limits{"Message": bodyField(7439, markup.ByteLen)},
 }, {
-	Name: "msteams", DisplayName: "Teams", ReadsBody: true,
+	Name: "msteams", ReadsBody: true,
 	Destination: []string{"webhook_url", "webhook_url_file"},
 	Limits: Limits{ // 28 KB in all, and in practice 20,800 characters of text
 		"Title":   titleField(1000, markup.JSONSize),
@@ -244,12 +244,12 @@ var Types = []*Type{{
 	// "Rate limiting for connectors".
 	Responses: []response.Rule{{Body: re(`endpoint returned HTTP error (?P<status>[45]\d\d)`)}},
 }, {
-	Name: "msteamsv2", DisplayName: "Teams",
+	Name:        "msteamsv2",
 	Destination: []string{"webhook_url", "webhook_url_file"},
 	// https://learn.microsoft.com/microsoftteams/limits-specifications-teams
 	Limits: Limits{"Title": titleField(1000, markup.JSONSize), "Text": bodyField(26000, markup.JSONSize)},
 }, {
-	Name: "jira", DisplayName: "Jira", KeepsIncidents: true, ReadsBody: true,
+	Name: "jira", KeepsIncidents: true, ReadsBody: true,
 	Destination: []string{"api_url", "project"},
 	Selectors:   []string{"issue_type"},
 	Priority:    []string{"Priority"},
@@ -270,12 +270,12 @@ var Types = []*Type{{
 	},
 }, {
 	// It has no text fields. Its notifier omits whole alerts to stay within 512 KB.
-	Name: "incidentio", DisplayName: "incident.io", KeepsIncidents: true, Timeout: DeduplicatedTimeout,
+	Name: "incidentio", KeepsIncidents: true, Timeout: DeduplicatedTimeout,
 	Destination: []string{"url", "url_file"},
 	Selectors:   []string{"alert_source_token", "alert_source_token_file", "http_config"},
 	Optional:    []string{"Metadata"},
 }, {
-	Name: "rocketchat", DisplayName: "Rocket.Chat", ReadsBody: true,
+	Name: "rocketchat", ReadsBody: true,
 	Destination: []string{"api_url", "channel"},
 	Optional:    []string{"Fields", "Actions", "Color", "TitleLink", "IconURL", "Emoji", "ImageURL", "ThumbURL"},
 	Limits: Limits{ // 5,000 is the setting Message_MaxAllowedSize
@@ -287,7 +287,7 @@ var Types = []*Type{{
 	// prometheus/alertmanager, notify/rocketchat. The errors have no documented list.
 	Responses: []response.Rule{{Statuses: []int{2}, Body: re(`"success":\s*false`), Class: response.BadContent}},
 }, {
-	Name: "mattermost", DisplayName: "Mattermost",
+	Name:        "mattermost",
 	Destination: []string{"webhook_url", "webhook_url_file", "channel"},
 	Unused: func(conf any) []string {
 		if len(conf.(*mattermost.MattermostConfig).Attachments) == 0 {

@@ -28,8 +28,8 @@ func TestEveryTypeHasCompleteRecord(t *testing.T) {
 				t.Fatalf("Alertmanager has %s_configs, but the type has no record; add one to Types in types.go", name)
 			}
 			hasTexts := name != "incidentio"
-			if record.DisplayName == "" || record.Destination == nil || hasTexts && record.Limits == nil {
-				t.Error("the record needs a DisplayName, a Destination and Limits")
+			if record.Destination == nil || hasTexts && record.Limits == nil {
+				t.Error("the record needs a Destination and Limits")
 			}
 			if (record.Variant == nil) != (record.Variants == nil) {
 				t.Error("the record needs both Variant and Variants, or neither")

@@ -6,9 +6,10 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/text/wording"
 )
 
-// IntegrationName returns the name of a receiver's integration, as in "Slack 2"; see notify.DisplayName.
+// IntegrationName returns the name of a receiver's integration, as in "Slack 2"; see wording.Integration.
 func IntegrationName(running dispatcher.RunningConfig, receiver, identity string) string {
 	return IntegrationNameAmong(running.Integrations[receiver], identity)
 }
@@ -21,7 +22,7 @@ func IntegrationNameAmong(all []string, identity string) string {
 	if len(alike) <= 1 {
 		alike = []string{identity}
 	}
-	return notify.DisplayName(notify.PublicName(alike, identity))
+	return wording.Integration(notify.PublicName(alike, identity))
 }
 
 // OnCallName returns the name of a receiver, with the rotation that it is on call for, if any.
