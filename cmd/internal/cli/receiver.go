@@ -168,7 +168,7 @@ func checkTestResults(receiver string, labels map[string]string, results []apity
 		return fmt.Errorf("receiver %s has no integrations to test", receiver)
 	case failed > 0:
 		return fmt.Errorf("%d of %d integrations of receiver %s failed\n"+
-			"Hint: the test alert has only the labels %s. If the receiver needs another, add --label NAME=VALUE.",
+			"Hint: the test alert has only the labels %s. If the receiver needs another, add --label NAME=VALUE",
 			failed, len(results), receiver, dispatcher.TestRequest{Labels: labels}.AlertLabels())
 	}
 	return nil
