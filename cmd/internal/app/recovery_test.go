@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -136,8 +137,10 @@ func TestUnlistedMemberIsBlockedAfterARecovery(t *testing.T) {
 		}) {
 			t.Errorf("doctor reports %+v, want a failed membership check with the reason and the commands", checks)
 		}
-		if page := second.mustDo(t, http.MethodGet, "/", ""); !strings.Contains(page, "may notify separately") || !strings.Contains(page, command) {
-			t.Errorf("the web UI has no banner with the commands:\n%s", page)
+		// A flag has an element of its own, so compare the text that a reader copies.
+		text := regexp.MustCompile(`<[^>]*>`).ReplaceAllString(second.mustDo(t, http.MethodGet, "/", ""), "")
+		if !strings.Contains(text, "may notify separately") || !strings.Contains(text, command) {
+			t.Errorf("the web UI has no banner with the commands:\n%s", text)
 		}
 
 		request := joinAt(first.ip)
