@@ -205,9 +205,11 @@ func TestEveryFilterRoleAndState(t *testing.T) {
 		{"receiver=other&q=w1", "w1", ""},
 		{"by=team&in=" + model.GroupID("team", "db"), "d1 d2", ""},
 	}
-	for _, state := range []groupState{
-		"fff", "aaa", "sss", "iii", "rrr", "aff", "faa", "faf", "sff", "fss", "fsf", "isa", "ais", "rff", "frr", "srr", "rsi",
-	} {
+	states := []groupState{"fff", "ais", "frr"}
+	if !testing.Short() { // each takes about a second
+		states = append(states, "aaa", "sss", "iii", "rrr", "aff", "faa", "faf", "sff", "fss", "fsf", "isa", "rff", "srr", "rsi")
+	}
+	for _, state := range states {
 		t.Run(string(state), func(t *testing.T) { checkButtons(t, ordinary, state, filters, "all", "web", "db", "idle") })
 	}
 	// These do not depend on the filter, so a few filters and states are enough.
