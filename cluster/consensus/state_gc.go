@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// gcInterval is how often the leader deletes old data.
+	// gcInterval is how often the leader looks for old data.
 	gcInterval = time.Minute
 	// maxGoneAlerts limits the alerts in one command. The rest wait for the next round.
 	maxGoneAlerts = 10_000
@@ -21,7 +21,8 @@ const (
 	minHiddenEntryTTL = 24 * time.Hour
 )
 
-// runGC periodically deletes data that is older than Options.Retention.
+// runGC periodically deletes data that is older than Options.Retention. If there is none, an idle cluster
+// writes nothing.
 func (t *Term) runGC() {
 	began := time.Now()
 	lastSeq := t.r.opts.Machine.View().HistorySeq()
@@ -30,9 +31,15 @@ func (t *Term) runGC() {
 		// keep up with the entries added since the last round.
 		added := t.r.opts.Machine.View().HistorySeq() - lastSeq
 		lastSeq += added
-		cutoff := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())
+		now := t.r.opts.Now()
+		cutoff := model.Millis(now.Add(-t.r.opts.Retention).UnixMilli())
 		gc := command.GC{SilencesBefore: cutoff, EntriesBefore: cutoff, HistoryBefore: cutoff, HistoryMax: model.MaxHistoryEntries}
 		gc.Gone = t.findGoneAlerts(cutoff, time.Since(began) < goneAlertsDelay)
+		// After a read error, propose anyway: applying the command takes a broken disk out of Raft (I15).
+		if hasGarbage, err := t.r.opts.Machine.HasGarbage(gc, model.MillisOf(now)); !hasGarbage && err == nil {
+			t.leaveSignOfLife()
+			continue
+		}
 		var err error
 		for n := uint64(0); n <= added && err == nil; n += command.MaxGCDeliveries {
 			_, err = t.Propose(t.ctx, gc)
