@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"tocsin/cmd/internal/test/fault"
 	"tocsin/cmd/internal/test/testkit"
@@ -62,8 +63,9 @@ func TestChosenPaths(t *testing.T) {
 	if st, err := m.status(); err != nil || st.Node.Name != m.name {
 		t.Errorf("the node is named %q (%v), want %s", st.Node.Name, err, m.name)
 	}
+	checkTimerSlack(m, time.Millisecond)
 	s.hangVolume(m, volume)
-	s.denyMincore(m)
+	s.denySystemCalls(m)
 	checkUnlistableSecretsDir(m)
 	m.mustRun("mount -t tmpfs volume /var/lib/tocsin && touch /var/lib/tocsin/state.db && tocsin uninstall --purge --confirm node1")
 	m.mustRun("test ! -e /var/lib/tocsin/state.db && test -s /data/state.db && getent passwd tocsin")
@@ -118,14 +120,30 @@ func (m *machine) hostPID(program string) int {
 	return 0
 }
 
-// denyMincore checks that a node says so if a stricter unit turns its guard against hung volumes off.
-func (s *fixture) denyMincore(m *machine) {
+// checkTimerSlack checks the timer slack of each of the node's threads.
+func checkTimerSlack(m *machine, want time.Duration) {
+	m.t.Helper()
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", m.hostPID("tocsin")))
+	m.must(err)
+	for _, thread := range threads {
+		slack, err := os.ReadFile("/proc/" + thread.Name() + "/timerslack_ns")
+		m.must(err)
+		if got := strings.TrimSpace(string(slack)); got != strconv.FormatInt(want.Nanoseconds(), 10) {
+			m.t.Errorf("thread %s has a timer slack of %s ns, want %v", thread.Name(), got, want)
+		}
+	}
+}
+
+// denySystemCalls checks that a node runs under a stricter unit. It must say that its guard against hung volumes is
+// off. Without prctl, it keeps Linux's default timer slack.
+func (s *fixture) denySystemCalls(m *machine) {
 	m.mustRun("mkdir -p /etc/systemd/system/tocsin.service.d")
-	m.write("/etc/systemd/system/tocsin.service.d/strict.conf", "[Service]\nSystemCallFilter=~mincore\n")
+	m.write("/etc/systemd/system/tocsin.service.d/strict.conf", "[Service]\nSystemCallFilter=~mincore prctl\n")
 	m.mustRun("systemctl daemon-reload && systemctl restart tocsin")
 	for _, line := range []string{"journalctl -q -o cat -u tocsin", "tocsin doctor"} {
 		s.awaitOutput(m, line+" | tr -s ' \\n' ' '", "mincore: operation not permitted")
 	}
+	checkTimerSlack(m, 50*time.Microsecond)
 }
 
 // checkUnlistableSecretsDir uses the mode with which sops-nix creates a directory of secrets.
