@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -168,6 +168,6 @@ func (t *Term) expire(ctx context.Context, expired []model.Expiry) {
 			t.r.metrics.expired.Add(float64(len(expired)))
 			return
 		}
-		clock.Sleep(ctx, 100*time.Millisecond)
+		loop.Sleep(ctx, 100*time.Millisecond)
 	}
 }

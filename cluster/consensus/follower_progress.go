@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/transport"
+	"tocsin/dispatcher/loop"
 )
 
 const (
@@ -30,7 +30,7 @@ func (t *Term) awaitCaughtUp(ctx context.Context, s Server) bool {
 	want := t.e.raft.LastIndex()
 	for {
 		last := t.lastIndexOf(ctx, s)
-		if last == 0 || last >= want || !clock.Sleep(ctx, progressTimeout/50) {
+		if last == 0 || last >= want || !loop.Sleep(ctx, progressTimeout/50) {
 			return last >= want
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -93,7 +93,7 @@ func (t *Term) run() {
 		// If no other node takes over, the loop tries again.
 		t.r.log.Warn("Failed to establish leadership; offering it to another node", "err", err)
 		_ = t.Transfer(t.ctx, "")
-		clock.Sleep(t.ctx, time.Second)
+		loop.Sleep(t.ctx, time.Second)
 	}
 	t.lessor.armAll(t.leaderlessFor)
 	t.r.term.Store(t)

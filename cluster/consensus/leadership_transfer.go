@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/transport"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm/model"
 )
 
@@ -53,7 +53,7 @@ func (e *engine) watchTransfers(ctx context.Context, electionTimeout time.Durati
 		case <-e.transferFailed:
 		}
 		deadline := time.Now().Add(2 * electionTimeout)
-		for errors.Is(e.barrier(ctx), raft.ErrLeadershipTransferInProgress) && clock.Sleep(ctx, electionTimeout/10) {
+		for errors.Is(e.barrier(ctx), raft.ErrLeadershipTransferInProgress) && loop.Sleep(ctx, electionTimeout/10) {
 			if time.Now().After(deadline) {
 				log.Warn("Leadership transfer is stuck; restarting Raft on this node")
 				e.fail(&resetError{errTransferStuck, func() {}})
@@ -81,6 +81,6 @@ func (r *Raft) HandOver(ctx context.Context) {
 			return
 		}
 		r.log.Debug("Failed to transfer leadership", "err", err)
-		clock.Sleep(ctx, 100*time.Millisecond)
+		loop.Sleep(ctx, 100*time.Millisecond)
 	}
 }

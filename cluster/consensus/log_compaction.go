@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 )
 
 const (
@@ -47,7 +47,7 @@ func (c *compactor) run(ctx context.Context) {
 		}
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && ctx.Err() == nil {
 			c.opts.Logger.Warn("Failed to compact the Raft log", "err", err, "retry_in", compactRetryDelay)
-			clock.Sleep(ctx, compactRetryDelay)
+			loop.Sleep(ctx, compactRetryDelay)
 		}
 	}
 }

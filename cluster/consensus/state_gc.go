@@ -3,7 +3,7 @@ package consensus
 import (
 	"time"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm/command"
 	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
@@ -26,7 +26,7 @@ const (
 func (t *Term) runGC() {
 	began := time.Now()
 	lastSeq := t.r.opts.Machine.View().HistorySeq()
-	for clock.Sleep(t.ctx, gcInterval) {
+	for loop.Sleep(t.ctx, gcInterval) {
 		// One command deletes a limited number of history entries, so propose enough commands to
 		// keep up with the entries added since the last round.
 		added := t.r.opts.Machine.View().HistorySeq() - lastSeq

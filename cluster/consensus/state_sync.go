@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 )
 
 // stateSyncDelay lets several applied entries share one sync of the state file. The delay is safe
@@ -19,7 +19,7 @@ func (e *engine) syncState(ctx context.Context) {
 			return
 		case <-e.state.applied:
 		}
-		if clock.Sleep(ctx, stateSyncDelay) && e.syncStateOnce() == nil {
+		if loop.Sleep(ctx, stateSyncDelay) && e.syncStateOnce() == nil {
 			e.state.machine.Shrink()
 			wake(e.compactor.synced)
 		}

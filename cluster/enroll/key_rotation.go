@@ -69,6 +69,9 @@ func ringCommand(r nodeauth.Ring, baseRev uint64) command.PutRecord {
 // RunRotation advances key rotations until the leader's term ends.
 func (m *Manager) RunRotation(t *consensus.Term) {
 	for m.opts.Raft.Pause(t.Context(), rotationInterval) {
+		if !m.opts.Trust.Credentials().Ring.IsRotating() {
+			continue // without parsing the stored keys
+		}
 		c, ok := m.storedCredentials()
 		if !ok || !c.Ring.IsRotating() || len(m.membersBehind(t.Context(), c.Ring)) > 0 {
 			continue

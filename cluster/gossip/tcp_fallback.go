@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 )
 
 // If UDP is blocked, memberlist falls back to TCP only for probes. Metadata changes then wait for
@@ -37,7 +37,7 @@ func (g *Gossip) runTCPFallback(ctx context.Context) {
 				_, _ = g.list.Join([]string{address}) // runJoin logs failures
 			})
 		}
-		clock.Tick(ctx, fallbackInterval)
+		loop.Tick(ctx, fallbackInterval)
 	}
 }
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm/model"
 )
 
@@ -54,7 +54,7 @@ func (m *Manager) awaitDemotion(ctx context.Context) {
 	for m.expectsDemotion() {
 		m.raft.HandOver(ctx)
 		m.peers.AnnounceShutdown(ctx) // the new leader may have joined since the last announcement
-		if !clock.Sleep(ctx, consensus.QuorumInterval) {
+		if !loop.Sleep(ctx, consensus.QuorumInterval) {
 			return
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/gossip"
+	"tocsin/dispatcher/loop"
 )
 
 // HandOver transfers leadership before this node stops, so that the other nodes need not wait for
@@ -41,7 +41,7 @@ func (m *Manager) awaitReplacement(ctx context.Context) {
 	m.log.Info("Delaying shutdown until a missing voter is back or replaced", "timeout", replacementTimeout)
 	ctx, cancel := context.WithTimeout(ctx, replacementTimeout)
 	defer cancel()
-	for clock.Sleep(ctx, consensus.QuorumInterval) {
+	for loop.Sleep(ctx, consensus.QuorumInterval) {
 		if !m.isNeededForReplacement() {
 			return
 		}
@@ -95,7 +95,7 @@ func (m *Manager) awaitNextVoters(ctx context.Context) {
 		if !slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return !s.Voter && m.isPromotable(s.ID) }) {
 			return
 		}
-		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
+		if !loop.Sleep(ctx, consensus.QuorumInterval/2) {
 			return
 		}
 	}

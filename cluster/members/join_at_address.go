@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/enroll"
 	"tocsin/cluster/lifecycle"
 	"tocsin/cluster/nodeauth"
 	"tocsin/cluster/transport"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm/model"
 )
 
@@ -93,7 +93,7 @@ func (m *Manager) joinOnRequest(ctx context.Context, target lifecycle.Peer, toke
 	}
 	m.requested.Store(&target.Address)
 	for !m.identity.Get().Member || !m.raft.HasQuorum() {
-		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
+		if !loop.Sleep(ctx, consensus.QuorumInterval/2) {
 			return model.JoinResult{}, fmt.Errorf("%w: this node was admitted but has not joined yet: it is waiting for %s",
 				consensus.ErrRefused, cmp.Or(m.Status().Waiting, "a quorum"))
 		}

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/peers"
 	"tocsin/cluster/transport"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm/model"
 )
 
@@ -100,7 +100,7 @@ func (m *Manager) TransferLeadership(ctx context.Context, target model.NodeID) e
 			if leader != "" && (target == "" && leader != oldLeader || leader == target) && m.peers.Quorum().Held {
 				return nil
 			}
-			if !clock.Sleep(ctx, transferPollInterval) {
+			if !loop.Sleep(ctx, transferPollInterval) {
 				return m.raft.NoQuorum(errors.New("leadership was transferred, but the new leader has not contacted this node yet"))
 			}
 		}

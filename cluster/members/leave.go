@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/transport"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 )
@@ -71,7 +71,7 @@ func (m *Manager) awaitDrained(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	for hasClaim(m.opts.Machine.View(), m.self) || m.opts.PendingOverlays() > 0 {
-		if !clock.Sleep(ctx, consensus.QuorumInterval) {
+		if !loop.Sleep(ctx, consensus.QuorumInterval) {
 			return
 		}
 	}

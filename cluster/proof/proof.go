@@ -14,6 +14,7 @@ import (
 
 	"tocsin/cluster/enroll"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 )
@@ -83,17 +84,11 @@ func (p *Tracker) Run(ctx context.Context) error {
 			p.RefreshSoon()
 		}
 	})()
-	tick := time.NewTicker(refreshInterval)
-	defer tick.Stop()
-	for {
+	p.Refresh()
+	for range loop.Rounds(ctx, refreshInterval, p.wake) {
 		p.Refresh()
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-p.wake:
-		case <-tick.C:
-		}
 	}
+	return nil
 }
 
 // RefreshSoon makes Run call Refresh. It does not block.

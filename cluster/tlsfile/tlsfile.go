@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 	"go.yaml.in/yaml/v2"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 )
 
 // checkInterval is how often Run checks the file.
@@ -61,7 +61,7 @@ func (f *File) Check() error {
 
 // Run calls Check periodically. It returns nil when ctx is done.
 func (f *File) Run(ctx context.Context) error {
-	for clock.Sleep(ctx, checkInterval) {
+	for loop.Tick(ctx, checkInterval) {
 		_ = f.Check() // Problem reports the error
 	}
 	return nil

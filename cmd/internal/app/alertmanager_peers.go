@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/gossip"
+	"tocsin/dispatcher/loop"
 )
 
 const (
@@ -29,7 +29,7 @@ func (n *Node) watchAlertmanagers() func() []string {
 	var found atomic.Pointer[[]string]
 	found.Store(new([]string))
 	n.startTask("search for Alertmanagers", closeTimeout, func(ctx context.Context) error {
-		for wait := time.Duration(0); clock.Sleep(ctx, wait); {
+		for wait := time.Duration(0); loop.Sleep(ctx, wait); {
 			addresses, _, isSettled := pool.PeerAddresses()
 			if !isSettled {
 				wait = 100 * time.Millisecond
@@ -38,9 +38,9 @@ func (n *Node) watchAlertmanagers() func() []string {
 			members := pool.Members()
 			found.Store(new(n.findAlertmanagers(ctx, slices.DeleteFunc(addresses, func(address string) bool {
 				isNode := func(m gossip.Member) bool { return m.Alive && m.Address == address }
-				return n.cluster.Peers.IsOwnAddress(address) || slices.ContainsFunc(members, isNode)
+				return slices.ContainsFunc(members, isNode) || n.cluster.Peers.IsOwnAddress(address)
 			}))))
-			wait = alertmanagerProbeInterval
+			wait = loop.UntilTick(alertmanagerProbeInterval)
 		}
 		return nil
 	})

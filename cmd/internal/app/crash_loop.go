@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/loop"
 )
 
 // Alerts that have exhausted a node's memory would do so again after each restart, because they come
@@ -47,7 +47,7 @@ func (n *Node) breakCrashLoop(path string) {
 		n.alertsDiscardedAt.Store(n.cluster.Now().UnixNano())
 	}
 	n.startTask("crash loop detection", closeTimeout, func(ctx context.Context) error {
-		clock.Sleep(ctx, survivalTimeout)
+		loop.Sleep(ctx, survivalTimeout)
 		n.alertsDiscardedAt.Store(0)
 		_ = os.Remove(counter) // at worst, this process counts as a death
 		return nil

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 )
 
 // sharedListeners keeps the HTTP listeners open while Serve restarts its node. Connections wait in
@@ -98,7 +98,7 @@ func (n *Node) quiesceWeb(ctx context.Context) {
 		}
 	}
 	for !n.web.Idle() {
-		if !clock.Sleep(ctx, 5*time.Millisecond) {
+		if !loop.Sleep(ctx, 5*time.Millisecond) {
 			return
 		}
 	}

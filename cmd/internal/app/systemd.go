@@ -3,12 +3,13 @@ package app
 import (
 	"context"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"tocsin/cluster/clock"
+	"tocsin/dispatcher/loop"
 	"tocsin/httpapi/health"
 )
 
@@ -45,6 +46,9 @@ func (s *systemdNotifier) notify(message string) {
 
 // ready reports that the node is serving, and starts the status updates and watchdog pings.
 func (s *systemdNotifier) ready(n *Node) {
+	if os.Getenv("NOTIFY_SOCKET") == "" {
+		return
+	}
 	reported := health.Summarize(n.cluster.Status())
 	s.notify(daemon.SdNotifyReady + "\nSTATUS=" + reported)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -90,7 +94,7 @@ func (s *systemdNotifier) endReports() {
 }
 
 func (s *systemdNotifier) updateStatus(ctx context.Context, n *Node, reported string) {
-	for clock.Tick(ctx, statusInterval) {
+	for loop.Tick(ctx, statusInterval) {
 		if status := health.Summarize(n.cluster.Status()); status != reported {
 			reported = status
 			s.notify("STATUS=" + status)

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/clock"
 	"tocsin/cluster/datadir"
+	"tocsin/dispatcher/loop"
 )
 
 // If the data directory is unwritable at startup, the node runs on a temporary copy of it. It then
@@ -69,7 +69,7 @@ func openOnCopy(ctx context.Context, o Options, temp *datadir.TempCopy, firstPro
 		return nil, err
 	}
 	n.startTask("data directory probe", closeTimeout, func(ctx context.Context) error {
-		for wait := firstProbe; clock.Sleep(ctx, wait); {
+		for wait := firstProbe; loop.Sleep(ctx, wait); {
 			switch err := temp.Probe(datadir.StateFile, datadir.LocalFile, datadir.AlertsFile); {
 			case err == nil:
 				o.Logger.Info("Data directory is writable again; restarting on it", "dir", temp.Original)

@@ -1,2 +1,2 @@
-// Package workers starts goroutines until a node stops, and lets background work pause.
+// Package workers starts goroutines until a node stops.
 package workers

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tocsin/dispatcher/loop"
 	"tocsin/dispatcher/notify"
-	"tocsin/dispatcher/sender/workers"
 	"tocsin/fsm/model"
 )
 
@@ -63,7 +63,7 @@ func (l *listener) run(ctx context.Context) {
 		if limited, ok := errors.AsType[*rateLimitError](err); ok {
 			delay = max(delay, limited.retryAfter)
 		}
-		if !workers.Sleep(ctx, delay) {
+		if !loop.Sleep(ctx, delay) {
 			return
 		}
 	}

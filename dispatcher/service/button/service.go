@@ -17,8 +17,8 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/loop"
 	"tocsin/dispatcher/notify"
-	"tocsin/dispatcher/sender/workers"
 	"tocsin/dispatcher/service/oncall"
 	"tocsin/dispatcher/service/silences"
 	"tocsin/dispatcher/telemetry/statelog"
@@ -107,7 +107,7 @@ func (s *Service) Apply(c *config.Config) {
 	ctx, stop := context.WithCancel(s.ctx)
 	s.stop = stop
 	s.running.Go(func() {
-		for s.reconcile(ctx, c); workers.Sleep(ctx, checkInterval); {
+		for s.reconcile(ctx, c); loop.Tick(ctx, checkInterval); {
 			s.reconcile(ctx, c)
 		}
 	})

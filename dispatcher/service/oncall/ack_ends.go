@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"tocsin/dispatcher/loop"
 	"tocsin/dispatcher/policy/ack"
-	"tocsin/dispatcher/sender/workers"
 	"tocsin/fsm/model"
 )
 
@@ -57,7 +57,7 @@ func (e *AckEnds) Run(ctx context.Context) error {
 			return nil
 		case <-e.added:
 		}
-		if !workers.Sleep(ctx, rand.N(maxEndDelay)) {
+		if !loop.Sleep(ctx, rand.N(maxEndDelay)) {
 			return nil
 		}
 		ended := e.take()
@@ -66,7 +66,7 @@ func (e *AckEnds) Run(ctx context.Context) error {
 			for h, end := range ended {
 				e.Add(h, end)
 			}
-			workers.Sleep(ctx, endRetryDelay)
+			loop.Sleep(ctx, endRetryDelay)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/sender/workers"
+	"tocsin/dispatcher/loop"
 	"tocsin/dispatcher/service/authz"
 	"tocsin/fsm/command"
 	"tocsin/fsm/ledger"
@@ -145,7 +145,7 @@ func (s *Resends) awaitOutcomes(ctx context.Context, targets []ResendTarget) []m
 			isOpen := results[i].Status == model.ResendWaiting || results[i].Status == model.ResendFailed
 			mayChange = mayChange || isOpen && !targets[i].IsLimited()
 		}
-		if !mayChange || !time.Now().Before(deadline) || !workers.Sleep(ctx, resendPollInterval) {
+		if !mayChange || !time.Now().Before(deadline) || !loop.Sleep(ctx, resendPollInterval) {
 			return results
 		}
 	}
