@@ -53,6 +53,16 @@ type Change struct {
 	Kind     ChangeKind
 }
 
+// RepeatsEnd reports whether a resolved alert was merely posted again, perhaps with another text. Each Prometheus
+// server does that for 15 minutes. A marker looks the same, but its text is its whole state.
+func (c *Change) RepeatsEnd() bool {
+	if c.Kind != Changed && c.Kind != Refreshed || c.New.IsMarker() {
+		return false
+	}
+	hasSameTimes := c.New.StartsAt == c.Old.StartsAt && c.New.EndsAt == c.Old.EndsAt
+	return hasSameTimes && c.Old.resolvedAt(c.Old.UpdatedAt)
+}
+
 // PutResult describes the effect of a batch of updates.
 type PutResult struct {
 	// Changes lists the changes in the order of the batch, except for refreshes.
