@@ -14,16 +14,8 @@ import (
 // less.
 const minQuorumLoss = 10 * time.Second
 
-// leaveSignOfLife appends an empty entry, unless the cluster is idle. The entry lets the next leader date a
-// loss of the quorum that it has not observed. It also makes each node notice a broken disk (I15).
-func (t *Term) leaveSignOfLife() {
-	if !isIdle(t.r.opts.Machine.View()) {
-		_ = t.e.barrier(t.ctx) // a failure ends the term
-	}
-}
-
 // isIdle reports whether no receiver knows of a firing alert. It depends on the state alone, so that a new
-// leader can tell whether its predecessor has left signs of life.
+// leader can tell whether its predecessor has appended an entry in each gcInterval.
 func isIdle(v *fsm.View) bool {
 	for e := range v.Entries() {
 		if e.IsOpen() && !model.IsHiddenGroup(e.Key.Group) {

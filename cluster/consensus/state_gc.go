@@ -35,9 +35,7 @@ func (t *Term) runGC() {
 		cutoff := model.Millis(now.Add(-t.r.opts.Retention).UnixMilli())
 		gc := command.GC{SilencesBefore: cutoff, EntriesBefore: cutoff, HistoryBefore: cutoff, HistoryMax: model.MaxHistoryEntries}
 		gc.Gone = t.findGoneAlerts(cutoff, time.Since(began) < goneAlertsDelay)
-		// After a read error, propose anyway: applying the command takes a broken disk out of Raft (I15).
-		if hasGarbage, err := t.r.opts.Machine.HasGarbage(gc, model.MillisOf(now)); !hasGarbage && err == nil {
-			t.leaveSignOfLife()
+		if !t.isNeeded(gc, now) {
 			continue
 		}
 		var err error
@@ -48,6 +46,16 @@ func (t *Term) runGC() {
 			t.r.log.Warn("Failed to delete old state; retrying in a minute", "err", err)
 		}
 	}
+}
+
+// isNeeded reports whether to propose gc. While alerts fire, it is needed even without garbage: the entry lets the
+// next leader date a loss of the quorum that it has not observed, and makes each node notice a broken disk (I15).
+func (t *Term) isNeeded(gc command.GC, now time.Time) bool {
+	if !isIdle(t.r.opts.Machine.View()) {
+		return true
+	}
+	hasGarbage, err := t.r.opts.Machine.HasGarbage(gc, model.MillisOf(now))
+	return hasGarbage || err != nil // applying the command takes an unreadable disk out of Raft
 }
 
 // findGoneAlerts returns the alerts that no notification will ever remove from the ledger (I29). For

@@ -28,9 +28,8 @@ tests:
   - { series: 'tocsin_raft_voters_reachable{job="tocsin",instance="a"}', values: '3x180' }
   - { series: 'tocsin_raft_voters{job="tocsin",instance="alone"}', values: '1x180' }
   - { series: 'tocsin_raft_voters_reachable{job="tocsin",instance="alone"}', values: '1x180' }
-  # Empty entries are committed, but never applied.
-  - { series: 'tocsin_raft_commit_index{job="tocsin",instance="a"}', values: '0+410x180' }
-  - { series: 'tocsin_raft_commit_index{job="tocsin",instance="b"}', values: '0+410x180' }
+  - { series: 'tocsin_raft_commit_index{job="tocsin",instance="a"}', values: '0+400x180' }
+  - { series: 'tocsin_raft_commit_index{job="tocsin",instance="b"}', values: '0+400x180' }
   - { series: 'tocsin_raft_applied_index{job="tocsin",instance="a"}', values: '0+400x180' }
   - { series: 'tocsin_raft_applied_index{job="tocsin",instance="b"}', values: '0 0+400x179' }
   - { series: 'tocsin_raft_storage_failed{job="tocsin",instance="a"}', values: '0x180' }
