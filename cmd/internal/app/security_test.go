@@ -101,9 +101,8 @@ func openOnLoopbackWithLogger(t *testing.T, logger *slog.Logger, configure func(
 	s := app.DefaultSettings()
 	s.DataDir = t.TempDir()
 	s.ConfigFile = filepath.Join(t.TempDir(), "c.yml")
-	if err := os.WriteFile(s.ConfigFile, []byte("route: {receiver: x}\nreceivers: [{name: x}]\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	// Without an integration, the status would have a warning.
+	writeFile(t, s.ConfigFile, "route: {receiver: x}\nreceivers: [{name: x, webhook_configs: [{url: 'http://127.0.0.1:1/'}]}]\n")
 	s.Cluster.ListenAddress = "127.0.0.1:0"
 	configure(&s)
 	n, err := app.Open(t.Context(), app.Options{Settings: s, Logger: logger, Overrides: app.Overrides{NoWeb: true}})
@@ -263,7 +262,8 @@ func TestStatusNeedsNoDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	isHealthy := func(status string) bool {
-		return strings.Contains(status, `"held":true`) && !strings.Contains(status, "warnings")
+		// A new node is ready a moment before it runs its first configuration.
+		return strings.Contains(status, `"held":true`) && strings.Contains(status, `"config_rev":1`) && !strings.Contains(status, "warnings")
 	}
 	waitFor(t, realTimeout, "the node is healthy", func() bool { return isHealthy(statusOf(t, n)) })
 	if err := os.Remove(tlsConfig); err != nil {
