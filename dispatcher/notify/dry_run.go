@@ -37,7 +37,7 @@ func StandIn(n int) string { return "xmasked" + strconv.Itoa(n) + "x" }
 
 var standIns = regexp.MustCompile(`(?i)(xmasked\d+x)+`)
 
-// masked builds the integration anew, with Options.MaskForPreview applied. Previews are too rare to keep it in memory.
+// masked builds the integration again, with Options.MaskForPreview applied. Previews are too rare to keep it in memory.
 func (i *Integration) masked() *Integration {
 	single := amconfig.Receiver{Name: i.receiver}
 	list := reflect.ValueOf(&single).Elem().Field(listFields[i.Name()])

@@ -88,7 +88,7 @@ func openOnCopy(ctx context.Context, o Options, temp *datadir.TempCopy, firstPro
 }
 
 // deferTempCopyClose registers a closer that saves what it can of the temporary copy, after the node
-// has closed its files for good. A restart leaves that to openOrCopy, which can fall back to the copy.
+// has closed its files permanently. A restart leaves that to openOrCopy, which can fall back to the copy.
 func (n *Node) deferTempCopyClose() error {
 	if temp := n.opts.temp; temp != nil {
 		n.closers.push("temporary copy of the data directory", closeTimeout, func(context.Context) error {
