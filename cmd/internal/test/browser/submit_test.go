@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
 	"tocsin/cmd/internal/test/testkit"
@@ -21,12 +20,9 @@ import (
 // are 180 ms apart by their own times, so the speed of the machine does not matter.
 func (p *tab) doubleClick(selector, effect string) {
 	p.t.Helper()
-	at, began := p.centerOf(selector), time.Now()
-	for i := range 2 {
-		when := input.TimeSinceEpoch(float64(began.UnixMilli()+int64(i)*180) / 1000)
-		for _, kind := range []input.DispatchMouseEventType{"mousePressed", "mouseReleased"} {
-			p.do(call(input.DispatchMouseEvent, input.DispatchMouseEventParams{Type: kind, X: at[0], Y: at[1], Button: "left", ClickCount: 1, Timestamp: when}))
-		}
+	point, began := p.centerOf(selector), time.Now()
+	for _, at := range []time.Time{began, began.Add(180 * time.Millisecond)} {
+		p.clickAt(point, at)
 		p.awaitText("#groups", effect)
 		p.await("nothing is being saved", `!document.querySelector("[aria-busy]")`)
 	}

@@ -26,6 +26,8 @@ type tab struct {
 	ctx context.Context
 	// blockedURL, if set, is a URL that the security policy is expected to block.
 	blockedURL string
+	// clickedAt is the time that the events of the latest click carried.
+	clickedAt time.Time
 }
 
 // openTab opens address in a new tab. A script exception or a security policy violation fails the
@@ -117,11 +119,27 @@ func (p *tab) isTrue(expression string) bool {
 	return err == nil && result
 }
 
-// click clicks the center of an element with the mouse.
+// click clicks the center of an element with the mouse. The page refuses a click that follows an update or
+// another click sooner than a person can react, so the events are dated a second after both.
 func (p *tab) click(selector string) {
 	p.t.Helper()
-	at := p.centerOf(selector)
-	p.do(chromedp.MouseClickXY(at[0], at[1]))
+	point := p.centerOf(selector)
+	if now := time.Now(); now.After(p.clickedAt) {
+		p.clickedAt = now
+	}
+	p.clickedAt = p.clickedAt.Add(time.Second)
+	p.clickAt(point, p.clickedAt)
+}
+
+// clickAt clicks a point of the screen, with events that have the given time.
+func (p *tab) clickAt(point [2]float64, at time.Time) {
+	p.t.Helper()
+	seconds := input.TimeSinceEpoch(float64(at.UnixMilli()) / 1000)
+	for _, kind := range []input.DispatchMouseEventType{"mousePressed", "mouseReleased"} {
+		p.do(call(input.DispatchMouseEvent, input.DispatchMouseEventParams{
+			Type: kind, X: point[0], Y: point[1], Button: "left", ClickCount: 1, Timestamp: seconds,
+		}))
+	}
 }
 
 // centerOf scrolls an element into view, and returns the coordinates of its center.
