@@ -38,6 +38,9 @@ func (s Seen) String() string {
 	return strconv.FormatInt(s.latestStart, 36) + "." + strconv.FormatUint(s.hashSum, 36)
 }
 
+// WithoutStart returns a Seen that depends only on which alerts were shown.
+func (s Seen) WithoutStart() Seen { return Seen{hashSum: s.hashSum} }
+
 // Matches reports whether these are the alerts that were shown, even if some have fired again since.
 func (s Seen) Matches(alerts []*Alert) bool { return NewSeen(alerts).hashSum == s.hashSum }
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"html"
 	"net/http"
+	"net/url"
 	"regexp"
 	"sync"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/policy/ack"
 	"tocsin/httpapi/access"
 )
@@ -66,6 +68,16 @@ type submission [sha256.Size]byte
 func submissionOf(c echo.Context) submission {
 	s, _ := c.Get(submissionKey).(submission)
 	return s
+}
+
+// buttonQuery returns the part of a button's query that identifies it. That leaves out when its alerts started,
+// which changes if a second Prometheus reports an earlier start.
+func buttonQuery(target *url.URL) string {
+	q := target.Query()
+	if q.Has("seen") {
+		q.Set("seen", alert.ParseSeen(q.Get("seen")).WithoutStart().String())
+	}
+	return q.Encode()
 }
 
 // recordID returns the ID for an acknowledgement, a note or an override that the submission creates.
@@ -131,7 +143,7 @@ func (u *UI) once(next echo.HandlerFunc) echo.HandlerFunc {
 		}
 		// The buttons of a page share its token, and differ in their URL. Nodes may differ in their prefix.
 		s := submission(sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q",
-			access.Actor(r.Context()).Name, tokenOf(r), c.Path()[len(u.prefix):], r.URL.RawQuery)))
+			access.Actor(r.Context()).Name, tokenOf(r), c.Path()[len(u.prefix):], buttonQuery(r.URL))))
 		// With other values, the handler must compare them to what it has saved.
 		a := u.attempts.of(sha256.Sum256(append(s[:], r.PostForm.Encode()...)))
 		select {

@@ -332,3 +332,22 @@ func TestAckWithAnotherReasonIsNoRepetition(t *testing.T) {
 		t.Errorf("the next press = %d, want it to be saved", code)
 	}
 }
+
+func TestLateAckIsARepetitionAlthoughTheStartHasMoved(t *testing.T) {
+	t.Parallel()
+	n := newNode()
+	n.add("Down severity=critical", "down", time.Minute)
+	late := n.page(t, "/").request("/ack")
+	n.groups[0].Alerts[0].Alert.StartsAt -= int64(time.Minute)
+	repeated := request{n.page(t, "/").request("/ack").target, late.form}
+	if repeated.target == late.target {
+		t.Fatalf("the button %s does not depend on the start", late.target)
+	}
+	repeated.send(n.handler(t))
+	n.page(t, "/").request("/ack-end").send(n.handler(t))
+	undone := n.state()
+	submit(t, n.handler(t), "/"+late.target, late.form).expectText("#toast", "Already done")
+	if n.state() != undone {
+		t.Error("the late press has acknowledged the alert again")
+	}
+}

@@ -21,7 +21,8 @@ func TestFrozenNodeHandlesAnAckLate(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	advertiseSites(t, c)
-	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical").API(time.Now()))
+	diskFull := testkit.A("alertname", "DiskFull", "severity", "critical")
+	c.Post(t, diskFull.API(time.Now()))
 	n := c.Nodes[0]
 	var resume atomic.Pointer[func() int]
 	intercept(t, n, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
@@ -45,7 +46,8 @@ func TestFrozenNodeHandlesAnAckLate(t *testing.T) {
 	const button = `.row [formaction^="ack?"]`
 	p.click(button)
 	p.awaitText("#toast", "has moved to another node")
-	p.await("the view has been refreshed", `performance.getEntriesByType("resource").filter(r => r.initiatorType == "fetch").length > 1`)
+	c.Post(t, diskFull.From(-600).API(time.Now())) // a second Prometheus has seen it fire for longer
+	p.awaitText(".row", "10 min")
 	p.click(button)
 	p.awaitText("#toast", "You are on 1 alert")
 	p.click("#toast button")
