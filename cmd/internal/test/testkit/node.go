@@ -90,12 +90,37 @@ func StartNode(t testing.TB, o NodeOptions) *Node {
 	t.Helper()
 	n := Launch(t, o)
 	n.AwaitServing(t)
+	if !n.oracle && !o.NoWait && !slices.ContainsFunc(o.Flags, involvesPeers) {
+		n.awaitFirstVersion(t)
+	}
 	t.Cleanup(func() {
 		if n.Running() {
 			n.Terminate(t, stopTimeout)
 		}
 	})
 	return n
+}
+
+// involvesPeers reports whether a flag can keep a node from starting a cluster by itself.
+func involvesPeers(flag string) bool {
+	name, _, _ := strings.Cut(flag, "=")
+	return slices.Contains([]string{"--cluster.peer", "--cluster.join-token-file", "--raft.bootstrap-expect"}, name)
+}
+
+// awaitFirstVersion waits until the node's file has become the cluster's configuration. A node is ready
+// before that, and a version that a test applied then would take the file's place.
+func (n *Node) awaitFirstVersion(t testing.TB) {
+	t.Helper()
+	hasVersion := Eventually(startTimeout, 20*time.Millisecond, func() bool {
+		rev, isOpen := n.Metric("tocsin_config_rev")
+		if !isOpen {
+			rev, _ = n.Admin.Metric("tocsin_config_rev")
+		}
+		return rev > 0
+	})
+	if !hasVersion {
+		t.Fatalf("%s did not store its configuration within %v", n.Name, startTimeout)
+	}
 }
 
 // AwaitServing waits until a launched node serves and is ready.
