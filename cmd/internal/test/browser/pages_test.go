@@ -45,6 +45,8 @@ func TestPages(t *testing.T) {
 		"config", "cluster", "wall", "history", "history?q=nothing-matches", "history?group=" + group[strings.LastIndexByte(group, '=')+1:], "sign-in", "ack?q=disk",
 	} {
 		p.do(chromedp.Navigate(siteURL(t, n) + "/" + page))
+		// The checker can keep the page so busy that its polls time out, and it would then move to another node.
+		p.eval(`document.body.dataset.nodes = ""`)
 		p.eval(string(checker) + "; ''")
 		for _, s := range []struct {
 			width, height int64
