@@ -134,7 +134,7 @@ func TestRenewedClaimLives(t *testing.T) {
 		if holder.claimToken(k) != token(1) {
 			h.Error("a renewed claim ended")
 		}
-		// The leader may add one log entry per minute. Renewals must add none.
+		// Garbage collection adds one log entry per minute. Renewals must add none.
 		if grew := leaderOf(nodes...).Status().Node.LastIndex - before; grew > 3 {
 			h.Errorf("forty renewals added %d log entries, want them kept in memory", grew)
 		}

@@ -7,70 +7,21 @@ import (
 	"tocsin/fsm/command"
 	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
-	"tocsin/store"
 )
-
-// garbage is everything that a GC command changes, in the order of the changes. That order affects the
-// state hash, so it must be the same in all releases.
-type garbage struct {
-	silences   []*model.Silence
-	entries    []collectedEntry
-	records    []model.Record
-	deliveries []uint64
-}
-
-// collectedEntry is a ledger entry that is deleted, or else stored without the alerts that are gone.
-type collectedEntry struct {
-	entry     model.Entry
-	isDeleted bool
-}
-
-// findGarbage returns what c changes in the state of v and tx, if it is applied at the given time.
-func findGarbage(v *View, tx *store.Tx, c command.GC, now model.Millis) (g garbage, err error) {
-	if c.SilencesBefore > 0 {
-		g.silences = v.expiredSilences(c.SilencesBefore)
-	}
-	if c.EntriesBefore > 0 {
-		g.entries = v.collectedEntries(c.EntriesBefore, c.Gone)
-	}
-	for _, kind := range model.TimedKinds {
-		g.records = append(g.records, v.expiredTimedRecords(kind, c.HistoryBefore, now)...)
-	}
-	g.records = append(g.records, v.expiredRecords(c.HistoryBefore, now)...)
-	g.deliveries, err = v.expiredDeliveries(tx, c)
-	return g, err
-}
-
-// HasGarbage reports whether c would change the state if it were applied at the given time.
-func (m *Machine) HasGarbage(c command.GC, now model.Millis) (bool, error) {
-	var g garbage
-	err := m.state.View(func(tx *store.Tx) (err error) {
-		g, err = findGarbage(m.View(), tx, c, now)
-		return err
-	})
-	return len(g.silences)+len(g.entries)+len(g.records)+len(g.deliveries) > 0, err
-}
 
 // collect deletes data that is older than its retention period.
 func (s *stage) collect(c command.GC) command.Result {
-	g, err := findGarbage(s.v, s.tx, c, s.stamp)
-	s.recordErr(err)
-	for _, sil := range g.silences {
-		s.deleteSilence(sil)
+	if c.SilencesBefore > 0 {
+		s.collectSilences(c.SilencesBefore)
 	}
-	for _, e := range g.entries {
-		if e.isDeleted {
-			s.deleteEntry(&e.entry)
-		} else {
-			s.storeEntry(e.entry)
-		}
+	if c.EntriesBefore > 0 {
+		s.collectEntries(c.EntriesBefore, c.Gone)
 	}
-	for _, r := range g.records {
-		s.deleteRecord(r)
+	for _, kind := range model.TimedKinds {
+		s.collectEnded(kind, c.HistoryBefore)
 	}
-	for _, seq := range g.deliveries {
-		s.deleteDelivery(seq)
-	}
+	s.collectRecords(c.HistoryBefore)
+	s.collectHistory(c)
 	return command.Result{Code: command.CodeOK}
 }
 
@@ -78,98 +29,101 @@ func (s *stage) collect(c command.GC) command.Result {
 // state, so all releases must use the same value.
 const maxEndedBytes = 2 << 20
 
-// expiredTimedRecords returns the timed records of a kind that ended before cutoff. It also returns the
+// collectEnded deletes the timed records of a kind that ended before cutoff. It also deletes the
 // oldest ended ones beyond maxEndedBytes, or beyond three quarters of the room that the others
-// leave. So their deletion makes room for a new record, unless none has ended.
-func (v *View) expiredTimedRecords(kind model.RecordKind, cutoff, now model.Millis) []model.Record {
+// leave. So there is room for a new record afterwards, unless none has ended.
+func (s *stage) collectEnded(kind model.RecordKind, cutoff model.Millis) {
 	type endedRecord struct {
 		record model.Record
 		until  model.Millis
 	}
 	var ended []endedRecord
 	room := model.MaxRecords
-	for r := range v.Records(kind) {
+	for r := range s.v.Records(kind) {
 		switch l, err := model.LifetimeOf(r); {
 		case err != nil:
 			ended = append(ended, endedRecord{r, -1})
-		case !l.IsOver(now):
+		case !l.IsOver(s.stamp):
 			room--
 		default:
 			ended = append(ended, endedRecord{r, l.Until})
 		}
 	}
 	slices.SortStableFunc(ended, func(a, b endedRecord) int { return cmp.Compare(b.until, a.until) })
-	var expired []model.Record
 	size := 0
 	for i, a := range ended {
 		size += len(a.record.Body)
 		if a.until < cutoff || i >= room*3/4 || size > maxEndedBytes {
-			expired = append(expired, a.record)
+			s.deleteRecord(a.record)
 		}
 	}
-	return expired
 }
 
-// expiredRecords returns the quorum losses that were recorded before cutoff, and the expired notes.
-func (v *View) expiredRecords(cutoff, now model.Millis) []model.Record {
+// collectRecords deletes expired notes, and the quorum losses that were recorded before cutoff.
+func (s *stage) collectRecords(cutoff model.Millis) {
 	var expired []model.Record
-	for r := range v.Records(model.RecordQuorumLoss) {
+	for r := range s.v.Records(model.RecordQuorumLoss) {
 		if r.Stamp < cutoff {
 			expired = append(expired, r)
 		}
 	}
-	for r := range v.Records(model.RecordNote) {
-		if r.Stamp+model.NoteRetention <= now {
+	for r := range s.v.Records(model.RecordNote) {
+		if r.Stamp+model.NoteRetention <= s.stamp {
 			expired = append(expired, r)
 		}
 	}
-	return expired
+	for _, r := range expired {
+		s.deleteRecord(r)
+	}
 }
 
-func (v *View) expiredSilences(cutoff model.Millis) []*model.Silence {
+func (s *stage) collectSilences(cutoff model.Millis) {
 	var expired []*model.Silence
-	for sil := range v.Silences() {
+	for sil := range s.v.Silences() {
 		// Do not use IsOver, which treats a silence as over at exactly EndsAt. All releases must
 		// delete the same silences, so this comparison must not change.
 		if sil.EndsAt < cutoff && !sil.Repeats() {
 			expired = append(expired, sil)
 		}
 	}
-	return expired
+	for _, sil := range expired {
+		s.deleteSilence(sil)
+	}
 }
 
-// collectedEntries returns the entries that forget alerts that are gone, and the closed entries whose
+// collectEntries makes the ledger forget the alerts that are gone, and deletes the closed entries whose
 // last change is older than cutoff. An open entry is kept regardless of its age, because its alerts could
 // otherwise never be notified as resolved.
-func (v *View) collectedEntries(cutoff model.Millis, gone model.AlertSet) []collectedEntry {
-	var collected []collectedEntry
-	for before := range v.Entries() {
+func (s *stage) collectEntries(cutoff model.Millis, gone model.AlertSet) {
+	for _, before := range slices.Collect(s.v.Entries()) {
 		isUnused := before.IsUnusedSince(cutoff)
 		after, changed := ledger.Forget(*before, gone, isUnused)
 		switch {
 		case isUnused && !after.IsOpen():
-			collected = append(collected, collectedEntry{entry: *before, isDeleted: true})
+			s.deleteEntry(before)
 		case changed:
-			collected = append(collected, collectedEntry{entry: after})
+			s.storeEntry(after)
 		}
 	}
-	return collected
 }
 
-// expiredDeliveries returns the sequence numbers to delete from the delivery history, oldest first. It
-// stops at the first entry that must be kept.
-func (v *View) expiredDeliveries(tx *store.Tx, c command.GC) ([]uint64, error) {
+// collectHistory deletes entries from the delivery history, oldest first. It stops at the first
+// entry that must be kept.
+func (s *stage) collectHistory(c command.GC) {
 	var expired []uint64
-	for d, err := range tx.OldestDeliveries() {
+	for d, err := range s.tx.OldestDeliveries() {
 		if err != nil {
-			return nil, err
+			s.recordErr(err)
+			return
 		}
 		old := c.HistoryBefore > 0 && d.Stamp < c.HistoryBefore
-		surplus := c.HistoryMax > 0 && v.historyLen-uint64(len(expired)) > c.HistoryMax
+		surplus := c.HistoryMax > 0 && s.v.historyLen-uint64(len(expired)) > c.HistoryMax
 		if !old && !surplus || len(expired) == command.MaxGCDeliveries {
 			break
 		}
 		expired = append(expired, d.Seq)
 	}
-	return expired, nil
+	for _, seq := range expired {
+		s.deleteDelivery(seq)
+	}
 }

@@ -73,9 +73,7 @@ func (v *View) RecordCount(k model.RecordKind) int {
 func (s *stage) setRecord(c command.PutRecord) command.Result {
 	old, exists := s.v.Record(c.Record, c.Name)
 	if !exists && c.Record.IsTimed() && s.v.RecordCount(c.Record) >= model.MaxRecords {
-		for _, r := range s.v.expiredTimedRecords(c.Record, 0, s.stamp) {
-			s.deleteRecord(r) // ended records must not block a new one
-		}
+		s.collectEnded(c.Record, 0) // ended records must not block a new one
 	}
 	switch {
 	case exists && bytes.Equal(old.Body, c.Body):

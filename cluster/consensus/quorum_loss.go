@@ -5,7 +5,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -14,28 +13,15 @@ import (
 // less.
 const minQuorumLoss = 10 * time.Second
 
-// isIdle reports whether no receiver knows of a firing alert. It depends on the state alone, so that a new
-// leader can tell whether its predecessor has appended an entry in each gcInterval.
-func isIdle(v *fsm.View) bool {
-	for e := range v.Entries() {
-		if e.IsOpen() && !model.IsHiddenGroup(e.Key.Group) {
-			return false
-		}
-	}
-	return true
-}
-
 // withoutLeaderFor returns for how long the cluster is known to have had no leader before this node
 // won the election. It returns 0 if there was no earlier leader.
 //
 // This node may merely have been cut off or stopped. But an elected node has every committed entry,
 // and a leader appends one at least every gcInterval. So there was a leader at the last entry of an
 // earlier term, and none gcInterval after it. Between the two, the node's own observation counts.
-// In an idle cluster, a gap in the log means nothing, so only that observation is left.
 func (r *Raft) withoutLeaderFor(e *engine) time.Duration {
-	view, term := r.opts.Machine.View(), e.raft.CurrentTerm()
 	var entry raft.Log
-	for index := e.raft.LastIndex(); entry.Term == 0 || entry.Term >= term; index-- {
+	for index, term := e.raft.LastIndex(), e.raft.CurrentTerm(); entry.Term == 0 || entry.Term >= term; index-- {
 		if index == 0 || e.logs.GetLog(index, &entry) != nil {
 			return 0
 		}
@@ -45,8 +31,7 @@ func (r *Raft) withoutLeaderFor(e *engine) time.Duration {
 	}
 	sinceEntry := time.Since(entry.AppendedAt)
 	observed, hadQuorum := r.quorum.lastOutage()
-	mayHaveBeenIdle := isIdle(view) || view.Term() >= term // this term's entries may have ended the idleness
-	if hadQuorum || mayHaveBeenIdle {
+	if hadQuorum {
 		return min(sinceEntry, observed)
 	}
 	return min(sinceEntry, max(observed, sinceEntry-gcInterval))

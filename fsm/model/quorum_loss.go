@@ -9,7 +9,7 @@ import (
 // QuorumLoss is a period in which the cluster had no leader. The next leader records it.
 type QuorumLoss struct {
 	// From is the start. If the next leader was not running then, the loss may have begun up to a
-	// minute earlier, or any time earlier in an idle cluster. Until is when that leader took over.
+	// minute earlier. Until is when that leader took over.
 	From  Millis `cbor:"1,keyasint,omitempty"`
 	Until Millis `cbor:"2,keyasint,omitempty"`
 }

@@ -31,7 +31,7 @@ func (s *Summary) clusterEvents(h *history.History) (events []apitypes.ReportEve
 	for _, l := range h.QuorumLosses {
 		if from, until := l.From.Time(), l.Until.Time(); until.After(s.Since) && !from.After(s.Until) {
 			// The record does not tell whether its author was running when the loss began.
-			text := "No quorum for at least " + Length(until.Sub(from)) + ", perhaps longer. " + lostFailures
+			text := "No quorum for at least " + Length(until.Sub(from)) + ", perhaps from a minute earlier. " + lostFailures
 			events = append(events, apitypes.ReportEvent{Kind: apitypes.EventQuorumLoss, At: model.At(from), Until: model.At(until), Text: text})
 		}
 	}

@@ -123,8 +123,6 @@ func TestRestartWithoutAQuorumIsAccountedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestCluster(t, 3)
 		n := tc.nodes[0]
-		tc.postTo(n, "Watchdog", time.Now(), time.Now().Add(time.Hour)) // the log of an idle cluster cannot date a loss
-		time.Sleep(10 * time.Second)
 		tc.isolate()
 		tc.receiver.RespondWith(http.StatusServiceUnavailable)
 		tc.postTo(n, "Down", time.Now(), time.Now().Add(time.Hour))
@@ -142,7 +140,7 @@ func TestRestartWithoutAQuorumIsAccountedFor(t *testing.T) {
 		for _, n := range tc.nodes {
 			n.expectText(t, whyDownPath, note)
 			n.expectText(t, "/notifications", note)
-			n.expectText(t, reportPath, "sent without a quorum, so failed attempts may be missing", "No quorum for at least ", "perhaps longer")
+			n.expectText(t, reportPath, "sent without a quorum, so failed attempts may be missing", "No quorum for at least ", "perhaps from a minute earlier")
 		}
 	})
 }

@@ -130,8 +130,8 @@ func TestBackupUnderLoad(t *testing.T) {
 	t.Parallel() // not earlier, because the load would delay other tests
 
 	// Without writes, the backup equals the state of every node. The backup's own audit entry is
-	// written first, so the backup includes it. But the leader may delete old data at any time,
-	// and the hash covers that, so the hashes are comparable only at the same index.
+	// written first, so the backup includes it. But even an idle leader appends an entry each minute,
+	// and the hash covers it, so the hashes are comparable only at the same index.
 	last := snapshot(t, "save", filepath.Join(dir, "backup3"), "--address", old.Nodes[1].AdminAddress())
 	var state nodeState
 	ok := testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool {
