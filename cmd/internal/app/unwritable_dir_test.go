@@ -164,7 +164,7 @@ func TestOutdatedNodeDoesNotSendFirst(t *testing.T) {
 		s.partition(drained, s.nodes)
 		check(drained.Close(context.Background()))
 		s.nodes = s.nodes[:2]
-		const alerts = 20
+		const alerts = 150
 		for i := range alerts {
 			s.fire(fmt.Sprint("New", i))
 		}
