@@ -183,3 +183,32 @@ func TestFallbackGetsMutedEndWhileOtherAlertsFire(t *testing.T) {
 		tc.expectMessages("sms resolved a")
 	})
 }
+
+// Two nodes without a quorum have both sent, n1 last. Then the receiver breaks. n0's failed attempt announces the
+// time of its older message, which must not restart n1's fallback timer.
+func TestPeersFailureKeepsFallbackTimer(t *testing.T) {
+	for name, respond := range map[string]func(context.Context, int, *notify.Message) notify.Result{
+		"refused": failsWith("503"), "no response": succeedsAfter(60 * minute),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 2, fallbackConfig, func(tc *testCluster) {
+				partition(5, tc.nodes[1], tc.nodes[0])
+				tc.fire("a")
+				tc.sleepUntil(minute)
+				partition(5, tc.nodes...)
+				tc.fire("b")
+				tc.sleepUntil(5 * minute)
+				tc.clearNotifications()
+				partition(5, tc.nodes[1], tc.nodes[0])
+				tc.breakReceiver("hook", 0, 20*minute, respond)
+				tc.fire("c")
+				tc.sleepUntil(20 * minute)
+				got := tc.notifications()
+				tc.sleepUntil(25 * minute)
+				if len(got) == 0 || got[0].at > 11*minute+10*sec {
+					tc.t.Errorf("notified %v, want sms by 11m10s", got)
+				}
+			})
+		})
+	}
+}

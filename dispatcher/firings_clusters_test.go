@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -30,12 +31,34 @@ func (b *inbox) postedAlert(step storyStep) alert.Alert {
 	return a
 }
 
+// links records which of three nodes are cut off from the others.
+type links struct{ isCutOff [3]atomic.Bool }
+
+func (l *links) reaches(a, b int) bool {
+	return a == b || !l.isCutOff[a].Load() && !l.isCutOff[b].Load()
+}
+
+// change applies a step that splits or heals the network. It reports false for any other step.
+func (l *links) change(step storyStep) bool {
+	switch step.op {
+	case "split", "heal":
+		for i := range l.isCutOff {
+			l.isCutOff[i].Store(step.op == "split")
+		}
+	case "cut", "reconnect":
+		l.isCutOff[step.node].Store(step.op == "cut")
+	default:
+		return false
+	}
+	return true
+}
+
 // alertmanagerTrio is a cluster of three Alertmanagers, which gossip their notification logs.
 type alertmanagerTrio struct {
 	*inbox
-	nodes   [3]*alertmanager
-	isDown  [3]atomic.Bool
-	isSplit atomic.Bool
+	links
+	nodes  [3]*alertmanager
+	isDown [3]atomic.Bool
 }
 
 func (s *story) playAlertmanagers(t *testing.T) *inbox {
@@ -44,7 +67,7 @@ func (s *story) playAlertmanagers(t *testing.T) *inbox {
 		c.t0 = time.Now()
 		for i := range c.nodes {
 			c.nodes[i] = newAlertmanager(t, &scenario{config: s.config})
-			c.nodes[i].log.SetBroadcast(c.gossip)
+			c.nodes[i].log.SetBroadcast(func(entries []byte) { c.gossip(i, entries) })
 			c.startDispatcher(i)
 		}
 		for _, step := range s.steps {
@@ -63,9 +86,14 @@ func (c *alertmanagerTrio) apply(t *testing.T, i int, step storyStep) {
 	case step.op == "start" && i == step.node:
 		u.alerts = newAlertmanager(t, &scenario{config: c.config}).alerts // they are only in memory
 		c.isDown[i].Store(false)
+		for peer, p := range c.nodes {
+			c.gossip(peer, orPanic(p.log.MarshalBinary()))
+		}
 		c.startDispatcher(i)
 	case step.op == "silence":
 		u.apply(scenarioEvent{create: step.silence})
+	case c.change(step):
+		c.gossip(i, orPanic(u.log.MarshalBinary()))
 	case c.isDown[i].Load():
 	case step.op == "post":
 		a := c.postedAlert(step)
@@ -78,9 +106,6 @@ func (c *alertmanagerTrio) apply(t *testing.T, i int, step storyStep) {
 	case step.op == "stop" && i == step.node, step.op == "end":
 		u.dispatcher.Stop()
 		c.isDown[i].Store(true)
-	case step.op == "split", step.op == "heal":
-		c.isSplit.Store(step.op == "split")
-		c.gossip(orPanic(u.log.MarshalBinary()))
 	}
 }
 
@@ -88,7 +113,7 @@ func (c *alertmanagerTrio) startDispatcher(i int) {
 	u, events := c.nodes[i], eventrecorder.NopRecorder()
 	wait := func() (d time.Duration) {
 		for ahead := range i {
-			if !c.isDown[ahead].Load() && !c.isSplit.Load() {
+			if !c.isDown[ahead].Load() && c.reaches(i, ahead) {
 				d += 15 * sec
 			}
 		}
@@ -102,11 +127,11 @@ func (c *alertmanagerTrio) startDispatcher(i int) {
 	go u.dispatcher.Run(time.Now())
 }
 
-func (c *alertmanagerTrio) gossip(entries []byte) {
-	if c.isSplit.Load() {
-		return
-	}
-	for _, u := range c.nodes {
+func (c *alertmanagerTrio) gossip(from int, entries []byte) {
+	for to, u := range c.nodes {
+		if !c.reaches(from, to) || c.isDown[from].Load() || c.isDown[to].Load() {
+			continue
+		}
 		go func() { // the sender's log is locked
 			if err := u.log.Merge(entries); err != nil {
 				u.t.Error(err)
@@ -130,12 +155,25 @@ func (c *alertmanagerTrio) Notify(ctx context.Context, alerts ...*amalert.Alert)
 // tocsinTrio is a cluster of three Tocsin nodes.
 type tocsinTrio struct {
 	*inbox
+	links
 	cluster *testCluster
-	// nodes has nil for a node that is down.
+	// nodes has nil for a node that is down, and disks has what such a node has saved.
 	nodes     []*node
+	disks     [3]savedState
 	configRev uint64
-	isSplit   atomic.Bool
+	// lacksRaft marks the nodes that only gossip, as with a full disk. first is the node that ranks first.
+	lacksRaft [3]bool
+	first     int
 }
+
+// savedState is the state of a node when it stopped. Its overlays stay in the cluster's gossip.
+type savedState struct {
+	at      time.Time
+	entries map[model.DeliveryKey]*model.Entry
+	alerts  []alert.Alert
+}
+
+func nodeIndex(id model.NodeID) int { return orPanic(strconv.Atoi(string(id[1:]))) }
 
 func (s *story) playTocsin(t *testing.T) *inbox {
 	c := &tocsinTrio{inbox: &inbox{story: s}, configRev: 1}
@@ -143,8 +181,10 @@ func (s *story) playTocsin(t *testing.T) *inbox {
 		c.t0 = tc.t0
 		c.cluster = tc
 		c.nodes = slices.Clone(tc.nodes)
-		tc.respond = c.respond
-		tc.gossip.partitioned = func(_, _ model.NodeID) bool { return c.isSplit.Load() }
+		for _, n := range c.nodes {
+			n.respond = c.responder(n)
+		}
+		tc.gossip.partitioned = func(a, b model.NodeID) bool { return !c.reaches(nodeIndex(a), nodeIndex(b)) }
 		for _, step := range s.steps {
 			tc.sleepUntil(step.at)
 			c.apply(step)
@@ -153,14 +193,16 @@ func (s *story) playTocsin(t *testing.T) *inbox {
 	return c.inbox
 }
 
-func (c *tocsinTrio) respond(ctx context.Context, _ int, sent *notify.Message) notify.Result {
-	var m inboxMessage
-	for _, a := range sent.Alerts {
-		if !a.Resolved || c.sendResolved {
-			m.add(a.Alert.Annotations.Get("n"), a.Resolved)
+func (c *tocsinTrio) responder(n *node) func(context.Context, int, *notify.Message) notify.Result {
+	return func(ctx context.Context, _ int, sent *notify.Message) notify.Result {
+		m := inboxMessage{from: n.id, isDegraded: sent.Degraded}
+		for _, a := range sent.Alerts {
+			if !a.Resolved || c.sendResolved {
+				m.add(a.Alert.Annotations.Get("n"), a.Resolved)
+			}
 		}
+		return c.receive(ctx, m)
 	}
-	return c.receive(ctx, m)
 }
 
 func (c *tocsinTrio) running() []*node {
@@ -182,42 +224,113 @@ func (c *tocsinTrio) apply(step storyStep) {
 			n.apply(c.configRev, c.config)
 		}
 	case "stop":
-		ctx, cancel := context.WithTimeout(tc.t.Context(), sec)
-		defer cancel()
-		_ = c.nodes[step.node].Stop(ctx) // fails if it aborts a send
-		c.nodes[step.node] = nil
-		c.updateQuorum()
+		c.stop(step.node)
 	case "start":
-		n := tc.addNode(step.node, len(c.nodes), func(o *dispatcher.Options) { o.LeftAt = time.Now() }) // it has saved nothing
-		for r := range c.running()[0].store.All() {
-			n.Merge([]alert.Alert{*r.Load()})
+		c.start(step.node)
+	case "lose raft", "regain raft":
+		c.lacksRaft[step.node] = step.op == "lose raft"
+		c.updateQuorum()
+	case "rank first":
+		c.first = step.node
+		c.updateQuorum()
+	default:
+		if c.change(step) {
+			c.updateQuorum()
 		}
-		c.nodes[step.node] = n
-		c.updateQuorum()
-		n.apply(c.configRev, c.config)
-	case "split", "heal":
-		c.isSplit.Store(step.op == "split")
-		c.updateQuorum()
 	}
 }
 
-// updateQuorum tells each running node its rank, and whether it has a quorum.
+func (c *tocsinTrio) stop(i int) {
+	n := c.nodes[i]
+	ctx, cancel := context.WithTimeout(c.cluster.t.Context(), sec)
+	defer cancel()
+	_ = n.Stop(ctx) // fails if it aborts a send
+	n.leaveQuorum()
+	c.disks[i] = savedState{at: time.Now(), entries: n.ledger.frozen}
+	for r := range n.store.All() {
+		c.disks[i].alerts = append(c.disks[i].alerts, *r.Load())
+	}
+	c.nodes[i] = nil
+	c.updateQuorum()
+}
+
+func (c *tocsinTrio) start(i int) {
+	saved := c.disks[i]
+	n := c.cluster.addNode(i, len(c.nodes), func(o *dispatcher.Options) { o.LeftAt = saved.at })
+	n.respond = c.responder(n)
+	n.overlays.restart()
+	n.loseQuorum()
+	n.ledger.mu.Lock()
+	n.ledger.frozen = saved.entries
+	n.ledger.mu.Unlock()
+	for _, a := range saved.alerts {
+		n.Merge([]alert.Alert{alert.Restore(a, time.Now(), a.Resolved(saved.at))})
+	}
+	c.nodes[i] = n
+	c.updateQuorum()
+	n.apply(c.configRev, c.config)
+}
+
+// reachableFrom returns the running nodes that node i reaches, in the order of their ranks.
+func (c *tocsinTrio) reachableFrom(i int) (nodes []int) {
+	for rank := range c.nodes {
+		if peer := (c.first + rank) % len(c.nodes); c.nodes[peer] != nil && c.reaches(i, peer) {
+			nodes = append(nodes, peer)
+		}
+	}
+	return nodes
+}
+
+// updateQuorum lets the nodes that reach each other exchange their overlays and alerts. It then tells each running node
+// its rank, and whether it has a quorum.
 func (c *tocsinTrio) updateQuorum() {
-	running := c.running()
-	for rank, n := range running {
-		reachable := len(running)
-		if c.isSplit.Load() {
-			rank, reachable = 0, 1
+	for i, n := range c.nodes {
+		for _, peer := range c.reachableFrom(i) {
+			if n != nil && peer != i {
+				n.overlays.fetchFrom(c.nodes[peer].overlays)
+				n.fetchAlertsFrom(c.nodes[peer])
+			}
 		}
+	}
+	for i, n := range c.nodes {
+		if n == nil {
+			continue
+		}
+		reachable := c.reachableFrom(i)
+		voters := slices.DeleteFunc(slices.Clone(reachable), func(peer int) bool { return c.lacksRaft[peer] })
+		hasQuorum := len(voters) > 1 && !c.lacksRaft[i]
 		n.ledger.mu.Lock()
-		n.ledger.rank = rank
-		n.ledger.numNodes = reachable
-		n.ledger.reachable = reachable
+		n.ledger.rank = slices.Index(reachable, i)
+		n.ledger.numNodes = len(reachable)
+		n.ledger.reachable = len(reachable)
+		n.ledger.quorumElsewhere = len(voters) > 1 && !hasQuorum
 		n.ledger.mu.Unlock()
-		if reachable > 1 {
+		if hasQuorum {
 			n.regainQuorum()
-		} else if n.ledger.Quorum().Held {
-			n.loseQuorum()
+		} else {
+			n.leaveQuorum()
 		}
+	}
+}
+
+// fetchAlertsFrom merges the alerts that package alertsync would get from a peer.
+func (n *node) fetchAlertsFrom(peer *node) {
+	now := time.Now()
+	for r := range peer.store.All() {
+		a := r.Load()
+		_, isKnown := n.store.Get(a.Hash)
+		if isOffered := !a.Kept(now) && (!a.Resolved(now) || r.Holds() > 0); isOffered || isKnown {
+			n.Merge([]alert.Alert{alert.Restore(*a, now, true)})
+		}
+		if a.Resolved(now) {
+			n.store.StopKeeping(a.Hash, now)
+		}
+	}
+}
+
+// leaveQuorum is like loseQuorum, but a node that has no quorum keeps its lagging ledger.
+func (n *node) leaveQuorum() {
+	if n.ledger.Quorum().Held {
+		n.loseQuorum()
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
 )
 
 // storyInterval is the default of both group_interval and resolve_timeout.
@@ -38,6 +39,8 @@ type story struct {
 type firing struct {
 	job, name string
 	from, to  time.Duration
+	// timesOut is set if the source just stops posting.
+	timesOut bool
 }
 
 type storyStep struct {
@@ -46,7 +49,7 @@ type storyStep struct {
 	// firing and endsAt describe a post.
 	firing int
 	endsAt time.Duration
-	// node is stopped or started.
+	// node is the node that the step affects.
 	node    int
 	silence *plannedSilence
 }
@@ -164,7 +167,10 @@ type inbox struct {
 
 // inboxMessage lists the indexes of the firings in a message.
 type inboxMessage struct {
-	at               time.Duration
+	at time.Duration
+	// from is the node of Tocsin that has sent the message. isDegraded is set if it had no claim.
+	from             model.NodeID
+	isDegraded       bool
 	firing, resolved []int
 }
 
@@ -212,12 +218,17 @@ func (b *inbox) accept(m inboxMessage) bool {
 	return true
 }
 
+// jobOf returns the group of a message.
+func (b *inbox) jobOf(m inboxMessage) string {
+	return b.firings[slices.Concat(m.firing, m.resolved)[0]].job
+}
+
 // transcript returns the messages about one group.
 func (b *inbox) transcript(job string) string {
 	var text strings.Builder
 	for _, m := range b.messages {
-		if b.firings[slices.Concat(m.firing, m.resolved)[0]].job == job {
-			fmt.Fprintf(&text, " %.0fs: firing %v resolved %v;", m.at.Seconds(), m.firing, m.resolved)
+		if b.jobOf(m) == job {
+			fmt.Fprintf(&text, " %.0fs %s: firing %v resolved %v;", m.at.Seconds(), m.from, m.firing, m.resolved)
 		}
 	}
 	return text.String()

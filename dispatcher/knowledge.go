@@ -43,7 +43,7 @@ func (r *recipient) knownBeforeRenotifying(v *view) model.Entry {
 }
 
 // knownEntry returns the ledger's entry, with the messages that the ledger hasn't recorded yet.
-func (r *recipient) knownEntry() model.Entry { return r.dispatcher.sending.Known(r.key) }
+func (r *recipient) knownEntry() model.Entry { return r.sender.Known() }
 
 // withoutImported gives the group's alerts their own hashes, if e was imported from Alertmanager. The caller must not
 // hold g.mu.

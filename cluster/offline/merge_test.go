@@ -5,6 +5,9 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
+
+	"tocsin/fsm/model"
+	"tocsin/fsm/wire"
 )
 
 // Virtual time stands still in this test, so Run's timer never fires.
@@ -31,6 +34,29 @@ func TestOverlaysAreMergedWithoutTheTimer(t *testing.T) {
 
 		n.send(t, 2, 3)
 		expectPending("after a send that ends with a quorum", 0)
+	})
+}
+
+// A peer has sent "resolved", and this node "firing" after it. Merging the peer's overlay later, or as it is, would put
+// the alerts in doubt.
+func TestIncludedOverlayIsMergedWithoutDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, "a")
+		defer n.run()()
+		own := n.send(t, 1, 1)
+		peers := model.Overlay{Key: own.Key, Origin: "b", Epoch: 1, Seq: 1, Resolved: own.Must}
+		n.Receive(wire.Encode(&peers))
+		own.Seq++
+		own.Includes = []model.OverlayMark{peers.Mark()}
+		n.Announce(own)
+
+		n.ledger.quorum.Store(true)
+		n.QuorumChanged()
+		synctest.Wait()
+		e, ok := n.ledger.Machine.View().Entry(own.Key)
+		if !ok || !e.Must.Equal(own.Must) || !peers.IsCoveredBy(e.Merged) {
+			t.Errorf("the ledger has %+v, want both overlays, and the alerts %v for certain", e, own.Must)
+		}
 	})
 }
 

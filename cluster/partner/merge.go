@@ -40,23 +40,19 @@ func (r *replica) overlay(v *fsm.View, s *reportedEntry) (model.Overlay, bool) {
 		Key: s.Key, Origin: model.PartnerOrigin(r.cluster), Epoch: s.Epoch, Seq: s.Seq,
 		Must: s.Must, Maybe: s.Maybe, Resolved: s.Resolved, Doubt: s.Doubt, Data: s.Data,
 	}
-	if o.Seq == 0 || isCovered(o, e.Merged) {
+	if o.Seq == 0 || o.IsCoveredBy(e.Merged) {
 		return o, false
 	}
 	if s.Stamp > 0 {
 		o.Stamp = s.Stamp - model.Millis(r.clockAhead.Milliseconds())
 	}
-	if e.OwnRev == 0 || isCovered(model.Overlay{Origin: selfOf(v), Seq: e.OwnRev}, s.Seen) {
+	if own := (model.Overlay{Origin: selfOf(v), Seq: e.OwnRev}); e.OwnRev == 0 || own.IsCoveredBy(s.Seen) {
 		o.BaseRev, o.BaseGen = e.Rev, e.Gen
 		// This cluster's failed attempts may have reached the receiver anyway. The partner does not
 		// know about them, so keep their alerts in Maybe.
 		o.Maybe = o.Maybe.Union(e.Maybe.Intersect(e.Doubt.Alerts).Minus(o.Must).Minus(o.Resolved))
 	}
 	return o, true
-}
-
-func isCovered(o model.Overlay, marks []model.OverlayMark) bool {
-	return slices.ContainsFunc(marks, func(m model.OverlayMark) bool { return m.Covers(o) })
 }
 
 // change is a list of commands that must be in the same log entry.

@@ -139,24 +139,6 @@ func compareData(a, b model.Data) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// WithOverlays returns e with the alert sets that it will have once the overlays, the records of messages sent
-// without a claim, are merged. Its revisions and claim are unchanged.
-//
-// A live claim is ignored. Merge would treat the claim's notification as concurrent with every overlay. Since the
-// claim cannot end without a quorum, no message sent meanwhile would ever count as certainly delivered. Instead, the
-// caller must account for the claim's alerts once, with [MaybeDelivered].
-func WithOverlays(e model.Entry, overlays []model.Overlay) model.Entry {
-	if len(overlays) == 0 {
-		return e
-	}
-	f := e
-	f.Claim, f.Branches = nil, unpinned(e.Branches)
-	for _, o := range overlays {
-		f, _ = Merge(f, o, 0)
-	}
-	return withKnowledge(e, &f)
-}
-
 // WithSettlement returns e with the alert sets that it will have once s is applied. The settled
 // claim is removed, but the entry's revisions are unchanged.
 func WithSettlement(e model.Entry, s model.Settlement) model.Entry {

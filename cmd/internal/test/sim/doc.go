@@ -38,6 +38,9 @@
 // In three runs out of four the Raft log is compacted after a few entries, so a node that was away
 // needs a snapshot (logLimits). The step "absent" keeps a node away for long enough.
 //
+// -sim.menu=no-quorum selects long runs that lose the quorum step by step, and regain it only late. Nodes
+// gossip without Raft, lag, are left alone and rejoin, while the alerts time out and return (no_quorum_test.go).
+//
 // A step may have no effect, for example if it breaks a disk that is never written to. The faults
 // of the following sections are therefore counted when they take effect, and TestSimulation prints
 // the totals.
@@ -83,6 +86,9 @@
 // The nodes report each flush, and firings_test.go follows every alert that fires unmuted at one
 // (I1). Its receiver must be notified by the end of the run, even if the alert has ended since, and
 // within the senders' turns if nothing has failed recently.
+//
+// In every run, pages_test.go bounds each node's messages, and checks that a new firing does not
+// join the incident of an earlier one (I36).
 //
 // A node need not notify while one of its goroutines is stalled. It must notify while its disk is
 // broken, but its record of these notifications may be lost when the process exits.

@@ -281,11 +281,13 @@ func (r *receiver) accept(rec receipt) {
 		delete(r.refusedResolution, s.alert)
 	}
 	for _, s := range rec.states {
+		wasOpen := r.beliefs[s.alert].firing
 		r.beliefs[s.alert] = belief{s.firing, s.seq, rec.at, rec.from, rec.degraded}
 		r.sim.beliefs.set(s.alert, r.beliefs[s.alert])
 		if src := r.sim.sourceOf(s.alert); src != nil {
 			r.sim.checkFiringOnTime(src)
 			src.firings.recordNotified(rec, s)
+			r.sim.checkPage(src, rec, s, wasOpen)
 		}
 	}
 	r.sim.logf("%s received %s", r.name, rec)

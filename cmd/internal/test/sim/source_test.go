@@ -27,6 +27,10 @@ type source struct {
 	hash    model.AlertHash
 	postNow chan struct{}
 	firings firings
+	// page is set while a new firing has yet to page.
+	page atomic.Pointer[owedPage]
+	// flushedAt maps each *process to the time.Time of its last flush with the alert.
+	flushedAt sync.Map
 	// acked is set once a step has tried to acknowledge the alert.
 	acked atomic.Bool
 
@@ -84,6 +88,9 @@ func (s *source) requestPost() {
 
 // setFiring changes the alert's true state.
 func (s *source) setFiring(firing bool) {
+	if firing {
+		s.sim.expectPage(s)
+	}
 	s.mu.Lock()
 	s.oneShot = false
 	if s.firing != firing {
@@ -103,6 +110,7 @@ func (s *source) setFiring(firing bool) {
 // fireOnce posts a new firing that expires after ttl, as a script does, and waits for its end. It does
 // nothing if the alert is firing.
 func (s *source) fireOnce(ttl time.Duration) {
+	s.sim.expectPage(s)
 	s.mu.Lock()
 	if s.firing {
 		s.mu.Unlock()

@@ -1,0 +1,189 @@
+package dispatcher_test
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	nightsFirst = flag.Uint64("nights.first", 0, "the first seed of TestNightsWithoutQuorum")
+	nightsRuns  = flag.Uint64("nights.runs", 60, "how many seeds TestNightsWithoutQuorum runs")
+)
+
+// I36: while nodes lose Raft, lag, die, are left alone and rejoin, none of them floods a receiver. Each lasting firing
+// for which three Alertmanagers open an incident opens one with Tocsin too.
+func TestNightsWithoutQuorum(t *testing.T) {
+	totals := make(map[string]int)
+	for seed := *nightsFirst; seed < *nightsFirst+*nightsRuns; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s := newNight(seed)
+			ours, theirs := s.playTocsin(t), s.playAlertmanagers(t)
+			totals["messages of Tocsin"] += len(ours.messages)
+			totals["messages of Alertmanager"] += len(theirs.messages)
+			fail := func(job, format string, args ...any) {
+				t.Errorf("VIOLATION I36: %s\nfaults:%s\nfirings:%s\nTocsin:%s\nAlertmanager:%s",
+					fmt.Sprintf(format, args...), s.describeFaults(), s.describeFirings(job), ours.transcript(job), theirs.transcript(job))
+			}
+			if m, ok := ours.firstExcess(); ok {
+				fail(ours.jobOf(m), "%s has sent over %d messages in the group_interval up to %v", m.from, maxPerInterval, m.at)
+			}
+			for _, p := range slices.Concat(s.newProblems(byGroup), s.newProblems(byAlert)) {
+				switch {
+				case !theirs.pages(p):
+				case ours.pages(p):
+					totals["pages of both"]++
+				case ours.exceptionFor(p) != "":
+					totals[ours.exceptionFor(p)]++
+				default:
+					fail(p.job, "the incident %q from %.0fs pages only with Alertmanager", p.key, p.from.Seconds())
+				}
+			}
+		})
+	}
+	t.Log(totals)
+}
+
+// maxPerInterval allows two ticks at the ends of a group_interval, each with a held resolution and a firing.
+const maxPerInterval = 4
+
+// firstExcess returns the first message with which a node exceeds maxPerInterval for a group.
+func (b *inbox) firstExcess() (inboxMessage, bool) {
+	for i, m := range b.messages {
+		count := 0
+		for _, earlier := range b.messages[:i+1] {
+			if earlier.from == m.from && m.at-earlier.at < nightInterval && b.jobOf(earlier) == b.jobOf(m) {
+				count++
+			}
+		}
+		if count > maxPerInterval {
+			return m, true
+		}
+	}
+	return inboxMessage{}, false
+}
+
+// incidentService is a service that pages only when it opens an incident. It returns the key of a firing's incident.
+type incidentService func(firing) string
+
+func byGroup(f firing) string { return "job " + f.job }
+func byAlert(f firing) string { return f.name }
+
+// problem is a period in which alerts of one incident fire without a pause.
+type problem struct {
+	service  incidentService
+	key, job string
+	from, to time.Duration
+	// timesOut is set if one of its alerts times out, and followsTimeout if one of the previous problem did.
+	timesOut, followsTimeout bool
+}
+
+// lastingTime is long enough for a flush, and for the turns of three nodes after the grace period. The times of the
+// flushes decide whether either program notifies a shorter firing, or a shorter pause.
+const lastingTime = nightInterval + 17500*ms + 2*15*sec
+
+// newProblems returns the problems that last, and that follow a lasting pause.
+func (s *story) newProblems(service incidentService) (lasting []problem) {
+	firings := slices.SortedFunc(slices.Values(s.firings), func(a, b firing) int {
+		return cmp.Or(strings.Compare(service(a), service(b)), cmp.Compare(a.from, b.from))
+	})
+	var all []problem
+	for _, f := range firings {
+		if last := len(all) - 1; last >= 0 && all[last].key == service(f) && f.from <= all[last].to {
+			all[last].to = max(all[last].to, f.to)
+			all[last].timesOut = all[last].timesOut || f.timesOut
+		} else {
+			all = append(all, problem{service: service, key: service(f), job: f.job, from: f.from, to: f.to, timesOut: f.timesOut})
+		}
+	}
+	for i, p := range all {
+		isNew := i == 0 || all[i-1].key != p.key || p.from-all[i-1].to > lastingTime
+		p.followsTimeout = i > 0 && all[i-1].timesOut
+		if isNew && p.to-p.from > lastingTime {
+			lasting = append(lasting, p)
+		}
+	}
+	return lasting
+}
+
+// lists reports whether one of the firings belongs to the problem's incident.
+func (b *inbox) lists(firings []int, p problem) bool {
+	return slices.ContainsFunc(firings, func(n int) bool { return p.service(b.firings[n]) == p.key })
+}
+
+// closes reports whether a message closes the problem's incident.
+func (b *inbox) closes(m inboxMessage, p problem) bool {
+	return b.lists(m.resolved, p) && !b.lists(m.firing, p)
+}
+
+// notifies reports whether a message lists an alert of the problem as firing.
+func (b *inbox) notifies(m inboxMessage, p problem) bool {
+	return slices.ContainsFunc(m.firing, func(n int) bool {
+		f := b.firings[n]
+		return p.service(f) == p.key && p.from <= f.from && f.from <= p.to
+	})
+}
+
+// pages reports whether a message about the problem has opened an incident.
+func (b *inbox) pages(p problem) bool {
+	isOpen := false
+	for _, m := range b.messages {
+		if !isOpen && b.notifies(m, p) {
+			return true
+		}
+		isOpen = b.lists(m.firing, p) || isOpen && !b.closes(m, p)
+	}
+	return false
+}
+
+// exceptionFor returns the exception of I36 that lets a problem join an open incident, or "".
+func (b *inbox) exceptionFor(p problem) string {
+	i := slices.IndexFunc(b.messages, func(m inboxMessage) bool { return b.notifies(m, p) })
+	if i < 0 {
+		return ""
+	}
+	var closing inboxMessage
+	var firing []inboxMessage // since closing
+	for _, m := range b.messages[:i] {
+		if b.closes(m, p) {
+			closing, firing = m, nil
+		} else if b.lists(m.firing, p) {
+			firing = append(firing, m)
+		}
+	}
+	opening, last, joining := firing[0], firing[len(firing)-1], b.messages[i]
+	stillFired := slices.DeleteFunc(slices.Clone(opening.firing), func(n int) bool { return b.firings[n].to <= closing.at })
+	isOutdated := !b.lists(stillFired, p)
+	isWitness := b.reachesNode(last, joining.sender()) && !b.isDownWithin(joining.sender(), last.at, joining.at)
+	switch {
+	case isOutdated && opening.isDegraded && !b.reachesNode(closing, opening.sender()):
+		return "reopened incident"
+	case p.followsTimeout && !isWitness && b.isAnyAloneWithin(last.at, p.from):
+		return "timeout held elsewhere"
+	default:
+		return ""
+	}
+}
+
+// reachesNode reports whether a node learns of a message at once: by gossip, or from the ledger if there is a quorum.
+func (s *story) reachesNode(m inboxMessage, node int) bool {
+	to, from := s.faultAt(node, m.at), s.faultAt(m.sender(), m.at)
+	return node == m.sender() || from != "cut" && (to == "" || to == "lose raft" && m.isDegraded)
+}
+
+func (m inboxMessage) sender() int { return nodeIndex(m.from) }
+
+// describeFirings lists the firings of a group.
+func (s *story) describeFirings(job string) string {
+	var text strings.Builder
+	for n, f := range s.firings {
+		if f.job == job {
+			fmt.Fprintf(&text, " %d: %s %.0fs to %.0fs;", n, f.name, f.from.Seconds(), f.to.Seconds())
+		}
+	}
+	return text.String()
+}
