@@ -61,3 +61,28 @@ func TestPartnerAfterStartWithClockAhead(t *testing.T) {
 		o.StartTime = time.Now().Add(5 * time.Hour)
 	})
 }
+
+// I22: the ledger has an attempt from before the clocks were set back. If the timer started at that future time,
+// it would count as "now" again after each wait for the quorum, and the escalation could be put off for as long as
+// the group changes.
+func TestAttemptFromTheFutureDoesNotRestartTheTimer(t *testing.T) {
+	conf := simpleConfig("1s", "10s", "4h") + "- name: sms\n  webhook_configs: [{url: 'http://localhost/sms'}]\n" +
+		tocsinSeparator + "receivers: {hook: {escalate: [{after: 1m, to: sms}]}}"
+	withCluster(t, 1, conf, func(tc *testCluster) {
+		n := tc.nodes[0]
+		tc.ledger.setClock(func() time.Time { return time.Now().Add(3 * time.Hour) })
+		tc.breakReceiver("hook", 0, 30*sec, failsWith("503"))
+		partition(3, n)
+		n.fire("a")
+		tc.sleepUntil(29 * sec)
+		n.regainQuorum()
+		n.stop()
+		tc.nodes = nil
+		n = tc.addNode(0, 1)
+		partition(3, n)
+		n.fire("a")
+		n.apply(1, conf)
+		tc.sleepUntil(95 * sec)
+		tc.expectMessages("hook firing a", "sms firing a")
+	})
+}
