@@ -126,6 +126,21 @@ func (s pagedService) reachesOwnerOrDefault(f plannedFiring, at time.Duration) b
 	})
 }
 
+// followsOwnersEnd reports whether Alertmanager has closed the default recipient's previous incident with the end of
+// an alert that Tocsin has sent to its owner. If an edit has left an incident open there, it stays open with Tocsin.
+func (s pagedService) followsOwnersEnd(want *page) bool {
+	i := slices.IndexFunc(s.upstream, func(p *page) bool { return p.key == want.key && p.closed == want.quietSince })
+	return i >= 0 && slices.ContainsFunc(s.firings, func(f plannedFiring) bool {
+		end := s.upstream[i].end
+		_, isListed := end.alerts[f.name()]
+		isRecent := f.ends <= end.at && end.at <= s.flushedBy(f.ends)
+		return isListed && isRecent && slices.ContainsFunc(acceptedOf(s.tocsin.received), func(m pagedMessage) bool {
+			isOwners := m.service != s.name && strings.HasSuffix(m.service, "/"+string(f.labels["owner"]))
+			return isOwners && m.ends(f.name()) && (m.at-end.at).Abs() <= s.lag()
+		})
+	})
+}
+
 // reachedFormerRecipient reports whether Tocsin has delivered f before a file or a template led its integration to
 // this service, and the group's matchers have not changed since.
 func (s pagedService) reachedFormerRecipient(f plannedFiring, at time.Duration) bool {

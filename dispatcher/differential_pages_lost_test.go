@@ -82,6 +82,8 @@ func (s pagedService) losesPage(tally pagesTally) (fault string) {
 			tally[exemptContinued]++
 		case want.followsStrayEnd:
 			tally[exemptStrayEnd]++
+		case s.followsOwnersEnd(want):
+			tally[exemptOwner]++
 		case fault == "":
 			fault = fmt.Sprintf("loses a page: %s at %v", missed[0].name(), want.opened)
 		}

@@ -72,7 +72,7 @@ func (r *pagesResult) wrongNotifications(p editPlan, tally pagesTally) (faults [
 	}
 	for i, m := range r.tocsin.received {
 		isListed := slices.ContainsFunc(p.Notifications, func(n plan.Notification) bool { return announces(n, m) })
-		if follows(m) && !isListed && !r.inContext(i).hasOldNews() {
+		if follows(m) && !isListed && !r.inContext(i).hasOldNews() && !r.inContext(i).followsOldEnd(p.at) {
 			faults = append(faults, fmt.Sprint("lacks a notification: ", m))
 		}
 	}
@@ -92,6 +92,16 @@ func (x sentMessage) hasOldNews() bool {
 		}
 	}
 	return x.hasAlert(func(f plannedFiring) bool { return f.ends < x.m.at && (x.reportsEnd(f) || x.reportsFiring(f)) })
+}
+
+// followsOldEnd reports whether the edit has released the end of other alerts, under the message's key or its
+// integration's last one. The group then cannot continue its former key. A plan doesn't look at alerts that have ended.
+func (x sentMessage) followsOldEnd(edit time.Duration) bool {
+	former := x.last(func(o pagedMessage) bool { return o.at < edit && o.isAccepted() && o.hasSenderOf(x.m) })
+	return x.m.key != former.key && slices.ContainsFunc(x.tocsin.received, func(o pagedMessage) bool {
+		isBetween := edit <= o.at && o.at <= x.m.at
+		return isBetween && o.numFiring() == 0 && o.hasSenderOf(x.m) && (o.key == x.m.key || o.key == former.key)
+	})
 }
 
 // wrongMissedEnds checks the list of resolved notifications that would never be sent.
