@@ -365,7 +365,7 @@ func pauseScenarios() []Scenario {
 		step(faultStart, "the next sender freezes before it reads the response", func(tb *Testbed) { tb.onNextSend(stop, 0) }),
 		wake(faultStart + 46),
 	}}
-	return []Scenario{frozen("follower frozen 40 s", pickFollower), frozen("leader frozen 40 s", pickLeader), frozenBeforeSend(pause, resolveDuringPause), during, after}
+	return []Scenario{frozen("follower frozen 40 s", pickFollower), frozen("leader frozen 40 s", pickLeader), frozenBeforeSend(pause, resolveDuringPause), during, after, overloadedThenTwoDead()}
 }
 
 // pickFirstNodeAs returns a function that makes the first node the victim. If necessary, the
