@@ -212,3 +212,24 @@ func TestPeersFailureKeepsFallbackTimer(t *testing.T) {
 		})
 	}
 }
+
+// A returning peer's overlay has an older message. That is no delivery, so it must not restart the fallback timer.
+func TestOlderMessageKeepsFallbackTimer(t *testing.T) {
+	withCluster(t, 2, fallbackConfig, func(tc *testCluster) {
+		peer, n := tc.nodes[0], tc.nodes[1]
+		tc.gossip.partitioned = func(_, _ model.NodeID) bool { return true }
+		partition(3, peer)
+		partition(3, n)
+		peer.fire("a")
+		tc.sleepUntil(minute)
+		n.fire("a")
+		tc.sleepUntil(5 * minute)
+		tc.clearNotifications()
+		tc.breakReceiver("hook", 0, 20*minute, failsWith("503"))
+		n.fire("b")
+		tc.sleepUntil(8 * minute)
+		n.overlays.fetchFrom(peer.overlays)
+		tc.sleepUntil(12 * minute)
+		tc.expectMessages("sms firing a,b")
+	})
+}

@@ -572,9 +572,20 @@ func (sim *simulation) checkOrder(r *receiver, rec receipt, s alertState, b beli
 	if !s.firing && t.firing && t.posting && time.Since(t.changedAt) > maxDelay && time.Since(since) > maxDelay+alertTTL {
 		sim.violate("I17", "%s resolved %s, which its source has posted as firing since %v: %s", rec.from.name, s.alert, since.Sub(sim.startTime), rec)
 	}
+	if rec.degraded && rec.from != b.from && sim.hasHeldTimeout(rec) {
+		maxDelay += groupInterval // it has the alerts of the previous flush
+	}
 	if s.seq < b.seq && time.Since(b.at) > maxDelay && time.Since(since) > time.Since(b.at)+maxDelay {
 		sim.violate("I17", "%s notified %s #%d after #%d: %s", rec.from.name, s.alert, s.seq, b.seq, rec)
 	}
+}
+
+// hasHeldTimeout reports whether a notification resolves an alert just because its next firing is due.
+func (sim *simulation) hasHeldTimeout(rec receipt) bool {
+	return slices.ContainsFunc(rec.states, func(s alertState) bool {
+		src := sim.sourceOf(s.alert)
+		return src != nil && !s.firing && src.state().seq > s.seq
+	})
 }
 
 // hadRecentFault reports whether m has a local fault or had one within the last second. Its

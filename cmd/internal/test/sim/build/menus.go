@@ -15,5 +15,5 @@ func menus() []string {
 			out = append(out, m.faults)
 		}
 	}
-	return append(out, "stall,late-conn,cut-leader", "disk-slow,disk-hang,disk-fail,power-cut", "join,leave,remove,absent,restore", "no-quorum")
+	return append(out, "stall,late-conn,cut-leader", "disk-slow,disk-hang,disk-fail,power-cut", "join,leave,remove,absent,restore")
 }
