@@ -72,3 +72,18 @@ func TestRepostedEnds(t *testing.T) {
 		})
 	}
 }
+
+// An alert fires again while the end of its group is in flight. The other end has arrived by then. If the next message
+// listed it again, the common labels would change, and with them the recipient of a templated URL.
+func TestDeliveredEndStaysOutOfTheNextPage(t *testing.T) {
+	withCluster(t, 1, simpleConfig("10s", "1m", "4h"), func(tc *testCluster) {
+		tc.respond = succeedsAfter(3 * sec)
+		tc.fire("a", "b")
+		tc.sleepUntil(30 * sec)
+		tc.resolve("a", "b")
+		tc.sleepUntil(71 * sec)
+		tc.fire("b")
+		tc.sleepUntil(5 * minute)
+		tc.expectMessages("hook firing a,b", "hook resolved a,b", "hook firing b")
+	})
+}
