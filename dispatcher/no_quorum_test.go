@@ -39,6 +39,7 @@ func TestNightsWithoutQuorum(t *testing.T) {
 					totals["pages of both"]++
 				case ours.exceptionFor(p) != "":
 					totals[ours.exceptionFor(p)]++
+					totals["exceptions"]++
 				default:
 					fail(p.job, "the incident %q from %.0fs pages only with Alertmanager", p.key, p.from.Seconds())
 				}
@@ -46,6 +47,10 @@ func TestNightsWithoutQuorum(t *testing.T) {
 		})
 	}
 	t.Log(totals)
+	// The exceptions are too wide to check themselves. They take about three pages in a thousand.
+	if *nightsRuns >= 50 && 100*totals["exceptions"] >= totals["pages of both"] {
+		t.Error("VIOLATION I36: the exceptions cover 1 % of the pages or more")
+	}
 }
 
 // maxPerInterval allows two ticks at the ends of a group_interval, each with a held resolution and a firing.
@@ -77,7 +82,8 @@ func byAlert(f firing) string { return f.name }
 type problem struct {
 	service  incidentService
 	key, job string
-	from, to time.Duration
+	// quietSince is the end of the previous problem.
+	quietSince, from, to time.Duration
 	// timesOut is set if one of its alerts times out, and followsTimeout if one of the previous problem did.
 	timesOut, followsTimeout bool
 }
@@ -101,8 +107,11 @@ func (s *story) newProblems(service incidentService) (lasting []problem) {
 		}
 	}
 	for i, p := range all {
-		isNew := i == 0 || all[i-1].key != p.key || p.from-all[i-1].to > lastingTime
-		p.followsTimeout = i > 0 && all[i-1].timesOut
+		isFirst := i == 0 || all[i-1].key != p.key
+		if !isFirst {
+			p.quietSince, p.followsTimeout = all[i-1].to, all[i-1].timesOut
+		}
+		isNew := isFirst || p.from-p.quietSince > lastingTime
 		if isNew && p.to-p.from > lastingTime {
 			lasting = append(lasting, p)
 		}
@@ -158,11 +167,12 @@ func (b *inbox) exceptionFor(p problem) string {
 	opening, last, joining := firing[0], firing[len(firing)-1], b.messages[i]
 	stillFired := slices.DeleteFunc(slices.Clone(opening.firing), func(n int) bool { return b.firings[n].to <= closing.at })
 	isOutdated := !b.lists(stillFired, p)
-	isWitness := b.reachesNode(last, joining.sender()) && !b.isDownWithin(joining.sender(), last.at, joining.at)
+	since := min(last.at, p.quietSince)
+	isWitness := b.reachesNode(last, joining.sender()) && !b.isDownWithin(joining.sender(), since, joining.at)
 	switch {
-	case isOutdated && opening.isDegraded && !b.reachesNode(closing, opening.sender()):
+	case isOutdated && !b.reachesNode(closing, opening.sender()):
 		return "reopened incident"
-	case p.followsTimeout && !isWitness && b.isAnyAloneWithin(last.at, p.from):
+	case p.followsTimeout && !isWitness && b.isAnyAloneWithin(since, p.from):
 		return "timeout held elsewhere"
 	default:
 		return ""

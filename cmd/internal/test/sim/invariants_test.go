@@ -572,7 +572,7 @@ func (sim *simulation) checkOrder(r *receiver, rec receipt, s alertState, b beli
 	if !s.firing && t.firing && t.posting && time.Since(t.changedAt) > maxDelay && time.Since(since) > maxDelay+alertTTL {
 		sim.violate("I17", "%s resolved %s, which its source has posted as firing since %v: %s", rec.from.name, s.alert, since.Sub(sim.startTime), rec)
 	}
-	if rec.degraded && rec.from != b.from && sim.hasHeldTimeout(rec) {
+	if rec.degraded && rec.from != b.from && r.hasHeldTimeout(rec) {
 		maxDelay += groupInterval // it has the alerts of the previous flush
 	}
 	if s.seq < b.seq && time.Since(b.at) > maxDelay && time.Since(since) > time.Since(b.at)+maxDelay {
@@ -580,11 +580,13 @@ func (sim *simulation) checkOrder(r *receiver, rec receipt, s alertState, b beli
 	}
 }
 
-// hasHeldTimeout reports whether a notification resolves an alert just because its next firing is due.
-func (sim *simulation) hasHeldTimeout(rec receipt) bool {
+// hasHeldTimeout reports whether a notification resolves an alert that has timed out, and has fired again since. A timeout
+// keeps the number of the firing state. The caller must hold r.mu.
+func (r *receiver) hasHeldTimeout(rec receipt) bool {
 	return slices.ContainsFunc(rec.states, func(s alertState) bool {
-		src := sim.sourceOf(s.alert)
-		return src != nil && !s.firing && src.state().seq > s.seq
+		src, asFiring := r.sim.sourceOf(s.alert), alertState{alert: s.alert, firing: true, seq: s.seq}
+		hasTimedOut := !s.firing && slices.ContainsFunc(r.receipts, func(prev receipt) bool { return slices.Contains(prev.states, asFiring) })
+		return hasTimedOut && src != nil && src.state().seq > s.seq
 	})
 }
 
