@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"time"
 )
 
@@ -13,14 +14,19 @@ import (
 const statusInterval = 30 * time.Second
 
 func main() {
-	if err := run(exec.Command("go", append([]string{"test", "-json"}, os.Args[1:]...)...), os.Stdout); err != nil {
+	args, r := os.Args[1:], newReport(os.Stdout)
+	if len(args) > 0 && args[0] == "-times" {
+		args, r.showsTimes = args[1:], true
+	}
+	r.isVerbose = slices.Contains(args, "-v")
+	if err := run(exec.Command("go", append([]string{"test", "-json"}, args...)...), r); err != nil {
 		fmt.Fprintln(os.Stderr, "go test:", err)
 		os.Exit(1)
 	}
 }
 
-// run runs cmd, which must print the events of go test -json, and reports them to out.
-func run(cmd *exec.Cmd, out io.Writer) error {
+// run runs cmd, which must print the events of go test -json, and adds them to r.
+func run(cmd *exec.Cmd, r *report) error {
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
@@ -29,24 +35,23 @@ func run(cmd *exec.Cmd, out io.Writer) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	follow(events, out)
+	follow(events, r)
 	return cmd.Wait()
 }
 
 // follow reports the events until they end.
-func follow(events io.Reader, out io.Writer) {
+func follow(events io.Reader, r *report) {
 	lines := make(chan []byte)
 	go func() {
 		defer close(lines)
-		for r := bufio.NewReader(events); ; {
-			line, err := r.ReadBytes('\n')
+		for reader := bufio.NewReader(events); ; {
+			line, err := reader.ReadBytes('\n')
 			lines <- line
 			if err != nil {
 				return
 			}
 		}
 	}()
-	r := newReport(out)
 	status := time.NewTicker(statusInterval)
 	defer status.Stop()
 	for {

@@ -27,12 +27,38 @@ func TestSlowPackageHidesNothing(t *testing.T) {
 			fmt.Fprintln(w, `{"Action":"pass","Package":"slow"}`)
 		}()
 		var out strings.Builder
-		follow(events, &out)
+		follow(events, newReport(&out))
 		const want = "... 30s: compiling\nok quick\n... 1m0s: running slow\nok slow\n\nPackages: 2 passed and 0 failed in 1m20s\n"
 		if out.String() != want {
 			t.Errorf("printed %q, want %q", out.String(), want)
 		}
 	})
+}
+
+func TestDetails(t *testing.T) {
+	const events = `{"Action":"output","Package":"x/e2e","Test":"TestJoin/late","Output":"a log line\n"}
+{"Action":"pass","Package":"x/e2e","Test":"TestJoin/late","Elapsed":2}
+{"Action":"fail","Package":"x/e2e","Test":"TestJoin/slow","Elapsed":10}
+{"Action":"pass","Package":"x/e2e","Test":"TestJoin","Elapsed":12.34}
+{"Action":"output","Package":"x/e2e","Output":"ok x/e2e\n"}
+{"Action":"pass","Package":"x/e2e","Elapsed":13}
+`
+	for _, c := range []struct {
+		showsTimes, isVerbose bool
+		want                  string
+	}{
+		{want: "ok x/e2e\n"},
+		{showsTimes: true, want: "fail   10.0s  e2e TestJoin/slow\npass   12.3s  e2e TestJoin\nok x/e2e\n"},
+		{isVerbose: true, want: "a log line\nok x/e2e\n"},
+	} {
+		var out strings.Builder
+		r := newReport(&out)
+		r.showsTimes, r.isVerbose = c.showsTimes, c.isVerbose
+		follow(strings.NewReader(events), r)
+		if want := c.want + "\nPackages: 1 passed"; !strings.HasPrefix(out.String(), want) {
+			t.Errorf("with -times %v and -v %v, printed %q, want %q", c.showsTimes, c.isVerbose, out.String(), want)
+		}
+	}
 }
 
 func TestResultsOfGoTest(t *testing.T) {
@@ -56,7 +82,7 @@ func TestResultsOfGoTest(t *testing.T) {
 				}
 			}
 			var out strings.Builder
-			if err := run(cmd, &out); (err != nil) != c.fails {
+			if err := run(cmd, newReport(&out)); (err != nil) != c.fails {
 				t.Errorf("run() = %v, want failure %v", err, c.fails)
 			}
 			for _, want := range c.want {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,14 @@ import (
 // event is a line of go test -json. See go doc cmd/test2json.
 type event struct {
 	Action, Package, Test, Output string
+	// Elapsed is the duration of a test that has ended, in seconds.
+	Elapsed float64
+}
+
+// hasListedTime reports whether e is about a test or a slow subtest. The time of a test excludes its
+// parallel subtests.
+func (e event) hasListedTime() bool {
+	return e.Test != "" && (!strings.Contains(e.Test, "/") || e.Elapsed >= 10)
 }
 
 // packageOutput holds the output of a running package. It omits the tests that have passed.
@@ -25,7 +34,10 @@ type packageOutput struct {
 
 // report prints the results of packages, and collects the summary.
 type report struct {
-	out      io.Writer
+	out        io.Writer
+	showsTimes bool
+	isVerbose  bool
+
 	began    time.Time
 	running  map[string]*packageOutput
 	passed   int
@@ -53,7 +65,12 @@ func (r *report) add(line []byte) {
 		r.running[e.Package] = p
 	}
 	ended := e.Action == "pass" || e.Action == "skip" || e.Action == "fail"
+	if r.showsTimes && ended && e.hasListedTime() {
+		fmt.Fprintf(r.out, "%s %6.1fs  %s %s\n", e.Action, e.Elapsed, path.Base(e.Package), e.Test)
+	}
 	switch {
+	case r.isVerbose && e.Action == "output":
+		fmt.Fprint(r.out, e.Output)
 	case e.Test == "" && ended:
 		r.endPackage(e, p)
 	case e.Test == "" && e.Action == "output":
@@ -78,8 +95,10 @@ func (r *report) endPackage(e event, p *packageOutput) {
 		}
 		fmt.Fprint(r.out, strings.Join(p.own, ""))
 		r.failures = append(r.failures, strings.Join(append([]string{e.Package}, p.failed...), "\n\t"))
-	case e.Action == "pass" && len(p.own) > 0:
-		fmt.Fprint(r.out, p.own[len(p.own)-1])
+	case e.Action == "pass":
+		if len(p.own) > 0 {
+			fmt.Fprint(r.out, p.own[len(p.own)-1])
+		}
 		r.passed++
 	}
 }
