@@ -13,6 +13,7 @@ import (
 // TestDiskFaults breaks the only disk of all three machines, which also holds their /tmp. The nodes
 // must start under the shipped unit, notify, and keep a silence (I15).
 func TestDiskFaults(t *testing.T) {
+	t.Parallel()
 	needMachines(t)
 	var disks []*fault.Disk
 	var dirs []string

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +31,9 @@ type fixture struct {
 	names  []string
 }
 
+// fixtures numbers the fixtures, so that each has its own network.
+var fixtures atomic.Int32
+
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	return newFixtureIn(t, t.TempDir(), t.TempDir(), t.TempDir())
@@ -38,7 +42,8 @@ func newFixture(t *testing.T) *fixture {
 // newFixtureIn is like newFixture, with a machine in each of the directories.
 func newFixtureIn(t *testing.T, dirs ...string) *fixture {
 	t.Helper()
-	lan := testkit.NewLAN(t, "m", "10.77.0")
+	n := fixtures.Add(1)
+	lan := testkit.NewLAN(t, fmt.Sprint("m", n), fmt.Sprint("10.77.", n))
 	s := &fixture{t: t, firing: map[string]time.Time{}, ended: map[string]time.Time{}}
 	s.sink = testkit.NewSinkAt(t, "team", lan.Addr(1)+":0")
 	for i, dir := range dirs {

@@ -24,6 +24,7 @@ func debOf(version string) string { return "tocsin_" + version + "_" + runtime.G
 // TestThreeMachines runs a cluster through its life cycle. At every step, each alert must be
 // notified once as firing and once as resolved.
 func TestThreeMachines(t *testing.T) {
+	t.Parallel()
 	needMachines(t)
 	s := newFixture(t)
 	for _, step := range []struct {

@@ -76,6 +76,9 @@ func (m *machine) must(err error) {
 	}
 }
 
+// id distinguishes the machine from those of other tests, which have the same host names.
+func (m *machine) id() string { return m.lan.Namespace(m.name) }
+
 // path returns the host path of a file in the machine.
 func (m *machine) path(p string) string { return filepath.Join(m.dir, "root", p) }
 
@@ -103,7 +106,7 @@ func (m *machine) powerOn() {
 	console, err := os.OpenFile(m.console, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	m.must(err)
 	defer console.Close()
-	m.boot = exec.Command("sh", "-ec", script, "boot", "systemd-nspawn", "-q", "--register=no", "--keep-unit", "-M", m.name,
+	m.boot = exec.Command("sh", "-ec", script, "boot", "systemd-nspawn", "-q", "--register=no", "--keep-unit", "-M", m.id(), "--hostname", m.name,
 		"--network-namespace-path=/run/netns/"+m.lan.Namespace(m.name), "--capability=CAP_NET_ADMIN", "-b", "-D", m.path("/"), "--console=read-only")
 	m.boot.Env = append(os.Environ(), "GROUPS_OF_MACHINE="+strings.Join(groups, " "), "SYSTEMD_NSPAWN_TMPFS_TMP=0", "SYSTEMD_NSPAWN_LOCK=0")
 	m.boot.Stdout, m.boot.Stderr = console, console
@@ -120,7 +123,7 @@ func (m *machine) controlGroups() []string {
 		if _, err := os.Stat(filepath.Join(base, "cgroup.procs")); err != nil {
 			continue
 		}
-		group := filepath.Join(base, fmt.Sprintf("tocsin-%d-%s", os.Getpid(), filepath.Base(m.dir)+m.name))
+		group := filepath.Join(base, fmt.Sprintf("tocsin-%d-%s", os.Getpid(), m.id()))
 		m.must(os.MkdirAll(group, 0o755))
 		out = append(out, group)
 	}

@@ -31,6 +31,7 @@ type rescue struct {
 // TestRescues runs the commands of the manual's recipes, each on the result of the previous ones. After
 // each, an alert from Prometheus must be notified once, and a silenced one never.
 func TestRescues(t *testing.T) {
+	t.Parallel()
 	needMachines(t)
 	lan := testkit.NewLAN(t, "r", "10.79.0")
 	s := &rescue{fixture: &fixture{t: t, sink: testkit.NewSinkAt(t, "pager", lan.Addr(1)+":0")}, scheme: "http", offsite: map[string]string{}}

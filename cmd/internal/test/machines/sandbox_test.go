@@ -21,6 +21,7 @@ import (
 // TestChosenPaths runs a node under the shipped unit, with every path moved. The user tocsin can do all
 // of this outside the unit, so the sandbox must deny nothing.
 func TestChosenPaths(t *testing.T) {
+	t.Parallel()
 	needMachines(t)
 	s := newFixtureIn(t, t.TempDir())
 	m := s.machines[0]
@@ -159,6 +160,7 @@ func checkUnlistableSecretsDir(m *machine) {
 
 // TestTrialOnOneMachine starts three nodes with the flags that people use for a first trial of Alertmanager.
 func TestTrialOnOneMachine(t *testing.T) {
+	t.Parallel()
 	needMachines(t)
 	s := newFixtureIn(t, t.TempDir())
 	m := s.machines[0]

@@ -11,7 +11,7 @@ import (
 // The test itself has the address that ends in .1.
 type LAN struct {
 	t      testing.TB
-	name   string // one or two letters, because interface names are limited in length
+	name   string // at most three characters, because interface names are limited in length
 	prefix string // the first three bytes of its addresses, such as 203.0.113
 }
 
