@@ -5,6 +5,7 @@ package browser_test
 import (
 	"context"
 	"os"
+	"os/exec"
 	"sync"
 	"testing"
 
@@ -52,6 +53,9 @@ func startBrowser(program string) (context.Context, error) {
 	// The sandbox refuses root, and needs user namespaces, which many systems deny to other users.
 	// The browser opens only the pages of the tests.
 	opts = append(opts, chromedp.NoSandbox)
+	if os.Geteuid() == 0 {
+		opts = append(opts, chromedp.ModifyCmdFunc(denyHighPriority))
+	}
 	ctx, cancelAllocator := chromedp.NewExecAllocator(context.Background(), opts...)
 	ctx, cancel := chromedp.NewContext(ctx)
 	stopBrowser = func() { cancel(); cancelAllocator() }
@@ -60,4 +64,11 @@ func startBrowser(program string) (context.Context, error) {
 	}
 	browserCtx = ctx
 	return ctx, nil
+}
+
+// denyHighPriority keeps Chromium from raising its priority, as it does if it is root. It would
+// starve the nodes of this suite and of the others.
+func denyHighPriority(cmd *exec.Cmd) {
+	cmd.Args = append([]string{"setpriv", "--bounding-set=-sys_nice", "--pdeathsig=KILL", cmd.Path}, cmd.Args[1:]...)
+	cmd.Path, cmd.Err = exec.LookPath("setpriv")
 }
