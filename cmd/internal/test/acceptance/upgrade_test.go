@@ -3,12 +3,9 @@
 package acceptance_test
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,56 +14,18 @@ import (
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
-	"tocsin/fsm/command"
 )
 
-// buildNewer builds a simulated next release, and returns its path. In that release,
-// command.Version is one higher, and the DropRecord command requires the new version. The changes
-// are made with a go build overlay, so the sources stay unchanged.
-func buildNewer(t *testing.T) string {
+// newerBinary returns the path of a simulated next release, which supports a new command. It builds
+// that release unless make test-system has done so.
+func newerBinary(t *testing.T) string {
 	t.Helper()
-	mod, err := exec.CommandContext(t.Context(), "go", "env", "GOMOD").Output()
-	if err != nil {
-		t.Fatalf("find the module: %v", err)
+	if program := os.Getenv("TOCSIN_NEWER_BINARY"); program != "" {
+		return program
 	}
-	root, dir := filepath.Dir(strings.TrimSpace(string(mod))), t.TempDir()
-	envelope, err := os.ReadFile(filepath.Join(root, "fsm/command/envelope.go"))
-	if err != nil {
+	program := filepath.Join(t.TempDir(), "tocsin")
+	if err := testkit.RunBuildScript("test-newer.sh", program); err != nil {
 		t.Fatal(err)
-	}
-	version := fmt.Sprintf("const Version = %d\n", command.Version)
-	if !strings.Contains(string(envelope), version) {
-		t.Fatalf("fsm/command/envelope.go has no %q any more: update this test", version)
-	}
-	overlay := struct{ Replace map[string]string }{make(map[string]string)}
-	for file, text := range map[string]string{
-		"envelope.go": strings.Replace(string(envelope), version, fmt.Sprintf("const Version = %d\n", command.Version+1), 1),
-		"newer.go":    "package command\n\nfunc (DropRecord) Since() uint32 { return Version }\n",
-	} {
-		copied := filepath.Join(dir, file)
-		if err := os.WriteFile(copied, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		overlay.Replace[filepath.Join(root, "fsm/command", file)] = copied
-	}
-	b, err := json.Marshal(overlay)
-	if err != nil {
-		t.Fatal(err)
-	}
-	list, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "tocsin")
-	if err := os.WriteFile(list, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	defer cancel()
-	// Use the same flags as make build, to reuse the build cache. Other suites may be running, so
-	// the compiler gets a low priority.
-	cmd := exec.CommandContext(ctx, "nice", "go", "build", "-trimpath", "-overlay", list, "-o", program,
-		"-ldflags", "-X github.com/prometheus/common/version.Version=9.9.9", "./cmd/tocsin")
-	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build the newer program: %v\n%s", err, out)
 	}
 	return program
 }
@@ -76,7 +35,7 @@ func buildNewer(t *testing.T) string {
 // supports must be rejected until all nodes are upgraded.
 func TestRollingUpgrade(t *testing.T) {
 	testkit.SkipOracle(t, 0, "upgrading")
-	newer := buildNewer(t)
+	newer := newerBinary(t)
 	t.Parallel() // not earlier, because compiling would delay other tests
 	// Run the newer binary with the same arguments.
 	wrap := []string{"sh", "-c", `shift; exec "$NEWER" "$@"`, "sh"}

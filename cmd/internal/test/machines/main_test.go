@@ -3,14 +3,9 @@
 package machines_test
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
 	"tocsin/cmd/internal/test/testkit"
 )
@@ -23,7 +18,7 @@ const (
 	defaultImage = "/var/cache/tocsin-test/machine"
 )
 
-// The tests install oldVersion and upgrade to newVersion.
+// The tests install oldVersion and upgrade to newVersion. .ci/test-packages.sh builds both.
 const (
 	oldVersion = "0.9.0"
 	newVersion = "0.9.1"
@@ -43,7 +38,7 @@ func prepare() (func(), error) {
 		return nil, err
 	}
 	cleanup := func() { _ = os.RemoveAll(dir) }
-	if err := buildPackages(dir); err != nil {
+	if err := testkit.RunBuildScript("test-packages.sh", dir); err != nil {
 		cleanup()
 		return nil, fmt.Errorf("make the packages: %w", err)
 	}
@@ -55,27 +50,6 @@ func image() string {
 		return dir
 	}
 	return defaultImage
-}
-
-// buildPackages builds the binaries and packages of both versions in dir.
-func buildPackages(dir string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-	defer cancel()
-	for _, version := range []string{oldVersion, newVersion} {
-		flags := "-s -w -X github.com/prometheus/common/version.Version=" + version
-		binary := filepath.Join(dir, "tocsin-"+version)
-		for _, args := range [][]string{
-			{"build", "-trimpath", "-ldflags", flags, "-o", binary, "tocsin/cmd/tocsin"},
-			{"run", "-ldflags", flags, "tocsin/cmd/pack", "packages", "-version", version, "-out", dir, binary},
-		} {
-			cmd := exec.CommandContext(ctx, "go", args...)
-			cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-			if out, err := cmd.CombinedOutput(); err != nil {
-				return fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, out)
-			}
-		}
-	}
-	return nil
 }
 
 // needMachines fails the test if this host cannot boot the machines.

@@ -99,6 +99,17 @@ func build(outPath string) error {
 	return nil
 }
 
+// RunBuildScript runs a script of the directory .ci that builds outPath. The calling suite must be in
+// cmd/internal/test.
+func RunBuildScript(name, outPath string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	defer cancel()
+	if out, err := exec.CommandContext(ctx, filepath.Join("../../../../.ci", name), outPath).CombinedOutput(); err != nil {
+		return fmt.Errorf(".ci/%s: %w\n%s", name, err, out)
+	}
+	return nil
+}
+
 // UnderTest returns the server that the environment names, and fails the test if there is none.
 func UnderTest(t testing.TB) Program {
 	t.Helper()
