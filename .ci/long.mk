@@ -1,5 +1,8 @@
 # Long tests and measurements, which make test-all omits.
-.PHONY: race-full sim-scenarios replay-pages firings neglect mutants test-kubernetes chaos soak bench microbench vulncheck cover
+.PHONY: vet-macos race-full sim-scenarios replay-pages firings neglect mutants test-kubernetes chaos soak bench microbench vulncheck cover
+
+vet-macos: ## Run go vet on all code and tests as they compile for macOS
+	GOOS=darwin GOARCH=arm64 go vet ./...
 
 race-full: ## Run all tests of make test-long with the race detector
 	CGO_ENABLED=1 $(GOTEST) -race -timeout 90m ./...
@@ -22,9 +25,11 @@ NEGLECT_DAYS ?= 3
 neglect: ## Run three nodes beside broken receivers for NEGLECT_DAYS (3) of virtual time (20 minutes)
 	$(GOTEST) -timeout 90m ./cmd/internal/app -v -run TestNeglectedCluster -neglect.days=$(NEGLECT_DAYS)
 
-mutants: ## Check that the simulation catches each of a list of deliberate bugs
+MUTANTS ?= .
+
+mutants: ## Check that the tests catch each deliberate bug whose name matches MUTANTS (.)
 	$(SIM_BUILD) -o bin/sim.test
-	bin/sim.test -test.run TestMutants -sim.procs=$(CPUS)
+	$(TEST_ENV) bin/sim.test -test.run 'TestMutants/($(value MUTANTS))' -test.parallel $(CPUS)
 
 test-kubernetes: ## Test the image and the Helm chart on a one-node Kubernetes (root, micromamba)
 	.ci/kubernetes-deps.sh $(TOOLS)/kubernetes

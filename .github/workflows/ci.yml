@@ -8,7 +8,7 @@ on:
 permissions:
   contents: read
 
-# Together, the jobs run make test-all.
+# Together, the jobs run all that make test-all does, with more seeds.
 jobs:
   go:
     strategy:

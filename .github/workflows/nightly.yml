@@ -16,6 +16,7 @@ jobs:
       matrix:
         target:
           - sim-scenarios
+          - vet-macos
           - mutants
           - race-full
           - vulncheck
