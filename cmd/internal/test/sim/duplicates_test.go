@@ -191,6 +191,9 @@ func (sim *simulation) checkHistory(m *fsm.Machine) {
 		}
 	}
 	for _, rec := range sim.checker.degradedSent {
+		if sim.isBeyondOverlay(rec) {
+			continue
+		}
 		// The sender's disk had the only record until the overlay was merged.
 		lostWithDisk := rec.at.Before(sim.checker.overlaysLostAt[rec.from])
 		if len(entries[rec.id]) == 0 && !sim.checker.overlaysLost && !lostWithDisk {
@@ -198,4 +201,13 @@ func (sim *simulation) checkHistory(m *fsm.Machine) {
 			return
 		}
 	}
+}
+
+// isBeyondOverlay reports whether the sender of a degraded notification has sent more of them since than its overlay can
+// list (I3). The caller must hold the checker's mutex.
+func (sim *simulation) isBeyondOverlay(rec receipt) bool {
+	later := slices.DeleteFunc(slices.Clone(sim.checker.degradedSent), func(other receipt) bool {
+		return other.from != rec.from || other.key.Group != rec.key.Group || !other.at.After(rec.at)
+	})
+	return len(later) > model.MaxEarlier
 }
