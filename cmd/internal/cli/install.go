@@ -94,20 +94,9 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 	if err := o.Normalize(); err != nil {
 		return usageError{err}
 	}
-	docs, err := Docs()
+	executable, binary, docs, err := readProgram()
 	if err != nil {
 		return err
-	}
-	executable, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("locate the running binary: %w", err)
-	}
-	if executable, err = filepath.EvalSymlinks(executable); err != nil {
-		return fmt.Errorf("locate the running binary: %w", err)
-	}
-	binary, err := os.ReadFile(executable)
-	if err != nil {
-		return fmt.Errorf("read the running binary: %w", err)
 	}
 	m := &install.Machine{Root: i.root}
 	facts, err := install.Inspect(ctx, m, &o, executable)
@@ -133,6 +122,21 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 	}
 	i.con.printf("\nNode status: %s. `tocsin status` shows more.\n", install.ServiceStatus(ctx, m))
 	return nil
+}
+
+// readProgram returns the path of the running binary, and what an installation without the package copies.
+func readProgram() (executable string, binary []byte, docs []install.Doc, err error) {
+	if executable, err = os.Executable(); err == nil {
+		executable, err = filepath.EvalSymlinks(executable)
+	}
+	if err == nil {
+		binary, err = os.ReadFile(executable)
+	}
+	if err != nil {
+		return "", nil, nil, fmt.Errorf("read the running binary: %w", err)
+	}
+	docs, err = Docs()
+	return executable, binary, docs, err
 }
 
 // checkInitialConfig returns an error if the configuration file is invalid, since the node could

@@ -54,7 +54,7 @@ func (i *installer) checkRestore(ctx context.Context, m *install.Machine, facts 
 	}
 	extensions, _ := config.ReadFile(filepath.Join(m.Root, installedExtensions)) // there may be none
 	if f.archive != "" {
-		r.Files, err = i.inspectArchive(m, f.archive, install.ServiceUser, k, &f.unpackFlags)
+		r.Files, err = i.inspectArchive(m, f.archive, install.Account, k, &f.unpackFlags)
 		if err != nil {
 			return r, err
 		}
@@ -109,7 +109,7 @@ func (i *installer) checkBackup(ctx context.Context, m *install.Machine, extensi
 // reportRestore prints what the operator must know once the plan has run.
 func (i *installer) reportRestore(r *checkedRestore) {
 	if r.Files != nil {
-		i.warnOfUnreadableFiles(r.Files, install.ServiceUser)
+		i.warnOfUnreadableFiles(r.Files, install.Account)
 	}
 	if r.backup != nil && !i.dryRun && i.root == "" {
 		i.con.warnOfLackingFiles(r.backup, install.ConfigFile, r.dataDir)

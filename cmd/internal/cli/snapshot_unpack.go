@@ -41,7 +41,7 @@ func newSnapshotUnpackCmd(r *remote) *cobra.Command {
 		Args:    argsBetween(1, 1, "a file name"),
 	}
 	f.register(cmd)
-	cmd.Flags().StringVar(&service, "user", install.ServiceUser, "User that the node runs as. It needs a group of the same name.")
+	cmd.Flags().StringVar(&service, "user", install.Account, "User that the node runs as. It needs a group of the same name.")
 	cmd.Flags().BoolVar(&i.dryRun, "dry-run", false, "Show the steps without running them.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		k, err := f.key.readKey()

@@ -14,11 +14,11 @@ type accountStep struct {
 	sysusersPath string
 }
 
-func (s accountStep) String() string { return "create user and group " + accountName }
+func (s accountStep) String() string { return "create user and group " + Account }
 
 // Done implements Step.
 func (s accountStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	_, _, err := m.lookupIDs(accountName, accountName)
+	_, _, err := m.lookupIDs(Account, Account)
 	if errors.Is(err, errNoAccount) {
 		return false, nil
 	}
@@ -39,19 +39,19 @@ func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) 
 	if m.Root != "" {
 		root = []string{"--root", m.Root}
 	}
-	if _, err := m.lookupID("/etc/group", accountName); errors.Is(err, errNoAccount) {
-		if _, err := m.run(ctx, "groupadd", append(root, "--system", accountName)...); err != nil {
+	if _, err := m.lookupID("/etc/group", Account); errors.Is(err, errNoAccount) {
+		if _, err := m.run(ctx, "groupadd", append(root, "--system", Account)...); err != nil {
 			return nil, err
 		}
 	}
-	_, err := m.run(ctx, "useradd", append(root, "--system", "--gid", accountName, "--home-dir", DataDir, "--no-create-home",
-		"--shell", "/usr/sbin/nologin", "--comment", "Tocsin", accountName)...)
+	_, err := m.run(ctx, "useradd", append(root, "--system", "--gid", Account, "--home-dir", DataDir, "--no-create-home",
+		"--shell", "/usr/sbin/nologin", "--comment", "Tocsin", Account)...)
 	return s.undo(m), err
 }
 
 func (s accountStep) undo(m *Machine) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if _, err := os.Stat(m.hostPath(DataDir)); err == nil {
+		if _, err := os.Stat(m.Path(DataDir)); err == nil {
 			return fmt.Errorf("the account owns %s, and %w", DataDir, errKept)
 		}
 		return removeAccount(ctx, m)
@@ -66,10 +66,10 @@ func removeAccount(ctx context.Context, m *Machine) error {
 		root = []string{"--root", m.Root}
 	}
 	for _, c := range []struct{ file, program string }{{"/etc/passwd", "userdel"}, {"/etc/group", "groupdel"}} {
-		if _, err := m.lookupID(c.file, accountName); errors.Is(err, errNoAccount) {
+		if _, err := m.lookupID(c.file, Account); errors.Is(err, errNoAccount) {
 			continue
 		}
-		if _, err := m.run(ctx, c.program, append(root, accountName)...); err != nil {
+		if _, err := m.run(ctx, c.program, append(root, Account)...); err != nil {
 			return err
 		}
 	}
@@ -79,12 +79,12 @@ func removeAccount(ctx context.Context, m *Machine) error {
 // removeAccountStep removes the user and group.
 type removeAccountStep struct{}
 
-func (removeAccountStep) String() string { return "remove user and group " + accountName }
+func (removeAccountStep) String() string { return "remove user and group " + Account }
 
 // Done implements Step.
 func (removeAccountStep) Done(_ context.Context, m *Machine) (bool, error) {
 	for _, file := range []string{"/etc/passwd", "/etc/group"} {
-		if _, err := m.lookupID(file, accountName); err == nil {
+		if _, err := m.lookupID(file, Account); err == nil {
 			return false, nil
 		} else if !errors.Is(err, errNoAccount) {
 			return false, err

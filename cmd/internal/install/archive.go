@@ -105,8 +105,10 @@ func isExpendable(old, e nodearchive.Entry) bool {
 	return old.Mode.Type() == e.Mode.Type() && bytes.Equal(old.Content, e.Content)
 }
 
-// hasSameOwnFlags reports whether two versions of EnvFile differ at most in clusterVariable.
-func hasSameOwnFlags(a, b string) bool { return setClusterFlags(a, nil) == setClusterFlags(b, nil) }
+// hasSameOwnFlags reports whether two versions of EnvFile differ at most in ClusterVariable.
+func hasSameOwnFlags(a, b string) bool {
+	return WithFlags(a, ClusterVariable, nil) == WithFlags(b, ClusterVariable, nil)
+}
 
 func entryKind(e nodearchive.Entry) string {
 	switch {
@@ -216,17 +218,17 @@ func (s listStep) String() string { return "record the archive's files in " + s.
 
 // Done implements Step.
 func (s listStep) Done(_ context.Context, m *Machine) (bool, error) {
-	saved := nodefiles.LoadList(m.hostPath(s.list.Path))
+	saved := nodefiles.LoadList(m.Path(s.list.Path))
 	isSame := slices.Equal(saved.Paths, nodefiles.ParseList(s.list.Content))
 	for i, file := range saved.Paths {
-		saved.Paths[i] = m.hostPath(file)
+		saved.Paths[i] = m.Path(file)
 	}
 	return isSame && len(saved.Changed()) == 0, nil
 }
 
 // Do implements Step.
 func (s listStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	file := m.hostPath(s.list.Path)
+	file := m.Path(s.list.Path)
 	old := nodefiles.LoadList(file)
 	undo, err := entryStep{nodearchive.Entry{Path: s.list.Path, Mode: 0o644, Content: s.list.Content}}.Do(ctx, m)
 	if err != nil {

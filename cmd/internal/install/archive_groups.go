@@ -34,7 +34,7 @@ func (m *Machine) trustsGroup(a nodearchive.Archive, service, group string) bool
 }
 
 func (m *Machine) isMember(user, group string) (bool, error) {
-	text, err := os.ReadFile(m.hostPath("/etc/group"))
+	text, err := os.ReadFile(m.Path("/etc/group"))
 	for line := range strings.Lines(string(text)) {
 		if fields := strings.Split(strings.TrimSpace(line), ":"); len(fields) == 4 && fields[0] == group {
 			return slices.Contains(strings.Split(fields[3], ","), user), nil
@@ -67,6 +67,9 @@ func (s groupStep) Do(ctx context.Context, m *Machine) (func(context.Context) er
 
 // memberStep adds the service's user to a group through which it reads files of an archive.
 type memberStep struct{ user, group string }
+
+// JoinGroupStep returns the step that adds the service's user to a group.
+func JoinGroupStep(group string) Step { return memberStep{Account, group} }
 
 func (s memberStep) String() string { return "add user " + s.user + " to group " + s.group }
 

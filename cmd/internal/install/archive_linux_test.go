@@ -32,7 +32,7 @@ func TestUnpackKeepsACLs(t *testing.T) {
 		if err := unix.Setxattr(fake.machine.Root+keyFile, "system.posix_acl_access", acl, 0); err != nil {
 			t.Skipf("needs ACLs: %v", err)
 		}
-		u, err := install.InspectArchive(&fake.machine, newArchive(), install.ServiceUser, false)
+		u, err := install.InspectArchive(&fake.machine, newArchive(), install.Account, false)
 		if err := errors.Join(err, fake.runSteps(u.Plan().Steps, new(outcomes).report)); err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestGroupsInArchiveOfTar(t *testing.T) {
 	_, writeErr := out.Write([]byte(listFile))
 	err = errors.Join(err, writeErr, out.Close(), compressed.Close())
 	a, readErr := nodearchive.Read(&file, backup.Key{})
-	u, inspectErr := install.InspectArchive(&fake.machine, a, install.ServiceUser, false)
+	u, inspectErr := install.InspectArchive(&fake.machine, a, install.Account, false)
 	if err := errors.Join(err, readErr, inspectErr); err != nil {
 		t.Fatal(err)
 	}

@@ -38,29 +38,26 @@ type Facts struct {
 
 // Inspect gathers the facts about m. executable is the path of the running binary.
 func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Facts, error) {
-	f := Facts{Layout: LocalLayout(), Env: envText}
-	if _, err := os.Stat(m.hostPath("/etc/passwd")); m.Root != "" && errors.Is(err, fs.ErrNotExist) {
+	f := Facts{Layout: LocalLayout()}
+	if _, err := os.Stat(m.Path("/etc/passwd")); m.Root != "" && errors.Is(err, fs.ErrNotExist) {
 		return f, fmt.Errorf("--root: %s has no /etc/passwd\nHint: pass the root directory of an unpacked system image", m.Root)
 	}
-	if _, err := os.Stat(m.hostPath(PackageLayout().UnitPath())); err == nil {
+	if _, err := os.Stat(m.Path(PackageLayout().UnitPath())); err == nil {
 		f.Layout = PackageLayout()
-		if executable != m.hostPath(f.Layout.Binary) {
+		if executable != m.Path(f.Layout.Binary) {
 			return f, errors.New("a Tocsin package is installed on this machine\nHint: upgrade the package, and use " + f.Layout.Binary)
 		}
 	}
-	text, err := os.ReadFile(m.hostPath(EnvFile))
-	switch {
-	case err == nil:
-		f.Env = string(text)
-	case !errors.Is(err, fs.ErrNotExist):
+	var err error
+	if f.Env, err = m.ReadEnv(); err != nil {
 		return f, err
 	}
-	config, err := os.ReadFile(m.hostPath(ConfigFile))
+	config, err := os.ReadFile(m.Path(ConfigFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
 	f.DefaultConfig = err != nil || string(config) == configText
-	f.HasData = datadir.HasData(m.hostPath(DataDir))
+	f.HasData = datadir.HasData(m.Path(DataDir))
 	if m.Root != "" {
 		return f, nil // the remaining facts would describe the host, not the image
 	}

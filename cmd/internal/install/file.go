@@ -17,6 +17,9 @@ import (
 // fileStep creates or updates a file or directory.
 type fileStep struct{ file File }
 
+// FileStep returns the step that creates or updates a file or directory.
+func FileStep(f File) Step { return fileStep{f} }
+
 func (s fileStep) String() string {
 	return fmt.Sprintf("create %s %s (%04o %s:%s)",
 		s.file.Description, s.file.Path, s.file.UnixMode(), cmp.Or(s.file.Owner, "root"), cmp.Or(s.file.Group, "root"))
@@ -24,7 +27,7 @@ func (s fileStep) String() string {
 
 // Done implements Step.
 func (s fileStep) Done(_ context.Context, m *Machine) (bool, error) {
-	info, err := os.Lstat(m.hostPath(s.file.Path))
+	info, err := os.Lstat(m.Path(s.file.Path))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
@@ -39,7 +42,7 @@ func (s fileStep) Done(_ context.Context, m *Machine) (bool, error) {
 	case s.file.IsDir():
 		return true, nil
 	}
-	text, err := os.ReadFile(m.hostPath(s.file.Path))
+	text, err := os.ReadFile(m.Path(s.file.Path))
 	return bytes.Equal(text, s.file.Text), err
 }
 
@@ -68,8 +71,8 @@ func (s fileStep) hasOwner(m *Machine, info fs.FileInfo) bool {
 
 // Do implements Step.
 func (s fileStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
-	path := m.hostPath(s.file.Path)
-	created, err := makeDirs(filepath.Dir(path))
+	path := m.Path(s.file.Path)
+	created, err := MakeDirs(filepath.Dir(path))
 	undoDirs := func() error { return removeDirs(created) }
 	if err != nil {
 		return nil, errors.Join(err, undoDirs())
@@ -108,9 +111,9 @@ func (s fileStep) write(m *Machine, path string, saved *savedFile) error {
 	return os.Chmod(path, s.file.Mode&modeBits)
 }
 
-// makeDirs creates dir and any missing parents. It returns the directories that it created,
-// innermost first.
-func makeDirs(dir string) (created []string, err error) {
+// MakeDirs creates dir and any missing parents, readable for all users. It returns the directories that
+// it created, innermost first.
+func MakeDirs(dir string) (created []string, err error) {
 	for missing := dir; ; missing = filepath.Dir(missing) {
 		if _, err := os.Stat(missing); err == nil {
 			break
@@ -203,7 +206,7 @@ func (s removeStep) String() string {
 
 // Done implements Step.
 func (s removeStep) Done(_ context.Context, m *Machine) (bool, error) {
-	_, err := os.Lstat(m.hostPath(s.path))
+	_, err := os.Lstat(m.Path(s.path))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}
@@ -212,7 +215,7 @@ func (s removeStep) Done(_ context.Context, m *Machine) (bool, error) {
 
 // Do implements Step.
 func (s removeStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
-	path := m.hostPath(s.path)
+	path := m.Path(s.path)
 	if s.recursive {
 		err := os.RemoveAll(path)
 		if left, readErr := os.ReadDir(path); readErr == nil && len(left) == 0 {

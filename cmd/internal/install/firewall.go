@@ -99,7 +99,7 @@ func (s firewallStep) changeRules(ctx context.Context, m *Machine, rules []rule,
 		for _, r := range rules {
 			args := append([]string{"delete"}, r.ufw()...)
 			if add {
-				args = append(r.ufw(), "comment", accountName)
+				args = append(r.ufw(), "comment", Account)
 			}
 			if _, err := m.run(ctx, "ufw", args...); err != nil {
 				return err

@@ -21,15 +21,15 @@ type fakeMachine struct {
 	commands []string
 	// failOn, if not empty, makes every command line that contains it fail.
 	failOn string
-	// outputs maps command lines to their output.
-	outputs map[string]string
+	// unit is the output of `systemctl show`.
+	unit string
 }
 
 var errExit = errors.New("exit status 1")
 
 func newFakeMachine(t *testing.T) *fakeMachine {
 	t.Helper()
-	fake := &fakeMachine{t: t, outputs: map[string]string{}}
+	fake := &fakeMachine{t: t}
 	fake.machine.Root, fake.machine.Exec = t.TempDir(), fake.exec
 	fake.write("/etc/passwd", "root:x:0:0::/:\n")
 	fake.write("/etc/group", "root:x:0:\n")
@@ -68,7 +68,10 @@ func (fake *fakeMachine) exec(_ context.Context, name string, args ...string) (s
 		fake.write("/etc/passwd", "root:x:0:0::/:\n")
 		fake.write("/etc/group", "root:x:0:\n")
 	}
-	return fake.outputs[line], nil
+	if strings.HasPrefix(line, "systemctl show") {
+		return fake.unit, nil
+	}
+	return "", nil
 }
 
 // tree returns the mode and contents of every file under the root.

@@ -138,7 +138,7 @@ func keys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
 func TestRollbackRestartsService(t *testing.T) {
 	fake := newFakeMachine(t)
-	fake.outputs["systemctl show -p ActiveState,ExecMainStartTimestampMonotonic tocsin.service"] = "ActiveState=active\nExecMainStartTimestampMonotonic=1\n"
+	fake.unit = "ActiveState=active\nExecMainStartTimestampMonotonic=1\n"
 	fake.write("/usr/local/bin/tocsin", "previous binary")
 	fake.failOn = "systemctl restart"
 	var o outcomes
@@ -146,7 +146,7 @@ func TestRollbackRestartsService(t *testing.T) {
 	if err == nil || fake.read("/usr/local/bin/tocsin") != "previous binary" {
 		t.Fatalf("error = %v, binary = %q; want an error and the previous binary", err, fake.read("/usr/local/bin/tocsin"))
 	}
-	if n := len(fake.commands); !slices.Equal(fake.commands[n-2:], []string{"systemctl daemon-reload", "systemctl restart tocsin.service"}) {
+	if n := len(fake.commands); !slices.Equal(fake.commands[n-3:], []string{"systemctl daemon-reload", "systemctl reset-failed -- tocsin.service", "systemctl restart -- tocsin.service"}) {
 		t.Errorf("commands = %q, want them to end with a reload and a restart", fake.commands)
 	}
 }
@@ -302,6 +302,8 @@ func TestInspectRejectsEmptyRoot(t *testing.T) {
 func TestPurgeKeepsTheAccountOfAnotherDataDirectory(t *testing.T) {
 	for env, wantKept := range map[string]bool{
 		`TOCSIN_OPTIONS="--storage.path=/data --log.level=debug"`:              true,
+		`TOCSIN_OPTIONS="--storage.path='/data'"`:                              true,
+		`OTHER="--storage.path=/data"`:                                         false,
 		`TOCSIN_OPTIONS='--storage.path /data/'`:                               true,
 		`TOCSIN_OPTIONS="--storage.path=/data --storage.path=/var/lib/tocsin"`: false,
 		`# TOCSIN_OPTIONS="--storage.path=/data"`:                              false,

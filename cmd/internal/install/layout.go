@@ -11,15 +11,15 @@ import (
 
 // Names and paths that are the same in every layout.
 const (
-	// accountName is the name of the user and group that the service runs as.
-	accountName = "tocsin"
-	unitName    = "tocsin.service"
-	ConfigDir   = "/etc/tocsin"
-	DataDir     = "/var/lib/tocsin"
-	RuntimeDir  = "/run/tocsin"
-	ConfigFile  = ConfigDir + "/alertmanager.yml"
-	EnvFile     = ConfigDir + "/tocsin.env"
-	TokenFile   = ConfigDir + "/join-token"
+	// Account is the name of the user and group that the service runs as.
+	Account    = "tocsin"
+	UnitName   = "tocsin.service"
+	ConfigDir  = "/etc/tocsin"
+	DataDir    = "/var/lib/tocsin"
+	RuntimeDir = "/run/tocsin"
+	ConfigFile = ConfigDir + "/alertmanager.yml"
+	EnvFile    = ConfigDir + "/tocsin.env"
+	TokenFile  = ConfigDir + "/join-token"
 )
 
 // Contents of the installed files. In unitText, @BINARY@ stands for the binary's path.
@@ -67,7 +67,7 @@ func PackageLayout() Layout {
 }
 
 // UnitPath returns the path of the systemd unit file.
-func (l Layout) UnitPath() string { return path.Join(l.unitDir, unitName) }
+func (l Layout) UnitPath() string { return path.Join(l.unitDir, UnitName) }
 
 // sysusersPath returns the path of the sysusers.d file that declares the account.
 func (l Layout) sysusersPath() string { return path.Join(l.sysusersDir, "tocsin.conf") }
@@ -135,12 +135,14 @@ func (f File) UnixMode() uint32 {
 // Files returns all files and directories of an installation. Each directory precedes its contents.
 // The binary argument is the content of the executable.
 func Files(l Layout, binary []byte, docs []Doc) []File {
+	env := envFile(envText)
+	env.Preserve = true
 	files := []File{
 		// With the setgid bit, a file that root copies here gets the group that the service can read.
-		{Path: ConfigDir, Description: "configuration directory", Mode: fs.ModeDir | fs.ModeSetgid | 0o750, Group: accountName, Preserve: true},
-		{Path: DataDir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: accountName, Group: accountName, Preserve: true},
-		{Path: ConfigFile, Description: "initial configuration", Mode: 0o640, Group: accountName, Text: []byte(configText), Preserve: true},
-		{Path: EnvFile, Description: "flags", Mode: 0o640, Group: accountName, Text: []byte(envText), Preserve: true},
+		{Path: ConfigDir, Description: "configuration directory", Mode: fs.ModeDir | fs.ModeSetgid | 0o750, Group: Account, Preserve: true},
+		{Path: DataDir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: Account, Group: Account, Preserve: true},
+		{Path: ConfigFile, Description: "initial configuration", Mode: 0o640, Group: Account, Text: []byte(configText), Preserve: true},
+		env,
 		{Path: l.Binary, Description: "binary", Mode: 0o755, Text: binary},
 		{Path: l.UnitPath(), Description: "unit file", Mode: 0o644, Text: []byte(strings.ReplaceAll(unitText, "@BINARY@", l.Binary))},
 		{Path: l.sysusersPath(), Description: "sysusers file", Mode: 0o644, Text: []byte(sysusersText)},

@@ -30,9 +30,9 @@ type Machine struct {
 // errNoAccount means that a user or group does not exist.
 var errNoAccount = errors.New("no such user or group")
 
-// hostPath converts a path on the target machine to one that this process can open, by prefixing it
+// Path converts a path on the target machine to one that this process can open, by prefixing it
 // with Root.
-func (m *Machine) hostPath(path string) string { return filepath.Join(m.Root, path) }
+func (m *Machine) Path(path string) string { return filepath.Join(m.Root, path) }
 
 // canChown reports whether this process may change the owner of files.
 func (m *Machine) canChown() bool { return os.Geteuid() == 0 }
@@ -80,7 +80,7 @@ func (m *Machine) lookupID(file, name string) (int, error) {
 	if name == "" {
 		return 0, nil
 	}
-	text, err := os.ReadFile(m.hostPath(file))
+	text, err := os.ReadFile(m.Path(file))
 	if err != nil {
 		return 0, err
 	}

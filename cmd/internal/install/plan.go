@@ -24,12 +24,12 @@ func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 	env := f.Env
 	if len(o.Peers) > 0 || o.Advertise != "" || o.Token != "" {
 		flags, notes := clusterFlagsFor(o, f)
-		env = setClusterFlags(env, flags)
+		env = WithFlags(env, ClusterVariable, flags)
 		p.Notes = append(p.Notes, notes...)
 	}
 	for i := range files {
 		if files[i].Path == EnvFile {
-			files[i].Text, files[i].Preserve = []byte(env), false
+			files[i] = envFile(env)
 		}
 	}
 	p.addFiles(files, f, o)
@@ -43,7 +43,7 @@ func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 	switch {
 	case o.NoStart:
 	case f.HasSystemd:
-		p.Steps = append(p.Steps, enableStep{}, startStep{files: []string{f.Layout.Binary, f.Layout.UnitPath(), EnvFile, TokenFile}})
+		p.Steps = append(p.Steps, EnableStep(UnitName), restartStep{files: []string{f.Layout.Binary, f.Layout.UnitPath(), EnvFile, TokenFile}})
 	default:
 		p.Notes = append(p.Notes, "systemd is not running: start the node manually with the command in "+f.Layout.UnitPath())
 	}
@@ -74,7 +74,7 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 	}
 	if o.Token != "" {
 		p.Steps = append(p.Steps, fileStep{File{
-			Path: TokenFile, Description: "join token", Mode: 0o640, Group: accountName, Text: []byte(o.Token),
+			Path: TokenFile, Description: "join token", Mode: 0o640, Group: Account, Text: []byte(o.Token),
 		}})
 	}
 }

@@ -16,9 +16,6 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// ServiceUser is the user that the installed service runs as.
-const ServiceUser = accountName
-
 // Restore is what an installation takes over from a lost machine. Each part may be nil.
 type Restore struct {
 	Files *Unpacking
@@ -75,7 +72,7 @@ func PlanRestore(o Options, f Facts, r Restore, binary []byte, docs []Doc) Plan 
 	}
 	if dir := DataDirOf(f.Env); dir != DataDir && (r.Files != nil || r.Data != nil) {
 		added.Steps = append(added.Steps,
-			fileStep{File{Path: dir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: accountName, Group: accountName}})
+			fileStep{File{Path: dir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: Account, Group: Account}})
 	}
 	if r.Data != nil {
 		f.HasData, f.DefaultConfig = false, false // the notes about both would be wrong
@@ -88,14 +85,10 @@ func PlanRestore(o Options, f Facts, r Restore, binary []byte, docs []Doc) Plan 
 		return ok && slices.Contains(unpacked, file.file.Path)
 	})
 	at := len(p.Steps)
-	for i, step := range p.Steps {
-		switch s := step.(type) {
-		case enableStep:
-			at = i
-		case startStep:
-			s.files = append(s.files, unpacked...)
-			p.Steps[i] = s
-		}
+	if restart, ok := p.Steps[at-1].(restartStep); ok {
+		restart.files = append(restart.files, unpacked...)
+		p.Steps[at-1] = restart
+		at -= 2 // the service is enabled just before
 	}
 	p.Steps = slices.Insert(p.Steps, at, added.Steps...)
 	p.Notes = append(p.Notes, added.Notes...)
@@ -104,7 +97,7 @@ func PlanRestore(o Options, f Facts, r Restore, binary []byte, docs []Doc) Plan 
 
 // IsRestored reports whether an installation has bootstrapped the data directory dir from the given backup.
 func (m *Machine) IsRestored(dir, backup string) bool {
-	text, err := os.ReadFile(m.hostPath(filepath.Join(dir, datadir.RestoredFile)))
+	text, err := os.ReadFile(m.Path(filepath.Join(dir, datadir.RestoredFile)))
 	return err == nil && string(text) == backup
 }
 
@@ -125,14 +118,14 @@ func (s dataStep) Done(_ context.Context, m *Machine) (bool, error) {
 
 // Do implements Step.
 func (s dataStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
-	dir := m.hostPath(s.dir)
+	dir := m.Path(s.dir)
 	keptIn, err := datadir.StartOver(dir, time.Now(), func(newDir string) error { return s.copyTo(m, newDir) })
 	if err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context) error {
 		if m.Root == "" {
-			_, _ = m.run(ctx, "systemctl", "stop", unitName) // a failed start is retried; PutBack fails if it still runs
+			_ = m.Systemctl(ctx, "stop", UnitName) // a failed start is retried; PutBack fails if it still runs
 		}
 		return datadir.PutBack(dir, keptIn)
 	}, nil
@@ -142,7 +135,7 @@ func (s dataStep) Do(_ context.Context, m *Machine) (func(context.Context) error
 func (s dataStep) copyTo(m *Machine, dir string) (err error) {
 	uid, gid := -1, -1
 	if m.canChown() {
-		uid, gid, err = m.lookupIDs(accountName, accountName)
+		uid, gid, err = m.lookupIDs(Account, Account)
 		if err != nil {
 			return err
 		}

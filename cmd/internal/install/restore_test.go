@@ -61,7 +61,7 @@ func restore(t *testing.T, fake *fakeMachine, run func(steps []install.Step, rep
 		t.Fatal(err)
 	}
 	facts.HasSystemd = true
-	files, err := install.InspectArchive(&fake.machine, newArchive(), install.ServiceUser, false)
+	files, err := install.InspectArchive(&fake.machine, newArchive(), install.Account, false)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func TestRestore(t *testing.T) {
 
 	fake.write("/etc/group", strings.Replace(fake.read("/etc/group"), "992:", "992:tocsin", 1))
 	fake.write(install.DataDir+"/node.json", "the node has run")
-	fake.outputs["systemctl is-enabled tocsin.service"] = "enabled"
+	fake.unit = "UnitFileState=enabled"
 	if got, err := restore(t, fake, fake.runSteps); err != nil || got.count(install.Applied) != 1 || fake.read(install.DataDir+"/node.json") != "the node has run" {
 		t.Errorf("repeated: got %q and %v, want only the start of the service", got, err)
 	}
@@ -138,10 +138,10 @@ func TestInspectArchiveRefuses(t *testing.T) {
 		if err := prepare(fake); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := install.InspectArchive(&fake.machine, newArchive(), install.ServiceUser, false); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := install.InspectArchive(&fake.machine, newArchive(), install.Account, false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("InspectArchive() = %v, want an error with %q", err, want)
 		}
-		if _, err := install.InspectArchive(&fake.machine, newArchive(), install.ServiceUser, true); (err == nil) != strings.HasPrefix(want, "differ") {
+		if _, err := install.InspectArchive(&fake.machine, newArchive(), install.Account, true); (err == nil) != strings.HasPrefix(want, "differ") {
 			t.Errorf("%q: with overwrite, InspectArchive() = %v", want, err)
 		}
 	}
@@ -155,7 +155,7 @@ func TestUnpackKeepsNewerClusterSettings(t *testing.T) {
 	}
 	before := fake.tree()
 	err := os.Remove(fake.machine.Root + keyFile)
-	u, inspectErr := install.InspectArchive(&fake.machine, newArchive(), install.ServiceUser, false)
+	u, inspectErr := install.InspectArchive(&fake.machine, newArchive(), install.Account, false)
 	if err := errors.Join(err, inspectErr, fake.runSteps(u.Plan().Steps, new(outcomes).report)); err != nil {
 		t.Fatal(err)
 	}

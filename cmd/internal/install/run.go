@@ -17,6 +17,30 @@ type Step interface {
 	Do(context.Context, *Machine) (undo func(context.Context) error, err error)
 }
 
+// UndoFunc reverts a step.
+type UndoFunc = func(context.Context) error
+
+// Action is a Step that is made of functions.
+type Action struct {
+	Description string
+	// IsDone is nil for a step that always runs.
+	IsDone func(context.Context, *Machine) (bool, error)
+	Apply  func(context.Context, *Machine) (UndoFunc, error)
+}
+
+func (a Action) String() string { return a.Description }
+
+// Done implements Step.
+func (a Action) Done(ctx context.Context, m *Machine) (bool, error) {
+	if a.IsDone == nil {
+		return false, nil
+	}
+	return a.IsDone(ctx, m)
+}
+
+// Do implements Step.
+func (a Action) Do(ctx context.Context, m *Machine) (UndoFunc, error) { return a.Apply(ctx, m) }
+
 // Outcome is the result of a step.
 type Outcome string
 
@@ -97,7 +121,7 @@ func applyStep(ctx context.Context, m *Machine, s Step, report ReportFunc) (func
 	return undo, err
 }
 
-// recordChange records which file s changes, if any, so that startStep knows whether the service
+// recordChange records which file s changes, if any, so that restartStep knows whether the service
 // needs a restart.
 func recordChange(m *Machine, s Step) {
 	if f, ok := s.(fileStep); ok {

@@ -12,7 +12,7 @@ type UninstallOptions struct {
 func PlanUninstall(opts UninstallOptions, f Facts, docs []Doc) Plan {
 	p := Plan{}
 	if f.HasSystemd {
-		p.Steps = append(p.Steps, stopStep{})
+		p.Steps = append(p.Steps, StopStep(UnitName, nil), DisableStep(UnitName))
 	}
 	if ips, _ := remotePeerIPs(peersOf(clusterFlags(f.Env)), f); f.Firewall != NoFirewall && len(ips) > 0 {
 		p.Steps = append(p.Steps, removeFirewallStep{firewallStep{f.Firewall, ips}})
@@ -21,7 +21,7 @@ func PlanUninstall(opts UninstallOptions, f Facts, docs []Doc) Plan {
 		p.removeFiles(f.Layout, docs)
 	}
 	if f.HasSystemd && !f.Layout.Packaged {
-		p.Steps = append(p.Steps, unloadStep{})
+		p.Steps = append(p.Steps, unloadStep())
 	}
 	dataDir := DataDirOf(f.Env)
 	switch {
@@ -34,10 +34,10 @@ func PlanUninstall(opts UninstallOptions, f Facts, docs []Doc) Plan {
 			p.Steps = append(p.Steps, removeAccountStep{})
 		} else { // it may hold other files, and the next new account would inherit the ID that can read it
 			p.Notes = append(p.Notes, fmt.Sprintf("%s is kept, and holds your secrets: delete Tocsin's files there, and then run `userdel %s`",
-				dataDir, accountName))
+				dataDir, Account))
 		}
 	default:
-		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, dataDir, accountName))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, dataDir, Account))
 	}
 	if f.Layout.Packaged {
 		p.Notes = append(p.Notes, "the binary belongs to a package: remove it with `apt-get remove tocsin` or `dnf remove tocsin`")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/cmd/internal/install"
+	"tocsin/dispatcher/loop"
 	"tocsin/httpapi/client"
 )
 
@@ -52,14 +53,16 @@ func (c *carrier) read(ctx context.Context, from program) (err error) {
 
 // stopStep stops a program. If the switch fails, the program gets its alerts back.
 func (c *carrier) stopStep(p program) install.Step {
-	return stopStep(p.unit, func(ctx context.Context, m *install.Machine) error { return c.post(ctx, m, p) })
+	return install.StopStep(p.unit, func(ctx context.Context, m *install.Machine) error { return c.post(ctx, m, p) })
 }
 
 // postStep posts the alerts. It also proves that the new program serves its API.
 func (c *carrier) postStep(to program) install.Step {
-	return step{
-		description: "post the alerts to " + to.unit,
-		do:          func(ctx context.Context, m *install.Machine) (undoFunc, error) { return nil, c.post(ctx, m, to) },
+	return install.Action{
+		Description: "post the alerts to " + to.unit,
+		Apply: func(ctx context.Context, m *install.Machine) (install.UndoFunc, error) {
+			return nil, c.post(ctx, m, to)
+		},
 	}
 }
 
@@ -76,12 +79,10 @@ func (c *carrier) post(ctx context.Context, m *install.Machine, to program) erro
 	if err := c.postWhenReady(ctx, m, to, first); err != nil || len(inhibited) == 0 {
 		return err
 	}
-	select {
-	case <-time.After(inhibitionDelay):
-		return c.postWhenReady(ctx, m, to, inhibited)
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, inhibitionDelay) {
 		return ctx.Err()
 	}
+	return c.postWhenReady(ctx, m, to, inhibited)
 }
 
 // postWhenReady posts alerts as soon as a program that has just started accepts them. It posts an empty list too.
@@ -105,7 +106,7 @@ func (c *carrier) postWhenReady(ctx context.Context, m *install.Machine, to prog
 				return fmt.Errorf("%w: %w", errNotYet, err)
 			default:
 				checked = time.Now()
-				if u, unitErr := readUnit(ctx, m, to.unit); unitErr == nil && u.isStopped() {
+				if u, unitErr := m.ReadUnit(ctx, to.unit); unitErr == nil && u.IsStopped() {
 					return fmt.Errorf("%s has stopped\nHint: see `journalctl -u %[1]s`", to.unit)
 				}
 				return fmt.Errorf("%w: %w", errNotYet, err)

@@ -238,20 +238,3 @@ func TestInspectErrors(t *testing.T) {
 		t.Errorf("got %+v, want os.ErrNotExist", err)
 	}
 }
-
-func TestSplitCommandLine(t *testing.T) {
-	for line, want := range map[string][]string{
-		"":                    nil,
-		" a  b\t--c=d \n":     {"a", "b", "--c=d"},
-		`--a="b c" 'd "e' ""`: {"--a=b c", `d "e`, ""},
-		"a \\\n  b":           {"a", "b"},
-		`a\ b '\' "\""`:       {"a b", `\`, `"`},
-	} {
-		if got, err := splitCommandLine(line); err != nil || !slices.Equal(got, want) {
-			t.Errorf("splitCommandLine(%q) = %q, %v; want %q", line, got, err, want)
-		}
-	}
-	if _, err := splitCommandLine(`--a="b`); !errors.Is(err, errUnterminatedQuote) {
-		t.Errorf("got %+v, want errUnterminatedQuote", err)
-	}
-}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"tocsin/cmd/internal/envfile"
 	"tocsin/dispatcher/config"
 )
 
@@ -127,7 +128,7 @@ func (am *Alertmanager) addMissing(subject string, err error) {
 // or procfs.
 func (am *Alertmanager) readFlags(ctx context.Context, s Source) error {
 	if s.Flags != "" {
-		args, err := splitCommandLine(s.Flags)
+		args, err := envfile.SplitWords(s.Flags)
 		am.Args, am.ArgsFrom = dropProgram(args), "--flags"
 		return err
 	}

@@ -15,15 +15,9 @@ import (
 	"tocsin/cmd/internal/install"
 )
 
-// Variables in install.EnvFile, whose words the unit passes to the node in this order.
-const (
-	clusterVariable = "TOCSIN_CLUSTER"
-	optionsVariable = "TOCSIN_OPTIONS"
-)
-
 // service is an Alertmanager that systemd runs.
 type service struct {
-	*unit
+	*install.Unit
 	user *user.User
 	// flags has the form --name=value. It always names the configuration and the data, and its paths are absolute.
 	flags    []string
@@ -43,13 +37,13 @@ const (
 	skipUnknown   unknownFlags = true
 )
 
-func readService(m *install.Machine, u *unit, unknown unknownFlags) (*service, error) {
-	s := &service{unit: u}
-	words, variables, err := u.command(m)
+func readService(m *install.Machine, u *install.Unit, unknown unknownFlags) (*service, error) {
+	s := &service{Unit: u}
+	words, variables, err := commandOf(m, u)
 	if err != nil {
 		return nil, err
 	}
-	if s.user, err = u.account(); err != nil {
+	if s.user, err = accountOf(u); err != nil {
 		return nil, err
 	}
 	defaults := []string{"--config.file=alertmanager.yml", "--storage.path=data"}
@@ -58,9 +52,9 @@ func readService(m *install.Machine, u *unit, unknown unknownFlags) (*service, e
 	}
 	flags, _, err := parseFlags(append(defaults, words[1:]...), unknown)
 	if err != nil {
-		return nil, fmt.Errorf("read the flags of %s: %w\nHint: remove the flag from that service, and restart it", u.name, err)
+		return nil, fmt.Errorf("read the flags of %s: %w\nHint: remove the flag from that service, and restart it", u.Name, err)
 	}
-	dir := strings.TrimLeft(u.get("WorkingDirectory"), "!-")
+	dir := strings.TrimLeft(u.Get("WorkingDirectory"), "!-")
 	if dir == "~" {
 		dir = s.user.HomeDir
 	}
@@ -107,10 +101,8 @@ func withoutFlags(flags []string, names ...string) []string {
 
 // nodeSettings returns the settings of the node's service, given the content of install.EnvFile.
 func nodeSettings(env string) (*app.Settings, error) {
-	line := "--config.file=" + install.ConfigFile + " --storage.path=" + install.DataDir + " $" + clusterVariable + " $" + optionsVariable
-	words, err := expandCommand(line, parseEnvFile(env))
-	_, settings, parseErr := parseFlags(words, refuseUnknown)
-	if err = cmp.Or(err, parseErr); err != nil {
+	_, settings, err := parseFlags(install.ServiceFlags(env), refuseUnknown)
+	if err != nil {
 		return nil, fmt.Errorf("read the flags in %s: %w", install.EnvFile, err)
 	}
 	return settings, nil
