@@ -29,6 +29,7 @@ const prometheusRules = `groups:
 type prometheus struct {
 	t       *testing.T
 	dir     string
+	process *testkit.Process
 	api     *testkit.Client
 	config  string   // ends within the entry under alertmanagers
 	gauges  sync.Map // the value of page, by step
@@ -61,7 +62,7 @@ alerting:
 	p.write("prometheus.yml", p.config)
 	p.write("rules.yml", prometheusRules)
 	// An alert is valid for four times the repost delay.
-	testkit.Start(t, testkit.Spec{Name: "prometheus", Dir: p.dir, Argv: []string{
+	p.process = testkit.Start(t, testkit.Spec{Name: "prometheus", Dir: p.dir, Argv: []string{
 		testkit.NeedTool(t, "prometheus"), "--config.file=prometheus.yml", "--storage.tsdb.path=data",
 		"--rules.alert.resend-delay=5s", "--web.enable-lifecycle", "--web.listen-address=" + listen,
 	}})

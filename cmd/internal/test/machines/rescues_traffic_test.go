@@ -24,8 +24,9 @@ const trafficInterval = 4 * time.Second
 //     that didn't get the alerts of its predecessor would resolve that group.
 type traffic struct {
 	*rescue
-	name  string
-	began time.Time
+	source *prometheus
+	name   string
+	began  time.Time
 	// halt ends the changes, and waits for that.
 	halt func()
 	// ends has the groups that Prometheus has started, except the one that flaps, with the time of their end.
@@ -33,7 +34,7 @@ type traffic struct {
 }
 
 func (s *rescue) startTraffic(name string) *traffic {
-	t := &traffic{rescue: s, name: name + "-", began: time.Now(), ends: map[string]time.Time{}}
+	t := &traffic{rescue: s, source: s.prometheus, name: name + "-", began: time.Now(), ends: map[string]time.Time{}}
 	t.start("steady")
 	for _, m := range s.machines {
 		t.post(m, "carried", time.Hour, "lasting", "node1", "node2", "node3")
@@ -59,13 +60,13 @@ func (s *rescue) startTraffic(name string) *traffic {
 
 func (t *traffic) start(group string) {
 	t.ends[group] = time.Time{}
-	t.prometheus.traffic.Store(t.name+group, 1)
+	t.source.traffic.Store(t.name+group, 1)
 }
 
 func (t *traffic) end(group string) {
 	if t.ends[group].IsZero() {
 		t.ends[group] = time.Now()
-		t.prometheus.traffic.Store(t.name+group, 0)
+		t.source.traffic.Store(t.name+group, 0)
 	}
 }
 
@@ -76,7 +77,7 @@ func (t *traffic) change(i int) {
 		}
 	}
 	t.start(fmt.Sprint(i))
-	t.prometheus.traffic.Store(t.name+"flapping", 1-i%2)
+	t.source.traffic.Store(t.name+"flapping", 1-i%2)
 }
 
 // post posts alerts of a group to the program on one machine. They end after the given time.
@@ -107,6 +108,21 @@ func (t *traffic) await(group, status string) {
 		return len(all) > 0 && all[len(all)-1].Message.Status == status
 	}) {
 		t.t.Fatalf("the group %s is not %s after %d notifications", t.name+group, status, len(t.messages(group)))
+	}
+}
+
+// checkPages fires groups, and ends them once they have been notified. Each must then be resolved.
+func (t *traffic) checkPages(groups ...string) {
+	t.t.Helper()
+	for _, group := range groups {
+		t.start(group)
+	}
+	for _, group := range groups {
+		t.await(group, "firing")
+		t.end(group)
+	}
+	for _, group := range groups {
+		t.await(group, "resolved")
 	}
 }
 
@@ -145,7 +161,7 @@ func (t *traffic) finish() {
 	for group := range t.ends {
 		t.end(group)
 	}
-	t.prometheus.traffic.Store(t.name+"flapping", 0)
+	t.source.traffic.Store(t.name+"flapping", 0)
 	t.ends["carried"] = time.Now()
 	for _, m := range t.machines {
 		t.post(m, "carried", 0, "lasting")
