@@ -32,7 +32,7 @@ func (n *Node) tlsFiles() []string {
 
 // neededFiles lists the files that this node needs besides a backup, and the given ones.
 func (n *Node) neededFiles(others ...string) []string {
-	units := nodefiles.UnitFiles("/etc/systemd/system", filepath.Base(os.Args[0]), install.EnvFile)
+	units := nodefiles.UnitFiles(install.UnitDir, filepath.Base(os.Args[0]), install.EnvFile)
 	return nodefiles.List(n.opts.Settings.configFiles(), n.rollout.Running(), slices.Concat(n.tlsFiles(), units, others)...)
 }
 

@@ -49,7 +49,7 @@ type Layout struct {
 func LocalLayout() Layout {
 	return Layout{
 		Binary:      "/usr/local/bin/tocsin",
-		unitDir:     "/etc/systemd/system",
+		unitDir:     UnitDir,
 		shareDir:    "/usr/local/share",
 		sysusersDir: "/usr/local/lib/sysusers.d",
 	}

@@ -1,7 +1,9 @@
 package install
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 )
@@ -9,9 +11,13 @@ import (
 // systemctlTimeout exceeds the time that systemd gives a node or an Alertmanager to stop.
 const systemctlTimeout = 2 * time.Minute
 
+// UnitDir holds the services that the operator has defined, changed or enabled.
+const UnitDir = "/etc/systemd/system"
+
 // unitProperties lists what ReadUnit asks for.
-const unitProperties = "LoadState,ActiveState,UnitFileState,StatusText,MainPID,ExecMainStartTimestampMonotonic,ExecStart," +
-	"Environment,EnvironmentFiles,User,Group,SupplementaryGroups,WorkingDirectory,RequiredBy,BoundBy,WantedBy"
+const unitProperties = "Id,LoadState,ActiveState,UnitFileState,StatusText,MainPID,ExecMainStartTimestampMonotonic,ExecStart," +
+	"Environment,EnvironmentFiles,User,Group,SupplementaryGroups,WorkingDirectory,RuntimeDirectory," +
+	"Wants,Requires,BindsTo,Upholds,PropagatesStopTo,WantedBy,RequiredBy,RequisiteOf,BoundBy,UpheldBy,TriggeredBy,ConsistsOf"
 
 // Unit is a systemd service, with the properties that `systemctl show` prints.
 type Unit struct {
@@ -30,11 +36,21 @@ func (m *Machine) ReadUnit(ctx context.Context, name string) (*Unit, error) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		u.properties[key] = append(u.properties[key], value)
 	}
+	u.Name = cmp.Or(u.Get("Id"), name) // name may be an alias, or lack its suffix
 	return u, nil
 }
 
 // Get returns a property. If that has several values, each is on a line of its own.
 func (u *Unit) Get(property string) string { return strings.Join(u.properties[property], "\n") }
+
+// Related returns the units that the given properties list, such as WantedBy.
+func (u *Unit) Related(properties ...string) (names []string) {
+	for _, property := range properties {
+		names = append(names, strings.Fields(u.Get(property))...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 // IsLoaded reports whether the service exists, and is not masked.
 func (u *Unit) IsLoaded() bool { return u.Get("LoadState") == "loaded" }

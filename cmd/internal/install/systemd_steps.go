@@ -2,7 +2,10 @@ package install
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path"
 )
 
 // unitIs returns a function for Action.IsDone that tests a service.
@@ -19,7 +22,7 @@ func EnableStep(name string) Step {
 		Description: "enable " + name,
 		IsDone:      unitIs(name, (*Unit).IsEnabled),
 		Apply: func(ctx context.Context, m *Machine) (UndoFunc, error) {
-			return func(ctx context.Context) error { return m.Systemctl(ctx, "disable", name) }, m.Systemctl(ctx, "enable", name)
+			return func(ctx context.Context) error { return disable(ctx, m, name) }, m.Systemctl(ctx, "enable", name)
 		},
 	}
 }
@@ -30,9 +33,20 @@ func DisableStep(name string) Step {
 		Description: "disable " + name,
 		IsDone:      unitIs(name, func(u *Unit) bool { return !u.IsEnabled() }),
 		Apply: func(ctx context.Context, m *Machine) (UndoFunc, error) {
-			return func(ctx context.Context) error { return m.Systemctl(ctx, "enable", name) }, m.Systemctl(ctx, "disable", name)
+			return func(ctx context.Context) error { return m.Systemctl(ctx, "enable", name) }, disable(ctx, m, name)
 		},
 	}
+}
+
+// disable keeps a unit file that is a link, such as into /opt. systemctl removes that too, and the service with it.
+func disable(ctx context.Context, m *Machine, name string) error {
+	link := m.Path(path.Join(UnitDir, name))
+	target, _ := os.Readlink(link) // empty unless it is a link
+	err := m.Systemctl(ctx, "disable", name)
+	if _, statErr := os.Lstat(link); target == "" || statErr == nil {
+		return err
+	}
+	return errors.Join(err, os.Symlink(target, link), m.ReloadUnits(ctx))
 }
 
 // StartStep starts a stopped service.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
 )
 
 const (
@@ -36,4 +37,22 @@ func (s *Switch) AwaitNode(ctx context.Context) (st model.Status, err error) {
 		return st, nil // the status says what the node waits for
 	}
 	return st, err
+}
+
+// CheckReceivers returns an error if the node can't read a receiver's file, or connect to its address. That is no
+// reason for a rollback: Alertmanager may have had the same problem, and the node retries its notifications.
+func (s *Switch) CheckReceivers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	responses, err := s.Node.Doctor(ctx)
+	if err != nil {
+		return err
+	}
+	names := []string{doctor.CheckNode, doctor.CheckReceivers, doctor.CheckLocalFiles, doctor.CheckDefects}
+	for _, c := range doctor.Diagnose(responses[:min(1, len(responses))]) { // the first is the node's own
+		if c.Result == doctor.Fail && slices.Contains(names, c.Name) {
+			err = errors.Join(err, errors.New(c.Finding))
+		}
+	}
+	return err
 }

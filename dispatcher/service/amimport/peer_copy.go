@@ -60,7 +60,7 @@ func (c *peerCopy) addGossipState(encoded []byte) error {
 	for _, part := range state.Parts {
 		switch in := bytes.NewReader(part.Data); part.Key {
 		case silencesPart:
-			readErr = forEachRecord(in, func() *silencepb.MeshSilence { return new(silencepb.MeshSilence) }, func(m *silencepb.MeshSilence) {
+			readErr = forEachSilence(in, func(m *silencepb.MeshSilence) {
 				addErr = cmp.Or(addErr, c.addSilence(m))
 			})
 		case notificationLogPart:
