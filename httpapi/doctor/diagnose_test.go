@@ -230,6 +230,9 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"very slow fsync":  {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .8 }, doctor.CheckSync, "a", doctor.Fail, "takes 800ms", "iostat"},
 		"slow to apply":    {func(a, _, _ *doctor.Facts) { a.ApplyP99 = 1.024 }, doctor.CheckSync, "a", doctor.Warn, "1.024s", "SSD"},
 		"read-only disk":   {func(a, _, _ *doctor.Facts) { a.Machine.Sync = doctor.SyncLatency{Error: "read-only file system"} }, doctor.CheckSync, "a", doctor.Fail, "read-only", "writable"},
+		"an enabled Alertmanager": {func(a, _, _ *doctor.Facts) {
+			a.Machine.Alertmanagers = []string{"am.service"}
+		}, doctor.CheckServices, "a", doctor.Warn, "am.service is enabled", "disable --now am.service"},
 		"unsafe file modes": {func(a, _, _ *doctor.Facts) {
 			a.Machine.Modes = []doctor.FileMode{{Path: "/var/lib/tocsin/state.db", Mode: "0644", Want: "0600"}}
 		}, doctor.CheckModes, "a", doctor.Warn, "state.db (0644)", "chmod 0600 /var/lib/tocsin/state.db"},

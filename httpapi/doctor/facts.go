@@ -155,6 +155,8 @@ type Machine struct {
 	// it may open. Each is 0 if unknown.
 	OpenFiles  int    `json:"open_files,omitempty"`
 	FilesLimit uint64 `json:"files_limit,omitempty"`
+	// Alertmanagers lists the systemd services of Alertmanager that are enabled beside the node's.
+	Alertmanagers []string `json:"enabled_alertmanagers,omitempty"`
 }
 
 // Disk describes the file system that holds Path.

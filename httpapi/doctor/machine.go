@@ -36,6 +36,10 @@ func checkMachine(rep *report, name string, m *Machine) {
 		checkDiskSpace(rep, name, &m.Disks[i])
 	}
 	checkDiskSpeed(rep, name, m)
+	for _, unit := range m.Alertmanagers {
+		rep.warn(CheckServices, name, unit+" is enabled, so Alertmanager can take the ports while the node is stopped",
+			"run `systemctl disable --now "+model.ShellQuote(unit)+"`, and remove it from your configuration management")
+	}
 	if len(m.Modes) > 0 {
 		var fixes []string
 		for _, mode := range m.Modes[:min(len(m.Modes), 3)] {

@@ -61,6 +61,8 @@ type CollectorOptions struct {
 	CheckBackupDir func(context.Context) error
 	// CompareArchive compares the node's files with its last archive.
 	CompareArchive func() doctor.Archive
+	// Alertmanagers provides doctor.Machine.Alertmanagers.
+	Alertmanagers func() []string
 	// DialReceiver replaces the network in tests. If it is nil, the real network is used.
 	DialReceiver func(ctx context.Context, network, address string) (net.Conn, error)
 	// ProbeIssuer returns an error if a sign-in provider does not respond.
@@ -227,7 +229,12 @@ func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
 	defer cancel()
 	r, f, peers := c.reporter, c.statusFacts(), c.cluster.Status().Peers
 	var wg sync.WaitGroup
-	wg.Go(func() { f.Machine = doctor.InspectMachine(ctx, c.opts.DataDir) })
+	wg.Go(func() {
+		f.Machine = doctor.InspectMachine(ctx, c.opts.DataDir)
+		if f.Node.Shadow == nil { // a shadow may run beside its Alertmanager
+			f.Machine.Alertmanagers = c.opts.Alertmanagers()
+		}
+	})
 	if err := c.opts.PageGuardError; err != nil {
 		f.PageGuardError = err.Error()
 	}

@@ -11,7 +11,7 @@
 //  2. Read its alerts, stop it, and write the new program's data.
 //  3. Start the new program, and post the alerts to it. Otherwise it would resolve groups, and notify
 //     of inhibited alerts, until Prometheus has reposted everything.
-//  4. Only then change which program starts at boot.
+//  4. Only then change which program starts at boot. While the node runs, a drop-in keeps Alertmanager from starting.
 //
 // A rollback therefore ends the new program before it starts the old one, which gets its alerts back.
 package migrate
