@@ -7,6 +7,16 @@
 // A [Shadow] imports no notifications. It keeps following an Alertmanager's silences, and counts the
 // notifications of both systems.
 //
+// # The way back
+//
+// A container returns to Alertmanager by a change of its image, without any command. So [Importer.Refresh] keeps
+// the imported files current. It follows these rules:
+//
+//   - It writes no silence that would mute more in Alertmanager, and lists no alert as delivered.
+//   - Every version of Alertmanager can read the files, as the user that wrote the originals.
+//   - It keeps the records that the import has refused, and a file that another program has changed.
+//   - It tries again after a failure, and writes only a file whose content has changed.
+//
 // # Corrupt files
 //
 // Alertmanager refuses to start if a file ends in the middle of a record. This package imports

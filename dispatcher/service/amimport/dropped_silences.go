@@ -1,0 +1,43 @@
+package amimport
+
+import (
+	"bytes"
+
+	"tocsin/fsm/model"
+)
+
+// droppedSilences returns ended copies of the node's silences that an Alertmanager has run without, since the
+// node wrote the earlier receipt. They would otherwise mute again after a second migration.
+//
+// Such a silence was either omitted from the file, or Alertmanager has expired it and then forgotten it. That
+// takes the retention period. Any sooner, a file without it is one that the user has brought from elsewhere.
+func (im *Importer) droppedSilences(files map[string][]byte, earlier *receipt) (ended []model.Silence) {
+	text, hasFile := files[silencesFile]
+	if earlier == nil || !hasFile {
+		return nil
+	}
+	now, leftAt := im.nowMillis(), model.MillisOf(earlier.At)
+	listed, skips, err := readSilences(bytes.NewReader(text), now, model.Millis(im.opts.Retention.Milliseconds()))
+	if err != nil {
+		return nil // the corrupt part may have them
+	}
+	isListed := make(map[string]bool)
+	for i := range listed {
+		isListed[listed[i].ID] = true
+	}
+	for _, s := range skips {
+		isListed[s.Record] = true
+	}
+	mayHaveForgotten := im.opts.Now().Sub(earlier.At) >= min(im.opts.Retention, alertmanagerRetention)
+	for s := range im.opts.Silences() {
+		if isListed[s.ID] || s.IsOver(now) || s.UpdatedAt > leftAt || !mayHaveForgotten && !isOmitted(s, now) {
+			continue
+		}
+		// The change has the earliest possible time, so that any change on another node since then wins.
+		end := *s
+		end.StartsAt, end.EndsAt, end.UpdatedAt = min(s.StartsAt, leftAt), leftAt+1, leftAt+1
+		ended = append(ended, end)
+		im.opts.Logger.Info("Expiring a silence that Alertmanager has run without", "id", s.ID, "matchers", s.MatcherText())
+	}
+	return ended
+}
