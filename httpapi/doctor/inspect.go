@@ -54,18 +54,22 @@ func measureSync(ctx context.Context, dir string) SyncLatency {
 	return SyncLatency{Median: took[len(took)/2].Seconds(), Worst: took[len(took)-1].Seconds(), Writes: len(took)}
 }
 
-// findLooseModes returns the paths below dir that other users can access. It skips configuration
-// files and templates, which belong to the operator.
+// findLooseModes returns the paths below dir that other users can access. It skips configuration files and
+// templates, which belong to the operator, and Alertmanager's files, which Alertmanager must be able to read.
 func findLooseModes(dir string) []FileMode {
 	// Kubernetes sets the mode of a volume's root, and the pod's user cannot change it.
 	inPod := os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 	var out []FileMode
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || len(out) >= maxModes || inPod && path == dir {
+		if err != nil || len(out) >= maxModes || slices.Contains([]string{"silences", "nflog"}, d.Name()) {
 			return nil
 		}
 		info, err := d.Info()
 		if err != nil || !d.IsDir() && !info.Mode().IsRegular() || slices.Contains([]string{".yml", ".yaml", ".tmpl"}, filepath.Ext(path)) {
+			return nil
+		}
+		// A container's volume gets the mode 0775 from its image. That exposes none of the files in it.
+		if path == dir && (inPod || info.Mode()&0o002 == 0) {
 			return nil
 		}
 		if perm := info.Mode().Perm(); perm&0o077 != 0 {

@@ -1,6 +1,7 @@
 package doctor_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,15 +44,29 @@ func TestInspectMachineInPod(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{dir, file} {
-		if err := os.Chmod(path, 0o775); err != nil {
+		if err := os.Chmod(path, 0o777); err != nil {
 			t.Fatal(err)
 		}
 	}
-	loose := []doctor.FileMode{{Path: dir, Mode: "0775", Want: "0700"}, {Path: file, Mode: "0775", Want: "0600"}}
+	loose := []doctor.FileMode{{Path: dir, Mode: "0777", Want: "0700"}, {Path: file, Mode: "0777", Want: "0600"}}
 	for host, want := range map[string][]doctor.FileMode{"": loose, "10.96.0.1": loose[1:]} {
 		t.Setenv("KUBERNETES_SERVICE_HOST", host)
 		if got := doctor.InspectMachine(t.Context(), dir).Modes; !slices.Equal(got, want) {
 			t.Errorf("KUBERNETES_SERVICE_HOST=%q: Modes = %+v, want %+v", host, got, want)
 		}
+	}
+}
+
+func TestInspectMachineInAlertmanagersVolume(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	dir := t.TempDir()
+	for _, name := range []string{"silences", "nflog"} {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chmod(path, 0o644), os.Chmod(dir, 0o775)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := doctor.InspectMachine(t.Context(), dir).Modes; len(got) > 0 {
+		t.Errorf("Modes = %+v, want none", got)
 	}
 }

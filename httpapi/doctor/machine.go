@@ -49,7 +49,7 @@ func checkMachine(rep *report, name string, m *Machine) {
 			count(len(m.Modes), "file or directory", "files or directories"), m.Modes[0].Path, m.Modes[0].Mode),
 			"run `"+strings.Join(fixes, " && ")+"`; they may contain secrets")
 	} else if m.DataDir != "" && m.Sync.Error == "" {
-		rep.ok(CheckModes, name, "no other user can read the files in "+m.DataDir)
+		rep.ok(CheckModes, name, "no other user can read the node's files in "+m.DataDir)
 	}
 	switch {
 	case m.FilesLimit == 0:
