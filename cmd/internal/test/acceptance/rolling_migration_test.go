@@ -4,7 +4,7 @@ package acceptance_test
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,199 +12,190 @@ import (
 	"tocsin/cmd/internal/test/testkit"
 )
 
-// rollingCluster is three instances that are replaced one at a time while a simulated Prometheus
-// posts to all of them.
-type rollingCluster struct {
-	t                *testing.T
-	hook             *testkit.Sink
-	hosts            [3]string
-	dirs             [3]string
-	alertmanagerPath string
+const (
+	// flapHold is the shortest time for which a flapping alert keeps its state after the pager has learned of it.
+	flapHold = 3 * time.Second
+	// switchTimeout allows for an election, and for a node that notifies without a quorum.
+	switchTimeout = 90 * time.Second
+)
 
-	mu     sync.Mutex
-	nodes  [3]*testkit.Node            // guarded by mu
-	alerts map[string]testkit.APIAlert // guarded by mu
+// run replaces the program of instance i, and keeps its flags and data, as in a container. "" stands for Tocsin.
+func (r *rollingCluster) run(i int, program string) {
+	r.t.Helper()
+	if r.nodes[i] != nil {
+		r.stop(i)
+	}
+	r.start(i, testkit.NodeOptions{Program: program, Flags: append(r.flags(i, []int{0, 1, 2}), "--cluster.peer-timeout=1s"), NoWait: true})
 }
 
-func externalURL(i int) string { return fmt.Sprintf("http://n%d.test", i+1) }
-
-func (r *rollingCluster) flags(i int, peers []int) []string {
-	flags := []string{
-		"--web.listen-address=" + r.hosts[i] + ":9093", "--cluster.listen-address=" + r.hosts[i] + ":9094",
-		"--web.external-url=" + externalURL(i),
-	}
-	for _, j := range peers {
-		flags = append(flags, "--cluster.peer="+r.hosts[j]+":9094")
-	}
-	return flags
+// inBackground runs f until its channel is closed. It returns a function that closes it, and waits for f.
+func (r *rollingCluster) inBackground(f func(stop <-chan struct{})) (halt func()) {
+	stop := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() { f(stop) })
+	halt = sync.OnceFunc(func() { close(stop); running.Wait() })
+	r.t.Cleanup(halt)
+	return halt
 }
 
-func (r *rollingCluster) start(i int, o testkit.NodeOptions) {
-	o.Name, o.Dir = fmt.Sprintf("n%d", i+1), r.dirs[i]
-	o.Config = config(r.hook, routing{wait: "500ms"})
-	n := testkit.StartNode(r.t, o)
+// forget stops the reposts of an alert, as Prometheus does 15 minutes after its end.
+func (r *rollingCluster) forget(name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.nodes[i] = n
+	delete(r.alerts, name)
 }
 
-func (r *rollingCluster) stop(i int) {
-	r.mu.Lock()
-	n := r.nodes[i]
-	r.nodes[i] = nil
-	r.mu.Unlock()
-	n.Terminate(r.t, 10*time.Second)
+// incident returns whether the pager has an open incident for an alert, and when it last heard of the alert.
+func (r *rollingCluster) incident(name string) (isOpen bool, at time.Time) {
+	for _, a := range r.hook.Accepted() {
+		if a.Message.GroupLabels["alertname"] == name {
+			isOpen, at = a.Message.Status == "firing", a.At
+		}
+	}
+	return isOpen, at
 }
 
-// postAlerts posts firing and resolved alerts to every instance until stop is closed, as Prometheus
-// does. It ignores errors, because an instance may be stopping.
-func (r *rollingCluster) postAlerts(stop <-chan struct{}) {
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-stop:
-			return
-		case <-tick.C:
+// await waits until the incidents of the alerts are open, or closed.
+func (r *rollingCluster) await(wantOpen bool, names ...string) {
+	r.t.Helper()
+	for _, name := range names {
+		if !testkit.Eventually(switchTimeout, 100*time.Millisecond, func() bool { isOpen, _ := r.incident(name); return isOpen == wantOpen }) {
+			r.t.Fatalf("the incident of %q is open: %v, want %v", name, !wantOpen, wantOpen)
 		}
-		r.mu.Lock()
-		nodes := r.nodes
-		var alerts []testkit.APIAlert
-		for _, a := range r.alerts {
-			alerts = append(alerts, a)
-		}
-		r.mu.Unlock()
-		for _, n := range nodes {
-			if n != nil && len(alerts) > 0 {
-				n.PostAlerts(alerts...)
+	}
+}
+
+// flap fires and resolves alerts. Each keeps its state until the pager has it, so a lost page or resolve is never
+// overtaken by the next change. The returned function ends the changes, and checks and resolves the alerts.
+func (r *rollingCluster) flap(names ...string) (finish func()) {
+	isFiring, changes := make(map[string]bool), 0
+	halt := r.inBackground(func(stop <-chan struct{}) {
+		for {
+			select {
+			case <-stop:
+				return
+			case <-time.After(flapHold / 10):
+			}
+			for i, name := range names {
+				isOpen, at := r.incident(name)
+				if isOpen != isFiring[name] || time.Since(at) < flapHold+time.Duration(i)*time.Second {
+					continue
+				}
+				if isOpen {
+					r.resolve(name)
+				} else {
+					r.fire(name)
+				}
+				isFiring[name] = !isOpen
+				changes++
 			}
 		}
+	})
+	return func() {
+		r.t.Helper()
+		halt()
+		for _, name := range names {
+			if isFiring[name] {
+				r.await(true, name)
+				r.resolve(name)
+			}
+		}
+		r.await(false, names...)
+		r.t.Logf("%d alerts changed %d times", len(names), changes)
 	}
 }
 
-func (r *rollingCluster) fire(name string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.alerts[name] = testkit.A("alertname", name).API(time.Now())
-}
-
-func (r *rollingCluster) resolve(name string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	a := r.alerts[name]
-	now := time.Now()
-	a.EndsAt = &now
-	r.alerts[name] = a
-}
-
-// awaitNotification waits for a notification with the given status and alertname.
-func (r *rollingCluster) awaitNotification(status, name string) {
+// exchange replaces the program of each instance. One alert starts with each replacement, and another ends.
+func (r *rollingCluster) exchange(program, phase string, beforeLast func()) {
 	r.t.Helper()
-	ok := testkit.Eventually(15*time.Second, 50*time.Millisecond, func() bool { return slices.Contains(r.notifications(), status+" "+name) })
-	if !ok {
-		r.t.Fatalf("%s was not notified as %s: %v", name, status, r.notifications())
+	for i := range r.nodes {
+		starts, ends := fmt.Sprint(phase, " starts ", i), fmt.Sprint(phase, " ends ", i)
+		r.fire(ends)
+		r.await(true, ends)
+		if i == len(r.nodes)-1 {
+			beforeLast()
+		}
+		r.fire(starts)
+		r.resolve(ends)
+		r.run(i, program)
+		r.await(true, starts)
+		r.await(false, ends)
+		r.resolve(starts)
 	}
 }
 
-// awaitGossip waits until Alertmanager i has received the log entries of all notifications that the
-// others sent. An Alertmanager that stops right after a notification may not have gossiped its
-// entry, and then the next Alertmanager sends the notification again.
-func (r *rollingCluster) awaitGossip(i int) {
+// awaitSilence waits until a silence has the given state on all instances.
+func (r *rollingCluster) awaitSilence(id, want string) {
 	r.t.Helper()
-	var want, got float64
-	for _, a := range r.hook.Accepted() {
-		if a.Message.ExternalURL != externalURL(i) {
-			want++
+	for _, n := range r.nodes {
+		if !testkit.Eventually(switchTimeout, 100*time.Millisecond, func() bool { state, _ := silenceState(n, id); return state == want }) {
+			r.t.Fatalf("the silence %s is not %s on %s", id, want, n.Name)
 		}
 	}
-	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool {
-		got, _ = r.nodes[i].Metric("alertmanager_nflog_gossip_messages_propagated_total")
-		return got >= want
-	}) {
-		r.t.Fatalf("%s received %v log entries, want %v", r.nodes[i].Name, got, want)
-	}
 }
 
-// notifications returns the status and alertname of each notification, in order.
-func (r *rollingCluster) notifications() []string {
-	var out []string
-	for _, a := range r.hook.Accepted() {
-		out = append(out, a.Message.Status+" "+a.Message.GroupLabels["alertname"])
-	}
-	return out
-}
-
-// TestReplacesAlertmanagersOneByOne follows `tocsin help migrating`. Every alert must be notified
-// once, whether it fired before the migration, during any phase, or in the gap when no instance was
-// notifying.
-func TestReplacesAlertmanagersOneByOne(t *testing.T) {
+// TestExchangesOnlyTheProgram switches three Alertmanagers to Tocsin and back, as a change of their image does.
+// No page may be lost, no incident may stay open, and no silenced alert may be notified. Duplicates are allowed.
+func TestExchangesOnlyTheProgram(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, "migrating from Alertmanager")
-	r := &rollingCluster{t: t, hook: testkit.NewSink(t, "hook"), alertmanagerPath: testkit.NeedTool(t, "prometheus-alertmanager"), alerts: make(map[string]testkit.APIAlert)}
+	const tocsin = ""
+	alertmanager := testkit.NeedTool(t, "prometheus-alertmanager")
+	r := &rollingCluster{t: t, hook: testkit.NewSink(t, "pager"), alerts: make(map[string]testkit.APIAlert)}
 	for i := range r.hosts {
 		r.hosts[i], r.dirs[i] = testkit.Loopback(), t.TempDir()
 	}
 	for i := range r.hosts {
-		others := slices.DeleteFunc([]int{0, 1, 2}, func(j int) bool { return j == i })
-		r.start(i, testkit.NodeOptions{Program: r.alertmanagerPath, Flags: append(r.flags(i, others), "--cluster.peer-timeout=3s"), NoWait: true})
+		r.run(i, alertmanager)
 	}
-	stop := make(chan struct{})
-	var posting sync.WaitGroup
-	posting.Go(func() { r.postAlerts(stop) })
-	t.Cleanup(func() { close(stop); posting.Wait() })
-	r.fire("before")
-	r.fire("ends in the gap")
-	r.awaitNotification("firing", "before")
-	r.awaitNotification("firing", "ends in the gap")
-
-	wait := "--dispatch.start-delay=1h"
-	r.awaitGossip(1)
-	r.awaitGossip(2)
-	r.stop(0)
-	r.start(0, testkit.NodeOptions{Flags: append(r.flags(0, nil), wait)})
-	r.fire("first phase")
-	r.awaitNotification("firing", "first phase")
-	id := r.nodes[2].MustSilence(t, testkit.NewSilence("alertname", "silenced", time.Hour))
-
-	r.awaitGossip(2)
-	r.stop(1)
-	r.start(1, testkit.NodeOptions{Flags: append(r.flags(1, []int{0}), wait)})
-	r.fire("second phase")
-	r.resolve("first phase")
-	r.awaitNotification("firing", "second phase")
-	r.awaitNotification("resolved", "first phase")
-	time.Sleep(time.Second) // let the last Alertmanager record the notification
-
-	r.resolve("ends in the gap")
-	r.stop(2)
-	r.fire("in the gap")
-	r.fire("silenced")
-	r.start(2, testkit.NodeOptions{Flags: r.flags(2, []int{0, 1})})
-	r.awaitNotification("firing", "in the gap")
-	r.awaitNotification("resolved", "ends in the gap")
-	if state, err := silenceState(r.nodes[0], id); state != "active" {
-		t.Errorf("the silence created during the migration is %q (%v) on the first node, want active", state, err)
+	silence := func(n *testkit.Node, name string) string {
+		return n.MustSilence(t, testkit.NewSilence("alertname", name, time.Hour))
 	}
+	kept, expired := silence(r.nodes[0], "muted throughout"), silence(r.nodes[0], "expired in Tocsin")
+	r.awaitSilence(kept, "active")
+	r.awaitSilence(expired, "active")
+	r.inBackground(r.postAlerts)
+	for _, name := range []string{"muted throughout", "steady", "returns"} {
+		r.fire(name)
+	}
+	finishFlapping := r.flap("flaps 1", "flaps 2", "flaps 3")
+	r.await(true, "steady", "returns")
 
-	for i := range 2 {
-		r.stop(i)
-		r.start(i, testkit.NodeOptions{Flags: r.flags(i, []int{1 - i, 2})})
+	var late string
+	r.exchange(tocsin, "forward", func() { late = silence(r.nodes[2], "muted by the last Alertmanager") })
+	(&testkit.Cluster{Nodes: r.nodes[:]}).AwaitVoters(t, 3, switchTimeout)
+	added := silence(r.nodes[1], "muted in Tocsin")
+	r.awaitSilence(expired, "active")
+	r.nodes[1].DeleteSilence(expired)
+	r.awaitSilence(late, "active")
+	r.awaitSilence(added, "active")
+	r.awaitSilence(expired, "expired")
+	for _, name := range []string{"muted by the last Alertmanager", "muted in Tocsin", "opened by Tocsin"} {
+		r.fire(name)
 	}
-	r.fire("after")
-	r.resolve("before")
-	r.awaitNotification("firing", "after")
-	r.awaitNotification("resolved", "before")
-	time.Sleep(3 * time.Second)
-	got := r.notifications()
-	slices.Sort(got)
-	want := []string{
-		"firing after", "firing before", "firing ends in the gap", "firing first phase", "firing in the gap", "firing second phase",
-		"resolved before", "resolved ends in the gap", "resolved first phase",
+	r.resolve("returns")
+	r.await(false, "returns")
+	r.await(true, "opened by Tocsin")
+	r.forget("returns")
+
+	// No Alertmanager sees this alert fire, so only the log tells them of its incident.
+	r.forget("opened by Tocsin")
+	r.exchange(alertmanager, "back", func() {})
+	r.resolve("opened by Tocsin")
+	r.fire("returns")
+	r.fire("expired in Tocsin")
+	r.await(true, "returns", "expired in Tocsin", "steady")
+
+	finishFlapping()
+	for _, name := range []string{"returns", "expired in Tocsin", "steady"} {
+		r.resolve(name)
 	}
-	if !slices.Equal(got, want) {
-		t.Errorf("notified %v\nwant %v, each once", got, want)
-		for _, a := range r.hook.Accepted() {
-			t.Log(a.At.Format(time.StampMilli), a.Message.Status, a.Message.GroupLabels, a.Message.ExternalURL, a.Header.Get("User-Agent"))
+	for _, a := range r.hook.Accepted() {
+		name := a.Message.GroupLabels["alertname"]
+		if strings.HasPrefix(name, "muted") {
+			t.Errorf("the silenced alert %q was notified", name)
+		} else {
+			r.await(false, name)
 		}
 	}
 }
