@@ -136,6 +136,18 @@ func TestFailedStepRollsBack(t *testing.T) {
 
 func keys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
+// systemd restarts a service that has failed, which would create its data directory again.
+func TestRollbackStopsServiceFirst(t *testing.T) {
+	fake := newFakeMachine(t)
+	fake.failOn = "systemctl restart"
+	var o outcomes
+	err := install.Run(t.Context(), &fake.machine, plan(t, fake, threeNodes, func(f *install.Facts) { f.HasSystemd = true }).Steps, o.report)
+	before, _, isDisabled := strings.Cut(strings.Join(fake.commands, "\n"), "systemctl disable")
+	if err == nil || !isDisabled || !strings.Contains(before, "systemctl stop") {
+		t.Errorf("error = %v, commands = %q; want an error, and a stop before the earlier steps are rolled back", err, fake.commands)
+	}
+}
+
 func TestRollbackRestartsService(t *testing.T) {
 	fake := newFakeMachine(t)
 	fake.unit = "ActiveState=active\nExecMainStartTimestampMonotonic=1\n"

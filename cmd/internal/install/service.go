@@ -75,10 +75,17 @@ func (s restartStep) Do(ctx context.Context, m *Machine) (func(context.Context) 
 	if err := m.ReloadUnits(ctx); err != nil {
 		return nil, err
 	}
-	if err := m.restart(ctx, UnitName, readyTimeout); err != nil {
-		return nil, errors.Join(err, s.journalTail(ctx, m))
+	undo := func(ctx context.Context) error {
+		if wasRunning {
+			return nil // restoreService restarts it
+		}
+		// This also cancels a pending restart, which would create the data directory again.
+		return m.Systemctl(ctx, "stop", UnitName)
 	}
-	return func(context.Context) error { return nil }, nil // restoreService does the rollback
+	if err := m.restart(ctx, UnitName, readyTimeout); err != nil {
+		return undo, errors.Join(err, s.journalTail(ctx, m))
+	}
+	return undo, nil
 }
 
 // journalTail returns the service's last log lines as an error, or nil if there are none.
@@ -90,14 +97,11 @@ func (s restartStep) journalTail(ctx context.Context, m *Machine) error {
 	return fmt.Errorf("last log lines (journalctl -u tocsin):\n%s", strings.TrimRight(out, "\n"))
 }
 
-// restoreService restarts the service if it was running before the installation, and stops it
-// otherwise. It must be called after the old files have been restored.
+// restoreService restarts the service if it was running before the installation, and clears
+// its failure otherwise. It must be called after the old files have been restored.
 func restoreService(ctx context.Context, m *Machine, wasRunning bool) error {
 	if !wasRunning {
-		// Stopping the unit cancels a pending restart. Ignore errors, because the unit may no
-		// longer exist.
-		_ = m.Systemctl(ctx, "stop", UnitName)
-		_ = m.Systemctl(ctx, "reset-failed", UnitName)
+		_ = m.Systemctl(ctx, "reset-failed", UnitName) // the unit may no longer exist
 	}
 	err := m.ReloadUnits(ctx)
 	if wasRunning {
