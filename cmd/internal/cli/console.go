@@ -19,7 +19,7 @@ import (
 
 // console prints output in the selected format and prompts for confirmation.
 type console struct {
-	stdin  io.Reader
+	stdin  input
 	stdout io.Writer
 	stderr io.Writer
 	// width is the terminal's width in columns, or 0 if stdout is not a terminal.
@@ -33,7 +33,7 @@ type console struct {
 }
 
 func newConsole(s Streams) *console {
-	return &console{stdin: s.In, stdout: s.Out, stderr: s.Err, width: s.Width, now: time.Now}
+	return &console{stdin: input{s.In, s.interrupted}, stdout: s.Out, stderr: s.Err, width: s.Width, now: time.Now}
 }
 
 // Output formats.
@@ -46,16 +46,29 @@ const (
 
 // confirm prompts on stderr and returns an error unless the user types "yes".
 func (con *console) confirm() error {
-	fmt.Fprint(con.stderr, "Type yes to continue: ")
-	line, err := bufio.NewReader(con.stdin).ReadString('\n')
-	if err != nil && line == "" {
-		fmt.Fprintln(con.stderr)
-		return errors.New("nothing was changed: confirmation required\nHint: pass --yes to skip the prompt")
+	answer, err := con.ask("Type yes to continue: ", "--yes")
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	if strings.TrimSpace(line) != "yes" {
-		return fmt.Errorf("nothing was changed: expected yes, got %q", strings.TrimSpace(line))
+	if answer != "yes" {
+		return fmt.Errorf("nothing was changed: expected yes, got %q", answer)
 	}
 	return nil
+}
+
+// ask prompts on stderr, and returns the line that the user types. instead is what a script passes in its place.
+func (con *console) ask(prompt, instead string) (string, error) {
+	fmt.Fprint(con.stderr, prompt)
+	line, err := bufio.NewReader(con.stdin).ReadString('\n')
+	switch {
+	case errors.Is(err, errInterrupted):
+		fmt.Fprintln(con.stderr)
+		return "", err
+	case err != nil && line == "":
+		fmt.Fprintln(con.stderr)
+		return "", fmt.Errorf("confirmation required\nHint: pass %s to skip the prompt", instead)
+	}
+	return strings.TrimSpace(line), nil
 }
 
 // confirmSeveral lists the items that a command's matchers select, and asks whether to change all of
@@ -67,7 +80,7 @@ func (con *console) confirmSeveral(count int, noun string, writeRows func(*table
 	if err := t.flush(); err != nil {
 		return err
 	}
-	if _, isFile := con.stdin.(*os.File); isFile && !isTerminal(con.stdin) {
+	if _, isFile := con.stdin.source.(*os.File); isFile && !isTerminal(con.stdin.source) {
 		return errors.New("nothing was changed: confirmation required\nHint: pass IDs instead of matchers, or --yes to change all of them")
 	}
 	fmt.Fprintln(con.stderr, "This changes all of them. To change only some, pass their IDs instead.")

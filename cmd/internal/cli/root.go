@@ -21,12 +21,15 @@ type Streams struct {
 	Err io.Writer
 	// Width is the width of Out in columns, or 0 if Out is not a terminal.
 	Width int
+	// interrupted is closed at Ctrl-C or SIGTERM. Main sets it.
+	interrupted <-chan struct{}
 }
 
 // Main runs the command given by args and returns the exit code.
 func Main(args []string, s Streams) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	s.interrupted = ctx.Done()
 	if s.Width == 0 {
 		s.Width = terminalWidth(s.Out)
 	}

@@ -62,8 +62,8 @@ func (r *remote) verifyBackupWith(path string, k backup.Key) (*backupSource, err
 	return src, nil
 }
 
-func readPipedBackup(stdin io.Reader) ([]byte, error) {
-	if isTerminal(stdin) {
+func readPipedBackup(stdin input) ([]byte, error) {
+	if isTerminal(stdin.source) {
 		return nil, usageErrorf("cannot read a backup from a terminal\n" +
 			"Hint: redirect standard input from a file, and run kubectl exec without -t")
 	}
