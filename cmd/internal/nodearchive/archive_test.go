@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 
@@ -147,5 +148,18 @@ func TestReadRefuses(t *testing.T) {
 		if _, err := nodearchive.Read(bytes.NewReader(file), backup.Key{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Read() = %v, want an error with %q", err, want)
 		}
+	}
+}
+
+// A backup of a whole machine is a likely mistake during a restore. Comparing each pair of its files took minutes.
+func TestReadRefusesALargeTarAtOnce(t *testing.T) {
+	members := make([]member, 20_000)
+	for i := range members {
+		members[i] = member{name: fmt.Sprint("usr/share/", i), kind: tar.TypeReg}
+	}
+	data, start := gnuTar(t, members...), time.Now()
+	_, err := nodearchive.Read(bytes.NewReader(data), backup.Key{})
+	if took := time.Since(start); !errors.Is(err, nodearchive.ErrNotArchive) || took > 10*time.Second {
+		t.Errorf("Read() = %v after %v, want ErrNotArchive at once", err, took)
 	}
 }
