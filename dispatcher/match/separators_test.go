@@ -25,6 +25,17 @@ func TestCheckSeparators(t *testing.T) {
 			t.Errorf("%s: CheckSeparators() = %v, want an error: %t", line, err, isRefused)
 		}
 	}
+	for arg, isRefused := range map[string]bool{
+		`instance=db1:9100 DiskFull`: true, `job=node Watchdog`: true, `instance="db1:9100 DiskFull"`: false,
+		`summary=disk is full`: false, `service=Azure DevOps`: false, `alertname=disk Full`: false, `disk Full`: false,
+	} {
+		if err := check(arg); (err != nil) != isRefused {
+			t.Errorf("%s: CheckSeparators() = %v, want an error: %t", arg, err, isRefused)
+		}
+	}
+	if ms, _, err := match.ParseArgs([]string{"instance=db1:9100", "DiskFull"}); err == nil {
+		t.Errorf("a name after a matcher is read as %v, want an error", ms)
+	}
 	if printed := match.ShellArg("hosts", "db1,"); check(strings.Trim(printed, "'")) != nil {
 		t.Errorf("ShellArg() = %s, which a command refuses", printed)
 	}

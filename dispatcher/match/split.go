@@ -20,7 +20,7 @@ var nextPattern = regexp.MustCompile(`[\s,]+(\{?(?:` + quotedPattern + `|[\pL\pN
 var listEndPattern = regexp.MustCompile(`^(.*"[\s,]*|[^{]*)\}[\s,]*$`)
 
 // splitTyped returns a text for [Parse] for each typed matcher, and whether text is only a selector. It cuts
-// before each matcher that follows a space or a comma outside quotes, so an unquoted value may have spaces.
+// before each matcher that follows a space or a comma outside quotes, so any other word stays with its matcher.
 // Alertmanager's parser would read "job=node instance=db1" as one matcher.
 func splitTyped(text string) (parts []string, isSelector bool) {
 	parts, rest := cutSelector(text)

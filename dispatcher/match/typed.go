@@ -83,8 +83,11 @@ var bareNamePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^([\pL\pN_][\pL\pN_:.-]*)[\s,]*$`)
 })
 
+// alertnamePattern matches the start of a matcher whose value is an alert's name. Its further words can't be another name.
+var alertnamePattern = regexp.MustCompile(`^\s*alertname\s*=[^~]`)
+
 // ParseTyped parses a form's fields, as splitTyped divides them. A first word without an operator, such as DiskFull, is
-// the alertname. It refuses an "and" or "or" that would become part of a value, unless that value is in quotes.
+// the alertname. It refuses any other word that would become part of a value, unless that value is in quotes.
 func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 	var parts []string
 	for _, text := range texts {
@@ -96,13 +99,16 @@ func ParseTyped(texts []string) ([]*labels.Matcher, error) {
 	}
 	for _, part := range parts {
 		bare := anyQuotedPattern.ReplaceAllString(part, `""`)
-		words := strings.Fields(strings.TrimLeft(bare[max(0, strings.IndexAny(bare, "=!")):], "=!~"))
+		words := strings.Fields(strings.TrimRight(strings.TrimLeft(bare[max(0, strings.IndexAny(bare, "=!")):], "=!~"), ", \t\r\n"))
 		switch later := words[min(1, len(words)):]; {
 		case slices.ContainsFunc(later, IsOr):
 			return nil, ErrOr
 		case slices.ContainsFunc(later, IsAnd):
 			return nil, errors.New(`"and" needs a matcher such as name=value on each side; ` +
 				`if the word belongs to the value, put that in double quotes`)
+		case len(later) > 0 && HasOperator(bare) && !alertnamePattern.MatchString(bare):
+			return nil, fmt.Errorf(`%.200q has a word after the matcher; put an alert's name first, `+
+				`and a value with spaces in double quotes`, strings.Trim(part, ", "))
 		}
 	}
 	return Parse(parts)
@@ -158,18 +164,27 @@ func ParseArgs(args []string) (ms []*labels.Matcher, texts []string, _ error) {
 	return ms, texts, nil
 }
 
-// CheckSeparators returns an error if ParseArgs has taken a comma between args for the end of a value in ms. The
+// CheckSeparators returns an error if ParseArgs has taken a comma or an alert's name for the end of a value in ms. The
 // matcher env!="prod," would match production too. Labels need no such check: a refused alert would be lost.
 func CheckSeparators(ms []*labels.Matcher, args []string) error {
 	for _, m := range ms {
 		isUnquoted := func(arg string) bool { return strings.HasSuffix(strings.TrimSpace(arg), m.Value) }
-		if endsInSeparator(m.Value) && slices.ContainsFunc(args, isUnquoted) {
+		switch {
+		case !slices.ContainsFunc(args, isUnquoted):
+		case endsInSeparator(m.Value):
 			return fmt.Errorf("the value %q ends in a comma\n"+
 				"Hint: separate matchers with spaces only; if the comma belongs to the value, write %s", m.Value, model.ShellQuote(Text(m)))
+		case m.Name != "alertname" && valueAndNamePattern.MatchString(m.Value):
+			return fmt.Errorf("the value %q seems to end in the name of an alert\n"+
+				"Hint: pass the name as the first argument; if it belongs to the value, write %s", m.Value, model.ShellQuote(Text(m)))
 		}
 	}
 	return nil
 }
+
+// valueAndNamePattern matches a value such as "db1:9100 DiskFull". Other values with spaces must pass, as in amtool,
+// because the shell removes the quotes of summary="Disk is full".
+var valueAndNamePattern = regexp.MustCompile(`^[^A-Z\s]\S*\s+[A-Z]\w*[a-z]\w*$`)
 
 // endsInSeparator reports whether value ends in its only comma. One with further commas, such as ",web,prod,", is a list.
 func endsInSeparator(value string) bool {

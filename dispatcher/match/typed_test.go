@@ -27,7 +27,7 @@ func TestTypedMatchers(t *testing.T) {
 		{`a=up==0`, `a="up==0"`, false},
 		{`a=it's b=it's`, `a="it's",b="it's"`, false},
 		{`a='b'c`, `a="'b'c"`, false},
-		{`Down{a="b"} c=d e`, `alertname="Down",a="b",c="d e"`, false},
+		{`Down{a="b"} c="d e" , `, `alertname="Down",a="b",c="d e"`, false},
 	} {
 		ms, err := match.ParseTyped([]string{c.typed})
 		hints := match.TypingHints(ms, c.typed)
@@ -41,6 +41,7 @@ func TestWordsThatJoinMatchersAreNoValues(t *testing.T) {
 	for typed, want := range map[string]string{
 		`a=b or c=d`: `"or" has no meaning`, `a!~"b" OR c=d`: `"or" has no meaning`, `a=b || a=c`: `"or" has no meaning`, `a=b or c`: `"or" has no meaning`,
 		`a=b and`: `on each side`, `Down and a=b`: `on each side`, `a=b and Down`: `on each side`, `a=b c and d=e`: `on each side`,
+		`a=b:9100 Down`: `name first`, `a="b" Down`: `name first`, `a=b, Down`: `name first`, `a!=b Down c=d`: `name first`,
 	} {
 		if ms, err := match.ParseTyped([]string{typed}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, %v; want an error with %q", typed, ms, err, want)
