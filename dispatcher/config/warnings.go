@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"gopkg.in/yaml.v3"
 
+	"tocsin/dispatcher/notify/render"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -55,6 +56,25 @@ func (c *checker) warnReceivers() {
 	c.walker.warnEmailAddresses()
 	c.walker.warnBypassedProxies()
 	c.warnPayloads()
+	c.warnPublicSecrets()
+}
+
+// routeLabelUse matches an action that reads a route label, as a field or with the function.
+var routeLabelUse = regexp.MustCompile(`\{\{[^}]*(\.RouteLabels|\brouteLabels)\b`)
+
+// warnPublicSecrets reports each key or password that comes from a route label.
+func (c *checker) warnPublicSecrets() {
+	w := c.walker
+	for _, rc := range c.upstream.Receivers {
+		for in := range integrationsOf(rc, w.doc.receiver(rc.Name)) {
+			for _, text := range render.TextsOf(in.kind, in.conf, false) {
+				if text.Secret && routeLabelUse.MatchString(text.Source) {
+					w.report(w.locate(in.node, text.Source), "this secret comes from a route label, which anyone who can read the API sees; "+
+						"give each secret a receiver of its own")
+				}
+			}
+		}
+	}
 }
 
 // warnRoutes reports the warnings about the routes of the file, whose root route is given.

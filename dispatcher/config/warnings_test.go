@@ -194,3 +194,16 @@ route: {receiver: r}
 		t.Errorf("TeamWarnings = %v, want two warnings", got)
 	}
 }
+
+func TestSecretFromARouteLabelWarns(t *testing.T) {
+	wantWarnings(t, &model.ConfigVersion{YAML: []byte(`route: {receiver: r, labels: {key: k, room: a}}
+receivers:
+  - name: r
+    pagerduty_configs:
+      - routing_key: '{{ .RouteLabels.key }}'
+      - routing_key: 'k{{ routeLabels "key" }}'
+      - {routing_key: '{{ .CommonLabels.key }}', description: '{{ .RouteLabels.room }}'}
+    opsgenie_configs: [{api_key: '{{ index .RouteLabels "key" }}'}]
+    webhook_configs: [{url: 'http://chat.test/{{ .RouteLabels.room }}'}]
+`)}, "f.yml:5:22: this secret comes from a route label", "f.yml:6:22: this secret", "f.yml:8:34: this secret")
+}
