@@ -63,11 +63,11 @@ type NoQuorumError struct {
 
 // Error implements error.
 func (e *NoQuorumError) Error() string {
-	leader := "no leader known"
+	leader := errNoLeader.Error()
 	if e.Leader != "" {
 		leader = fmt.Sprintf("last known leader %s", e.Leader)
 	}
-	if e.Cause == nil {
+	if e.Cause == nil || e.Cause.Error() == leader {
 		return fmt.Sprintf("%v: %s", ErrNoQuorum, leader)
 	}
 	return fmt.Sprintf("%v: %s: %v", ErrNoQuorum, leader, e.Cause)

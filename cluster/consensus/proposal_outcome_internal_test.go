@@ -78,3 +78,10 @@ func TestRemoteErrorPreservesOutcome(t *testing.T) {
 		t.Errorf("outcome of the leader's ErrBusy = %s on the proposer, want not_applied", got)
 	}
 }
+
+func TestMissingLeaderIsNamedOnce(t *testing.T) {
+	err := &NoQuorumError{Cause: errNoLeader}
+	if want := (&NoQuorumError{}).Error(); err.Error() != want {
+		t.Errorf("Error() = %q, want %q", err, want)
+	}
+}
