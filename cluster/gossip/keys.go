@@ -51,3 +51,9 @@ func (g *Gossip) SetKeys(keys [][]byte, shared bool) error {
 	}
 	return nil
 }
+
+func (g *Gossip) hasSharedKey() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.keysShared
+}

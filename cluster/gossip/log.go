@@ -20,10 +20,15 @@ import (
 type logWriter struct {
 	logger   *slog.Logger
 	throttle logthrottle.Throttle
+	// hasSharedKey reports whether this node has the key of a cluster or of a join token.
+	hasSharedKey func() bool
 
-	mu           sync.Mutex           // guards firstFailure
-	firstFailure map[string]time.Time // when each sender's gossip first failed to decrypt
+	mu       sync.Mutex               // guards failures
+	failures map[string]failurePeriod // by sender
 }
+
+// failurePeriod is the time in which a sender's gossip has kept failing to decrypt.
+type failurePeriod struct{ first, last time.Time }
 
 // unreadablePatterns match memberlist's log lines about malformed input. The rest of such a line
 // may contain bytes chosen by the sender.
@@ -33,8 +38,11 @@ var unreadablePatterns = []string{
 	"UDP packet too short", "Failed to send error", "missing message type byte",
 }
 
-// undecryptablePatterns match memberlist's log lines about a wrong or missing key.
-var undecryptablePatterns = []string{"no installed keys could decrypt", "remote state is not encrypted", "Decrypt packet failed"}
+// unknownKeyPattern matches memberlist's errors about a wrong key.
+const unknownKeyPattern = "no installed keys could decrypt"
+
+// undecryptablePatterns also match those about gossip that is not encrypted, such as an Alertmanager's.
+var undecryptablePatterns = []string{unknownKeyPattern, "remote state is not encrypted", "Decrypt packet failed"}
 
 // tcpOnlyPattern matches the line that memberlist logs whenever a probe fails over UDP but succeeds
 // over TCP.
@@ -42,7 +50,10 @@ var tcpOnlyPattern = regexp.MustCompile(`Was able to connect to (\S+) over TCP b
 
 var senderPattern = regexp.MustCompile(`from=(\S+?)(:\d+)?$`)
 
-// maxSenders limits the senders in firstFailure.
+// unknownSender stands for the sender of a line that names none, such as one about this node's own request.
+const unknownSender = "unknown"
+
+// maxSenders limits the senders in failures.
 const maxSenders = 256
 
 // Write logs one line.
@@ -76,38 +87,44 @@ func (w *logWriter) Write(b []byte) (int, error) {
 }
 
 func (w *logWriter) logUnreadable(text string) {
-	from := "unknown"
+	from := unknownSender
 	if m := senderPattern.FindStringSubmatch(text); m != nil {
 		from = m[1]
 	}
-	otherKey := containsAny(text, undecryptablePatterns)
-	if otherKey && !w.isPersistent(from) || !w.throttle.Allow(from) {
+	switch {
+	case containsAny(text, undecryptablePatterns) && !w.isSendersFault(from), !w.throttle.Allow(from):
 		w.logger.Debug("Ignoring unreadable gossip", "address", from)
-		return
-	}
-	if otherKey {
-		w.logger.Warn("Refused gossip that is unencrypted or uses an unknown key", "address", from,
+	case strings.Contains(text, unknownKeyPattern):
+		w.logger.Warn("Refused gossip that uses an unknown key", "address", from,
 			"next", "if the sender should join this cluster, run `tocsin raft join ADDRESS` on it; otherwise give each cluster its own peers")
-		return
+	case containsAny(text, undecryptablePatterns):
+		w.logger.Warn("Refused unencrypted gossip", "address", from,
+			"next", "the sender is probably an Alertmanager; unless you are replacing it, remove this node from its --cluster.peer")
+	default:
+		w.logger.Warn("Refused malformed gossip",
+			"address", from, "next", "check whether another program sends to this port, or a node has a different --cluster.label")
 	}
-	w.logger.Warn("Refused malformed gossip",
-		"address", from, "next", "check whether another program sends to this port, or a node has a different --cluster.label")
 }
 
-// isPersistent reports whether a sender's gossip has been undecryptable for longer than a new node
-// needs to join and get the key. The first call for a sender starts the clock.
-func (w *logWriter) isPersistent(from string) bool {
+// isSendersFault records that a sender's gossip was undecryptable, and reports whether that has lasted longer than
+// a new node needs to get the key. A node that has yet to join can read no member, however long joining takes.
+func (w *logWriter) isSendersFault(from string) bool {
+	if from == unknownSender || !w.hasSharedKey() {
+		return false
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	since, known := w.firstFailure[from]
-	if known {
-		return time.Since(since) >= unreadableGracePeriod
+	now := time.Now()
+	period, known := w.failures[from]
+	if w.failures == nil || !known && len(w.failures) >= maxSenders {
+		w.failures = make(map[string]failurePeriod)
 	}
-	if w.firstFailure == nil || len(w.firstFailure) >= maxSenders {
-		w.firstFailure = make(map[string]time.Time)
+	if now.Sub(period.last) > sightingTTL {
+		period.first = now
 	}
-	w.firstFailure[from] = time.Now()
-	return false
+	period.last = now
+	w.failures[from] = period
+	return now.Sub(period.first) >= unreadableGracePeriod
 }
 
 func containsAny(text string, patterns []string) bool {

@@ -151,8 +151,8 @@ func (g *Gossip) logOtherClusterNodes(ourCluster model.ClusterID, nodes []sighti
 	}
 }
 
-// recordUnreadable records a peer whose gossip uses an unknown key. It does nothing while this node
-// has no cluster ID.
+// recordUnreadable records a peer whose gossip uses an unknown key. It does nothing while either node
+// has no cluster, because a node gets the key only when it joins.
 func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
 	ourCluster := g.Meta().Cluster
 	if ourCluster == "" {
@@ -162,7 +162,10 @@ func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
 	if g.opts.Identify != nil {
 		contact.node.ID, contact.node.Cluster = g.opts.Identify(ctx, address)
 	}
-	if contact.node.Cluster == ourCluster || contact.node.Cluster == "" {
+	if contact.node.ID != "" && contact.node.Cluster == "" {
+		return
+	}
+	if contact.node.Cluster == ourCluster {
 		contact.node.ID, contact.node.Cluster = "", "" // possibly our own cluster, if one side missed a key rotation
 	}
 	contact.lastSeen = time.Now()

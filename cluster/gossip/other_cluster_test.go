@@ -2,6 +2,7 @@ package gossip_test
 
 import (
 	"bytes"
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 
 	"tocsin/cluster/clustertest"
 	"tocsin/cluster/gossip"
+	"tocsin/fsm/model"
 )
 
 // Both sides report each other for as long as they have contact, even if one learns its own cluster
@@ -74,6 +76,26 @@ func TestPeerWithAnotherKeyIsReported(t *testing.T) {
 		a.stop()
 		b.stop()
 		c.stop()
+		clustertest.Drain()
+	})
+}
+
+// On an overloaded machine, a new member can take minutes to get the key.
+func TestSlowNewNodeHasNoUnknownKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.New(1)
+		fresh := open(t, n, 1, nil, func(o *gossip.Options) { o.Keys, o.Alone = [][]byte{bytes.Repeat([]byte{9}, 32)}, true })
+		member := open(t, n, 2, []string{"10.0.0.1:9094"}, func(o *gossip.Options) {
+			o.Meta.Cluster = "red"
+			o.Identify = func(context.Context, string) (model.NodeID, model.ClusterID) { return "n1", "" }
+		})
+		time.Sleep(time.Minute)
+		for _, x := range []*node{member, fresh} {
+			if reported := x.OtherClusterNodes(); len(reported) > 0 || strings.Contains(x.log.String(), "unknown key") {
+				t.Errorf("OtherClusterNodes() = %+v, want none, and no unknown key in the log:\n%s", reported, x.log)
+			}
+			x.stop()
+		}
 		clustertest.Drain()
 	})
 }
