@@ -478,6 +478,17 @@ func TestFailuresOfAnAlertThatStartsInTheFuture(t *testing.T) {
 	}
 }
 
+func TestOutageBeginsWithTheRequestThatHung(t *testing.T) {
+	p, a := &past{Sources: history.Sources{Now: at(5)}}, down("a", 0)
+	hung := p.first("oncall", 2, a)
+	hung.Outcome, hung.Took = model.OutcomeFailed, time.Minute.Milliseconds()
+	p.first("oncall", 3, a)
+	p.live("oncall", a)
+	if got := history.Build(&p.Sources, history.Query{}).Outages; len(got) != 1 || !got[0].From.Equal(at(1)) || !got[0].Until.Equal(at(3)) {
+		t.Errorf("Outages = %+v, want one from minute 1 to 3", got)
+	}
+}
+
 func TestMutedAlertThatStartsInTheFuture(t *testing.T) {
 	p, a := &past{Sources: history.Sources{Now: at(5)}}, down("a", 60)
 	p.change(statelog.Inhibited, 1, a)

@@ -105,9 +105,13 @@ func attemptsByStart(deliveries []*model.Delivery) []attempt {
 	lastSent := make(map[integrationKey]model.Millis)
 	for i, d := range deliveries {
 		key := integrationKey{d.Key.Receiver, d.Key.Integration}
-		all[i] = attempt{d, min(d.At, max(d.FirstAt(), lastSent[key]))}
+		first := d.FirstAt()
+		if d.Outcome == model.OutcomeFailed { // a receiver that hangs has been failing since the request
+			first = firstBegan(d)
+		}
+		all[i] = attempt{d, min(d.At, max(first, lastSent[key]))}
 		if d.Degraded && d.At < lastSent[key] { // recorded after the success that followed it
-			all[i].start = d.FirstAt()
+			all[i].start = first
 		}
 		if d.Outcome == model.OutcomeSent {
 			lastSent[key] = max(lastSent[key], d.At)
