@@ -99,7 +99,11 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 	details := s.troubles(runs)
 	ack, silenced := r.lastAck(), r.First(history.Silenced)
 	wait, _ := r.timeToAck()
+	holder := r.Holder(s.Now)
+	isAttended := holder != nil && r.Open && r.State() == Acknowledged
 	switch {
+	case isAttended && r.Answer == nil: // the alerts that kept notifying have ended
+		e.Outcome, e.Comment = holder.By+" is on it since "+s.Clock(holder.At.Time()), holder.Comment
 	case ack != nil && (r.Answer == nil || r.Open && r.State() == Unacknowledged):
 		e.Outcome = "No longer acknowledged"
 		if r.PartlyAcked {
@@ -108,7 +112,7 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 		details = slices.Insert(details, 0, "acknowledged by "+ack.Ack.By+" at "+s.Clock(ack.At))
 	case ack != nil:
 		e.Outcome, e.Comment = r.Answer.By+" acknowledged after "+Length(wait), r.Answer.Comment
-		if r.PartlyAcked {
+		if r.PartlyAcked && !isAttended {
 			details = slices.Insert(details, 0, "not all of its alerts")
 		}
 	case r.IsHeld():
@@ -133,7 +137,7 @@ func (s *Summary) describeRun(e *apitypes.ReportEntry, r *Run) {
 			details = append(details, MuteText(&r.Muted[n-1]))
 		}
 	}
-	if a := r.Holder(s.Now); a != nil && r.State() != Unacknowledged && r.Answer != nil && a.At > r.Answer.At {
+	if a := holder; a != nil && r.State() != Unacknowledged && r.Answer != nil && a.At > r.Answer.At {
 		details = slices.Insert(details, 0, "first acknowledged by "+r.Answer.By+" after "+Length(wait))
 		e.Outcome, e.Comment = a.By+" is on it since "+s.Clock(a.At.Time()), a.Comment
 	}
@@ -187,6 +191,8 @@ func (s *Summary) describeFold(e *apitypes.ReportEntry, runs []*Run) {
 		if len(holders) > 0 {
 			e.Outcome += "; now with " + list(holders)
 		}
+	case len(holders) > 0 && !slices.ContainsFunc(runs, func(r *Run) bool { return r.State() != Acknowledged }):
+		e.Outcome = "Now with " + list(holders)
 	case slices.ContainsFunc(runs, func(r *Run) bool { return r.PartlyAcked }) && !e.NeedsAttention:
 		e.Outcome = "Only partly acknowledged"
 	case first.IsHeld():

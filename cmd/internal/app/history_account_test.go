@@ -162,6 +162,19 @@ func TestAlertThatJoinsBriefly(t *testing.T) {
 	})
 }
 
+func TestGroupIsAcknowledgedAgainOnceTheJoinedAlertHasEnded(t *testing.T) {
+	for _, length := range []time.Duration{2 * time.Minute, 12 * time.Minute} { // the second escalates
+		withAccount(t, 1, accountConfig, func(a *account) {
+			a.fire("Job name=j1", time.Minute)
+			a.acknowledge("name=j1", 2*time.Minute)
+			a.fire("Job name=j2", length)
+			a.resolve("Job name=j2", 2*time.Minute)
+			a.wantMatch(a.page(""), "(?s)Still firing.*Ann (acknowledged|is on it)")
+			a.wantNoMatch(a.page("")+a.report(), "(?i)partly|not all of its alerts")
+		})
+	}
+}
+
 func TestAcknowledgedAlertReturnsWithItsOldStart(t *testing.T) {
 	withAccount(t, 1, accountConfig, func(a *account) {
 		a.fire("Job", time.Minute)
