@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 )
 
@@ -16,7 +17,7 @@ type Undelivered struct {
 	HasNoResponse bool
 	// Group includes its resolved alerts.
 	Group *GroupView
-	// Reached has the group's other integrations that were notified of a firing alert.
+	// Reached has the group's other integrations that were notified of a firing alert, or of one that u has yet to deliver.
 	Reached []Outlook
 }
 
@@ -88,17 +89,26 @@ func (d *Dispatcher) Undelivered(selects func(model.DeliveryKey) bool) (all []Un
 		for _, o := range outlooks {
 			isDue, hasNoResponse := o.Due || o.Limit != nil, o.Sending && o.SendingSince.Before(slowIfBefore)
 			if isDue && (o.Failures > 0 || hasNoResponse) && selects(o.Key) {
-				all = append(all, Undelivered{Outlook: o, HasNoResponse: hasNoResponse, Group: g, Reached: othersNotified(o.Key, outlooks)})
+				u := Undelivered{Outlook: o, HasNoResponse: hasNoResponse, Group: g}
+				u.Reached = u.othersNotified(outlooks)
+				all = append(all, u)
 			}
 		}
 	}
 	return all
 }
 
-// othersNotified returns the outlooks of the integrations other than key that were notified of a firing alert.
-func othersNotified(key model.DeliveryKey, outlooks []Outlook) (reached []Outlook) {
+// othersNotified returns the outlooks of the other integrations that know of a firing alert, or have had a message
+// since one of u's alerts began. An integration that also got the end of the alerts knows of none.
+func (u *Undelivered) othersNotified(outlooks []Outlook) (reached []Outlook) {
+	var began time.Time
+	for _, a := range u.Group.Alerts {
+		if u.NextFiring.Has(a.Alert.Hash) {
+			began = model.Sooner(began, alert.Time(a.Alert.StartsAt))
+		}
+	}
 	for i := range outlooks {
-		if o := &outlooks[i]; o.Notified && o.Key != key {
+		if o := &outlooks[i]; o.Key != u.Key && (o.Notified || !began.IsZero() && o.Last.After(began)) {
 			reached = append(reached, *o)
 		}
 	}

@@ -46,6 +46,12 @@ func TestUndelivered(t *testing.T) {
 			tc.resolve("a")
 			tc.sleepUntil(3 * minute)
 		}, "hook failed"},
+		"ended after the fallback": {func(tc *testCluster) {
+			fail(tc, "hook")
+			tc.sleepUntil(7 * minute)
+			tc.resolve("a")
+			tc.sleepUntil(9 * minute)
+		}, "hook failed (reached sms)"},
 		"silenced": {func(tc *testCluster) {
 			fail(tc, "hook")
 			tc.sleepUntil(minute)
