@@ -74,7 +74,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	svc := &backend.Services{
 		CatchUp: func(context.Context) error { return nil },
 		Resends: &oncall.Resends{Dispatcher: f, IsShadow: func() bool { return false }},
-		Alerts:  store, Dispatcher: f,
+		Alerts:  store, Dispatcher: f, PendingDetail: func(string) string { return "" },
 		Notes: oncall.NewNotes(func() ack.RecordView { return n.records }, n.records, time.Now),
 		Acks:  oncall.NewAcks(ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), n.records, catchUp, time.Now),
 		Rotations: oncall.NewRotations(oncall.RotationsOptions{

@@ -87,7 +87,10 @@ const revBase = 1 << 62
 // changesOf returns the combined effect of the given writes. The result succeeds the previous
 // changes, and has the next revision number.
 func changesOf(writes map[string]write, prevChanges *model.OfflineChanges) *model.OfflineChanges {
-	next := &model.OfflineChanges{Silences: make(map[string]*model.Silence), Records: make(map[string]model.Record), Rev: prevChanges.Rev + 1}
+	next := &model.OfflineChanges{
+		Silences: make(map[string]*model.Silence), Details: make(map[string]string),
+		Records: make(map[string]model.Record), Rev: prevChanges.Rev + 1,
+	}
 	for id, w := range writes {
 		next.Bytes += len(w.raw)
 		switch c := w.cmd.Command.(type) {
@@ -97,7 +100,7 @@ func changesOf(writes map[string]write, prevChanges *model.OfflineChanges) *mode
 			if previous := prevChanges.Silences[id]; previous != nil && previous.UpdatedAt == s.UpdatedAt {
 				s.Rev = previous.Rev
 			}
-			next.Silences[id] = &s
+			next.Silences[id], next.Details[id] = &s, w.cmd.Detail
 		case command.PutRecord:
 			next.Records[id] = model.Record{Kind: c.Record, Name: c.Name, Body: c.Body}
 		}

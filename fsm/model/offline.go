@@ -5,6 +5,8 @@ package model
 type OfflineChanges struct {
 	// Silences is keyed by silence ID.
 	Silences map[string]*Silence
+	// Details holds the detail of the audit entry for each of Silences.
+	Details map[string]string
 	// Records holds the timed records by ID; see TimedKinds.
 	Records map[string]Record
 	// Rev increases with each change.

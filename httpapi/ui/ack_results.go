@@ -49,7 +49,7 @@ func (u *UI) ackResult(id, group string, zone *time.Location) result {
 
 // describeAcked counts and names alerts.
 func describeAcked(alerts []*alert.Alert) string {
-	text := count(len(alerts), "alert") + ": " + strings.TrimSuffix(clip(describe.Title(alerts)), ".")
+	text := count(len(alerts), "alert") + ": " + strings.TrimSuffix(titleOf(alerts), ".")
 	if where := describe.Where(alerts).String(); where != "" {
 		text += " · " + clip(where)
 	}

@@ -183,3 +183,12 @@ func TestAckLinkOfEscalation(t *testing.T) {
 	n.entries = []*model.Entry{{Key: model.DeliveryKey{Receiver: "leads", Group: n.groups[0].LedgerKey + ` via "team"`}, Must: model.AlertSet{1}}}
 	n.page(t, link).expectText("form", "Acknowledge 1 critical alert")
 }
+
+func TestToastCountsTwoSeveritiesAsOneRule(t *testing.T) {
+	n := newNode()
+	n.add("DiskFull severity=critical instance=db1", "Full", time.Minute)
+	n.add("DiskFull severity=warning instance=db2", "Filling", time.Minute)
+	if got := text(submit(t, n.handler(t), "/ack?q=DiskFull", "").all("#toast")[0]); !strings.Contains(got, "2 alerts: Full") || strings.Contains(got, "rule") {
+		t.Errorf("toast = %q, want 2 alerts of one rule", got)
+	}
+}

@@ -1,9 +1,12 @@
 package ui
 
 import (
+	"strings"
+
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/service/why"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -33,10 +36,7 @@ func countChips(a *alertQuery, c counts) []countChip {
 		chip.setToggle(a, "severity", a.Severity, s.value)
 		out = append(out, chip)
 	}
-	for _, s := range []struct {
-		value string
-		n     int
-	}{{why.Inhibited, c.Inhibited}, {why.Silenced, c.Silenced}, {why.Muted, c.Muted}} {
+	for _, s := range c.heldByState() {
 		if s.n > 0 || a.State == s.value {
 			chip := countChip{Class: "soft", Label: s.value, N: s.n}
 			chip.setToggle(a, "state", a.State, s.value)
@@ -126,3 +126,24 @@ func (c counts) Firing() int { return c.Critical + c.Warning + c.Other + c.Info 
 
 // Held returns the number of suppressed alerts.
 func (c counts) Held() int { return c.Inhibited + c.Silenced + c.Muted }
+
+// describeHeld lists the numbers of suppressed alerts, as in "2 inhibited, 3 silenced".
+func (c counts) describeHeld() string {
+	var parts []string
+	for _, s := range c.heldByState() {
+		if s.n > 0 {
+			parts = append(parts, wording.Thousands(s.n)+" "+s.value)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// stateCount is the number of alerts whose state is value.
+type stateCount struct {
+	value string
+	n     int
+}
+
+func (c counts) heldByState() []stateCount {
+	return []stateCount{{why.Inhibited, c.Inhibited}, {why.Silenced, c.Silenced}, {why.Muted, c.Muted}}
+}

@@ -98,7 +98,7 @@ func (u *UI) getCluster(c echo.Context) error {
 // describeTolerance returns a title that says how many nodes are up, and a sentence about the
 // effect of further failures.
 func describeTolerance(s *model.Status) (title, effect string) {
-	title = countUp(s) + " are up"
+	title = describeUp(s)
 	switch q := s.Cluster.Quorum; {
 	case s.Node.State == model.StateRemoved:
 		return "This node was removed", "Open the Cluster view of a member to see the state of the cluster."

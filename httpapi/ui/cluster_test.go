@@ -150,6 +150,7 @@ func TestLostQuorumHasOneStatement(t *testing.T) {
 	n.status.Peers[0].Degraded = true
 	n.status.Node.DegradedSince, n.status.Node.Paused = model.At(now), "This node sends no notifications until 02:04."
 	p := n.page(t, "/cluster")
+	p.expectText("head", "1 of 3 nodes is up")
 	p.expectText("<main>", "This node sends no notifications", "The cluster has no quorum.", "Up, without a quorum Role member")
 	if strings.Contains(p.body, "still sent") || strings.Contains(p.body, `data-state="live"`) {
 		t.Errorf("the view looks healthy: %s", text(p.all("<main>")[0]))

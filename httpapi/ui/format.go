@@ -108,5 +108,18 @@ func groupTitle(ledgerKey string) string {
 
 // describeAlerts says in one line what is wrong and where.
 func describeAlerts(alerts []*alert.Alert) string {
-	return describe.Join(clip(describe.Title(alerts)), clip(describe.Where(alerts).String()))
+	return describe.Join(titleOf(alerts), clip(describe.Where(alerts).String()))
+}
+
+// titleOf is like describe.Title, but counts the alerts of one name as one rule, whatever their severities.
+func titleOf(alerts []*alert.Alert) string {
+	var mostSevere []*alert.Alert
+	isNamed := make(map[string]bool)
+	for _, rule := range describe.ByRule(alerts) {
+		if name := rule[0].Name(); !isNamed[name] {
+			isNamed[name] = true
+			mostSevere = append(mostSevere, rule...)
+		}
+	}
+	return clip(describe.Title(mostSevere))
 }

@@ -65,7 +65,9 @@ func (vb *viewBuilder) describeEnded(b *groupBody, story *timeline.Story, only s
 	if record, ok := vb.ui.svc.Alerts.Get(ended.Hash); ok {
 		if a := record.Load(); a.Resolved(vb.now) && (story.Run == 0 || model.MillisOf(alert.Time(a.StartsAt)) <= story.Run) {
 			b.Row.Links = alertLinks(&dispatcher.GroupedAlert{Alert: a})
-			b.Table.Annotations = sharedAnnotations([]*alert.Alert{a}, &b.Row)
+			if story.More == 0 { // otherwise they would seem to describe the whole group
+				b.Table.Annotations = sharedAnnotations([]*alert.Alert{a}, &b.Row)
+			}
 		}
 	}
 }

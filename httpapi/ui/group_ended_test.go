@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/telemetry/statelog"
 	"tocsin/fsm/model"
 )
 
@@ -93,4 +94,22 @@ func TestResolvedAlertKeepsItsDetails(t *testing.T) {
 	a.UpdatedAt = a.EndsAt
 	n.store.Put(now, []alert.Alert{a})
 	n.page(t, path).expectText("one", "Not firing any more", "Only 1% is left", "Runbook")
+}
+
+func TestEndOfALargeGroupIsAboutAllItsAlerts(t *testing.T) {
+	const total = 1030 // more than a timeline reads
+	n := newNode()
+	first := n.addEndedRun("db0", time.Hour)
+	n.history[1].Firing, n.history[0].Resolved = total, total
+	n.changes = statelog.New(func() time.Time { return now }, nil)
+	for i := range total {
+		a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "DiskFull", "instance": fmt.Sprint("db", i), "severity": "critical"}))
+		a.StartsAt, a.EndsAt, a.UpdatedAt = first.StartsAt, first.EndsAt, first.EndsAt
+		a.Annotations = alert.NewAnnotations(map[string]string{"description": "One host is full"})
+		n.store.Put(now, []alert.Alert{a})
+		n.changes.Add(statelog.Change{Kind: statelog.Resolved, At: alert.Time(a.EndsAt), StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
+	}
+	p := n.page(t, "/group?id="+model.GroupID(diskKey.Routed()))
+	p.expectText("#al", "one of its 1,030 alerts")
+	p.expectCount("annotations", 0)
 }

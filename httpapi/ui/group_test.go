@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"tocsin/dispatcher"
 )
 
 var groupLink = regexp.MustCompile(`group\?id=[0-9a-f]+`)
@@ -18,4 +20,10 @@ func TestGroup(t *testing.T) {
 	p.expectText("shared", "instance db1")
 	n.groups = nil
 	n.page(t, "/"+link).expectText("#what", "This alert has resolved")
+}
+
+func TestGroupCountsItsSilencedAlerts(t *testing.T) {
+	n := nodesDown()
+	suppress(&n.groups[0].Alerts[0], dispatcher.AlertStatus{SilencedBy: []string{"s1"}})
+	n.page(t, "/group?id="+n.groupID(0)).expectText("one", "3 alerts (1 silenced)", "Acknowledge 2 alerts")
 }

@@ -64,6 +64,8 @@ type node struct {
 	heartbeats   model.Heartbeats
 	escalations  []dispatcher.Escalation
 	auditEntries []model.AuditEntry
+	// pendingDetail is the audit detail of every silence's change without a quorum.
+	pendingDetail string
 	// resends holds the requests for a resend that the ledger has stored.
 	resends []model.Resend
 	// resendRefusal, if set, refuses a resend to any integration.
@@ -358,7 +360,8 @@ func (n *node) handler(tb testing.TB) http.Handler {
 			CatchUp: func(context.Context) error { return nil }, Now: clock,
 		}),
 		Tally: n.tally().Read, Config: func() *backend.Config { return &backend.Config{Teams: n.teams} },
-		Revision: n.revision.Load, Status: n.countedStatus, IsShadow: n.status.Node.Shadow != nil,
+		PendingDetail: func(string) string { return n.pendingDetail },
+		Revision:      n.revision.Load, Status: n.countedStatus, IsShadow: n.status.Node.Shadow != nil,
 	}, n, "", slog.New(slog.DiscardHandler), clock)
 	if err != nil {
 		tb.Fatal(err)

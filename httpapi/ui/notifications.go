@@ -59,6 +59,13 @@ type historyRow struct {
 	Bad                       bool
 	// Retries is the number of failed retries that the row stands for, or 0.
 	Retries int
+	// firstAt is the time of the first attempt, or 0 for a test.
+	firstAt model.Millis
+}
+
+// Key identifies the row across updates. A row of retries keeps it, although its time changes.
+func (r historyRow) Key() string {
+	return model.GroupID(r.Receiver, fmt.Sprint(r.Name, r.ID, cmp.Or(r.firstAt, model.MillisOf(r.At))))
 }
 
 // historyRows is the length of a page of the history.
@@ -189,7 +196,7 @@ func (vb *viewBuilder) historyRow(d *model.Delivery, peers []model.Peer) history
 		At: d.At.Time(), Name: vb.integrationName(d.Key.Receiver, d.Key.Integration), Receiver: clip(d.Key.Receiver),
 		ID: model.GroupID(d.Key.Routed()), Title: groupTitle(d.Key.Group), Message: why.MessageText(d),
 		Result: "delivered", Took: fmt.Sprintf("%d ms", d.Took), Bad: d.Outcome != model.OutcomeSent,
-		Node: clip(model.SenderName(peers, d.Node)),
+		Node: clip(model.SenderName(peers, d.Node)), firstAt: d.FirstAt(),
 	}
 	if d.Note == model.ShadowNote {
 		r.Result = "would have notified"

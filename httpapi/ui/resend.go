@@ -151,8 +151,11 @@ func describeResendResults(results []model.ResendResult) string {
 	var sentences []string
 	for _, r := range results {
 		sentences = append(sentences, sentence(r.Integration+" of "+r.Receiver+": "+describeResendStatus(r)))
-		if r.Status == model.ResendFailed {
+		switch {
+		case r.Status == model.ResendFailed:
 			sentences = append(sentences, "Tocsin keeps trying.")
+		case r.Status == model.ResendWaiting && r.Detail == "":
+			sentences = append(sentences, "Tocsin keeps trying, and the group's timeline will show the result.")
 		}
 	}
 	return strings.Join(sentences, " ")

@@ -2,7 +2,6 @@ package ui
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"net/url"
 	"slices"
@@ -104,13 +103,9 @@ func (u *UI) getRouting(c echo.Context) error {
 	return u.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Live: true, Body: b})
 }
 
-// parseLabels parses labels as users paste them, such as a="b" c=d. Commas and braces are optional.
+// parseLabels parses labels as users paste them, such as Down a="b" c=d. Commas and braces are optional.
 func parseLabels(text string) (alert.Labels, error) {
-	words, texts := match.SplitSearch(text)
-	if len(words) > 0 {
-		return alert.Labels{}, fmt.Errorf("%q is not a label such as team=\"db\"", clip(words[0]))
-	}
-	ms, err := match.Parse(texts)
+	ms, err := match.ParseTyped([]string{text})
 	if err != nil {
 		return alert.Labels{}, match.Explain(err)
 	}

@@ -53,7 +53,7 @@ func TestRouting(t *testing.T) {
 		`{team=shop,severity=info}`:       "No one is notified: receiver quiet has no integrations.",
 		`team=~"s.*"`:                     "an alert has one value of each",
 		`team=db team=ops`:                `team is both "db" and "ops"`,
-		`shop`:                            "is not a label",
+		`team shop`:                       "needs a label, an operator and a value",
 	} {
 		p := n.page(t, "/routing?labels="+url.QueryEscape(labels))
 		p.expectText("#answer", want)
@@ -122,6 +122,13 @@ inhibit_rules: [{source_match_re: {alertname: Down|Dead}, target_match: {team: d
 	p := n.page(t, "/routing?labels=a%3Db")
 	p.expectText("#answer", "Muted now by the inhibiting alert Down, silence 01234567. Otherwise, Slack of team would be notified")
 	p.expectText("stack", `alertname=~"Down|Dead" team="db",severity=~"warn.*"`)
+}
+
+func TestRoutingTakesAnAlertsName(t *testing.T) {
+	n := newNode()
+	n.loadRoutes(t, `route: {receiver: team, routes: [{receiver: dba, matchers: [alertname=DiskFull, team=db]}]}`)
+	n.page(t, "/routing?labels=DiskFull+team%3Ddb").expectText("#answer", "receiver dba")
+	n.page(t, "/routing?labels=team%3Ddb+DiskFull").expectText("#answer", `"team=db DiskFull" has a word after`)
 }
 
 func TestRoutingSaysHowAnIntervalMutes(t *testing.T) {

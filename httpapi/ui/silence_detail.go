@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -29,7 +30,7 @@ type silenceDetail struct {
 	MatcherSets []string
 	// Start, End and Updated are formatted in the time zone named Zone.
 	Start, End, Updated, Zone string
-	// Planned is the period in the zone that the silence was planned in, if that is not Zone.
+	// Planned is the period in the zone that the silence was planned in, if that zone or that period is not the one above.
 	Planned     string
 	Annotations []model.Pair
 	// Copy is the URL of the form for a similar silence, or empty.
@@ -44,7 +45,7 @@ type silenceDetail struct {
 type successorLink struct{ URL, Matchers, State string }
 
 // matchedAlert is a firing alert that a silence matches. URL is empty if it would be too long.
-type matchedAlert struct{ Kind, Severity, Title, Labels, URL string }
+type matchedAlert struct{ ID, Kind, Severity, Title, Labels, URL string }
 
 // maxHeading is the length in bytes of the longest comment that serves as a heading.
 const maxHeading = 120
@@ -69,7 +70,7 @@ func (u *UI) getSilence(c echo.Context) error {
 		Start: format(s.StartsAt), End: format(s.EndsAt), Updated: format(s.UpdatedAt), Zone: zone.String(),
 		Annotations: slices.DeleteFunc(slices.Clone(s.Annotations), silence.IsRuleAnnotation),
 	}
-	b.Planned = plannedText(s, zone)
+	b.Planned = u.plannedText(s, zone)
 	if len(s.Comment) > maxHeading || strings.Contains(s.Comment, "://") {
 		b.Row.Comment, b.Comment = wording.Truncate(b.Row.Comment, maxHeading), s.Comment
 	}
@@ -92,14 +93,14 @@ func (u *UI) getSilence(c echo.Context) error {
 	return u.show(c, "silence-detail", frame{Title: "Silence: " + b.Row.Comment, Tab: "Silences", Live: true, Body: b})
 }
 
-// plannedText names the zone that s was planned in, with its period there. It is empty if s has none, or the given one.
-func plannedText(s *model.Silence, shown *time.Location) string {
-	name := s.Annotation(model.SilenceZone)
-	if name == "" {
+// plannedText names the zone that s was planned in, with the planned period there. It is empty if s has no other
+// zone than the given one, unless s was expired before its start.
+func (u *UI) plannedText(s *model.Silence, shown *time.Location) string {
+	zone, err := walltime.LoadZone(cmp.Or(s.Annotation(model.SilenceZone), shown.String()))
+	if err != nil || zone.String() == shown.String() && s.StartsAt < s.EndsAt {
 		return ""
 	}
-	zone, err := walltime.LoadZone(name)
-	if err != nil || zone.String() == shown.String() {
+	if s = u.asPlanned(*s); s.StartsAt >= s.EndsAt { // expiring has replaced both times
 		return ""
 	}
 	return zone.String() + ": " + s.StartsAt.Time().In(zone).Format(wallLayout) + " to " + s.EndsAt.Time().In(zone).Format(wallLayout)
@@ -107,7 +108,7 @@ func plannedText(s *model.Silence, shown *time.Location) string {
 
 func newMatchedAlert(a *dispatcher.GroupedAlert) matchedAlert {
 	labelText := labelMatchers(maps.Collect(a.Alert.Labels.All()), ", ")
-	m := matchedAlert{Title: clip(describe.Title([]*alert.Alert{a.Alert})), Labels: clip(labelText)}
+	m := matchedAlert{ID: alertID(a.Alert), Title: clip(describe.Title([]*alert.Alert{a.Alert})), Labels: clip(labelText)}
 	m.Kind, m.Severity = severityMark(a.Alert)
 	query := alertQuery{Text: labelText}
 	if state := why.StateOf(a); state != why.Firing {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
-	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/service/authz"
@@ -82,23 +81,49 @@ func (o silenceOrigin) newDraft() model.Silence {
 	return s
 }
 
-// asPlanned returns s with the times that it had before somebody expired it, if the audit log still has them.
+// asPlanned returns s with the times that it had before somebody expired it, if they are still on record.
 func (u *UI) asPlanned(s model.Silence) *model.Silence {
 	if s.UpdatedAt < s.EndsAt {
 		return &s
 	}
-	// If the log cannot be read, the form asks for the times.
-	found, _ := u.svc.Audit.Audit(model.AuditQuery{Action: "silence.expire", Target: s.ID, Limit: 1})
-	for _, e := range found {
-		if start, end, ok := silence.UndoTimes(e.Detail); ok {
-			s.StartsAt, s.EndsAt, s.UpdatedAt = model.MillisOf(start), model.MillisOf(end), 0
-		}
+	if start, end, ok := silence.UndoTimes(u.expiryDetail(&s)); ok {
+		s.StartsAt, s.EndsAt, s.UpdatedAt = model.MillisOf(start), model.MillisOf(end), 0
 	}
 	return &s
 }
 
-// prefill adds to q the original's values for the fields that the user has not seen yet.
-func (u *UI) prefill(o silenceOrigin, q url.Values, zone *time.Location, now time.Time) {
+// silenceVersion identifies a silence between two changes.
+type silenceVersion struct {
+	id        string
+	updatedAt model.Millis
+}
+
+// maxExpiryDetails limits UI.expiryDetails.
+const maxExpiryDetails = 256
+
+// expiryDetail returns what the audit log says of the expiry of s, or will say once there is a quorum, or "".
+func (u *UI) expiryDetail(s *model.Silence) string {
+	version := silenceVersion{s.ID, s.UpdatedAt}
+	if detail, ok := u.expiryDetails.Get(version); ok {
+		return detail
+	}
+	detail := u.svc.PendingDetail(s.ID)
+	if detail == "" {
+		found, err := u.svc.Audit.Audit(model.AuditQuery{Action: "silence.expire", Target: s.ID, Limit: 1})
+		if err != nil {
+			return "" // the form then asks for the times
+		}
+		for _, e := range found {
+			detail = e.Detail
+		}
+	}
+	u.expiryDetails.Add(version, detail)
+	return detail
+}
+
+// prefill adds to q the original's values for the fields that the user has not seen yet. A copy lasts at
+// most longest, unless that is 0.
+func (u *UI) prefill(o silenceOrigin, q url.Values, longest time.Duration, zone *time.Location, now time.Time) {
 	if !q.Has("tz") && !q.Has("for") {
 		q.Set("tz", zone.String())
 	}
@@ -131,6 +156,8 @@ func (u *UI) prefill(o silenceOrigin, q url.Values, zone *time.Location, now tim
 		if !o.IsEdit && silence.IsRRule(q.Get("every")) {
 			q.Set("start", nextStart(s, now))
 		}
+	case !o.IsEdit && longest > 0 && copyLength(s, now) > longest:
+		setLength(q, durationText(longest))
 	case !q.Has("start") && (o.IsEdit || s.EndsAt > max(o.Original.EndsAt, model.MillisOf(now))):
 		setLength(q, walltime.FormatInZone(s.EndsAt.Time().In(zone)))
 	case s.UpdatedAt < s.EndsAt: // otherwise it was expired early, and its planned length is unknown
@@ -138,9 +165,18 @@ func (u *UI) prefill(o silenceOrigin, q url.Values, zone *time.Location, now tim
 	}
 }
 
+// copyLength returns how long a copy of s lasts: for the rest of s, or as long as s did.
+func copyLength(s *model.Silence, now time.Time) time.Duration {
+	start, end := s.StartsAt.Time(), s.EndsAt.Time()
+	if end.After(now) {
+		start = model.MaxTime(start, now)
+	}
+	return end.Sub(start)
+}
+
 // lengthText returns the length of s in whole minutes, and at least one.
 func lengthText(s *model.Silence) string {
-	return prommodel.Duration(max(time.Minute, s.EndsAt.Time().Sub(s.StartsAt.Time()).Round(time.Minute))).String()
+	return durationText(max(time.Minute, s.EndsAt.Time().Sub(s.StartsAt.Time()).Round(time.Minute)))
 }
 
 // nextStart returns the start of the first window of s that has not begun, in the rule's zone, or "".
@@ -156,7 +192,7 @@ func nextStart(s *model.Silence, now time.Time) string {
 // setLength selects the choice for a length or an end, or else puts it into the text field.
 func setLength(q url.Values, text string) {
 	q.Set("for", text)
-	if !slices.ContainsFunc(durationChoices(text), func(c choice) bool { return c.Selected }) {
+	if !slices.ContainsFunc(durationChoices(text, 0), func(c choice) bool { return c.Selected }) {
 		q.Set("for", "other")
 		q.Set("until", text)
 	}

@@ -353,3 +353,18 @@ func TestSilenceFormTakesANameAndExplainsMistakes(t *testing.T) {
 		nodesDown().page(t, "/silence-new?for=4h&matcher="+url.QueryEscape(typed)).expectText("#preview", want)
 	}
 }
+
+func TestCanceledSilenceShowsItsPlannedTimes(t *testing.T) {
+	for _, hasQuorum := range []bool{true, false} {
+		n := newNode()
+		s := n.planInNewYork(t)
+		n.expire(s)
+		if !hasQuorum {
+			n.pendingDetail, n.auditEntries = n.auditEntries[0].Detail, nil
+		}
+		n.page(t, "/silence?id="+s.ID).expectText("facts", "America/New_York: 2026-11-20 22:00 to 2026-11-21 02:00")
+		if got := n.saveForm(t, n.openForm(t, "copy="+s.ID)); got.StartsAt != s.StartsAt || got.EndsAt != s.EndsAt {
+			t.Errorf("quorum %t: recreated from %v to %v, want the planned times", hasQuorum, got.StartsAt.Time(), got.EndsAt.Time())
+		}
+	}
+}

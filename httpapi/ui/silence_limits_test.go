@@ -45,3 +45,20 @@ func TestPreviewKnowsTheLimits(t *testing.T) {
 		t.Errorf("an edit that mutes no more ends at %v, want the same end", s.EndsAt.Time())
 	}
 }
+
+func TestFormOpensWithinTheLimit(t *testing.T) {
+	for limit, want := range map[time.Duration]string{
+		10 * time.Minute: "For 10 min until resolved", 2 * time.Hour: "For 30 min 1 h 2 h until resolved", 24 * time.Hour: "1 h 4 h 1 day until resolved",
+	} {
+		n := newNode()
+		n.limits = silence.Limits{MaxDuration: limit}
+		n.page(t, "/silence-new?filter=a%3Db").expectText("#silence", want)
+		if s := n.saveForm(t, n.openForm(t, "filter=a%3Db&comment=x")); s.EndsAt != millis(min(limit, 4*time.Hour)) {
+			t.Errorf("limit %v: a new silence ends at %v", limit, s.EndsAt.Time())
+		}
+		n.silences = []*model.Silence{{ID: "s1", StartsAt: 1, EndsAt: millis(500 * time.Hour), Comment: "an admin's", MatcherSets: matcher("a", "b")}}
+		if s := n.saveForm(t, n.openForm(t, "copy=s1")); s.EndsAt != millis(limit) {
+			t.Errorf("limit %v: the copy of a longer silence ends at %v", limit, s.EndsAt.Time())
+		}
+	}
+}

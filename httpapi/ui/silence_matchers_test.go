@@ -172,3 +172,13 @@ func TestFormAndSearchHintAtPattern(t *testing.T) {
 		newNode().page(t, target).expectText("<body>", `write instance=~"host-.*"`)
 	}
 }
+
+func TestFormShowsHowItReadTheText(t *testing.T) {
+	for typed, want := range map[string]string{
+		"DiskFull instance=db1:9100": `Read as alertname="DiskFull",instance="db1:9100"`,
+		"instance=db1:9100 DiskFull": "put an alert's name first",
+	} {
+		q := url.Values{"for": {"1h"}, "matcher": {`job="node"`, typed}}
+		newNode().page(t, "/silence-new?"+q.Encode()).expectText("#preview", want)
+	}
+}

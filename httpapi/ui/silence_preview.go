@@ -19,8 +19,9 @@ import (
 // preview describes the alerts that a silence would mute now.
 type preview struct {
 	Problem string
-	// Hints say how unusual matchers were read.
-	Hints []string
+	// ReadAs holds the matchers that the typed text stands for, and Hints warn of unusual ones.
+	ReadAs string
+	Hints  []string
 	// Denied says why the caller's teams or the limits rule out the silence. Team holds the matchers that the teams add.
 	Denied, Team string
 	N, Critical  int

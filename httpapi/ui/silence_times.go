@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	prommodel "github.com/prometheus/common/model"
+
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/text/walltime"
 	"tocsin/dispatcher/text/wording"
@@ -17,6 +19,9 @@ import (
 
 // maxWindows is how many windows of a repeating silence the form shows.
 const maxWindows = 3
+
+// defaultLength is selected in a new form, unless silences.max_duration is shorter.
+const defaultLength = 4 * time.Hour
 
 // silenceSchedule is the part of the silence form that says when the silence is active.
 type silenceSchedule struct {
@@ -50,12 +55,12 @@ func formZone(r *http.Request) *time.Location {
 // readSchedule sets the times and the rule of b.draft from the form, or reports in b.Problems which
 // field is invalid. home is the browser's time zone.
 func (b *silenceBody) readSchedule(q url.Values, home *time.Location, now time.Time) {
-	length := cmp.Or(q.Get("for"), "4h")
+	length := cmp.Or(q.Get("for"), durationText(min(defaultLength, cmp.Or(b.limits.MaxDuration, defaultLength))))
 	b.Schedule = silenceSchedule{
 		Start: strings.TrimSpace(q.Get("start")), Zone: cmp.Or(strings.TrimSpace(q.Get("tz")), "UTC"),
 		Until: strings.TrimSpace(q.Get("until")),
 		Every: walltime.With24HourClock(strings.TrimSpace(q.Get("every"))),
-		For:   durationChoices(length),
+		For:   durationChoices(length, b.limits.MaxDuration),
 	}
 	f, s := &b.Schedule, &b.draft
 	zone, err := walltime.LoadZone(f.Zone)
@@ -177,16 +182,31 @@ func problemText(err error) string {
 	return clip(wording.Capitalize(text) + ".")
 }
 
-func durationChoices(selected string) []choice {
+// durationText returns a length as the form posts it.
+func durationText(d time.Duration) string { return prommodel.Duration(d).String() }
+
+// durationChoices returns the lengths that the form offers. longest, unless it is 0, replaces those that exceed it.
+func durationChoices(selected string, longest time.Duration) []choice {
 	all := []choice{
 		{Value: "30m", Text: "30 min"},
 		{Value: "1h", Text: "1 h"},
 		{Value: "4h", Text: "4 h"},
 		{Value: "1d", Text: "1 day"},
 		{Value: "1w", Text: "1 week"},
-		{Value: model.UntilResolved, Text: "until resolved"},
-		{Value: "other", Text: "other"},
 	}
+	lengthOf := func(c choice) time.Duration {
+		d, _ := parseDuration(c.Value) // all are valid
+		return d
+	}
+	if i := slices.IndexFunc(all, func(c choice) bool { return lengthOf(c) > longest }); i >= 0 && longest > 0 {
+		// An admin's silence may be longer, and an edit must be able to keep its length.
+		kept := slices.DeleteFunc(slices.Clone(all[i:]), func(c choice) bool { return c.Value != selected })
+		if all = all[:i]; i == 0 || lengthOf(all[i-1]) < longest {
+			all = append(all, choice{Value: durationText(longest), Text: walltime.FormatLength(longest)})
+		}
+		all = append(all, kept...)
+	}
+	all = append(all, choice{Value: model.UntilResolved, Text: "until resolved"}, choice{Value: "other", Text: "other"})
 	for i := range all {
 		all[i].Selected = all[i].Value == selected
 	}

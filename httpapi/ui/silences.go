@@ -161,13 +161,23 @@ func silenceSectionOf(s *model.Silence, now model.Millis) int {
 	}
 }
 
-// searchSilences returns the silences that the search finds, by section. In each section, the next
-// silence to end or to start comes first, or the one that expired last. It stops early if ctx ends,
-// because matchers can be expensive.
+// searchSilences returns the silences that the search finds, or that mute an alert that it finds, by section. In each
+// section, the next silence to end or to start comes first, or the one that expired last. It stops early if
+// ctx ends, because matchers can be expensive.
 func (vb *viewBuilder) searchSilences(ctx context.Context, query *alertQuery) []listedSilence {
 	var found []listedSilence
+	mutesFoundAlert := make(map[string]bool)
+	if query.Text != "" {
+		vb.eachAlert(func(a *dispatcher.GroupedAlert) {
+			if len(a.Status.SilencedBy) > 0 && ctx.Err() == nil && query.matchesLabels(a.Alert.Labels) && query.containsWords(a) {
+				for _, id := range a.Status.SilencedBy {
+					mutesFoundAlert[id] = true
+				}
+			}
+		})
+	}
 	for s := range vb.ui.svc.Silences.Silences() {
-		if ctx.Err() == nil && query.Problem == "" && query.findsSilence(s) {
+		if ctx.Err() == nil && query.Problem == "" && (mutesFoundAlert[s.ID] || query.findsSilence(s)) {
 			found = append(found, listedSilence{s, silenceSectionOf(s, model.MillisOf(vb.now))})
 		}
 	}

@@ -265,3 +265,17 @@ func TestOneSilence(t *testing.T) {
 		t.Error("a viewer is offered to change the silence")
 	}
 }
+
+func TestSearchFindsTheSilencesOfAFiringAlertByItsName(t *testing.T) {
+	n := newNode()
+	n.silences = []*model.Silence{
+		{ID: "shop", StartsAt: 1, EndsAt: millis(time.Hour), Comment: "Deploy", MatcherSets: matcher("namespace", "shop")},
+		{ID: "other", StartsAt: 1, EndsAt: millis(time.Hour), Comment: "Other", MatcherSets: matcher("namespace", "mail")},
+	}
+	suppress(n.add("PodDown namespace=shop", "", time.Hour), dispatcher.AlertStatus{SilencedBy: []string{"shop"}})
+	for _, search := range []string{"PodDown", "alertname%3DPodDown"} {
+		p := n.page(t, "/silences?q="+search)
+		p.expectCount("sil", 1)
+		p.expectText("sil", "Deploy")
+	}
+}

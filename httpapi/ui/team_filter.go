@@ -5,8 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/service/why"
+	"tocsin/dispatcher/service/why/timeline"
 	"tocsin/httpapi/access"
 )
 
@@ -82,4 +86,22 @@ func (u *UI) teamsOf(a *alertQuery) (scope config.Scope) {
 func (u *UI) isOfOtherTeam(scope config.Scope, name string) bool {
 	team, _, found := strings.Cut(name, "/")
 	return found && u.svc.Teams()[team] != nil && !scope.Includes(team)
+}
+
+// forTeams returns a builder in which groups share a row if they have the same alerts of the teams that a is limited
+// to. A group of the main file can have a team's alerts beside those of other teams.
+func (vb *viewBuilder) forTeams(a *alertQuery) *viewBuilder {
+	teams := vb.ui.teamsOf(a)
+	if !teams.IsRestricted() {
+		return vb
+	}
+	limited := *vb
+	limited.verdicts = make(map[string]timeline.Verdict)
+	limited.parallel = sync.OnceValue(func() why.ParallelGroups {
+		return why.FindParallelGroups(filterAlerts(vb.groups, func(x *dispatcher.GroupedAlert) bool {
+			_, owned := teams.Owner(x.Alert.Labels)
+			return owned
+		}))
+	})
+	return &limited
 }

@@ -23,6 +23,8 @@ type teamNode struct {
 	t       *testing.T
 	handler http.Handler
 	secrets map[string]string
+	// extensions is the text of tocsin.yml, as far as the gate reads it.
+	extensions []byte
 }
 
 func newTeamNode(t *testing.T) *teamNode {
@@ -34,7 +36,9 @@ func newTeamNode(t *testing.T) *teamNode {
 	n.add("DiskFull severity=critical team=db", "Disk is full", time.Minute)
 	n.add("Slow severity=critical team=web", "Shop is slow", time.Minute)
 	records, clock := new(accesstest.Records), func() time.Time { return now }
-	store := access.NewStore(access.StoreOptions{Records: func() access.Records { return records }, Writer: records, Now: clock})
+	store := access.NewStore(access.StoreOptions{
+		Records: func() access.Records { return records }, Writer: records, Now: clock, File: func() []byte { return n.extensions },
+	})
 	for _, spec := range []access.TokenSpec{
 		{Name: "db", Role: access.Operator, Team: "db"},
 		{Name: "web", Role: access.Operator, Team: "web"},
@@ -62,6 +66,19 @@ func (n *teamNode) as(token string) http.Handler {
 		if token != anonymous {
 			r.Header.Set("Authorization", "Bearer "+n.secrets[token])
 		}
+		n.handler.ServeHTTP(w, r)
+	})
+}
+
+// asMemberOfBoth signs in through a proxy, as an operator of the teams db and web.
+func (n *teamNode) asMemberOfBoth() http.Handler {
+	n.extensions = []byte(`
+teams: {db: {matchers: [team=db]}, web: {matchers: [team=web]}}
+access:
+  proxy: {from: [192.0.2.1], user_header: X-User}
+  grants: [{role: operator, team: db}, {role: operator, team: web}]`)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Set("X-User", "ann")
 		n.handler.ServeHTTP(w, r)
 	})
 }
@@ -192,5 +209,47 @@ func TestBannerOfATeamAtItsLimit(t *testing.T) {
 	n.view("db", "/").expectText("#banner", "New alerts of team db are dropped", "max_alerts")
 	if got := n.store.FullTeams(now.Add(2 * time.Minute)); got != nil {
 		t.Errorf("after the alerts have timed out: FullTeams() = %q, want none", got)
+	}
+}
+
+// addSharedGroup routes the alerts of both teams to one more group.
+func (n *teamNode) addSharedGroup() (id string) {
+	n.groups[1].Alerts[0].Receivers = append(n.groups[1].Alerts[0].Receivers, "pager")
+	i := n.alsoRoute(0, "pager", 1)
+	n.groups[i].Alerts = append(n.groups[i].Alerts, n.groups[1].Alerts[0])
+	return n.groupID(i)
+}
+
+func TestTeamSeesOneRowForItsAlert(t *testing.T) {
+	n := newTeamNode(t)
+	shared := n.addSharedGroup()
+	for _, target := range []string{"/", "/wall"} {
+		p := n.view("db", target)
+		p.expectCount("row", 1)
+		p.expectText("who", "team · pager")
+	}
+	n.view("db", "/group?team=db&id="+shared).expectText("one", "Disk is full", "receiver team", "receiver pager")
+	n.view("all", "/").expectCount("row", 3)
+}
+
+func TestMemberOfTwoTeamsChoosesOne(t *testing.T) {
+	n := newTeamNode(t)
+	shared := n.addSharedGroup()
+	h := n.asMemberOfBoth()
+	p := parsePage(t, get(h, "/silence-new?group="+shared))
+	p.expectText("#teams", "db 1 web 1")
+	p.expectText("#preview", `alerts: team="db"`, "1 critical alert would be silenced")
+	form := p.silenceFields()
+	form["owner"], form["comment"] = []string{"web"}, []string{"deploy"}
+	if w := post(h, "/silences", form.Encode()); w.Code != http.StatusSeeOther || !strings.Contains(n.silences[0].MatcherText(), `team="web"`) {
+		t.Errorf("POST = %d, and stored %v; want a silence of team web", w.Code, n.silences)
+	}
+}
+
+func TestUserOfAProxyIsNotAskedToSignIn(t *testing.T) {
+	p := parsePage(t, get(newTeamNode(t).asMemberOfBoth(), "/"))
+	p.expectText("<footer>", "signed in as ann")
+	if link := p.link("Sign in"); link != "" {
+		t.Errorf("the page links to %s", link)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"github.com/labstack/echo/v4"
 
@@ -47,6 +48,8 @@ type UI struct {
 	assetHash string
 	cache     pageCache
 	attempts  attempts
+	// expiryDetails spares an open view of a silence from scanning the audit log at each poll.
+	expiryDetails *lru.Cache[silenceVersion, string]
 	// summarize reads a part of the history at the given time.
 	summarize func(history.Query, time.Time) (*report.Summary, error)
 }
@@ -93,6 +96,9 @@ func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.L
 	var err error
 	if u.attempts.recent, err = simplelru.NewLRU[submission, *attempt](maxSubmissions, nil); err != nil {
 		return nil, fmt.Errorf("create the cache of submissions: %w", err)
+	}
+	if u.expiryDetails, err = lru.New[silenceVersion, string](maxExpiryDetails); err != nil {
+		return nil, fmt.Errorf("create the cache of expired silences: %w", err)
 	}
 	sum := fnv.New64a()
 	for _, name := range []string{"app.css", "history.css", "app.js", "wall.js"} {

@@ -26,6 +26,9 @@ func (ex *Explainer) EndedStory(id string, only model.AlertHash) (s timeline.Sto
 	all, p := ex.findEnded(func(ls alert.Labels) bool { return only == 0 || ls.Hash() == only }, id)
 	for _, e := range all {
 		if model.GroupID(e.receiver, e.group) == id || e.run != nil && slices.Contains(e.run.FormerIDs, id) {
+			if only == 0 && e.run != nil && e.more+1 == maxEnds {
+				e.more = max(e.more, e.run.Count-1)
+			}
 			return ex.explainEnded(e, p).Story, true
 		}
 	}
