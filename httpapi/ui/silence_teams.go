@@ -58,7 +58,7 @@ func (b *silenceBody) chooseTeam(caller authz.Caller, vb *viewBuilder, ms []*lab
 	if len(b.Teams) == 0 {
 		return caller.Scope
 	}
-	i := slices.IndexFunc(b.Teams, func(c choice) bool { return c.Value == b.team })
+	i := slices.IndexFunc(b.Teams, func(c choice) bool { return c.Value == b.Team })
 	if i < 0 {
 		i = max(0, slices.IndexFunc(b.Teams, func(c choice) bool { return c.N > 0 }))
 	}

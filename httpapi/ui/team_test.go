@@ -241,6 +241,9 @@ func TestMemberOfTwoTeamsChoosesOne(t *testing.T) {
 	p.expectText("#preview", `alerts: team="db"`, "1 critical alert would be silenced")
 	form := p.silenceFields()
 	form["owner"], form["comment"] = []string{"web"}, []string{"deploy"}
+	if got := parsePage(t, get(h, "/silence-new?"+form.Encode()+"&matcher=a%3D%22")).silenceFields().Get("owner"); got != "web" {
+		t.Errorf("beside an invalid matcher, the form has the team %q, want web", got)
+	}
 	if w := post(h, "/silences", form.Encode()); w.Code != http.StatusSeeOther || !strings.Contains(n.silences[0].MatcherText(), `team="web"`) {
 		t.Errorf("POST = %d, and stored %v; want a silence of team web", w.Code, n.silences)
 	}
