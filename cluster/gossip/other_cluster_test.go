@@ -3,6 +3,8 @@ package gossip_test
 import (
 	"bytes"
 	"context"
+	"errors"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -96,6 +98,33 @@ func TestSlowNewNodeHasNoUnknownKey(t *testing.T) {
 			}
 			x.stop()
 		}
+		clustertest.Drain()
+	})
+}
+
+// An Alertmanager answers encrypted gossip with an unencrypted error.
+func TestAlertmanagerHasNoUnknownKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.New(1)
+		streams, packets, err := n.Host("10.0.0.1").Bind(9094)
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			const errorMessage = 13 // memberlist's type of message
+			for c, err := streams.Accept(); err == nil; c, err = streams.Accept() {
+				_, _ = c.Write([]byte{errorMessage})
+				_, _ = io.Copy(io.Discard, c)
+				_ = c.Close()
+			}
+		}()
+		member := open(t, n, 2, []string{"10.0.0.1:9094"}, func(o *gossip.Options) { o.Meta.Cluster = "red" })
+		time.Sleep(time.Minute)
+		if reported := member.OtherClusterNodes(); len(reported) > 0 || strings.Contains(member.log.String(), "unknown key") {
+			t.Errorf("OtherClusterNodes() = %+v, want none, and no unknown key in the log:\n%s", reported, member.log)
+		}
+		member.stop()
+		_ = errors.Join(streams.Close(), packets.Close())
 		clustertest.Drain()
 	})
 }
