@@ -101,6 +101,8 @@ func TestFocusedButtonChangesItsText(t *testing.T) {
 	p.click(".acts button")
 	p.write("dialog [name=name]", "ann\r")
 	p.awaitText(".acts [formaction^=ack-end]", "Un")
+	p.click(".acts [formaction^=ack-end]")
+	p.awaitText(".acts :focus", "Acknowledge")
 }
 
 func TestMatchersAreTypedVerbatim(t *testing.T) {
