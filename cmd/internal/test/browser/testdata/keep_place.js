@@ -3,7 +3,7 @@
   const $$ = q => [...document.querySelectorAll(q)];
   let poll, served;
   window.setInterval = (f, ms) => ms < 5000 && (poll = f);
-  window.fetch = async () => new Response(served);
+  window.fetch = async () => ({status: 200, headers: new Headers(), text: async () => served});
 
   async function show(html) {
     served = html;
@@ -25,43 +25,45 @@
     $$("main :is(a[href], button, input, select, summary, [tabindex])").filter(e => e.checkVisibility() && !e.closest(".nojs"));
   const expanded = () => $$("main details[open]").map(d => describe(d.firstElementChild));
 
-  /* checkUpdate takes the last control of each kind, because rows are added above it. */
-  async function checkUpdate(from, to, problems) {
-    const showAll = async html => {
-      await show(html);
-      for (const d of $$("main details")) d.open = true;
-    };
-    await showAll(to);
-    const remaining = new Set(controls().map(describe));
-    await showAll(from);
-    const kinds = new Set(controls().map(kindOf));
-    for (const kind of kinds) {
-      await showAll(from);
-      const e = controls().findLast(c => kindOf(c) === kind && remaining.has(describe(c))) ?? controls().findLast(c => kindOf(c) === kind),
-        was = describe(e),
-        isField = e.type === "search";
-      e.focus();
-      if (isField) e.value = "namespace=";
-      await show(to);
-      const focused = document.activeElement;
-      if (focused === e ? describe(e) !== was : remaining.has(was) || focused !== document.body)
-        problems.push(`the focus has moved from ${was} to ${describe(focused)}`);
-      if (isField && e.isConnected && e.value !== "namespace=") problems.push(`${was} has lost its text`);
-      e.blur();
-    }
-    if (kinds.size === 0 && !document.querySelector(".nodes")) problems.push("found nothing to focus");
+  const expandAll = () => $$("main details").forEach(d => (d.open = true));
 
-    await showAll(from);
-    $$("main details").forEach((d, i) => (d.open = i % 2 === 0));
-    const opened = expanded().filter(d => remaining.has(d));
-    await show(to);
-    if (expanded().join() !== opened.join()) problems.push(`expanded ${opened.slice(0, 3)}, but now ${expanded().slice(0, 3)}`);
+  /* update shows a page that has the given controls, and returns what has gone wrong with the focused one. */
+  async function update(html, remaining) {
+    const e = document.activeElement,
+      was = describe(e),
+      typed = e.type === "search" && (e.value = "namespace=");
+    await show(html);
+    const focused = document.activeElement;
+    if (focused === e ? describe(e) !== was : remaining.has(was) || focused !== document.body)
+      return [`the focus has moved from ${was} to ${describe(focused)}`];
+    return typed && e.value !== typed ? [`${was} has lost its text`] : [];
   }
 
   window.replayUpdates = async (before, after) => {
     const problems = [];
-    await checkUpdate(before, after, problems);
-    await checkUpdate(after, before, problems);
+    await show(before);
+    expandAll();
+    const inBefore = new Set(controls().map(describe)),
+      kinds = new Set(controls().map(kindOf));
+    await show(after);
+    expandAll();
+    const inAfter = new Set(controls().map(describe));
+    if (inAfter.size === 0 && !document.querySelector(".nodes")) problems.push("found nothing to focus");
+
+    // The focus must not pass from a row that goes to its neighbor.
+    controls().find(e => !inBefore.has(describe(e)))?.focus();
+    problems.push(...(await update(before, inBefore)));
+
+    for (const kind of kinds) {
+      expandAll();
+      controls().findLast(e => kindOf(e) === kind)?.focus(); // rows are added above it
+      problems.push(...(await update(after, inAfter)), ...(await update(before, inBefore)));
+    }
+
+    $$("main details").forEach((d, i) => (d.open = i % 2 === 0));
+    const opened = expanded().filter(d => inAfter.has(d));
+    await show(after);
+    if (expanded().join() !== opened.join()) problems.push(`expanded ${opened}, but now ${expanded()}`);
     return problems.join("\n");
   };
 }
