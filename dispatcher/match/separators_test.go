@@ -28,6 +28,7 @@ func TestCheckSeparators(t *testing.T) {
 	for arg, isRefused := range map[string]bool{
 		`instance=db1:9100 DiskFull`: true, `job=node Watchdog`: true, `instance="db1:9100 DiskFull"`: false,
 		`summary=disk is full`: false, `service=Azure DevOps`: false, `alertname=disk Full`: false, `disk Full`: false,
+		`app=iOS App`: false, `city=Östra Torp`: false,
 	} {
 		if err := check(arg); (err != nil) != isRefused {
 			t.Errorf("%s: CheckSeparators() = %v, want an error: %t", arg, err, isRefused)

@@ -174,7 +174,7 @@ func CheckSeparators(ms []*labels.Matcher, args []string) error {
 		case endsInSeparator(m.Value):
 			return fmt.Errorf("the value %q ends in a comma\n"+
 				"Hint: separate matchers with spaces only; if the comma belongs to the value, write %s", m.Value, model.ShellQuote(Text(m)))
-		case m.Name != "alertname" && valueAndNamePattern.MatchString(m.Value):
+		case m.Name != "alertname" && endsInAlertName(m.Value):
 			return fmt.Errorf("the value %q seems to end in the name of an alert\n"+
 				"Hint: pass the name as the first argument; if it belongs to the value, write %s", m.Value, model.ShellQuote(Text(m)))
 		}
@@ -182,9 +182,14 @@ func CheckSeparators(ms []*labels.Matcher, args []string) error {
 	return nil
 }
 
-// valueAndNamePattern matches a value such as "db1:9100 DiskFull". Other values with spaces must pass, as in amtool,
-// because the shell removes the quotes of summary="Disk is full".
-var valueAndNamePattern = regexp.MustCompile(`^[^A-Z\s]\S*\s+[A-Z]\w*[a-z]\w*$`)
+var valueAndNamePattern = regexp.MustCompile(`^(\S+)\s+[A-Z]\w*[a-z]\w*$`)
+
+// endsInAlertName reports whether value is a word without capitals and a name, such as "db1:9100 DiskFull". Other values
+// with spaces must pass, as in amtool, because the shell removes the quotes of app="iOS App".
+func endsInAlertName(value string) bool {
+	found := valueAndNamePattern.FindStringSubmatch(value)
+	return found != nil && found[1] == strings.ToLower(found[1])
+}
 
 // endsInSeparator reports whether value ends in its only comma. One with further commas, such as ",web,prod,", is a list.
 func endsInSeparator(value string) bool {
