@@ -164,3 +164,18 @@ func TestKeysDoNothingOnceTheFocusIsRemoved(t *testing.T) {
 	p.press("jn")
 	p.awaitText("#toast", "that key did nothing")
 }
+
+// TestKeysDoNothingAfterAFailover goes on typing a search after the page has moved to another node.
+func TestKeysDoNothingAfterAFailover(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	advertiseSites(t, c)
+	c.Post(t, hostAlert(0).API(time.Now()))
+	p := openTab(t, siteURL(t, c.Nodes[0])+"/")
+	p.awaitText("#groups", "Down")
+	p.write("[type=search]", "D")
+	c.Nodes[0].Kill()
+	p.awaitText("#toast", "A node has failed")
+	p.press("n")
+	p.awaitText("#toast", "that key did nothing")
+}
