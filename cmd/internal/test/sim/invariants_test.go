@@ -573,7 +573,8 @@ func (sim *simulation) checkOrder(r *receiver, rec receipt, s alertState, b beli
 		sim.violate("I17", "%s resolved %s, which its source has posted as firing since %v: %s", rec.from.name, s.alert, since.Sub(sim.startTime), rec)
 	}
 	if rec.degraded && rec.from != b.from && r.hasHeldTimeout(rec) {
-		maxDelay += groupInterval // it has the alerts of the previous flush
+		// It has the alerts of the previous flush, and keeps them while it waits for its turn.
+		maxDelay += groupInterval + time.Duration(sim.schedule.Nodes-1)*peerTimeout
 	}
 	if s.seq < b.seq && time.Since(b.at) > maxDelay && time.Since(since) > time.Since(b.at)+maxDelay {
 		sim.violate("I17", "%s notified %s #%d after #%d: %s", rec.from.name, s.alert, s.seq, b.seq, rec)
