@@ -12,12 +12,15 @@ import (
 
 var (
 	nightsFirst = flag.Uint64("nights.first", 0, "the first seed of TestNightsWithoutQuorum")
-	nightsRuns  = flag.Uint64("nights.runs", 60, "how many seeds TestNightsWithoutQuorum runs")
+	nightsRuns  = flag.Uint64("nights.runs", 150, "how many seeds TestNightsWithoutQuorum runs")
 )
 
 // I36: while nodes lose Raft, lag, die, are left alone and rejoin, none of them floods a receiver. Each lasting firing
 // for which three Alertmanagers open an incident opens one with Tocsin too.
 func TestNightsWithoutQuorum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds of CPU time")
+	}
 	totals := make(map[string]int)
 	for seed := *nightsFirst; seed < *nightsFirst+*nightsRuns; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
