@@ -39,8 +39,6 @@ type story struct {
 type firing struct {
 	job, name string
 	from, to  time.Duration
-	// timesOut is set if the source just stops posting.
-	timesOut bool
 }
 
 type storyStep struct {

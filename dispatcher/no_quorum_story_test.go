@@ -65,8 +65,7 @@ func (s *story) addReturningAlert(f firing) {
 		}
 		f.to = post.endsAt
 		next := f.to + s.minutes(0.3, 6)
-		f.timesOut = s.rng.IntN(3) > 0
-		if !f.timesOut {
+		if isResolved := s.rng.IntN(3) == 0; isResolved {
 			f.to = post.at + nightRepostInterval
 			for post.at, post.endsAt = f.to, f.to; post.at < next; post.at += nightRepostInterval {
 				s.add(post)

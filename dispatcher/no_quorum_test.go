@@ -87,8 +87,6 @@ type problem struct {
 	key, job string
 	// quietSince is the end of the previous problem.
 	quietSince, from, to time.Duration
-	// timesOut is set if one of its alerts times out, and followsTimeout if one of the previous problem did.
-	timesOut, followsTimeout bool
 }
 
 // lastingTime is long enough for a flush, and for the turns of three nodes after the grace period. The times of the
@@ -104,15 +102,14 @@ func (s *story) newProblems(service incidentService) (lasting []problem) {
 	for _, f := range firings {
 		if last := len(all) - 1; last >= 0 && all[last].key == service(f) && f.from <= all[last].to {
 			all[last].to = max(all[last].to, f.to)
-			all[last].timesOut = all[last].timesOut || f.timesOut
 		} else {
-			all = append(all, problem{service: service, key: service(f), job: f.job, from: f.from, to: f.to, timesOut: f.timesOut})
+			all = append(all, problem{service: service, key: service(f), job: f.job, from: f.from, to: f.to})
 		}
 	}
 	for i, p := range all {
 		isFirst := i == 0 || all[i-1].key != p.key
 		if !isFirst {
-			p.quietSince, p.followsTimeout = all[i-1].to, all[i-1].timesOut
+			p.quietSince = all[i-1].to
 		}
 		isNew := isFirst || p.from-p.quietSince > lastingTime
 		if isNew && p.to-p.from > lastingTime {
@@ -154,29 +151,34 @@ func (b *inbox) pages(p problem) bool {
 
 // exceptionFor returns the exception of I36 that lets a problem join an open incident, or "".
 func (b *inbox) exceptionFor(p problem) string {
-	i := slices.IndexFunc(b.messages, func(m inboxMessage) bool { return b.notifies(m, p) })
-	if i < 0 {
-		return ""
+	senders, joinedAt := []int{0, 1, 2}, p.from // without a message, each node has taken the problem for notified
+	if i := slices.IndexFunc(b.messages, func(m inboxMessage) bool { return b.notifies(m, p) }); i >= 0 {
+		senders, joinedAt = []int{b.messages[i].sender()}, b.messages[i].at
 	}
 	var closing inboxMessage
 	var firing []inboxMessage // since closing
-	for _, m := range b.messages[:i] {
+	for _, m := range b.messages {
+		if m.at > joinedAt || b.notifies(m, p) {
+			break
+		}
 		if b.closes(m, p) {
 			closing, firing = m, nil
 		} else if b.lists(m.firing, p) {
 			firing = append(firing, m)
 		}
 	}
-	opening, last, joining := firing[0], firing[len(firing)-1], b.messages[i]
+	if len(firing) == 0 {
+		return ""
+	}
+	opening, last := firing[0], firing[len(firing)-1]
 	stillFired := slices.DeleteFunc(slices.Clone(opening.firing), func(n int) bool { return b.firings[n].to <= closing.at })
-	isOutdated := !b.lists(stillFired, p)
 	since := min(last.at, p.quietSince)
-	isWitness := b.reachesNode(last, joining.sender()) && !b.isDownWithin(joining.sender(), since, joining.at)
+	isWitness := func(node int) bool { return b.reachesNode(last, node) && !b.isDownWithin(node, since, joinedAt) }
 	switch {
-	case isOutdated && !b.reachesNode(closing, opening.sender()):
+	case !b.lists(stillFired, p) && !b.reachesNode(closing, opening.sender()):
 		return "reopened incident"
-	case p.followsTimeout && !isWitness && b.isAnyAloneWithin(since, p.from):
-		return "timeout held elsewhere"
+	case !slices.ContainsFunc(senders, isWitness) && b.isAnyAloneWithin(since, p.from):
+		return "end known only elsewhere"
 	default:
 		return ""
 	}
