@@ -161,10 +161,12 @@ func (c *Collector) ownFacts(ctx context.Context, key []byte) (*doctor.Facts, er
 	f := *facts
 	f.Round, f.Files = c.digestFiles(key)
 	f.Sources, f.Rejected = c.opts.Sources.List(), c.reporter.rejectedSenders()
-	f.Archive, f.BackupError = c.opts.CompareArchive(), c.reporter.opts.BackupError()
+	f.Archive = c.opts.CompareArchive()
 	if err := c.opts.CheckBackupDir(ctx); err != nil {
 		f.BackupDirError = err.Error()
 	}
+	// This comes after CheckBackupDir, which waits for the newest schedule. The error may be about a former directory.
+	f.BackupError = c.reporter.opts.BackupError()
 	return &f, nil
 }
 

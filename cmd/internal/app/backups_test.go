@@ -279,7 +279,9 @@ func findings(checks []doctor.Check, name string) (all []string) {
 func TestFailingBackupsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tc := newTestCluster(t, 3)
-		n, blocker := tc.nodes[0], filepath.Join(t.TempDir(), "file")
+		n, followers := tc.leader()
+		tc.net.Delay(n.ip, followers[0].ip, 100*time.Millisecond) // doctor asks this node before it knows the schedule
+		blocker := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(blocker, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -291,7 +293,9 @@ func TestFailingBackupsAreReported(t *testing.T) {
 		if got := schedule(blocker + "/backups"); len(got) != 3 || !strings.Contains(got[0], blocker) {
 			t.Errorf("doctor reports %q, want the directory on each node at once", got)
 		}
-		waitFor(t, time.Minute, "the status warns", func() bool { return strings.Contains(n.statusText(), warning) })
+		for _, each := range tc.nodes {
+			waitFor(t, time.Minute, "the status warns", func() bool { return strings.Contains(each.statusText(), warning) })
+		}
 		if got := schedule("backups"); len(got) > 0 || strings.Contains(n.statusText(), warning) {
 			t.Errorf("with another directory, doctor reports %q, and the status is %s; want no warning", got, n.statusText())
 		}
