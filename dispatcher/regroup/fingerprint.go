@@ -99,7 +99,7 @@ func newHash(secret []byte, text string) Hash {
 	return Hash(sum[:])
 }
 
-// fingerprintIn returns the fingerprint in e. There is none if the entry was imported or is of format 0.1.0, or if
+// fingerprintIn returns the fingerprint in e. There is none if the entry was imported or is of format 0.0.1, or if
 // it comes from a cluster with another secret.
 func fingerprintIn(e *model.Entry, secret []byte) (_ fingerprint, ok bool) {
 	const size = len(Hash{})

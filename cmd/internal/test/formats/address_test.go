@@ -10,6 +10,9 @@ import (
 	"tocsin/fsm/model"
 )
 
+// sampleFingerprint is the fingerprint of addressSample.
+const sampleFingerprint = "b00f18e05aa6cda7b6ee1274df7e200536783881"
+
 // addressSample has each kind of setting that an address depends on: text, a list, a default, a file, a template
 // with its definition, and a route label.
 func addressSample(t *testing.T) (*config.Config, config.Address) {
@@ -35,7 +38,7 @@ receivers:
 func TestAddressFingerprint(t *testing.T) {
 	c, a := addressSample(t)
 	to := regroup.Destination{Secret: []byte("secret"), Address: a, Route: c.Routes.Routes()[0], GroupKey: "{}:{}"}
-	const short, full = "b00f18e05aa6cda7b6ee1274bfdb1768", "b00f18e05aa6cda7b6ee1274df7e200536783881"
+	const short, full = "b00f18e05aa6cda7b6ee1274bfdb1768", sampleFingerprint
 	if got := to.Fingerprint(); got != full {
 		t.Errorf("Fingerprint() = %s, want %s", got, full)
 	}

@@ -12,6 +12,9 @@
 //	node.txt          what local.db, alerts.wal and node.json contain
 //	declarations.txt  the fields and constants that are stored or sent to other nodes
 //
+// 0.0.1 and 0.0.2 were never published. They hold what builds before the first release wrote, with the command
+// versions 1 and 4.
+//
 // The files never change. The last three keep the first name of a field that is renamed later; list
 // it in renamed_fields_test.go. To add the directory of a new release, run:
 //
