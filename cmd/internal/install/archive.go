@@ -39,8 +39,7 @@ func InspectArchive(m *Machine, a nodearchive.Archive, service string, overwrite
 	u := Unpacking{service: service}
 	u.list, _ = a.List()
 	a = slices.DeleteFunc(slices.Clone(a), func(e nodearchive.Entry) bool { return e.Path == u.list.Path })
-	trustsGroup := func(group string) bool { return m.trustsGroup(a, service, group) }
-	u.Placement = a.Place(nodearchive.Accounts{Service: service, HasUser: hasUser, TrustsGroup: trustsGroup})
+	u.Placement = a.Place(nodearchive.Accounts{Service: service, HasUser: hasUser, HasEntry: m.hasEntry})
 	u.keepClusterSettings(m)
 
 	var differing []string
@@ -62,6 +61,17 @@ func InspectArchive(m *Machine, a nodearchive.Archive, service string, overwrite
 	}
 	slices.Sort(u.parents)
 	return u, nil
+}
+
+// hasEntry implements nodearchive.Accounts.HasEntry. Such an entry, like /etc/ssl/private, may serve other programs,
+// and nobody gains access if it stays as it is.
+func (m *Machine) hasEntry(e nodearchive.Entry) bool {
+	uid, gid, idErr := m.lookupIDs(e.Owner, e.Group)
+	old, readErr := m.disk().Read(e.Path)
+	if idErr != nil || readErr != nil {
+		return false
+	}
+	return old.UID == uid && old.GID == gid && old.Mode == e.Mode && !old.HasACL && bytes.Equal(old.Content, e.Content)
 }
 
 // keepClusterSettings keeps the peers and the join token that an installation has set, which may be newer.
@@ -143,10 +153,9 @@ func (u Unpacking) Plan() Plan {
 		p.Notes = append(p.Notes, fmt.Sprintf("this machine has no user %s, so root owns that user's files; "+
 			"to change that, create the user and repeat the command", name))
 	}
-	for _, group := range u.DroppedGroups {
-		p.Notes = append(p.Notes,
-			fmt.Sprintf("the group %s gets no files, because tar doesn't record whether its permissions were those of an ACL; "+
-				"if it needs them, add the user %s to it and repeat the command", group, u.service))
+	if len(u.Restricted) > 0 {
+		p.Notes = append(p.Notes, fmt.Sprintf("tar doesn't record ACLs, so only root and the user %s keep their access to %q; "+
+			"if another program needs one of these paths, give it access again", u.service, u.Restricted))
 	}
 	return p
 }

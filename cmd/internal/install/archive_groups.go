@@ -6,8 +6,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"tocsin/cmd/internal/nodearchive"
 )
 
 // runOnAccounts runs a program that changes the machine's users or groups.
@@ -17,30 +15,6 @@ func (m *Machine) runOnAccounts(ctx context.Context, program string, args ...str
 	}
 	_, err := m.run(ctx, program, args...)
 	return err
-}
-
-// trustsGroup reports whether the permissions that GNU tar has recorded for a group are likely the group's own, and
-// not those of an ACL. That holds for the service's groups, for the group that a migrated node shares with
-// Prometheus, and for a group that has one of the archive's paths on this machine too, such as /etc/ssl/private.
-func (m *Machine) trustsGroup(a nodearchive.Archive, service, group string) bool {
-	if isMember, _ := m.isMember(service, group); isMember || group == "prometheus" {
-		return true
-	}
-	gid, err := m.lookupID("/etc/group", group)
-	return err == nil && slices.ContainsFunc(a, func(e nodearchive.Entry) bool {
-		old, err := m.disk().Read(e.Path)
-		return err == nil && e.Group == group && old.GID == gid && old.Mode == e.Mode && old.Mode&0o007 == 0 && !old.HasACL
-	})
-}
-
-func (m *Machine) isMember(user, group string) (bool, error) {
-	text, err := os.ReadFile(m.Path("/etc/group"))
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Split(strings.TrimSpace(line), ":"); len(fields) == 4 && fields[0] == group {
-			return slices.Contains(strings.Split(fields[3], ","), user), nil
-		}
-	}
-	return false, err
 }
 
 // groupStep creates a group that owns files of an archive.
@@ -75,7 +49,13 @@ func (s memberStep) String() string { return "add user " + s.user + " to group "
 
 // Done implements Step.
 func (s memberStep) Done(_ context.Context, m *Machine) (bool, error) {
-	return m.isMember(s.user, s.group)
+	text, err := os.ReadFile(m.Path("/etc/group"))
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Split(strings.TrimSpace(line), ":"); len(fields) == 4 && fields[0] == s.group {
+			return slices.Contains(strings.Split(fields[3], ","), s.user), nil
+		}
+	}
+	return false, err
 }
 
 // Do implements Step.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -43,26 +44,36 @@ func TestUnpackKeepsACLs(t *testing.T) {
 }
 
 // For a file with an ACL, tar records permissions that its group never had.
-func TestGroupsInArchiveOfTar(t *testing.T) {
+func TestSecretsInArchiveOfTar(t *testing.T) {
 	fake := newFakeMachine(t)
-	fake.write("/etc/group", fmt.Sprintf("adm:x:4242:bob\nteam:x:4243:tocsin\nssl-cert:x:%d:\n", os.Getegid()))
-	fake.write("/ssl-cert", "")
+	fake.write("/etc/passwd", fmt.Sprintf("ann:x:%d:0::/:\n", os.Geteuid()))
+	fake.write("/etc/group", fmt.Sprintf("prometheus:x:%d:tocsin\n", os.Getegid()))
+	fake.write("/other-mode", "")
+	fake.write("/other-text", "old")
+	fake.write("/same", "")
+	err := errors.Join(os.Chmod(fake.machine.Root+"/other-text", 0o640), os.Chmod(fake.machine.Root+"/same", 0o640))
 	var file bytes.Buffer
 	compressed := gzip.NewWriter(&file)
 	out := tar.NewWriter(compressed)
-	err := os.Chmod(fake.machine.Root+"/ssl-cert", 0o640)
-	for _, group := range []string{"adm", "docker", "prometheus", "ssl-cert", "team"} {
-		err = errors.Join(err, out.WriteHeader(&tar.Header{Name: group, Mode: 0o640, Uname: "root", Gname: group}))
+	for _, name := range []string{"new", "other-mode", "other-text", "same"} {
+		err = errors.Join(err, out.WriteHeader(&tar.Header{Name: name, Mode: 0o640, Uname: "ann", Gname: "prometheus"}))
 	}
 	err = errors.Join(err, out.WriteHeader(&tar.Header{Name: listFile[1:], Size: int64(len(listFile))}))
 	_, writeErr := out.Write([]byte(listFile))
 	err = errors.Join(err, writeErr, out.Close(), compressed.Close())
 	a, readErr := nodearchive.Read(&file, backup.Key{})
-	u, inspectErr := install.InspectArchive(&fake.machine, a, install.Account, false)
+	u, inspectErr := install.InspectArchive(&fake.machine, a, install.Account, true)
 	if err := errors.Join(err, readErr, inspectErr); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(u.Memberships, u.DroppedGroups, len(u.Plan().Notes)), "[prometheus ssl-cert team] [adm docker] 2"; got != want {
-		t.Errorf("the memberships, dropped groups and number of notes are %s, want %s", got, want)
+	var owners []string
+	for _, e := range u.Entries {
+		owners = append(owners, e.Owner+":"+e.Group)
+	}
+	if got, want := fmt.Sprint(owners), "[root:tocsin root:tocsin root:tocsin ann:prometheus]"; got != want {
+		t.Errorf("the owners are %s, want %s", got, want)
+	}
+	if notes := u.Plan().Notes; len(notes) != 1 || !strings.Contains(notes[0], `["/new" "/other-mode" "/other-text"]`) {
+		t.Errorf("the notes are %q, want one with the restricted paths", notes)
 	}
 }

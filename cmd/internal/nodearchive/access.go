@@ -11,8 +11,8 @@ type Accounts struct {
 	Service string
 	// HasUser reports whether the machine has a user of that name.
 	HasUser func(name string) bool
-	// TrustsGroup reports whether a group may get the permissions that GNU tar has recorded for it.
-	TrustsGroup func(name string) bool
+	// HasEntry reports whether the machine already has an entry with the same content, owners and mode, and no ACL.
+	HasEntry func(Entry) bool
 }
 
 // Placement says how to unpack an archive so that the service can read what it could, and nobody else gains access.
@@ -24,8 +24,8 @@ type Placement struct {
 	Groups, Memberships []string
 	// MissingUsers lists the owners that the machine lacks. Root gets their entries.
 	MissingUsers []string
-	// DroppedGroups lists the groups whose permissions may have been an ACL's. The service or root gets their entries.
-	DroppedGroups []string
+	// Restricted lists the paths that tar has archived, and that lose their owner or group to root and the service.
+	Restricted []string
 }
 
 // Place returns the owners that the entries get on a machine.
@@ -37,16 +37,18 @@ func (a Archive) Place(on Accounts) Placement {
 		}
 	}
 	for _, e := range a {
+		if e.isFromTar && e.favorsStrangers(on.Service) && !on.HasEntry(e) {
+			p.Restricted = append(p.Restricted, e.Path)
+			e.Group = ""
+			if e.Owner != on.Service {
+				e.Owner = "root"
+			}
+		}
 		if e.Owner != "root" && e.Owner != on.Service && !on.HasUser(e.Owner) {
 			if e.Owner != "" {
 				add(&p.MissingUsers, e.Owner)
 			}
 			e.Owner = "root"
-		}
-		favorsGroup := (e.Mode>>3)&^e.Mode&0o7 != 0
-		if e.isFromTar && favorsGroup && !slices.Contains([]string{"", "root", on.Service}, e.Group) && !on.TrustsGroup(e.Group) {
-			add(&p.DroppedGroups, e.Group)
-			e.Group = ""
 		}
 		needsGroup := e.isReadThroughGroup(on.Service)
 		switch {
@@ -56,7 +58,7 @@ func (a Archive) Place(on Accounts) Placement {
 			if needsGroup {
 				add(&p.Memberships, e.Group)
 			}
-		case needsGroup: // the group had no name, or tar has dropped an ACL
+		case needsGroup: // the group had no name, or the entry is restricted
 			e.Group, e.Mode = on.Service, e.Mode&^0o020
 		case e.Group == "":
 			e.Group = "root"
@@ -64,6 +66,15 @@ func (a Archive) Place(on Accounts) Placement {
 		p.Entries = append(p.Entries, e)
 	}
 	return p
+}
+
+// favorsStrangers reports whether an account other than root and the service can read an entry that is not public,
+// or has more permissions through its group than everybody has.
+func (e Entry) favorsStrangers(service string) bool {
+	isStranger := func(name string) bool { return name != "" && name != "root" && name != service }
+	isPublic := e.Mode&0o004 != 0
+	favorsGroup := (e.Mode>>3)&^e.Mode&0o7 != 0
+	return !isPublic && isStranger(e.Owner) || favorsGroup && isStranger(e.Group)
 }
 
 // isReadThroughGroup reports whether only the group's permissions let the service read a file, or enter a directory.

@@ -65,7 +65,7 @@ func describe(a nodearchive.Archive) (lines []string) {
 	return lines
 }
 
-// The service can read what it could, and nobody else gains access.
+// The service can read what it could. Nobody else but root can read a secret, unless the machine has it already.
 func TestPlaceArchiveOfTar(t *testing.T) {
 	a, err := nodearchive.Read(bytes.NewReader(gnuTar(t, list,
 		member{"a/", tar.TypeDir, 0o710, "root:ssl-cert", ""},
@@ -76,7 +76,10 @@ func TestPlaceArchiveOfTar(t *testing.T) {
 		member{"d-acl-adm", tar.TypeReg, 0o640, "root:adm", ""},
 		member{"d-nameless", tar.TypeReg, 0o640, ":", ""},
 		member{"d-own", tar.TypeReg, 0o640, "tocsin:adm", ""},
+		member{"d-owner", tar.TypeReg, 0o640, "ann:tocsin", ""},
 		member{"d-roots", tar.TypeReg, 0o600, "root:root", ""},
+		member{"d-writable", tar.TypeReg, 0o664, "root:adm", ""},
+		member{"e-public", tar.TypeReg, 0o644, "bob:root", ""},
 		member{"etc/systemd/system/tocsin.service.d/a.conf", tar.TypeReg, 0o640, "root:root", "LoadCredential=key:/f/credential\n"},
 		member{"f/", tar.TypeDir, 0o750, "root:docker", ""},
 		member{"f/credential", tar.TypeReg, 0o640, "root:docker", ""},
@@ -85,19 +88,23 @@ func TestPlaceArchiveOfTar(t *testing.T) {
 	must(t, err)
 	p := a.Place(nodearchive.Accounts{
 		Service: "tocsin", HasUser: func(name string) bool { return name == "ann" },
-		TrustsGroup: func(name string) bool { return name != "adm" && name != "staff" },
+		HasEntry: func(e nodearchive.Entry) bool { return e.Path == "/a" || e.Path == "/f" },
 	})
 	want := []string{
-		"/a 0710 root:ssl-cert", "/a/public 0755 ann:staff", "/b 0640 root:prometheus", "/c 0640 root:prometheus",
-		"/d-acl 0640 root:tocsin", "/d-acl-adm 0640 root:tocsin", "/d-nameless 0640 root:tocsin", "/d-own 0640 tocsin:root", "/d-roots 0600 root:root",
+		"/a 0710 root:ssl-cert", "/a/public 0755 ann:staff", "/b 0640 root:tocsin", "/c 0640 root:tocsin",
+		"/d-acl 0640 root:tocsin", "/d-acl-adm 0640 root:tocsin", "/d-nameless 0640 root:tocsin", "/d-own 0640 tocsin:root",
+		"/d-owner 0640 root:tocsin", "/d-roots 0600 root:root", "/d-writable 0664 root:root", "/e-public 0644 root:root",
 		"/etc/systemd/system/tocsin.service.d/a.conf 0640 root:root", listFile + " 0644 root:root",
-		"/f 0750 root:docker", "/f/credential 0640 root:docker",
+		"/f 0750 root:docker", "/f/credential 0640 root:root",
 	}
 	if got := describe(p.Entries); !slices.Equal(got, want) {
 		t.Errorf("got the entries %q\nwant %q", got, want)
 	}
-	if got, want := fmt.Sprint(p.Groups, p.Memberships, p.MissingUsers, p.DroppedGroups), "[ssl-cert staff prometheus docker] [ssl-cert prometheus] [prometheus] [adm]"; got != want {
-		t.Errorf("the groups, memberships, missing users and dropped groups are %s, want %s", got, want)
+	if got, want := fmt.Sprint(p.Groups, p.Memberships, p.MissingUsers), "[ssl-cert staff docker] [ssl-cert] [bob]"; got != want {
+		t.Errorf("the groups, memberships and missing users are %s, want %s", got, want)
+	}
+	if got, want := fmt.Sprint(p.Restricted), "[/b /c /d-acl-adm /d-own /d-owner /d-writable /f/credential]"; got != want {
+		t.Errorf("the restricted paths are %s, want %s", got, want)
 	}
 	if c, _ := a.Find("/c"); string(c.Content) != "key" {
 		t.Errorf("the hard link has the content %q, want that of its original", c.Content)
