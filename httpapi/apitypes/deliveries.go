@@ -13,8 +13,6 @@ type DeliveryKey struct {
 type Deliveries struct {
 	Deliveries []Delivery          `json:"deliveries"`
 	Undecided  UndecidedDeliveries `json:"undecided,omitzero"`
-	// IsFiltered confirms that the node has applied the request's filter or since.
-	IsFiltered bool `json:"filtered,omitempty"`
 }
 
 // UndecidedDeliveries describes the entries that a filter left out, because their groups lack its labels.

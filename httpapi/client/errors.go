@@ -43,7 +43,7 @@ func hasStatus(err error, statuses ...int) bool {
 // IsNotFound reports whether err is a 404 response.
 func IsNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
 
-// IsUnsupported reports whether err is how an older node, or Alertmanager, responds to a path that it lacks.
+// IsUnsupported reports whether err is how Alertmanager responds to a path of Tocsin's own API.
 func IsUnsupported(err error) bool {
 	return hasStatus(err, http.StatusNotFound, http.StatusNotImplemented)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -67,11 +66,7 @@ func (c *Client) ChangeSilences(ctx context.Context, b apitypes.SilenceBatch) (a
 	if b.DryRun {
 		path = append(path, "plan")
 	}
-	out, err := call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: path, body: b})
-	if e, ok := errors.AsType[*Error](err); ok && e.Hint == "" && IsUnsupported(err) {
-		e.Hint = "upgrade this node, or select another with --address; for silences without a key, amtool works too"
-	}
-	return out, err
+	return call[apitypes.SilenceBatchResult](ctx, c, request{method: http.MethodPost, path: path, body: b})
 }
 
 // SilenceEffect returns a summary of the alerts that a silence matches.

@@ -28,7 +28,7 @@ func BenchmarkDeliveries(b *testing.B) {
 		if before, err := strconv.Atoi(r.FormValue("before")); err == nil {
 			rest = entries[count-before+1:]
 		}
-		fmt.Fprintf(w, `{"filtered":true,"deliveries":[%s]}`, strings.Join(rest[:min(len(rest), apitypes.MaxLimit)], ","))
+		fmt.Fprintf(w, `{"deliveries":[%s]}`, strings.Join(rest[:min(len(rest), apitypes.MaxLimit)], ","))
 	}))
 	defer server.Close()
 	b.ReportAllocs()

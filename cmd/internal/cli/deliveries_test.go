@@ -15,13 +15,11 @@ func TestDeliveriesByMatcher(t *testing.T) {
 		case r.URL.Path == "/api/v2/receivers":
 			fmt.Fprint(w, `[{"name":"day"},{"name":"night"}]`)
 		case q.Get("filter") == `alertname="A"` && q.Get("since") == "2026-01-02T00:00:00Z":
-			fmt.Fprint(w, `{"deliveries":[{"seq":1}],"filtered":true,"undecided":{"count":3,"labels":["alertname"],"groups":["{}:{team=\"web\", zone=\"a b\"}","{}:{}"]}}`)
-		case q.Get("receiver") == "old": // an earlier version ignores the filter
-			fmt.Fprint(w, `{"deliveries":[{"seq":1}]}`)
+			fmt.Fprint(w, `{"deliveries":[{"seq":1}],"undecided":{"count":3,"labels":["alertname"],"groups":["{}:{team=\"web\", zone=\"a b\"}","{}:{}"]}}`)
 		case q.Get("receiver") == "gone" && len(q) == 2: // a receiver that was removed from the configuration
 			fmt.Fprint(w, `{"deliveries":[{"seq":1}]}`)
 		default:
-			fmt.Fprint(w, `{"deliveries":[],"filtered":true}`)
+			fmt.Fprint(w, `{"deliveries":[]}`)
 		}
 	})
 	for _, c := range []struct {
@@ -38,7 +36,6 @@ func TestDeliveriesByMatcher(t *testing.T) {
 		{[]string{"-r", "gone", "--outcome", "failed"}, 0, ""},
 		{[]string{"-r", "gone", "--before", "1"}, 0, ""},
 		{[]string{"-r", "gone", "D"}, 0, ""}, // its group has a different alertname
-		{[]string{"-r", "old", "A"}, -1, "too old"},
 		{[]string{"a=~("}, -1, "matcher"},
 	} {
 		got := n.run(append([]string{"deliveries", "-o", "json"}, c.args...)...)

@@ -54,8 +54,4 @@ func TestPlanShowsMessages(t *testing.T) {
 	if got := n.run("config", "plan", file, "--show-messages", "--match", "Disk"); got.code != 2 || !strings.HasSuffix(got.out, previewText) {
 		t.Errorf("got %+v, want the plan to end with the messages", got)
 	}
-	old := newFakeNode(t, map[string]response{route: {body: `{"changes":true}`}})
-	if got := old.run("config", "plan", file, "--show-messages"); got.code != 1 || !strings.Contains(got.err, "needs an upgrade") {
-		t.Errorf("old node: got %+v, want an error", got)
-	}
 }

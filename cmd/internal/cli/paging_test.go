@@ -29,7 +29,7 @@ func newLogNode(t *testing.T, entries []logEntry) *fakeNode {
 				page = append(page, e)
 			}
 		}
-		json.NewEncoder(w).Encode(map[string]any{path.Base(r.URL.Path): page, "versions": page, "filtered": true})
+		json.NewEncoder(w).Encode(map[string]any{path.Base(r.URL.Path): page, "versions": page})
 	})
 	return n
 }

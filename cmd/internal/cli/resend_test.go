@@ -24,8 +24,4 @@ func TestResend(t *testing.T) {
 	if got := newFakeNode(t, results("failed")).run("resend", "DiskFull"); got.code != 1 || !strings.Contains(got.out, "failed") {
 		t.Errorf("with a failure: got %+v, want the table and status 1", got)
 	}
-	old := newFakeNode(t, map[string]response{route: {code: 404, body: `{"error":"no such path"}`}})
-	if got := old.run("resend", "DiskFull"); got.code != 1 || !strings.Contains(got.err, "upgrade all nodes") {
-		t.Errorf("on an older node: got %+v, want a hint to upgrade", got)
-	}
 }

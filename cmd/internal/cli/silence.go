@@ -35,8 +35,8 @@ func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Sil
 	return r.con.printSilenceID(id)
 }
 
-// putKeyedSilence is like putSilence, for a silence with a key. It avoids API v2, where a node of an
-// earlier release would ignore the key.
+// putKeyedSilence is like putSilence, for a silence with a key. It avoids API v2, where Alertmanager
+// would ignore the key.
 func (r *remote) putKeyedSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
 	stored, err := changeOneSilence(ctx, c, s, false)
 	if err != nil {

@@ -99,7 +99,7 @@ func (r *remote) previewSilence(ctx context.Context, c *client.Client, s *client
 	planned, err := changeOneSilence(ctx, c, s, true)
 	switch {
 	case client.IsUnsupported(err):
-		fmt.Fprintln(r.con.stderr, "Warning: the server needs an upgrade to check the silence.")
+		fmt.Fprintln(r.con.stderr, "Warning: the server cannot check the silence.")
 	case err != nil:
 		return err
 	default:
@@ -135,7 +135,7 @@ func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *cl
 	effect, err := c.SilenceEffect(ctx, s.ID)
 	switch {
 	case client.IsUnsupported(err):
-		fmt.Fprintf(r.con.stderr, "%s. The server needs an upgrade to count the matching alerts.\n", active)
+		fmt.Fprintf(r.con.stderr, "%s. The server cannot count the matching alerts.\n", active)
 		return
 	case err != nil:
 		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)

@@ -44,15 +44,6 @@ func TestSilenceImport(t *testing.T) {
 	if b := n.lastBatch(); !b.DryRun || b.Put[0].Silence.ID != "" || !strings.Contains(got.out, "would import 2") || strings.Contains(got.out, "abc") {
 		t.Errorf("got %+v after %+v, want a dry run without IDs", got, b)
 	}
-	for server, code := range map[string]int{"an old node": 404, "Alertmanager": 501} {
-		n.responses[batchRoute] = response{code: code, body: `{"error":"no such path"}`}
-		n.responses[planRoute] = n.responses[batchRoute]
-		for _, flag := range []string{"--dry-run=false", "--dry-run"} {
-			if got := n.run("silence", "import", file, flag); got.code != 1 || !strings.Contains(got.err, "upgrade this node") || !strings.Contains(got.err, "amtool") {
-				t.Errorf("with %s and %s: got %+v, want a hint to upgrade or use amtool", server, flag, got)
-			}
-		}
-	}
 }
 
 func TestImportNamesTheLine(t *testing.T) {

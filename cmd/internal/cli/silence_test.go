@@ -85,8 +85,8 @@ func TestSilenceAdd(t *testing.T) {
 		t.Fatalf("got %+v, want the ID and a warning that nothing matches", got)
 	}
 	n.responses[effectRoute] = response{code: 404}
-	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || !strings.Contains(got.err, "needs an upgrade") {
-		t.Errorf("old node: got %+v, want a note about the upgrade", got)
+	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || !strings.Contains(got.err, "cannot count") {
+		t.Errorf("Alertmanager: got %+v, want a note that it cannot count", got)
 	}
 	n.responses[effectRoute] = response{code: 500}
 	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Failed to count") {
@@ -111,7 +111,7 @@ func TestSilenceDryRun(t *testing.T) {
 		t.Errorf("got %+v, want the matching alerts", got)
 	}
 	n.responses[planRoute] = response{code: 501}
-	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") || !strings.Contains(got.err, "to check the silence") {
+	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") || !strings.Contains(got.err, "cannot check the silence") {
 		t.Errorf("with Alertmanager: got %+v, want the matching alerts and a warning", got)
 	}
 	if got := n.run("silence", "add", "DiskFull", "--start", "2099-01-09 22:00", "-d", "2h", "--utc", "--dry-run"); !strings.Contains(got.err, "from Fri 2099-01-09 22:00:00 UTC until") {
