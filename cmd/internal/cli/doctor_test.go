@@ -2,8 +2,6 @@ package cli_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -100,28 +98,5 @@ func TestConfigFilesQuotesForTar(t *testing.T) {
 	const want = "/a b\n" + `/db/x\n/etc/shadow` + "\n" + `/db/y\\n` + "\n"
 	if got := n.run("config", "files"); got.code != 0 || got.out != want || !strings.Contains(got.err, "incomplete: open /lost") {
 		t.Errorf("got %+v, want %q and a warning", got, want)
-	}
-}
-
-// Archiving a node that has lost a file would overwrite the only archive that has it.
-func TestConfigFilesKeepsTheListOfALostFile(t *testing.T) {
-	list := filepath.Join(t.TempDir(), "files.list")
-	save := func(body string) (int, string) {
-		got := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/files": {body: body}}).run("config", "files", "--out", list)
-		text, _ := os.ReadFile(list)
-		return got.code, string(text)
-	}
-	if err := os.WriteFile(list, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	want := "/a\n/key\n" + list + "\n"
-	if code, text := save(`{"unreadable":{"/never":"gone"},"paths":["/a","/key"]}`); code != 0 || text != want {
-		t.Errorf("got exit code %d and the list %q, want 0 and %q", code, text, want)
-	}
-	if info, err := os.Stat(list); err != nil || info.Mode().Perm() != 0o644 {
-		t.Errorf("Stat() = %v, %v, want a list that the node can read", info, err)
-	}
-	if code, text := save(`{"unreadable":{"/key":"gone"},"paths":["/a"]}`); code != 1 || text != want {
-		t.Errorf("without the key, got exit code %d and the list %q, want 1 and %q", code, text, want)
 	}
 }

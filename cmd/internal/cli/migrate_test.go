@@ -1,10 +1,8 @@
 package cli_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/user"
 	"path/filepath"
 	"strings"
@@ -28,13 +26,12 @@ func TestMigrateCheckBack(t *testing.T) {
 		"GET /api/tocsin/v1/config/export": {body: string(files)},
 		"GET /api/v2/silences":             {body: fmt.Sprintf("["+silence+","+silence+"]", "lasting", "2099-01-01T00:00:00Z", "expired", "2020-01-02T00:00:00Z")},
 	})
-	saved := filepath.Join(dir, "silences")
 	for _, c := range []struct {
 		args []string
 		code int
 		want string
 	}{
-		{[]string{"--save-silences", saved}, 1, "BLOCKER  silences    the silence lasting (until resolved)"},
+		{nil, 1, "BLOCKER  silences    the silence lasting (until resolved)"},
 		{[]string{"--accept", "access,silences", "-o", "json"}, 0, `"level": "changes"`},
 		{[]string{"--user", "no-such-user"}, 1, "--user"},
 		{[]string{"--flags", "'--web"}, 1, "unterminated quote"},
@@ -43,9 +40,6 @@ func TestMigrateCheckBack(t *testing.T) {
 		if got.code != c.code || !strings.Contains(got.out+got.err, c.want) || strings.Contains(got.out, "silence expired") {
 			t.Errorf("%v: got %+v, want exit code %d and %q in the output", c.args, got, c.code, c.want)
 		}
-	}
-	if file, err := os.ReadFile(saved); !bytes.Contains(file, []byte("lasting")) || !bytes.Contains(file, []byte("expired")) {
-		t.Errorf("the saved silences are %q, %v, want the lasting and the expired one", file, err)
 	}
 }
 

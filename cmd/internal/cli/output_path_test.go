@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,32 +24,17 @@ type outputFixture struct {
 }
 
 func newOutputFixture(t *testing.T) *outputFixture {
-	t.Setenv("PATH", "") // no amtool
-	me, err := user.Current()
-	if err != nil {
-		t.Fatal(err)
-	}
 	const config = "route: {receiver: a}\nreceivers: [{name: a}]\n"
 	dir, _ := filepath.EvalSymlinks(writeFiles(t, "am.yml", config, "pager.key", "made-up-key", "empty.tmpl", ""))
-	exported, _ := json.Marshal(apitypes.ConfigFiles{Main: []byte(config), API: "HTTP on :9093"})
 	needed, _ := json.Marshal(apitypes.NodeFiles{Paths: []string{dir + "/am.yml", dir + "/empty.tmpl"}, List: dir + "/files.list", UID: os.Geteuid()})
 	n := newFakeNode(t, map[string]response{
 		"GET /api/tocsin/v1/snapshot":          {body: string(newBackup(t))},
 		"GET /api/tocsin/v1/snapshot/schedule": {body: "{}"},
 		"GET /api/tocsin/v1/files":             {body: string(needed)},
-		"GET /api/tocsin/v1/status":            {body: `{"node":{"config_rev":1}}`},
-		"GET /api/tocsin/v1/config/export":     {body: string(exported)},
-		"GET /api/v2/silences": {
-			body: `[{"id":"s1","matchers":[{"name":"a","value":"b"}],"startsAt":"2020-01-01T00:00:00Z","endsAt":"2099-01-01T00:00:00Z"}]`,
-		},
 	})
 	return &outputFixture{t: t, dir: dir, address: n.socketAddress(), commands: map[string][]string{
 		"backup":  {"snapshot", "save"},
 		"archive": {"snapshot", "archive"},
-		"list":    {"config", "files", "--out"},
-		"silences": {
-			"migrate", "check-back", "--user", me.Username, "--flags", "--config.file=" + dir + "/am.yml", "--accept", "access", "--save-silences",
-		},
 	}}
 }
 
@@ -114,6 +98,12 @@ func TestCommandsReplaceOnlyTheirOwnKindOfFile(t *testing.T) {
 	if code, message := f.write("archive", f.dir+"/empty.tmpl"); code == 0 || !strings.Contains(message, "one of the files to archive") {
 		t.Errorf("archive to an empty file of the node: exit code %d with %q, want a refusal", code, message)
 	}
+	if err := os.Rename(f.dir+"/pager.key", f.dir+"/files.list"); err != nil {
+		t.Fatal(err)
+	}
+	if code, message := f.write("archive", f.dir+"/archive"); code == 0 || !strings.Contains(message, "is not a list of files") {
+		t.Errorf("archive with a secret in place of the list: exit code %d with %q, want a refusal", code, message)
+	}
 }
 
 // A nightly job writes to one name, which somebody may have created to mount it.
@@ -123,9 +113,7 @@ func TestCommandsReplacePlaceholdersAndEncryptedFiles(t *testing.T) {
 	for kind := range f.commands {
 		path := filepath.Join(writeFiles(t, "out", "\n"), "out")
 		f.mustWrite(kind, path)
-		if kind == "backup" || kind == "archive" {
-			f.mustWrite(kind, path, "--recipient", identity.Recipient().String())
-			f.mustWrite(kind, path)
-		}
+		f.mustWrite(kind, path, "--recipient", identity.Recipient().String())
+		f.mustWrite(kind, path)
 	}
 }

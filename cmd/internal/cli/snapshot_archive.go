@@ -17,6 +17,7 @@ import (
 	"tocsin/cmd/internal/nodefiles"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/backup"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 	"tocsin/store/atomicfile"
 )
@@ -65,7 +66,7 @@ func (r *remote) archiveNode(ctx context.Context, c *client.Client, out string, 
 	if err != nil {
 		return err
 	}
-	if err := checkListCanChange(files.List, files); err != nil {
+	if err := checkListCanChange(files); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(append(files.Paths, files.List), func(path string) bool { return isSameFile(path, out) }) {
@@ -93,6 +94,21 @@ func (r *remote) archiveNode(ctx context.Context, c *client.Client, out string, 
 		}
 	}
 	return r.con.printArchived(out, archive.Paths(), k, dryRun)
+}
+
+// checkListCanChange returns an error if root may not replace the node's list of files, or if the new list would drop
+// a file that is still needed. The next archive would replace the last one that has the file.
+func checkListCanChange(files apitypes.NodeFiles) error {
+	if err := fileListOutput.checkPath(files.List); err != nil {
+		return err
+	}
+	for _, path := range nodefiles.LoadList(files.List).Paths {
+		if _, isUnreadable := files.Unreadable[path]; isUnreadable && !slices.Contains(files.Paths, path) {
+			return fmt.Errorf("nothing was written: the last archive has %s, which the node still needs but cannot read\n"+
+				"Hint: restore that file, or remove it from the configuration", path)
+		}
+	}
+	return nil
 }
 
 func saveArchive(path string, a nodearchive.Archive, k backup.Key) error {

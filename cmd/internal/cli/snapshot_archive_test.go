@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -75,6 +76,33 @@ func TestSnapshotArchive(t *testing.T) {
 	}
 	if text, _ := os.ReadFile(list); string(text) != list+"\n"+key+"\n" {
 		t.Errorf("the list is %q, want both files", text)
+	}
+}
+
+// Archiving a node that has lost a file would overwrite the only archive that has it.
+func TestSnapshotArchiveKeepsALostFile(t *testing.T) {
+	dir, _ := filepath.EvalSymlinks(writeFiles(t, "pager.key", "secret", "files.list", ""))
+	key, list := dir+"/pager.key", dir+"/files.list"
+	archive := func(paths, unreadable string) (int, string) {
+		n := newFakeNode(t, map[string]response{
+			"GET /api/tocsin/v1/files": {
+				body: fmt.Sprintf(`{"paths":[%s],"unreadable":{%q:"gone"},"list":%q,"uid":%d}`, paths, unreadable, list, os.Geteuid()),
+			},
+			"GET /api/tocsin/v1/snapshot/schedule": {body: "{}"},
+		})
+		got := run("", "snapshot", "archive", dir+"/node.archive", "--address", n.socketAddress())
+		text, _ := os.ReadFile(list)
+		return got.code, string(text)
+	}
+	want := list + "\n" + key + "\n"
+	if code, text := archive(strconv.Quote(key), "/never"); code != 0 || text != want {
+		t.Errorf("got exit code %d and the list %q, want 0 and %q", code, text, want)
+	}
+	if info, err := os.Stat(list); err != nil || info.Mode().Perm() != 0o644 {
+		t.Errorf("Stat() = %v, %v, want a list that the node can read", info, err)
+	}
+	if code, text := archive("", key); code != 1 || text != want {
+		t.Errorf("without the key, got exit code %d and the list %q, want 1 and %q", code, text, want)
 	}
 }
 

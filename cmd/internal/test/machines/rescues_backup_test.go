@@ -87,9 +87,9 @@ func (s *rescue) backUp() {
 	s.archiveWithTar(s.machines[1], key.Recipient())
 }
 
-// archiveWithTar replaces a machine's archive with one that tar and age have made.
+// archiveWithTar replaces a machine's archive with one that tar and age have made of the same files.
 func (s *rescue) archiveWithTar(m *machine, key age.Recipient) {
-	follow("tocsin config files --out /etc/tocsin/files.list; tar -czf files.tar.gz --no-recursion -T /etc/tocsin/files.list", m)
+	follow("tar -czf files.tar.gz --no-recursion -T /etc/tocsin/files.list", m)
 	var encrypted bytes.Buffer
 	w, err := age.Encrypt(&encrypted, key)
 	m.must(err)
