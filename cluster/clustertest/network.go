@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"tocsin/dispatcher/loop"
 )
 
 // Network connects hosts. Faults apply to links, and a link is one direction between two hosts. On
@@ -289,14 +291,10 @@ func sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, d) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 func hostOf(address string) string {

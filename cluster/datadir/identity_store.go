@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"tocsin/dispatcher/loop"
 )
 
 // retryInterval is the delay after a failure to save the identity.
@@ -70,12 +72,10 @@ func (s *IdentityStore) Run(ctx context.Context) {
 		}
 		if err := s.Save(); err != nil {
 			s.log.Warn("Failed to save node identity; will retry", "err", err)
-			select {
-			case <-time.After(retryInterval):
-				s.markDirty()
-			case <-ctx.Done():
+			if !loop.Sleep(ctx, retryInterval) {
 				return
 			}
+			s.markDirty()
 		}
 	}
 }

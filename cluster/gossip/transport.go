@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"tocsin/dispatcher/loop"
 )
 
 // Sockets holds the stream and packet sockets that gossip uses.
@@ -61,10 +63,7 @@ func (t *transport) receive() {
 			return
 		}
 		if err != nil {
-			select {
-			case <-t.ctx.Done():
-			case <-time.After(readRetryDelay):
-			}
+			loop.Sleep(t.ctx, readRetryDelay)
 			continue
 		}
 		if n == 0 {

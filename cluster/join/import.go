@@ -9,6 +9,7 @@ import (
 
 	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/loop"
 	"tocsin/dispatcher/service/authz"
 	"tocsin/dispatcher/service/silences"
 	"tocsin/fsm"
@@ -329,12 +330,8 @@ func (im *importAttempt) importLedger(ctx context.Context, receivers map[string]
 		if err := command.ProposeInBatches(ctx, im.opts.Raft.Propose, cmds); err != nil {
 			return err
 		}
-		if claimed {
-			select {
-			case <-time.After(claimPollInterval):
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+		if claimed && !loop.Sleep(ctx, claimPollInterval) {
+			return ctx.Err()
 		}
 	}
 }

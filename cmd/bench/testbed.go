@@ -11,6 +11,7 @@ import (
 
 	"tocsin/cmd/bench/load"
 	"tocsin/cmd/bench/server"
+	"tocsin/dispatcher/loop"
 )
 
 const (
@@ -226,9 +227,6 @@ func mean[T ~int64](tb *testbed, read func(*server.Server) (T, error)) float64 {
 
 // pause sleeps for d. It returns false if the measurement has failed.
 func (tb *testbed) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-tb.ctx.Done():
-	}
+	loop.Sleep(tb.ctx, d)
 	return tb.ctx.Err() == nil
 }

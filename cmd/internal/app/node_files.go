@@ -13,6 +13,7 @@ import (
 	"tocsin/cmd/internal/install"
 	"tocsin/cmd/internal/nodefiles"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/loop"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/doctor"
 )
@@ -99,9 +100,7 @@ func (n *Node) watchArchive() {
 		for {
 			a := n.compareArchive()
 			outdated.Set(float64(len(a.UnarchivedFiles) + len(a.ChangedFiles)))
-			select {
-			case <-time.After(archiveCheckInterval):
-			case <-ctx.Done():
+			if !loop.Sleep(ctx, archiveCheckInterval) {
 				return nil
 			}
 		}

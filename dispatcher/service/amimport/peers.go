@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm/model"
 )
 
@@ -146,9 +147,7 @@ func (p *peerPoller) run(ctx context.Context, out chan<- map[string][]byte) {
 				return
 			}
 		}
-		select {
-		case <-time.After(pollInterval * time.Duration(1+size>>20)):
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, pollInterval*time.Duration(1+size>>20)) {
 			return
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/alertmanager/silence/silencepb"
 
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -74,14 +75,10 @@ func InstanceName(u *url.URL) string {
 
 // Run polls Alertmanager, and returns nil when ctx is done.
 func (s *Shadow) Run(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(shadowInterval):
-			s.poll(ctx)
-		}
+	for loop.Sleep(ctx, shadowInterval) {
+		s.poll(ctx)
 	}
+	return nil
 }
 
 // Status returns the result of the last poll, or nil if s is nil.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"time"
 
+	"tocsin/dispatcher/loop"
 	"tocsin/fsm/model"
 )
 
@@ -60,10 +60,8 @@ func (m *Manager) reloadWhenPossible(ctx context.Context, onDisk *model.ConfigVe
 			}
 			pause = membersInterval
 		}
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

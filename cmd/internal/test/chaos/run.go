@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"tocsin/dispatcher/loop"
 )
 
 // Result is the outcome of one run.
@@ -172,10 +174,8 @@ func (tb *Testbed) startSources(ctx context.Context, withControl bool) (stop fun
 
 // sleepUntil waits until the given number of seconds after the start of the run.
 func (tb *Testbed) sleepUntil(ctx context.Context, at float64) error {
-	select {
-	case <-time.After(seconds(at - tb.Now())):
-		return nil
-	case <-ctx.Done():
+	if !loop.Sleep(ctx, seconds(at-tb.Now())) {
 		return context.Cause(ctx)
 	}
+	return nil
 }

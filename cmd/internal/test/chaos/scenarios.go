@@ -12,6 +12,7 @@ import (
 
 	"tocsin/cmd/internal/test/fault"
 	"tocsin/cmd/internal/test/testkit"
+	"tocsin/dispatcher/loop"
 )
 
 // All returns all scenarios, in the order in which they start and the result table lists them.
@@ -391,10 +392,8 @@ func pickFirstNodeAs(asLeader bool) func(context.Context, *Testbed) error {
 				}
 				err = tb.transferLeadership(ctx, leader, next)
 			}
-			select {
-			case <-ctx.Done():
+			if !loop.Sleep(ctx, 200*time.Millisecond) {
 				return fmt.Errorf("set the role of n1 (leader: %v): %w", asLeader, err)
-			case <-time.After(200 * time.Millisecond):
 			}
 		}
 	}

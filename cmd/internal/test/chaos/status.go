@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
+	"tocsin/dispatcher/loop"
 )
 
 // clusterView is a node's view of its cluster.
@@ -76,10 +77,8 @@ func (tb *Testbed) awaitFormed(ctx context.Context, timeout time.Duration) error
 		if formed == nodeCount {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("only %d of %d nodes see the full cluster after %v", formed, nodeCount, timeout)
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
