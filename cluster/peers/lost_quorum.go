@@ -12,14 +12,8 @@ func isKnownDown(p *model.Peer) bool { return !p.Alive && !p.LastSeen.IsZero() }
 // anticipateQuorumLoss makes the quorum and the roles in s agree with the list of nodes. Probes find a dead
 // node within a second, whereas Raft keeps its leader until a timeout. Sending depends only on Raft's view.
 func anticipateQuorumLoss(s *model.Status, now time.Time) {
-	q, down, isLeaderDown := &s.Cluster.Quorum, 0, false
-	for i := range s.Peers {
-		if p := &s.Peers[i]; p.Voter && isKnownDown(p) {
-			down++
-			isLeaderDown = isLeaderDown || p.Role == model.RoleLeader
-		}
-	}
-	isDoomed := q.Held && (isLeaderDown || down > 0 && q.Voters-down <= q.Voters/2)
+	q := &s.Cluster.Quorum
+	isDoomed := q.Held && willLoseQuorum(s)
 	if isDoomed {
 		q.Held, q.LostAt = false, model.At(now)
 	}
@@ -41,4 +35,19 @@ func anticipateQuorumLoss(s *model.Status, now time.Time) {
 			p.Degraded, p.Unanswering = p.Alive, false
 		}
 	}
+}
+
+// willLoseQuorum reports whether the leader is known to be down, or so many voters that the others are no majority.
+func willLoseQuorum(s *model.Status) bool {
+	down := 0
+	for i := range s.Peers {
+		if p := &s.Peers[i]; p.Voter && isKnownDown(p) {
+			if p.Role == model.RoleLeader {
+				return true
+			}
+			down++
+		}
+	}
+	voters := s.Cluster.Quorum.Voters
+	return down > 0 && voters-down <= voters/2
 }
