@@ -59,9 +59,11 @@ func ShiftsText(r *apitypes.Report, shifts []apitypes.ReportShift, now time.Time
 		if s.From.After(r.Since.Time) {
 			text += " from " + DayClock(s.From.Time, now)
 		}
-		// A gap follows if the rotation was removed, or if the next version is not on record.
-		last := i+1 == len(shifts)
-		if last && s.Until.Before(r.Until.Time) && s.Until.Before(now.Add(-time.Minute)) || !last && s.Until.Before(shifts[i+1].From.Time) {
+		// The end is named only if a gap follows: the rotation was removed, or its next version is not on record.
+		isLast := i+1 == len(shifts)
+		endsBeforeNext := !isLast && s.Until.Before(shifts[i+1].From.Time)
+		endsBeforeReport := isLast && s.Until.Before(r.Until.Time) && s.Until.Before(now.Add(-time.Minute))
+		if endsBeforeNext || endsBeforeReport {
 			text += " until " + DayClock(s.Until.Time, now)
 		}
 		parts = append(parts, text)

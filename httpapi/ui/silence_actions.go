@@ -206,17 +206,21 @@ func (u *UI) submitSilence(c echo.Context, b *silenceBody, q url.Values) (result
 		}
 		return isSavedDraft(s, &draft, b.now)
 	}
-	return saveFormOnce(c, func() *model.Silence {
-		s := cmp.Or(u.findSilence(silence.SuccessorID(q.Get("edit"))), u.findSilence(originID(q)))
-		if s != nil && s.UpdatedAt != seen && isSame(s) {
-			return s
+	// find returns what an earlier submission of this form has saved: an edit of the silence, or a new silence.
+	find := func() *model.Silence {
+		edited := cmp.Or(u.findSilence(silence.SuccessorID(q.Get("edit"))), u.findSilence(originID(q)))
+		if edited != nil && edited.UpdatedAt != seen && isSame(edited) {
+			return edited
 		}
 		return u.findSilence(newID)
-	}, isSame, func() (*model.Silence, error) {
+	}
+	save := func() (*model.Silence, error) {
 		return u.savedSilence(u.saveSilence(c.Request().Context(), b, seen, newID))
-	}, func(s *model.Silence) result {
+	}
+	describe := func(s *model.Silence) result {
 		return u.formResult(s, cmp.Or(b.Schedule.zone, formZone(c.Request())), q.Has("edit"))
-	})
+	}
+	return saveFormOnce(c, find, isSame, save, describe)
 }
 
 // isSavedDraft reports whether s is what saving the draft would have stored at an earlier time. An edit in
