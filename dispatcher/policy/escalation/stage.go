@@ -60,49 +60,70 @@ func (t Trigger) isLevel() bool { return !t.Fallback && t.After > 0 }
 // members of those that are rotations. A receiver that is reached in several ways becomes a single
 // stage, so that it is notified once.
 func Stages(policies map[string]config.Policy, routeReceiver string) []Stage {
-	type path struct {
-		to string
-		Trigger
+	f := stageFinder{policies: policies}
+	f.reach(routeReceiver, Trigger{From: routeReceiver})
+	// Both loops also visit the paths that they add. Fallbacks come last, because a fallback does not escalate.
+	for i := 0; i < len(f.paths); i++ {
+		f.followEscalations(f.paths[i])
 	}
-	var (
-		all   []Stage
-		paths []path
-		reach func(to string, t Trigger)
-	)
-	reach = func(to string, t Trigger) {
-		i := slices.IndexFunc(all, func(s Stage) bool { return s.Receiver == to })
-		if i < 0 {
-			i = len(all)
-			all = append(all, Stage{Receiver: to})
-		}
-		if !all[i].add(t) {
-			return
-		}
-		paths = append(paths, path{to, t})
-		if r := policies[to].Rotation; r != nil {
-			for _, member := range r.Members {
-				t.Rotation, t.Member = to, member
-				reach(member, t)
-			}
+	for i := 0; i < len(f.paths); i++ {
+		f.followFallback(f.paths[i])
+	}
+	return f.stages[1:] // the first is the route's receiver
+}
+
+// stageFinder holds the state of Stages.
+type stageFinder struct {
+	policies map[string]config.Policy
+	stages   []Stage
+	paths    []path
+}
+
+// path is one way in which a receiver is reached.
+type path struct {
+	to string
+	Trigger
+}
+
+// reach adds a trigger to the stage of a receiver, and to those of its members if it is a rotation.
+func (f *stageFinder) reach(to string, t Trigger) {
+	i := slices.IndexFunc(f.stages, func(s Stage) bool { return s.Receiver == to })
+	if i < 0 {
+		i = len(f.stages)
+		f.stages = append(f.stages, Stage{Receiver: to})
+	}
+	if !f.stages[i].add(t) {
+		return
+	}
+	f.paths = append(f.paths, path{to, t})
+	if r := f.policies[to].Rotation; r != nil {
+		for _, member := range r.Members {
+			t.Rotation, t.Member = to, member
+			f.reach(member, t)
 		}
 	}
-	reach(routeReceiver, Trigger{From: routeReceiver})
-	for i := 0; i < len(paths); i++ {
-		for _, step := range policies[paths[i].to].Escalate {
-			t := paths[i].Trigger
-			t.After += step.After
-			if t.Rotation != "" {
-				t.OwnAfter += step.After
-			}
-			reach(step.To, t)
+}
+
+// followEscalations reaches the receivers that the end of p escalates to. The delays along a path add up.
+func (f *stageFinder) followEscalations(p path) {
+	for _, step := range f.policies[p.to].Escalate {
+		t := p.Trigger
+		t.After += step.After
+		if t.Rotation != "" {
+			t.OwnAfter += step.After
 		}
+		f.reach(step.To, t)
 	}
-	for i := 0; i < len(paths); i++ {
-		if p, f := paths[i], policies[paths[i].to].Fallback; f != nil {
-			reach(f.To, Trigger{Fallback: true, From: p.to, After: f.After, Integrations: f.Integrations, Rotation: p.Rotation, Member: p.Member})
-		}
+}
+
+// followFallback reaches the fallback of the receiver at the end of p, if it has one.
+func (f *stageFinder) followFallback(p path) {
+	if fallback := f.policies[p.to].Fallback; fallback != nil {
+		f.reach(fallback.To, Trigger{
+			Fallback: true, From: p.to, After: fallback.After, Integrations: fallback.Integrations,
+			Rotation: p.Rotation, Member: p.Member,
+		})
 	}
-	return all[1:]
 }
 
 // add adds a trigger, or replaces one that differs only in being later. It reports whether that

@@ -49,18 +49,20 @@ func (w *Watcher) Check() {
 	if !w.opts.Connected() {
 		w.lastPartitioned = now
 	}
-	lost := make(map[model.AlertHash]bool)
+	lostByAlert := make(map[model.AlertHash]bool)
 	for _, s := range w.sources {
-		if s.isWatched() && w.checkSource(s, now) {
-			lost[s.lostLabels.Hash()] = true
-		} else if s.beat.event != eventAdded || !s.isWatched() {
-			lost[s.lostLabels.Hash()] = false
+		switch {
+		case s.isWatched() && w.checkSource(s, now):
+			lostByAlert[s.lostLabels.Hash()] = true
+		case s.isWatched() && s.beat.event == eventAdded: // never heard, so it is not known to have recovered
+		default:
+			lostByAlert[s.lostLabels.Hash()] = false
 		}
 		if s.beat.event == eventForgotten && now.Sub(s.silentSince) > forgottenTTL {
 			w.dropMarker(s.marker)
 		}
 	}
-	w.resolveRecovered(lost)
+	w.resolveRecovered(lostByAlert)
 }
 
 // resume subtracts a suspension of the process from the time for which the source has been silent.
