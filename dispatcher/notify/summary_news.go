@@ -69,16 +69,18 @@ func findNews(m *Message, all []MessageAlert, b Background) news {
 	case m.Reason == model.ReasonSomeResolved && len(resolved) > 0:
 		n = news{kind: someResolved, top: resolved, rest: firing}
 	default:
-		top, known := prefer(firing, isNew)
-		top, outdated := prefer(top, isLive)
-		top, acked := prefer(top, isOpen)
-		n = news{kind: knownAlerts, top: top, rest: slices.Concat(acked, known), resolved: resolved, mostUrgent: describe.Lead(top)}
-		n.outdated = outdated
-		n.mayBeOver = !isLive(top[0])
+		fresh, known := prefer(firing, isNew)
+		live, outdated := prefer(fresh, isLive)
+		top, acked := prefer(live, isOpen)
+		n = news{
+			kind: knownAlerts, top: top, rest: slices.Concat(acked, known), resolved: resolved,
+			outdated: outdated, mayBeOver: !isLive(top[0]), mostUrgent: describe.Lead(top),
+		}
 		if isNew(top[0]) {
 			n.kind = newAlerts
 		}
 	}
+	// An alert that is not on top still sets the priority, unless it is acknowledged.
 	for _, a := range slices.Concat(n.rest, n.outdated) {
 		isMoreUrgent := n.mostUrgent == nil || alert.CompareUrgency(a, n.mostUrgent) < 0
 		if isMoreUrgent && isOpen(a) {
