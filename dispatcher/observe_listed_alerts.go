@@ -23,7 +23,10 @@ func (l Listed) MayInclude(h model.AlertHash) bool { return !l.Known || l.Alerts
 // Listed returns the alerts that the group's message to a receiver may have listed. sent is the time of that
 // message, rounded down to a second.
 func (v *GroupView) Listed(receiver string, sent time.Time) Listed {
-	var last, later Listed
+	// exact has the alerts of the integrations whose last message this was. possible has all alerts that the entries
+	// of the other integrations mention.
+	var exact, possible model.AlertSet
+	hasChanged := false
 	for _, d := range v.group.deliveries {
 		if d.key.Receiver != receiver {
 			continue
@@ -33,14 +36,18 @@ func (v *GroupView) Listed(receiver string, sent time.Time) Listed {
 		case e.Stamp == 0 || tick.Before(sent):
 			return Listed{} // the message may be one of this integration that is not recorded yet
 		case tick.Equal(sent) && len(e.Must) > 0:
-			last = Listed{Known: true, Exact: true, Alerts: last.Alerts.Union(e.Must)}
-		default:
-			later = Listed{Known: true, Alerts: later.Alerts.Union(e.Must).Union(e.Maybe).Union(e.Resolved)}
+			exact = exact.Union(e.Must)
+		default: // a later message has replaced the entry, or none of its alerts is still known as firing
+			hasChanged = true
+			possible = possible.Union(e.Must).Union(e.Maybe).Union(e.Resolved)
 		}
 	}
-	if last.Known && !later.Known {
-		return last
+	switch {
+	case hasChanged:
+		return Listed{Known: true, Alerts: possible.Union(exact)}
+	case len(exact) > 0:
+		return Listed{Known: true, Exact: true, Alerts: exact}
+	default: // the group has no such receiver
+		return Listed{}
 	}
-	later.Alerts = later.Alerts.Union(last.Alerts)
-	return later
 }

@@ -42,15 +42,11 @@ func (run *configRun) findFormerKeys() map[model.DeliveryKey][]*alert.Record {
 		}
 		var name model.DeliveryKey // of the entry's group
 		name.Receiver, name.Group = entry.Key.Routed()
-		// The alerts also leave a receiver if the escalation or the fallback that led to it is removed.
-		dropped := name.Receiver != entry.Key.Receiver &&
-			!slices.ContainsFunc(run.stages[name.Receiver], func(s escalation.Stage) bool { return s.Receiver == entry.Key.Receiver })
-		// They leave an integration if it is removed, or gets another destination.
-		dropped = dropped || !run.setup.hasIntegration(entry.Key.Receiver, entry.Key.Integration)
+		dropped := run.isDropped(entry.Key, name.Receiver)
 		g := live[name]
 		ownsEntry := g != nil && !dropped && !g.continuesKey
 		if ownsEntry && len(g.filterMembers(alerts)) == len(alerts) {
-			continue
+			continue // no alert has left
 		}
 		former[name] = regroup.AudienceOf(entry.Key)
 		records := run.dispatcher.storedRecords(alerts)
@@ -63,6 +59,14 @@ func (run *configRun) findFormerKeys() map[model.DeliveryKey][]*alert.Record {
 	}
 	run.formerKeys.Store(newFormerKeys(former))
 	return closing
+}
+
+// isDropped reports whether the alerts that are routed to routeReceiver no longer reach the integration of key. That is
+// so if the integration is removed or has another destination, or if the escalation or fallback that led to it is removed.
+func (run *configRun) isDropped(key model.DeliveryKey, routeReceiver string) bool {
+	reachesReceiver := routeReceiver == key.Receiver ||
+		slices.ContainsFunc(run.stages[routeReceiver], func(s escalation.Stage) bool { return s.Receiver == key.Receiver })
+	return !reachesReceiver || !run.setup.hasIntegration(key.Receiver, key.Integration)
 }
 
 // scanLedger makes the current run scan the ledger, unless the run is being replaced.

@@ -55,6 +55,14 @@ const (
 // enough for a cluster of five nodes.
 const mergedFactor = 5
 
+// limitFactor returns what the limits are multiplied by for an alert of the given origin.
+func limitFactor(origin Origin) int {
+	if origin == Merged {
+		return mergedFactor
+	}
+	return 1
+}
+
 // excess returns the number of bytes by which the alert exceeds ordinaryBytes.
 func (a *Alert) excess() int {
 	return max(0, a.Labels.Size()+a.Annotations.Size()+len(a.GeneratorURL)-ordinaryBytes)
@@ -73,6 +81,14 @@ func (t *teamQuota) allows(excess, factor int) bool {
 func (t *teamQuota) fits(r *Record, a *Alert, factor int) bool {
 	growth := a.excess() - t.excessOf[r]
 	return growth <= 0 || t.allows(t.excess+growth, factor)
+}
+
+// hasRoom reports whether the team's limits admit the alert in record r, which is new or fires again.
+func (t *teamQuota) hasRoom(r *Record, a *Alert, now int64, origin Origin) bool {
+	if !t.alerts.hasRoom(r, a, t.limit.Max, now, origin) {
+		return false
+	}
+	return a.resolvedAt(now) || t.hasRoomForLabels(r, a, limitFactor(origin), now)
 }
 
 // hasRoomForLabels reports whether the alert in record r may begin to fire, given the size of its labels.
@@ -187,12 +203,8 @@ func (q *quotas) admit(r *Record, old, upd *Alert, now int64, origin Origin) (te
 	defer q.mu.Unlock()
 	resolved := upd.resolvedAt(now)
 	name, t := upd.Name(), q.teamOf(upd)
-	factor := 1
-	if origin == Merged {
-		factor = mergedFactor
-	}
 	switch {
-	case t == nil || t.fits(r, upd, factor):
+	case t == nil || t.fits(r, upd, limitFactor(origin)):
 	case wasFiring:
 		upd.Annotations, upd.GeneratorURL = old.Annotations, old.GeneratorURL
 	default:
@@ -205,32 +217,32 @@ func (q *quotas) admit(r *Record, old, upd *Alert, now int64, origin Origin) (te
 		q.resolve(r, upd)
 		return "", true
 	}
-	n := q.names[name]
-	newAndResolved := resolved && origin == Posted
-	exempt := origin == Raised || upd.IsMarker() || wasFiring
-	if !exempt && n != nil {
-		if !n.hasCapacity(r, q.perName, factor, now) || newAndResolved && len(n.stored) >= q.perName {
+	if isExempt := origin == Raised || upd.IsMarker() || wasFiring; !isExempt {
+		if n := q.names[name]; n != nil && !n.hasRoom(r, upd, q.perName, now, origin) {
 			return "", false
 		}
-	}
-	if !exempt && t != nil {
-		hasRoom := t.alerts.hasCapacity(r, t.limit.Max, factor, now) && (resolved || t.hasRoomForLabels(r, upd, factor, now))
-		if !hasRoom || newAndResolved && len(t.alerts.stored) >= t.limit.Max {
+		if t != nil && !t.hasRoom(r, upd, now, origin) {
 			return t.limit.Name, false
 		}
 	}
+	q.put(r, upd, name, t, resolved)
+	return "", true
+}
+
+// put counts the alert in r for its name and its team, which may be nil. The caller must hold q.mu.
+func (q *quotas) put(r *Record, a *Alert, name string, t *teamQuota, resolved bool) {
 	if t != nil {
-		t.alerts.put(r, upd, resolved)
-		t.setExcess(r, upd.excess())
+		t.alerts.put(r, a, resolved)
+		t.setExcess(r, a.excess())
 	}
 	if q.perName > 0 {
+		n := q.names[name]
 		if n == nil {
 			n = newQuota()
 			q.names[strings.Clone(name)] = n
 		}
-		n.put(r, upd, resolved)
+		n.put(r, a, resolved)
 	}
-	return "", true
 }
 
 // remove stops counting r, which has left the store, or is only kept for a peer.
@@ -282,6 +294,15 @@ func (n *quota) put(r *Record, a *Alert, resolved bool) {
 	}
 	n.firing[r] = a.end()
 	n.nextEnd = min(n.nextEnd, a.end())
+}
+
+// hasRoom reports whether the limit admits the alert in record r, which is new or fires again.
+func (n *quota) hasRoom(r *Record, a *Alert, limit int, now int64, origin Origin) bool {
+	if !n.hasCapacity(r, limit, limitFactor(origin), now) {
+		return false
+	}
+	isPostedAsResolved := origin == Posted && a.resolvedAt(now)
+	return !isPostedAsResolved || len(n.stored) < limit
 }
 
 // hasCapacity reports whether r is already counted, or fewer than factor*limit alerts are firing.
