@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/dispatcher/loop"
 	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
@@ -85,9 +86,7 @@ func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest)
 		return latest, err
 	}
 	for latest.Pending {
-		select {
-		case <-time.After(joinPollInterval):
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, joinPollInterval) {
 			return latest, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome",
 				latest.Message)
 		}
