@@ -170,9 +170,12 @@ func (r *recipient) reportGivenUp(alerts int) {
 
 // withoutReportedResolutions omits the alerts that had already resolved at the receiver's last message, unless the
 // receiver may still know them as firing. The group keeps such alerts only because another integration fails, or
-// because a message about other alerts does (rule_late_alerts.go).
+// because a message about other alerts does (rule_late_alerts.go). A view also has them if a new alert has caused its
+// tick while the group's resolved notification was in flight.
 func (r *recipient) withoutReportedResolutions(v *view, s due.Situation, base *model.Entry) due.Situation {
-	if !s.SendResolved || len(r.group.deliveries) == 1 && len(v.leftOut(base)) == 0 {
+	overlapsEnd := len(s.Firing) > 0 && len(base.Must) == 0 && model.MillisOf(v.now) <= base.Stamp
+	mayHaveReported := len(r.group.deliveries) > 1 || len(v.leftOut(base)) > 0 || overlapsEnd
+	if !s.SendResolved || !mayHaveReported {
 		return s
 	}
 	var reported model.AlertSet

@@ -9,6 +9,7 @@ import (
 
 	prommodel "github.com/prometheus/common/model"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
 )
 
@@ -86,4 +87,45 @@ func TestDeliveredEndStaysOutOfTheNextPage(t *testing.T) {
 		tc.sleepUntil(5 * minute)
 		tc.expectMessages("hook firing a,b", "hook resolved a,b", "hook firing b")
 	})
+}
+
+// The same holds if the new alert's group wait is over before the receiver has responded.
+func TestEndInFlightStaysOutOfTheNextPage(t *testing.T) {
+	withCluster(t, 1, simpleConfig("10s", "1m", "4h"), func(tc *testCluster) {
+		tc.respond = succeedsAfter(14 * sec)
+		tc.fire("a")
+		tc.sleepUntil(30 * sec)
+		tc.resolve("a")
+		tc.sleepUntil(71 * sec)
+		tc.fire("b")
+		tc.sleepUntil(5 * minute)
+		tc.expectMessages("hook firing a", "hook resolved a", "hook firing b")
+	})
+}
+
+// An old alert is notified without a group wait, so Alertmanager's new group has no end that was reposted earlier.
+func TestRepostBeforeANewGroupStaysOutOfItsPage(t *testing.T) {
+	for name, c := range map[string]struct {
+		repost time.Duration
+		want   string
+	}{
+		"an earlier post": {95 * sec, "none; a; none"},
+		"the same post":   {100 * sec, "none; a; a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 1, simpleConfig("10s", "1m", "4h"), func(tc *testCluster) {
+				tc.fire("a")
+				tc.sleepUntil(30 * sec)
+				tc.resolve("a")
+				tc.sleepUntil(c.repost)
+				tc.nodes[0].Post([]alert.Alert{newAlert("a", tc.t0, tc.t0.Add(30*sec), time.Now())})
+				tc.sleepUntil(100 * sec)
+				tc.nodes[0].Post([]alert.Alert{newAlert("b", tc.t0, tc.t0.Add(time.Hour), time.Now())})
+				tc.sleepUntil(5 * minute)
+				if got := tc.listedEnds(); got != c.want {
+					t.Errorf("the messages list the ends %q, want %q", got, c.want)
+				}
+			})
+		})
+	}
 }
