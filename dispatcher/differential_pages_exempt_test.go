@@ -74,17 +74,19 @@ func (s pagedService) arrivesUnrivaled(f plannedFiring, at time.Duration) bool {
 	owner := f.labels["owner"]
 	isRival := func(other plannedFiring) bool {
 		spoils := s.rejection != 0 && other.name() == "a0" || owner != "" && other.labels["owner"] != owner
-		return spoils && other.first <= at && (at < s.droppedBy(other) || s.retriesMutedEnd(other, at))
+		return spoils && other.first <= at && (at < s.droppedBy(other) || s.retriesEnd(other, at))
 	}
 	return s.canArrive(f, at) && !slices.ContainsFunc(s.firings, isRival)
 }
 
-// retriesMutedEnd reports whether f has ended while muted, a request of Tocsin with that end was rejected, and
-// Prometheus still reposts it. Any flush of Alertmanager after the mute can have it too.
-func (s pagedService) retriesMutedEnd(f plannedFiring, at time.Duration) bool {
-	return at < f.ends+15*minute && !s.isUnmuted(f, f.ends-1) && slices.ContainsFunc(s.tocsin.received, func(m pagedMessage) bool {
+// retriesEnd reports whether a request of Tocsin with the end of f was rejected, Prometheus still reposts that end, and
+// any flush of Alertmanager can have it too. That is so after a mute, or if Alertmanager has met the same rejection.
+func (s pagedService) retriesEnd(f plannedFiring, at time.Duration) bool {
+	isRejected := func(m pagedMessage) bool {
 		return f.ends < m.at && m.at < at && m.status == s.rejection && m.ends(f.name())
-	})
+	}
+	affectsBoth := !s.isUnmuted(f, f.ends-1) || slices.ContainsFunc(s.alertmanager.received, isRejected)
+	return at < f.ends+15*minute && affectsBoth && slices.ContainsFunc(s.tocsin.received, isRejected)
 }
 
 // droppedBy returns the latest time at which Alertmanager's group has f. If f fired alone and only in an outage,
@@ -129,15 +131,32 @@ func (s pagedService) reachesOwnerOrDefault(f plannedFiring, at time.Duration) b
 // followsOwnersEnd reports whether Alertmanager has closed the default recipient's previous incident with the end of
 // an alert that Tocsin has sent to its owner. If an edit has left an incident open there, it stays open with Tocsin.
 func (s pagedService) followsOwnersEnd(want *page) bool {
+	return s.followsEnd(want, func(f plannedFiring, at time.Duration) bool {
+		return slices.ContainsFunc(acceptedOf(s.tocsin.received), func(m pagedMessage) bool {
+			isOwners := m.service != s.name && strings.HasSuffix(m.service, "/"+string(f.labels["owner"]))
+			return isOwners && m.ends(f.name()) && (m.at-at).Abs() <= s.lag()
+		})
+	})
+}
+
+// followsEnd reports whether Alertmanager has closed the incident before want with a recent end that passes the test.
+// The test gets the time of that message.
+func (s pagedService) followsEnd(want *page, test func(plannedFiring, time.Duration) bool) bool {
 	i := slices.IndexFunc(s.upstream, func(p *page) bool { return p.key == want.key && p.closed == want.quietSince })
 	return i >= 0 && slices.ContainsFunc(s.firings, func(f plannedFiring) bool {
 		end := s.upstream[i].end
 		_, isListed := end.alerts[f.name()]
 		isRecent := f.ends <= end.at && end.at <= s.flushedBy(f.ends)
-		return isListed && isRecent && slices.ContainsFunc(acceptedOf(s.tocsin.received), func(m pagedMessage) bool {
-			isOwners := m.service != s.name && strings.HasSuffix(m.service, "/"+string(f.labels["owner"]))
-			return isOwners && m.ends(f.name()) && (m.at-end.at).Abs() <= s.lag()
-		})
+		return isListed && isRecent && test(f, end.at)
+	})
+}
+
+// followsBriefEnd reports whether Alertmanager has closed the previous incident with an end that had only a brief
+// chance: an outage began right after it, or it belongs to a firing that fits between two flushes of Tocsin.
+func (s pagedService) followsBriefEnd(want *page) bool {
+	return s.followsEnd(want, func(f plannedFiring, at time.Duration) bool {
+		isCutShort := slices.ContainsFunc(s.outages, func(o plannedOutage) bool { return at < o.from && o.from < f.ends+s.interval })
+		return isCutShort && f.next < want.opened || f.ends-f.first < s.interval && !s.learns(f, at)
 	})
 }
 
@@ -185,10 +204,19 @@ func (s pagedService) isSecondFiring(f plannedFiring) bool {
 	return delivered > 0
 }
 
-// wasUnlisted reports whether Tocsin has sent a message with f while max_alerts alerts fired that Alertmanager lists first.
+// wasUnlisted reports whether Tocsin has sent a message with f while there were max_alerts alerts that Alertmanager lists
+// first. They were firing, or Alertmanager sends their ends at about that time too.
 func (s pagedService) wasUnlisted(f plannedFiring, at time.Duration) bool {
+	hasEnd := func(m streamMessage, o plannedFiring) bool {
+		_, isListed := m.alerts[o.name()]
+		return isListed && o.ends <= m.at && m.at < o.next && slices.ContainsFunc(s.alertmanager.received, func(u pagedMessage) bool {
+			return u.service == s.name && u.ends(o.name()) && (u.at-m.at).Abs() <= s.lag()
+		})
+	}
 	isFull := func(m streamMessage) bool {
-		ahead := slices.DeleteFunc(slices.Clone(s.firings), func(o plannedFiring) bool { return o.name() >= f.name() || !s.canArrive(o, m.at) })
+		ahead := slices.DeleteFunc(slices.Clone(s.firings), func(o plannedFiring) bool {
+			return o.name() >= f.name() || !s.canArrive(o, m.at) && !hasEnd(m, o)
+		})
 		return m.at <= at+s.lag() && s.canArrive(f, m.at) && len(ahead) >= s.maxAlerts
 	}
 	return s.maxAlerts > 0 && slices.ContainsFunc(s.got, func(p *page) bool { return slices.ContainsFunc(p.messages, isFull) })

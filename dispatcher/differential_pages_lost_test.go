@@ -84,6 +84,8 @@ func (s pagedService) losesPage(tally pagesTally) (fault string) {
 			tally[exemptStrayEnd]++
 		case s.followsOwnersEnd(want):
 			tally[exemptOwner]++
+		case s.followsBriefEnd(want):
+			tally[exemptBrief]++
 		case fault == "":
 			fault = fmt.Sprintf("loses a page: %s at %v", missed[0].name(), want.opened)
 		}
@@ -155,6 +157,8 @@ func (s pagedService) staysOpen(tally pagesTally) string {
 		}
 		switch {
 		case p.closed < scenarioLength:
+		case mayLoseEnd && s.isClosedByChance(p):
+			tally[exemptContinued]++
 		case !mayLoseEnd || slices.ContainsFunc(s.upstream, resolvesSurely):
 			return fmt.Sprintf("stays open: %s from %v", p.key, p.opened)
 		case slices.ContainsFunc(s.upstream, resolves):
@@ -162,4 +166,22 @@ func (s pagedService) staysOpen(tally pagesTally) string {
 		}
 	}
 	return ""
+}
+
+// isClosedByChance reports whether an edit has left p open in both programs, and Alertmanager has closed it only because
+// a later edit led other firings into it. Tocsin has paged for those under the key that it continues.
+func (s pagedService) isClosedByChance(p *page) bool {
+	last := p.messages[len(p.messages)-1]
+	return slices.ContainsFunc(s.upstream, func(u *page) bool {
+		i := slices.IndexFunc(u.messages, func(m streamMessage) bool { return m.at > last.at+s.lag() })
+		if u.key != p.key || u.opened > last.at || i < 0 || s.lastEdit(u.messages[i].at) < last.at {
+			return false
+		}
+		hasEnded := !slices.ContainsFunc(s.firings, func(f plannedFiring) bool {
+			return f.covers(u.messages[i].at) && paged(p.messages, f, f.first, last.at)
+		})
+		return hasEnded && slices.ContainsFunc(s.got, func(o *page) bool {
+			return o.key != p.key && (o.opened-u.messages[i].at).Abs() <= s.lag()
+		})
+	})
 }

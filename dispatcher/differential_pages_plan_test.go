@@ -94,14 +94,22 @@ func (x sentMessage) hasOldNews() bool {
 	return x.hasAlert(func(f plannedFiring) bool { return f.ends < x.m.at && (x.reportsEnd(f) || x.reportsFiring(f)) })
 }
 
-// followsOldEnd reports whether the edit has released the end of other alerts, under the message's key or its
-// integration's last one. The group then cannot continue its former key. A plan doesn't look at alerts that have ended.
+// followsOldEnd reports whether the end of other alerts was unreported at the edit, or the edit has released it under the
+// message's key or its integration's last one. The group then cannot continue its former key. A plan doesn't look at
+// alerts that have ended.
 func (x sentMessage) followsOldEnd(edit time.Duration) bool {
 	former := x.last(func(o pagedMessage) bool { return o.at < edit && o.isAccepted() && o.hasSenderOf(x.m) })
-	return x.m.key != former.key && slices.ContainsFunc(x.tocsin.received, func(o pagedMessage) bool {
+	isUnreported := func(f plannedFiring) bool {
+		told := x.last(func(o pagedMessage) bool {
+			return o.at < edit && o.isAccepted() && o.hasSenderOf(x.m) && (o.fires(f.name()) || o.ends(f.name()))
+		})
+		return f.ends < edit && edit < f.next && told.fires(f.name()) && told.key == former.key && x.sendsResolved()
+	}
+	isReleased := func(o pagedMessage) bool {
 		isBetween := edit <= o.at && o.at <= x.m.at
 		return isBetween && o.numFiring() == 0 && o.hasSenderOf(x.m) && (o.key == x.m.key || o.key == former.key)
-	})
+	}
+	return x.m.key != former.key && (slices.ContainsFunc(x.firings, isUnreported) || slices.ContainsFunc(x.tocsin.received, isReleased))
 }
 
 // wrongMissedEnds checks the list of resolved notifications that would never be sent.

@@ -572,7 +572,7 @@ func (sim *simulation) checkOrder(r *receiver, rec receipt, s alertState, b beli
 	if !s.firing && t.firing && t.posting && time.Since(t.changedAt) > maxDelay && time.Since(since) > maxDelay+alertTTL {
 		sim.violate("I17", "%s resolved %s, which its source has posted as firing since %v: %s", rec.from.name, s.alert, since.Sub(sim.startTime), rec)
 	}
-	if rec.degraded && rec.from != b.from && r.hasHeldTimeout(rec) {
+	if (rec.degraded || b.degraded) && rec.from != b.from && r.hasHeldTimeout(rec) {
 		// It has the alerts of the previous flush, and keeps them while it waits for its turn.
 		maxDelay += groupInterval + time.Duration(sim.schedule.Nodes-1)*peerTimeout
 	}
