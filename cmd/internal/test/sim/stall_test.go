@@ -3,6 +3,7 @@ package sim_test
 import (
 	"fmt"
 	"path"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -126,17 +127,21 @@ func (p *process) stallAt(stack callers) time.Duration {
 	return untilAwake()
 }
 
+// simPackage and module start the names of this package's functions, and of all of Tocsin's.
+var (
+	simPackage = reflect.TypeFor[stall]().PkgPath() + "."
+	module     = strings.TrimSuffix(simPackage, "cmd/internal/test/sim_test.")
+)
+
 // Prefixes of function names.
 var (
 	// A goroutine can stall in stallable code, and in the primitives that such code calls.
-	stallable  = []string{"tocsin/", "github.com/hashicorp/raft", "github.com/hashicorp/memberlist"}
-	primitives = []string{"runtime.", "internal/sync.", "sync.", "time.", "context.", "tocsin/cluster/clustertest."}
+	stallable  = []string{module, "github.com/hashicorp/raft", "github.com/hashicorp/memberlist"}
+	primitives = []string{"runtime.", "internal/sync.", "sync.", "time.", "context.", module + "cluster/clustertest."}
 	// A goroutine never stalls with one of these functions on its stack, because the checker and
 	// the sources are not part of a node, and logging must not change a run.
 	neverStalled = []string{"log/slog.", simPackage + "(*checker).", simPackage + "(*source)."}
 )
-
-const simPackage = "tocsin/cmd/internal/test/sim_test."
 
 // lineOf returns the source line at which a goroutine with the given stack would stall, or "" if it
 // must not stall.

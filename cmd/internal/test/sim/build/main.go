@@ -6,6 +6,7 @@ import (
 	"go/version"
 	"os"
 	"os/exec"
+	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -38,7 +39,7 @@ func main() {
 			patchedGo, runtime.Version())
 		os.Exit(1)
 	}
-	o := options{out: *out, pkg: "tocsin/" + *pkg, patches: slices.Concat(exact, hooks), tags: "exact", race: *race}
+	o := options{out: *out, pkg: *pkg, patches: slices.Concat(exact, hooks), tags: "exact", race: *race}
 	if *trace {
 		o.patches, o.tags = append(o.patches, steps...), "exact,steps"
 	}
@@ -49,10 +50,10 @@ func main() {
 			os.Exit(1)
 		}
 		if m.faults == pagesTest {
-			o = options{out: *out, pkg: "tocsin/dispatcher", race: *race}
+			o = options{out: *out, pkg: "dispatcher", race: *race}
 		}
 		if dir, _, ok := strings.Cut(m.faults, ":"); ok {
-			o = options{out: *out, pkg: "tocsin/" + dir, race: *race}
+			o = options{out: *out, pkg: dir, race: *race}
 		}
 		o.patches = append(o.patches, m.patches...)
 	}
@@ -65,7 +66,7 @@ func main() {
 // options describes the binary to build.
 type options struct {
 	out     string
-	pkg     string
+	pkg     string // relative to the module root
 	patches []patch
 	tags    string // the build tags that rely on the patches
 	race    bool
@@ -82,9 +83,13 @@ func build(o options) error {
 	if err != nil {
 		return err
 	}
+	module, err := exec.Command("go", "list", "-m").Output()
+	if err != nil {
+		return fmt.Errorf("go list -m: %w", err)
+	}
 	// The first two flags match the Makefile's, so that both share the build cache.
 	cmd := exec.Command("go", "test", "-trimpath", "-gcflags=all=-dwarf=false", "-overlay", overlay,
-		"-ldflags=-w", "-vet=off", "-c", "-tags", o.tags, "-o", o.out, o.pkg)
+		"-ldflags=-w", "-vet=off", "-c", "-tags", o.tags, "-o", o.out, path.Join(strings.TrimSpace(string(module)), o.pkg))
 	if o.race {
 		cmd.Args = append(cmd.Args, "-race")
 	} else {
