@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -61,7 +62,7 @@ func findLooseModes(dir string) []FileMode {
 	inPod := os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 	var out []FileMode
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || len(out) >= maxModes || slices.Contains([]string{"silences", "nflog"}, d.Name()) {
+		if err != nil || len(out) >= maxModes || slices.Contains([]string{"silences", "nflog"}, strings.TrimSuffix(d.Name(), ".outdated")) {
 			return nil
 		}
 		info, err := d.Info()

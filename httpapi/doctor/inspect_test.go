@@ -60,7 +60,7 @@ func TestInspectMachineInPod(t *testing.T) {
 func TestInspectMachineInAlertmanagersVolume(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	dir := t.TempDir()
-	for _, name := range []string{"silences", "nflog"} {
+	for _, name := range []string{"silences", "nflog", "silences.outdated"} {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chmod(path, 0o644), os.Chmod(dir, 0o775)); err != nil {
 			t.Fatal(err)

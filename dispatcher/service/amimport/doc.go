@@ -16,6 +16,7 @@
 //   - Every version of Alertmanager can read the files, as the user that wrote the originals.
 //   - It keeps the records that the import has refused, and a file that another program has changed.
 //   - It tries again after a failure, and writes only a file whose content has changed.
+//   - If it can't replace a file that would hold back a notification, it withdraws the file ([Importer.Withdraw]).
 //
 // # Corrupt files
 //

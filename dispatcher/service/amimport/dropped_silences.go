@@ -2,6 +2,7 @@ package amimport
 
 import (
 	"bytes"
+	"path/filepath"
 
 	"tocsin/fsm/model"
 )
@@ -11,6 +12,9 @@ import (
 //
 // Such a silence was either omitted from the file, or Alertmanager has expired it and then forgotten it. That
 // takes the retention period. Any sooner, a file without it is one that the user has brought from elsewhere.
+//
+// A file beside a withdrawn one is from an Alertmanager that started without silences. Then all that it lacks end,
+// because the full disk may have lost the node's record of an expiry.
 func (im *Importer) droppedSilences(files map[string][]byte, earlier *receipt) (ended []model.Silence) {
 	text, hasFile := files[silencesFile]
 	if earlier == nil || !hasFile {
@@ -29,8 +33,10 @@ func (im *Importer) droppedSilences(files map[string][]byte, earlier *receipt) (
 		isListed[s.Record] = true
 	}
 	mayHaveForgotten := im.opts.Now().Sub(earlier.At) >= min(im.opts.Retention, alertmanagerRetention)
+	path := filepath.Join(im.opts.DataDir, silencesFile)
+	startedEmpty := exists(path+outdatedSuffix) && exists(path)
 	for s := range im.opts.Silences() {
-		if isListed[s.ID] || s.IsOver(now) || s.UpdatedAt > leftAt || !mayHaveForgotten && !isOmitted(s, now) {
+		if isListed[s.ID] || s.IsOver(now) || s.UpdatedAt > leftAt || !mayHaveForgotten && !startedEmpty && !isOmitted(s, now) {
 			continue
 		}
 		// The change has the earliest possible time, so that any change on another node since then wins.

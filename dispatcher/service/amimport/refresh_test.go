@@ -178,31 +178,6 @@ func TestRefreshGoesOnAfterAFailure(t *testing.T) {
 	})
 }
 
-func TestEmptyLog(t *testing.T) {
-	for name, c := range map[string]struct{ isImported, isChanged, wantEmpty bool }{
-		"before the import":      {wantEmpty: true},
-		"after the import":       {isImported: true},
-		"another program's file": {isChanged: true},
-	} {
-		withVolume(t, func(t *testing.T, v *volume) {
-			if c.isImported {
-				v.start()
-			} else {
-				v.node = v.importerFor(v.dir, new(bytes.Buffer))
-				v.node.own(mustFiles(t, v.node), nil)
-			}
-			if c.isChanged {
-				v.runAlertmanager(time.Minute, "s1")
-			}
-			v.must(v.node.EmptyLog(v.dir))
-			if log := mustFiles(t, v.node)[notificationLogFile]; (len(log) == 0) != c.wantEmpty {
-				t.Errorf("%s: the log has %d bytes, want it empty: %v", name, len(log), c.wantEmpty)
-			}
-			v.expectInFile("s1")
-		})
-	}
-}
-
 func TestRefreshKeepsSkippedSilences(t *testing.T) {
 	withVolume(t, func(t *testing.T, v *volume) {
 		limited := v.records()[0]
