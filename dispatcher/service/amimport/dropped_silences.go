@@ -32,16 +32,19 @@ func (im *Importer) droppedSilences(files map[string][]byte, earlier *receipt) (
 	for _, s := range skips {
 		isListed[s.Record] = true
 	}
-	mayHaveForgotten := im.opts.Now().Sub(earlier.At) >= min(im.opts.Retention, alertmanagerRetention)
+	// Alertmanager may have forgotten a silence that it has expired up to this time.
+	forgottenUpTo := model.MillisOf(im.opts.Now().Add(-min(im.opts.Retention, alertmanagerRetention)))
 	path := filepath.Join(im.opts.DataDir, silencesFile)
 	startedEmpty := exists(path+outdatedSuffix) && exists(path)
 	for s := range im.opts.Silences() {
-		if isListed[s.ID] || s.IsOver(now) || s.UpdatedAt > leftAt || !mayHaveForgotten && !startedEmpty && !isOmitted(s, now) {
+		knownAt := max(leftAt, s.UpdatedAt) // a kill can keep the last edit out of the file
+		wasKeptOut := s.UpdatedAt <= leftAt && (startedEmpty || isOmitted(s, now))
+		if isListed[s.ID] || s.IsOver(now) || knownAt > forgottenUpTo && !wasKeptOut {
 			continue
 		}
 		// The change has the earliest possible time, so that any change on another node since then wins.
 		end := *s
-		end.StartsAt, end.EndsAt, end.UpdatedAt = min(s.StartsAt, leftAt), leftAt+1, leftAt+1
+		end.StartsAt, end.EndsAt, end.UpdatedAt = min(s.StartsAt, knownAt), knownAt+1, knownAt+1
 		ended = append(ended, end)
 		im.opts.Logger.Info("Expiring a silence that Alertmanager has run without", "id", s.ID, "matchers", s.MatcherText())
 	}

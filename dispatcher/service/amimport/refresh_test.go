@@ -238,15 +238,18 @@ func TestSecondMigrationRevivesNoSilence(t *testing.T) {
 	withVolume(t, func(_ *testing.T, v *volume) {
 		v.start()
 		v.silence("forgotten")
+		v.silence("edited")
 		v.silence("extended")
 		v.silence("weekly", model.Pair{Name: model.SilenceRepeat, Value: "tue 22:00"})
 		v.must(v.refresh())
 		v.silence("until", untilResolved) // this changes no file
 		v.must(v.refresh())
+		v.silence("edited") // just before a kill
+		time.Sleep(2 * time.Hour)
 		// Meanwhile, other nodes still run.
 		v.silence("later")
 		v.silence("extended")
-		v.runAlertmanager(2*time.Hour, "s1")
+		v.runAlertmanager(time.Minute, "s1")
 		v.start()
 		v.expectInEffect("extended", "later", "s1")
 	})
