@@ -62,7 +62,7 @@ var contentRules = map[string]func(d difference) bool{
 		return strings.HasPrefix(d.part, "parameter.MessageAttributes.") && d.ours == "" &&
 			slices.Contains([]string{"truncated", "String", "true"}, d.theirs)
 	},
-	"Severities differ in a default Slack or Rocket.Chat message": func(d difference) bool {
+	"The alerts of a default Slack or Rocket.Chat message differ in severity": func(d difference) bool {
 		severity := func(n int) string { return d.message.Alerts[n].Alert.Labels.Get("severity") }
 		return (d.service == "slack" || d.service == "rocketchat") && d.part == "body.attachments.0.text" &&
 			severity(0) != severity(len(d.message.Alerts)-1) && d.theirs == "" && strings.HasPrefix(d.ours, "CRITICAL KubeNodeNotReady")

@@ -71,10 +71,10 @@ var mistakes = []mistake{
 	{name: "second document", suffix: "---\nroute: {receiver: other}\n"},
 
 	{name: "reserved label", edit: addKey("labels", `{tocsin_key: a}`), exception: "A route label starts with `tocsin_`"},
-	{name: "costly matcher", edit: addKey("matchers", `['a=~"`+strings.Repeat("(.*a){1000}", 2)+`"']`), exception: "The file exceeds the [limit]"},
+	{name: "costly matcher", edit: addKey("matchers", `['a=~"`+strings.Repeat("(.*a){1000}", 2)+`"']`), exception: "`alertmanager.yml` exceeds the [limit]"},
 	// Alertmanager reads some other files at its start, and would run out of memory.
-	{name: "device as a secret file", edit: onlyAt("api_url", moveToFile("/dev/zero")), exception: "A named file is a pipe or a device"},
-	{name: "tocsin.yml as a second document", suffix: "---\naccess: {anonymous: none}\n", exception: "A second YAML document has keys of `tocsin.yml`"},
+	{name: "device as a secret file", edit: onlyAt("api_url", moveToFile("/dev/zero")), exception: "A file that the configuration names is a pipe or a device"},
+	{name: "tocsin.yml as a second document", suffix: "---\naccess: {anonymous: none}\n", exception: "`alertmanager.yml` has a second YAML document"},
 }
 
 func parseYAML(text string) *yaml.Node {
@@ -320,7 +320,7 @@ func TestStartExceptionsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, list, _ := strings.Cut(string(doc), "Alertmanager starts with these, but a new node exits:\n\n- ")
+	_, list, _ := strings.Cut(string(doc), "In these cases, Alertmanager starts, but a new node exits:\n\n- ")
 	list, _, _ = strings.Cut(list, "\n\n")
 	items := strings.Split(list, "\n- ")
 	exceptions := slices.DeleteFunc(slices.Clone(mistakes), func(m mistake) bool { return m.exception == "" })
