@@ -51,13 +51,14 @@ func (im *Importer) withdrawIf(dir, name string, isHarmful func(text []byte) boo
 	if err != nil || checksum(text) != im.owned.sums[name] || !isHarmful(text) {
 		return nil // a file that the node can't read may be another program's too
 	}
-	// Before the import, the old log would also mislead the node's next start.
-	isNeeded := name == silencesFile || im.owned.receipt != nil
-	if !isNeeded || os.Rename(path, path+outdatedSuffix) != nil {
+	if name == notificationLogFile && im.owned.receipt == nil {
+		// Before the import, the old log would also mislead the node's next start.
 		if err := os.Truncate(path, 0); err != nil {
 			return err
 		}
 		im.owned.sums[name] = checksum(nil)
+	} else if err := os.Rename(path, path+outdatedSuffix); err != nil {
+		return err
 	}
 	im.opts.Logger.Warn("Withdrew an outdated file, so that Alertmanager would start without it", "file", path)
 	return atomicfile.SyncDir(dir)

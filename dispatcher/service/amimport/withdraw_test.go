@@ -173,14 +173,15 @@ func TestSecondMigrationAfterFullDiskRevivesNoSilence(t *testing.T) {
 	})
 }
 
-func TestWithdrawEmptiesAFileThatItCannotRename(t *testing.T) {
-	withVolume(t, func(_ *testing.T, v *volume) {
+// The next start would take an emptied file for that of an Alertmanager that has forgotten all silences.
+func TestWithdrawKeepsAFileThatItCannotRename(t *testing.T) {
+	withVolume(t, func(t *testing.T, v *volume) {
 		v.start()
 		v.must(os.Mkdir(v.path(silencesFile+outdatedSuffix), 0o700))
 		v.edit(expire)
-		v.refreshOnFullDisk()
-		v.expectVisible()
-		v.must(v.refresh())
+		if err := v.node.Withdraw(v.dir); err == nil {
+			t.Error("Withdraw has returned no error, so nothing would be logged")
+		}
 		v.expectInFile("s1")
 	})
 }
