@@ -89,6 +89,8 @@ func (i *installer) inspectArchive(m *install.Machine, path, service string, k b
 	switch {
 	case errors.Is(err, install.ErrFilesDiffer):
 		return nil, fmt.Errorf("nothing was changed: %w\nHint: to replace them, pass --overwrite", err)
+	case errors.Is(err, install.ErrClosedDirectory):
+		return nil, fmt.Errorf("nothing was changed: %w\nHint: let that user enter it, through its group or an ACL, and repeat the command", err)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("nothing was changed: %w\nHint: run the command with sudo", err)
 	case err != nil:

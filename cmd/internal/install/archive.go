@@ -39,7 +39,8 @@ func InspectArchive(m *Machine, a nodearchive.Archive, service string, overwrite
 	u := Unpacking{service: service}
 	u.list, _ = a.List()
 	a = slices.DeleteFunc(slices.Clone(a), func(e nodearchive.Entry) bool { return e.Path == u.list.Path })
-	u.Placement = a.Place(nodearchive.Accounts{Service: service, HasUser: hasUser, HasEntry: m.hasEntry})
+	u.Placement = slices.DeleteFunc(slices.Clone(a), m.keepsOwnEntry).
+		Place(nodearchive.Accounts{Service: service, HasUser: hasUser, HasEntry: m.hasEntry})
 	u.keepClusterSettings(m)
 
 	var differing []string
@@ -60,11 +61,12 @@ func InspectArchive(m *Machine, a nodearchive.Archive, service string, overwrite
 		return u, fmt.Errorf("%w:\n  %s", ErrFilesDiffer, strings.Join(differing, "\n  "))
 	}
 	slices.Sort(u.parents)
-	return u, nil
+	err := u.reachFilesOfTar(m, a)
+	return u, err
 }
 
-// hasEntry implements nodearchive.Accounts.HasEntry. Such an entry, like /etc/ssl/private, may serve other programs,
-// and nobody gains access if it stays as it is.
+// hasEntry implements nodearchive.Accounts.HasEntry. Such an entry may serve other programs, and nobody gains access
+// if it stays as it is.
 func (m *Machine) hasEntry(e nodearchive.Entry) bool {
 	uid, gid, idErr := m.lookupIDs(e.Owner, e.Group)
 	old, readErr := m.disk().Read(e.Path)
@@ -154,7 +156,7 @@ func (u Unpacking) Plan() Plan {
 			"to change that, create the user and repeat the command", name))
 	}
 	if len(u.Restricted) > 0 {
-		p.Notes = append(p.Notes, fmt.Sprintf("tar doesn't record ACLs, so only root and the user %s keep their access to %q; "+
+		p.Notes = append(p.Notes, fmt.Sprintf("tar made this archive, so only root and the user %s keep their access to %q; "+
 			"if another program needs one of these paths, give it access again", u.service, u.Restricted))
 	}
 	return p

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"tocsin/cmd/internal/install"
 	"tocsin/cmd/internal/nodearchive"
+	"tocsin/cmd/internal/nodefiles"
 	"tocsin/fsm/backup"
 )
 
@@ -75,5 +77,46 @@ func TestSecretsInArchiveOfTar(t *testing.T) {
 	}
 	if notes := u.Plan().Notes; len(notes) != 1 || !strings.Contains(notes[0], `["/new" "/other-mode" "/other-text"]`) {
 		t.Errorf("the notes are %q, want one with the restricted paths", notes)
+	}
+}
+
+// A directory that the machine has may serve other programs, and so may a public file.
+func TestArchiveOfTarKeepsDirectories(t *testing.T) {
+	const service = "made-up-service"
+	for name, c := range map[string]struct {
+		mode            fs.FileMode // of the machine's directory
+		group           string      // of the archive's directory, which is left out without one
+		wantMemberships string
+		wantErr         error
+	}{
+		"public":                {0o755, "prometheus", "[]", nil},
+		"the same group":        {0o710, "prometheus", "[prometheus]", nil},
+		"another group":         {0o750, "adm", "[]", install.ErrClosedDirectory},
+		"closed to the group":   {0o700, "prometheus", "[]", install.ErrClosedDirectory},
+		"public, not archived":  {0o755, "", "[]", nil},
+		"private, not archived": {0o750, "", "[]", install.ErrClosedDirectory},
+	} {
+		fake := newFakeMachine(t)
+		fake.write("/etc/group", fmt.Sprintf("prometheus:x:%d:\nadm:x:%d:\n", os.Getegid(), os.Getegid()+1))
+		fake.write("/prom/ca.pem", "")
+		if err := errors.Join(os.Chmod(fake.machine.Root+"/prom/ca.pem", 0o644), os.Chmod(fake.machine.Root+"/prom", c.mode)); err != nil {
+			t.Fatal(err)
+		}
+		a := nodearchive.Archive{{Path: listFile}}
+		if c.group != "" {
+			a = append(a, nodearchive.Entry{Path: "/prom", Mode: fs.ModeDir | 0o750, Owner: "root", Group: c.group, IsFromTar: true})
+		}
+		for _, file := range []string{"/prom/ca.pem", "/prom/token"} {
+			a = append(a, nodearchive.Entry{Path: file, Mode: 0o644, Owner: "root", Group: "prometheus", IsFromTar: true})
+		}
+		a[0].Content = nodefiles.FormatList(a.Paths())
+
+		u, err := install.InspectArchive(&fake.machine, a, service, false)
+		if !errors.Is(err, c.wantErr) || fmt.Sprint(u.Memberships) != c.wantMemberships {
+			t.Errorf("%s: got the memberships %v and the error %v, want %s and %v", name, u.Memberships, err, c.wantMemberships, c.wantErr)
+		}
+		if e := u.Entries; len(e) != 1 || e[0].Path != "/prom/token" || e[0].Mode != 0o640 || e[0].Group != service {
+			t.Errorf("%s: the entries are %+v, want only the token, with mode 0640 and the service's group", name, e)
+		}
 	}
 }

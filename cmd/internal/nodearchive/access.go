@@ -3,6 +3,8 @@ package nodearchive
 import (
 	"io/fs"
 	"slices"
+
+	"tocsin/cmd/internal/nodefiles"
 )
 
 // Accounts describes the users of the machine on which an archive is unpacked.
@@ -24,7 +26,7 @@ type Placement struct {
 	Groups, Memberships []string
 	// MissingUsers lists the owners that the machine lacks. Root gets their entries.
 	MissingUsers []string
-	// Restricted lists the paths that tar has archived, and that lose their owner or group to root and the service.
+	// Restricted lists the paths that tar has archived, and that only root and the service keep.
 	Restricted []string
 }
 
@@ -37,12 +39,9 @@ func (a Archive) Place(on Accounts) Placement {
 		}
 	}
 	for _, e := range a {
-		if e.isFromTar && e.favorsStrangers(on.Service) && !on.HasEntry(e) {
+		if e.IsFromTar && (e.mayBePublicSecret() || e.favorsStrangers(on.Service)) && !on.HasEntry(e) {
 			p.Restricted = append(p.Restricted, e.Path)
-			e.Group = ""
-			if e.Owner != on.Service {
-				e.Owner = "root"
-			}
+			e = e.restrictedTo(on.Service)
 		}
 		if e.Owner != "root" && e.Owner != on.Service && !on.HasUser(e.Owner) {
 			if e.Owner != "" {
@@ -66,6 +65,25 @@ func (a Archive) Place(on Accounts) Placement {
 		p.Entries = append(p.Entries, e)
 	}
 	return p
+}
+
+// IsPublicFile reports whether e is a file whose mode lets everybody read it.
+func (e Entry) IsPublicFile() bool { return e.Mode.IsRegular() && e.Mode&0o004 != 0 }
+
+// mayBePublicSecret reports whether a file may be a secret that only its directory has protected. An archive doesn't
+// say which files are secrets. A unit is none, because systemd shows its settings to everybody.
+func (e Entry) mayBePublicSecret() bool { return e.IsPublicFile() && !nodefiles.IsUnit(e.Path) }
+
+// restrictedTo returns the entry without the access of accounts other than root and the service.
+func (e Entry) restrictedTo(service string) Entry {
+	e.Group = ""
+	if e.Owner != service {
+		e.Owner = "root"
+	}
+	if e.mayBePublicSecret() { // the service's group gets what everybody had, except for writing
+		e.Group, e.Mode = service, e.Mode&0o700|(e.Mode&0o005)<<3
+	}
+	return e
 }
 
 // favorsStrangers reports whether an account other than root and the service can read an entry that is not public,

@@ -23,8 +23,8 @@ type Entry struct {
 	ModTime time.Time
 	// NotForService is set if the service could not read the entry, such as a credential that systemd loads for it.
 	NotForService bool
-	// isFromTar is set if GNU tar wrote the entry. It drops an ACL, and records the ACL's mask as the group's permissions.
-	isFromTar bool
+	// IsFromTar is set if GNU tar wrote the entry. It drops an ACL, and records the ACL's mask as the group's permissions.
+	IsFromTar bool
 }
 
 // IsLink reports whether e is a symbolic link.

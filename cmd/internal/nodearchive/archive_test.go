@@ -79,8 +79,9 @@ func TestPlaceArchiveOfTar(t *testing.T) {
 		member{"d-owner", tar.TypeReg, 0o640, "ann:tocsin", ""},
 		member{"d-roots", tar.TypeReg, 0o600, "root:root", ""},
 		member{"d-writable", tar.TypeReg, 0o664, "root:adm", ""},
-		member{"e-public", tar.TypeReg, 0o644, "bob:root", ""},
+		member{"e-public/", tar.TypeDir, 0o755, "bob:root", ""},
 		member{"etc/systemd/system/tocsin.service.d/a.conf", tar.TypeReg, 0o640, "root:root", "LoadCredential=key:/f/credential\n"},
+		member{"etc/systemd/system/tocsin.service.d/b.conf", tar.TypeReg, 0o644, "root:root", ""},
 		member{"f/", tar.TypeDir, 0o750, "root:docker", ""},
 		member{"f/credential", tar.TypeReg, 0o640, "root:docker", ""},
 		member{"pipe", tar.TypeFifo, 0o666, "root:root", ""},
@@ -91,19 +92,20 @@ func TestPlaceArchiveOfTar(t *testing.T) {
 		HasEntry: func(e nodearchive.Entry) bool { return e.Path == "/a" || e.Path == "/f" },
 	})
 	want := []string{
-		"/a 0710 root:ssl-cert", "/a/public 0755 ann:staff", "/b 0640 root:tocsin", "/c 0640 root:tocsin",
+		"/a 0710 root:ssl-cert", "/a/public 0750 root:tocsin", "/b 0640 root:tocsin", "/c 0640 root:tocsin",
 		"/d-acl 0640 root:tocsin", "/d-acl-adm 0640 root:tocsin", "/d-nameless 0640 root:tocsin", "/d-own 0640 tocsin:root",
-		"/d-owner 0640 root:tocsin", "/d-roots 0600 root:root", "/d-writable 0664 root:root", "/e-public 0644 root:root",
-		"/etc/systemd/system/tocsin.service.d/a.conf 0640 root:root", listFile + " 0644 root:root",
+		"/d-owner 0640 root:tocsin", "/d-roots 0600 root:root", "/d-writable 0640 root:tocsin", "/e-public 0755 root:root",
+		"/etc/systemd/system/tocsin.service.d/a.conf 0640 root:root", "/etc/systemd/system/tocsin.service.d/b.conf 0644 root:root",
+		listFile + " 0640 root:tocsin",
 		"/f 0750 root:docker", "/f/credential 0640 root:root",
 	}
 	if got := describe(p.Entries); !slices.Equal(got, want) {
 		t.Errorf("got the entries %q\nwant %q", got, want)
 	}
-	if got, want := fmt.Sprint(p.Groups, p.Memberships, p.MissingUsers), "[ssl-cert staff docker] [ssl-cert] [bob]"; got != want {
+	if got, want := fmt.Sprint(p.Groups, p.Memberships, p.MissingUsers), "[ssl-cert docker] [ssl-cert] [bob]"; got != want {
 		t.Errorf("the groups, memberships and missing users are %s, want %s", got, want)
 	}
-	if got, want := fmt.Sprint(p.Restricted), "[/b /c /d-acl-adm /d-own /d-owner /d-writable /f/credential]"; got != want {
+	if got, want := fmt.Sprint(p.Restricted), "[/a/public /b /c /d-acl-adm /d-own /d-owner /d-writable "+listFile+" /f/credential]"; got != want {
 		t.Errorf("the restricted paths are %s, want %s", got, want)
 	}
 	if c, _ := a.Find("/c"); string(c.Content) != "key" {

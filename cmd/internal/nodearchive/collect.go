@@ -51,7 +51,7 @@ func (d OnDisk) withNames(service *user.User) Entry {
 	if e.IsLink() {
 		return e
 	}
-	e.NotForService = !canUse(service, e)
+	e.NotForService = !CanUse(service, e)
 	if d.HasACL { // of all that it admits, only the service is kept
 		granted := e.Mode & 0o050
 		e.Mode &^= fs.FileMode(0o077)
@@ -62,8 +62,8 @@ func (d OnDisk) withNames(service *user.User) Entry {
 	return e
 }
 
-// canUse reports whether a user may read a file, or enter a directory.
-func canUse(u *user.User, e Entry) bool {
+// CanUse reports whether a user may read a file, or enter a directory.
+func CanUse(u *user.User, e Entry) bool {
 	if e.Mode.IsDir() {
 		e.Path += "/" + rand.Text() // only who may enter learns that this doesn't exist
 	}
