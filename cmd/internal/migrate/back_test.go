@@ -30,6 +30,7 @@ func TestCheckBack(t *testing.T) {
 		return strings.Replace(text, "{receiver: ops}", "{receiver: ops, routes: ["+route+"]}", 1)
 	}
 	weekly := &model.Silence{ID: "weekly", EndsAt: model.MillisOf(time.Now().Add(time.Hour)), Annotations: []model.Pair{{Name: model.SilenceRepeat, Value: "tue 22:00"}}}
+	untilResolved := &model.Silence{ID: "open", EndsAt: weekly.EndsAt, Annotations: []model.Pair{{Name: model.SilenceUntil, Value: model.UntilResolved}}}
 	for name, c := range map[string]struct {
 		ours, extensions, team, template string // the cluster's files; the first defaults to plain
 		api                              string // the node's
@@ -67,6 +68,7 @@ func TestCheckBack(t *testing.T) {
 		"a replaced ping":            {extensions: "pings: [{receiver: ann}]", theirs: routed(plain, "{matchers: [alertname=Watchdog], receiver: ann}")},
 		"a heartbeat":                {extensions: "heartbeats: [{name: nightly}]", want: "heartbeat nightly"},
 		"a recurring silence":        {silence: weekly, want: "silence weekly (every tue 22:00"},
+		"a silence until resolved":   {silence: untilResolved, want: "silence open (until resolved) would be lost in a container"},
 		"tokens":                     {extensions: closed, want: "checks no tokens"},
 		"accepted tokens":            {extensions: closed, accepted: "access"},
 		"another topic":              {extensions: closed, accepted: "web", want: "checks no tokens"},
