@@ -27,8 +27,11 @@ func TestDocumentedCommandsParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checker := newExampleChecker()
 	for _, topic := range append(topics, docs.Topic{Name: "README", Text: string(readme)}) {
+		checker := newExampleChecker()
+		if topic.Name == "changelog" {
+			checker.flags = append(checker.flags, removedFlags...)
+		}
 		for _, err := range checker.check(topic.Text) {
 			t.Errorf("%s: %v", topic.Name, err)
 		}
@@ -91,6 +94,8 @@ func TestExampleCheckerIsStricterInBlocks(t *testing.T) {
 var (
 	// foreignFlags are the flags of Prometheus and Helm that the manual names without their command.
 	foreignFlags = []string{"rules.alert.resend-delay", "set", "set-file", "reuse-values", "reset-then-reuse-values"}
+	// removedFlags are the flags that no command has anymore. Only the changelog may name them.
+	removedFlags = []string{"save-silences"}
 	// namers are the programs that take "tocsin" as the name of a service, user, group or release. After any other
 	// program, the word counts as the binary, so a new way to run it is checked without a change here.
 	namers = []string{"systemctl", "journalctl", "helm", "install", "groupadd", "useradd", "chown", "chgrp"}
