@@ -45,7 +45,8 @@ func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]apitypes.Confi
 const reloadErrorPrefix = "failed to reload config: "
 
 // Reload makes the node reload its configuration file. It returns a line for each file that was
-// left out, or "" if the active configuration matches the files. The client must have a single address.
+// left out, and one that starts with "Warning: " for each file that went back to an earlier text. The
+// client must have a single address.
 func (c *Client) Reload(ctx context.Context) (leftOut string, err error) {
 	leftOut, err = call[string](ctx, c, request{method: http.MethodPost, path: []string{"-", "reload"}, singleNode: true})
 	var apiErr *Error

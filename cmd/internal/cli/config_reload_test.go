@@ -36,6 +36,7 @@ func TestConfigReloadFromUnitFile(t *testing.T) {
 	}{
 		{response{}, 0, "the active configuration matches the node's file\n"},
 		{response{body: "/etc/a.yml was left out\n/etc/tocsin.yml is waiting\n"}, 0, "/etc/a.yml was left out\n/etc/tocsin.yml is waiting\n"},
+		{response{body: "Warning: a.tmpl went back\n"}, 0, "the active configuration matches the node's file\nWarning: a.tmpl went back\n"},
 		{response{code: 500, body: "failed to reload config: /etc/a.yml:3:5: no such receiver\n"}, 1, "tocsin: /etc/a.yml:3:5: no such receiver\n"},
 		{response{code: 409, body: "failed to reload config: /etc/a.yml was not applied\n"}, 1, "tocsin: /etc/a.yml was not applied\n"},
 	} {

@@ -82,6 +82,12 @@ func (b *lockedBuffer) take() string {
 	return b.text.String()
 }
 
+func (b *lockedBuffer) contains(text string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return strings.Contains(b.text.String(), text)
+}
+
 // member is another node of a testNode's cluster.
 type member interface {
 	// reportFiles describes the member's files, or false if it does not respond.
