@@ -21,9 +21,9 @@ func JoinWords(words []string) string {
 // ErrUnterminatedQuote means that a command line ends within quotes.
 var ErrUnterminatedQuote = errors.New("unterminated quote in flags")
 
-// SplitWords splits line into words, honoring quotes and backslashes as a shell does. A
-// backslash before a newline continues the line, as in unit files. The words are complete even if the
-// error is ErrUnterminatedQuote.
+// SplitWords splits line into words, honoring quotes and backslashes as systemd does. Unlike in a
+// shell, a backslash also escapes within single quotes. A backslash before a newline continues the line, as
+// in unit files. The words are complete even if the error is ErrUnterminatedQuote.
 func SplitWords(line string) ([]string, error) {
 	var out []string
 	var word strings.Builder
@@ -37,7 +37,7 @@ func SplitWords(line string) ([]string, error) {
 				word.WriteRune(c)
 				inWord = true
 			}
-		case c == '\\' && quote != '\'':
+		case c == '\\':
 			escaped = true
 		case quote != 0 && c == quote:
 			quote = 0
