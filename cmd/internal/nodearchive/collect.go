@@ -41,7 +41,7 @@ func Collect(paths []string, listFile string, serviceUID int) (Archive, error) {
 	return a, a.check()
 }
 
-// withNames returns the entry with permissions that mean the same on another machine.
+// withNames returns the entry with the names of its owners, whose numbers differ on another machine.
 func (d OnDisk) withNames(service *user.User) Entry {
 	e := d.Entry
 	if owner, err := user.LookupId(strconv.Itoa(d.UID)); err == nil {
@@ -52,12 +52,23 @@ func (d OnDisk) withNames(service *user.User) Entry {
 		return e
 	}
 	e.NotForService = !CanUse(service, e)
-	if d.HasACL { // of all that it admits, only the service is kept
-		granted := e.Mode & 0o050
-		e.Mode &^= fs.FileMode(0o077)
-		if !e.NotForService && service != nil {
-			e.Mode, e.Group = e.Mode|granted, groupName(service.Gid)
-		}
+	if d.HasACL {
+		return e.withoutACL(service)
+	}
+	return e
+}
+
+// withoutACL returns the entry with plain permissions, because an archive holds no ACL. The owner keeps its access.
+// If the service had access, it gets that through its own group. Everybody else loses theirs.
+func (e Entry) withoutACL(service *user.User) Entry {
+	const (
+		groupAndOthers     fs.FileMode = 0o077
+		groupReadAndSearch fs.FileMode = 0o050
+	)
+	limit := e.Mode & groupReadAndSearch // with an ACL, the group's bits are the most that it grants
+	e.Mode &^= groupAndOthers
+	if service != nil && !e.NotForService {
+		e.Mode, e.Group = e.Mode|limit, groupName(service.Gid)
 	}
 	return e
 }
