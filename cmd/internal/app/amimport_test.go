@@ -168,6 +168,58 @@ func TestRollingUpdateFromAlertmanager(t *testing.T) {
 	})
 }
 
+// serveGossipState answers each connection as an Alertmanager without data does.
+func serveGossipState(l net.Listener) {
+	const emptyState = "\x06\x80" // memberlist's type for a state, and an empty MessagePack map
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go func() {
+			defer conn.Close()
+			conn.Read(make([]byte, 4096))
+			io.WriteString(conn, emptyState)
+		}()
+	}
+}
+
+// The last Alertmanager still has a silence that Tocsin has expired, and switches long after the retention.
+func TestSlowMigrationRevivesNoSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const id, retention = "11111111-2222-4333-8444-555555555555", 3 * time.Minute
+		tc, first := newMigratedNode(t, 3)
+		second, last := tc.newNode(1, 3, first.opts.Settings.ConfigFile), tc.newNode(2, 3, first.opts.Settings.ConfigFile)
+		for _, n := range []*testNode{first, second, last} {
+			writeAlertmanagerData(t, n.opts.Settings.DataDir, id)
+			n.opts.Settings.Retention, n.opts.Settings.Raft.BootstrapExpect = retention, 0
+		}
+		alertmanager, err := last.host.Listen(9094)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer alertmanager.Close()
+		go serveGossipState(alertmanager)
+		tc.nodes = append(tc.nodes, second)
+		tc.start(first)
+		tc.start(second)
+		waitFor(t, time.Minute, "the cluster has the silence", func() bool { return first.Machine().View().SilenceCount() == 1 })
+		if w := first.do(http.MethodDelete, "/api/v2/silence/"+id, ""); w.Code != http.StatusOK {
+			t.Fatal(w.Body)
+		}
+		time.Sleep(2 * retention)
+		alertmanager.Close()
+		time.Sleep(retention / 2)
+
+		tc.nodes = append(tc.nodes, last)
+		tc.start(last)
+		waitFor(t, time.Minute, "the last node has joined", func() bool { return isClosed(last.Ready()) })
+		tc.post(`{"alertname":"`+id+`"}`, time.Now().Add(time.Hour))
+		waitFor(t, time.Minute, "the alert is notified", func() bool { return len(tc.receiver.notificationsFor(id, "firing")) > 0 })
+		waitFor(t, 2*retention, "the cluster deletes the silence", func() bool { return first.Machine().View().SilenceCount() == 0 })
+	})
+}
+
 // A node that has yet to import Alertmanager's data does not move. It does once its cluster has the data.
 func TestNoMoveDuringAnImportFromAlertmanager(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
