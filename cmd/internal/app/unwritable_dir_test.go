@@ -85,7 +85,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 }
 
 // A node that cannot save its temporary copy continues on it, and returns later with its silences.
-func TestRestartKeepsSilencesOfTemporaryCopy(t *testing.T) {
+func TestRestartKeepsExpiredSilencesOfTemporaryCopy(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("there is no /dev/full")
 	}

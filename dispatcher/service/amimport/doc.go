@@ -9,14 +9,16 @@
 //
 // # The way back
 //
-// A container returns to Alertmanager by a change of its image, without any command. So [Importer.Refresh] keeps
+// A container returns to Alertmanager by a change of its image, without any command. So [Exporter.Refresh] keeps
 // the imported files current. It follows these rules:
 //
 //   - It writes no silence that would mute more in Alertmanager, and lists no alert as delivered.
 //   - Every version of Alertmanager can read the files, as the user that wrote the originals.
-//   - It keeps the records that the import has refused, and a file that another program has changed.
+//   - It keeps the records that the import has refused, a file that another program has changed, and a copy of a
+//     corrupt silences file.
+//   - If it is interrupted, the next start still recognizes the files as the node's own.
 //   - It tries again after a failure, and writes only a file whose content has changed.
-//   - If it can't replace a file that would hold back a notification, it withdraws the file ([Importer.Withdraw]).
+//   - If it can't replace a file that would hold back a notification, it withdraws the file ([Exporter.Withdraw]).
 //
 // # Corrupt files
 //

@@ -3,9 +3,12 @@ package amimport
 import (
 	"bytes"
 	"errors"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,13 +21,15 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
+	"tocsin/store/atomicfile"
 )
 
 // volume is a node in the directory of an Alertmanager, which had the silence s1.
 type volume struct {
 	*testCluster
 	dir       string
-	node      *Importer
+	importer  *Importer
+	node      *Exporter
 	config    *config.Config
 	handovers []model.Handover
 }
@@ -50,9 +55,15 @@ func (v *volume) must(err error) {
 
 func (v *volume) path(name string) string { return filepath.Join(v.dir, name) }
 
+// open creates the node, which has not yet read the files.
+func (v *volume) open() {
+	v.importer = v.importerFor(v.dir, new(bytes.Buffer))
+	v.node = v.importer.opts.Exporter
+}
+
 func (v *volume) start() {
-	v.node = v.importerFor(v.dir, new(bytes.Buffer))
-	<-v.node.Start(v.t.Context())
+	v.open()
+	<-v.importer.Start(v.t.Context())
 }
 
 func (v *volume) refresh() error {
@@ -172,7 +183,7 @@ func TestRefreshGoesOnAfterAFailure(t *testing.T) {
 		v.silence("s3")
 		v.must(v.refresh())
 		v.expectInFile("s1", "s2", "s3")
-		if !v.node.readReceipt().covers(mustFiles(t, v.node)) {
+		if !v.importer.readReceipt().covers(mustFiles(t, v.importer)) {
 			t.Error("the receipt doesn't cover the files")
 		}
 	})
@@ -279,5 +290,127 @@ func TestFileFromElsewhereEndsNoOrdinarySilence(t *testing.T) {
 		v.runAlertmanager(time.Minute)
 		v.start()
 		v.expectInEffect("s1")
+	})
+}
+
+// The node catches up with the cluster while it reads the files, and can win that race.
+func TestSecondMigrationKeepsSilencesThatAlertmanagerNeverHad(t *testing.T) {
+	withVolume(t, func(_ *testing.T, v *volume) {
+		v.start()
+		v.silence("forgotten")
+		v.must(v.refresh())
+		v.open()
+		v.silence("elsewhere")
+		v.runAlertmanager(2*time.Hour, "s1")
+		<-v.importer.Start(v.t.Context())
+		v.expectInEffect("elsewhere", "s1")
+	})
+}
+
+func TestInterruptedRefreshEndsNoSilence(t *testing.T) {
+	for writes := range 4 {
+		withVolume(t, func(_ *testing.T, v *volume) {
+			v.start()
+			v.silence("until", untilResolved)
+			v.must(v.refresh())
+			v.silence("s2")
+			v.handovers = []model.Handover{{Group: "{}:{}", Receiver: "a", Integration: v.config.Integrations("a")[0].Identity(), Open: true}}
+			v.node.write = func(path string, text []byte, like fs.FileInfo) error {
+				if writes--; writes < 0 {
+					return nil // the process is gone
+				}
+				return atomicfile.WriteLike(path, text, like)
+			}
+			v.must(v.refresh())
+			v.start()
+			v.expectInEffect("s1", "s2", "until")
+		})
+	}
+}
+
+// Alertmanager's files can be empty again, once it has forgotten the silences that were expired there.
+func TestReceiptForgetsReplacedFiles(t *testing.T) {
+	withVolume(t, func(t *testing.T, v *volume) {
+		writeRecords(t, v.path(silencesFile))
+		writeRecords(t, v.path(notificationLogFile))
+		v.start()
+		v.silence("s2")
+		v.must(v.refresh())
+		time.Sleep(2 * time.Hour)
+		writeRecords(t, v.path(silencesFile))
+		v.start()
+		v.expectInEffect()
+	})
+}
+
+func TestRefreshKeepsADamagedFile(t *testing.T) {
+	withVolume(t, func(t *testing.T, v *volume) {
+		intact := mustFiles(t, v.importerFor(v.dir, new(bytes.Buffer)))[silencesFile]
+		damaged := slices.Concat(intact, []byte("\x01\xff"), intact)
+		v.must(os.WriteFile(v.path(silencesFile), damaged, 0o644))
+		v.start()
+		v.node.write = func(path string, text []byte, like fs.FileInfo) error {
+			if path == v.path(damagedSilencesFile) {
+				return syscall.ENOSPC
+			}
+			return atomicfile.WriteLike(path, text, like)
+		}
+		if err := v.refresh(); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("Refresh() = %v, want %v", err, syscall.ENOSPC)
+		}
+		for _, id := range []string{"s2", "s3"} {
+			v.start()
+			v.silence(id)
+			v.must(v.refresh())
+		}
+		v.expectInFile("s1", "s2", "s3")
+		if kept, err := os.ReadFile(v.path(damagedSilencesFile)); !bytes.Equal(kept, damaged) {
+			t.Errorf("the copy is %q (%v), want %q", kept, err, damaged)
+		}
+	})
+}
+
+func TestRefreshReplacesInvalidBytes(t *testing.T) {
+	withVolume(t, func(t *testing.T, v *volume) {
+		const latin1, want = "caf\xe9", "caf\uFFFD"
+		v.start()
+		v.edit(func(s *model.Silence) {
+			s.CreatedBy, s.Comment, s.Annotations = latin1, latin1, []model.Pair{{Name: latin1, Value: latin1}}
+		})
+		v.must(v.refresh())
+		if got := v.records()[0].Silence; got.CreatedBy != want || got.Comment != want || got.Annotations[want] != want {
+			t.Errorf("the file has %v, want %q in each text", got, want)
+		}
+	})
+}
+
+// dirLister is an empty reader that lists a directory while it is read.
+type dirLister struct {
+	dir   string
+	found []string
+}
+
+func (l *dirLister) Read([]byte) (int, error) {
+	l.found, _ = filepath.Glob(filepath.Join(l.dir, "*"))
+	return 0, io.EOF
+}
+
+func TestStartRemovesTemporaryFiles(t *testing.T) {
+	withVolume(t, func(t *testing.T, v *volume) {
+		isKept := map[string]bool{"silences.1234": true, ".silences.swp": true, ".node.json1234": true}
+		for _, name := range []string{silencesFile, notificationLogFile, damagedSilencesFile, ReceiptFile} {
+			during := &dirLister{dir: t.TempDir()}
+			v.must(atomicfile.Copy(filepath.Join(during.dir, name), during))
+			isKept[filepath.Base(during.found[0])] = false
+		}
+		for name := range isKept {
+			v.must(os.WriteFile(v.path(name), nil, 0o600))
+		}
+		v.start()
+		for name, want := range isKept {
+			if got := exists(v.path(name)); got != want {
+				t.Errorf("%s exists: %t, want %t", name, got, want)
+			}
+		}
 	})
 }

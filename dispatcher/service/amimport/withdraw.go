@@ -34,41 +34,41 @@ func exists(path string) bool {
 
 // Withdraw takes the place of Refresh for a node that runs on a copy of dir. It takes each file out of Alertmanager's
 // reach that could hold back a notification. That needs no free space.
-func (im *Importer) Withdraw(dir string) error {
-	im.disk.Lock()
-	defer im.disk.Unlock()
-	return im.withdraw(dir)
+func (ex *Exporter) Withdraw(dir string) error {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	return ex.withdraw(dir)
 }
 
-// withdraw implements Withdraw. The caller must hold im.disk.
-func (im *Importer) withdraw(dir string) error {
-	return errors.Join(im.withdrawIf(dir, silencesFile, im.mutesMore), im.withdrawIf(dir, notificationLogFile, listsAlerts))
+// withdraw implements Withdraw. The caller must hold ex.mu.
+func (ex *Exporter) withdraw(dir string) error {
+	return errors.Join(ex.withdrawIf(dir, silencesFile, ex.mutesMore), ex.withdrawIf(dir, notificationLogFile, listsAlerts))
 }
 
-func (im *Importer) withdrawIf(dir, name string, isHarmful func(text []byte) bool) error {
+func (ex *Exporter) withdrawIf(dir, name string, isHarmful func(text []byte) bool) error {
 	path := filepath.Join(dir, name)
 	text, err := readFile(path)
-	if err != nil || checksum(text) != im.owned.sums[name] || !isHarmful(text) {
+	if err != nil || checksum(text) != ex.owned.sums[name] || !isHarmful(text) {
 		return nil // a file that the node can't read may be another program's too
 	}
-	if name == notificationLogFile && im.owned.receipt == nil {
+	if name == notificationLogFile && ex.owned.receipt == nil {
 		// Before the import, the old log would also mislead the node's next start.
 		if err := os.Truncate(path, 0); err != nil {
 			return err
 		}
-		im.owned.sums[name] = checksum(nil)
+		ex.owned.sums[name] = checksum(nil)
 	} else if err := os.Rename(path, path+outdatedSuffix); err != nil {
 		return err
 	}
-	im.opts.Logger.Warn("Withdrew an outdated file, so that Alertmanager would start without it", "file", path)
+	ex.opts.Logger.Warn("Withdrew an outdated file, so that Alertmanager would start without it", "file", path)
 	return atomicfile.SyncDir(dir)
 }
 
 // mutesMore reports whether a silences file would mute anything that the node's own silences don't.
-func (im *Importer) mutesMore(text []byte) bool {
-	now := im.nowMillis()
+func (ex *Exporter) mutesMore(text []byte) bool {
+	now := model.MillisOf(ex.opts.Now())
 	current := make(map[string]*model.Silence)
-	for s := range im.opts.Silences() {
+	for s := range ex.opts.Silences() {
 		current[s.ID] = s
 	}
 	listed, _, _ := readSilences(bytes.NewReader(text), now, 0) // Alertmanager could not read past a corrupt record either

@@ -1,7 +1,6 @@
 package amimport
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
 	"os"
@@ -200,11 +199,11 @@ func TestWithdrawKeepsAnotherProgramsFiles(t *testing.T) {
 // The file is the only copy of the silences, whereas the log would mislead the next start.
 func TestWithdrawBeforeTheImport(t *testing.T) {
 	withVolume(t, func(t *testing.T, v *volume) {
-		v.node = v.importerFor(v.dir, new(bytes.Buffer))
-		v.node.own(mustFiles(t, v.node), nil)
+		v.open()
+		v.node.own(mustFiles(t, v.importer), nil)
 		v.must(v.node.Withdraw(v.dir)) // the node doesn't have s1
 		v.expectVisible()
-		if log := mustFiles(t, v.node)[notificationLogFile]; len(log) > 0 {
+		if log := mustFiles(t, v.importer)[notificationLogFile]; len(log) > 0 {
 			t.Errorf("the next start would import a log of %d bytes, want none", len(log))
 		}
 		v.start()
