@@ -30,7 +30,11 @@ func nodeClient(m *install.Machine, s *app.Settings) (*client.Client, error) {
 	if s.Web.AdminSocket == "" {
 		return nil, fmt.Errorf("the switch needs the admin socket\nHint: remove --web.admin-socket from %s", install.EnvFile)
 	}
-	return client.New("unix://"+m.Path(commoncfg.JoinDir(s.DataDir, s.Web.AdminSocket)), client.Options{})
+	return client.New("unix://"+adminSocket(m, s), client.Options{})
+}
+
+func adminSocket(m *install.Machine, s *app.Settings) string {
+	return m.Path(commoncfg.JoinDir(s.DataDir, s.Web.AdminSocket))
 }
 
 // webConfig is the part of a --web.config.file that concerns a client.

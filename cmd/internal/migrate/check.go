@@ -22,7 +22,7 @@ func (r *findings) checkState(am *Alertmanager) {
 	}
 	if am.Silences > 0 {
 		r.add(Same, "silences", "", "active or pending silences: %d; the first start imports them with their IDs from the data directory, "+
-			"along with the notification log, so no one is notified twice", am.Silences)
+			"along with the notification log", am.Silences)
 	}
 	switch {
 	case am.Members == 2:
