@@ -7,6 +7,7 @@ x-node: &node
   command:
     - --config.file=/etc/alertmanager/alertmanager.yml
     - --storage.path=/alertmanager
+    - --web.external-url=http://127.0.0.1:9093 # for the links in notifications
     - --cluster.peer=tocsin1:9094
     - --cluster.peer=tocsin2:9094
     - --cluster.peer=tocsin3:9094
