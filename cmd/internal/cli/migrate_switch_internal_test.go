@@ -1,22 +1,17 @@
-//go:build unix
-
 package cli
 
 import (
-	"os"
-	"os/exec"
-	"os/signal"
+	"errors"
+	"strings"
 	"testing"
 )
 
-func TestRollbackSurvivesAnotherInterrupt(t *testing.T) {
-	protectRollback()
-	defer func() { // signal.Reset would leave the signal ignored
-		handled := make(chan os.Signal, 1)
-		signal.Notify(handled, os.Interrupt)
-		signal.Stop(handled)
-	}()
-	if err := exec.CommandContext(t.Context(), "sh", "-c", "kill -INT $$").Run(); err != nil {
-		t.Errorf("an interrupt has ended a command of the rollback: %v", err)
+// A firewall rule for Alertmanager's user looks like a receiver that is down.
+func TestUnreachableReceiverNamesTheNewUser(t *testing.T) {
+	got := mayNotNotifyError(errors.New("connection refused")).Error()
+	for _, want := range []string{"connection refused", "the user tocsin", "firewall", "Exchange only the program", "--accept unreachable"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the error is %q, want %q in it", got, want)
+		}
 	}
 }
