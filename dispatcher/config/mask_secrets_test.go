@@ -46,6 +46,7 @@ func TestSecretsInsideOtherValues(t *testing.T) {
 		"webhook_configs: [{url: 'http://h/', payload: {key: Hunter2, pass: Hunter2, pwd: [{name: Hunter2}], t: '{{ \"Hunter2\" }}'}}]",
 		"slack_configs: [{api_url: 'https://s.example/', title_link: 'https://g/?token=Hunter2', actions: [{type: button, text: t, url: '{{ .ExternalURL }}/Hunter2'}]}]",
 		"slack_configs: [{api_url: 'https://s.example/', text: '<https://g/{{ .Status }}/Hunter2|a> {{ .ExternalURL }}/?t=Hunter2'}]",
+		"slack_configs: [{api_url: 'https://s.example/', text: '{{ .CommonAnnotations.dashboard }}&amp;password=Hunter2'}]",
 		"pagerduty_configs: [{routing_key: k, url: 'https://Hunter2.pd.example/Hunter2/enqueue#Hunter2'}]",
 		"webhook_configs: [{url: 'https://me:Hunter2#@h/'}]",
 		"webhook_configs: [{url: 'https://me:Hunter2?@h/'}]",

@@ -130,3 +130,23 @@ func TestRedirectedFormIsMasked(t *testing.T) {
 		t.Errorf("got %v, want only the short value", err)
 	}
 }
+
+// Punctuation splits these passwords into parts that are each too short to be masked.
+func TestEchoedPayloadIsMasked(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		http.Error(w, "unknown field in "+string(body), http.StatusBadRequest)
+	}))
+	defer server.Close()
+	v := webhookVersion(`payload: {a: "Correct&Horse99", b: "PWe4.x9@k2/Zq"}`, "")
+	v.YAML = []byte(strings.Replace(string(v.YAML), "http://x", server.URL, 1))
+	c, err := config.Load(v, config.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &notify.Message{Receiver: "r", GroupKey: "g", Alerts: []notify.MessageAlert{{Alert: &alert.Alert{Labels: alert.NewLabels(map[string]string{"a": "b"})}}}}
+	const want = `unknown field in {"a":"<secret>","b":"<secret>"}`
+	if err := c.Integrations("r")[0].Send(t.Context(), m).Err; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Send() = %v, want an error with %s", err, want)
+	}
+}
