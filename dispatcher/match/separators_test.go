@@ -25,13 +25,12 @@ func TestCheckSeparators(t *testing.T) {
 			t.Errorf("%s: CheckSeparators() = %v, want an error: %t", line, err, isRefused)
 		}
 	}
-	for arg, isRefused := range map[string]bool{
-		`instance=db1:9100 DiskFull`: true, `job=node Watchdog`: true, `instance="db1:9100 DiskFull"`: false,
-		`summary=disk is full`: false, `service=Azure DevOps`: false, `alertname=disk Full`: false, `disk Full`: false,
-		`app=iOS App`: false, `city=Östra Torp`: false,
-	} {
-		if err := check(arg); (err != nil) != isRefused {
-			t.Errorf("%s: CheckSeparators() = %v, want an error: %t", arg, err, isRefused)
+	// The shell removes the quotes of site="dc1 Frankfurt".
+	for _, value := range []string{"dc1 Frankfurt", "1 Critical", "5xx Errors", "東京 Tokyo", "db1:9100 DiskFull", "disk is full"} {
+		args := []string{"site=" + value}
+		ms, _, err := match.ParseArgs(args)
+		if err != nil || len(ms) != 1 || ms[0].Value != value || check(args...) != nil {
+			t.Errorf("%q: read as %v, with the errors %v and %v; want the whole value", args, ms, err, check(args...))
 		}
 	}
 	if ms, _, err := match.ParseArgs([]string{"instance=db1:9100", "DiskFull"}); err == nil {

@@ -164,31 +164,17 @@ func ParseArgs(args []string) (ms []*labels.Matcher, texts []string, _ error) {
 	return ms, texts, nil
 }
 
-// CheckSeparators returns an error if ParseArgs has taken a comma or an alert's name for the end of a value in ms. The
-// matcher env!="prod," would match production too. Labels need no such check: a refused alert would be lost.
+// CheckSeparators returns an error if ParseArgs has taken a comma for the end of a value in ms. The matcher
+// env!="prod," would match production too. Labels need no such check: a refused alert would be lost.
 func CheckSeparators(ms []*labels.Matcher, args []string) error {
 	for _, m := range ms {
 		isUnquoted := func(arg string) bool { return strings.HasSuffix(strings.TrimSpace(arg), m.Value) }
-		switch {
-		case !slices.ContainsFunc(args, isUnquoted):
-		case endsInSeparator(m.Value):
+		if endsInSeparator(m.Value) && slices.ContainsFunc(args, isUnquoted) {
 			return fmt.Errorf("the value %q ends in a comma\n"+
 				"Hint: separate matchers with spaces only; if the comma belongs to the value, write %s", m.Value, model.ShellQuote(Text(m)))
-		case m.Name != "alertname" && endsInAlertName(m.Value):
-			return fmt.Errorf("the value %q seems to end in the name of an alert\n"+
-				"Hint: pass the name as the first argument; if it belongs to the value, write %s", m.Value, model.ShellQuote(Text(m)))
 		}
 	}
 	return nil
-}
-
-var valueAndNamePattern = regexp.MustCompile(`^(\S+)\s+[A-Z]\w*[a-z]\w*$`)
-
-// endsInAlertName reports whether value is a word without capitals and a name, such as "db1:9100 DiskFull". Other values
-// with spaces must pass, as in amtool, because the shell removes the quotes of app="iOS App".
-func endsInAlertName(value string) bool {
-	found := valueAndNamePattern.FindStringSubmatch(value)
-	return found != nil && found[1] == strings.ToLower(found[1])
 }
 
 // endsInSeparator reports whether value ends in its only comma. One with further commas, such as ",web,prod,", is a list.
