@@ -63,32 +63,46 @@ func (g *Group) withStreaks(prev, t Timer) Timer {
 	if !Escalates(g.Stages) {
 		return t
 	}
-	// A start that the ledger has not recorded yet can be postponed, so a different start need not mean a new run.
-	sameRun := prev.Running() && t.Running() && (t.since == prev.since || !prev.recorded && t.obsoleteStart != prev.since)
+	sameRun := isSameRun(&prev, &t)
 	t.earlier = g.streaksAfter(prev, sameRun)
-	from := g.mergeRecords(t.earlier, t.since)
-	asOf := g.tickMillis()
+	recordedFrom := g.mergeRecords(t.earlier, t.since)
 	// A restarted node may find a run that began long ago. The ledger then says from when its levels count.
 	isOldRun := !prev.observed() && t.recorded && !t.undelivered
 	if t.Running() && !sameRun && !isOldRun {
-		asOf = t.since
+		g.dropLapsed(t.earlier, t.since)
+	} else {
+		g.dropLapsed(t.earlier, g.tickMillis())
 	}
-	lapsed := model.MillisOf(asOf.Time().Add(-g.streakTTL()))
-	maps.DeleteFunc(t.earlier, func(_ model.AlertHash, s streak) bool { return s.seen <= lapsed || g.isAhead(s.seen) })
 	if !t.Running() {
 		return t
 	}
 	// Alerts that were restored at a restart may have resolved long ago.
 	t.waiting = slices.DeleteFunc(slices.Clone(g.Firing.Minus(g.Restored)), g.Facts.IsAcked)
 	t.seen = g.tickMillis()
+	var rememberedFrom model.Millis
 	if sameRun {
-		from = cmp.Or(from, prev.continues)
+		rememberedFrom = prev.continues
 	}
-	from = g.resumedCount(&t, cmp.Or(from, t.since))
-	if from < t.since {
+	if from := g.resumedCount(&t, cmp.Or(recordedFrom, rememberedFrom, t.since)); from < t.since {
 		t.continues = from
 	}
 	return t
+}
+
+// isSameRun reports whether the timer has run without a stop from prev to next.
+func isSameRun(prev, next *Timer) bool {
+	if !prev.Running() || !next.Running() {
+		return false
+	}
+	// A start that the ledger has not recorded yet can be postponed, so a different start need not mean a new run.
+	mayBePostponed := !prev.recorded && next.obsoleteStart != prev.since
+	return next.since == prev.since || mayBePostponed
+}
+
+// dropLapsed deletes the streaks that had expired at the given time, and those from a clock that is ahead.
+func (g *Group) dropLapsed(all streaks, at model.Millis) {
+	lapsed := model.MillisOf(at.Time().Add(-g.streakTTL()))
+	maps.DeleteFunc(all, func(_ model.AlertHash, s streak) bool { return s.seen <= lapsed || g.isAhead(s.seen) })
 }
 
 // streaksAfter returns the streaks as of the tick of prev, in a new map.
