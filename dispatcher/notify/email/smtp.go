@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/smtp"
 	"net/textproto"
+	"os"
 	"strings"
 	"time"
 
@@ -55,6 +56,9 @@ func (m *Notifier) connect(ctx context.Context) (*smtpSession, bool, error) {
 	if err != nil {
 		release()
 		_ = conn.Close() // NewClient has closed it already, and err is the error to report
+		if !m.implicitTLS() && errors.Is(err, os.ErrDeadlineExceeded) {
+			err = fmt.Errorf("%w; if the port expects TLS from the start, set force_implicit_tls: true", err)
+		}
 		return nil, true, fmt.Errorf("greet mail server: %w", err)
 	}
 	if err := m.handshake(transport.AttemptFrom(ctx), client, tlsConfig); err != nil {

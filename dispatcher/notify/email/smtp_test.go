@@ -75,6 +75,9 @@ func TestMailEndsWithItsContext(t *testing.T) {
 			if !errors.Is(r.Err, context.DeadlineExceeded) || !r.Retryable || r.Reason != "contextDeadlineExceeded" {
 				t.Errorf("server silent at %s: Send() = %+v, want a retryable DeadlineExceeded", silentAt, r)
 			}
+			if got, want := strings.Contains(r.Err.Error(), "force_implicit_tls"), silentAt == "greeting"; got != want {
+				t.Errorf("server silent at %s: %q has a hint about TLS: %t, want %t", silentAt, r.Err, got, want)
+			}
 		}
 	})
 }
