@@ -133,8 +133,12 @@ func (c *counter) count(at model.Millis, n Counts) {
 func (c *counter) addFailure(d *model.Delivery, times int) {
 	f, partly := &c.failure, d.Outcome == model.OutcomeSent
 	if c.isOver || f.Times == 0 || f.Partly != partly {
+		since := cmp.Or(d.RetriedSince, timeOf(d))
+		if !partly { // as in the History view, a receiver that hangs has been failing since the request
+			since = min(since, timeOf(d)-model.Millis(d.Took))
+		}
 		// One group's retries can span the successes of others.
-		*f = Failure{Partly: partly, Since: max(c.last, cmp.Or(d.RetriedSince, timeOf(d)))}
+		*f = Failure{Partly: partly, Since: max(c.last, since)}
 		c.isOver = false
 	}
 	f.Times += times

@@ -195,3 +195,11 @@ func TestPassedTestCountsWithoutTheAuditLog(t *testing.T) {
 		t.Error("PassedTest = false, want true")
 	}
 }
+
+func TestFailureBeginsWithTheRequestThatHung(t *testing.T) {
+	s := newState()
+	s.add("team", model.OutcomeFailed, -time.Minute, "timeout").Took = 20_000
+	if got, want := s.of(t, "team").Failure.Since, at(-80*time.Second); got != want {
+		t.Errorf("Since = %v, want %v", got.Time(), want.Time())
+	}
+}
