@@ -115,6 +115,9 @@ func (s *Summary) foldOutages(outages []history.Outage) (all []*foldedOutage) {
 	return all
 }
 
+// maxOutageError limits the error in the text of an outage. It has room for a timeout, whose cause follows the address.
+const maxOutageError = 300
+
 func (s *Summary) outageText(o *foldedOutage) string {
 	text := why.IntegrationName(s.Running, o.Receiver, o.Integration) + " of " + o.Receiver + " failed"
 	switch length := o.Until.Sub(o.From); {
@@ -125,7 +128,7 @@ func (s *Summary) outageText(o *foldedOutage) string {
 	}
 	text += o.Nodes.Describe(s.Peers)
 	if o.Error != "" {
-		text += " (" + wording.Truncate(strings.TrimSpace(o.Error), 120) + ")"
+		text += " (" + wording.Truncate(strings.TrimSpace(o.Error), maxOutageError) + ")"
 	}
 	if o.count > 1 {
 		text += ", with successes in between"

@@ -2,6 +2,7 @@ package report_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,5 +68,15 @@ func TestIntegrationsOfOneTypeHaveTheirOwnNames(t *testing.T) {
 		if want := []string{"Failed to notify " + want + " of ops", want + " failed", want + " of ops failed."}; !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", identity, got, want)
 		}
+	}
+}
+
+func TestOutageShowsTheCauseOfATimeout(t *testing.T) {
+	const timeout = `Post "https://hooks.payments.eu-central.example.com:8443/xxxxx": read tcp 192.0.2.10:51234->192.0.2.77:8443: ` +
+		"i/o timeout: the receiver did not respond in time: context deadline exceeded"
+	from := reporttest.At(3, 0)
+	h := &history.History{Outages: []history.Outage{{Receiver: "ops", Integration: "webhook/1", From: from, Until: from, Error: timeout}}}
+	if got := report.Summarize(h, twoNodes).Report.Events[0].Text; !strings.Contains(got, timeout) {
+		t.Errorf("the event says %q, want the whole error", got)
 	}
 }
