@@ -320,18 +320,48 @@ func (p *plot) eventPositions(runs []*report.Run, kinds []history.Kind) (xs []fl
 
 // drawConcurrency draws how many of the runs fired at the same time.
 func (p *plot) drawConcurrency(d *drawing, runs []*report.Run) {
-	const columns, height = 240, 28
+	const height = 28
+	peaks, first, last := p.countConcurrency(runs)
+	top := max(1, slices.Max(peaks))
+	class := "heap"
+	if runs[0].IsHeld() {
+		class = "mute"
+	}
+	d.add(`<svg y="%d" height="%d" overflow="visible" viewBox="0 0 %d %d" preserveAspectRatio="none">`,
+		-height/2, height, concurrencyColumns, height)
+	d.add(`<path class="%s" vector-effect="non-scaling-stroke" d="M%d %d`, class, first, height)
+	for col := first; col <= last; col++ {
+		if col == last || peaks[col+1] != peaks[col] {
+			d.add("V%dH%d", height-min(peaks[col], 1)*2-(height-2)*peaks[col]/top, col+1)
+		}
+	}
+	d.add(`V%dz"/></svg>`, height)
+	label := wording.Thousands(top) + " at once"
+	room := float64(letterWidth * len(label))
+	if from, to := 100*float64(first)/concurrencyColumns, 100*float64(last+1)/concurrencyColumns; from > room {
+		d.add(`<text x="%.2f%%" dx="-6" y="13" text-anchor="end">%s</text>`, from, label)
+	} else if 100-to > room {
+		d.add(`<text x="%.2f%%" dx="6" y="13">%s</text>`, to, label)
+	}
+}
+
+// concurrencyColumns is the number of equal parts into which countConcurrency divides the period.
+const concurrencyColumns = 240
+
+// countConcurrency returns the most runs that were open at once in each column, and the first and last column with a run.
+func (p *plot) countConcurrency(runs []*report.Run) (peaks []int, first, last int) {
 	type change struct {
 		at    time.Time
 		delta int
 	}
 	var changes []change
 	for _, r := range runs {
-		changes = append(changes, change{model.MaxTime(r.Start, p.since), 1}, change{model.MaxTime(r.Until, model.MaxTime(r.Start, p.since)), -1})
+		start := model.MaxTime(r.Start, p.since)
+		changes = append(changes, change{start, 1}, change{model.MaxTime(r.Until, start), -1})
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Or(a.at.Compare(b.at), b.delta-a.delta) })
-	column := func(t time.Time) int { return min(columns-1, int(p.x(t)*columns/100)) }
-	var peaks [columns]int
+	column := func(t time.Time) int { return min(concurrencyColumns-1, int(p.x(t)*concurrencyColumns/100)) }
+	peaks = make([]int, concurrencyColumns)
 	firing := 0
 	for i, c := range changes[:len(changes)-1] {
 		firing += c.delta
@@ -341,26 +371,5 @@ func (p *plot) drawConcurrency(d *drawing, runs []*report.Run) {
 			}
 		}
 	}
-	first := column(changes[0].at)
-	last := column(changes[len(changes)-1].at)
-	top := max(1, slices.Max(peaks[:]))
-	class := "heap"
-	if runs[0].IsHeld() {
-		class = "mute"
-	}
-	d.add(`<svg y="-14" height="28" overflow="visible" viewBox="0 0 240 28" preserveAspectRatio="none">`+
-		`<path class="%s" vector-effect="non-scaling-stroke" d="M%d 28`, class, first)
-	for col := first; col <= last; col++ {
-		if col == last || peaks[col+1] != peaks[col] {
-			d.add("V%dH%d", height-min(peaks[col], 1)*2-(height-2)*peaks[col]/top, col+1)
-		}
-	}
-	d.add(`V28z"/></svg>`)
-	label := wording.Thousands(top) + " at once"
-	room := float64(letterWidth * len(label))
-	if from, to := 100*float64(first)/columns, 100*float64(last+1)/columns; from > room {
-		d.add(`<text x="%.2f%%" dx="-6" y="13" text-anchor="end">%s</text>`, from, label)
-	} else if 100-to > room {
-		d.add(`<text x="%.2f%%" dx="6" y="13">%s</text>`, to, label)
-	}
+	return peaks, column(changes[0].at), column(changes[len(changes)-1].at)
 }

@@ -16,7 +16,7 @@ func identifyEach(wanted, all []*alert.Alert) map[*alert.Alert]string {
 	for i, name := range id.differing {
 		id.rank[name] = i
 	}
-	id.divide(wanted, all, nil)
+	id.divide(wanted, all, 0, nil)
 	return id.searches
 }
 
@@ -32,16 +32,16 @@ type identifier struct {
 // for every label would take quadratic time.
 const maxDividingLabels = 4
 
-// divide finds the searches of the wanted alerts, which are among those in alike. All of these agree in the first
-// len(needed) labels, and needed says which of those labels have excluded an alert.
-func (id *identifier) divide(wanted, alike []*alert.Alert, needed []bool) {
-	if len(needed) == min(len(id.differing), maxDividingLabels) {
+// divide finds the searches of the wanted alerts, which are among those in alike. All of these agree in the labels
+// before the index next. needed holds the indexes of those labels that have excluded an alert.
+func (id *identifier) divide(wanted, alike []*alert.Alert, next int, needed []int) {
+	if next == min(len(id.differing), maxDividingLabels) {
 		for _, a := range wanted {
 			id.searches[a] = id.search(a, alike, needed)
 		}
 		return
 	}
-	name := id.differing[len(needed)]
+	name := id.differing[next]
 	wantedBy, alikeBy := make(map[string][]*alert.Alert), make(map[string][]*alert.Alert)
 	for _, a := range wanted {
 		value := a.Labels.Get(name)
@@ -53,14 +53,20 @@ func (id *identifier) divide(wanted, alike []*alert.Alert, needed []bool) {
 		}
 	}
 	for value, part := range alikeBy {
-		id.divide(wantedBy[value], part, append(slices.Clip(needed), len(part) < len(alike)))
+		if len(part) < len(alike) {
+			id.divide(wantedBy[value], part, next+1, append(slices.Clip(needed), next))
+		} else {
+			id.divide(wantedBy[value], part, next+1, needed)
+		}
 	}
 }
 
 // search returns the matchers of a for the labels that are needed so far, and for those that exclude the rest of alike.
-func (id *identifier) search(a *alert.Alert, alike []*alert.Alert, neededSoFar []bool) string {
+func (id *identifier) search(a *alert.Alert, alike []*alert.Alert, neededSoFar []int) string {
 	needed := make([]bool, len(id.differing)+1) // the last stands for a itself, which differs in no label
-	copy(needed, neededSoFar)
+	for _, i := range neededSoFar {
+		needed[i] = true
+	}
 	for _, other := range alike {
 		first := len(id.differing)
 		for name := range a.Labels.Except(other.Labels) {
