@@ -49,8 +49,10 @@ func (u *UI) readOverrideForm(c echo.Context) (*overrideForm, error) {
 // period returns the start and the end that the fields mean at the given time. A start without a date is within
 // the chosen shift.
 func (f *overrideForm) period(now time.Time) (from, until model.Millis) {
-	from = f.parseTime("from", f.From, model.MaxTime(parseMillis(f.Shift).Time(), now), now, walltime.Start)
-	return from, f.parseTime("until", f.Until, model.MaxTime(from.Time(), now), now, walltime.End)
+	zone := f.Now.Location()
+	from = f.parseTime("from", f.From, model.MaxTime(parseMillis(f.Shift).Time(), now).In(zone), now, walltime.Start)
+	zone = walltime.ZoneOf(f.From, zone, now) // a zone that the start names also applies to the end
+	return from, f.parseTime("until", f.Until, model.MaxTime(from.Time(), now).In(zone), now, walltime.End)
 }
 
 // Preview returns lines that say what saving the form would do, or nil if its times are invalid.
@@ -81,13 +83,16 @@ func (f overrideForm) Preview() []string {
 func (f *overrideForm) parseTime(field, text string, from, now time.Time, parse walltime.Parser) model.Millis {
 	wall, err := time.Parse(wallLayout, strings.Replace(text, "T", " ", 1))
 	if err != nil {
-		t, err := parseMoment(text, from.In(f.Now.Location()), now, parse)
+		t, err := parseMoment(text, from, now, parse)
 		if err != nil {
 			f.Problems[field] = problemText(err)
 		}
 		return model.MillisOf(t)
 	}
 	zone := f.Rotation.Config.Location
+	if from.Location().String() != zone.String() { // the link of a shift fills in the end in the rotation's zone
+		f.Problems[field] = "The start names a time zone, so add one here too: " + from.Location().String() + " or " + zone.String() + "."
+	}
 	t := rotation.FirstInstant(wall, zone).In(zone)
 	if t.Format(wallLayout) != wall.Format(wallLayout) {
 		f.Problems[field] = "The clocks in " + zone.String() + " skip this time. The next valid time is " + shiftTime(t) + "."

@@ -60,7 +60,7 @@ func (u *UI) restoreSilence(c echo.Context) error {
 		}
 		return u.savedSilence(id, u.svc.Silences.Create(ctx, access.Caller(ctx), id, want))
 	}, func(s *model.Silence) result {
-		return u.silenceResult(s, zone, buildURL("silence", "id", id), toast{Text: "This silence is active " + describePeriod(s, zone) + "."})
+		return u.silenceResult(s, zone, buildURL("silence", "id", id), toast{Text: "This silence " + describeActive(s, zone) + "."})
 	})
 	if err != nil {
 		return u.showSilenceError(c, err)
@@ -86,7 +86,7 @@ func (u *UI) savedSilence(id string, err error) (*model.Silence, error) {
 func (u *UI) extendSilence(c echo.Context) error {
 	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) {
 		return extendBy(s, c.QueryParam("by"))
-	}, "This silence is active ", true)
+	}, "This silence ", true)
 }
 
 // extendBy returns s with its end moved by a length such as "4h".
@@ -100,17 +100,17 @@ func extendBy(s model.Silence, length string) (model.Silence, error) {
 func (u *UI) skipWindow(c echo.Context) error {
 	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) {
 		return silence.Skip(s, u.now())
-	}, "Skipped. It is active again ", true)
+	}, "Skipped. It ", true)
 }
 
 // renewSilence undoes an extension or a skip, by setting the times in the query.
 func (u *UI) renewSilence(c echo.Context) error {
-	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) { return s, nil }, "This silence is active ", false)
+	return u.moveSilence(c, func(s model.Silence) (model.Silence, error) { return s, nil }, "This silence ", false)
 }
 
 // moveSilence changes the times of a silence. move starts from the times in the query, and not from the
 // current ones, so a repetition arrives at the same times. The query also names the version that was shown.
-// The toast has lead, followed by the new times.
+// The toast has lead, followed by the result of describeActive.
 func (u *UI) moveSilence(c echo.Context, move func(model.Silence) (model.Silence, error), lead string, offersUndo bool) error {
 	ctx := c.Request().Context()
 	current, err := u.svc.Silences.Current(ctx, c.QueryParam("id"))
@@ -143,7 +143,7 @@ func (u *UI) moveSilence(c echo.Context, move func(model.Silence) (model.Silence
 		if s.ID != was.ID {
 			to = buildURL("silence", "id", s.ID)
 		}
-		t := toast{Text: lead + describePeriod(s, zone) + "."}
+		t := toast{Text: lead + describeActive(s, zone) + "."}
 		if offersUndo {
 			t.Undo = undoURL(&was, s)
 		}

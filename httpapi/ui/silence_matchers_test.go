@@ -182,3 +182,19 @@ func TestFormShowsHowItReadTheText(t *testing.T) {
 		newNode().page(t, "/silence-new?"+q.Encode()).expectText("#preview", want)
 	}
 }
+
+func TestSearchWithTooManyHitsAsksForMatchers(t *testing.T) {
+	n, address := mixedGroup()
+	h := n.handler(t)
+	p := parsePage(t, get(h, address+"&q=host0")).follow(h, "Silence")
+	p.expectText("#unlisted", "These 100 alerts are too many to list")
+	p.expectProposed("")
+	form := p.silenceFields()
+	form.Set("comment", "x")
+	if submit(t, h, "/silences", form.Encode()); len(n.silences) > 0 {
+		t.Errorf("the form as it is has saved %s, want nothing", n.silences[0].MatcherText())
+	}
+
+	// The shared labels are enough for the whole group.
+	parsePage(t, get(h, address)).follow(h, "Silence").expectProposed(`alertname="Hot" cluster="k1" severity=~"critical|warning"`)
+}

@@ -29,10 +29,10 @@ func (u *UI) silenceResult(saved *model.Silence, zone *time.Location, to string,
 
 // formResult confirms that the silence form has saved s.
 func (u *UI) formResult(s *model.Silence, zone *time.Location, isEdit bool) result {
-	when := describePeriod(s, zone)
 	if isEdit {
-		return u.silenceResult(s, zone, buildURL("silence", "id", s.ID), toast{Text: "Saved. This silence is active " + when + "."})
+		return u.silenceResult(s, zone, buildURL("silence", "id", s.ID), toast{Text: "Saved. This silence " + describeActive(s, zone) + "."})
 	}
+	when := describePeriod(s, zone)
 	if silence.IsUntilResolved(s) {
 		when = "until resolved, at most " + when
 	}
@@ -77,5 +77,5 @@ func (u *UI) describeState(s *model.Silence, zone *time.Location) string {
 	if s.IsOver(model.MillisOf(u.now())) {
 		return "has expired"
 	}
-	return "is active " + describePeriod(s, zone)
+	return describeActive(s, zone)
 }

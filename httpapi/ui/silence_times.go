@@ -163,7 +163,17 @@ func (b *silenceBody) parseEnd(text string, start time.Time) (time.Time, error) 
 	if b.IsEdit && (walltime.IsTextOf(text, end) || text == lengthText(s) && model.MillisOf(start) == s.StartsAt) {
 		return end, nil
 	}
-	return parseMoment(text, start, b.now, walltime.End)
+	t, err := parseMoment(text, start.In(b.endZone(start.Location())), b.now, walltime.End)
+	return t.In(start.Location()), err
+}
+
+// endZone returns the time zone of an end that names none. If the user has named one in the start, that applies to
+// both. A start that the form has filled in doesn't count, or choosing another zone would have no effect.
+func (b *silenceBody) endZone(chosen *time.Location) *time.Location {
+	if b.Original != nil && walltime.IsTextOf(b.Schedule.Start, b.Original.StartsAt.Time()) {
+		return chosen
+	}
+	return walltime.ZoneOf(b.Schedule.Start, chosen, b.now)
 }
 
 // describePeriod says when s is active as of its last change, as in "for 4 h, until Sat Jan 9 2027 02:00 (UTC+01:00)".
@@ -174,6 +184,14 @@ func describePeriod(s *model.Silence, zone *time.Location) string {
 		text += "from " + start.Format(zonedLayout) + " "
 	}
 	return text + "until " + end.Format(zonedLayout)
+}
+
+// describeActive is like describePeriod, but begins with "is active" or "will be active".
+func describeActive(s *model.Silence, zone *time.Location) string {
+	if s.StartsAt > s.UpdatedAt {
+		return "will be active " + describePeriod(s, zone)
+	}
+	return "is active " + describePeriod(s, zone)
 }
 
 // problemText turns an error into a sentence to show beside a field.

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strings"
 	"sync"
 
 	"github.com/google/uuid"
@@ -138,7 +139,7 @@ func (u *UI) once(next echo.HandlerFunc) echo.HandlerFunc {
 		if r.Method != http.MethodPost || !access.May(r.Context(), access.Operator) {
 			return next(c)
 		}
-		if err := r.ParseForm(); err != nil {
+		if err := parseForm(c); err != nil {
 			return u.showAlertsError(c, fmt.Errorf("%w: %w", errForm, err))
 		}
 		// The buttons of a page share its token, and differ in their URL. Nodes may differ in their prefix.
@@ -163,6 +164,22 @@ func (u *UI) once(next echo.HandlerFunc) echo.HandlerFunc {
 		a.result, _ = c.Get(resultKey).(*result)
 		return err
 	}
+}
+
+// parseForm reads the posted values, and replaces bytes that are not UTF-8, as the JSON API does. Alertmanager's files
+// can't hold them.
+func parseForm(c echo.Context) error {
+	if _, err := c.FormParams(); err != nil {
+		return err
+	}
+	for _, form := range []url.Values{c.Request().Form, c.Request().PostForm} {
+		for _, values := range form {
+			for i, value := range values {
+				values[i] = strings.ToValidUTF8(value, "\uFFFD")
+			}
+		}
+	}
+	return nil
 }
 
 // finish responds to a submission that has succeeded. It redirects, so that a reload sends nothing.

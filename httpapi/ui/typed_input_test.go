@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -167,6 +168,55 @@ func TestHeldAlertsCanBeSilenced(t *testing.T) {
 			if link != "" {
 				n.page(t, "/"+link).expectText("#silence", `instance="h1"`, "1 alert would be silenced")
 			}
+		}
+	}
+}
+
+func TestZoneOfTheStartAppliesToTheEnd(t *testing.T) {
+	start := time.Date(2026, 11, 21, 3, 0, 0, 0, time.UTC)
+	for until, want := range map[string]time.Duration{
+		"23:30": 90 * time.Minute, "2026-11-20 23:30": 90 * time.Minute, "Sat 06:00": 8 * time.Hour, "06:00 Europe/Berlin": 2 * time.Hour,
+	} {
+		n := newNode()
+		form := n.openForm(t, "filter=a%3Db&comment=x")
+		form["start"], form["for"], form["until"] = []string{"Fri 22:00 America/New_York"}, []string{"other"}, []string{until}
+		if s := n.saveForm(t, form); s.StartsAt != model.MillisOf(start) || s.EndsAt != model.MillisOf(start.Add(want)) {
+			t.Errorf("until %s: saved %v to %v, want %v from %v", until, s.StartsAt.Time(), s.EndsAt.Time(), want, start)
+		}
+	}
+
+	const override = "rotation=ops&member=cem&from=Fri+22:00+America/New_York&until="
+	newScheduleNode("").submit(t, "/override", override+"23:30").expectText("#toast", "from Sat Nov 21 04:00 CET until Sat Nov 21 05:30 CET")
+	submit(t, newScheduleNode("").handler(t), "/override", override+"2026-11-28+09:00").expectText("#until-problem", "so add one here too")
+}
+
+func TestPlannedSilenceIsNotCalledActive(t *testing.T) {
+	n := newNode()
+	n.silences = []*model.Silence{{
+		ID: "s1", StartsAt: millis(time.Hour), EndsAt: millis(2 * time.Hour), UpdatedAt: 1, Comment: "x", MatcherSets: matcher("a", "b"),
+	}}
+	submit(t, n.handler(t), "/silences", n.openForm(t, "edit=s1").Encode()).expectText("#toast", "This silence will be active for 1 h, from")
+}
+
+func TestFormsStoreOnlyUTF8(t *testing.T) {
+	const input = "comment=caf%E9"
+	n := newScheduleNode("")
+	n.add("Down severity=critical", "", time.Hour)
+	for target, fields := range map[string]string{
+		"/silences":                   "&matcher=a%3Dcaf%E9&for=1h",
+		"/ack?group=" + n.groupID(0):  "",
+		"/note?group=" + n.groupID(0): "",
+		"/override":                   "&rotation=ops&member=cem&until=2h",
+	} {
+		n.submit(t, target, input+fields)
+	}
+	stored := []string{n.silences[0].Comment, n.silences[0].MatcherText()}
+	for _, kind := range []model.RecordKind{model.RecordAck, model.RecordNote, model.RecordOverride} {
+		stored = append(stored, string(slices.Collect(n.records.Records(kind))[0].Body))
+	}
+	for _, text := range stored {
+		if !strings.Contains(text, "caf\uFFFD") {
+			t.Errorf("stored %q, want a replacement character for the invalid byte", text)
 		}
 	}
 }

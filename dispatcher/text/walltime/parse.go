@@ -71,6 +71,14 @@ func End(text string, start, now time.Time) (time.Time, error) {
 		text, end.Sub(start).Hours(), start.Format("Mon 15:04"), r.withDate(end))
 }
 
+// ZoneOf returns the time zone of the time of day in text. That is zone, unless the text ends with another.
+func ZoneOf(text string, zone *time.Location, now time.Time) *time.Location {
+	if r, err := read(text, zone, now); err == nil && r.zone != nil {
+		return r.zone
+	}
+	return zone
+}
+
 // NeedsZone reports whether text has a time on a wall clock, unlike a duration or a time in RFC 3339 format.
 func NeedsZone(text string) bool { return slices.ContainsFunc(splitWords(text), isClock) }
 
