@@ -70,9 +70,12 @@ func TestFailingIntegrationBanner(t *testing.T) {
 	n := newNode()
 	n.status.Node.Warnings = []string{"see `tocsin deliveries`"}
 	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "pagerduty/3c", Since: model.At(now.Add(-time.Hour)), Warning: n.status.Node.Warnings[0]}}
-	n.page(t, "/silences").expectText("warn", "Notifications to PagerDuty of team have been failing since 01:03 UTC. See")
+	// Without retries, a test may have passed that this node does not know of.
+	n.page(t, "/silences").expectText("warn", "The last notification to PagerDuty of team failed. See")
+	n.entries = []*model.Entry{{Key: model.DeliveryKey{Receiver: "team", Integration: "pagerduty/3c"}, Attempt: 1}}
+	n.page(t, "/silences").expectText("warn", "Notifications to PagerDuty of team have been failing since 01:03 UTC. Firing")
 	n.status.Node.Failing[0].Node = "b"
-	n.page(t, "/silences").expectText("warn", "since 01:03 UTC. The last attempt was on b. See")
+	n.page(t, "/silences").expectText("warn", "since 01:03 UTC. The last attempt was on b. Firing")
 
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
 	group := n.groups[0].LedgerKey

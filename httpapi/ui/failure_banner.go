@@ -19,7 +19,7 @@ import (
 
 // failureNotice is the banner for a failing integration: "<Lead> since <Since>. <Text>". Kind is
 // "crit" if a critical alert is affected, and otherwise "warn".
-// Since is zero in a banner for several integrations.
+// Since is zero if Lead is a whole sentence.
 type failureNotice struct {
 	Kind, Lead, Text, Link string
 	Since                  time.Time
@@ -106,7 +106,7 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 				out = append(out, failureNotice{
 					Kind: "warn",
 					Lead: name + " has passed a test",
-					Text: "Waiting notifications are being retried.",
+					Text: "Waiting notifications are retried now, unless a request still hangs. They then follow at its deadline.",
 					Link: n.Link,
 				})
 			}
@@ -121,6 +121,8 @@ func (u *UI) failureNotices(failing []model.FailingIntegration) (out []failureNo
 		}
 		if len(retrying) > 0 {
 			n.Text += u.describeFallback(&running, f.Receiver, retrying) + "Firing alerts are retried."
+		} else { // without retries, this node cannot tell whether the receiver has been repaired
+			n.Lead, n.Since = "The last notification to "+name+" failed", time.Time{}
 		}
 		out = append(out, n)
 	}

@@ -10,6 +10,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/service/tally"
 	"tocsin/dispatcher/service/why"
+	"tocsin/dispatcher/text/wording"
 	"tocsin/fsm/model"
 )
 
@@ -122,11 +123,11 @@ func (vb *viewBuilder) addUndelivered(f *failure, u *dispatcher.Undelivered) {
 
 func (vb *viewBuilder) describeReached(u *dispatcher.Undelivered) string {
 	var names []string
-	for i := range u.Reached {
-		if key := u.Reached[i].Key; key.Receiver == u.Key.Receiver {
-			names = append(names, vb.integrationName(key.Receiver, key.Integration))
+	for _, o := range slices.Concat(u.Reached, vb.reachedByOtherRoutes(u)) {
+		if o.Key.Receiver == u.Key.Receiver {
+			names = wording.AppendNew(names, vb.integrationName(o.Key.Receiver, o.Key.Integration))
 		} else {
-			names = append(names, clip(vb.fullIntegrationName(key)))
+			names = wording.AppendNew(names, clip(vb.fullIntegrationName(o.Key)))
 		}
 	}
 	switch {
@@ -136,9 +137,37 @@ func (vb *viewBuilder) describeReached(u *dispatcher.Undelivered) string {
 		return "an earlier notification was delivered"
 	case len(u.NextFiring) == 0 && u.Due:
 		return "has ended"
+	case u.HasResolvedAlert(vb.now) && vb.takesSeveralRoutes(u.Group):
+		return "" // the other groups no longer know of an alert that has ended
 	default:
 		return "reached no one"
 	}
+}
+
+// reachedByOtherRoutes returns the outlooks of other groups whose integration knows of an alert that u has yet to deliver.
+func (vb *viewBuilder) reachedByOtherRoutes(u *dispatcher.Undelivered) (reached []dispatcher.Outlook) {
+	isWaiting := func(a dispatcher.GroupedAlert) bool { return len(a.Receivers) > 1 && u.NextFiring.Has(a.Alert.Hash) }
+	for i := range vb.groups {
+		g := &vb.groups[i]
+		if g.Receiver == u.Group.Receiver || !slices.ContainsFunc(g.Alerts, isWaiting) {
+			continue
+		}
+		outlooks := vb.ui.svc.Dispatcher.Outlook(g)
+		for _, e := range vb.ui.svc.Dispatcher.Escalations(g) {
+			outlooks = append(outlooks, e.Outlooks...)
+		}
+		for _, o := range outlooks {
+			if slices.ContainsFunc(o.Known, u.NextFiring.Has) {
+				reached = append(reached, o)
+			}
+		}
+	}
+	return reached
+}
+
+func (vb *viewBuilder) takesSeveralRoutes(g *dispatcher.GroupView) bool {
+	routes := vb.running().Routes
+	return routes != nil && slices.ContainsFunc(g.Alerts, func(a dispatcher.GroupedAlert) bool { return len(routes.Match(a.Alert.Labels)) > 1 })
 }
 
 func (vb *viewBuilder) fullIntegrationName(key model.DeliveryKey) string {

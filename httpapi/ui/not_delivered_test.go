@@ -97,3 +97,18 @@ func TestChangedDestinationWarnsOnlyOfEndedAlerts(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherRoutesCountAsReached(t *testing.T) {
+	n := nodesDown()
+	n.alsoRoute(0, "central", 1) // it has other alerts, so the groups don't share a row
+	hash := n.groups[0].Alerts[0].Alert.Hash
+	n.outlook["team"] = []dispatcher.Outlook{{Integration: "slack/1a2b", Failures: 1, NextFiring: model.NewAlertSet(hash)}}
+	n.page(t, "/notifications").expectText("groups", "reached no one") // central knows only of other alerts
+
+	central := &n.outlook["central"][0]
+	central.Key, central.Known = model.DeliveryKey{Receiver: "central", Integration: central.Integration}, model.NewAlertSet(hash)
+	n.page(t, "/notifications").expectText("groups", "reached PagerDuty of central")
+	if got := text(n.page(t, "/").all("#groups")[0]); !strings.Contains(got, "Slack of team failed") || strings.Contains(got, "No one") {
+		t.Errorf("the rows say %q, want the failure, without a claim that no one was reached", got)
+	}
+}

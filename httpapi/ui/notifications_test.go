@@ -150,7 +150,7 @@ func TestBannerAfterAPassedTest(t *testing.T) {
 	n.add("Down severity=critical", "Nobody can pay", time.Hour)
 	n.status.Node.Failing = []model.FailingIntegration{{Receiver: "team", Integration: "slack/1a2b", Since: model.At(now), PassedTest: true}}
 	n.entries = []*model.Entry{{Key: model.DeliveryKey{Receiver: "team", Integration: "slack/1a2b", Group: n.groups[0].LedgerKey}, Attempt: 3}}
-	n.page(t, "/notifications").expectText("warn", "Slack of team has passed a test. Waiting notifications are being retried.")
+	n.page(t, "/notifications").expectText("warn", "Slack of team has passed a test. Waiting notifications are retried now, unless a request still hangs.")
 	n.entries = nil
 	if got := text(n.page(t, "/notifications").all("#banner")[0]); got != "" {
 		t.Errorf("after the retry: banner = %q, want none", got)

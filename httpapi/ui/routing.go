@@ -29,10 +29,17 @@ type routingBody struct {
 	Matches         []routeMatch
 	// MutedBy describes the silences and the inhibition that mute the test alert on every route.
 	MutedBy []mute
-	Root    *routeNode
+	// DroppedBy names the team whose max_alerts would drop the test alert, or is empty.
+	DroppedBy string
+	Root      *routeNode
 	// Omitted counts the routes that the tree lacks.
 	Omitted int
 	Rules   []ruleRow
+}
+
+// NotifiesSomebody reports whether any of the matching routes leads to an integration.
+func (b routingBody) NotifiesSomebody() bool {
+	return slices.ContainsFunc(b.Matches, func(m routeMatch) bool { return m.To != "" || m.Escalated != "" })
 }
 
 // mute names something that mutes an alert. URL leads to it.
@@ -85,7 +92,7 @@ func (u *UI) getRouting(c echo.Context) error {
 			b.Problem = err.Error()
 		} else {
 			matched = running.Routes.Match(ls)
-			b.MutedBy = vb.mutes(ls)
+			b.MutedBy, b.DroppedBy = vb.mutes(ls), vb.droppingTeam(ls)
 		}
 	}
 	for _, r := range matched {
@@ -165,6 +172,19 @@ func (vb *viewBuilder) mutes(ls alert.Labels) (all []mute) {
 		all = append(all, mute{"silence " + id[:min(len(id), 8)], buildURL("silence", "id", id)})
 	}
 	return all
+}
+
+// droppingTeam returns the team whose limit would drop a new alert with the labels now, or "".
+func (vb *viewBuilder) droppingTeam(ls alert.Labels) string {
+	if r, ok := vb.ui.svc.Alerts.Get(ls.Hash()); ok && !r.Load().Resolved(vb.now) {
+		return "" // it has its place already
+	}
+	limits := vb.ui.svc.Teams().Limits()
+	i := slices.IndexFunc(limits, func(l alert.TeamLimit) bool { return l.Owns(ls) })
+	if i < 0 || !slices.Contains(vb.ui.svc.Alerts.FullTeams(vb.now), limits[i].Name) {
+		return ""
+	}
+	return limits[i].Name
 }
 
 // routeTree builds the nodes of the routing tree.

@@ -12,6 +12,7 @@ import (
 	amcommon "github.com/prometheus/alertmanager/config/common"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -247,4 +248,31 @@ func TestConfigurationNamesWhatItCompares(t *testing.T) {
 		t.Errorf("the oldest listed version adds %d lines, want 1", len(added))
 	}
 	p.follow(n.handler(t), "Show older versions").expectText("versions", "ago 3 No comment")
+}
+
+func TestRoutingGivesOneAnswerForSeveralRoutes(t *testing.T) {
+	n := newNode()
+	n.loadRoutes(t, "route: {receiver: team, routes: [{receiver: team, matchers: [a=b], continue: true}, {receiver: audit}]}")
+	p := n.page(t, "/routing?labels=a%3Db")
+	p.expectText("#answer", "Slack of team is notified", "route leads to receiver audit, which has no integrations")
+	if strings.Contains(p.body, "No one is notified") {
+		t.Error("the answer also says that no one is notified")
+	}
+}
+
+func TestRoutingSaysThatAFullTeamDropsTheAlert(t *testing.T) {
+	n := newTeamNode(t)
+	n.loadRoutes(t, "route: {receiver: team}")
+	n.teams["db"].MaxAlerts, n.teams["web"].MaxAlerts = 1, 1
+	n.store.SetTeamLimits(now, n.teams.Limits())
+	firing := *n.groups[0].Alerts[0].Alert
+	firing.EndsAt = now.Add(time.Minute).UnixNano()
+	n.store.Put(now, []alert.Alert{firing})
+	for labels, want := range map[string]string{
+		"Other team=db":                      "dropped now, because team db has reached its max_alerts. Otherwise, Slack of team would be notified",
+		"Other team=web":                     "Slack of team is notified",
+		"DiskFull severity=critical team=db": "Slack of team is notified",
+	} {
+		n.view("web", "/routing?labels="+url.QueryEscape(labels)).expectText("#answer", want)
+	}
 }

@@ -24,9 +24,13 @@ func (ex *Explainer) Verdict(g *Group) timeline.Verdict {
 
 // completeVerdict turns the verdict for a group's own receiver into that for the group.
 func (ex *Explainer) completeVerdict(g *Group, own timeline.Verdict) timeline.Verdict {
+	hasOtherRoutes := len(g.Lead.Receivers) > 1
+	if hasOtherRoutes { // they may have reached somebody
+		own.Summary = strings.TrimPrefix(own.Summary, noOneReached)
+	}
 	v := own
 	switch {
-	case own.Summary == noOneNotified && escalation.Escalates(g.View.Stages):
+	case own.Summary == noOneNotified && (hasOtherRoutes || escalation.Escalates(g.View.Stages)):
 		v = ex.withEscalation(g, timeline.Verdict{Summary: "Receiver " + g.View.Receiver + " has no integrations"})
 	case own.Failed || own.TimeSuffix != "": // otherwise the first notification is still to come
 		v = ex.withEscalation(g, own)
