@@ -46,7 +46,7 @@ func TestLargeGroupHasASearch(t *testing.T) {
 	}
 	id := model.GroupID("team", n.groups[0].LedgerKey)
 	p := n.page(t, "/group?id="+id)
-	p.expectText("find", "and 70 more")
+	p.expectText("<article>", "and 70 more")
 	form := url.Values{}
 	for _, input := range p.all("<input>") {
 		form.Set(attr(input, "name"), cmp.Or(attr(input, "value"), "host119"))

@@ -47,6 +47,7 @@ type alertQuery struct {
 	// isWall selects the rows of the wall board. It cannot scroll, so acknowledged groups follow all other
 	// firing ones, not only those of their severity.
 	isWall bool
+	kept   keptRows
 
 	pattern  *regexp.Regexp
 	words    []string
@@ -61,7 +62,7 @@ const anyState = "any"
 func parseAlertQuery(q url.Values) *alertQuery {
 	a := &alertQuery{Receiver: q.Get("receiver"), Team: q.Get("team"), Severity: q.Get("severity"), State: q.Get("state"), By: q.Get("by")}
 	a.Page, _ = strconv.Atoi(q.Get("page"))
-	a.IsUnfolded = q.Get("unfold") != ""
+	a.IsUnfolded, a.kept = q.Get("unfold") != "", parseKeptRows(q)
 	a.Text = strings.TrimSpace(strings.Join(append([]string{q.Get("q")}, q["filter"]...), " "))
 	if re, err := match.CompileRegexp(a.Receiver); err == nil {
 		a.pattern = re
@@ -235,8 +236,9 @@ func (a *alertQuery) filterByState(views []dispatcher.GroupView) []dispatcher.Gr
 		return views
 	}
 	return filterAlerts(views, func(x *dispatcher.GroupedAlert) bool {
+		isKept, _ := a.keptAlert(x)
 		hasState := a.State == anyState || why.StateOf(x) == cmp.Or(a.State, why.Firing)
-		return hasState && (a.Severity == "" || why.SeverityOf(x).String() == a.Severity)
+		return (hasState || isKept && a.State == "") && (a.Severity == "" || why.SeverityOf(x).String() == a.Severity)
 	})
 }
 

@@ -66,7 +66,7 @@ func TestSearchWithoutAMatchKeepsTheGroup(t *testing.T) {
 	for search, want := range map[string]string{"nobody": "", "81C": "", `instance="host`: "Invalid matcher"} {
 		n, address := mixedGroup()
 		p := n.page(t, address+"&q="+url.QueryEscape(search))
-		p.expectText("<article>", "Critical firing since", "No alert of this group matches", want, "The group has 119 alerts. Show all")
+		p.expectText("<article>", "Critical firing since", "No alert of this group matches", want, "The group has 119 alerts. Show the group")
 		p.expectNone("Not firing", "Acknowledge", "Silence")
 		if got := p.silenceFields().Get("q"); got != search {
 			t.Errorf("the search box holds %q, want %q", got, search)

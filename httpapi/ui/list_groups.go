@@ -42,7 +42,7 @@ func (u *UI) ListGroups(c echo.Context) error {
 		isSilenced, isInhibited := len(x.Status.SilencedBy) > 0, len(x.Status.InhibitedBy) > 0
 		return (active || isSilenced || isInhibited) && (silenced || !isSilenced) && (inhibited || !isInhibited)
 	})
-	entries := a.entries(vb.sortByUrgency(a.list(chosen), false))
+	entries := a.entries(vb.sortByUrgency(a, a.list(chosen)))
 	out := make([]apitypes.GroupRow, len(entries))
 	for i, r := range vb.rows(a, entries) {
 		out[i] = vb.groupRow(&r, entries[i])

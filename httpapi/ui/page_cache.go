@@ -147,6 +147,7 @@ func (m *renderedPage) withUser(user string) *renderedPage {
 	named := bytes.Replace(m.tail[footer:], []byte(userPlaceholder), []byte(html.EscapeString(user)), 1)
 	page := *m
 	page.tail = slices.Concat(m.tail[:footer], named)
+	page.etag = computeETag([]byte(m.etag + user)) // somebody else may have signed in from another tab
 	return &page
 }
 

@@ -108,7 +108,7 @@ func TestTabsShareALargeGroup(t *testing.T) {
 			var browsers sync.WaitGroup
 			for range tabs {
 				browsers.Go(func() {
-					if w := get(h, target); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), " more</span>") {
+					if w := get(h, target); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), " more</p>") {
 						t.Errorf("GET %s = %d, want 200 and the table of the group", target, w.Code)
 					}
 				})

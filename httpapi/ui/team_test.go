@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"cmp"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -78,7 +79,7 @@ access:
   proxy: {from: [192.0.2.1], user_header: X-User}
   grants: [{role: operator, team: db}, {role: operator, team: web}]`)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Header.Set("X-User", "ann")
+		r.Header.Set("X-User", cmp.Or(r.Header.Get("X-User"), "ann"))
 		n.handler.ServeHTTP(w, r)
 	})
 }
@@ -255,4 +256,13 @@ func TestUserOfAProxyIsNotAskedToSignIn(t *testing.T) {
 	if link := p.link("Sign in"); link != "" {
 		t.Errorf("the page links to %s", link)
 	}
+}
+
+func TestSharedPageChangesWithItsUser(t *testing.T) {
+	h := newTeamNode(t).asMemberOfBoth()
+	etag := get(h, "/").Header().Get("ETag")
+	if got := get(h, "/", "If-None-Match", etag).Code; got != http.StatusNotModified {
+		t.Errorf("for the same user: GET / = %d, want 304", got)
+	}
+	parsePage(t, get(h, "/", "If-None-Match", etag, "X-User", "bob")).expectText("#user", "signed in as bob")
 }

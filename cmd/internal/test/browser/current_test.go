@@ -96,6 +96,16 @@ func TestRevokedTokenSignsOut(t *testing.T) {
 	p.awaitText("header", "Sign in")
 }
 
+func TestSignInFromAnotherTab(t *testing.T) {
+	t.Parallel()
+	n := startTeamNode(t)
+	p := openTab(t, siteURL(t, n)+"/")
+	p.signInAsAdmin(n)
+	// Tabs share their cookies, so this request stands for the form in another tab.
+	p.eval(fmt.Sprintf(`fetch("sign-in", {method: "POST", body: new URLSearchParams({token: %q})}).then(() => "")`, createAdminToken(t, n, "ann")))
+	p.awaitText("footer", "signed in as ann")
+}
+
 // startHostsNode starts a node with one group of four alerts.
 func startHostsNode(t *testing.T) *testkit.Node {
 	t.Helper()

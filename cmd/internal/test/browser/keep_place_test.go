@@ -16,6 +16,7 @@ import (
 
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"tocsin/cmd/internal/test/testkit"
 )
@@ -27,7 +28,7 @@ var keepPlaceScript string
 type liveView struct{ address, before, after string }
 
 // TestUpdatesKeepTheUsersPlace records each live view before and after rows are added at the top. It replays that
-// update in both directions, once for each kind of field and link.
+// update in both directions, once for each kind of field and link. It then takes rows that are in use past the limits.
 func TestUpdatesKeepTheUsersPlace(t *testing.T) {
 	t.Parallel()
 	n := startRotationNode(t, time.Now().Add(-time.Hour))
@@ -97,6 +98,52 @@ func TestUpdatesKeepTheUsersPlace(t *testing.T) {
 			t.Errorf("%s:\n%s", v.address, problems)
 		}
 	}
+
+	post("Slow", "warning", 0)
+	const row, line = `[...document.querySelectorAll(".sec .row")].find(e => e.innerText.includes("Slow"))`,
+		`[...document.querySelectorAll(".each tr")].find(e => e.innerText.includes("db0 "))`
+	inUse := map[string]*tab{
+		"row":  focusRow(t, siteURL(t, n)+"/", row),
+		"line": focusRow(t, siteURL(t, n)+group, line),
+		"pane": focusRow(t, siteURL(t, n)+views[1].address, line),
+	}
+	var hosts []int
+	for i := range 55 {
+		hosts = append(hosts, i+1)
+		post(fmt.Sprint("Newer", i), "warning", 1)
+	}
+	post("Down", "warning", hosts...)
+	for name, p := range inUse {
+		p.await(name+": the list is cut", `document.querySelector(inUse.matches("tr") ? "[data-id=more]" : "[rel=next]")`)
+		p.expectRowInUse(name + ", beyond the limit")
+	}
+	n.MustSilence(t, testkit.NewSilence("instance", "db0", time.Hour))
+	for name, p := range inUse {
+		p.await(name+": the row is marked as silenced", `/silenced/i.test(inUse.textContent) || !inUse.isConnected`)
+		p.expectRowInUse(name + ", silenced")
+	}
+	list := inUse["row"]
+	list.eval(`window.above = inUse.previousElementSibling; ""`)
+	list.press("k")
+	list.await("k goes to the row above", `above.contains(document.activeElement)`)
+	list.await("the row joins the muted ones once it is left", `inUse.closest("#sec-held")`)
+}
+
+// focusRow opens a view, and focuses the row that a JavaScript expression finds. The page then has it as inUse.
+func focusRow(t *testing.T, address, row string) *tab {
+	t.Helper()
+	p := openTab(t, address)
+	p.awaitElement("html.on")
+	p.await("the row is listed", "window.inUse = "+row)
+	p.eval(`inUse.querySelector("a").focus(); ""`)
+	return p
+}
+
+func (p *tab) expectRowInUse(when string) {
+	p.t.Helper()
+	if !p.isTrue(`inUse.contains(document.activeElement) && inUse.checkVisibility() && !inUse.closest("#sec-held")`) {
+		p.t.Fatalf("%s: the row has lost its place or the focus; page text:\n%s", when, p.innerText("main"))
+	}
 }
 
 // expectNoOtherLiveView fails if the table of routes has a live view that is not among the given ones.
@@ -163,6 +210,34 @@ func TestKeysDoNothingOnceTheFocusIsRemoved(t *testing.T) {
 	p.awaitText("article", "Not firing any more")
 	p.press("jn")
 	p.awaitText("#toast", "that key did nothing")
+}
+
+// TestKeysDoNothingAfterTheRowHasEndedMeanwhile closes what was opened from a row that is gone by then.
+func TestKeysDoNothingAfterTheRowHasEndedMeanwhile(t *testing.T) {
+	t.Parallel()
+	n := startHostsNode(t)
+	opened := map[string]struct{ key, selector string }{
+		"Sheet": {"s", "dialog.sheet[open]"}, "Help": {"?", "dialog.keys[open]"}, "Pane": {"\r", "#pane article"},
+	}
+	tabs := make(map[string]*tab)
+	for name, c := range opened {
+		postCritical(n, name)
+		p := focusRow(t, siteURL(t, n)+"/", fmt.Sprintf(`[...document.querySelectorAll(".row")].find(e => e.innerText.includes(%q))`, name))
+		p.press(c.key)
+		p.awaitElement(c.selector)
+		if name == "Pane" {
+			p.focus("#pane [data-shut]")
+		}
+		tabs[name] = p
+		n.PostAlerts(testkit.A("alertname", name, "severity", "critical").From(-2).To(-1).API(time.Now()))
+	}
+	for name, p := range tabs {
+		p.await(name+": the row is gone", "!inUse.isConnected")
+		p.press(kb.Escape)
+		p.await(name+" is closed", fmt.Sprintf("!document.querySelector(%q)", opened[name].selector))
+		p.press("a")
+		p.awaitText("#toast", "that key did nothing")
+	}
 }
 
 // TestKeysDoNothingAfterAFailover goes on typing a search after the page has moved to another node.
