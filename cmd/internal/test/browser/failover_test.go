@@ -40,7 +40,7 @@ func TestNodeDies(t *testing.T) {
 	p.write("dialog [name=comment]", "being replaced\r")
 	p.awaitText("#toast", "Silenced for 4 h")
 	p.awaitText("#pane", "being replaced")
-	p.click("#sec-held summary")
+	p.awaitElement("#sec-crit .held") // it stays, because it is open
 
 	serving.Kill()
 	p.await("the page is marked stale", `document.querySelector("html.stale #live")`)
