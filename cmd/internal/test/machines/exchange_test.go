@@ -80,7 +80,7 @@ func TestExchangeOnlyTheProgram(t *testing.T) {
 	if out, code := s.m.try("tocsin migrate back"); code == 0 {
 		t.Errorf("migrate back succeeds, although the service runs Tocsin:\n%s", out)
 	}
-	follow(readRecipe(t, "migrating", "Bring the program back", 1).blocks[0], s.m)
+	follow(readRecipe(t, "migrating", "Bring the program back", 2).blocks[0], s.m)
 	s.exchange(alertmanager)
 	s.page("Back")
 	s.deploy("third")
