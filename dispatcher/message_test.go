@@ -1,6 +1,7 @@
 package dispatcher_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/alert/alerttest"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -156,4 +158,38 @@ func TestPushNamesEachNewRule(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Alertmanager has dropped the end of b during its silence, so that end must not take the place of c within max_alerts.
+// The end of a is news, and keeps its place.
+func TestOldMutedEndStaysSpareAfterAFailure(t *testing.T) {
+	withCluster(t, 1, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
+		tc.fire("a", "b")
+		tc.silences.put("s", "b", tc.t0.Add(10*sec), tc.t0.Add(5*minute))
+		tc.sleepUntil(30 * sec)
+		tc.fire("d")
+		tc.sleepUntil(90 * sec)
+		tc.resolve("b")
+		tc.sleepUntil(290 * sec)
+		tc.resolve("a")
+		tc.fire("c")
+		var spare []string
+		tc.nodes[0].respond = func(_ context.Context, _ int, m *notify.Message) notify.Result {
+			if time.Since(tc.t0) < 8*minute {
+				return notify.Result{Err: errRefused, Retryable: true, Status: http.StatusServiceUnavailable}
+			}
+			for _, a := range m.Alerts {
+				if a.Spare {
+					spare = append(spare, a.Alert.Name())
+				}
+			}
+			return notify.Result{}
+		}
+		tc.clearNotifications()
+		tc.sleepUntil(12 * minute)
+		tc.expectMessages("hook firing c,d resolved a,b")
+		if want := []string{"b"}; !slices.Equal(spare, want) {
+			tc.t.Errorf("the spare alerts are %v, want %v", spare, want)
+		}
+	})
 }

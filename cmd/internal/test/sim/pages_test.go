@@ -8,7 +8,7 @@ import (
 // This file checks I36. It treats the receivers as a service that keeps an incident for each alert, and pages only when
 // it opens one. The dispatcher's TestNightsWithoutQuorum compares such pages with those of Alertmanager.
 
-// maxMessagesPerInterval allows two ticks at the ends of a group_interval, each with a held resolution and a firing.
+// maxMessagesPerInterval allows two ticks at the ends of a group_interval, each with a held end and a firing.
 const maxMessagesPerInterval = 4
 
 // checkRate checks that a node sends only a few messages for a group within a group_interval, with or without a quorum.
