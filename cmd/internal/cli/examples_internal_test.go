@@ -16,10 +16,14 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// TestDocumentedCommandsParse checks every command and flag in the README and the help topics against the
-// command tree.
+// TestDocumentedCommandsParse checks every command and flag in the README, the upgrade steps and the help topics
+// against the command tree.
 func TestDocumentedCommandsParse(t *testing.T) {
 	readme, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	upgrading, err := os.ReadFile("../../../.github/UPGRADING.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,9 +31,9 @@ func TestDocumentedCommandsParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, topic := range append(topics, docs.Topic{Name: "README", Text: string(readme)}) {
+	for _, topic := range append(topics, docs.Topic{Name: "README", Text: string(readme)}, docs.Topic{Name: "UPGRADING", Text: string(upgrading)}) {
 		checker := newExampleChecker()
-		if topic.Name == "changelog" {
+		if topic.Name == "UPGRADING" {
 			checker.flags = append(checker.flags, removedFlags...)
 		}
 		for _, err := range checker.check(topic.Text) {
@@ -94,7 +98,7 @@ func TestExampleCheckerIsStricterInBlocks(t *testing.T) {
 var (
 	// foreignFlags are the flags of Prometheus and Helm that the manual names without their command.
 	foreignFlags = []string{"rules.alert.resend-delay", "set", "set-file", "reuse-values", "reset-then-reuse-values"}
-	// removedFlags are the flags that no command has anymore. Only the changelog may name them.
+	// removedFlags are the flags that no command has anymore. Only the upgrade steps may name them.
 	removedFlags = []string{"save-silences"}
 	// namers are the programs that take "tocsin" as the name of a service, user, group or release. After any other
 	// program, the word counts as the binary, so a new way to run it is checked without a change here.
