@@ -572,9 +572,23 @@ func (sim *simulation) checkOrder(r *receiver, rec receipt, s alertState, b beli
 	if !s.firing && t.firing && t.posting && time.Since(t.changedAt) > maxDelay && time.Since(since) > maxDelay+alertTTL {
 		sim.violate("I17", "%s resolved %s, which its source has posted as firing since %v: %s", rec.from.name, s.alert, since.Sub(sim.startTime), rec)
 	}
+	if !s.firing && (rec.degraded || b.degraded) && rec.from != b.from && r.hasHeldEnd(rec) {
+		// The sender may not know that another node has already notified the next firing. It also waits for its turn.
+		maxDelay += groupInterval + time.Duration(sim.schedule.Nodes-1)*peerTimeout
+	}
 	if s.seq < b.seq && time.Since(b.at) > maxDelay && time.Since(since) > time.Since(b.at)+maxDelay {
 		sim.violate("I17", "%s notified %s #%d after #%d: %s", rec.from.name, s.alert, s.seq, b.seq, rec)
 	}
+}
+
+// hasHeldEnd reports whether a notification resolves an alert that has timed out, and has fired again since. A timeout
+// keeps the number of the firing state. The caller must hold r.mu.
+func (r *receiver) hasHeldEnd(rec receipt) bool {
+	return slices.ContainsFunc(rec.states, func(s alertState) bool {
+		src, asFiring := r.sim.sourceOf(s.alert), alertState{alert: s.alert, firing: true, seq: s.seq}
+		hasTimedOut := !s.firing && slices.ContainsFunc(r.receipts, func(prev receipt) bool { return slices.Contains(prev.states, asFiring) })
+		return hasTimedOut && src != nil && src.state().seq > s.seq
+	})
 }
 
 // hadRecentFault reports whether m has a local fault or had one within the last second. Its
