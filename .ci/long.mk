@@ -1,5 +1,5 @@
 # Long tests and measurements, which make test-all omits.
-.PHONY: vet-macos race-full sim-scenarios replay-pages firings neglect mutants test-kubernetes chaos soak bench microbench vulncheck cover
+.PHONY: vet-macos race-full sim-scenarios compare replay-pages firings neglect mutants test-kubernetes chaos soak bench microbench vulncheck cover
 
 vet-macos: ## Run go vet on all code and tests as they compile for macOS
 	GOOS=darwin GOARCH=arm64 go vet ./...
@@ -11,6 +11,10 @@ sim-scenarios: SIM_RUNS = 25
 sim-scenarios: ## Simulate on-call, the faults of one node, several sites and StatefulSets, each with SIM_RUNS (25) seeds
 	$(SIM_BUILD) -o bin/sim.test
 	bin/sim.test -test.skip 'TestSimulation|TestRepeats|TestMutants' -test.parallel $(CPUS) -sim.first=$(SIM_FIRST) -sim.runs=$(SIM_RUNS)
+
+compare: ## Compare the messages of Tocsin and Alertmanager in SIM_RUNS (500) random scenarios of each kind, from seed SIM_FIRST (1)
+	$(GOTEST) -timeout 90m ./dispatcher -run '^Test(Pages|Differential|NightsWithoutQuorum)$$' \
+		$(foreach test,pages differential nights,-$(test).first=$(SIM_FIRST) -$(test).runs=$(SIM_RUNS))
 
 replay-pages: SEED = 0
 replay-pages: ## Play one SEED (0) of TestPages so that it repeats exactly, and print the messages

@@ -18,6 +18,7 @@ jobs:
           - sim SIM_RUNS=5000
           - sim SIM_RUNS=5000 SIM_MENU=
           - sim-scenarios
+          - compare SIM_RUNS=1000
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
