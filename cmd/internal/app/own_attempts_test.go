@@ -74,3 +74,27 @@ func TestDeliveryWithoutAQuorumEndsAFailure(t *testing.T) {
 		n.expectText(t, whyDownPath, "!are failing", "!tried again")
 	})
 }
+
+// Without a quorum, only the node that sent a test knows that it has passed.
+func TestOtherNodesDoNotClaimThatARepairedReceiverStillFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, 3)
+		n := tc.nodes[0]
+		tc.isolate()
+		tc.receiver.RespondWith(http.StatusUnauthorized)
+		body := fmt.Sprintf(`[{"labels":{"alertname":"Down"},"startsAt":%q,"endsAt":"2100-01-01T00:00:00Z"}]`, time.Now().Format(time.RFC3339))
+		n.mustDo(t, http.MethodPost, "/api/v2/alerts", body)
+		time.Sleep(2 * time.Minute)
+		n.silenceNow(t, "Down")
+		time.Sleep(time.Minute)
+		tc.receiver.RespondWith(0)
+		n.mustDo(t, http.MethodPost, "/api/tocsin/v1/receivers/team/test", "{}")
+
+		tc.net.Heal()
+		time.Sleep(time.Minute)
+		n.expectText(t, "/notifications", "!have been failing", "!The last notification to")
+		for _, other := range tc.nodes[1:] {
+			other.expectText(t, "/notifications", "!have been failing", "The last notification to Webhook of team failed")
+		}
+	})
+}

@@ -39,7 +39,7 @@ type Example struct {
 
 // exampleLine matches a line that runs tocsin, controls its service or moves its data. Its group is
 // the command.
-var exampleLine = regexp.MustCompile(`^(?:\$ )?(?:kubectl .* -- |docker .*exec \S+ )?` +
+var exampleLine = regexp.MustCompile(`^(?:\$ )?(?:kubectl .* -- |docker .*exec (?:-T )?\S+ )?` +
 	`((?:sudo )?(?:(?:\./)?tocsin .*?|systemctl .* tocsin|mv /var/lib/tocsin .*?))(?: +#.*)?$`)
 
 // Examples returns the command lines in a piece of code that run tocsin, control its service or
