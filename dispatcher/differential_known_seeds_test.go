@@ -45,9 +45,14 @@ var knownNightSeeds = knownSeeds{
 	// A returning node notifies another alert of the group first. Its message supersedes the note of a held end, so a
 	// service with a ticket for each alert misses the next firing.
 	80544: `the incident "a30" from 631s`,
+	81407: `the incident "a10" from 1559s`,
+	81635: `the incident "a10" from 776s`,
 	// A rejoining node gets an alert's end from a peer while it still judges alerts as of its last post. So it notifies
 	// the alert as firing, and the next firing, a minute later, gets no message.
-	80841: `from 1573s pages only`,
+	80841: "from 1573s pages only",
+	81595: "from 1116s pages only",
+	// An isolated node opens an incident, and stops while the alert still fires. No other node learns of the incident.
+	81470: "from 1448s pages only",
 }
 
 func (k knownSeeds) seeds() []uint64 { return slices.Sorted(maps.Keys(k)) }
