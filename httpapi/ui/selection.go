@@ -29,6 +29,8 @@ type selection struct {
 	// earlier leaves out the alerts that started after the newest one that was shown. It equals
 	// alerts unless changed is set.
 	earlier []*dispatcher.GroupedAlert
+	// current holds the alerts that a new rendering would show, whether or not they were seen.
+	current []*dispatcher.GroupedAlert
 	// query is the search, if there is only one.
 	query *alertQuery
 	// changed is set if the alerts that were shown can no longer be identified. In that case,
@@ -51,6 +53,7 @@ func (vb *viewBuilder) selectAlerts(ctx context.Context, q url.Values) selection
 			s := vb.selectRow(ctx, one)
 			all.alerts = append(all.alerts, s.alerts...)
 			all.earlier = append(all.earlier, s.earlier...)
+			all.current = append(all.current, s.current...)
 			all.changed = all.changed || s.changed
 		}
 	}
@@ -89,7 +92,7 @@ func (vb *viewBuilder) selectRow(ctx context.Context, q url.Values) selection {
 		}
 	}
 	s.alerts = shownAlerts(groups)
-	s.earlier = s.alerts
+	s.earlier, s.current = s.alerts, s.alerts
 	if token := q.Get("seen"); token != "" {
 		s.narrowTo(alert.ParseSeen(token))
 	}

@@ -198,3 +198,13 @@ func TestSearchWithTooManyHitsAsksForMatchers(t *testing.T) {
 	// The shared labels are enough for the whole group.
 	parsePage(t, get(h, address)).follow(h, "Silence").expectProposed(`alertname="Hot" cluster="k1" severity=~"critical|warning"`)
 }
+
+// In a storm, a group grows between the last update of its row and the click.
+func TestGrowingGroupKeepsItsProposedMatchers(t *testing.T) {
+	n, address := mixedGroup()
+	shown := n.page(t, address)
+	n.join("Hot cluster=k1 severity=warning instance=newer", "It is hot.", time.Second)
+	p := shown.follow(n.handler(t), "Silence")
+	p.expectProposed(`alertname="Hot" cluster="k1" severity=~"critical|warning"`)
+	p.expectText("#preview", "1 of them were not selected")
+}
