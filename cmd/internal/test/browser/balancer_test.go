@@ -3,7 +3,9 @@
 package browser_test
 
 import (
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
@@ -54,4 +56,39 @@ func TestRoundRobinKeepsThePageSteady(t *testing.T) {
 	}
 	p.click(".row [formaction^=ack-end]")
 	p.awaitElement(".row [data-key=a]")
+}
+
+// TestRoundRobinShowsEachFailureOnce has two banners with the same link. One node stands for two, by changing its name.
+func TestRoundRobinShowsEachFailureOnce(t *testing.T) {
+	t.Parallel()
+	sink := testkit.NewSink(t, "team")
+	sink.RespondWith(http.StatusServiceUnavailable)
+	const twoWebhooks = `
+route: {receiver: team, group_wait: 100ms}
+receivers: [{name: team, webhook_configs: [{url: "%[1]s"}, {url: "%[1]s?second"}]}]
+`
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(twoWebhooks, sink.URL)})
+	var polls atomic.Int64
+	intercept(t, n, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.URL.Path != "/" {
+			node.ServeHTTP(w, r)
+			return
+		}
+		r.Header.Del("Accept-Encoding")
+		r.Header.Del("If-None-Match")
+		page := httptest.NewRecorder()
+		node.ServeHTTP(page, r)
+		w.Header().Set("Content-Type", page.Header().Get("Content-Type"))
+		fmt.Fprint(w, strings.Replace(page.Body.String(), `data-node="`, fmt.Sprintf(`data-node="%d`, polls.Add(1)%2), 1))
+	})
+	p := openTab(t, siteURL(t, n)+"/")
+	postCritical(n, "Down")
+	p.await("each webhook has one banner", `banner.querySelectorAll("[data-id^=notifications]").length == 2`)
+	afterARound := polls.Load() + 3
+	if !testkit.Eventually(waitTimeout, 50*time.Millisecond, func() bool { return polls.Load() >= afterARound }) {
+		t.Fatal("the page has stopped polling")
+	}
+	if got := p.innerText("#banner"); strings.Count(got, "have been failing") != 2 {
+		t.Errorf("the banner says %q, want each of the two failures once", got)
+	}
 }
