@@ -3,7 +3,6 @@ package rollout
 import (
 	"context"
 	"crypto/sha256"
-	"fmt"
 	"slices"
 
 	"tocsin/dispatcher/config"
@@ -171,8 +170,10 @@ func (m *Manager) checkOldFiles(ctx context.Context, active *model.ConfigVersion
 	for _, file := range old {
 		names = append(names, file.name)
 	}
-	return m.refusal(active, f, fmt.Sprintf("the new templates would bring back the outdated %s", listFiles(names)),
-		"If a pipeline applies the configuration, change the templates there. If a tool deploys the files, update the outdated ones there.")
+	// The export comes last, because a tool's next run would count as an edit of the exported files, and be applied.
+	return m.refusal(active, f, "the new templates would bring back the outdated "+listFiles(names),
+		"if a pipeline applies the configuration, change the templates there. "+
+			"If a tool deploys the files, update the outdated ones there. Otherwise "+m.exportHint())
 }
 
 // mayCorrectRollback reports whether only rollbacks have replaced the old files, and their mistake may have been in

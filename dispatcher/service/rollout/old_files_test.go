@@ -213,6 +213,9 @@ func TestOldFilesInADeployment(t *testing.T) {
 					if !errors.Is(err, model.ErrConflict) || !strings.Contains(err.Error(), "the outdated "+tc.outdated+", and") {
 						t.Errorf("Reload returned %v, want a conflict because of %s", err, tc.outdated)
 					}
+					if hint := "\nHint: if a pipeline applies"; !strings.Contains(fmt.Sprint(err), hint) {
+						t.Errorf("Reload returned %v, want %q before the hint to export", err, hint)
+					}
 					n.expectFailure("they would undo a newer version")
 					c.write(numbered{50, 1, 3}) // a new main file ends the refusal
 					c.must(n.reload())

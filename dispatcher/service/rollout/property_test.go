@@ -193,6 +193,9 @@ func (s *site) checkNamed(v *model.ConfigVersion, file int) (warnings []string) 
 	if !slices.ContainsFunc(s.nodes, func(n *testNode) bool { return n.logs.contains(logged) }) {
 		s.fail("no log says that %s undoes version %d", name, undone)
 	}
+	if file >= firstTemplate && !s.documentsOf(v)[file].exists() {
+		return []string{fmt.Sprintf("Warning: %s was removed, which undoes version %d.", name, undone)}
+	}
 	return []string{fmt.Sprintf("Warning: %s went back to an earlier text, which undoes version %d.", name, undone)}
 }
 

@@ -26,6 +26,8 @@ type returnedFile struct {
 	// undone is the version that had last changed the file. If that version has left the history, it is a later one with
 	// the same text.
 	undone uint64
+	// isRemoved is set if the reload removes a template that an earlier version lacked too.
+	isRemoved bool
 }
 
 // returnedFiles returns the files in which next goes back from active, which may be nil, to an earlier text.
@@ -56,7 +58,9 @@ func (m *Manager) returnedFiles(active, next *model.ConfigVersion) (returned []r
 				}
 				undone = v.Rev
 			}
-			returned = append(returned, returnedFile{file.name, undone})
+			hasName := func(t model.ConfigFile) bool { return t.Name == file.name }
+			isRemoved := isTemplate(file.name) && !slices.ContainsFunc(next.Templates, hasName)
+			returned = append(returned, returnedFile{name: file.name, undone: undone, isRemoved: isRemoved})
 		}
 	}
 	return returned, nil
@@ -91,10 +95,14 @@ func commentOnReturns(returned []returnedFile) string {
 // reportReturns logs the files that version rev has brought back, and returns a warning for each.
 func (m *Manager) reportReturns(returned []returnedFile, rev uint64) (warnings []string) {
 	for _, r := range returned {
-		m.log.Warn("Configuration file went back to an earlier text", "file", r.name, "rev", rev, "undone_rev", r.undone)
+		m.log.Warn("Reload undid a change of a configuration file", "file", r.name, "rev", rev, "undone_rev", r.undone)
+		event := "went back to an earlier text"
+		if r.isRemoved {
+			event = "was removed"
+		}
 		warnings = append(warnings, fmt.Sprintf(
-			"Warning: %s went back to an earlier text, which undoes version %d. If that is a mistake, run `tocsin config rollback %d`.",
-			r.name, r.undone, rev-1))
+			"Warning: %s %s, which undoes version %d. If that is a mistake, run `tocsin config rollback %d`.",
+			r.name, event, r.undone, rev-1))
 	}
 	return warnings
 }
