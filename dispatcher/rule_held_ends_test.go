@@ -1,9 +1,11 @@
 package dispatcher_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/fsm/model"
 )
 
@@ -107,4 +109,70 @@ func TestDeliveredEndIsNotHeld(t *testing.T) {
 		tc.sleepUntil(10 * minute)
 		tc.expectMessages("hook firing a,b")
 	})
+}
+
+// twoRoutesConfig leads all alerts to one service twice, with the given further settings of each route.
+func twoRoutesConfig(first, second string) string {
+	return `
+route:
+  receiver: second
+  group_by: [job]
+  group_wait: 1s
+  group_interval: 1m
+  routes: [{receiver: first, continue: true, ` + first + `}, {receiver: second, ` + second + `}]
+time_intervals: [{name: night, time_intervals: [{times: [{start_time: "00:00", end_time: "00:03"}]}]}]
+receivers:
+- {name: first, webhook_configs: [{url: "http://localhost/"}]}
+- {name: second, webhook_configs: [{url: "http://localhost/"}]}
+`
+}
+
+// I32: no firing message follows the held end of a muted alert, so that end must leave an incident in use open.
+func TestHeldEndOfAMutedAlertClosesNoNeededIncident(t *testing.T) {
+	t.Run("another muted alert still fires", func(t *testing.T) {
+		withLoneNode(t, "", func(tc *testCluster, n *node) {
+			n.post(30*sec, "a")
+			n.fire("b")
+			tc.silences.put("s", "a", tc.t0.Add(150*sec), tc.t0.Add(10*minute))
+			tc.silences.put("t", "b", tc.t0.Add(150*sec), tc.t0.Add(10*minute))
+			tc.sleepUntil(4 * minute)
+			n.fire("a")
+			tc.sleepUntil(10*minute - sec)
+			tc.expectMessages("hook firing a,b")
+			tc.sleepUntil(20 * minute)
+			tc.expectMessages("hook firing b resolved a", "hook firing a,b")
+		})
+	})
+	t.Run("the day route has taken over", func(t *testing.T) {
+		withCluster(t, 1, twoRoutesConfig("active_time_intervals: [night]", "mute_time_intervals: [night]"), func(tc *testCluster) {
+			n := tc.nodes[0]
+			partition(3, n)
+			n.post(30*sec, "a")
+			tc.sleepUntil(50 * sec)
+			n.resolve("x job=other") // a post lets the node's timeouts run
+			tc.sleepUntil(5 * minute)
+			tc.expectMessages("first firing a")
+			n.fire("a")
+			tc.sleepUntil(20 * minute)
+			tc.expectMessages("second firing a")
+		})
+	})
+}
+
+// The alert flaps between two ticks of the slow route, which must not act on the note of the fast one.
+func TestHeldEndBelongsToItsGroup(t *testing.T) {
+	var lags atomic.Bool
+	withCluster(t, 1, twoRoutesConfig("group_interval: 10s", "group_interval: 5m"), func(tc *testCluster) {
+		tc.fire("a")
+		tc.sleepUntil(11 * minute)
+		tc.clearNotifications()
+		lags.Store(true)
+		tc.resolve("a")
+		tc.sleepUntil(11*minute + 15*sec)
+		lags.Store(false)
+		tc.sleepUntil(12 * minute)
+		tc.fire("a")
+		tc.sleepUntil(30 * minute)
+		tc.expectMessages("first resolved a", "first firing a")
+	}, func(o *dispatcher.Options) { o.InSync = func() bool { return !lags.Load() } })
 }
