@@ -14,7 +14,7 @@ import (
 // memberlist calls NotifyAlive before it checks whether a message is stale. A name from a stale
 // message must not create a series.
 func TestStaleNameCreatesNoSeries(t *testing.T) {
-	g := &Gossip{members: make(map[model.NodeID]*Member)}
+	g := &Gossip{members: make(map[model.NodeID]*Member), reached: make(map[string]bool)}
 	g.metrics = newMetrics(g)
 	d := &delegate{g}
 	for _, c := range []struct {

@@ -8,6 +8,7 @@ import (
 
 	"tocsin/cluster/clustertest"
 	"tocsin/cluster/gossip"
+	"tocsin/fsm/model"
 )
 
 // A mistyped name or address stays absent, but a peer that has responded once does not.
@@ -27,6 +28,21 @@ func TestAbsentPeers(t *testing.T) {
 		b.stop()
 		time.Sleep(time.Minute)
 		expectEqual(t, "after node2 was lost", fmt.Sprint(a.AbsentPeers()), mistyped)
+	})
+}
+
+// A removed peer has responded once, even if it made the first contact.
+func TestPeerThatJoinedFirstIsNotAbsent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.New(1)
+		a := open(t, n, 1, []string{"10.0.0.2:9094"}, func(o *gossip.Options) { o.Removed = func(model.NodeID) bool { return true } })
+		defer a.stop()
+		time.Sleep(30*time.Second + 100*time.Millisecond)
+		b := open(t, n, 2, []string{"10.0.0.1:9094"})
+		time.Sleep(30 * time.Second)
+		b.stop()
+		time.Sleep(time.Minute)
+		expectEqual(t, "after node2 was removed", fmt.Sprint(a.AbsentPeers()), "[]")
 	})
 }
 
