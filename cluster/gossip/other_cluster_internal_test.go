@@ -35,7 +35,7 @@ func TestExpiredSightingsAreEvicted(t *testing.T) {
 // A node that was slow to get the key, and that dies soon after it has joined, is merely down.
 func TestDeadMemberIsNotBlamedForItsKey(t *testing.T) {
 	const address = "10.0.0.2:9094"
-	g := &Gossip{meta: Meta{ID: "n1", Cluster: "red"}, members: map[model.NodeID]*Member{}, otherClusters: sightings{}}
+	g := &Gossip{meta: Meta{ID: "n1", Cluster: "red"}, members: map[model.NodeID]*Member{}, otherClusters: sightings{}, reached: map[string]bool{}}
 	for _, age := range []time.Duration{unreadableGracePeriod + time.Second, 0} {
 		contact := newSighting(Meta{}, address)
 		contact.lastSeen = contact.lastSeen.Add(-age)
