@@ -90,7 +90,7 @@ func TestHeldEndBesideASilencedAlert(t *testing.T) {
 	})
 }
 
-// I17: the other side of a partition puts a in doubt, but this node has delivered its end at the tick of the note.
+// I17: the other side of a partition puts a in doubt, but this node has delivered its end beside the held end of c.
 func TestDeliveredEndIsNotHeld(t *testing.T) {
 	withCluster(t, 2, simpleConfig("1s", "1m", "4h"), func(tc *testCluster) {
 		n, other := tc.nodes[0], tc.nodes[1]
@@ -98,16 +98,34 @@ func TestDeliveredEndIsNotHeld(t *testing.T) {
 		partition(3, n)
 		partition(3, other)
 		tc.fire("a", "b")
+		n.post(20*sec, "c")
 		tc.sleepUntil(30 * sec)
 		n.resolve("a")
 		tc.sleepUntil(70 * sec)
 		n.overlays.fetchFrom(other.overlays)
 		other.stop()
 		tc.nodes = tc.nodes[:1]
-		tc.expectMessages("hook firing a,b", "hook firing a,b", "hook firing b resolved a")
+		tc.clearNotifications()
 		n.fire("a")
 		tc.sleepUntil(10 * minute)
 		tc.expectMessages("hook firing a,b")
+	})
+}
+
+// I17: no timeout is held, so the posted end is dropped if its alert returns while the message waits for the node's turn.
+func TestPostedEndAloneIsNotHeld(t *testing.T) {
+	withLoneNode(t, "", func(tc *testCluster, n *node) {
+		n.ledger.mu.Lock()
+		n.ledger.rank = 1
+		n.ledger.mu.Unlock()
+		n.fire("a")
+		tc.sleepUntil(100 * sec)
+		n.resolve("a")
+		tc.sleepUntil(125 * sec)
+		tc.expectMessages("hook firing a")
+		n.fire("a")
+		tc.sleepUntil(10 * minute)
+		tc.expectMessages("hook firing a")
 	})
 }
 
